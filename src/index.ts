@@ -42,15 +42,15 @@ export interface EmbeddedOptions extends DirectiveOptions {
 export interface EmbeddedServer {
   /** TCP port; 0 when it listens on a Unix socket only. */
   readonly port: number
-  /** Ends it: last replies, a checkpoint unless `save` is false, and the data folder is free again. */
+  /** Ends it: last replies, a checkpoint unless `save` is false, and the data directory is free again. */
   close(options?: { save?: boolean }): Promise<void>
 }
 
 /**
  * Starts a server. Options are the directives of docs/reference/configuration.md in camel case ('appendfsync',
  * 'pageCacheBytes'). A `memoryBudget` given here covers the whole process, the caller's memory included.
- * @throws UsageError for an unknown or invalid option, or when the data folder or the address cannot be had;
- * CorruptionError when the data are damaged
+ * @throws UsageError for an unknown or invalid option, or when the data directory or the address cannot be had;
+ * CorruptionError when the data are corrupt
  */
 export async function startServer(options: EmbeddedOptions = {}): Promise<EmbeddedServer> {
   if (typeof options !== 'object' || options === null) throw new UsageError('startServer takes an object of options')

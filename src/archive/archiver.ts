@@ -244,7 +244,7 @@ export class Archiver {
   async #shipUpTo(timeline: OutgoingTimeline, moment: Moment, isStop: boolean): Promise<Jobs['ship']['result']> {
     const { origin, shards } = timeline.state
     const hadBase = timeline === this.#timelines.outbox.current && (this.#bases.lastMs ?? 0) > 0
-    const job = { origin, moment, shards, isStop, held: timeline.folder, hadBase, nowMs: this.#parts.clock.nowMs() }
+    const job = { origin, moment, shards, isStop, held: timeline.dir, hadBase, nowMs: this.#parts.clock.nowMs() }
     const result = await this.#writer.run('ship', { ...this.#placeOf(timeline), ...job })
     if (result.lost !== undefined) {
       this.#gaps++

@@ -47,9 +47,9 @@ export function timelineOf(archive: string, name: string, files: Iterable<string
   return { ...parseTimelineName(name)!, name, path, bases, segments }
 }
 
-export function namesIn(folder: string): string[] {
+export function namesIn(dir: string): string[] {
   try {
-    return readdirSync(folder)
+    return readdirSync(dir)
   } catch (error) {
     if (hasCode(error, 'ENOENT')) return []
     throw error

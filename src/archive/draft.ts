@@ -20,11 +20,11 @@ export async function writeDraft(
   chunks: Iterable<Buffer> | AsyncIterable<Buffer>,
   onProgress: OnProgress,
 ): Promise<string> {
-  const folder = join(place.archive, INCOMING_NAME)
-  await makeFolder(folder)
+  const dir = join(place.archive, INCOMING_NAME)
+  await makeDirectory(dir)
   await requireRoom(place, bytes)
-  const syncsParts = bytes >= UNSYNCED_BYTES_MAX && (await statfs(folder)).type !== FUSE_TYPE
-  const path = join(folder, `${prefixOf(place)}${randomBytes(8).toString('hex')}.partial`)
+  const syncsParts = bytes >= UNSYNCED_BYTES_MAX && (await statfs(dir)).type !== FUSE_TYPE
+  const path = join(dir, `${prefixOf(place)}${randomBytes(8).toString('hex')}.partial`)
   const file = await open(path, 'wx', FILE_MODE)
   try {
     let [written, synced] = [0, 0]
@@ -52,10 +52,10 @@ export async function writeDraft(
 export async function publishDraft(place: Place, draft: string, name: string): Promise<string> {
   const path = join(place.archive, place.timeline, name)
   try {
-    await makeFolder(dirname(path))
+    await makeDirectory(dirname(path))
     // A name says all about the contents, so an existing file is as good as this one.
     if ((await stat(path).catch(() => undefined)) === undefined) await rename(draft, path)
-    await syncFolder(dirname(path))
+    await syncDirectory(dirname(path))
     return path
   } finally {
     await rm(draft, { force: true })
@@ -64,9 +64,9 @@ export async function publishDraft(place: Place, draft: string, name: string): P
 
 /** Those that an earlier process of this node left. */
 export async function removeDrafts(place: Place): Promise<void> {
-  const folder = join(place.archive, INCOMING_NAME)
-  const own = namesIn(folder).filter(name => name.startsWith(prefixOf(place)))
-  for (const name of own) await rm(join(folder, basename(name)), { force: true })
+  const dir = join(place.archive, INCOMING_NAME)
+  const own = namesIn(dir).filter(name => name.startsWith(prefixOf(place)))
+  for (const name of own) await rm(join(dir, basename(name)), { force: true })
 }
 
 function prefixOf({ timeline }: Place): string {
@@ -80,20 +80,20 @@ async function requireRoom({ archive, journal, keepFreeBytes }: Place, bytes: nu
   throw new Error(`no space left for ${bytes} bytes${why}`)
 }
 
-async function makeFolder(path: string): Promise<void> {
+async function makeDirectory(path: string): Promise<void> {
   const first = await mkdir(path, { recursive: true, mode: DIRECTORY_MODE })
   if (first === undefined) return
-  for (let made = path; made.length >= first.length; made = dirname(made)) await syncFolder(dirname(made))
+  for (let made = path; made.length >= first.length; made = dirname(made)) await syncDirectory(dirname(made))
 }
 
-async function syncFolder(path: string): Promise<void> {
-  const folder = await open(path, 'r')
+async function syncDirectory(path: string): Promise<void> {
+  const dir = await open(path, 'r')
   try {
-    await folder.sync()
+    await dir.sync()
   } catch (error) {
     // Some network file systems cannot sync a directory.
     if (!hasCode(error, 'EINVAL', 'ENOTSUP', 'ENOSYS')) throw error
   } finally {
-    await folder.close()
+    await dir.close()
   }
 }

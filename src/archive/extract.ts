@@ -52,14 +52,14 @@ export function* recordsOf(segment: Segment): Generator<{ record: Buffer; epoch:
 
 /** Writes the records from the base up to `end`. Returns the last one's time, or the base's. @throws ArchiveFault */
 export function extractJournal(
-  folder: string,
+  dir: string,
   base: Base,
   segments: readonly Segment[],
   end: number,
   onRecord: () => void,
 ): number {
-  mkdirSync(folder, DIRECTORY_MODE)
-  const writer = new SegmentWriter(folder)
+  mkdirSync(dir, DIRECTORY_MODE)
+  const writer = new SegmentWriter(dir)
   let { sequence: next, atMs: lastMs } = base
   try {
     for (const segment of segments) {
@@ -78,20 +78,20 @@ export function extractJournal(
     return lastMs
   } finally {
     writer.close()
-    syncPath(folder)
+    syncPath(dir)
   }
 }
 
 /** @throws ArchiveFault */
-export function extractStore(folder: string, { path }: Base, onProgress: (bytes: number, of: number) => void): void {
-  mkdirSync(folder, DIRECTORY_MODE)
+export function extractStore(dir: string, { path }: Base, onProgress: (bytes: number, of: number) => void): void {
+  mkdirSync(dir, DIRECTORY_MODE)
   let file: ArchiveFile<BaseHeader> | undefined
   try {
     file = new ArchiveFile(path)
     const { bytes } = file.header
     const blocks = file.blocks(bytes)
     if (bytes === 0) return
-    withFile(join(folder, DATA_FILE), 'wx', fd => {
+    withFile(join(dir, DATA_FILE), 'wx', fd => {
       let done = 0
       for (const block of blocks) {
         writeAll(fd, block)
@@ -99,7 +99,7 @@ export function extractStore(folder: string, { path }: Base, onProgress: (bytes:
       }
       fsyncSync(fd)
     })
-    syncPath(folder)
+    syncPath(dir)
   } catch (error) {
     throw error instanceof CorruptionError ? new ArchiveFault(error.message, path) : error
   } finally {
@@ -130,19 +130,19 @@ export function evidenceAt(segments: readonly Segment[], ms: number): ShardEvide
 }
 
 class SegmentWriter {
-  readonly #folder: string
+  readonly #dir: string
   #open: { readonly fd: number; readonly epochId: string; bytes: number } | undefined
   #waiting: Buffer[] = []
   #waitingBytes = 0
 
-  constructor(folder: string) {
-    this.#folder = folder
+  constructor(dir: string) {
+    this.#dir = dir
   }
 
   add(record: Buffer, sequence: number, epoch: Epoch): void {
     if (this.#open?.epochId !== epoch.id || this.#open.bytes + record.length > SEGMENT_BYTES) {
       this.close()
-      const fd = openSync(join(this.#folder, segmentName(sequence)), 'wx', FILE_MODE)
+      const fd = openSync(join(this.#dir, segmentName(sequence)), 'wx', FILE_MODE)
       this.#open = { fd, epochId: epoch.id, bytes: 0 }
       writeAll(fd, encodeSegmentHeader(sequence, epoch))
     }

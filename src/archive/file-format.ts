@@ -7,7 +7,7 @@ import { CorruptionError, UsageError } from '../base/errors.js'
 import type { ShardEvidence } from '../cluster/evidence/shard-evidence.js'
 import { crc32c } from '../native/crc32c.js'
 import { RECORD } from '../native/journal-write.js'
-import { FOLDER_VERSION } from '../storage/data-folder.js'
+import { DATA_FORMAT_VERSION } from '../storage/data-directory.js'
 import type { Epoch } from '../storage/wal/history.js'
 import { recordBytesAt, sequenceAt } from '../storage/wal/journal-record.js'
 
@@ -45,7 +45,7 @@ export interface SegmentHeader extends Header {
 }
 
 export function encodeHeader(header: Omit<BaseHeader, 'format'> | Omit<SegmentHeader, 'format'>): Buffer {
-  const json = Buffer.from(JSON.stringify({ ...header, format: FOLDER_VERSION }))
+  const json = Buffer.from(JSON.stringify({ ...header, format: DATA_FORMAT_VERSION }))
   const bytes = Buffer.concat([Buffer.alloc(HEADER.JSON), json])
   bytes.write(ARCHIVE_MAGIC, HEADER.MAGIC, 'latin1')
   bytes.writeUInt32LE(ARCHIVE_VERSION, HEADER.VERSION)
@@ -115,7 +115,7 @@ export class ArchiveFile<H extends Header> {
     const version = bytes.readUInt32LE(HEADER.VERSION)
     if (version !== ARCHIVE_VERSION) throw newer('archive', version, ARCHIVE_VERSION)
     const header = JSON.parse(bytes.toString('utf8', HEADER.JSON)) as H
-    if (header.format > FOLDER_VERSION) throw newer('data directory', header.format, FOLDER_VERSION)
+    if (header.format > DATA_FORMAT_VERSION) throw newer('data directory', header.format, DATA_FORMAT_VERSION)
     if (header.name !== basename(this.#path)) {
       throw new CorruptionError(`The file ${this.#path} has the contents of ${header.name}.`)
     }

@@ -31,14 +31,14 @@ export class JournalReader {
 
   /**
    * The records from `first` on and below `end`, or the first of them. Undefined if record `first` is lost.
-   * @param folders in the order in which segments pass through them
+   * @param directories in the order in which segments pass through them
    */
   find(folders: readonly string[], history: History, first: number, end: number): Run | undefined {
     const epoch = epochOf(history, first)
     if (epoch === undefined) return undefined
     const limit = Math.min(end, history.find(next => next.first > first)?.first ?? Infinity)
-    for (const folder of folders.filter(path => existsSync(path))) {
-      const segment = listSegments(folder).findLast(one => one.first <= first)
+    for (const dir of folders.filter(path => existsSync(path))) {
+      const segment = listSegments(dir).findLast(one => one.first <= first)
       const fd = segment && openIfThere(segment.path)
       if (fd === undefined) continue
       let run: Run | undefined

@@ -41,7 +41,7 @@ export class Listing {
   /** Lists the directory again, to find all that is lost. Names that are being added or dropped stay as they are. */
   async refresh(): Promise<void> {
     const known = [...(await this.#read())]
-    const present = new Set(await listFolder(join(this.#archive, this.#name)))
+    const present = new Set(await listDirectory(join(this.#archive, this.#name)))
     for (const file of known) if (!present.has(file)) this.#lose(file)
   }
 
@@ -66,7 +66,7 @@ export class Listing {
   }
 
   #read(): Promise<Set<string>> {
-    return (this.#reading ??= listFolder(join(this.#archive, this.#name)).then(
+    return (this.#reading ??= listDirectory(join(this.#archive, this.#name)).then(
       names => (this.#names = new Set(names)),
       error => {
         this.#reading = undefined
@@ -92,7 +92,7 @@ export class Listings {
 }
 
 /** One that does not exist is empty. */
-export function listFolder(path: string): Promise<string[]> {
+export function listDirectory(path: string): Promise<string[]> {
   return readdir(path).catch(error => (hasCode(error, 'ENOENT') ? [] : Promise.reject(error)))
 }
 

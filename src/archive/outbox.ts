@@ -35,22 +35,22 @@ export class OutgoingTimeline {
   readonly held = new Map<string, number>()
 
   constructor(
-    readonly folder: string,
+    readonly dir: string,
     public state: State,
   ) {
-    this.name = basename(folder)
-    for (const { path } of listSegments(folder)) this.held.set(path, statSync(path).size)
+    this.name = basename(dir)
+    for (const { path } of listSegments(dir)) this.held.set(path, statSync(path).size)
   }
 
   /** The change holds in memory even if it cannot be saved. */
   update(change: Partial<State>): void {
     this.state = { ...this.state, ...change }
     const json = JSON.stringify({ ...this.state, version: VERSION })
-    writeFileAtomically(join(this.folder, STATE_NAME), Buffer.from(`${json}\n`))
+    writeFileAtomically(join(this.dir, STATE_NAME), Buffer.from(`${json}\n`))
   }
 
   hold(segment: string): void {
-    const path = join(this.folder, basename(segment))
+    const path = join(this.dir, basename(segment))
     this.release([path])
     linkSync(segment, path)
     this.held.set(path, statSync(path).size)
@@ -64,24 +64,24 @@ export class OutgoingTimeline {
 export class Outbox {
   /** Oldest first. */
   readonly timelines: OutgoingTimeline[] = []
-  readonly #folder: string
+  readonly #dir: string
   readonly #inode: string
   #node = randomBytes(4).toString('hex')
   #number = 0
 
   /** The data directory must be locked. */
   constructor(journal: string) {
-    this.#folder = join(journal, OUTBOX_NAME)
+    this.#dir = join(journal, OUTBOX_NAME)
     this.#inode = String(statSync(journal, { bigint: true }).ino)
-    const found = namesIn(this.#folder).flatMap(name => {
+    const found = namesIn(this.#dir).flatMap(name => {
       const parsed = parseTimelineName(name)
-      return parsed === undefined ? [] : { ...parsed, folder: join(this.#folder, name) }
+      return parsed === undefined ? [] : { ...parsed, dir: join(this.#dir, name) }
     })
-    for (const { node, number, folder } of found.sort((a, b) => a.number - b.number)) {
-      const state = readState(folder)
-      if (state?.inode !== this.#inode) rmSync(folder, { recursive: true, force: true })
+    for (const { node, number, dir } of found.sort((a, b) => a.number - b.number)) {
+      const state = readState(dir)
+      if (state?.inode !== this.#inode) rmSync(dir, { recursive: true, force: true })
       else {
-        this.timelines.push(new OutgoingTimeline(folder, state))
+        this.timelines.push(new OutgoingTimeline(dir, state))
         this.#node = node
       }
       this.#number = number
@@ -102,8 +102,8 @@ export class Outbox {
 
   begin(state: Omit<State, 'inode'>): OutgoingTimeline {
     const name = timelineName({ history: state.historyId, node: this.#node, number: this.#number + 1 })
-    makeDirectory(join(this.#folder, name))
-    const timeline = new OutgoingTimeline(join(this.#folder, name), { ...state, inode: this.#inode })
+    makeDirectory(join(this.#dir, name))
+    const timeline = new OutgoingTimeline(join(this.#dir, name), { ...state, inode: this.#inode })
     timeline.update({})
     this.#number++
     this.timelines.push(timeline)
@@ -114,7 +114,7 @@ export class Outbox {
     if (!this.timelines.includes(timeline)) return
     this.timelines.splice(this.timelines.indexOf(timeline), 1)
     timeline.release()
-    rmSync(timeline.folder, { recursive: true, force: true })
+    rmSync(timeline.dir, { recursive: true, force: true })
   }
 }
 
@@ -123,9 +123,9 @@ export function removeOutbox(journal: string): void {
   rmSync(join(journal, OUTBOX_NAME), { recursive: true, force: true })
 }
 
-function readState(folder: string): State | undefined {
+function readState(dir: string): State | undefined {
   try {
-    const state = JSON.parse(readFileSync(join(folder, STATE_NAME), 'utf8'))
+    const state = JSON.parse(readFileSync(join(dir, STATE_NAME), 'utf8'))
     return state.version === VERSION ? state : undefined
   } catch {
     return undefined

@@ -5,7 +5,7 @@ import { basename, dirname, join } from 'node:path'
 import { shardOf, timelineOf } from './catalog.js'
 import type { Timeline } from './catalog.js'
 import type { Jobs, OnProgress } from './jobs.js'
-import { listFolder } from './listing.js'
+import { listDirectory } from './listing.js'
 import type { Listings } from './listing.js'
 import { parseTimelineName } from './names.js'
 import { cutoffOf, latestMsOf, outdatedFiles } from './retention.js'
@@ -25,7 +25,7 @@ export class Pruner {
   async prune(job: Job, onProgress: OnProgress): Promise<void> {
     const { archive } = job
     const { node, number } = parseTimelineName(job.timeline)!
-    const found = (await listFolder(archive)).flatMap(name => {
+    const found = (await listDirectory(archive)).flatMap(name => {
       const parsed = parseTimelineName(name)
       return parsed === undefined ? [] : { ...parsed, name }
     })
@@ -44,7 +44,7 @@ export class Pruner {
     for (const { name, path, bases, segments } of own.slice(0, -1)) {
       if (![...bases, ...segments].every(file => gone.has(file))) continue
       this.#listings.forget(archive, name)
-      await removeFolder(path)
+      await removeDirectory(path)
     }
     const others = found.filter(one => one.node !== node)
     await this.#pruneOthers(job, own.at(-1)!, others, onProgress)
@@ -66,7 +66,7 @@ export class Pruner {
       const known = this.#others.get(path)
       if (history !== current.history && ownShard === undefined) continue
       if (known !== undefined && (known.latestMs >= cutoffMs || !isRelated(known.shard ?? ownShard))) continue
-      const timeline = timelineOf(job.archive, name, await listFolder(path))
+      const timeline = timelineOf(job.archive, name, await listDirectory(path))
       const [latestMs, shard] = [latestMsOf(timeline, job.nowMs), shardOf(timeline)]
       this.#others.set(path, { latestMs, shard })
       // One without files is just beginning.
@@ -76,12 +76,12 @@ export class Pruner {
         onProgress(0)
       }
       this.#others.delete(path)
-      await removeFolder(path)
+      await removeDirectory(path)
     }
   }
 }
 
 /** One that holds somebody else's files stays. */
-function removeFolder(path: string): Promise<void> {
+function removeDirectory(path: string): Promise<void> {
   return rmdir(path).catch(() => undefined)
 }

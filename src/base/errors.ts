@@ -12,13 +12,13 @@ export class ReplyError extends Error {
   }
 }
 
-/** Damaged data on the disk: refused by name, never served. */
+/** Corrupt data on the disk: refused by name, never served. */
 export class CorruptionError extends Error {
   override readonly name = 'CorruptionError'
 }
 
-/** What `work` gives, or `otherwise` when it meets damaged data: for those who want to be rid of it anyway. */
-export function unlessDamaged<T>(work: () => T, otherwise: T): T {
+/** What `work` gives, or `otherwise` when it meets corrupt data: for those who want to be rid of it anyway. */
+export function unlessCorrupt<T>(work: () => T, otherwise: T): T {
   try {
     return work()
   } catch (error) {
@@ -27,7 +27,7 @@ export function unlessDamaged<T>(work: () => T, otherwise: T): T {
   }
 }
 
-/** Bad flag, configuration or data folder: one sentence for the operator; exit status 1. */
+/** Bad flag, configuration or data directory: one sentence for the operator; exit status 1. */
 export class UsageError extends Error {
   override readonly name: string = 'UsageError'
 }

@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs'
 import { UsageError } from '../base/errors.js'
 import type { CommandLine } from '../config/command-line.js'
-import { FORMAT_NAME } from '../storage/data-folder.js'
+import { FORMAT_NAME } from '../storage/data-directory.js'
 
 /** A directory that was named, or that an earlier start has made, is left alone. @throws UsageError */
 export function refuseNestedDirectory({ directives }: CommandLine, dir: string): void {

@@ -411,7 +411,7 @@ export class ClusterAgent implements LocalNode {
   /** They would otherwise wait here while another primary serves. */
   #refuseBlocked(): void {
     for (const session of this.#parts.sessions) {
-      const refusal = session.waiter && this.#gate.refusal(session.waiter.command.row)
+      const refusal = session.waiter && this.#gate.refusal(session.waiter.command.command)
       if (refusal === undefined || session.reply.position > 0) continue
       session.showsData = false
       this.#parts.executor.runner.waits.unblock(session, 'error', refusal)

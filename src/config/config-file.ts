@@ -152,12 +152,12 @@ function pathsOf(word: string): string[] {
   const path = Buffer.from(word, 'latin1').toString()
   const pattern = basename(path)
   if (!/[*?[]/.test(pattern)) return [path]
-  const folder = dirname(path)
+  const dir = dirname(path)
   try {
-    return readdirSync(folder)
+    return readdirSync(dir)
       .filter(name => globMatch(pattern, name))
       .sort()
-      .map(name => join(folder, name))
+      .map(name => join(dir, name))
   } catch {
     return []
   }

@@ -133,7 +133,7 @@ function caFiles(directory: string): string[] {
 function certificatesIn(paths: readonly string[]): string {
   const blocks = paths.flatMap(path => readPem(path).match(CERTIFICATE) ?? [])
   if (blocks.length === 0) throw new Error('no PEM certificate found')
-  // Node would skip a damaged CA certificate silently.
+  // Node would skip a corrupt CA certificate silently.
   for (const block of blocks) void new X509Certificate(block)
   return blocks.join('\n')
 }

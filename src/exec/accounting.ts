@@ -1,7 +1,7 @@
 // What the running of a command leaves in the counters of INFO, in LATENCY and in SLOWLOG.
 
 import { Flag } from '../commands/table/spec.js'
-import type { TableRow } from '../commands/table/table.js'
+import type { CommandEntry } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
 import type { WaitingCommand } from './clients/blocked-clients.js'
 import type { Latency } from '../metrics/latency.js'
@@ -22,8 +22,8 @@ export class Accounting {
     this.#latency = latency
   }
 
-  called(row: TableRow, us: number, failed: boolean): void {
-    const stat = this.#stats.of(row.index, row.name)
+  called(command: CommandEntry, us: number, failed: boolean): void {
+    const stat = this.#stats.of(command.index, command.name)
     this.#stats.commandsProcessed++
     stat.calls++
     stat.usec += us
@@ -32,14 +32,14 @@ export class Accounting {
   }
 
   /** Takes back a call of an aborted script. Its time was spent, and stays. */
-  uncalled(row: TableRow): void {
+  uncalled(command: CommandEntry): void {
     this.#stats.commandsProcessed--
-    this.#stats.of(row.index, row.name).calls--
+    this.#stats.of(command.index, command.name).calls--
   }
 
   /** The second half of a command that waited; its call was counted when it began. */
   served(session: ClientSession, command: WaitingCommand, us: number, failed: boolean, nowMs: number): void {
-    const { row, request } = command
+    const { command: row, request } = command
     const stat = this.#stats.of(row.index, row.name)
     stat.usec += us
     if (failed) stat.failedCalls++
@@ -53,14 +53,14 @@ export class Accounting {
     return Math.min(slowerThanUs < 0 ? Infinity : slowerThanUs, thresholdMs === 0 ? Infinity : thresholdMs * 1000)
   }
 
-  noteIfSlow(row: TableRow, session: ClientSession, request: Request, us: number, nowMs: number): void {
+  noteIfSlow(command: CommandEntry, session: ClientSession, request: Request, us: number, nowMs: number): void {
     if (this.#latency.thresholdMs !== 0) {
-      const event = (row.flags & Flag.Fast) !== 0 ? 'fast-command' : 'command'
+      const event = (command.flags & Flag.Fast) !== 0 ? 'fast-command' : 'command'
       this.#latency.sample(event, us / 1000, nowMs)
     }
     const { slowerThanUs } = this.#slowlog
-    if (us < slowerThanUs || slowerThanUs < 0 || (row.flags & Flag.SkipSlowlog) !== 0) return
-    this.#stats.of(row.index, row.name).countSlow(us)
-    this.#slowlog.add(request, us, nowMs, session, row.spec.secrets?.(request))
+    if (us < slowerThanUs || slowerThanUs < 0 || (command.flags & Flag.SkipSlowlog) !== 0) return
+    this.#stats.of(command.index, command.name).countSlow(us)
+    this.#slowlog.add(request, us, nowMs, session, command.spec.secrets?.(request))
   }
 }

@@ -11,7 +11,7 @@ import { MASTER_DOWN } from '../commands/table/replication.js'
 import type { Denial } from '../commands/acl/acl-selector.js'
 import type { Server } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
-import type { TableRow } from '../commands/table/table.js'
+import type { CommandEntry } from '../commands/table/table.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import type { Request } from '../resp/request.js'
 import type { Pause } from './clients/pause.js'
@@ -43,27 +43,27 @@ const NOT_FOR_FOLLOWERS = "ERR Replica can't interact with the keyspace"
 const TOUCHES_KEYS = Flag.Write | Flag.ReadOnly | Flag.MayReplicate
 
 /** A paused or stopping primary still needs to hear from its replicas. */
-function isAcknowledgement(session: ClientSession, row: TableRow): boolean {
-  return session.following && row.name === 'replconf'
+function isAcknowledgement(session: ClientSession, command: CommandEntry): boolean {
+  return session.following && command.name === 'replconf'
 }
 
 export class Admission {
   readonly #state: AdmissionState
-  readonly #execRow: TableRow | undefined
+  readonly #execRow: CommandEntry | undefined
   /** The Tick.stableRun for which #isOrdinary was found. */
   #checkedRun = 0
   #isOrdinary = false
 
-  constructor(state: AdmissionState, execRow: TableRow | undefined) {
+  constructor(state: AdmissionState, execRow: CommandEntry | undefined) {
     this.#state = state
     this.#execRow = execRow
   }
 
   /** True when neither refusal() nor mustWait() has an objection. False says nothing. */
-  admitsAtOnce(session: ClientSession, row: TableRow, request: Request): boolean {
+  admitsAtOnce(session: ClientSession, command: CommandEntry, request: Request): boolean {
     if (session.ordinaryInRun !== this.#state.tick.stableRun && !this.#findsOrdinary(session)) return false
-    if (!row.isData || !row.takes(request.argc) || request.large !== undefined) return false
-    if ((row.flags & Flag.Write) === 0) return true
+    if (!command.isData || !command.takes(request.argc) || request.large !== undefined) return false
+    if ((command.flags & Flag.Write) === 0) return true
     const { server, keyspace } = this.#state
     return server.durability.growthRefusal?.(requestBytes(request)) === undefined && fitsDirectory(keyspace, request)
   }
@@ -97,82 +97,83 @@ export class Admission {
    */
   denial(
     client: ClientSession,
-    row: TableRow,
+    command: CommandEntry,
     request: Request,
     context: 'toplevel' | 'multi' | 'lua',
   ): Denial | undefined {
     const { account } = client
-    const denial = account.unrestricted ? undefined : account.check(row, request)
+    const denial = account.unrestricted ? undefined : account.check(command, request)
     if (denial !== undefined)
-      logDenial(this.#state.server, client, context, { denial, row, request, username: account.name })
+      logDenial(this.#state.server, client, context, { denial, command, request, username: account.name })
     return denial
   }
 
   /** Why the command may not run at all; undefined when it may. */
-  refusal(session: ClientSession, row: TableRow, request: Request): string | undefined {
+  refusal(session: ClientSession, command: CommandEntry, request: Request): string | undefined {
     const state = this.#state
-    if (!row.takes(request.argc)) return replyErrors.wrongArity(row.name)
-    if (!session.authenticated && state.passwordRequired && (row.flags & Flag.NoAuth) === 0) return NOT_AUTHENTICATED
+    if (!command.takes(request.argc)) return replyErrors.wrongArity(command.name)
+    if (!session.authenticated && state.passwordRequired && (command.flags & Flag.NoAuth) === 0)
+      return NOT_AUTHENTICATED
     const multi = session.multi
-    if (multi !== undefined && (row.flags & Flag.NoMulti) !== 0) return NOT_IN_MULTI
-    const denial = this.denial(session, row, request, multi === undefined ? 'toplevel' : 'multi')
-    if (denial !== undefined) return `NOPERM ${describeDenial(denial, row, session.account.name)}`
+    if (multi !== undefined && (command.flags & Flag.NoMulti) !== 0) return NOT_IN_MULTI
+    const denial = this.denial(session, command, request, multi === undefined ? 'toplevel' : 'multi')
+    if (denial !== undefined) return `NOPERM ${describeDenial(denial, command, session.account.name)}`
     const { cluster } = state.server
     if (cluster !== undefined) {
       // Checked again after the handover, which may change every answer below.
-      if (cluster.router.holds(session, row, request)) return undefined
-      const redirection = cluster.router.refusal(session, row, request) ?? state.tick.gate?.refusal(row)
+      if (cluster.router.holds(session, command, request)) return undefined
+      const redirection = cluster.router.refusal(session, command, request) ?? state.tick.gate?.refusal(command)
       if (redirection !== undefined) return redirection
     }
-    const flags = multi !== undefined && row === this.#execRow ? row.flags | multi.flags : row.flags
+    const flags = multi !== undefined && command === this.#execRow ? command.flags | multi.flags : command.flags
     if (state.memory.bytesMax > 0 && state.memory.makeRoom()) {
-      if ((flags & Flag.DenyOom) !== 0 || (multi !== undefined && this.#wouldBeQueued(row))) return OUT_OF_MEMORY
+      if ((flags & Flag.DenyOom) !== 0 || (multi !== undefined && this.#wouldBeQueued(command))) return OUT_OF_MEMORY
     }
     if ((flags & Flag.Write) !== 0) {
       const { durability } = state.server
-      const isExec = multi !== undefined && row === this.#execRow
+      const isExec = multi !== undefined && command === this.#execRow
       const fault =
         this.writeFault() ??
-        (isExec ? transactionDiskRefusal(durability, multi) : diskRefusal(durability, row, request))
+        (isExec ? transactionDiskRefusal(durability, multi) : diskRefusal(durability, command, request))
       if (fault !== undefined) return fault
       const { keyspace } = state
       const noRoom = isExec
         ? transactionNewKeyRefusal(keyspace, session.databaseIndex, multi)
-        : newKeyRefusal(keyspace, session.databaseIndex, row, request)
+        : newKeyRefusal(keyspace, session.databaseIndex, command, request)
       if (noRoom !== undefined && !state.loading) return noRoom
     }
-    if (session.subscriber && session.protocol === 2 && !row.whileSubscribed) {
+    if (session.subscriber && session.protocol === 2 && !command.whileSubscribed) {
       return (
-        `ERR Can't execute '${row.name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET ` +
+        `ERR Can't execute '${command.name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET ` +
         'are allowed in this context'
       )
     }
-    if (state.server.replication.refusesStale && this.#needsFreshData(session, row)) return MASTER_DOWN
+    if (state.server.replication.refusesStale && this.#needsFreshData(session, command)) return MASTER_DOWN
     if (state.loading && (flags & Flag.Loading) === 0) return LOADING
     if ((session.monitoring || session.following) && (flags & TOUCHES_KEYS) !== 0) return NOT_FOR_FOLLOWERS
     return undefined
   }
 
-  #needsFreshData({ multi }: ClientSession, row: TableRow): boolean {
-    const calls = multi !== undefined && row === this.#execRow ? multi.commands : [{ row }]
-    return calls.some(call => (call.row.flags & Flag.Stale) === 0)
+  #needsFreshData({ multi }: ClientSession, command: CommandEntry): boolean {
+    const calls = multi !== undefined && command === this.#execRow ? multi.commands : [{ command }]
+    return calls.some(call => (call.command.flags & Flag.Stale) === 0)
   }
 
   /** A queue can take any amount of memory: what would join it is refused, what ends it is not. */
-  #wouldBeQueued(row: TableRow): boolean {
-    return !row.unqueued && row !== this.#execRow
+  #wouldBeQueued(command: CommandEntry): boolean {
+    return !command.unqueued && command !== this.#execRow
   }
 
   /** Kept back by CLIENT PAUSE, by a reload, or, if it writes, by a checkpoint that has too much to bring in. */
-  mustWait(session: ClientSession, row: TableRow, request: Request): boolean {
+  mustWait(session: ClientSession, command: CommandEntry, request: Request): boolean {
     const state = this.#state
-    if (state.held) return !isAcknowledgement(session, row)
-    if (state.server.cluster?.router.holds(session, row, request)) return true
+    if (state.held) return !isAcknowledgement(session, command)
+    if (state.server.cluster?.router.holds(session, command, request)) return true
     const mode = state.pause.mode
     if (mode === undefined && !this.#isCongested(request)) return false
-    if (mode === 'all') return !isAcknowledgement(session, row)
-    const queued = row === this.#execRow ? session.multi : undefined
-    const flags = queued?.flags ?? this.flagsOf(row, request)
+    if (mode === 'all') return !isAcknowledgement(session, command)
+    const queued = command === this.#execRow ? session.multi : undefined
+    const flags = queued?.flags ?? this.flagsOf(command, request)
     return (flags & (Flag.Write | Flag.MayReplicate)) !== 0
   }
 
@@ -185,7 +186,9 @@ export class Admission {
   }
 
   /** Flags of a command; of one that runs a script or function those that it announced. */
-  flagsOf(row: TableRow, request: Request): number {
-    return (row.flags & Flag.SkipMonitor) === 0 ? row.flags : this.#state.server.scripts.commandFlags(row, request)
+  flagsOf(command: CommandEntry, request: Request): number {
+    return (command.flags & Flag.SkipMonitor) === 0
+      ? command.flags
+      : this.#state.server.scripts.commandFlags(command, request)
   }
 }

@@ -7,7 +7,7 @@ import { describeDenial } from '../commands/shared/denial-text.js'
 import type { Wait } from '../commands/table/context.js'
 import type { Server } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
-import type { TableRow } from '../commands/table/table.js'
+import type { CommandEntry } from '../commands/table/table.js'
 import type { ServerStats } from '../metrics/stats.js'
 import type { Request } from '../resp/request.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
@@ -65,10 +65,10 @@ export class BlockedCommands {
   }
 
   /** @param us what the command's first run took */
-  block(session: ClientSession, row: TableRow, request: Request, us: number): void {
+  block(session: ClientSession, command: CommandEntry, request: Request, us: number): void {
     const wait = this.#requested!
     this.#requested = undefined
-    session.waiter = new Waiter(session, wait, session.databaseIndex, { row, request: request.detach(), us })
+    session.waiter = new Waiter(session, wait, session.databaseIndex, { command, request: request.detach(), us })
     this.#host.blocked.add(
       session.waiter,
       late => this.#timeOut(late),
@@ -101,12 +101,12 @@ export class BlockedCommands {
     const host = this.#host
     if (host.dead) return false
     // Time alone can wake a reader, for a retry or a claim, and serving it is a write.
-    waiter.postponed = host.writesWait && (waiter.command.row.flags & Flag.Write) !== 0
+    waiter.postponed = host.writesWait && (waiter.command.command.flags & Flag.Write) !== 0
     if (waiter.postponed) return false
     if (host.server.cluster?.router.defersWakeup(key)) return 'later'
     const { session, command } = waiter
     // The user's rules may have changed during the wait.
-    const denial = session.account.check(command.row, command.request)
+    const denial = session.account.check(command.command, command.request)
     if (denial !== undefined) return this.#refuse(waiter, key, denial)
     if (!host.wakeups.begin(waiter, key)) return 'later'
     const { context, clock } = host
@@ -117,7 +117,7 @@ export class BlockedCommands {
     const position = session.reply.position
     const startUs = clock.lastUs
     const errors = this.#stats.totalErrorReplies
-    session.speaking = true
+    session.isWritingReply = true
     let served: Served = true
     let failed = false
     host.running = true
@@ -130,8 +130,8 @@ export class BlockedCommands {
         host.wakeups.missed(waiter.database, key, error)
       } else {
         failed = true
-        host.failures.answer(error, session, position, command.row.name, command.request)
-        fenceIfTorn(host.keyspace, error, command.row, command.request, waiter.database)
+        host.failures.answer(error, session, position, command.command.name, command.request)
+        fenceIfTorn(host.keyspace, error, command.command, command.request, waiter.database)
       }
     }
     host.keyspace.rows.misses.disarm()
@@ -151,9 +151,9 @@ export class BlockedCommands {
   #refuse({ session, wait, database, command }: Waiter<ClientSession>, key: string, denial: Denial): boolean {
     const { server, keyspace } = this.#host
     if (wait.reader === undefined && keyspace.database(database).info(key)?.type !== wait.kind) return false
-    const { row, request } = command
+    const { command: row, request } = command
     const username = session.account.name
-    logDenial(server, session, 'toplevel', { denial, row, request, username })
+    logDenial(server, session, 'toplevel', { denial, command: row, request, username })
     this.#stats.of(row.index, row.name).rejectedCalls++
     const position = session.reply.position
     session.reply.error(`NOPERM ${describeDenial(denial, row, username)}`)

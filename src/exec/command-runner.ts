@@ -6,7 +6,7 @@ import { requireEntries } from '../base/working-memory.js'
 import type { Wait } from '../commands/table/context.js'
 import type { Server } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
-import type { TableRow } from '../commands/table/table.js'
+import type { CommandEntry } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
 import type { EffectArgument, EffectSink } from '../storage/wal/effects.js'
 import { PageMiss } from '../storage/cache/page-misses.js'
@@ -35,7 +35,7 @@ import type { ServerStats } from '../metrics/stats.js'
 import type { Tick } from './tick.js'
 import type { Tracking } from './clients/tracking.js'
 import { Transactions } from './transactions.js'
-import type { TurnShares } from './scheduler/turn-shares.js'
+import type { Scheduler } from './scheduler/scheduler.js'
 import { WatchedKeys } from './clients/watched-keys.js'
 import { BlockedCommands } from './blocked-commands.js'
 
@@ -44,7 +44,7 @@ export interface RunnerServices {
   readonly admission: Admission
   readonly tick: Tick
   readonly deadlines: Deadlines
-  readonly shares: TurnShares
+  readonly scheduler: Scheduler
   readonly streams: ReplyStreams
   readonly tracking: Tracking
   readonly monitors: Monitors
@@ -57,7 +57,7 @@ export class CommandRunner implements ContextParts {
   readonly server: Server
   readonly clock: CommandClock
   readonly tick: Tick
-  readonly shares: TurnShares
+  readonly scheduler: Scheduler
   readonly streams: ReplyStreams
   readonly tracking: Tracking
   readonly watched = new WatchedKeys()
@@ -97,7 +97,7 @@ export class CommandRunner implements ContextParts {
     this.server = parts.server
     this.clock = new CommandClock(parts.clock)
     this.tick = services.tick
-    this.shares = services.shares
+    this.scheduler = services.scheduler
     this.streams = services.streams
     this.tracking = services.tracking
     this.blocked = new BlockedClients(services.deadlines, due => this.background(() => this.blocked.makeDue(due)))
@@ -131,7 +131,7 @@ export class CommandRunner implements ContextParts {
     const wanted = this.notifier === undefined ? '' : letters
     this.keyspace.hooks = keyspaceHooks(wanted, this.removals, (...event) => this.context.notify(...event))
     this.keyspace.hooks.onFenced = (db, key, error) => {
-      this.context.touchedByNobody(key, db)
+      this.context.signalModifiedByServer(key, db)
       this.#parts.fenced?.(db.index, key, error)
     }
   }
@@ -142,31 +142,31 @@ export class CommandRunner implements ContextParts {
   }
 
   /** Runs a command that a client sent, then serves the blocked commands that it made ready. */
-  run(session: ClientSession, row: TableRow, request: Request): void {
-    if (this.wakeups.size > 0 && (this.wakeups.holdsBack(session, row, request) || this.dead)) return
+  run(session: ClientSession, command: CommandEntry, request: Request): void {
+    if (this.wakeups.size > 0 && (this.wakeups.holdsBack(session, command, request) || this.dead)) return
     const context = this.context
-    session.speaking = true
+    session.isWritingReply = true
     this.bind(session, session.databaseIndex)
     context.mayBlock = true
     this.running = true
-    this.cold.begin(session, row)
-    const us = this.#call(row, session, request)
+    this.cold.begin(session, command)
+    const us = this.#call(command, session, request)
     this.keyspace.rows.misses.disarm()
     this.running = false
-    if (this.waits.requested) this.waits.block(session, row, request, us)
+    if (this.waits.requested) this.waits.block(session, command, request, us)
     if (this.blocked.hasReady) this.waits.serveReady()
   }
 
   /** Runs a command of a transaction inside the running command. */
-  callInside(row: TableRow, session: ClientSession, request: Request): void {
+  callInside(command: CommandEntry, session: ClientSession, request: Request): void {
     this.#bindInside(session)
-    this.#call(row, session, request)
+    this.#call(command, session, request)
   }
 
   /** As callInside(), for a script, which times and accounts for its commands itself. Returns as #run(). */
-  callUntimed(row: TableRow, session: ClientSession, request: Request): boolean | PageMiss {
+  callUntimed(command: CommandEntry, session: ClientSession, request: Request): boolean | PageMiss {
     this.#bindInside(session)
-    return this.#run(row, session, request)
+    return this.#run(command, session, request)
   }
 
   #bindInside(session: ClientSession): void {
@@ -192,51 +192,51 @@ export class CommandRunner implements ContextParts {
   }
 
   /** Returns the microseconds it took. */
-  #call(row: TableRow, session: ClientSession, request: Request): number {
+  #call(command: CommandEntry, session: ClientSession, request: Request): number {
     const startUs = this.clock.lastUs
-    const failed = this.#run(row, session, request)
+    const failed = this.#run(command, session, request)
     if (typeof failed !== 'boolean') return 0
     const us = this.clock.read() - startUs
-    this.accounting.called(row, us, failed)
+    this.accounting.called(command, us, failed)
     // What waits is noted when it was served, as a whole.
-    if (!this.waits.requested) this.accounting.noteIfSlow(row, session, request, us, this.context.nowMs)
+    if (!this.waits.requested) this.accounting.noteIfSlow(command, session, request, us, this.context.nowMs)
     return us
   }
 
   /** Whether its reply is an error, or what it has missed: a client's command then waits, and is retried. */
-  #run(row: TableRow, session: ClientSession, request: Request): boolean | PageMiss {
+  #run(command: CommandEntry, session: ClientSession, request: Request): boolean | PageMiss {
     const context = this.context
     const stats = this.#stats
     const errors = stats.totalErrorReplies - context.caughtErrors
-    session.lastCommand = row.name
+    session.lastCommand = command.name
     context.request = request
     context.begin()
     this.keyspace.releaseCursors()
     const position = session.reply.position
     try {
-      if (row.runsCommands) preloadDeclared(this.keyspace, session, row, request)
+      if (command.runsCommands) preloadDeclared(this.keyspace, session, command, request)
       if (this.#monitors.size > 0) {
         // A monitor would see the commands of an aborted script twice.
-        if (row.runsCommands) this.keyspace.rows.misses.disarm()
-        this.#monitors.before(session, row, request)
+        if (command.runsCommands) this.keyspace.rows.misses.disarm()
+        this.#monitors.before(session, command, request)
       }
-      if (this.keyspace.hasQuarantined) refuseQuarantined(this.keyspace, row, request, context.db.index)
-      if ((row.flags & Flag.Write) !== 0) context.reserveRequest()
-      row.perform(context, request)
+      if (this.keyspace.hasQuarantined) refuseQuarantined(this.keyspace, command, request, context.db.index)
+      if ((command.flags & Flag.Write) !== 0) context.reserveRequest()
+      command.perform(context, request)
       context.settle(false)
     } catch (error) {
       if (error instanceof PageMiss) {
         if (session.isScript) session.reply.truncate(position)
-        else this.cold.missed(session, row, request, error, position)
+        else this.cold.missed(session, command, request, error, position)
         return error
       }
-      this.failures.answer(error, session, position, row.name, request)
-      fenceIfTorn(this.keyspace, error, row, request, context.db.index)
+      this.failures.answer(error, session, position, command.name, request)
+      fenceIfTorn(this.keyspace, error, command, request, context.db.index)
       context.settle(true)
     }
-    if (!row.isData) this.tick.interruptRun()
-    if (this.tracking.active) this.tracking.remember(session, row, request)
-    if (this.#monitors.size > 0) this.#monitors.after(session, row, request)
+    if (!command.isData) this.tick.interruptRun()
+    if (this.tracking.active) this.tracking.remember(session, command, request)
+    if (this.#monitors.size > 0) this.#monitors.after(session, command, request)
     return stats.totalErrorReplies - context.caughtErrors > errors
   }
 

@@ -131,12 +131,12 @@ export class ExecContext implements CommandContext {
 
   /** Part of settle(), for work that does not end with that. */
   settlePrefixes(): void {
-    const book = this.keyspace.prefixes
-    if (book.spaces.size === 0 && this.#members.length === 0 && !book.needsSync) return
+    const registry = this.keyspace.prefixes
+    if (registry.spaces.size === 0 && this.#members.length === 0 && !registry.needsSync) return
     settlePrefixes(this, this.#members, this.#commandDirty > 0 || this.replaying)
     if (this.#members.length > 0) this.#members.length = 0
-    if (!book.needsSync) return
-    book.needsSync = false
+    if (!registry.needsSync) return
+    registry.needsSync = false
     if (this.#recordOpen && (this.session.id !== 0 || this.session.isScript)) this.#parts.syncBeforeReply()
   }
 
@@ -190,7 +190,7 @@ export class ExecContext implements CommandContext {
     const isPlain = this.request.large === undefined
     this.#sink.add(
       this.db.index,
-      isPlain ? (args as EffectArgument[]) : journaledForm(args, this.#sink.usableStaging?.cuts),
+      isPlain ? (args as EffectArgument[]) : journaledForm(args, this.#sink.usableStaging?.snapshots),
     )
   }
 
@@ -220,7 +220,7 @@ export class ExecContext implements CommandContext {
   #unstagedBytes(args: Iterable<LargeArgument>): number {
     let bytes = 0
     for (const { staged, length } of args) {
-      if (staged === undefined || staged.cuts !== this.#sink.usableStaging?.cuts) bytes += length
+      if (staged === undefined || staged.snapshots !== this.#sink.usableStaging?.snapshots) bytes += length
     }
     return bytes
   }
@@ -232,13 +232,13 @@ export class ExecContext implements CommandContext {
     this.#sink.add(database, args)
   }
 
-  touched(key: string, db: Database = this.db): void {
+  signalModified(key: string, db: Database = this.db): void {
     // What is replayed late had happened before anybody watched or waited.
     if (this.replaying && !this.live) return
     const { watched, tracking, blocked } = this.#parts
-    if (watched.size > 0) watched.touch(db.index, key)
-    if (tracking.active) tracking.touch(key, this.session)
-    if (blocked.count > 0) blocked.touch(db.index, key)
+    if (watched.size > 0) watched.signalModified(db.index, key)
+    if (tracking.active) tracking.signalModified(key, this.session)
+    if (blocked.count > 0) blocked.signalModified(db.index, key)
   }
 
   waitsOn(key: string): Iterable<Wait> {
@@ -251,29 +251,29 @@ export class ExecContext implements CommandContext {
 
   wake(key: string, db: Database = this.db): void {
     const { blocked } = this.#parts
-    if (blocked.count > 0) blocked.touch(db.index, key)
+    if (blocked.count > 0) blocked.signalModified(db.index, key)
   }
 
-  /** As touched(), of a key that no command changed: a part of it expired, or it was evicted. */
-  touchedByNobody(key: string, db: Database): void {
+  /** As signalModified(), of a key that no command changed: a part of it expired, or it was evicted. */
+  signalModifiedByServer(key: string, db: Database): void {
     const { watched, tracking, blocked } = this.#parts
-    if (watched.size > 0) watched.touch(db.index, key)
-    if (tracking.active) tracking.touch(key, undefined)
-    if (blocked.count > 0) blocked.touch(db.index, key)
+    if (watched.size > 0) watched.signalModified(db.index, key)
+    if (tracking.active) tracking.signalModified(key, undefined)
+    if (blocked.count > 0) blocked.signalModified(db.index, key)
   }
 
-  /** As touched(), of a key that was removed because its time has come. */
+  /** As signalModified(), of a key that was removed because its time has come. */
   expired(key: string, db: Database): void {
     const { watched, tracking, blocked } = this.#parts
     if (watched.size > 0) watched.expire(db.index, key)
-    if (tracking.active) tracking.touch(key, undefined)
-    if (blocked.count > 0) blocked.touch(db.index, key)
+    if (tracking.active) tracking.signalModified(key, undefined)
+    if (blocked.count > 0) blocked.signalModified(db.index, key)
   }
 
-  touchedAll(db: Database): void {
+  signalAllModified(db: Database): void {
     const { watched, blocked } = this.#parts
-    if (watched.size > 0) watched.touchAll(db.index, key => db.peek(key) !== undefined)
-    if (blocked.count > 0) blocked.touchAll(db.index)
+    if (watched.size > 0) watched.signalAllModified(db.index, key => db.peek(key) !== undefined)
+    if (blocked.count > 0) blocked.signalAllModified(db.index)
   }
 
   flushed(): void {

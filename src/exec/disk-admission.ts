@@ -3,7 +3,7 @@
 
 import type { Durability } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
-import type { TableRow } from '../commands/table/table.js'
+import type { CommandEntry } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
 import type { TransactionQueue } from './multi.js'
 
@@ -15,24 +15,26 @@ const CONSUMER_COMMANDS: ReadonlySet<string> = new Set(
 const SETUP_COMMANDS: ReadonlySet<string> = new Set(['xgroup|create', 'xgroup|createconsumer', 'xprefixset'])
 
 /** Why this write command of a client is refused; undefined when it may run. */
-export function diskRefusal(durability: Durability, row: TableRow, request: Request): string | undefined {
-  const refusal = refusalOf(durability, row, requestBytes(request))
-  return refusal === undefined || SETUP_COMMANDS.has(row.name) ? undefined : refusal
+export function diskRefusal(durability: Durability, command: CommandEntry, request: Request): string | undefined {
+  const refusal = refusalOf(durability, command, requestBytes(request))
+  return refusal === undefined || SETUP_COMMANDS.has(command.name) ? undefined : refusal
 }
 
 /** A transaction runs whole or not at all. */
 export function transactionDiskRefusal(durability: Durability, queue: TransactionQueue): string | undefined {
-  for (const { row } of queue.commands) {
-    const refusal = refusalOf(durability, row, queue.bytes)
+  for (const { command } of queue.commands) {
+    const refusal = refusalOf(durability, command, queue.bytes)
     if (refusal !== undefined) return refusal
   }
   return undefined
 }
 
-function refusalOf(durability: Durability, row: TableRow, bytes: number): string | undefined {
+function refusalOf(durability: Durability, command: CommandEntry, bytes: number): string | undefined {
   const refusal = durability.growthRefusal?.(bytes)
   if (refusal === undefined) return undefined
-  const refused = CONSUMER_COMMANDS.has(row.name) ? durability.headroom?.overdrawn : (row.flags & Flag.DenyOom) !== 0
+  const refused = CONSUMER_COMMANDS.has(command.name)
+    ? durability.headroom?.overdrawn
+    : (command.flags & Flag.DenyOom) !== 0
   return refused ? refusal : undefined
 }
 
@@ -51,8 +53,8 @@ export class ScriptDiskAdmission {
   script: object = this
   readonly #growing = new WeakSet<object>()
 
-  refusal(durability: Durability, row: TableRow, request: Request, hasWritten: boolean): string | undefined {
-    const refusal = refusalOf(durability, row, requestBytes(request))
+  refusal(durability: Durability, command: CommandEntry, request: Request, hasWritten: boolean): string | undefined {
+    const refusal = refusalOf(durability, command, requestBytes(request))
     if (hasWritten) {
       if (refusal !== undefined) this.#growing.add(this.script)
       return undefined

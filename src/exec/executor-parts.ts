@@ -40,8 +40,8 @@ export interface ExecutorParts {
   streamTimeoutMs(): number
   /** That happened. */
   stalled(session: ClientSession): void
-  /** A damaged piece of data was met: notes it and gives the text of the reply. */
-  damaged(error: CorruptionError, doing: string, request: Request): string
+  /** A corrupt piece of data was met: notes it and gives the text of the reply. */
+  corrupt(error: CorruptionError, doing: string, request: Request): string
   /** A write has failed in the middle, and its key was quarantined. */
   fenced?(database: number, key: string, error: CorruptionError): void
 }

@@ -3,7 +3,7 @@
 
 import type { Server } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
-import type { CommandTable, TableRow } from '../commands/table/table.js'
+import type { CommandTable, CommandEntry } from '../commands/table/table.js'
 import type { LargeRequest } from '../resp/large-request.js'
 import type { Request } from '../resp/request.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
@@ -27,12 +27,12 @@ import type { ClientSession, SessionHost } from './clients/session.js'
 import type { ServerStats } from '../metrics/stats.js'
 import { Tick } from './tick.js'
 import { Tracking } from './clients/tracking.js'
-import { TurnShares } from './scheduler/turn-shares.js'
+import { Scheduler } from './scheduler/scheduler.js'
 import { closeIfHttp } from './clients/http-guard.js'
 import { onlyReads } from './failures.js'
 
 /** A reply beyond it is held against the output limits when its command ends; shorter ones when they leave. */
-const OUTPUT_LOOK_BYTES = 16_384
+const OUTPUT_CHECK_BYTES = 16_384
 const COMMANDS_PER_BUDGET_CHECK = 32
 
 export class Executor implements SessionHost, AdmissionState {
@@ -42,7 +42,7 @@ export class Executor implements SessionHost, AdmissionState {
   readonly deadlines: Deadlines
   readonly pause: Pause
   readonly tick: Tick
-  readonly shares: TurnShares
+  readonly scheduler: Scheduler
   readonly pubsub = new PubSub()
   readonly busyClients: BusyClients
   readonly monitors: Monitors
@@ -66,7 +66,7 @@ export class Executor implements SessionHost, AdmissionState {
   readonly #clientMemory: ClientMemory
   readonly #large: LargeRequests
   readonly #lookahead: Lookahead
-  readonly #execRow: TableRow | undefined
+  readonly #execRow: CommandEntry | undefined
   #untilBudgetCheck = COMMANDS_PER_BUDGET_CHECK
 
   constructor(parts: ExecutorParts) {
@@ -81,13 +81,13 @@ export class Executor implements SessionHost, AdmissionState {
     this.deadlines = new Deadlines(() => parts.clock.monotonicUs() / 1000)
     this.pause = new Pause(this.deadlines, () => this.releasePostponed())
     this.tracking = new Tracking(parts)
-    this.shares = new TurnShares(parts.clock, () => this.tick.endIfDue())
+    this.scheduler = new Scheduler(parts.clock, () => this.tick.endIfDue())
     this.streams = new ReplyStreams({
       streamTimeoutMs: parts.streamTimeoutMs,
-      damaged: parts.damaged,
+      corrupt: parts.corrupt,
       panic: parts.panic,
       stalled: parts.stalled,
-      shares: this.shares,
+      scheduler: this.scheduler,
       deadlines: this.deadlines,
       streamed: session => this.#streamed(session),
     })
@@ -96,7 +96,7 @@ export class Executor implements SessionHost, AdmissionState {
       parts.commit,
       sessions => {
         this.tracking.endTick()
-        this.shares.pace.served(sessions)
+        this.scheduler.throttle.served(sessions)
       },
       () => parts.server.durability.synced(),
     )
@@ -137,7 +137,7 @@ export class Executor implements SessionHost, AdmissionState {
     if (session.replyMode === 'skip-next') session.replyMode = 'skip'
     session.endSpeaking()
     if (this.tracking.active) this.tracking.leave(session, request)
-    if (session.reply.position > OUTPUT_LOOK_BYTES) this.#parts.outputLimits.check(session, this.#clock.nowMs)
+    if (session.reply.position > OUTPUT_CHECK_BYTES) this.#parts.outputLimits.check(session, this.#clock.nowMs)
     this.noteMemory(session)
   }
 
@@ -153,7 +153,7 @@ export class Executor implements SessionHost, AdmissionState {
 
   /** CLIENT REPLY OFF and SKIP: the command runs, what it wrote is taken back. */
   #admitQuietly(session: ClientSession, request: Request): void {
-    session.speaking = true
+    session.isWritingReply = true
     const position = session.reply.position
     const before = session.replyMode
     this.#admit(session, request)
@@ -165,57 +165,58 @@ export class Executor implements SessionHost, AdmissionState {
   }
 
   #admit(session: ClientSession, request: Request): void {
-    const row = this.table.lookup(request)
-    if (row !== undefined && this.admission.admitsAtOnce(session, row, request)) this.#run(session, row, request)
-    else this.#admitChecked(session, row, request)
+    const command = this.table.lookup(request)
+    if (command !== undefined && this.admission.admitsAtOnce(session, command, request))
+      this.#run(session, command, request)
+    else this.#admitChecked(session, command, request)
   }
 
-  #run(session: ClientSession, row: TableRow, request: Request): void {
-    if (!this.runner.cold.yields(session, row, request)) this.runner.run(session, row, request)
+  #run(session: ClientSession, command: CommandEntry, request: Request): void {
+    if (!this.runner.cold.yields(session, command, request)) this.runner.run(session, command, request)
   }
 
-  #admitChecked(session: ClientSession, row: TableRow | undefined, request: Request): void {
-    if (row === undefined || (row.flags & Flag.Internal) !== 0) {
+  #admitChecked(session: ClientSession, command: CommandEntry | undefined, request: Request): void {
+    if (command === undefined || (command.flags & Flag.Internal) !== 0) {
       if (closeIfHttp(this.#parts.server, session, request)) return
       this.refuse(session, undefined, this.table.unknownText(request))
       return
     }
-    const refusal = this.admission.refusal(session, row, request)
-    if (refusal !== undefined) return this.refuse(session, row, refusal)
-    if (this.mustWait(session, row, request)) {
-      session.lastCommand = row.name
+    const refusal = this.admission.refusal(session, command, request)
+    if (refusal !== undefined) return this.refuse(session, command, refusal)
+    if (this.mustWait(session, command, request)) {
+      session.lastCommand = command.name
       session.postponed = request.detach()
       return
     }
-    if (session.multi !== undefined && !row.unqueued) {
-      const refused = session.multi.add(row, request, this.admission.flagsOf(row, request))
-      if (refused !== undefined) return this.refuse(session, row, refused)
-      session.lastCommand = row.name
+    if (session.multi !== undefined && !command.unqueued) {
+      const refused = session.multi.add(command, request, this.admission.flagsOf(command, request))
+      if (refused !== undefined) return this.refuse(session, command, refused)
+      session.lastCommand = command.name
       session.reply.status('QUEUED')
       return
     }
-    this.#run(session, row, request)
+    this.#run(session, command, request)
   }
 
   executeLarge(session: ClientSession, request: LargeRequest): void {
     this.#large.execute(session, request)
   }
 
-  mustWait(session: ClientSession, row: TableRow, request: Request): boolean {
-    return this.admission.mustWait(session, row, request) || this.tick.gate?.admit(session, row) === false
+  mustWait(session: ClientSession, command: CommandEntry, request: Request): boolean {
+    return this.admission.mustWait(session, command, request) || this.tick.gate?.admit(session, command) === false
   }
 
   /** For a client that is heard in the middle of a script. */
-  refusal(session: ClientSession, row: TableRow, request: Request): string | undefined {
-    return this.admission.refusal(session, row, request)
+  refusal(session: ClientSession, command: CommandEntry, request: Request): string | undefined {
+    return this.admission.refusal(session, command, request)
   }
 
-  refuse(session: ClientSession, row: TableRow | undefined, text: string): void {
-    session.lastCommand = row?.name ?? 'NULL'
-    if (row !== undefined) this.#stats.of(row.index, row.name).rejectedCalls++
+  refuse(session: ClientSession, command: CommandEntry | undefined, text: string): void {
+    session.lastCommand = command?.name ?? 'NULL'
+    if (command !== undefined) this.#stats.of(command.index, command.name).rejectedCalls++
     const multi = session.multi
     if (multi !== undefined) multi.aborted = true
-    if (row !== undefined && row === this.#execRow) {
+    if (command !== undefined && command === this.#execRow) {
       this.runner.transactions.forget(session)
       // Cluster clients act on these, so they are not wrapped.
       if (/^(MOVED|CROSSSLOT|CLUSTERDOWN) /.test(text)) return session.reply.error(text)
@@ -263,7 +264,7 @@ export class Executor implements SessionHost, AdmissionState {
   }
 
   isReading(session: ClientSession): boolean {
-    const isSpeaking = session.isScript || (session.speaking && session.streaming === undefined)
+    const isSpeaking = session.isScript || (session.isWritingReply && session.streaming === undefined)
     return this.runner.running && isSpeaking && onlyReads(this.table, session.lastCommand)
   }
 

@@ -18,9 +18,9 @@ export interface FailureHost {
 
 export class Failures {
   readonly #host: FailureHost
-  readonly #parts: Pick<ExecutorParts, 'table' | 'stats' | 'damaged' | 'panic'>
+  readonly #parts: Pick<ExecutorParts, 'table' | 'stats' | 'corrupt' | 'panic'>
 
-  constructor(host: FailureHost, parts: Pick<ExecutorParts, 'table' | 'stats' | 'damaged' | 'panic'>) {
+  constructor(host: FailureHost, parts: Pick<ExecutorParts, 'table' | 'stats' | 'corrupt' | 'panic'>) {
     this.#host = host
     this.#parts = parts
   }
@@ -43,7 +43,7 @@ export class Failures {
     if (error instanceof ReplyError) return error.message
     if (error instanceof CorruptionError) {
       this.#parts.stats.unexpectedErrorReplies++
-      return this.#parts.damaged(error, doing, request)
+      return this.#parts.corrupt(error, doing, request)
     }
     // In the middle of a change the rest of it would be missing, and nothing can take back what was done.
     const unchanged = this.#host.keyspace.rows.misses.armed || onlyReads(this.#parts.table, doing)

@@ -2,7 +2,7 @@
 // existing keys still run.
 
 import { Flag } from '../commands/table/spec.js'
-import type { TableRow } from '../commands/table/table.js'
+import type { CommandEntry } from '../commands/table/table.js'
 import { KEY_BYTES_MAX } from '../keyspace/key-directory.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import type { Request } from '../resp/request.js'
@@ -25,11 +25,11 @@ export function fitsDirectory({ directoryMemory }: Keyspace, { from, to, argc }:
 export function newKeyRefusal(
   keyspace: Keyspace,
   database: number,
-  row: TableRow,
+  command: CommandEntry,
   request: Request,
 ): string | undefined {
   if (request.large === undefined && fitsDirectory(keyspace, request)) return undefined
-  return refusalOf(keyspace, newKeyBytes(keyspace, database, row, request))
+  return refusalOf(keyspace, newKeyBytes(keyspace, database, command, request))
 }
 
 /** A transaction runs whole or not at all. */
@@ -43,8 +43,8 @@ export function transactionNewKeyRefusal(
   if (keyspace.directoryMemory.hasRoomFor(upperBound)) return undefined
   let bytes = 0
   let selected = database
-  for (const { row, request } of queue.commands) {
-    if (row.name !== 'select') bytes += newKeyBytes(keyspace, selected, row, request)
+  for (const { command, request } of queue.commands) {
+    if (command.name !== 'select') bytes += newKeyBytes(keyspace, selected, command, request)
     else if (keyspace.hasDatabase(Number(request.text(1)))) selected = Number(request.text(1))
   }
   return refusalOf(keyspace, bytes)
@@ -54,10 +54,10 @@ function refusalOf(keyspace: Keyspace, bytes: number): string | undefined {
   return bytes === 0 || keyspace.directoryMemory.hasRoomFor(bytes) ? undefined : NO_ROOM_FOR_KEYS
 }
 
-function newKeyBytes(keyspace: Keyspace, database: number, row: TableRow, request: Request): number {
-  if ((row.flags & Flag.DenyOom) === 0 && !OTHER_CREATORS.has(row.name)) return 0
+function newKeyBytes(keyspace: Keyspace, database: number, command: CommandEntry, request: Request): number {
+  if ((command.flags & Flag.DenyOom) === 0 && !OTHER_CREATORS.has(command.name)) return 0
   let bytes = 0
-  for (const key of namedKeys(row, request, database)) {
+  for (const key of namedKeys(command, request, database)) {
     if (!key.written || !keyspace.hasDatabase(key.database)) continue
     if (keyspace.database(key.database).info(key.name) === undefined) bytes += KEY_BYTES_MAX + key.name.length
   }
@@ -76,17 +76,19 @@ export class ScriptKeyAdmission {
   refusal(
     keyspace: Keyspace,
     database: number,
-    row: TableRow,
+    command: CommandEntry,
     request: Request,
     hasWritten: boolean,
   ): string | undefined {
-    const refusal = newKeyRefusal(keyspace, database, row, request)
+    const refusal = newKeyRefusal(keyspace, database, command, request)
     const { overdraftBytes } = keyspace.directoryMemory
     if (!hasWritten) {
       return overdraftBytes > OVERDRAFT_BYTES_MAX / 2 && this.#creators.has(this.script) ? NO_ROOM_FOR_KEYS : refusal
     }
     if (refusal === undefined) return undefined
     this.#creators.add(this.script)
-    return overdraftBytes + newKeyBytes(keyspace, database, row, request) > OVERDRAFT_BYTES_MAX ? refusal : undefined
+    return overdraftBytes + newKeyBytes(keyspace, database, command, request) > OVERDRAFT_BYTES_MAX
+      ? refusal
+      : undefined
   }
 }

@@ -4,13 +4,13 @@
 import { isAllocationFailure } from '../base/allocation.js'
 import { replyErrors } from '../base/errors.js'
 import { entriesFit } from '../base/working-memory.js'
-import type { TableRow } from '../commands/table/table.js'
+import type { CommandEntry } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
 import { Flag } from '../commands/table/spec.js'
 import { EFFECTS_BYTES_MAX, EFFECTS_TOO_LARGE } from '../storage/wal/journal-record.js'
 
 export interface QueuedCommand {
-  readonly row: TableRow
+  readonly command: CommandEntry
   readonly request: Request
 }
 
@@ -30,9 +30,9 @@ export class TransactionQueue {
    * @param flags those of the row, or of the script that it runs
    * @returns why it cannot be queued; undefined when it is
    */
-  add(row: TableRow, request: Request, flags = row.flags): string | undefined {
+  add(command: CommandEntry, request: Request, flags = command.flags): string | undefined {
     if (!entriesFit(this.commands.length, 1)) return replyErrors.noMemory
-    if ((row.flags & Flag.Write) !== 0) this.#effectBytes += request.to - request.from + 64
+    if ((command.flags & Flag.Write) !== 0) this.#effectBytes += request.to - request.from + 64
     if (this.#effectBytes > EFFECTS_BYTES_MAX) return EFFECTS_TOO_LARGE
     let copy: Request
     try {
@@ -41,7 +41,7 @@ export class TransactionQueue {
       if (isAllocationFailure(error)) return replyErrors.noMemory
       throw error
     }
-    this.commands.push({ row, request: copy })
+    this.commands.push({ command, request: copy })
     this.flags |= flags
     this.bytes += copy.to - copy.from
     return undefined

@@ -1,7 +1,7 @@
 // The keys that a command names, each with its database, and which of them it may change.
 
 import { keysOf } from '../commands/table/table.js'
-import type { TableRow } from '../commands/table/table.js'
+import type { CommandEntry } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
 
 export interface NamedKey {
@@ -13,8 +13,8 @@ export interface NamedKey {
 }
 
 /** @param database the selected one */
-export function namedKeys(row: TableRow, request: Request, database: number): NamedKey[] {
-  const specs = row.spec.keys
+export function namedKeys(command: CommandEntry, request: Request, database: number): NamedKey[] {
+  const specs = command.spec.keys
   // XREADGROUP says of its keys that it only reads them, as in Redis.
   const allRead = specs.every(({ flags }) => flags.includes('RO'))
   const keys = specs.flatMap(spec =>
@@ -25,8 +25,8 @@ export function namedKeys(row: TableRow, request: Request, database: number): Na
     })),
   )
   // Key specifications know nothing of other databases.
-  if (row.name === 'move') keys.push({ ...keys[0], database: Number(request.text(2)) })
-  for (let i = 4; row.name === 'copy' && i < request.argc; i++) {
+  if (command.name === 'move') keys.push({ ...keys[0], database: Number(request.text(2)) })
+  for (let i = 4; command.name === 'copy' && i < request.argc; i++) {
     if (request.is(i - 1, 'DB')) keys[1].database = Number(request.text(i))
   }
   return keys

@@ -3,7 +3,7 @@
 
 import { CorruptionError } from '../base/errors.js'
 import { Flag } from '../commands/table/spec.js'
-import type { TableRow } from '../commands/table/table.js'
+import type { CommandEntry } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
 import { QUARANTINED } from '../keyspace/key-entry.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
@@ -13,29 +13,34 @@ import { namedKeys } from './named-keys.js'
 const REMOVALS = new Set(['del', 'unlink'])
 
 /** Whether the command would go by a key in quarantine. */
-export function meetsQuarantine(keyspace: Keyspace, row: TableRow, request: Request, database: number): boolean {
-  if (!keyspace.hasQuarantined || REMOVALS.has(row.name)) return false
-  return namedKeys(row, request, database).some(
+export function meetsQuarantine(
+  keyspace: Keyspace,
+  command: CommandEntry,
+  request: Request,
+  database: number,
+): boolean {
+  if (!keyspace.hasQuarantined || REMOVALS.has(command.name)) return false
+  return namedKeys(command, request, database).some(
     key => keyspace.hasDatabase(key.database) && keyspace.database(key.database).held(key.name)?.quarantined,
   )
 }
 
 /** @throws CorruptionError when meetsQuarantine() */
-export function refuseQuarantined(keyspace: Keyspace, row: TableRow, request: Request, database: number): void {
-  if (meetsQuarantine(keyspace, row, request, database)) throw new CorruptionError(QUARANTINED)
+export function refuseQuarantined(keyspace: Keyspace, command: CommandEntry, request: Request, database: number): void {
+  if (meetsQuarantine(keyspace, command, request, database)) throw new CorruptionError(QUARANTINED)
 }
 
 /** After a command has failed with `error`: as Database.fenceIfTorn(), for all keys that the command may write. */
 export function fenceIfTorn(
   keyspace: Keyspace,
   error: unknown,
-  row: TableRow,
+  command: CommandEntry,
   request: Request,
   database: number,
 ): void {
   const { misses } = keyspace.rows
-  if (!(error instanceof CorruptionError) || !misses.hasUnjournaled || (row.flags & Flag.Write) === 0) return
-  for (const key of namedKeys(row, request, database)) {
+  if (!(error instanceof CorruptionError) || !misses.hasUnjournaled || (command.flags & Flag.Write) === 0) return
+  for (const key of namedKeys(command, request, database)) {
     if (key.written && keyspace.hasDatabase(key.database)) keyspace.database(key.database).fence(key.name, error)
   }
   misses.journaled()

@@ -42,7 +42,7 @@ export class Removals {
     this.#stats.expiredFields += fields.length
     const { context, running } = this.#host
     context.sideEffect(db.index, ['HDEL', key, ...fields])
-    context.touchedByNobody(key, db)
+    context.signalModifiedByServer(key, db)
     context.notify('h', 'hexpired', key, db, fields)
     if (emptied) context.notify('g', 'del', key, db)
     if (!running) context.closeRecord()
@@ -54,7 +54,7 @@ export class Removals {
     const { context } = this.#host
     db.remove(key)
     context.sideEffect(db.index, [how, key])
-    context.touchedByNobody(key, db)
+    context.signalModifiedByServer(key, db)
     context.notify('e', 'evicted', key, db)
   }
 }

@@ -1,7 +1,7 @@
 // Puts long arguments together again whose bytes the journal has in parts, see commands/staged.
 // Neighbour: large-requests, which writes them.
 
-import { PIECE_BYTES } from '../base/allocation.js'
+import { CHUNK_BYTES } from '../base/allocation.js'
 import { assert } from '../base/assert.js'
 import type { BulkValue } from '../base/bulk.js'
 import { STAGED_COMMAND } from '../commands/server/staged.js'
@@ -18,16 +18,17 @@ import type { EffectArgument } from '../storage/wal/effects.js'
  */
 export function journaledForm(
   given: readonly (EffectArgument | LargeArgument)[],
-  cuts: number | undefined,
+  snapshots: number | undefined,
 ): BulkValue[] {
   const args = given.flat().filter(isWhole)
   const marks: { mark: StagedMark; index: number }[] = []
   args.forEach((arg, index) => {
-    if (arg instanceof LargeArgument && arg.staged !== undefined && arg.staged.cuts === cuts) {
+    if (arg instanceof LargeArgument && arg.staged !== undefined && arg.staged.snapshots === snapshots) {
       marks.push({ mark: arg.staged, index })
     }
   })
-  const left = (arg: LargeArgument) => (arg.staged !== undefined && arg.staged.cuts === cuts ? '' : arg.whole())
+  const left = (arg: LargeArgument) =>
+    arg.staged !== undefined && arg.staged.snapshots === snapshots ? '' : arg.whole()
   const own = args.map(arg => (arg instanceof LargeArgument ? left(arg) : arg))
   if (marks.length === 0) return own
   return [STAGED_COMMAND, marks.length, ...marks.flatMap(({ mark, index }) => [mark.id, index]), ...own]
@@ -45,24 +46,24 @@ export function argumentsOf(request: Request): (Buffer | LargeArgument)[] {
 }
 
 export class StagedArguments {
-  readonly #pieces = new Map<number, Buffer[]>()
+  readonly #chunks = new Map<number, Buffer[]>()
 
   get ids(): number[] {
-    return [...this.#pieces.keys()]
+    return [...this.#chunks.keys()]
   }
 
   discard(id: number): void {
-    this.#pieces.delete(id)
+    this.#chunks.delete(id)
   }
 
   /** STAGE. False when what came before is missing. */
   take(request: Request): boolean {
     const [id, first] = [Number(request.text(1)), Number(request.text(2))]
     // A number may have been used before a start, for something that was never referred to.
-    if (first === 0) this.#pieces.set(id, [])
-    const pieces = this.#pieces.get(id)
-    if (pieces === undefined || pieces.length !== first) return false
-    for (let i = 3; i < request.argc; i++) pieces.push(request.copy(i))
+    if (first === 0) this.#chunks.set(id, [])
+    const chunks = this.#chunks.get(id)
+    if (chunks === undefined || chunks.length !== first) return false
+    for (let i = 3; i < request.argc; i++) chunks.push(request.copy(i))
     return true
   }
 
@@ -74,21 +75,21 @@ export class StagedArguments {
     const large = new Map<number, LargeArgument>()
     for (let i = 0; i < count; i++) {
       const id = Number(request.text(2 + 2 * i))
-      const pieces = this.#pieces.get(id)
+      const chunks = this.#chunks.get(id)
       const index = Number(request.text(3 + 2 * i))
-      if (pieces === undefined || !(index < request.argc - from)) return undefined
-      this.#pieces.delete(id)
-      large.set(index, joined(pieces))
+      if (chunks === undefined || !(index < request.argc - from)) return undefined
+      this.#chunks.delete(id)
+      large.set(index, joined(chunks))
     }
     const own = Array.from({ length: request.argc - from }, (_, i) => request.bytes(from + i))
     return new LargeRequest(requestOf(own), large)
   }
 }
 
-function joined(pieces: readonly Buffer[]): LargeArgument {
-  const length = (pieces.length - 1) * PIECE_BYTES + pieces[pieces.length - 1].length
+function joined(chunks: readonly Buffer[]): LargeArgument {
+  const length = (chunks.length - 1) * CHUNK_BYTES + chunks[chunks.length - 1].length
   const argument = new LargeArgument(length)
-  argument.pieces.push(...pieces)
+  argument.chunks.push(...chunks)
   argument.received = length
   return argument
 }

@@ -118,7 +118,7 @@ export class Tick {
     const untilUs = this.#clock.monotonicUs() + RESUMING_US
     let done = 0
     while (done < resumable.length && (done < RESUMED_AT_ONCE || this.#clock.monotonicUs() < untilUs)) {
-      resumable[done++].goOn()
+      resumable[done++].resume()
     }
     resumable.splice(0, done)
   }

@@ -6,7 +6,7 @@ import { requireEntries } from '../base/working-memory.js'
 import { Denied } from '../commands/acl/acl-selector.js'
 import type { Transaction } from '../commands/table/context.js'
 import type { Stats } from '../commands/table/server.js'
-import type { TableRow } from '../commands/table/table.js'
+import type { CommandEntry } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import type { Admission } from './admission.js'
@@ -21,7 +21,7 @@ export interface TransactionHost {
   readonly keyspace: Keyspace
   readonly watched: WatchedKeys
   /** Runs one command inside the running one and writes its reply. */
-  callInside(row: TableRow, session: ClientSession, request: Request): void
+  callInside(command: CommandEntry, session: ClientSession, request: Request): void
 }
 
 export const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
@@ -105,7 +105,7 @@ export class Transactions implements Transaction {
     context.mayBlock = false
     for (const queued of multi.commands) {
       if (session.reply.exhaustsMemory()) session.reply.error(replyErrors.noMemory)
-      else if (this.#mayStillRun(queued, session)) this.#host.callInside(queued.row, session, queued.request)
+      else if (this.#mayStillRun(queued, session)) this.#host.callInside(queued.command, session, queued.request)
     }
     context.leaveGroup()
     // Commands inside may have failed; EXEC has not.
@@ -120,8 +120,8 @@ export class Transactions implements Transaction {
   }
 
   /** The user's rules may have changed since the command was queued; then it is answered with an error. */
-  #mayStillRun({ row, request }: QueuedCommand, session: ClientSession): boolean {
-    const denial = this.#admission.denial(session, row, request, 'multi')
+  #mayStillRun({ command, request }: QueuedCommand, session: ClientSession): boolean {
+    const denial = this.#admission.denial(session, command, request, 'multi')
     if (denial === undefined) return true
     session.reply.error(`${RULES_CHANGED}${DENIED_AT_EXEC[denial.reason]}`)
     return false

@@ -18,7 +18,7 @@ import type { StoredBlock } from '../storage/packed/stored-blocks.js'
 import type { ReadRows } from '../storage/read-rows.js'
 import { Table } from '../storage/row.js'
 import { TimerIndex } from '../types/stream/policy/timer-index.js'
-import { PrefixBook } from '../types/stream/prefix/prefix-book.js'
+import { PrefixRegistry } from '../types/stream/prefix/prefix-registry.js'
 import { typeByCode } from '../types/types.js'
 
 export interface Finding {
@@ -44,8 +44,8 @@ export class KeyCheck {
   /** Whether the values of flushed and unlinked keys are read too. */
   readsDropped = true
   readonly #rows: ReadRows
-  #databaseOf: (slot: number) => number | undefined = slot => slot
-  #deadSlots = new Set<number>()
+  #databaseOf: (generation: number) => number | undefined = generation => generation
+  #deadGenerations = new Set<number>()
   #place = NOWHERE
 
   /** @param onPage called after each page that was read */
@@ -66,14 +66,14 @@ export class KeyCheck {
       const map = new DatabaseMap(this.#rows, 0)
       map.load(0)
       this.#databaseOf = map.reverseLookup()
-      this.#deadSlots = new Set(map.deadSlots)
+      this.#deadGenerations = new Set(map.deadGenerations)
     })
   }
 
   position(): StorePosition {
     let position = EMPTY_POSITION
     this.inspection.attempt(() => {
-      const row = this.#rows.read(Table.Meta, POSITION_KEY)
+      const row = this.#rows.read(Table.Server, POSITION_KEY)
       if (row !== undefined) position = decodePosition(row)
     })
     return position
@@ -82,26 +82,26 @@ export class KeyCheck {
   librariesAndTimers(): void {
     this.inspection.attempt(() => new Libraries(this.#rows).load())
     new TimerIndex(this.#rows).check(this.inspection)
-    new PrefixBook(this.#rows).check(this.inspection)
+    new PrefixRegistry(this.#rows).check(this.inspection)
   }
 
   /** @param key one that the directory lists */
   key(key: Buffer): void {
     const { inspection } = this
-    const slot = key.length >= DIRECTORY_KEY.NAME ? key.readUInt32BE(DIRECTORY_KEY.SLOT) : -1
-    const database = this.#databaseOf(slot)
+    const generation = key.length >= DIRECTORY_KEY.NAME ? key.readUInt32BE(DIRECTORY_KEY.GENERATION) : -1
+    const database = this.#databaseOf(generation)
     this.#place = { database, key: nameIn(key), directoryKey: key }
     inspection.attempt(() => {
       const value = this.#rows.read(Table.Directory, key)
       if (value === undefined) throw new CorruptionError('the directory lists it, and a search does not find it')
       const row = decodeDirectoryRow(key, value)
       this.#place = { database, key: row.name, directoryKey: key }
-      if (!encodeDirectoryKey(slot, row.name).equals(key)) inspection.found('the directory row has another name')
-      if (database === undefined && !this.#deadSlots.has(slot)) {
-        inspection.found(`the directory row is of slot ${slot}, which no database has`)
+      if (!encodeDirectoryKey(generation, row.name).equals(key)) inspection.found('the directory row has another name')
+      if (database === undefined && !this.#deadGenerations.has(generation)) {
+        inspection.found(`the directory row is of slot ${generation}, which no database has`)
       }
       if (row.quarantined && database !== undefined) inspection.found(QUARANTINED)
-      inspection.beingDropped = this.#deadSlots.has(slot)
+      inspection.beingDropped = this.#deadGenerations.has(generation)
       if (row.objectId === PACKED && !row.quarantined) inspection.found('the directory row names no object')
       if (row.objectId !== PACKED && (this.readsDropped || !inspection.beingDropped)) this.#value(row)
     }, '; the key is lost')
@@ -141,13 +141,13 @@ export class KeyCheck {
 
   #packedKey(block: StoredBlock, keys: KeyListReader): void {
     const { inspection } = this
-    const { slot, index } = keys
-    const database = this.#databaseOf(slot)
-    inspection.beingDropped = this.#deadSlots.has(slot)
+    const { generation, index } = keys
+    const database = this.#databaseOf(generation)
+    inspection.beingDropped = this.#deadGenerations.has(generation)
     if (inspection.beingDropped && !this.readsDropped) return
     this.#place = { database, key: keys.name, directoryKey: undefined, record: { block: block.number, index } }
     if (database === undefined && !inspection.beingDropped)
-      inspection.found(`it is of slot ${slot}, which no database has`)
+      inspection.found(`it is of slot ${generation}, which no database has`)
     inspection.attempt(() => packedValueOf(this.#rows, block, keys)().check(inspection), '; the key is lost')
     this.#place = NOWHERE
   }

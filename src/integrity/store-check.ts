@@ -140,13 +140,13 @@ class StoreCheck {
       if (objects[i] === objects[i - 1]) this.#inspection.found(`object ${objects[i]} belongs to two keys`)
     }
     const retired = this.#retired
-    for (const key of this.#environment.keys(Table.Retired)) retired.push(getU48(key, 0))
+    for (const key of this.#environment.keys(Table.PendingDeletions)) retired.push(getU48(key, 0))
     const unallocated = new Set<number>()
     for (const ids of [objects, this.#inspection.trees.keys(), retired]) {
       for (const id of ids) if (id >= nextId) unallocated.add(id)
     }
     const known = (id: number) => has(objects, id) || has(retired, id)
-    for (const table of [Table.Heads, Table.Parts]) {
+    for (const table of [Table.Metadata, Table.Parts]) {
       for (const [id, rows] of this.#rowsById(table)) {
         if (id >= nextId) unallocated.add(id)
         if (!known(id)) this.#waste.push(`${rows} rows of object ${id}, which belongs to no key`)

@@ -98,9 +98,9 @@ export class StoreWalk {
     const progress = new ValueProgress()
     return () => {
       const check = this.#newCheck()
-      for (const key of this.#keysAfter(Table.Meta, undefined, Infinity)) {
-        if (this.#host.environment.read(Table.Meta, key) !== undefined) continue
-        throw new CorruptionError(`The ${rowName(Table.Meta, key)} is listed, and a search does not find it.`)
+      for (const key of this.#keysAfter(Table.Server, undefined, Infinity)) {
+        if (this.#host.environment.read(Table.Server, key) !== undefined) continue
+        throw new CorruptionError(`The ${rowName(Table.Server, key)} is listed, and a search does not find it.`)
       }
       check.position()
       check.inspection.portion = progress.begin(this.#host.isStatic ? Infinity : this.#pagesPerStep)

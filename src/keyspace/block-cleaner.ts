@@ -1,7 +1,7 @@
 // Reclaims the space of dead records: it marks the live records of sparse blocks dirty, so that the next checkpoint
 // moves them and deletes the blocks. It needs no state of its own in the store, and a crash only undoes its last round.
 
-import { CorruptionError, unlessDamaged } from '../base/errors.js'
+import { CorruptionError, unlessCorrupt } from '../base/errors.js'
 import { MovedRun, RUN_OBJECT_BYTES } from '../storage/deltas/run-row.js'
 import { blockKey } from '../storage/packed/block-format.js'
 import type { PackedStore } from '../storage/packed/packed-store.js'
@@ -10,7 +10,7 @@ import type { RowRef } from '../storage/cache/page-misses.js'
 import { Table } from '../storage/row.js'
 import { hashBytes } from './key-hash.js'
 import { Mark, NO_RECORD } from './key-records.js'
-import type { SlotContext } from './slot.js'
+import type { GenerationContext } from './generation.js'
 
 /** Dead records may take this share of the live ones, and so many bytes more. */
 export interface GarbageLimit {
@@ -28,21 +28,21 @@ const BLOCKS_PER_FETCH = 32
 const TARGET_SHARE = 0.85
 
 export class BlockCleaner {
-  readonly #context: SlotContext
+  readonly #context: GenerationContext
   readonly #store: PackedStore
   /** Serials of blocks with a live record that cannot be read. They stay until their keys are deleted. */
   readonly #stuck = new Set<number>()
 
-  constructor(context: SlotContext, store: PackedStore) {
+  constructor(context: GenerationContext, store: PackedStore) {
     this.#context = context
     this.#store = store
   }
 
   /** The blocks to clean now, whose live records take about `bytesMax` at most, and whether that is too few. */
   choose({ share, bytes }: GarbageLimit, bytesMax: number): { blocks: SparseBlock[]; isPartial: boolean } {
-    const { table, dirtyBytes, cutBytes } = this.#store
+    const { table, dirtyBytes, snapshotBytes } = this.#store
     // Dirty records are live too, although their stored copies are not.
-    const allowed = (table.liveWeight + dirtyBytes + cutBytes) * share + bytes
+    const allowed = (table.liveWeight + dirtyBytes + snapshotBytes) * share + bytes
     let excess = table.weight - table.liveWeight - allowed
     if (excess <= 0) return { blocks: [], isPartial: false }
     excess += allowed * (1 - TARGET_SHARE)
@@ -90,7 +90,7 @@ export class BlockCleaner {
     if (!table.has(number) || table.groupOf(number).serialOf(number) !== serial) return
     const block = new StoredBlock(this.#context.rows, number, table.groupOf(number))
     const move = (): boolean => (block.hasRuns ? this.#moveRuns(block) : this.#moveRecords(block))
-    if (!unlessDamaged(move, false)) this.#stuck.add(serial)
+    if (!unlessCorrupt(move, false)) this.#stuck.add(serial)
   }
 
   /** False if some could not be read. */
@@ -99,11 +99,11 @@ export class BlockCleaner {
     const keys = block.keys()
     while (block.nextLive(keys)) {
       const { bytes, nameAt, nameBytes, serial, place, storedBytes } = keys
-      const changes = unlessDamaged(() => block.record(place, storedBytes), undefined)
+      const changes = unlessCorrupt(() => block.record(place, storedBytes), undefined)
       if (changes === undefined) isWhole = false
       else {
         const old = { block: block.number, serial, place, storedBytes }
-        this.#context.rows.touch(new MovedRun(bytes.subarray(nameAt, nameAt + nameBytes), changes, old))
+        this.#context.rows.markDirty(new MovedRun(bytes.subarray(nameAt, nameAt + nameBytes), changes, old))
         this.#store.deltas.hold(changes.length + RUN_OBJECT_BYTES)
       }
     }
@@ -116,13 +116,14 @@ export class BlockCleaner {
     const keys = block.keys()
     while (block.nextLive(keys)) {
       const { bytes, nameAt, nameBytes, place, storedBytes } = keys
-      const slot = this.#context.slots.get(keys.slot)
-      const ref = slot?.directory.findBytes(hashBytes(bytes, nameAt, nameBytes), bytes, nameAt, nameBytes) ?? NO_RECORD
-      if (slot === undefined || ref === NO_RECORD || !slot.directory.records.has(ref, Mark.Packed)) continue
-      const stored = slot.packed.storedPlaceOf(ref)
+      const generation = this.#context.generations.get(keys.generation)
+      const ref =
+        generation?.directory.findBytes(hashBytes(bytes, nameAt, nameBytes), bytes, nameAt, nameBytes) ?? NO_RECORD
+      if (generation === undefined || ref === NO_RECORD || !generation.directory.records.has(ref, Mark.Packed)) continue
+      const stored = generation.packed.storedPlaceOf(ref)
       if (stored.block !== block.number || stored.place !== place) continue
       try {
-        slot.packed.rewrite(ref, () => block.record(place, storedBytes))
+        generation.packed.rewrite(ref, () => block.record(place, storedBytes))
       } catch (error) {
         if (!(error instanceof CorruptionError)) throw error
         isWhole = false

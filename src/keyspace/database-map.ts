@@ -1,5 +1,5 @@
-// Which slot each database has, and which slots are dead: the meta row behind SWAPDB and FLUSHDB.
-// Bytes: docs/format/directory.md. Invariant: a slot number is given out once.
+// Which generation each database has, and which generations are dead: the meta row behind SWAPDB and FLUSHDB.
+// Bytes: docs/format/directory.md. Invariant: a generation number is given out once.
 
 import { assert } from '../base/assert.js'
 import { CorruptionError } from '../base/errors.js'
@@ -9,17 +9,20 @@ import type { Rows } from '../storage/rows.js'
 
 const DATABASE_MAP_KEY = Buffer.from('databases')
 const VERSION = 1
-/** Version (1 byte), number of databases, number of dead slots, next slot (4 bytes each), then the slots. */
+/**
+ * Version (1 byte), number of databases, number of dead generations, next generation (4 bytes each), then the
+ * generations.
+ */
 const HEAD_BYTES = 13
-const SLOT_MAX = 0xffffffff
+const GENERATION_MAX = 0xffffffff
 
 export class DatabaseMap extends Row {
   readonly #rows: Rows
-  readonly #slots: number[] = []
+  readonly #generations: number[] = []
   readonly #dead = new Set<number>()
-  #nextSlot = 0
+  #nextGeneration = 0
 
-  /** Numbers the databases in order, as those of a new data folder are; load() corrects it. */
+  /** Numbers the databases in order, as those of a new data directory are; load() corrects it. */
   constructor(rows: Rows, databases: number) {
     super()
     this.#rows = rows
@@ -27,93 +30,93 @@ export class DatabaseMap extends Row {
   }
 
   /**
-   * Reads what the data folder says. Databases beyond those it knows get new slots, in order, so that it does not
-   * matter whether that was written before the next start.
+   * Reads what the data directory says. Databases beyond those it knows get new generations, in order, so that it does
+   * not matter whether that was written before the next start.
    * @throws CorruptionError when the row contradicts itself
    */
   load(databases: number): void {
-    const bytes = this.#rows.read(Table.Meta, DATABASE_MAP_KEY)
+    const bytes = this.#rows.read(Table.Server, DATABASE_MAP_KEY)
     if (bytes === undefined) return
     const count = bytes.length < HEAD_BYTES ? 0 : bytes.readUInt32BE(1)
     const dead = bytes.length < HEAD_BYTES ? 0 : bytes.readUInt32BE(5)
     if (bytes[0] !== VERSION || bytes.length !== HEAD_BYTES + (count + dead) * 4) {
       throw new CorruptionError('meta row "databases": its version or length is wrong')
     }
-    this.#slots.length = 0
-    for (let i = 0; i < count; i++) this.#slots.push(bytes.readUInt32BE(HEAD_BYTES + i * 4))
+    this.#generations.length = 0
+    for (let i = 0; i < count; i++) this.#generations.push(bytes.readUInt32BE(HEAD_BYTES + i * 4))
     for (let i = count; i < count + dead; i++) this.#dead.add(bytes.readUInt32BE(HEAD_BYTES + i * 4))
-    this.#nextSlot = bytes.readUInt32BE(9)
+    this.#nextGeneration = bytes.readUInt32BE(9)
     this.#number(databases)
   }
 
-  /** Maps a slot to its database as of now; undefined for a dead one. Slots not numbered yet follow in order. */
-  reverseLookup(): (slot: number) => number | undefined {
-    const known = new Map(this.#slots.map((slot, database) => [slot, database]))
-    const next = this.#nextSlot
-    return slot => (slot < next ? known.get(slot) : known.size + slot - next)
+  /** Maps a generation to its database as of now; undefined for a dead one. Slots not numbered yet follow in order. */
+  reverseLookup(): (generation: number) => number | undefined {
+    const known = new Map(this.#generations.map((generation, database) => [generation, database]))
+    const next = this.#nextGeneration
+    return generation => (generation < next ? known.get(generation) : known.size + generation - next)
   }
 
-  /** As slotOf(), without assigning a slot; undefined when the database cannot have one. */
-  peekSlot(database: number): number | undefined {
-    const slot = this.#slots[database] ?? this.#nextSlot + database - this.#slots.length
-    return database >= 0 && slot <= SLOT_MAX ? slot : undefined
+  /** As generationOf(), without assigning a generation; undefined when the database cannot have one. */
+  peekGeneration(database: number): number | undefined {
+    const generation = this.#generations[database] ?? this.#nextGeneration + database - this.#generations.length
+    return database >= 0 && generation <= GENERATION_MAX ? generation : undefined
   }
 
-  slotOf(database: number): number {
+  generationOf(database: number): number {
     this.#number(database + 1)
-    return this.#slots[database]
+    return this.#generations[database]
   }
 
   /** Slots of the databases, in their order. */
-  get slots(): readonly number[] {
-    return this.#slots
+  get generations(): readonly number[] {
+    return this.#generations
   }
 
-  get deadSlots(): Iterable<number> {
+  get deadGenerations(): Iterable<number> {
     return this.#dead
   }
 
   swap(a: number, b: number): void {
-    this.#rows.touch(this)
-    const slot = this.#slots[a]
-    this.#slots[a] = this.#slots[b]
-    this.#slots[b] = slot
+    this.#rows.markDirty(this)
+    const generation = this.#generations[a]
+    this.#generations[a] = this.#generations[b]
+    this.#generations[b] = generation
   }
 
-  /** Declares the database's slot dead and returns the new one. */
+  /** Declares the database's generation dead and returns the new one. */
   renew(database: number): number {
-    this.#rows.touch(this)
-    this.#dead.add(this.#slots[database])
-    this.#slots[database] = this.#take()
-    return this.#slots[database]
+    this.#rows.markDirty(this)
+    this.#dead.add(this.#generations[database])
+    this.#generations[database] = this.#take()
+    return this.#generations[database]
   }
 
-  /** A new slot that is dead from the beginning. */
+  /** A new generation that is dead from the beginning. */
   grave(): number {
-    this.#rows.touch(this)
-    const slot = this.#take()
-    this.#dead.add(slot)
-    return slot
+    this.#rows.markDirty(this)
+    const generation = this.#take()
+    this.#dead.add(generation)
+    return generation
   }
 
-  /** No row of this dead slot is left. */
-  buried(slot: number): void {
-    assert(this.#dead.has(slot), 'only a dead slot is buried')
-    this.#rows.touch(this)
-    this.#dead.delete(slot)
+  /** No row of this dead generation is left. */
+  freedLazily(generation: number): void {
+    assert(this.#dead.has(generation), 'only a dead slot is buried')
+    this.#rows.markDirty(this)
+    this.#dead.delete(generation)
   }
 
   #number(databases: number): void {
-    while (this.#slots.length < databases) this.#slots.push(this.#take())
+    while (this.#generations.length < databases) this.#generations.push(this.#take())
   }
 
   #take(): number {
-    assert(this.#nextSlot <= SLOT_MAX, 'slot numbers are used up')
-    return this.#nextSlot++
+    assert(this.#nextGeneration <= GENERATION_MAX, 'slot numbers are used up')
+    return this.#nextGeneration++
   }
 
   override get table(): Table {
-    return Table.Meta
+    return Table.Server
   }
 
   override get owner(): StoreObject | undefined {
@@ -127,16 +130,16 @@ export class DatabaseMap extends Row {
   override encodeRow(): Buffer {
     const bytes = Buffer.alloc(this.rowBytes())
     bytes[0] = VERSION
-    bytes.writeUInt32BE(this.#slots.length, 1)
+    bytes.writeUInt32BE(this.#generations.length, 1)
     bytes.writeUInt32BE(this.#dead.size, 5)
-    bytes.writeUInt32BE(this.#nextSlot, 9)
+    bytes.writeUInt32BE(this.#nextGeneration, 9)
     let at = HEAD_BYTES
-    for (const slot of this.#slots) at = bytes.writeUInt32BE(slot, at)
-    for (const slot of this.#dead) at = bytes.writeUInt32BE(slot, at)
+    for (const generation of this.#generations) at = bytes.writeUInt32BE(generation, at)
+    for (const generation of this.#dead) at = bytes.writeUInt32BE(generation, at)
     return bytes
   }
 
   override rowBytes(): number {
-    return HEAD_BYTES + (this.#slots.length + this.#dead.size) * 4
+    return HEAD_BYTES + (this.#generations.length + this.#dead.size) * 4
   }
 }

@@ -13,7 +13,7 @@
 // heap holds it; (3) a removed entry is in no table and no heap, and its value was dropped or handed to the caller.
 
 import { assert } from '../base/assert.js'
-import { CorruptionError, ReplyError, replyErrors, unlessDamaged } from '../base/errors.js'
+import { CorruptionError, ReplyError, replyErrors, unlessCorrupt } from '../base/errors.js'
 import { SLOT_COUNT } from '../base/hash-slot.js'
 import { PACKED_NAME_BYTES_MAX } from '../storage/packed/block-format.js'
 import type { HashValue } from '../types/hash/hash-value.js'
@@ -28,10 +28,10 @@ import { DueSearch } from './key-scope.js'
 import type { KeptName } from './key-lookup.js'
 import type { KeyValue, TypeName } from '../types/key-value.js'
 import type { Keyspace } from './keyspace.js'
-import type { Slot } from './slot.js'
+import type { Generation } from './generation.js'
 import { isTracked, noteArrival, noteDeparture, noteKeyChange, notePacked, notePromotion } from './prefix-keys.js'
 import type { TimerIndex } from '../types/stream/policy/timer-index.js'
-import type { PrefixBook } from '../types/stream/prefix/prefix-book.js'
+import type { PrefixRegistry } from '../types/stream/prefix/prefix-registry.js'
 import type { PrefixSpace } from '../types/stream/prefix/prefix-space.js'
 import { PackedStream } from '../types/stream/packed/packed-stream.js'
 import { Stream } from '../types/stream/stream.js'
@@ -40,7 +40,7 @@ import { Stream } from '../types/stream/stream.js'
 const RANDOM_TRIES_MAX = 100
 
 /** A value with more stored objects than this is freed in the background. */
-const PIECES_AT_ONCE = 200
+const DROP_EFFORT_MAX = 200
 
 /** A value that is moving to another key, with the expiry and access time that it keeps. */
 export interface Detached {
@@ -52,7 +52,7 @@ export interface Detached {
 
 export class Database {
   readonly #keyspace: Keyspace
-  #slot: Slot
+  #generation: Generation
   #toPack: string | undefined
   #dueKeys: DueSearch | undefined
   #dueFields: DueSearch | undefined
@@ -60,15 +60,15 @@ export class Database {
   constructor(
     keyspace: Keyspace,
     readonly index: number,
-    slot: Slot,
+    generation: Generation,
   ) {
     this.#keyspace = keyspace
-    this.#slot = slot
+    this.#generation = generation
   }
 
   /** The number of keys, including expired ones that are not removed yet. */
   get size(): number {
-    return this.#slot.directory.size
+    return this.#generation.directory.size
   }
 
   /** Undefined while it has no prefix definitions. */
@@ -77,13 +77,13 @@ export class Database {
     return spaces.size === 0 ? undefined : spaces.get(this.index)
   }
 
-  get prefixBook(): PrefixBook {
+  get prefixRegistry(): PrefixRegistry {
     return this.#keyspace.prefixes
   }
 
   /** Whether any of its packed streams may have a policy of its own. */
   get hasOwnPolicies(): boolean {
-    return this.#keyspace.prefixes.ownPolicies.isUsedIn(this.#slot.number)
+    return this.#keyspace.prefixes.ownPolicies.isUsedIn(this.#generation.number)
   }
 
   get timers(): TimerIndex {
@@ -92,12 +92,12 @@ export class Database {
 
   /** Number of keys with an expiry. */
   get expiringCount(): number {
-    return this.#slot.directory.expiries.size
+    return this.#generation.directory.expiries.size
   }
 
   /** Mean time to live of the keys with an expiry, in ms; estimated from a sample. */
   averageTtlMs(): number {
-    return this.#slot.directory.expiries.meanTtlMs(this.#keyspace.nowMs)
+    return this.#generation.directory.expiries.meanTtlMs(this.#keyspace.nowMs)
   }
 
   /** The lookup for commands that read. No key expires during replay. */
@@ -128,7 +128,7 @@ export class Database {
 
   /** For the server's own lookups. */
   peek(key: string): KeyEntry | undefined {
-    const entry = this.#slot.keys.find(key)
+    const entry = this.#generation.keys.find(key)
     if (entry === undefined) return undefined
     entry.referenced = true
     if (entry.deadline !== undefined && this.#isDue(entry.deadline)) {
@@ -140,16 +140,16 @@ export class Database {
 
   /** See KeyLookup.nameOf(). */
   nameOf(bytes: Buffer, from: number, length: number): string {
-    return this.#slot.keys.nameOf(bytes, from, length)
+    return this.#generation.keys.nameOf(bytes, from, length)
   }
 
   existingName(bytes: Buffer, from: number, length: number): string | undefined {
-    return this.#slot.keys.existingName(bytes, from, length)
+    return this.#generation.keys.existingName(bytes, from, length)
   }
 
   /** See KeyLookup.expect(). */
   expect(name: KeptName): string {
-    return this.#slot.keys.expect(name)
+    return this.#generation.keys.expect(name)
   }
 
   /** See Keyspace.releaseCursors(). */
@@ -159,7 +159,7 @@ export class Database {
 
   /** The key's entry, even if it has expired. */
   held(key: string): KeyEntry | undefined {
-    return this.#slot.keys.find(key)
+    return this.#generation.keys.find(key)
   }
 
   /** The value if it has this type; found as by find(). @throws ReplyError WRONGTYPE */
@@ -174,19 +174,19 @@ export class Database {
 
   /** Sets the key's value, and drops any old value and expiry. Not for changes inside a value. */
   put(key: string, value: KeyValue): KeyEntry {
-    let entry = this.#slot.keys.find(key)
+    let entry = this.#generation.keys.find(key)
     if (entry === undefined) {
-      entry = this.#slot.create(key, value)
+      entry = this.#generation.create(key, value)
       this.#keyspace.noteCreation(entry)
       this.#keyspace.hooks.onCreated?.(this, key)
     } else {
       assert(entry.openValue !== value, 'a value is put once')
       if (entry.type === 'stream') noteDeparture(this, entry)
-      this.#slot.vacate(entry)
-      this.#slot.setDeadline(entry, 0)
-      this.#slot.setFieldDeadline(entry, 0)
+      this.#generation.vacate(entry)
+      this.#generation.setDeadline(entry, 0)
+      this.#generation.setFieldDeadline(entry, 0)
       this.#dropValue(entry)
-      this.#slot.replaceValue(entry, value)
+      this.#generation.replaceValue(entry, value)
       this.#keyspace.noteReplacement(entry)
     }
     if (value.type === 'hash') this.noteFieldExpiry(entry, (value as HashValue).soonestExpiryMs)
@@ -201,28 +201,28 @@ export class Database {
   promote(entry: KeyEntry): KeyValue {
     const { value } = entry
     if (value.record === undefined) return value
-    const paged = this.#slot.rows.misses.suspended(() => {
+    const paged = this.#generation.rows.misses.suspended(() => {
       const copy = value.paged!()
       if (value instanceof PackedStream) notePromotion(this, entry.name, value)
       return copy
     })
-    if (entry.isPacked) this.#slot.reform(entry, paged)
-    if (paged instanceof Stream) this.#slot.rows.misses.suspended(() => this.indexStream(entry.name, paged))
+    if (entry.isPacked) this.#generation.reform(entry, paged)
+    if (paged instanceof Stream) this.#generation.rows.misses.suspended(() => this.indexStream(entry.name, paged))
     return paged
   }
 
   /** Packs a paged value if it is small. False while it is in use. @throws PageMiss, CorruptionError */
   pack(key: string): boolean {
-    const entry = this.#slot.keys.find(key)
+    const entry = this.#generation.keys.find(key)
     if (entry === undefined || entry.isPacked || key.length > PACKED_NAME_BYTES_MAX) return true
     if (entry.loaded && entry.openValue?.object?.held !== false) return false
     const { value } = entry
     const packed = value.packed?.()
     if (packed === undefined) return true
-    this.#slot.reform(entry, packed)
+    this.#generation.reform(entry, packed)
     value.drop()
     if (packed instanceof PackedStream && packed.isMember) {
-      this.#slot.rows.misses.suspended(() => notePacked(this, entry, this.#keyspace.nowMs))
+      this.#generation.rows.misses.suspended(() => notePacked(this, entry, this.#keyspace.nowMs))
     }
     return true
   }
@@ -231,39 +231,39 @@ export class Database {
   packLater(key: string): void {
     const before = this.#toPack
     this.#toPack = key
-    if (before !== undefined && before !== key) unlessDamaged(() => this.pack(before), false)
+    if (before !== undefined && before !== key) unlessCorrupt(() => this.pack(before), false)
   }
 
   /** Tells the timer index where a stream with a policy is. */
   indexStream(key: string, stream: Stream): void {
     if (stream.policy === undefined) return
     const { timers } = this.#keyspace
-    timers.setLocation(stream.object.id, { slot: this.slotNumber, key })
+    timers.setLocation(stream.object.id, { generation: this.generationNumber, key })
     stream.policy.noteWrite()
     if (!timers.incomplete) return
     stream.policy.reindex()
-    for (const group of unlessDamaged(() => stream.groups(), [])) group.policy?.reindex()
+    for (const group of unlessCorrupt(() => stream.groups(), [])) group.policy?.reindex()
   }
 
-  /** See StreamHome. */
+  /** See StreamDatabase. */
   noteSettled(key: string, isSettled: boolean): void {
     const entry = this.held(key)
-    if (entry !== undefined) this.#slot.setSettled(entry, isSettled)
+    if (entry !== undefined) this.#generation.setSettled(entry, isSettled)
   }
 
   /** For callers that work on the key directory without opening keys. */
-  get slot(): Slot {
-    return this.#slot
+  get generation(): Generation {
+    return this.#generation
   }
 
   /** Identifies its keys across SWAPDB; FLUSHDB gives it a new one. */
-  get slotNumber(): number {
-    return this.#slot.number
+  get generationNumber(): number {
+    return this.#generation.number
   }
 
   /** Removes a key and drops its value. False when there was none. */
   remove(key: string): boolean {
-    const entry = this.#slot.keys.find(key)
+    const entry = this.#generation.keys.find(key)
     if (entry === undefined) return false
     this.#removeEntry(entry)
     this.#dropValue(entry)
@@ -278,7 +278,7 @@ export class Database {
 
   /** Takes the value out without dropping it (RENAME, MOVE): the caller puts it elsewhere. */
   detach(key: string): Detached | undefined {
-    const entry = this.#slot.keys.find(key)
+    const entry = this.#generation.keys.find(key)
     if (entry === undefined) return undefined
     const taken = { value: entry.value, expireAtMs: entry.expireAtMs, stamp: entry.stamp }
     // What put() reads is read before the first change.
@@ -291,8 +291,8 @@ export class Database {
   setExpiry(entry: KeyEntry, atMs: number): void {
     assert(this.holds(entry), 'the entry is open and of this database')
     if (entry.type === 'stream' && !entry.isPacked && this.#keyspace.timers.streamCount > 0) noteStreamWrite(entry)
-    this.#slot.touch(entry)
-    this.#slot.setDeadline(entry, atMs)
+    this.#generation.markDirty(entry)
+    this.#generation.setDeadline(entry, atMs)
     if (entry.type === 'stream') noteKeyChange(this, entry)
   }
 
@@ -304,11 +304,11 @@ export class Database {
 
   /** Removes all keys; O(1) for the caller, objects are dropped in background slices. Returns how many there were. */
   flush(): number {
-    const count = this.#slot.directory.size
-    this.prefixBook.ownPolicies.count(this.#slot.number, -Infinity)
-    if (count > 0) this.#slot = this.#keyspace.renewSlot(this.index, this.#slot)
+    const count = this.#generation.directory.size
+    this.prefixRegistry.ownPolicies.count(this.#generation.number, -Infinity)
+    if (count > 0) this.#generation = this.#keyspace.renewGeneration(this.index, this.#generation)
     if (count > 0) this.prefixes?.flush()
-    this.prefixBook.dropUnused()
+    this.prefixRegistry.dropUnused()
     return count
   }
 
@@ -317,9 +317,9 @@ export class Database {
    * the next step, which unloads it again.
    */
   *keys(): Iterable<KeyInfo> {
-    for (const { first, count } of this.#slot.directory.records.runs()) {
+    for (const { first, count } of this.#generation.directory.records.runs()) {
       for (let i = 0; i < count; i++) {
-        const key = new KeyInfo(this.#slot, first + i)
+        const key = new KeyInfo(this.#generation, first + i)
         if (this.#hasExpired(key) || this.#keyspace.hides(key.name)) continue
         yield key
         key.release()
@@ -329,7 +329,7 @@ export class Database {
 
   /** In cluster mode only. Includes expired keys that are not removed yet. */
   countInHashSlot(hashSlot: number): number {
-    return this.#slot.directory.hashSlots?.count(hashSlot) ?? 0
+    return this.#generation.directory.hashSlots?.count(hashSlot) ?? 0
   }
 
   /**
@@ -337,19 +337,19 @@ export class Database {
    * change between steps. Call return() on an abandoned iteration.
    */
   *keysInHashSlot(hashSlot: number): Generator<KeyInfo, void, undefined> {
-    const slot = this.#slot
-    for (const ref of slot.directory.hashSlots?.records(hashSlot) ?? []) {
-      if (slot !== this.#slot) return
-      yield new KeyInfo(slot, ref)
+    const generation = this.#generation
+    for (const ref of generation.directory.hashSlots?.records(hashSlot) ?? []) {
+      if (generation !== this.#generation) return
+      yield new KeyInfo(generation, ref)
     }
   }
 
   /** As scan(), but it changes nothing, and also returns expired keys. */
-  look(cursor: bigint, count: number): { cursor: bigint; entries: KeyInfo[] } {
+  scanAll(cursor: bigint, count: number): { cursor: bigint; entries: KeyInfo[] } {
     const refs: RecordRef[] = []
     // Like Redis, this accepts any number as a cursor, even one that it never returned.
-    const next = this.#slot.directory.scan(Number(cursor & 0xffffffffn), count, refs)
-    return { cursor: BigInt(next), entries: refs.map(ref => new KeyInfo(this.#slot, ref)) }
+    const next = this.#generation.directory.scan(Number(cursor & 0xffffffffn), count, refs)
+    return { cursor: BigInt(next), entries: refs.map(ref => new KeyInfo(this.#generation, ref)) }
   }
 
   /**
@@ -357,7 +357,7 @@ export class Database {
    * more. A key that is there from the first call to the last is given at least once. Expired keys met are removed.
    */
   scan(cursor: bigint, count: number): { cursor: bigint; entries: KeyInfo[] } {
-    const found = this.look(cursor, count)
+    const found = this.scanAll(cursor, count)
     return { cursor: found.cursor, entries: found.entries.filter(key => this.#isVisible(key)) }
   }
 
@@ -394,34 +394,34 @@ export class Database {
   /** A due key that may change, or NO_RECORD. The heap's earliest deadline is due. */
   #nextDue(heap: ExpiryHeap, search: DueSearch): RecordRef {
     if (this.#keyspace.scope === undefined) return heap.at(0)
-    const accepts = (ref: RecordRef): boolean => this.mayChange(this.#slot.directory.records.name(ref))
+    const accepts = (ref: RecordRef): boolean => this.mayChange(this.#generation.directory.records.name(ref))
     return accepts(heap.at(0)) ? heap.at(0) : search.next(heap, atMs => this.#isDue(atMs), accepts)
   }
 
   /** A random key for eviction, possibly an expired one. With `volatile`, only keys with an expiry are drawn. */
   sample(volatile: boolean, pick: () => number): KeyInfo | undefined {
-    const { records, expiries } = this.#slot.directory
+    const { records, expiries } = this.#generation.directory
     const population = volatile ? expiries : records
     return this.#infoAt(population.at(Math.floor(pick() * population.size)))
   }
 
   /** The key that expires first, or has already. */
   soonestToExpire(): KeyInfo | undefined {
-    return this.#infoAt(this.#slot.directory.expiries.at(0))
+    return this.#infoAt(this.#generation.directory.expiries.at(0))
   }
 
   /** As held(), without opening the key. */
   info(key: string): KeyInfo | undefined {
-    return this.#infoAt(this.#slot.directory.find(this.#slot.keys.hashOf(key), key))
+    return this.#infoAt(this.#generation.directory.find(this.#generation.keys.hashOf(key), key))
   }
 
   #infoAt(ref: RecordRef): KeyInfo | undefined {
-    return ref === NO_RECORD ? undefined : new KeyInfo(this.#slot, ref)
+    return ref === NO_RECORD ? undefined : new KeyInfo(this.#generation, ref)
   }
 
   /** Whether the entry is still an open one of this database. */
   holds(entry: KeyEntry): boolean {
-    return entry.slot === this.#slot && entry.isOpen
+    return entry.generation === this.#generation && entry.isOpen
   }
 
   /**
@@ -431,17 +431,17 @@ export class Database {
   expireSome(max: number, reads?: BackgroundReads): { removed: number; more: boolean } {
     let removed = 0
     for (;;) {
-      const { expiries } = this.#slot.directory
+      const { expiries } = this.#generation.directory
       if (!this.#isDue(expiries.soonestMs)) return { removed, more: false }
       if (removed === max) return { removed, more: true }
       const ref = this.#nextDue(expiries, (this.#dueKeys ??= new DueSearch()))
       if (ref === NO_RECORD) return { removed, more: false }
       const needsRows =
-        !this.#slot.directory.records.has(ref, Mark.Packed) || this.prefixes !== undefined || this.hasOwnPolicies
+        !this.#generation.directory.records.has(ref, Mark.Packed) || this.prefixes !== undefined || this.hasOwnPolicies
       if (needsRows && !this.#isReady(reads, expiries, ref, entry => this.preloadRemoval(entry))) {
         return { removed, more: true }
       }
-      if (!this.#expire(this.#slot.entryAt(ref))) return { removed, more: false }
+      if (!this.#expire(this.#generation.entryAt(ref))) return { removed, more: false }
       removed++
     }
   }
@@ -454,40 +454,40 @@ export class Database {
     preload: (entry: KeyEntry) => void,
   ): boolean {
     // Loading a value would run its deferred replay.
-    if (reads === undefined || this.#slot.deferred !== undefined) return true
-    return reads.isReady(this.#slot.rows, Math.min(heap.size + 1, FETCHED_KEYS_MAX), step => {
+    if (reads === undefined || this.#generation.deferred !== undefined) return true
+    return reads.isReady(this.#generation.rows, Math.min(heap.size + 1, FETCHED_KEYS_MAX), step => {
       const ref = step === 0 ? next : heap.at(step - 1)
-      if (heap.get(ref) <= this.#keyspace.nowMs) preload(this.#slot.entryAt(ref))
+      if (heap.get(ref) <= this.#keyspace.nowMs) preload(this.#generation.entryAt(ref))
     })
   }
 
   /** Removes up to `max` expired hash fields, for the expire cycle. True when more may be waiting. */
   expireFieldsSome(max: number, reads?: BackgroundReads): boolean {
-    const { fieldExpiries } = this.#slot.directory
+    const { fieldExpiries } = this.#generation.directory
     if (!this.#isFieldDue(fieldExpiries.soonestMs)) return false
     const ref = this.#nextDue(fieldExpiries, (this.#dueFields ??= new DueSearch()))
     if (ref === NO_RECORD) return false
     const readDue = ({ value }: KeyEntry): void =>
       value.readMembers?.((value as HashValue).dueFields(this.#keyspace.nowMs, max))
     if (!this.#isReady(reads, fieldExpiries, ref, readDue)) return true
-    const entry = this.#slot.entryAt(ref)
-    const done = unlessDamaged(() => {
+    const entry = this.#generation.entryAt(ref)
+    const done = unlessCorrupt(() => {
       this.#expireFields(entry, max)
       return true
     }, false)
     // No field of a corrupt hash expires until the next start. Commands on it are refused.
-    if (!done) this.#slot.setFieldDeadline(entry, 0)
+    if (!done) this.#generation.setFieldDeadline(entry, 0)
     return true
   }
 
   /** Hashes with fields that expire. */
   get expiringFieldsCount(): number {
-    return this.#slot.directory.fieldExpiries.size
+    return this.#generation.directory.fieldExpiries.size
   }
 
   /** The earliest deadline of a key or a hash field; Infinity if there is none. */
   get soonestExpiryMs(): number {
-    const { expiries, fieldExpiries } = this.#slot.directory
+    const { expiries, fieldExpiries } = this.#generation.directory
     return Math.min(expiries.soonestMs, fieldExpiries.soonestMs)
   }
 
@@ -497,9 +497,9 @@ export class Database {
    * already.
    */
   quarantine(key: string): boolean {
-    const entry = this.held(key) ?? this.put(key, Stream.create(this.#slot.rows))
+    const entry = this.held(key) ?? this.put(key, Stream.create(this.#generation.rows))
     // Loading the value runs its deferred replay, which may quarantine the key.
-    if (!entry.quarantined) unlessDamaged(() => entry.value, undefined)
+    if (!entry.quarantined) unlessCorrupt(() => entry.value, undefined)
     if (entry.quarantined) return false
     this.#quarantine(entry, false)
     return true
@@ -510,7 +510,7 @@ export class Database {
    * so that nothing serves that change or builds on it.
    */
   fenceIfTorn(error: unknown, key: string): void {
-    const { misses } = this.#slot.rows
+    const { misses } = this.#generation.rows
     if (!(error instanceof CorruptionError) || !misses.hasUnjournaled) return
     this.fence(key, error)
     misses.journaled()
@@ -525,7 +525,7 @@ export class Database {
    * See fenceIfTorn().
    */
   fenced<T>(key: string, work: () => T): T {
-    const { misses } = this.#slot.rows
+    const { misses } = this.#generation.rows
     const { hasUnjournaled } = misses
     misses.hasUnjournaled = false
     try {
@@ -539,25 +539,26 @@ export class Database {
   }
 
   #quarantine(entry: KeyEntry, isStored: boolean): void {
-    this.#slot.quarantine(entry, isStored)
+    this.#generation.quarantine(entry, isStored)
     this.#keyspace.hasQuarantined = true
   }
 
   get quarantinedCount(): number {
-    return this.#slot.quarantined?.size ?? 0
+    return this.#generation.quarantined?.size ?? 0
   }
 
   /** For Keyspace.swap. */
-  exchangeSlots(other: Database): void {
-    const slot = this.#slot
-    this.#slot = other.#slot
-    other.#slot = slot
+  exchangeGenerations(other: Database): void {
+    const generation = this.#generation
+    this.#generation = other.#generation
+    other.#generation = generation
   }
 
-  /** For Keyspace.load. @param quarantined names of the slot's keys that are stored as quarantined */
-  reset(slot: Slot, quarantined: readonly string[]): void {
-    this.#slot = slot
-    for (const key of quarantined) this.#quarantine(this.held(key) ?? this.put(key, Stream.create(slot.rows)), true)
+  /** For Keyspace.load. @param quarantined names of the generation's keys that are stored as quarantined */
+  reset(generation: Generation, quarantined: readonly string[]): void {
+    this.#generation = generation
+    for (const key of quarantined)
+      this.#quarantine(this.held(key) ?? this.put(key, Stream.create(generation.rows)), true)
   }
 
   #isDue(atMs: number): boolean {
@@ -604,8 +605,8 @@ export class Database {
   /** Sets when the hash is next checked for expired fields; 0 for never. */
   #setFieldDeadline(entry: KeyEntry, atMs: number): void {
     if (entry.fieldDeadline === atMs) return
-    this.#slot.touch(entry)
-    this.#slot.setFieldDeadline(entry, atMs)
+    this.#generation.markDirty(entry)
+    this.#generation.setFieldDeadline(entry, atMs)
   }
 
   /** False when the key has to stay for now. */
@@ -621,13 +622,13 @@ export class Database {
 
   #removeEntry(entry: KeyEntry, keepsValue = false): void {
     if (entry.type === 'stream') noteDeparture(this, entry)
-    this.#slot.vacate(entry, keepsValue)
-    this.#slot.remove(entry)
+    this.#generation.vacate(entry, keepsValue)
+    this.#generation.remove(entry)
   }
 
   /** Drops the value of an entry that was removed or overwritten. A large value is freed in the background. */
   #dropValue(entry: KeyEntry): void {
-    if (entry.dropPieces > PIECES_AT_ONCE) this.#keyspace.bury(entry.value)
+    if (entry.dropEffort > DROP_EFFORT_MAX) this.#keyspace.freeLazily(entry.value)
     else entry.dropValue()
     if (entry.removed) entry.forgetValue()
   }
@@ -635,7 +636,7 @@ export class Database {
 
 /** For FSYNC ALWAYS, of a change to the key that leaves the stream itself alone. */
 function noteStreamWrite(entry: KeyEntry): void {
-  unlessDamaged(() => (entry.value as Stream).policy?.noteWrite(), undefined)
+  unlessCorrupt(() => (entry.value as Stream).policy?.noteWrite(), undefined)
 }
 
 function valueOf<T extends KeyValue>(entry: KeyEntry | undefined, type: TypeName): T | undefined {

@@ -1,5 +1,5 @@
-// The keys of one slot whose values lack effects that replay has deferred. Such a key may be opened and closed, and its
-// directory record is exact, but whoever asks for the value brings it up to date first.
+// The keys of one generation whose values lack effects that replay has deferred. Such a key may be opened and closed,
+// and its directory record is exact, but whoever asks for the value brings it up to date first.
 
 import type { KeyEntry } from './key-entry.js'
 import type { RecordRef } from './key-records.js'
@@ -23,7 +23,7 @@ export class DeferredKeys {
   /** The reverse of take(). */
   give(entry: KeyEntry, chain: number): void {
     this.chains.set(entry.ref, chain)
-    entry.withhold(this.catchUp)
+    entry.defer(this.catchUp)
   }
 
   relocated(from: RecordRef, to: RecordRef): void {

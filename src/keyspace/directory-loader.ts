@@ -1,5 +1,5 @@
-// Reads the stored keys into the off-heap directories of their slots: the rows of the directory table, and the key
-// lists of the shared blocks. It reads no value, and creates no object for a common key.
+// Reads the stored keys into the off-heap directories of their generations: the rows of the directory table, and the
+// key lists of the shared blocks. It reads no value, and creates no object for a common key.
 
 import { CorruptionError } from '../base/errors.js'
 import { StoredWork } from '../storage/packed/block-format.js'
@@ -8,7 +8,7 @@ import { getU48, Table } from '../storage/row.js'
 import type { BorrowedRow, Rows } from '../storage/rows.js'
 import { typeByCode } from '../types/types.js'
 import {
-  damaged,
+  corrupt,
   decodeBorrowed,
   DIRECTORY_KEY,
   DIRECTORY_VALUE,
@@ -20,33 +20,33 @@ import type { KeyDirectory } from './key-directory.js'
 import { PACKED } from './key-entry.js'
 import { hashBytes, hashName } from './key-hash.js'
 import { Field } from './key-records.js'
-import type { Slot } from './slot.js'
+import type { Generation } from './generation.js'
 
 const KEYS_PER_STEP = 512
 
 export class DirectoryLoader {
-  /** By slot: the names of the keys that are stored as quarantined. */
+  /** By generation: the names of the keys that are stored as quarantined. */
   readonly quarantined = new Map<number, string[]>()
   /** Loaded so far. */
   keys = 0
   readonly #rows: Rows
-  readonly #slotOf: (number: number) => Slot | undefined
+  readonly #generationOf: (number: number) => Generation | undefined
   readonly #stamp: number
   readonly #directories = new Map<number, KeyDirectory | undefined>()
   #lastNumber = -1
   #lastDirectory: KeyDirectory | undefined
 
   /**
-   * @param slotOf is asked once for each slot that has keys; undefined passes over them
+   * @param generationOf is asked once for each generation that has keys; undefined passes over them
    * @param stamp the access stamp that all keys start with
    */
-  constructor(rows: Rows, slotOf: (number: number) => Slot | undefined, stamp: number) {
+  constructor(rows: Rows, generationOf: (number: number) => Generation | undefined, stamp: number) {
     this.#rows = rows
-    this.#slotOf = slotOf
+    this.#generationOf = generationOf
     this.#stamp = stamp
   }
 
-  /** A step gives the number of keys so far. No slot may be searched before the last. @throws CorruptionError */
+  /** A step gives the number of keys so far. No generation may be searched before the last. @throws CorruptionError */
   *steps(): Generator<number, void, undefined> {
     this.#rows.readAhead?.(
       [Table.Directory, Table.Live, Table.KeyLists].map(table => ({ table, key: Buffer.alloc(0) })),
@@ -70,7 +70,7 @@ export class DirectoryLoader {
 
   #directoryOf(number: number): KeyDirectory | undefined {
     if (number === this.#lastNumber) return this.#lastDirectory
-    if (!this.#directories.has(number)) this.#directories.set(number, this.#slotOf(number)?.writableDirectory())
+    if (!this.#directories.has(number)) this.#directories.set(number, this.#generationOf(number)?.writableDirectory())
     this.#lastNumber = number
     return (this.#lastDirectory = this.#directories.get(number))
   }
@@ -81,10 +81,10 @@ export class DirectoryLoader {
       if (next.done === true) return false
       const row = next.value
       const { key, keyFrom: at } = row
-      if (row.keyTo - at < DIRECTORY_KEY.NAME) throw damaged(row, 'its key is corrupt')
-      const slot = ((key[at] << 24) | (key[at + 1] << 16) | (key[at + 2] << 8) | key[at + 3]) >>> 0
-      if (slot < this.#lastNumber) throw damaged(row, 'its key is corrupt')
-      const directory = this.#directoryOf(slot)
+      if (row.keyTo - at < DIRECTORY_KEY.NAME) throw corrupt(row, 'its key is corrupt')
+      const generation = ((key[at] << 24) | (key[at + 1] << 16) | (key[at + 2] << 8) | key[at + 3]) >>> 0
+      if (generation < this.#lastNumber) throw corrupt(row, 'its key is corrupt')
+      const directory = this.#directoryOf(generation)
       if (directory === undefined) continue
       if (isPlain(row) && typeByCode(row.value[DIRECTORY_VALUE.TYPE]) !== undefined) this.#addPlain(directory, row)
       else this.#addDecoded(directory, row)
@@ -104,7 +104,7 @@ export class DirectoryLoader {
 
   #addDecoded({ records, expiries, fieldExpiries }: KeyDirectory, borrowed: BorrowedRow): void {
     const row = decodeBorrowed(borrowed)
-    if (typeByCode(row.typeCode) === undefined) throw damaged(borrowed, `type code ${row.typeCode} is unknown`)
+    if (typeByCode(row.typeCode) === undefined) throw corrupt(borrowed, `type code ${row.typeCode} is unknown`)
     if (row.quarantined) {
       const names = this.quarantined.get(this.#lastNumber) ?? []
       names.push(row.name)
@@ -124,7 +124,7 @@ export class DirectoryLoader {
   #addBlock(block: StoredBlock): void {
     const keys = block.keys()
     while (block.nextLive(keys)) {
-      const directory = this.#directoryOf(keys.slot)
+      const directory = this.#directoryOf(keys.generation)
       if (directory === undefined) continue
       const { bytes, nameAt, nameBytes, typeCode } = keys
       if (typeByCode(typeCode)?.unpack === undefined) {

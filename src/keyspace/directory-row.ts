@@ -6,8 +6,8 @@ import { CorruptionError } from '../base/errors.js'
 import { getU48, putU48 } from '../storage/row.js'
 import type { BorrowedRow } from '../storage/rows.js'
 
-/** Key: slot (4 bytes, big-endian), form, then the name or its digest. */
-export const DIRECTORY_KEY = { SLOT: 0, FORM: 4, NAME: 5 } as const
+/** Key: generation (4 bytes, big-endian), form, then the name or its digest. */
+export const DIRECTORY_KEY = { GENERATION: 0, FORM: 4, NAME: 5 } as const
 export const KEY_FORM = { NAME: 0, DIGEST: 1 } as const
 /** Longer names are kept under their SHA-256 digest: the store's keys are bounded. */
 export const NAME_BYTES_IN_KEY_MAX = 480
@@ -41,20 +41,20 @@ export interface DirectoryRow {
   readonly isSettled?: boolean
 }
 
-export function encodeDirectoryKey(slot: number, name: string): Buffer {
+export function encodeDirectoryKey(generation: number, name: string): Buffer {
   const digested = name.length > NAME_BYTES_IN_KEY_MAX
   const key = Buffer.allocUnsafe(DIRECTORY_KEY.NAME + (digested ? 32 : name.length))
-  key.writeUInt32BE(slot, DIRECTORY_KEY.SLOT)
+  key.writeUInt32BE(generation, DIRECTORY_KEY.GENERATION)
   key[DIRECTORY_KEY.FORM] = digested ? KEY_FORM.DIGEST : KEY_FORM.NAME
   if (digested) createHash('sha256').update(name, 'latin1').digest().copy(key, DIRECTORY_KEY.NAME)
   else key.latin1Write(name, DIRECTORY_KEY.NAME)
   return key
 }
 
-/** The first bytes of all keys of a slot. */
-export function directoryPrefix(slot: number): Buffer {
+/** The first bytes of all keys of a generation. */
+export function directoryPrefix(generation: number): Buffer {
   const prefix = Buffer.allocUnsafe(4)
-  prefix.writeUInt32BE(slot)
+  prefix.writeUInt32BE(generation)
   return prefix
 }
 
@@ -113,18 +113,18 @@ export function isSettledRow(value: Buffer): boolean {
 /** As decodeDirectoryRow(). */
 export function decodeBorrowed(row: BorrowedRow): DirectoryRow {
   const { key, keyFrom, keyTo, value, valueTo } = row
-  if (keyTo - keyFrom < DIRECTORY_KEY.NAME || valueTo < DIRECTORY_VALUE.REST) throw damaged(row, 'it is too short')
+  if (keyTo - keyFrom < DIRECTORY_KEY.NAME || valueTo < DIRECTORY_VALUE.REST) throw corrupt(row, 'it is too short')
   const version = value[DIRECTORY_VALUE.VERSION]
   const flags = value[DIRECTORY_VALUE.FLAGS]
   const fieldsExpire = (flags & DIRECTORY_FLAG.FIELDS_EXPIRE) !== 0
-  if (version !== versionFor(flags)) throw damaged(row, `version ${version} is unknown`)
+  if (version !== versionFor(flags)) throw corrupt(row, `version ${version} is unknown`)
   const expires = (flags & DIRECTORY_FLAG.EXPIRES) !== 0
   const named = (flags & DIRECTORY_FLAG.NAMED) !== 0
   if (named !== (key[keyFrom + DIRECTORY_KEY.FORM] === KEY_FORM.DIGEST))
-    throw damaged(row, 'its form and flags disagree')
+    throw corrupt(row, 'its form and flags disagree')
   const fieldsAt = DIRECTORY_VALUE.REST + (expires ? 8 : 0)
   const nameAt = fieldsAt + (fieldsExpire ? 8 : 0)
-  if (valueTo < nameAt || (!named && valueTo !== nameAt)) throw damaged(row, 'its length is wrong')
+  if (valueTo < nameAt || (!named && valueTo !== nameAt)) throw corrupt(row, 'its length is wrong')
   return {
     name: named ? value.latin1Slice(nameAt, valueTo) : key.latin1Slice(keyFrom + DIRECTORY_KEY.NAME, keyTo),
     typeCode: value[DIRECTORY_VALUE.TYPE],
@@ -140,7 +140,7 @@ function versionFor(flags: number): number {
   return (flags & DIRECTORY_FLAG.FIELDS_EXPIRE) !== 0 ? DIRECTORY_VERSION_WITH_FIELDS : DIRECTORY_VERSION
 }
 
-export function damaged({ key, keyFrom, keyTo }: BorrowedRow, why: string): CorruptionError {
+export function corrupt({ key, keyFrom, keyTo }: BorrowedRow, why: string): CorruptionError {
   const hex = key.subarray(keyFrom, keyTo).toString('hex', 0, 64)
   return new CorruptionError(`directory row ${hex}: ${why}`)
 }

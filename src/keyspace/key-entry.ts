@@ -2,7 +2,7 @@
 // even while it is dirty, so whatever outlives a command keeps the name and looks it up again.
 
 import { assert } from '../base/assert.js'
-import { CorruptionError, unlessDamaged } from '../base/errors.js'
+import { CorruptionError, unlessCorrupt } from '../base/errors.js'
 import { StoredWork } from '../storage/packed/block-format.js'
 import type { RecordOwner } from '../storage/packed/packed-record.js'
 import { Row, StoreObject, Table } from '../storage/row.js'
@@ -10,7 +10,7 @@ import type { KeyValue, TypeName, TypeSpec } from '../types/key-value.js'
 import { stampMs, stampOf } from './access.js'
 import { encodeDirectoryKey, encodeDirectoryValue } from './directory-row.js'
 import type { RecordRef } from './key-records.js'
-import type { Slot } from './slot.js'
+import type { Generation } from './generation.js'
 
 /** The entry, its row, the header of its name, and its place in OpenKeys. */
 const ENTRY_BYTES = 240
@@ -31,9 +31,9 @@ function refuse(): never {
 }
 
 export class KeyEntry implements RecordOwner {
-  /** Unix ms at which it expires. Set through its slot. */
+  /** Unix ms at which it expires. Set through its generation. */
   deadline: number | undefined = undefined
-  /** Unix ms before which no field of its hash expires. Set through its slot. */
+  /** Unix ms before which no field of its hash expires. Set through its generation. */
   fieldDeadline: number | undefined = undefined
   /** Looked up since the hand of OpenKeys last passed it. */
   referenced = false
@@ -52,7 +52,7 @@ export class KeyEntry implements RecordOwner {
   #catchUp: ((entry: KeyEntry) => void) | undefined = undefined
 
   constructor(
-    readonly slot: Slot,
+    readonly generation: Generation,
     readonly name: string,
     readonly hash: number,
     /** Kept current while it is open. */
@@ -89,8 +89,8 @@ export class KeyEntry implements RecordOwner {
 
   /** Loaded on first use. @throws PageMiss, CorruptionError */
   get value(): KeyValue {
-    const { ledger } = this.slot
-    if (ledger !== undefined && this.spec.name === 'stream' && this.isOpen) ledger.used(this.ref)
+    const { statsTable } = this.generation
+    if (statsTable !== undefined && this.spec.name === 'stream' && this.isOpen) statsTable.used(this.ref)
     return this.#value !== undefined && this.#catchUp === undefined ? this.#value : this.#load()
   }
 
@@ -118,7 +118,7 @@ export class KeyEntry implements RecordOwner {
   }
 
   /** Until release(), whoever asks for the value calls `catchUp` first, which must release it or throw. */
-  withhold(catchUp: (entry: KeyEntry) => void): void {
+  defer(catchUp: (entry: KeyEntry) => void): void {
     this.#assertNotClosed()
     // Its cell may move while the entry stays open.
     if (this.isPacked) this.unloadValue()
@@ -132,17 +132,17 @@ export class KeyEntry implements RecordOwner {
 
   /** Its value lacks changes that were acknowledged, and is given to nobody. */
   get quarantined(): boolean {
-    return this.slot.quarantined?.has(this) ?? false
+    return this.generation.quarantined?.has(this) ?? false
   }
 
   /** Until the value is dropped. */
   quarantine(): void {
-    this.slot.quarantined ??= new Set()
-    this.slot.quarantined.add(this)
-    this.withhold(refuse)
+    this.generation.quarantined ??= new Set()
+    this.generation.quarantined.add(this)
+    this.defer(refuse)
   }
 
-  /** Another value behind the same key. Only its slot calls this. */
+  /** Another value behind the same key. Only its generation calls this. */
   replace(spec: TypeSpec, value: KeyValue): void {
     this.spec = spec
     this.reloadHint = 0
@@ -152,7 +152,7 @@ export class KeyEntry implements RecordOwner {
   }
 
   promoted(): void {
-    this.slot.promoted(this, this.#value!)
+    this.generation.promoted(this, this.#value!)
   }
 
   /** Reads what dropValue() will need. @throws PageMiss, CorruptionError */
@@ -161,17 +161,17 @@ export class KeyEntry implements RecordOwner {
     if (needsValue && this.#catchUp === undefined) this.value.preloadDrop?.()
   }
 
-  /** Drops the rows of the value, damaged or not; without loading it where its type can. */
+  /** Drops the rows of the value, corrupt or not; without loading it where its type can. */
   dropValue(): void {
     this.#assertNotClosed()
-    if (this.slot.quarantined?.delete(this) === true) this.release()
+    if (this.generation.quarantined?.delete(this) === true) this.release()
     if (this.isPacked) return
     if (!this.loaded && this.spec.dropUnloaded !== undefined) {
-      this.spec.dropUnloaded(this.slot.rows, this.objectId)
+      this.spec.dropUnloaded(this.generation.rows, this.objectId)
     } else {
-      // Of a value whose head is damaged no tree is known: its pages stay behind, and `millrace check` tells of them.
-      const value = unlessDamaged(() => this.value, undefined)
-      if (value === undefined) this.slot.rows.drop(new StoreObject(this.objectId), [])
+      // Of a value whose head is corrupt no tree is known: its pages stay behind, and `millrace check` tells of them.
+      const value = unlessCorrupt(() => this.value, undefined)
+      if (value === undefined) this.generation.rows.drop(new StoreObject(this.objectId), [])
       else value.drop()
     }
   }
@@ -182,10 +182,10 @@ export class KeyEntry implements RecordOwner {
     this.objectId = FORGOTTEN
   }
 
-  /** See KeyValue.dropPieces. Loads the value unless its type can do without. */
-  get dropPieces(): number {
+  /** See KeyValue.dropEffort. Loads the value unless its type can do without. */
+  get dropEffort(): number {
     if (this.isPacked || (!this.loaded && this.spec.dropUnloaded !== undefined)) return 1
-    return unlessDamaged(() => this.value, undefined)?.dropPieces ?? 1
+    return unlessCorrupt(() => this.value, undefined)?.dropEffort ?? 1
   }
 
   /** Drops about `max` pieces of a value that has more than that; true while there is more. */
@@ -207,10 +207,10 @@ export class KeyEntry implements RecordOwner {
     }
     this.#assertNotClosed()
     assert(this.objectId !== FORGOTTEN, 'a dropped value is not used')
-    const { slot, spec, reloadHint } = this
-    if (!this.isPacked) return (this.#value = spec.load(slot.rows, this.objectId, reloadHint))
+    const { generation, spec, reloadHint } = this
+    if (!this.isPacked) return (this.#value = spec.load(generation.rows, this.objectId, reloadHint))
     assert(this.isOpen, 'the record of a removed key is not used')
-    return (this.#value = spec.unpack!(slot.rows, slot.packed.open(this), reloadHint))
+    return (this.#value = spec.unpack!(generation.rows, generation.packed.open(this), reloadHint))
   }
 }
 
@@ -233,7 +233,7 @@ export class KeyRow extends Row {
   }
 
   override rowKey(): Buffer {
-    return encodeDirectoryKey(this.#entry.slot.number, this.#entry.name)
+    return encodeDirectoryKey(this.#entry.generation.number, this.#entry.name)
   }
 
   override encodeRow(): Buffer {

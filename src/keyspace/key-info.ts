@@ -7,7 +7,7 @@ import { PACKED } from './key-entry.js'
 import type { KeyEntry } from './key-entry.js'
 import { Field, Mark, NO_RECORD } from './key-records.js'
 import type { RecordRef } from './key-records.js'
-import type { Slot } from './slot.js'
+import type { Generation } from './generation.js'
 
 export class KeyInfo {
   readonly name: string
@@ -18,19 +18,19 @@ export class KeyInfo {
   readonly expireAtMs: number
   /** See access.ts. */
   readonly stamp: number
-  readonly #slot: Slot
+  readonly #generation: Generation
   readonly #hash: number
   /** What reading `value` has brought into memory; each includes those after it. */
   #acquired: 'record' | 'entry' | 'value' | undefined = undefined
 
-  constructor(slot: Slot, ref: RecordRef) {
-    const { records, expiries } = slot.directory
+  constructor(generation: Generation, ref: RecordRef) {
+    const { records, expiries } = generation.directory
     this.name = records.name(ref)
     this.type = typeByCode(records.typeCode(ref))!.name
     this.objectId = records.objectId(ref)
     this.expireAtMs = expiries.get(ref)
-    this.stamp = slot.openEntry(ref)?.stamp ?? records.get(ref, Field.Stamp)
-    this.#slot = slot
+    this.stamp = generation.openEntry(ref)?.stamp ?? records.get(ref, Field.Stamp)
+    this.#generation = generation
     this.#hash = records.get(ref, Field.Hash)
   }
 
@@ -50,14 +50,14 @@ export class KeyInfo {
 
   /** Opens the key, which must still exist. */
   get value(): KeyValue {
-    const slot = this.#slot
-    const ref = slot.directory.find(this.#hash, this.name)
+    const generation = this.#generation
+    const ref = generation.directory.find(this.#hash, this.name)
     assert(ref !== NO_RECORD, 'the key still exists')
-    const { records } = slot.directory
-    const open = slot.openEntry(ref)
+    const { records } = generation.directory
+    const open = generation.openEntry(ref)
     if (open !== undefined) this.#acquired ??= open.loaded ? undefined : 'value'
     else this.#acquired ??= records.has(ref, Mark.Packed) && !records.has(ref, Mark.Resident) ? 'record' : 'entry'
-    return (open ?? slot.open(ref, this.name, this.#hash)).value
+    return (open ?? generation.open(ref, this.name, this.#hash)).value
   }
 
   /** Unloads what reading `value` has loaded. Safe inside a command, provided nobody else has used the key since. */
@@ -67,11 +67,12 @@ export class KeyInfo {
     this.#acquired = undefined
     if (entry === undefined) return
     if (acquired === 'value') entry.unloadValue()
-    else if (this.#slot.close(entry) && acquired === 'record' && entry.isPacked) this.#slot.packed.evict(entry.ref)
+    else if (this.#generation.close(entry) && acquired === 'record' && entry.isPacked)
+      this.#generation.packed.evict(entry.ref)
   }
 
   get #openEntry(): KeyEntry | undefined {
-    const ref = this.#slot.directory.find(this.#hash, this.name)
-    return ref === NO_RECORD ? undefined : this.#slot.openEntry(ref)
+    const ref = this.#generation.directory.find(this.#hash, this.name)
+    return ref === NO_RECORD ? undefined : this.#generation.openEntry(ref)
   }
 }

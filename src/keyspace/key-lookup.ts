@@ -1,5 +1,5 @@
-// Finds the keys of one slot by name, and opens them. It remembers the last answer, because a command looks its key up
-// when it is parsed, when it runs, and again to create it.
+// Finds the keys of one generation by name, and opens them. It remembers the last answer, because a command looks its
+// key up when it is parsed, when it runs, and again to create it.
 
 import { latin1Of } from '../base/copy-bytes.js'
 import type { KeyDirectory } from './key-directory.js'

@@ -194,7 +194,7 @@ export class KeyRecords {
   }
 
   /** Points `key` at the name, which stays where it is until the next record is added or removed. */
-  lendName(ref: RecordRef, key: ListedKey): void {
+  borrowName(ref: RecordRef, key: ListedKey): void {
     const chunk = this.#chunkOf(ref)
     key.bytes = chunk.bytes
     key.nameAt = offsetOf(chunk, ref) + NAME

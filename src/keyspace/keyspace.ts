@@ -19,10 +19,10 @@ import type { KeyEntry } from './key-entry.js'
 import type { KeyScope } from './key-scope.js'
 import type { KeyValue } from '../types/key-value.js'
 import { TimerIndex } from '../types/stream/policy/timer-index.js'
-import { PrefixBook } from '../types/stream/prefix/prefix-book.js'
+import { PrefixRegistry } from '../types/stream/prefix/prefix-registry.js'
 import { LazyFree } from './lazy-free.js'
 import { Libraries } from './libraries.js'
-import { Slot, SlotContext } from './slot.js'
+import { Generation, GenerationContext } from './generation.js'
 
 export { PACKED_NAME_BYTES_MAX } from '../storage/packed/block-format.js'
 export { Database } from './database.js'
@@ -76,7 +76,7 @@ export class Keyspace {
   /** The function libraries, which belong to no database. */
   readonly libraries: Libraries
   readonly timers: TimerIndex
-  readonly prefixes: PrefixBook
+  readonly prefixes: PrefixRegistry
   readonly drained = new DrainedStreams()
   readonly directoryMemory: DirectoryMemory
   /** Undefined where nothing is packed. */
@@ -88,24 +88,26 @@ export class Keyspace {
   readonly #hidden = new Map<number, Database>()
   readonly #map: DatabaseMap
   readonly #lazyFree: LazyFree
-  readonly #context: SlotContext
+  readonly #context: GenerationContext
   readonly #indexesHashSlots: boolean
 
   constructor(options: { rows: Rows; databases: number; clock: Clock; indexesHashSlots?: boolean }) {
     this.#indexesHashSlots = options.indexesHashSlots === true
     this.rows = options.rows
-    this.#context = new SlotContext(options.rows, options.clock)
+    this.#context = new GenerationContext(options.rows, options.clock)
     this.directoryMemory = this.#context.memory
     this.cleaner = options.rows.packed && new BlockCleaner(this.#context, options.rows.packed)
     this.libraries = new Libraries(options.rows)
     this.timers = TimerIndex.attach(options.rows)
-    this.prefixes = PrefixBook.attach(options.rows)
+    this.prefixes = PrefixRegistry.attach(options.rows)
     this.nowMs = options.clock.nowMs()
     this.#map = new DatabaseMap(options.rows, options.databases)
-    this.#lazyFree = new LazyFree(slot => this.#map.buried(slot.number))
+    this.#lazyFree = new LazyFree(generation => this.#map.freedLazily(generation.number))
     const databases: Database[] = []
     for (let i = 0; i < options.databases; i++) {
-      databases.push(new Database(this, i, new Slot(this.#map.slotOf(i), this.#context, this.#indexesHashSlots)))
+      databases.push(
+        new Database(this, i, new Generation(this.#map.generationOf(i), this.#context, this.#indexesHashSlots)),
+      )
     }
     this.databases = databases
   }
@@ -187,7 +189,7 @@ export class Keyspace {
   }
 
   #addHidden(index: number): Database {
-    const db = new Database(this, index, new Slot(this.#map.slotOf(index), this.#context))
+    const db = new Database(this, index, new Generation(this.#map.generationOf(index), this.#context))
     this.#hidden.set(index, db)
     return db
   }
@@ -222,7 +224,7 @@ export class Keyspace {
     if (a === b) return
     const [first, second] = [this.database(a), this.database(b)]
     this.#map.swap(a, b)
-    first.exchangeSlots(second)
+    first.exchangeGenerations(second)
     this.prefixes.swap(a, b)
   }
 
@@ -243,38 +245,38 @@ export class Keyspace {
     const created = { stamp: 0 }
     this.noteCreation(created)
     const databaseOf = this.#map.reverseLookup()
-    const dead = new Set(this.#map.deadSlots)
-    const slotOf = (number: number): Slot | undefined => {
+    const dead = new Set(this.#map.deadGenerations)
+    const generationOf = (number: number): Generation | undefined => {
       const index = databaseOf(number)
-      if (index === undefined) return dead.has(number) ? new Slot(number, this.#context) : undefined
+      if (index === undefined) return dead.has(number) ? new Generation(number, this.#context) : undefined
       if (index >= PLAUSIBLE_DATABASES) return undefined
       if (index >= this.databases.length) this.#addHidden(index)
-      return new Slot(number, this.#context, this.#indexesHashSlots)
+      return new Generation(number, this.#context, this.#indexesHashSlots)
     }
-    const loader = new DirectoryLoader(this.rows, slotOf, created.stamp)
+    const loader = new DirectoryLoader(this.rows, generationOf, created.stamp)
     yield* loader.steps()
-    const { slots } = this.#context
+    const { generations } = this.#context
     for (const db of this.allDatabases()) {
-      const number = this.#map.slotOf(db.index)
-      const slot = slots.get(number) ?? new Slot(number, this.#context, this.#indexesHashSlots)
-      db.reset(slot, loader.quarantined.get(number) ?? [])
+      const number = this.#map.generationOf(db.index)
+      const generation = generations.get(number) ?? new Generation(number, this.#context, this.#indexesHashSlots)
+      db.reset(generation, loader.quarantined.get(number) ?? [])
     }
     for (const number of dead) {
-      const slot = slots.get(number) ?? new Slot(number, this.#context)
+      const generation = generations.get(number) ?? new Generation(number, this.#context)
       // The row that marks a packed key goes with it.
       for (const name of loader.quarantined.get(number) ?? []) {
-        const entry = slot.keys.find(name)
-        if (entry?.isPacked === true) slot.quarantine(entry, true)
+        const entry = generation.keys.find(name)
+        if (entry?.isPacked === true) generation.quarantine(entry, true)
       }
-      this.#lazyFree.add(slot)
+      this.#lazyFree.add(generation)
     }
   }
 
-  /** For Database.flush: a fresh slot for the database; the old one is worked off by lazyFreeSome. */
-  renewSlot(index: number, old: Slot): Slot {
-    const slot = new Slot(this.#map.renew(index), this.#context, this.#indexesHashSlots)
+  /** For Database.flush: a fresh generation for the database; the old one is worked off by lazyFreeSome. */
+  renewGeneration(index: number, old: Generation): Generation {
+    const generation = new Generation(this.#map.renew(index), this.#context, this.#indexesHashSlots)
     this.#lazyFree.add(old)
-    return slot
+    return generation
   }
 
   /** After a flush. Nothing opens its packed streams, so their timers would stay until they are due. */
@@ -284,11 +286,11 @@ export class Keyspace {
     this.timers.markComplete()
   }
 
-  /** What becomes of a value that no key names any more and that takes long to drop: a dead slot of its own. */
-  bury(value: KeyValue): void {
-    const slot = new Slot(this.#map.grave(), this.#context)
-    slot.create(String(value.object!.id), value)
-    this.#lazyFree.add(slot)
+  /** What becomes of a value that no key names any more and that takes long to drop: a dead generation of its own. */
+  freeLazily(value: KeyValue): void {
+    const generation = new Generation(this.#map.grave(), this.#context)
+    generation.create(String(value.object!.id), value)
+    this.#lazyFree.add(generation)
   }
 
   /** Objects dropped by flush() or buried whose slices are still to be worked off. */

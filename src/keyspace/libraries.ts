@@ -25,20 +25,20 @@ export class Libraries extends Row {
 
   /** @throws CorruptionError when the row contradicts itself */
   load(): void {
-    const bytes = this.#rows.read(Table.Meta, LIBRARIES_KEY)
+    const bytes = this.#rows.read(Table.Server, LIBRARIES_KEY)
     if (bytes === undefined) return
-    if (bytes.length < HEAD_BYTES || bytes[0] !== VERSION) throw damaged('its version is unknown')
+    if (bytes.length < HEAD_BYTES || bytes[0] !== VERSION) throw corrupt('its version is unknown')
     const count = bytes.readUInt32BE(1)
     let at = HEAD_BYTES
     for (let i = 0; i < count; i++) {
-      if (at + ENTRY_HEAD_BYTES > bytes.length) throw damaged('it is too short')
+      if (at + ENTRY_HEAD_BYTES > bytes.length) throw corrupt('it is too short')
       const codeAt = at + ENTRY_HEAD_BYTES + bytes.readUInt32BE(at)
       const end = codeAt + bytes.readUInt32BE(at + 4)
-      if (end > bytes.length) throw damaged('it is too short')
+      if (end > bytes.length) throw corrupt('it is too short')
       this.#put(bytes.latin1Slice(at + ENTRY_HEAD_BYTES, codeAt), Buffer.from(bytes.subarray(codeAt, end)))
       at = end
     }
-    if (at !== bytes.length) throw damaged('it is too long')
+    if (at !== bytes.length) throw corrupt('it is too long')
   }
 
   /** By name, in the order in which they were added. */
@@ -48,17 +48,17 @@ export class Libraries extends Row {
 
   /** @param code kept; shebang line included */
   set(name: string, code: Buffer): void {
-    this.#rows.touch(this)
+    this.#rows.markDirty(this)
     this.#put(name, code)
   }
 
   delete(name: string): void {
-    this.#rows.touch(this)
+    this.#rows.markDirty(this)
     this.#forget(name)
   }
 
   clear(): void {
-    this.#rows.touch(this)
+    this.#rows.markDirty(this)
     this.#codes.clear()
     this.#bytes = HEAD_BYTES
   }
@@ -77,7 +77,7 @@ export class Libraries extends Row {
   }
 
   override get table(): Table {
-    return Table.Meta
+    return Table.Server
   }
 
   override get owner(): StoreObject | undefined {
@@ -108,6 +108,6 @@ export class Libraries extends Row {
   }
 }
 
-function damaged(why: string): CorruptionError {
+function corrupt(why: string): CorruptionError {
   return new CorruptionError(`meta row "libraries": ${why}`)
 }

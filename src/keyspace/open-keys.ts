@@ -74,7 +74,7 @@ export class OpenKeys {
   closePacked(): void {
     for (let index = this.#packed.length - 1; index >= 0; index--) {
       const entry = this.#packed[index]
-      entry.slot.close(entry)
+      entry.generation.close(entry)
     }
   }
 
@@ -87,7 +87,7 @@ export class OpenKeys {
       if (this.#hand < this.#parked || this.#hand >= entries.length) this.#hand = this.#parked
       const entry = entries.at(this.#hand++)!
       if (entry.referenced) entry.referenced = false
-      else if (!entry.slot.close(entry)) this.#swap(entry, this.#parked++)
+      else if (!entry.generation.close(entry)) this.#swap(entry, this.#parked++)
       else if (before - this.#residentBytes >= bytes) break
     }
     const freed = Math.max(before - this.#residentBytes, this.#parked < entries.length ? 1 : 0)
@@ -100,7 +100,7 @@ export class OpenKeys {
     this.#parked = 0
     for (let index = this.#entries.length - 1; index >= 0; index--) {
       const entry = this.#entries.at(index)!
-      entry.slot.close(entry)
+      entry.generation.close(entry)
     }
   }
 
@@ -127,5 +127,5 @@ export class OpenKeys {
 
 function setIndex(entry: KeyEntry, openIndex: number): void {
   entry.openIndex = openIndex
-  entry.slot.directory.records.set(entry.ref, Field.Stamp, openIndex)
+  entry.generation.directory.records.set(entry.ref, Field.Stamp, openIndex)
 }

@@ -1,4 +1,4 @@
-// The packed keys of one slot: keeps its directory and the store of packed records pointing at each other.
+// The packed keys of one generation: keeps its directory and the store of packed records pointing at each other.
 
 import { assert } from '../base/assert.js'
 import type { ListedKey } from '../storage/packed/block-builder.js'
@@ -7,7 +7,7 @@ import { byteOf, wordOf } from '../storage/packed/cell-arena.js'
 import type { Cell } from '../storage/packed/cell-arena.js'
 import { Header, HEADER_BYTES } from '../storage/packed/cell-header.js'
 import { PackedRecord } from '../storage/packed/packed-record.js'
-import type { PackedStore, RecordHome, StoredPlace } from '../storage/packed/packed-store.js'
+import type { PackedStore, RecordOwner, StoredPlace } from '../storage/packed/packed-store.js'
 import { workOf } from '../types/stream/packed/settled.js'
 import { streamType } from '../types/stream/stream.js'
 import type { KeyDirectory } from './key-directory.js'
@@ -15,20 +15,20 @@ import type { KeyEntry } from './key-entry.js'
 import { Field, Mark } from './key-records.js'
 import type { KeyRecords, RecordRef } from './key-records.js'
 
-export class PackedKeys implements RecordHome {
+export class PackedKeys implements RecordOwner {
   readonly #store: PackedStore
   readonly #directory: KeyDirectory
   readonly #records: KeyRecords
-  readonly #slot: number
+  readonly #generation: number
   readonly #home: number
   readonly #peeked = new PackedRecord()
 
-  constructor(store: PackedStore, directory: KeyDirectory, slot: number) {
+  constructor(store: PackedStore, directory: KeyDirectory, generation: number) {
     this.#store = store
     this.#directory = directory
     this.#records = directory.records
-    this.#slot = slot
-    this.#home = store.addHome(this)
+    this.#generation = generation
+    this.#home = store.addOwner(this)
   }
 
   /** Makes `record` that of the entry's key, which has none. */
@@ -58,8 +58,8 @@ export class PackedKeys implements RecordHome {
   }
 
   /** @throws PageMiss, CorruptionError: the record is rewritten with its key */
-  touch(ref: RecordRef): void {
-    this.#store.touch(this.#residentCell(ref))
+  markDirty(ref: RecordRef): void {
+    this.#store.markDirty(this.#residentCell(ref))
   }
 
   /** Deletes the key's record, without reading it. The directory must still have the key as it was. */
@@ -87,7 +87,7 @@ export class PackedKeys implements RecordHome {
     if (!records.has(ref, Mark.Resident)) {
       this.moved(ref, this.#store.loadFrom(read(), this.#home, ref, records.nameBytes(ref), records.stored(ref)))
     }
-    this.touch(ref)
+    this.markDirty(ref)
   }
 
   /** A key's directory record has moved to `ref`. */
@@ -96,7 +96,7 @@ export class PackedKeys implements RecordHome {
   }
 
   dispose(): void {
-    this.#store.removeHome(this.#home)
+    this.#store.removeOwner(this.#home)
   }
 
   moved(ref: RecordRef, cell: Cell): void {
@@ -109,12 +109,12 @@ export class PackedKeys implements RecordHome {
   }
 
   describe(ref: RecordRef, key: ListedKey): void {
-    key.slot = this.#slot
+    key.generation = this.#generation
     key.typeCode = this.#records.typeCode(ref)
     key.work = key.typeCode === streamType.code ? workOf(this.peek(ref)) : StoredWork.Unknown
     key.expireAtMs = this.#directory.expiries.get(ref)
     key.fieldsExpireAtMs = this.#directory.fieldExpiries.get(ref)
-    this.#records.lendName(ref, key)
+    this.#records.borrowName(ref, key)
   }
 
   #residentCell(ref: RecordRef): Cell {

@@ -1,7 +1,7 @@
 // Keeps the prefixes of a database and the timers of its packed streams right, when a stream gets a key, loses it or
 // changes its form.
 
-import { unlessDamaged } from '../base/errors.js'
+import { unlessCorrupt } from '../base/errors.js'
 import { PackedStream } from '../types/stream/packed/packed-stream.js'
 import { enterAlone, leave, recount } from '../types/stream/prefix/counting.js'
 import { NO_PROFILE, uncounted } from '../types/stream/prefix/membership.js'
@@ -21,7 +21,8 @@ export function noteArrival(db: Database, entry: KeyEntry, nowMs: number): void 
   }
   const wasMember = membership !== undefined && !(hasOwnPolicy(stream) && membership.profile === NO_PROFILE)
   const hasInherited = wasMember || stream.policy?.settings[INHERITED] !== undefined
-  if (hasInherited || db.prefixes?.covers(entry.name) === true) db.prefixBook.spaceOf(db.index).addStray(entry.name)
+  if (hasInherited || db.prefixes?.covers(entry.name) === true)
+    db.prefixRegistry.spaceOf(db.index).addUnadopted(entry.name)
 }
 
 /** Whether removing the key of a stream has to read it. */
@@ -32,13 +33,13 @@ export function isTracked(db: Database, entry: KeyEntry): boolean {
 /** Before the key is removed or gets another value. A stream that cannot be read stays in the totals. */
 export function noteDeparture(db: Database, entry: KeyEntry): void {
   if (!isTracked(db, entry)) return
-  db.slot.rows.misses.suspended(() => {
-    db.prefixes?.removeStray(entry.name)
-    unlessDamaged(() => {
+  db.generation.rows.misses.suspended(() => {
+    db.prefixes?.removeUnadopted(entry.name)
+    unlessCorrupt(() => {
       const stream = entry.value as StreamValue
       noteKeyChange(db, entry)
       leave(db, entry.name, stream)
-      if (hasOwnPolicy(stream)) db.prefixBook.ownPolicies.count(db.slotNumber, -1)
+      if (hasOwnPolicy(stream)) db.prefixRegistry.ownPolicies.count(db.generationNumber, -1)
     }, undefined)
   })
 }
@@ -47,7 +48,7 @@ export function noteDeparture(db: Database, entry: KeyEntry): void {
 export function notePacked(db: Database, entry: KeyEntry, nowMs: number): void {
   const stream = entry.value as PackedStream
   if (stream.hasOwnPolicy) {
-    db.prefixBook.ownPolicies.count(db.slotNumber, 1)
+    db.prefixRegistry.ownPolicies.count(db.generationNumber, 1)
     enterAlone(stream)
   }
   // No reader needs waking: the stream has nothing new for it.
@@ -57,15 +58,16 @@ export function notePacked(db: Database, entry: KeyEntry, nowMs: number): void {
 /** Before the packed stream loses its key to its paged form. Under a prefix, the next recount removes its timer. */
 export function notePromotion(db: Database, key: string, stream: PackedStream): void {
   if (!stream.hasOwnPolicy) return
-  db.prefixBook.ownPolicies.count(db.slotNumber, -1)
+  db.prefixRegistry.ownPolicies.count(db.generationNumber, -1)
   if (stream.membership!.profile === NO_PROFILE) leave(db, key, stream)
 }
 
 /** For FSYNC ALWAYS of a packed stream, which has no policy record to tell. */
 export function noteKeyChange(db: Database, entry: KeyEntry): void {
   if (!entry.isPacked) return
-  const own = db.hasOwnPolicies ? unlessDamaged(() => (entry.value as StreamValue).limits, undefined) : undefined
-  if ((own?.fsync ?? db.prefixes?.profileOf(entry.name)?.settings.fsync) !== undefined) db.prefixBook.needsSync = true
+  const own = db.hasOwnPolicies ? unlessCorrupt(() => (entry.value as StreamValue).limits, undefined) : undefined
+  if ((own?.fsync ?? db.prefixes?.profileOf(entry.name)?.settings.fsync) !== undefined)
+    db.prefixRegistry.needsSync = true
 }
 
 function hasOwnPolicy(stream: StreamValue): boolean {

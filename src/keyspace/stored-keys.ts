@@ -1,7 +1,7 @@
 // The keys of a checkpoint, for everything that reads a store without serving it. Only this knows where a key's name
 // and value are stored.
 
-import { CorruptionError, unlessDamaged } from '../base/errors.js'
+import { CorruptionError, unlessCorrupt } from '../base/errors.js'
 import type { KeyListReader } from '../storage/packed/block-format.js'
 import { readGroup, readSummary } from '../storage/packed/block-table.js'
 import type { RowSource } from '../storage/packed/block-table.js'
@@ -51,7 +51,7 @@ export function packedValueOf(rows: Rows, block: StoredBlock, keys: KeyListReade
 export class StoredKeys {
   readonly #rows: Rows
   readonly #map: DatabaseMap
-  readonly #databaseOf: (slot: number) => number | undefined
+  readonly #databaseOf: (generation: number) => number | undefined
 
   constructor(rows: Rows) {
     this.#rows = rows
@@ -70,18 +70,24 @@ export class StoredKeys {
   }
 
   of(database: number): Iterable<StoredKey> {
-    const slot = this.#map.peekSlot(database)
-    if (slot === undefined) return []
-    return this.#keys(this.#rows.scan(Table.Directory, directoryPrefix(slot)), keys => keys.slot === slot)
+    const generation = this.#map.peekGeneration(database)
+    if (generation === undefined) return []
+    return this.#keys(
+      this.#rows.scan(Table.Directory, directoryPrefix(generation)),
+      keys => keys.generation === generation,
+    )
   }
 
   /** A packed key has no index in the store, so this may read all key lists. */
   find(database: number, name: string): StoredKey | undefined {
-    const slot = this.#map.peekSlot(database)
-    if (slot === undefined) return undefined
-    const key = encodeDirectoryKey(slot, name)
+    const generation = this.#map.peekGeneration(database)
+    if (generation === undefined) return undefined
+    const key = encodeDirectoryKey(generation, name)
     const value = this.#rows.read(Table.Directory, key)
-    const [found] = this.#keys(value ? [{ key, value }] : [], keys => keys.slot === slot && keys.name === name)
+    const [found] = this.#keys(
+      value ? [{ key, value }] : [],
+      keys => keys.generation === generation && keys.name === name,
+    )
     return found
   }
 
@@ -91,12 +97,12 @@ export class StoredKeys {
     for (const { key, value } of rows) {
       if (value instanceof CorruptionError) continue
       const row = decodeDirectoryRow(key, value)
-      const slot = key.readUInt32BE(DIRECTORY_KEY.SLOT)
-      if (row.objectId === PACKED) marked.add(`${slot}:${row.name}`)
-      const database = this.#databaseOf(slot)
+      const generation = key.readUInt32BE(DIRECTORY_KEY.GENERATION)
+      if (row.objectId === PACKED) marked.add(`${generation}:${row.name}`)
+      const database = this.#databaseOf(generation)
       if (database !== undefined) yield this.#keyOf(database, row)
     }
-    const attempt = <T>(read: () => T): T | undefined => (tolerant ? unlessDamaged(read, undefined) : read())
+    const attempt = <T>(read: () => T): T | undefined => (tolerant ? unlessCorrupt(read, undefined) : read())
     const groups = attempt(() => readSummary(this.#rows).groups) ?? 0
     for (let number = 0; number < groups; number++) {
       const group = attempt(() => readGroup(this.#rows, number))
@@ -104,9 +110,9 @@ export class StoredKeys {
         if (block.hasRuns) continue
         const keys = attempt(() => block.keys())
         while (keys !== undefined && block.nextLive(keys)) {
-          const database = this.#databaseOf(keys.slot)
+          const database = this.#databaseOf(keys.generation)
           if (database === undefined || !isWanted(keys)) continue
-          if (marked.size === 0 || !marked.has(`${keys.slot}:${keys.name}`))
+          if (marked.size === 0 || !marked.has(`${keys.generation}:${keys.name}`))
             yield this.#packedKey(database, block, keys)
         }
       }

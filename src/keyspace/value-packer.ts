@@ -16,18 +16,18 @@ type Steps<T> = Generator<readonly RowRef[] | undefined, T, undefined>
 export function* packSmallValues(keyspace: Keyspace): Steps<boolean> {
   let isComplete = true
   for (const first of [...keyspace.allDatabases()].filter(db => db.size > 0)) {
-    const slot = first.slotNumber
+    const generation = first.generationNumber
     let db: Database | undefined = first
     let cursor = 0n
     do {
-      const found = db.look(cursor, KEYS_PER_STEP)
+      const found = db.scanAll(cursor, KEYS_PER_STEP)
       for (const { name, isPacked } of found.entries) {
         if (!isPacked && !(yield* packKey(keyspace, db, name))) isComplete = false
       }
       cursor = found.cursor
       yield
       // SWAPDB or FLUSHDB has given it other keys.
-      if (db.slotNumber !== slot) [db, isComplete] = [undefined, false]
+      if (db.generationNumber !== generation) [db, isComplete] = [undefined, false]
     } while (db !== undefined && cursor !== 0n)
   }
   return isComplete
@@ -41,7 +41,7 @@ export function* packDrainedStreams(keyspace: Keyspace, clock: Clock): Steps<voi
     drained.remove(due)
     yield
     const db = keyspace.databases.at(database)
-    // A slot move works with the form that it has found.
+    // A generation move works with the form that it has found.
     if (db?.info(key)?.type === 'stream' && db.mayChange(key)) yield* packKey(keyspace, db, key)
   }
 }

@@ -6,7 +6,7 @@
 // nothing in memory.
 
 import type { Clock } from '../base/clock.js'
-import { unlessDamaged } from '../base/errors.js'
+import { unlessCorrupt } from '../base/errors.js'
 import { ReadRows } from '../storage/read-rows.js'
 import type { Rows } from '../storage/rows.js'
 import type { Database, KeyInfo, Keyspace } from '../keyspace/keyspace.js'
@@ -98,13 +98,13 @@ export class CapacitySurvey {
     this.#walk = { keyspace, startedUs: nowUs, database: 0, cursor: 0n, fetch: 'none', streams: 0, unreadable: 0, sums }
     // Of few keys whoever asks is told at once.
     if (this.#host.mayRun()) this.#slice()
-    if (this.#walk !== undefined) this.#goOn()
+    if (this.#walk !== undefined) this.#resume()
   }
 
-  #goOn(): void {
+  #resume(): void {
     this.#timer = setTimeout(() => {
       if (this.#walk !== undefined && this.#host.mayRun()) this.#host.background(() => this.#slice())
-      if (this.#walk !== undefined) this.#goOn()
+      if (this.#walk !== undefined) this.#resume()
     }, PAUSE_MS).unref()
   }
 
@@ -112,16 +112,16 @@ export class CapacitySurvey {
     const walk = this.#walk!
     if (walk.keyspace !== this.#host.keyspace()) return this.stop()
     // It reads for itself, also inside the command that asks.
-    walk.keyspace.rows.misses.suspended(() => this.#look(walk))
+    walk.keyspace.rows.misses.suspended(() => this.#scan(walk))
   }
 
-  #look(walk: Walk): void {
+  #scan(walk: Walk): void {
     const { clock } = this.#host
     const cold = new ReadRows(this.#host.rows())
     const untilUs = clock.monotonicUs() + SLICE_US
     do {
       const db = walk.keyspace.database(walk.database)
-      const { cursor, entries } = db.look(walk.cursor, KEYS_PER_STEP)
+      const { cursor, entries } = db.scanAll(walk.cursor, KEYS_PER_STEP)
       if (!isFetched(walk, db, entries)) return
       for (const entry of entries) if (entry.type === 'stream') add(walk, entry, cold)
       walk.cursor = cursor
@@ -138,7 +138,7 @@ export class CapacitySurvey {
 function isFetched(walk: Walk, db: Database, entries: readonly KeyInfo[]): boolean {
   if (walk.fetch === 'none') {
     const names = entries.filter(({ type }) => type === 'stream').map(({ name }) => Buffer.from(name, 'latin1'))
-    const rows = names.flatMap(name => db.slot.storedRecord(name, 0, name.length) ?? [])
+    const rows = names.flatMap(name => db.generation.storedRecord(name, 0, name.length) ?? [])
     if (rows.length === 0) return true
     walk.fetch = 'running'
     void walk.keyspace.rows.fetch(rows).then(() => (walk.fetch = 'done'))
@@ -152,7 +152,7 @@ function add(walk: Walk, entry: KeyInfo, cold: ReadRows): void {
   walk.streams++
   const isCold = !entry.loaded && !entry.isPacked
   const stream = (): StreamValue => (isCold ? Stream.load(cold, entry.objectId) : (entry.value as StreamValue))
-  const capacity = unlessDamaged(() => stream().capacity(), undefined)
+  const capacity = unlessCorrupt(() => stream().capacity(), undefined)
   if (capacity !== undefined && entry.wasCold) walk.sums.payloadBytesCached -= capacity.payloadBytesCached
   entry.release()
   if (capacity === undefined) walk.unreadable++

@@ -5,7 +5,7 @@
 // A stream with consumer groups is passed over unless maxmemory-evict-grouped-streams says otherwise: it is a queue,
 // and what is pending in it is somebody's work.
 
-import { unlessDamaged } from '../base/errors.js'
+import { unlessCorrupt } from '../base/errors.js'
 import { stampMs } from '../keyspace/access.js'
 import type { Database, KeyInfo, Keyspace } from '../keyspace/keyspace.js'
 import type { StreamValue } from '../types/stream/stream-value.js'
@@ -70,7 +70,7 @@ export class Eviction {
   #mayGo(db: Database, entry: KeyInfo): boolean {
     if (!db.mayChange(entry.name)) return false
     if (this.groupedStreams || entry.type !== 'stream') return true
-    const value = unlessDamaged(() => entry.value, undefined)
+    const value = unlessCorrupt(() => entry.value, undefined)
     const ungrouped = (value as StreamValue | undefined)?.groupCount === 0
     entry.release()
     return ungrouped

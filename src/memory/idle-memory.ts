@@ -10,7 +10,7 @@ import { trimHeap, trimHeapSome } from '../runtime/heap-trim.js'
 import { anonymousBytes } from '../runtime/process-memory.js'
 import { isTuningEnabled } from '../runtime/tuning-switch.js'
 
-const LOOK_MS = 1000
+const POLL_MS = 1000
 /** Commands in a second that a server may have and be quiet: INFO and PING of whoever watches it. */
 const QUIET_COMMANDS_MAX = 20
 const STEP_BYTES = 12 * 1024 * 1024
@@ -70,7 +70,7 @@ export class IdleMemory {
     this.#host = { ...SYSTEM, ...host }
   }
 
-  look(): void {
+  poll(): void {
     const host = this.#host
     const commands = host.commands()
     const isQuiet = Math.abs(commands - this.#commands) <= QUIET_COMMANDS_MAX
@@ -100,7 +100,7 @@ export class IdleMemory {
     if (!isTuningEnabled()) return
     this.#lowBytes = this.#host.unusedBytes()
     this.#busyLowBytes = this.#lowBytes
-    this.#timer = setInterval(() => this.look(), LOOK_MS).unref()
+    this.#timer = setInterval(() => this.poll(), POLL_MS).unref()
   }
 
   stop(): void {

@@ -44,9 +44,9 @@ export interface MemoryHost {
 type Relief = 'enough' | 'more' | 'none'
 
 /** How often the sums are corrected that nothing reports by itself. */
-const LOOK_MS = 100
+const POLL_MS = 100
 /** Keys between two looks at the clock. */
-const KEYS_PER_LOOK = 16
+const KEYS_PER_CHECK = 16
 
 export class MemoryGuard {
   /** The limit was passed when the last command came, and nothing could be done about it. */
@@ -59,7 +59,7 @@ export class MemoryGuard {
   #bytesMax = 0
   #luaBytes = 0
   #timer: NodeJS.Timeout | undefined
-  #goingOn: NodeJS.Immediate | undefined
+  #resumption: NodeJS.Immediate | undefined
   /** Since when the limit has been passed, monotonic; 0 while it is not. */
   #exceededSinceUs = 0
   #exceededUs = 0
@@ -67,9 +67,9 @@ export class MemoryGuard {
    * What clients were told of recent evictions: it takes memory until it is sent, and counting that would
    * evict key upon key.
    */
-  #toldBytes = 0
+  #reportedBytes = 0
   /** The part of it that the last poll saw. The rest survives the next poll, which may run before it is sent. */
-  #polledToldBytes = 0
+  #polledReportedBytes = 0
 
   constructor(host: MemoryHost) {
     this.#host = host
@@ -80,7 +80,7 @@ export class MemoryGuard {
     this.#bytesMax = bytes
     if (bytes === 0) this.#settle(false)
     this.#watch()
-    if (bytes > 0) this.#goOn()
+    if (bytes > 0) this.#resume()
   }
 
   get bytesMax(): number {
@@ -125,7 +125,7 @@ export class MemoryGuard {
 
   stop(): void {
     clearInterval(this.#timer)
-    clearImmediate(this.#goingOn)
+    clearImmediate(this.#resumption)
     this.#host.clients.stop()
   }
 
@@ -135,7 +135,7 @@ export class MemoryGuard {
 
   /** What must go. */
   get #excessBytes(): number {
-    return this.#used() - this.#toldBytes - this.#bytesMax
+    return this.#used() - this.#reportedBytes - this.#bytesMax
   }
 
   get #dataBytes(): number {
@@ -149,7 +149,7 @@ export class MemoryGuard {
 
   #settle(full: boolean): boolean {
     this.full = full
-    if (full || this.#goingOn !== undefined) {
+    if (full || this.#resumption !== undefined) {
       if (this.#exceededSinceUs === 0) this.#exceededSinceUs = this.#host.clock.monotonicUs()
     } else {
       this.#exceededUs += this.#exceededNowUs
@@ -181,9 +181,9 @@ export class MemoryGuard {
     const clientBytes = clients.bytes
     const outcome: { result: Relief } = { result: 'enough' }
     this.#host.background(() => (outcome.result = this.#evictKeys(startUs + this.#patienceUs)))
-    this.#toldBytes += Math.max(0, clients.bytes - clientBytes)
+    this.#reportedBytes += Math.max(0, clients.bytes - clientBytes)
     this.#host.took('eviction-cycle', (this.#host.clock.monotonicUs() - startUs) / 1000)
-    if (outcome.result === 'more') this.#goOn()
+    if (outcome.result === 'more') this.#resume()
     return outcome.result
   }
 
@@ -196,7 +196,7 @@ export class MemoryGuard {
       const choice = eviction.choose(this.#host.keyspace())
       if (choice === undefined) return 'none'
       this.#host.evict(choice)
-      if (++evicted % KEYS_PER_LOOK === 0 && clock.monotonicUs() > untilUs) return 'more'
+      if (++evicted % KEYS_PER_CHECK === 0 && clock.monotonicUs() > untilUs) return 'more'
     }
     return 'enough'
   }
@@ -207,9 +207,9 @@ export class MemoryGuard {
     return this.tenacity < 100 ? 500 * 1.15 ** (this.tenacity - 10) : Infinity
   }
 
-  #goOn(): void {
-    this.#goingOn ??= setImmediate(() => {
-      this.#goingOn = undefined
+  #resume(): void {
+    this.#resumption ??= setImmediate(() => {
+      this.#resumption = undefined
       if (this.#bytesMax > 0) this.makeRoom()
     })
   }
@@ -220,18 +220,18 @@ export class MemoryGuard {
     clearInterval(this.#timer)
     this.#timer = undefined
     if (!clients.active) return
-    this.#look()
-    this.#timer = setInterval(() => this.#look(), LOOK_MS)
+    this.#poll()
+    this.#timer = setInterval(() => this.#poll(), POLL_MS)
     this.#timer.unref()
   }
 
-  #look(): void {
+  #poll(): void {
     this.#host.clients.noteAll()
     this.#luaBytes = this.#host.luaBytes()
-    this.#toldBytes -= this.#polledToldBytes
-    this.#polledToldBytes = this.#toldBytes
+    this.#reportedBytes -= this.#polledReportedBytes
+    this.#polledReportedBytes = this.#reportedBytes
     const used = this.#used()
     if (used > this.peakBytes) this.peakBytes = used
-    if (this.#bytesMax > 0 && used > this.#bytesMax) this.#goOn()
+    if (this.#bytesMax > 0 && used > this.#bytesMax) this.#resume()
   }
 }

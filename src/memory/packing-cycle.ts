@@ -86,12 +86,12 @@ export class PackingCycle {
     const rows = this.#slice(task)
     if (rows === undefined) return this.#runIn(pauseMs)
     // A read that fails here fails again in the task, which deals with it.
-    const goOn = (): void => {
+    const resume = (): void => {
       this.#isFetching = false
       if (this.#timer !== undefined) this.#runIn(0)
     }
     this.#isFetching = true
-    this.#host.store().fetch(rows).then(goOn, goOn)
+    this.#host.store().fetch(rows).then(resume, resume)
   }
 
   #dueTask(): Task | undefined {

@@ -65,7 +65,7 @@ function shortenedArguments(request: Request, secrets: readonly number[]): Buffe
       continue
     }
     // Of one in pieces the first is enough to show.
-    const bytes = request.large?.get(i)?.pieces[0] ?? request.bytes(i)
+    const bytes = request.large?.get(i)?.chunks[0] ?? request.bytes(i)
     const cut = request.lengths[i] - ARGUMENT_BYTES_MAX
     if (cut <= 0) args.push(Buffer.from(bytes))
     else args.push(Buffer.concat([bytes.subarray(0, ARGUMENT_BYTES_MAX), Buffer.from(`... (${cut} more bytes)`)]))

@@ -41,7 +41,7 @@ export class ServerStats implements Stats {
   }))
   #loopCyclesAtReset = 0
   #loopUsAtReset = 0
-  /** As `commands`, by TableRow.index, so that the hot path hashes no name. */
+  /** As `commands`, by CommandEntry.index, so that the hot path hashes no name. */
   #byIndex: (RowStat | undefined)[] = []
   /** Look-ups are counted where they happen, in the keyspace. */
   #lookups: { hits: number; misses: number } = { hits: 0, misses: 0 }

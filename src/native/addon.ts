@@ -40,7 +40,7 @@ export interface Addon
   probeFileMap(fd: number, bytes: number): number
   fragmentBytes(path: Buffer): number
   reserveRoom(fd: number, offset: number, bytes: number): number
-  sendPieces(fd: number, pieces: readonly Uint8Array[]): number
+  sendPieces(fd: number, chunks: readonly Uint8Array[]): number
   sendRange(fd: number, bytes: Uint8Array, from: number, to: number): number
   sendEach(bytes: Uint8Array, sends: Int32Array, count: number): number
   shutDown(fd: number): number

@@ -1,7 +1,7 @@
 // What becomes of a process that reads a mapped file whose bytes cannot be had: LMDB reads its file through memory, and
 // the system's answer to a failing device, or to a file that was cut short, is a signal. Either the process ends with
-// words of ours, or, in a guarded file, the reader finds zeros in place of the page, takes them for damage, and can ask
-// afterwards whether it was that.
+// words of ours, or, in a guarded file, the reader finds zeros in place of the page, takes them for corruption, and can
+// ask afterwards whether it was that.
 //
 // Invariant: zeros that were read as data are never written: whoever writes asks readFaults() before and after.
 

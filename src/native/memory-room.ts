@@ -6,14 +6,14 @@ import { addon } from './addon.js'
 /** What V8 and everybody else need to go on while the one who asked for too much is refused. */
 const ROOM_BYTES = 64 * 1024 * 1024
 /** A look costs some microseconds. */
-const LOOK_BYTES = 1024 * 1024
+const CHECK_BYTES = 1024 * 1024
 
-let sinceLookBytes = 0
+let sinceCheckBytes = 0
 
 /** False when so many bytes, in pieces, are not to be had without taking what others need. */
 export function hasRoomFor(bytes: number): boolean {
-  sinceLookBytes += bytes
-  if (sinceLookBytes < LOOK_BYTES) return true
-  sinceLookBytes = 0
+  sinceCheckBytes += bytes
+  if (sinceCheckBytes < CHECK_BYTES) return true
+  sinceCheckBytes = 0
   return addon.canMap(ROOM_BYTES + bytes)
 }

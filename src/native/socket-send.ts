@@ -7,7 +7,7 @@ import { addon } from './addon.js'
  * Sends as much of `pieces` (or of the first of them), in order, as the kernel takes without waiting. Returns the
  * number of bytes, or -errno; -EAGAIN (-11) when it takes none now.
  */
-export type SendPieces = (fd: number, pieces: readonly Uint8Array[]) => number
+export type SendPieces = (fd: number, chunks: readonly Uint8Array[]) => number
 
 /** As SendPieces, of bytes[from, to). */
 export const sendRange: (fd: number, bytes: Uint8Array, from: number, to: number) => number = addon.sendRange
@@ -19,9 +19,9 @@ export const SEND = { FD: 0, RESULT: 0, FROM: 1, TO: 2, WORDS: 3 } as const
 export const sendEach: (bytes: Uint8Array, sends: Int32Array, count: number) => number = addon.sendEach
 
 /** Node has no way to write to a socket's descriptor without blocking. */
-export const sendPieces: SendPieces = (fd, pieces) => {
+export const sendPieces: SendPieces = (fd, chunks) => {
   // Most replies are one piece, and an array is looked into by calls that cost as much as the rest.
-  return pieces.length === 1 ? sendRange(fd, pieces[0], 0, pieces[0].length) : addon.sendPieces(fd, pieces)
+  return chunks.length === 1 ? sendRange(fd, chunks[0], 0, chunks[0].length) : addon.sendPieces(fd, chunks)
 }
 
 /** Says to the peer that nothing more will be sent. Returns 0, or -errno. */

@@ -104,7 +104,7 @@ export class Connection implements Transport, SocketUser, Sender {
     return this.#output.bytes
   }
   get unsentChunks(): number {
-    return this.#output.pieces
+    return this.#output.chunks
   }
   get bufferedInputBytes(): number {
     return this.#parser.bufferedBytes

@@ -44,7 +44,7 @@ export interface ListenerOptions extends TcpPlace {
 }
 
 /** Read anew for each connection and each second: getters on the live configuration. */
-export interface DoorPolicy {
+export interface ConnectionPolicy {
   readonly clientsMax: number
   /** Seconds, 0 for no keep-alive probes. */
   readonly keepAliveS: number
@@ -66,8 +66,8 @@ const ACCEPTS_PER_TURN = 16
 /** Handshakes beyond maxclients, so that those clients can be told why they are refused. */
 const EXTRA_HANDSHAKES = 16
 const SECOND_MS = 1000
-/** What one connection is heard of at a time by lookNow(). */
-const LOOK_BYTES = 64 * 1024
+/** What one connection is heard of at a time by pollNow(). */
+const CHECK_BYTES = 64 * 1024
 
 export class Listener implements ConnectionHost {
   second = 0
@@ -75,7 +75,7 @@ export class Listener implements ConnectionHost {
   readonly reactor: Reactor
 
   readonly #options: ListenerOptions
-  readonly #policy: DoorPolicy
+  readonly #policy: ConnectionPolicy
   readonly #accept: Accept
   readonly #connections = new Set<Connection>()
   readonly #reserve = new DescriptorReserve()
@@ -85,7 +85,7 @@ export class Listener implements ConnectionHost {
   readonly #tcp: Record<PortKind, Server[]> = { plain: [], tls: [] }
   #unix: Server | undefined
   #timer: NodeJS.Timeout | undefined
-  #lookBuffer: Buffer | undefined
+  #checkBuffer: Buffer | undefined
   #accepting = true
   #closed = false
 
@@ -93,7 +93,13 @@ export class Listener implements ConnectionHost {
    * `accept` is called for every client that was let in and returns who hears of its requests; `turn` hears when what
    * arrived in a turn of the event loop begins and ends.
    */
-  constructor(options: ListenerOptions, policy: DoorPolicy, counters: NetCounters, accept: Accept, turn: TurnListener) {
+  constructor(
+    options: ListenerOptions,
+    policy: ConnectionPolicy,
+    counters: NetCounters,
+    accept: Accept,
+    turn: TurnListener,
+  ) {
     this.reactor = new Reactor(turn)
     this.#options = options
     this.#policy = policy
@@ -198,15 +204,15 @@ export class Listener implements ConnectionHost {
    * Lets in who waits and has handled what has arrived, without the event loop: for a command that runs on and on.
    * Nothing else of the process runs meanwhile.
    */
-  lookNow(): void {
-    this.#lookBuffer ??= Buffer.allocUnsafeSlow(LOOK_BYTES)
+  pollNow(): void {
+    this.#checkBuffer ??= Buffer.allocUnsafeSlow(CHECK_BYTES)
     // What the running turn has already received comes first.
     this.reactor.tell()
     for (const server of this.#tcp.plain) this.#acceptNow(server, 'plain')
     for (const server of this.#tcp.tls) this.#acceptNow(server, 'tls')
     if (this.#unix !== undefined) this.#acceptNow(this.#unix, 'unix')
     this.#tls?.poll()
-    for (const connection of this.#connections) connection.receiveNow(this.#lookBuffer)
+    for (const connection of this.#connections) connection.receiveNow(this.#checkBuffer)
   }
 
   #acceptNow(server: Server, kind: PortKind | 'unix', max = Infinity): void {

@@ -4,8 +4,8 @@
 
 import { sendPieces } from '../native/socket-send.js'
 
-/** Pieces that one system call takes. */
-const PIECES_MAX = 64
+/** Chunks that one system call takes. */
+const CHUNKS_MAX = 64
 const EAGAIN = 11
 /** Sent pieces are cut from the front of the list when there are so many of them. */
 const SENT_KEPT = 1024
@@ -13,28 +13,28 @@ const SENT_KEPT = 1024
 export class OutputQueue {
   /** Bytes that wait. */
   bytes = 0
-  #pieces: Buffer[] = []
-  /** Pieces before this one were sent. */
+  #chunks: Buffer[] = []
+  /** Chunks before this one were sent. */
   #first = 0
 
   constructor(readonly fd: number) {}
 
-  get pieces(): number {
-    return this.#pieces.length - this.#first
+  get chunks(): number {
+    return this.#chunks.length - this.#first
   }
 
   /** Sends what the kernel takes at once and keeps the rest. False when the connection is broken. */
-  send(pieces: Buffer[], bytes: number): boolean {
+  send(chunks: Buffer[], bytes: number): boolean {
     if (this.bytes === 0) {
-      const sent = sendPieces(this.fd, pieces)
+      const sent = sendPieces(this.fd, chunks)
       if (sent === bytes) return true
       if (sent < 0 && sent !== -EAGAIN) return false
-      this.#keep(pieces)
+      this.#keep(chunks)
       this.bytes = bytes
       this.#sent(Math.max(sent, 0))
       return sent < 0 || this.flush()
     }
-    this.#keep(pieces)
+    this.#keep(chunks)
     this.bytes += bytes
     return true
   }
@@ -42,7 +42,7 @@ export class OutputQueue {
   /** Sends more of what waits. False when the connection is broken. */
   flush(): boolean {
     while (this.bytes > 0) {
-      const sent = sendPieces(this.fd, this.#pieces.slice(this.#first, this.#first + PIECES_MAX))
+      const sent = sendPieces(this.fd, this.#chunks.slice(this.#first, this.#first + CHUNKS_MAX))
       if (sent === -EAGAIN) return true
       if (sent < 0) return false
       this.#sent(sent)
@@ -52,23 +52,23 @@ export class OutputQueue {
 
   clear(): void {
     this.bytes = 0
-    this.#pieces = []
+    this.#chunks = []
     this.#first = 0
   }
 
-  #keep(pieces: Buffer[]): void {
-    for (const piece of pieces) if (piece.length > 0) this.#pieces.push(piece)
+  #keep(chunks: Buffer[]): void {
+    for (const chunk of chunks) if (chunk.length > 0) this.#chunks.push(chunk)
   }
 
   #sent(bytes: number): void {
     this.bytes -= bytes
     if (this.bytes === 0) return this.clear()
-    const pieces = this.#pieces
+    const chunks = this.#chunks
     let rest = bytes
-    while (rest >= pieces[this.#first].length) rest -= pieces[this.#first++].length
-    if (rest > 0) pieces[this.#first] = pieces[this.#first].subarray(rest)
+    while (rest >= chunks[this.#first].length) rest -= chunks[this.#first++].length
+    if (rest > 0) chunks[this.#first] = chunks[this.#first].subarray(rest)
     if (this.#first > SENT_KEPT) {
-      pieces.splice(0, this.#first)
+      chunks.splice(0, this.#first)
       this.#first = 0
     }
   }

@@ -20,7 +20,7 @@ export function encodeLibraries(codes: readonly Buffer[]): Buffer {
   return sealed(writer)
 }
 
-/** Undefined when the payload is damaged or holds something else. */
+/** Undefined when the payload is corrupt or holds something else. */
 export function decodeLibraries(payload: Buffer): Buffer[] | undefined {
   if (!isIntact(payload)) return undefined
   const codes: Buffer[] = []

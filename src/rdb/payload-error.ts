@@ -1,4 +1,4 @@
-// What is wrong with a serialized value that a client handed in. Thrown by the readers of this folder, answered by
+// What is wrong with a serialized value that a client handed in. Thrown by the readers of this directory, answered by
 // RESTORE.
 
 /** The bytes are no value: nothing of them is kept. */

@@ -143,7 +143,7 @@ export function signed(value: number | bigint): Count {
   return typeof value === 'number' ? value : countOf(BigInt.asIntN(64, value))
 }
 
-/** Unix ms within what is kept here; only damage and clients that set it can be outside. */
+/** Unix ms within what is kept here; only corruption and clients that set it can be outside. */
 export function timeOf(ms: number): number {
   return Math.min(Math.max(ms, 0), Number.MAX_SAFE_INTEGER)
 }

@@ -1,7 +1,7 @@
 // Strings in Redis' dumps: type 0, then one string.
 
-import { PIECE_BYTES } from '../base/allocation.js'
-import { PiecedString } from '../types/string/pieced-string.js'
+import { CHUNK_BYTES } from '../base/allocation.js'
+import { ChunkedString } from '../types/string/chunked-string.js'
 import { createString } from '../types/string/string-value.js'
 import type { StringValue } from '../types/string/string-value.js'
 import { ownContent } from './own-content.js'
@@ -16,9 +16,9 @@ export const stringCodec: ValueCodec = {
   codes: [STRING],
 
   write(writer, value) {
-    const string = value as StringValue | PiecedString
+    const string = value as StringValue | ChunkedString
     writer.type(STRING)
-    if (!(string instanceof PiecedString)) return writer.string(string.bytes())
+    if (!(string instanceof ChunkedString)) return writer.string(string.bytes())
     writer.length(string.length)
     string.visit(0, string.length, part => {
       writer.raw(part)
@@ -33,7 +33,7 @@ export const stringCodec: ValueCodec = {
       return createString(rows, ownContent(reader.string()))
     }
     if (length > STRING_BYTES_MAX) throw new PayloadError('string too long')
-    const string = PiecedString.create(rows, [], PIECE_BYTES)
+    const string = ChunkedString.create(rows, [], CHUNK_BYTES)
     try {
       for (const chunk of reader.stringChunks()) {
         reader.spend(chunk.length)

@@ -14,11 +14,11 @@ import { viewCommand } from './replay.js'
 const RECORDS_PER_STEP = 256
 
 /** Returns records of one effect each, to be run before record `position`. */
-export function* carriedEffects(folder: string, position: number): Generator<void, JournalRecord[], undefined> {
+export function* carriedEffects(dir: string, position: number): Generator<void, JournalRecord[], undefined> {
   const request = new Request()
   const staged = new Map<string, JournalRecord[]>()
   let settings: JournalRecord[] = []
-  for (const record of recordsBefore(folder, position)) {
+  for (const record of recordsBefore(dir, position)) {
     for (const effect of record.effects) {
       if (!viewCommand(request, effect.bytes)) continue
       if (request.is(0, NODE_LIMITS_COMMAND)) settings = [{ ...record, effects: [effect] }]
@@ -35,8 +35,8 @@ export function* carriedEffects(folder: string, position: number): Generator<voi
 }
 
 /** None when a segment begins at `position`. A segment is read up to its first bad record; recovery judges those. */
-function* recordsBefore(folder: string, position: number): Generator<JournalRecord, void, undefined> {
-  const segments = listSegments(folder).filter(({ first }) => first <= position)
+function* recordsBefore(dir: string, position: number): Generator<JournalRecord, void, undefined> {
+  const segments = listSegments(dir).filter(({ first }) => first <= position)
   if (segments.at(-1)?.first === position) return
   for (const [i, { first, path }] of segments.entries()) {
     const bytes = mappedFile(path)

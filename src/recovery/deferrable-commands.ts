@@ -23,7 +23,7 @@ const DEFERRALS: readonly [names: string, deferral: Deferral][] = [
   ['lpush rpush', { type: 'list', inPages: true, grows: true }],
 ]
 
-/** By TableRow.index. */
+/** By CommandEntry.index. */
 export function deferralsOf(table: CommandTable): (Deferral | undefined)[] {
-  return table.rows.map(row => DEFERRALS.find(([names]) => names.split(' ').includes(row.name))?.[1])
+  return table.rows.map(command => DEFERRALS.find(([names]) => names.split(' ').includes(command.name))?.[1])
 }

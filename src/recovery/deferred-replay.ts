@@ -11,7 +11,7 @@ import { hashBytes } from '../keyspace/key-hash.js'
 import { Mark, NO_RECORD } from '../keyspace/key-records.js'
 import type { RecordRef } from '../keyspace/key-records.js'
 import type { Database, KeyEntry, Keyspace } from '../keyspace/keyspace.js'
-import type { Slot } from '../keyspace/slot.js'
+import type { Generation } from '../keyspace/generation.js'
 import { RECORD } from '../native/journal-write.js'
 import { parseOne } from '../resp/request-parser.js'
 import { Request } from '../resp/request.js'
@@ -50,9 +50,9 @@ export class DeferredReplay implements DeferredSizes {
   readonly #replay: Replay
   readonly #lateReplay: Replay
   readonly #request = new Request()
-  /** By TableRow.index. */
+  /** By CommandEntry.index. */
   readonly #deferrals: readonly (Deferral | undefined)[]
-  readonly #slots = new Set<Slot>()
+  readonly #generations = new Set<Generation>()
   #effects = new DeferredEffects()
   /** Kept, since who asked for a value only to drop it passes over corruption. */
   #failure: unknown
@@ -78,30 +78,30 @@ export class DeferredReplay implements DeferredSizes {
 
   /** Runs all deferred effects, in short steps. apply() may continue after the last step. @throws CorruptionError */
   *drain(): Generator<void, void, undefined> {
-    for (const slot of this.#slots) {
-      const { chains } = slot.deferred!
+    for (const generation of this.#generations) {
+      const { chains } = generation.deferred!
       // The iterator also meets the keys that move or are given back meanwhile.
       const refs = chains.keys()
-      while (this.#failure === undefined && chains.size > 0) yield this.#runSlice(slot, refs)
+      while (this.#failure === undefined && chains.size > 0) yield this.#runSlice(generation, refs)
       if (this.#failure !== undefined) throw this.#failure
-      slot.deferred = undefined
+      generation.deferred = undefined
     }
-    this.#slots.clear()
+    this.#generations.clear()
     this.#effects = new DeferredEffects()
     this.journalBytes = this.storedBytes = this.overheadBytes = 0
   }
 
-  /** The journal was read to its end. @param beforeCut called when all have run @throws CorruptionError */
-  workOff(beforeCut: () => void): void {
+  /** The journal was read to its end. @param beforeSnapshot called when all have run @throws CorruptionError */
+  workOff(beforeSnapshot: () => void): void {
     if (this.#failure !== undefined) throw this.#failure
-    if (this.#slots.size === 0) return beforeCut()
+    if (this.#generations.size === 0) return beforeSnapshot()
     const { store, executor } = this.#parts
     const steps = this.drain()
     const slice = (): void => {
       if (store.closed || executor.runner.dead) return
       executor.runner.background(() => {
         if (steps.next().done !== true) return void setImmediate(slice)
-        beforeCut()
+        beforeSnapshot()
         store.sink.staging.holders--
       })
     }
@@ -113,20 +113,20 @@ export class DeferredReplay implements DeferredSizes {
     const request = this.#request
     const end = effectEnd(segment, at)
     if (parseOne(segment, at + EFFECT.BODY, request, end) !== end) return false
-    const row = this.#parts.executor.table.lookup(request)
-    const deferral = row?.takes(request.argc) === true ? this.#deferrals[row.index] : undefined
-    const slot = this.#parts.keyspace.databases[database]?.slot
-    if (deferral === undefined || slot === undefined) return false
-    const [from, length] = [request.starts[row!.argsAt], request.lengths[row!.argsAt]]
-    const ref = slot.directory.findBytes(hashBytes(segment, from, length), segment, from, length)
-    if (ref === NO_RECORD || !allows(deferral, slot, ref)) return false
+    const command = this.#parts.executor.table.lookup(request)
+    const deferral = command?.takes(request.argc) === true ? this.#deferrals[command.index] : undefined
+    const generation = this.#parts.keyspace.databases[database]?.generation
+    if (deferral === undefined || generation === undefined) return false
+    const [from, length] = [request.starts[command!.argsAt], request.lengths[command!.argsAt]]
+    const ref = generation.directory.findBytes(hashBytes(segment, from, length), segment, from, length)
+    if (ref === NO_RECORD || !allows(deferral, generation, ref)) return false
     // The ready set and the timers of packed streams must be exact from the start.
     const db = deferral.type === 'stream' ? this.#parts.keyspace.databases[database] : undefined
     if (db?.prefixes?.covers(segment.latin1Slice(from, from + length)) === true) return false
-    if (db?.hasOwnPolicies === true && slot.directory.records.has(ref, Mark.Packed)) return false
-    const { chains } = slot.deferred ?? this.#begin(slot)
+    if (db?.hasOwnPolicies === true && generation.directory.records.has(ref, Mark.Packed)) return false
+    const { chains } = generation.deferred ?? this.#begin(generation)
     const chain = chains.get(ref)
-    if (chain === undefined && !this.#addKey(slot, ref)) return false
+    if (chain === undefined && !this.#addKey(generation, ref)) return false
     this.#effects.enter(segment, this.#replay.settings)
     chains.set(ref, this.#effects.append(chain, recordAt, at))
     this.journalBytes += end - at
@@ -135,28 +135,28 @@ export class DeferredReplay implements DeferredSizes {
     return true
   }
 
-  #begin(slot: Slot): DeferredKeys {
-    this.#slots.add(slot)
-    return (slot.deferred = new DeferredKeys(this.#catchUp))
+  #begin(generation: Generation): DeferredKeys {
+    this.#generations.add(generation)
+    return (generation.deferred = new DeferredKeys(this.#catchUp))
   }
 
   /** False when the key cannot wait. */
-  #addKey(slot: Slot, ref: RecordRef): boolean {
-    const entry = slot.openEntry(ref)
-    if (entry?.quarantined === true || slot.deferred!.chains.size >= KEYS_MAX) return false
-    entry?.withhold(this.#catchUp)
-    const { records } = slot.directory
+  #addKey(generation: Generation, ref: RecordRef): boolean {
+    const entry = generation.openEntry(ref)
+    if (entry?.quarantined === true || generation.deferred!.chains.size >= KEYS_MAX) return false
+    entry?.defer(this.#catchUp)
+    const { records } = generation.directory
     const isPacked = records.has(ref, Mark.Packed)
-    const bytes = isPacked ? cleanBytesOf(slot, ref) : PAGED_BYTES
+    const bytes = isPacked ? cleanBytesOf(generation, ref) : PAGED_BYTES
     this.storedBytes += bytes
     this.overheadBytes += KEY_BYTES + (isPacked ? bytes * CELL_SLACK : 0)
     return true
   }
 
-  #runSlice(slot: Slot, refs: Iterator<RecordRef>): void {
-    for (let left = EFFECTS_AT_ONCE; left > 0 && this.#failure === undefined && slot.deferred!.chains.size > 0;) {
+  #runSlice(generation: Generation, refs: Iterator<RecordRef>): void {
+    for (let left = EFFECTS_AT_ONCE; left > 0 && this.#failure === undefined && generation.deferred!.chains.size > 0;) {
       this.#parts.keyspace.releaseCursors()
-      const entry = slot.entryAt(refs.next().value as RecordRef)
+      const entry = generation.entryAt(refs.next().value as RecordRef)
       left -= OPENING_EFFECTS[entry.isPacked ? 'packed' : 'paged']
       left -= this.#runSome(entry, Math.max(left, 1))
     }
@@ -168,14 +168,14 @@ export class DeferredReplay implements DeferredSizes {
     for (;;) {
       this.#runSome(entry, EFFECTS_AT_ONCE)
       assert(!executor.runner.dead, 'the journal can be replayed')
-      if (!entry.slot.deferred!.chains.has(entry.ref)) return
+      if (!entry.generation.deferred!.chains.has(entry.ref)) return
       if (store.misses.armed) store.misses.rest()
     }
   }
 
   /** Returns how many were run. */
   #runSome(entry: KeyEntry, max: number): number {
-    const keys = entry.slot.deferred!
+    const keys = entry.generation.deferred!
     const chain = keys.take(entry)!
     const db = this.#databaseOf(entry)
     // Those of a flushed key are of no use.
@@ -195,10 +195,10 @@ export class DeferredReplay implements DeferredSizes {
     return count
   }
 
-  #databaseOf({ slot }: KeyEntry): Database | undefined {
+  #databaseOf({ generation }: KeyEntry): Database | undefined {
     const { keyspace } = this.#parts
-    if (keyspace.databases[0].slot === slot) return keyspace.databases[0]
-    for (const db of keyspace.allDatabases()) if (db.slot === slot) return db
+    if (keyspace.databases[0].generation === generation) return keyspace.databases[0]
+    for (const db of keyspace.allDatabases()) if (db.generation === generation) return db
     return undefined
   }
 
@@ -228,12 +228,12 @@ function run(replay: Replay, database: number, segment: Buffer, recordAt: number
   replay.runEffect(database, segment, at + EFFECT.BODY, effectEnd(segment, at))
 }
 
-function allows({ type, inPages }: Deferral, { directory: { records } }: Slot, ref: RecordRef): boolean {
+function allows({ type, inPages }: Deferral, { directory: { records } }: Generation, ref: RecordRef): boolean {
   return typeByCode(records.typeCode(ref))!.name === type && (inPages || records.has(ref, Mark.Packed))
 }
 
 /** The size of a packed record that is not dirty yet. */
-function cleanBytesOf(slot: Slot, ref: RecordRef): number {
-  const { block, length } = slot.packed.storedPlaceOf(ref)
+function cleanBytesOf(generation: Generation, ref: RecordRef): number {
+  const { block, length } = generation.packed.storedPlaceOf(ref)
   return block === 0 ? 0 : length
 }

@@ -10,7 +10,7 @@ import type { Log } from '../base/log.js'
 /** What is done between two turns of the event loop. */
 const SLICE_US = 10_000
 /** Steps between two looks at the clock. */
-const STEPS_PER_LOOK = 8
+const STEPS_PER_CHECK = 8
 const REPORT_US = 1_000_000
 
 /** How much there is to read. */
@@ -100,7 +100,7 @@ export class Loading {
       const { done, value } = steps.next()
       if (done === true) return true
       if (value instanceof Promise) return value
-      if (step % STEPS_PER_LOOK !== 0) continue
+      if (step % STEPS_PER_CHECK !== 0) continue
       const nowUs = this.#clock.monotonicUs()
       this.#report(nowUs)
       if (nowUs >= untilUs) return false

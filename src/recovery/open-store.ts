@@ -17,7 +17,7 @@ const DATABASE_HEAP_BYTES = 3072
  */
 export function openStore(
   { values, files }: Config,
-  parts: Omit<StoreOptions, 'folder' | 'isCompanion' | 'fsync' | 'cacheBytesMax'>,
+  parts: Omit<StoreOptions, 'dir' | 'isCompanion' | 'fsync' | 'cacheBytesMax'>,
   dirtyBytesMax: number,
   limits: Parameters<Store['limitMemory']>[0],
 ): Store {
@@ -27,7 +27,7 @@ export function openStore(
   }
   const store = Store.open({
     ...parts,
-    folder: values.dir,
+    dir: values.dir,
     isCompanion: companionFiles(values, files),
     fsync: values.appendfsync,
     cacheBytesMax: limits.cacheBytes,

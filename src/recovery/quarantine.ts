@@ -1,24 +1,29 @@
-// What a replay does with an effect that needs damaged data: the effect is set aside in a file, the keys that it would
+// What a replay does with an effect that needs corrupt data: the effect is set aside in a file, the keys that it would
 // have changed are quarantined, and the rest is served. Why: docs/internals/recovery.md.
 //
 // Invariant: clients and the replay are kept from such a key by one rule, meetsQuarantine(), so that what is
 // acknowledged after a start is done alike by the next replay.
 
 import type { Log } from '../base/log.js'
-import type { TableRow } from '../commands/table/table.js'
-import { shownKey } from '../exec/damages.js'
+import type { CommandEntry } from '../commands/table/table.js'
+import { shownKey } from '../exec/corruption-log.js'
 import { namedKeys } from '../exec/named-keys.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import type { Request } from '../resp/request.js'
-import type { SetAside } from './set-aside.js'
+import type { RejectedEffects } from './rejected-effects.js'
 
 export class Quarantine {
   readonly #keyspace: Keyspace
-  readonly #file: SetAside
+  readonly #file: RejectedEffects
   readonly #log: Pick<Log, 'warning'>
   readonly #onQuarantined: ((what: string) => void) | undefined
 
-  constructor(keyspace: Keyspace, file: SetAside, log: Pick<Log, 'warning'>, onQuarantined?: (what: string) => void) {
+  constructor(
+    keyspace: Keyspace,
+    file: RejectedEffects,
+    log: Pick<Log, 'warning'>,
+    onQuarantined?: (what: string) => void,
+  ) {
     this.#onQuarantined = onQuarantined
     this.#keyspace = keyspace
     this.#file = file
@@ -26,9 +31,9 @@ export class Quarantine {
   }
 
   /** Takes an effect that cannot be done again. @param why a sentence, for the log */
-  take(row: TableRow, request: Request, database: number, why: string): void {
+  take(command: CommandEntry, request: Request, database: number, why: string): void {
     // The keys first: what was postponed of them is older than this effect.
-    for (const key of namedKeys(row, request, database)) {
+    for (const key of namedKeys(command, request, database)) {
       if (!key.written || !this.#keyspace.database(key.database).quarantine(key.name)) continue
       this.#log.warning(
         `The key ${shownKey(key.name)} of database ${key.database} is quarantined, and its changes from here on are ` +

@@ -11,7 +11,7 @@ import { NO_TRANSPORT } from '../exec/clients/no-transport.js'
 import { Quarantine } from './quarantine.js'
 import { Replay } from './replay.js'
 import { ClientSession } from '../exec/clients/session.js'
-import { SetAside } from './set-aside.js'
+import { RejectedEffects } from './rejected-effects.js'
 
 export interface RecoveredParts extends DeferredParts {
   readonly config: Config
@@ -37,8 +37,8 @@ export function* recoverySteps(
   // Nothing expires before the journal is open: its DEL would have nowhere to go.
   keyspace.replaying = true
   for (const keys of keyspace.loading()) yield loading?.keysLoaded(keys)
-  const setAside = new SetAside(config.values.dir, store.figures().checkpoints)
-  const quarantine = new Quarantine(keyspace, setAside, parts.log, parts.onQuarantined)
+  const rejected = new RejectedEffects(config.values.dir, store.figures().checkpoints)
+  const quarantine = new Quarantine(keyspace, rejected, parts.log, parts.onQuarantined)
   const newReplay = () =>
     new Replay(
       executor.runner.replayContext(),
@@ -54,7 +54,7 @@ export function* recoverySteps(
     parts.onReplay?.(replay)
     const start = store.replayStart
     let keepFrom = start.sequence
-    for (const record of yield* carriedEffects(start.folder, start.sequence)) {
+    for (const record of yield* carriedEffects(start.dir, start.sequence)) {
       replay.run(record)
       keepFrom = Math.min(keepFrom, record.sequence)
     }
@@ -73,8 +73,8 @@ export function* recoverySteps(
         parts.budget.enforce()
         yield drained
       }
-      setAside.sync()
-      yield store.checkpointAt(point).then(committed => (committed ? setAside.checkpointed() : undefined))
+      rejected.sync()
+      yield store.checkpointAt(point).then(committed => (committed ? rejected.checkpointed() : undefined))
     }
     records = step.value
   } finally {
@@ -82,7 +82,7 @@ export function* recoverySteps(
   }
   keyspace.nowMs = parts.clock.nowMs()
   warnOfHiddenKeys(parts)
-  deferred.workOff(() => setAside.finish())
+  deferred.workOff(() => rejected.finish())
   return records
 }
 

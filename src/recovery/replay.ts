@@ -1,7 +1,7 @@
 // Runs the journal's effects again after a start: each is a command, looked up in the same table, run with the clock of
 // its record, with nobody waiting and replies going nowhere. What was journaled succeeded once, so a command that is
 // unknown or fails now means a journal this version cannot read, and the start is refused. One that meets
-// damaged data goes to the quarantine.
+// corrupt data goes to the quarantine.
 
 import { CorruptionError, ReplyError } from '../base/errors.js'
 import { STAGE_COMMAND, STAGED_COMMAND } from '../commands/server/staged.js'
@@ -103,11 +103,16 @@ export class Replay {
   }
 
   #run(sequence: number, database: number, request: Request): void {
-    const row = this.#table.lookup(request)
-    if (row === undefined) throw refused(sequence, `holds a command this version does not know: ${request.text(0)}`)
-    if (!row.takes(request.argc)) throw refused(sequence, `holds a ${row.name} of ${request.argc} arguments`)
-    if (meetsQuarantine(this.#keyspace, row, request, database)) {
-      return this.#quarantine.take(row, request, database, `Journal record ${sequence} (${row.name}) needs such a key.`)
+    const command = this.#table.lookup(request)
+    if (command === undefined) throw refused(sequence, `holds a command this version does not know: ${request.text(0)}`)
+    if (!command.takes(request.argc)) throw refused(sequence, `holds a ${command.name} of ${request.argc} arguments`)
+    if (meetsQuarantine(this.#keyspace, command, request, database)) {
+      return this.#quarantine.take(
+        command,
+        request,
+        database,
+        `Journal record ${sequence} (${command.name}) needs such a key.`,
+      )
     }
     const context = this.#context
     context.session = this.#session
@@ -119,20 +124,20 @@ export class Replay {
     this.#reply.clear()
     context.begin()
     try {
-      row.perform(context, request)
+      command.perform(context, request)
     } catch (error) {
-      if (error instanceof CorruptionError && row.spec.keys.length > 0) {
-        const why = `Journal record ${sequence} (${row.name}) needs damaged data: ${error.message}`
-        return this.#quarantine.take(row, request, database, why)
+      if (error instanceof CorruptionError && command.spec.keys.length > 0) {
+        const why = `Journal record ${sequence} (${command.name}) needs damaged data: ${error.message}`
+        return this.#quarantine.take(command, request, database, why)
       }
       if (!(error instanceof ReplyError)) throw error
       this.#reply.error(error.message)
     }
     if (this.#reply.failure !== undefined) {
-      const what = `(${row.name}) cannot be done again: ${this.#reply.failure}`
-      if (!this.#isVersion1 || row.spec.keys.length === 0) throw refused(sequence, what)
+      const what = `(${command.name}) cannot be done again: ${this.#reply.failure}`
+      if (!this.#isVersion1 || command.spec.keys.length === 0) throw refused(sequence, what)
       // Version 1 recorded database numbers modulo 256, so an intact journal can hold effects that fail.
-      return this.#quarantine.take(row, request, database, `Journal record ${sequence} of version 1 ${what}`)
+      return this.#quarantine.take(command, request, database, `Journal record ${sequence} of version 1 ${what}`)
     }
     context.settle(false)
     this.effects++

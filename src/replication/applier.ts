@@ -5,7 +5,7 @@ import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promi
 import { ReplyError } from '../base/errors.js'
 import { STAGE_COMMAND, STAGED_COMMAND } from '../commands/server/staged.js'
 import { Flag } from '../commands/table/spec.js'
-import type { TableRow } from '../commands/table/table.js'
+import type { CommandEntry } from '../commands/table/table.js'
 import type { ClientSession } from '../exec/clients/session.js'
 import type { ExecContext } from '../exec/context.js'
 import { fenceIfTorn, refuseQuarantined } from '../exec/quarantine.js'
@@ -196,30 +196,30 @@ export class Applier {
     this.#journal(database, journaled)
   }
 
-  #perform(row: TableRow, database: number, request: Request): void {
+  #perform(command: CommandEntry, database: number, request: Request): void {
     const { runner, monitors } = this.#parts.executor
     const context = this.#context
     const { keyspace, session } = context
-    if (keyspace.hasQuarantined) refuseQuarantined(keyspace, row, request, database)
+    if (keyspace.hasQuarantined) refuseQuarantined(keyspace, command, request, database)
     context.db = keyspace.database(database)
     context.request = request
     session.databaseIndex = database
     this.#reply.clear()
     context.begin()
     try {
-      row.perform(context, request)
+      command.perform(context, request)
     } catch (error) {
-      fenceIfTorn(keyspace, error, row, request, database)
+      fenceIfTorn(keyspace, error, command, request, database)
       throw error
     } finally {
       context.settlePrefixes()
     }
     if (this.#reply.failure !== undefined) throw new ReplyError(this.#reply.failure)
-    if ((row.flags & Flag.Internal) !== 0) return
-    session.lastCommand = row.name
+    if ((command.flags & Flag.Internal) !== 0) return
+    session.lastCommand = command.name
     const startUs = runner.clock.lastUs
-    runner.accounting.called(row, runner.clock.read() - startUs, false)
-    if (monitors.size > 0) monitors.after(session, row, request)
+    runner.accounting.called(command, runner.clock.read() - startUs, false)
+    if (monitors.size > 0) monitors.after(session, command, request)
   }
 
   #journalSettings(): void {

@@ -34,7 +34,7 @@ export class ApplyState {
 
   /** Before the journal is replayed. @throws CorruptionError */
   restore(store: Store, replay: Replay): void {
-    const row = store.read(Table.Meta, ROW_KEY) ?? Buffer.alloc(0)
+    const row = store.read(Table.Server, ROW_KEY) ?? Buffer.alloc(0)
     this.carried = replay
     this.upstream = undefined
     this.inUse ||= row.length > 0 || store.archive.enabled
@@ -58,6 +58,6 @@ export class ApplyState {
     if (!this.inUse) return []
     const effects = [settingsEffect(this.carried.settings)]
     if (this.upstream !== undefined) effects.push(upstreamEffect(this.upstream.position, this.upstream.sequence))
-    return [{ table: Table.Meta, key: ROW_KEY, value: Buffer.concat(effects.map(({ buffer }) => buffer)) }]
+    return [{ table: Table.Server, key: ROW_KEY, value: Buffer.concat(effects.map(({ buffer }) => buffer)) }]
   }
 }

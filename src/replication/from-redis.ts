@@ -48,12 +48,13 @@ export function fromRedis(request: Request, keyspace: Keyspace, database: number
 
 function translated(request: Request, db: Database): Command[] | undefined {
   if (request.is(0, 'RESTORE-ASKING')) return [['RESTORE', ...argumentsOf(request, 1)]]
-  const row = (table ??= commandTable()).lookup(request)
-  if (row === undefined) throw new ReplyError('unknown command; if it was renamed, use the same rename-command here')
-  const translate = TRANSLATIONS.get(row.name)
-  const isWrite = (row.flags & (Flag.Write | Flag.Internal)) === Flag.Write && row.name !== 'migrate'
+  const command = (table ??= commandTable()).lookup(request)
+  if (command === undefined)
+    throw new ReplyError('unknown command; if it was renamed, use the same rename-command here')
+  const translate = TRANSLATIONS.get(command.name)
+  const isWrite = (command.flags & (Flag.Write | Flag.Internal)) === Flag.Write && command.name !== 'migrate'
   if (!isWrite && translate === undefined) throw new ReplyError('it is not a supported write command')
-  if (!row.takes(request.argc)) throw new ReplyError(replyErrors.wrongArity(row.name))
+  if (!command.takes(request.argc)) throw new ReplyError(replyErrors.wrongArity(command.name))
   return translate?.(request, db)
 }
 

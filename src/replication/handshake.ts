@@ -5,7 +5,7 @@ import { connect as connectTls } from 'node:tls'
 import type { Address } from '../commands/table/replication.js'
 import type { ConfigValues } from '../config/config.js'
 import { replicationTlsOptions } from '../config/tls-options.js'
-import { FOLDER_VERSION } from '../storage/data-folder.js'
+import { DATA_FORMAT_VERSION } from '../storage/data-directory.js'
 import { LinkSocket } from './link-socket.js'
 import type { LinkParts } from './parts.js'
 
@@ -32,7 +32,7 @@ export async function handshake({ config, executor }: LinkParts, socket: LinkSoc
   const reply = await socket.call(['REPLCONF', 'listening-port', port])
   if (reply !== '+OK') throw new Error(`the primary answered: ${reply}`)
   if (replicaAnnounceIp !== '') await socket.call(['REPLCONF', 'ip-address', replicaAnnounceIp])
-  if ((await socket.call(['REPLCONF', 'millrace', FOLDER_VERSION])) === '+OK') return true
+  if ((await socket.call(['REPLCONF', 'millrace', DATA_FORMAT_VERSION])) === '+OK') return true
   await socket.call(['REPLCONF', 'capa', 'eof', 'capa', 'psync2'])
   await socket.call(['REPLCONF', 'version', VALKEY_VERSION])
   return false

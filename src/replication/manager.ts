@@ -303,7 +303,7 @@ export class ReplicationManager implements Replication, DatasetObserver {
     this.shard?.dataReplaced()
     this.holdsExpiry = true
     runner.background(() => {
-      for (const db of runner.keyspace.databases) runner.context.touchedAll(db)
+      for (const db of runner.keyspace.databases) runner.context.signalAllModified(db)
     })
   }
 

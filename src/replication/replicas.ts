@@ -6,7 +6,7 @@ import type { Handshake, SyncRequest } from '../commands/table/replication.js'
 import type { ClientSession } from '../exec/clients/session.js'
 import { requestOf } from '../resp/request.js'
 import type { Request } from '../resp/request.js'
-import { FOLDER_VERSION, JOURNAL_SINCE_VERSION } from '../storage/data-folder.js'
+import { DATA_FORMAT_VERSION, JOURNAL_SINCE_VERSION } from '../storage/data-directory.js'
 import { CommandSender } from './command-sender.js'
 import { CommandStream } from './command-stream.js'
 import { encodeFrame, FrameType } from './frames.js'
@@ -170,8 +170,8 @@ export class Replicas {
     archive.enable()
     const isPrefix = isPrefixOf(sink.journal, { id: request.id, sequence: request.offset })
     const isRetained = request.offset >= this.firstSequence
-    if (parts.handshake.format! < (isPrefix && isRetained ? JOURNAL_SINCE_VERSION : FOLDER_VERSION)) {
-      throw new ReplyError(`ERR The primary writes format version ${FOLDER_VERSION}. Upgrade the replica first.`)
+    if (parts.handshake.format! < (isPrefix && isRetained ? JOURNAL_SINCE_VERSION : DATA_FORMAT_VERSION)) {
+      throw new ReplyError(`ERR The primary writes format version ${DATA_FORMAT_VERSION}. Upgrade the replica first.`)
     }
     const resumes = this.#decide(parts, request, isPrefix, isRetained)
     return new JournalSender(parts, resumes ? request.offset : undefined)

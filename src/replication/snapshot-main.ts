@@ -2,7 +2,7 @@
 
 import { exportRdb } from '../rdb/rdb-export.js'
 import { NEEDS_REDIS_8_8 } from '../rdb/stream-rdb.js'
-import { placesIn } from '../storage/data-folder.js'
+import { placesIn } from '../storage/data-directory.js'
 import { decodePosition, POSITION_KEY } from '../storage/lmdb/store-position.js'
 import { UncachedEnvironment } from '../storage/lmdb/uncached-environment.js'
 import { Table } from '../storage/row.js'
@@ -12,7 +12,7 @@ import type { SnapshotJob } from './snapshot-rdb.js'
 await childMain<SnapshotJob>(async ({ dir, sequence, dialect, functionsOnly }, { write, warn }) => {
   const environment = UncachedEnvironment.open(placesIn(dir).store)
   try {
-    const position = environment.read(Table.Meta, POSITION_KEY)
+    const position = environment.read(Table.Server, POSITION_KEY)
     if (position === undefined || decodePosition(position).sequence !== sequence) {
       throw new Error('the checkpoint was replaced before it was opened')
     }

@@ -13,11 +13,11 @@ const FILE_SHARE = 1 / 8
 
 export class Spool {
   end: number
-  readonly #folder: string
+  readonly #dir: string
   readonly #files: { readonly fd: number; readonly start: number }[] = []
 
   constructor(dataDirectory: string, offset = 0) {
-    this.#folder = join(dataDirectory, 'journal')
+    this.#dir = join(dataDirectory, 'journal')
     this.end = offset
   }
 
@@ -29,7 +29,7 @@ export class Spool {
   append(bytes: Buffer): void {
     let file = this.#files.at(-1)
     if (file === undefined || this.end - file.start >= Math.max(FILE_BYTES_MIN, (this.end - this.start) * FILE_SHARE)) {
-      const path = join(this.#folder, `spool-${randomUUID()}`)
+      const path = join(this.#dir, `spool-${randomUUID()}`)
       this.#files.push((file = { fd: openSync(path, 'wx+', FILE_MODE), start: this.end }))
       unlinkSync(path)
     }

@@ -14,13 +14,14 @@ const KEEP_SECONDS = 60
 export class StagedCopy {
   readonly #parts: ReplicationParts
   /** By id. `cuts` is that of the first chunk, as long as all chunks are in the journal. */
-  readonly #open = new Map<number, { cuts: number | undefined; receivedUs: number }>()
+  readonly #open = new Map<number, { snapshots: number | undefined; receivedUs: number }>()
   #held: Staging | undefined
 
   constructor(parts: ReplicationParts) {
     this.#parts = parts
     const receivedUs = parts.clock.monotonicUs()
-    for (const id of parts.dataset.applyState.carried.staged.ids) this.#open.set(id, { cuts: undefined, receivedUs })
+    for (const id of parts.dataset.applyState.carried.staged.ids)
+      this.#open.set(id, { snapshots: undefined, receivedUs })
   }
 
   /** Takes a STAGE effect; true when it is to be journaled. */
@@ -31,13 +32,13 @@ export class StagedCopy {
     if (request.argc < 4 || !dataset.applyState.carried.staged.take(request)) return false
     const id = Number(request.text(1))
     const isFirst = request.text(2) === '0'
-    const cuts = isFirst || this.#isJournaled(id) ? staging?.cuts : undefined
-    this.#open.set(id, { cuts, receivedUs: clock.monotonicUs() })
+    const snapshots = isFirst || this.#isJournaled(id) ? staging?.snapshots : undefined
+    this.#open.set(id, { snapshots, receivedUs: clock.monotonicUs() })
     if (isFirst && staging !== undefined && this.#held === undefined && !dataset.store.checkpointOverdue) {
       this.#held = staging
       staging.holders++
     }
-    return cuts !== undefined
+    return snapshots !== undefined
   }
 
   /** The command of a STAGED effect, and what to journal for it. @throws when its chunks are missing */
@@ -73,7 +74,7 @@ export class StagedCopy {
   }
 
   #isJournaled(id: number): boolean {
-    const cuts = this.#open.get(id)?.cuts
-    return cuts !== undefined && cuts === this.#parts.dataset.store.sink.usableStaging?.cuts
+    const snapshots = this.#open.get(id)?.snapshots
+    return snapshots !== undefined && snapshots === this.#parts.dataset.store.sink.usableStaging?.snapshots
   }
 }

@@ -1,19 +1,19 @@
-// A long argument as it arrives: in pieces of one size, so that no copy of the whole is ever made while it comes, and
-// so that a value can have the pieces as they are.
+// A long argument as it arrives: in chunks of one size, so that no copy of the whole is ever made while it comes, and
+// so that a value can have the chunks as they are.
 
-import { allocate, allocationFailure, PIECE_BYTES } from '../base/allocation.js'
+import { allocate, allocationFailure, CHUNK_BYTES } from '../base/allocation.js'
 import { hasRoomFor } from '../native/memory-room.js'
 
 /** Where the journal has the bytes already. */
 export interface StagedMark {
   readonly id: number
   /** Cuts of the store when the first of them was written: after another one they are not read again. */
-  readonly cuts: number
+  readonly snapshots: number
 }
 
 export class LargeArgument {
-  /** Each of PIECE_BYTES but the last. */
-  readonly pieces: Buffer[] = []
+  /** Each of CHUNK_BYTES but the last. */
+  readonly chunks: Buffer[] = []
   received = 0
   staged: StagedMark | undefined = undefined
 
@@ -29,13 +29,13 @@ export class LargeArgument {
     const end = Math.min(to, from + this.length - this.received)
     let at = from
     while (at < end) {
-      const inPiece = this.received % PIECE_BYTES
-      if (inPiece === 0) {
-        const bytes = Math.min(PIECE_BYTES, this.length - this.received)
+      const inChunk = this.received % CHUNK_BYTES
+      if (inChunk === 0) {
+        const bytes = Math.min(CHUNK_BYTES, this.length - this.received)
         if (!hasRoomFor(bytes)) throw allocationFailure()
-        this.pieces.push(Buffer.allocUnsafeSlow(bytes))
+        this.chunks.push(Buffer.allocUnsafeSlow(bytes))
       }
-      const copied = chunk.copy(this.pieces[this.pieces.length - 1], inPiece, at, end)
+      const copied = chunk.copy(this.chunks[this.chunks.length - 1], inChunk, at, end)
       at += copied
       this.received += copied
     }
@@ -45,7 +45,7 @@ export class LargeArgument {
   /** All bytes, copied. @throws ReplyError when there is no memory */
   whole(): Buffer {
     const bytes = allocate(this.length)
-    for (let i = 0; i < this.pieces.length; i++) bytes.set(this.pieces[i], i * PIECE_BYTES)
+    for (let i = 0; i < this.chunks.length; i++) bytes.set(this.chunks[i], i * CHUNK_BYTES)
     return bytes
   }
 }

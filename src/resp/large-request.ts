@@ -1,4 +1,4 @@
-// A request with arguments that were received in pieces. Independent of the connection's buffer: `buffer` has the other
+// A request with arguments that were received in chunks. Independent of the connection's buffer: `buffer` has the other
 // arguments only, and is no complete command. Commands that do not know it use whole(). Made by: request-parser, the
 // replay.
 
@@ -12,8 +12,8 @@ export class LargeRequest extends Request {
   override readonly large: ReadonlyMap<number, LargeArgument>
 
   /**
-   * @param small what is in its buffer is copied; arguments in pieces are empty there
-   * @param large arguments in pieces, by index
+   * @param small what is in its buffer is copied; arguments in chunks are empty there
+   * @param large arguments in chunks, by index
    */
   constructor(small: Request, large: ReadonlyMap<number, LargeArgument>) {
     super(small.argc)
@@ -27,7 +27,7 @@ export class LargeRequest extends Request {
     }
   }
 
-  /** @throws ReplyError when there is no memory for one in pieces */
+  /** @throws ReplyError when there is no memory for one in chunks */
   override bytes(i: number): Buffer {
     return this.large.get(i)?.whole() ?? super.bytes(i)
   }
@@ -60,9 +60,9 @@ export class LargeRequest extends Request {
       at += buffer.latin1Write(`$${this.lengths[i]}\r\n`, at)
       request.starts[i] = at
       request.lengths[i] = this.lengths[i]
-      for (const piece of this.large.get(i)?.pieces ?? [super.bytes(i)]) {
-        buffer.set(piece, at)
-        at += piece.length
+      for (const chunk of this.large.get(i)?.chunks ?? [super.bytes(i)]) {
+        buffer.set(chunk, at)
+        at += chunk.length
       }
       at += buffer.latin1Write('\r\n', at)
     }

@@ -1,9 +1,9 @@
 // Replies of one connection in RESP2 or RESP3. The two protocols differ here and nowhere else. The bytes are kept by
-// output-pieces.ts; the connection takes them from there.
+// output-chunks.ts; the connection takes them from there.
 
 import { assert } from '../base/assert.js'
 import { formatDouble } from '../base/numbers.js'
-import { OutputPieces } from './output-pieces.js'
+import { OutputChunks } from './output-chunks.js'
 import type { Reply } from './reply.js'
 
 const PLUS = 43
@@ -21,7 +21,7 @@ const ROUND = 40
 const EQUALS = 61
 const BAR = 124
 
-export class ReplyWriter extends OutputPieces implements Reply {
+export class ReplyWriter extends OutputChunks implements Reply {
   /** Changed by HELLO and RESET; what is written afterwards follows it. */
   protocol: 2 | 3 = 2
 

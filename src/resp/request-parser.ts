@@ -174,7 +174,7 @@ export class RequestParser {
     while (this.#argsRead < this.#argsAnnounced) {
       if (this.#argsRead === RECEIVED_ARGS_MAX) return this.#fail(`more than ${RECEIVED_ARGS_MAX} arguments`)
       if (this.#bulkBytes < 0 && !this.#readBulkHeader()) return false
-      if (this.#bulkBytes >= LARGE_BYTES_MIN && this.#at + this.#bulkBytes > this.#end) this.#receiveInPieces()
+      if (this.#bulkBytes >= LARGE_BYTES_MIN && this.#at + this.#bulkBytes > this.#end) this.#receiveInChunks()
       if (this.#coming?.complete === false) return false
       const after = this.#at + (this.#coming === undefined ? this.#bulkBytes : 0)
       if (after + 2 > this.#end) return false
@@ -206,7 +206,7 @@ export class RequestParser {
   }
 
   /** What is there of the argument, and what comes, goes into pieces; it is empty in the buffer. */
-  #receiveInPieces(): void {
+  #receiveInChunks(): void {
     if (this.#coming !== undefined) return
     const coming = new LargeArgument(this.#bulkBytes)
     coming.take(this.#buffer, this.#at, this.#end)

@@ -130,11 +130,11 @@ const EMPTY = Buffer.alloc(0)
 /** Builds a request from arguments; for tests, replay tools and inline commands. Strings are latin1. */
 export function requestOf(args: readonly (Buffer | string | number | bigint)[]): Request {
   const request = new Request(args.length)
-  const pieces: Buffer[] = []
+  const chunks: Buffer[] = []
   let at = 0
-  const push = (piece: Buffer) => {
-    pieces.push(piece)
-    at += piece.length
+  const push = (chunk: Buffer) => {
+    chunks.push(chunk)
+    at += chunk.length
   }
   push(Buffer.from(`*${args.length}\r\n`))
   for (const [i, arg] of args.entries()) {
@@ -145,7 +145,7 @@ export function requestOf(args: readonly (Buffer | string | number | bigint)[]):
     push(bytes)
     push(CRLF)
   }
-  request.buffer = Buffer.concat(pieces)
+  request.buffer = Buffer.concat(chunks)
   request.to = at
   request.argc = args.length
   return request

@@ -32,7 +32,7 @@ export class ScriptCache {
   }
 
   /** A counter keeps each run cheap; the search is left to eviction, which follows a compilation anyway. */
-  touch(script: CachedScript): void {
+  markUsed(script: CachedScript): void {
     script.lastUse = ++this.#uses
   }
 

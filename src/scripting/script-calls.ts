@@ -14,7 +14,7 @@ import { ScriptFlag } from '../commands/table/scripts.js'
 import type { LibraryFunction } from '../commands/table/scripts.js'
 import type { Server } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
-import type { CommandTable, TableRow } from '../commands/table/table.js'
+import type { CommandTable, CommandEntry } from '../commands/table/table.js'
 import { ABORT, Service, Verdict } from '../native/lua.js'
 import type { LuaState } from '../native/lua.js'
 import { Atoms } from '../resp/atoms.js'
@@ -43,7 +43,7 @@ export interface CallHost {
   readonly table: CommandTable
   readonly log: Log | undefined
   /** Counts a command that was refused. */
-  rejected(row: TableRow): void
+  rejected(command: CommandEntry): void
   /** The script has been running for longer than busy-reply-threshold; asked again and again. */
   busy(): number
 }
@@ -98,7 +98,7 @@ export class ScriptCalls {
   readonly #reply: ClientReply
   #state!: LuaState
   /** The last command, until its time is known: the interpreter takes that, without the script's own. */
-  #uncounted: TableRow | undefined = undefined
+  #uncounted: CommandEntry | undefined = undefined
   #hasFailed = false
   /** Flags that make a command of the running script need all checks. */
   #forbidden = 0
@@ -177,7 +177,7 @@ export class ScriptCalls {
     try {
       const joined = allocate(this.#reply.pendingBytes)
       let at = 0
-      for (const piece of this.#reply.take()) at += piece.copy(joined, at)
+      for (const chunk of this.#reply.take()) at += chunk.copy(joined, at)
       return joined
     } catch (error) {
       this.#answerError(error)
@@ -201,8 +201,9 @@ export class ScriptCalls {
 
   #noteSlow(): number {
     const { accounting, context } = this.#host.executor.runner
-    const row = this.#uncounted
-    if (row !== undefined) accounting.noteIfSlow(row, this.session, this.#request, this.#state.commandUs, context.nowMs)
+    const command = this.#uncounted
+    if (command !== undefined)
+      accounting.noteIfSlow(command, this.session, this.#request, this.#state.commandUs, context.nowMs)
     return 0
   }
 
@@ -228,66 +229,66 @@ export class ScriptCalls {
 
   #command(): void {
     const request = this.#request
-    const row = this.#lookUp(request)
+    const command = this.#lookUp(request)
     const isOrdinary =
-      row !== undefined &&
-      (row.flags & this.#forbidden) === 0 &&
-      this.#host.executor.admission.admitsAtOnce(this.session, row, request)
-    const refusal = isOrdinary ? undefined : this.#refusal(row)
+      command !== undefined &&
+      (command.flags & this.#forbidden) === 0 &&
+      this.#host.executor.admission.admitsAtOnce(this.session, command, request)
+    const refusal = isOrdinary ? undefined : this.#refusal(command)
     if (refusal !== undefined) {
       this.#host.retry.forbid()
-      if (row !== undefined) this.#host.rejected(row)
+      if (command !== undefined) this.#host.rejected(command)
       this.#reply.error(refusal)
       return
     }
-    if ((row!.flags & Flag.Write) !== 0) this.wrote = true
-    const hasFailed = this.#host.retry.call(row!, this.session, request)
+    if ((command!.flags & Flag.Write) !== 0) this.wrote = true
+    const hasFailed = this.#host.retry.call(command!, this.session, request)
     if (hasFailed === undefined) return
     this.#hasFailed = hasFailed
-    this.#uncounted = row
+    this.#uncounted = command
   }
 
-  #lookUp(request: Request): TableRow | undefined {
+  #lookUp(request: Request): CommandEntry | undefined {
     const name = request.atom(0)
-    if (name?.row !== undefined) return name.row as TableRow
-    const row = this.#host.table.lookup(request)
-    if (name !== undefined && row?.parent === undefined && row?.children === undefined) name.row = row
-    return row
+    if (name?.row !== undefined) return name.row as CommandEntry
+    const command = this.#host.table.lookup(request)
+    if (name !== undefined && command?.parent === undefined && command?.children === undefined) name.row = command
+    return command
   }
 
-  #refusal(row: TableRow | undefined): string | undefined {
+  #refusal(command: CommandEntry | undefined): string | undefined {
     const host = this.#host
     const rules = this.rules
-    if (row === undefined || (row.flags & Flag.Internal) !== 0) return UNKNOWN
-    if (!row.takes(this.#request.argc)) return WRONG_ARITY
-    const flags = row.flags
+    if (command === undefined || (command.flags & Flag.Internal) !== 0) return UNKNOWN
+    if (!command.takes(this.#request.argc)) return WRONG_ARITY
+    const flags = command.flags
     if ((flags & Flag.NoScript) !== 0 && !this.mayCallAll) return NOT_ALLOWED
-    const denial = host.executor.admission.denial(this.#caller ?? this.session, row, this.#request, 'lua')
+    const denial = host.executor.admission.denial(this.#caller ?? this.session, command, this.#request, 'lua')
     if (denial !== undefined)
-      return `ERR ACL failure in script: ${describeDenial(denial, row, this.session.account.name)}`
+      return `ERR ACL failure in script: ${describeDenial(denial, command, this.session.account.name)}`
     if (host.executor.server.replication.refusesStale && (flags & Flag.Stale) === 0) return STALE
     if (host.executor.loading && (flags & Flag.Loading) === 0) return LOADING
     if ((flags & Flag.Write) !== 0) {
       if (rules.readOnly) return READ_ONLY
-      const fault = host.executor.admission.writeFault() ?? this.#diskRefusal(row) ?? this.#newKeyRefusal(row)
+      const fault = host.executor.admission.writeFault() ?? this.#diskRefusal(command) ?? this.#newKeyRefusal(command)
       if (fault !== undefined) return fault
     } else if (rules.readOnly && (flags & Flag.MayReplicate) !== 0) return READ_ONLY
     // What has begun to write may finish, so that nothing is left half done.
     const mayGrow = !rules.outOfMemory || this.wrote || ((rules.flags ?? 0) & ScriptFlag.AllowOom) !== 0
     if (!mayGrow && (flags & Flag.DenyOom) !== 0) return OUT_OF_MEMORY
-    return host.executor.server.cluster?.router.scriptRefusal(row, this.#request)
+    return host.executor.server.cluster?.router.scriptRefusal(command, this.#request)
   }
 
-  #diskRefusal(row: TableRow): string | undefined {
+  #diskRefusal(command: CommandEntry): string | undefined {
     if (((this.rules.flags ?? 0) & ScriptFlag.AllowOom) !== 0) return undefined
-    return this.disk.refusal(this.#host.executor.server.durability, row, this.#request, this.wrote)
+    return this.disk.refusal(this.#host.executor.server.durability, command, this.#request, this.wrote)
   }
 
-  #newKeyRefusal(row: TableRow): string | undefined {
+  #newKeyRefusal(command: CommandEntry): string | undefined {
     return this.newKeys.refusal(
       this.#host.executor.server.keyspace,
       this.session.databaseIndex,
-      row,
+      command,
       this.#request,
       this.wrote,
     )
@@ -329,10 +330,10 @@ export class ScriptCalls {
 
   /** Whether the script may call the command; nothing is noted in ACL LOG. */
   #checkAcl(): void {
-    const row = this.#lookUp(this.#request)
-    if (row === undefined || (row.flags & Flag.Internal) !== 0) throw new ReplyError(INVALID_CHECK)
+    const command = this.#lookUp(this.#request)
+    if (command === undefined || (command.flags & Flag.Internal) !== 0) throw new ReplyError(INVALID_CHECK)
     const { account } = this.session
-    if (account.unrestricted || account.check(row, this.#request) === undefined) this.#reply.integer(1)
+    if (account.unrestricted || account.check(command, this.#request) === undefined) this.#reply.integer(1)
     else this.#reply.nullBulk()
   }
 

@@ -13,10 +13,10 @@ import { ScriptFlag } from '../commands/table/scripts.js'
 import type { Library, RunningScript, Scripts } from '../commands/table/scripts.js'
 import type { Server } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
-import type { CommandTable, TableRow } from '../commands/table/table.js'
+import type { CommandTable, CommandEntry } from '../commands/table/table.js'
 import { LuaState, Verdict } from '../native/lua.js'
 import type { LuaFailure } from '../native/lua.js'
-import { BY_REFERENCE_BYTES } from '../resp/output-pieces.js'
+import { BY_REFERENCE_BYTES } from '../resp/output-chunks.js'
 import type { Request } from '../resp/request.js'
 import type { Clock } from '../base/clock.js'
 import type { Admission } from '../exec/admission.js'
@@ -55,7 +55,7 @@ export interface ScriptParts {
   /** redis.REDIS_VERSION_NUM. */
   readonly versionNumber: number
   /** Brings what other clients have sent to the executor, without the event loop. */
-  readonly lookNow: () => void
+  readonly pollNow: () => void
 }
 
 /** Bound of all that Lua holds. A script that wants more gets "not enough memory". */
@@ -115,7 +115,7 @@ export class ScriptHost implements Scripts {
       retry: this.#retry,
       table: parts.table,
       log: parts.log,
-      rejected: row => parts.stats.of(row.index, row.name).rejectedCalls++,
+      rejected: command => parts.stats.of(command.index, command.name).rejectedCalls++,
       busy: () => this.#busy(),
     }
     this.#calls = new ScriptCalls(host, scriptSession(executor))
@@ -134,14 +134,14 @@ export class ScriptHost implements Scripts {
     const { request } = ctx
     const source = request.text(1)
     const script = this.#cache.bySource.get(source) ?? this.#compile(source, request.bytes(1), true)
-    this.#cache.touch(script)
+    this.#cache.markUsed(script)
     this.#start(ctx, script, keys, readOnly)
   }
 
   evaluateSha(ctx: CommandContext, keys: number, readOnly: boolean): void {
     const script = this.#cache.byDigest.at(ctx.request.buffer, ctx.request.starts[1])
     if (script === undefined) throw new ReplyError(NO_SCRIPT)
-    this.#cache.touch(script)
+    this.#cache.markUsed(script)
     this.#start(ctx, script, keys, readOnly)
   }
 
@@ -246,10 +246,10 @@ export class ScriptHost implements Scripts {
   }
 
   /** See Scripts. What has no flags of its own, or is not known, is checked when it runs. */
-  commandFlags(row: TableRow, request: Request): number {
-    const own = this.#announced(row.name, request.argc > 1 ? request.text(1) : '')
-    if (own === undefined) return row.flags
-    return (row.flags & ~(Flag.Write | Flag.MayReplicate)) | ((own & ScriptFlag.NoWrites) === 0 ? Flag.Write : 0)
+  commandFlags(command: CommandEntry, request: Request): number {
+    const own = this.#announced(command.name, request.argc > 1 ? request.text(1) : '')
+    if (own === undefined) return command.flags
+    return (command.flags & ~(Flag.Write | Flag.MayReplicate)) | ((own & ScriptFlag.NoWrites) === 0 ? Flag.Write : 0)
   }
 
   #announced(command: string, argument: string): number | undefined {
@@ -425,12 +425,12 @@ export class ScriptHost implements Scripts {
   #busy(): number {
     const run = this.#run
     if (run === undefined) return Verdict.TimeOut // a library that is being loaded
-    if (!run.killed) this.#lookAround(run)
+    if (!run.killed) this.#pollSockets(run)
     return run.killed ? Verdict.Kill : Verdict.GoOn
   }
 
-  #lookAround(run: Run): void {
-    const { executor, log, lookNow } = this.#parts
+  #pollSockets(run: Run): void {
+    const { executor, log, pollNow } = this.#parts
     if (!run.busy) {
       const ms = this.#durationMs()
       log?.warning(
@@ -439,7 +439,7 @@ export class ScriptHost implements Scripts {
       )
     }
     run.busy = true
-    executor.busyClients.hear(run.client, busyText(run.code), lookNow)
+    executor.busyClients.hear(run.client, busyText(run.code), pollNow)
   }
 }
 

@@ -4,7 +4,7 @@
 // long, so any change to the data ends it as well.
 
 import type { Clock } from '../base/clock.js'
-import type { TableRow } from '../commands/table/table.js'
+import type { CommandEntry } from '../commands/table/table.js'
 import type { CommandRunner } from '../exec/command-runner.js'
 import type { ClientSession } from '../exec/clients/session.js'
 import type { Request } from '../resp/request.js'
@@ -24,7 +24,7 @@ export class ScriptRetry {
   readonly #runner: RetryRunner
   readonly #clock: Clock
   /** The commands of this run, while it may be aborted. */
-  readonly #called: TableRow[] = []
+  readonly #called: CommandEntry[] = []
   #runs = 1
 
   constructor(runner: RetryRunner, clock: Clock) {
@@ -43,26 +43,27 @@ export class ScriptRetry {
   }
 
   /** As CommandRunner.callUntimed(), but undefined when the script must be aborted. */
-  call(row: TableRow, session: ClientSession, request: Request): boolean | undefined {
+  call(command: CommandEntry, session: ClientSession, request: Request): boolean | undefined {
     const runner = this.#runner
     const { keyspace } = runner
     const { misses } = keyspace.rows
-    if (misses.armed && (this.#called.length === COMMANDS_MAX || !(row.isData || HARMLESS.has(row.name)))) this.forbid()
-    if (!misses.armed) return runner.callUntimed(row, session, request) === true
+    if (misses.armed && (this.#called.length === COMMANDS_MAX || !(command.isData || HARMLESS.has(command.name))))
+      this.forbid()
+    if (!misses.armed) return runner.callUntimed(command, session, request) === true
     const [hits, lookupMisses] = [keyspace.hits, keyspace.misses]
     misses.kept = undefined
-    const outcome = runner.callUntimed(row, session, request)
+    const outcome = runner.callUntimed(command, session, request)
     if (!(outcome instanceof PageMiss)) {
       // Its error is in the statistics.
       if (outcome) this.forbid()
-      else this.#called.push(row)
+      else this.#called.push(command)
       return outcome
     }
     if (outcome.rows.length > 0 && this.#mayAbort) return void (this.miss = outcome)
     keyspace.hits = hits
     keyspace.misses = lookupMisses
     this.forbid()
-    return runner.callUntimed(row, session, request) === true
+    return runner.callUntimed(command, session, request) === true
   }
 
   /** After the run. @throws PageMiss if it was aborted */
@@ -70,7 +71,7 @@ export class ScriptRetry {
     const { miss } = this
     if (miss === undefined) return
     this.miss = undefined
-    for (const row of this.#called) this.#runner.accounting.uncalled(row)
+    for (const command of this.#called) this.#runner.accounting.uncalled(command)
     throw miss
   }
 

@@ -198,7 +198,7 @@ export class Dataset {
 
   #openStore(swap = false): Store {
     const { config, log, clock, took, overrides, memory } = this.#parts
-    const onCut = (): void => {
+    const onSnapshot = (): void => {
       this.nodeLimits.makeDue()
       this.observer?.snapshotPoint()
       this.feed.tap?.snapshotPoint()
@@ -214,7 +214,7 @@ export class Dataset {
         took,
         ...overrides,
         onDisabled: this.#parts.onStoreDisabled,
-        onCut,
+        onSnapshot,
         onRelieved,
         onCorruption,
         extraRows,

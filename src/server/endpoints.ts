@@ -2,7 +2,7 @@
 
 import type { AclUsers } from '../commands/acl/acl-users.js'
 import type { ConfigValues } from '../config/config.js'
-import type { DoorPolicy, ListenerOptions, TcpPlace } from '../net/listener.js'
+import type { ConnectionPolicy, ListenerOptions, TcpPlace } from '../net/listener.js'
 import type { TlsTerminator } from '../net/tls/tls-terminator.js'
 
 /** `port 0` picks a free port, except beside a TLS port: there it means no plaintext, as in Redis. */
@@ -30,7 +30,7 @@ export function listenOptions(values: ConfigValues, terminator: TlsTerminator): 
 }
 
 /** A live view: it follows CONFIG SET and changes of the default user. */
-export function connectionPolicy(values: ConfigValues, users: AclUsers): DoorPolicy {
+export function connectionPolicy(values: ConfigValues, users: AclUsers): ConnectionPolicy {
   return {
     get clientsMax() {
       return values.maxclients

@@ -42,8 +42,8 @@ export function followConfig(parts: ConfiguredParts): void {
   executor.passwordRequired = users.passwordRequired
   users.onDefaultChange = () => (executor.passwordRequired = users.passwordRequired)
   scripts.thresholdMs = values.busyReplyThreshold
-  executor.shares.pace.percent = values.scanSharePercent
-  config.onChange('scan-share-percent', percent => (executor.shares.pace.percent = percent))
+  executor.scheduler.throttle.percent = values.scanSharePercent
+  config.onChange('scan-share-percent', percent => (executor.scheduler.throttle.percent = percent))
   config.onChange('slowlog-log-slower-than', us => (slowlog.slowerThanUs = us))
   config.onChange('slowlog-max-len', length => (slowlog.lengthMax = length))
   config.onChange('latency-monitor-threshold', ms => (latency.thresholdMs = ms))

@@ -1,6 +1,6 @@
 // Composition root: builds every part, connects them, and presents them to commands as one Server.
 //
-// Order of a start: folder and LMDB (store), sockets (listener; -LOADING from here on), key directory (keyspace),
+// Order of a start: directory and LMDB (store), sockets (listener; -LOADING from here on), key directory (keyspace),
 // journal (replay), background.
 
 import { randomBytes } from 'node:crypto'
@@ -18,7 +18,7 @@ import { AclUsers } from '../commands/acl/acl-users.js'
 import { authenticateByCertificate } from '../commands/acl/authentication.js'
 import { commandTable } from '../commands/all-commands.js'
 import type { Durability, PubSub, Server } from '../commands/table/server.js'
-import { Damages } from '../exec/damages.js'
+import { CorruptionLog } from '../exec/corruption-log.js'
 import { Executor } from '../exec/executor.js'
 import { TimerDriver } from '../exec/timers/timer-driver.js'
 import { ExpireCycle } from '../memory/expire-cycle.js'
@@ -86,7 +86,7 @@ export class MillraceServer implements Server {
 
   readonly #sessions = new SessionRegistry()
   readonly #dataset: Dataset
-  readonly #damages: Damages
+  readonly #corruptionLog: CorruptionLog
   readonly #executor: Executor
   readonly #expireCycle: ExpireCycle
   readonly #memory: MemoryControl
@@ -98,9 +98,9 @@ export class MillraceServer implements Server {
   readonly #took = (event: string, ms: number): void => this.latency.sample(event, ms, this.clock.nowMs())
 
   /**
-   * Opens the data folder, listens, and brings the data back; meanwhile clients are told that it is loading.
-   * @throws UsageError when the folder or an address cannot be had, or close() came before the end of the load;
-   * CorruptionError when the data are damaged
+   * Opens the data directory, listens, and brings the data back; meanwhile clients are told that it is loading.
+   * @throws UsageError when the directory or an address cannot be had, or close() came before the end of the load;
+   * CorruptionError when the data are corrupt
    */
   static async start(options: ServerOptions): Promise<MillraceServer> {
     const server = new MillraceServer(options)
@@ -110,7 +110,7 @@ export class MillraceServer implements Server {
         await options.onListening?.(server)
         await server.#http.start()
       })
-      if (server.archiver === undefined) removeOutbox(server.#dataset.store.replayStart.folder)
+      if (server.archiver === undefined) removeOutbox(server.#dataset.store.replayStart.dir)
       server.clusterNode?.start()
     } catch (error) {
       await server.#shutdown.startupFailed()
@@ -178,7 +178,7 @@ export class MillraceServer implements Server {
       this.stats.outputLimitDisconnections++
       log.warning(message)
     })
-    this.#damages = new Damages(this.table, log, what => this.#dataset.integrity.report(what))
+    this.#corruptionLog = new CorruptionLog(this.table, log, what => this.#dataset.integrity.report(what))
     this.#executor = this.#newExecutor()
     const parts = this.#replicationParts()
     this.replication = new ReplicationManager(parts)
@@ -201,7 +201,7 @@ export class MillraceServer implements Server {
       clock: this.clock,
       deprecatedApi: values.luaEnableDeprecatedApi,
       versionNumber: versionNumber(values.reportedRedisVersion),
-      lookNow: () => this.#listener.lookNow(),
+      pollNow: () => this.#listener.pollNow(),
     })
     this.#expireCycle = this.#newExpireCycle()
     this.timers = this.#newTimerDriver()
@@ -246,7 +246,7 @@ export class MillraceServer implements Server {
     return {
       ...this.scripts.infoFields(),
       ...this.#memory.infoFields(),
-      ...this.#damages.infoFields(),
+      ...this.#corruptionLog.infoFields(),
       ...this.#dataset.integrity.infoFields(),
       ...this.#dataset.scrub.infoFields(),
       ...this.archiver?.infoFields(),
@@ -327,7 +327,9 @@ export class MillraceServer implements Server {
     this.#shutdown.request(options)
   }
 
-  /** Ends the server: last replies, last checkpoint (unless `save` is false: the journal holds everything), folder. */
+  /**
+   * Ends the server: last replies, last checkpoint (unless `save` is false: the journal holds everything), directory.
+   */
   close(options: { save?: boolean; now?: boolean } = {}): Promise<void> {
     return this.#shutdown.close(options)
   }
@@ -379,8 +381,8 @@ export class MillraceServer implements Server {
       clientMemory: this.#memory.clients,
       preamble: () => this.#dataset.preamble(),
       panic: (error, doing) => this.#shutdown.panic(error, doing),
-      damaged: (error, doing, request) => this.#damages.refuse(error, doing, request),
-      fenced: (database, key, error) => this.#damages.fenced(database, key, error),
+      corrupt: (error, doing, request) => this.#corruptionLog.refuse(error, doing, request),
+      fenced: (database, key, error) => this.#corruptionLog.fenced(database, key, error),
       streamTimeoutMs: () => values.replyStallTimeout * 1000,
       stalled: ({ id, address }) =>
         log.notice(`Client id=${id} addr=${address} takes nothing of a long reply: closed.`),
@@ -460,7 +462,7 @@ export class MillraceServer implements Server {
       mayRun: () => this.#mayRemoveKeys,
       congested: () => this.#dataset.store.congested,
       enforceBudget: () => void this.#memory.budget.enforce(),
-      onCorruption: error => void this.#damages.refuse(error, 'stream timer', undefined),
+      onCorruption: error => void this.#corruptionLog.refuse(error, 'stream timer', undefined),
       took: ms => this.#took('stream-timers', ms),
     })
   }

@@ -1,5 +1,5 @@
-// One server per data folder. The lock is the kernel's, on an open file, so it ends with the process however that ends;
-// the process id in the file serves the message.
+// One server per data directory. The lock is the kernel's, on an open file, so it ends with the process however that
+// ends; the process id in the file serves the message.
 
 import { closeSync, existsSync, ftruncateSync, openSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -14,17 +14,17 @@ const EWOULDBLOCK = -11
 /** Folders locked by this process, which its own process id in the file cannot tell. */
 const held = new Set<string>()
 
-export class FolderLock {
+export class DirectoryLock {
   readonly #path: string
   readonly #fd: number
 
-  /** @throws UsageError when another server, or this process, holds the folder */
-  constructor(folder: string) {
-    this.#path = join(folder, LOCK_NAME)
-    if (held.has(this.#path)) throw inUse(folder, process.pid)
+  /** @throws UsageError when another server, or this process, holds the directory */
+  constructor(dir: string) {
+    this.#path = join(dir, LOCK_NAME)
+    if (held.has(this.#path)) throw inUse(dir, process.pid)
     this.#fd = openSync(this.#path, 'a+', FILE_MODE)
     try {
-      this.#lock(folder)
+      this.#lock(dir)
     } catch (error) {
       closeSync(this.#fd)
       throw error
@@ -32,12 +32,12 @@ export class FolderLock {
     held.add(this.#path)
   }
 
-  #lock(folder: string): void {
+  #lock(dir: string): void {
     const owner = readOwner(this.#path)
     const result = lockFile(this.#fd)
-    if (result === EWOULDBLOCK) throw inUse(folder, owner?.pid)
-    if (result < 0) throw new UsageError(`The data folder ${folder} cannot be locked: ${systemErrorText(result)}.`)
-    if (owner !== undefined && owner.pid !== process.pid && holds(owner, this.#path)) throw inUse(folder, owner.pid)
+    if (result === EWOULDBLOCK) throw inUse(dir, owner?.pid)
+    if (result < 0) throw new UsageError(`The data folder ${dir} cannot be locked: ${systemErrorText(result)}.`)
+    if (owner !== undefined && owner.pid !== process.pid && holds(owner, this.#path)) throw inUse(dir, owner.pid)
     ftruncateSync(this.#fd)
     try {
       writeAll(this.#fd, Buffer.from(`${process.pid} ${startOf(process.pid)}\n`))
@@ -47,9 +47,9 @@ export class FolderLock {
     }
   }
 
-  /** Whether a server, or this process, uses the folder at this moment. Changes nothing. */
-  static isHeld(folder: string): boolean {
-    const path = join(folder, LOCK_NAME)
+  /** Whether a server, or this process, uses the directory at this moment. Changes nothing. */
+  static isHeld(dir: string): boolean {
+    const path = join(dir, LOCK_NAME)
     if (held.has(path)) return true
     if (!existsSync(path)) return false
     const owner = readOwner(path)
@@ -115,7 +115,7 @@ function startOf(pid: number): string {
   }
 }
 
-function inUse(folder: string, pid: number | undefined): UsageError {
+function inUse(dir: string, pid: number | undefined): UsageError {
   const who = pid === undefined ? 'another server' : `the process ${pid}`
-  return new UsageError(`The data folder ${folder} is in use by ${who}.`)
+  return new UsageError(`The data folder ${dir} is in use by ${who}.`)
 }

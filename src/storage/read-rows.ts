@@ -53,11 +53,11 @@ export class ReadRows implements Rows {
     return refuse()
   }
 
-  touch(): void {
+  markDirty(): void {
     refuse()
   }
 
-  touchNew(): void {
+  markNew(): void {
     refuse()
   }
 

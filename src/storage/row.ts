@@ -2,20 +2,20 @@
 // durable: pages, descriptor blocks, collection heads, directory entries, groups, consumers.
 //
 // Rules (the checkpoint's consistent cut rests on them):
-// (1) call store.touch(row) BEFORE the first change of every command that changes the row;
+// (1) call store.markDirty(row) BEFORE the first change of every command that changes the row;
 // (2) encode() must depend on nothing but the row's present state, and hand out bytes the row will not change later;
 // (3) a row that was removed sets `removed` (after touch) and stays in the dirty list, so that its key is deleted;
-// (4) rows of a dropped object need no touch: dropping the object (store.drop) makes the next cuts skip them.
+// (4) rows of a dropped object need no touch: dropping the object (store.drop) makes the next snapshots skip them.
 
 import { assert } from '../base/assert.js'
 
 export const enum Table {
   /** Format version, checkpoint position, counters, database map. */
-  Meta = 0,
+  Server = 0,
   /** One row per key that is not packed. */
   Directory = 1,
   /** One row per object: the head of a collection, or the value of a large string. Key: object id. */
-  Heads = 2,
+  Metadata = 2,
   /** Descriptor blocks. Key: tree id, block number. */
   Blocks = 3,
   /** Pages. Key: tree id, page number. */
@@ -23,7 +23,7 @@ export const enum Table {
   /** Rows that belong to an object but are no page: groups, consumers. Key: object id, then anything. */
   Parts = 5,
   /** Objects and trees that were dropped and whose rows are still to be deleted. Key: id. */
-  Retired = 6,
+  PendingDeletions = 6,
   /** Shared blocks of packed records. Key: block number. Each record has its own checksum. */
   Records = 7,
   /** The keys of each shared block. Key: block number. */
@@ -59,7 +59,7 @@ export class StoreObject {
 
   /** @param parent the object that it is loaded and unloaded with, such as a group's stream */
   constructor(
-    /** Unique for ever within a data folder, below 2^48. Trees of the object take ids from the same counter. */
+    /** Unique for ever within a data directory, below 2^48. Trees of the object take ids from the same counter. */
     readonly id: number,
     parent?: StoreObject,
   ) {
@@ -130,7 +130,7 @@ export class StoreObject {
  * A row's value that lies in bytes[from, to), behind what head() gives. A checkpoint may keep one for each of its rows:
  * a Buffer is twice as large, and a short one keeps a whole slab of Node's pool.
  */
-export class LentImage {
+export class BorrowedImage {
   constructor(
     readonly bytes: Buffer,
     readonly from: number,
@@ -156,12 +156,12 @@ export class LentImage {
   }
 }
 
-export type RowImage = Buffer | LentImage
+export type RowImage = Buffer | BorrowedImage
 
 export abstract class Row {
   /** Epoch of the last touch, 0 when clean. Owned by the store. */
   dirtyEpoch = 0
-  /** Epoch whose cut this row was last encoded for, or NEVER_STORED; below that see dirty-rows.ts, its owner. */
+  /** Epoch whose snapshot this row was last encoded for, or NEVER_STORED; below that see dirty-rows.ts, its owner. */
   capturedEpoch = 0
   /** True once the row is to be deleted. */
   removed = false

@@ -8,24 +8,24 @@ import type { PackedStore } from './packed/packed-store.js'
 import type { Row, StoreObject, Table } from './row.js'
 
 export interface Rows {
-  /** Nothing may be changed: touch() and its like are not to be called. */
+  /** Nothing may be changed: markDirty() and its like are not to be called. */
   readonly readOnly?: boolean
-  /** A checkpoint is still encoding its snapshot: not even a stored hint may change without touch(). */
+  /** A checkpoint is still encoding its snapshot: not even a stored hint may change without markDirty(). */
   readonly snapshotPending?: boolean
   /** Row.dirtyEpoch of what was touched since the last snapshot point. */
   readonly epoch?: number
   /** Without it every change rewrites its page. Needs `epoch`. */
   readonly takesDeltas?: boolean
-  /** Call before a dirty row changes without touch(): a running checkpoint takes it as it is now. */
+  /** Call before a dirty row changes without markDirty(): a running checkpoint takes it as it is now. */
   capture?(row: Row): void
   /** Without it, every value has rows of its own. */
   readonly packed?: PackedStore | undefined
-  /** A new id for an object or a tree; never given out twice in a data folder. */
+  /** A new id for an object or a tree; never given out twice in a data directory. */
   newId(): number
   /** Says that `row` is about to change. Cheap when the row is already dirty in this epoch. */
-  touch(row: Row): void
-  /** As touch(), of a row that was made just now, of which no checkpoint knows. */
-  touchNew(row: Row): void
+  markDirty(row: Row): void
+  /** As markDirty(), of a row that was made just now, of which no checkpoint knows. */
+  markNew(row: Row): void
   /**
    * Forgets a row that is not needed any more, if it was added a moment ago: keys that come and go then leave nothing
    * behind. False when a checkpoint may know of it, or it was too long ago: the caller removes it as ever.

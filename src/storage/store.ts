@@ -1,4 +1,4 @@
-// The store: everything durable goes through here. Joins the data folder, the LMDB environment, the journal, the
+// The store: everything durable goes through here. Joins the data directory, the LMDB environment, the journal, the
 // checkpoints and the page cache.
 //
 // Life: Store.open() -> rows may be read (the directory is loaded) -> replay() -> commands -> close().
@@ -6,7 +6,7 @@
 import { join } from 'node:path'
 import type { Clock } from '../base/clock.js'
 import { assert } from '../base/assert.js'
-import { unlessDamaged } from '../base/errors.js'
+import { unlessCorrupt } from '../base/errors.js'
 import type { Log } from '../base/log.js'
 import { NativeRowFile } from '../native/row-file.js'
 import type { RowFile } from '../native/row-file.js'
@@ -19,7 +19,7 @@ import { RecordReader } from './packed/record-reader.js'
 import type { Done } from './wal/acknowledgements.js'
 import type { CheckpointTriggers } from './checkpoint/checkpoint-triggers.js'
 import type { Checkpoints, CheckpointSink } from './checkpoint/checkpoint.js'
-import { DataFolder, syncPath, upgradeFormat } from './data-folder.js'
+import { DataDirectory, syncPath, upgradeFormat } from './data-directory.js'
 import { DirtyRows } from './checkpoint/dirty-rows.js'
 import { DiskSpace } from './disk/disk-space.js'
 import { trackedWriter } from './disk/tracked-writer.js'
@@ -37,7 +37,7 @@ import { PageMiss, PageMisses } from './cache/page-misses.js'
 import type { RowRef } from './cache/page-misses.js'
 import { recoveryBytes, recoveryOf } from './wal/recovery.js'
 import type { ApplyInPlace, ReplayPoint } from './wal/recovery.js'
-import { RetiredKind } from './lmdb/retirement.js'
+import { DeletionKind } from './lmdb/pending-deletions.js'
 import { Table } from './row.js'
 import type { Row, StoreObject } from './row.js'
 import { ReadViews } from './lmdb/read-view.js'
@@ -56,14 +56,14 @@ import { PackedStore } from './packed/packed-store.js'
 import { WatchedEnvironment } from './watched-environment.js'
 
 export interface StoreOptions extends CheckpointEvents {
-  readonly folder: string
-  /** Whether an entry may be in the folder before it is a data folder. */
+  readonly dir: string
+  /** Whether an entry may be in the directory before it is a data directory. */
   readonly isCompanion?: (name: string) => boolean
   readonly log: Log
   readonly clock: Clock
   readonly fsync: FsyncPolicy
   readonly cacheBytesMax: number
-  /** See DataFolder. */
+  /** See DataDirectory. */
   readonly swap?: boolean
   /** File operations of the journal, for tests that let them fail. */
   readonly journalFiles?: JournalFiles | undefined
@@ -91,7 +91,7 @@ export class Store implements Rows {
   readonly triggers: CheckpointTriggers
 
   readonly #options: StoreOptions
-  readonly #folder: DataFolder
+  readonly #dir: DataDirectory
   readonly #environment: Environment
   readonly #dirty = new DirtyRows()
   readonly #ids: ObjectIds
@@ -103,37 +103,37 @@ export class Store implements Rows {
   #waitsForCleaner = false
   closed = false
 
-  /** @throws UsageError, CorruptionError: one sentence why this folder cannot be opened */
+  /** @throws UsageError, CorruptionError: one sentence why this directory cannot be opened */
   static open(options: StoreOptions): Store {
-    const folder = new DataFolder(options.folder, options.isCompanion, options.swap)
+    const dir = new DataDirectory(options.dir, options.isCompanion, options.swap)
     let environment: WatchedEnvironment | undefined
     try {
       const tuning = { noSync: options.bulkLoad, noReadAhead: true }
-      environment = new WatchedEnvironment(folder.store, 'both', undefined, tuning)
+      environment = new WatchedEnvironment(dir.store, 'both', undefined, tuning)
       environment.onCorruption = options.onCorruption
-      const row = environment.read(Table.Meta, POSITION_KEY)
-      return new Store(options, folder, environment, row === undefined ? EMPTY_POSITION : decodePosition(row))
+      const row = environment.read(Table.Server, POSITION_KEY)
+      return new Store(options, dir, environment, row === undefined ? EMPTY_POSITION : decodePosition(row))
     } catch (error) {
       void environment?.close()
-      folder.release()
+      dir.release()
       throw error
     }
   }
 
-  private constructor(options: StoreOptions, folder: DataFolder, environment: Environment, position: StorePosition) {
+  private constructor(options: StoreOptions, dir: DataDirectory, environment: Environment, position: StorePosition) {
     this.#options = options
     this.#fsync = options.fsync
-    this.#folder = folder
+    this.#dir = dir
     this.#environment = environment
-    this.archive = new SegmentArchive(folder.journal, options.log)
+    this.archive = new SegmentArchive(dir.journal, options.log)
     this.sink = new JournalSink(this.archive)
-    this.#ids = new ObjectIds(firstFreeId(environment), environment.countOf(Table.Retired))
+    this.#ids = new ObjectIds(firstFreeId(environment), environment.countOf(Table.PendingDeletions))
     this.cache = new ClockCache(options.cacheBytesMax)
     this.arena = new PageArena(this.cache)
     const { sink, cache, arena, misses } = this
     const { pageBytes } = environment
     const file = new NativeRowFile({
-      path: join(folder.store, DATA_FILE),
+      path: join(dir.store, DATA_FILE),
       pageBytes,
       dictionary: compressionDictionary(),
       threadsMax: options.readThreads ?? READ_THREADS,
@@ -148,9 +148,9 @@ export class Store implements Rows {
       environment.refresh()
       this.reader.refresh()
     }
-    const disk = (this.disk = new DiskSpace({ folder, environment, sink, log: options.log }))
+    const disk = (this.disk = new DiskSpace({ dir, environment, sink, log: options.log }))
     const writer = trackedWriter(
-      options.checkpointSink?.(environment) ?? new CheckpointThread(folder.store, options.bulkLoad),
+      options.checkpointSink?.(environment) ?? new CheckpointThread(dir.store, options.bulkLoad),
       disk,
     )
     this.#coordinator = new CheckpointCoordinator(
@@ -187,9 +187,9 @@ export class Store implements Rows {
     const environment = this.#environment
     const { tables } = environment.space()
     return {
-      directoryRows: environment.countOf(Table.Directory) + unlessDamaged(() => readSummary(environment).keys, 0),
+      directoryRows: environment.countOf(Table.Directory) + unlessCorrupt(() => readSummary(environment).keys, 0),
       directoryBytes: tables[Table.Directory].bytes + tables[Table.KeyLists].bytes,
-      journalBytes: recoveryBytes(this.#folder.journal, this.#coordinator.position.sequence),
+      journalBytes: recoveryBytes(this.#dir.journal, this.#coordinator.position.sequence),
     }
   }
 
@@ -208,11 +208,11 @@ export class Store implements Rows {
     const { log, clock, journalFiles } = this.#options
     const retain = (path: string): boolean => this.archive.take(path)
     const start = { ...this.#coordinator.position, keepFrom, retain }
-    const recovered = yield* recoveryOf(this.#folder.journal, start, log, apply, applyInPlace)
-    // Only now: the previous release can still open a folder whose replay failed.
-    upgradeFormat(this.#folder.path)
+    const recovered = yield* recoveryOf(this.#dir.journal, start, log, apply, applyInPlace)
+    // Only now: the previous release can still open a directory whose replay failed.
+    upgradeFormat(this.#dir.path)
     this.sink.opened = new Journal({
-      folder: this.#folder.journal,
+      dir: this.#dir.journal,
       policy: this.#fsync,
       files: journalFiles ?? this.disk.reserve.backing(systemFiles),
       log,
@@ -229,8 +229,8 @@ export class Store implements Rows {
   }
 
   /** The journal's directory, and the first record that no checkpoint contains. */
-  get replayStart(): { folder: string; sequence: number } {
-    return { folder: this.#folder.journal, sequence: this.#coordinator.position.sequence }
+  get replayStart(): { dir: string; sequence: number } {
+    return { dir: this.#dir.journal, sequence: this.#coordinator.position.sequence }
   }
 
   needsCheckpointAt(point: ReplayPoint, deferred: DeferredSizes): boolean {
@@ -241,9 +241,9 @@ export class Store implements Rows {
   checkpointAt(point: ReplayPoint): Promise<boolean> {
     if (this.#checkpoints.completed === 0) {
       // The next startup reads through the records before `point`, and must find them after a power cut.
-      for (const { path } of listSegments(this.#folder.journal)) syncPath(path)
-      syncPath(this.#folder.journal)
-      upgradeFormat(this.#folder.path)
+      for (const { path } of listSegments(this.#dir.journal)) syncPath(path)
+      syncPath(this.#dir.journal)
+      upgradeFormat(this.#dir.path)
     }
     return this.#coordinator.checkpointAt(point)
   }
@@ -285,14 +285,14 @@ export class Store implements Rows {
     return id
   }
 
-  touch(row: Row): void {
+  markDirty(row: Row): void {
     this.misses.changing(row.owner)
-    this.#dirty.touch(row)
+    this.#dirty.markDirty(row)
   }
 
-  touchNew(row: Row): void {
+  markNew(row: Row): void {
     this.misses.changing(row.owner)
-    this.#dirty.touchNew(row)
+    this.#dirty.markNew(row)
   }
 
   get epoch(): number {
@@ -314,7 +314,7 @@ export class Store implements Rows {
   }
 
   withdraw(row: Row): boolean {
-    // It stands in for touch(): the command is changing something and must not be retried.
+    // It stands in for markDirty(): the command is changing something and must not be retried.
     this.misses.changing(row.owner)
     return this.#dirty.withdraw(row)
   }
@@ -366,8 +366,8 @@ export class Store implements Rows {
     assert(object.droppedEpoch === 0, 'an object is dropped once')
     object.droppedEpoch = this.#dirty.epoch
     // An id has one deletion marker, and only a tree's marker deletes pages.
-    if (!treeIds.includes(object.id)) this.#ids.retire(object.id, RetiredKind.Object)
-    for (const id of treeIds) this.#ids.retire(id, RetiredKind.Tree)
+    if (!treeIds.includes(object.id)) this.#ids.retire(object.id, DeletionKind.Object)
+    for (const id of treeIds) this.#ids.retire(id, DeletionKind.Tree)
   }
 
   // --- durability
@@ -453,7 +453,7 @@ export class Store implements Rows {
     if (this.#coordinator.position.history === undefined) this.newId()
     await this.#checkpoints.request()
     if (this.closed) throw new Error('the store is closed')
-    return new StoreSnapshot(this.#environment, this.#folder.store)
+    return new StoreSnapshot(this.#environment, this.#dir.store)
   }
 
   /** No checkpoint starts until the result is called, once. */
@@ -499,7 +499,7 @@ export class Store implements Rows {
       journalBytes: this.sink.opened?.bytes ?? 0,
       journalSegments: this.sink.opened?.segmentCount ?? 0,
       journalSyncs: this.sink.opened?.syncs ?? 0,
-      retiredObjects: this.#ids.retiredCount + this.#ids.queuedCount,
+      retiredObjects: this.#ids.pendingDeletionCount + this.#ids.queuedCount,
       cachedBytes: this.cache.bytesUsed,
       cacheLimitBytes: this.cache.bytesMax,
       writesThrottledMs: Math.floor(this.#coordinator.throttle.totalUs / 1000),
@@ -517,7 +517,7 @@ export class Store implements Rows {
       coldReadP50Us: stats.quantileUs(0.5),
       coldReadP99Us: stats.quantileUs(0.99),
       coldReadBufferBytes: this.reader.bufferBytes,
-      fileBytes: this.#folder.fileBytes,
+      fileBytes: this.#dir.fileBytes,
       reclaimableBytes: this.disk.reclaimableBytes,
       checkpoints: this.#coordinator.position.checkpoints,
       checkpointRunning: this.#checkpoints.running ? 1 : 0,
@@ -541,6 +541,6 @@ export class Store implements Rows {
     this.#records.close()
     this.reader.close()
     await this.#environment.close()
-    this.#folder.release()
+    this.#dir.release()
   }
 }

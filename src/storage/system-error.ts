@@ -21,13 +21,13 @@ export function isSpaceFailure(text: string | undefined): boolean {
 const ROOM_BYTES_MIN = 1 << 20
 
 /**
- * Why LMDB could not write to `folder`. A full disk takes a part of what is written, and LMDB then complains of the
+ * Why LMDB could not write to `directory`. A full disk takes a part of what is written, and LMDB then complains of the
  * device: that would send the operator the wrong way.
  */
-export function storeFailureText(error: unknown, folder: string): string {
+export function storeFailureText(error: unknown, dir: string): string {
   const text = error instanceof Error ? error.message : String(error)
   if (text.startsWith(NO_SPACE) || text.startsWith('Disk quota exceeded')) return NO_SPACE
   if (text.startsWith('MDB_MAP_FULL')) return MAP_FULL
   if (!text.startsWith('Input/output error')) return text
-  return volumeOf(folder).freeBytes < ROOM_BYTES_MIN ? NO_SPACE : text
+  return volumeOf(dir).freeBytes < ROOM_BYTES_MIN ? NO_SPACE : text
 }

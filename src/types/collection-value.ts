@@ -1,13 +1,13 @@
 // A collection behind a key. While it is small it is packed: a cursor over its record, which is discarded with its
-// key's entry. From packed-max-bytes on it has an object and a head row, which holds the same bytes for as long as
-// Redis keeps such a value compact, and the roots of trees of pages afterwards. Compact contents of a head row are
-// evictable: resident while dirty, read again on demand; of trees the head stays.
+// key's entry. From packed-max-bytes on it has an object and a metadata record, which holds the same bytes for as long
+// as Redis keeps such a value compact, and the roots of trees of pages afterwards. Compact contents of a metadata
+// record are evictable: resident while dirty, read again on demand; of trees the head stays.
 // Invariants: (1) the head is touched before it changes; (2) contents are resident while the row is dirty; (3) the
 // cache is told of every change of `cachedBytes`; (4) no value is empty between commands: its key goes with its last
 // item.
 
 import { assert } from '../base/assert.js'
-import { CorruptionError, unlessDamaged } from '../base/errors.js'
+import { CorruptionError, unlessCorrupt } from '../base/errors.js'
 import type { Inspection } from '../storage/btree/inspection.js'
 import type { PackedRecord } from '../storage/packed/packed-record.js'
 import { idKey, Row, StoreObject, Table } from '../storage/row.js'
@@ -16,7 +16,7 @@ import { COLLECTION, COLLECTION_VERSION, recordOf } from './compact-record.js'
 import { filledOrDropped, packedBytesMax } from './key-value.js'
 import type { KeyValue, TypeName } from './key-value.js'
 
-/** Objects around the contents of a head row in memory, as measured. */
+/** Objects around the contents of a metadata record in memory, as measured. */
 const VALUE_BYTES = 700
 /** What a packed value takes beside its record. */
 export const PACKED_VALUE_BYTES = 48
@@ -34,7 +34,7 @@ export interface Contents {
   readonly record?: PackedRecord
   /** Moves compact contents to memory that outlives the command, unless they are in `record` alone. */
   keep?(): void
-  /** What follows the form in the head row. */
+  /** What follows the form in the metadata record. */
   encode(): Buffer
 }
 
@@ -49,11 +49,11 @@ export interface Trees {
 }
 
 /** Where the trees of a collection are made. */
-export interface TreeHome {
+export interface TreeParent {
   readonly rows: Rows
   readonly object: StoreObject
   /** Called before a change of their roots. */
-  readonly touchHead: () => void
+  readonly markMetadataDirty: () => void
 }
 
 export abstract class CollectionValue<C extends Contents> extends Row implements KeyValue, Evictable {
@@ -102,7 +102,7 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
   /** As decode(), of a record that is known to be well formed. */
   protected abstract cursorOver(record: PackedRecord): C
   /** New, empty trees that can take the pages of `trees`. */
-  protected abstract treesLike(trees: C, home: TreeHome): C
+  protected abstract treesLike(trees: C, parent: TreeParent): C
 
   get count(): number {
     return this.contents.count
@@ -115,7 +115,7 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
 
   /** Undefined when the head cannot be read. */
   protected get readableContents(): C | undefined {
-    return unlessDamaged(() => this.contents, undefined)
+    return unlessCorrupt(() => this.contents, undefined)
   }
 
   protected get contents(): C {
@@ -129,8 +129,8 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
   }
 
   /** Gives the value rows of its own if it has none. */
-  protected get home(): TreeHome {
-    return { rows: this.rows, object: this.paged().object!, touchHead: () => this.rows.touch(this) }
+  protected get parent(): TreeParent {
+    return { rows: this.rows, object: this.paged().object!, markMetadataDirty: () => this.rows.markDirty(this) }
   }
 
   /**
@@ -141,7 +141,7 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
     if (growth > 0 && this.record !== undefined && this.record.length + growth > packedBytesMax(this.rows)) this.paged()
     if (this.record !== undefined) return this.record.willChange()
     if (contents.trees !== undefined) return
-    this.rows.touch(this)
+    this.rows.markDirty(this)
     this.#contents = contents // a full cache may have taken them back before they were dirty
   }
 
@@ -182,7 +182,7 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
     this.object = new StoreObject(this.rows.newId())
     this.object.isResident = true
     this.didChange(contents)
-    this.rows.touchNew(this)
+    this.rows.markNew(this)
     owner?.promoted()
     if (owner !== undefined) this.rows.packed?.bound.countPromotion()
     return this
@@ -202,8 +202,8 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
     if (source.trees === undefined) return twin.asNew(this.cursorOver(recordOf(source.form, source.encode()))) as this
     const make = (): this => {
       twin.asStored(this.rows.newId())
-      this.rows.touchNew(twin)
-      twin.didChange(this.treesLike(source, twin.home))
+      this.rows.markNew(twin)
+      twin.didChange(this.treesLike(source, twin.parent))
       return twin as this
     }
     return filledOrDropped(this.rows, make, copy => copy.contents.trees!.fillFrom(source))
@@ -225,7 +225,7 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
 
   #read(): C {
     assert(!this.owner.unloaded, 'an unloaded value is not read')
-    const contents = this.#decodeRow(this.rows.read(Table.Heads, this.rowKey()), this.#what)
+    const contents = this.#decodeRow(this.rows.read(Table.Metadata, this.rowKey()), this.#what)
     this.#contents = contents
     if (contents.trees === undefined) {
       keep(contents)
@@ -280,7 +280,7 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
   drop(): void {
     const { object } = this
     if (object === undefined) return
-    const trees = unlessDamaged(() => this.contents.trees, undefined)
+    const trees = unlessCorrupt(() => this.contents.trees, undefined)
     this.#leaveCache()
     trees?.release()
     this.#hold(0)
@@ -312,7 +312,7 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
   }
 
   override get table(): Table {
-    return Table.Heads
+    return Table.Metadata
   }
 
   /** Only a value with an object is a row. */

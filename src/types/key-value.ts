@@ -21,7 +21,7 @@ export interface KeyValue {
   packed?(): KeyValue | undefined
   /** How it comes back from the store, unless as its type's name says. */
   readonly spec?: TypeSpec
-  /** Drops everything the value owns in the store, as far as it is not damaged. O(trees). */
+  /** Drops everything the value owns in the store, as far as it is not corrupt. O(trees). */
   drop(): void
   /**
    * Releases all its memory; the object must not be used again. False, and nothing happens, while any of it is dirty,
@@ -31,7 +31,7 @@ export interface KeyValue {
   /** State from 0 to 3 that replies show but the store lacks. Whoever unloads the value keeps it for TypeSpec.load. */
   readonly reloadHint?: number
   /** About how many objects drop() has to see to, the value's own included; undefined is one. Quickly told. */
-  readonly dropPieces?: number
+  readonly dropEffort?: number
   /**
    * Drops about `max` of those; true while there is more. Between two calls it may be written and read again, but
    * nobody uses it otherwise any more.

@@ -6,14 +6,14 @@ import { hashType } from './hash/hash-value.js'
 import { listType } from './list/list-value.js'
 import { setType } from './set/set-value.js'
 import { streamType } from './stream/stream.js'
-import { piecedStringType } from './string/pieced-string.js'
+import { chunkedStringType } from './string/chunked-string.js'
 import { stringType } from './string/string-value.js'
 import { zsetType } from './zset/zset-value.js'
 
 const SPECS: readonly TypeSpec[] = [stringType, hashType, setType, listType, zsetType, streamType]
 
 /** Found by their code alone: other forms of a type. */
-const FORMS: readonly TypeSpec[] = [piecedStringType]
+const FORMS: readonly TypeSpec[] = [chunkedStringType]
 
 /** The spec of a code in a directory row; undefined when this build does not know it. */
 export function typeByCode(code: number): TypeSpec | undefined {

@@ -69,7 +69,7 @@ function permissions(users: AclUsers, name: string, firstArguments: string[]): s
     selector.allKeys,
     selector.describe().keys,
     selector.describe().channels,
-    table.rows.map(row => Number(selector.allows(row, bare))).join(''),
+    table.rows.map(command => Number(selector.allows(command, bare))).join(''),
     firstArguments.filter(word => selector.allows(table.row('echo')!, requestOf(['echo', word]))),
   ])
   return JSON.stringify([flags, passwords, described])

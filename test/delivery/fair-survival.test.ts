@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import t from 'tap'
 import { backupTool, restoreTool } from '../../src/cli/admin/backup.js'
-import { checkFolder } from '../../src/cli/admin/folder-check.js'
+import { checkDirectory } from '../../src/cli/admin/directory-check.js'
 import { dumpStreamTool } from '../../src/cli/admin/stream-dump.js'
 import { loadStreamTool } from '../../src/cli/admin/stream-load.js'
 import { FAIR_PAUSE_MS, FAIR_REST, restOf, writeFair } from '../formats/fair-workload.js'
@@ -50,7 +50,7 @@ for (const [name, journey] of Object.entries(JOURNEYS)) {
     t.same(restOf(await f.run(READ)), FAIR_REST)
     await f.run('DEL s')
     await f.close(true)
-    const { store } = await checkFolder(f.dir, QUIET, f.clock)
+    const { store } = await checkDirectory(f.dir, QUIET, f.clock)
     t.same([store.findings, store.waste], [[], []])
   })
 }

@@ -6,7 +6,7 @@ import type { Test } from 'tap'
 import { backupTool, restoreTool } from '../../src/cli/admin/backup.js'
 import { checkTool } from '../../src/cli/admin/check.js'
 import { compactTool } from '../../src/cli/admin/compact.js'
-import { checkFolder } from '../../src/cli/admin/folder-check.js'
+import { checkDirectory } from '../../src/cli/admin/directory-check.js'
 import { dumpStreamTool } from '../../src/cli/admin/stream-dump.js'
 import { loadStreamTool } from '../../src/cli/admin/stream-load.js'
 import { Environment } from '../../src/storage/lmdb/environment.js'
@@ -101,14 +101,14 @@ for (const [name, journey] of Object.entries(JOURNEYS)) {
     await f.run(`DEL ${KEY}`)
     t.same([await f.info('streams'), await f.info('timers'), await f.info('index_rebuilding')], [0, 0, 0])
     await f.close(true)
-    const { store } = await checkFolder(f.dir, QUIET, f.clock)
+    const { store } = await checkDirectory(f.dir, QUIET, f.clock)
     t.same([store.findings, store.waste], [[], []])
   })
 }
 
 t.test('a corrupt root of the timer index is rebuilt', async t => {
   const f = await populated(t)
-  await corrupt(f, Table.Meta, 'timers')
+  await corrupt(f, Table.Server, 'timers')
   await f.open()
   t.equal(await f.info('index_rebuilding'), 1)
   t.equal(await drain(f), DRAINED)

@@ -15,8 +15,8 @@ t.test('each row of the table is generated or listed', async t => {
   const generator = new Generator(new Seeded(1))
   const counts = new Map<string, number>()
   for (let i = 0; i < COMMANDS; i++) {
-    const row = table.lookup(requestOf(generator.next()))
-    if (row !== undefined) counts.set(row.name, (counts.get(row.name) ?? 0) + 1)
+    const command = table.lookup(requestOf(generator.next()))
+    if (command !== undefined) counts.set(command.name, (counts.get(command.name) ?? 0) + 1)
   }
   for (const { name, children } of table.rows) {
     const reason = UNGENERATED.get(name) ?? UNSENT.get(name) ?? LATER.get(name)

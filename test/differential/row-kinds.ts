@@ -3,7 +3,7 @@
 // commands inside: transactions, scripts, COMMAND GETKEYS.
 
 import { commandTable } from '../../src/commands/all-commands.js'
-import type { TableRow } from '../../src/commands/table/table.js'
+import type { CommandEntry } from '../../src/commands/table/table.js'
 import { LATER, UNSENT } from '../matrix/exceptions.js'
 import { requestOfRow } from '../support/row-request.js'
 import type { Argument, Command, Generator, Kind } from './generator.js'
@@ -39,13 +39,13 @@ const SPECIAL: ReadonlyMap<string, string> = new Map([
   ['flushdb', 'as flushall'],
 ])
 
-const rows: readonly TableRow[] = commandTable().rows.filter(
+const rows: readonly CommandEntry[] = commandTable().rows.filter(
   ({ name, children }) =>
     children === undefined && !UNSENT.has(name) && !LATER.has(name) && !UNGENERATED.has(name) && !SPECIAL.has(name),
 )
 
 /** The later stream commands have their own generator, redis8-generator.ts. */
-const redis8Rows: readonly TableRow[] = [
+const redis8Rows: readonly CommandEntry[] = [
   ...rows,
   ...commandTable().rows.filter(({ name }) => LATER.has(name) && /^(h|client)/.test(name)),
 ]
@@ -56,8 +56,8 @@ const KEYS: readonly string[] = ['s1', 's2', 'v1', 'v2', 'l1', 'l2', 't1', 't2',
 const SORTED_KEYS: readonly string[] = ['l1', 'l2', 't1', 's1', 'v1']
 
 function anyRow(g: Generator): Command {
-  const row = g.rng.pick(g.forRedis8 ? redis8Rows : rows)
-  const { words, keys } = requestOfRow(row, () => g.rng.pick(row.name.startsWith('sort') ? SORTED_KEYS : KEYS))
+  const command = g.rng.pick(g.forRedis8 ? redis8Rows : rows)
+  const { words, keys } = requestOfRow(command, () => g.rng.pick(command.name.startsWith('sort') ? SORTED_KEYS : KEYS))
   return words.map((word, i) => (keys.includes(i) ? word : Buffer.from(word, 'latin1')))
 }
 

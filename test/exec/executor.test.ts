@@ -41,7 +41,7 @@ function commands(values: Map<string, string[]>): CommandSpec<never>[] {
     command('put', 3, Flag.Write | Flag.DenyOom, (ctx, [key, value]) => {
       values.set(key, [...(values.get(key) ?? []), value])
       ctx.changed()
-      ctx.touched(key)
+      ctx.signalModified(key)
       ctx.reply.ok()
     }),
     command('take', -2, Flag.Write | Flag.Blocking, (ctx, [key, timeoutMs]) => {

@@ -15,7 +15,7 @@ function setUp() {
   const failures = new Failures(host, {
     table: harness.executor.table,
     stats,
-    damaged: (error, doing) => `CORRUPT ${error.message} in ${doing}`,
+    corrupt: (error, doing) => `CORRUPT ${error.message} in ${doing}`,
     panic: error => void panics.push(error),
   })
   const answer = (error: unknown): string => {

@@ -16,7 +16,7 @@ t.test('queued requests are copies, with their bytes and flags counted', async t
   request.buffer.fill(0)
   multi.add(table.row('get')!, requestOf(['GET', 'k']))
   t.same(
-    multi.commands.map(({ row, request: kept }) => [row.name, kept.text(1)]),
+    multi.commands.map(({ command: row, request: kept }) => [row.name, kept.text(1)]),
     [
       ['set', 'k'],
       ['get', 'k'],

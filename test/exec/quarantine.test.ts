@@ -113,7 +113,7 @@ t.test('whatever the journal holds, a key is as it was before the crash or it is
       (await served(t, folder, [...commands, ...look])).replies.slice(commands.length)
     const filling = Array.from({ length: 400 }, () => one(adds))
     const before = await lookAfter([...filling, 'SAVE', ...mixed(round % 2 === 0 ? 200 : 3000)])
-    const table = random.below(2) === 0 ? Table.Heads : Table.Pages
+    const table = random.below(2) === 0 ? Table.Metadata : Table.Pages
     await damage(join(folder, 'store'), table, (_, place) => place % 6 === 0, flip)
     const after = await lookAfter([])
     const isDamaged = (reply: string) => reply.startsWith('-CORRUPT')

@@ -14,7 +14,7 @@ function watched(running: boolean) {
   const context = {
     sideEffect: tell('effect'),
     expired: tell('expired'),
-    touchedByNobody: tell('touched'),
+    signalModifiedByServer: tell('touched'),
     notify: tell('notify'),
     closeRecord: tell('close'),
   }

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { PIECE_BYTES } from '../../src/base/allocation.js'
+import { CHUNK_BYTES } from '../../src/base/allocation.js'
 import { argumentsOf, journaledForm, StagedArguments } from '../../src/exec/staged-arguments.js'
 import { LargeArgument } from '../../src/resp/large-argument.js'
 import { LargeRequest } from '../../src/resp/large-request.js'
@@ -12,18 +12,18 @@ t.comment(`SEED=${random.seed}`)
 function largeOf(bytes: Buffer, id?: number): LargeArgument {
   const argument = new LargeArgument(bytes.length)
   argument.take(bytes, 0, bytes.length)
-  if (id !== undefined) argument.staged = { id, cuts: 5 }
+  if (id !== undefined) argument.staged = { id, snapshots: 5 }
   return argument
 }
 
-function stage(staged: StagedArguments, id: number, { pieces }: LargeArgument, perPart = 2): void {
+function stage(staged: StagedArguments, id: number, { chunks: pieces }: LargeArgument, perPart = 2): void {
   for (let i = 0; i < pieces.length; i += perPart) {
     t.ok(staged.take(requestOf(['STAGE', id, i, ...pieces.slice(i, i + perPart)])))
   }
 }
 
 t.test('a command is journaled by the numbers of what came before it, and is the same again', async t => {
-  const [one, two] = [random.bytes(5 * PIECE_BYTES + 1), random.bytes(PIECE_BYTES)]
+  const [one, two] = [random.bytes(5 * CHUNK_BYTES + 1), random.bytes(CHUNK_BYTES)]
   const args = ['MSET', 'a', largeOf(one, 7), 'b', largeOf(two, 8), 'c', 'short']
   const form = journaledForm(args, 5)
   t.same(form, ['STAGED', 2, 7, 2, 8, 4, 'MSET', 'a', '', 'b', '', 'c', 'short'])
@@ -41,7 +41,7 @@ t.test('a command is journaled by the numbers of what came before it, and is the
 })
 
 t.test('after a cut, or where nothing was staged, the command is journaled whole', async t => {
-  const bytes = random.bytes(PIECE_BYTES + 5)
+  const bytes = random.bytes(CHUNK_BYTES + 5)
   for (const cuts of [6, undefined]) t.same(journaledForm(['SET', 'k', largeOf(bytes, 1)], cuts), ['SET', 'k', bytes])
   t.same(journaledForm(['SET', 'k', largeOf(bytes)], 5), ['SET', 'k', bytes])
   t.same(journaledForm(['SET', 'k', 'v'], 5), ['SET', 'k', 'v'])
@@ -55,8 +55,8 @@ t.test('after a cut, or where nothing was staged, the command is journaled whole
 
 t.test('a number that begins again forgets what was never referred to', async t => {
   const staged = new StagedArguments()
-  stage(staged, 1, largeOf(random.bytes(4 * PIECE_BYTES)))
-  const bytes = random.bytes(3 * PIECE_BYTES - 1)
+  stage(staged, 1, largeOf(random.bytes(4 * CHUNK_BYTES)))
+  const bytes = random.bytes(3 * CHUNK_BYTES - 1)
   stage(staged, 1, largeOf(bytes))
   t.ok(
     staged

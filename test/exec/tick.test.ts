@@ -26,7 +26,7 @@ function setUp(isAtOnce = false) {
       },
       release: (output: string) => events.push(`release ${output}`),
       close: (when: string) => events.push(`close ${name} ${when}`),
-      goOn: () => events.push(`go on ${name}`),
+      resume: () => events.push(`go on ${name}`),
     }
     return self as unknown as ClientSession
   }
@@ -65,7 +65,7 @@ t.test('a tick does not wait for the commit of the one before', async t => {
 t.test('clients that may go on do so first, and what they do belongs to this tick', async t => {
   const { events, tick, session } = setUp()
   const [a, b] = [session('a'), session('b')]
-  a.goOn = () => {
+  a.resume = () => {
     events.push('a goes on')
     tick.enlist(a)
     tick.resume(b)
@@ -115,7 +115,7 @@ t.test('many that take their time go on in their order, some in each turn of the
   const { clock, tick } = setUp()
   const all = Array.from({ length: 100 }, (_, i) => i)
   const gone: number[] = []
-  for (const i of all) tick.resume({ goOn: () => (gone.push(i), clock.advance(0.1)) } as ClientSession)
+  for (const i of all) tick.resume({ resume: () => (gone.push(i), clock.advance(0.1)) } as ClientSession)
   tick.end()
   tick.end()
   for (const count of [60, 80, 100]) {

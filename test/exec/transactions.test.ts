@@ -14,7 +14,7 @@ function setUp(t: { teardown(fn: () => void): void }) {
     parse: (args: Args) => args.key(),
     run(ctx, key) {
       ctx.changed()
-      ctx.touched(key)
+      ctx.signalModified(key)
       ctx.reply.ok()
     },
   })

@@ -10,7 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import type { Test } from 'tap'
 import { findingText } from '../../src/integrity/finding-text.js'
-import { checkFolder } from '../../src/cli/admin/folder-check.js'
+import { checkDirectory } from '../../src/cli/admin/directory-check.js'
 import { systemClock } from '../../src/base/clock.js'
 import { RespClient } from '../support/resp-client.js'
 import { smallDisk } from '../support/small-disk.js'
@@ -52,7 +52,7 @@ async function faultKnown(t: Teardown, server: RunningServer): Promise<'fault'> 
 /** What a server left when it was killed: whole, and with these keys. */
 async function verifyCopy(t: Test, folder: string, keys: number): Promise<void> {
   const output = { out: () => undefined, err: () => undefined }
-  const { store, journal } = await checkFolder(folder, output, systemClock)
+  const { store, journal } = await checkDirectory(folder, output, systemClock)
   t.same([store.findings.map(findingText), journal.findings], [[], []], 'check finds nothing')
   const server = await startServer({ dir: folder })
   t.teardown(() => server.kill9())

@@ -8,7 +8,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { systemClock } from '../../src/base/clock.js'
 import { isWhole } from '../../src/cli/admin/check.js'
-import { checkFolder } from '../../src/cli/admin/folder-check.js'
+import { checkDirectory } from '../../src/cli/admin/directory-check.js'
 import { RespClient } from '../support/resp-client.js'
 import { smallDisk } from '../support/small-disk.js'
 import { startServer } from '../support/start-server.js'
@@ -75,7 +75,7 @@ t.test('a disk that the server fills is emptied and filled again', async t => {
   await again.server.kill9()
   const copy = join(tempDir(t), 'copy')
   cpSync(disk.outside, copy, { recursive: true })
-  t.ok(isWhole(await checkFolder(copy, { out: () => undefined, err: () => undefined }, systemClock)))
+  t.ok(isWhole(await checkDirectory(copy, { out: () => undefined, err: () => undefined }, systemClock)))
 })
 
 t.test('scheduled entries larger than the reserve fill a disk, and are all delivered', async t => {

@@ -66,7 +66,7 @@ t.test('a new store has 4 KiB pages where the system has 16 KiB', t => {
 t.test('an existing store keeps its page size, and estimates follow it', async t => {
   const dir = tempDir(t)
   const open = (): Store =>
-    Store.open({ folder: dir, log: silentLog(), clock: systemClock, fsync: 'no', cacheBytesMax: 1 << 20 })
+    Store.open({ dir: dir, log: silentLog(), clock: systemClock, fsync: 'no', cacheBytesMax: 1 << 20 })
   await open().close()
   rmSync(join(dir, 'store', 'data.mdb'))
   const created = lmdb().open({ path: join(dir, 'store'), pageSize: 16384, overlappingSync: false })

@@ -106,7 +106,7 @@ t.test('one damaged row refuses what needs it, by name, and nothing else', async
   const before = await readAll(await whole.connect())
   await whole.server.close({ save: false })
   let way = 0
-  for (const table of [Table.Pages, Table.Blocks, Table.Heads, Table.Parts]) {
+  for (const table of [Table.Pages, Table.Blocks, Table.Metadata, Table.Parts]) {
     const environment = new Environment(join(folder, 'store'), 'read')
     const rows = environment.countOf(table)
     await environment.close()
@@ -124,7 +124,7 @@ t.test('one damaged row refuses what needs it, by name, and nothing else', async
 
 t.test('expired keys and fields whose value is damaged go in the background, and stop nothing', async t => {
   const folder = await filledFolder(t)
-  await damage(join(folder, 'store'), Table.Heads, () => true, flip)
+  await damage(join(folder, 'store'), Table.Metadata, () => true, flip)
   const { server, connect, stopped } = await startInProcess(t, folder, { hz: 100 })
   const client = await connect()
   for (const key of Object.keys(READS)) await client.text('PEXPIRE', key, 1)

@@ -58,7 +58,7 @@ export class SimulatedDisk implements JournalFiles {
   blockingSyncs = 0
   readonly #names = new Map<number, string>()
 
-  makeFolder = systemFiles.makeFolder
+  makeDirectory = systemFiles.makeDirectory
 
   create(path: string): number {
     if (this.fails('create')) throw systemError('EROFS', 'read-only file system')
@@ -125,7 +125,7 @@ export class SimulatedDisk implements JournalFiles {
     }
   }
 
-  syncFolder(_path: string, done: Done): void {
+  syncDirectory(_path: string, done: Done): void {
     const since = this.operations.length
     const failed = this.fails('syncFolder')
     setImmediate(() => {

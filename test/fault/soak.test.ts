@@ -10,7 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import type { Test } from 'tap'
 import { findingText } from '../../src/integrity/finding-text.js'
-import { checkFolder } from '../../src/cli/admin/folder-check.js'
+import { checkDirectory } from '../../src/cli/admin/directory-check.js'
 import { systemClock } from '../../src/base/clock.js'
 import { RespClient } from '../support/resp-client.js'
 import { seeded, Seeded } from '../support/seeded.js'
@@ -222,7 +222,7 @@ for (const { flush, journeysToo } of [
       await server.kill9()
       await Promise.all(work)
       const output = { out: () => undefined, err: () => undefined }
-      const { store, journal } = await checkFolder(dir, output, systemClock)
+      const { store, journal } = await checkDirectory(dir, output, systemClock)
       t.same([store.findings.map(findingText), journal.findings, store.waste], [[], [], []], `round ${round}: check`)
       t.comment(`round ${round}: ${JSON.stringify(level)}, ${store.keys} keys, ${journal.records} records to replay`)
     }

@@ -11,7 +11,7 @@ import { compactTool } from '../../src/cli/admin/compact.js'
 import { statsTool } from '../../src/cli/admin/stats.js'
 import { dumpStreamTool } from '../../src/cli/admin/stream-dump.js'
 import { replaceFile } from '../../src/config/config-file.js'
-import { DataFolder } from '../../src/storage/data-folder.js'
+import { DataDirectory } from '../../src/storage/data-directory.js'
 import { Environment } from '../../src/storage/lmdb/environment.js'
 import { filledFolder } from '../cli/admin/damage.js'
 import { runTool } from '../cli/admin/tool-run.js'
@@ -110,7 +110,7 @@ t.test('other users can read nothing in a backup or an opened directory', async 
   const backup = join(tempDir(t), 'backup')
   await runTool(backupTool, dir, backup)
   t.same(exposed(backup), [])
-  new DataFolder(dir).release()
+  new DataDirectory(dir).release()
   t.same(exposed(dir), [])
 })
 

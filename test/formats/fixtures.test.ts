@@ -10,7 +10,7 @@ import { systemClock } from '../../src/base/clock.js'
 import { restoreTool } from '../../src/cli/admin/backup.js'
 import { checkTool } from '../../src/cli/admin/check.js'
 import { loadStreamTool } from '../../src/cli/admin/stream-load.js'
-import { FOLDER_VERSION } from '../../src/storage/data-folder.js'
+import { DATA_FORMAT_VERSION } from '../../src/storage/data-directory.js'
 import { Environment } from '../../src/storage/lmdb/environment.js'
 import { Table } from '../../src/storage/row.js'
 import { TimerFixture } from '../delivery/timer-fixture.js'
@@ -26,9 +26,9 @@ import { OWN_DELAY_MS, OWN_KEYS, ownPoliciesOf } from './own-workload.js'
 import { run, stateOf, streamOf } from './workload.js'
 
 const QUIET = { out: () => undefined, err: () => undefined }
-const FORMAT = `millrace data folder, version ${FOLDER_VERSION}\n`
+const FORMAT = `millrace data folder, version ${DATA_FORMAT_VERSION}\n`
 
-for (let version = 1; version <= FOLDER_VERSION; version++) {
+for (let version = 1; version <= DATA_FORMAT_VERSION; version++) {
   const root = tempDir(t)
   unpack(`version-${version}.tar.br`, root)
   const expected = JSON.parse(readFileSync(join(root, 'expected.json'), 'utf8'))

@@ -5,7 +5,7 @@ import { FakeClock } from '../../src/base/clock.js'
 import { isDue, addLine, levelOf, QUEUE_MAX, queueOf } from '../../src/http/health/lines.js'
 import type { Diagnosis } from '../../src/http/health/diagnosis.js'
 import { Keyspace } from '../../src/keyspace/keyspace.js'
-import { State } from '../../src/keyspace/stream-ledger.js'
+import { State } from '../../src/keyspace/stream-stats-table.js'
 import { HashValue } from '../../src/types/hash/hash-value.js'
 import { createStream } from '../../src/types/stream/stream.js'
 import { fc } from '../support/fast-check.js'
@@ -16,7 +16,7 @@ t.test('marks and lines stay with their keys as records move, and their memory g
   const property = fc.property(fc.array(step, { maxLength: 600, size: 'max' }), steps => {
     const keyspace = new Keyspace({ rows: new MemoryRows(), databases: 1, clock: new FakeClock() })
     const db = keyspace.database(0)
-    const ledger = db.slot.startLedger()
+    const statsTable = db.generation.startStatsTable()
     const model = new Map<string, { state: State; lines: number[] }>()
     for (const [action, number] of steps) {
       const key = `key${number}`
@@ -34,17 +34,17 @@ t.test('marks and lines stay with their keys as records move, and their memory g
         if (action === 'use') db.typed(key, 'stream')
         else known.lines = Array.from({ length: 3 * (number % 3) }, (_, i) => number + i + 1)
         known.state = action === 'use' ? State.Changed : State.Current
-        if (action === 'write') ledger.write(db.held(key)!.ref, State.Current, 1, known.lines)
+        if (action === 'write') statsTable.write(db.held(key)!.ref, State.Current, 1, known.lines)
       }
     }
     for (const [key, expected] of model) {
       const { ref } = db.held(key)!
-      const found = { state: ledger.stateOf(ref), lines: ledger.linesOf(ref) }
+      const found = { state: statsTable.stateOf(ref), lines: statsTable.linesOf(ref) }
       if (JSON.stringify(found) !== JSON.stringify(expected)) return false
     }
     for (const key of model.keys()) db.remove(key)
-    db.slot.dispose()
-    return keyspace.directoryBytes === 0 && ledger.pages.every(page => page === undefined)
+    db.generation.dispose()
+    return keyspace.directoryBytes === 0 && statsTable.pages.every(page => page === undefined)
   })
   t.doesNotThrow(() => fc.assert(property))
 })

@@ -36,11 +36,11 @@ t.test('a changed or missing record of any table is found', async t => {
   const dir = await filledFolder(t)
   const store = join(dir, 'store')
   t.same((await walk(dir)).findings, [])
-  for (const table of [Table.Meta, Table.Directory, Table.Heads, Table.Blocks, Table.Pages, Table.Parts]) {
+  for (const table of [Table.Server, Table.Directory, Table.Metadata, Table.Blocks, Table.Pages, Table.Parts]) {
     const environment = new Environment(store, 'read')
     const rows = environment.countOf(table)
     await environment.close()
-    const isReferenced = table !== Table.Meta && table !== Table.Directory && table !== Table.Parts
+    const isReferenced = table !== Table.Server && table !== Table.Directory && table !== Table.Parts
     for (const change of isReferenced ? [flip, remove] : [flip]) {
       const place = random.below(rows)
       const undo = await damage(store, table, (_, at) => at === place, change)

@@ -4,7 +4,7 @@ import { MemoryRows } from '../support/memory-rows.js'
 import { DatabaseMap } from '../../src/keyspace/database-map.js'
 
 function slots(map: DatabaseMap, databases: number): number[] {
-  return Array.from({ length: databases }, (_, i) => map.slotOf(i))
+  return Array.from({ length: databases }, (_, i) => map.generationOf(i))
 }
 
 function reloaded(rows: MemoryRows, databases: number): DatabaseMap {
@@ -23,12 +23,12 @@ t.test('databases have slots of their own, in order; swaps and dead slots come b
   t.equal(map.renew(1), 5)
   const again = reloaded(rows, 4)
   t.same(slots(again, 4), [3, 5, 2, 0])
-  t.same([...again.deadSlots], [1, 4])
-  again.buried(1)
-  t.throws(() => again.buried(1), InvariantError)
-  t.throws(() => again.buried(5), InvariantError, 'it is alive')
+  t.same([...again.deadGenerations], [1, 4])
+  again.freedLazily(1)
+  t.throws(() => again.freedLazily(1), InvariantError)
+  t.throws(() => again.freedLazily(5), InvariantError, 'it is alive')
   const last = reloaded(rows, 4)
-  t.same([...last.deadSlots], [4])
+  t.same([...last.deadGenerations], [4])
   t.equal(last.renew(0), 6, 'numbers are given out once')
 })
 

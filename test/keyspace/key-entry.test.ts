@@ -3,13 +3,13 @@ import { FakeClock } from '../../src/base/clock.js'
 import { MemoryRows } from '../support/memory-rows.js'
 import { Table } from '../../src/storage/row.js'
 import { decodeDirectoryRow } from '../../src/keyspace/directory-row.js'
-import { Slot, SlotContext } from '../../src/keyspace/slot.js'
+import { Generation, GenerationContext } from '../../src/keyspace/generation.js'
 import { StringValue, stringType } from '../../src/types/string/string-value.js'
 
 function setUp(text = 'content') {
   const rows = new MemoryRows()
   const value = StringValue.create(rows, text)
-  const entry = new Slot(2, new SlotContext(rows, new FakeClock(0))).create('name', value)
+  const entry = new Generation(2, new GenerationContext(rows, new FakeClock(0))).create('name', value)
   return { rows, value, entry }
 }
 
@@ -18,7 +18,7 @@ t.test('its row says name, type, object and expiry', async t => {
   t.equal(entry.row!.table, Table.Directory)
   const plain = { name: 'name', typeCode: stringType.code, objectId: value.object.id, expireAtMs: 0 }
   t.match(decodeDirectoryRow(entry.row!.rowKey(), entry.row!.encodeRow()), plain)
-  entry.slot.setDeadline(entry, 1_700_000_000_123)
+  entry.generation.setDeadline(entry, 1_700_000_000_123)
   t.match(decodeDirectoryRow(entry.row!.rowKey(), entry.row!.encodeRow()), { ...plain, expireAtMs: 1_700_000_000_123 })
 })
 
@@ -38,7 +38,7 @@ t.test('dropping does not load what its type can drop unloaded', async t => {
   entry.dropValue()
   t.equal(entry.loaded, false)
   rows.flush()
-  t.equal(rows.rowCount(Table.Heads), 0)
+  t.equal(rows.rowCount(Table.Metadata), 0)
 })
 
 t.test('access times are whole seconds', async t => {

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { FakeClock } from '../../src/base/clock.js'
-import { Slot, SlotContext } from '../../src/keyspace/slot.js'
+import { Generation, GenerationContext } from '../../src/keyspace/generation.js'
 import { StringValue } from '../../src/types/string/string-value.js'
 import { MemoryRows } from '../support/memory-rows.js'
 import { seeded } from '../support/seeded.js'
@@ -8,8 +8,8 @@ import { seeded } from '../support/seeded.js'
 t.test('every way to find a key agrees with a Map, while keys come, go and are closed', async t => {
   const rng = seeded()
   const rows = new MemoryRows()
-  const context = new SlotContext(rows, new FakeClock(0))
-  const slot = new Slot(0, context)
+  const context = new GenerationContext(rows, new FakeClock(0))
+  const slot = new Generation(0, context)
   const names = Array.from({ length: 300 }, () => ({
     text: rng.bytes(rng.pick([0, 1, 5, 1500])).latin1Slice(),
     keyHash: 0,

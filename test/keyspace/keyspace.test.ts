@@ -69,7 +69,7 @@ t.test('an expired key is gone for find, peek, keys, scan and random, and told o
   t.same(expired, ['1:a', '1:b'])
   t.same(
     db
-      .look(0n, 10)
+      .scanAll(0n, 10)
       .entries.map(entry => entry.name)
       .sort(),
     ['c', 'd', 'e', 'stays'],
@@ -128,7 +128,7 @@ t.test('a key made again after a flush survives the slices of its predecessor, a
   t.equal(restarted.lazyFreePending, 0)
   rows.flush()
   t.equal(rows.rowCount(Table.Directory), 2)
-  t.equal(rows.rowCount(Table.Heads), 2)
+  t.equal(rows.rowCount(Table.Metadata), 2)
   const last = open(rows)
   t.equal(textOf(last.database(0), 'k7'), 'new')
   t.equal(textOf(last.database(0), 'old object'), 'moved', 'an object older than the flush may live in the database')
@@ -163,7 +163,7 @@ class OddRow extends Row {
 
 t.test('a type that this version does not know stops the load', async t => {
   const rows = new MemoryRows()
-  rows.touch(new OddRow())
+  rows.markDirty(new OddRow())
   rows.flush()
   t.throws(() => open(rows), CorruptionError)
   t.throws(() => open(rows), { message: /type code 99/ })
@@ -264,7 +264,7 @@ t.test('agrees with a Map per database through flushes, evictions and reloads', 
   while (keyspace.lazyFreeSome(100));
   rows.flush()
   t.equal(rows.rowCount(Table.Directory), 0, 'no row is left behind')
-  t.equal(rows.rowCount(Table.Heads), 0)
+  t.equal(rows.rowCount(Table.Metadata), 0)
   t.equal(keyspace.openKeys, 0)
 })
 
@@ -282,7 +282,7 @@ function manyGroups(rows: MemoryRows, groups: number, consumers: number): Stream
 }
 
 const rowsLeft = (rows: MemoryRows) =>
-  [Table.Directory, Table.Heads, Table.Parts, Table.Blocks, Table.Pages].map(table => rows.rowCount(table))
+  [Table.Directory, Table.Metadata, Table.Parts, Table.Blocks, Table.Pages].map(table => rows.rowCount(table))
 
 for (const how of ['removed', 'replaced', 'flushed', 'expired'] as const) {
   t.test(`a stream of many groups that is ${how} is dropped in slices, over restarts, and nothing is left`, async t => {

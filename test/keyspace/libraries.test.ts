@@ -19,7 +19,7 @@ t.test('libraries come back as they were, in their order', async t => {
   kept.set('one', Buffer.from('code 1b'))
   const bytes = kept.encodeRow()
   t.equal(bytes.length, kept.rowBytes())
-  t.equal(kept.table, Table.Meta)
+  t.equal(kept.table, Table.Server)
   const loaded = new Libraries(holding(bytes))
   loaded.load()
   t.same([...loaded.codes], [...kept.codes])

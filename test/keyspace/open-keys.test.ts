@@ -22,10 +22,10 @@ function setUp(keys: number, rows = Object.assign(new MemoryRows(), { cleanedChe
 
 t.test('dirty keys stay open, and are not visited again before a checkpoint', async t => {
   const { rows, keyspace, db, checkpoint } = setUp(5000)
-  const { slot } = db.held('k0')!
-  const close = slot.close.bind(slot)
+  const { generation } = db.held('k0')!
+  const close = generation.close.bind(generation)
   let attempts = 0
-  slot.close = entry => (attempts++, close(entry))
+  generation.close = entry => (attempts++, close(entry))
   t.same(
     [1, 2, 3].map(() => keyspace.unloadSome(1e9)),
     [1, 0, 0],
@@ -65,7 +65,7 @@ t.test('a key reopens with its stamp and expiry, and its old entry cannot be use
 t.test('withheld and quarantined keys stay open', async t => {
   const { rows, keyspace, db, checkpoint } = setUp(3)
   db.quarantine('k0')
-  db.held('k1')!.withhold(entry => entry.release())
+  db.held('k1')!.defer(entry => entry.release())
   checkpoint()
   keyspace.unloadAll()
   t.equal(keyspace.openKeys, 2)

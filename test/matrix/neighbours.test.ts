@@ -33,11 +33,11 @@ const keyOf = (name: string, n: number): string => `${name}:${n}`
 
 /** The request of a row on keys of its own. */
 function ownKeys(before: (key: string) => Words[]): MakeBatch {
-  return row => {
-    const { words, keys } = requestOfRow(row, n => keyOf(row.name, n))
+  return command => {
+    const { words, keys } = requestOfRow(command, n => keyOf(command.name, n))
     return {
-      name: row.name,
-      before: keys.flatMap((_, n) => before(keyOf(row.name, n))),
+      name: command.name,
+      before: keys.flatMap((_, n) => before(keyOf(command.name, n))),
       command: words,
       after: [['RESET']],
     }
@@ -110,7 +110,7 @@ for (const type of Object.keys(VALUES)) {
     await pair.bothSay('DEBUG', 'SET-ACTIVE-EXPIRE', '0')
     const sides = await pair.connect(t)
     const expiring = ownKeys(key => [...VALUES[type](key), ['PEXPIRE', key, '1']])
-    const set: MakeBatch = row => ({ ...expiring(row), command: ['PING'] })
+    const set: MakeBatch = command => ({ ...expiring(command), command: ['PING'] })
     const prepared = batchesOf(set)
     await Promise.all([runBatches(sides.reference, prepared.reference), runBatches(sides.ours, prepared.asked)])
     // Longer than the expiry: every key is overdue, and nobody has looked.

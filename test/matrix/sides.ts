@@ -51,7 +51,10 @@ export const rows = sentRows(table)
 
 /** The batches of a state for us, and for the reference with rows of 7.0 in the place of later ones. */
 export function batchesOf(make: MakeBatch): { asked: Batch[]; reference: Batch[] } {
-  return { asked: rows.map(make), reference: rows.map(row => make(table.row(LATER.get(row.name) ?? row.name)!)) }
+  return {
+    asked: rows.map(make),
+    reference: rows.map(command => make(table.row(LATER.get(command.name) ?? command.name)!)),
+  }
 }
 
 /** Runs all rows in one state on both and compares; one assertion per row. */

@@ -1,6 +1,6 @@
 // The odd states in which every command of the table is tried. Each builds the batch of a row.
 
-import type { CommandTable, TableRow } from '../../src/commands/table/table.js'
+import type { CommandTable, CommandEntry } from '../../src/commands/table/table.js'
 import { requestOfRow } from '../support/row-request.js'
 import type { Batch, Words } from './batch.js'
 import { UNSENT } from './exceptions.js'
@@ -19,18 +19,18 @@ export const VALUES: Readonly<Record<string, (key: string) => Words[]>> = {
   ],
 }
 
-export type MakeBatch = (row: TableRow) => Batch
+export type MakeBatch = (command: CommandEntry) => Batch
 
 const keyName = (n: number): string => `key${n}`
 
 /** Rows that clients may send, without the containers. */
-export function sentRows(table: CommandTable): TableRow[] {
-  return table.rows.filter(row => row.children === undefined && !UNSENT.has(row.name))
+export function sentRows(table: CommandTable): CommandEntry[] {
+  return table.rows.filter(command => command.children === undefined && !UNSENT.has(command.name))
 }
 
 /** Empties the keys and gives each key of the request a value of `type`. */
-function prepared(row: TableRow, type: string): { before: Words[]; command: Words } {
-  const { words, keys } = requestOfRow(row, keyName)
+function prepared(command: CommandEntry, type: string): { before: Words[]; command: Words } {
+  const { words, keys } = requestOfRow(command, keyName)
   const before: Words[] = [['RESET'], ['DEL', ...Array.from({ length: 3 }, (_, n) => keyName(n))]]
   for (let n = 0; n < keys.length; n++) before.push(...VALUES[type](keyName(n)))
   return { before, command: words }
@@ -38,7 +38,7 @@ function prepared(row: TableRow, type: string): { before: Words[]; command: Word
 
 /** As it comes, with values of `type` at its keys. */
 export function plain(type: string): MakeBatch {
-  return row => ({ name: row.name, ...prepared(row, type), after: [['RESET']] })
+  return command => ({ name: command.name, ...prepared(command, type), after: [['RESET']] })
 }
 
 /** The same in RESP3. */

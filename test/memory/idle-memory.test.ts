@@ -52,7 +52,7 @@ function rig() {
   }
   const busyLook = (): void => {
     state.commands += 1000
-    idle.look()
+    idle.poll()
   }
   return { state, idle, run, busyLook }
 }
@@ -62,48 +62,48 @@ t.test('all of it goes back once nobody asks for anything, and not before', asyn
   state.unused = 900 * MIB
   for (let second = 0; second < 3; second++) {
     state.commands += 21
-    idle.look()
+    idle.poll()
   }
   t.equal(state.trims, 0, 'others would wait')
   state.commands += 20
-  idle.look()
+  idle.poll()
   t.equal(state.trims, 1, 'who watches the server is no load')
   t.equal(state.took.at(-1), 3, 'what it took is told')
-  idle.look()
+  idle.poll()
   t.equal(state.trims, 1, 'there is nothing more to give back')
 })
 
 t.test('what is in use stays, and is not tried again and again', async t => {
   const { state, idle } = rig()
   Object.assign(state, { unused: 900 * MIB, keeps: 700 * MIB })
-  for (let second = 0; second < 5; second++) idle.look()
+  for (let second = 0; second < 5; second++) idle.poll()
   t.equal(state.trims, 1)
   state.unused += 11 * MIB
-  idle.look()
+  idle.poll()
   t.equal(state.trims, 1, 'a little is not worth it')
   state.unused += MIB
-  idle.look()
+  idle.poll()
   t.equal(state.trims, 2)
 })
 
 t.test('what has gone by itself counts from there', async t => {
   const { state, idle } = rig()
   state.unused = 40 * MIB
-  idle.look()
+  idle.poll()
   state.unused = 104 * MIB
-  idle.look()
+  idle.poll()
   t.equal(state.trims, 1)
 })
 
 t.test('after a reset of the statistics the next second tells', async t => {
   const { state, idle } = rig()
   state.commands = 1000
-  idle.look()
+  idle.poll()
   state.commands = 5
   state.unused = 900 * MIB
-  idle.look()
+  idle.poll()
   t.equal(state.trims, 0)
-  idle.look()
+  idle.poll()
   t.equal(state.trims, 1)
 })
 

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import type { ClientHandler, Transport } from '../../src/exec/clients/transport.js'
 import { ServerStats } from '../../src/metrics/stats.js'
-import { Listener, type DoorPolicy, type ListenerOptions } from '../../src/net/listener.js'
+import { Listener, type ConnectionPolicy, type ListenerOptions } from '../../src/net/listener.js'
 import { freePort } from '../support/redis-server.js'
 import { RespClient } from '../support/resp-client.js'
 import { tempDir } from '../support/temp-dir.js'
@@ -14,7 +14,12 @@ const TURN = { turnBegins: () => {}, turnEnds: () => {} }
 const LIMITS = { bulkBytesMax: 2 ** 29, queryBytesMax: 2 ** 30, unauthenticated: false }
 const PLACE: ListenerOptions = { port: 0, bind: ['127.0.0.1'], unixPath: '', unixMode: 0, backlog: 16 }
 
-function newListener(t: Test, options: Partial<ListenerOptions> = {}, policy: Partial<DoorPolicy> = {}, idles = false) {
+function newListener(
+  t: Test,
+  options: Partial<ListenerOptions> = {},
+  policy: Partial<ConnectionPolicy> = {},
+  idles = false,
+) {
   const counters = new ServerStats()
   const door = { clientsMax: 10, keepAliveS: 0, idleS: 0, localOnly: true, parserLimits: LIMITS, ...policy }
   const accept = (transport: Transport): ClientHandler => ({

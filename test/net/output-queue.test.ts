@@ -19,7 +19,7 @@ t.test('what the kernel takes at once does not wait, however many pieces it is',
     const pieces = piecesOf(count)
     t.ok(queue.send(pieces, lengthOf(pieces)))
     t.equal(queue.bytes, 0)
-    t.equal(queue.pieces, 0)
+    t.equal(queue.chunks, 0)
   }
   near.end()
   await once(far, 'end')
@@ -33,12 +33,12 @@ t.test('what it does not take waits in order, and is counted', async t => {
   const big = Buffer.alloc(16 << 20, 'x')
   t.ok(queue.send([big, Buffer.from('behind')], big.length + 6))
   t.ok(queue.bytes > 6)
-  t.equal(queue.pieces, 2)
+  t.equal(queue.chunks, 2)
   const many = [Buffer.alloc(0), ...piecesOf(3000)]
   const waited = queue.bytes
   t.ok(queue.send(many, lengthOf(many)))
   t.equal(queue.bytes, waited + lengthOf(many))
-  t.equal(queue.pieces, 3002, 'empty pieces do not wait')
+  t.equal(queue.chunks, 3002, 'empty pieces do not wait')
   t.ok(queue.flush(), 'a full socket is no failure')
   far.resume()
   const total = big.length + 6 + lengthOf(many)
@@ -61,6 +61,6 @@ t.test('a broken connection is said to be broken; clear() forgets what waits', a
   t.ok(queue.send([big], big.length))
   queue.clear()
   t.equal(queue.bytes, 0)
-  t.equal(queue.pieces, 0)
+  t.equal(queue.chunks, 0)
   t.notOk(new OutputQueue(-1).send([big], big.length))
 })

@@ -18,7 +18,7 @@ const WEIGHTS = Array.from({ length: 1000 }, (_, i) => `WEIGHT tenant-number-${i
 async function tablesWith(f: PrefixFixture, text: string | Buffer): Promise<Table[]> {
   await f.close(true)
   const environment = new Environment(join(f.dir, 'store'))
-  const found = [Table.Meta, Table.Heads, Table.Parts, Table.Pages].filter(table =>
+  const found = [Table.Server, Table.Metadata, Table.Parts, Table.Pages].filter(table =>
     Array.from(environment.keys(table), key => Buffer.from(key)).some(key =>
       environment.read(table, key)!.includes(text),
     ),
@@ -54,7 +54,7 @@ t.test('streams in pages store no inherited setting, however they got there', as
   )
   await f.replay()
   for (const text of ['graveyard', 'tenant-number-999', 'maxbacklog']) {
-    t.same(await tablesWith(f, text), [Table.Meta], text)
+    t.same(await tablesWith(f, text), [Table.Server], text)
     await f.open()
   }
   for (const key of keys) {

@@ -6,7 +6,7 @@ import type { Test } from 'tap'
 import { backupTool, restoreTool } from '../../src/cli/admin/backup.js'
 import { checkTool } from '../../src/cli/admin/check.js'
 import { compactTool } from '../../src/cli/admin/compact.js'
-import { checkFolder } from '../../src/cli/admin/folder-check.js'
+import { checkDirectory } from '../../src/cli/admin/directory-check.js'
 import { dumpStreamTool } from '../../src/cli/admin/stream-dump.js'
 import { loadStreamTool } from '../../src/cli/admin/stream-load.js'
 import { Environment } from '../../src/storage/lmdb/environment.js'
@@ -107,7 +107,7 @@ for (const [name, journey] of Object.entries(JOURNEYS)) {
     await f.run('XADD h:last * k v; XREADPREFIX h: g ann; FLUSHALL; XPREFIXDEL h:')
     t.same([await f.info('timers'), f.server.keyspace.prefixes.profiles.size], [0, 0])
     await f.close(true)
-    const { store } = await checkFolder(f.dir, QUIET, f.clock)
+    const { store } = await checkDirectory(f.dir, QUIET, f.clock)
     t.same([store.findings, store.waste], [[], []])
   })
 }

@@ -42,7 +42,7 @@ export function dumped(value: KeyValue): Buffer {
 /** Rows of all tables. */
 export function rowCountOf(rows: MemoryRows): number {
   rows.flush()
-  return [Table.Heads, Table.Parts, Table.Blocks, Table.Pages].reduce((sum, table) => sum + rows.rowCount(table), 0)
+  return [Table.Metadata, Table.Parts, Table.Blocks, Table.Pages].reduce((sum, table) => sum + rows.rowCount(table), 0)
 }
 
 /** `body` cut short at every length, and with every byte changed in several ways. */

@@ -130,7 +130,7 @@ t.test('small values of every type are deferred too, and are exact whatever meet
   const values = [...'hzel'].flatMap(type => Array.from({ length: 60 }, (_, i) => `DEBUG DIGEST-VALUE ${type}${i}`))
   const { twin, dir } = await crashed(t, [...mixed(1500, 30), 'SAVE', ...BALLAST, ...mixed(6000, 30)])
   const { server, connect } = await startInProcess(t, dir)
-  t.ok(server.keyspace.database(0).slot.deferred!.chains.size > 150)
+  t.ok(server.keyspace.database(0).generation.deferred!.chains.size > 150)
   const commands = ['DBSIZE', ...mixed(300, 4), ...streams, ...values]
   t.same(await (await connect()).lines(commands), await twin.lines(commands))
 })

@@ -3,7 +3,7 @@
 import t, { type Test } from 'tap'
 import { EncodedArguments } from '../../src/base/bulk.js'
 import { Flag } from '../../src/commands/table/spec.js'
-import type { TableRow } from '../../src/commands/table/table.js'
+import type { CommandEntry } from '../../src/commands/table/table.js'
 import { TransactionQueue } from '../../src/exec/multi.js'
 import { requestOf } from '../../src/resp/request.js'
 import { EFFECTS_BYTES_MAX, EFFECTS_TOO_LARGE, RecordBuffer } from '../../src/storage/wal/journal-record.js'
@@ -70,7 +70,7 @@ t.test('a transaction queues no more writes than one record holds', async t => {
   request.to = EFFECTS_BYTES_MAX * 0.4
   const queue = new TransactionQueue()
   const refusals = [Flag.Write, Flag.ReadOnly, Flag.Write, Flag.Write].map(flags =>
-    queue.add({ flags } as TableRow, request),
+    queue.add({ flags } as CommandEntry, request),
   )
   t.strictSame(refusals, [undefined, undefined, undefined, EFFECTS_TOO_LARGE])
 })

@@ -6,8 +6,8 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { systemClock } from '../../src/base/clock.js'
 import { silentLog } from '../../src/base/log.js'
-import { copyFolder } from '../../src/cli/admin/folder-copy.js'
-import { repairFolder } from '../../src/cli/admin/repair.js'
+import { copyDirectory } from '../../src/cli/admin/directory-copy.js'
+import { repairDirectory } from '../../src/cli/admin/repair.js'
 import { Config } from '../../src/config/config.js'
 import { mappedFile } from '../../src/native/mapped-file.js'
 import { MillraceServer } from '../../src/server/server.js'
@@ -93,8 +93,8 @@ t.test('a crash after any checkpoint of a replay loses and repeats nothing', asy
   t.equal(server.durability.figures().journalBytes, 0, 'the replayed segments are deleted')
   for (const copy of crashed) {
     const [backup, repaired] = [tempDir(t), tempDir(t)]
-    await copyFolder(copy, backup, SILENT, systemClock)
-    await repairFolder(copy, repaired, SILENT, systemClock)
+    await copyDirectory(copy, backup, SILENT, systemClock)
+    await repairDirectory(copy, repaired, SILENT, systemClock)
     t.same(await stateOf(t, copy), state)
     t.same(await stateOf(t, copy), state, 'after a second crash')
     t.same(await stateOf(t, backup), state, 'from a backup')

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { PIECE_BYTES } from '../../src/base/allocation.js'
+import { CHUNK_BYTES } from '../../src/base/allocation.js'
 import { LargeArgument } from '../../src/resp/large-argument.js'
 import { LargeRequest } from '../../src/resp/large-request.js'
 import { LARGE_BYTES_MIN, parseOne, RequestParser } from '../../src/resp/request-parser.js'
@@ -15,7 +15,7 @@ function largeOf(bytes: Buffer): LargeArgument {
 t.test('its arguments are those of the same command in one buffer', async t => {
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
-  const long = random.bytes(2 * PIECE_BYTES + 3)
+  const long = random.bytes(2 * CHUNK_BYTES + 3)
   const request = new LargeRequest(requestOf(['SET', '', 'key', '']), new Map([1, 3].map(i => [i, largeOf(long)])))
   t.same(
     [0, 1, 2, 3].map(i => request.lengths[i]),

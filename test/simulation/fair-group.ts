@@ -205,7 +205,7 @@ export class FairGroup {
       else this.#shares.reset()
       this.#deliver(item, owner)
     }
-    this.#setAside(listed)
+    this.#rejected(listed)
     assert.ok(ranks.length <= count, 'COUNT')
     assert.deepEqual(rows, this.rows())
     const left = this.#deliverable('surely')
@@ -217,7 +217,7 @@ export class FairGroup {
   }
 
   /** Without an index, a read makes the entries pending that it passes for ORDERBY. */
-  #setAside(listed: ReadonlySet<number>): void {
+  #rejected(listed: ReadonlySet<number>): void {
     for (const [job, item] of this.options.ORDERBY === undefined || this.isIndexed ? [] : this.unread) {
       if (!listed.has(job.rank) || this.pending.has(job)) continue
       this.unread.delete(job)

@@ -25,7 +25,7 @@ const journalFiles: JournalFiles = {
   reserve: () => 0,
   sync: (_fd, done) => void setImmediate(() => done(null)),
   syncNow: () => null,
-  syncFolder: (_path, done) => void setImmediate(() => done(null)),
+  syncDirectory: (_path, done) => void setImmediate(() => done(null)),
   close: closeSync,
   remove: unlinkSync,
 }

@@ -4,7 +4,7 @@
 import { cpSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { CorruptionError } from '../../src/base/errors.js'
-import { checkFolder } from '../../src/cli/admin/folder-check.js'
+import { checkDirectory } from '../../src/cli/admin/directory-check.js'
 import { findingText } from '../../src/integrity/finding-text.js'
 import type { Store } from '../../src/storage/store.js'
 import { Seeded } from '../support/seeded.js'
@@ -132,8 +132,8 @@ export class ReadErrorSimulation {
   }
 
   #fencedKeys(): { index: number; name: string }[] {
-    return this.#subject.server.keyspace.databases.flatMap(({ index, slot }) =>
-      Array.from(slot.quarantined ?? [], ({ name }) => ({ index, name })),
+    return this.#subject.server.keyspace.databases.flatMap(({ index, generation }) =>
+      Array.from(generation.quarantined ?? [], ({ name }) => ({ index, name })),
     )
   }
 
@@ -211,7 +211,7 @@ export class ReadErrorSimulation {
   }
 
   async #check(): Promise<void> {
-    const { store, journal } = await this.#loop.settle(checkFolder(this.#copy(), SILENT, this.#loop.clock(0)))
+    const { store, journal } = await this.#loop.settle(checkDirectory(this.#copy(), SILENT, this.#loop.clock(0)))
     // The pages of a value whose records could not be read stay behind when it is deleted, so waste is no finding.
     const problems = [...store.findings.map(findingText), ...journal.findings]
     if (problems.length > 0) throw new Error(`check found: ${problems.join('; ')}`)

@@ -4,7 +4,7 @@
 import { cpSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { findingText } from '../../src/integrity/finding-text.js'
-import { checkFolder } from '../../src/cli/admin/folder-check.js'
+import { checkDirectory } from '../../src/cli/admin/directory-check.js'
 import type { ConfigValues } from '../../src/config/config-options.js'
 import type { PackedStore } from '../../src/storage/packed/packed-store.js'
 import { RETENTION_DELAY_MS } from '../../src/types/stream/policy/stream-policy.js'
@@ -367,15 +367,15 @@ export class Simulation {
   async #overtake({ session }: Client): Promise<void> {
     const { fetches } = this.#subject.device
     // Another command may need the same fetch, and must still run first.
-    const gate = Object.assign(session, { goOn: () => undefined }) as { goOn?: unknown }
+    const gate = Object.assign(session, { resume: () => undefined }) as { resume?: unknown }
     this.#heldFetches = fetches.splice(0)
     this.#options.note('cold read')
     await this.#disturb()
     if (this.#rng.chance(0.5)) await this.#exchange(this.#workload.next(), false)
     this.#options.note('cold read done')
     fetches.push(...this.#heldFetches.splice(0))
-    delete gate.goOn
-    session.goOn()
+    delete gate.resume
+    session.resume()
   }
 
   #finish({ commands, subject, reference }: Exchange): void {
@@ -410,7 +410,7 @@ export class Simulation {
     await this.#compare()
     await this.#loop.settle(this.#subject.close())
     rmSync(before, { recursive: true })
-    const { store, journal } = await this.#loop.settle(checkFolder(this.#dir, SILENT, this.#loop.clock(0)))
+    const { store, journal } = await this.#loop.settle(checkDirectory(this.#dir, SILENT, this.#loop.clock(0)))
     const problems = [...store.findings.map(findingText), ...journal.findings, ...store.waste]
     if (problems.length > 0) throw new Error(`check found: ${problems.join('; ')}`)
   }

@@ -9,8 +9,8 @@ import { sealValue } from '../../src/storage/lmdb/environment.js'
 import type { Environment } from '../../src/storage/lmdb/environment.js'
 import { RunIndex } from '../../src/storage/deltas/run-index.js'
 import { Table } from '../../src/storage/row.js'
-import { reclaimSome } from '../../src/storage/lmdb/retirement.js'
-import type { Reclaimed } from '../../src/storage/lmdb/retirement.js'
+import { reclaimSome } from '../../src/storage/lmdb/pending-deletions.js'
+import type { Reclaimed } from '../../src/storage/lmdb/pending-deletions.js'
 
 /** In 'committed' LMDB holds the checkpoint, and the server does not know yet. */
 export type Phase = 'idle' | 'encoding' | 'encoded' | 'committed'

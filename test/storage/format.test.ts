@@ -5,7 +5,7 @@ import { RECORD } from '../../src/native/journal-write.js'
 import { EFFECT, readRecord, recordBytesAt } from '../../src/storage/wal/journal-record.js'
 import { SEGMENT, SEGMENT_MAGIC, SEGMENT_VERSION } from '../../src/storage/wal/journal-segment.js'
 import { RUN } from '../../src/storage/deltas/run-list.js'
-import { RetiredKind } from '../../src/storage/lmdb/retirement.js'
+import { DeletionKind } from '../../src/storage/lmdb/pending-deletions.js'
 import { decodePosition, encodePosition, POSITION, STORED_EPOCH } from '../../src/storage/lmdb/store-position.js'
 import { SYNC_MARK, SYNC_MARK_MAGIC, SYNC_MARK_VERSION } from '../../src/storage/wal/sync-mark.js'
 import { KEY_LIST, LISTED_KEY, STORED_RECORD } from '../../src/storage/packed/block-format.js'
@@ -116,8 +116,8 @@ t.test('the tables of the store are those the code uses', async t => {
   t.same(
     tableUnder('store.md', 'Retired records').map(([value, name]) => [Number(value), name]),
     [
-      [RetiredKind.Object, 'Object'],
-      [RetiredKind.Tree, 'Tree'],
+      [DeletionKind.Object, 'Object'],
+      [DeletionKind.Tree, 'Tree'],
     ],
   )
 })

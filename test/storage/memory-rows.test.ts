@@ -29,26 +29,26 @@ class NumberRow extends Row {
 
 t.test('a touched row can be read after a flush, and is clean then', async t => {
   const rows = new MemoryRows()
-  const row = new NumberRow(Table.Heads, idKey(rows.newId()), undefined, 7)
-  rows.touch(row)
-  rows.touch(row)
+  const row = new NumberRow(Table.Metadata, idKey(rows.newId()), undefined, 7)
+  rows.markDirty(row)
+  rows.markDirty(row)
   t.equal(rows.dirtyCount, 1)
-  t.throws(() => rows.read(Table.Heads, row.key), /dirty in memory/)
+  t.throws(() => rows.read(Table.Metadata, row.key), /dirty in memory/)
   rows.flush()
-  t.same(rows.read(Table.Heads, row.key), Buffer.of(7))
+  t.same(rows.read(Table.Metadata, row.key), Buffer.of(7))
   t.equal(row.cleaned, 1)
   t.equal(row.dirtyEpoch, 0)
 })
 
 t.test('a removed row is deleted by the flush', async t => {
   const rows = new MemoryRows()
-  const row = new NumberRow(Table.Heads, idKey(1), undefined, 7)
-  rows.touch(row)
+  const row = new NumberRow(Table.Metadata, idKey(1), undefined, 7)
+  rows.markDirty(row)
   rows.flush()
-  rows.touch(row)
+  rows.markDirty(row)
   row.removed = true
   rows.flush()
-  t.equal(rows.read(Table.Heads, row.key), undefined)
+  t.equal(rows.read(Table.Metadata, row.key), undefined)
   t.equal(row.cleaned, 1, 'a removed row is not told that it is clean')
 })
 
@@ -57,13 +57,13 @@ t.test('a dropped object takes its head, parts, blocks and pages with it and not
   const object = new StoreObject(rows.newId())
   const tree = rows.newId()
   const mine = [
-    new NumberRow(Table.Heads, idKey(object.id), object, 1),
+    new NumberRow(Table.Metadata, idKey(object.id), object, 1),
     new NumberRow(Table.Parts, Buffer.concat([idKey(object.id), Buffer.from('g')]), object, 2),
     new NumberRow(Table.Blocks, numberedKey(tree, 0), object, 3),
     new NumberRow(Table.Pages, numberedKey(tree, 9), object, 4),
   ]
   const other = new NumberRow(Table.Pages, numberedKey(rows.newId(), 9), undefined, 5)
-  for (const row of [...mine, other]) rows.touch(row)
+  for (const row of [...mine, other]) rows.markDirty(row)
   rows.flush()
   rows.drop(object, [tree])
   rows.flush()
@@ -73,8 +73,8 @@ t.test('a dropped object takes its head, parts, blocks and pages with it and not
 
 t.test('a row changed without touch is found', async t => {
   const rows = new MemoryRows()
-  const row = new NumberRow(Table.Heads, idKey(1), undefined, 7)
-  rows.touch(row)
+  const row = new NumberRow(Table.Metadata, idKey(1), undefined, 7)
+  rows.markDirty(row)
   rows.flush()
   rows.verifyClean([row])
   row.value = 8
@@ -84,8 +84,8 @@ t.test('a row changed without touch is found', async t => {
 t.test('scan gives the rows under a prefix in key order', async t => {
   const rows = new MemoryRows()
   for (const number of [300, 2, 1])
-    rows.touch(new NumberRow(Table.Pages, numberedKey(5, number), undefined, number & 255))
-  rows.touch(new NumberRow(Table.Pages, numberedKey(6, 0), undefined, 0))
+    rows.markDirty(new NumberRow(Table.Pages, numberedKey(5, number), undefined, number & 255))
+  rows.markDirty(new NumberRow(Table.Pages, numberedKey(6, 0), undefined, 0))
   rows.flush()
   t.same(
     [...rows.scan(Table.Pages, idKey(5))].map(row => row.key.readUInt32BE(6)),

@@ -38,7 +38,7 @@ export class NumberRow extends Row {
 /** Opens a store; `replay: false` leaves the journal closed. */
 export function openStore(folder: string, options: Partial<StoreOptions> & { replay?: boolean } = {}): Store {
   const store = Store.open({
-    folder,
+    dir: folder,
     log: silentLog(),
     clock: new FakeClock(1_000_000),
     fsync: 'always',

@@ -12,17 +12,17 @@ t.test('a checkpoint makes touched rows readable, after a restart as well, and d
   const folder = temporaryFolder(t)
   const store = openStore(folder)
   const object = new StoreObject(store.newId())
-  const row = new NumberRow(Table.Heads, idKey(object.id), object, 7)
+  const row = new NumberRow(Table.Metadata, idKey(object.id), object, 7)
   const page = new NumberRow(Table.Pages, numberedKey(store.newId(), 3), object, 8, 20_000)
   store.sink.begin(1)
-  store.touch(row)
-  store.touch(page)
+  store.markDirty(row)
+  store.markDirty(page)
   store.sink.add(0, ['SET', 'a', '7'])
   store.sink.end()
   await committedTick(store)
   t.equal(store.changesSinceCheckpoint, 1)
   await store.checkpoint()
-  t.equal(numberIn(store.read(Table.Heads, row.key)), 7)
+  t.equal(numberIn(store.read(Table.Metadata, row.key)), 7)
   t.same(store.read(Table.Pages, page.key), page.encodeRow())
   await until(() => row.cleaned === 1)
   t.equal(row.dirtyEpoch, 0)
@@ -35,7 +35,7 @@ t.test('a checkpoint makes touched rows readable, after a restart as well, and d
     again.replay(() => t.fail('nothing to replay')),
     0,
   )
-  t.equal(numberIn(again.read(Table.Heads, row.key)), 7)
+  t.equal(numberIn(again.read(Table.Metadata, row.key)), 7)
   t.same(
     [...again.scan(Table.Pages, idKey(2))].map(({ key }) => key),
     [page.key],
@@ -72,7 +72,7 @@ t.test('the cut is consistent while rows change under the encoding checkpoint', 
   const rows = Array.from({ length: 400 }, (_, i) => new NumberRow(Table.Pages, numberedKey(tree, i), object, 0, 8000))
   const write = (value: number, only = rows): void => {
     for (const row of only) {
-      store.touch(row)
+      store.markDirty(row)
       row.value = value
     }
   }
@@ -105,23 +105,23 @@ t.test(
   async t => {
     const store = openStore(temporaryFolder(t))
     const key = idKey(1)
-    const old = new NumberRow(Table.Heads, key, undefined, 1)
-    const next = new NumberRow(Table.Heads, key, undefined, 2)
+    const old = new NumberRow(Table.Metadata, key, undefined, 1)
+    const next = new NumberRow(Table.Metadata, key, undefined, 2)
     const filling = Array.from(
       { length: 100 },
-      (_, i) => new NumberRow(Table.Heads, idKey(100 + i), undefined, 0, 50_000),
+      (_, i) => new NumberRow(Table.Metadata, idKey(100 + i), undefined, 0, 50_000),
     )
-    for (const row of filling) store.touch(row)
-    store.touch(old)
+    for (const row of filling) store.markDirty(row)
+    store.markDirty(old)
     old.removed = true
-    store.touch(next)
+    store.markDirty(next)
     const checkpoint = store.checkpoint()
     await until(() => store.checkpointRunning)
-    store.touch(next)
+    store.markDirty(next)
     next.value = 3
-    store.touch(old)
+    store.markDirty(old)
     await checkpoint
-    t.equal(numberIn(store.read(Table.Heads, key)), 2)
+    t.equal(numberIn(store.read(Table.Metadata, key)), 2)
     await store.close()
   },
 )
@@ -129,25 +129,25 @@ t.test(
 t.test('rows of an object dropped before the cut are skipped, of one dropped after it still written', async t => {
   const store = openStore(temporaryFolder(t))
   const [before, after] = [new StoreObject(store.newId()), new StoreObject(store.newId())]
-  const rows = [before, after].map(object => new NumberRow(Table.Heads, idKey(object.id), object, object.id))
-  for (const row of rows) store.touch(row)
+  const rows = [before, after].map(object => new NumberRow(Table.Metadata, idKey(object.id), object, object.id))
+  for (const row of rows) store.markDirty(row)
   store.drop(before, [])
   const checkpoint = store.checkpoint()
   await until(() => store.checkpointRunning)
   store.drop(after, [])
   await checkpoint
-  t.equal(store.read(Table.Heads, rows[0].key), undefined)
-  t.equal(numberIn(store.read(Table.Heads, rows[1].key)), 2)
+  t.equal(store.read(Table.Metadata, rows[0].key), undefined)
+  t.equal(numberIn(store.read(Table.Metadata, rows[1].key)), 2)
   await store.close()
 })
 
 t.test('a failed checkpoint loses nothing: rows stay dirty, the journal stays, the next one has it all', async t => {
   const store = openStore(temporaryFolder(t))
-  const rows = Array.from({ length: 40 }, (_, i) => new NumberRow(Table.Heads, idKey(i + 1), undefined, i, 60_000))
+  const rows = Array.from({ length: 40 }, (_, i) => new NumberRow(Table.Metadata, idKey(i + 1), undefined, i, 60_000))
   // LMDB takes no key of that length: the writer fails after it has written some packs.
-  const impossible = new NumberRow(Table.Heads, Buffer.alloc(3000, 1), undefined, 1)
+  const impossible = new NumberRow(Table.Metadata, Buffer.alloc(3000, 1), undefined, 1)
   store.sink.begin(1)
-  for (const row of [...rows, impossible]) store.touch(row)
+  for (const row of [...rows, impossible]) store.markDirty(row)
   store.sink.add(0, ['SET', 'a', 'b'])
   store.sink.end()
   await committedTick(store)
@@ -156,21 +156,21 @@ t.test('a failed checkpoint loses nothing: rows stay dirty, the journal stays, t
   t.equal(store.figures().dirtyRows, 41)
   t.equal(store.figures().journalSegments, 1)
   t.equal(rows[0].cleaned, 0)
-  t.equal(store.read(Table.Heads, idKey(1)), undefined)
+  t.equal(store.read(Table.Metadata, idKey(1)), undefined)
   impossible.key = idKey(99)
   await store.checkpoint()
   t.equal(store.lastCheckpointOk, true)
   t.equal(store.figures().journalSegments, 0)
-  t.equal(numberIn(store.read(Table.Heads, idKey(40))), 39)
-  t.equal(numberIn(store.read(Table.Heads, idKey(99))), 1)
+  t.equal(numberIn(store.read(Table.Metadata, idKey(40))), 39)
+  t.equal(numberIn(store.read(Table.Metadata, idKey(99))), 1)
   await store.close()
 })
 
 t.test('damage in the store is found and named', async t => {
   const folder = temporaryFolder(t)
   const store = openStore(folder)
-  const row = new NumberRow(Table.Heads, idKey(0xabcdef), undefined, 0x31323334, 100)
-  store.touch(row)
+  const row = new NumberRow(Table.Metadata, idKey(0xabcdef), undefined, 0x31323334, 100)
+  store.markDirty(row)
   await store.checkpoint()
   await store.close()
   const file = join(folder, 'store', 'data.mdb')
@@ -181,7 +181,7 @@ t.test('damage in the store is found and named', async t => {
   writeFileSync(file, bytes)
   const again = openStore(folder)
   t.throws(
-    () => again.read(Table.Heads, row.key),
+    () => again.read(Table.Metadata, row.key),
     new CorruptionError('The checksum of row 000000abcdef of table heads does not hold: the store is damaged there.'),
   )
   await again.close()
@@ -190,7 +190,7 @@ t.test('damage in the store is found and named', async t => {
 /** Commits one record that touches `row`. */
 async function recordChange(store: Store, row: NumberRow): Promise<void> {
   store.sink.begin(1)
-  store.touch(row)
+  store.markDirty(row)
   store.sink.add(0, ['SET', 'key', 'value'])
   store.sink.end()
   await committedTick(store)
@@ -201,7 +201,7 @@ t.test('a wall clock that is set back puts no checkpoint off', async t => {
   const store = openStore(temporaryFolder(t), { clock })
   t.teardown(() => store.close())
   Object.assign(store.triggers, { intervalMs: 0, dirtyBytes: 0, journalBytes: 0, replayRecords: 60 })
-  const row = new NumberRow(Table.Heads, idKey(1), undefined, 0)
+  const row = new NumberRow(Table.Metadata, idKey(1), undefined, 0)
   clock.step(-86_400_000)
   clock.advance(1000)
   for (let i = 0; i < 61; i++) await recordChange(store, row)
@@ -220,7 +220,7 @@ t.test('a checkpoint starts when replaying would cost much more than writing it'
   const store = openStore(temporaryFolder(t), { clock })
   t.teardown(() => store.close())
   Object.assign(store.triggers, { intervalMs: 0, dirtyBytes: 0, journalBytes: 0, replayRecords: 90 })
-  const rows = Array.from({ length: 4 }, (_, i) => new NumberRow(Table.Heads, idKey(i + 1), undefined, i))
+  const rows = Array.from({ length: 4 }, (_, i) => new NumberRow(Table.Metadata, idKey(i + 1), undefined, i))
   for (let i = 0; i < 239; i++) await recordChange(store, rows[i % 4])
   t.notOk(store.checkpointRunning, 'not enough records for so many rows')
   await recordChange(store, rows[0])
@@ -243,12 +243,12 @@ t.test('rows that much is recorded for are written at a quarter of the bytes, sm
   Object.assign(store.triggers, { intervalMs: 0, dirtyBytes: 400_000, journalBytes: 0 })
   const change = async (row: NumberRow, valueBytes: number): Promise<void> => {
     store.sink.begin(1)
-    store.touch(row)
+    store.markDirty(row)
     store.sink.add(0, ['SET', 'key', Buffer.alloc(valueBytes)])
     store.sink.end()
     await committedTick(store)
   }
-  const rows = Array.from({ length: 40 }, (_, i) => new NumberRow(Table.Heads, idKey(i + 1), undefined, i))
+  const rows = Array.from({ length: 40 }, (_, i) => new NumberRow(Table.Metadata, idKey(i + 1), undefined, i))
   for (const row of rows) await change(row, 4000)
   t.notOk(store.checkpointRunning, '160,000 bytes in rows that are likely to be written again')
   await store.checkpoint()
@@ -264,7 +264,7 @@ t.test('what rows grow by after their first touch counts as dirty', async t => {
   const store = openStore(temporaryFolder(t))
   t.teardown(() => store.close())
   Object.assign(store.triggers, { intervalMs: 0, dirtyBytes: 4000, journalBytes: 0 })
-  const row = new NumberRow(Table.Heads, idKey(1), undefined, 1)
+  const row = new NumberRow(Table.Metadata, idKey(1), undefined, 1)
   let records = 0
   while (!store.checkpointRunning && records < 1000) {
     await recordChange(store, row)

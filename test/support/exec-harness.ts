@@ -161,7 +161,7 @@ export class ExecHarness {
       clientMemory: this.clientMemory,
       preamble: () => undefined,
       panic: error => this.panics.push(error),
-      damaged: error => {
+      corrupt: error => {
         this.damages.push(error.message)
         return `CORRUPT ${error.message}`
       },

@@ -76,11 +76,12 @@ export class FakeContext implements CommandContext {
   /** Runs a command and returns its reply's bytes as latin1 text; '' when it waits. */
   ask(...args: readonly FakeArgument[]): string {
     this.#begin(requestOf(args))
-    const row = this.table.lookup(this.request)
-    if (row === undefined) this.reply.error(this.table.unknownText(this.request))
-    else if (!row.takes(args.length)) this.reply.error(`ERR wrong number of arguments for '${row.name}' command`)
+    const command = this.table.lookup(this.request)
+    if (command === undefined) this.reply.error(this.table.unknownText(this.request))
+    else if (!command.takes(args.length))
+      this.reply.error(`ERR wrong number of arguments for '${command.name}' command`)
     else {
-      this.#answering(() => row.spec.run(this, row.spec.parse(new Args(this.request, row.argsAt)) as never))
+      this.#answering(() => command.spec.run(this, command.spec.parse(new Args(this.request, command.argsAt)) as never))
     }
     if (this.#changed && this.effects.length === 0) this.effects.push(wordsOf(this.request))
     return this.#taken()
@@ -141,13 +142,13 @@ export class FakeContext implements CommandContext {
       this.effects.push((database === 0 ? '' : `${database}:`) + textOf(command))
     }
   }
-  touched(key: string): void {
+  signalModified(key: string): void {
     this.touches.push(key)
   }
   wake(key: string): void {
     this.touches.push(`wake ${key}`)
   }
-  touchedAll(): void {
+  signalAllModified(): void {
     this.touches.push('*')
   }
   flushed(): void {}

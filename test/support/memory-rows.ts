@@ -14,7 +14,7 @@ import {
   getU48,
   idKey,
   isDropped,
-  LentImage,
+  BorrowedImage,
   markClean,
   markDirty,
   NEVER_STORED,
@@ -64,16 +64,16 @@ export class MemoryRows implements Rows {
     return ++this.#lastId
   }
 
-  touch(row: Row): void {
+  markDirty(row: Row): void {
     this.misses.disarm()
     if (row.dirtyEpoch === this.epoch) return
     markDirty(row, this.epoch)
     this.#dirty.push(row)
   }
 
-  touchNew(row: Row): void {
+  markNew(row: Row): void {
     row.capturedEpoch = NEVER_STORED
-    this.touch(row)
+    this.markDirty(row)
   }
 
   withdraw(row: Row): boolean {
@@ -209,7 +209,7 @@ export class MemoryRows implements Rows {
     )
     assert(given.equals(row.encodeRow()), `${rowName(row.table, key)} encodes to different bytes each time`)
     const image = row.imageRow()
-    const whole = image instanceof LentImage ? image.whole() : image
+    const whole = image instanceof BorrowedImage ? image.whole() : image
     assert(given.equals(whole), `${rowName(row.table, key)} has an image of other bytes than its encoding`)
     this.#tables[row.table].set(name, { given, bytes: Buffer.from(given) })
   }
@@ -232,7 +232,7 @@ export class MemoryRows implements Rows {
   }
 
   #deleteRowsOf(objectId: number, treeIds: readonly number[]): void {
-    this.#tables[Table.Heads].delete(idKey(objectId).toString('latin1'))
+    this.#tables[Table.Metadata].delete(idKey(objectId).toString('latin1'))
     this.#deletePrefix(Table.Parts, objectId)
     for (const id of treeIds) {
       this.#deletePrefix(Table.Blocks, id)

@@ -2,7 +2,7 @@
 // specifications say, '1' elsewhere; where '1' is no sound argument the words below say what is.
 
 import type { CommandSpec, KeySpec } from '../../src/commands/table/spec.js'
-import type { TableRow } from '../../src/commands/table/table.js'
+import type { CommandEntry } from '../../src/commands/table/table.js'
 import { MemoryRows } from './memory-rows.js'
 import { dumpOf } from '../../src/rdb/dump-payload.js'
 import { StringValue } from '../../src/types/string/string-value.js'
@@ -155,11 +155,11 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
 }
 
 /** @param key name of the n-th key */
-export function requestOfRow(row: TableRow, key: (n: number) => string): RowRequest {
-  const names = row.name.split('|')
-  if (row.name === 'restore') return { words: ['restore', key(0), '0', payload()], keys: [1] }
-  const said = ARGUMENTS[row.name]
-  const rest = said === undefined ? plainArguments(row, names.length) : said.split(' ').filter(word => word !== '')
+export function requestOfRow(command: CommandEntry, key: (n: number) => string): RowRequest {
+  const names = command.name.split('|')
+  if (command.name === 'restore') return { words: ['restore', key(0), '0', payload()], keys: [1] }
+  const said = ARGUMENTS[command.name]
+  const rest = said === undefined ? plainArguments(command, names.length) : said.split(' ').filter(word => word !== '')
   const words = [...names]
   const keys: number[] = []
   for (const word of rest) {
@@ -175,9 +175,9 @@ function payload(): string {
   return dumpOf(StringValue.create(new MemoryRows(), 'a'), 100).toString('latin1')
 }
 
-function plainArguments(row: TableRow, named: number): string[] {
-  const words = Array.from({ length: Math.abs(row.arity) - named }, () => '1')
-  for (const spec of keySpecsOf(row.spec)) {
+function plainArguments(command: CommandEntry, named: number): string[] {
+  const words = Array.from({ length: Math.abs(command.arity) - named }, () => '1')
+  for (const spec of keySpecsOf(command.spec)) {
     if (typeof spec.begin === 'string' || !('index' in spec.begin) || typeof spec.find === 'string') continue
     const first = spec.begin.index - named
     if ('keyNumIndex' in spec.find) {

@@ -119,7 +119,7 @@ t.test('dropping releases trees and deletes the head', async t => {
   value.drop()
   rows.flush()
   t.ok(contents.released)
-  t.equal(rows.rowCount(Table.Heads), 0)
+  t.equal(rows.rowCount(Table.Metadata), 0)
 })
 
 t.test('heads that are missing, cut off or of another version are refused by name', async t => {

@@ -11,7 +11,7 @@ import { SetValue } from '../../src/types/set/set-value.js'
 import { dropReferences, referencedAmong } from '../../src/types/stream/groups/references.js'
 import { digestOfId } from '../../src/types/stream/idempotence.js'
 import { Stream } from '../../src/types/stream/stream.js'
-import { PiecedString } from '../../src/types/string/pieced-string.js'
+import { ChunkedString } from '../../src/types/string/chunked-string.js'
 import { StringValue } from '../../src/types/string/string-value.js'
 import { specOf } from '../../src/types/types.js'
 import { ZsetValue } from '../../src/types/zset/zset-value.js'
@@ -70,7 +70,7 @@ const PARTS: Record<string, (stream: Stream, i: number) => void> = {
 
 const VALUES: Record<string, (rows: MemoryRows, n: number) => KeyValue> = {
   string: (rows, n) => filled(StringValue.create(rows, '1'), n, s => s.append(Buffer.from('2'))),
-  'chunked string': (rows, n) => PiecedString.of(rows, Buffer.alloc(n * 100, 1), 4096),
+  'chunked string': (rows, n) => ChunkedString.of(rows, Buffer.alloc(n * 100, 1), 4096),
   hash: hashOf,
   'hash with expiries': (rows, n) => filled(hashOf(rows, n), n, (h, i) => h.setExpiry(`${i}`, i)),
   set: (rows, n) => filled(SetValue.create(rows), n, (s, i) => s.add(`${i}`, 512)),
@@ -118,17 +118,17 @@ t.test('a dirty consumer keeps its stream until a checkpoint with its last chang
   rows.flush()
   const dirty = new DirtyRows()
   const [kept, dropped] = stream.groups().map(group => group.consumer('c')!)
-  dirty.touch(kept)
-  dirty.touch(dropped)
+  dirty.markDirty(kept)
+  dirty.markDirty(dropped)
   dropped.owner.droppedEpoch = dirty.epoch
-  dirty.giveBack(dirty.cut())
+  dirty.giveBack(dirty.takeSnapshot())
   t.notOk(stream.object.unloadable, 'after a failure')
-  const running = dirty.cut()
+  const running = dirty.takeSnapshot()
   t.notOk(stream.object.unloadable, 'while it runs')
-  dirty.touch(kept)
+  dirty.markDirty(kept)
   running.cleanSome(Infinity)
   t.notOk(stream.object.unloadable, 'changed meanwhile')
-  dirty.cut().cleanSome(Infinity)
+  dirty.takeSnapshot().cleanSome(Infinity)
   t.ok(stream.object.unloadable)
 })
 
@@ -178,7 +178,7 @@ for (const [kind, add] of Object.entries(PARTS)) {
     const stream = filled(streamOf(rows, 3), COUNT, add)
     rows.flush()
     add(stream, 7)
-    stream.touch()
+    stream.markDirty()
     const before = visible(stream)
     stream.object.pin()
     t.equal(rows.cache.unloadParts(Infinity), 0, 'unless pinned')
@@ -192,7 +192,7 @@ for (const [kind, add] of Object.entries(PARTS)) {
     while (stream.dropSome(100)) rows.flush()
     rows.flush()
     t.same(books(rows), NOTHING)
-    for (const table of [Table.Pages, Table.Parts, Table.Heads]) t.equal(rows.rowCount(table), 0)
+    for (const table of [Table.Pages, Table.Parts, Table.Metadata]) t.equal(rows.rowCount(table), 0)
   })
 }
 

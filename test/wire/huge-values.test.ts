@@ -16,7 +16,7 @@ import { tempDir } from '../support/temp-dir.js'
 const MIB = 1 << 20
 const HUGE_MIB = Number(process.env.HUGE_MIB ?? 24)
 const BYTES = HUGE_MIB * MIB
-const PIECE_BYTES = 64 * 1024
+const CHUNK_BYTES = 64 * 1024
 /** While so many bytes travel the other client gets at least one answer. */
 const BYTES_PER_ANSWER = 24 * MIB
 
@@ -57,8 +57,8 @@ t.test(`a value of ${HUGE_MIB} MiB holds nobody up`, async t => {
   let server = await startServer({ dir })
   t.teardown(() => server.stop())
   const [one, other] = [await RespClient.connect(server.port), await RespClient.connect(server.port)]
-  const piece = Buffer.from(Array.from({ length: PIECE_BYTES }, (_, i) => (i * 31) % 251))
-  const pieces = Array.from({ length: BYTES / PIECE_BYTES }, () => piece)
+  const piece = Buffer.from(Array.from({ length: CHUNK_BYTES }, (_, i) => (i * 31) % 251))
+  const pieces = Array.from({ length: BYTES / CHUNK_BYTES }, () => piece)
   const expected = Buffer.concat([Buffer.from(`$${BYTES}\r\n`), ...pieces, Buffer.from('\r\n')])
 
   const sent = upload(one, pieces)
@@ -87,7 +87,7 @@ t.test(`a value of ${HUGE_MIB} MiB holds nobody up`, async t => {
   t.equal(await after.text('STRLEN', 'huge'), `:${BYTES}\r\n`)
   t.equal(
     await after.text('GETRANGE', 'huge', -5, -1),
-    `$5\r\n${piece.toString('latin1', PIECE_BYTES - 5, PIECE_BYTES - 3)}end\r\n`,
+    `$5\r\n${piece.toString('latin1', CHUNK_BYTES - 5, CHUNK_BYTES - 3)}end\r\n`,
   )
   t.equal(await after.text('GETBIT', 'huge', 7), ':1\r\n')
   const again = await after.command('GET', 'huge')

@@ -6,8 +6,8 @@ import t from 'tap'
 import { Environment } from '../../src/storage/lmdb/environment.js'
 import { splitInline } from '../../src/resp/inline-request.js'
 import { ColdReads } from '../../src/exec/scheduler/cold-reads.js'
-import { ScanPace } from '../../src/exec/scheduler/scan-pace.js'
-import { TurnShares } from '../../src/exec/scheduler/turn-shares.js'
+import { ScanThrottle } from '../../src/exec/scheduler/scan-throttle.js'
+import { Scheduler } from '../../src/exec/scheduler/scheduler.js'
 import { emptyKernelCache } from '../support/cold-device.js'
 import { startInProcess } from '../support/in-process.js'
 import { encodeCommand } from '../support/resp-client.js'
@@ -18,7 +18,7 @@ import { unloadEverything } from '../support/unload.js'
 const device = emptyKernelCache(t)
 let scanSlices = 0
 
-ScanPace.prototype.scanned = () => void scanSlices++
+ScanThrottle.prototype.scanned = () => void scanSlices++
 const { scan } = Environment.prototype
 Environment.prototype.scan = function (table, prefix, behind) {
   const first = `:${(behind ?? prefix).toString('hex')}00`
@@ -213,9 +213,9 @@ await t.test('a resumed pipeline lets others in when its time slice is over, and
   const commands = INBOXES.flatMap(key => [`XLEN ${key}`, 'INCR turn'])
   await run(client, ['DEL turn'])
   await makeCold()
-  const property = Object.getOwnPropertyDescriptor(TurnShares.prototype, 'isForegroundOver')!
-  Object.defineProperty(TurnShares.prototype, 'isForegroundOver', { ...property, get: () => true })
-  t.teardown(() => void Object.defineProperty(TurnShares.prototype, 'isForegroundOver', property))
+  const property = Object.getOwnPropertyDescriptor(Scheduler.prototype, 'isForegroundOver')!
+  Object.defineProperty(Scheduler.prototype, 'isForegroundOver', { ...property, get: () => true })
+  t.teardown(() => void Object.defineProperty(Scheduler.prototype, 'isForegroundOver', property))
   device.duringFetch = async () => undefined
   const replies = run(client, commands)
   const turns = new Set<string>()
@@ -324,7 +324,7 @@ await t.test('a long XINFO reply keeps its stream loaded until it ends', async t
     times(1100, i => `XGROUP CREATECONSUMER crowd g8 c${i}`),
   )
   const open = new Set<number>()
-  t.capture(ScanPace.prototype, 'scanned', () => {
+  t.capture(ScanThrottle.prototype, 'scanned', () => {
     server.keyspace.unloadAll()
     if (Array.from(server.sessions()).some(session => session.streaming)) open.add(server.keyspace.openKeys)
   })

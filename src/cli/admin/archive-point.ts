@@ -19,7 +19,7 @@ import { UsageError } from '../../base/errors.js'
 import { parseTime, timeText } from '../../base/time-text.js'
 import type { ToolOutput } from '../../base/tool.js'
 import { wholeNumber } from '../../sdk/client/tool-connection.js'
-import { FORMAT_NAME } from '../../storage/data-folder.js'
+import { FORMAT_NAME } from '../../storage/data-directory.js'
 import { selectTimelines } from './archive-shards.js'
 import type { WantedKey } from './archive-shards.js'
 
@@ -53,12 +53,12 @@ export function addPointOptions(command: Command): Command {
 
 export function isArchiveRestore(source: string, { until, beforeRecord, shard, timeline }: PointFlags): boolean {
   if ([until, beforeRecord, shard, timeline].some(flag => flag !== undefined)) return true
-  return !existsSync(join(source, FORMAT_NAME)) && isFolder(source) && timelinesIn(source).length > 0
+  return !existsSync(join(source, FORMAT_NAME)) && isDirectory(source) && timelinesIn(source).length > 0
 }
 
 /** @throws UsageError when it is no archive */
 export function openArchive(archive: string): Timeline[] {
-  if (!isFolder(archive)) throw new UsageError(`The archive ${archive} does not exist, or is not a folder.`)
+  if (!isDirectory(archive)) throw new UsageError(`The archive ${archive} does not exist, or is not a folder.`)
   if (existsSync(join(archive, FORMAT_NAME))) {
     throw new UsageError(
       `${archive} is a data folder or a backup, which holds one moment. Name the server's archive-dir.`,
@@ -69,7 +69,7 @@ export function openArchive(archive: string): Timeline[] {
   return timelines
 }
 
-/** Also those one level down, where each node or shard has a folder of its own. */
+/** Also those one level down, where each node or shard has a directory of its own. */
 function timelinesIn(archive: string): Timeline[] {
   const inner = namesIn(archive).filter(name => !name.startsWith('.') && parseTimelineName(name) === undefined)
   const below = inner.flatMap(name => {
@@ -83,7 +83,7 @@ function timelinesIn(archive: string): Timeline[] {
   return [...readCatalog(archive), ...below]
 }
 
-function isFolder(path: string): boolean {
+function isDirectory(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isDirectory() === true
 }
 

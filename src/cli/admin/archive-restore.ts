@@ -14,12 +14,12 @@ import type { ToolOutput } from '../../base/tool.js'
 import { formatSpans } from '../../cluster/reshard/plan.js'
 import { Config } from '../../config/config.js'
 import { MillraceServer } from '../../server/server.js'
-import { DataFolder } from '../../storage/data-folder.js'
+import { DataDirectory } from '../../storage/data-directory.js'
 import { reachText } from './archive-point.js'
 import type { FoundPoint, PointFlags } from './archive-point.js'
 import { isUsable } from './check.js'
-import { checkFolder } from './folder-check.js'
-import { copyEvidence } from './folder-copy.js'
+import { checkDirectory } from './directory-check.js'
+import { copyEvidence } from './directory-copy.js'
 import { Progress } from './progress.js'
 
 const CHECKPOINT_REPORT_MS = 2000
@@ -85,7 +85,7 @@ class Restore {
     let copying: Progress | undefined
     extractStore(join(dir, 'store'), base, (bytes, total) => {
       copying ??= new Progress(output, systemClock, 'copied % bytes of the base backup', total)
-      copying.look(bytes)
+      copying.update(bytes)
     })
     const keys = await this.#replay(base)
     copyEvidence(evidence, dir, 'backup')
@@ -101,8 +101,8 @@ class Restore {
   /** Brings the journal into the store, without expiry or timers. Returns the number of keys. */
   async #replay({ path }: Base): Promise<number> {
     const [dir, output] = [this.#dir, this.#output]
-    new DataFolder(dir, () => true).release()
-    if (this.#checks && !isUsable(await checkFolder(dir, output, systemClock))) {
+    new DataDirectory(dir, () => true).release()
+    if (this.#checks && !isUsable(await checkDirectory(dir, output, systemClock))) {
       throw new ArchiveFault(`The store in ${path} was corrupt when it was archived.`, path)
     }
     const log = {

@@ -1,13 +1,14 @@
-// `millrace check`: verifies a data folder and says what is wrong, by key. Exit status 0 when it is whole, 2 when not.
+// `millrace check`: verifies a data directory and says what is wrong, by key. Exit status 0 when it is whole, 2 when
+// not.
 
 import { systemClock } from '../../base/clock.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
 import { findingText } from '../../integrity/finding-text.js'
-import { checkFolder } from './folder-check.js'
-import type { FolderReport } from './folder-check.js'
+import { checkDirectory } from './directory-check.js'
+import type { DirectoryReport } from './directory-check.js'
 import { parsed, toolCommand } from './tool-arguments.js'
 
-export const STATUS_DAMAGED = 2
+export const STATUS_CORRUPT = 2
 
 export const checkTool: ToolRun = async (argv, output) => {
   const command = toolCommand('check', 'Verifies every page, count and journal record of a data folder.', output)
@@ -16,26 +17,27 @@ export const checkTool: ToolRun = async (argv, output) => {
     .option('--repair <new folder>', 'saves what is whole into a new folder; the damaged one stays as it is')
   if (!parsed(command, argv)) return 0
   const options = command.opts<{ json?: boolean; repair?: string }>()
-  const report = await checkFolder(command.args[0], output, systemClock)
+  const report = await checkDirectory(command.args[0], output, systemClock)
   if (options.json === true) output.out(`${JSON.stringify(asJson(report))}\n`)
   else printReport(report, output)
-  if (options.repair === undefined) return isWhole(report) ? 0 : STATUS_DAMAGED
-  const { repairFolder } = await import('./repair.js')
-  for (const what of await repairFolder(command.args[0], options.repair, output, systemClock)) output.out(`${what}\n`)
+  if (options.repair === undefined) return isWhole(report) ? 0 : STATUS_CORRUPT
+  const { repairDirectory } = await import('./repair.js')
+  for (const what of await repairDirectory(command.args[0], options.repair, output, systemClock))
+    output.out(`${what}\n`)
   output.out(`${options.repair} holds what is whole of ${command.args[0]}\n`)
   return 0
 }
 
-export function isWhole({ store, journal }: FolderReport): boolean {
+export function isWhole({ store, journal }: DirectoryReport): boolean {
   return store.findings.length === 0 && journal.findings.length === 0
 }
 
 /** Whether a server can use the directory without a repair. */
-export function isUsable({ store, journal }: FolderReport): boolean {
+export function isUsable({ store, journal }: DirectoryReport): boolean {
   return store.findings.every(({ recoverable }) => recoverable === true) && journal.findings.length === 0
 }
 
-function printReport(report: FolderReport, output: ToolOutput): void {
+function printReport(report: DirectoryReport, output: ToolOutput): void {
   const { folder, inUse, store, journal } = report
   for (const finding of store.findings) output.out(`damaged: ${findingText(finding)}\n`)
   for (const what of journal.findings) output.out(`damaged: ${what}\n`)
@@ -47,7 +49,7 @@ function printReport(report: FolderReport, output: ToolOutput): void {
   if (inUse) output.out('A server is using it: this was the state of its last checkpoint, and the journal behind it.\n')
 }
 
-function asJson(report: FolderReport): unknown {
+function asJson(report: DirectoryReport): unknown {
   const { store, journal, ...rest } = report
   const { findings, waste, position, keys, pages } = store
   const shown = findings.map(({ database, key, what }) => ({ database, key, what }))

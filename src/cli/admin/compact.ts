@@ -8,15 +8,15 @@ import { copyPermissions, makeDirectory, renameDurably, withFile } from '../../b
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
 import { crc32c } from '../../native/crc32c.js'
-import { COMPACTION_NAME, DataFolder, placesIn } from '../../storage/data-folder.js'
+import { COMPACTION_NAME, DataDirectory, placesIn } from '../../storage/data-directory.js'
 import { ReserveFile } from '../../storage/disk/reserve-file.js'
 import { volumeOf } from '../../storage/disk/volume.js'
 import { Environment } from '../../storage/lmdb/environment.js'
-import { reclaimSome } from '../../storage/lmdb/retirement.js'
+import { reclaimSome } from '../../storage/lmdb/pending-deletions.js'
 import { DATA_FILE, READERS_FILE } from '../../storage/lmdb/store-files.js'
 import { Table } from '../../storage/row.js'
 import { storeFailureText } from '../../storage/system-error.js'
-import { copyStore } from './folder-copy.js'
+import { copyStore } from './directory-copy.js'
 import { parsed, toolCommand } from './tool-arguments.js'
 
 const ROWS_PER_TRANSACTION = 5000
@@ -28,7 +28,7 @@ export const compactTool: ToolRun = async (argv, output) => {
   if (!parsed(command, argv)) return 0
   const [path] = command.args
   if (placesIn(path).inUse) throw new UsageError(`The data folder ${path} is in use: stop the server to compact it.`)
-  const folder = new DataFolder(path)
+  const folder = new DataDirectory(path)
   try {
     const bytesBefore = folder.fileBytes
     if (existsSync(join(folder.store, DATA_FILE))) await compact(folder.store, output)
@@ -71,7 +71,7 @@ async function compact(store: string, output: ToolOutput): Promise<void> {
 async function deleteDroppedRows(store: string): Promise<number> {
   const environment = new Environment(store)
   try {
-    while (environment.countOf(Table.Retired) > 0) {
+    while (environment.countOf(Table.PendingDeletions) > 0) {
       environment.root.transactionSync(() => reclaimSome(environment, ROWS_PER_TRANSACTION))
       environment.refresh()
     }
@@ -84,7 +84,7 @@ async function deleteDroppedRows(store: string): Promise<number> {
   }
 }
 
-/** Of all keys and values. @throws CorruptionError at a damaged row */
+/** Of all keys and values. @throws CorruptionError at a corrupt row */
 async function digestOf(store: string): Promise<number> {
   const environment = new Environment(store, 'read')
   try {

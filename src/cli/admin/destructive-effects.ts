@@ -3,7 +3,7 @@
 import { commandTable } from '../../commands/all-commands.js'
 import { STAGED_COMMAND } from '../../commands/server/staged.js'
 import { keysOf } from '../../commands/table/table.js'
-import type { TableRow } from '../../commands/table/table.js'
+import type { CommandEntry } from '../../commands/table/table.js'
 import { namedKeys } from '../../exec/named-keys.js'
 import { quoted } from '../../integrity/finding-text.js'
 import { parseOne } from '../../resp/request-parser.js'
@@ -44,38 +44,38 @@ export class DestructiveEffects {
     while (reader.nextEffect()) {
       if (parseOne(reader.bytes, reader.from, this.#request, reader.to) !== reader.to) continue
       const request = this.#request.is(0, STAGED_COMMAND) ? withoutStaging(this.#request) : this.#request
-      const row = this.#table.lookup(request)
-      if (row?.takes(request.argc) !== true) continue
+      const command = this.#table.lookup(request)
+      if (command?.takes(request.argc) !== true) continue
       // A scheduled entry that falls due is added and unscheduled.
-      const isDue = row.name === 'xunschedule' && previous === 'xadd' && !this.#wantsAll
-      previous = row.name
-      if (isDue || !this.#concerns(row, request, reader.database)) continue
-      const isExpiry = row.name === 'del' && request.argc === 2 && reader.nowMs >= this.#expireAtMs
-      this.#followExpiry(row, request)
-      yield { name: row.name, command: commandText(request), isExpiry }
+      const isDue = command.name === 'xunschedule' && previous === 'xadd' && !this.#wantsAll
+      previous = command.name
+      if (isDue || !this.#concerns(command, request, reader.database)) continue
+      const isExpiry = command.name === 'del' && request.argc === 2 && reader.nowMs >= this.#expireAtMs
+      this.#followExpiry(command, request)
+      yield { name: command.name, command: commandText(request), isExpiry }
     }
   }
 
-  #concerns(row: TableRow, request: Request, database: number): boolean {
-    const { name } = row
+  #concerns(command: CommandEntry, request: Request, database: number): boolean {
+    const { name } = command
     if (name === 'flushall') return true
     if (name === 'flushdb') return database === this.#database
     if (name === 'swapdb') return [1, 2].some(i => Number(request.text(i)) === this.#database)
-    const keys = namedKeys(row, request, database)
+    const keys = namedKeys(command, request, database)
     const isOurs = (i: number): boolean => keys[i].name === this.#key && keys[i].database === this.#database
     if (!keys.some(({ written }, i) => written && isOurs(i))) return false
     if (this.#wantsAll) return true
     if (name === 'xadd') return trims(request)
     if (name === 'mbreplaced') return true
     if (ALSO.has(name) || name === 'move') return isOurs(0)
-    const destroys = ({ flags }: (typeof row.spec.keys)[number]): boolean =>
-      flags.includes('delete') || (flags.includes('update') && row.spec.group !== 'stream')
-    return row.spec.keys.some(
+    const destroys = ({ flags }: (typeof command.spec.keys)[number]): boolean =>
+      flags.includes('delete') || (flags.includes('update') && command.spec.group !== 'stream')
+    return command.spec.keys.some(
       spec => destroys(spec) && keysOf({ keys: [spec] }, request)?.some(at => request.text(at) === this.#key),
     )
   }
 
-  #followExpiry({ name }: TableRow, request: Request): void {
+  #followExpiry({ name }: CommandEntry, request: Request): void {
     if (name === 'pexpireat') this.#expireAtMs = Number(request.text(2))
     else if (name === 'set' && request.argc === 5 && request.is(3, 'PXAT')) this.#expireAtMs = Number(request.text(4))
     else if (/^(del|unlink|persist|flush|swapdb|rename|move)/.test(name)) this.#expireAtMs = Infinity

@@ -14,11 +14,11 @@ import type { DialectName } from '../../rdb/rdb-dialect.js'
 import { exportRdb } from '../../rdb/rdb-export.js'
 import { POLICIES } from '../../rdb/stream-rdb.js'
 import { openOffline } from '../../server/import/import-files.js'
-import { placesIn } from '../../storage/data-folder.js'
+import { placesIn } from '../../storage/data-directory.js'
 import { UncachedEnvironment } from '../../storage/lmdb/uncached-environment.js'
 import { DATA_FILE } from '../../storage/lmdb/store-files.js'
 import { countStoredKeys } from '../../keyspace/stored-keys.js'
-import { copyFolder, positionOf } from './folder-copy.js'
+import { copyDirectory, positionOf } from './directory-copy.js'
 import { checkJournal } from './journal-check.js'
 import { Progress } from './progress.js'
 import { parsed, toolCommand } from './tool-arguments.js'
@@ -82,7 +82,7 @@ async function currentStore(dir: string, copy: string, options: Options, output:
     const { records, findings } = checkJournal(journal, () => position, inUse)
     if (records + findings.length === 0) return store
   }
-  await copyFolder(dir, copy, output, systemClock)
+  await copyDirectory(dir, copy, output, systemClock)
   const offline = await openOffline(copy, { memoryBudget: values.memoryBudget })
   try {
     do await offline.store.checkpoint()
@@ -107,7 +107,7 @@ async function write(store: string, file: string, options: Options, output: Tool
         write(chunk) {
           writeAll(fd, chunk)
           bytes += chunk.length
-          progress.look()
+          progress.update()
         },
         onLoss(what, where) {
           if (what === VERSION_DEPENDENT)

@@ -47,7 +47,7 @@ export class ImportRun {
       allowTruncated,
       renames: renamesOf(renameCommand),
       settings: { memoryBudget: this.values.memoryBudget },
-      onProgress: done => progress.look(done),
+      onProgress: done => progress.update(done),
     }
   }
 

@@ -3,8 +3,8 @@
 import type { ToolRun } from '../../base/tool.js'
 import { withRuntimeTuning } from '../../runtime/tuning.js'
 import { sourceFiles } from '../../server/import/import-source.js'
-import { isRedisFile } from '../../storage/data-folder.js'
-import { makeFolder } from './folder-copy.js'
+import { isRedisFile } from '../../storage/data-directory.js'
+import { buildDirectory } from './directory-copy.js'
 import { addImportOptions, ImportRun, interruptible } from './import-run.js'
 import type { ImportFlags } from './import-run.js'
 import { parsed, toolCommand } from './tool-arguments.js'
@@ -25,7 +25,7 @@ export const importTool: ToolRun = async (argv, output) => {
   const { bytes, values } = run
   const mayStay = (name: string): boolean => isRedisFile(name) || /\.(conf|acl|log|pid)$/.test(name)
   const { keys, libraries, databases, skipped } = await interruptible(signal =>
-    withRuntimeTuning(true, () => makeFolder(dir, draft => run.into(draft, signal), mayStay)),
+    withRuntimeTuning(true, () => buildDirectory(dir, draft => run.into(draft, signal), mayStay)),
   )
   if (json === true) output.out(`${JSON.stringify({ source, dir, bytes, keys, libraries, databases, skipped })}\n`)
   else {

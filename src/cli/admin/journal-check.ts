@@ -1,6 +1,6 @@
-// Verifies the journal of a data folder as a start would read it, and that every effect is a command of this version;
-// changes nothing. Beside a running server the tail may be in the middle of being written, and segments may vanish
-// after a checkpoint: then it is looked at again.
+// Verifies the journal of a data directory as a start would read it, and that every effect is a command of this
+// version; changes nothing. Beside a running server the tail may be in the middle of being written, and segments may
+// vanish after a checkpoint: then it is looked at again.
 
 import { isDeepStrictEqual } from 'node:util'
 import { CorruptionError } from '../../base/errors.js'

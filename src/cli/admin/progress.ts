@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.js'
 import type { ToolOutput } from '../../base/tool.js'
 
 const PAUSE_US = 2_000_000
-const STEPS_PER_LOOK = 64
+const STEPS_PER_CHECK = 64
 
 export class Progress {
   readonly #output: ToolOutput
@@ -26,11 +26,11 @@ export class Progress {
 
   step(steps = 1): void {
     this.#done += steps
-    if (++this.#looked % STEPS_PER_LOOK === 0) this.look()
+    if (++this.#looked % STEPS_PER_CHECK === 0) this.update()
   }
 
   /** Says how far it is when it has said nothing for a while. @param done replaces the sum of the steps */
-  look(done = this.#done): void {
+  update(done = this.#done): void {
     const nowUs = this.#clock.monotonicUs()
     if (nowUs - this.#lastUs < PAUSE_US) return
     this.#lastUs = nowUs

@@ -1,6 +1,6 @@
 // Repairs the shared blocks of a store. A packed record is whole or lost; no older one ever takes its place.
 
-import { CorruptionError, unlessDamaged } from '../../base/errors.js'
+import { CorruptionError, unlessCorrupt } from '../../base/errors.js'
 import { quoted } from '../../integrity/finding-text.js'
 import type { Finding } from '../../integrity/key-check.js'
 import { packedValueOf } from '../../keyspace/stored-keys.js'
@@ -13,12 +13,12 @@ import { BlockGroup } from '../../storage/packed/block-group.js'
 import { BlockTable, readGroup } from '../../storage/packed/block-table.js'
 import type { PutRow } from '../../storage/packed/block-table.js'
 import { StoredBlock } from '../../storage/packed/stored-blocks.js'
-import { LentImage, Table } from '../../storage/row.js'
+import { BorrowedImage, Table } from '../../storage/row.js'
 import type { KeyValue } from '../../types/key-value.js'
 import type { RepairRows } from './repair-rows.js'
 
 export class BlockRepair {
-  /** The values that were taken out of their blocks, by slot and name. */
+  /** The values that were taken out of their blocks, by generation and name. */
   readonly #taken = new Map<string, KeyValue>()
   readonly #environment: Environment
   readonly #rows: RepairRows
@@ -31,15 +31,15 @@ export class BlockRepair {
     this.#done = done
   }
 
-  /** Removes damaged records, and those of keys that also have a directory row: see take(). */
+  /** Removes corrupt records, and those of keys that also have a directory row: see take(). */
   run(findings: readonly Finding[]): void {
     const table = this.#table
     table.load(this.#environment, (_, number) => this.#group(number))
-    const damaged = new Set(findings.map(({ record }) => record && `${record.block}:${record.index}`))
+    const corrupt = new Set(findings.map(({ record }) => record && `${record.block}:${record.index}`))
     const marked = new Set(
       findings.map(({ directoryKey, key }) => directoryKey && `${directoryKey.readUInt32BE()}:${key}`),
     )
-    for (const number of table.blocks()) this.#block(number, damaged, marked)
+    for (const number of table.blocks()) this.#block(number, corrupt, marked)
     this.#rescueRuns()
     for (const rows of [Table.Records, Table.KeyLists]) {
       for (const key of this.#environment.keys(rows)) {
@@ -50,8 +50,8 @@ export class BlockRepair {
   }
 
   /** What the block had of a key in quarantine, with rows of its own. */
-  take(slot: number, name: string): KeyValue | undefined {
-    return this.#taken.get(`${slot}:${name}`)?.paged!()
+  take(generation: number, name: string): KeyValue | undefined {
+    return this.#taken.get(`${generation}:${name}`)?.paged!()
   }
 
   /** Writes deltas again whose runs are intact, but lie in blocks that have lost their key list or their group. */
@@ -59,11 +59,11 @@ export class BlockRepair {
     const environment = this.#environment
     const blocks = new DeltaBlocks(this.#table, environment, { heldBytes: 0 })
     const put: PutRow = (table, key, value) =>
-      this.#rows.put(table, key, value instanceof LentImage ? value.whole() : value && Buffer.from(value))
+      this.#rows.put(table, key, value instanceof BorrowedImage ? value.whole() : value && Buffer.from(value))
     let count = 0
     for (const { key, runs, isHeld } of storedDeltas(environment, this.#table)) {
       if (isHeld) continue
-      const changes = unlessDamaged(
+      const changes = unlessCorrupt(
         () => Buffer.concat(runs.map(run => Buffer.from(readRun(environment, run)))),
         undefined,
       )
@@ -78,19 +78,19 @@ export class BlockRepair {
   #group(number: number): BlockGroup {
     // Both copies are written anew.
     this.#table.markChanged(number)
-    const group = unlessDamaged(() => readGroup(this.#environment, number), undefined)
+    const group = unlessCorrupt(() => readGroup(this.#environment, number), undefined)
     if (group === undefined) this.#done.push(`block group ${number}: its keys are lost, and their names unknown`)
     return group ?? new BlockGroup()
   }
 
-  #block(number: number, damaged: ReadonlySet<unknown>, marked: ReadonlySet<unknown>): void {
+  #block(number: number, corrupt: ReadonlySet<unknown>, marked: ReadonlySet<unknown>): void {
     const table = this.#table
     const block = new StoredBlock(this.#environment, number, table.groupOf(number))
     try {
       for (const keys = block.keys(); block.nextLive(keys);) {
         if (block.hasRuns) continue
-        const id = `${keys.slot}:${keys.name}`
-        if (damaged.has(`${number}:${keys.index}`)) {
+        const id = `${keys.generation}:${keys.name}`
+        if (corrupt.has(`${number}:${keys.index}`)) {
           if (!marked.has(id)) this.#done.push(`key ${quoted(keys.name)}: nothing could be saved`)
         } else if (marked.has(id)) this.#taken.set(id, packedValueOf(this.#rows, block, keys)())
         else continue

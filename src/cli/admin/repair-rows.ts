@@ -1,15 +1,15 @@
-// The rows of a store that is being repaired: read from the damaged data, written by transactions of its own. What is
+// The rows of a store that is being repaired: read from the corrupt data, written by transactions of its own. What is
 // dropped is retired, as in a server, and reclaimed by the next one.
 // Rows that a scan meets and cannot read are passed over: what can be read is what is saved.
 
 import { assert } from '../../base/assert.js'
-import { unlessDamaged } from '../../base/errors.js'
+import { unlessCorrupt } from '../../base/errors.js'
 import { sealValue, VALUE_CRC_BYTES } from '../../storage/lmdb/environment.js'
 import type { Environment } from '../../storage/lmdb/environment.js'
 import { PageArena } from '../../storage/cache/page-arena.js'
 import { ClockCache } from '../../storage/cache/page-cache.js'
 import { RunIndex } from '../../storage/deltas/run-index.js'
-import { RetiredKind } from '../../storage/lmdb/retirement.js'
+import { DeletionKind } from '../../storage/lmdb/pending-deletions.js'
 import { idKey, isDropped, Table } from '../../storage/row.js'
 import type { Row, StoreObject } from '../../storage/row.js'
 import { PageMisses } from '../../storage/cache/page-misses.js'
@@ -54,15 +54,15 @@ export class RepairRows implements Rows {
     return this.#nextId++
   }
 
-  touch(row: Row): void {
+  markDirty(row: Row): void {
     if (row.dirtyEpoch === this.#epoch) return
     row.dirtyEpoch = this.#epoch
     this.#dirtyBytes += row.rowBytes()
     this.#dirty.push(row)
   }
 
-  touchNew(row: Row): void {
-    this.touch(row)
+  markNew(row: Row): void {
+    this.markDirty(row)
   }
 
   withdraw(): boolean {
@@ -79,7 +79,7 @@ export class RepairRows implements Rows {
 
   *scan(table: Table, prefix: Buffer): Iterable<{ key: Buffer; value: Buffer }> {
     for (const key of this.#environment.keys(table, prefix)) {
-      const value = unlessDamaged(() => this.#environment.read(table, key), undefined)
+      const value = unlessCorrupt(() => this.#environment.read(table, key), undefined)
       if (value !== undefined) yield { key, value }
     }
   }
@@ -87,12 +87,12 @@ export class RepairRows implements Rows {
   drop(object: StoreObject, treeIds: readonly number[]): void {
     assert(object.droppedEpoch === 0, `object ${object.id} dropped twice`)
     object.droppedEpoch = this.#epoch
-    this.retire(object.id, RetiredKind.Object)
-    for (const id of treeIds) this.retire(id, RetiredKind.Tree)
+    this.retire(object.id, DeletionKind.Object)
+    for (const id of treeIds) this.retire(id, DeletionKind.Tree)
   }
 
-  retire(id: number, kind: RetiredKind): void {
-    this.put(Table.Retired, idKey(id), Buffer.of(kind))
+  retire(id: number, kind: DeletionKind): void {
+    this.put(Table.PendingDeletions, idKey(id), Buffer.of(kind))
   }
 
   put(table: Table, key: Buffer, value: Buffer | undefined): void {
@@ -127,7 +127,7 @@ export class RepairRows implements Rows {
       runs.finish()
       // A repaired directory starts a new history.
       const { sequence, checkpoints } = this.#position
-      put(Table.Meta, POSITION_KEY, encodePosition({ sequence, checkpoints, nextId: this.#nextId }))
+      put(Table.Server, POSITION_KEY, encodePosition({ sequence, checkpoints, nextId: this.#nextId }))
     })
     this.#environment.refresh()
     this.cache.advance()

@@ -1,8 +1,8 @@
-// `millrace check <folder> --repair <new folder>`: what is whole of a damaged folder in a new one, and what is lost in
-// words. The damaged folder stays as it is and must not be in use. Keys without damage keep their rows; a damaged value
-// is made anew of what can be read of it (KeyValue.salvaged); what belongs to nobody is retired.
+// `millrace check <directory> --repair <new directory>`: what is whole of a corrupt directory in a new one, and what is
+// lost in words. The corrupt directory stays as it is and must not be in use. Keys without corruption keep their rows;
+// a corrupt value is made anew of what can be read of it (KeyValue.salvaged); what belongs to nobody is retired.
 //
-// The journal is copied up to its first damage, without what lost-effects sets aside.
+// The journal is copied up to its first corruption, without what lost-effects sets aside.
 
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -11,26 +11,26 @@ import { CorruptionError, UsageError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
 import { readEvidence } from '../../cluster/evidence/shard-evidence.js'
 import { carriedEffects } from '../../recovery/carried-effects.js'
-import { SetAside } from '../../recovery/set-aside.js'
+import { RejectedEffects } from '../../recovery/rejected-effects.js'
 import { parseOne } from '../../resp/request-parser.js'
 import { Request } from '../../resp/request.js'
-import { placesIn, syncPath, upgradeFormat } from '../../storage/data-folder.js'
+import { placesIn, syncPath, upgradeFormat } from '../../storage/data-directory.js'
 import { Environment } from '../../storage/lmdb/environment.js'
 import { RecordBuffer } from '../../storage/wal/journal-record.js'
 import { encodeSegmentHeader, SEGMENT, segmentName, systemFiles } from '../../storage/wal/journal-segment.js'
 import { recoverJournal } from '../../storage/wal/recovery.js'
 import { DEAD_RUNS_ID } from '../../storage/deltas/run-list.js'
-import { RetiredKind } from '../../storage/lmdb/retirement.js'
+import { DeletionKind } from '../../storage/lmdb/pending-deletions.js'
 import { getU48, Table } from '../../storage/row.js'
 import { decodeDirectoryRow, encodeDirectoryKey, encodeDirectoryValue } from '../../keyspace/directory-row.js'
 import { PACKED } from '../../keyspace/key-entry.js'
 import type { KeyValue } from '../../types/key-value.js'
 import { Stream } from '../../types/stream/stream.js'
 import { TimerIndex } from '../../types/stream/policy/timer-index.js'
-import { PrefixBook } from '../../types/stream/prefix/prefix-book.js'
+import { PrefixRegistry } from '../../types/stream/prefix/prefix-registry.js'
 import { typeByCode } from '../../types/types.js'
 import { findingText, quoted } from '../../integrity/finding-text.js'
-import { copyEvidence, copyOthers, copyStore, makeFolder } from './folder-copy.js'
+import { copyEvidence, copyOthers, copyStore, buildDirectory } from './directory-copy.js'
 import { LostEffects } from './lost-effects.js'
 import { BlockRepair } from './repair-blocks.js'
 import { RepairRows } from './repair-rows.js'
@@ -38,11 +38,11 @@ import { checkStore } from '../../integrity/store-check.js'
 import type { StoreReport } from '../../integrity/store-check.js'
 
 /** Returns what was done, one sentence each. @throws UsageError when it cannot be done */
-export async function repairFolder(from: string, to: string, output: ToolOutput, clock: Clock): Promise<string[]> {
+export async function repairDirectory(from: string, to: string, output: ToolOutput, clock: Clock): Promise<string[]> {
   const places = placesIn(from)
   if (places.inUse) throw new UsageError(`The data folder ${from} is in use: stop the server before it is repaired.`)
   const done: string[] = []
-  await makeFolder(to, async draft => {
+  await buildDirectory(to, async draft => {
     const [store, journal] = [join(draft, 'store'), join(draft, 'journal')]
     mkdirSync(store)
     mkdirSync(journal)
@@ -57,10 +57,10 @@ export async function repairFolder(from: string, to: string, output: ToolOutput,
       if (lost !== undefined) {
         throw new UsageError(`${findingText(lost)}: without this row nothing can be saved. Restore a backup.`)
       }
-      const damagedKeys = new Repair(environment, report, done).run()
-      const setAside = new SetAside(draft, report.position.checkpoints)
-      copyJournal(places.journal, journal, report.position.sequence, new LostEffects(damagedKeys, setAside), done)
-      setAside.finish()
+      const corruptKeys = new Repair(environment, report, done).run()
+      const rejected = new RejectedEffects(draft, report.position.checkpoints)
+      copyJournal(places.journal, journal, report.position.sequence, new LostEffects(corruptKeys, rejected), done)
+      rejected.finish()
       environment.refresh()
       const left = checkStore(environment, () => undefined).findings.find(({ recoverable }) => recoverable !== true)
       if (left !== undefined) throw new CorruptionError(`After the repair: ${findingText(left)}.`)
@@ -87,13 +87,13 @@ class Repair {
     this.#blocks = new BlockRepair(environment, this.#rows, done)
   }
 
-  /** Returns the names of the damaged keys. */
+  /** Returns the names of the corrupt keys. */
   run(): Set<string> {
-    const damaged = new Set<string>()
+    const corrupt = new Set<string>()
     const directoryKeys = new Set<string>()
     for (const { key, directoryKey, recoverable } of this.#report.findings) {
       if (key === undefined || recoverable === true) continue
-      damaged.add(key)
+      corrupt.add(key)
       if (directoryKey !== undefined) directoryKeys.add(directoryKey.toString('latin1'))
     }
     this.#blocks.run(this.#report.findings.filter(({ recoverable }) => recoverable !== true))
@@ -101,11 +101,11 @@ class Repair {
     // Salvaged streams have new ids, so the next server rebuilds the index.
     const timers = new TimerIndex(this.#rows)
     if (timers.load()) timers.reset()
-    for (const space of PrefixBook.of(this.#rows).spaces.values()) space.rebuild()
+    for (const space of PrefixRegistry.of(this.#rows).spaces.values()) space.rebuild()
     this.#rows.flush()
-    this.#retireWaste()
+    this.#deleteWasteLater()
     this.#rows.flush()
-    return damaged
+    return corrupt
   }
 
   #key(directoryKey: Buffer): void {
@@ -114,19 +114,19 @@ class Repair {
       const value = rows.read(Table.Directory, directoryKey)
       if (value === undefined) return
       const row = decodeDirectoryRow(directoryKey, value)
-      const slot = directoryKey.readUInt32BE(0)
+      const generation = directoryKey.readUInt32BE(0)
       const salvaged = (): KeyValue | undefined =>
         typeByCode(row.typeCode)
           ?.load(rows, row.objectId)
           .salvaged(() => rows.flushIfLarge())
-      const twin = row.objectId === PACKED ? this.#blocks.take(slot, row.name) : salvaged()
+      const twin = row.objectId === PACKED ? this.#blocks.take(generation, row.name) : salvaged()
       if (twin === undefined || isNothing(twin)) {
         twin?.drop()
         return this.#lose(directoryKey, row.name)
       }
       rows.put(
         Table.Directory,
-        encodeDirectoryKey(slot, row.name),
+        encodeDirectoryKey(generation, row.name),
         encodeDirectoryValue({ ...row, objectId: twin.object!.id, quarantined: false }),
       )
       const caveat = row.quarantined ? '; it was quarantined, so it may lack writes or hold part of a failed one' : ''
@@ -142,12 +142,12 @@ class Repair {
     this.#done.push(`key ${quoted(name)}: nothing could be saved`)
   }
 
-  /** What nothing refers to any more, the remains of damaged values included, is deleted by the next server. */
-  #retireWaste(): void {
+  /** What nothing refers to any more, the remains of corrupt values included, is deleted by the next server. */
+  #deleteWasteLater(): void {
     this.#environment.refresh()
     const { owned, trees } = checkStore(this.#environment, () => undefined)
     let ids = 0
-    const retire = (table: Table, kind: RetiredKind, known: (id: number) => boolean): void => {
+    const retire = (table: Table, kind: DeletionKind, known: (id: number) => boolean): void => {
       let last = -1
       for (const key of this.#environment.keys(table)) {
         const id = getU48(key, 0)
@@ -157,9 +157,9 @@ class Repair {
         this.#rows.retire(id, kind)
       }
     }
-    for (const table of [Table.Heads, Table.Parts]) retire(table, RetiredKind.Object, id => owned.has(id))
-    for (const table of [Table.Pages, Table.Blocks]) retire(table, RetiredKind.Tree, id => trees.has(id))
-    retire(Table.Deltas, RetiredKind.Tree, id => id === DEAD_RUNS_ID || trees.has(id))
+    for (const table of [Table.Metadata, Table.Parts]) retire(table, DeletionKind.Object, id => owned.has(id))
+    for (const table of [Table.Pages, Table.Blocks]) retire(table, DeletionKind.Tree, id => trees.has(id))
+    retire(Table.Deltas, DeletionKind.Tree, id => id === DEAD_RUNS_ID || trees.has(id))
     if (ids > 0) this.#done.push(`the rows of ${ids} objects and trees that nothing refers to are given up`)
   }
 }

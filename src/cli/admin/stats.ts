@@ -1,4 +1,4 @@
-// `millrace stats`: what a data folder holds and what it takes on the disk, as of its last checkpoint.
+// `millrace stats`: what a data directory holds and what it takes on the disk, as of its last checkpoint.
 
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -6,13 +6,13 @@ import { CorruptionError, UsageError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
 import { StoredKeys } from '../../keyspace/stored-keys.js'
 import type { StoredKey } from '../../keyspace/stored-keys.js'
-import { placesIn } from '../../storage/data-folder.js'
+import { placesIn } from '../../storage/data-directory.js'
 import { Environment } from '../../storage/lmdb/environment.js'
 import { listSegments } from '../../storage/wal/journal-segment.js'
 import { TABLE_NAMES } from '../../storage/lmdb/table-name.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import { quoted } from '../../integrity/finding-text.js'
-import { STORE_FILE } from './folder-check.js'
+import { STORE_FILE } from './directory-check.js'
 import { ReadRows } from '../../storage/read-rows.js'
 import { parsed, toolCommand } from './tool-arguments.js'
 
@@ -27,7 +27,7 @@ export interface StreamStats {
   readonly bytes: number
 }
 
-export interface FolderStats {
+export interface DirectoryStats {
   readonly folder: string
   readonly inUse: boolean
   /** Per database number, keys by type. */
@@ -58,7 +58,7 @@ export const statsTool: ToolRun = async (argv, output) => {
   return 0
 }
 
-export async function statsOf(folder: string, top: number): Promise<FolderStats> {
+export async function statsOf(folder: string, top: number): Promise<DirectoryStats> {
   const places = placesIn(folder)
   const segments = listSegments(places.journal)
   const sizes = segments.map(({ path }) => statSync(path, { throwIfNoEntry: false })?.size ?? 0)
@@ -77,7 +77,7 @@ export async function statsOf(folder: string, top: number): Promise<FolderStats>
   }
 }
 
-function countKeys(environment: Environment, top: number): Pick<FolderStats, 'keys' | 'streams'> {
+function countKeys(environment: Environment, top: number): Pick<DirectoryStats, 'keys' | 'streams'> {
   const rows = new ReadRows(environment)
   const keys: Record<string, Record<string, number>> = {}
   let streams: StreamStats[] = []
@@ -98,7 +98,7 @@ function largest(streams: StreamStats[], top: number): StreamStats[] {
   return streams.sort((a, b) => b.bytes - a.bytes).slice(0, top)
 }
 
-/** Undefined when its head or groups are damaged. */
+/** Undefined when its head or groups are corrupt. */
 function streamStats({ database, name: key, load }: StoredKey): StreamStats | undefined {
   try {
     const stream = load() as StreamValue
@@ -111,7 +111,7 @@ function streamStats({ database, name: key, load }: StoredKey): StreamStats | un
   }
 }
 
-function print(stats: FolderStats, output: ToolOutput): void {
+function print(stats: DirectoryStats, output: ToolOutput): void {
   for (const [database, counts] of Object.entries(stats.keys)) {
     const words = Object.entries(counts).map(([type, count]) => `${count} ${type}`)
     output.out(`database ${database}: ${words.join(', ')}\n`)

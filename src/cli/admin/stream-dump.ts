@@ -1,6 +1,6 @@
-// `millrace dump-stream`: one stream of a data folder, with its groups, consumers and pending entries, to a file. Reads
-// beside a running server, as of its last checkpoint; when the journal behind that has changes of the key, it says so
-// instead of leaving them out.
+// `millrace dump-stream`: one stream of a data directory, with its groups, consumers and pending entries, to a file.
+// Reads beside a running server, as of its last checkpoint; when the journal behind that has changes of the key, it
+// says so instead of leaving them out.
 
 import { existsSync, renameSync, rmSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
@@ -12,7 +12,7 @@ import type { ToolOutput, ToolRun } from '../../base/tool.js'
 import { StoredKeys } from '../../keyspace/stored-keys.js'
 import { viewCommand } from '../../recovery/replay.js'
 import { Request } from '../../resp/request.js'
-import { placesIn, syncPath } from '../../storage/data-folder.js'
+import { placesIn, syncPath } from '../../storage/data-directory.js'
 import { Environment } from '../../storage/lmdb/environment.js'
 import { recoverJournal } from '../../storage/wal/recovery.js'
 import { Table } from '../../storage/row.js'
@@ -21,7 +21,7 @@ import { PendingLists } from '../../types/stream/groups/pending-lists.js'
 import type { Pending } from '../../types/stream/pel/pending.js'
 import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import { quoted } from '../../integrity/finding-text.js'
-import { STORE_FILE } from './folder-check.js'
+import { STORE_FILE } from './directory-check.js'
 import { writePolicies } from './policy-sections.js'
 import { Progress } from './progress.js'
 import { ReadRows } from '../../storage/read-rows.js'
@@ -94,7 +94,7 @@ function refuseNews(journal: string, environment: Environment, name: string): vo
 }
 
 function positionOf(environment: Environment): number {
-  const row = environment.read(Table.Meta, POSITION_KEY)
+  const row = environment.read(Table.Server, POSITION_KEY)
   return (row === undefined ? EMPTY_POSITION : decodePosition(row)).sequence
 }
 

@@ -116,16 +116,16 @@ function checkHead(fd: number, path: string): void {
 }
 
 function readSection(fd: number, at: number, size: number, path: string): Section & { bytes: number } {
-  const damaged = (why: string) => new CorruptionError(`The file ${path} is damaged at byte ${at}: ${why}.`)
+  const corrupt = (why: string) => new CorruptionError(`The file ${path} is damaged at byte ${at}: ${why}.`)
   const head = readAt(fd, at, SECTION_HEAD_BYTES)
-  if (head.length < SECTION_HEAD_BYTES) throw damaged('it ends before its end section')
+  if (head.length < SECTION_HEAD_BYTES) throw corrupt('it ends before its end section')
   const kind = head.latin1Slice(0, 1)
   const length = head.readUInt32BE(1)
   const bytes = SECTION_HEAD_BYTES + length + CRC_BYTES
-  if (!KINDS.has(kind) || at + bytes > size) throw damaged('there is no whole section')
+  if (!KINDS.has(kind) || at + bytes > size) throw corrupt('there is no whole section')
   const whole = readAt(fd, at, bytes)
   const end = bytes - CRC_BYTES
-  if (whole.readUInt32BE(end) !== crc32c(whole, 0, end)) throw damaged('the checksum of the section does not hold')
+  if (whole.readUInt32BE(end) !== crc32c(whole, 0, end)) throw corrupt('the checksum of the section does not hold')
   const body = new ByteReader(whole.subarray(SECTION_HEAD_BYTES, end), `section ${kind} at byte ${at} of ${path}`)
   return { kind: kind as SectionKind, body, bytes }
 }

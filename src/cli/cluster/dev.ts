@@ -7,7 +7,7 @@ import { join, resolve } from 'node:path'
 import { UsageError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
 import { wholeNumber } from '../../sdk/client/tool-connection.js'
-import { FolderLock } from '../../storage/lock.js'
+import { DirectoryLock } from '../../storage/lock.js'
 import { parsed, toolCommand } from '../admin/tool-arguments.js'
 import { ClusterAdmin } from './admin.js'
 import { createCluster, REPLICAS_MAX, untilServing } from './create.js'
@@ -51,7 +51,7 @@ export const devTool: ToolRun = async (argv, output) => {
     throw new UsageError('cluster dev: etcd is not on the PATH. On Debian or Ubuntu: apt-get install etcd-server')
   }
   const port = await findPorts(wholeNumber('--port', flags.port ?? '0', PORT_MAX - nodes - 1), nodes + 2)
-  if (existing.some(home => FolderLock.isHeld(home)))
+  if (existing.some(home => DirectoryLock.isHeld(home)))
     throw new UsageError(`cluster dev: the cluster in ${flags.dir} is already running`)
   if (existing.length > 0) output.err(`Restarting the ${nodes} nodes in ${flags.dir}, in their existing layout\n`)
   const dir = resolve(flags.dir ?? mkdtempSync(join(tmpdir(), 'millrace-cluster-')))

@@ -4,7 +4,7 @@ import { ReplyError } from '../../base/errors.js'
 import { hashSlotOfBytes } from '../../base/hash-slot.js'
 import type { KeySpec } from '../../commands/table/spec.js'
 import { keysOf } from '../../commands/table/table.js'
-import type { CommandTable, TableRow } from '../../commands/table/table.js'
+import type { CommandTable, CommandEntry } from '../../commands/table/table.js'
 import type { Request } from '../../resp/request.js'
 
 /** Results that are not slots. */
@@ -37,7 +37,7 @@ function fixedPosition(keys: readonly KeySpec[]): number {
 }
 
 export class RequestSlots {
-  /** By TableRow.index. The specifications have no flags, so that shard channels count as keys. */
+  /** By CommandEntry.index. The specifications have no flags, so that shard channels count as keys. */
   readonly #commands: readonly { readonly position: number; readonly keys: readonly KeySpec[] }[]
 
   constructor(table: CommandTable) {
@@ -49,7 +49,7 @@ export class RequestSlots {
   }
 
   /** The request must have a valid arity. One that is otherwise malformed has no keys; its command refuses it. */
-  of(row: TableRow, request: Request): number {
+  of(row: CommandEntry, request: Request): number {
     const command = this.#commands[row.index]
     if (command.position > 0) return slotOfArgument(request, command.position)
     let slot = NO_KEYS

@@ -9,7 +9,7 @@ import type { RoutedSession, Routing } from '../../commands/table/cluster.js'
 import { ScriptFlag } from '../../commands/table/scripts.js'
 import type { Session } from '../../commands/table/server.js'
 import { Flag } from '../../commands/table/spec.js'
-import type { TableRow } from '../../commands/table/table.js'
+import type { CommandEntry } from '../../commands/table/table.js'
 import { LOADING } from '../../exec/admission.js'
 import type { Request } from '../../resp/request.js'
 import { isQueueKey } from '../../types/stream/prefix/ready-queue.js'
@@ -29,14 +29,14 @@ const RESCOPE_RETRY_MS = 100
 const SCRIPT_KEYS_AT = 3
 
 /** FLUSHALL and scripts can reach any slot without naming a key. Nodes send each other only admin commands. */
-function mayReachAnySlot({ flags, spec, runsCommands }: TableRow): boolean {
+function mayReachAnySlot({ flags, spec, runsCommands }: CommandEntry): boolean {
   return runsCommands || (spec.keys.length === 0 && (flags & (Flag.Write | Flag.Admin)) === Flag.Write)
 }
 
 export class Router implements Routing {
   readonly #parts: FrontendParts
   readonly #slots: RequestSlots
-  readonly #execRow: TableRow | undefined
+  readonly #execRow: CommandEntry | undefined
   /** By slot: 1 if it belongs to this node's shard. */
   #owned = new Uint8Array(SLOT_COUNT)
   #isPrimary = false
@@ -110,18 +110,18 @@ export class Router implements Routing {
     })
   }
 
-  holds(session: RoutedSession, row: TableRow, request: Request): boolean {
+  holds(session: RoutedSession, command: CommandEntry, request: Request): boolean {
     if (this.#holdCount === 0) return false
-    if (row !== this.#execRow) return this.#isHeldFor(row, this.#slots.of(row, request))
+    if (command !== this.#execRow) return this.#isHeldFor(command, this.#slots.of(command, request))
     const queued = session.multi?.commands ?? []
-    return queued.some(call => this.#isHeldFor(call.row, this.#slots.of(call.row, call.request)))
+    return queued.some(call => this.#isHeldFor(call.command, this.#slots.of(call.command, call.request)))
   }
 
-  refusal(session: RoutedSession, row: TableRow, request: Request): string | undefined {
-    const slot = row === this.#execRow ? this.#transactionSlot(session) : this.#slots.of(row, request)
+  refusal(session: RoutedSession, command: CommandEntry, request: Request): string | undefined {
+    const slot = command === this.#execRow ? this.#transactionSlot(session) : this.#slots.of(command, request)
     if (slot === NO_KEYS) return undefined
     if (slot < 0) return slot === SEVERAL_SLOTS ? CROSS_SLOT : replyErrors.noMemory
-    if (this.owns(slot) && (this.#isPrimary || this.#replicaServes(session, row, request))) return undefined
+    if (this.owns(slot) && (this.#isPrimary || this.#replicaServes(session, command, request))) return undefined
     return this.#redirection(session, slot)
   }
 
@@ -139,13 +139,14 @@ export class Router implements Routing {
     script.readsFromReplica = caller.readsFromReplica === true
   }
 
-  scriptRefusal(row: TableRow, request: Request): string | undefined {
+  scriptRefusal(command: CommandEntry, request: Request): string | undefined {
     const script = this.#script
-    const slot = this.#slots.of(row, request)
-    if (this.#holdCount > 0 && this.#isHeldFor(row, slot)) return SCRIPT_HELD
+    const slot = this.#slots.of(command, request)
+    if (this.#holdCount > 0 && this.#isHeldFor(command, slot)) return SCRIPT_HELD
     if (slot === NO_KEYS) return undefined
-    if (slot < 0) return `ERR Command '${row.name}' in script attempted to access keys that don't hash to the same slot`
-    if (!this.owns(slot) || !(this.#isPrimary || script.readsFromReplica || (row.flags & Flag.PubSub) !== 0)) {
+    if (slot < 0)
+      return `ERR Command '${command.name}' in script attempted to access keys that don't hash to the same slot`
+    if (!this.owns(slot) || !(this.#isPrimary || script.readsFromReplica || (command.flags & Flag.PubSub) !== 0)) {
       return this.#parts.node.topology.shardOfSlot(slot) === undefined ? SCRIPT_UNASSIGNED : SCRIPT_NOT_LOCAL
     }
     if (script.slot === NO_KEYS) script.slot = slot
@@ -158,23 +159,25 @@ export class Router implements Routing {
     return this.#isPrimary || slot < 0 || !error.startsWith('READONLY ') ? undefined : this.#redirection(caller, slot)
   }
 
-  #isHeldFor(row: TableRow, slot: number): boolean {
-    if (row.spec.servesOwnSlots === true) return this.isHandingOver
-    return slot === NO_KEYS ? mayReachAnySlot(row) : slot >= 0 && this.isHeld(slot)
+  #isHeldFor(command: CommandEntry, slot: number): boolean {
+    if (command.spec.servesOwnSlots === true) return this.isHandingOver
+    return slot === NO_KEYS ? mayReachAnySlot(command) : slot >= 0 && this.isHeld(slot)
   }
 
   #transactionSlot({ multi }: RoutedSession): number {
     let slot = NO_KEYS
     if (multi === undefined || multi.aborted) return slot
-    for (const { row, request } of multi.commands) slot = commonSlot(slot, this.#slots.of(row, request))
+    for (const { command, request } of multi.commands) slot = commonSlot(slot, this.#slots.of(command, request))
     return slot
   }
 
-  #replicaServes(session: RoutedSession, row: TableRow, request: Request): boolean {
-    if ((row.flags & Flag.PubSub) !== 0) return true
+  #replicaServes(session: RoutedSession, command: CommandEntry, request: Request): boolean {
+    if ((command.flags & Flag.PubSub) !== 0) return true
     if (session.readsFromReplica !== true) return false
-    if (row === this.#execRow) return (session.multi!.flags & Flag.Write) === 0
-    const flags = row.runsCommands ? this.#parts.executor.server.scripts.commandFlags(row, request) : row.flags
+    if (command === this.#execRow) return (session.multi!.flags & Flag.Write) === 0
+    const flags = command.runsCommands
+      ? this.#parts.executor.server.scripts.commandFlags(command, request)
+      : command.flags
     return (flags & Flag.Write) === 0
   }
 
@@ -218,10 +221,10 @@ export class Router implements Routing {
     const { executor, sessions } = this.#parts
     for (const session of sessions) {
       if (session.waiter === undefined) continue
-      const { row, request } = session.waiter.command
-      if (this.holds(session, row, request)) continue
-      const isIdle = row.spec.servesOwnSlots === true && !this.#isPrimary
-      const refusal = isIdle ? DEMOTED : this.refusal(session, row, request)
+      const { command, request } = session.waiter.command
+      if (this.holds(session, command, request)) continue
+      const isIdle = command.spec.servesOwnSlots === true && !this.#isPrimary
+      const refusal = isIdle ? DEMOTED : this.refusal(session, command, request)
       if (refusal !== undefined) executor.runner.waits.unblock(session, 'error', refusal)
     }
     for (const channel of executor.pubsub.names('shard')) {
@@ -232,7 +235,7 @@ export class Router implements Routing {
 
   #wakeDeferred(): void {
     const { runner, held } = this.#parts.executor
-    for (const key of this.#deferredKeys) runner.blocked.touch(0, key)
+    for (const key of this.#deferredKeys) runner.blocked.signalModified(0, key)
     this.#deferredKeys.clear()
     // Otherwise the end of the running or the next command serves them.
     if (runner.blocked.hasReady && !runner.running && !held) runner.background(() => undefined)

@@ -2,7 +2,7 @@
 // that would produce more while it cannot.
 
 import { Flag } from '../../commands/table/spec.js'
-import type { TableRow } from '../../commands/table/table.js'
+import type { CommandEntry } from '../../commands/table/table.js'
 import type { ClientSession, SealedOutput } from '../../exec/clients/session.js'
 import type { ReplyGate } from '../../exec/reply-gate.js'
 import type { Role } from './role.js'
@@ -21,8 +21,8 @@ export interface GateObserver {
   committed(): void
 }
 
-function usesData(row: TableRow): boolean {
-  return (row.flags & (Flag.Write | Flag.ReadOnly)) !== 0 || row.runsCommands
+function usesData(command: CommandEntry): boolean {
+  return (command.flags & (Flag.Write | Flag.ReadOnly)) !== 0 || command.runsCommands
 }
 
 /** Its output need not answer a command. Session 0 relays messages to other nodes. */
@@ -47,14 +47,14 @@ export class HeldReplies implements ReplyGate {
     return this.#batches.length === 0
   }
 
-  refusal(row: TableRow): string | undefined {
+  refusal(command: CommandEntry): string | undefined {
     const { role } = this
-    if (role.availability !== 'down' || !usesData(row)) return undefined
-    return (row.flags & Flag.Write) === 0 ? role.readRefusal : role.writeRefusal
+    if (role.availability !== 'down' || !usesData(command)) return undefined
+    return (command.flags & Flag.Write) === 0 ? role.readRefusal : role.writeRefusal
   }
 
-  admit(session: ClientSession, row: TableRow): boolean {
-    if (!usesData(row)) return true
+  admit(session: ClientSession, command: CommandEntry): boolean {
+    if (!usesData(command)) return true
     if (this.role.availability === 'waiting') return false
     session.showsData = true
     return true

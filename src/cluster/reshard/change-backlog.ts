@@ -3,7 +3,7 @@
 import { hashSlotOfBytes } from '../../base/hash-slot.js'
 import { NODE_LIMITS_COMMAND } from '../../commands/stream/node-limits.js'
 import { keysOf } from '../../commands/table/table.js'
-import type { TableRow } from '../../commands/table/table.js'
+import type { CommandEntry } from '../../commands/table/table.js'
 import { settingsEffect } from '../../replication/apply-state.js'
 import type { FeedTap } from '../../replication/change-feed.js'
 import type { ReplicationParts } from '../../replication/parts.js'
@@ -15,8 +15,12 @@ import { CHUNK_BYTES, FrameWriter } from './frames.js'
 const CHANGE_ALL_KEYS: ReadonlySet<string> = new Set(['flushall', 'flushdb', 'swapdb'])
 
 /** Which of the effect's keys are in `slots`. */
-export function keysInSlots(row: TableRow, effect: Request, slots: ReadonlySet<number>): 'none' | 'some' | 'all' {
-  const keys = keysOf(row.spec, effect) ?? []
+export function keysInSlots(
+  command: CommandEntry,
+  effect: Request,
+  slots: ReadonlySet<number>,
+): 'none' | 'some' | 'all' {
+  const keys = keysOf(command.spec, effect) ?? []
   let inside = 0
   for (const at of keys) if (slots.has(hashSlotOfBytes(effect.buffer, effect.starts[at], effect.lengths[at]))) inside++
   return inside === 0 ? 'none' : inside < keys.length ? 'some' : 'all'
@@ -80,14 +84,14 @@ export class ChangeBacklog implements FeedTap {
 
   effect(database: number, effect: Request, nowMs: number): void {
     if (effect.is(0, NODE_LIMITS_COMMAND)) return this.add(nowMs, effect)
-    const row = this.#parts.executor.table.lookup(effect)
-    if (row === undefined || database !== 0) return
-    const inside = keysInSlots(row, effect, this.#slots)
+    const command = this.#parts.executor.table.lookup(effect)
+    if (command === undefined || database !== 0) return
+    const inside = keysInSlots(command, effect, this.#slots)
     if (inside === 'all') {
       this.changes++
       this.add(nowMs, effect)
-    } else if (inside === 'some' || CHANGE_ALL_KEYS.has(row.name)) {
-      this.#onGap(new Error(`${row.name.toUpperCase()} changed moving slots together with others`))
+    } else if (inside === 'some' || CHANGE_ALL_KEYS.has(command.name)) {
+      this.#onGap(new Error(`${command.name.toUpperCase()} changed moving slots together with others`))
     }
   }
 

@@ -10,20 +10,20 @@ export const CHUNK_BYTES = 256 * 1024
 
 export class FrameWriter {
   bytes = 0
-  #pieces: Buffer[] = []
+  #chunks: Buffer[] = []
 
   /** `effect` must not change before take(). */
   add(nowMs: number, effect: Buffer): void {
     const header = Buffer.allocUnsafe(HEADER.BYTES)
     header.writeUInt32LE(effect.length, HEADER.LENGTH)
     header.writeUIntLE(nowMs, HEADER.NOW_MS, TIME_BYTES)
-    this.#pieces.push(header, effect)
+    this.#chunks.push(header, effect)
     this.bytes += HEADER.BYTES + effect.length
   }
 
   take(): Buffer {
-    const frames = Buffer.concat(this.#pieces, this.bytes)
-    this.#pieces = []
+    const frames = Buffer.concat(this.#chunks, this.bytes)
+    this.#chunks = []
     this.bytes = 0
     return frames
   }
@@ -54,14 +54,14 @@ export class FrameReader {
   #take(length: number): Buffer | undefined {
     if (length > this.#bytes) return undefined
     this.#bytes -= length
-    const pieces: Buffer[] = []
+    const chunks: Buffer[] = []
     for (let left = length; left > 0;) {
       const [chunk] = this.#chunks
-      pieces.push(chunk.subarray(0, left))
+      chunks.push(chunk.subarray(0, left))
       if (chunk.length > left) this.#chunks[0] = chunk.subarray(left)
       else this.#chunks.shift()
       left -= chunk.length
     }
-    return pieces.length === 1 ? pieces[0] : Buffer.concat(pieces)
+    return chunks.length === 1 ? chunks[0] : Buffer.concat(chunks)
   }
 }

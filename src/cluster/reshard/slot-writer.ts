@@ -40,7 +40,7 @@ export class SlotWriter {
     this.#applier = new Applier(parts, new ClientSession(0, NO_TRANSPORT, executor), signal)
     this.#applier.strict = true
     this.#db = executor.keyspace.database(0)
-    this.#generation = this.#db.slotNumber
+    this.#generation = this.#db.generationNumber
   }
 
   async deleteAll(): Promise<void> {
@@ -114,19 +114,19 @@ export class SlotWriter {
   #check(): void {
     const { executor } = this.#parts
     this.#signal.throwIfAborted()
-    if (executor.keyspace.database(0) !== this.#db || this.#db.slotNumber !== this.#generation) {
+    if (executor.keyspace.database(0) !== this.#db || this.#db.generationNumber !== this.#generation) {
       throw new Error('the data was flushed or reloaded')
     }
   }
 
   #admit(effect: Request): void {
     const { table, keyspace } = this.#parts.executor
-    const row = table.lookup(effect)
-    if (effect.is(0, NODE_LIMITS_COMMAND) || row?.name === 'function|load') return
-    if (row?.takes(effect.argc) !== true || keysInSlots(row, effect, this.#slots) !== 'all') {
+    const command = table.lookup(effect)
+    if (effect.is(0, NODE_LIMITS_COMMAND) || command?.name === 'function|load') return
+    if (command?.takes(effect.argc) !== true || keysInSlots(command, effect, this.#slots) !== 'all') {
       throw new Error('a command is not confined to the moving slots')
     }
-    const refusal = newKeyRefusal(keyspace, 0, row, effect)
+    const refusal = newKeyRefusal(keyspace, 0, command, effect)
     if (refusal !== undefined) throw new Error(refusal)
   }
 

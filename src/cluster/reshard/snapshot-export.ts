@@ -18,9 +18,9 @@ import type { Content } from '../../types/hashed/fields.js'
 import type { KeyValue } from '../../types/key-value.js'
 import { ListValue } from '../../types/list/list-value.js'
 import { SetValue } from '../../types/set/set-value.js'
-import { PrefixBook } from '../../types/stream/prefix/prefix-book.js'
+import { PrefixRegistry } from '../../types/stream/prefix/prefix-registry.js'
 import { PackedStream } from '../../types/stream/stream-api.js'
-import { PiecedString } from '../../types/string/pieced-string.js'
+import { ChunkedString } from '../../types/string/chunked-string.js'
 import type { StringValue } from '../../types/string/string-value.js'
 import { ZsetValue } from '../../types/zset/zset-value.js'
 import { batched, EFFECT_BYTES } from './effect-batches.js'
@@ -60,9 +60,9 @@ export function* exportSlots(
 function* exportKey(rows: Rows, key: StoredKey, settings: WriteSettings): Generator<Effect | undefined> {
   if (key.quarantined) throw new CorruptionError('it is quarantined')
   const { name } = key
-  const space = key.type === 'stream' ? PrefixBook.of(rows).spaces.get(0) : undefined
+  const space = key.type === 'stream' ? PrefixRegistry.of(rows).spaces.get(0) : undefined
   // One that is not adopted yet is adopted by a later effect, or by the target once it owns the slot.
-  const isAdopted = space !== undefined && !space.awaitsPass(name) && !space.strays.has(name)
+  const isAdopted = space !== undefined && !space.awaitsPass(name) && !space.unadopted.has(name)
   if (key.type === 'stream' && key.objectId !== PACKED) {
     yield* exportStream(rows, name, key.objectId)
     if (isAdopted && space.covers(name)) yield [APPLY_COMMAND, name]
@@ -84,11 +84,11 @@ export function exportValue(key: string, value: KeyValue, settings: WriteSetting
   if (value instanceof SetValue) return batched(['SADD', key], members(value))
   if (value instanceof ListValue) return batched(['RPUSH', key], elements(value))
   if (value instanceof ZsetValue) return exportZset(key, value, settings)
-  if (value instanceof PiecedString) return exportChunks(key, value)
+  if (value instanceof ChunkedString) return exportChunks(key, value)
   return [['SET', key, (value as StringValue).bytes()]]
 }
 
-function* exportChunks(key: string, string: PiecedString): Generator<Effect> {
+function* exportChunks(key: string, string: ChunkedString): Generator<Effect> {
   yield ['SET', key, '']
   for (let at = 0; at < string.length; at += EFFECT_BYTES) {
     yield ['APPEND', key, string.bytes(at, Math.min(at + EFFECT_BYTES, string.length))]

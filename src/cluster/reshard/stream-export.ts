@@ -26,7 +26,7 @@ import type { PolicyRecord } from '../../types/stream/policy/policy-record.js'
 import { loadSettings } from '../../types/stream/prefix/shared-settings.js'
 import { Producer } from '../../types/stream/producer.js'
 import type { GroupConsumer, PackedStream, StreamValue } from '../../types/stream/stream-api.js'
-import { decodeHead } from '../../types/stream/stream-head.js'
+import { decodeMetadata } from '../../types/stream/stream-metadata.js'
 import { batched } from './effect-batches.js'
 import type { Effect } from './effect-batches.js'
 
@@ -91,28 +91,28 @@ function consumerPart(group: string, { number, name, seenMs, activeMs }: GroupCo
 }
 
 function ownerOf(rows: Rows, objectId: number): TreeOwner {
-  return { rows, object: new StoreObject(objectId), touch: () => undefined }
+  return { rows, object: new StoreObject(objectId), markDirty: () => undefined }
 }
 
 function* streamParts(stream: TreeOwner): Generator<Effect> {
   const { rows, object } = stream
   const what = `stream ${object.id}`
-  const record = rows.read(Table.Heads, idKey(object.id))
+  const record = rows.read(Table.Metadata, idKey(object.id))
   if (record === undefined) throw new CorruptionError(`${what} is missing`)
-  const head = decodeHead(record, what)
+  const metadata = decodeMetadata(record, what)
   yield ['CREATE']
-  for (const entries of pageBodies(stream, wireCodec, head.entriesRoot)) yield ['ENTRIES', entries]
-  yield countersPart(head)
-  if (head.policy !== undefined) yield* policyParts(stream, undefined, head.policy)
-  for (const { key, value } of records(stream, 'group', head.groupCount)) {
+  for (const entries of pageBodies(stream, wireCodec, metadata.entriesRoot)) yield ['ENTRIES', entries]
+  yield countersPart(metadata)
+  if (metadata.policy !== undefined) yield* policyParts(stream, undefined, metadata.policy)
+  for (const { key, value } of records(stream, 'group', metadata.groupCount)) {
     yield* groupParts(ownerOf(rows, getU48(key, PART_PREFIX_BYTES)), decodeGroupRow(value, `a group of ${what}`))
   }
-  if (head.dropped !== undefined) {
-    const { ranges, ids } = DroppedReferences.decode(head.dropped, what).since(0)
+  if (metadata.dropped !== undefined) {
+    const { ranges, ids } = DroppedReferences.decode(metadata.dropped, what).since(0)
     for (const { first, last } of ranges) yield ['DROPPED', formatId(first), formatId(last)]
     for (const id of ids) yield ['DROPPED', formatId(id), formatId(id)]
   }
-  if (head.idempotence !== undefined) yield* idempotenceParts(stream, head.idempotence)
+  if (metadata.idempotence !== undefined) yield* idempotenceParts(stream, metadata.idempotence)
 }
 
 function* groupParts(group: TreeOwner, row: GroupRow): Generator<Effect> {
@@ -168,12 +168,12 @@ function* records(
 }
 
 function* pageBodies<K, P extends Page<K>>(
-  { rows, object, touch }: TreeOwner,
+  { rows, object, markDirty }: TreeOwner,
   codec: PageCodec<K, P>,
   root: Buffer | undefined,
 ): Generator<Buffer> {
   if (root === undefined || root.length === 0) return
-  const tree = new OrderedPages(rows, object, codec, touch, root)
+  const tree = new OrderedPages(rows, object, codec, markDirty, root)
   for (let node = tree.first(); node !== undefined; node = tree.next(node)) yield tree.page(node).encodeBody()
   tree.release()
 }

@@ -3,39 +3,40 @@
 import { categoriesOf, CATEGORIES } from '../table/command-info.js'
 import { Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
-import type { CommandTable, TableRow } from '../table/table.js'
+import type { CommandTable, CommandEntry } from '../table/table.js'
 
 export class AclCatalog {
   readonly #table: CommandTable
-  readonly #categories = new Map<string, TableRow[]>()
+  readonly #categories = new Map<string, CommandEntry[]>()
 
   constructor(table: CommandTable) {
     this.#table = table
     for (const category of CATEGORIES) this.#categories.set(category, [])
-    for (const row of table.rows) {
-      if ((row.flags & Flag.Internal) !== 0) continue
-      for (const category of categoriesOf(row.spec as CommandSpec<never>)) this.#categories.get(category)?.push(row)
+    for (const command of table.rows) {
+      if ((command.flags & Flag.Internal) !== 0) continue
+      for (const category of categoriesOf(command.spec as CommandSpec<never>))
+        this.#categories.get(category)?.push(command)
     }
   }
 
-  /** TableRow.index lies below it. */
+  /** CommandEntry.index lies below it. */
   get rowCount(): number {
     return this.#table.rows.length
   }
 
   /** The row of a full name in any case, 'config|get' for a subcommand. */
-  row(fullName: string): TableRow | undefined {
-    const row = this.#table.row(fullName)
-    return row === undefined || (row.flags & Flag.Internal) !== 0 ? undefined : row
+  row(fullName: string): CommandEntry | undefined {
+    const command = this.#table.row(fullName)
+    return command === undefined || (command.flags & Flag.Internal) !== 0 ? undefined : command
   }
 
   /** A row and those of its subcommands. */
-  family(row: TableRow): readonly TableRow[] {
-    return [row, ...(row.spec.subcommands ?? []).map(spec => this.#table.row(spec.name)!)]
+  family(command: CommandEntry): readonly CommandEntry[] {
+    return [command, ...(command.spec.subcommands ?? []).map(spec => this.#table.row(spec.name)!)]
   }
 
   /** The rows of a category, named in any case without '@'; undefined when there is no such category. */
-  category(name: string): readonly TableRow[] | undefined {
+  category(name: string): readonly CommandEntry[] | undefined {
     return this.#categories.get(name.toLowerCase())
   }
 }

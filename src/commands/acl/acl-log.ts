@@ -6,7 +6,7 @@ import { Denied } from './acl-selector.js'
 import type { Denial } from './acl-selector.js'
 import { clientLine } from '../connection/client-line.js'
 import type { Server, Session } from '../table/server.js'
-import type { TableRow } from '../table/table.js'
+import type { CommandEntry } from '../table/table.js'
 
 export type AclContext = 'toplevel' | 'multi' | 'lua'
 
@@ -24,7 +24,7 @@ export interface AclLogEntry {
 
 const SAME_WITHIN_MS = 60_000
 /** So many of the newest are looked through for the same denial. */
-const LOOKED_AT_MAX = 10
+const COMPARED_MAX = 10
 
 /** A denial and how often it came; `id` and `createdMs` are those of the first time. */
 export interface CountedDenial {
@@ -52,7 +52,7 @@ export class AclLog {
 
   add(entry: AclLogEntry): void {
     this.denials[entry.reason]++
-    const same = this.#entries.slice(0, LOOKED_AT_MAX).findIndex(each => isSame(each.entry, entry))
+    const same = this.#entries.slice(0, COMPARED_MAX).findIndex(each => isSame(each.entry, entry))
     const before = same < 0 ? undefined : this.#entries.splice(same, 1)[0]
     if (before === undefined) this.#entries.unshift({ entry, count: 1, id: this.#nextId++, createdMs: entry.atMs })
     else this.#entries.unshift({ ...before, entry, count: before.count + 1 })
@@ -91,13 +91,18 @@ export function logDenial(
   server: Server,
   session: Session,
   context: AclContext,
-  what: { readonly denial: Denial; readonly row: TableRow; readonly request: Request; readonly username: string },
+  what: {
+    readonly denial: Denial
+    readonly command: CommandEntry
+    readonly request: Request
+    readonly username: string
+  },
 ): void {
-  const { denial, row, request, username } = what
+  const { denial, command, request, username } = what
   server.users.log.add({
     reason: denial.reason === Denied.Key ? 'key' : denial.reason === Denied.Channel ? 'channel' : 'command',
     context,
-    object: denial.reason === Denied.Command ? row.name : request.text(denial.at),
+    object: denial.reason === Denied.Command ? command.name : request.text(denial.at),
     username,
     clientInfo: clientLine(server, session, 0),
     atMs: server.clock.nowMs(),

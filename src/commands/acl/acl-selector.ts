@@ -10,7 +10,7 @@ import type { Request } from '../../resp/request.js'
 import type { AclCatalog } from './acl-catalog.js'
 import { isForeignCategory, isForeignCommand } from '../table/foreign-commands.js'
 import type { KeyAccess } from '../table/key-access.js'
-import type { TableRow } from '../table/table.js'
+import type { CommandEntry } from '../table/table.js'
 import { Flag } from '../table/spec.js'
 import { quoteRule } from './acl-quoting.js'
 
@@ -58,9 +58,9 @@ export class AclSelector {
   allKeys = false
   allChannels: boolean
   readonly #catalog: AclCatalog
-  /** By TableRow.index: 1 where allowed. */
+  /** By CommandEntry.index: 1 where allowed. */
   readonly #allowed: Uint8Array
-  /** First arguments allowed of commands that are not allowed otherwise, in lower case, by TableRow.index. */
+  /** First arguments allowed of commands that are not allowed otherwise, in lower case, by CommandEntry.index. */
   readonly #firstArguments = new Map<number, Set<string>>()
   /** READ and WRITE bits by pattern. */
   #keys = new Map<string, number>()
@@ -143,14 +143,14 @@ export class AclSelector {
   }
 
   /** Why the request is denied; undefined when it is allowed. */
-  check(row: TableRow, request: Request, keys: () => readonly KeyAccess[]): Denial | undefined {
-    if (!this.allows(row, request)) return { reason: Denied.Command, at: 0 }
+  check(command: CommandEntry, request: Request, keys: () => readonly KeyAccess[]): Denial | undefined {
+    if (!this.allows(command, request)) return { reason: Denied.Command, at: 0 }
     if (!this.allKeys) {
       for (const key of keys()) {
         if (!this.#opensKey(request.text(key.at), key)) return { reason: Denied.Key, at: key.at }
       }
     }
-    const { channels } = row.spec
+    const { channels } = command.spec
     if (this.allChannels || channels === undefined) return undefined
     const last = channels.last < 0 ? request.argc + channels.last : channels.last
     for (let at = channels.first; at <= last; at++) {
@@ -160,11 +160,11 @@ export class AclSelector {
   }
 
   /** Whether the command itself is allowed, whatever its keys. */
-  allows(row: TableRow, request: Request): boolean {
-    if (this.allCommands || (row.flags & Flag.NoAuth) !== 0 || this.#allowed[row.index] === 1) return true
-    const words = this.#firstArguments.get(row.index)
-    if (words === undefined || request.argc <= row.argsAt) return false
-    const first = lowerAscii(request.text(row.argsAt))
+  allows(command: CommandEntry, request: Request): boolean {
+    if (this.allCommands || (command.flags & Flag.NoAuth) !== 0 || this.#allowed[command.index] === 1) return true
+    const words = this.#firstArguments.get(command.index)
+    if (words === undefined || request.argc <= command.argsAt) return false
+    const first = lowerAscii(request.text(command.argsAt))
     return words.has(first)
   }
 
@@ -275,29 +275,29 @@ export class AclSelector {
 
   #allow(name: string): void {
     const bar = name.lastIndexOf('|')
-    const row = this.#catalog.row(bar < 0 ? name : name.slice(0, bar))
-    if (row === undefined) throw new AclFault(aclFaults.unknown)
-    if (bar < 0) return this.#setRows(row.name, this.#catalog.family(row), true)
+    const command = this.#catalog.row(bar < 0 ? name : name.slice(0, bar))
+    if (command === undefined) throw new AclFault(aclFaults.unknown)
+    if (bar < 0) return this.#setRows(command.name, this.#catalog.family(command), true)
     const sub = name.slice(bar + 1)
-    if (row.argsAt > 1) throw new AclFault(aclFaults.subcommand)
+    if (command.argsAt > 1) throw new AclFault(aclFaults.subcommand)
     if (sub === '') throw new AclFault(aclFaults.syntax)
-    if (row.children !== undefined) {
+    if (command.children !== undefined) {
       const child = this.#catalog.row(name)
       if (child === undefined) throw new AclFault(aclFaults.unknown)
       return this.#setRows(child.name, [child], true)
     }
-    const words = this.#firstArguments.get(row.index) ?? new Set<string>()
-    this.#firstArguments.set(row.index, words.add(lowerAscii(sub)))
-    this.#note(`${row.name}|${lowerAscii(sub)}`, true)
+    const words = this.#firstArguments.get(command.index) ?? new Set<string>()
+    this.#firstArguments.set(command.index, words.add(lowerAscii(sub)))
+    this.#note(`${command.name}|${lowerAscii(sub)}`, true)
   }
 
   #deny(name: string): void {
-    const row = this.#catalog.row(name)
-    if (row === undefined) throw new AclFault(aclFaults.unknown)
-    this.#setRows(row.name, this.#catalog.family(row), false)
+    const command = this.#catalog.row(name)
+    if (command === undefined) throw new AclFault(aclFaults.unknown)
+    this.#setRows(command.name, this.#catalog.family(command), false)
   }
 
-  #setRows(about: string, rows: readonly TableRow[], allow: boolean): void {
+  #setRows(about: string, rows: readonly CommandEntry[], allow: boolean): void {
     for (const { index } of rows) {
       this.#firstArguments.delete(index)
       this.#allowed[index] = allow ? 1 : 0

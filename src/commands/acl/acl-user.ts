@@ -9,7 +9,7 @@ import { AclFault, AclSelector, aclFaults, Denied } from './acl-selector.js'
 import type { Denial } from './acl-selector.js'
 import { keyAccesses } from '../table/key-access.js'
 import type { KeyAccess } from '../table/key-access.js'
-import type { TableRow } from '../table/table.js'
+import type { CommandEntry } from '../table/table.js'
 import { unquoteRule } from './acl-quoting.js'
 
 const HASH = /^[0-9a-f]{64}$/
@@ -65,12 +65,12 @@ export class AclUser {
   }
 
   /** Why the request is denied; undefined when it is allowed. Of several selectors the one that goes furthest tells. */
-  check(row: TableRow, request: Request, accesses?: readonly KeyAccess[]): Denial | undefined {
+  check(command: CommandEntry, request: Request, accesses?: readonly KeyAccess[]): Denial | undefined {
     if (this.unrestricted) return undefined
-    const keys = () => (accesses ??= keyAccesses(row.spec, request))
+    const keys = () => (accesses ??= keyAccesses(command.spec, request))
     let worst: Denial = { reason: Denied.Command, at: 0 }
     for (const selector of this.#selectors) {
-      const denial = selector.check(row, request, keys)
+      const denial = selector.check(command, request, keys)
       if (denial === undefined) return undefined
       if (denial.reason > worst.reason || (denial.reason === worst.reason && denial.at > worst.at)) worst = denial
     }
@@ -78,9 +78,11 @@ export class AclUser {
   }
 
   /** Whether it may run the command and, besides, read every key: for what reads keys that it does not name. */
-  readsEveryKeyWith(row: TableRow, request: Request): boolean {
-    const keys = () => keyAccesses(row.spec, request)
-    return this.#selectors.some(selector => selector.readsEveryKey && selector.check(row, request, keys) === undefined)
+  readsEveryKeyWith(command: CommandEntry, request: Request): boolean {
+    const keys = () => keyAccesses(command.spec, request)
+    return this.#selectors.some(
+      selector => selector.readsEveryKey && selector.check(command, request, keys) === undefined,
+    )
   }
 
   opensChannel(name: string, pattern: boolean): boolean {

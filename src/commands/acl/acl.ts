@@ -178,7 +178,7 @@ function listCategories({ reply, server }: CommandContext, category: string | un
   const rows = server.users.catalog.category(category)
   if (rows === undefined) throw new ReplyError(quoting`ERR Unknown category '${category.slice(0, 128)}'`)
   reply.array(rows.length)
-  for (const row of rows) reply.latin1(row.name)
+  for (const command of rows) reply.latin1(command.name)
 }
 
 function dryRun({ reply, server, request }: CommandContext): void {
@@ -186,15 +186,15 @@ function dryRun({ reply, server, request }: CommandContext): void {
   const user = server.users.get(name)
   if (user === undefined) throw new ReplyError(quoting`ERR User '${name}' not found`)
   const inner = innerRequest(request, 3, server.table.renames)
-  const row = server.table.lookup(inner)
-  if (row === undefined || (row.flags & Flag.Internal) !== 0) {
+  const command = server.table.lookup(inner)
+  if (command === undefined || (command.flags & Flag.Internal) !== 0) {
     throw new ReplyError(quoting`ERR Command '${inner.text(0)}' not found`)
   }
-  if (!row.takes(inner.argc)) throw new ReplyError(replyErrors.wrongArity(row.name))
-  const denial = user.check(row, inner)
+  if (!command.takes(inner.argc)) throw new ReplyError(replyErrors.wrongArity(command.name))
+  const denial = user.check(command, inner)
   if (denial === undefined) reply.ok()
   else if (denial.reason === Denied.Command) {
-    reply.latin1(`User ${user.name} has no permissions to run the '${row.name}' command`)
+    reply.latin1(`User ${user.name} has no permissions to run the '${command.name}' command`)
   } else {
     reply.latin1(refusedArgument(user.name, inner, denial.at, denial.reason === Denied.Key ? 'key' : 'channel'))
   }

@@ -45,6 +45,6 @@ function requireAccess(ctx: CommandContext, command: string, key: string, access
   const denial = session.account.check(row, request, [accessOf(access, isPrefix)])
   if (denial === undefined) return
   const context = session.isScript === true ? 'lua' : 'toplevel'
-  logDenial(server, session, context, { denial, row, request, username: session.account.name })
+  logDenial(server, session, context, { denial, command: row, request, username: session.account.name })
   throw new ReplyError(`NOPERM ${describeDenial(denial, row, session.account.name)}`)
 }

@@ -4,7 +4,7 @@
 import { replyBeforeChange } from '../../resp/reply.js'
 import type { HashValue } from '../../types/hash/hash-value.js'
 import { settleRemoval } from '../shared/fields-store.js'
-import { attempt, granted } from '../stream/stream-arguments.js'
+import { tryParse, unwrap } from '../stream/stream-arguments.js'
 import { replyContent } from '../string/string-store.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
@@ -65,7 +65,7 @@ function expireFields(
   for (const field of fields) hash.setExpiry(field, atMs)
   ctx.db.noteFieldExpiry(ctx.db.peek(key)!, atMs)
   ctx.effect('HPEXPIREAT', key, atMs, 'FIELDS', fields.length, fields)
-  ctx.touched(key)
+  ctx.signalModified(key)
   ctx.notify('h', 'hexpire', key, ctx.db, fields)
 }
 
@@ -76,11 +76,11 @@ const hgetdel = defineCommand({
   flags: Flag.Write | Flag.Fast,
   keys: keysAt(['RW', 'access', 'delete'], 1),
   summary: 'Returns the values of fields of a hash and deletes the fields.',
-  parse: (args: Args) => ({ key: args.key(), fields: attempt(args, parseFields) }),
+  parse: (args: Args) => ({ key: args.key(), fields: tryParse(args, parseFields) }),
   run(ctx, { key, fields }) {
     const hash = hashToWrite(ctx, key)
-    hash?.readMembers(granted(fields))
-    const found = replyValues(ctx, hash, granted(fields), true)
+    hash?.readMembers(unwrap(fields))
+    const found = replyValues(ctx, hash, unwrap(fields), true)
     if (hash !== undefined && found.length > 0) removeFields(ctx, key, hash, found)
   },
 })
@@ -92,10 +92,10 @@ const hgetex = defineCommand({
   flags: Flag.Write | Flag.Fast,
   keys: keysAt(['RW', 'access', 'update'], 1),
   summary: 'Returns the values of fields of a hash and sets or removes their expiry.',
-  parse: (args: Args) => ({ key: args.key(), options: attempt(args, a => parseAccess(a, 'hgetex')) }),
+  parse: (args: Args) => ({ key: args.key(), options: tryParse(args, a => parseAccess(a, 'hgetex')) }),
   run(ctx, { key, options }) {
     const hash = hashToWrite(ctx, key)
-    const { fields, expiry } = granted(options)
+    const { fields, expiry } = unwrap(options)
     const atMs = typeof expiry === 'object' ? fieldExpiryMs(expiry, ctx.nowMs, 'hgetex') : undefined
     if (expiry !== undefined) hash?.readForExpiry(fields, atMs)
     const found = replyValues(ctx, hash, fields, atMs !== undefined && isPast(ctx, atMs))
@@ -104,7 +104,7 @@ const hgetex = defineCommand({
     const persisted = found.filter(field => hash.persist(field))
     if (persisted.length === 0) return
     ctx.effect('HPERSIST', key, 'FIELDS', persisted.length, persisted)
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('h', 'hpersist', key, ctx.db, persisted)
   },
 })
@@ -137,7 +137,7 @@ const hsetex = defineCommand({
     }
     ctx.effect(effect)
     for (const field of expiring) ctx.effect('HPEXPIREAT', key, hash.expiryOf(field), 'FIELDS', 1, field)
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('h', 'hset', key, ctx.db, fields)
     if (atMs !== undefined) expireFields(ctx, key, hash, fields, atMs)
     ctx.reply.integer(1)

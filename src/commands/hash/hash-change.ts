@@ -52,7 +52,7 @@ function setFields(ctx: CommandContext, { key, fields, values }: SetOptions): nu
   let added = 0
   for (let i = 0; i < fields.length; i++) if (hash.set(fields[i], values[i], limits)) added++
   ctx.changed(fields.length)
-  ctx.touched(key)
+  ctx.signalModified(key)
   ctx.notify('h', 'hset', key, ctx.db, fields)
   return added
 }
@@ -106,7 +106,7 @@ const hsetnx = defineCommand({
     const hash = found ?? createHash(ctx, key)
     hash.set(field, value, listpackLimits(ctx))
     ctx.changed()
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('h', 'hset', key, ctx.db, [field])
     ctx.reply.integer(1)
   },
@@ -163,7 +163,7 @@ const hincrby = defineCommand({
     const hash = found ?? createHash(ctx, key)
     hash.set(field, counterText(sum), listpackLimits(ctx), true)
     ctx.changed()
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('h', 'hincrby', key, ctx.db, [field])
     ctx.reply.integer(sum)
   },
@@ -200,7 +200,7 @@ const hincrbyfloat = defineCommand({
     ctx.effect('HSET', key, field, text)
     const expireAtMs = hash.expiryOf(field)
     if (expireAtMs !== 0) ctx.effect('HPEXPIREAT', key, expireAtMs, 'FIELDS', 1, field)
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('h', 'hincrbyfloat', key, ctx.db, [field])
     ctx.reply.latin1(text)
   },

@@ -11,7 +11,7 @@ import type { Condition, ExpireOptions } from './hash-field-options.js'
 import { hashAt, hashToWrite } from './hash-store.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
-import { attempt, granted } from '../stream/stream-arguments.js'
+import { tryParse, unwrap } from '../stream/stream-arguments.js'
 
 /** What a field is answered with. */
 const NO_FIELD = -2
@@ -53,7 +53,7 @@ function runExpire(ctx: CommandContext, key: string, hash: HashValue, options: E
   if (set.length > 0) ctx.effect('HPEXPIREAT', key, atMs, 'FIELDS', set.length, set)
   if (removed.length > 0) ctx.effect('HDEL', key, removed)
   if (set.length + removed.length === 0) return
-  ctx.touched(key)
+  ctx.signalModified(key)
   if (removed.length > 0) ctx.notify('h', 'hdel', key, ctx.db, removed)
   else ctx.notify('h', 'hexpire', key, ctx.db, set)
   if (hash.count > 0) {
@@ -95,11 +95,11 @@ function expireCommand(name: string, unit: 's' | 'ms', absolute: boolean, summar
     complexity: 'O(log N) for each field',
     parse: (args: Args): FieldsOf<ExpireOptions> => ({
       key: args.key(),
-      rest: attempt(args, a => parseExpire(a, name, unit, absolute)),
+      rest: tryParse(args, a => parseExpire(a, name, unit, absolute)),
     }),
     run(ctx, { key, rest }) {
       const hash = hashToWrite(ctx, key)
-      const options = granted(rest)
+      const options = unwrap(rest)
       const atMs = fieldExpiryMs(options.time, ctx.nowMs, name)
       if (hash === undefined) answerAll(ctx, options.fields, NO_FIELD)
       else runExpire(ctx, key, hash, options, atMs)
@@ -123,11 +123,11 @@ function ttlCommand(name: string, summary: string, read: Reading): CommandSpec<n
     ...(name.endsWith('ttl') ? { tips: ['nondeterministic_output'] } : {}),
     parse: (args: Args): FieldsOf<string[]> => ({
       key: args.key(),
-      rest: attempt(args, parseFields),
+      rest: tryParse(args, parseFields),
     }),
     run(ctx, { key, rest }) {
       const hash = hashAt(ctx, key)
-      const fields = granted(rest)
+      const fields = unwrap(rest)
       if (hash === undefined) return answerAll(ctx, fields, NO_FIELD)
       ctx.reply.array(fields.length)
       for (const field of fields) {
@@ -151,11 +151,11 @@ const hpersist = defineCommand({
   complexity: 'O(log N) for each field',
   parse: (args: Args): FieldsOf<string[]> => ({
     key: args.key(),
-    rest: attempt(args, parseFields),
+    rest: tryParse(args, parseFields),
   }),
   run(ctx, { key, rest }) {
     const hash = hashToWrite(ctx, key)
-    const fields = granted(rest)
+    const fields = unwrap(rest)
     if (hash === undefined) return answerAll(ctx, fields, NO_FIELD)
     const persisted: string[] = []
     hash.readMembers(fields)
@@ -170,7 +170,7 @@ const hpersist = defineCommand({
     }
     if (persisted.length === 0) return
     ctx.changed(persisted.length)
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('h', 'hpersist', key, ctx.db, persisted)
   },
 })

@@ -22,7 +22,7 @@ function flush(ctx: CommandContext, databases: Iterable<Database>): void {
     const count = db.flush()
     if (count === 0) continue
     removed += count
-    ctx.touchedAll(db)
+    ctx.signalAllModified(db)
   }
   if (removed > 0) ctx.keyspace.dropPackedTimers()
   ctx.flushed()
@@ -87,8 +87,8 @@ const swapdb = defineCommand({
     ctx.keyspace.swap(a, b)
     ctx.changed()
     if (a !== b) {
-      ctx.touchedAll(ctx.keyspace.database(a))
-      ctx.touchedAll(ctx.keyspace.database(b))
+      ctx.signalAllModified(ctx.keyspace.database(a))
+      ctx.signalAllModified(ctx.keyspace.database(b))
     }
     ctx.reply.ok()
   },

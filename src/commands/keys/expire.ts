@@ -51,12 +51,12 @@ function runExpire(ctx: CommandContext, name: string, options: ExpireOptions): v
   if (atMs <= ctx.nowMs && !ctx.replaying) {
     ctx.db.remove(key)
     ctx.effect('DEL', key)
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('g', 'del', key)
   } else {
     ctx.db.setExpiry(entry, atMs)
     ctx.effect('PEXPIREAT', key, wholeMs(atMs))
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('g', 'expire', key)
   }
   ctx.reply.integer(1)
@@ -135,7 +135,7 @@ const persist = defineCommand({
     if (entry === undefined || entry.expireAtMs === 0) return ctx.reply.integer(0)
     ctx.db.setExpiry(entry, 0)
     ctx.changed()
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('g', 'persist', key)
     ctx.reply.integer(1)
   },

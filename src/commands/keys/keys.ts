@@ -1,7 +1,7 @@
 // DEL, UNLINK, EXISTS, TYPE, TOUCH, DBSIZE, RANDOMKEY: what asks for keys, or removes them, whatever they hold.
 
 import { randomInt } from 'node:crypto'
-import { unlessDamaged } from '../../base/errors.js'
+import { unlessCorrupt } from '../../base/errors.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import type { Request } from '../../resp/request.js'
 import type { Args } from '../table/args.js'
@@ -18,9 +18,9 @@ export function parseKeys(args: Args): string[] {
 
 /** Before a DEL or UNLINK. @throws PageMiss */
 export function preloadRemovals(db: Database, { buffer, starts, lengths, argc }: Request): void {
-  if (!db.slot.rows.misses.armed) return
-  db.slot.rows.misses.gather(argc - 1, i => {
-    if (!db.slot.mayBeCold(buffer, starts[i + 1], lengths[i + 1])) return
+  if (!db.generation.rows.misses.armed) return
+  db.generation.rows.misses.gather(argc - 1, i => {
+    if (!db.generation.mayBeCold(buffer, starts[i + 1], lengths[i + 1])) return
     db.preloadRemoval(db.held(db.nameOf(buffer, starts[i + 1], lengths[i + 1]))!)
   })
 }
@@ -32,9 +32,9 @@ function removeKeys(ctx: CommandContext, args: Args): void {
   while (args.remaining > 0) {
     const key = args.existingKey()
     // The look-up first: a key that has expired goes as an expired one and is not counted. A corrupt one can go too.
-    if (key === undefined || !unlessDamaged(() => ctx.db.peek(key) !== undefined, true)) continue
+    if (key === undefined || !unlessCorrupt(() => ctx.db.peek(key) !== undefined, true)) continue
     ctx.db.remove(key)
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('g', 'del', key)
     removed++
   }

@@ -170,7 +170,7 @@ function leave(ctx: CommandContext, moved: readonly Leaving[]): void {
   if (moved.length === 0) return
   for (const { key } of moved) {
     ctx.db.remove(key)
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('g', 'del', key)
   }
   ctx.effect(

@@ -113,7 +113,7 @@ export const restore = defineCommand({
       value.drop()
       if (!removed) return
       ctx.effect('DEL', key)
-      ctx.touched(key)
+      ctx.signalModified(key)
       ctx.notify('g', 'del', key)
       return
     }
@@ -124,7 +124,7 @@ export const restore = defineCommand({
     else if (frequency !== undefined) frequencies.set(entry, frequency, ctx.nowMs)
     if (absolute) ctx.changed()
     else ctx.effect('RESTORE', key, wholeMs(expireAtMs), payload, ...(replace ? ['REPLACE'] : []), 'ABSTTL')
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('g', 'restore', key)
     notifyOverwrite(ctx, key, before, entry.type)
   },

@@ -212,7 +212,7 @@ function store(ctx: CommandContext, key: string, values: readonly string[]): voi
     if (!existed) return
     ctx.db.remove(key)
     ctx.effect('DEL', key)
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('g', 'del', key)
     return
   }
@@ -224,7 +224,7 @@ function store(ctx: CommandContext, key: string, values: readonly string[]): voi
   for (let at = 0; at < values.length; at += EFFECT_ELEMENTS_MAX) {
     ctx.effect('RPUSH', key, values.slice(at, at + EFFECT_ELEMENTS_MAX))
   }
-  ctx.touched(key)
+  ctx.signalModified(key)
   notifyOverwrite(ctx, key, before, 'list')
   ctx.notify('l', 'sortstore', key)
 }

@@ -15,7 +15,7 @@ import { listIfAny, listToWrite } from './list-store.js'
 import type { End } from './list-store.js'
 import { defineCommand, Flag } from '../table/spec.js'
 import type { CommandSpec, KeySpec } from '../table/spec.js'
-import { attempt, granted } from '../stream/stream-arguments.js'
+import { tryParse, unwrap } from '../stream/stream-arguments.js'
 
 abstract class ListWait implements Wait {
   readonly kind = 'list'
@@ -137,10 +137,10 @@ const blmpop = defineCommand({
   complexity: 'O(K + N) for K keys and N elements taken',
   parse(args: Args) {
     // Redis complains about the time last.
-    const timeoutMs = attempt(args, takeTimeout)
+    const timeoutMs = tryParse(args, takeTimeout)
     args.at = 2
     const options = takeManyPop(args)
-    return { options, timeoutMs: granted(timeoutMs) }
+    return { options, timeoutMs: unwrap(timeoutMs) }
   },
   run(ctx, { options, timeoutMs }) {
     if (popFirstOf(ctx, options)) return

@@ -6,7 +6,7 @@ import { absolute, listToWrite, removeElements, settleRemoval } from './list-sto
 import { takeIndex } from './list-read.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
-import { attempt, granted } from '../stream/stream-arguments.js'
+import { tryParse, unwrap } from '../stream/stream-arguments.js'
 
 const lset = defineCommand({
   name: 'lset',
@@ -19,15 +19,15 @@ const lset = defineCommand({
   summary: 'Replaces the element at an index of a list.',
   complexity: 'O(log N)',
   // Redis looks at the key before it complains about the index.
-  parse: (args: Args) => ({ key: args.key(), index: attempt(args, takeIndex) }),
+  parse: (args: Args) => ({ key: args.key(), index: tryParse(args, takeIndex) }),
   run(ctx, { key, index }) {
     const list = listToWrite(ctx, key)
     if (list === undefined) throw new ReplyError(replyErrors.noSuchKey)
-    const at = absolute(granted(index), list.count)
+    const at = absolute(unwrap(index), list.count)
     if (at < 0 || at >= list.count) throw new ReplyError(replyErrors.outOfRange)
     list.replace(at, ctx.request.bytes(LSET_VALUE))
     ctx.changed()
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('l', 'lset', key)
     ctx.reply.ok()
   },
@@ -115,7 +115,7 @@ const linsert = defineCommand({
     if (index === -1) return ctx.reply.integer(-1)
     list.insert(after ? index + 1 : index, ctx.request.bytes(LINSERT_VALUE))
     ctx.changed()
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('l', 'linsert', key)
     ctx.reply.integer(list.count)
   },

@@ -31,11 +31,11 @@ export function takeTailToHead(args: Args): Move {
 export function moveOne(ctx: CommandContext, move: Move, source: ListValue, target: ListValue | undefined): void {
   const { from, to, fromEnd, toEnd } = move
   const value = source.at(fromEnd === 'left' ? 0 : source.count - 1)
-  // First, since it may meet damaged data: the element must not be gone then.
+  // First, since it may meet corrupt data: the element must not be gone then.
   push(target ?? createList(ctx, to), toEnd, value)
   const at = fromEnd === 'left' ? 0 : source.count - 1
   source.removeRange(at, at + 1)
-  ctx.touched(to)
+  ctx.signalModified(to)
   ctx.notify('l', toEnd === 'left' ? 'lpush' : 'rpush', to)
   settleRemoval(ctx, from, source, popEvent(fromEnd))
   ctx.reply.bulk(value)

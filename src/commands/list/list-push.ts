@@ -24,7 +24,7 @@ function runPush(ctx: CommandContext, { key, from }: PushOptions, end: End, crea
   const { request } = ctx
   for (let i = from; i < request.argc; i++) push(list, end, request.bytes(i))
   ctx.changed(request.argc - from)
-  ctx.touched(key)
+  ctx.signalModified(key)
   ctx.notify('l', end === 'left' ? 'lpush' : 'rpush', key)
   ctx.reply.integer(list.count)
 }

@@ -9,7 +9,7 @@ import { writeRange } from './list-pop.js'
 import { LONG_REPLY_BYTES, ReadReply } from '../shared/long-reply.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
-import { attempt, granted } from '../stream/stream-arguments.js'
+import { tryParse, unwrap } from '../stream/stream-arguments.js'
 
 const llen = defineCommand({
   name: 'llen',
@@ -36,11 +36,11 @@ const lindex = defineCommand({
   summary: 'The element at an index of a list; negative ones count from the tail.',
   complexity: 'O(log N)',
   // Redis looks at the key before it complains about the index.
-  parse: (args: Args) => ({ key: args.key(), index: attempt(args, takeIndex) }),
+  parse: (args: Args) => ({ key: args.key(), index: tryParse(args, takeIndex) }),
   run(ctx, { key, index }) {
     const list = listAt(ctx, key)
     if (list === undefined) return ctx.reply.nullBulk()
-    const at = absolute(granted(index), list.count)
+    const at = absolute(unwrap(index), list.count)
     if (at < 0 || at >= list.count) ctx.reply.nullBulk()
     else ctx.reply.bulk(list.at(at))
   },
@@ -140,10 +140,10 @@ function positionsIn(list: ListValue, { value, skip, backwards, count, lengthMax
   let toSkip = skip
   const budget = new WorkingMemory()
   list.visit(from, to, backwards, (page, first, end) => {
-    const pieces = end - first
-    if (backwards) before -= pieces
-    for (let k = 0; k < pieces && found.length < wanted; k++) {
-      const i = backwards ? pieces - 1 - k : k
+    const chunks = end - first
+    if (backwards) before -= chunks
+    for (let k = 0; k < chunks && found.length < wanted; k++) {
+      const i = backwards ? chunks - 1 - k : k
       if (!page.is(first + i, value)) continue
       if (toSkip > 0) toSkip--
       else {
@@ -151,7 +151,7 @@ function positionsIn(list: ListValue, { value, skip, backwards, count, lengthMax
         found.push(before + i)
       }
     }
-    if (!backwards) before += pieces
+    if (!backwards) before += chunks
     return found.length >= wanted
   })
   return found

@@ -56,7 +56,7 @@ export function removeElements(
 ): void {
   const all = to - from === list.count
   if (!all) list.removeRange(from, to)
-  ctx.touched(key)
+  ctx.signalModified(key)
   ctx.notify('l', event, key)
   if (!all) return
   ctx.db.remove(key)
@@ -65,7 +65,7 @@ export function removeElements(
 
 /** After elements of a list went: an empty one goes with its key. @param event of the removal */
 export function settleRemoval(ctx: CommandContext, key: string, list: ListValue, event: string): void {
-  ctx.touched(key)
+  ctx.signalModified(key)
   ctx.notify('l', event, key)
   if (list.count > 0) return
   ctx.db.remove(key)

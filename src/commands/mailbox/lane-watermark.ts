@@ -21,14 +21,14 @@ export interface LaneWatermark {
 export function laneWatermark(ctx: CommandContext, key: string, lane: number): LaneWatermark {
   const hash = hashAt(ctx, key)
   if (hash === undefined) throw new ReplyError('MBXNOTOPEN the shard has no watermarks yet')
-  if (hash.count !== 3) throw damaged(`the hash has ${hash.count} fields, not 3`)
+  if (hash.count !== 3) throw corrupt(`the hash has ${hash.count} fields, not 3`)
   const layout = textOf(hash, 'wm_layout')
   const epoch = textOf(hash, 'wm_epoch') ?? ''
   const blob = textOf(hash, 'wm_blob') ?? ''
-  if (layout !== 'packed-v2' && layout !== 'packed-v1') throw damaged('wm_layout is unknown')
-  if (!EPOCH.test(epoch) || Number(epoch) > 0xffff) throw damaged('wm_epoch is no epoch')
+  if (layout !== 'packed-v2' && layout !== 'packed-v1') throw corrupt('wm_layout is unknown')
+  if (!EPOCH.test(epoch) || Number(epoch) > 0xffff) throw corrupt('wm_epoch is no epoch')
   if (layout === 'packed-v2' && blob.length === LANE.BYTES) return { epoch: Number(epoch), offset: offsetAt(blob, 0) }
-  if (blob.length !== LANES * LANE.BYTES) throw damaged(`wm_blob of ${layout} has another length`)
+  if (blob.length !== LANES * LANE.BYTES) throw corrupt(`wm_blob of ${layout} has another length`)
   const offsets = Array.from({ length: LANES }, (_, i) => offsetAt(blob, i * LANE.BYTES))
   return { epoch: Number(epoch), offset: offsets[lane] }
 }
@@ -39,9 +39,9 @@ function offsetAt(blob: string, at: number): number {
   const isSound = offset === numberAt(blob, at + LANE.RECOMPUTED) && offset >= numberAt(blob, at + LANE.FLOOR)
   if (isSound && presence === 1) return offset
   if (isSound && presence === 0 && offset === 0) return NO_OFFSET
-  throw damaged(`the record of lane ${at / LANE.BYTES} is damaged`)
+  throw corrupt(`the record of lane ${at / LANE.BYTES} is damaged`)
 }
 
-function damaged(reason: string): ReplyError {
+function corrupt(reason: string): ReplyError {
   return new ReplyError(`MBXWATERMARK ${reason}`)
 }

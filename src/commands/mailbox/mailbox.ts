@@ -99,8 +99,8 @@ export class Mailbox {
     const { stateKey, streamKey } = this.place
     state.entries = stream?.length ?? 0
     state.writeTo(this.#hash ?? createHash(ctx, stateKey), listpackLimits(ctx))
-    ctx.touched(stateKey)
-    ctx.touched(streamKey)
+    ctx.signalModified(stateKey)
+    ctx.signalModified(streamKey)
     if (stream === undefined || state.days.length === 0) return
     let lastS = 0
     for (const { expiresAtS } of state.days) lastS = Math.max(lastS, expiresAtS)
@@ -117,5 +117,5 @@ function requireTwoKeys({ stateKey, streamKey }: Place): void {
 
 /** Fetches both keys at once if they are cold. @throws PageMiss */
 export function preloadMailbox(db: Database, { stateKey, streamKey }: Place): void {
-  db.slot.rows.misses.gather(2, i => db.held(i === 0 ? stateKey : streamKey)?.value.preload?.())
+  db.generation.rows.misses.gather(2, i => db.held(i === 0 ? stateKey : streamKey)?.value.preload?.())
 }

@@ -49,11 +49,11 @@ interface Inner {
 /** The command that follows COMMAND GETKEYS, as a request of its own. */
 function innerCommand(ctx: CommandContext): Inner {
   const request = innerRequest(ctx.request, 2, ctx.server.table.renames)
-  const row = ctx.server.table.lookup(request)
-  if (row === undefined || row.flags & Flag.Internal) throw new ReplyError('ERR Invalid command specified')
-  const spec = row.spec as unknown as CommandSpec<never>
+  const command = ctx.server.table.lookup(request)
+  if (command === undefined || command.flags & Flag.Internal) throw new ReplyError('ERR Invalid command specified')
+  const spec = command.spec as unknown as CommandSpec<never>
   if (spec.keys.length === 0) throw new ReplyError('ERR The command has no key arguments')
-  if (!row.takes(request.argc)) throw new ReplyError('ERR Invalid number of arguments specified for command')
+  if (!command.takes(request.argc)) throw new ReplyError('ERR Invalid number of arguments specified for command')
   return { spec, request }
 }
 

@@ -181,7 +181,7 @@ function populate(ctx: CommandContext, [count, prefix = 'key', size]: readonly s
     const text = `value:${i}`
     const content = bytes === undefined ? text : text.slice(0, bytes).padEnd(bytes, '\0')
     ctx.db.put(key, createString(ctx.keyspace.rows, content))
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.effect('SET', key, content)
   }
   ctx.reply.ok()

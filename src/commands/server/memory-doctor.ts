@@ -27,7 +27,7 @@ export interface DoctorFigures {
   readonly retiredObjects: number
   readonly fileBytes: number
   readonly reclaimableBytes: number
-  readonly damagedPieces: number
+  readonly corruptRows: number
 }
 
 const MIB = 1 << 20
@@ -50,8 +50,8 @@ const FINDINGS: readonly Finding[] = [
     says: f => `Writes are refused: ${f.writeFault}. Reads go on; make room or mend the device.`,
   },
   {
-    when: f => f.damagedPieces > 0,
-    says: f => `${f.damagedPieces} damaged rows were met. 'millrace check' names all there are, and what is lost.`,
+    when: f => f.corruptRows > 0,
+    says: f => `${f.corruptRows} damaged rows were met. 'millrace check' names all there are, and what is lost.`,
   },
   {
     when: f => !f.checkpointOk,

@@ -84,7 +84,7 @@ function doctorFigures(server: Server): DoctorFigures {
     retiredObjects: store.retiredObjects,
     fileBytes: store.fileBytes,
     reclaimableBytes: store.reclaimableBytes,
-    damagedPieces: Number(fields.damaged_pieces ?? 0),
+    corruptRows: Number(fields.damaged_pieces ?? 0),
   }
 }
 

@@ -117,7 +117,7 @@ function storeResult(ctx: CommandContext, name: string, operation: Operation, to
   ctx.reply.integer(result?.count ?? 0)
   if (result === undefined && !existed) return
   ctx.changed()
-  ctx.touched(to)
+  ctx.signalModified(to)
 }
 
 function reading(name: string, summary: string, operation: Operation): CommandSpec<never> {

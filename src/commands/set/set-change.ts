@@ -47,7 +47,7 @@ const sadd = defineCommand({
     ctx.reply.integer(added)
     if (added === 0) return
     ctx.changed(added)
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('s', 'sadd', key)
   },
 })
@@ -98,7 +98,7 @@ const smove = defineCommand({
     const source = entry.value as SetValue
     if (from === to) return ctx.reply.integer(source.has(member) ? 1 : 0)
     const found = targetEntry?.value as SetValue | undefined
-    // Asked first, since it may meet damaged data: the member must not be gone then.
+    // Asked first, since it may meet corrupt data: the member must not be gone then.
     const isThere = found?.has(member) ?? false
     if (!source.remove(member)) return ctx.reply.integer(0)
     settleRemoval(ctx, from, source, 's', 'srem')
@@ -106,7 +106,7 @@ const smove = defineCommand({
     ctx.changed()
     if (!isThere && target.add(member, integersMax(ctx))) {
       ctx.changed()
-      ctx.touched(to)
+      ctx.signalModified(to)
       ctx.notify('s', 'sadd', to)
     }
     ctx.reply.integer(1)
@@ -140,7 +140,7 @@ function popSome(ctx: CommandContext, key: string, count: number): void {
     replyBeforeChange(ctx.reply, () => set.each(member => ctx.reply.latin1(member)))
     ctx.db.remove(key)
     ctx.effect('DEL', key)
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('s', 'spop', key)
     ctx.notify('g', 'del', key)
     return

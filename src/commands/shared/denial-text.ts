@@ -2,11 +2,11 @@
 
 import { Denied } from '../acl/acl-selector.js'
 import type { Denial } from '../acl/acl-selector.js'
-import type { TableRow } from '../table/table.js'
+import type { CommandEntry } from '../table/table.js'
 
 /** Without the error code, which depends on where the command came from. */
-export function describeDenial({ reason }: Denial, row: TableRow, username: string): string {
+export function describeDenial({ reason }: Denial, command: CommandEntry, username: string): string {
   if (reason === Denied.Key) return 'No permissions to access a key'
   if (reason === Denied.Channel) return 'No permissions to access a channel'
-  return `User ${username} has no permissions to run the '${row.name}' command`
+  return `User ${username} has no permissions to run the '${command.name}' command`
 }

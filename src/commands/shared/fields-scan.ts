@@ -8,7 +8,7 @@ import type { ReplyError } from '../../base/errors.js'
 import { WorkingMemory, STRING_BYTES } from '../../base/working-memory.js'
 import { parseCursor, parseScanOptions } from '../keys/scan.js'
 import type { ScanOptions } from '../keys/scan.js'
-import { attempt, granted } from '../stream/stream-arguments.js'
+import { tryParse, unwrap } from '../stream/stream-arguments.js'
 import { scanStep } from './scan-step.js'
 import { replyContent } from '../string/string-store.js'
 
@@ -22,14 +22,14 @@ export interface FieldsScan {
 export function parseFieldsScan(args: Args): FieldsScan {
   const key = args.key()
   const cursor = Number(parseCursor(args.text()))
-  return { key, cursor, options: attempt(args, a => parseScanOptions(a)) }
+  return { key, cursor, options: tryParse(args, a => parseScanOptions(a)) }
 }
 
 /** As parseFieldsScan(), with NOVALUES. */
 export function parseHashScan(args: Args): FieldsScan {
   const key = args.key()
   const cursor = Number(parseCursor(args.text()))
-  return { key, cursor, options: attempt(args, a => parseScanOptions(a, 'NOVALUES')) }
+  return { key, cursor, options: tryParse(args, a => parseScanOptions(a, 'NOVALUES')) }
 }
 
 /**
@@ -51,7 +51,7 @@ export function replyScan(
     reply.array(0)
     return
   }
-  const { count, pattern, fieldsOnly } = granted(scan.options)
+  const { count, pattern, fieldsOnly } = unwrap(scan.options)
   const withValues = hasValues && !fieldsOnly
   const fields: string[] = []
   const values: (string | Buffer)[] = []

@@ -13,7 +13,7 @@ export function settleRemoval(
   event: string,
   subkeys?: readonly string[],
 ): void {
-  ctx.touched(key)
+  ctx.signalModified(key)
   ctx.notify(kind, event, key, ctx.db, subkeys)
   if (value.count > 0) return
   ctx.db.remove(key)

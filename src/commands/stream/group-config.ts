@@ -50,7 +50,7 @@ export function setGroupConfig(ctx: CommandContext, key: string, config: GroupCo
       reindexPending(outcome)
     })
     advanceIndex(ctx, target, INDEXED_AT_ONCE)
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('t', 'xcfgset', key)
   }
   ctx.reply.ok()

@@ -9,7 +9,7 @@ import type { GroupPolicy, SettingOptions } from '../../types/stream/delivery/gr
 import { inherit } from '../../types/stream/prefix/resolve.js'
 import { Args } from '../table/args.js'
 import type { KeySpec } from '../table/spec.js'
-import { attempt } from './stream-arguments.js'
+import { tryParse } from './stream-arguments.js'
 import { takeInRange } from './stream-policy.js'
 
 /** About 317 years: a due time still fits in 48 bits. */
@@ -149,7 +149,7 @@ export const DEAD_LETTER_KEY: KeySpec = {
   find: { lastKey: 0, step: 1, limit: 0 },
   locate(request: Request) {
     if (request.argc <= GROUP_NAME_AT || !request.is(GROUP_NAME_AT - 1, 'GROUP')) return []
-    const config = attempt(new Args(request, GROUP_NAME_AT), parseGroupConfig)
+    const config = tryParse(new Args(request, GROUP_NAME_AT), parseGroupConfig)
     return config instanceof ReplyError || config.deadLetterAt === undefined ? [] : [config.deadLetterAt]
   },
 }

@@ -1,7 +1,7 @@
 // The background work of a group's delivery policy, in bounded batches: timeouts, idle consumers, dead letters that
 // were refused, held entries that were trimmed, the routes of pending entries after a change, and the index.
 
-import { ReplyError, unlessDamaged } from '../../base/errors.js'
+import { ReplyError, unlessCorrupt } from '../../base/errors.js'
 import { formatId, ID_MAX, nextId } from '../../base/stream-id.js'
 import { Queue } from '../../types/stream/scheduler/hold.js'
 import { REINDEX_FROM } from '../../types/stream/delivery/group-delivery.js'
@@ -51,7 +51,7 @@ export function startReindexing(ctx: CommandContext, target: KeyedGroup): void {
   if (ctx.replaying) return
   ctx.journalRequest?.()
   try {
-    unlessDamaged(() => PolicyOutcome.record(ctx, target, reindexPending), undefined)
+    unlessCorrupt(() => PolicyOutcome.record(ctx, target, reindexPending), undefined)
   } catch (error) {
     // The command stands without room in the journal, and the timer goes on.
     if (!(error instanceof ReplyError)) throw error

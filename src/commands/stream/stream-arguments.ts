@@ -107,7 +107,7 @@ export function takeCount(a: Args): number {
  * Runs `parse` and returns its result or its ReplyError: where Redis looks at the key before it complains about the
  * arguments, the error waits until run() calls granted().
  */
-export function attempt<T>(a: Args, parse: (a: Args) => T): T | ReplyError {
+export function tryParse<T>(a: Args, parse: (a: Args) => T): T | ReplyError {
   try {
     return parse(a)
   } catch (error) {
@@ -117,7 +117,7 @@ export function attempt<T>(a: Args, parse: (a: Args) => T): T | ReplyError {
 }
 
 /** The result of attempt(). @throws ReplyError when it was one */
-export function granted<T>(result: T | ReplyError): T {
+export function unwrap<T>(result: T | ReplyError): T {
   if (result instanceof ReplyError) throw result
   return result
 }

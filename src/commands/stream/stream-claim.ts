@@ -7,14 +7,14 @@ import { compareIds, ID_MAX, ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { Reply } from '../../resp/reply.js'
 import { oneMore } from '../../types/stream/count.js'
-import type { Count, Look, WireSlice } from '../../types/stream/stream-api.js'
+import type { Count, PelMatches, WireSlice } from '../../types/stream/stream-api.js'
 import { preloadClaims, preloadEntries, preloadPending } from '../../types/stream/preload.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { ClaimRules } from './delivery/claim-rules.js'
 import { requireConsumerRoom } from './delivery/disk-limits.js'
-import { attempt, granted, groupOf, idAt, startAt, streamAt, takeId, withRoom } from './stream-arguments.js'
+import { tryParse, unwrap, groupOf, idAt, startAt, streamAt, takeId, withRoom } from './stream-arguments.js'
 import { ClaimOutcome } from './stream-outcomes.js'
 import { openGroup, preloadEntriesOf } from './stream-preload.js'
 import type { FoundGroup } from './stream-arguments.js'
@@ -95,7 +95,7 @@ function groupToClaim(ctx: CommandContext, { key, group, consumer }: ClaimOption
 }
 
 function preloadClaim({ stream, group }: FoundGroup, { consumer, claim }: ClaimOptions): void {
-  const { ids } = granted(claim)
+  const { ids } = unwrap(claim)
   preloadPending(group, ids, group.consumer(consumer))
   preloadEntries(stream, ids)
 }
@@ -103,7 +103,7 @@ function preloadClaim({ stream, group }: FoundGroup, { consumer, claim }: ClaimO
 function runClaim(ctx: CommandContext, options: ClaimOptions): void {
   const { key } = options
   const { stream, group } = groupToClaim(ctx, options)
-  const claim = granted(options.claim)
+  const claim = unwrap(options.claim)
   if (!ctx.replaying) requireClaimFits(stream, claim.ids.length, () => claim.ids)
   preloadClaim({ stream, group }, options)
   const outcome = new ClaimOutcome(ctx, key, options, claim.ids.length)
@@ -169,7 +169,7 @@ export const xclaim = defineCommand<ClaimOptions>({
   summary: 'Makes a consumer the owner of pending entries that were idle long enough.',
   complexity: 'O(log N) per ID',
   tips: ['nondeterministic_output'],
-  parse: a => ({ key: a.key(), group: a.text(), consumer: a.text(), claim: attempt(a, parseClaim) }),
+  parse: a => ({ key: a.key(), group: a.text(), consumer: a.text(), claim: tryParse(a, parseClaim) }),
   preload(db, options) {
     const found = openGroup(db, options.key, options.group)
     if (found !== undefined) preloadClaim(found, options)
@@ -224,12 +224,12 @@ function parseAutoClaim(a: Args): AutoClaimOptions {
 }
 
 /** What an XAUTOCLAIM will do is found before anything changes, since changes would disturb the search. */
-function lookFor({ stream, group }: FoundGroup, options: AutoClaimOptions, nowMs: number): Look {
+function search({ stream, group }: FoundGroup, options: AutoClaimOptions, nowMs: number): PelMatches {
   const { minIdleMs, start, count } = options
   const { misses } = stream.rows
   if (misses.retrying) misses.gather(1, () => preloadSearch({ stream, group }, options, nowMs))
   const { delivery } = group
-  const look = group.lookForIdle({
+  const look = group.searchIdle({
     start,
     deliveredMaxMs: minIdleMs <= 0 ? Infinity : nowMs - minIdleMs,
     foundMax: count,
@@ -261,7 +261,7 @@ function requireFits({ stream, group }: FoundGroup, options: AutoClaimOptions, n
 function runAutoClaim(ctx: CommandContext, options: AutoClaimOptions): void {
   const { stream, group } = groupToClaim(ctx, options)
   if (!ctx.replaying) requireFits({ stream, group }, options, ctx.nowMs)
-  const look = lookFor({ stream, group }, options, ctx.nowMs)
+  const look = search({ stream, group }, options, ctx.nowMs)
   const outcome = new ClaimOutcome(ctx, options.key, options, look.claims.length + look.deletedIds.length)
   requireConsumerRoom(ctx, group, options.consumer)
   const { consumer, created } = useConsumer(ctx, options.key, group, options.consumer)
@@ -307,7 +307,7 @@ export const xautoclaim = defineCommand<AutoClaimOptions>({
     const found = openGroup(db, options.key, options.group)
     if (found === undefined) return
     requireFits(found, options, nowMs)
-    lookFor(found, options, nowMs)
+    search(found, options, nowMs)
   },
   run: runAutoClaim,
 })

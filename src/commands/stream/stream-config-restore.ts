@@ -77,11 +77,11 @@ function parseStreamState(a: Args): Restore {
 
 function parseGroupState(a: Args): Restore {
   const group = a.text()
-  const restore = parseGroupPiece(a)
+  const restore = parseGroupChunk(a)
   return (ctx, key) => PolicyOutcome.record(ctx, { key, ...pagedGroup(ctx, key, group) }, restore)
 }
 
-function parseGroupPiece(a: Args): GroupRestore {
+function parseGroupChunk(a: Args): GroupRestore {
   if (a.take('HELD')) return parseHeld(a)
   if (a.take('REDRIVEN')) return parseRedriven(a)
   if (a.take('INDEXED')) return parseIndexed(a)
@@ -182,6 +182,6 @@ export const xcfgrestore = defineCommand({
     restore(ctx, key)
     ctx.reply.ok()
     ctx.changed()
-    ctx.touched(key)
+    ctx.signalModified(key)
   },
 })

@@ -13,7 +13,7 @@ import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { replyGroupConfig, setGroupConfig } from './group-config.js'
 import { DEAD_LETTER_KEY, parseGroupConfig } from './group-options.js'
 import { profileOf } from './prefix/adoption.js'
-import { attempt, granted, policyStream, streamAt, withRoom } from './stream-arguments.js'
+import { tryParse, unwrap, policyStream, streamAt, withRoom } from './stream-arguments.js'
 import { idempotenceDefaults, takeIdempotenceLimit } from './stream-idempotence.js'
 import {
   EFFECT_FRAMING_BYTES,
@@ -76,7 +76,7 @@ function takeValue(a: Args, option: string): Value {
 function setStreamConfig(ctx: CommandContext, key: string, parsed: StreamConfig | ReplyError): void {
   let stream = policyStream(ctx, key)
   if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
-  const config = granted(parsed)
+  const config = unwrap(parsed)
   const { durationS, sizeMax } = config.idempotence
   ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
   if ((durationS ?? sizeMax) !== undefined) {
@@ -109,7 +109,7 @@ function setPolicy(ctx: CommandContext, key: string, stream: StreamValue, change
     key,
     [...changes].flatMap(([option, value]) => [option, value ?? 'NONE']),
   )
-  ctx.touched(key)
+  ctx.signalModified(key)
   ctx.notify('t', 'xcfgset', key)
 }
 
@@ -160,7 +160,7 @@ export const xcfgset = defineCommand({
     '[RATE rate:integer period-ms:integer] [RATEPER tenant-rate:integer tenant-period-ms:integer] ' +
     '[FILTER filter-field numvalues:integer accepted [accepted ...]] [PAUSE pause-ms:integer]]',
   // Redis looks for the stream before it complains about the options.
-  parse: a => ({ key: a.key(), config: a.take('GROUP') ? parseGroupConfig(a) : attempt(a, parseStreamConfig) }),
+  parse: a => ({ key: a.key(), config: a.take('GROUP') ? parseGroupConfig(a) : tryParse(a, parseStreamConfig) }),
   run(ctx, { key, config }) {
     if ('group' in config) setGroupConfig(ctx, key, config)
     else setStreamConfig(ctx, key, config)

@@ -11,7 +11,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { HeldEntries } from './delivery/deleted-entries.js'
-import { attempt, granted, noteRemoval, streamToWrite } from './stream-arguments.js'
+import { tryParse, unwrap, noteRemoval, streamToWrite } from './stream-arguments.js'
 import { openGroup } from './stream-preload.js'
 import type { FoundGroup } from './stream-arguments.js'
 import { idsOfBlock, takeIdBlock, takePolicy } from './stream-reference-policy.js'
@@ -43,7 +43,7 @@ function parseDeletion(a: Args): Deletion {
     }
   }
   if (block === undefined) throw new ReplyError(replyErrors.syntax)
-  return { policy: policy ?? 'keep', count: block.count, ids: attempt(a, () => idsOfBlock(a, block)) }
+  return { policy: policy ?? 'keep', count: block.count, ids: tryParse(a, () => idsOfBlock(a, block)) }
 }
 
 /** What a command did, for the journal and for who listens. */
@@ -78,7 +78,7 @@ class Changes {
     if (this.references > 0 && stream?.policy !== undefined) ctx.wake(key)
     if (this.deleted === 0) return
     noteRemoval(ctx, key, stream!)
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('t', 'xdel', key)
   }
 }
@@ -106,16 +106,16 @@ export const xdelex = defineCommand<DeleteOptions>({
   since: '8.2.0',
   summary: 'Deletes entries by ID with what refers to them, or only those that no group needs any more.',
   complexity: 'O(log N) per ID and group',
-  parse: a => ({ key: a.key(), deletion: attempt(a, parseDeletion) }),
+  parse: a => ({ key: a.key(), deletion: tryParse(a, parseDeletion) }),
   run(ctx, { key, deletion }) {
     const stream = streamToWrite(ctx, key)
-    const { policy, count, ids } = granted(deletion)
-    if (stream !== undefined) preloadDeletion(stream, granted(ids), policy)
+    const { policy, count, ids } = unwrap(deletion)
+    if (stream !== undefined) preloadDeletion(stream, unwrap(ids), policy)
     const held = HeldEntries.of(ctx, key, stream)
     const changes = new Changes()
-    writeAnswers(ctx, stream === undefined ? allAbsent(count) : changes.deleteAll(stream, granted(ids), policy))
+    writeAnswers(ctx, stream === undefined ? allAbsent(count) : changes.deleteAll(stream, unwrap(ids), policy))
     changes.settle(ctx, key, stream)
-    if (changes.deleted > 0) held?.releaseDeleted(granted(ids))
+    if (changes.deleted > 0) held?.releaseDeleted(unwrap(ids))
   },
 })
 
@@ -124,8 +124,8 @@ interface AckDeleteOptions extends DeleteOptions {
 }
 
 function preloadAckDelete({ stream, group }: FoundGroup, { ids, policy }: Deletion): void {
-  preloadPending(group, granted(ids))
-  preloadDeletion(stream, granted(ids), policy)
+  preloadPending(group, unwrap(ids))
+  preloadDeletion(stream, unwrap(ids), policy)
 }
 
 export const xackdel = defineCommand<AckDeleteOptions>({
@@ -138,21 +138,21 @@ export const xackdel = defineCommand<AckDeleteOptions>({
   since: '8.2.0',
   summary: 'Acknowledges entries for a group and deletes them, or only those that no other group needs any more.',
   complexity: 'O(log N) per ID and group',
-  parse: a => ({ key: a.key(), group: a.text(), deletion: attempt(a, parseDeletion) }),
+  parse: a => ({ key: a.key(), group: a.text(), deletion: tryParse(a, parseDeletion) }),
   preload(db, options) {
     const found = openGroup(db, options.key, options.group)
-    if (found !== undefined) preloadAckDelete(found, granted(options.deletion))
+    if (found !== undefined) preloadAckDelete(found, unwrap(options.deletion))
   },
   run(ctx, { key, group: name, deletion }) {
     const stream = streamToWrite(ctx, key)
-    const { policy, count, ids: given } = granted(deletion)
+    const { policy, count, ids: given } = unwrap(deletion)
     const group = stream?.group(name)
     const held = HeldEntries.of(ctx, key, stream)
     const changes = new Changes()
     const answers = allAbsent(count)
     if (stream !== undefined && group !== undefined) {
-      const ids = granted(given)
-      preloadAckDelete({ stream, group }, granted(deletion))
+      const ids = unwrap(given)
+      preloadAckDelete({ stream, group }, unwrap(deletion))
       // Before anything is changed: among very many groups the command comes back for it.
       const isPending = eachOnce(ids, some => eachAmong(some, group.pendingAmong(some)))
       const acked = [...ids.keys()].filter(i => isPending[i])
@@ -168,6 +168,6 @@ export const xackdel = defineCommand<AckDeleteOptions>({
     }
     writeAnswers(ctx, answers)
     changes.settle(ctx, key, stream)
-    if (changes.deleted > 0) held?.releaseDeleted(granted(given))
+    if (changes.deleted > 0) held?.releaseDeleted(unwrap(given))
   },
 })

@@ -13,8 +13,8 @@ import { requireConsumerRoom, requireGroupRoom } from './delivery/disk-limits.js
 import { wakeLimitedReaders } from './delivery/failures.js'
 import { startReindexing } from './group-timer.js'
 import {
-  attempt,
-  granted,
+  tryParse,
+  unwrap,
   idAt,
   policyGroup,
   putStream,
@@ -44,7 +44,7 @@ function parseGroupOptions(a: Args, argcMax: number, readId: (a: Args) => Stream
   const options: GroupOptions = {
     key: a.key(),
     group: a.text(),
-    id: a.peekIs(DOLLAR) ? DOLLAR : attempt(a, readId),
+    id: a.peekIs(DOLLAR) ? DOLLAR : tryParse(a, readId),
     makeStream: false,
     entriesRead: undefined,
     excess: a.request.argc > argcMax ? subcommandSyntax('XGROUP', a) : undefined,
@@ -94,11 +94,11 @@ function runCreate(ctx: CommandContext, options: GroupOptions): void {
   const { key, group } = options
   const known = options.makeStream ? streamToWrite(ctx, key) : streamNeeded(ctx, key)
   if (options.excess !== undefined) throw options.excess
-  const id = options.id === DOLLAR ? (known?.lastId ?? ID_MIN) : granted(options.id)
+  const id = options.id === DOLLAR ? (known?.lastId ?? ID_MIN) : unwrap(options.id)
   if (known?.group(group) !== undefined) throw new ReplyError(streamErrors.groupExists)
   requireGroupRoom(ctx)
   const stream = withRoom(ctx, key, known, group.length) ?? putStream(ctx, key, group.length)
-  if (known === undefined) ctx.touched(key)
+  if (known === undefined) ctx.signalModified(key)
   stream.createGroup(group, id, options.entriesRead)
   ctx.reply.ok()
   const made = options.makeStream ? ['MKSTREAM'] : []
@@ -137,7 +137,7 @@ const setId = defineCommand<GroupOptions>({
     const { key } = options
     const group = groupNeeded(ctx, key, options.group)
     if (options.excess !== undefined) throw options.excess
-    const id = options.id === DOLLAR ? streamNeeded(ctx, key).lastId : granted(options.id)
+    const id = options.id === DOLLAR ? streamNeeded(ctx, key).lastId : unwrap(options.id)
     group.setId(id, options.entriesRead)
     ctx.reply.ok()
     const read = options.entriesRead === undefined ? [] : ['ENTRIESREAD', options.entriesRead]
@@ -166,7 +166,7 @@ const destroy = defineCommand<DestroyOptions>({
   complexity: 'O(1); consumers and pending entries are reclaimed in the background',
   parse: a => ({ key: a.key(), group: a.text() }),
   run(ctx, { key, group }) {
-    const destroyed = streamNeeded(ctx, key).destroyGroup(group, rest => ctx.keyspace.bury(rest))
+    const destroyed = streamNeeded(ctx, key).destroyGroup(group, rest => ctx.keyspace.freeLazily(rest))
     ctx.reply.integer(destroyed ? 1 : 0)
     if (!destroyed) return
     ctx.changed()

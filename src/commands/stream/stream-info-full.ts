@@ -66,9 +66,9 @@ export function writeInFull(
     out.latin1('groups')
     out.array(groups.length)
   }
-  const inPieces = rest.length > 0 || (ctx.mayStream && stream.record === undefined && isMany(groups, count))
-  const parts = partsOf(groups, factsOf(ctx), count, inPieces)
-  if (inPieces) {
+  const inChunks = rest.length > 0 || (ctx.mayStream && stream.record === undefined && isMany(groups, count))
+  const parts = partsOf(groups, factsOf(ctx), count, inChunks)
+  if (inChunks) {
     rest.push(new ShortReply(writeHead), new SteppedReply(parts))
     return ctx.stream(pinning(stream, new JoinedReply(rest)))
   }
@@ -90,9 +90,9 @@ function* partsOf(
   groups: readonly StreamGroup[],
   facts: InfoFacts,
   count: number,
-  inPieces: boolean,
+  inChunks: boolean,
 ): Generator<WritePart> {
-  const many = inPieces ? LISTED_AT_ONCE : Infinity
+  const many = inChunks ? LISTED_AT_ONCE : Infinity
   for (const group of groups) {
     const consumers = group.dropped ? [] : group.consumers()
     yield reply => writeGroup(reply, group, facts, count, many)

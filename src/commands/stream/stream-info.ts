@@ -11,7 +11,7 @@ import type { CommandContext } from '../table/context.js'
 import { helpRow } from '../shared/help.js'
 import { ListedReply } from '../shared/long-reply.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
-import { attempt, COUNT_ALL, granted, streamAt, subcommandSyntax, writeEntry } from './stream-arguments.js'
+import { tryParse, COUNT_ALL, unwrap, streamAt, subcommandSyntax, writeEntry } from './stream-arguments.js'
 import { idempotenceDefaults } from './stream-idempotence.js'
 import { LISTED_AT_ONCE, pinning, writeInFull } from './stream-info-full.js'
 import { factsOf, NEVER, writeAges, writeProgress } from './stream-info-progress.js'
@@ -152,10 +152,10 @@ const stream = defineCommand<StreamOptions>({
   since: '5.0.0',
   summary: 'Facts about a stream; in full with its entries, groups, consumers and pending entries.',
   complexity: 'O(1); O(N) in what the full form lists',
-  parse: a => ({ key: a.key(), fullCount: attempt(a, parseFullCount) }),
+  parse: a => ({ key: a.key(), fullCount: tryParse(a, parseFullCount) }),
   run(ctx, options) {
     const found = streamNeeded(ctx, options.key)
-    const fullCount = granted(options.fullCount)
+    const fullCount = unwrap(options.fullCount)
     if (fullCount === undefined) writeShort(ctx, found)
     else writeFull(ctx, found, fullCount)
   },

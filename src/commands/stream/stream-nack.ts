@@ -13,7 +13,7 @@ import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { nackWithPolicy } from './delivery/failures.js'
 import { takePolicyNumber } from './group-options.js'
-import { attempt, granted, groupOf, groupToWrite, policyGroup, withRoom } from './stream-arguments.js'
+import { tryParse, unwrap, groupOf, groupToWrite, policyGroup, withRoom } from './stream-arguments.js'
 import { EFFECT_FRAMING_BYTES } from './stream-policy.js'
 import { openGroup } from './stream-preload.js'
 import type { FoundGroup } from './stream-arguments.js'
@@ -108,7 +108,7 @@ function journalOwned(ctx: CommandContext, { key, group }: NackOptions, { mode, 
 function runNack(ctx: CommandContext, options: NackOptions): void {
   const { key } = options
   const found = groupToWrite(ctx, key, options.group)
-  const asked = granted(options.nack)
+  const asked = unwrap(options.nack)
   const { stream, group } = asked.force ? groupOf(withRoom(ctx, key, found.stream, 0), key, options.group) : found
   preloadNack({ stream, group }, asked)
   const { owner } = asked
@@ -150,10 +150,10 @@ export const xnack = defineCommand<NackOptions>({
   complexity: 'O(log N) per ID',
   syntax:
     'key group <SILENT | FAIL | FATAL> IDS numids id [id ...] [RETRYCOUNT count] [FORCE] [DELAY ms] [OWNER consumer]',
-  parse: a => ({ key: a.key(), group: a.text(), nack: attempt(a, parseNack) }),
+  parse: a => ({ key: a.key(), group: a.text(), nack: tryParse(a, parseNack) }),
   preload(db, options) {
     const found = openGroup(db, options.key, options.group)
-    if (found !== undefined) preloadNack(found, granted(options.nack))
+    if (found !== undefined) preloadNack(found, unwrap(options.nack))
   },
   run: runNack,
 })

@@ -101,7 +101,7 @@ function writeRows(ctx: CommandContext, group: StreamGroup, options: PendingOpti
   }
   const most = Math.min(count, owner?.pendingCount ?? group.pendingCount)
   const isLong = most > LISTED_AT_ONCE && ctx.mayStream && group instanceof ConsumerGroup
-  if (isLong && writeInPieces(ctx, group, options, owner as Consumer | undefined)) return
+  if (isLong && writeInChunks(ctx, group, options, owner as Consumer | undefined)) return
   const range =
     minIdleMs > 0 ? group.pendingIdleRange(start, end, nowMs - minIdleMs, owner) : group.pendingRange(start, end, owner)
   const rows: Pending[] = []
@@ -114,7 +114,7 @@ function writeRows(ctx: CommandContext, group: StreamGroup, options: PendingOpti
 }
 
 /** False when they are few, or the records of others would have to be looked at for these. */
-function writeInPieces(
+function writeInChunks(
   ctx: CommandContext,
   group: ConsumerGroup,
   options: PendingOptions,

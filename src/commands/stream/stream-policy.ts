@@ -45,7 +45,7 @@ function ownPolicies(ctx: CommandContext, key: string, stream: PackedStream): Pa
   if (policies.hasOwn) return policies
   policies.makeOwn()
   enterAlone(stream)
-  ctx.keyspace.prefixes.ownPolicies.count(ctx.db.slotNumber, 1)
+  ctx.keyspace.prefixes.ownPolicies.count(ctx.db.generationNumber, 1)
   ctx.noteMember(key)
   return policies
 }

@@ -352,7 +352,7 @@ export const xread = defineCommand<ReadOptions>({
   complexity: 'O(log N) per stream, then a copy of the bytes of the entries',
   parse: a => parseRead(a, false),
   preload(db, { keys, ids, count }) {
-    db.slot.rows.misses.gather(keys.length, i => {
+    db.generation.rows.misses.gather(keys.length, i => {
       const isPlain = ![ID_DOLLAR, ID_LAST, ID_NEW, ID_MALFORMED].includes(ids[i])
       preloadRangeOf(db, keys[i], ids[i], ID_MAX, isPlain ? count : 0)
     })

@@ -20,7 +20,7 @@ import { failExhausted, wakeLimitedReaders } from './delivery/failures.js'
 import {
   canProgress,
   needsPlan,
-  nextLookMs,
+  nextPollMs,
   prepareTargets,
   readWithPolicy,
   skipsPolicy,
@@ -304,7 +304,7 @@ function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readon
   return true
 }
 
-const LIMITED_LOOK_MS = 100
+const LIMITED_POLL_MS = 100
 
 /** Waits for new entries, all IDs being '>' since history never waits; answers with the first stream that has some. */
 class ReadGroupWait implements Wait {
@@ -362,12 +362,12 @@ class ReadGroupWait implements Wait {
     let ms = Infinity
     for (const key of this.keys) {
       const stream = streamIfAny(ctx, key)
-      ms = Math.min(ms, nextLookMs(ctx, stream?.group(group), this.options))
+      ms = Math.min(ms, nextPollMs(ctx, stream?.group(group), this.options))
       if (claimIdleMs === undefined) continue
       // An idle entry that a limit holds back stays due, and is not worth frequent looks.
       const delivery = stream?.group(group)?.delivery
       const isLimited = delivery !== undefined && (delivery.limitsTenants || delivery.tokensLeft(ctx.nowMs) < 1)
-      ms = Math.min(ms, Math.max(nextClaimMs(stream, group, ctx.nowMs, claimIdleMs), isLimited ? LIMITED_LOOK_MS : 0))
+      ms = Math.min(ms, Math.max(nextClaimMs(stream, group, ctx.nowMs, claimIdleMs), isLimited ? LIMITED_POLL_MS : 0))
     }
     this.retryMs = ms === Infinity ? undefined : ms
   }

@@ -71,6 +71,6 @@ function apply(ctx: CommandContext, key: string, stream: StreamValue, policy: St
   noteRemoval(ctx, key, stream)
   addToCounter(ctx, key, policy, 'trimmed', prefix + holes.length)
   addToCounter(ctx, key, policy, 'dropped-unfinished', unfinished)
-  ctx.touched(key)
+  ctx.signalModified(key)
   ctx.notify('t', 'xtrim', key)
 }

@@ -131,7 +131,7 @@ export const xschedule = defineCommand({
     ctx.reply.latin1(tokenOf(item.key))
     ctx.effect(ctx.request.encoded(0, 2), 'AT', String(dueMs), ctx.request.encoded(fieldsAt))
     if (digest !== undefined) storeReceipt(ctx, key, policy, newReceipt(ctx, target as Stream, digest, item.key))
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('t', 'xschedule', key)
   },
 })
@@ -150,7 +150,7 @@ export const xunschedule = defineCommand({
     if (streamToWrite(ctx, key)?.policy?.schedule.delete(token) !== true) return ctx.reply.integer(0)
     ctx.reply.integer(1)
     ctx.changed()
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('t', 'xunschedule', key)
   },
 })
@@ -239,6 +239,6 @@ export function addDueEntries(ctx: CommandContext, key: string, stream: StreamVa
   }
   if (added === 0) return nowMs + RETRY_MS
   addToCounter(ctx, key, policy, 'scheduled-added', added)
-  ctx.touched(key)
+  ctx.signalModified(key)
   return nextDueMs(policy)
 }

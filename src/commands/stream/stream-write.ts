@@ -16,8 +16,8 @@ import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { HeldEntries } from './delivery/deleted-entries.js'
 import { indexAdded } from './delivery/indexing.js'
 import {
-  attempt,
-  granted,
+  tryParse,
+  unwrap,
   idAt,
   nodeLimits,
   noteRemoval,
@@ -169,7 +169,7 @@ function runAdd(ctx: CommandContext, options: AddOptions): void {
   append(ctx, options, stream, id)
   ctx.reply.streamId(id)
   journalAdd(ctx, options, id)
-  ctx.touched(key)
+  ctx.signalModified(key)
   ctx.notify('t', 'xadd', key)
   if (stream?.object !== undefined && stream.policy?.hasIndexedGroups === true) indexAdded(ctx, key, stream)
 }
@@ -194,7 +194,7 @@ function runAddWith(ctx: CommandContext, options: AddOptions): void {
   ctx.reply.streamId(id)
   if (trim?.needsOutcome === true) journalTrimmedAdd(ctx, options, id, trimmed!)
   else journalAdd(ctx, options, id)
-  ctx.touched(key)
+  ctx.signalModified(key)
   ctx.notify('t', 'xadd', key)
   if (trimmed !== undefined && trimmed.removed > 0) {
     ctx.notify('t', 'xtrim', key)
@@ -261,25 +261,25 @@ export const xdel = defineCommand<DeleteOptions>({
   since: '5.0.0',
   summary: 'Deletes entries by ID and returns how many there were; the key stays even when the stream becomes empty.',
   complexity: 'O(log N) per ID',
-  parse: a => ({ key: a.key(), ids: attempt(a, takeIds) }),
+  parse: a => ({ key: a.key(), ids: tryParse(a, takeIds) }),
   preload(db, options) {
     const entry = db.held(options.key)
-    if (entry?.type === 'stream') preloadDeletion(entry.value as StreamValue, granted(options.ids), 'keep')
+    if (entry?.type === 'stream') preloadDeletion(entry.value as StreamValue, unwrap(options.ids), 'keep')
   },
   run(ctx, options) {
     const stream = streamToWrite(ctx, options.key)
     if (stream === undefined) return ctx.reply.integer(0)
-    preloadDeletion(stream, granted(options.ids), 'keep')
+    preloadDeletion(stream, unwrap(options.ids), 'keep')
     const held = HeldEntries.of(ctx, options.key, stream)
     let deleted = 0
-    for (const was of eachOnce(granted(options.ids), ids => stream.deleteAll(ids))) if (was) deleted++
+    for (const was of eachOnce(unwrap(options.ids), ids => stream.deleteAll(ids))) if (was) deleted++
     ctx.reply.integer(deleted)
     if (deleted === 0) return
     ctx.changed(deleted)
     noteRemoval(ctx, options.key, stream)
-    ctx.touched(options.key)
+    ctx.signalModified(options.key)
     ctx.notify('t', 'xdel', options.key)
-    held?.releaseDeleted(granted(options.ids))
+    held?.releaseDeleted(unwrap(options.ids))
   },
 })
 
@@ -317,7 +317,7 @@ export const xtrim = defineCommand<TrimOptions>({
     if (trim.needsOutcome) ctx.effect('XTRIM', key, exactClause(trim, trimmed))
     else ctx.changed(trimmed.removed)
     journalHoles(ctx, key, trimmed)
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('t', 'xtrim', key)
     held?.releaseTrimmed()
   },

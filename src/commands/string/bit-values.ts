@@ -1,17 +1,17 @@
-// Bits of string values, whole or in pieces: what the bitmap commands ask of a value.
+// Bits of string values, whole or in chunks: what the bitmap commands ask of a value.
 // What goes through a long string throws PageMiss between its parts (string-parts).
 
 import { combineBits, countBits, findBit } from '../../types/string/bits.js'
 import type { BitOperation } from '../../types/string/bits.js'
-import { PiecedString } from '../../types/string/pieced-string.js'
-import { inParts, PIECES_PER_PART } from '../../types/string/string-parts.js'
+import { ChunkedString } from '../../types/string/chunked-string.js'
+import { inParts, CHUNKS_PER_PART } from '../../types/string/string-parts.js'
 import type { AnyString } from './string-store.js'
 
 const EMPTY: Buffer = Buffer.alloc(0)
 
 /** The byte at `at`; 0 behind the end. */
 export function bitByteAt(value: AnyString, at: number): number {
-  if (value instanceof PiecedString) return value.byteAt(at)
+  if (value instanceof ChunkedString) return value.byteAt(at)
   const content = value.content()
   if (at >= content.length) return 0
   return typeof content === 'string' ? content.charCodeAt(at) : content[at]
@@ -25,7 +25,7 @@ function eachRun(
   visit: (bytes: Buffer, first: number, end: number, at: number) => boolean,
 ): void {
   if (from >= to) return
-  if (!(value instanceof PiecedString)) return void visit(value.bytes(), from, to, from)
+  if (!(value instanceof ChunkedString)) return void visit(value.bytes(), from, to, from)
   value.visit(Math.floor(from / 8), Math.ceil(to / 8), (bytes, byteFrom) => {
     const begin = byteFrom * 8
     const first = Math.max(from - begin, 0)
@@ -41,12 +41,12 @@ function ofParts(
   work: (from: number, to: number) => number,
   isLast?: (result: number) => boolean,
 ): number[] {
-  if (!(value instanceof PiecedString)) return [work(from, to)]
+  if (!(value instanceof ChunkedString)) return [work(from, to)]
   const bitsOf = (first: number, end: number) => [Math.max(first * 8, from), Math.min(end * 8, to)] as const
   return inParts(value.rows.misses, {
     from: Math.floor(from / 8),
     to: Math.ceil(to / 8),
-    partBytes: PIECES_PER_PART * value.pieceBytes,
+    partBytes: CHUNKS_PER_PART * value.chunkBytes,
     stateOf: (first, end) => `${bitsOf(first, end).join()} ${value.stateOf(first, end)}`,
     work: (first, end) => work(...bitsOf(first, end)),
     isLast,
@@ -83,44 +83,44 @@ function findInPart(value: AnyString, bit: number, from: number, to: number): nu
   return position
 }
 
-/** All bytes of a value; of one in pieces a copy. */
+/** All bytes of a value; of one in chunks a copy. */
 export function bytesOf(value: AnyString | undefined): Buffer {
   return value === undefined ? EMPTY : value.bytes()
 }
 
 /**
- * The values combined byte by byte, as if all were `length` long, which the longest is; in pieces of `pieceBytes`.
+ * The values combined byte by byte, as if all were `length` long, which the longest is; in chunks of `chunkBytes`.
  * @throws ReplyError when there is no memory
  */
-export function combinedPieces(
+export function combinedChunks(
   operation: BitOperation,
   values: readonly (AnyString | undefined)[],
   length: number,
-  pieceBytes: number,
+  chunkBytes: number,
 ): Buffer[] {
-  const wholes = values.map(value => (value instanceof PiecedString ? value : bytesOf(value)))
+  const wholes = values.map(value => (value instanceof ChunkedString ? value : bytesOf(value)))
   const work = (from: number, to: number): Buffer[] => {
-    const pieces: Buffer[] = []
-    for (let at = from; at < to; at += pieceBytes) {
-      const parts = wholes.map(whole => partOf(whole, at, Math.min(at + pieceBytes, to)))
-      pieces.push(combineBits(operation, parts))
+    const chunks: Buffer[] = []
+    for (let at = from; at < to; at += chunkBytes) {
+      const parts = wholes.map(whole => partOf(whole, at, Math.min(at + chunkBytes, to)))
+      chunks.push(combineBits(operation, parts))
     }
-    return pieces
+    return chunks
   }
   const stateOf = (from: number, to: number): string | undefined => {
     // Short strings do not count their changes.
     if (wholes.some(whole => Buffer.isBuffer(whole) && whole.length > from)) return undefined
-    return [pieceBytes, ...wholes.map(whole => (Buffer.isBuffer(whole) ? '' : whole.stateOf(from, to)))].join()
+    return [chunkBytes, ...wholes.map(whole => (Buffer.isBuffer(whole) ? '' : whole.stateOf(from, to)))].join()
   }
-  const long = wholes.find(whole => whole instanceof PiecedString)
+  const long = wholes.find(whole => whole instanceof ChunkedString)
   if (long === undefined) return work(0, length)
-  const partBytes = PIECES_PER_PART * pieceBytes
+  const partBytes = CHUNKS_PER_PART * chunkBytes
   return inParts(long.rows.misses, { from: 0, to: length, partBytes, stateOf, work }).flat()
 }
 
 /** Bytes [from, to) as far as there are any, for reading. */
-function partOf(whole: PiecedString | Buffer, from: number, to: number): Buffer {
-  if (!(whole instanceof PiecedString)) return whole.subarray(from, to)
+function partOf(whole: ChunkedString | Buffer, from: number, to: number): Buffer {
+  if (!(whole instanceof ChunkedString)) return whole.subarray(from, to)
   const end = Math.min(to, whole.length)
   if (from >= end) return EMPTY
   let part: Buffer = EMPTY

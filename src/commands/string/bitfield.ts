@@ -117,7 +117,7 @@ function resultOf(operation: Operation, old: bigint): bigint | undefined {
 function runWrites(ctx: CommandContext, { key, operations, writtenBytes }: BitfieldOptions): void {
   const entry = stringEntryToWrite(ctx, key)
   const before = entry && stringOf(entry)
-  // Cold pieces can be fetched in the background only before the first change.
+  // Cold chunks can be fetched in the background only before the first change.
   for (const operation of operations) readField(before, operation)
   const grows = writtenBytes > (before?.length ?? 0)
   let value = before ?? storeZeros(ctx, key, writtenBytes)
@@ -138,7 +138,7 @@ function runWrites(ctx: CommandContext, { key, operations, writtenBytes }: Bitfi
   }
   if (changes === 0 && !grows) return
   ctx.changed(Math.max(changes, 1))
-  ctx.touched(key)
+  ctx.signalModified(key)
   ctx.notify('$', 'setbit', key)
 }
 

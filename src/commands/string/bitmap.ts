@@ -4,7 +4,7 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import { combineBits } from '../../types/string/bits.js'
 import type { BitOperation } from '../../types/string/bits.js'
 import type { Args } from '../table/args.js'
-import { bitByteAt, bytesOf, combinedPieces, countIn, findIn } from './bit-values.js'
+import { bitByteAt, bytesOf, combinedChunks, countIn, findIn } from './bit-values.js'
 import { notifyOverwrite } from '../shared/overwrite-events.js'
 import type { CommandContext } from '../table/context.js'
 import { parseKeys } from '../keys/keys.js'
@@ -12,9 +12,9 @@ import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import {
   isLong,
-  pieceBytes,
+  chunkBytes,
   storeContent,
-  storePieces,
+  storeChunks,
   storeZeros,
   stringEntryToWrite,
   stringOf,
@@ -60,7 +60,7 @@ const setbit = defineCommand({
     const old = value.setBit(offset, Number(bit))
     if (entry === undefined || old !== Number(bit) || length !== before) {
       ctx.changed()
-      ctx.touched(key)
+      ctx.signalModified(key)
       ctx.notify('$', 'setbit', key)
     }
     ctx.reply.integer(old)
@@ -219,17 +219,17 @@ const bitop = defineCommand({
     if (length > 0) {
       const before = entry?.type
       if (isLong(ctx, length)) {
-        const bytes = pieceBytes(ctx, length)
-        storePieces(ctx, target, combinedPieces(operation, values, length, bytes), bytes)
+        const bytes = chunkBytes(ctx, length)
+        storeChunks(ctx, target, combinedChunks(operation, values, length, bytes), bytes)
       } else storeContent(ctx, target, entry, combineBits(operation, values.map(bytesOf)), false, 'raw')
       ctx.changed()
-      ctx.touched(target)
+      ctx.signalModified(target)
       notifyOverwrite(ctx, target, before, 'string')
       ctx.notify('$', 'set', target)
     } else if (entry !== undefined) {
       ctx.db.remove(target)
       ctx.changed()
-      ctx.touched(target)
+      ctx.signalModified(target)
       ctx.notify('g', 'del', target)
     }
     ctx.reply.integer(length)

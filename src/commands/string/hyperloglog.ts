@@ -28,7 +28,7 @@ function store(ctx: CommandContext, key: string, entry: KeyEntry | undefined, { 
   if (entry !== undefined && stringOf(entry).length === bytes.length) stringOf(entry).overwrite(0, bytes)
   else storeContent(ctx, key, entry, bytes, true, 'raw')
   ctx.changed()
-  ctx.touched(key)
+  ctx.signalModified(key)
 }
 
 function unionOf(ctx: CommandContext, keys: readonly string[]): { registers: Uint8Array; anyDense: boolean } {
@@ -80,7 +80,7 @@ function cacheCount(ctx: CommandContext, entry: KeyEntry, count: bigint): void {
   ctx.reserveEffects(entry.name.length + 128)
   stringOf(entry).overwrite(COUNT_AT, bytes)
   ctx.effect('SETRANGE', entry.name, COUNT_AT, bytes)
-  ctx.touched(entry.name)
+  ctx.signalModified(entry.name)
 }
 
 const pfcount = defineCommand({

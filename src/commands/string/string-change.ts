@@ -43,11 +43,11 @@ const append = defineCommand({
       length += stringOf(entry).length
       checkLength(ctx, length)
       const value = stringToChange(ctx, entry, length)
-      if (tail instanceof LargeArgument) for (const piece of tail.pieces) value.append(piece)
+      if (tail instanceof LargeArgument) for (const chunk of tail.chunks) value.append(chunk)
       else value.append(typeof tail === 'string' ? Buffer.from(tail, 'latin1') : tail)
     }
     ctx.changed()
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('$', 'append', key)
     ctx.reply.integer(length)
   },
@@ -67,18 +67,18 @@ const setrange = defineCommand({
     const key = args.key()
     const offset = args.integer()
     if (offset < 0) throw new ReplyError('ERR offset is out of range')
-    return { key, offset, piece: args.bytes() }
+    return { key, offset, chunk: args.bytes() }
   },
-  run(ctx, { key, offset, piece }) {
+  run(ctx, { key, offset, chunk }) {
     const entry = stringEntryToWrite(ctx, key)
     const before = entry === undefined ? 0 : stringOf(entry).length
-    if (piece.length === 0) return ctx.reply.integer(before)
-    checkLength(ctx, offset + piece.length)
-    const length = Math.max(before, offset + piece.length)
+    if (chunk.length === 0) return ctx.reply.integer(before)
+    checkLength(ctx, offset + chunk.length)
+    const length = Math.max(before, offset + chunk.length)
     const value = entry === undefined ? storeZeros(ctx, key, length) : stringToChange(ctx, entry, length)
-    value.overwrite(offset, piece)
+    value.overwrite(offset, chunk)
     ctx.changed()
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('$', 'setrange', key)
     ctx.reply.integer(length)
   },
@@ -91,7 +91,7 @@ function increment(ctx: CommandContext, key: string, delta: number | bigint): vo
   const sum = addInt64(old, delta)
   storeContent(ctx, key, entry, counterText(sum), true)
   ctx.changed()
-  ctx.touched(key)
+  ctx.signalModified(key)
   ctx.notify('$', 'incrby', key)
   ctx.reply.integer(sum)
 }
@@ -168,7 +168,7 @@ const incrbyfloat = defineCommand({
     const text = sum.format()
     storeContent(ctx, key, entry, text, true, 'text')
     ctx.effect('SET', key, text, 'KEEPTTL')
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('$', 'incrbyfloat', key)
     ctx.reply.latin1(text)
   },

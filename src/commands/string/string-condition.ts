@@ -3,7 +3,7 @@
 import { createRequire } from 'node:module'
 import { ReplyError } from '../../base/errors.js'
 import { LargeArgument } from '../../resp/large-argument.js'
-import { PiecedString } from '../../types/string/pieced-string.js'
+import { ChunkedString } from '../../types/string/chunked-string.js'
 import type { AnyString, GivenContent } from './string-store.js'
 
 export const COMPARISONS = ['IFEQ', 'IFNE', 'IFDEQ', 'IFDNE'] as const
@@ -21,7 +21,7 @@ let xxhash: typeof import('@node-rs/xxhash') | undefined
 export function digestOf(value: AnyString): string {
   xxhash ??= createRequire(import.meta.url)('@node-rs/xxhash') as NonNullable<typeof xxhash>
   const format = (hash: bigint): string => hash.toString(16).padStart(DIGEST_CHARS, '0')
-  if (!(value instanceof PiecedString)) return format(xxhash.xxh3.xxh64(value.bytes()))
+  if (!(value instanceof ChunkedString)) return format(xxhash.xxh3.xxh64(value.bytes()))
   const hasher = xxhash.xxh3.Xxh3.withSeed()
   value.visit(0, value.length, part => {
     hasher.update(part)
@@ -48,7 +48,7 @@ function equals(value: AnyString, operand: GivenContent): boolean {
     return operand === (typeof content === 'string' ? content : content.latin1Slice())
   }
   const bytes = operand instanceof LargeArgument ? operand.whole() : operand
-  if (!(value instanceof PiecedString)) return value.bytes().equals(bytes)
+  if (!(value instanceof ChunkedString)) return value.bytes().equals(bytes)
   let differs = false
   value.visit(0, value.length, (part, at) => (differs = !part.equals(bytes.subarray(at, at + part.length))))
   return !differs

@@ -74,13 +74,13 @@ const getex = defineCommand({
       } else {
         ctx.db.setExpiry(entry, atMs)
         ctx.effect('PEXPIREAT', key, wholeMs(atMs))
-        ctx.touched(key)
+        ctx.signalModified(key)
         ctx.notify('g', 'expire', key)
       }
     } else if (options.persist && entry.expireAtMs !== 0) {
       ctx.db.setExpiry(entry, 0)
       ctx.effect('PERSIST', key)
-      ctx.touched(key)
+      ctx.signalModified(key)
       ctx.notify('g', 'persist', key)
     }
   },
@@ -89,7 +89,7 @@ const getex = defineCommand({
 export function removeKey(ctx: CommandContext, key: string): void {
   ctx.db.remove(key)
   ctx.effect('DEL', key)
-  ctx.touched(key)
+  ctx.signalModified(key)
   ctx.notify('g', 'del', key)
 }
 

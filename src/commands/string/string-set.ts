@@ -48,7 +48,7 @@ function runSet(ctx: CommandContext, { key, content, options }: SetOptions): voi
   if (options !== undefined) return runSetWith(ctx, key, content, options)
   overwrite(ctx, key, ctx.db.findToWrite(key), content)
   ctx.changed()
-  ctx.touched(key)
+  ctx.signalModified(key)
   ctx.notify('$', 'set', key)
   ctx.reply.ok()
 }
@@ -82,7 +82,7 @@ function storeExpiring(
 ): void {
   const stored = overwrite(ctx, key, entry, content, keepTtl)
   if (expireAtMs !== 0) ctx.db.setExpiry(stored, expireAtMs)
-  ctx.touched(key)
+  ctx.signalModified(key)
   ctx.notify('$', 'set', key)
   if (expireAtMs !== 0) ctx.notify('g', 'expire', key)
 }
@@ -134,7 +134,7 @@ const setnx = defineCommand({
     if (ctx.db.findToWrite(key) !== undefined) return ctx.reply.integer(0)
     storeContent(ctx, key, undefined, content)
     ctx.changed()
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('$', 'set', key)
     ctx.reply.integer(1)
   },
@@ -161,7 +161,7 @@ function setWithExpiry(name: string, unit: 's' | 'ms', since: string, summary: s
       const expireAtMs = positiveExpireAtMsOf(time, ctx.nowMs, name)
       ctx.db.setExpiry(overwrite(ctx, key, ctx.db.findToWrite(key), content), expireAtMs)
       ctx.effect('SET', key, content, 'PXAT', wholeMs(expireAtMs))
-      ctx.touched(key)
+      ctx.signalModified(key)
       ctx.notify('$', 'set', key)
       ctx.notify('g', 'expire', key)
       ctx.reply.ok()
@@ -187,7 +187,7 @@ const getset = defineCommand({
     else replyString(ctx, stringOf(entry))
     overwrite(ctx, key, entry, content)
     ctx.changed()
-    ctx.touched(key)
+    ctx.signalModified(key)
     ctx.notify('$', 'set', key)
   },
 })
@@ -214,7 +214,7 @@ function takePairs(args: Args, count: number): Pairs {
 function storePairs(ctx: CommandContext, { keys, contents }: Pairs): void {
   for (let i = 0; i < keys.length; i++) {
     overwrite(ctx, keys[i], ctx.db.findToWrite(keys[i]), contents[i])
-    ctx.touched(keys[i])
+    ctx.signalModified(keys[i])
     ctx.notify('$', 'set', keys[i])
   }
   ctx.changed(keys.length)

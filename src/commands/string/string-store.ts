@@ -1,13 +1,13 @@
 // What the string commands share: contents out of a request, the value of a key, a new content behind a key, replies.
-// A string longer than string-row-max-bytes is kept in pieces from the first change in place on, or when it is stored.
+// A string longer than string-row-max-bytes is kept in chunks from the first change in place on, or when it is stored.
 
-import { allocate, PIECE_BYTES } from '../../base/allocation.js'
+import { allocate, CHUNK_BYTES } from '../../base/allocation.js'
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { LargeArgument } from '../../resp/large-argument.js'
 import type { Reply } from '../../resp/reply.js'
 import type { KeyEntry } from '../../keyspace/keyspace.js'
 import { PACKED_NAME_BYTES_MAX } from '../../keyspace/keyspace.js'
-import { PiecedString } from '../../types/string/pieced-string.js'
+import { ChunkedString } from '../../types/string/chunked-string.js'
 import { PackedString } from '../../types/string/packed-string.js'
 import { TEXT_BYTES_MAX } from '../../types/string/string-form.js'
 import type { StringForm } from '../../types/string/string-form.js'
@@ -20,16 +20,16 @@ const TOO_LONG = 'ERR string exceeds maximum allowed size (proto-max-bulk-len)'
 
 /** From here on what lies in memory is sent as it is: whoever changes it next copies it first. */
 const LENT_BYTES_MIN = 1 << 20
-/** Pieces are so many times shorter than the shortest string that is kept in pieces, unless that is very long. */
-const PIECES_MIN = 4
+/** Chunks are so many times shorter than the shortest string that is kept in chunks, unless that is very long. */
+const CHUNKS_MIN = 4
 /** Of a string that is made in one go. */
-const PIECES_MAX = 16_384
+const CHUNKS_MAX = 16_384
 const WORD_BYTES = 8
 /** What string-row-max-bytes is at least. */
 const STRING_ROW_BYTES_MIN = 64
 const LINE_END = Buffer.from('\r\n')
 
-export type AnyString = PackedString | StringValue | PiecedString
+export type AnyString = PackedString | StringValue | ChunkedString
 
 /** The next argument as a value's content, its own copy: a latin1 string when short, else a Buffer. */
 export function contentOf(args: Args): string | Buffer {
@@ -38,10 +38,10 @@ export function contentOf(args: Args): string | Buffer {
   return ownBytes(request.bytes(args.at++))
 }
 
-/** What a request brings as a value: a latin1 string when short, else a view of the request, or pieces. */
+/** What a request brings as a value: a latin1 string when short, else a view of the request, or chunks. */
 export type GivenContent = string | Buffer | LargeArgument
 
-/** The next argument as it is in the request: storeContent() copies it, or takes its pieces. */
+/** The next argument as it is in the request: storeContent() copies it, or takes its chunks. */
 export function givenContent(args: Args): GivenContent {
   const { request } = args
   if (request.lengths[args.at] <= TEXT_BYTES_MAX) return request.text(args.at++)
@@ -61,13 +61,13 @@ export function stringOf(entry: KeyEntry): AnyString {
  */
 export function stringToChange(ctx: CommandContext, entry: KeyEntry, lengthAfter: number): AnyString {
   const value = stringOf(entry)
-  if (value instanceof PiecedString) return value
+  if (value instanceof ChunkedString) return value
   if (!isLong(ctx, lengthAfter)) {
     return fitsRecord(ctx.keyspace.rows, lengthAfter) ? value : (ctx.db.promote(entry) as StringValue)
   }
-  const pieced = PiecedString.of(ctx.keyspace.rows, value.bytes(), pieceBytes(ctx, lengthAfter))
-  putValue(ctx, entry.name, pieced, entry.expireAtMs)
-  return pieced
+  const chunked = ChunkedString.of(ctx.keyspace.rows, value.bytes(), chunkBytes(ctx, lengthAfter))
+  putValue(ctx, entry.name, chunked, entry.expireAtMs)
+  return chunked
 }
 
 /** The entry of a key for a command that writes a string. @throws ReplyError WRONGTYPE */
@@ -78,7 +78,7 @@ export function stringEntryToWrite(ctx: CommandContext, key: string): KeyEntry |
 }
 
 /**
- * Makes `given` (copied, unless it is in pieces) the value of `key`, whatever that held. A short string is changed in
+ * Makes `given` (copied, unless it is in chunks) the value of `key`, whatever that held. A short string is changed in
  * place, which leaves the directory alone.
  * @param entry what a look-up of `key` has just found
  */
@@ -90,8 +90,8 @@ export function storeContent(
   keepTtl = false,
   form: StringForm = 'auto',
 ): KeyEntry {
-  if (given instanceof LargeArgument && isLong(ctx, given.length) && pieceBytes(ctx, given.length) === PIECE_BYTES) {
-    return put(ctx, key, entry, PiecedString.create(ctx.keyspace.rows, given.pieces, PIECE_BYTES), keepTtl)
+  if (given instanceof LargeArgument && isLong(ctx, given.length) && chunkBytes(ctx, given.length) === CHUNK_BYTES) {
+    return put(ctx, key, entry, ChunkedString.create(ctx.keyspace.rows, given.chunks, CHUNK_BYTES), keepTtl)
   }
   const content = given instanceof LargeArgument ? given.whole() : given
   if (!isLong(ctx, content.length)) {
@@ -108,19 +108,19 @@ export function storeContent(
     return put(ctx, key, entry, packs ? packedString(rows, own, form) : StringValue.create(rows, own, form), keepTtl)
   }
   const bytes = typeof content === 'string' ? Buffer.from(content, 'latin1') : content
-  return put(ctx, key, entry, PiecedString.of(ctx.keyspace.rows, bytes, pieceBytes(ctx, bytes.length)), keepTtl)
+  return put(ctx, key, entry, ChunkedString.of(ctx.keyspace.rows, bytes, chunkBytes(ctx, bytes.length)), keepTtl)
 }
 
 /** As storeContent(), of the parts of a long string, each `bytes` long but the last; they are its own. */
-export function storePieces(ctx: CommandContext, key: string, pieces: readonly Buffer[], bytes: number): KeyEntry {
-  return ctx.db.put(key, PiecedString.create(ctx.keyspace.rows, pieces, bytes))
+export function storeChunks(ctx: CommandContext, key: string, chunks: readonly Buffer[], bytes: number): KeyEntry {
+  return ctx.db.put(key, ChunkedString.create(ctx.keyspace.rows, chunks, bytes))
 }
 
 /** A new string of `length` zeros behind `key`, which does not exist, to be written to. */
 export function storeZeros(ctx: CommandContext, key: string, length: number): AnyString {
   const { rows } = ctx.keyspace
   const value = isLong(ctx, length)
-    ? PiecedString.zeros(rows, length, pieceBytes(ctx, length))
+    ? ChunkedString.zeros(rows, length, chunkBytes(ctx, length))
     : createString(rows, allocate(length).fill(0), 'raw')
   return stringOf(ctx.db.put(key, value))
 }
@@ -141,16 +141,16 @@ function putValue(ctx: CommandContext, key: string, value: AnyString, expireAtMs
   return stored
 }
 
-/** Whether a string of so many bytes is kept in pieces. */
+/** Whether a string of so many bytes is kept in chunks. */
 export function isLong(ctx: CommandContext, length: number): boolean {
   return length > STRING_ROW_BYTES_MIN && length > ctx.settings.stringRowMaxBytes
 }
 
 /** Of a string that is made now, `length` bytes long. */
-export function pieceBytes(ctx: CommandContext, length: number): number {
-  const few = ctx.settings.stringRowMaxBytes / PIECES_MIN
-  const many = Math.ceil(length / PIECES_MAX)
-  return Math.min(Math.ceil(Math.max(few, many) / WORD_BYTES) * WORD_BYTES, PIECE_BYTES)
+export function chunkBytes(ctx: CommandContext, length: number): number {
+  const few = ctx.settings.stringRowMaxBytes / CHUNKS_MIN
+  const many = Math.ceil(length / CHUNKS_MAX)
+  return Math.min(Math.ceil(Math.max(few, many) / WORD_BYTES) * WORD_BYTES, CHUNK_BYTES)
 }
 
 /** Memory of its own: a slice of a pool would keep the whole pool for as long as the value lives. */
@@ -167,13 +167,13 @@ export function replyContent(reply: Reply, content: string | Buffer): void {
 
 /** The whole value, see replyRange(). */
 export function replyString(ctx: CommandContext, value: AnyString): void {
-  if (value instanceof PiecedString) return replyPieces(ctx.reply, value, 0, value.length)
+  if (value instanceof ChunkedString) return replyChunks(ctx.reply, value, 0, value.length)
   replyWhole(ctx.reply, value)
 }
 
 /** As replyString(), the last thing that a command does: what is not in memory is read while the client takes it. */
 export function streamString(ctx: CommandContext, value: AnyString): void {
-  if (value instanceof PiecedString) return streamPieces(ctx, value, 0, value.length)
+  if (value instanceof ChunkedString) return streamChunks(ctx, value, 0, value.length)
   replyWhole(ctx.reply, value)
 }
 
@@ -189,7 +189,7 @@ function replyWhole(reply: Reply, value: PackedString | StringValue): void {
 
 /** Bytes [from, to) of a value, of which there are some; as streamString(). */
 export function streamRange(ctx: CommandContext, value: AnyString, from: number, to: number): void {
-  if (value instanceof PiecedString) return streamPieces(ctx, value, from, to)
+  if (value instanceof ChunkedString) return streamChunks(ctx, value, from, to)
   const content = value.content()
   if (typeof content === 'string') ctx.reply.latin1(content.slice(from, to))
   else ctx.reply.bulk(content.subarray(from, to))
@@ -197,19 +197,19 @@ export function streamRange(ctx: CommandContext, value: AnyString, from: number,
 
 /** As streamString(), of a value that is changed before the command ends: what this returns is called last. */
 export function streamBefore(ctx: CommandContext, value: AnyString): () => void {
-  if (value instanceof PiecedString) return startPieces(ctx, value, 0, value.length)
+  if (value instanceof ChunkedString) return startChunks(ctx, value, 0, value.length)
   replyWhole(ctx.reply, value)
   return nothing
 }
 
-function streamPieces(ctx: CommandContext, value: PiecedString, from: number, to: number): void {
-  startPieces(ctx, value, from, to)()
+function streamChunks(ctx: CommandContext, value: ChunkedString, from: number, to: number): void {
+  startChunks(ctx, value, from, to)()
 }
 
-function startPieces(ctx: CommandContext, value: PiecedString, from: number, to: number): () => void {
+function startChunks(ctx: CommandContext, value: ChunkedString, from: number, to: number): () => void {
   const read = ctx.mayStream && to - from >= LONG_REPLY_BYTES ? value.longRead(from, to) : undefined
   if (read === undefined) {
-    replyPieces(ctx.reply, value, from, to)
+    replyChunks(ctx.reply, value, from, to)
     return nothing
   }
   return () => {
@@ -222,7 +222,7 @@ function startPieces(ctx: CommandContext, value: PiecedString, from: number, to:
 function nothing(): void {}
 
 /** As it lies in memory: copying 512 MiB takes seconds where memory is fresh, and all clients would wait. */
-function replyPieces(reply: Reply, value: PiecedString, from: number, to: number): void {
+function replyChunks(reply: Reply, value: ChunkedString, from: number, to: number): void {
   const parts = value.lend(from, to)
   writeHead(reply, to - from)
   for (const part of parts) reply.wire(part, 0, part.length)

@@ -3,12 +3,12 @@
 import type { Request } from '../../resp/request.js'
 import type { Catalog } from '../../types/stream/prefix/catalog.js'
 import type { Session } from './server.js'
-import type { TableRow } from './table.js'
+import type { CommandEntry } from './table.js'
 
 /** A client, with the commands that it has queued since MULTI. */
 export interface RoutedSession extends Session {
   readonly multi?: {
-    readonly commands: readonly { readonly row: TableRow; readonly request: Request }[]
+    readonly commands: readonly { readonly command: CommandEntry; readonly request: Request }[]
     readonly bytes: number
     readonly flags: number
     readonly aborted: boolean
@@ -21,15 +21,15 @@ export interface Routing {
   /** Whether the slot belongs to this node's shard. */
   owns(slot: number): boolean
   /** Whether the request must wait for a handover. That takes precedence over refusal(). */
-  holds(session: RoutedSession, row: TableRow, request: Request): boolean
+  holds(session: RoutedSession, command: CommandEntry, request: Request): boolean
   /** The error reply for a request that this node must not run. */
-  refusal(session: RoutedSession, row: TableRow, request: Request): string | undefined
+  refusal(session: RoutedSession, command: CommandEntry, request: Request): string | undefined
   /** True if clients blocked on the key must not be served now. The key becomes ready again later. */
   defersWakeup(key: string): boolean
   /** @param flags of the script; undefined without a shebang @throws ReplyError */
   beginScript(caller: Session, request: Request, keyCount: number, flags: number | undefined): void
   /** As refusal(), for a command of the running script. */
-  scriptRefusal(row: TableRow, request: Request): string | undefined
+  scriptRefusal(command: CommandEntry, request: Request): string | undefined
   /** The redirection that replaces a script's error, if it failed because it tried to write on a replica. */
   scriptRedirection(caller: Session, error: string): string | undefined
 }

@@ -58,12 +58,12 @@ export interface CommandContext {
   noteMember(key: string): void
 
   /** The key's value changed, appeared or went: wakes WATCH and the blocked. `db` defaults to the selected one. */
-  touched(key: string, db?: Database): void
+  signalModified(key: string, db?: Database): void
   /**
-   * The whole database changed hands or went (FLUSHDB, FLUSHALL, SWAPDB): as touched() for every key of it that
+   * The whole database changed hands or went (FLUSHDB, FLUSHALL, SWAPDB): as signalModified() for every key of it that
    * somebody waits on or watches, present or not. Called after the change.
    */
-  touchedAll(db: Database): void
+  signalAllModified(db: Database): void
   /** The value is what it was, but somebody who waits for `key` may find what it waits for: wakes the blocked only. */
   wake(key: string, db?: Database): void
   /** The commands that are blocked on a key of the selected database. */

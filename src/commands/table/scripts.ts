@@ -3,7 +3,7 @@
 import type { ReplyError } from '../../base/errors.js'
 import type { Request } from '../../resp/request.js'
 import type { CommandContext } from './context.js'
-import type { TableRow } from './table.js'
+import type { CommandEntry } from './table.js'
 
 /** Flags of a script or function, as its first line or its registration names them. */
 export const ScriptFlag = {
@@ -73,7 +73,7 @@ export interface Scripts {
    * Flags of a command that runs a script or function: those of its row without one that announces its own, as
    * EVAL with `#!lua flags=no-writes` and every function do.
    */
-  commandFlags(row: TableRow, request: Request): number
+  commandFlags(command: CommandEntry, request: Request): number
 
   /** Scripts may call what is not allowed from scripts (DEBUG SET-DISABLE-DENY-SCRIPTS). */
   mayCallAll: boolean

@@ -14,7 +14,7 @@ import { Flag } from './spec.js'
 import type { CommandSpec, KeySpec } from './spec.js'
 
 /** A row as the executor uses it: flat, one shape for all rows, numbered so that counters can lie in arrays. */
-export class TableRow {
+export class CommandEntry {
   /** Full name, 'xgroup|create' for a subcommand. */
   readonly name: string
   readonly arity: number
@@ -30,7 +30,7 @@ export class TableRow {
   /** A command for clients that works on keys, and changes nothing else about the server or its session. */
   readonly isData: boolean
   /** Rows of a container's subcommands. */
-  readonly children: NameIndex<TableRow> | undefined
+  readonly children: NameIndex<CommandEntry> | undefined
   // Specs have many shapes, so reading these from the spec is a megamorphic load.
   readonly #parse: CommandSpec<unknown>['parse']
   readonly #run: CommandSpec<unknown>['run']
@@ -39,7 +39,7 @@ export class TableRow {
     readonly spec: CommandSpec<unknown>,
     /** Position in CommandTable.rows. */
     readonly index: number,
-    readonly parent: TableRow | undefined,
+    readonly parent: CommandEntry | undefined,
   ) {
     this.#parse = spec.parse
     this.#run = spec.run
@@ -81,14 +81,14 @@ const WHILE_SUBSCRIBED = new Set([
 ])
 
 export class CommandTable {
-  /** Every row, subcommands included, by TableRow.index. */
-  readonly rows: TableRow[] = []
+  /** Every row, subcommands included, by CommandEntry.index. */
+  readonly rows: CommandEntry[] = []
   /** Top-level commands that clients may see, in the order given. */
   commands: readonly CommandSpec<never>[]
   /** Undefined without rename-command. lookup() and row() always take the original names. */
   renames: CommandRenames | undefined = undefined
-  readonly #names = new NameIndex<TableRow>()
-  readonly #byFullName = new Map<string, TableRow>()
+  readonly #names = new NameIndex<CommandEntry>()
+  readonly #byFullName = new Map<string, CommandEntry>()
 
   constructor(specs: readonly CommandSpec<never>[]) {
     for (const spec of specs) this.#add(spec, undefined)
@@ -107,14 +107,14 @@ export class CommandTable {
    * The row that runs `request`. Undefined when the name, or the subcommand of a container, is not known. A container
    * without a subcommand is its own row: its arity decides.
    */
-  lookup(request: Request): TableRow | undefined {
-    const row = this.#names.find(request.buffer, request.starts[0], request.lengths[0])
-    if (row === undefined || row.children === undefined || request.argc === 1) return row
-    return row.children.find(request.buffer, request.starts[1], request.lengths[1])
+  lookup(request: Request): CommandEntry | undefined {
+    const command = this.#names.find(request.buffer, request.starts[0], request.lengths[0])
+    if (command === undefined || command.children === undefined || request.argc === 1) return command
+    return command.children.find(request.buffer, request.starts[1], request.lengths[1])
   }
 
   /** The row of a full name ('xgroup|create'), in any case. */
-  row(fullName: string): TableRow | undefined {
+  row(fullName: string): CommandEntry | undefined {
     return this.#byFullName.get(fullName.toLowerCase())
   }
 
@@ -122,9 +122,9 @@ export class CommandTable {
    * The specification of a full name ('xgroup|create') as clients know it, in any case; internal rows are not found.
    */
   find(fullName: string): CommandSpec<never> | undefined {
-    const row = this.row(fullName.replace(/^[^|]*/, name => this.renames?.originalOf(name.toLowerCase()) ?? name))
-    if (row === undefined || (row.flags & Flag.Internal) !== 0) return undefined
-    return row.spec as CommandSpec<never>
+    const command = this.row(fullName.replace(/^[^|]*/, name => this.renames?.originalOf(name.toLowerCase()) ?? name))
+    if (command === undefined || (command.flags & Flag.Internal) !== 0) return undefined
+    return command.spec as CommandSpec<never>
   }
 
   /** The error text for a request that lookup() did not find. Redis stops at a zero byte and at 128 characters. */
@@ -142,15 +142,15 @@ export class CommandTable {
     return `ERR unknown command '${name.slice(0, NAME_SHOWN_MAX)}', with args beginning with: ${shown}`
   }
 
-  #add(spec: CommandSpec<never>, parent: TableRow | undefined): void {
+  #add(spec: CommandSpec<never>, parent: CommandEntry | undefined): void {
     checkSpec(spec, parent?.spec)
     assert(!this.#byFullName.has(spec.name), `duplicate command ${spec.name}`)
-    const row = new TableRow(spec as unknown as CommandSpec<unknown>, this.rows.length, parent)
-    this.rows.push(row)
-    this.#byFullName.set(spec.name, row)
-    if (parent === undefined) this.#names.add(spec.name, row)
-    else parent.children!.add(spec.name.slice(spec.name.indexOf('|') + 1), row)
-    for (const sub of spec.subcommands ?? []) this.#add(sub, row)
+    const command = new CommandEntry(spec as unknown as CommandSpec<unknown>, this.rows.length, parent)
+    this.rows.push(command)
+    this.#byFullName.set(spec.name, command)
+    if (parent === undefined) this.#names.add(spec.name, command)
+    else parent.children!.add(spec.name.slice(spec.name.indexOf('|') + 1), command)
+    for (const sub of spec.subcommands ?? []) this.#add(sub, command)
   }
 }
 

@@ -145,7 +145,7 @@ export function runAdd(ctx: CommandContext, options: AddOptions): void {
   else ctx.reply.double(adder.score)
   if (added + updated === 0) return
   ctx.changed(added + updated)
-  ctx.touched(key)
+  ctx.signalModified(key)
   ctx.notify('z', increment ? 'zincr' : 'zadd', key)
 }
 

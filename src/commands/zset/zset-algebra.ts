@@ -8,7 +8,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec, KeySpec } from '../table/spec.js'
-import { attempt, granted } from '../stream/stream-arguments.js'
+import { tryParse, unwrap } from '../stream/stream-arguments.js'
 import { countIntersection, intersect, Source, subtract, unite } from './zset-operations.js'
 import type { Aggregate } from './zset-operations.js'
 import { replyMember, replyMembersHead } from './zset-range.js'
@@ -69,7 +69,7 @@ function parseOptions(args: Args, keyCount: number, operation: Operation, stores
 
 function parseCombination(args: Args, name: string, operation: Operation, stores: boolean): Combination {
   const keys = parseCountedKeys(args, name)
-  return { keys, options: attempt(args, a => parseOptions(a, keys.length, operation, stores)) }
+  return { keys, options: tryParse(args, a => parseOptions(a, keys.length, operation, stores)) }
 }
 
 /** All inputs; the type of every key is checked before anything else is done. @throws ReplyError WRONGTYPE */
@@ -84,7 +84,7 @@ function sourcesAt(ctx: CommandContext, keys: readonly string[]): Source[] {
 
 function combine(ctx: CommandContext, operation: Operation, { keys, options }: Combination): ScoredMember[] {
   const sources = sourcesAt(ctx, keys)
-  const { weights, aggregate } = granted(options)
+  const { weights, aggregate } = unwrap(options)
   const budget = new WorkingMemory(ctx.replaying)
   if (operation === 'diff') return subtract(sources, budget)
   weights?.forEach((weight, i) => {
@@ -113,7 +113,7 @@ function reading(operation: Operation, summary: string): CommandSpec<never> {
     parse: (args: Args) => parseCombination(args, name, operation, false),
     run(ctx, combination) {
       const members = combine(ctx, operation, combination)
-      const { withScores } = granted(combination.options)
+      const { withScores } = unwrap(combination.options)
       replyMembersHead(ctx.reply, members.length, withScores)
       for (const { member, score } of members) replyMember(ctx.reply, member, score, withScores)
     },
@@ -160,11 +160,11 @@ const zintercard = defineCommand({
   complexity: 'O(N log N) in the members of the smallest',
   parse(args: Args) {
     const keys = parseCountedKeys(args, 'zintercard')
-    return { keys, limit: attempt(args, parseLimit) }
+    return { keys, limit: tryParse(args, parseLimit) }
   },
   run(ctx, { keys, limit }) {
     const sources = sourcesAt(ctx, keys)
-    ctx.reply.integer(countIntersection(sources, granted(limit)))
+    ctx.reply.integer(countIntersection(sources, unwrap(limit)))
   },
 })
 

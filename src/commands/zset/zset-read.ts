@@ -11,7 +11,7 @@ import { parseKeyAndMembers } from '../set/set-change.js'
 import { preloadMembers } from '../shared/fields-store.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
-import { granted } from '../stream/stream-arguments.js'
+import { unwrap } from '../stream/stream-arguments.js'
 import { zsetAt } from './zset-store.js'
 
 function replyScore(reply: Reply, score: number | undefined): void {
@@ -118,7 +118,7 @@ const zscan = defineCommand({
       reply.array(0)
       return
     }
-    const { count, pattern } = granted(scan.options)
+    const { count, pattern } = unwrap(scan.options)
     const texts: string[] = []
     const isCompact = (): boolean => zset.encoding === 'listpack'
     const next = scanStep(zset, scan.cursor, count, isCompact, (member, score) => {

@@ -25,7 +25,7 @@ export function removeRanks(
     return settleRemoval(ctx, key, zset, 'z', event)
   }
   // The value goes whole, in O(1), rather than member by member.
-  ctx.touched(key)
+  ctx.signalModified(key)
   ctx.notify('z', event, key)
   ctx.db.remove(key)
   ctx.notify('g', 'del', key)

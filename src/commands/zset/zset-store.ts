@@ -37,7 +37,7 @@ export function storeMembers(ctx: CommandContext, key: string, members: readonly
   ctx.reply.integer(members.length)
   if (members.length === 0 && !existed) return
   ctx.changed()
-  ctx.touched(key)
+  ctx.signalModified(key)
 }
 
 const limits: ZsetLimits = { entriesMax: 0, memberBytesMax: 0 }

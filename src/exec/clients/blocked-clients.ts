@@ -7,13 +7,13 @@
 
 import { assert } from '../../base/assert.js'
 import type { Wait } from '../../commands/table/context.js'
-import type { TableRow } from '../../commands/table/table.js'
+import type { CommandEntry } from '../../commands/table/table.js'
 import type { Request } from '../../resp/request.js'
 import type { Deadline, Deadlines } from '../scheduler/deadlines.js'
 
 /** The command that waits, for statistics and the slow log when it was served. */
 export interface WaitingCommand {
-  readonly row: TableRow
+  readonly command: CommandEntry
   /** Its own copy. */
   readonly request: Request
   /** What it took until it waited. */
@@ -140,7 +140,7 @@ export class BlockedClients<S> {
     }
   }
 
-  touch(database: number, key: string): void {
+  signalModified(database: number, key: string): void {
     if (this.#queues.get(database)?.has(key)) this.#makeReady(database, key)
   }
 
@@ -156,7 +156,7 @@ export class BlockedClients<S> {
     return this.#queues.get(database)?.get(key)?.size ?? 0
   }
 
-  touchAll(database: number): void {
+  signalAllModified(database: number): void {
     const queues = this.#queues.get(database)
     if (queues === undefined) return
     for (const key of queues.keys()) this.#makeReady(database, key)

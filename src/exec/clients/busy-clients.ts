@@ -6,7 +6,7 @@
 // left it; (3) a reply leaves at once only if nothing of its client waits to leave before it.
 
 import { Flag } from '../../commands/table/spec.js'
-import type { CommandTable, TableRow } from '../../commands/table/table.js'
+import type { CommandTable, CommandEntry } from '../../commands/table/table.js'
 import type { Request } from '../../resp/request.js'
 import type { CommandRunner } from '../command-runner.js'
 import type { ClientSession } from './session.js'
@@ -18,8 +18,8 @@ export interface BusyHost {
   readonly runner: Pick<CommandRunner, 'context' | 'keyspace' | 'callInside' | 'server'>
   readonly table: CommandTable
   readonly tick: Tick
-  refusal(session: ClientSession, row: TableRow, request: Request): string | undefined
-  refuse(session: ClientSession, row: TableRow | undefined, text: string): void
+  refusal(session: ClientSession, command: CommandEntry, request: Request): string | undefined
+  refuse(session: ClientSession, command: CommandEntry | undefined, text: string): void
 }
 
 export class BusyClients {
@@ -36,7 +36,7 @@ export class BusyClients {
   }
 
   /** Hears clients: `look` brings their requests to execute(). `client` is the one whose command runs. */
-  hear(client: ClientSession, text: string, look: () => void): void {
+  hear(client: ClientSession, text: string, poll: () => void): void {
     const { tick } = this.#host
     const { context } = this.#host.runner
     // Those answered in this tick before the script began must not wait for its end. What it has recorded already
@@ -45,7 +45,7 @@ export class BusyClients {
     const { session, reply, request, db, mayBlock } = context
     this.#text = text
     try {
-      look()
+      poll()
     } finally {
       this.#text = undefined
       context.session = session
@@ -61,15 +61,15 @@ export class BusyClients {
     const atOnce = session.outputIsEmpty
     const position = session.reply.position
     host.tick.enlist(session)
-    const row = host.table.lookup(request)
-    if (row === undefined || (row.flags & Flag.Internal) !== 0) {
+    const command = host.table.lookup(request)
+    if (command === undefined || (command.flags & Flag.Internal) !== 0) {
       if (closeIfHttp(host.runner.server, session, request)) return
       host.refuse(session, undefined, host.table.unknownText(request))
     } else {
       const refusal =
-        host.refusal(session, row, request) ?? ((row.flags & Flag.AllowBusy) === 0 ? this.#text : undefined)
-      if (refusal !== undefined) host.refuse(session, row, refusal)
-      else this.#run(row, session, request)
+        host.refusal(session, command, request) ?? ((command.flags & Flag.AllowBusy) === 0 ? this.#text : undefined)
+      if (refusal !== undefined) host.refuse(session, command, refusal)
+      else this.#run(command, session, request)
     }
     // CLIENT REPLY OFF and SKIP hold for these answers too.
     if (session.replyMode !== 'on') session.reply.truncate(position)
@@ -77,16 +77,16 @@ export class BusyClients {
     if (atOnce && !session.closing) session.sendNow()
   }
 
-  #run(row: TableRow, session: ClientSession, request: Request): void {
+  #run(command: CommandEntry, session: ClientSession, request: Request): void {
     const { context } = this.#host.runner
-    if (session.multi !== undefined && !row.unqueued) {
-      session.multi.add(row, request)
+    if (session.multi !== undefined && !command.unqueued) {
+      session.multi.add(command, request)
       session.reply.status('QUEUED')
       return
     }
     context.session = session
     context.reply = session.reply
     context.mayBlock = false
-    this.#host.runner.callInside(row, session, request)
+    this.#host.runner.callInside(command, session, request)
   }
 }

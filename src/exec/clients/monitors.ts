@@ -4,7 +4,7 @@
 import type { Clock } from '../../base/clock.js'
 import { buffersMayGrow } from '../../base/working-memory.js'
 import { Flag, REDACTED } from '../../commands/table/spec.js'
-import type { TableRow } from '../../commands/table/table.js'
+import type { CommandEntry } from '../../commands/table/table.js'
 import type { Request } from '../../resp/request.js'
 import type { ClientSession } from './session.js'
 
@@ -38,25 +38,25 @@ export class Monitors {
   }
 
   /** Before a command is run: a script stands in front of what it calls. */
-  before(session: ClientSession, row: TableRow, request: Request): void {
-    if ((row.flags & Flag.SkipMonitor) !== 0) this.#feed(session, row, request)
+  before(session: ClientSession, command: CommandEntry, request: Request): void {
+    if ((command.flags & Flag.SkipMonitor) !== 0) this.#feed(session, command, request)
   }
 
   /** After a command was run, so that SELECT shows the database it chose, and EXEC stands behind what it ran. */
-  after(session: ClientSession, row: TableRow, request: Request): void {
+  after(session: ClientSession, command: CommandEntry, request: Request): void {
     // What it holds now is an answer to something else.
-    if (this.#fresh.size > 0 && row.name !== 'monitor') this.#fresh.delete(session)
-    if ((row.flags & (Flag.Admin | Flag.SkipMonitor)) === 0) this.#feed(session, row, request)
+    if (this.#fresh.size > 0 && command.name !== 'monitor') this.#fresh.delete(session)
+    if ((command.flags & (Flag.Admin | Flag.SkipMonitor)) === 0) this.#feed(session, command, request)
   }
 
-  #feed(session: ClientSession, row: TableRow, request: Request): void {
+  #feed(session: ClientSession, command: CommandEntry, request: Request): void {
     const us = this.#clock.nowUs()
     const time = `${Math.floor(us / 1e6)}.${String(us % 1e6).padStart(6, '0')}`
     const from = session.transport.unix ? `unix:${session.address.replace(/:0$/, '')}` : session.address
     const bytes = encodeLine(
       `+${time} [${session.databaseIndex} ${from}]`,
       request,
-      new Set(row.spec.secrets?.(request)),
+      new Set(command.spec.secrets?.(request)),
     )
     if (this.#fresh.size > 0) this.#sendFresh()
     for (const monitor of this.#sessions) monitor.push(bytes)

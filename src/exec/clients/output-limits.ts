@@ -6,7 +6,7 @@ import type { ClientSession } from './session.js'
 
 /** Redis allows 1 KiB, but does not count the 16 KiB buffer that every client has there: pipelines fit into it. */
 const STRANGER_BYTES_MAX = 17 * 1024
-const SOFT_LOOK_MS = 250
+const SOFT_POLL_MS = 250
 
 export class OutputLimits {
   limits: Limits
@@ -46,7 +46,7 @@ export class OutputLimits {
     this.#timer ??= setInterval(() => {
       const now = nowMs()
       for (const session of sessions) if (session.softLimitSinceMs !== 0 && !session.closing) this.check(session, now)
-    }, SOFT_LOOK_MS).unref()
+    }, SOFT_POLL_MS).unref()
   }
 
   stop(): void {

@@ -119,7 +119,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   /** Stands for the link to this server's primary. */
   isPrimary = false
   /** Its command is running: a message must not stand inside the reply, nor be taken back with it. */
-  speaking = false
+  isWritingReply = false
   /** Unix ms since when the output has been above the soft limit; 0 when it is not. */
   softLimitSinceMs = 0
   /** What ClientMemory counts for it. */
@@ -300,7 +300,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   /** Sends what is no reply: a message, a confirmation, a line of MONITOR. The bytes must never change afterwards. */
   push(chunks: readonly Buffer[]): void {
     if (this.closing) return
-    if (this.speaking) {
+    if (this.isWritingReply) {
       for (const chunk of chunks) this.#hold(chunk)
       if (this.streaming !== undefined) this.#host.overOutputLimit(this)
       return
@@ -318,7 +318,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   /** Its command has ended, and what was written of it is final. */
   endSpeaking(): void {
     if (this.streaming !== undefined) return
-    this.speaking = false
+    this.isWritingReply = false
     if (this.#heldMessages.length === 0) return
     const held = this.#heldMessages
     this.#heldMessages = []
@@ -357,7 +357,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   }
 
   /** Goes on with what was kept back and what the client sent meanwhile; called between commands only. */
-  goOn(): void {
+  resume(): void {
     if (this.closing || this.waiter !== undefined || this.busy > 0 || this.streaming !== undefined) return
     const { cold } = this
     if (cold !== undefined && !cold.ready) return
@@ -382,7 +382,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   }
 
   /** As sendNow(), of a piece of a long reply. */
-  sendPiece(): void {
+  sendChunk(): void {
     this.sendNow()
     if (this.transport.unsentBytes > 0) this.#host.overOutputLimit(this)
     this.#host.noteMemory(this)

@@ -17,7 +17,7 @@ import type {
 } from '../../commands/table/server.js'
 import { Flag } from '../../commands/table/spec.js'
 import { keysOf } from '../../commands/table/table.js'
-import type { CommandTable, TableRow } from '../../commands/table/table.js'
+import type { CommandTable, CommandEntry } from '../../commands/table/table.js'
 import { ReplyWriter } from '../../resp/reply-writer.js'
 import type { Request } from '../../resp/request.js'
 import type { ClientSession } from './session.js'
@@ -95,7 +95,7 @@ export class Tracking implements TrackingCommands {
       if (prefix.clients.size === 0) this.#prefixes.delete(name)
     }
     this.#clients.delete(session)
-    this.#look()
+    this.#updateActive()
   }
 
   #follow(session: ClientSession, state: TrackingState, name: string): void {
@@ -108,7 +108,7 @@ export class Tracking implements TrackingCommands {
     state.prefixes.add(name)
   }
 
-  #look(): void {
+  #updateActive(): void {
     this.active = this.#clients.size > 0 || this.#readers.size > 0
     if (!this.active) this.#current = undefined
   }
@@ -131,19 +131,19 @@ export class Tracking implements TrackingCommands {
   }
 
   /** A command was run. The reads of a script are those of its declared keys. */
-  remember(session: ClientSession, row: TableRow, request: Request): void {
-    if ((row.flags & Flag.ReadOnly) === 0 || SCRIPT_RUNNERS.has(row.name)) return
-    if (!session.isScript) return this.#remember(session, row, request)
+  remember(session: ClientSession, command: CommandEntry, request: Request): void {
+    if ((command.flags & Flag.ReadOnly) === 0 || SCRIPT_RUNNERS.has(command.name)) return
+    if (!session.isScript) return this.#remember(session, command, request)
     const { runner } = session
     if (runner?.client.tracking === undefined) return
     this.#remember(runner.client, this.#host.table.lookup(runner.request)!, runner.request)
   }
 
-  #remember(session: ClientSession, row: TableRow, request: Request): void {
+  #remember(session: ClientSession, command: CommandEntry, request: Request): void {
     const state = session.tracking
     if (state === undefined || state.broadcast) return
     if (state.optIn ? !state.caching : state.optOut && state.caching) return
-    for (const at of keysOf(row.spec, request) ?? []) {
+    for (const at of keysOf(command.spec, request) ?? []) {
       const key = request.text(at)
       let readers = this.#readers.get(key)
       // Invalidating everything is always correct, and this cannot be refused: the command has run.
@@ -158,7 +158,7 @@ export class Tracking implements TrackingCommands {
   // --- changes
 
   /** @param by whose command changed the key; undefined when nobody's did */
-  touch(key: string, by: Session | undefined): void {
+  signalModified(key: string, by: Session | undefined): void {
     for (const [name, { changed }] of this.#prefixes) {
       if (key.startsWith(name) && changed.set(key, by).size >= BROADCAST_KEYS_MAX) this.#broadcast()
     }
@@ -170,7 +170,7 @@ export class Tracking implements TrackingCommands {
     for (const session of this.#clients) this.#tell(session, undefined)
     this.#readers.clear()
     this.#itemCount = 0
-    this.#look()
+    this.#updateActive()
   }
 
   /** Drops keys, those first read first, while there are more than tracking-table-max-keys. */
@@ -224,7 +224,7 @@ export class Tracking implements TrackingCommands {
       if (state.noLoop && session === this.#current) continue
       this.#tell(session, [key])
     }
-    if (this.#readers.size === 0) this.#look()
+    if (this.#readers.size === 0) this.#updateActive()
   }
 
   // --- messages

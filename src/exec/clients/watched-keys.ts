@@ -51,7 +51,7 @@ export class WatchedKeys {
     watcher.watchedKeys.length = 0
   }
 
-  touch(database: number, key: string): void {
+  signalModified(database: number, key: string): void {
     const watchers = this.#byDatabase.get(database)?.get(key)
     if (watchers === undefined) return
     for (const watcher of watchers.keys()) watcher.watchBroken = true
@@ -70,7 +70,7 @@ export class WatchedKeys {
    * The whole database changed hands or went: marks the watchers of keys that existed before or do so now. A key that
    * was absent and still is did not change.
    */
-  touchAll(database: number, exists: (key: string) => boolean): void {
+  signalAllModified(database: number, exists: (key: string) => boolean): void {
     const keys = this.#byDatabase.get(database)
     if (keys === undefined) return
     for (const [key, watchers] of keys) {

@@ -10,7 +10,7 @@ import { isAllocationFailure } from '../../base/allocation.js'
 import { CorruptionError, StoreError } from '../../base/errors.js'
 import { Flag } from '../../commands/table/spec.js'
 import { keysOf } from '../../commands/table/table.js'
-import type { TableRow } from '../../commands/table/table.js'
+import type { CommandEntry } from '../../commands/table/table.js'
 import type { Request } from '../../resp/request.js'
 import { nameOf } from '../../storage/cache/page-misses.js'
 import type { PageMiss, RowRef } from '../../storage/cache/page-misses.js'
@@ -20,7 +20,7 @@ import type { ClientSession } from '../clients/session.js'
 import { Convoys } from './convoys.js'
 import type { Convoy } from './convoys.js'
 import { callsOf, DECLARED_MAX } from './declared-keys.js'
-import type { TurnShares } from './turn-shares.js'
+import type { Scheduler } from './scheduler.js'
 
 export const RUNS_MAX = 32
 /** A script finds its keys one by one. */
@@ -51,7 +51,7 @@ export interface ColdRead {
 
 export interface ColdHost {
   readonly keyspace: Keyspace
-  readonly shares: TurnShares
+  readonly scheduler: Scheduler
   /** Data are being closed and opened again: nothing is read. */
   readonly held: boolean
 }
@@ -74,17 +74,17 @@ export class ColdReads {
   }
 
   /** A command of a client begins. */
-  begin(session: ClientSession, row: TableRow): void {
+  begin(session: ClientSession, command: CommandEntry): void {
     if (!this.mayRetry(session)) return
     const { cold } = session
     const { keyspace } = this.#host
     this.#hits = keyspace.hits
     this.#misses = keyspace.misses
-    keyspace.rows.misses.arm(cold?.arrived, cold?.kept, mayScan(row))
+    keyspace.rows.misses.arm(cold?.arrived, cold?.kept, mayScan(command))
   }
 
   /** The command has missed something: it waits, and nothing of this run counts. */
-  missed(session: ClientSession, row: TableRow, request: Request, miss: PageMiss, position: number): void {
+  missed(session: ClientSession, command: CommandEntry, request: Request, miss: PageMiss, position: number): void {
     const { keyspace } = this.#host
     keyspace.hits = this.#hits
     keyspace.misses = this.#misses
@@ -92,10 +92,10 @@ export class ColdReads {
     const isScan = miss.isScan || session.cold?.isScan === true
     const lane = miss.rows.length === 0 ? 'background' : isScan ? 'scan' : 'foreground'
     const before = session.cold
-    const contested = lane === 'foreground' && (row.flags & Flag.ReadOnly) === 0 ? nameOf(miss.rows[0]) : undefined
+    const contested = lane === 'foreground' && (command.flags & Flag.ReadOnly) === 0 ? nameOf(miss.rows[0]) : undefined
     const ahead = contested === undefined ? undefined : this.#convoys.ahead(contested, before)
     const rows = ahead === undefined ? miss.rows : []
-    const arrival = this.#suspend(session, row, request, { rows, lane, kept: keyspace.rows.misses.kept })
+    const arrival = this.#suspend(session, command, request, { rows, lane, kept: keyspace.rows.misses.kept })
     const resume = (): void => arrival.queue()
     if (ahead !== undefined) return void ahead.followers.push({ wait: arrival.cold, resume })
     if (contested !== undefined) this.#convoys.lead(contested, arrival.cold, before)
@@ -103,8 +103,8 @@ export class ColdReads {
   }
 
   /** Suspends a command that has not begun, until the returned function is called. Only when mayRetry(). */
-  postpone(session: ClientSession, row: TableRow, request: Request): () => void {
-    const arrival = this.#suspend(session, row, request, { rows: [], lane: 'foreground', kept: session.cold?.kept })
+  postpone(session: ClientSession, command: CommandEntry, request: Request): () => void {
+    const arrival = this.#suspend(session, command, request, { rows: [], lane: 'foreground', kept: session.cold?.kept })
     return () => arrival.queue()
   }
 
@@ -112,30 +112,30 @@ export class ColdReads {
    * Suspends the next command of a resumed pipeline whose time slice is over, so that others are served in between. A
    * pipeline whose data are in memory goes on: it would otherwise never get out of the queue of the cold ones.
    */
-  yields(session: ClientSession, row: TableRow, request: Request): boolean {
-    const { shares, keyspace } = this.#host
-    if (!shares.isForegroundOver || !row.isData || !keyspace.rows.misses.hasReadDirectly) return false
+  yields(session: ClientSession, command: CommandEntry, request: Request): boolean {
+    const { scheduler, keyspace } = this.#host
+    if (!scheduler.isForegroundOver || !command.isData || !keyspace.rows.misses.hasReadDirectly) return false
     if (session.cold !== undefined || !this.mayRetry(session)) return false
-    this.postpone(session, row, request)()
+    this.postpone(session, command, request)()
     return true
   }
 
-  #suspend(session: ClientSession, row: TableRow, request: Request, { rows, lane, kept }: Suspension): Arrival {
+  #suspend(session: ClientSession, command: CommandEntry, request: Request, { rows, lane, kept }: Suspension): Arrival {
     const before = session.cold
     const hasYielded = lane === 'background' || (before !== undefined && before.attempts > before.runs)
     const pins = new Pins()
-    for (const call of callsOf(this.#host.keyspace, session, row, request, DECLARED_MAX)) {
-      const positions = keysOf(call.row.spec, call.request) ?? []
+    for (const call of callsOf(this.#host.keyspace, session, command, request, DECLARED_MAX)) {
+      const positions = keysOf(call.command.spec, call.request) ?? []
       for (const at of positions.slice(0, DECLARED_MAX)) pins.add(call.db, call.request.text(at), hasYielded)
     }
-    const progressed = lane === 'background' && (row.spec.keys.length > 0 || row.runsCommands)
+    const progressed = lane === 'background' && (command.spec.keys.length > 0 || command.runsCommands)
     const cold: ColdRead = {
       request: before?.request ?? request.detach(),
       runs: progressed ? 0 : (before?.runs ?? 0) + 1,
       attempts: (before?.attempts ?? 0) + 1,
       kept,
       arrived: before?.arrived ?? new Set(),
-      runsMax: row.spec.group === 'scripting' ? SCRIPT_RUNS_MAX : RUNS_MAX,
+      runsMax: command.spec.group === 'scripting' ? SCRIPT_RUNS_MAX : RUNS_MAX,
       isScan: lane === 'scan' || before?.isScan === true,
       convoy: undefined,
       hasLookedAhead: before !== undefined,
@@ -151,7 +151,7 @@ export class ColdReads {
   }
 }
 
-/** Which time slice of TurnShares a command resumes in. */
+/** Which time slice of Scheduler a command resumes in. */
 type Lane = 'foreground' | 'background' | 'scan'
 
 interface Suspension {
@@ -161,8 +161,8 @@ interface Suspension {
 }
 
 /** Consumer group commands are writes, so they are never throttled. */
-function mayScan(row: TableRow): boolean {
-  return (row.flags & Flag.ReadOnly) !== 0 && !row.runsCommands
+function mayScan(command: CommandEntry): boolean {
+  return (command.flags & Flag.ReadOnly) !== 0 && !command.runsCommands
 }
 
 /** Calls `done` when the missed records can be read without waiting for the disk, possibly at once. */
@@ -209,10 +209,10 @@ class Arrival {
   }
 
   queue(): void {
-    const { shares } = this.host
-    if (this.lane === 'scan') shares.addScan(this.#work, this.session)
-    else if (this.lane === 'foreground') shares.addForeground(this.#work)
-    else shares.add(this.#work)
+    const { scheduler } = this.host
+    if (this.lane === 'scan') scheduler.addScan(this.#work, this.session)
+    else if (this.lane === 'foreground') scheduler.addForeground(this.#work)
+    else scheduler.add(this.#work)
   }
 
   readonly #work = (isOver: () => boolean): void => {
@@ -224,7 +224,7 @@ class Arrival {
     }
     for (const row of refs) cold.arrived.add(nameOf(row))
     cold.ready = true
-    session.goOn()
+    session.resume()
     // Only now: admitting the command may unload values.
     this.onEnd()
   }

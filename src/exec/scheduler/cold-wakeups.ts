@@ -2,7 +2,7 @@
 // fetched. Meanwhile other commands on that key wait, so clients see the same order of events as without the delay.
 
 import { Flag } from '../../commands/table/spec.js'
-import type { TableRow } from '../../commands/table/table.js'
+import type { CommandEntry } from '../../commands/table/table.js'
 import type { Request } from '../../resp/request.js'
 import { nameOf } from '../../storage/cache/page-misses.js'
 import type { PageMiss } from '../../storage/cache/page-misses.js'
@@ -67,24 +67,24 @@ export class ColdWakeups {
   }
 
   missed(database: number, key: string, miss: PageMiss): void {
-    const { keyspace, shares } = this.#host
+    const { keyspace, scheduler } = this.#host
     const wakeup = this.#suspend(database, key)
     wakeup.runs++
     wakeup.pins.add(keyspace.database(database), key, miss.rows.length === 0)
     for (const row of miss.rows) wakeup.arrived.add(nameOf(row))
-    fetchMissed(keyspace, miss, () => shares.addForeground(() => this.#resume(wakeup)))
+    fetchMissed(keyspace, miss, () => scheduler.addForeground(() => this.#resume(wakeup)))
   }
 
   /** Before a command, while wake-ups are pending. True when it was suspended until one of them has ended. */
-  holdsBack(session: ClientSession, row: TableRow, request: Request): boolean {
+  holdsBack(session: ClientSession, command: CommandEntry, request: Request): boolean {
     const { cold } = this.#host
-    const conflict = this.#conflictOf(session, row, request)
+    const conflict = this.#conflictOf(session, command, request)
     if (conflict === undefined) return false
     if (conflict === 'all' || !cold.mayRetry(session)) {
       this.flush()
       return false
     }
-    conflict.followers.push(cold.postpone(session, row, request))
+    conflict.followers.push(cold.postpone(session, command, request))
     return true
   }
 
@@ -100,10 +100,10 @@ export class ColdWakeups {
     this.#flushing = false
   }
 
-  #conflictOf(session: ClientSession, row: TableRow, request: Request): Wakeup | 'all' | undefined {
-    for (const call of callsOf(this.#host.keyspace, session, row, request, Infinity)) {
-      const keys = namedKeys(call.row, call.request, call.db.index)
-      if (keys.length === 0 && (call.row.runsCommands || (call.row.flags & (Flag.Write | Flag.Admin)) !== 0))
+  #conflictOf(session: ClientSession, command: CommandEntry, request: Request): Wakeup | 'all' | undefined {
+    for (const call of callsOf(this.#host.keyspace, session, command, request, Infinity)) {
+      const keys = namedKeys(call.command, call.request, call.db.index)
+      if (keys.length === 0 && (call.command.runsCommands || (call.command.flags & (Flag.Write | Flag.Admin)) !== 0))
         return 'all'
       for (const { database, name } of keys) {
         const wakeup = this.#pending.get(idOf(database, name))
@@ -134,14 +134,14 @@ export class ColdWakeups {
     const host = this.#host
     const { database, key } = wakeup
     wakeup.state = 'serving'
-    host.blocked.touch(database, key)
+    host.blocked.signalModified(database, key)
     // While the data are held the key stays ready, and is served after the next command.
     if (host.blocked.hasReady && !host.held) host.background(() => undefined)
     if (wakeup.state !== 'serving') return
     wakeup.state = 'ended'
     this.#pending.delete(idOf(database, key))
     wakeup.pins.release()
-    for (const follower of wakeup.followers) host.shares.addForeground(follower)
+    for (const follower of wakeup.followers) host.scheduler.addForeground(follower)
   }
 }
 

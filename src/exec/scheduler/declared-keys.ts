@@ -6,7 +6,7 @@ import { preloadRemovals } from '../../commands/keys/keys.js'
 import { Args } from '../../commands/table/args.js'
 import { Flag } from '../../commands/table/spec.js'
 import { keysOf } from '../../commands/table/table.js'
-import type { TableRow } from '../../commands/table/table.js'
+import type { CommandEntry } from '../../commands/table/table.js'
 import type { Database, Keyspace } from '../../keyspace/keyspace.js'
 import type { Request } from '../../resp/request.js'
 import { preloadLikely } from '../../types/stream/preload.js'
@@ -17,7 +17,7 @@ import type { ClientSession } from '../clients/session.js'
 export const DECLARED_MAX = 1024
 
 export interface Call {
-  readonly row: TableRow
+  readonly command: CommandEntry
   readonly request: Request
   readonly db: Database
 }
@@ -26,37 +26,43 @@ export interface Call {
 export function callsOf(
   keyspace: Keyspace,
   session: ClientSession,
-  row: TableRow,
+  command: CommandEntry,
   request: Request,
   max: number,
 ): Call[] {
   let db = keyspace.database(session.databaseIndex)
-  if (row.name !== 'exec' || session.multi === undefined) return [{ row, request, db }]
+  if (command.name !== 'exec' || session.multi === undefined) return [{ command, request, db }]
   const calls: Call[] = []
   for (const queued of session.multi.commands) {
-    if (queued.row.name === 'select') db = keyspace.databases[Number(queued.request.text(1))] ?? db
-    else if (calls.push({ row: queued.row, request: queued.request, db }) === max) break
+    if (queued.command.name === 'select') db = keyspace.databases[Number(queued.request.text(1))] ?? db
+    else if (calls.push({ command: queued.command, request: queued.request, db }) === max) break
   }
   return calls
 }
 
 /** @throws PageMiss */
-export function preloadDeclared(keyspace: Keyspace, session: ClientSession, row: TableRow, request: Request): void {
+export function preloadDeclared(
+  keyspace: Keyspace,
+  session: ClientSession,
+  command: CommandEntry,
+  request: Request,
+): void {
   const { misses } = keyspace.rows
   if (!misses.armed || session.multi?.aborted === true) return
-  if (row.name !== 'exec') return preloadKeys(keyspace, row, request, keyspace.database(session.databaseIndex))
-  const calls = callsOf(keyspace, session, row, request, DECLARED_MAX)
+  if (command.name !== 'exec') return preloadKeys(keyspace, command, request, keyspace.database(session.databaseIndex))
+  const calls = callsOf(keyspace, session, command, request, DECLARED_MAX)
   misses.gather(calls.length, i => preloadCall(keyspace, calls[i]))
 }
 
 /** @throws PageMiss, CorruptionError */
-export function preloadCall(keyspace: Keyspace, { row, request, db }: Call): void {
-  const { spec } = row
-  if (!readsValue(row, request) || coldKeys(row, request, db).length === 0) return
+export function preloadCall(keyspace: Keyspace, { command, request, db }: Call): void {
+  const { spec } = command
+  if (!readsValue(command, request) || coldKeys(command, request, db).length === 0) return
   try {
-    if (spec.group === 'generic') return preloadRewritten(row, request, db)
-    if (spec.preload !== undefined) return spec.preload(db, spec.parse(new Args(request, row.argsAt)), keyspace.nowMs)
-    preloadKeys(keyspace, row, request, db)
+    if (spec.group === 'generic') return preloadRewritten(command, request, db)
+    if (spec.preload !== undefined)
+      return spec.preload(db, spec.parse(new Args(request, command.argsAt)), keyspace.nowMs)
+    preloadKeys(keyspace, command, request, db)
   } catch (error) {
     // The command reports it when it runs.
     if (!(error instanceof ReplyError)) throw error
@@ -64,38 +70,38 @@ export function preloadCall(keyspace: Keyspace, { row, request, db }: Call): voi
 }
 
 /** Commands about keys need only the directory, except that a packed record is rewritten with its name and expiry. */
-function preloadRewritten({ spec, flags, name }: TableRow, request: Request, db: Database): void {
+function preloadRewritten({ spec, flags, name }: CommandEntry, request: Request, db: Database): void {
   if ((flags & Flag.Write) === 0 || spec.keys.length === 0) return
   if (name === 'del' || name === 'unlink') return preloadRemovals(db, request)
   const entry = db.held(request.text(1))
   if (entry?.isPacked === true) void entry.value
 }
 
-function preloadKeys({ rows }: Keyspace, row: TableRow, request: Request, db: Database): void {
-  const positions = coldKeys(row, request, db)
+function preloadKeys({ rows }: Keyspace, command: CommandEntry, request: Request, db: Database): void {
+  const positions = coldKeys(command, request, db)
   if (positions.length === 0) return
   rows.misses.gather(positions.length, i => {
     const at = positions[i]
     const value = db.held(db.nameOf(request.buffer, request.starts[at], request.lengths[at]))?.value
     value?.preload?.()
-    if (value instanceof Stream && row.runsCommands) preloadLikely(value)
+    if (value instanceof Stream && command.runsCommands) preloadLikely(value)
   })
 }
 
 /** The positions of the keys that may need a read. */
-export function coldKeys(row: TableRow, request: Request, db: Database): number[] {
-  const positions = keysOf(row.spec, request) ?? []
+export function coldKeys(command: CommandEntry, request: Request, db: Database): number[] {
+  const positions = keysOf(command.spec, request) ?? []
   const { buffer, starts, lengths } = request
   let cold = 0
   for (let i = 0; i < positions.length && i < DECLARED_MAX; i++) {
     const at = positions[i]
-    if (db.slot.mayBeCold(buffer, starts[at], lengths[at])) positions[cold++] = at
+    if (db.generation.mayBeCold(buffer, starts[at], lengths[at])) positions[cold++] = at
   }
   positions.length = cold
   return positions
 }
 
-export function readsValue({ spec, name }: TableRow, request: Request): boolean {
+export function readsValue({ spec, name }: CommandEntry, request: Request): boolean {
   if (name !== 'set') return spec.keys.some(({ flags }) => flags[0] !== 'OW')
   for (let i = 3; i < request.argc; i++) if (request.is(i, 'GET')) return true
   return false

@@ -8,28 +8,28 @@
 
 import { ReplyError } from '../../base/errors.js'
 import { STAGE_COMMAND } from '../../commands/server/staged.js'
-import type { CommandTable, TableRow } from '../../commands/table/table.js'
+import type { CommandTable, CommandEntry } from '../../commands/table/table.js'
 import type { LargeArgument } from '../../resp/large-argument.js'
 import type { LargeRequest } from '../../resp/large-request.js'
 import type { Request } from '../../resp/request.js'
 import type { Staging } from '../../storage/wal/effects.js'
 import type { CommandRunner } from '../command-runner.js'
 import type { ClientSession } from '../clients/session.js'
-import type { TurnShares } from './turn-shares.js'
+import type { Scheduler } from './scheduler.js'
 
-/** Pieces in a part: half a MiB is some milliseconds of writing. */
-const PIECES_PER_PART = 8
+/** Chunks in a part: half a MiB is some milliseconds of writing. */
+const CHUNKS_PER_PART = 8
 
 export interface LargeHost {
   readonly runner: Pick<CommandRunner, 'context' | 'sink' | 'dead' | 'background' | 'server'>
-  readonly shares: TurnShares
+  readonly scheduler: Scheduler
   readonly table: CommandTable
   readonly busyClients: { readonly active: boolean }
   readonly monitors: { readonly size: number }
   execute(session: ClientSession, request: Request): void
-  refusal(session: ClientSession, row: TableRow, request: Request): string | undefined
-  mustWait(session: ClientSession, row: TableRow, request: Request): boolean
-  refuse(session: ClientSession, row: TableRow | undefined, text: string): void
+  refusal(session: ClientSession, command: CommandEntry, request: Request): string | undefined
+  mustWait(session: ClientSession, command: CommandEntry, request: Request): boolean
+  refuse(session: ClientSession, command: CommandEntry | undefined, text: string): void
   enlist(session: ClientSession): void
 }
 
@@ -43,14 +43,14 @@ export class LargeRequests {
 
   execute(session: ClientSession, request: LargeRequest): void {
     const host = this.#host
-    const row = host.table.lookup(request)
+    const command = host.table.lookup(request)
     const staging = host.runner.sink.usableStaging
     const alone = session.inMulti || host.busyClients.active || host.monitors.size > 0 || session.replyMode !== 'on'
-    if (row?.spec.takesLarge !== true || staging === undefined || alone) return this.#executeWhole(session, request)
+    if (command?.spec.takesLarge !== true || staging === undefined || alone) return this.#executeWhole(session, request)
     if (host.runner.dead || session.closing) return
-    if (host.refusal(session, row, request) !== undefined) return host.execute(session, request)
-    if (host.mustWait(session, row, request)) session.postponed = request
-    else new Stage(host, session, row, request, staging, () => ++this.#lastId).begin()
+    if (host.refusal(session, command, request) !== undefined) return host.execute(session, request)
+    if (host.mustWait(session, command, request)) session.postponed = request
+    else new Stage(host, session, command, request, staging, () => ++this.#lastId).begin()
   }
 
   #executeWhole(session: ClientSession, request: LargeRequest): void {
@@ -68,12 +68,12 @@ class Stage {
   readonly #arguments: LargeArgument[]
   /** Of the first of #arguments. */
   #id: number
-  #nextPiece = 0
+  #nextChunk = 0
 
   constructor(
     readonly host: LargeHost,
     readonly session: ClientSession,
-    readonly row: TableRow,
+    readonly command: CommandEntry,
     readonly request: LargeRequest,
     readonly staging: Staging,
     readonly nextId: () => number,
@@ -85,34 +85,34 @@ class Stage {
   begin(): void {
     this.session.busy++
     this.staging.holders++
-    this.host.shares.add(this.#work)
+    this.host.scheduler.add(this.#work)
   }
 
   readonly #work = (): void => {
-    const { host, session, row, request, staging } = this
+    const { host, session, command, request, staging } = this
     const isOver = session.closing || host.runner.dead || host.runner.sink.usableStaging !== staging
-    const isHeld = host.runner.server.cluster?.router.holds(session, row, request) === true
-    if (!isOver && !isHeld && this.#arguments.length > 0 && host.refusal(session, row, request) === undefined) {
+    const isHeld = host.runner.server.cluster?.router.holds(session, command, request) === true
+    if (!isOver && !isHeld && this.#arguments.length > 0 && host.refusal(session, command, request) === undefined) {
       host.runner.background(() => this.#writePart(this.#arguments[0]))
-      return host.shares.add(this.#work)
+      return host.scheduler.add(this.#work)
     }
     session.busy--
     if (!session.closing && !host.runner.dead) {
       session.postponed = request
-      session.goOn()
+      session.resume()
     }
     staging.holders--
   }
 
   #writePart(argument: LargeArgument): void {
-    const first = this.#nextPiece
-    const pieces = argument.pieces.slice(first, first + PIECES_PER_PART)
-    this.host.runner.context.sideEffect(0, [STAGE_COMMAND, this.#id, first, ...pieces])
-    this.#nextPiece += pieces.length
-    if (this.#nextPiece < argument.pieces.length) return
-    argument.staged = { id: this.#id, cuts: this.staging.cuts }
+    const first = this.#nextChunk
+    const chunks = argument.chunks.slice(first, first + CHUNKS_PER_PART)
+    this.host.runner.context.sideEffect(0, [STAGE_COMMAND, this.#id, first, ...chunks])
+    this.#nextChunk += chunks.length
+    if (this.#nextChunk < argument.chunks.length) return
+    argument.staged = { id: this.#id, snapshots: this.staging.snapshots }
     this.#arguments.shift()
     this.#id = this.nextId()
-    this.#nextPiece = 0
+    this.#nextChunk = 0
   }
 }

@@ -35,42 +35,44 @@ export class Lookahead {
     if (held || session.cold === undefined) return
     const rows: RowRef[] = []
     let db = keyspace.database(session.databaseIndex)
-    if (!session.cold.hasLookedAhead) this.#look(db, session.cold.request, rows, false)
+    if (!session.cold.hasLookedAhead) this.#collect(db, session.cold.request, rows, false)
     session.cold.hasLookedAhead = true
     while (keyspace.rows.mayPrefetch === true) {
       const next = session.transport.peek?.(COMMANDS_MAX)
       const request = next && (this.#table.renames === undefined ? next : this.#table.renames.translate(next))
       if (request === undefined) break
       if (request.argc === 2 && request.is(0, 'SELECT')) db = keyspace.databases[Number(request.text(1))] ?? db
-      else this.#look(db, request, rows, true)
+      else this.#collect(db, request, rows, true)
     }
     if (rows.length > 0) void keyspace.rows.fetch(rows)
   }
 
   /** Adds the packed records that the request needs to `rows`. */
-  #look(db: Database, request: Request, rows: RowRef[], preloadsPaged: boolean): void {
-    const row = this.#table.lookup(request)
+  #collect(db: Database, request: Request, rows: RowRef[], preloadsPaged: boolean): void {
+    const command = this.#table.lookup(request)
     // Loading a value would run its deferred replay.
-    if (row?.takes(request.argc) !== true || db.slot.deferred !== undefined || !readsValue(row, request)) return
+    if (command?.takes(request.argc) !== true || db.generation.deferred !== undefined || !readsValue(command, request))
+      return
     const { buffer, starts, lengths } = request
     let hasPaged = false
-    for (const at of coldKeys(row, request, db)) {
-      const record = db.slot.storedRecord(buffer, starts[at], lengths[at])
+    for (const at of coldKeys(command, request, db)) {
+      const record = db.generation.storedRecord(buffer, starts[at], lengths[at])
       if (record === undefined) hasPaged = true
-      else if (row.spec.group !== 'generic') rows.push(record)
+      else if (command.spec.group !== 'generic') rows.push(record)
     }
-    if (hasPaged && preloadsPaged) this.#preloadLater({ row, request: request.detach(), db }, new Set(), FETCHES_MAX)
+    if (hasPaged && preloadsPaged)
+      this.#preloadLater({ command, request: request.detach(), db }, new Set(), FETCHES_MAX)
   }
 
   #preloadLater(call: Call, arrived: Set<string>, fetchesLeft: number): void {
-    const { keyspace, shares } = this.#host
-    shares.addForeground(() => {
+    const { keyspace, scheduler } = this.#host
+    scheduler.addForeground(() => {
       if (this.#host.held || this.#host.keyspace !== keyspace || keyspace.rows.mayPrefetch !== true) return
       const rows = this.#missed(call, arrived)
       if (rows.length === 0) return
       for (const row of rows) arrived.add(nameOf(row))
       // The command takes its pages from the fetch. Loaded now, they might be evicted before its turn.
-      const isLast = fetchesLeft === 1 || ((call.row.flags & Flag.ReadOnly) !== 0 && rows[0].table === Table.Pages)
+      const isLast = fetchesLeft === 1 || ((call.command.flags & Flag.ReadOnly) !== 0 && rows[0].table === Table.Pages)
       void keyspace.rows.fetch(rows).then(() => isLast || this.#preloadLater(call, arrived, fetchesLeft - 1))
     })
   }

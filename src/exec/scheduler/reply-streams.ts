@@ -10,24 +10,24 @@ import type { LongReply } from '../../commands/shared/long-reply.js'
 import type { Request } from '../../resp/request.js'
 import type { Deadline, Deadlines } from './deadlines.js'
 import type { ClientSession } from '../clients/session.js'
-import type { TurnShares } from './turn-shares.js'
+import type { Scheduler } from './scheduler.js'
 
 /** Bytes handed to a client's socket ahead of what it takes. */
 const UNSENT_BYTES_MAX = 256 * 1024
 /** Bytes written in one go before others have their turn, should that not be over before. */
 const TURN_BYTES = 256 * 1024
-/** Pieces are gathered up to so many bytes for a send: that takes about a share of a turn when they are cold. */
+/** Chunks are gathered up to so many bytes for a send: that takes about a share of a turn when they are cold. */
 const SEND_BYTES = 64 * 1024
 /** Each holds a view of the store: beyond it replies are written at once. */
 export const STREAMS_MAX = 1000
 
 export interface StreamHost {
   readonly deadlines: Deadlines
-  readonly shares: TurnShares
+  readonly scheduler: Scheduler
   /** Milliseconds without progress after which a client is closed; 0 for never. */
   streamTimeoutMs(): number
-  /** A damaged piece of data was met in the middle of a reply to `request`. */
-  damaged(error: CorruptionError, doing: string, request: Request): void
+  /** A corrupt piece of data was met in the middle of a reply to `request`. */
+  corrupt(error: CorruptionError, doing: string, request: Request): void
   /** A defect of ours. */
   panic(error: unknown, doing: string): void
   /** The client has its whole reply and goes on. */
@@ -120,8 +120,8 @@ export class RunningReply {
 
   #enqueue(): void {
     // A worker that drains a backlog is not a scan.
-    if (this.request.is(0, 'XREADGROUP')) this.host.shares.addForeground(this.#work)
-    else this.host.shares.addScan(this.#work, this.session)
+    if (this.request.is(0, 'XREADGROUP')) this.host.scheduler.addForeground(this.#work)
+    else this.host.scheduler.addScan(this.#work, this.session)
   }
 
   readonly #work = (isOver: () => boolean): void => {
@@ -132,7 +132,7 @@ export class RunningReply {
       this.#writeSome(isOver)
     } catch (error) {
       // Its head has promised what cannot be given any more: only a broken connection tells the client.
-      if (error instanceof CorruptionError) this.host.damaged(error, this.session.lastCommand, this.request)
+      if (error instanceof CorruptionError) this.host.corrupt(error, this.session.lastCommand, this.request)
       else this.host.panic(error, this.session.lastCommand)
       this.session.close('now')
       this.end()
@@ -150,7 +150,7 @@ export class RunningReply {
       while (more && session.reply.position < SEND_BYTES && reply.fetch() === undefined)
         more = reply.write(session.reply)
       bytes += session.reply.position
-      session.sendPiece()
+      session.sendChunk()
       if (!more) return this.#finish()
     }
     // Others have their turn, also when this client takes everything at once.

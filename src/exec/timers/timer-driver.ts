@@ -32,7 +32,7 @@ const BATCH = 32
 const RECENT_MS = 250
 const ADOPTED_PER_STEP = 32
 const COLD_RUNS_MAX = 64
-const CACHED_SLOTS_MAX = 4096
+const CACHED_GENERATIONS_MAX = 4096
 
 export interface TimerHost {
   readonly clock: Clock
@@ -64,7 +64,7 @@ export class TimerDriver implements PolicyTimers {
   readonly #session: ClientSession
   readonly #cold = new Map<string, ColdRun>()
   readonly #busy = new BusyTimers()
-  /** Undefined for a flushed slot. */
+  /** Undefined for a flushed generation. */
   readonly #databases = new Map<number, Database | undefined>()
   /** Due timers that wait for no fetch. One that has moved meanwhile only runs early. */
   #ready: Timer[] = []
@@ -271,7 +271,7 @@ export class TimerDriver implements PolicyTimers {
   }
 
   #rebuildSome(keyspace: Keyspace): void {
-    this.#rebuild ??= rebuildTimerIndex(keyspace, slot => this.#databaseOf(keyspace, slot))
+    this.#rebuild ??= rebuildTimerIndex(keyspace, generation => this.#databaseOf(keyspace, generation))
     if (this.#rebuild.next().done === true) this.#rebuild = undefined
   }
 
@@ -340,16 +340,16 @@ export class TimerDriver implements PolicyTimers {
 
   #locate(keyspace: Keyspace, timer: Timer): { db: Database; key: string } | undefined {
     const location = keyspace.timers.locationOf(timer)
-    const db = location && this.#databaseOf(keyspace, location.slot)
+    const db = location && this.#databaseOf(keyspace, location.generation)
     return location && db && { db, key: location.key }
   }
 
-  #databaseOf(keyspace: Keyspace, slot: number): Database | undefined {
-    const cached = this.#databases.get(slot)
-    if (cached === undefined ? this.#databases.has(slot) : cached.slotNumber === slot) return cached
-    if (this.#databases.size >= CACHED_SLOTS_MAX) this.#databases.clear()
-    const db = [...keyspace.allDatabases()].find(({ slotNumber }) => slotNumber === slot)
-    this.#databases.set(slot, db)
+  #databaseOf(keyspace: Keyspace, generation: number): Database | undefined {
+    const cached = this.#databases.get(generation)
+    if (cached === undefined ? this.#databases.has(generation) : cached.generationNumber === generation) return cached
+    if (this.#databases.size >= CACHED_GENERATIONS_MAX) this.#databases.clear()
+    const db = [...keyspace.allDatabases()].find(({ generationNumber }) => generationNumber === generation)
+    this.#databases.set(generation, db)
     return db
   }
 }

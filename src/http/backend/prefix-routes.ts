@@ -1,6 +1,6 @@
 // The routes and metrics that show a prefix group as one queue.
 
-import { CorruptionError, unlessDamaged } from '../../base/errors.js'
+import { CorruptionError, unlessCorrupt } from '../../base/errors.js'
 import { globMatch } from '../../base/glob.js'
 import { GROUP_OPTIONS, STREAM_OPTIONS } from '../../base/policy-options.js'
 import type { ReadyQueue } from '../../types/stream/prefix/ready-queue.js'
@@ -41,12 +41,12 @@ function healthOf(ctx: RequestContext, tracker: GroupTracker, db: number, queue:
     backlog: lag + pending,
     lag,
     pending,
-    readyStreams: unlessDamaged(() => queue.readyCount(nowMs), 0),
-    waitingStreams: unlessDamaged(() => queue.waitingCount(nowMs), 0),
+    readyStreams: unlessCorrupt(() => queue.readyCount(nowMs), 0),
+    waitingStreams: unlessCorrupt(() => queue.waitingCount(nowMs), 0),
     warningStreams: trouble?.streams[1] ?? 0,
     stuckStreams: trouble?.streams[2] ?? 0,
     oldestMs: lag + pending > 0 ? (trouble?.oldestMs ?? 0) : null,
-    oldestReadyMs: unlessDamaged(() => queue.oldestReadyMs(nowMs), undefined) ?? null,
+    oldestReadyMs: unlessCorrupt(() => queue.oldestReadyMs(nowMs), undefined) ?? null,
     idleMs: readMs === 0 ? null : Math.max(nowMs - readMs, 0),
     blockedReaders: tracker.pools.blockedReaders(db, queue),
   }

@@ -57,7 +57,7 @@ function* search(
   let cursor = BigInt(input.cursor ?? 0)
   let visits = 0
   do {
-    const step = reader.keyspace.database(db).look(cursor, Math.max(count - keys.length - exact.length, 1))
+    const step = reader.keyspace.database(db).scanAll(cursor, Math.max(count - keys.length - exact.length, 1))
     for (const { name, type } of step.entries) {
       if (type === 'stream' && name !== text && matches(name) && isVisible(name)) keys.push(name)
     }
@@ -75,7 +75,7 @@ function* search(
       const summary = yield* reader.open(db, key, 'unload', stream => summarize({ db, key, stream }, LISTED_MAX))
       if (summary !== undefined) items.push(summary)
     } catch (error) {
-      // A damaged stream must not hide the others. Its own page shows the error.
+      // A corrupt stream must not hide the others. Its own page shows the error.
       if (!(error instanceof CorruptionError)) throw error
     }
     yield

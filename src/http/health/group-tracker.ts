@@ -5,8 +5,8 @@ import type { ConfigValues } from '../../config/config.js'
 import { HTTP_GROUPS_MAX } from '../../config/config-options.js'
 import type { RecordRef } from '../../keyspace/key-records.js'
 import type { Database, Keyspace } from '../../keyspace/keyspace.js'
-import type { Slot } from '../../keyspace/slot.js'
-import { State } from '../../keyspace/stream-ledger.js'
+import type { Generation } from '../../keyspace/generation.js'
+import { State } from '../../keyspace/stream-stats-table.js'
 import { StoredWork } from '../../storage/packed/block-format.js'
 import type { ReadyQueue } from '../../types/stream/prefix/ready-queue.js'
 import { displayOrder, worstFirst } from './diagnosis.js'
@@ -40,8 +40,8 @@ export class GroupTracker {
   readonly #index = new HealthIndex(HTTP_GROUPS_MAX)
   readonly #reader: StreamReader
   readonly #values: ConfigValues
-  /** By database: the slot that was met there, and the cursor of its census until that ends. */
-  readonly #slots: { slot: Slot; cursor: number | undefined }[] = []
+  /** By database: the generation that was met there, and the cursor of its census until that ends. */
+  readonly #generations: { generation: Generation; cursor: number | undefined }[] = []
   #survey: Survey | undefined
   /** A request's survey may overtake the one in the background. */
   #surveysBegun = 0
@@ -66,13 +66,13 @@ export class GroupTracker {
     this.#patterns = httpHealthStreams
     this.#stuckSeconds = httpStuckSeconds
     let forgot = false
-    for (const { index, slot } of this.keyspace.databases) {
-      const known = this.#slots.at(index)
-      if (known?.slot === slot && !isNew) continue
-      if (known?.slot !== slot) this.#index.deleteWhere(({ db }) => db === index)
-      slot.startLedger()
-      this.#slots[index] = { slot, cursor: slot.directory.size === 0 ? undefined : 0 }
-      if (slot.directory.size > 0) this.complete = false
+    for (const { index, generation } of this.keyspace.databases) {
+      const known = this.#generations.at(index)
+      if (known?.generation === generation && !isNew) continue
+      if (known?.generation !== generation) this.#index.deleteWhere(({ db }) => db === index)
+      generation.startStatsTable()
+      this.#generations[index] = { generation, cursor: generation.directory.size === 0 ? undefined : 0 }
+      if (generation.directory.size > 0) this.complete = false
       forgot = true
     }
     if (isNew) this.#index.deleteWhere(({ key }) => !this.visitor.isRanked(key))
@@ -107,7 +107,7 @@ export class GroupTracker {
   /** Reads the streams that were used since they were last read. */
   readUsed(): Task<void> {
     return this.#each(USED, (db, ref) =>
-      db.slot.ledger!.groupsOf(ref) > GROUPS_MAX ? undefined : this.visitor.visit(db, ref, GROUPS_MAX),
+      db.generation.statsTable!.groupsOf(ref) > GROUPS_MAX ? undefined : this.visitor.visit(db, ref, GROUPS_MAX),
     )
   }
 
@@ -117,11 +117,11 @@ export class GroupTracker {
 
   /** Reads the streams that may be in trouble though nobody has used them. */
   *readDue(): Task<void> {
-    const slots = [...this.#slots]
-    const isCounted = slots.every(({ cursor }) => cursor === undefined)
-    const isReplayed = this.keyspace.databases.every(db => db.slot.deferred === undefined)
+    const generations = [...this.#generations]
+    const isCounted = generations.every(({ cursor }) => cursor === undefined)
+    const isReplayed = this.keyspace.databases.every(db => db.generation.deferred === undefined)
     yield* this.#each(1 << State.Due, (db, ref) =>
-      db.slot.isDeferred(ref) ? undefined : this.visitor.visit(db, ref, GROUPS_MAX),
+      db.generation.isDeferred(ref) ? undefined : this.visitor.visit(db, ref, GROUPS_MAX),
     )
     if (this.complete || !isCounted || !isReplayed) return
     let visits = 0
@@ -129,13 +129,13 @@ export class GroupTracker {
     yield* this.readLarge()
     yield* this.#fill(1 << State.Idle, () => visits++ < HTTP_GROUPS_MAX)
     yield* this.takeSurvey()
-    if (slots.every((known, index) => known === this.#slots[index])) this.complete = true
+    if (generations.every((known, index) => known === this.#generations[index])) this.complete = true
   }
 
   /** Reads the used streams that readUsed() leaves out. */
   readLarge(): Task<void> {
     return this.#each(USED, (db, ref) =>
-      db.slot.ledger!.groupsOf(ref) > GROUPS_MAX ? this.visitor.visit(db, ref) : undefined,
+      db.generation.statsTable!.groupsOf(ref) > GROUPS_MAX ? this.visitor.visit(db, ref) : undefined,
     )
   }
 
@@ -182,50 +182,52 @@ export class GroupTracker {
     if (this.#index.isFull) return
     yield* this.#each(states, (db, ref) => {
       if (this.#index.isFull) return undefined
-      const isListed = (this.indexed(db.index, nameOf(db, ref))?.size ?? 0) >= db.slot.ledger!.groupsOf(ref)
+      const isListed = (this.indexed(db.index, nameOf(db, ref))?.size ?? 0) >= db.generation.statsTable!.groupsOf(ref)
       return isListed || !mayVisit() ? undefined : this.visitor.visit(db, ref, GROUPS_MAX)
     })
   }
 
-  /** Marks the streams of a slot that is met for the first time, or under new settings, from its directory alone. */
+  /**
+   * Marks the streams of a generation that is met for the first time, or under new settings, from its directory alone.
+   */
   *#census(db: Database): Task<void> {
-    const known = this.#slots[db.index]
-    const { slot } = known
-    while (known.cursor !== undefined && this.#slots[db.index] === known && db.slot === slot) {
+    const known = this.#generations[db.index]
+    const { generation } = known
+    while (known.cursor !== undefined && this.#generations[db.index] === known && db.generation === generation) {
       const refs: RecordRef[] = []
-      known.cursor = slot.directory.scan(known.cursor, KEYS_PER_STEP, refs) || undefined
-      for (const ref of refs) if (slot.isStream(ref)) this.#classify(db, ref)
+      known.cursor = generation.directory.scan(known.cursor, KEYS_PER_STEP, refs) || undefined
+      for (const ref of refs) if (generation.isStream(ref)) this.#classify(db, ref)
       yield
     }
   }
 
   #classify(db: Database, ref: RecordRef): void {
-    const ledger = db.slot.ledger!
-    const state = ledger.stateOf(ref)
+    const statsTable = db.generation.statsTable!
+    const state = statsTable.stateOf(ref)
     if (((1 << state) & USED) !== 0) return
-    const [key, lines, stored] = [nameOf(db, ref), ledger.linesOf(ref), db.slot.storedWork(ref)]
-    const groups = this.visitor.isRanked(key) && stored !== StoredWork.NoGroups ? ledger.groupsOf(ref) || 1 : 0
-    const wasRead = state === State.Current && ledger.groupsOf(ref) > 0
+    const [key, lines, stored] = [nameOf(db, ref), statsTable.linesOf(ref), db.generation.storedWork(ref)]
+    const groups = this.visitor.isRanked(key) && stored !== StoredWork.NoGroups ? statsTable.groupsOf(ref) || 1 : 0
+    const wasRead = state === State.Current && statsTable.groupsOf(ref) > 0
     const isIdle = wasRead ? lines.length === 0 : stored !== StoredWork.Unknown
     // Elsewhere idle streams are opened for their metrics, but a prefix has its totals.
     const staysClosed = state === State.Dormant || (isIdle && !wasRead && db.prefixes?.covers(key) === true)
     const idle = groups > 0 ? State.Idle : State.Current
-    ledger.write(ref, staysClosed ? State.Dormant : isIdle ? idle : State.Due, groups, lines)
+    statsTable.write(ref, staysClosed ? State.Dormant : isIdle ? idle : State.Due, groups, lines)
   }
 
   /** Applies `action` to each stream in one of the states. @param states a bit for each */
   *#each(states: number, action: Action): Task<void> {
     for (const db of this.keyspace.databases) {
-      const { slot } = db
-      const { pages } = slot.startLedger()
-      for (let number = 0; number < pages.length && db.slot === slot; number++) {
+      const { generation } = db
+      const { pages } = generation.startStatsTable()
+      for (let number = 0; number < pages.length && db.generation === generation; number++) {
         const page = pages[number]
         if (page === undefined || (page.states & states) === 0) continue
         for (let i = page.next(0, states), count = 1; i >= 0; i = page.next(i + 1, states), count++) {
           const task = action(db, page.first + i)
           if (task !== undefined) yield* task
           if (task !== undefined || count % VISITS_PER_STEP === 0) yield
-          if (db.slot !== slot) break
+          if (db.generation !== generation) break
         }
         page.recount()
         yield
@@ -234,6 +236,6 @@ export class GroupTracker {
   }
 }
 
-function nameOf({ slot }: Database, ref: RecordRef): string {
-  return slot.directory.records.name(ref)
+function nameOf({ generation }: Database, ref: RecordRef): string {
+  return generation.directory.records.name(ref)
 }

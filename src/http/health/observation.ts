@@ -1,6 +1,6 @@
 // Takes the figures of one consumer group, at a cost that does not grow with its backlog.
 
-import { unlessDamaged } from '../../base/errors.js'
+import { unlessCorrupt } from '../../base/errors.js'
 import type { GroupLimit } from '../../base/policy-options.js'
 import { formatId, ID_MAX, ID_MIN, previousId } from '../../base/stream-id.js'
 import { PACKED } from '../../keyspace/key-entry.js'
@@ -199,7 +199,7 @@ function countTrimmed(stream: StreamValue, group: StreamGroup, delivery: GroupDe
 function lengthOf(reader: StreamReader, db: number, key: string | undefined): number {
   const info = key === undefined ? undefined : reader.find(db, key)
   if (info === undefined) return 0
-  const length = unlessDamaged(() => (info.value as StreamValue).length, 0)
+  const length = unlessCorrupt(() => (info.value as StreamValue).length, 0)
   info.release()
   return length
 }

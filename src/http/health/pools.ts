@@ -32,8 +32,8 @@ export class Pools {
   /** The queues through which a group of the stream is read. */
   queuesOf({ db, stream: { membership } }: OpenStream, group: string): ReadyQueue[] {
     if (membership?.isCounted !== true) return []
-    const book = this.#reader.keyspace.database(db).prefixBook
-    const queues = book.profiles.get(membership.profile)?.queues.map(id => book.queues.get(id)) ?? []
+    const registry = this.#reader.keyspace.database(db).prefixRegistry
+    const queues = registry.profiles.get(membership.profile)?.queues.map(id => registry.queues.get(id)) ?? []
     return queues.filter(queue => queue?.group === group) as ReadyQueue[]
   }
 
@@ -73,7 +73,8 @@ export class Pools {
   /** Forgets deleted queues. Returns those whose lines are stale, since their pool has started or stopped. */
   turned(stuckMs: number): ReadonlyMap<number, number> {
     for (const [queue, { db, number }] of this.#known) {
-      if (this.#reader.keyspace.database(db).prefixBook.queues.get(queue.id) === queue) this.enrol(db, queue, stuckMs)
+      if (this.#reader.keyspace.database(db).prefixRegistry.queues.get(queue.id) === queue)
+        this.enrol(db, queue, stuckMs)
       else if (this.#known.delete(queue)) this.#taken.delete(number)
     }
     return new Map(this.#turned)

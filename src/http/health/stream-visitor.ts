@@ -7,7 +7,7 @@ import { KeyInfo } from '../../keyspace/key-info.js'
 import { Mark, NO_RECORD } from '../../keyspace/key-records.js'
 import type { RecordRef } from '../../keyspace/key-records.js'
 import type { Database } from '../../keyspace/keyspace.js'
-import { LINE_WORDS, State } from '../../keyspace/stream-ledger.js'
+import { LINE_WORDS, State } from '../../keyspace/stream-stats-table.js'
 import { groupCountOf, hasPolicyState, isSettled } from '../../types/stream/packed/settled.js'
 import type { ReadyQueue } from '../../types/stream/prefix/ready-queue.js'
 import type { PackedStream, StreamGroup } from '../../types/stream/stream-api.js'
@@ -48,15 +48,15 @@ export class StreamVisitor {
    * @param groupsMax a stream with more is only counted, and stays marked as changed
    */
   visit(db: Database, ref: RecordRef, groupsMax = Infinity): Task<void> | undefined {
-    const { records, expiries } = db.slot.directory
-    const ledger = db.slot.startLedger()
+    const { records, expiries } = db.generation.directory
+    const statsTable = db.generation.startStatsTable()
     const key = records.name(ref)
     if (!this.#reader.shows(key, expiries.get(ref))) return this.#pass(db, ref, key, State.Hidden, 0)
     const isRanked = this.isRanked(key)
     if (!isRanked && db.prefixes?.covers(key) !== true) return this.#pass(db, ref, key, State.Current, 0)
-    const isUnchanged = ledger.stateOf(ref) !== State.Changed && ledger.stateOf(ref) !== State.Visited
+    const isUnchanged = statsTable.stateOf(ref) !== State.Changed && statsTable.stateOf(ref) !== State.Visited
     // With several groups a line may stand for any of them.
-    const line = isUnchanged && ledger.groupsOf(ref) <= 1 ? ledger.linesOf(ref) : NO_LINES
+    const line = isUnchanged && statsTable.groupsOf(ref) <= 1 ? statsTable.linesOf(ref) : NO_LINES
     const sinceS = line.at(Word.SinceS - LINE_WORDS) ?? Infinity
     if (!records.has(ref, Mark.Packed)) return this.#readPaged(db, ref, key, sinceS, groupsMax)
     try {
@@ -72,15 +72,15 @@ export class StreamVisitor {
   *revisit(db: Database, key: string, groupsMax: number): Task<void> {
     const ref = refOf(db, key)
     if (ref === NO_RECORD) return this.#forget(db.index, key)
-    const ledger = db.slot.startLedger()
-    const state = ledger.stateOf(ref)
+    const statsTable = db.generation.startStatsTable()
+    const state = statsTable.stateOf(ref)
     const indexed = this.#index.groupsOf(db.index, key)
-    if (ledger.groupsOf(ref) <= groupsMax || state === State.None || indexed === undefined) {
+    if (statsTable.groupsOf(ref) <= groupsMax || state === State.None || indexed === undefined) {
       return yield* this.visit(db, ref, groupsMax) ?? []
     }
     try {
       yield* this.#reader.open(db.index, key, 'unload', stream => {
-        ledger.setState(ref, state)
+        statsTable.setState(ref, state)
         return this.#updateAll({ db: db.index, key, stream }, Array.from(indexed.values()).sort(worstFirst))
       })
     } catch (error) {
@@ -118,7 +118,7 @@ export class StreamVisitor {
 
   /** Leaves the stream without lines and outside the index. */
   #pass(db: Database, ref: RecordRef, key: string, state: Exclude<State, State.None>, groups: number): undefined {
-    db.slot.ledger!.write(ref, state, groups, NO_LINES)
+    db.generation.statsTable!.write(ref, state, groups, NO_LINES)
     this.#forget(db.index, key)
     return undefined
   }
@@ -129,19 +129,23 @@ export class StreamVisitor {
 
   /** It works on a copy of the record, so the stream keeps its form. */
   #readPacked(db: Database, ref: RecordRef, key: string, sinceS: number, isRanked: boolean): undefined {
-    const { slot } = db
+    const { generation } = db
     let stream: PackedStream
-    if (slot.directory.records.has(ref, Mark.Resident) && !slot.isDeferred(ref) && slot.quarantined === undefined) {
-      const record = slot.packed.peek(ref)
+    if (
+      generation.directory.records.has(ref, Mark.Resident) &&
+      !generation.isDeferred(ref) &&
+      generation.quarantined === undefined
+    ) {
+      const record = generation.packed.peek(ref)
       const groups = isRanked ? groupCountOf(record) : 0
       const isListed = (groups > 0 && !this.#index.isFull) || this.#index.groupsOf(db.index, key) !== undefined
       // The common case on a large server: its workers have kept up.
       if (!isListed && isSettled(record) && !hasPolicyState(record)) {
-        return void slot.ledger!.write(ref, State.Current, groups, NO_LINES)
+        return void generation.statsTable!.write(ref, State.Current, groups, NO_LINES)
       }
-      stream = streamType.unpack!(slot.rows, record.copy()) as PackedStream
+      stream = streamType.unpack!(generation.rows, record.copy()) as PackedStream
     } else {
-      const info = new KeyInfo(slot, ref)
+      const info = new KeyInfo(generation, ref)
       const value = info.value as PackedStream
       // Replay has caught up with it, and promoted it: it is marked as changed.
       if (value.record === undefined) return undefined
@@ -156,30 +160,30 @@ export class StreamVisitor {
       lines.add(this.#judge(at, group, queues, groups.length === 1 ? sinceS : Infinity, isRanked), queues)
     }
     this.#forget(db.index, key, name => stream.group(name) !== undefined)
-    return void slot.ledger!.write(ref, State.Current, isRanked ? groups.length : 0, lines.end(isRanked))
+    return void generation.statsTable!.write(ref, State.Current, isRanked ? groups.length : 0, lines.end(isRanked))
   }
 
   *#readPaged(db: Database, start: RecordRef, key: string, sinceS: number, groupsMax: number): Task<void> {
-    const { slot } = db
-    const ledger = slot.ledger!
+    const { generation } = db
+    const statsTable = generation.statsTable!
     const isRanked = this.isRanked(key)
-    const find = (): RecordRef => (db.slot === slot ? refOf(db, key) : NO_RECORD)
+    const find = (): RecordRef => (db.generation === generation ? refOf(db, key) : NO_RECORD)
     try {
       const found = yield* this.#reader.open(db.index, key, 'unload', stream => {
         const isLeft = isRanked && stream.groupCount > groupsMax
-        ledger.write(
+        statsTable.write(
           start,
           isLeft ? State.Changed : State.Visited,
           isRanked ? stream.groupCount : 0,
-          ledger.linesOf(start),
+          statsTable.linesOf(start),
         )
         return this.#readGroups(db, isLeft ? undefined : { db: db.index, key, stream }, sinceS)
       })
       const ref = find()
       if (found === undefined || ref === NO_RECORD) return
       // If it was used meanwhile, or read by another task, these lines may not be the latest.
-      const state = ledger.stateOf(ref) === State.Visited ? State.Current : State.Changed
-      ledger.write(ref, state, ledger.groupsOf(ref), found.end(isRanked))
+      const state = statsTable.stateOf(ref) === State.Visited ? State.Current : State.Changed
+      statsTable.write(ref, state, statsTable.groupsOf(ref), found.end(isRanked))
     } catch (error) {
       if (find() !== NO_RECORD) this.#pass(db, find(), key, State.Dormant, Number(isRanked))
       if (!(error instanceof CorruptionError)) throw error
@@ -209,7 +213,7 @@ export class StreamVisitor {
 }
 
 /** NO_RECORD unless the key is a stream. */
-function refOf({ slot }: Database, key: string): RecordRef {
-  const ref = slot.directory.find(slot.keys.hashOf(key), key)
-  return ref !== NO_RECORD && slot.isStream(ref) ? ref : NO_RECORD
+function refOf({ generation }: Database, key: string): RecordRef {
+  const ref = generation.directory.find(generation.keys.hashOf(key), key)
+  return ref !== NO_RECORD && generation.isStream(ref) ? ref : NO_RECORD
 }

@@ -2,8 +2,8 @@
 // belong in the index, and sums up the trouble in each queue.
 
 import type { Database } from '../../keyspace/keyspace.js'
-import { LINE_WORDS, State, STATE_BITS, STATE_MASK } from '../../keyspace/stream-ledger.js'
-import type { LedgerPage } from '../../keyspace/stream-ledger.js'
+import { LINE_WORDS, State, STATE_BITS, STATE_MASK } from '../../keyspace/stream-stats-table.js'
+import type { StatsPage } from '../../keyspace/stream-stats-table.js'
 import { scoreOf, worstFirst } from './diagnosis.js'
 import type { Rank } from './diagnosis.js'
 import type { HealthIndex } from './health-index.js'
@@ -77,15 +77,15 @@ export class Survey {
   }
 
   *of(db: Database, nowMs: () => number): Task<void> {
-    const { slot } = db
-    const ledger = slot.startLedger()
-    for (let number = 0; number < ledger.pages.length && db.slot === slot; number++) {
-      const page = ledger.pages[number]
+    const { generation } = db
+    const statsTable = generation.startStatsTable()
+    for (let number = 0; number < statsTable.pages.length && db.generation === generation; number++) {
+      const page = statsTable.pages[number]
       if (page === undefined) continue
       this.#countGroups(page.marks)
       let lanes = 0
       while (lanes < page.lanes.length && this.#readLane(db, page, page.lanes[lanes], nowMs())) lanes++
-      ledger.dropLanes(page, lanes)
+      statsTable.dropLanes(page, lanes)
       yield
     }
   }
@@ -101,8 +101,8 @@ export class Survey {
   }
 
   /** False if it has no line. @param clockMs unlike the survey's own time, never before that of a line */
-  #readLane(db: Database, { first, marks }: LedgerPage, lane: Uint32Array, clockMs: number): boolean {
-    const { ledger, directory } = db.slot
+  #readLane(db: Database, { first, marks }: StatsPage, lane: Uint32Array, clockMs: number): boolean {
+    const { statsTable, directory } = db.generation
     const nowS = Math.floor(clockMs / 1000)
     let [lastQueue, hasTurned] = [0, false]
     let trouble: QueueTrouble | undefined
@@ -114,7 +114,7 @@ export class Survey {
         hasTurned = this.turned.has(lastQueue)
       }
       if ((hasTurned || isDue(tag, nowS)) && (marks[i] & STATE_MASK) === State.Current)
-        ledger!.setState(first + i, State.Due)
+        statsTable!.setState(first + i, State.Due)
       const level = levelOf(tag)
       const entries = lane[at + Word.Entries]
       const waitedMs = waitedMsOf(lane[at + Word.SinceS], this.#nowMs)

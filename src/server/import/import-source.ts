@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { UsageError } from '../../base/errors.js'
-import { isRedisFile } from '../../storage/data-folder.js'
+import { isRedisFile } from '../../storage/data-directory.js'
 
 const MANIFEST_BYTES_MAX = 1 << 20
 const WORD = /"((?:[^"\\]|\\.)*)"|\S+/g

@@ -3,7 +3,7 @@
 
 import type { DescriptorBlock } from './descriptor-block.js'
 import type { Page, PageCodec } from '../pages/page.js'
-import { GUESSED_MIN, placeGuess } from '../pages/place-guess.js'
+import { GUESSED_MIN, placeGuess } from '../pages/interpolation-search.js'
 
 const NO_SUMS = new Float64Array(1)
 const NO_BLOCKS: never[] = []

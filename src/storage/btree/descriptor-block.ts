@@ -21,7 +21,7 @@ import {
   type TreeIdentity,
 } from './page-node.js'
 import { decodePageRow, encodePageRow } from '../pages/page-row.js'
-import { GUESSED_MIN, placeGuess } from '../pages/place-guess.js'
+import { GUESSED_MIN, placeGuess } from '../pages/interpolation-search.js'
 
 /** With 16-byte keys a full block is just under 4,096 bytes on disk. */
 export const NODES_PER_BLOCK_MAX = 128

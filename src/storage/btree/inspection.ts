@@ -67,7 +67,7 @@ export class Inspection {
     else this.trees.add(id, size)
   }
 
-  /** Does `work`; notes the damage it meets and says whether it met none. Other errors pass. */
+  /** Does `work`; notes the corruption it meets and says whether it met none. Other errors pass. */
   attempt(work: () => void, consequence = ''): boolean {
     try {
       work()

@@ -1,7 +1,7 @@
 // A tree of items with keys and values, whose single changes go into the deltas of their pages where those have room.
 
 import { assert } from '../../base/assert.js'
-import { unlessDamaged } from '../../base/errors.js'
+import { unlessCorrupt } from '../../base/errors.js'
 import { prefixOf } from '../pages/item-bytes.js'
 import type { Content } from '../pages/item-bytes.js'
 import { changeBytesMax, ITEM_CHANGE, putChange } from '../pages/item-changes.js'
@@ -63,7 +63,7 @@ export class ItemPages extends OrderedPages<Buffer, ItemPage> {
 
   /** A command that relied on lacks() may have changed other things already, and must not fail now. */
   #isReadable(node: Node): boolean {
-    return unlessDamaged(() => this.page(node), undefined) !== undefined
+    return unlessCorrupt(() => this.page(node), undefined) !== undefined
   }
 
   /** @param inPlace the value has the same length, and nobody was given a view of the old one */

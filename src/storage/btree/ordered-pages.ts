@@ -1,6 +1,6 @@
 // OrderedPages: items sorted by key, in pages of bounded size, with resident descriptors (nodes) in blocks with partial
 // sums. A node is the Row of its page; a block is the Row of its descriptors; the root (the list of blocks, or the
-// descriptors themselves while they are few) is bytes that the owner keeps in its head row.
+// descriptors themselves while they are few) is bytes that the owner keeps in its metadata record.
 // A change either rewrites its page (willChange, changed) or is described in the page's delta (willAmend, amended).
 //
 // Invariants: (1) a page row, its descriptor and the sums above it change together, so root, block and page are touched
@@ -57,8 +57,9 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
 
   /**
    * @param root what encodeRoot() gave; undefined for an empty new tree
-   * @param onRootChange called before every change of what encodeRoot() gives: the owner touches its head row there
-   * @throws CorruptionError when `root` is damaged
+   * @param onRootChange called before every change of what encodeRoot() gives: the owner touches its metadata record
+   * there
+   * @throws CorruptionError when `root` is corrupt
    */
   constructor(rows: Rows, owner: StoreObject, codec: PageCodec<K, P>, onRootChange: () => void, root?: Buffer) {
     super(rows, owner, codec, root)
@@ -81,8 +82,8 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   /** Loads the page, marks the rows dirty, and returns the page ready to be changed. */
   willChange(node: PageNode<K, P>): P {
     const page = this.page(node)
-    this.#touch(this.homeOf(node))
-    this.#touchPage(node)
+    this.#markDirty(this.blockBodyOf(node))
+    this.#markPageDirty(node)
     if (node.pin !== undefined) this.#unpin(node)
     if (node.resident === undefined) node.admit(page, this.rows.cache) // a full cache took it back before it was dirty
     return page
@@ -129,10 +130,10 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
    */
   willAmend(node: PageNode<K, P>, bytes: number): DeltaRun {
     const { rows } = this
-    const body = this.homeOf(node)
+    const body = this.blockBodyOf(node)
     // Only where the page is unreadable, and so cannot be rewritten.
     const leafDelta = hasLeafDelta(node) ? readDelta(node, node, rows) : undefined
-    this.#touch(body)
+    this.#markDirty(body)
     // A running checkpoint may still have to write the page as it is.
     if (node.dirtyEpoch !== 0) rows.capture?.(node)
     if (node.pin !== undefined) this.#unpin(node)
@@ -144,14 +145,14 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     }
     const heldBytes = run.reserve(bytes + (leafDelta?.length ?? 0))
     rows.packed?.deltas.hold(heldBytes)
-    rows.touch(run)
+    rows.markDirty(run)
     if (leafDelta !== undefined) run.length = leafDelta.copy(run.bytes)
     return run
   }
 
   /** @param items, bytes what the page has gained */
   amended(node: PageNode<K, P>, items: number, bytes: number): void {
-    const body = this.homeOf(node)
+    const body = this.blockBodyOf(node)
     body.setDelta(node.index, node.run!.offset + node.run!.length, node.deltaRuns)
     this.#setSizes(body, node, node.count + items, node.bodyBytes + bytes)
     if (node.resident === undefined) return
@@ -164,9 +165,9 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     const last = this.last()
     assert(last === undefined || ascends(this.codec, last.firstKey, firstKey), 'a page is appended in order')
     if (last === undefined) this.#onRootChange()
-    else this.#touch(this.homeOf(last))
+    else this.#markDirty(this.blockBodyOf(last))
     const separator = this.codec.separator(undefined, firstKey)
-    const isFull = last !== undefined && this.homeOf(last).nodes.length >= nodesOfLastBlock(this.nodeCount)
+    const isFull = last !== undefined && this.blockBodyOf(last).nodes.length >= nodesOfLastBlock(this.nodeCount)
     if (!isFull) return this.#insert(last, separator, this.codec.empty())
     return this.#insertAt(this.#newBlock(this.list.blocks.length, separator), 0, separator, this.codec.empty())
   }
@@ -176,8 +177,8 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     const first = this.first()
     assert(first !== undefined && ascends(this.codec, firstKey, first.firstKey), 'a page is prepended in order')
     const separator = this.codec.separator(undefined, firstKey)
-    let body = this.homeOf(first)
-    this.#touch(body)
+    let body = this.blockBodyOf(first)
+    this.#markDirty(body)
     if (body.nodes.length === NODES_PER_BLOCK_MAX) body = this.#newBlock(0, separator)
     return this.#insertAt(body, 0, separator, this.codec.empty())
   }
@@ -188,16 +189,16 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   nodeForInsert(key: K): PageNode<K, P> {
     const node = this.nodeFor(key) ?? this.appendNode(key)
     this.willChange(node)
-    if (this.isBefore(key, node)) this.homeOf(node).beginAt(this.codec.separator(undefined, key))
+    if (this.isBefore(key, node)) this.blockBodyOf(node).beginAt(this.codec.separator(undefined, key))
     return node
   }
 
   /** Removes a whole page without reading it. */
   removeNode(node: PageNode<K, P>): void {
-    const body = this.homeOf(node)
+    const body = this.blockBodyOf(node)
     this.bodyOf(body.block)
-    this.#touch(body)
-    this.#touchPage(node)
+    this.#markDirty(body)
+    this.#markPageDirty(node)
     this.#remove(node)
   }
 
@@ -251,30 +252,30 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   }
 
   /** Says that the descriptors in `body` are about to change, and with them their block's sums and the root. */
-  #touch(body: BlockBody<K, P>): void {
+  #markDirty(body: BlockBody<K, P>): void {
     this.#onRootChange()
     const { block } = body
     if (block.inline) return
-    this.rows.touch(block)
+    this.rows.markDirty(block)
     if (block.body === undefined) block.admit(body, this.rows.cache)
   }
 
   /** The page will be written whole, or deleted, so its delta goes. Its block is touched. */
-  #touchPage(node: PageNode<K, P>): void {
-    this.rows.touch(node)
+  #markPageDirty(node: PageNode<K, P>): void {
+    this.rows.markDirty(node)
     if (node.deltaBytes > 0) this.#endDelta(node)
   }
 
   #endDelta(node: PageNode<K, P>): void {
     const { rows } = this
-    if (hasLeafDelta(node)) rows.touch(new RemovedLeafDelta(node))
+    if (hasLeafDelta(node)) rows.markDirty(new RemovedLeafDelta(node))
     else {
       const run = node.run !== undefined && node.run.dirtyEpoch === rows.epoch ? node.run : new DeltaRun(node, 0)
-      rows.touch(run)
+      rows.markDirty(run)
       run.remove()
       node.run = undefined
     }
-    this.homeOf(node).setDelta(node.index, 0, 0)
+    this.blockBodyOf(node).setDelta(node.index, 0, 0)
   }
 
   /** Leaves the page as it is to the replies that hold it, before it changes. */
@@ -298,7 +299,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   }
 
   #account(node: PageNode<K, P>, page: P): void {
-    const body = this.homeOf(node)
+    const body = this.blockBodyOf(node)
     const { block } = body
     const { count, bodyBytes, summary, visibleSummary } = page
     this.#setSizes(body, node, count, bodyBytes)
@@ -326,7 +327,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   }
 
   #isLast(node: PageNode<K, P>): boolean {
-    const body = this.homeOf(node)
+    const body = this.blockBodyOf(node)
     return node.index === body.nodes.length - 1 && body.block.index === this.list.blocks.length - 1
   }
 
@@ -339,7 +340,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   /** Puts the node of a new page at place `at` of `body`, which is touched and has room. */
   #insertAt(body: BlockBody<K, P>, at: number, firstKey: K, page: P): PageNode<K, P> {
     const node = this.#spares.pop() ?? this.#newNode(firstKey)
-    this.rows.touch(node)
+    this.rows.markDirty(node)
     node.reuse(firstKey)
     body.insert(at, node)
     if (at === 0) body.block.firstKey = firstKey
@@ -366,7 +367,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
 
   /** The body that takes a node behind `before`: its own, half of it, or a new one when the tree grows at its end. */
   #bodyWithRoom(before: PageNode<K, P>): BlockBody<K, P> {
-    const body = this.homeOf(before)
+    const body = this.blockBodyOf(before)
     if (body.nodes.length < NODES_PER_BLOCK_MAX) return body
     const at = this.#isLast(before) ? body.nodes.length : body.nodes.length / 2
     const right = this.#newBlock(body.block.index + 1, before.firstKey)
@@ -376,7 +377,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
 
   #newBlock(at: number, firstKey: K): BlockBody<K, P> {
     const block = new DescriptorBlock<K, P>(this.tree, this.nextBlockNo++, firstKey)
-    this.rows.touch(block)
+    this.rows.markDirty(block)
     const body = new BlockBody(block)
     this.list.insert(at, block)
     block.admit(body, this.rows.cache)
@@ -421,7 +422,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   /** The inline block has become too large for the root: it gets a row of its own. */
   #giveRow(body: BlockBody<K, P>): void {
     const block = new DescriptorBlock<K, P>(this.tree, this.nextBlockNo++, body.block.firstKey)
-    this.rows.touch(block)
+    this.rows.markDirty(block)
     this.#replaceBlock(body, block)
     block.admit(body, this.rows.cache)
   }
@@ -447,7 +448,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
 
   /** Takes a touched node out of the tree. */
   #remove(node: PageNode<K, P>): void {
-    const body = this.homeOf(node)
+    const body = this.blockBodyOf(node)
     const { block } = body
     const { cache } = this.rows
     if (node.resident !== undefined) cache.forget(node)
@@ -491,7 +492,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     if (blocks.length !== 1 || blocks[0].inline || blocks[0].nodeCount > NODES_INLINE_MAX / 2) return
     const { body } = blocks[0]
     if (body === undefined) return // not worth a read now; the next removal in it comes here again
-    this.rows.touch(blocks[0])
+    this.rows.markDirty(blocks[0])
     this.#takeRow(body)
   }
 
@@ -505,8 +506,8 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
       const right = blocks[leftIndex + 1]?.body
       if (left === undefined || right === undefined) continue
       if (left.nodes.length + right.nodes.length > NODES_PER_BLOCK_MAX * MERGED_MAX) continue
-      this.rows.touch(left.block)
-      this.rows.touch(right.block)
+      this.rows.markDirty(left.block)
+      this.rows.markDirty(right.block)
       this.#moveNodes(right, 0, left)
       this.#removeBlock(right.block)
       return
@@ -515,15 +516,15 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
 
   /** Joins a small page with a neighbour in its block, when that costs neither a read nor another dirty page. */
   #mergePages(node: PageNode<K, P>): void {
-    const { nodes } = this.homeOf(node)
+    const { nodes } = this.blockBodyOf(node)
     for (let leftIndex = Math.max(node.index - 1, 0); leftIndex <= node.index; leftIndex++) {
       const left = nodes[leftIndex]
       const right = nodes[leftIndex + 1]
       if (left?.resident === undefined || right?.resident === undefined) continue
       if (left.dirtyEpoch === 0 || right.dirtyEpoch === 0) continue
       if (left.bodyBytes + right.bodyBytes > this.codec.bodyBytesMax * MERGED_MAX) continue
-      this.#touchPage(left)
-      this.#touchPage(right)
+      this.#markPageDirty(left)
+      this.#markPageDirty(right)
       this.#unpin(left)
       left.resident.absorb(right.resident)
       this.#account(left, left.resident)

@@ -62,7 +62,7 @@ export class DeltaRun extends RunRow {
     return this.bytes.length + (before === NO_BYTES ? RUN_OBJECT_BYTES : 0)
   }
 
-  /** After touch(). */
+  /** After markDirty(). */
   remove(): void {
     this.removed = true
     this.bytes = NO_BYTES

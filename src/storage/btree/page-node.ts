@@ -117,7 +117,7 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
     const page = this.resident
     assert(page !== undefined, 'a dirty page is resident')
     const { kind } = this.tree.codec
-    if (page.lendImage !== undefined) return page.lendImage(kind)
+    if (page.borrowImage !== undefined) return page.borrowImage(kind)
     if (page.putBody === undefined) return new PageImage(kind, page.count, page.encodeBody(), 0, page.bodyBytes)
     const value = newPageRow(kind, page.count, page.bodyBytes)
     page.putBody(value, PAGE_HEADER.BODY)

@@ -132,14 +132,14 @@ export abstract class PageTree<K, P extends Page<K>> {
   }
 
   next(node: PageNode<K, P>): PageNode<K, P> | undefined {
-    const body = this.homeOf(node)
+    const body = this.blockBodyOf(node)
     if (node.index + 1 < body.nodes.length) return body.nodes[node.index + 1]
     const next = this.list.blocks[body.block.index + 1]
     return next === undefined ? undefined : this.bodyOf(next).nodes[0]
   }
 
   previous(node: PageNode<K, P>): PageNode<K, P> | undefined {
-    const body = this.homeOf(node)
+    const body = this.blockBodyOf(node)
     if (node.index > 0) return body.nodes[node.index - 1]
     const previous = this.list.blocks[body.block.index - 1]
     if (previous === undefined) return undefined
@@ -192,7 +192,7 @@ export abstract class PageTree<K, P extends Page<K>> {
 
   /** True when `key`, whose nodeFor() is `node`, lies below its separator: so it may with the tree's first page. */
   isBefore(key: K, node: PageNode<K, P>): boolean {
-    if (node.index !== 0 || this.homeOf(node).block.index !== 0) return false
+    if (node.index !== 0 || this.blockBodyOf(node).block.index !== 0) return false
     return this.codec.compare(key, node.firstKey) < 0
   }
 
@@ -206,7 +206,7 @@ export abstract class PageTree<K, P extends Page<K>> {
 
   /** Number of items in the pages before `node`. Loads none. */
   countBefore(node: PageNode<K, P>): number {
-    const body = this.homeOf(node)
+    const body = this.blockBodyOf(node)
     return this.list.countBefore(body.block.index) + body.countBefore(node.index)
   }
 
@@ -247,7 +247,7 @@ export abstract class PageTree<K, P extends Page<K>> {
     let blockIndex = 0
     let from = 0
     if (node !== undefined) {
-      blockIndex = this.homeOf(node).block.index
+      blockIndex = this.blockBodyOf(node).block.index
       from = node.index + 1
     }
     for (; blockIndex < blocks.length; blockIndex++, from = 0) {
@@ -268,7 +268,7 @@ export abstract class PageTree<K, P extends Page<K>> {
   summaryRefreshed(node: PageNode<K, P>): void {
     const page = node.resident
     if (page === undefined) return
-    if (page.summary > node.summary && this.#mayTighten) this.homeOf(node).setSummary(node.index, page.summary)
+    if (page.summary > node.summary && this.#mayTighten) this.blockBodyOf(node).setSummary(node.index, page.summary)
     if (page.visibleSummary > node.visibleSummary) node.visibleSummary = page.visibleSummary
   }
 
@@ -279,7 +279,7 @@ export abstract class PageTree<K, P extends Page<K>> {
     block.visibleMin = lowest(nodes, node => node.visibleSummary)
   }
 
-  /** Stored bounds are tightened without touch(), so only while no snapshot depends on them. */
+  /** Stored bounds are tightened without markDirty(), so only while no snapshot depends on them. */
   get #mayTighten(): boolean {
     return this.rows.snapshotPending !== true
   }
@@ -309,7 +309,7 @@ export abstract class PageTree<K, P extends Page<K>> {
   }
 
   /** The body a node lives in; refuses nodes that were removed. */
-  protected homeOf(node: PageNode<K, P>): BlockBody<K, P> {
+  protected blockBodyOf(node: PageNode<K, P>): BlockBody<K, P> {
     const { body } = node
     assert(body !== undefined && !node.removed, 'the page is still part of its tree')
     return body
@@ -323,7 +323,7 @@ export abstract class PageTree<K, P extends Page<K>> {
 
   #loadPage(node: PageNode<K, P>, items: number, until?: K, arena?: PageArena): P {
     assert(!this.tree.owner.unloaded, 'an unloaded value is not read')
-    const { block, nodes } = this.homeOf(node)
+    const { block, nodes } = this.blockBodyOf(node)
     // A resident page keeps its block resident: without this a later look-up would make a second node for the page.
     this.bodyOf(block)
     const { misses } = this.rows

@@ -1,5 +1,5 @@
 // Verifies a tree of pages against its own descriptors: every block and every page is read, and counts, lengths, order
-// and summaries must agree, from the items up to the root. A damaged page or block is noted with what is lost with it,
+// and summaries must agree, from the items up to the root. A corrupt page or block is noted with what is lost with it,
 // and the walk goes on behind it.
 
 import type { DescriptorBlock } from './descriptor-block.js'

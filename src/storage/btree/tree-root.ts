@@ -1,5 +1,6 @@
-// The root of a tree: bytes that the owner of the tree keeps in its own head row. They hold the tree's id and counters
-// and, for each block, its number and sums; of a small tree, the descriptors themselves (docs/format/pages.md).
+// The root of a tree: bytes that the owner of the tree keeps in its own metadata record. They hold the tree's id and
+// counters and, for each block, its number and sums; of a small tree, the descriptors themselves
+// (docs/format/pages.md).
 
 import { CorruptionError } from '../../base/errors.js'
 import type { StoreObject } from '../row.js'

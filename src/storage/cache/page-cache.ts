@@ -7,9 +7,9 @@
 // later, and stay only when they are read again soon. So a scan drives out nothing, and its buffers die young, which
 // spares V8 the marking of its whole heap several times a second.
 // Invariants: (1) bytesUsed is the sum of the sizes of all items; items[i].cacheSlot is i; (2) an item used in the
-// present tick is never evicted, so a command may hold a page it has just loaded and change it after touch(); a tick
-// ends with the server's tick or when a quarter of the budget was admitted within it, so that one huge command stays
-// bounded as well.
+// present tick is never evicted, so a command may hold a page it has just loaded and change it after markDirty(); a
+// tick ends with the server's tick or when a quarter of the budget was admitted within it, so that one huge command
+// stays bounded as well.
 
 import { assert } from '../../base/assert.js'
 import { LongList } from '../../base/long-list.js'

@@ -15,7 +15,7 @@ export interface BacklogHost {
   /** Bytes that start a checkpoint; 0 for never. */
   readonly dirtyBytesDue: number
   readonly journalBytesDue: number
-  /** A cut was made, and whether its checkpoint succeeds is not known yet. */
+  /** A snapshot was made, and whether its checkpoint succeeds is not known yet. */
   readonly writing: boolean
   /** Why the last one failed; undefined when it did not. */
   readonly failure: string | undefined
@@ -40,7 +40,7 @@ export class Backlog {
    * @param dirtyBytes that no committed checkpoint contains, those of the running one included
    * @param journalBytes of all segments
    */
-  look(dirtyBytes: number, journalBytes: number): void {
+  check(dirtyBytes: number, journalBytes: number): void {
     const { dirtyBytesDue, journalBytesDue, writing, failure } = this.#host
     const tooMuch =
       (dirtyBytesDue > 0 && dirtyBytes >= FACTOR * dirtyBytesDue) ||
@@ -51,7 +51,7 @@ export class Backlog {
   }
 
   /** As look(), for the disk space that the changes need. Call only while the checkpoint thread is writing. */
-  lookAtDisk(costBytes: number, dueBytes: number): void {
+  checkDisk(costBytes: number, dueBytes: number): void {
     if (costBytes >= FACTOR * dueBytes && this.#host.failure === undefined) this.congested = true
   }
 

@@ -26,8 +26,8 @@ import { WriteThrottle } from './write-throttle.js'
 const CORRUPT_TREE = /MDB_(CORRUPTED|PAGE_NOTFOUND|CURSOR_FULL)/
 
 export interface CheckpointEvents {
-  /** Called right after each cut: what is recorded now stands at the head of the new segment. */
-  readonly onCut?: () => void
+  /** Called right after each snapshot: what is recorded now stands at the head of the new segment. */
+  readonly onSnapshot?: () => void
   /** Further records for the checkpoint, as of its snapshot point. */
   readonly extraRows?: () => readonly ExtraRow[]
   /** Writes that waited for a checkpoint (see `congested`) may go on. */
@@ -160,10 +160,10 @@ export class CheckpointCoordinator {
     // After a failed checkpoint, what was journaled before its snapshot point is still to be written.
     const journaled = checkpoints.lastOk ? bytes - this.#snapshotBytes : bytes
     const changed = this.#changes.bytes + journaled - this.#parts.dirty.discardedBytes
-    this.backlog.look(checkpoints.bytesHeld + changed, bytes)
+    this.backlog.check(checkpoints.bytesHeld + changed, bytes)
     const { disk } = this.#parts
     disk.journalCommitted(bytes)
-    if (disk.writing) this.backlog.lookAtDisk(this.#diskCost(bytes), disk.checkpointBytes)
+    if (disk.writing) this.backlog.checkDisk(this.#diskCost(bytes), disk.checkpointBytes)
   }
 
   /** Decides whether writers wait. They wait only for a checkpoint that is running or can start. */
@@ -272,11 +272,11 @@ export class CheckpointCoordinator {
     return {
       pageBytes: this.#parts.pageBytes,
       packed: this.#parts.packed,
-      canCut: () =>
+      canSnapshot: () =>
         this.#replayPoint !== undefined || (sink.opened?.betweenTicks === true && sink.staging.holders === 0),
       hasNews: () => this.#replayPoint !== undefined || this.#hasChanges(),
-      retiredIds: () => ids.retiredCount,
-      onCut: () => this.#snapshot(),
+      pendingDeletionIds: () => ids.pendingDeletionCount,
+      onSnapshot: () => this.#snapshot(),
       onEncoded: copyBytes => {
         arena.returned()
         cache.reserve(copyBytes)
@@ -284,7 +284,7 @@ export class CheckpointCoordinator {
       onCommitted: () => this.#committed(),
       onCleaned: () => cache.cleaned(),
       onReclaimed: reclaimed => {
-        ids.retiredCount -= reclaimed.ids
+        ids.pendingDeletionCount -= reclaimed.ids
         this.backlog.over()
       },
       onFailed: () => {
@@ -335,7 +335,7 @@ export class CheckpointCoordinator {
     // A failed checkpoint moved the snapshot sequence as well, but its records are dirty again.
     if (nextSequence !== this.#snapshotSequence || writeFault !== undefined) return true
     // Only a commit ends a failure, or resumes the deletion of dropped objects after a start.
-    if (!this.checkpoints.lastOk || (ids.retiredCount > 0 && this.checkpoints.completed === 0)) return true
+    if (!this.checkpoints.lastOk || (ids.pendingDeletionCount > 0 && this.checkpoints.completed === 0)) return true
     return dirty.count > 0 || packed.hasChanges || ids.queuedCount > 0 || ids.next !== this.#position.nextId
   }
 
@@ -396,11 +396,11 @@ export class CheckpointCoordinator {
   }
 
   #snapshot(): readonly ExtraRow[] {
-    const { sink, arena, ids, onCut, packed, disk } = this.#parts
+    const { sink, arena, ids, onSnapshot, packed, disk } = this.#parts
     packed.singlePages = this.#needsSinglePages
     packed.padsBlocks = disk.fault !== undefined
     const point = this.#replayPoint
-    sink.staging.cuts++
+    sink.staging.snapshots++
     arena.lend()
     this.memory.reset()
     this.throttle.checkpointStarted(this.checkpoints.lastSeconds * 1e6)
@@ -412,12 +412,12 @@ export class CheckpointCoordinator {
     }
     const retired = ids.snapshot()
     const extra = this.#parts.extraRows?.() ?? []
-    onCut?.()
+    onSnapshot?.()
     this.#snapshotSequence = point?.sequence ?? sink.journal.nextSequence
     this.#snapshotCommands = point?.sequence ?? sink.journal.commands
     this.#snapshotBytes = (point ?? sink.journal).bytes
     return [
-      { table: Table.Meta, key: POSITION_KEY, value: encodePosition(this.#snapshotPosition) },
+      { table: Table.Server, key: POSITION_KEY, value: encodePosition(this.#snapshotPosition) },
       ...extra,
       ...retired,
     ]

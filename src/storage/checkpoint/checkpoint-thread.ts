@@ -13,7 +13,7 @@ const PACKS_IN_FLIGHT_MAX = 2
 const BULK_PACKS_IN_FLIGHT_MAX = 12
 
 export class CheckpointThread {
-  readonly #folder: string
+  readonly #dir: string
   readonly #packsMax: number
   #worker: Worker | undefined
   #packs: MessagePort | undefined
@@ -22,10 +22,10 @@ export class CheckpointThread {
   #run = 0
   #finish: ((reply: WriterReply) => void) | undefined
 
-  /** @param folder of the LMDB environment, which must be open in this process already */
-  constructor(folder: string, bulkLoad = false) {
+  /** @param directory of the LMDB environment, which must be open in this process already */
+  constructor(dir: string, bulkLoad = false) {
     this.#packsMax = bulkLoad ? BULK_PACKS_IN_FLIGHT_MAX : PACKS_IN_FLIGHT_MAX
-    this.#folder = folder
+    this.#dir = dir
   }
 
   /** Starts the thread before it is needed: that takes a core for 0.2 s, and a checkpoint comes under load. */
@@ -91,7 +91,7 @@ export class CheckpointThread {
     this.#counters = new Int32Array(new SharedArrayBuffer(8))
     this.#packsSent = 0
     port1.unref()
-    const data: WriterData = { folder: this.#folder, packs: port2, counters: this.#counters }
+    const data: WriterData = { dir: this.#dir, packs: port2, counters: this.#counters }
     const worker = startWriter(data)
     worker.on('message', (reply: WriterReply) => this.#over(reply))
     worker.on('error', error => this.#died(worker, error.message))

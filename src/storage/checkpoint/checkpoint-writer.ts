@@ -13,8 +13,8 @@ import { RunIndex } from '../deltas/run-index.js'
 import { volumeOf } from '../disk/volume.js'
 import { lmdb } from '../lmdb/binding.js'
 import { Environment, sealValue } from '../lmdb/environment.js'
-import { reclaimSome } from '../lmdb/retirement.js'
-import type { Reclaimed } from '../lmdb/retirement.js'
+import { reclaimSome } from '../lmdb/pending-deletions.js'
+import type { Reclaimed } from '../lmdb/pending-deletions.js'
 import { POSITION_KEY } from '../lmdb/store-position.js'
 import { Table } from '../row.js'
 import { PACK_BYTES, readPack, unshared } from './row-pack.js'
@@ -23,7 +23,7 @@ import { MAP_FULL, storeFailureText } from '../system-error.js'
 import { PageWriter } from '../lmdb/page-writer.js'
 
 export interface WriterData {
-  readonly folder: string
+  readonly dir: string
   /** Brings PackMessages; takes the memory of packs of the usual size back. */
   readonly packs: MessagePort
   /** [0] counts messages sent to `packs`; [1] packs that were written. */
@@ -77,7 +77,7 @@ class Writer {
 
   constructor(data: WriterData) {
     this.#data = data
-    this.#environment = new Environment(data.folder, 'write')
+    this.#environment = new Environment(data.dir, 'write')
     this.#pages = new PageWriter(this.#environment)
     makeThreadMortal()
   }
@@ -103,7 +103,7 @@ class Writer {
         return undefined
       })
     } catch (error) {
-      const failure = storeFailureText(error, this.#data.folder)
+      const failure = storeFailureText(error, this.#data.dir)
       const isFatal = this.#environment.isDisabled()
       if (isFatal) this.#fatalFailure = failure
       return { run, failure, isFatal, reclaimed: NOTHING }
@@ -121,7 +121,7 @@ class Writer {
     const mapRoom = environment.fileBytesMax - fileBytes
     // A row can take twice its size in pages.
     this.#bytesMax = (mapRoom + freeBytes) / 2
-    if (freeBytes > Math.min(mapRoom, volumeOf(this.#data.folder).freeBytes)) this.#freePages()
+    if (freeBytes > Math.min(mapRoom, volumeOf(this.#data.dir).freeBytes)) this.#freePages()
   }
 
   /**
@@ -130,7 +130,7 @@ class Writer {
    */
   #freePages(): void {
     const environment = this.#environment
-    const meta = environment.tables[Table.Meta]
+    const meta = environment.tables[Table.Server]
     const faults = readFaults()
     try {
       this.#unreportedIds += environment.root.transactionSync(() => {

@@ -9,8 +9,8 @@ import type { Clock } from '../../base/clock.js'
 import type { Log } from '../../base/log.js'
 import type { CheckpointThread } from './checkpoint-thread.js'
 import type { WriterReply } from './checkpoint-writer.js'
-import type { Cut, DirtyRows } from './dirty-rows.js'
-import type { Reclaimed } from '../lmdb/retirement.js'
+import type { CheckpointSnapshot, DirtyRows } from './dirty-rows.js'
+import type { Reclaimed } from '../lmdb/pending-deletions.js'
 import { RunImage } from '../deltas/run-row.js'
 import type { PutRow } from '../packed/block-table.js'
 import type { PackedStore } from '../packed/packed-store.js'
@@ -50,23 +50,23 @@ export interface CheckpointHost {
   /** The page size of the store's file. */
   readonly pageBytes?: number
   readonly packed?: PackedStore
-  /** True when a cut may be made now. */
-  canCut(): boolean
+  /** True when a snapshot may be made now. */
+  canSnapshot(): boolean
   /** False when a checkpoint would change nothing. */
   hasNews(): boolean
   /** How many ids have rows that are still to be deleted. */
-  retiredIds(): number
+  pendingDeletionIds(): number
   /** Returns the other rows that belong to the snapshot. Called once per checkpoint. */
-  onCut(): readonly ExtraRow[]
-  /** Every row of the cut is copied. @param copyBytes an estimate of what LMDB keeps in memory until the commit */
+  onSnapshot(): readonly ExtraRow[]
+  /** Every row of the snapshot is copied. @param copyBytes an estimate of what LMDB keeps in memory until the commit */
   onEncoded(copyBytes: number): void
-  /** The cut is durable. */
+  /** The snapshot is durable. */
   onCommitted(): void
-  /** Rows of the cut have become clean. */
+  /** Rows of the snapshot have become clean. */
   onCleaned(): void
   /** Rows of dropped objects were deleted. */
   onReclaimed(reclaimed: Reclaimed): void
-  /** Nothing was written; what onCut() gave must be in the next one. */
+  /** Nothing was written; what onSnapshot() gave must be in the next one. */
   onFailed(): void
   /** Follows onFailed() when no retry can succeed before the store is reopened. */
   onFatal?(reason: string): void
@@ -112,10 +112,10 @@ export class Checkpoints {
   readonly #log: Log
   readonly #pack: PackBuilder
   #state = State.Idle
-  #cut: Cut | undefined
-  /** Encodes the packed records of the cut; undefined once that is done. */
+  #snapshot: CheckpointSnapshot | undefined
+  /** Encodes the packed records of the snapshot; undefined once that is done. */
   #packedSteps: Iterator<void> | undefined
-  /** The rows from onCut() that are not sent yet. A FLUSHALL makes too many for one slice. */
+  /** The rows from onSnapshot() that are not sent yet. A FLUSHALL makes too many for one slice. */
   #extras: ExtraRow[] = []
   /** Bytes of keys and values that the running checkpoint has sent. */
   #sentBytes = 0
@@ -164,7 +164,7 @@ export class Checkpoints {
 
   /** Bytes of rows that the running checkpoint still holds back from eviction. */
   get bytesHeld(): number {
-    return (this.#cut?.bytes ?? 0) + (this.#host.packed?.cutBytes ?? 0)
+    return (this.#snapshot?.bytes ?? 0) + (this.#host.packed?.snapshotBytes ?? 0)
   }
 
   /** Resolves when everything executed until now is in a committed checkpoint. Rejects with the reason of a failure. */
@@ -194,7 +194,7 @@ export class Checkpoints {
 
   /** Called at the end of each tick. */
   startIfWanted(): void {
-    if (!this.#wanted || this.running || this.#closed || !this.#host.canCut()) return
+    if (!this.#wanted || this.running || this.#closed || !this.#host.canSnapshot()) return
     this.#wanted = false
     clearTimeout(this.#retryTimer)
     this.#retryTimer = undefined
@@ -221,19 +221,19 @@ export class Checkpoints {
   #start(): void {
     this.#transition([State.Idle], State.Writing)
     this.#startedUs = this.#clock.monotonicUs()
-    this.#cut = this.#dirty.cut()
-    this.#packedSteps = this.#host.packed?.cut().encoding(this.#putShared)
+    this.#snapshot = this.#dirty.takeSnapshot()
+    this.#packedSteps = this.#host.packed?.takeSnapshot().encoding(this.#putShared)
     this.#sentBytes = this.#sharedBytes = 0
     void this.#thread.begin().then(reply => this.#onWritten(reply))
-    this.#extras = [...this.#host.onCut()]
+    this.#extras = [...this.#host.onSnapshot()]
     this.#sliceOverUs = this.#clock.monotonicUs()
     this.#host.took('checkpoint-cut', this.#sliceOverUs - this.#startedUs)
     setImmediate(() => this.#encodeSlice())
   }
 
   #encodeSlice(): void {
-    const cut = this.#cut
-    if (cut === undefined || this.#closed) return
+    const snapshot = this.#snapshot
+    if (snapshot === undefined || this.#closed) return
     if (this.#thread.isBehind) {
       this.#sliceOverUs = this.#clock.monotonicUs()
       setTimeout(() => this.#encodeSlice(), 1)
@@ -242,7 +242,7 @@ export class Checkpoints {
     const fromUs = this.#clock.monotonicUs()
     const slices = ((fromUs - this.#sliceOverUs) * TICK_SHARE) / SLICE_US
     try {
-      this.#encodeSome(cut, Math.min(Math.max(slices, 1), SLICES_AT_ONCE_MAX))
+      this.#encodeSome(snapshot, Math.min(Math.max(slices, 1), SLICES_AT_ONCE_MAX))
     } catch (error) {
       // After a broken invariant or a corrupt page, the thread must not wait for ever with its transaction open.
       this.#thread.send(undefined, 'abort')
@@ -250,17 +250,17 @@ export class Checkpoints {
     }
     this.#sliceOverUs = this.#clock.monotonicUs()
     this.#host.took('checkpoint-slice', this.#sliceOverUs - fromUs)
-    if (!cut.allEncoded || this.#extras.length > 0 || this.#packedSteps !== undefined) {
+    if (!snapshot.allEncoded || this.#extras.length > 0 || this.#packedSteps !== undefined) {
       setImmediate(() => this.#encodeSlice())
       return
     }
     this.#dirty.encoded()
-    const rowPagesBytes = cut.rows.length * (this.#host.pageBytes ?? LMDB_PAGE_BYTES)
+    const rowPagesBytes = snapshot.rows.length * (this.#host.pageBytes ?? LMDB_PAGE_BYTES)
     this.#host.onEncoded(Math.min(this.#sentBytes - this.#sharedBytes, rowPagesBytes))
     this.#thread.send(this.#pack.take(), 'commit', RECLAIM_ROWS_PER_RUN)
   }
 
-  #encodeSome(cut: Cut, slices: number): void {
+  #encodeSome(snapshot: CheckpointSnapshot, slices: number): void {
     const untilUs = this.#clock.monotonicUs() + slices * SLICE_US
     let bytesLeft = slices * SLICE_BYTES
     const put = (row: Row, value: RowImage | undefined): void => {
@@ -271,7 +271,7 @@ export class Checkpoints {
     for (let rows = 1; bytesLeft > 0; rows++) {
       const extra = this.#extras.pop()
       if (extra !== undefined) this.#put(extra.table, extra.key, extra.value)
-      else if (!cut.allEncoded) cut.encodeNext(put)
+      else if (!snapshot.allEncoded) snapshot.encodeNext(put)
       else if (this.#packedSteps === undefined) return
       else bytesLeft -= this.#encodePacked(this.#packedSteps)
       if (rows % ROWS_PER_CHECK === 0 && this.#clock.monotonicUs() >= untilUs) return
@@ -313,11 +313,11 @@ export class Checkpoints {
 
   #failed(reason: string, isFatal = false): void {
     this.#extras = []
-    if (this.#cut !== undefined) {
-      this.#dirty.giveBack(this.#cut)
+    if (this.#snapshot !== undefined) {
+      this.#dirty.giveBack(this.#snapshot)
       this.#host.packed?.giveBack()
     }
-    this.#cut = this.#packedSteps = undefined
+    this.#snapshot = this.#packedSteps = undefined
     this.#transition([State.Writing, State.Reclaiming], State.Idle)
     this.failure = reason
     this.#host.onFailed()
@@ -339,10 +339,10 @@ export class Checkpoints {
       setImmediate(() => this.#cleanSlice())
       return
     }
-    this.#cut = undefined
+    this.#snapshot = undefined
     this.cleaned = this.completed
     this.#transition([State.Cleaning, State.Reclaiming], State.Idle)
-    if (this.#host.retiredIds() > 0) {
+    if (this.#host.pendingDeletionIds() > 0) {
       this.#reclaimTimer ??= setTimeout(() => this.#reclaim(), RECLAIM_PAUSE_MS).unref()
     }
     if (this.#nextWaiters.length > 0) this.#wanted = true
@@ -352,7 +352,7 @@ export class Checkpoints {
   /** True while there is more. */
   #cleanSome(): boolean {
     const hasPacked = this.#host.packed?.settleSome(SETTLED_RECORDS_PER_CHECK) === true
-    return this.#cut?.cleanSome(CLEAN_ROWS_PER_CHECK) === true || hasPacked
+    return this.#snapshot?.cleanSome(CLEAN_ROWS_PER_CHECK) === true || hasPacked
   }
 
   #reclaim(): void {

@@ -1,20 +1,22 @@
 // Epochs: which rows changed since which cut.
 //
-// A cut ends the epoch in O(1): the epoch's list becomes the cut's. While a cut is being encoded, a row that is touched
-// again is encoded at that moment as it was at the cut (copy on write; stream pages, which are most, hand out bytes
-// that do not change and need no copy), and stays at its place in the list, because two rows may share a key (a removed
-// group and its successor) and the later one must win.
+// A snapshot ends the epoch in O(1): the epoch's list becomes the snapshot's. While a snapshot is being encoded, a row
+// that is touched again is encoded at that moment as it was at the snapshot (copy on write; stream pages, which are
+// most, hand out bytes that do not change and need no copy), and stays at its place in the list, because two rows may
+// share a key (a removed group and its successor) and the later one must win.
 
 import { assert } from '../../base/assert.js'
 import { LongList } from '../../base/long-list.js'
-import { isDropped, LentImage, markClean, markDirty, NEVER_STORED } from '../row.js'
+import { isDropped, BorrowedImage, markClean, markDirty, NEVER_STORED } from '../row.js'
 import type { Row, RowImage } from '../row.js'
 import { SnapshotVerifier, verifiesCheckpoints } from './snapshot-verifier.js'
 
 /** Rows that are looked through for one that is withdrawn: what a command makes, it soon unmakes or keeps. */
-const WITHDRAWN_LOOK_MAX = 16
+const WITHDRAWN_SCAN_MAX = 16
 
-/** In place of an epoch, downwards: where the cut keeps the row's image. A Map grows by pauses of 10 ms and more. */
+/**
+ * In place of an epoch, downwards: where the snapshot keeps the row's image. A Map grows by pauses of 10 ms and more.
+ */
 const FIRST_IMAGE = NEVER_STORED - 1
 
 /** Images up to here are kept side by side in chunks. */
@@ -23,7 +25,9 @@ const CHUNK_BYTES = 64 * 1024
 const NO_CHUNK = Buffer.alloc(0)
 
 export class DirtyRows {
-  /** The epoch that changes belong to now. Rows of the running cut, if any, have the one before or an older one. */
+  /**
+   * The epoch that changes belong to now. Rows of the running snapshot, if any, have the one before or an older one.
+   */
   epoch = 1
   /** Bytes of the rows touched in this epoch, roughly. */
   bytes = 0
@@ -32,8 +36,8 @@ export class DirtyRows {
   /** Those of them that were on dirty pages, and that the next checkpoint no longer has to write. */
   discardedBytes = 0
   #list = new LongList<Row>()
-  /** The cut whose rows are not all encoded yet. */
-  #encoding: Cut | undefined
+  /** The snapshot whose rows are not all encoded yet. */
+  #encoding: CheckpointSnapshot | undefined
 
   get count(): number {
     return this.#list.length
@@ -48,7 +52,7 @@ export class DirtyRows {
     return this.#encoding !== undefined
   }
 
-  touch(row: Row): void {
+  markDirty(row: Row): void {
     if (row.dirtyEpoch === this.epoch) return
     if (row.dirtyEpoch !== 0 && this.#encoding !== undefined) this.#encoding.capture(row)
     markDirty(row, this.epoch)
@@ -61,17 +65,17 @@ export class DirtyRows {
     this.#encoding?.capture(row)
   }
 
-  /** As Rows.touchNew. */
-  touchNew(row: Row): void {
+  /** As Rows.markNew. */
+  markNew(row: Row): void {
     row.capturedEpoch = NEVER_STORED
-    this.touch(row)
+    this.markDirty(row)
   }
 
   /** As Rows.withdraw. */
   withdraw(row: Row): boolean {
     if (row.capturedEpoch !== NEVER_STORED || row.dirtyEpoch !== this.epoch) return false
     const list = this.#list
-    const end = Math.max(list.length - WITHDRAWN_LOOK_MAX, 0)
+    const end = Math.max(list.length - WITHDRAWN_SCAN_MAX, 0)
     for (let i = list.length - 1; i >= end; i--) {
       if (list.at(i) !== row) continue
       list.remove(i)
@@ -82,29 +86,29 @@ export class DirtyRows {
     return false
   }
 
-  /** Ends the epoch. The cut before must have been finished or given back. */
-  cut(): Cut {
-    const cut = new Cut(this.epoch, this.#list, this.bytes)
+  /** Ends the epoch. The snapshot before must have been finished or given back. */
+  takeSnapshot(): CheckpointSnapshot {
+    const snapshot = new CheckpointSnapshot(this.epoch, this.#list, this.bytes)
     this.epoch++
     this.#list = new LongList()
     this.bytes = this.removedBytes = this.discardedBytes = 0
-    this.#encoding = cut
-    return cut
+    this.#encoding = snapshot
+    return snapshot
   }
 
-  /** Says that every row of the cut is encoded: touching them is free again. */
+  /** Says that every row of the snapshot is encoded: touching them is free again. */
   encoded(): void {
     this.#encoding = undefined
   }
 
-  /** Takes the rows of a cut back whose checkpoint failed, before those of this epoch. */
-  giveBack(cut: Cut): void {
+  /** Takes the rows of a snapshot back whose checkpoint failed, before those of this epoch. */
+  giveBack(snapshot: CheckpointSnapshot): void {
     this.#encoding = undefined
     const list = new LongList<Row>()
-    for (const row of cut.rows) {
-      if (row.capturedEpoch <= FIRST_IMAGE) row.capturedEpoch = cut.epoch
-      if (row.dirtyEpoch !== cut.epoch) continue
-      if (cut.isMoot(row)) {
+    for (const row of snapshot.rows) {
+      if (row.capturedEpoch <= FIRST_IMAGE) row.capturedEpoch = snapshot.epoch
+      if (row.dirtyEpoch !== snapshot.epoch) continue
+      if (snapshot.isObsolete(row)) {
         markClean(row)
         continue
       }
@@ -113,11 +117,11 @@ export class DirtyRows {
     }
     for (const row of this.#list) list.push(row)
     this.#list = list
-    this.bytes += cut.bytes
+    this.bytes += snapshot.bytes
   }
 }
 
-export class Cut {
+export class CheckpointSnapshot {
   /** Encodings of rows that were touched before their turn came; undefined for a removed row. */
   readonly #captured = new LongList<RowImage | undefined>()
   readonly #verifier: SnapshotVerifier | undefined
@@ -135,7 +139,7 @@ export class Cut {
     this.#verifier = new SnapshotVerifier(rows.length)
     let index = 0
     for (const row of rows) {
-      if (!this.isMoot(row)) this.#verifier.record(index, row)
+      if (!this.isObsolete(row)) this.#verifier.record(index, row)
       index++
     }
   }
@@ -144,21 +148,21 @@ export class Cut {
     return this.#next === this.rows.length
   }
 
-  /** The row's object had been dropped when the cut was made: the row is worthless. */
-  isMoot(row: Row): boolean {
+  /** The row's object had been dropped when the snapshot was made: the row is worthless. */
+  isObsolete(row: Row): boolean {
     const dropped = row.owner?.droppedEpoch ?? 0
     return dropped !== 0 && dropped <= this.epoch
   }
 
-  /** Encodes a row of this cut now, because it is about to change. */
+  /** Encodes a row of this snapshot now, because it is about to change. */
   capture(row: Row): void {
     const isTaken = row.capturedEpoch === this.epoch || row.capturedEpoch <= FIRST_IMAGE
-    if (row.dirtyEpoch !== this.epoch || isTaken || this.isMoot(row)) return
+    if (row.dirtyEpoch !== this.epoch || isTaken || this.isObsolete(row)) return
     row.capturedEpoch = FIRST_IMAGE - this.#captured.push(row.removed ? undefined : this.#kept(row.imageRow()))
   }
 
   #kept(image: RowImage): RowImage {
-    if (image instanceof LentImage || image.length > SHORT_BYTES_MAX) return image
+    if (image instanceof BorrowedImage || image.length > SHORT_BYTES_MAX) return image
     if (this.#chunkUsed + image.length > this.#chunk.length) {
       this.#chunk = Buffer.allocUnsafeSlow(CHUNK_BYTES)
       this.#chunkUsed = 0
@@ -166,14 +170,14 @@ export class Cut {
     const from = this.#chunkUsed
     this.#chunk.set(image, from)
     this.#chunkUsed += image.length
-    return new LentImage(this.#chunk, from, this.#chunkUsed)
+    return new BorrowedImage(this.#chunk, from, this.#chunkUsed)
   }
 
   /** Takes the next row and hands its key and value (undefined: to be deleted) to `put`. Not when all are encoded. */
   encodeNext(put: (row: Row, value: RowImage | undefined) => void): void {
     const row = this.rows.at(this.#next++)
     assert(row !== undefined, 'there are rows left to encode')
-    if (this.isMoot(row)) return
+    if (this.isObsolete(row)) return
     const place = FIRST_IMAGE - row.capturedEpoch
     row.capturedEpoch = this.epoch
     let image: RowImage | undefined

@@ -1,21 +1,21 @@
 // Allocates the ids of objects and trees, and queues dropped ones for deletion by a checkpoint.
 
 import type { ExtraRow } from './checkpoint.js'
-import type { RetiredKind } from '../lmdb/retirement.js'
+import type { DeletionKind } from '../lmdb/pending-deletions.js'
 import { idKey, Table } from '../row.js'
 
 export class ObjectIds {
   /** Dropped ids that are recorded in LMDB and whose records are not deleted yet. */
-  retiredCount: number
+  pendingDeletionCount: number
   #next: number
   #nextAtSnapshot: number
   /** Deletion markers for the next checkpoint, and those of the running one. */
   #queued: ExtraRow[] = []
   #inSnapshot: readonly ExtraRow[] = []
 
-  constructor(next: number, retiredCount: number) {
+  constructor(next: number, pendingDeletionCount: number) {
     this.#next = this.#nextAtSnapshot = next
-    this.retiredCount = retiredCount
+    this.pendingDeletionCount = pendingDeletionCount
   }
 
   get next(): number {
@@ -35,10 +35,10 @@ export class ObjectIds {
     return id >= this.#nextAtSnapshot
   }
 
-  retire(id: number, kind: RetiredKind): void {
+  retire(id: number, kind: DeletionKind): void {
     // No checkpoint has written, or will write, a record under it.
     if (this.isNew(id)) return
-    this.#queued.push({ table: Table.Retired, key: idKey(id), value: Buffer.of(kind) })
+    this.#queued.push({ table: Table.PendingDeletions, key: idKey(id), value: Buffer.of(kind) })
   }
 
   /** Returns the deletion markers that the starting checkpoint must write. */
@@ -50,7 +50,7 @@ export class ObjectIds {
   }
 
   committed(): void {
-    this.retiredCount += this.#inSnapshot.length
+    this.pendingDeletionCount += this.#inSnapshot.length
     this.#inSnapshot = []
   }
 

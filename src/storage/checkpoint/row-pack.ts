@@ -14,7 +14,7 @@
 //      8     .  key, then value
 
 import { VALUE_CRC_BYTES } from '../lmdb/environment.js'
-import { LentImage } from '../row.js'
+import { BorrowedImage } from '../row.js'
 import type { RowImage, Table } from '../row.js'
 
 const PACK = { TABLE: 0, DELETE: 1, KEY_BYTES: 2, VALUE_BYTES: 4, BODY: 8 } as const
@@ -56,7 +56,7 @@ export class PackBuilder {
     bytes.writeUInt16LE(key.length, at + PACK.KEY_BYTES)
     bytes.writeUInt32LE(valueBytes, at + PACK.VALUE_BYTES)
     const valueAt = put(key, bytes, at + PACK.BODY)
-    if (value instanceof LentImage) put(value.body(), bytes, put(value.head(), bytes, valueAt))
+    if (value instanceof BorrowedImage) put(value.body(), bytes, put(value.head(), bytes, valueAt))
     else put(value, bytes, valueAt)
     this.used = at + PACK.BODY + key.length + valueBytes
   }

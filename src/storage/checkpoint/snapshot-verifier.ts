@@ -3,7 +3,7 @@
 
 import { assert } from '../../base/assert.js'
 import { crc32c } from '../../native/crc32c.js'
-import { LentImage } from '../row.js'
+import { BorrowedImage } from '../row.js'
 import type { Row, RowImage } from '../row.js'
 
 export function verifiesCheckpoints(): boolean {
@@ -32,6 +32,6 @@ export class SnapshotVerifier {
 
 function checksum(row: Row, image: RowImage | undefined): number {
   const key = row.rowKey()
-  const value = image instanceof LentImage ? image.whole() : image
+  const value = image instanceof BorrowedImage ? image.whole() : image
   return (crc32c(key, 0, key.length) ^ (value === undefined ? -1 : crc32c(value, 0, value.length))) >>> 0
 }

@@ -4,7 +4,7 @@
 // Invariant: a list of dead runs is deleted by the checkpoint that stores their deaths in the block table. So a crash
 // loses no death, and a failed checkpoint has none to undo.
 
-import { CorruptionError, StoreError, unlessDamaged } from '../../base/errors.js'
+import { CorruptionError, StoreError, unlessCorrupt } from '../../base/errors.js'
 import type { Environment } from '../lmdb/environment.js'
 import { BlockBuilder, bytesFilling, ListedKey, NO_ROOM } from '../packed/block-builder.js'
 import { blockKey, indexIn, STORED_RECORD, weightOf } from '../packed/block-format.js'
@@ -24,7 +24,7 @@ const DEAD_LISTS_PER_STEP = 4
 export class DeltaBlocks {
   /** The memory of the runs that were made in this epoch. */
   dirtyBytes = 0
-  #cutBytes = 0
+  #snapshotBytes = 0
   readonly #table: BlockTable
   readonly #store: Pick<Environment, 'keys' | 'read'>
   readonly #cache: { heldBytes: number }
@@ -52,8 +52,8 @@ export class DeltaBlocks {
     this.#cache.heldBytes += bytes
   }
 
-  cut(): void {
-    this.#cutBytes = this.dirtyBytes
+  takeSnapshot(): void {
+    this.#snapshotBytes = this.dirtyBytes
     this.dirtyBytes = 0
   }
 
@@ -91,8 +91,8 @@ export class DeltaBlocks {
   }
 
   committed(): void {
-    this.#cache.heldBytes -= this.#cutBytes
-    this.#cutBytes = 0
+    this.#cache.heldBytes -= this.#snapshotBytes
+    this.#snapshotBytes = 0
     this.#blocks = []
     this.#applied = []
   }
@@ -101,8 +101,8 @@ export class DeltaBlocks {
   giveBack(): void {
     if (this.#builder !== undefined) this.#builder.block = 0
     for (const block of this.#blocks.splice(0)) this.#table.remove(block)
-    this.dirtyBytes += this.#cutBytes
-    this.#cutBytes = 0
+    this.dirtyBytes += this.#snapshotBytes
+    this.#snapshotBytes = 0
   }
 
   /** Tells the block table of some more dead runs, between checkpoints. True while there are more. */
@@ -110,8 +110,8 @@ export class DeltaBlocks {
     try {
       const keys = this.#nextDeadLists()
       for (const key of keys) {
-        // The runs of a damaged list stay until the cleaner moves them.
-        unlessDamaged(() => this.#apply(this.#store.read(Table.Deltas, key)), undefined)
+        // The runs of a corrupt list stay until the cleaner moves them.
+        unlessCorrupt(() => this.#apply(this.#store.read(Table.Deltas, key)), undefined)
         this.#applied.push(key)
       }
       return keys.length === DEAD_LISTS_PER_STEP

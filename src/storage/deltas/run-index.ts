@@ -34,7 +34,7 @@ export class RunIndex {
   /** @param edit undefined deletes the row */
   write(key: Buffer, edit: Buffer | undefined): void {
     if (edit === undefined) {
-      if (!listsDeadRuns(key)) this.#bury(this.#listOf(key), 0)
+      if (!listsDeadRuns(key)) this.#markDead(this.#listOf(key), 0)
       this.#table.removeSync(key)
     } else if (edit.readInt32BE(RUN_EDIT.OFFSET) === MOVED) this.#move(key, edit)
     else this.#append(key, edit)
@@ -56,9 +56,9 @@ export class RunIndex {
     let missing = edit.readInt32BE(RUN_EDIT.OFFSET)
     let kept = 0
     for (; missing > 0 && kept < list.length; kept += RUN.BYTES) missing -= runBytesAt(list, kept)
-    // The list is damaged. It stays too short, which its readers notice.
-    if (missing !== 0) return this.#bury(edit, 0, RUN.BYTES)
-    this.#bury(list, kept)
+    // The list is corrupt. It stays too short, which its readers notice.
+    if (missing !== 0) return this.#markDead(edit, 0, RUN.BYTES)
+    this.#markDead(list, kept)
     const row = Buffer.allocUnsafe(kept + RUN.BYTES + VALUE_CRC_BYTES)
     for (let i = 0; i < kept; i++) row[i] = list[i]
     for (let i = 0; i < RUN.BYTES; i++) row[kept + i] = edit[i]
@@ -72,14 +72,14 @@ export class RunIndex {
         continue
       const row = Buffer.concat([list], list.length + VALUE_CRC_BYTES)
       edit.copy(row, at, 0, RUN.BYTES)
-      this.#bury(list, at, at + RUN.BYTES)
+      this.#markDead(list, at, at + RUN.BYTES)
       return this.#put(key, row)
     }
     // Its page was rewritten or dropped meanwhile.
-    this.#bury(edit, 0, RUN.BYTES)
+    this.#markDead(edit, 0, RUN.BYTES)
   }
 
-  /** Empty when it is missing or damaged. */
+  /** Empty when it is missing or corrupt. */
   #listOf(key: Buffer): Buffer {
     const row = this.#table.getBinaryFast(key)
     const bytes = (row?.length ?? 0) - VALUE_CRC_BYTES
@@ -89,7 +89,7 @@ export class RunIndex {
     return row.readUInt32LE(bytes) === crc32c(list, 0, bytes) ? list : NO_RUNS
   }
 
-  #bury(runs: Buffer, from: number, to = runs.length): void {
+  #markDead(runs: Buffer, from: number, to = runs.length): void {
     for (let at = from; at < to; at++) {
       this.#dead[this.#deadBytes++] = runs[at]
       if (this.#deadBytes === DEAD_BYTES_MAX) this.finish()

@@ -1,13 +1,13 @@
 // A run on its way to a shared block. Its row does not replace what its key has: a checkpoint hands it to DeltaBlocks.
 
-import { LentImage, Row, Table } from '../row.js'
+import { BorrowedImage, Row, Table } from '../row.js'
 import { MOVED } from './run-index.js'
 import type { StoredRun } from './run-list.js'
 
 /** What a run takes in memory beside its changes. */
 export const RUN_OBJECT_BYTES = 220
 
-export class RunImage extends LentImage {
+export class RunImage extends BorrowedImage {
   /** @param offset where it begins in its delta; MOVED if it takes the place of `old` */
   constructor(
     bytes: Buffer,

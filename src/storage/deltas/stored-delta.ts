@@ -1,6 +1,6 @@
 // Reads the runs of a delta from the shared blocks.
 
-import { CorruptionError, unlessDamaged } from '../../base/errors.js'
+import { CorruptionError, unlessCorrupt } from '../../base/errors.js'
 import type { Environment } from '../lmdb/environment.js'
 import { blockKey, decodeRecord, indexIn, lostRecord, STORED_RECORD } from '../packed/block-format.js'
 import type { BlockTable } from '../packed/block-table.js'
@@ -45,7 +45,7 @@ export function* storedDeltas(
   table: BlockTable,
 ): Generator<{ key: Buffer; runs: StoredRun[]; isHeld: boolean }> {
   for (const key of environment.keys(Table.Deltas)) {
-    const runs = listsDeadRuns(key) ? [] : unlessDamaged(() => runsOf(environment.read(Table.Deltas, key)!), [])
+    const runs = listsDeadRuns(key) ? [] : unlessCorrupt(() => runsOf(environment.read(Table.Deltas, key)!), [])
     const isHeld = runs.every(({ block, serial, place }) => table.holdsRun(block, serial, indexIn(place)))
     if (runs.length > 0) yield { key, runs, isHeld }
   }

@@ -19,16 +19,16 @@ export class DiskReserve {
   frugal = false
   /** The most that the file has held in this process. */
   peakBytes = 0
-  readonly #folder: string
+  readonly #dir: string
   readonly #file: ReserveFile
   readonly #coversJournal: boolean
   #targetBytes = 0
   #lent = false
 
-  /** @param coversJournal whether the journal is on the same file system as `folder` */
-  constructor(folder: string, coversJournal: boolean) {
-    this.#folder = folder
-    this.#file = new ReserveFile(folder)
+  /** @param coversJournal whether the journal is on the same file system as `directory` */
+  constructor(dir: string, coversJournal: boolean) {
+    this.#dir = dir
+    this.#file = new ReserveFile(dir)
     this.#coversJournal = coversJournal
   }
 
@@ -43,7 +43,7 @@ export class DiskReserve {
     const { bytes } = this
     // Allocating waits for the file system's own journal, so small changes of the target are not followed.
     if (Math.abs(targetBytes - bytes) >= (this.frugal ? STEP_BYTES : targetBytes / 4)) {
-      const reachable = wholeSteps(Math.min(targetBytes, bytes + volumeOf(this.#folder).freeBytes))
+      const reachable = wholeSteps(Math.min(targetBytes, bytes + volumeOf(this.#dir).freeBytes))
       // The file system may need some of its free blocks to describe the others.
       if (!this.#file.resize(reachable)) this.#file.resize(wholeSteps((bytes + reachable) / 2))
     }
@@ -53,11 +53,11 @@ export class DiskReserve {
   /** Before an LMDB transaction: on a nearly full disk, moves blocks to the end of the store's file. */
   lendToStore(neededBytes: number, shareMax: number): void {
     this.#lent = true
-    const { freeBytes } = volumeOf(this.#folder)
+    const { freeBytes } = volumeOf(this.#dir)
     const { bytes } = this
     const loan = wholeSteps(Math.min(neededBytes - freeBytes / 2, bytes * shareMax))
     if (freeBytes > 2 * this.#targetBytes || loan <= 0) return
-    const path = join(this.#folder, DATA_FILE)
+    const path = join(this.#dir, DATA_FILE)
     const end = fileBytes(path)
     const step = wholeSteps(loan / TRANSFER_STEPS) + STEP_BYTES
     withFile(path, 'r+', fd => {
@@ -71,7 +71,7 @@ export class DiskReserve {
   /** After the transaction: cuts off the unused loan, and whatever a failed transaction wrote. */
   takeBack(committedBytes: number): void {
     this.#lent = false
-    const path = join(this.#folder, DATA_FILE)
+    const path = join(this.#dir, DATA_FILE)
     let length = fileBytes(path)
     const step = wholeSteps((length - committedBytes) / TRANSFER_STEPS) + STEP_BYTES
     while (length > committedBytes) {

@@ -34,7 +34,7 @@ const DOES_NOT_FIT =
 const QUOTA_REACHED = "The disk quota 'max-disk-bytes' is reached"
 
 export interface DiskSpaceParts {
-  readonly folder: { readonly store: string; readonly journal: string }
+  readonly dir: { readonly store: string; readonly journal: string }
   readonly environment: Environment
   readonly log: Log
   readonly sink: { readonly opened: Readonly<Record<'bytes' | 'bufferedBytes' | 'openBytes', number>> | undefined }
@@ -83,7 +83,7 @@ export class DiskSpace {
   #figures = { diskFreeBytes: 0, diskAvailableBytes: 0, diskReserveBytes: 0 }
 
   constructor(parts: DiskSpaceParts) {
-    const { store, journal } = parts.folder
+    const { store, journal } = parts.dir
     this.#parts = parts
     this.#sameVolume = statSync(store).dev === statSync(journal).dev
     this.reserve = new DiskReserve(store, this.#sameVolume)
@@ -205,14 +205,14 @@ export class DiskSpace {
     const keys = space.tables[Table.Directory]
     const grew = space.fileBytes > this.#store.fileBytes
     this.#reusableBytes = grew ? 0 : Math.min(this.#store.freeBytes, space.freeBytes)
-    this.#hasDroppedRows = space.tables[Table.Retired].rows > 0
+    this.#hasDroppedRows = space.tables[Table.PendingDeletions].rows > 0
     this.#store = space
     this.treeBytes = space.treeBytes
     this.#flushBytes = keys.bytes + keys.rows * MARKER_BYTES + space.treeBytes[Table.Live]
   }
 
   #update(): void {
-    const { freeBytes, totalBytes } = volumeOf(this.#parts.folder.store)
+    const { freeBytes, totalBytes } = volumeOf(this.#parts.dir.store)
     const disk = this.#diskLimit(freeBytes, totalBytes)
     const verdicts = this.#verdicts(disk)
     const tightest = verdicts.reduce((a, b) => (b.availableBytes < a.availableBytes ? b : a))
@@ -240,7 +240,7 @@ export class DiskSpace {
   }
 
   #diskLimit(freeBytes: number, totalBytes: number): NamedLimit {
-    const uncommitted = Math.max(fileBytes(join(this.#parts.folder.store, DATA_FILE)) - this.#store.fileBytes, 0)
+    const uncommitted = Math.max(fileBytes(join(this.#parts.dir.store, DATA_FILE)) - this.#store.fileBytes, 0)
     // The journal's space comes back with the next checkpoint, provided that checkpoints succeed.
     const journal = this.#sameVolume && this.#writeFailure === undefined ? this.#journalBytes : 0
     return {
@@ -264,7 +264,7 @@ export class DiskSpace {
     if (this.#quotaBytes > 0) verdicts.push(cap(QUOTA_REACHED, this.#quotaBytes, this.#quotaReserve))
     if (fileBytesMax < Infinity) verdicts.push(cap(MAP_FULL, fileBytesMax, fileBytesMax / 8))
     if (!this.#sameVolume) {
-      const { freeBytes, totalBytes } = volumeOf(this.#parts.folder.journal)
+      const { freeBytes, totalBytes } = volumeOf(this.#parts.dir.journal)
       const limit = { roomBytes: freeBytes + this.#journalBytes, reserveBytes: defaultReserve(totalBytes) }
       verdicts.push(judged({ reason: DISK_FULL, ...limit }, { fileBytes: 0, freeBytes: 0 }))
     }

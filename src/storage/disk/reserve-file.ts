@@ -10,8 +10,8 @@ export const RESERVE_NAME = 'reserve'
 export class ReserveFile {
   readonly #path: string
 
-  constructor(folder: string) {
-    this.#path = join(folder, RESERVE_NAME)
+  constructor(dir: string) {
+    this.#path = join(dir, RESERVE_NAME)
   }
 
   /** Not cached: an operator may delete the file at any time. */

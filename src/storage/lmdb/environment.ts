@@ -16,7 +16,7 @@ import { LMDB_PAGE_BYTES, Table } from '../row.js'
 import type { BorrowedRow } from '../rows.js'
 import { isCorruption, isDisabled, readError } from './lmdb-errors.js'
 import { canGrowMap } from './map-size.js'
-import { damagedStore } from './meta-pages.js'
+import { corruptStore } from './meta-pages.js'
 import { commitStoreFiles, DATA_FILE, prepareStoreFiles, READERS_MAX } from './store-files.js'
 import { rowName, TABLE_NAMES } from './table-name.js'
 
@@ -90,29 +90,29 @@ export class Environment {
   /** LMDB_PAGE_BYTES, unless the store was created with the page size of its system. */
   readonly pageBytes: number
   readonly #borrowed: BorrowedRows[] = []
-  readonly #folder: string
+  readonly #dir: string
   #guarded = false
   #lastSpace: Space | undefined
 
   /**
-   * @param folder must exist
+   * @param directory must exist
    * @param use 'read' makes nothing: then there must be a store already, made by us; 'write' cannot read pages and
    * joins the environment that this process has open
    * @param mapBytes of address space at first
    * @throws UsageError, CorruptionError, or the system's error
    */
-  constructor(folder: string, use: 'read' | 'write' | 'both' = 'both', mapBytes?: number, tuning: Tuning = {}) {
-    this.#folder = folder
+  constructor(dir: string, use: 'read' | 'write' | 'both' = 'both', mapBytes?: number, tuning: Tuning = {}) {
+    this.#dir = dir
     const { open } = lmdb()
     if (use !== 'write') {
       addon.boundLmdbErrors()
-      const fitting = prepareStoreFiles(folder, use === 'both')
+      const fitting = prepareStoreFiles(dir, use === 'both')
       mapBytes ??= fitting
     }
     const untyped = { permissionsMode: FILE_MODE, ...tuning }
     // No overlapping sync: a checkpoint is committed when it is on the device, and not before.
     this.root = open<Buffer, Buffer>({
-      path: folder,
+      path: dir,
       noSubdir: false,
       mapSize: mapBytes ?? 0,
       pageSize: LMDB_PAGE_BYTES,
@@ -126,13 +126,13 @@ export class Environment {
     })
     try {
       this.tables = this.#openTables(use)
-      if (use === 'both') commitStoreFiles(folder)
+      if (use === 'both') commitStoreFiles(dir)
     } catch (error) {
       void this.root.close()
       throw error
     }
     const { mapSize, pageSize } = this.root.getStats() as RootStats
-    this.fileBytesMax = canGrowMap(join(folder, DATA_FILE), mapSize) ? Infinity : mapSize
+    this.fileBytesMax = canGrowMap(join(dir, DATA_FILE), mapSize) ? Infinity : mapSize
     this.pageBytes = pageSize
     // An open read transaction would keep the writer from reusing pages.
     this.refresh()
@@ -143,28 +143,28 @@ export class Environment {
       // lmdb's dictionary would be hashed anew for each page, which costs more than packing a short one.
       const compression = table === Table.Pages && (use !== 'write' || { dictionary: NOTHING })
       const options = { encoding: 'binary', keyEncoding: 'binary', compression } as const
-      const damaged = (reason: string): CorruptionError =>
-        damagedStore(join(this.#folder, DATA_FILE), `table ${name} cannot be opened (${reason})`)
+      const corrupt = (reason: string): CorruptionError =>
+        corruptStore(join(this.#dir, DATA_FILE), `table ${name} cannot be opened (${reason})`)
       let opened: TableOf | undefined
       try {
         opened = this.root.openDB<Buffer, Buffer>(name, options) as TableOf | undefined
       } catch (error) {
         const { message } = error as Error
-        if (isCorruption(error)) throw damaged(message)
-        throw new StoreError(`The store ${this.#folder} cannot be opened: ${message}.`)
+        if (isCorruption(error)) throw corrupt(message)
+        throw new StoreError(`The store ${this.#dir} cannot be opened: ${message}.`)
       }
       if (opened === undefined && table >= Table.Records) return ABSENT_TABLE
-      if (opened === undefined) throw damaged('it is missing')
+      if (opened === undefined) throw corrupt('it is missing')
       return opened
     })
   }
 
   /**
-   * From now on a row of which the device gives no bytes is refused as a damaged one is; before that, and for the
+   * From now on a row of which the device gives no bytes is refused as a corrupt one is; before that, and for the
    * thread that writes, the process ends. Of one environment of a process.
    */
   guard(): void {
-    this.#guarded = guardMapped(join(this.#folder, DATA_FILE))
+    this.#guarded = guardMapped(join(this.#dir, DATA_FILE))
   }
 
   /** As Rows.read(), through the memory map. @throws CorruptionError, StoreError */
@@ -211,7 +211,7 @@ export class Environment {
   /** Without a transaction the binding gives empty ranges and arbitrary counts; only a lookup reports the failure. */
   #checkTransaction(): void {
     try {
-      this.tables[Table.Meta].getBinaryFast(PROBE_KEY)
+      this.tables[Table.Server].getBinaryFast(PROBE_KEY)
     } catch (error) {
       if (!isCorruption(error)) throw readError('The store', error)
       this.refresh()
@@ -283,7 +283,7 @@ export class Environment {
     })
   }
 
-  /** As scan(), but goes on behind a row that is damaged: it is given the reason in place of the value. */
+  /** As scan(), but goes on behind a row that is corrupt: it is given the reason in place of the value. */
   *scanAll(table: Table): Iterable<{ key: Buffer; value: Buffer | CorruptionError }> {
     for (const key of this.keys(table)) {
       let value: Buffer | CorruptionError | undefined

@@ -12,7 +12,7 @@ const VERSION_1_GAP = 2 ** 30
 
 /** An id above every id that the store holds or refers to. */
 export function firstFreeId(store: Pick<Rows, 'read'>): number {
-  const record = store.read(Table.Meta, POSITION_KEY)
+  const record = store.read(Table.Server, POSITION_KEY)
   if (record === undefined) return EMPTY_POSITION.nextId
   const { nextId } = decodePosition(record)
   return record.readUInt32BE(POSITION.VERSION) === 1 ? nextId + VERSION_1_GAP : nextId

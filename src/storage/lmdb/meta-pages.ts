@@ -1,4 +1,4 @@
-// Validates the two meta pages of data.mdb before LMDB sees them. lmdb crashes when the first is damaged, and silently
+// Validates the two meta pages of data.mdb before LMDB sees them. lmdb crashes when the first is corrupt, and silently
 // opens the previous transaction when the second is. Offsets are those of lmdb 3 on 64-bit little-endian systems.
 
 import { fstatSync, readSync } from 'node:fs'
@@ -21,12 +21,12 @@ const ATTEMPTS = 3
 
 /** @throws CorruptionError */
 export function verifyMetaPages(path: string): void {
-  let damage: string | undefined
+  let corruption: string | undefined
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-    damage = withFile(path, 'r', findDamage)
-    if (damage === undefined) return
+    corruption = withFile(path, 'r', findCorruption)
+    if (corruption === undefined) return
   }
-  throw damagedStore(path, damage!)
+  throw corruptStore(path, corruption!)
 }
 
 /** Both meta pages of a store that is being written, and the length of the file that they describe. */
@@ -39,11 +39,11 @@ export function readMetaPages(fd: number): { bytes: Buffer; fileBytes: number } 
   return { bytes, fileBytes: (lastPage + 1) * pageBytes }
 }
 
-export function damagedStore(path: string, reason: string): CorruptionError {
+export function corruptStore(path: string, reason: string): CorruptionError {
   return new CorruptionError(`The file ${path} is damaged: ${reason}. Restore the data folder from a backup.`)
 }
 
-function findDamage(fd: number): string | undefined {
+function findCorruption(fd: number): string | undefined {
   const first = readHeader(fd, 0)
   if (first === undefined) return 'it was cut short inside its meta pages'
   const pageBytes = first.readUInt32LE(META.FREE_TREE + TREE.PAGE_BYTES)

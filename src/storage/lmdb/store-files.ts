@@ -1,5 +1,5 @@
 // What must hold before LMDB opens a store. lmdb crashes instead of reporting an open that fails, so each cause is
-// ruled out here: permissions, disk space, damaged meta pages and address space.
+// ruled out here: permissions, disk space, corrupt meta pages and address space.
 
 import { accessSync, constants, existsSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -21,21 +21,21 @@ const READERS_FILE_BYTES = READERS_MAX * 64 + 4096
 const NEW_STORE_BYTES = 64 * 1024
 
 /** Returns the size for the memory map. @throws UsageError, CorruptionError, or the system's error */
-export function prepareStoreFiles(folder: string, writable: boolean): number {
-  const [data, readers] = [join(folder, DATA_FILE), join(folder, READERS_FILE)]
+export function prepareStoreFiles(dir: string, writable: boolean): number {
+  const [data, readers] = [join(dir, DATA_FILE), join(dir, READERS_FILE)]
   for (const path of [data, readers].filter(one => existsSync(one))) {
     if (!statSync(path).isFile()) throw new UsageError(`${path} is not a regular file.`)
     if (writable) accessSync(path, constants.R_OK | constants.W_OK)
   }
-  const marker = join(folder, CREATING_FILE)
+  const marker = join(dir, CREATING_FILE)
   if (writable && existsSync(marker) && fileBytes(data) <= 2 * LMDB_PAGE_BYTES) rmSync(data, { force: true })
   if (!writable || existsSync(data)) verifyMetaPages(data)
   else {
-    if (volumeOf(folder).freeBytes < NEW_STORE_BYTES + READERS_FILE_BYTES) throw noSpace(data)
-    withFile(marker, 'w', () => syncPath(folder))
+    if (volumeOf(dir).freeBytes < NEW_STORE_BYTES + READERS_FILE_BYTES) throw noSpace(data)
+    withFile(marker, 'w', () => syncPath(dir))
   }
   try {
-    if (fileBytes(readers) === 0 && !allocateReaderTable(folder)) throw noSpace(readers)
+    if (fileBytes(readers) === 0 && !allocateReaderTable(dir)) throw noSpace(readers)
   } catch (error) {
     // LMDB reads without the table where it may not write.
     if (writable || !hasCode(error, 'EROFS', 'EACCES')) throw error
@@ -44,9 +44,9 @@ export function prepareStoreFiles(folder: string, writable: boolean): number {
 }
 
 /** Makes the files' names durable, once LMDB has opened them for writing. */
-export function commitStoreFiles(folder: string): void {
-  rmSync(join(folder, CREATING_FILE), { force: true })
-  syncPath(folder)
+export function commitStoreFiles(dir: string): void {
+  rmSync(join(dir, CREATING_FILE), { force: true })
+  syncPath(dir)
 }
 
 /**
@@ -54,10 +54,10 @@ export function commitStoreFiles(folder: string): void {
  * called while this process has the store open: closing the file would drop LMDB's POSIX locks.
  * @returns false when the disk is full
  */
-export function allocateReaderTable(folder: string): boolean {
-  const path = join(folder, READERS_FILE)
+export function allocateReaderTable(dir: string): boolean {
+  const path = join(dir, READERS_FILE)
   const bytes = fileBytes(path)
-  const data = statSync(join(folder, DATA_FILE), { throwIfNoEntry: false })
+  const data = statSync(join(dir, DATA_FILE), { throwIfNoEntry: false })
   return withFile(path, constants.O_RDWR | constants.O_CREAT, fd => {
     if (bytes === 0 && data !== undefined) copyPermissions(data, fd)
     return allocate(fd, 0, bytes || READERS_FILE_BYTES)

@@ -1,4 +1,4 @@
-// The store's own row in Table.Meta: what the last checkpoint represents. Written in the checkpoint's transaction.
+// The store's own row in Table.Server: what the last checkpoint represents. Written in the checkpoint's transaction.
 // Drawn in docs/format/store.md.
 
 import { CorruptionError, UsageError } from '../../base/errors.js'
@@ -16,7 +16,7 @@ export interface StorePosition {
   readonly sequence: number
   /** The next id for an object or a tree; every id in the store is lower. */
   readonly nextId: number
-  /** Checkpoints in the life of the data folder, this one included. */
+  /** Checkpoints in the life of the data directory, this one included. */
   readonly checkpoints: number
   /** Absent in a new, repaired or version 1 store. */
   readonly history?: History

@@ -25,13 +25,13 @@ export class StoreSnapshot {
   #closed = false
 
   /** No checkpoint may commit during this call. @throws CorruptionError, or the system's error */
-  constructor(environment: Environment, folder: string) {
+  constructor(environment: Environment, dir: string) {
     this.environment = environment
-    this.path = join(folder, DATA_FILE)
+    this.path = join(dir, DATA_FILE)
     environment.refresh()
     this.transaction = environment.beginRead()
     try {
-      this.sequence = decodePosition(environment.readAsOf(this.transaction, Table.Meta, POSITION_KEY)!).sequence
+      this.sequence = decodePosition(environment.readAsOf(this.transaction, Table.Server, POSITION_KEY)!).sequence
       const { bytes, fileBytes } = withFile(this.path, 'r', readMetaPages)
       this.metaPages = bytes
       this.fileBytes = fileBytes

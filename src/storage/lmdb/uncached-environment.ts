@@ -20,8 +20,8 @@ export class UncachedEnvironment extends Environment {
   readonly keepBytes: number
   readonly #sweeper: Sweeper
 
-  private constructor(folder: string, noReadAhead: boolean, keepBytes: number, sweeper: Sweeper) {
-    super(folder, 'read', undefined, { noReadAhead })
+  private constructor(dir: string, noReadAhead: boolean, keepBytes: number, sweeper: Sweeper) {
+    super(dir, 'read', undefined, { noReadAhead })
     this.keepBytes = keepBytes
     this.#sweeper = sweeper
   }
@@ -31,13 +31,13 @@ export class UncachedEnvironment extends Environment {
    * is closed as far as memory is unused, so that a pass in another order than the file's does not read them again.
    * @throws as Environment
    */
-  static open(folder: string, pace: 'paced' | 'fast' = 'fast'): UncachedEnvironment {
-    const file = join(folder, DATA_FILE)
+  static open(dir: string, pace: 'paced' | 'fast' = 'fast'): UncachedEnvironment {
+    const file = join(dir, DATA_FILE)
     const isFast = pace === 'fast'
     const keepBytes = Math.max(KEEP_BYTES_MIN, statSync(file).size / SWEEPS_PER_PASS, isFast ? unusedMemory() / 2 : 0)
     const sweeper = addon.startSweeper(mappedName(file), keepBytes, isFast ? READ_AHEAD_BYTES_MAX : 0)
     try {
-      return new UncachedEnvironment(folder, !isFast, keepBytes, sweeper)
+      return new UncachedEnvironment(dir, !isFast, keepBytes, sweeper)
     } catch (error) {
       addon.stopSweeper(sweeper)
       throw error

@@ -2,7 +2,7 @@
 
 import { copyIntoView, viewOf } from '../../base/copy-bytes.js'
 import { CODE_BYTES, ENCODING_SLACK_BYTES, huffmanEncode } from '../../native/huffman.js'
-import { LentImage, LMDB_OVERFLOW_HEADER_BYTES, LMDB_PAGE_BYTES } from '../row.js'
+import { BorrowedImage, LMDB_OVERFLOW_HEADER_BYTES, LMDB_PAGE_BYTES } from '../row.js'
 import { BlockCode } from './block-code.js'
 import {
   BLOCK_RECORDS_MAX,
@@ -32,7 +32,7 @@ export function bytesFilling(pages: number): number {
 
 /** A key as the directory has it; one object is filled again and again. The name is bytes[nameAt, …). */
 export class ListedKey {
-  slot = 0
+  generation = 0
   typeCode = 0
   work = StoredWork.Unknown
   expireAtMs = 0
@@ -60,7 +60,7 @@ export class BlockBuilder {
   readonly #list = Buffer.allocUnsafeSlow(CELL_BYTES_MAX)
   readonly #listView = viewOf(this.#list)
   #listEnd = 0
-  #slot = 0
+  #generation = 0
 
   constructor(compresses = true) {
     this.#compresses = compresses
@@ -69,7 +69,7 @@ export class BlockBuilder {
   begin(block: number, serial: number): void {
     this.block = block
     this.serial = serial
-    this.count = this.weight = this.#slot = 0
+    this.count = this.weight = this.#generation = 0
     this.#code.writeTo(this.#records)
     this.#recordsEnd = CODE_BYTES
     this.#listEnd = KEY_LIST.KEYS
@@ -111,14 +111,14 @@ export class BlockBuilder {
   }
 
   /** Ends the block. The rows are valid until the next one begins. */
-  end(): { records: LentImage; list: LentImage } {
+  end(): { records: BorrowedImage; list: BorrowedImage } {
     this.#list[KEY_LIST.VERSION] = KEY_LIST_VERSION
     this.#listView.setInt32(KEY_LIST.SERIAL, this.serial)
     this.#listView.setUint16(KEY_LIST.COUNT, this.count)
     this.block = 0
     return {
-      records: new LentImage(this.#records, 0, this.#recordsEnd),
-      list: new LentImage(this.#list, 0, this.#listEnd),
+      records: new BorrowedImage(this.#records, 0, this.#recordsEnd),
+      list: new BorrowedImage(this.#list, 0, this.#listEnd),
     }
   }
 
@@ -127,9 +127,9 @@ export class BlockBuilder {
     const start = this.#listEnd
     let flags = key.typeCode | WORK_FLAGS[key.work]
     let at = start + LISTED_KEY.REST
-    if (key.slot !== this.#slot) {
-      flags |= LISTED_FLAG.SLOT
-      view.setUint32(at, (this.#slot = key.slot))
+    if (key.generation !== this.#generation) {
+      flags |= LISTED_FLAG.GENERATION
+      view.setUint32(at, (this.#generation = key.generation))
       at += 4
     }
     if (key.expireAtMs !== 0) {

@@ -16,12 +16,12 @@ export const PACKED_NAME_BYTES_MAX = 1024
 
 export const KEY_LIST_VERSION = 1
 export const KEY_LIST = { VERSION: 0, SERIAL: 1, COUNT: 5, KEYS: 7 } as const
-/** Then the slot, the expiry and the first expiry of a field, each only if flagged, and the name. */
+/** Then the generation, the expiry and the first expiry of a field, each only if flagged, and the name. */
 export const LISTED_KEY = { FLAGS: 0, STORED_BYTES: 1, NAME_BYTES: 3, REST: 5 } as const
 export const LISTED_FLAG = {
   TYPE_MASK: 7,
   NO_GROUPS: 8,
-  SLOT: 16,
+  GENERATION: 16,
   EXPIRES: 32,
   FIELDS_EXPIRE: 64,
   SETTLED: 128,
@@ -78,7 +78,7 @@ export function recordChecksum(bytes: Uint8Array, from: number, length: number, 
 const decoded = Buffer.allocUnsafeSlow(1 << 16)
 
 /**
- * The record at `place`, valid until the next call; undefined if it is damaged.
+ * The record at `place`, valid until the next call; undefined if it is corrupt.
  * @param block undefined when the row is missing
  */
 export function decodeRecord(
@@ -125,7 +125,7 @@ export class KeyListReader {
   readonly serial: number
   readonly count: number
   index = -1
-  slot = 0
+  generation = 0
   typeCode = 0
   work = StoredWork.Unknown
   place = 0
@@ -165,15 +165,15 @@ export class KeyListReader {
     this.storedBytes = (bytes[at + LISTED_KEY.STORED_BYTES] << 8) | bytes[at + LISTED_KEY.STORED_BYTES + 1]
     this.nameBytes = (bytes[at + LISTED_KEY.NAME_BYTES] << 8) | bytes[at + LISTED_KEY.NAME_BYTES + 1]
     at += LISTED_KEY.REST
-    const slotBytes = (flags & LISTED_FLAG.SLOT) === 0 ? 0 : 4
+    const generationBytes = (flags & LISTED_FLAG.GENERATION) === 0 ? 0 : 4
     const expiryBytes = (flags & LISTED_FLAG.EXPIRES) === 0 ? 0 : 8
     const fieldsBytes = (flags & LISTED_FLAG.FIELDS_EXPIRE) === 0 ? 0 : 8
-    this.nameAt = at + slotBytes + expiryBytes + fieldsBytes
+    this.nameAt = at + generationBytes + expiryBytes + fieldsBytes
     this.#at = this.nameAt + this.nameBytes
     if (this.#at > bytes.length || this.#offset > 0xffff) throw this.#malformed()
-    if (slotBytes > 0) this.slot = bytes.readUInt32BE(at)
-    this.expireAtMs = expiryBytes === 0 ? 0 : bytes.readDoubleBE(at + slotBytes)
-    this.fieldsExpireAtMs = fieldsBytes === 0 ? 0 : bytes.readDoubleBE(at + slotBytes + expiryBytes)
+    if (generationBytes > 0) this.generation = bytes.readUInt32BE(at)
+    this.expireAtMs = expiryBytes === 0 ? 0 : bytes.readDoubleBE(at + generationBytes)
+    this.fieldsExpireAtMs = fieldsBytes === 0 ? 0 : bytes.readDoubleBE(at + generationBytes + expiryBytes)
     this.place = placeOf(this.index, this.#offset)
     this.#offset += this.storedBytes
     return true

@@ -35,7 +35,7 @@ export interface Summary {
 
 /** @throws CorruptionError */
 export function readSummary(source: RowSource): Summary {
-  const row = source.read(Table.Meta, SUMMARY_KEY)
+  const row = source.read(Table.Server, SUMMARY_KEY)
   if (row === undefined) {
     const [list] = source.scan(Table.KeyLists, Buffer.alloc(0))
     if (list !== undefined) throw new CorruptionError('meta row "packed" is missing')
@@ -222,7 +222,7 @@ export class BlockTable {
     summary.writeUInt32BE(this.#groups.length, SUMMARY.GROUPS)
     summary.writeInt32BE(this.#serial, SUMMARY.SERIAL)
     putU48(summary, SUMMARY.KEYS, this.liveKeys)
-    put(Table.Meta, SUMMARY_KEY, summary)
+    put(Table.Server, SUMMARY_KEY, summary)
     this.#writtenConverted = this.converted
   }
 

@@ -3,8 +3,8 @@
 export const enum Header {
   /** The directory record of its key; never 0. */
   Key = 0,
-  /** Whose directory that is; see PackedStore.addHome(). */
-  Home = 1,
+  /** Whose directory that is; see PackedStore.addOwner(). */
+  Owner = 1,
   /** Of its last change. It is clean once the checkpoint of that epoch is committed. */
   Epoch = 2,
   /** Its position in the dirty list of that epoch. */

@@ -12,9 +12,9 @@ import type { Cell } from './cell-arena.js'
 import { scratchFor, Slab } from './scratch.js'
 
 /** What a record in a cell needs of the store. */
-export interface CellKeeper {
+export interface CellStore {
   /** Marks the record dirty. */
-  touch(cell: Cell): void
+  markDirty(cell: Cell): void
   /** Sets the length, moving the record to a cell of another size if that fits better. */
   resize(record: PackedRecord, length: number): void
 }
@@ -37,7 +37,7 @@ export class PackedRecord {
   length = 0
   capacity = 0
   cell = NO_CELL
-  keeper: CellKeeper | undefined = undefined
+  store: CellStore | undefined = undefined
   owner: RecordOwner | undefined = undefined
   /** It outlives commands, so it must not keep a shared slab alive. */
   #lasting = false
@@ -61,7 +61,7 @@ export class PackedRecord {
   }
 
   willChange(): void {
-    if (this.cell !== NO_CELL) this.keeper!.touch(this.cell)
+    if (this.cell !== NO_CELL) this.store!.markDirty(this.cell)
     else assert(!this.isClosed, 'a closed cursor changes nothing')
   }
 
@@ -100,7 +100,7 @@ export class PackedRecord {
     this.#lasting = lasting
     this.#reallocate(this.length)
     this.cell = NO_CELL
-    this.keeper = this.owner = undefined
+    this.store = this.owner = undefined
   }
 
   close(): void {
@@ -108,11 +108,11 @@ export class PackedRecord {
     this.view = NO_VIEW
     this.cell = NO_CELL
     this.at = this.length = this.capacity = 0
-    this.keeper = this.owner = undefined
+    this.store = this.owner = undefined
   }
 
   #resize(length: number): void {
-    if (this.cell !== NO_CELL) return this.keeper!.resize(this, length)
+    if (this.cell !== NO_CELL) return this.store!.resize(this, length)
     if (length > this.capacity) this.#reallocate(length + (length >>> 1))
     this.length = length
   }

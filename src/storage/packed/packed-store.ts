@@ -20,13 +20,13 @@ import type { Cell } from './cell-arena.js'
 import { Header, HEADER_BYTES, HEADER_WORDS, nameBytesIn, REFERENCED, sizesOf, storedBytesIn } from './cell-header.js'
 import { IntList } from './int-list.js'
 import { PackedBound } from './packed-bound.js'
-import { PackedCut } from './packed-cut.js'
-import type { CutParts } from './packed-cut.js'
+import { PackedSnapshot } from './packed-snapshot.js'
+import type { SnapshotParts } from './packed-snapshot.js'
 import { PackedRecord } from './packed-record.js'
-import type { CellKeeper } from './packed-record.js'
+import type { CellStore } from './packed-record.js'
 
 /** A directory whose keys have packed records. `key` is its own reference to one of them. */
-export interface RecordHome {
+export interface RecordOwner {
   moved(key: number, cell: Cell): void
   evicted(key: number, stored: StoredPlace): void
   describe(key: number, into: ListedKey): void
@@ -58,7 +58,7 @@ const SHRUNK_BYTES_MIN = 512
 /** The next records may not compress at all. */
 const STORED_SHARE_MIN = 0.8
 
-export class PackedStore implements CellKeeper, CutParts {
+export class PackedStore implements CellStore, SnapshotParts {
   /** A value that grows beyond it gets rows of its own. */
   readonly bound = new PackedBound()
   /** Of either row of a block that has several records. */
@@ -69,7 +69,7 @@ export class PackedStore implements CellKeeper, CutParts {
   padsBlocks = false
   /** Of the cells that changed in this epoch, and of those in the running checkpoint. */
   dirtyBytes = 0
-  cutBytes = 0
+  snapshotBytes = 0
   /** Called while the table is exactly as a checkpoint has stored it. */
   onCommitted: (() => void) | undefined = undefined
   readonly arena = new CellArena()
@@ -78,7 +78,7 @@ export class PackedStore implements CellKeeper, CutParts {
   /** The other user of the blocks. */
   readonly deltas: DeltaBlocks
   readonly #host: PackedHost
-  readonly #homes: (RecordHome | undefined)[] = []
+  readonly #owners: (RecordOwner | undefined)[] = []
   /** What the records of the last checkpoint took in blocks, as a share of their cells. */
   #storedShare = 1
   #epoch = 1
@@ -86,8 +86,8 @@ export class PackedStore implements CellKeeper, CutParts {
   #cleanEpoch = 0
   #dirty = new IntList()
   /** The running checkpoint's snapshot, kept after its commit until the records that it replaced are released. */
-  #cut: PackedCut | undefined
-  #committedCut: PackedCut | undefined
+  #snapshot: PackedSnapshot | undefined
+  #committedSnapshot: PackedSnapshot | undefined
 
   constructor(host: PackedHost) {
     this.#host = host
@@ -95,7 +95,7 @@ export class PackedStore implements CellKeeper, CutParts {
   }
 
   get hasChanges(): boolean {
-    return this.dirtyBytes > 0 || (this.#cut === undefined && (this.table.hasChanges || this.deltas.hasChanges))
+    return this.dirtyBytes > 0 || (this.#snapshot === undefined && (this.table.hasChanges || this.deltas.hasChanges))
   }
 
   /** Includes some records that were deleted again. */
@@ -109,7 +109,7 @@ export class PackedStore implements CellKeeper, CutParts {
   }
 
   get cleanBytes(): number {
-    return this.arena.usedBytes - this.dirtyBytes - this.cutBytes
+    return this.arena.usedBytes - this.dirtyBytes - this.snapshotBytes
   }
 
   get blockBytesMax(): number {
@@ -117,15 +117,15 @@ export class PackedStore implements CellKeeper, CutParts {
   }
 
   /** Returns the number by which other methods know it. */
-  addHome(home: RecordHome): number {
-    const free = this.#homes.indexOf(undefined)
-    const number = free < 0 ? this.#homes.length : free
-    this.#homes[number] = home
+  addOwner(owner: RecordOwner): number {
+    const free = this.#owners.indexOf(undefined)
+    const number = free < 0 ? this.#owners.length : free
+    this.#owners[number] = owner
     return number
   }
 
-  removeHome(number: number): void {
-    this.#homes[number] = undefined
+  removeOwner(number: number): void {
+    this.#owners[number] = undefined
   }
 
   /** The directory refers to the cell's key as `key` from now on. */
@@ -134,25 +134,25 @@ export class PackedStore implements CellKeeper, CutParts {
   }
 
   /** Moves a record that no key has into a dirty cell. */
-  adopt(record: PackedRecord, home: number, key: number, nameBytes: number): Cell {
+  adopt(record: PackedRecord, owner: number, key: number, nameBytes: number): Cell {
     assert(record.cell === NO_CELL && !record.isClosed, 'a record belongs to one key')
-    const cell = this.#fill(home, key, nameBytes, record.bytes, record.at, record.length)
-    this.touch(cell)
+    const cell = this.#fill(owner, key, nameBytes, record.bytes, record.at, record.length)
+    this.markDirty(cell)
     this.#point(record, cell)
     return cell
   }
 
   /** Reads a stored record into a clean cell. @throws PageMiss, CorruptionError */
-  load(home: number, key: number, nameBytes: number, stored: StoredPlace): Cell {
+  load(owner: number, key: number, nameBytes: number, stored: StoredPlace): Cell {
     const { block, place, length } = stored
     const serial = this.table.groupOf(block).serialOf(block)
     const record = this.#host.readRecord({ block, serial, place, storedBytes: length })
-    return this.loadFrom(record, home, key, nameBytes, stored)
+    return this.loadFrom(record, owner, key, nameBytes, stored)
   }
 
   /** As load(), of a record that was read and verified. */
-  loadFrom(record: Buffer, home: number, key: number, nameBytes: number, { block, place, length }: StoredPlace): Cell {
-    const cell = this.#fill(home, key, nameBytes, record, 0, record.length)
+  loadFrom(record: Buffer, owner: number, key: number, nameBytes: number, { block, place, length }: StoredPlace): Cell {
+    const cell = this.#fill(owner, key, nameBytes, record, 0, record.length)
     const { words } = this.arena.chunkOf(cell)
     words[wordOf(cell) + Header.Block] = block
     words[wordOf(cell) + Header.Place] = place
@@ -179,7 +179,7 @@ export class PackedStore implements CellKeeper, CutParts {
   }
 
   /** Call before the record, or what the directory says about its key, changes. */
-  touch(cell: Cell): void {
+  markDirty(cell: Cell): void {
     this.#host.misses.changing()
     const { words, size } = this.arena.chunkOf(cell)
     const at = wordOf(cell)
@@ -222,7 +222,7 @@ export class PackedStore implements CellKeeper, CutParts {
     const { words } = this.arena.chunkOf(cell)
     const at = wordOf(cell)
     if (words[at + Header.Epoch] > this.#cleanEpoch) return false
-    this.#homes[words[at + Header.Home]]!.evicted(words[at + Header.Key], this.storedPlaceOf(cell))
+    this.#owners[words[at + Header.Owner]]!.evicted(words[at + Header.Key], this.storedPlaceOf(cell))
     this.#free(cell)
     return true
   }
@@ -248,46 +248,46 @@ export class PackedStore implements CellKeeper, CutParts {
 
   describeKey(cell: Cell, key: ListedKey): void {
     const { words } = this.arena.chunkOf(cell)
-    this.#homes[words[wordOf(cell) + Header.Home]]!.describe(words[wordOf(cell) + Header.Key], key)
+    this.#owners[words[wordOf(cell) + Header.Owner]]!.describe(words[wordOf(cell) + Header.Key], key)
   }
 
-  /** Ends the epoch. The cut before must have been settled. */
-  cut(): PackedCut {
-    assert(this.#cut === undefined && this.#committedCut === undefined, 'one checkpoint runs at a time')
-    this.#cut = new PackedCut(this, this.#epoch++, this.#dirty)
+  /** Ends the epoch. The snapshot before must have been settled. */
+  takeSnapshot(): PackedSnapshot {
+    assert(this.#snapshot === undefined && this.#committedSnapshot === undefined, 'one checkpoint runs at a time')
+    this.#snapshot = new PackedSnapshot(this, this.#epoch++, this.#dirty)
     this.#dirty = new IntList()
-    this.deltas.cut()
-    this.cutBytes = this.dirtyBytes
+    this.deltas.takeSnapshot()
+    this.snapshotBytes = this.dirtyBytes
     this.dirtyBytes = 0
-    return this.#cut
+    return this.#snapshot
   }
 
   /** Call when readers see the committed checkpoint, until it returns false. */
   settleSome(max: number): boolean {
-    if (this.#cut !== undefined) {
-      this.#storedShare = Math.max(this.#cut.weight / this.#cut.cellBytes || 1, STORED_SHARE_MIN)
-      this.#committedCut = this.#cut
-      this.#cleanEpoch = this.#cut.epoch
-      this.#cut = undefined
-      this.cutBytes = 0
+    if (this.#snapshot !== undefined) {
+      this.#storedShare = Math.max(this.#snapshot.weight / this.#snapshot.cellBytes || 1, STORED_SHARE_MIN)
+      this.#committedSnapshot = this.#snapshot
+      this.#cleanEpoch = this.#snapshot.epoch
+      this.#snapshot = undefined
+      this.snapshotBytes = 0
       this.table.committed()
       this.deltas.committed()
       this.onCommitted?.()
     }
-    if (this.#committedCut?.applyDeaths(max) === true) return true
-    this.#committedCut = undefined
+    if (this.#committedSnapshot?.applyDeaths(max) === true) return true
+    this.#committedSnapshot = undefined
     return this.deltas.applyDeaths()
   }
 
   /** The checkpoint has failed: its records are dirty again. */
   giveBack(): void {
-    const cut = this.#cut!
-    this.#cut = undefined
+    const snapshot = this.#snapshot!
+    this.#snapshot = undefined
     this.deltas.giveBack()
-    cut.abort()
-    cut.applyDeaths(Infinity)
-    for (let i = 0; i < cut.cells.length; i++) {
-      const cell = cut.cells.at(i)
+    snapshot.abort()
+    snapshot.applyDeaths(Infinity)
+    for (let i = 0; i < snapshot.cells.length; i++) {
+      const cell = snapshot.cells.at(i)
       if (cell === NO_CELL) continue
       const { words } = this.arena.chunkOf(cell)
       const at = wordOf(cell)
@@ -295,19 +295,19 @@ export class PackedStore implements CellKeeper, CutParts {
       words[at + Header.Epoch] = this.#epoch
       words[at + Header.DirtyAt] = this.#dirty.push(cell)
     }
-    this.dirtyBytes += this.cutBytes
-    this.cutBytes = 0
+    this.dirtyBytes += this.snapshotBytes
+    this.snapshotBytes = 0
   }
 
   /** The record's present bytes belong to an earlier epoch, and end with this one. */
   #supersede(cell: Cell): void {
     const { words, size } = this.arena.chunkOf(cell)
     const at = wordOf(cell)
-    const cut = this.#cut
-    if (cut !== undefined && words[at + Header.Epoch] === cut.epoch) {
-      cut.capture(cell)
-      cut.cells.set(words[at + Header.DirtyAt], NO_CELL)
-      this.cutBytes -= size.cellBytes
+    const snapshot = this.#snapshot
+    if (snapshot !== undefined && words[at + Header.Epoch] === snapshot.epoch) {
+      snapshot.capture(cell)
+      snapshot.cells.set(words[at + Header.DirtyAt], NO_CELL)
+      this.snapshotBytes -= size.cellBytes
     }
     const block = words[at + Header.Block]
     if (block === 0) return
@@ -317,17 +317,17 @@ export class PackedStore implements CellKeeper, CutParts {
   }
 
   #markDead(block: number, place: number, weight: number): void {
-    if (this.#cut === undefined) this.table.markDead(block, indexIn(place), weight)
-    else this.#cut.deferDeath(block, indexIn(place), weight)
+    if (this.#snapshot === undefined) this.table.markDead(block, indexIn(place), weight)
+    else this.#snapshot.deferDeath(block, indexIn(place), weight)
   }
 
   /** A clean cell that is stored nowhere. */
-  #fill(home: number, key: number, nameBytes: number, source: Buffer, from: number, length: number): Cell {
+  #fill(owner: number, key: number, nameBytes: number, source: Buffer, from: number, length: number): Cell {
     const cell = this.#allocate(length)
     const { words, bytes, view } = this.arena.chunkOf(cell)
     const at = wordOf(cell)
     words[at + Header.Key] = key
-    words[at + Header.Home] = home
+    words[at + Header.Owner] = owner
     words[at + Header.Epoch] = words[at + Header.Block] = 0
     words[at + Header.Length] = length
     words[at + Header.Sizes] = sizesOf(0, nameBytes)
@@ -356,8 +356,8 @@ export class PackedStore implements CellKeeper, CutParts {
     const at = wordOf(cell)
     const epoch = words[at + Header.Epoch]
     if (epoch === this.#epoch) this.#dirty.set(words[at + Header.DirtyAt], cell)
-    else if (epoch === this.#cut?.epoch) this.#cut.cells.set(words[at + Header.DirtyAt], cell)
-    this.#homes[words[at + Header.Home]]!.moved(words[at + Header.Key], cell)
+    else if (epoch === this.#snapshot?.epoch) this.#snapshot.cells.set(words[at + Header.DirtyAt], cell)
+    this.#owners[words[at + Header.Owner]]!.moved(words[at + Header.Key], cell)
   }
 
   #point(record: PackedRecord, cell: Cell): void {
@@ -368,7 +368,7 @@ export class PackedStore implements CellKeeper, CutParts {
     record.length = words[wordOf(cell) + Header.Length]
     record.capacity = size.cellBytes - HEADER_BYTES
     record.cell = cell
-    record.keeper = this
+    record.store = this
   }
 
   #allocate(length: number): Cell {

@@ -1,4 +1,4 @@
-// Reads what ByteWriter wrote, from bytes that may be damaged.
+// Reads what ByteWriter wrote, from bytes that may be corrupt.
 
 import { CorruptionError } from '../../base/errors.js'
 import { getU48 } from '../row.js'

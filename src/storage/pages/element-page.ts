@@ -41,7 +41,7 @@ export class ElementPage implements Page<undefined> {
 
   /** A page over the `count` elements in `body`. @throws CorruptionError unless they are that many */
   static decode(body: Buffer, count: number): ElementPage {
-    // Each element takes a byte at least: a damaged count must not reserve memory.
+    // Each element takes a byte at least: a corrupt count must not reserve memory.
     if (count > body.length) throw new CorruptionError(`${count} elements in ${body.length} bytes`)
     const page = new ElementPage(body, count)
     let at = 0

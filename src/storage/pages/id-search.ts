@@ -3,7 +3,7 @@
 // Extended by: record-page, wire-index.
 
 import type { StreamId } from '../../base/stream-id.js'
-import { GUESSED_MIN, placeGuess } from './place-guess.js'
+import { GUESSED_MIN, placeGuess } from './interpolation-search.js'
 
 const TWO_32 = 4294967296
 const SPAN_MS_MAX = 2 ** 30

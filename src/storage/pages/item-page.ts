@@ -82,7 +82,7 @@ export class ItemPage implements Page<Buffer> {
 
   /** A page over `count` items that lie in key order in `body`. @throws CorruptionError unless they do */
   static decode(body: Buffer, count: number): ItemPage {
-    // Each item takes two bytes at least: a damaged count must not reserve memory.
+    // Each item takes two bytes at least: a corrupt count must not reserve memory.
     if (count * 2 > body.length) throw new CorruptionError(`${count} items in ${body.length} bytes`)
     const page = new ItemPage(body, count)
     if (count >= AT_ONCE_MIN && page.#placed(body, count)) return page

@@ -10,7 +10,7 @@
 //     12     .  body
 
 import { CorruptionError } from '../../base/errors.js'
-import { LentImage, LMDB_OVERFLOW_HEADER_BYTES, LMDB_PAGE_BYTES } from '../row.js'
+import { BorrowedImage, LMDB_OVERFLOW_HEADER_BYTES, LMDB_PAGE_BYTES } from '../row.js'
 
 export const PAGE_HEADER = { MAGIC: 0, KIND: 2, VERSION: 3, COUNT: 4, BODY_BYTES: 8, BODY: 12 } as const
 const MAGIC = 0x4d50
@@ -47,7 +47,7 @@ export function newPageRow(kind: number, count: number, bodyBytes: number): Buff
 }
 
 /** The row of a page whose body lies in bytes[from, to). */
-export class PageImage extends LentImage {
+export class PageImage extends BorrowedImage {
   constructor(
     readonly kind: number,
     readonly count: number,

@@ -10,7 +10,7 @@ import { viewOf } from '../../base/copy-bytes.js'
 import { CorruptionError } from '../../base/errors.js'
 import { compareIdAt, getId, putId, STREAM_ID_BYTES, type StreamId } from '../../base/stream-id.js'
 import { IdSearch } from './id-search.js'
-import { lastingBytes } from './lasting-bytes.js'
+import { slabBytes } from './slab-allocator.js'
 import type { Page, PageCodec } from './page.js'
 import { bodyBytesFilling } from './page-row.js'
 import { streamIdKey } from './stream-id-key.js'
@@ -318,7 +318,7 @@ function clearMarks(records: Buffer, recordBytes: number, fieldAt: number): void
 }
 
 function shortBuffer(bytes: number, lasts: boolean): Buffer {
-  return lasts ? lastingBytes(bytes) : Buffer.allocUnsafe(bytes)
+  return lasts ? slabBytes(bytes) : Buffer.allocUnsafe(bytes)
 }
 
 function fullBuffer(bytesMin: number): Buffer {

@@ -27,7 +27,7 @@ export function putEntryHeader(bytes: Uint8Array, at: number, id: StreamId, pair
   return putHeader(bytes, putIdBulk(bytes, putHeader(bytes, at, ARRAY, 2), id, view), ARRAY, pairs * 2)
 }
 
-/** Walks over entries in bytes that may be damaged. After next() the four halves are the ID of the entry passed. */
+/** Walks over entries in bytes that may be corrupt. After next() the four halves are the ID of the entry passed. */
 export class EntryCursor {
   msHi = 0
   msLo = 0

@@ -11,7 +11,7 @@ import { copyBytes, copyIntoView } from '../../base/copy-bytes.js'
 import { CorruptionError } from '../../base/errors.js'
 import { compareIds, putId, type StreamId } from '../../base/stream-id.js'
 import type { PageArena, Slab } from '../cache/page-arena.js'
-import { lastingBytes } from './lasting-bytes.js'
+import { slabBytes } from './slab-allocator.js'
 import { PAGE_KIND, type Page, type PageCodec } from './page.js'
 import { bodyBytesFilling, PageImage } from './page-row.js'
 import { streamIdKey } from './stream-id-key.js'
@@ -206,7 +206,7 @@ export class WirePage implements Page<StreamId> {
     return this.bytes.subarray(this.start, this.used)
   }
 
-  lendImage(kind: number): PageImage {
+  borrowImage(kind: number): PageImage {
     return new PageImage(kind, this.count, this.#bytes, this.start, this.used)
   }
 
@@ -235,7 +235,7 @@ export class WirePage implements Page<StreamId> {
   own(): void {
     if (this.#slab === undefined) return
     assert(this.#limit !== RELEASED, 'a page that is read was not released')
-    this.#moveTo(lastingBytes(this.#limit - this.#blockAt))
+    this.#moveTo(slabBytes(this.#limit - this.#blockAt))
   }
 
   /** Unless it is clean, its bytes stay as they are for a checkpoint that is being encoded. */
@@ -288,7 +288,7 @@ export class WirePage implements Page<StreamId> {
   #grow(bytes: number, arena?: PageArena): void {
     const needed = this.bodyBytes + bytes
     if (arena === undefined || this.#index !== undefined || needed > WIRE_BODY_BYTES_MAX) {
-      return this.#moveTo(lastingBytes(CAPACITIES.find(size => size >= needed) ?? needed))
+      return this.#moveTo(slabBytes(CAPACITIES.find(size => size >= needed) ?? needed))
     }
     const slab = arena.slabFor(needed)
     this.#moveTo(slab.bytes, arena.take(slab), Math.min(slab.blockBytes, WIRE_BODY_BYTES_MAX), slab)

@@ -9,7 +9,7 @@ export type { EffectArgument }
 /** What must be known of those who bring the bytes of a command in records of their own before it. */
 export interface Staging {
   /** Cuts made ever: what was recorded before one is not read again once its checkpoint is committed. */
-  cuts: number
+  snapshots: number
   /** While there are any, no cut is made. */
   holders: number
 }

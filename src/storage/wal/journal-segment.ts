@@ -59,7 +59,7 @@ export function encodeSegmentHeader(first: number, epoch: Epoch = newEpoch()): B
   return header
 }
 
-/** What the header says, or undefined when it is cut short or damaged. */
+/** What the header says, or undefined when it is cut short or corrupt. */
 export function decodeSegmentHeader(bytes: Buffer): SegmentHeader | undefined {
   if (bytes.length < SEGMENT.HISTORY) return undefined
   if (bytes.toString('latin1', SEGMENT.MAGIC, SEGMENT.VERSION) !== SEGMENT_MAGIC) return undefined
@@ -87,19 +87,19 @@ export function segmentEnd(bytes: Buffer): number {
   return end
 }
 
-/** The segments in a folder, lowest first sequence first. Other files are passed over. */
-export function listSegments(folder: string): { first: number; path: string }[] {
+/** The segments in a directory, lowest first sequence first. Other files are passed over. */
+export function listSegments(dir: string): { first: number; path: string }[] {
   const found: { first: number; path: string }[] = []
-  for (const name of readdirSync(folder)) {
+  for (const name of readdirSync(dir)) {
     const match = NAME.exec(name)
-    if (match) found.push({ first: Number(match[1]), path: join(folder, name) })
+    if (match) found.push({ first: Number(match[1]), path: join(dir, name) })
   }
   return found.sort((a, b) => a.first - b.first)
 }
 
 /** File operations; all but the syncs are synchronous and report failure by throwing a system error. */
 export interface JournalFiles {
-  makeFolder(path: string): void
+  makeDirectory(path: string): void
   /** A new, empty file, opened for writing. */
   create(path: string): number
   /** Bytes written, or -errno. Fills in the checksums of the records. */
@@ -113,8 +113,8 @@ export interface JournalFiles {
   sync(fd: number, done: (error: NodeJS.ErrnoException | null) => void): void
   /** As sync(), on this thread; returns what that hands to `done`. */
   syncNow(fd: number): Error | null
-  /** Brings a folder's names to the device. */
-  syncFolder(path: string, done: (error: NodeJS.ErrnoException | null) => void): void
+  /** Brings a directory's names to the device. */
+  syncDirectory(path: string, done: (error: NodeJS.ErrnoException | null) => void): void
   /** Puts the file SYNCED (sync-mark.ts) in place, without a sync. */
   writeMark(path: string, bytes: Buffer): void
   close(fd: number): void
@@ -122,7 +122,7 @@ export interface JournalFiles {
 }
 
 export const systemFiles: JournalFiles = {
-  makeFolder: makeDirectory,
+  makeDirectory: makeDirectory,
   create: path => openSync(path, 'w', FILE_MODE),
   writeRecords,
   writeHeader: (fd, header) => writeAll(fd, header, 0),
@@ -137,7 +137,7 @@ export const systemFiles: JournalFiles = {
       return error as Error
     }
   },
-  syncFolder(path, done) {
+  syncDirectory(path, done) {
     open(path, 'r', (openError, fd) => {
       if (openError) return done(openError)
       fsync(fd, syncError => close(fd, () => done(syncError)))

@@ -5,7 +5,7 @@ import type { EffectArgument, EffectObserver, EffectSink, Staging } from './effe
 import type { Journal } from './journal.js'
 
 export class JournalSink implements EffectSink {
-  readonly staging: Staging = { cuts: 0, holders: 0 }
+  readonly staging: Staging = { snapshots: 0, holders: 0 }
   /** Undefined until replay has ended. */
   opened: Journal | undefined = undefined
   observer: EffectObserver | undefined = undefined

@@ -28,7 +28,7 @@ export const FSYNC_POLICIES = ['always', 'everysec', 'no'] as const
 export type FsyncPolicy = (typeof FSYNC_POLICIES)[number]
 
 export interface JournalOptions {
-  readonly folder: string
+  readonly dir: string
   readonly policy: FsyncPolicy
   readonly files: JournalFiles
   readonly log: Log
@@ -100,7 +100,7 @@ export class Journal {
     this.#onRecordsLost = options.onRecordsLost
     this.epoch = newEpoch(options.history.at(-1))
     this.history = withEpoch(options.history, this.epoch, options.nextSequence)
-    this.#segments = new SegmentChain(options.folder, options.files, options.log, options.segments, this.epoch)
+    this.#segments = new SegmentChain(options.dir, options.files, options.log, options.segments, this.epoch)
     this.#segments.retain = options.retain
     this.#group = new SyncGroup(options.clock, () => this.#syncForWaiting())
     this.policy = options.policy

@@ -1,7 +1,7 @@
 // Reads the journal back at the start: every record from the checkpoint's position on, in order.
 //
 // What a crash can leave is mended: a tail that was not written completely is cut with a warning, and segments that a
-// checkpoint made superfluous are deleted. Everything else (a damaged record with good ones behind it, a segment or a
+// checkpoint made superfluous are deleted. Everything else (a corrupt record with good ones behind it, a segment or a
 // record that is missing) is refused: going on would silently lose what clients were told is kept.
 
 import { ftruncateSync, fsyncSync, readFileSync, statSync, unlinkSync } from 'node:fs'
@@ -56,13 +56,13 @@ type Warnings = Pick<Log, 'warning'>
 
 /** What recovery does to files. A check hands in one that does nothing. */
 export interface Mending {
-  /** In place of a plain read, for who has the folder to itself and is going to settle() it. */
+  /** In place of a plain read, for who has the directory to itself and is going to settle() it. */
   readonly read?: (path: string) => Buffer
   remove(path: string): void
   /** Cuts the file at byte `at`, durably. */
   cut(path: string, at: number): void
   /** Brings what was found to the device, and notes that the records below `next` are there. */
-  settle(folder: string, paths: readonly string[], next: number): void
+  settle(dir: string, paths: readonly string[], next: number): void
 }
 
 const MENDING: Mending = {
@@ -81,13 +81,13 @@ const MENDING: Mending = {
       fsyncSync(fd)
     })
   },
-  settle(folder, paths, next) {
+  settle(dir, paths, next) {
     // The mark must not reach the device before the records that it vouches for.
-    for (const path of [...paths, folder]) syncPath(path)
-    const mark = join(folder, SYNC_MARK_NAME)
+    for (const path of [...paths, dir]) syncPath(path)
+    const mark = join(dir, SYNC_MARK_NAME)
     try {
       systemFiles.writeMark(mark, encodeSyncMark(next))
-      for (const path of [mark, folder]) syncPath(path)
+      for (const path of [mark, dir]) syncPath(path)
     } catch (error) {
       // The mark is optional, and startup must work on a full disk.
       if (!isOutOfSpace(error)) throw error
@@ -105,17 +105,17 @@ const IN_PLACE_EFFECTS_MIN = 1000
 
 /**
  * As recoveryOf(), in one go.
- * @param syncedTo in place of what the file SYNCED says: with 0 all damage is taken for what a power cut left
+ * @param syncedTo in place of what the file SYNCED says: with 0 all corruption is taken for what a power cut left
  */
 export function recoverJournal(
-  folder: string,
+  dir: string,
   start: ReplayStart,
   log: Warnings,
   apply: Apply,
   mending = MENDING,
   syncedTo?: number,
 ): Recovered {
-  const steps = recoveryOf(folder, start, log, apply, undefined, mending, syncedTo)
+  const steps = recoveryOf(dir, start, log, apply, undefined, mending, syncedTo)
   for (;;) {
     const step = steps.next()
     if (step.done === true) return step.value
@@ -123,18 +123,18 @@ export function recoverJournal(
 }
 
 /** Bytes of the segments that a recovery from `position` reads. */
-export function recoveryBytes(folder: string, position: number): number {
-  const found = listSegments(folder)
+export function recoveryBytes(dir: string, position: number): number {
+  const found = listSegments(dir)
   const needed = found.filter((_, i) => i + 1 >= found.length || found[i + 1].first > position)
   return needed.reduce((sum, { path }) => sum + statSync(path).size, 0)
 }
 
 /**
  * Hands every record from `start` on to `apply`, a few in each step.
- * @throws CorruptionError naming the damaged file and what to do; UsageError for a version we do not know
+ * @throws CorruptionError naming the corrupt file and what to do; UsageError for a version we do not know
  */
 export function* recoveryOf(
-  folder: string,
+  dir: string,
   start: ReplayStart,
   log: Warnings,
   apply: Apply,
@@ -145,17 +145,17 @@ export function* recoveryOf(
   const position = typeof start === 'number' ? start : start.sequence
   let history = typeof start === 'number' ? [] : (start.history ?? [])
   const keepFrom = typeof start === 'number' ? start : (start.keepFrom ?? position)
-  const found = deleteSuperfluous(listSegments(folder), keepFrom, path => {
+  const found = deleteSuperfluous(listSegments(dir), keepFrom, path => {
     if (typeof start === 'number' || start.retain?.(path) !== true) mending.remove(path)
   })
   const passed = found.splice(
     0,
     found.findLastIndex(({ first }) => first <= position),
   )
-  const mark = readSyncMark(folder)
+  const mark = readSyncMark(dir)
   const syncedTo = knownSyncedTo ?? mark ?? Infinity
   if (found.length > 0 && found[0].first > position) {
-    if (position < syncedTo) throw missing(folder, position, found[0].first - 1)
+    if (position < syncedTo) throw missing(dir, position, found[0].first - 1)
     log.warning(notSynced(`the segments from ${found[0].path} on are dropped`))
     for (const { path } of found.splice(0)) mending.remove(path)
   }
@@ -163,7 +163,7 @@ export function* recoveryOf(
   let next = position
   let bytesBefore = 0
   for (let i = 0; i < found.length; i++) {
-    const reader = new SegmentReader(folder, found, i, log, mending, syncedTo, history)
+    const reader = new SegmentReader(dir, found, i, log, mending, syncedTo, history)
     for (const at of reader.read(position, apply, applyInPlace)) {
       yield { bytes: bytesBefore + at, sequence: reader.next, history: reader.history }
     }
@@ -176,7 +176,7 @@ export function* recoveryOf(
   const nextSequence = Math.max(next, position)
   // After a crash the kernel may still have to write what was found; what comes behind it must not be there alone.
   const paths = segments.map(({ path }) => path)
-  if (mark === undefined || mark < nextSequence) mending.settle(folder, paths, nextSequence)
+  if (mark === undefined || mark < nextSequence) mending.settle(dir, paths, nextSequence)
   return { nextSequence, segments, history, records: Math.max(next - position, 0) }
 }
 
@@ -196,7 +196,7 @@ function deleteSuperfluous<S extends { first: number; path: string }>(
 }
 
 class SegmentReader {
-  readonly #folder: string
+  readonly #dir: string
   readonly #log: Warnings
   readonly #mending: Mending
   /** No sync is known to have covered this record and those behind it; Infinity when nothing is known. */
@@ -216,7 +216,7 @@ class SegmentReader {
   history: History
 
   constructor(
-    folder: string,
+    dir: string,
     found: readonly { first: number; path: string }[],
     index: number,
     log: Warnings,
@@ -226,7 +226,7 @@ class SegmentReader {
   ) {
     this.history = history
     this.#syncedTo = syncedTo
-    this.#folder = folder
+    this.#dir = dir
     this.#log = log
     this.#mending = mending
     this.#path = found[index].path
@@ -239,7 +239,7 @@ class SegmentReader {
   /** Gives the place of the next record now and then. */
   *read(position: number, apply: Apply, applyInPlace: ApplyInPlace | undefined): Generator<number, void, undefined> {
     const header = decodeSegmentHeader(this.#bytes)
-    if (header === undefined) return this.#damagedAt(0, this.#first, position)
+    if (header === undefined) return this.#corruptAt(0, this.#first, position)
     if (header.version < 1 || header.version > SEGMENT_VERSION) {
       throw new UsageError(
         `The journal segment ${this.#path} has format version ${header.version}; ` +
@@ -262,11 +262,11 @@ class SegmentReader {
         if (effects < IN_PLACE_EFFECTS_MIN) effects += effectCount(this.#bytes, at, verifiedTo)
       }
       const length = at < verifiedTo ? this.#bytes.readUInt32LE(at + RECORD.LENGTH) : this.#soundBytesAt(at, next)
-      if (length === 0) return this.#damagedAt(at, next, position)
+      if (length === 0) return this.#corruptAt(at, next, position)
       if (next === firstReplayed && header.epoch !== undefined) this.#enter(header.epoch, next)
       if (applyInPlace === undefined || at >= verifiedTo || effects < IN_PLACE_EFFECTS_MIN) {
         const record = readRecord(this.#bytes, at, length, header.version)
-        if (record === undefined) return this.#damagedAt(at, next, position)
+        if (record === undefined) return this.#corruptAt(at, next, position)
         if (next >= position) apply(record)
       } else if (next >= position) applyInPlace(this.#bytes, at)
       at += length
@@ -295,13 +295,13 @@ class SegmentReader {
     return length > 0 && sequenceAt(this.#bytes, at) === sequence ? length : 0
   }
 
-  /** No good record `next` is at `at`: the end, a torn tail, or damage. */
-  #damagedAt(at: number, next: number, position: number): void {
+  /** No good record `next` is at `at`: the end, a torn tail, or corruption. */
+  #corruptAt(at: number, next: number, position: number): void {
     this.next = next
     const atEnd = at === this.#bytes.length && at > 0
     const goodFollows = this.#goodRecordFollows(at, next, position)
     if (goodFollows && next < this.#syncedTo) {
-      if (atEnd) throw missing(this.#folder, next, this.#limit - 1)
+      if (atEnd) throw missing(this.#dir, next, this.#limit - 1)
       throw new CorruptionError(
         `The journal segment ${this.#path} is damaged at byte ${at} (record ${next}), and good records follow. ` +
           'Restore the data folder from a copy, or give up every record from there on: ' +
@@ -360,9 +360,9 @@ function notSynced(what: string): string {
   return `The last writes to the journal did not all reach the device: ${what}. No sync is known to have covered them.`
 }
 
-function missing(folder: string, first: number, last: number): CorruptionError {
+function missing(dir: string, first: number, last: number): CorruptionError {
   return new CorruptionError(
-    `The journal in ${folder} lacks the records ${first} to ${last}: a segment is missing or was cut short. ` +
+    `The journal in ${dir} lacks the records ${first} to ${last}: a segment is missing or was cut short. ` +
       'Restore the data folder from a copy.',
   )
 }

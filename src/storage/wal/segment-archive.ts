@@ -18,31 +18,31 @@ export class SegmentArchive {
   bytes = 0
   /** Is shown each segment that is offered, whether or not it is taken. */
   onOffered: ((path: string) => void) | undefined
-  readonly #folder: string
+  readonly #dir: string
   readonly #log: Log
 
-  constructor(journalFolder: string, log: Log) {
-    this.#folder = join(journalFolder, ARCHIVE_NAME)
+  constructor(journalDir: string, log: Log) {
+    this.#dir = join(journalDir, ARCHIVE_NAME)
     this.#log = log
-    this.enabled = existsSync(this.#folder)
-    if (this.enabled) for (const { path } of listSegments(this.#folder)) this.#add(path)
+    this.enabled = existsSync(this.#dir)
+    if (this.enabled) for (const { path } of listSegments(this.#dir)) this.#add(path)
   }
 
   enable(): void {
-    this.enabled ||= this.#attempt(() => makeDirectory(this.#folder))
+    this.enabled ||= this.#attempt(() => makeDirectory(this.#dir))
   }
 
   disable(): void {
     this.trim(0)
     this.enabled = false
-    this.#attempt(() => rmSync(this.#folder, { recursive: true, force: true }))
+    this.#attempt(() => rmSync(this.#dir, { recursive: true, force: true }))
   }
 
   /** Moves a segment here. False when the caller should delete it instead. */
   take(path: string): boolean {
     this.onOffered?.(path)
     if (!this.enabled) return false
-    const target = join(this.#folder, basename(path))
+    const target = join(this.#dir, basename(path))
     return this.#attempt(() => {
       renameSync(path, target)
       this.#add(target)

@@ -47,7 +47,7 @@ export class SegmentChain {
   history: History
   /** Is offered each segment that a checkpoint contains; true when it took the file. */
   retain: ((path: string) => boolean) | undefined
-  readonly #folder: string
+  readonly #dir: string
   readonly #files: JournalFiles
   readonly #log: Log
   /** Records below it were written by a call that failed in a later epoch. */
@@ -57,16 +57,16 @@ export class SegmentChain {
   /** Given up after a failed sync, to be removed: the records of a new segment would not be read in their place. */
   #abandoned: Segment[] = []
   /** A segment's name is not known to be on the device. */
-  #folderDirty = false
+  #isDirDirty = false
 
   /** @param found segments of an earlier run, lowest first; they are only ever deleted */
-  constructor(folder: string, files: JournalFiles, log: Log, found: readonly FoundSegment[], epoch: Epoch) {
+  constructor(dir: string, files: JournalFiles, log: Log, found: readonly FoundSegment[], epoch: Epoch) {
     this.history = [{ ...epoch, first: 0 }]
-    this.#folder = folder
+    this.#dir = dir
     this.#files = files
     this.#log = log
     this.#old = found.map(({ first, path, bytes }) => newSegment(first, path, -1, bytes, false))
-    files.makeFolder(folder)
+    files.makeDirectory(dir)
   }
 
   get bytes(): number {
@@ -85,7 +85,7 @@ export class SegmentChain {
   }
 
   get dirty(): boolean {
-    return this.#folderDirty || this.#current?.dirty === true || this.#old.some(segment => segment.dirty)
+    return this.#isDirDirty || this.#current?.dirty === true || this.#old.some(segment => segment.dirty)
   }
 
   /**
@@ -167,7 +167,7 @@ export class SegmentChain {
 
   #open(first: number): Segment {
     this.#removeAbandoned()
-    const path = join(this.#folder, segmentName(first))
+    const path = join(this.#dir, segmentName(first))
     const fd = this.#files.create(path)
     // A crash can leave a segment without records under this name. Deleting it later would delete the new one.
     if (this.#old.at(-1)?.first === first) this.#close(this.#old.pop()!)
@@ -177,7 +177,7 @@ export class SegmentChain {
       this.#files.close(fd)
       throw error
     }
-    this.#folderDirty = true
+    this.#isDirDirty = true
     this.#current = newSegment(first, path, fd, SEGMENT.BODY, true)
     return this.#current
   }
@@ -200,10 +200,10 @@ export class SegmentChain {
       target.dirty = false
       target.syncing = true
     }
-    const folder = this.#folderDirty
-    this.#folderDirty = false
+    const dir = this.#isDirDirty
+    this.#isDirDirty = false
     const ended = (error: Error | null): void => {
-      this.#folderDirty ||= folder && error !== null
+      this.#isDirDirty ||= dir && error !== null
       for (const target of targets) {
         target.syncing = false
         target.dirty ||= error !== null
@@ -212,18 +212,18 @@ export class SegmentChain {
       }
       done(error)
     }
-    if (mayBlock && targets.length === 1 && !folder) ended(this.#files.syncNow(targets[0].fd))
-    else this.#syncFrom(targets, 0, folder, ended)
+    if (mayBlock && targets.length === 1 && !dir) ended(this.#files.syncNow(targets[0].fd))
+    else this.#syncFrom(targets, 0, dir, ended)
   }
 
-  #syncFrom(targets: readonly Segment[], index: number, folder: boolean, done: (error: Error | null) => void): void {
+  #syncFrom(targets: readonly Segment[], index: number, dir: boolean, done: (error: Error | null) => void): void {
     if (index === targets.length) {
-      if (folder) this.#files.syncFolder(this.#folder, done)
+      if (dir) this.#files.syncDirectory(this.#dir, done)
       else done(null)
       return
     }
     this.#files.sync(targets[index].fd, error => {
-      if (error === null) this.#syncFrom(targets, index + 1, folder, done)
+      if (error === null) this.#syncFrom(targets, index + 1, dir, done)
       else done(error)
     })
   }
@@ -231,7 +231,7 @@ export class SegmentChain {
   /** Notes that all records below `sequence` are on the device. Recovery can do without: a failure hurts nobody. */
   mark(sequence: number): void {
     try {
-      this.#files.writeMark(join(this.#folder, SYNC_MARK_NAME), encodeSyncMark(sequence))
+      this.#files.writeMark(join(this.#dir, SYNC_MARK_NAME), encodeSyncMark(sequence))
     } catch (error) {
       this.#log.verbose(`Writing ${SYNC_MARK_NAME} failed: ${String(error)}`)
     }

@@ -1,6 +1,6 @@
 // The file `SYNCED` of a journal: up to where records are known to be on the device. It is written after syncs and
-// hardly ever synced itself, so what it says is true, if late. Recovery needs it to tell damage from what a power cut
-// may do: of records that no sync had covered, later ones may have reached the device and earlier ones not. Layout:
+// hardly ever synced itself, so what it says is true, if late. Recovery needs it to tell corruption from what a power
+// cut may do: of records that no sync had covered, later ones may have reached the device and earlier ones not. Layout:
 // docs/format/journal.md.
 
 import { readFileSync } from 'node:fs'
@@ -26,10 +26,10 @@ export function encodeSyncMark(sequence: number): Buffer {
 }
 
 /** What the file says; undefined when there is none, or none that is whole: then nothing is known. */
-export function readSyncMark(folder: string): number | undefined {
+export function readSyncMark(dir: string): number | undefined {
   let bytes: Buffer
   try {
-    bytes = readFileSync(join(folder, SYNC_MARK_NAME))
+    bytes = readFileSync(join(dir, SYNC_MARK_NAME))
   } catch {
     return undefined
   }

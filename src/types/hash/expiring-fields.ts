@@ -9,7 +9,7 @@ import { skipLength } from '../../storage/pages/length-prefix.js'
 import { ByteReader } from '../../storage/pages/byte-reader.js'
 import { ByteWriter } from '../../storage/pages/byte-writer.js'
 import type { Inspection } from '../../storage/btree/inspection.js'
-import type { TreeHome, Trees } from '../collection-value.js'
+import type { TreeParent, Trees } from '../collection-value.js'
 import { COLLECTION, recordOf, skipSized } from '../compact-record.js'
 import { FieldTree } from '../hashed/field-tree.js'
 import { FORM } from '../hashed/fields.js'
@@ -31,13 +31,13 @@ export class ExpiringFields implements Fields {
   }
 
   /** Fields of which none expires yet. @param home is asked only for trees */
-  static of(fields: PackedFields | FieldTree, home: () => TreeHome): ExpiringFields {
+  static of(fields: PackedFields | FieldTree, parent: () => TreeParent): ExpiringFields {
     if (fields instanceof PackedFields) {
       // Both parts are copies, since one record holds them together.
       return new ExpiringFields(new PackedFields(fields.record.copy()), PackedScores.empty(ZSET_FORM.packed))
     }
-    const { rows, object, touchHead } = home()
-    return new ExpiringFields(fields, ScoreTree.create(rows, object, touchHead))
+    const { rows, object, markMetadataDirty } = parent()
+    return new ExpiringFields(fields, ScoreTree.create(rows, object, markMetadataDirty))
   }
 
   /** Copies of both parts of a record that is known to be well formed. */
@@ -52,16 +52,16 @@ export class ExpiringFields implements Fields {
   }
 
   /** @param bytes what encode() gave @param home given exactly for the form with trees @throws CorruptionError */
-  static decode(form: Form, bytes: Buffer, home: TreeHome | undefined, what: string): ExpiringFields {
+  static decode(form: Form, bytes: Buffer, parent: TreeParent | undefined, what: string): ExpiringFields {
     const reader = new ByteReader(bytes, what)
     const fieldBytes = reader.sized()
     const expiryBytes = reader.sized()
     reader.end()
     const whole =
-      home !== undefined
+      parent !== undefined
         ? new ExpiringFields(
-            FieldTree.decode(home.rows, home.object, home.touchHead, fieldBytes),
-            ScoreTree.decode(home.rows, home.object, home.touchHead, expiryBytes, what),
+            FieldTree.decode(parent.rows, parent.object, parent.markMetadataDirty, fieldBytes),
+            ScoreTree.decode(parent.rows, parent.object, parent.markMetadataDirty, expiryBytes, what),
           )
         : new ExpiringFields(
             PackedFields.decode(form === FORM.expiringListpack ? FORM.listpack : FORM.packed, fieldBytes, what),
@@ -72,15 +72,15 @@ export class ExpiringFields implements Fields {
   }
 
   /** New, empty trees that can take the pages of `other`. */
-  static like(other: ExpiringFields, home: TreeHome): ExpiringFields {
-    const fields = FieldTree.like(other.fields as FieldTree, home)
-    return new ExpiringFields(fields, ScoreTree.like(other.#expiries as ScoreTree, home))
+  static like(other: ExpiringFields, parent: TreeParent): ExpiringFields {
+    const fields = FieldTree.like(other.fields as FieldTree, parent)
+    return new ExpiringFields(fields, ScoreTree.like(other.#expiries as ScoreTree, parent))
   }
 
   /** These expiries beside the same fields in another form. */
-  moved(fields: PackedFields | FieldTree, home: () => TreeHome): ExpiringFields {
+  moved(fields: PackedFields | FieldTree, parent: () => TreeParent): ExpiringFields {
     if (fields === this.fields || fields instanceof PackedFields) return this
-    const moved = ExpiringFields.of(fields, home)
+    const moved = ExpiringFields.of(fields, parent)
     this.#expiries.some((field, atMs) => {
       moved.#expiries.set(field, atMs, undefined)
       return false

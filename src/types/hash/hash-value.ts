@@ -5,7 +5,7 @@
 import { CorruptionError } from '../../base/errors.js'
 import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import type { Rows } from '../../storage/rows.js'
-import type { TreeHome } from '../collection-value.js'
+import type { TreeParent } from '../collection-value.js'
 import { owned } from '../compact-record.js'
 import type { BorrowedBytes } from '../compact-record.js'
 import { FieldTree } from '../hashed/field-tree.js'
@@ -74,7 +74,7 @@ export class HashValue extends FieldsValue {
     const isNew = target instanceof PackedFields ? target.set(field, value) : target.set(field, owned(value))
     const tooMany = target.form === FORM.listpack && target.count > limits.entriesMax
     const settled = tooMany ? this.#unlisted(target as PackedFields, 0) : target
-    this.didChange(expiring === undefined ? settled : expiring.moved(settled, () => this.home))
+    this.didChange(expiring === undefined ? settled : expiring.moved(settled, () => this.parent))
     return isNew
   }
 
@@ -111,7 +111,7 @@ export class HashValue extends FieldsValue {
   setExpiry(field: string, atMs: number): void {
     const before = this.contents
     this.willChange(before)
-    const whole = before instanceof ExpiringFields ? before : ExpiringFields.of(this.#plain, () => this.home)
+    const whole = before instanceof ExpiringFields ? before : ExpiringFields.of(this.#plain, () => this.parent)
     whole.setExpiry(field, atMs)
     this.didChange(whole)
   }
@@ -213,8 +213,8 @@ export class HashValue extends FieldsValue {
     }
   }
 
-  protected override treesLike(fields: Fields, home: TreeHome): Fields {
-    return fields instanceof ExpiringFields ? ExpiringFields.like(fields, home) : super.treesLike(fields, home)
+  protected override treesLike(fields: Fields, parent: TreeParent): Fields {
+    return fields instanceof ExpiringFields ? ExpiringFields.like(fields, parent) : super.treesLike(fields, parent)
   }
 
   protected cursorOverOther(record: PackedRecord): Fields {
@@ -223,7 +223,7 @@ export class HashValue extends FieldsValue {
 
   protected decodeOther(form: number, bytes: Buffer, what: string): Fields {
     if (form === FORM.expiringTree && this.object !== undefined)
-      return ExpiringFields.decode(form, bytes, this.home, what)
+      return ExpiringFields.decode(form, bytes, this.parent, what)
     if (form === FORM.expiringPacked || form === FORM.expiringListpack) {
       return ExpiringFields.decode(form, bytes, undefined, what)
     }

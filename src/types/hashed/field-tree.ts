@@ -14,7 +14,7 @@ import { checkTree } from '../../storage/btree/tree-check.js'
 import { wholePages } from '../../storage/btree/whole-pages.js'
 import type { StoreObject } from '../../storage/row.js'
 import type { Rows } from '../../storage/rows.js'
-import type { TreeHome, Trees } from '../collection-value.js'
+import type { TreeParent, Trees } from '../collection-value.js'
 import { TreeRead } from '../long-read.js'
 import type { LongRead } from '../long-read.js'
 import { copyPages } from '../stream/tree-copy.js'
@@ -40,26 +40,32 @@ export class FieldTree implements Fields, Trees {
   #index = 0
   #isPresent = false
 
-  private constructor(rows: Rows, owner: StoreObject, hash: FieldHash, touchHead: () => void, root?: Buffer) {
+  private constructor(rows: Rows, owner: StoreObject, hash: FieldHash, markMetadataDirty: () => void, root?: Buffer) {
     this.#hash = hash
-    this.#pages = new ItemPages(rows, owner, CODEC, touchHead, root)
+    this.#pages = new ItemPages(rows, owner, CODEC, markMetadataDirty, root)
   }
 
-  /** A new, empty tree. @param touchHead called before every change of what encode() gives */
-  static create(rows: Rows, owner: StoreObject, touchHead: () => void): FieldTree {
-    return new FieldTree(rows, owner, new FieldHash(randomBytes(SEED_BYTES), true), touchHead)
+  /** A new, empty tree. @param markMetadataDirty called before every change of what encode() gives */
+  static create(rows: Rows, owner: StoreObject, markMetadataDirty: () => void): FieldTree {
+    return new FieldTree(rows, owner, new FieldHash(randomBytes(SEED_BYTES), true), markMetadataDirty)
   }
 
   /** @param bytes what encode() gave. @throws CorruptionError */
-  static decode(rows: Rows, owner: StoreObject, touchHead: () => void, bytes: Buffer): FieldTree {
+  static decode(rows: Rows, owner: StoreObject, markMetadataDirty: () => void, bytes: Buffer): FieldTree {
     if (bytes.length < SEED_BYTES) throw new CorruptionError(`head of object ${owner.id} is cut off`)
     const hash = new FieldHash(bytes.subarray(0, SEED_BYTES), bytes[SEED_BYTES] === CLUSTERED[0])
-    return new FieldTree(rows, owner, hash, touchHead, bytes.subarray(hash.clustered ? SEED_BYTES + 1 : SEED_BYTES))
+    return new FieldTree(
+      rows,
+      owner,
+      hash,
+      markMetadataDirty,
+      bytes.subarray(hash.clustered ? SEED_BYTES + 1 : SEED_BYTES),
+    )
   }
 
   /** A new, empty tree that orders its fields as `other` does. */
-  static like(other: FieldTree, { rows, object, touchHead }: TreeHome): FieldTree {
-    return new FieldTree(rows, object, new FieldHash(other.#hash.seed, other.#hash.clustered), touchHead)
+  static like(other: FieldTree, { rows, object, markMetadataDirty }: TreeParent): FieldTree {
+    return new FieldTree(rows, object, new FieldHash(other.#hash.seed, other.#hash.clustered), markMetadataDirty)
   }
 
   fillFrom(other: FieldTree): void {

@@ -3,7 +3,7 @@
 import { assert } from '../../base/assert.js'
 import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import { CollectionValue } from '../collection-value.js'
-import type { TreeHome } from '../collection-value.js'
+import type { TreeParent } from '../collection-value.js'
 import { formOf } from '../compact-record.js'
 import type { LongRead } from '../long-read.js'
 import { FieldTree } from './field-tree.js'
@@ -88,18 +88,18 @@ export abstract class FieldsValue extends CollectionValue<Fields> {
   }
 
   protected makeTree(): FieldTree {
-    const { rows, object, touchHead } = this.home
-    return FieldTree.create(rows, object, touchHead)
+    const { rows, object, markMetadataDirty } = this.parent
+    return FieldTree.create(rows, object, markMetadataDirty)
   }
 
-  protected treesLike(fields: Fields, home: TreeHome): Fields {
+  protected treesLike(fields: Fields, parent: TreeParent): Fields {
     assert(fields instanceof FieldTree, 'of these forms one is a tree')
-    return FieldTree.like(fields, home)
+    return FieldTree.like(fields, parent)
   }
 
   protected decode(form: number, bytes: Buffer, what: string): Fields {
     if (form === FORM.tree && this.object !== undefined) {
-      return FieldTree.decode(this.rows, this.object, this.home.touchHead, bytes)
+      return FieldTree.decode(this.rows, this.object, this.parent.markMetadataDirty, bytes)
     }
     if (form === FORM.packed || form === FORM.listpack) return PackedFields.decode(form, bytes, what)
     return this.decodeOther(form, bytes, what)

@@ -12,7 +12,7 @@ export interface Elements {
 }
 
 /** Sees elements [from, to) of a page, which must not change meanwhile; true ends the visit. */
-export type PieceVisitor = (page: Elements, from: number, to: number) => boolean
+export type ChunkVisitor = (page: Elements, from: number, to: number) => boolean
 
 /** Indexes are those of present elements; an insert also takes `count`. Values handed in are copied. */
 export interface ListContents extends Contents {
@@ -23,5 +23,5 @@ export interface ListContents extends Contents {
   replace(index: number, value: Buffer): void
   removeRange(from: number, to: number): void
   /** Shows elements [from, to) page by page; `backwards` begins with the last page. */
-  visit(from: number, to: number, backwards: boolean, visitor: PieceVisitor): void
+  visit(from: number, to: number, backwards: boolean, visitor: ChunkVisitor): void
 }

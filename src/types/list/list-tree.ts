@@ -16,7 +16,7 @@ import { TreeRead } from '../long-read.js'
 import type { LongRead } from '../long-read.js'
 import { copyPages } from '../stream/tree-copy.js'
 import { LIST_FORM } from './list-contents.js'
-import type { ListContents, PieceVisitor } from './list-contents.js'
+import type { ListContents, ChunkVisitor } from './list-contents.js'
 
 /** What a full page gives to a new one beside it, where pages were emptied before. */
 const SHARE = 1 / 4
@@ -40,11 +40,11 @@ export class ListTree implements ListContents {
   #poppedLast = false
 
   /**
-   * @param touchHead called before every change of what encode() gives
+   * @param markMetadataDirty called before every change of what encode() gives
    * @param root what encode() gave; a new, empty tree without. @throws CorruptionError
    */
-  constructor(rows: Rows, owner: StoreObject, touchHead: () => void, root?: Buffer) {
-    const pages = new OrderedPages(rows, owner, elementCodec, touchHead, root)
+  constructor(rows: Rows, owner: StoreObject, markMetadataDirty: () => void, root?: Buffer) {
+    const pages = new OrderedPages(rows, owner, elementCodec, markMetadataDirty, root)
     this.#pages = pages
     this.trees = {
       ids: [pages.treeId],
@@ -107,7 +107,7 @@ export class ListTree implements ListContents {
     }
   }
 
-  visit(from: number, to: number, backwards: boolean, visitor: PieceVisitor): void {
+  visit(from: number, to: number, backwards: boolean, visitor: ChunkVisitor): void {
     if (from >= to) return
     const pages = this.#pages
     let node: Node | undefined = this.#find(backwards ? to - 1 : from).node

@@ -5,12 +5,12 @@ import { CorruptionError } from '../../base/errors.js'
 import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import type { Rows } from '../../storage/rows.js'
 import { CollectionValue } from '../collection-value.js'
-import type { TreeHome } from '../collection-value.js'
+import type { TreeParent } from '../collection-value.js'
 import { sizedBytes } from '../compact-record.js'
 import { packedBound } from '../key-value.js'
 import type { TypeSpec } from '../key-value.js'
 import { LIST_FORM } from './list-contents.js'
-import type { ListContents, PieceVisitor } from './list-contents.js'
+import type { ListContents, ChunkVisitor } from './list-contents.js'
 import type { LongRead } from '../long-read.js'
 import { ListTree } from './list-tree.js'
 import type { VisitElement } from './list-tree.js'
@@ -72,8 +72,8 @@ export class ListValue extends CollectionValue<ListContents> {
     this.didChange(contents)
   }
 
-  /** Shows elements [from, to) page by page, see PieceVisitor; `backwards` begins with the last page. */
-  visit(from: number, to: number, backwards: boolean, visitor: PieceVisitor): void {
+  /** Shows elements [from, to) page by page, see ChunkVisitor; `backwards` begins with the last page. */
+  visit(from: number, to: number, backwards: boolean, visitor: ChunkVisitor): void {
     this.contents.visit(from, to, backwards, visitor)
   }
 
@@ -163,22 +163,22 @@ export class ListValue extends CollectionValue<ListContents> {
     if (form === LIST_FORM.packed) return PackedList.decode(bytes, what)
     if (form !== LIST_FORM.tree || this.object === undefined)
       throw new CorruptionError(`${what} has the unknown form ${form}`)
-    return new ListTree(this.rows, this.object, this.home.touchHead, bytes)
+    return new ListTree(this.rows, this.object, this.parent.markMetadataDirty, bytes)
   }
 
   protected cursorOver(record: PackedRecord): ListContents {
     return new PackedList(record)
   }
 
-  protected treesLike(_trees: ListContents, { rows, object, touchHead }: TreeHome): ListContents {
-    return new ListTree(rows, object, touchHead)
+  protected treesLike(_trees: ListContents, { rows, object, markMetadataDirty }: TreeParent): ListContents {
+    return new ListTree(rows, object, markMetadataDirty)
   }
 
   /** `contents`, or the tree they must become to take an element of `length` bytes. */
   #withRoom(contents: ListContents, length: number): ListContents {
     if (!(contents instanceof PackedList) || contents.hasRoom(length, packedBound(this.rows))) return contents
-    const { rows, object, touchHead } = this.home
-    const tree = new ListTree(rows, object, touchHead)
+    const { rows, object, markMetadataDirty } = this.parent
+    const tree = new ListTree(rows, object, markMetadataDirty)
     contents.visit(0, contents.count, false, (elements, from, to) => {
       for (let i = from; i < to; i++) tree.insert(i, elements.at(i))
       return false

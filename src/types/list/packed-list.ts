@@ -9,7 +9,7 @@ import { skipLength } from '../../storage/pages/length-prefix.js'
 import { COLLECTION, compactBytesMax, putSized, recordOf, sizedBytes, skipSized } from '../compact-record.js'
 import { packedBound } from '../key-value.js'
 import { LIST_FORM } from './list-contents.js'
-import type { Elements, ListContents, PieceVisitor } from './list-contents.js'
+import type { Elements, ListContents, ChunkVisitor } from './list-contents.js'
 
 /** An element is reached by passing those before it. */
 const COUNT_MAX = 512
@@ -67,7 +67,7 @@ export class PackedList implements ListContents {
     this.#splice(from, to, undefined)
   }
 
-  visit(from: number, to: number, _backwards: boolean, visitor: PieceVisitor): void {
+  visit(from: number, to: number, _backwards: boolean, visitor: ChunkVisitor): void {
     if (from >= to) return
     const { bytes } = this.record
     const places = [this.#placeOf(from)]

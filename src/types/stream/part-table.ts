@@ -6,7 +6,7 @@
 // stays loaded until its command ends, and for as long as the stream is pinned.
 
 import { assert } from '../../base/assert.js'
-import { CorruptionError, unlessDamaged } from '../../base/errors.js'
+import { CorruptionError, unlessCorrupt } from '../../base/errors.js'
 import { Table } from '../../storage/row.js'
 import type { StoreObject } from '../../storage/row.js'
 import type { PartHolder, Rows } from '../../storage/rows.js'
@@ -42,7 +42,7 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
 
   /** @param stored the number of rows, as the owner's row gives it */
   constructor(
-    readonly home: O,
+    readonly parent: O,
     stored: number,
   ) {
     this.#size = stored
@@ -74,7 +74,7 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   open(): void {
     if (this.#state !== 'scanning') return
     // Nothing unloads read-only parts, and a group or producer can be large.
-    this.#scan(this.home.rows.readOnly === true && this.kind !== 'consumer' ? FEW_PARTS : SCAN_LOADS_MAX)
+    this.#scan(this.parent.rows.readOnly === true && this.kind !== 'consumer' ? FEW_PARTS : SCAN_LOADS_MAX)
   }
 
   get(name: string): T | undefined {
@@ -134,14 +134,14 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
     this.open()
     for (const part of this.#loaded.values()) visit(part)
     for (const id of this.#unloaded?.ids() ?? []) {
-      const part = this.home.rows.misses.suspended(() => this.#read(id))
+      const part = this.parent.rows.misses.suspended(() => this.#read(id))
       if (part === undefined) throw this.#missing()
       visit(part)
       part.unload()
     }
   }
 
-  /** Each undamaged part that exists now, loaded when its turn comes. It may span commands without a pin. */
+  /** Each intact part that exists now, loaded when its turn comes. It may span commands without a pin. */
   lazily(): Iterator<T> {
     this.open()
     return this.#each(
@@ -151,10 +151,10 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   }
 
   *#each(...lists: Iterable<number>[]): Generator<T> {
-    const { misses } = this.home.rows
+    const { misses } = this.parent.rows
     for (const ids of lists) {
       for (const id of ids) {
-        const part = misses.suspended(() => unlessDamaged(() => this.withId(id), undefined))
+        const part = misses.suspended(() => unlessCorrupt(() => this.withId(id), undefined))
         if (part !== undefined) yield part
       }
     }
@@ -174,11 +174,11 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   }
 
   /**
-   * The remaining undamaged parts, loaded one at a time, for dropping the owner. The caller releases each one before it
+   * The remaining intact parts, loaded one at a time, for dropping the owner. The caller releases each one before it
    * asks for the next. If it stops earlier, the next call begins with the same part.
    */
   *drain(): Generator<T> {
-    const { rows } = this.home
+    const { rows } = this.parent
     if (this.#state === 'scanning') this.#scannedUpTo ??= this.#prefix
     this.#state = 'dropping'
     rows.cache.partHolders.delete(this)
@@ -188,7 +188,7 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
     if (this.#scannedUpTo === undefined) return
     for (const { key, value } of rows.scan(Table.Parts, this.#prefix, this.#scannedUpTo)) {
       this.#scannedUpTo = key
-      const part = unlessDamaged(() => this.decode(key, value), undefined)
+      const part = unlessCorrupt(() => this.decode(key, value), undefined)
       if (part === undefined) continue
       this.#loaded.add(part)
       yield* this.#lend(part)
@@ -200,7 +200,7 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
     if (this.#loaded.withId(part.number) === part) this.#forget(part)
   }
 
-  /** After all that drain() gave were deleted: damaged rows go with the owner. */
+  /** After all that drain() gave were deleted: corrupt rows go with the owner. */
   drained(): void {
     this.#size = 0
   }
@@ -216,12 +216,12 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
 
   /** Releases the table's own memory. `size` stays, for a running checkpoint. */
   protected close(): void {
-    if (this.#loaded.size > FEW_PARTS) this.home.rows.cache.partHolders.delete(this)
+    if (this.#loaded.size > FEW_PARTS) this.parent.rows.cache.partHolders.delete(this)
     this.#dropIndex()
   }
 
   unloadSome(): boolean {
-    if (this.home.object.pinned) return false
+    if (this.parent.object.pinned) return false
     const before = this.#loaded.size
     const parts = (this.#toUnload ??= this.#loaded.values())
     for (let left = UNLOAD_AT_ONCE; left > 0 && this.#toUnload !== undefined; left--) {
@@ -238,7 +238,7 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   }
 
   #keep(part: T): void {
-    const { rows } = this.home
+    const { rows } = this.parent
     this.#loaded.add(part)
     // Read-only tools leave their values to the garbage collector, so the cache must not refer to them.
     if (this.#loaded.size === FEW_PARTS + 1 && rows.readOnly !== true) rows.cache.partHolders.add(this)
@@ -247,7 +247,7 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   #forget(part: T): void {
     this.#loaded.delete(part)
     if (this.#loaded.size !== FEW_PARTS) return
-    this.home.rows.cache.partHolders.delete(this)
+    this.parent.rows.cache.partHolders.delete(this)
     this.#toUnload = undefined
   }
 
@@ -255,23 +255,23 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
     const before = this.#unloaded?.memoryBytes ?? 0
     const index = (this.#unloaded ??= new PartIndex())
     index.add(part.name, part.number)
-    this.home.rows.cache.heldBytes += index.memoryBytes - before
+    this.parent.rows.cache.heldBytes += index.memoryBytes - before
     this.#toLoad = undefined
   }
 
   #dropIndex(): void {
-    this.home.rows.cache.heldBytes -= this.#unloaded?.memoryBytes ?? 0
+    this.parent.rows.cache.heldBytes -= this.#unloaded?.memoryBytes ?? 0
     this.#unloaded = this.#toLoad = undefined
   }
 
   #scan(loadsMax: number): void {
-    const { rows } = this.home
+    const { rows } = this.parent
     // Tools scan, so that they find surplus rows.
     const guesses = this.#size === 1 && this.#scannedUpTo === undefined && rows.readOnly !== true
     const sole = guesses ? this.#read(this.likelyId) : undefined
     if (sole !== undefined) this.#scanned(sole, loadsMax)
     else {
-      prefetchParts(this.home, PART[this.kind], this.#scannedUpTo, Math.min(this.#size, READ_AT_ONCE))
+      prefetchParts(this.parent, PART[this.kind], this.#scannedUpTo, Math.min(this.#size, READ_AT_ONCE))
       let count = 0
       for (const { key, value } of rows.scan(Table.Parts, this.#prefix, this.#scannedUpTo)) {
         this.#scanned(this.decode(key, value), loadsMax)
@@ -297,7 +297,7 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   #loadAll(): void {
     if (this.#state === 'scanning') this.#scan(Infinity)
     if (this.#unloaded === undefined) return
-    const { misses } = this.home.rows
+    const { misses } = this.parent.rows
     const ids = this.#toLoad ?? this.#unloaded.ids().values()
     let count = 0
     for (const id of ids) {
@@ -337,7 +337,7 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   }
 
   #read(id: number): T | undefined {
-    const { rows, object } = this.home
+    const { rows, object } = this.parent
     assert(!object.unloaded, 'an unloaded value is not read')
     const key = (this.kind === 'group' ? objectPartKey : numberedPartKey)(object, PART[this.kind], id)
     const value = rows.read(Table.Parts, key, this.kind === 'producer' ? undefined : 'pooled')
@@ -345,11 +345,11 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   }
 
   get #prefix(): Buffer {
-    return partPrefix(this.home.object, PART[this.kind])
+    return partPrefix(this.parent.object, PART[this.kind])
   }
 
   get #ownerName(): string {
-    return `${this.kind === 'consumer' ? 'group' : 'stream'} ${this.home.object.id}`
+    return `${this.kind === 'consumer' ? 'group' : 'stream'} ${this.parent.object.id}`
   }
 
   #missing(): CorruptionError {

@@ -125,7 +125,7 @@ export class Producer extends Row {
 
   /** Adds an entry, and lets go of those added before `addedMsMin` and of the oldest beyond `sizeMax`. */
   add(digest: string, id: StreamId, nowMs: number, addedMsMin: number, sizeMax: number): void {
-    this.rows.touch(this)
+    this.rows.markDirty(this)
     this.#delete(digest)
     for (const [old, { addedMs }] of this.#entries) {
       if (addedMs >= addedMsMin && this.#entries.size < sizeMax) break
@@ -136,7 +136,7 @@ export class Producer extends Row {
 
   /** Its row is to be deleted. */
   remove(): void {
-    this.rows.touch(this)
+    this.rows.markDirty(this)
     this.removed = true
     this.release()
     this.#entries.clear()
@@ -156,7 +156,7 @@ export class Producer extends Row {
   }
 
   copyFrom(source: Producer): void {
-    this.rows.touch(this)
+    this.rows.markDirty(this)
     for (const [digest, { id, addedMs }] of source.#entries) this.#put(digest, id, addedMs)
   }
 

@@ -1,6 +1,6 @@
 // The idempotent producers of a stream, and the order in which they expire, which does not depend on what is loaded.
 
-import { unlessDamaged } from '../../base/errors.js'
+import { unlessCorrupt } from '../../base/errors.js'
 import { PartTable } from './part-table.js'
 import { Producer } from './producer.js'
 
@@ -17,7 +17,7 @@ export class Producers extends PartTable<Producer> {
   }
 
   protected decode(key: Buffer, value: Buffer): Producer {
-    return Producer.decode(this.home.rows, this.home.object, key, value)
+    return Producer.decode(this.parent.rows, this.parent.object, key, value)
   }
 
   protected override onScanned(producer: Producer): void {
@@ -26,20 +26,20 @@ export class Producers extends PartTable<Producer> {
 
   /** @param lastMs the time of the youngest entry that the caller is about to add */
   create(number: number, name: string, lastMs: number): Producer {
-    const { rows, object } = this.home
+    const { rows, object } = this.parent
     const producer = new Producer(rows, object, number, name)
-    rows.touch(producer)
+    rows.markDirty(producer)
     this.insert(producer)
     this.#push(lastMs, number)
     return producer
   }
 
-  /** Deletes those without an entry from `addedMsMin` on. A damaged one stays. The caller has touched the stream. */
+  /** Deletes those without an entry from `addedMsMin` on. A corrupt one stays. The caller has touched the stream. */
   expire(addedMsMin: number): void {
     this.open()
     while (this.#times.length > 0 && this.#times[0] < addedMsMin) {
       const number = this.#pop()
-      const producer = unlessDamaged(() => this.withId(number), undefined)
+      const producer = unlessCorrupt(() => this.withId(number), undefined)
       if (producer === undefined) continue
       if (producer.lastMs >= addedMsMin) this.#push(producer.lastMs, number)
       else {
@@ -52,7 +52,7 @@ export class Producers extends PartTable<Producer> {
   /** The stream is being dropped or unloaded. */
   release(): void {
     for (const producer of this.loaded()) producer.release()
-    this.home.rows.cache.heldBytes -= this.#times.length * QUEUED_BYTES
+    this.parent.rows.cache.heldBytes -= this.#times.length * QUEUED_BYTES
     this.close()
   }
 
@@ -63,7 +63,7 @@ export class Producers extends PartTable<Producer> {
       this.#put(at, times[parent], this.#numbers[parent])
     }
     this.#put(at, time, number)
-    this.home.rows.cache.heldBytes += QUEUED_BYTES
+    this.parent.rows.cache.heldBytes += QUEUED_BYTES
   }
 
   #pop(): number {
@@ -79,7 +79,7 @@ export class Producers extends PartTable<Producer> {
     }
     this.#put(at, times[last], numbers[last])
     times.length = numbers.length = last
-    this.home.rows.cache.heldBytes -= QUEUED_BYTES
+    this.parent.rows.cache.heldBytes -= QUEUED_BYTES
     return first
   }
 

@@ -1,5 +1,5 @@
 // The stored state of a stream: its counters and the roots of its trees, as one record of the table Heads.
-// touch() must precede every change of what encodeRow() reads. Groups have records of their own.
+// markDirty() must precede every change of what encodeRow() reads. Groups have records of their own.
 
 import { ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
@@ -9,20 +9,20 @@ import type { Rows } from '../../storage/rows.js'
 import type { Count } from './count.js'
 import { Entries } from './entries/entries.js'
 import { DroppedReferences, NOTHING_DROPPED } from './groups/dropped-references.js'
-import type { HeadRow } from './head-row.js'
+import type { MetadataRow } from './metadata-row.js'
 import { Idempotence } from './idempotence.js'
 import { LastId } from './last-id.js'
 import { StreamPolicy } from './policy/stream-policy.js'
 import type { StreamSettings } from './policy/stream-policy.js'
 import type { Membership } from './prefix/membership.js'
-import { encodeHead } from './stream-head.js'
-import type { StreamHead } from './stream-head.js'
+import { encodeMetadata } from './stream-metadata.js'
+import type { StreamMetadata } from './stream-metadata.js'
 import { MacroNodes } from './trim/macro-nodes.js'
 
 /** What a stream takes in memory beside its entries and their tree, as measured. */
 const STREAM_BYTES = 900
 
-export abstract class StreamRecord extends Row implements HeadRow {
+export abstract class StreamRecord extends Row implements MetadataRow {
   /** Undefined until it or one of its groups gets a policy, or an entry is scheduled. */
   policy: StreamPolicy | undefined = undefined
   protected readonly topId = new LastId()
@@ -37,19 +37,20 @@ export abstract class StreamRecord extends Row implements HeadRow {
   protected constructor(
     readonly rows: Rows,
     readonly object: StoreObject,
-    head: StreamHead | undefined,
+    metadata: StreamMetadata | undefined,
   ) {
     super()
-    this.entries = new Entries(this, head?.entriesRoot)
-    this.nodes = new MacroNodes(this, head)
-    if (head?.idempotence !== undefined) this.#idempotence = this.#idempotenceOf(head.idempotence)
-    if (head?.policy !== undefined) this.policy = new StreamPolicy(this, head.policy)
+    this.entries = new Entries(this, metadata?.entriesRoot)
+    this.nodes = new MacroNodes(this, metadata)
+    if (metadata?.idempotence !== undefined) this.#idempotence = this.#idempotenceOf(metadata.idempotence)
+    if (metadata?.policy !== undefined) this.policy = new StreamPolicy(this, metadata.policy)
     rows.cache.heldBytes += STREAM_BYTES
-    if (head === undefined) return
-    this.topId.set(head.lastId)
-    this.maxDeleted = head.maxDeletedId
-    this.addedCount = head.entriesAdded
-    if (head.dropped !== undefined) this.#dropped = DroppedReferences.decode(head.dropped, `stream ${object.id}`)
+    if (metadata === undefined) return
+    this.topId.set(metadata.lastId)
+    this.maxDeleted = metadata.maxDeletedId
+    this.addedCount = metadata.entriesAdded
+    if (metadata.dropped !== undefined)
+      this.#dropped = DroppedReferences.decode(metadata.dropped, `stream ${object.id}`)
   }
 
   abstract get groupCount(): number
@@ -57,7 +58,7 @@ export abstract class StreamRecord extends Row implements HeadRow {
   abstract get cachedFirstId(): StreamId | undefined
 
   get table(): Table {
-    return Table.Heads
+    return Table.Metadata
   }
 
   get owner(): StoreObject {
@@ -69,7 +70,7 @@ export abstract class StreamRecord extends Row implements HeadRow {
   }
 
   encodeRow(): Buffer {
-    return encodeHead({
+    return encodeMetadata({
       length: this.length,
       lastId: this.lastId,
       maxDeletedId: this.maxDeleted,
@@ -89,8 +90,8 @@ export abstract class StreamRecord extends Row implements HeadRow {
     return STREAM_BYTES
   }
 
-  touch(): void {
-    this.rows.touch(this)
+  markDirty(): void {
+    this.rows.markDirty(this)
     this.policy?.noteWrite()
   }
 
@@ -140,7 +141,7 @@ export abstract class StreamRecord extends Row implements HeadRow {
   }
 
   #idempotenceOf(stored: Buffer | undefined): Idempotence {
-    return new Idempotence(this.rows, this.object, () => this.touch(), stored)
+    return new Idempotence(this.rows, this.object, () => this.markDirty(), stored)
   }
 
   /** Whether anything was ever set or noted about idempotence. */
@@ -155,7 +156,7 @@ export abstract class StreamRecord extends Row implements HeadRow {
 
   /** Adds to `dropped`. */
   noteDropped(add: (dropped: DroppedReferences) => void): void {
-    this.touch()
+    this.markDirty()
     add((this.#dropped ??= new DroppedReferences()))
   }
 
@@ -191,7 +192,7 @@ export abstract class StreamRecord extends Row implements HeadRow {
   protected copyDropped(source: StreamRecord): void {
     const dropped = source.dropped.encode()
     if (dropped === undefined) return
-    this.touch()
+    this.markDirty()
     this.#dropped = DroppedReferences.decode(dropped, `stream ${source.object.id}`)
   }
 

@@ -10,7 +10,7 @@ import type { WireSlice } from './entries/entry-run.js'
 import type { StreamCounters } from './groups/read-progress.js'
 import type { IdempotenceWindow } from './idempotence-window.js'
 import type { PelState } from './pel/pel.js'
-import type { Look, LookQuery } from './pel/pel-look.js'
+import type { PelMatches, PelSearch } from './pel/pel-search.js'
 import type { Claimable, Located, Pending } from './pel/pending.js'
 import type { PolicyRecord } from './policy/policy-record.js'
 import type { StreamPolicy, StreamSettings } from './policy/stream-policy.js'
@@ -184,7 +184,7 @@ export interface StreamGroup {
   /** Nothing that claimable() gives was delivered before, Unix ms; beyond all times when there is none. */
   claimableSinceMs(): number
   /** What an XAUTOCLAIM finds. */
-  lookForIdle(query: LookQuery): Look
+  searchIdle(query: PelSearch): PelMatches
   /** Those of `ids`, which ascend, that are pending. */
   pendingAmong(ids: readonly StreamId[]): StreamIdList
   /** For a search that spans commands. Undefined is a state that it is never at. */

@@ -3,7 +3,7 @@
 // before anything that it holds changes.
 
 import { assert } from '../../base/assert.js'
-import { CorruptionError, unlessDamaged } from '../../base/errors.js'
+import { CorruptionError, unlessCorrupt } from '../../base/errors.js'
 import { compareIds, equalIds, ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { Inspection } from '../../storage/btree/inspection.js'
@@ -34,14 +34,14 @@ import { capacityOf } from './stream-capacity.js'
 import type { StreamCapacity } from './stream-capacity.js'
 import { checkStream } from './stream-check.js'
 import { digestStream } from './stream-digest.js'
-import { decodeHead } from './stream-head.js'
-import type { OpenNode, StreamHead } from './stream-head.js'
+import { decodeMetadata } from './stream-metadata.js'
+import type { OpenNode, StreamMetadata } from './stream-metadata.js'
 import { StreamRecord } from './stream-record.js'
 import { salvageStream } from './stream-repair.js'
 import type { Trim } from './trim/trim.js'
 
 /** Objects of a group that are dropped at once. */
-const PIECES_AT_ONCE = 200
+const DROP_EFFORT_MAX = 200
 
 export class Stream extends StreamRecord implements StreamValue, GroupStream {
   readonly type = 'stream'
@@ -50,27 +50,27 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   #firstId: StreamId | undefined
   #usedGroups: Groups | undefined
 
-  private constructor(rows: Rows, object: StoreObject, head: StreamHead | undefined) {
-    super(rows, object, head)
-    if (head !== undefined && head.groupCount > 0) this.#usedGroups = new Groups(this, head.groupCount)
+  private constructor(rows: Rows, object: StoreObject, metadata: StreamMetadata | undefined) {
+    super(rows, object, metadata)
+    if (metadata !== undefined && metadata.groupCount > 0) this.#usedGroups = new Groups(this, metadata.groupCount)
   }
 
   /** A new, empty stream. */
   static create(rows: Rows): Stream {
     const stream = new Stream(rows, new StoreObject(rows.newId()), undefined)
     stream.object.isResident = true
-    rows.touchNew(stream)
+    rows.markNew(stream)
     return stream
   }
 
-  /** @throws CorruptionError when the head is missing or damaged */
+  /** @throws CorruptionError when the head is missing or corrupt */
   static load(rows: Rows, objectId: number): Stream {
     const what = `head of stream ${objectId}`
-    const value = rows.read(Table.Heads, idKey(objectId), 'pooled')
+    const value = rows.read(Table.Metadata, idKey(objectId), 'pooled')
     if (value === undefined) throw new CorruptionError(`${what} is missing`)
-    const head = decodeHead(value, what)
-    const stream = new Stream(rows, new StoreObject(objectId), head)
-    if (stream.length === head.length) return stream
+    const metadata = decodeMetadata(value, what)
+    const stream = new Stream(rows, new StoreObject(objectId), metadata)
+    if (stream.length === metadata.length) return stream
     stream.unload()
     throw new CorruptionError(`${what} and its entries disagree about the length`)
   }
@@ -103,7 +103,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     assert(this.topId.isBelow(id), 'an ID is above the last one')
     this.entries.prepareAppend(to - from)
     this.nodes.prepareAppend(to - from, limits)
-    this.touch()
+    this.markDirty()
     this.nodes.append(id, pairs, fields, from, limits, this.entries)
     this.adoptEntry(id, pairs, fields, from, to)
     this.addedCount = addCounts(this.addedCount, 1)
@@ -115,9 +115,9 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   }
 
   preloadDrop(): void {
-    if (this.object.isResident || this.groupCount === 0 || this.groupCount > PIECES_AT_ONCE) return
+    if (this.object.isResident || this.groupCount === 0 || this.groupCount > DROP_EFFORT_MAX) return
     const groups = this.groups()
-    if (this.dropPieces <= PIECES_AT_ONCE) this.rows.misses.gather(groups.length, i => void groups[i].consumers())
+    if (this.dropEffort <= DROP_EFFORT_MAX) this.rows.misses.gather(groups.length, i => void groups[i].consumers())
   }
 
   /** Reads what trim() will need once `added` more entries are there. */
@@ -140,13 +140,13 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   /** A macro node as another server packed it, for RESTORE: it counts what adoptEntry() brought since the last one. */
   adoptNode(node: OpenNode): void {
-    this.touch()
+    this.markDirty()
     this.nodes.adopt(node)
   }
 
   /** The node that adoptNode() brought last takes no more entries. */
   closeNode(): void {
-    this.touch()
+    this.markDirty()
     this.nodes.closeOpen()
   }
 
@@ -157,7 +157,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   /** As append(), of an entry that the node adopted next counts. Leaves entriesAdded to setId(). */
   adoptEntry(id: StreamId, pairs: number, fields: Buffer, from: number, to: number): void {
     assert(this.topId.isBelow(id), 'an ID is above the last one')
-    this.touch()
+    this.markDirty()
     this.entries.append(id, pairs, fields, from, to)
     this.topId.set(id)
     if (this.#firstId === ID_MIN) this.#firstId = id
@@ -279,7 +279,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
         at++
         continue
       }
-      this.touch()
+      this.markDirty()
       this.entries.deleteRun(run)
       for (const end = at + run.entries; at < end; at++) {
         deleted[at] = true
@@ -304,7 +304,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     const removed = plan.entries + partial
     if (removed === 0 && plan.closedNodes === 0 && !plan.openNode) return 0
     this.entries.prepareDropFirst(removed)
-    this.touch()
+    this.markDirty()
     this.entries.dropFirst(removed)
     this.nodes.apply(plan, partial)
     if (removed > 0) this.#firstId = undefined
@@ -313,7 +313,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   /** XSETID (checked by the caller). */
   setId(lastId: StreamId, entriesAdded: Count | undefined, maxDeletedId: StreamId | undefined): void {
-    this.touch()
+    this.markDirty()
     this.nodes.dropAbove(lastId)
     referencesMayCome(this)
     if (compareIds(lastId, this.lastId) < 0) {
@@ -363,7 +363,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   /** `entriesRead` undefined = unknown (-1). The name must be new (asserted). */
   createGroup(name: string, lastDeliveredId: StreamId, entriesRead: Count | undefined): ConsumerGroup {
-    this.touch()
+    this.markDirty()
     return this.#groups.create(name, lastDeliveredId, entriesRead)
   }
 
@@ -374,8 +374,8 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   destroyGroup(name: string, bury: (rest: Stream) => void = rest => rest.drop()): boolean {
     const group = this.#groups.get(name)
     if (group === undefined) return false
-    this.touch()
-    if (group.dropPieces <= PIECES_AT_ONCE) {
+    this.markDirty()
+    if (group.dropEffort <= DROP_EFFORT_MAX) {
       this.#groups.destroy(group)
       return true
     }
@@ -387,14 +387,14 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     return true
   }
 
-  get dropPieces(): number {
-    return 1 + this.#groups.dropPieces
+  get dropEffort(): number {
+    return 1 + this.#groups.dropEffort
   }
 
   dropSome(max: number): boolean {
     if (this.groupCount > 0) {
-      this.touch()
-      const done = unlessDamaged(() => (this.#groups.dropSome(max), true), false)
+      this.markDirty()
+      const done = unlessCorrupt(() => (this.#groups.dropSome(max), true), false)
       if (done && this.groupCount > 0) return true
     }
     this.drop()
@@ -409,7 +409,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   }
 
   drop(): void {
-    if (this.groupCount > 0) unlessDamaged(() => this.#groups.drop(), undefined)
+    if (this.groupCount > 0) unlessCorrupt(() => this.#groups.drop(), undefined)
     this.dropRecord()
   }
 

@@ -81,10 +81,10 @@ export class PackedString implements KeyValue {
     return this.overwrite(this.length, tail)
   }
 
-  /** Writes a copy of `piece` at `offset`, with zeros up to there; returns the new length. */
-  overwrite(offset: number, piece: Buffer): number {
-    this.#extend(offset + piece.length)
-    put(piece, this.record, this.record.at + offset)
+  /** Writes a copy of `chunk` at `offset`, with zeros up to there; returns the new length. */
+  overwrite(offset: number, chunk: Buffer): number {
+    this.#extend(offset + chunk.length)
+    put(chunk, this.record, this.record.at + offset)
     return this.length
   }
 

@@ -1,4 +1,4 @@
-// What the forms of a string that is not in pieces have in common.
+// What the forms of a string that is not in chunks have in common.
 
 /** Content up to this length is handled as a latin1 string. */
 export const TEXT_BYTES_MAX = 1024

@@ -3,8 +3,8 @@
 
 import type { PageMisses } from '../../storage/cache/page-misses.js'
 
-/** A mebibyte, of pieces of the usual size. */
-export const PIECES_PER_PART = 16
+/** A mebibyte, of chunks of the usual size. */
+export const CHUNKS_PER_PART = 16
 
 export interface PartsWork<T> {
   /** Bytes [from, to) are gone through, in parts that end at multiples of `partBytes`. */

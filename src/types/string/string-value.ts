@@ -1,12 +1,12 @@
-// A string that is neither packed nor in pieces: one row of Table.Heads that holds the bytes and nothing else. Resident
-// while dirty, evictable when clean, read again on demand.
+// A string that is neither packed nor in chunks: one row of Table.Metadata that holds the bytes and nothing else.
+// Resident while dirty, evictable when clean, read again on demand.
 // Short contents are latin1 JS strings: a Buffer costs four times the memory and more time to make. Long ones are
 // Buffers. Invariants: (1) bytes that were handed out (to a checkpoint, a reply, a copy) never change: appending writes
 // behind them, everything else copies first; (2) without content the row is clean; (3) short content is never a Buffer.
 
-import { allocate, PIECE_BYTES } from '../../base/allocation.js'
+import { allocate, CHUNK_BYTES } from '../../base/allocation.js'
 import { assert } from '../../base/assert.js'
-import { CorruptionError, unlessDamaged } from '../../base/errors.js'
+import { CorruptionError, unlessCorrupt } from '../../base/errors.js'
 import { int64Of } from '../../base/numbers.js'
 import type { Inspection } from '../../storage/btree/inspection.js'
 import { idKey, Row, StoreObject, Table } from '../../storage/row.js'
@@ -47,7 +47,7 @@ export class StringValue extends Row implements KeyValue, Evictable {
     const value = new StringValue(rows, rows.newId(), settle(content))
     value.#form = form
     rows.cache.heldBytes += value.cachedBytes
-    rows.touchNew(value)
+    rows.markNew(value)
     return value
   }
 
@@ -105,7 +105,7 @@ export class StringValue extends Row implements KeyValue, Evictable {
    * @param content a latin1 string or a Buffer that is the value's own from now on
    */
   assign(content: string | Buffer, form: StringForm = 'auto'): void {
-    this.#rows.touch(this)
+    this.#rows.markDirty(this)
     this.#put(settle(content), 0)
     this.#shared = false
     this.#form = form
@@ -116,17 +116,17 @@ export class StringValue extends Row implements KeyValue, Evictable {
     const before = this.content()
     const length = before.length + tail.length
     if (length <= TEXT_BYTES_MAX) {
-      this.#rows.touch(this)
+      this.#rows.markDirty(this)
       this.#put(before + tail.latin1Slice(), 0)
     } else this.#grow(before, length, tail.length).set(tail, before.length)
     this.#form = 'raw'
     return length
   }
 
-  /** Writes `piece` (copied) at `offset`, with zeros up to there; returns the new length. */
-  overwrite(offset: number, piece: Buffer): number {
-    const bytes = this.#changeable(Math.max(this.length, offset + piece.length))
-    piece.copy(bytes, offset)
+  /** Writes `chunk` (copied) at `offset`, with zeros up to there; returns the new length. */
+  overwrite(offset: number, chunk: Buffer): number {
+    const bytes = this.#changeable(Math.max(this.length, offset + chunk.length))
+    chunk.copy(bytes, offset)
     return this.#changed(bytes)
   }
 
@@ -147,7 +147,7 @@ export class StringValue extends Row implements KeyValue, Evictable {
     const before = this.content()
     if (typeof before === 'string' || before.length !== length) return this.#grow(before, length, 0, true)
     // First: a running checkpoint that has still to write the row takes the bytes as they are.
-    this.#rows.touch(this)
+    this.#rows.markDirty(this)
     return this.#shared ? this.#grow(before, length, 0, true) : before
   }
 
@@ -162,7 +162,7 @@ export class StringValue extends Row implements KeyValue, Evictable {
    * the caller to fill. @throws ReplyError when there is no memory; then nothing was changed
    */
   #grow(before: string | Buffer, length: number, fresh: number, rewrite = false): Buffer {
-    this.#rows.touch(this)
+    this.#rows.markDirty(this)
     const more = length - before.length
     if (typeof before !== 'string' && this.#spareBytes >= more && !(rewrite && this.#shared)) {
       const bytes = Buffer.from(before.buffer, before.byteOffset, length)
@@ -192,7 +192,7 @@ export class StringValue extends Row implements KeyValue, Evictable {
   #read(): string | Buffer {
     assert(!this.object.unloaded, 'an unloaded value is not read')
     assert(this.dirtyEpoch === 0, 'a dirty value is resident')
-    const bytes = this.#rows.read(Table.Heads, idKey(this.object.id))
+    const bytes = this.#rows.read(Table.Metadata, idKey(this.object.id))
     if (bytes === undefined) throw new CorruptionError(`string object ${this.object.id} has no row in heads`)
     const content = settle(bytes)
     this.#content = content
@@ -240,7 +240,7 @@ export class StringValue extends Row implements KeyValue, Evictable {
   digest(feed: (bytes: Uint8Array) => void): void {
     const bytes = this.bytes()
     let at = 0
-    do feed(bytes.subarray(at, (at += PIECE_BYTES)))
+    do feed(bytes.subarray(at, (at += CHUNK_BYTES)))
     while (at < bytes.length)
   }
 
@@ -260,7 +260,7 @@ export class StringValue extends Row implements KeyValue, Evictable {
 
   /** It is one row: whole or lost. */
   salvaged(): KeyValue | undefined {
-    return unlessDamaged(() => this.copy(), undefined)
+    return unlessCorrupt(() => this.copy(), undefined)
   }
 
   check(inspection: Inspection): void {
@@ -285,7 +285,7 @@ export class StringValue extends Row implements KeyValue, Evictable {
   }
 
   override get table(): Table {
-    return Table.Heads
+    return Table.Metadata
   }
 
   override get owner(): StoreObject {

@@ -4,7 +4,7 @@
 // (2) what may fail, reading pages, comes before the first change that a client could see.
 
 import { assert } from '../../base/assert.js'
-import { CorruptionError, unlessDamaged } from '../../base/errors.js'
+import { CorruptionError, unlessCorrupt } from '../../base/errors.js'
 import type { PageMisses } from '../../storage/cache/page-misses.js'
 import { ByteReader } from '../../storage/pages/byte-reader.js'
 import { ByteWriter } from '../../storage/pages/byte-writer.js'
@@ -19,13 +19,13 @@ import { checkTree } from '../../storage/btree/tree-check.js'
 import { wholePages } from '../../storage/btree/whole-pages.js'
 import type { StoreObject } from '../../storage/row.js'
 import type { Rows } from '../../storage/rows.js'
-import type { TreeHome, Trees } from '../collection-value.js'
+import type { TreeParent, Trees } from '../collection-value.js'
 import { FieldTree } from '../hashed/field-tree.js'
 import type { Content } from '../hashed/fields.js'
 import { TreeRead } from '../long-read.js'
 import type { LongRead } from '../long-read.js'
 import { copyPages } from '../stream/tree-copy.js'
-import { Leftovers } from './leftovers.js'
+import { StaleMembers } from './stale-members.js'
 import { keyAboveScore, memberIn, scoreIn, scoreKey, SCORE_BYTES } from './score-key.js'
 import { ZSET_FORM } from './scored-members.js'
 import type { ScoredMembers, VisitMember, VisitMemberBytes, ZsetForm } from './scored-members.js'
@@ -49,53 +49,56 @@ const SWEPT_PER_WRITE = 8
 export class ScoreTree implements ScoredMembers, Trees {
   readonly #byMember: FieldTree
   readonly #byScore: ItemPages
-  #leftovers: Leftovers | undefined
+  #stale: StaleMembers | undefined
 
-  private constructor(byMember: FieldTree, byScore: ItemPages, leftovers?: Leftovers) {
-    this.#leftovers = leftovers
+  private constructor(byMember: FieldTree, byScore: ItemPages, stale?: StaleMembers) {
+    this.#stale = stale
     this.#byMember = byMember
     this.#byScore = byScore
   }
 
-  /** New, empty trees. @param touchHead called before every change of what encode() gives */
-  static create(rows: Rows, owner: StoreObject, touchHead: () => void): ScoreTree {
-    return new ScoreTree(FieldTree.create(rows, owner, touchHead), new ItemPages(rows, owner, CODEC, touchHead))
+  /** New, empty trees. @param markMetadataDirty called before every change of what encode() gives */
+  static create(rows: Rows, owner: StoreObject, markMetadataDirty: () => void): ScoreTree {
+    return new ScoreTree(
+      FieldTree.create(rows, owner, markMetadataDirty),
+      new ItemPages(rows, owner, CODEC, markMetadataDirty),
+    )
   }
 
   /** @param bytes what encode() gave. @throws CorruptionError */
   static decode(
     rows: Rows,
     owner: StoreObject,
-    touchHead: () => void,
+    markMetadataDirty: () => void,
     bytes: Buffer,
     what: string,
     form: ZsetForm = ZSET_FORM.tree,
   ): ScoreTree {
     const reader = new ByteReader(bytes, what)
-    const byMember = FieldTree.decode(rows, owner, touchHead, reader.sized())
-    const byScore = new ItemPages(rows, owner, CODEC, touchHead, reader.sized())
-    const leftovers = form === ZSET_FORM.tree ? undefined : Leftovers.decode(reader.sized(), what)
+    const byMember = FieldTree.decode(rows, owner, markMetadataDirty, reader.sized())
+    const byScore = new ItemPages(rows, owner, CODEC, markMetadataDirty, reader.sized())
+    const stale = form === ZSET_FORM.tree ? undefined : StaleMembers.decode(reader.sized(), what)
     reader.end()
-    if (leftovers === undefined ? byMember.count !== byScore.count : byMember.count < byScore.count) {
+    if (stale === undefined ? byMember.count !== byScore.count : byMember.count < byScore.count) {
       throw new CorruptionError(`${what} has ${byMember.count} members and ${byScore.count} scores`)
     }
-    return new ScoreTree(byMember, byScore, leftovers)
+    return new ScoreTree(byMember, byScore, stale)
   }
 
   /** New, empty trees that order their members as `other` does. */
-  static like(other: ScoreTree, home: TreeHome): ScoreTree {
-    const byScore = new ItemPages(home.rows, home.object, CODEC, home.touchHead)
-    return new ScoreTree(FieldTree.like(other.#byMember, home), byScore)
+  static like(other: ScoreTree, parent: TreeParent): ScoreTree {
+    const byScore = new ItemPages(parent.rows, parent.object, CODEC, parent.markMetadataDirty)
+    return new ScoreTree(FieldTree.like(other.#byMember, parent), byScore)
   }
 
   fillFrom(other: ScoreTree): void {
     copyPages(CODEC, other.#byScore, this.#byScore)
     this.#byMember.fillFrom(other.#byMember)
-    this.#leftovers = other.#leftovers && Leftovers.decode(other.#leftovers.encode(), 'a copy')
+    this.#stale = other.#stale && StaleMembers.decode(other.#stale.encode(), 'a copy')
   }
 
   get form(): ZsetForm {
-    return this.#leftovers === undefined ? ZSET_FORM.tree : ZSET_FORM.treeWithLeftovers
+    return this.#stale === undefined ? ZSET_FORM.tree : ZSET_FORM.treeWithStaleMembers
   }
 
   get count(): number {
@@ -123,7 +126,7 @@ export class ScoreTree implements ScoredMembers, Trees {
   eachWhole(visit: VisitMember): void {
     this.#byMember.eachWhole((member, content) => {
       const score = scoreFrom(content)
-      if (this.#leftovers?.mayHave(score) !== true) visit(member, score)
+      if (this.#stale?.mayHave(score) !== true) visit(member, score)
     })
     for (const page of wholePages(this.#byScore)) {
       for (let i = 0; i < page.count; i++) visit(memberAt(page, i), scoreAt(page, i))
@@ -149,7 +152,7 @@ export class ScoreTree implements ScoredMembers, Trees {
 
   scoreOf(member: string): number | undefined {
     const score = this.#byMember.numberOf(member)
-    return score === undefined || this.#isLeftover(member, score) ? undefined : score
+    return score === undefined || this.#isStale(member, score) ? undefined : score
   }
 
   /** Reads the pages that a change of the member needs. @param score its new one, unless it is removed */
@@ -170,26 +173,26 @@ export class ScoreTree implements ScoredMembers, Trees {
     misses.readFirst(members.length, i => void this.#byMember.has(members[i]))
   }
 
-  #isLeftover(member: string, score: number): boolean {
-    if (this.#leftovers?.mayHave(score) !== true) return false
+  #isStale(member: string, score: number): boolean {
+    if (this.#stale?.mayHave(score) !== true) return false
     return this.#byScore.find(scoreKey(score, member, oldKeys)) === undefined
   }
 
   /** Before a write, whose caller has touched the head. */
-  #sweep(leftovers: Leftovers): void {
+  #sweep(stale: StaleMembers): void {
     const found: string[] = []
-    // Damage elsewhere in the set is no reason to refuse this write.
+    // Corruption elsewhere in the set is no reason to refuse this write.
     const look = () =>
-      this.#byMember.scan(leftovers.cursor, SWEPT_PER_WRITE, (member, content) => {
-        if (this.#isLeftover(member, scoreFrom(content))) found.push(member)
+      this.#byMember.scan(stale.cursor, SWEPT_PER_WRITE, (member, content) => {
+        if (this.#isStale(member, scoreFrom(content))) found.push(member)
       })
-    leftovers.cursor = unlessDamaged(look, leftovers.cursor)
+    stale.cursor = unlessCorrupt(look, stale.cursor)
     for (const member of found) this.#byMember.delete(member)
-    if (this.#byMember.count === this.count) this.#leftovers = undefined
+    if (this.#byMember.count === this.count) this.#stale = undefined
   }
 
   set(member: string, score: number, old: number | undefined): void {
-    if (this.#leftovers !== undefined) this.#sweep(this.#leftovers)
+    if (this.#stale !== undefined) this.#sweep(this.#stale)
     const tree = this.#byScore
     // The member's page in the other tree was read by who asked for `old`.
     const from = old === undefined ? undefined : this.#positionOf(scoreKey(old, member, oldKeys))
@@ -209,7 +212,7 @@ export class ScoreTree implements ScoredMembers, Trees {
   }
 
   delete(member: string, score: number): void {
-    if (this.#leftovers !== undefined) this.#sweep(this.#leftovers)
+    if (this.#stale !== undefined) this.#sweep(this.#stale)
     this.#removeAt(this.#positionOf(scoreKey(score, member, oldKeys)))
     this.#byMember.delete(member)
   }
@@ -291,11 +294,11 @@ export class ScoreTree implements ScoredMembers, Trees {
 
   removeRange(from: number, to: number): void {
     const members: string[] = []
-    if (this.#leftovers !== undefined) this.#sweep(this.#leftovers)
+    if (this.#stale !== undefined) this.#sweep(this.#stale)
     if (to - from <= REMOVED_AT_ONCE_MAX) this.each(from, to, member => void members.push(member))
     else {
-      const leftovers = (this.#leftovers ??= new Leftovers())
-      for (const rank of [from, to - 1]) this.each(rank, rank + 1, (_, score) => leftovers.include(score))
+      const stale = (this.#stale ??= new StaleMembers())
+      for (const rank of [from, to - 1]) this.each(rank, rank + 1, (_, score) => stale.include(score))
     }
     const tree = this.#byScore
     for (let left = to - from; left > 0;) {
@@ -317,7 +320,7 @@ export class ScoreTree implements ScoredMembers, Trees {
   scan(cursor: number, count: number, visit: VisitMember): number {
     return this.#byMember.scan(cursor, count, (member, content) => {
       const score = scoreFrom(content)
-      if (!this.#isLeftover(member, score)) visit(member, score)
+      if (!this.#isStale(member, score)) visit(member, score)
     })
   }
 
@@ -328,7 +331,7 @@ export class ScoreTree implements ScoredMembers, Trees {
     const writer = new ByteWriter(16 + byMember.length + byScore.length)
     writer.sized(byMember)
     writer.sized(byScore)
-    if (this.#leftovers !== undefined) writer.sized(this.#leftovers.encode())
+    if (this.#stale !== undefined) writer.sized(this.#stale.encode())
     return writer.done()
   }
 

@@ -4,7 +4,7 @@
 import type { Contents } from '../collection-value.js'
 
 /** Forms on disk. Frozen: add, never change. */
-export const ZSET_FORM = { tree: 0, packed: 1, listpack: 2, treeWithLeftovers: 3 } as const
+export const ZSET_FORM = { tree: 0, packed: 1, listpack: 2, treeWithStaleMembers: 3 } as const
 export type ZsetForm = (typeof ZSET_FORM)[keyof typeof ZSET_FORM]
 
 export type VisitMember = (member: string, score: number) => void

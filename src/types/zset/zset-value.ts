@@ -6,7 +6,7 @@ import { CorruptionError } from '../../base/errors.js'
 import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import type { Rows } from '../../storage/rows.js'
 import { CollectionValue } from '../collection-value.js'
-import type { TreeHome } from '../collection-value.js'
+import type { TreeParent } from '../collection-value.js'
 import { packedBound } from '../key-value.js'
 import type { TypeSpec } from '../key-value.js'
 import type { LongRead } from '../long-read.js'
@@ -68,10 +68,10 @@ export class ZsetValue extends CollectionValue<ScoredMembers> {
 
   /** Every write sweeps some leftovers, and the head says how far that has come. @param score unless it is removed */
   #willChangeMember(contents: ScoredMembers, member: string, score: number | undefined, growth = 0): void {
-    if (contents.form !== ZSET_FORM.treeWithLeftovers) return this.willChange(contents, growth)
+    if (contents.form !== ZSET_FORM.treeWithStaleMembers) return this.willChange(contents, growth)
     const tree = contents as ScoreTree
     tree.readMember(member, score)
-    this.rows.touch(this)
+    this.rows.markDirty(this)
   }
 
   /** Adds a member or gives it another score. @param old what scoreOf(member) says now */
@@ -102,7 +102,7 @@ export class ZsetValue extends CollectionValue<ScoredMembers> {
     const contents = this.contents
     if (this.mayHaveColdPages) (contents as ScoreTree).readRange(from, to, this.rows.misses)
     // A long range leaves leftovers, which are noted in the head.
-    if (contents instanceof ScoreTree) this.rows.touch(this)
+    if (contents instanceof ScoreTree) this.rows.markDirty(this)
     else this.willChange(contents)
     contents.removeRange(from, to)
     this.didChange(contents)
@@ -170,8 +170,8 @@ export class ZsetValue extends CollectionValue<ScoredMembers> {
       packed.form = ZSET_FORM.packed
     }
     if (packed.hasRoom(member.length, packedBound(this.rows))) return packed
-    const { rows, object, touchHead } = this.home
-    const tree = ScoreTree.create(rows, object, touchHead)
+    const { rows, object, markMetadataDirty } = this.parent
+    const tree = ScoreTree.create(rows, object, markMetadataDirty)
     packed.each(0, packed.count, (other, score) => tree.set(other, score, undefined))
     return tree
   }
@@ -201,8 +201,8 @@ export class ZsetValue extends CollectionValue<ScoredMembers> {
   }
 
   protected decode(form: number, bytes: Buffer, what: string): ScoredMembers {
-    if ((form === ZSET_FORM.tree || form === ZSET_FORM.treeWithLeftovers) && this.object !== undefined) {
-      return ScoreTree.decode(this.rows, this.object, this.home.touchHead, bytes, what, form)
+    if ((form === ZSET_FORM.tree || form === ZSET_FORM.treeWithStaleMembers) && this.object !== undefined) {
+      return ScoreTree.decode(this.rows, this.object, this.parent.markMetadataDirty, bytes, what, form)
     }
     if (form === ZSET_FORM.packed || form === ZSET_FORM.listpack) return PackedScores.decode(form, bytes, what)
     throw new CorruptionError(`${what} has the unknown form ${form}`)
@@ -212,9 +212,9 @@ export class ZsetValue extends CollectionValue<ScoredMembers> {
     return new PackedScores(record)
   }
 
-  protected treesLike(contents: ScoredMembers, home: TreeHome): ScoredMembers {
+  protected treesLike(contents: ScoredMembers, parent: TreeParent): ScoredMembers {
     assert(contents instanceof ScoreTree, 'of these forms one is a tree')
-    return ScoreTree.like(contents, home)
+    return ScoreTree.like(contents, parent)
   }
 }
 

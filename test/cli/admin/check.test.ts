@@ -3,7 +3,7 @@
 import { appendFileSync, readFileSync, truncateSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { checkTool, STATUS_DAMAGED } from '../../../src/cli/admin/check.js'
+import { checkTool, STATUS_CORRUPT } from '../../../src/cli/admin/check.js'
 import { quoted } from '../../../src/integrity/finding-text.js'
 import { segmentEnd } from '../../../src/storage/wal/journal-segment.js'
 import { Table } from '../../../src/storage/row.js'
@@ -37,7 +37,7 @@ t.test('damage is named with its key, and gives status 2', async t => {
   const folder = await filledFolder(t)
   await damage(join(folder, 'store'), Table.Pages, (_, place) => place === 0, flip)
   const { status, out } = await run(folder)
-  t.equal(status, STATUS_DAMAGED)
+  t.equal(status, STATUS_CORRUPT)
   t.match(out, /^damaged: key "\w+" of database 0: .* are lost\n/)
   t.match(out, / is damaged \(/)
   const json = JSON.parse((await run(folder, '--json')).out) as { whole: boolean; findings: unknown[] }

@@ -15,7 +15,7 @@ async function journalOf(t: Teardown, commands: readonly (readonly string[])[], 
   const folder = tempDir(t)
   const journal = new Journal({
     clock: new FakeClock(0),
-    folder,
+    dir: folder,
     policy: 'no',
     files: systemFiles,
     log: createLog('warning', { write: () => undefined }),

@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { LostEffects } from '../../../src/cli/admin/lost-effects.js'
-import { SetAside } from '../../../src/recovery/set-aside.js'
+import { RejectedEffects } from '../../../src/recovery/rejected-effects.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { encodeCommand } from '../../support/resp-client.js'
 
 t.test('what names a damaged key is lost, with what follows from it and no more', async t => {
-  const setAside = new SetAside(tempDir(t), 4)
+  const setAside = new RejectedEffects(tempDir(t), 4)
   const effects = new LostEffects(['bad', 'quiet'], setAside)
   for (const [line, lost] of [
     ['XADD bad 1-1 field good', true],

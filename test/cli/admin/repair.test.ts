@@ -45,7 +45,7 @@ t.test('whatever row is damaged, a folder comes out that is whole and has the re
   const folder = await filledFolder(t)
   const file = join(folder, 'store', 'data.mdb')
   const before = await countsOf(folder)
-  for (const table of [Table.Pages, Table.Blocks, Table.Heads, Table.Parts, Table.Directory]) {
+  for (const table of [Table.Pages, Table.Blocks, Table.Metadata, Table.Parts, Table.Directory]) {
     const environment = new Environment(join(folder, 'store'), 'read')
     const rows = environment.countOf(table)
     await environment.close()
@@ -113,7 +113,7 @@ t.test('the journal is kept up to its damage, without commands on what is damage
   const busy = runTool(checkTool, folder, '--repair', join(tempDir(t), 'x'))
   await t.rejects(busy, { name: 'UsageError', message: /is in use: stop the server before it is repaired/ })
   await server.close({ save: false })
-  await damage(join(folder, 'store'), Table.Heads, () => true, flip)
+  await damage(join(folder, 'store'), Table.Metadata, () => true, flip)
   const [segment] = segmentsIn(join(folder, 'journal'))
   t.ok(segment)
   const target = join(tempDir(t), 'saved')

@@ -38,7 +38,7 @@ t.test('a store is whole until a row of it is not', async t => {
   const [pages, blocks, heads, parts, directory] = [
     Table.Pages,
     Table.Blocks,
-    Table.Heads,
+    Table.Metadata,
     Table.Parts,
     Table.Directory,
   ]

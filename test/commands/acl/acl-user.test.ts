@@ -93,9 +93,9 @@ t.test('the line of a user makes the same user again', async t => {
   const again = userOf(...(rules as string[]))
   t.equal(name, 'u')
   t.equal(again.line(), user.line())
-  for (const row of table.rows) {
-    const request = requestOf([...row.name.split('|'), 'object', 'k'])
-    t.equal(again.check(row, request)?.reason, user.check(row, request)?.reason, row.name)
+  for (const command of table.rows) {
+    const request = requestOf([...command.name.split('|'), 'object', 'k'])
+    t.equal(again.check(command, request)?.reason, user.check(command, request)?.reason, command.name)
   }
 })
 

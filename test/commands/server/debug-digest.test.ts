@@ -1,5 +1,5 @@
 import t from 'tap'
-import { PIECE_BYTES } from '../../../src/base/allocation.js'
+import { CHUNK_BYTES } from '../../../src/base/allocation.js'
 import { digestOfAll, digestOfKey } from '../../../src/commands/server/debug-digest.js'
 import { stringCommands } from '../../../src/commands/string/string-commands.js'
 import { FakeContext } from '../../support/fake-context.js'
@@ -38,7 +38,7 @@ t.test('a key has the number of its value, whatever its name', async t => {
 })
 
 t.test('a string has one number, however it is cut for storage', async t => {
-  for (const length of [65, 5000, PIECE_BYTES, PIECE_BYTES + 1, 3 * PIECE_BYTES]) {
+  for (const length of [65, 5000, CHUNK_BYTES, CHUNK_BYTES + 1, 3 * CHUNK_BYTES]) {
     const text = noise(length).toString('hex').slice(0, length)
     const numbers = [64, 4096, 1 << 20].map(stringRowMaxBytes => {
       const ctx = holding()

@@ -25,7 +25,7 @@ const WELL: DoctorFigures = {
   retiredObjects: 5,
   fileBytes: 4000 * MIB,
   reclaimableBytes: 400 * MIB,
-  damagedPieces: 0,
+  corruptRows: 0,
 }
 
 t.test('of a server that is well nothing is said but its figures', async t => {
@@ -36,7 +36,7 @@ t.test('of a server that is well nothing is said but its figures', async t => {
 
 const TROUBLES: readonly [Partial<DoctorFigures>, RegExp][] = [
   [{ writeFault: 'MISCONF no room' }, /Writes are refused: MISCONF no room\. Reads go on/],
-  [{ damagedPieces: 3 }, /3 damaged rows were met\. 'millrace check'/],
+  [{ corruptRows: 3 }, /3 damaged rows were met\. 'millrace check'/],
   [
     { checkpointOk: false },
     /The last checkpoint failed: 100\.00M of changes stay in memory and 100\.00M in the journal/,
@@ -62,7 +62,7 @@ t.test('each trouble has its sentence, with what would help, and no other', asyn
     t.match(words, sentence)
     t.equal(words.match(/^\* /gm)?.length, 1, JSON.stringify(trouble))
   }
-  const all = diagnosis({ ...WELL, damagedPieces: 1, luaBytes: 100 * MIB, writeFault: 'MISCONF x' })
+  const all = diagnosis({ ...WELL, corruptRows: 1, luaBytes: 100 * MIB, writeFault: 'MISCONF x' })
   t.match(all, /^\* Writes [^\n]*\n\* 1 damaged [^\n]*\n\* Lua [^\n]*\n$/, 'the gravest comes first')
 })
 

@@ -7,10 +7,10 @@ t.test('clients do not know the commands', async t => {
   const ctx = new FakeContext(stagedCommands)
   t.same(ctx.table.commands, [])
   for (const name of [STAGE_COMMAND, STAGED_COMMAND]) t.equal(ctx.table.find(name.toLowerCase()), undefined)
-  t.ok(ctx.table.rows.every(row => (row.flags & Flag.Internal) !== 0))
+  t.ok(ctx.table.rows.every(command => (command.flags & Flag.Internal) !== 0))
 })
 
 t.test('they never run by themselves', async t => {
   const ctx = new FakeContext(stagedCommands)
-  for (const row of ctx.table.rows) t.throws(() => row.spec.run(ctx, undefined as never), /is for the replay/)
+  for (const command of ctx.table.rows) t.throws(() => command.spec.run(ctx, undefined as never), /is for the replay/)
 })

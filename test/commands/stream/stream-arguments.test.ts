@@ -5,10 +5,10 @@ import { ReplyError } from '../../../src/base/errors.js'
 import { formatId } from '../../../src/base/stream-id.js'
 import { Args } from '../../../src/commands/table/args.js'
 import {
-  attempt,
+  tryParse,
   COUNT_ALL,
   endAt,
-  granted,
+  unwrap,
   idAt,
   rangeIdAt,
   startAt,
@@ -47,14 +47,14 @@ t.test('ends of an interval complete a missing sequence and step over what is ex
 })
 
 t.test('a malformed ID in a list can wait until the key was looked at', async t => {
-  const fine = granted(attempt(argsOf('1-1', '2'), takeIds))
+  const fine = unwrap(tryParse(argsOf('1-1', '2'), takeIds))
   t.same(fine.map(formatId), ['1-1', '2-0'])
-  const result = attempt(argsOf('1-1', 'x'), takeIds)
+  const result = tryParse(argsOf('1-1', 'x'), takeIds)
   t.ok(result instanceof ReplyError)
-  t.throws(() => granted(result), INVALID)
+  t.throws(() => unwrap(result), INVALID)
   t.throws(
     () =>
-      attempt(argsOf('1'), () => {
+      tryParse(argsOf('1'), () => {
         throw new RangeError('ours')
       }),
     RangeError,

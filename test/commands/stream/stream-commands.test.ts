@@ -130,8 +130,8 @@ t.test('the effects of random commands replay to the same streams, groups and pe
 
 t.test('parsing looks at arguments only', async t => {
   const parse = (...words: string[]) => {
-    const row = new FakeContext(streamCommands).table.lookup(requestOf(words))!
-    return row.spec.parse(new Args(requestOf(words), row.argsAt))
+    const command = new FakeContext(streamCommands).table.lookup(requestOf(words))!
+    return command.spec.parse(new Args(requestOf(words), command.argsAt))
   }
   t.match(parse('XADD', 'k', 'MAXLEN', '~', '5', '7-*', 'f', 'v'), { key: 'k', idIndex: 5, autoSeq: true })
   t.match(parse('XREADGROUP', 'GROUP', 'g', 'c', 'COUNT', '0', 'NOACK', 'STREAMS', 'k', 'l', '>', '7'), {

@@ -28,7 +28,7 @@ function streamed(
   streams: Streams,
   line: string,
   meanwhile: (piece: number) => void,
-): { value: unknown; pieces: number } {
+): { value: unknown; chunks: number } {
   const { ctx } = streams
   let rest: LongReply | undefined
   ctx.mayStream = true
@@ -42,21 +42,21 @@ function streamed(
     text += Buffer.concat(ctx.reply.take()).toString('latin1')
   }
   rest?.close()
-  return { value: valueOf(text), pieces }
+  return { value: valueOf(text), chunks: pieces }
 }
 
 t.test('what is told in pieces is what is told at once', async t => {
   const streams = manyGroups()
   for (const line of ['XINFO STREAM s FULL', 'XINFO GROUPS s']) {
     const atOnce = streams.ask(line)
-    const { value, pieces } = streamed(streams, line, () => {})
+    const { value, chunks: pieces } = streamed(streams, line, () => {})
     t.same(value, atOnce, line)
     t.ok(pieces > 4, `${pieces} pieces`)
   }
   for (let i = 0; i < GROUPS; i++) streams.ask(`XGROUP CREATECONSUMER s g7 c${i}`)
   const consumers = streamed(streams, 'XINFO CONSUMERS s g7', () => {})
   t.equal((consumers.value as unknown[]).length, GROUPS + 1)
-  t.ok(consumers.pieces > 4)
+  t.ok(consumers.chunks > 4)
 })
 
 t.test('groups that go meanwhile leave their figures behind, and the reply stays whole', async t => {
@@ -85,8 +85,8 @@ t.test('groups that go meanwhile leave their figures behind, and the reply stays
 
 t.test('few groups are told at once', async t => {
   const streams = new Streams('XGROUP CREATE s g 0 MKSTREAM')
-  t.equal(streamed(streams, 'XINFO STREAM s FULL', () => {}).pieces, 0)
-  t.equal(streamed(streams, 'XINFO GROUPS s', () => {}).pieces, 0)
+  t.equal(streamed(streams, 'XINFO STREAM s FULL', () => {}).chunks, 0)
+  t.equal(streamed(streams, 'XINFO GROUPS s', () => {}).chunks, 0)
 })
 
 const ROWS = 3 * LISTED_AT_ONCE
@@ -106,11 +106,11 @@ t.test('very many pending entries are told in pieces as they are told at once', 
   for (const count of [0, LISTED_AT_ONCE + 700]) {
     const line = `XINFO STREAM s FULL COUNT ${count}`
     const atOnce = streams.ask(line)
-    const { value, pieces } = streamed(streams, line, () => {})
+    const { value, chunks: pieces } = streamed(streams, line, () => {})
     t.same(value, atOnce, line)
     t.ok(pieces > 10, `${pieces} pieces`)
   }
-  t.equal(streamed(streams, 'XINFO STREAM s FULL COUNT 100', () => {}).pieces, 0, 'few of many are told at once')
+  t.equal(streamed(streams, 'XINFO STREAM s FULL COUNT 100', () => {}).chunks, 0, 'few of many are told at once')
 })
 
 t.test('a list of pending entries is that of one moment, whatever happens while it is told', async t => {
@@ -126,7 +126,7 @@ t.test('a list of pending entries is that of one moment, whatever happens while 
       const streams = manyPending()
       const before = groupTold(streams.ask('XINFO STREAM s FULL COUNT 0'))
       const line = 'XINFO STREAM s FULL COUNT 0'
-      const { value, pieces } = streamed(streams, line, piece => void (piece === when && change(streams)))
+      const { value, chunks: pieces } = streamed(streams, line, piece => void (piece === when && change(streams)))
       t.ok(pieces > when)
       const group = groupTold(value)
       t.same(group.pending, before.pending, name)
@@ -151,7 +151,7 @@ t.test('entries of more than a mebibyte are told in pieces, and stand before gro
   })
   t.same(fieldsOf(told.value).entries, fieldsOf(atOnce).entries)
   t.equal((fieldsOf(told.value).groups as unknown[]).length, 1)
-  t.ok(told.pieces > 10)
+  t.ok(told.chunks > 10)
 })
 
 const IDS = Array.from({ length: ROWS }, (_, i) => `${i + 1}-0`).join(' ')

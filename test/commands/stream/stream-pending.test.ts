@@ -91,12 +91,12 @@ function streamed(streams: Streams, line: string, meanwhile: (piece: number) => 
   }
   rest?.close()
   t.equal(rest?.pinnedBytes ?? 0, 0, 'everything is let go')
-  return { value: valueOf(text), pieces }
+  return { value: valueOf(text), chunks: pieces }
 }
 
 t.test('very many rows are told in pieces, and are those that would be told at once', async t => {
   const streams = manyPending()
-  const first = { pieces: 3 }
+  const first = { chunks: 3 }
   const ranges = ['- +', '200-0 +', '- (2500-0', '17 2900-5', '2999 3', '(18446744073709551615-18446744073709551614 +']
   for (const idle of ['', 'IDLE 400 ', 'IDLE 700 ', 'IDLE 1700 ']) {
     for (const range of ranges) {
@@ -104,15 +104,15 @@ t.test('very many rows are told in pieces, and are those that would be told at o
         for (const owner of ['', ' ann', ' rare', ' nobody']) {
           const line = `XPENDING s g ${idle}${range} ${count}${owner}`
           const atOnce = streams.ask(line) as unknown[]
-          const { value, pieces } = streamed(streams, line)
+          const { value, chunks: pieces } = streamed(streams, line)
           t.same(value, atOnce, line)
           t.equal(pieces > 0, atOnce.length > LISTED_AT_ONCE, `${line}: ${pieces} pieces of ${atOnce.length}`)
-          first.pieces = Math.max(first.pieces, pieces)
+          first.chunks = Math.max(first.chunks, pieces)
         }
       }
     }
   }
-  t.ok(first.pieces > 8, `${first.pieces} pieces`)
+  t.ok(first.chunks > 8, `${first.chunks} pieces`)
 })
 
 t.test('what is told in pieces is as it was at the command, whatever happens meanwhile', async t => {
@@ -135,7 +135,7 @@ t.test('a summary of very many consumers is told in pieces, with the counts of i
     streams.ask(`XREADGROUP GROUP g c${i} COUNT 1 STREAMS s >`)
   }
   const atOnce = streams.ask('XPENDING s g')
-  const { value, pieces } = streamed(
+  const { value, chunks: pieces } = streamed(
     streams,
     'XPENDING s g',
     piece => void (piece === 1 && streams.ask('XACK s g 1200-0')),

@@ -108,11 +108,11 @@ t.test('XSETID goes below the highest deleted ID only with a new one, and never 
 t.test('an entry above the bound of Redis is refused', async t => {
   const ctx = contextWith()
   const request = requestOf(['XADD', 's', '1-1', 'f', 'v'])
-  const row = ctx.table.row('xadd')!
-  const options = row.spec.parse(new Args(request))
+  const command = ctx.table.row('xadd')!
+  const options = command.spec.parse(new Args(request))
   // A request of a gigabyte in all but its bytes.
   ctx.request = Object.assign(requestOf(['XADD', 's', '1-1', 'f', 'v']), { to: 2 ** 30 + 100 })
-  t.throws(() => row.spec.run(ctx, options), { message: 'ERR Elements are too large to be stored' })
+  t.throws(() => command.spec.run(ctx, options), { message: 'ERR Elements are too large to be stored' })
   t.equal(ctx.db.peek('s'), undefined)
 })
 

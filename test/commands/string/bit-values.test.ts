@@ -1,8 +1,8 @@
 import t from 'tap'
-import { bitByteAt, combinedPieces, countIn, findIn } from '../../../src/commands/string/bit-values.js'
+import { bitByteAt, combinedChunks, countIn, findIn } from '../../../src/commands/string/bit-values.js'
 import { MemoryRows } from '../../support/memory-rows.js'
 import { combineBits, countBits, findBit } from '../../../src/types/string/bits.js'
-import { PiecedString } from '../../../src/types/string/pieced-string.js'
+import { ChunkedString } from '../../../src/types/string/chunked-string.js'
 import { StringValue } from '../../../src/types/string/string-value.js'
 import { seeded } from '../../support/seeded.js'
 
@@ -13,7 +13,7 @@ t.test('strings in pieces are counted, searched and combined as whole ones are',
   t.comment(`SEED=${random.seed}`)
   const rows = new MemoryRows()
   const valueOf = (bytes: Buffer) =>
-    random.chance(0.5) ? PiecedString.of(rows, bytes, random.pick([8, 64, 72])) : StringValue.create(rows, bytes)
+    random.chance(0.5) ? ChunkedString.of(rows, bytes, random.pick([8, 64, 72])) : StringValue.create(rows, bytes)
   for (let round = 0; round < 1000; round++) {
     const length = random.between(1, 300)
     // Long runs of one bit, so that a search passes over pieces.
@@ -32,8 +32,8 @@ t.test('strings in pieces are counted, searched and combined as whole ones are',
       random.bytes(random.between(1, 200)),
     )
     const expected = combineBits(operation, operands)
-    const pieces = combinedPieces(operation, operands.map(valueOf), expected.length, random.pick([8, 64, 72]))
+    const pieces = combinedChunks(operation, operands.map(valueOf), expected.length, random.pick([8, 64, 72]))
     t.ok(Buffer.concat(pieces).equals(expected), operation)
   }
-  t.ok(Buffer.concat(combinedPieces('or', [undefined, valueOf(Buffer.from('abc'))], 3, 8)).equals(Buffer.from('abc')))
+  t.ok(Buffer.concat(combinedChunks('or', [undefined, valueOf(Buffer.from('abc'))], 3, 8)).equals(Buffer.from('abc')))
 })

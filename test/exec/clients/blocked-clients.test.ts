@@ -41,7 +41,7 @@ t.test('waiters of a touched key are tried first come first served; those not se
   wait('b', ['k'])
   wait('c', ['k'])
   wait('d', ['other'])
-  blocked.touch(0, 'k')
+  blocked.signalModified(0, 'k')
   t.ok(blocked.hasReady)
   let items = 2
   t.same(
@@ -49,7 +49,7 @@ t.test('waiters of a touched key are tried first come first served; those not se
     ['a:k', 'b:k'],
   )
   t.equal(blocked.count, 2)
-  blocked.touch(0, 'k')
+  blocked.signalModified(0, 'k')
   t.same(served(), ['c:k'])
   t.equal(blocked.keyCount, 1)
 })
@@ -57,20 +57,20 @@ t.test('waiters of a touched key are tried first come first served; those not se
 t.test('nobody is woken by another key or database', async t => {
   const { blocked, wait } = setUp(t)
   wait('a', ['k'])
-  blocked.touch(0, 'x')
-  blocked.touch(1, 'k')
+  blocked.signalModified(0, 'x')
+  blocked.signalModified(1, 'k')
   t.notOk(blocked.hasReady)
-  blocked.touchAll(1)
+  blocked.signalAllModified(1)
   t.notOk(blocked.hasReady)
-  blocked.touchAll(0)
+  blocked.signalAllModified(0)
   t.ok(blocked.hasReady)
 })
 
 t.test('who waits for several keys leaves all their queues at once', async t => {
   const { blocked, wait, served } = setUp(t)
   wait('a', ['k1', 'k2'])
-  blocked.touch(0, 'k2')
-  blocked.touch(0, 'k1')
+  blocked.signalModified(0, 'k2')
+  blocked.signalModified(0, 'k1')
   t.same(served(), ['a:k2'])
   t.equal(blocked.count, 0)
   t.equal(blocked.keyCount, 0)
@@ -80,9 +80,9 @@ t.test('serving one may make another key ready; it goes on until nothing is', as
   const { blocked, wait, served } = setUp(t)
   wait('mover', ['source'])
   wait('reader', ['target'])
-  blocked.touch(0, 'source')
+  blocked.signalModified(0, 'source')
   const order = served((session, key) => {
-    if (session === 'mover') blocked.touch(0, 'target')
+    if (session === 'mover') blocked.signalModified(0, 'target')
     return key !== ''
   })
   t.same(order, ['mover:source', 'reader:target'])
@@ -92,7 +92,7 @@ t.test('a waiter that was removed while others were served is left alone', async
   const { blocked, wait, served } = setUp(t)
   wait('a', ['k'])
   const b = wait('b', ['k'])
-  blocked.touch(0, 'k')
+  blocked.signalModified(0, 'k')
   t.same(
     served(session => {
       if (session === 'a') blocked.remove(b)
@@ -107,7 +107,7 @@ t.test('a wait ends at its time, but not after it was served', async t => {
   wait('late', ['k1'], 10)
   wait('served', ['k2'], 10)
   wait('patient', ['k3'])
-  blocked.touch(0, 'k2')
+  blocked.signalModified(0, 'k2')
   served()
   clock.advance(10)
   deadlines.run()
@@ -127,7 +127,7 @@ t.test(
     for (const [session, kind] of ['list', 'list', 'stream', 'list', 'zset', 'stream'].entries()) {
       add(String(session), kind, kind !== 'stream')
     }
-    blocked.touch(0, 'k')
+    blocked.signalModified(0, 'k')
     blocked.serveReady(waiter => {
       asked.push(waiter.session)
       return waiter.session === '0'
@@ -140,7 +140,7 @@ t.test('who is served and comes back waits for the next turn', async t => {
   const { blocked, wait } = setUp(t)
   wait('a', ['k'])
   wait('b', ['k'])
-  blocked.touch(0, 'k')
+  blocked.signalModified(0, 'k')
   const asked: string[] = []
   blocked.serveReady(waiter => {
     asked.push(waiter.session)
@@ -184,7 +184,7 @@ t.test(
     t.same(asked, ['k', 'l'], 'at each of its keys')
     t.notOk(blocked.hasReady)
     clock.advance(4)
-    blocked.touch(0, 'l')
+    blocked.signalModified(0, 'l')
     t.same(
       served(() => false),
       [],

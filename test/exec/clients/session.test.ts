@@ -87,14 +87,14 @@ t.test('going on runs what was kept back before what the client sent meanwhile',
   const { host, transport, session } = setUp()
   session.postponed = requestOf(['set'])
   session.busy = 1
-  session.goOn()
+  session.resume()
   t.same([host.events, transport.resumes], [[], 0], 'not while something else holds it')
   session.busy = 0
   host.onExecute = each => (each.postponed = requestOf(['again']))
-  session.goOn()
+  session.resume()
   t.same([host.events, transport.resumes], [['set'], 0], 'kept back again')
   host.onExecute = () => undefined
-  session.goOn()
+  session.resume()
   t.same([host.events, transport.resumes], [['set', 'again'], 1])
 })
 
@@ -163,7 +163,7 @@ t.test('who has not authenticated has the small limits of the parser, and gets t
 
 t.test('a message does not stand inside the reply of the client’s own command', async t => {
   const { transport, session } = setUp()
-  session.speaking = true
+  session.isWritingReply = true
   session.push([Buffer.from('>message')])
   session.reply.ok()
   session.endSpeaking()
@@ -188,8 +188,8 @@ t.test('a request in pieces takes its own way until the journal has its bytes', 
   argument.take(Buffer.from('long'), 0, 4)
   const request = new LargeRequest(requestOf(['set', 'k', '']), new Map([[2, argument]]))
   session.onRequest(request)
-  argument.staged = { id: 1, cuts: 0 }
+  argument.staged = { id: 1, snapshots: 0 }
   session.postponed = request
-  session.goOn()
+  session.resume()
   t.same(host.events, ['large set', 'set'])
 })

@@ -11,7 +11,7 @@ t.test('a change marks all who watch the key in that database, and nobody else',
   watched.watch(b, 0, 'k', true)
   watched.watch(other, 0, 'x', true)
   watched.watch(elsewhere, 1, 'k', true)
-  watched.touch(0, 'k')
+  watched.signalModified(0, 'k')
   t.same(
     [a, b, other, elsewhere].map(w => w.watchBroken),
     [true, true, false, false],
@@ -25,11 +25,11 @@ t.test('unwatch forgets the keys and that they changed', async t => {
   watched.watch(a, 0, 'k', false)
   watched.watch(b, 0, 'k', false)
   t.equal(a.watchedKeys.length, 1, 'watching twice is watching once')
-  watched.touch(0, 'k')
+  watched.signalModified(0, 'k')
   watched.unwatch(a)
   t.notOk(a.watchBroken)
   t.equal(watched.size, 1)
-  watched.touch(0, 'k')
+  watched.signalModified(0, 'k')
   t.notOk(a.watchBroken)
   watched.unwatch(b)
   t.equal(watched.size, 0)
@@ -41,7 +41,7 @@ t.test('when a whole database goes, only keys that were or are there have change
   watched.watch(was, 0, 'was', true)
   watched.watch(is, 0, 'is', false)
   watched.watch(never, 0, 'never', false)
-  watched.touchAll(0, key => key === 'is')
+  watched.signalAllModified(0, key => key === 'is')
   t.same(
     [was, is, never].map(w => w.watchBroken),
     [true, true, false],

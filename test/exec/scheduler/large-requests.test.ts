@@ -1,5 +1,5 @@
 import t from 'tap'
-import { PIECE_BYTES } from '../../../src/base/allocation.js'
+import { CHUNK_BYTES } from '../../../src/base/allocation.js'
 import { connectionCommands } from '../../../src/commands/connection/connection.js'
 import { Flag } from '../../../src/commands/table/spec.js'
 import { stringCommands } from '../../../src/commands/string/string-commands.js'
@@ -9,12 +9,12 @@ import { requestOf } from '../../../src/resp/request.js'
 import type { Staging } from '../../../src/storage/wal/effects.js'
 import { ExecHarness } from '../../support/exec-harness.js'
 
-const BYTES = 20 * PIECE_BYTES + 10
+const BYTES = 20 * CHUNK_BYTES + 10
 
 function setUp(t: { teardown(fn: () => void): void }) {
   const harness = new ExecHarness([...stringCommands, ...connectionCommands])
   t.teardown(() => harness.close())
-  const staging: Staging = { cuts: 0, holders: 0 }
+  const staging: Staging = { snapshots: 0, holders: 0 }
   Object.assign(harness.sink, { usableStaging: staging })
   const { session, transport } = harness.client()
   const argument = new LargeArgument(BYTES)
@@ -62,7 +62,7 @@ t.test('a cut that came all the same has the command journaled whole', async t =
   const { staging, transport, session, requestFor, turns, names } = setUp(t)
   session.onRequest(requestFor('SET', 'k'))
   await turns(() => {
-    staging.cuts++
+    staging.snapshots++
     return transport.sent !== ''
   })
   t.equal(transport.sent, '+OK\r\n')

@@ -77,8 +77,8 @@ const items: Driver<Buffer, ItemPage> = {
 }
 
 /** The row of the tree's owner: holds the root. */
-class HeadRow extends Row {
-  readonly table = Table.Heads
+class MetadataRow extends Row {
+  readonly table = Table.Metadata
   root: () => Buffer = () => Buffer.alloc(0)
   constructor(readonly owner: StoreObject) {
     super()
@@ -102,7 +102,7 @@ interface Item {
 class Bench<K, P extends Page<K>> {
   readonly rows: MemoryRows
   readonly owner: StoreObject
-  head: HeadRow
+  head: MetadataRow
   tree: OrderedPages<K, P>
   model: Item[] = []
   nextN = 0
@@ -116,7 +116,7 @@ class Bench<K, P extends Page<K>> {
   ) {
     this.rows = new MemoryRows(cacheBytesMax)
     this.owner = new StoreObject(this.rows.newId())
-    this.head = new HeadRow(this.owner)
+    this.head = new MetadataRow(this.owner)
     this.tree = this.#open(undefined)
   }
 
@@ -200,9 +200,9 @@ class Bench<K, P extends Page<K>> {
   reload(): void {
     this.flush(true)
     this.#checkRowCounts()
-    const root = this.rows.read(Table.Heads, this.head.rowKey())
+    const root = this.rows.read(Table.Metadata, this.head.rowKey())
     if (root === undefined) return
-    this.head = new HeadRow(this.owner)
+    this.head = new MetadataRow(this.owner)
     this.tree = this.#open(root)
   }
 
@@ -290,7 +290,7 @@ class Bench<K, P extends Page<K>> {
 
   #open(root: Buffer | undefined): OrderedPages<K, P> {
     const { head, rows, driver } = this
-    const tree = new OrderedPages<K, P>(rows, this.owner, driver.codec, () => rows.touch(head), root)
+    const tree = new OrderedPages<K, P>(rows, this.owner, driver.codec, () => rows.markDirty(head), root)
     head.root = () => tree.encodeRoot()
     return tree
   }
@@ -338,8 +338,8 @@ for (const cacheBytesMax of [0, 20_000, 64 * 1024 * 1024]) {
 t.test('a tree that fills and empties again and again leaves no trail of removed rows', async t => {
   const rows = new MemoryRows()
   const touched = new Set<Row>()
-  const touch = rows.touch.bind(rows)
-  rows.touch = row => {
+  const touch = rows.markDirty.bind(rows)
+  rows.markDirty = row => {
     touched.add(row)
     touch(row)
   }

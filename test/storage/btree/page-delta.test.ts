@@ -6,7 +6,7 @@ import t from 'tap'
 import { ID_MAX, ID_MIN, idOf } from '../../../src/base/stream-id.js'
 import { Inspection } from '../../../src/storage/btree/inspection.js'
 import { BlockCleaner } from '../../../src/keyspace/block-cleaner.js'
-import type { SlotContext } from '../../../src/keyspace/slot.js'
+import type { GenerationContext } from '../../../src/keyspace/generation.js'
 import { DELTA_RUNS_MAX } from '../../../src/storage/btree/page-delta.js'
 import { listsDeadRuns, RUN, RUN_KEY_BYTES, runsOf } from '../../../src/storage/deltas/run-list.js'
 import { indexIn, weightOf } from '../../../src/storage/packed/block-format.js'
@@ -26,7 +26,7 @@ import { temporaryFolder } from '../wal/journal-fixture.js'
 
 /** A hash, a sorted set and a stream under one metadata record. */
 class Trees extends Row {
-  readonly table = Table.Heads
+  readonly table = Table.Metadata
   readonly object = new StoreObject(1)
   readonly owner = this.object
   readonly hash: FieldTree
@@ -36,8 +36,8 @@ class Trees extends Row {
 
   constructor(readonly rows: Rows) {
     super()
-    const touch = () => this.touch()
-    const stored = rows.read(Table.Heads, idKey(1))
+    const touch = () => this.markDirty()
+    const stored = rows.read(Table.Metadata, idKey(1))
     if (stored === undefined) rows.newId()
     const roots = stored && JSON.parse(stored.toString()).map((root: string) => Buffer.from(root, 'base64'))
     this.hash = roots
@@ -50,8 +50,8 @@ class Trees extends Row {
     this.#isBuilt = true
   }
 
-  touch() {
-    if (this.#isBuilt) this.rows.touch(this)
+  markDirty() {
+    if (this.#isBuilt) this.rows.markDirty(this)
   }
   rowKey() {
     return idKey(1)
@@ -78,7 +78,7 @@ function change(trees: Trees, model: Model, random: Seeded, growth: number): voi
   const adds = random.chance(growth)
   const value = 'v'.repeat(random.pick([0, 5, 60, 60, 200, random.chance(0.05) ? 2500 : 1]))
   const old = model.zset.get(name)
-  trees.touch()
+  trees.markDirty()
   switch (random.below(5)) {
     case 0:
     case 1:
@@ -132,7 +132,7 @@ function loadBlocks(store: Store): void {
 }
 
 function cleanSome(store: Store): number {
-  const cleaner = new BlockCleaner({ rows: store } as unknown as SlotContext, store.packed)
+  const cleaner = new BlockCleaner({ rows: store } as unknown as GenerationContext, store.packed)
   const { blocks } = cleaner.choose({ share: 0.2, bytes: 0 }, 20_000)
   Array.from(cleaner.clean(blocks, Infinity))
   return blocks.length

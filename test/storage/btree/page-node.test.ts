@@ -10,7 +10,7 @@ import { PAGE_KIND } from '../../../src/storage/pages/page.js'
 import { recordCodec } from '../../../src/storage/pages/record-page.js'
 import { wireCodec } from '../../../src/storage/pages/wire-page.js'
 import { numberedKey, StoreObject, Table } from '../../../src/storage/row.js'
-import type { LentImage } from '../../../src/storage/row.js'
+import type { BorrowedImage } from '../../../src/storage/row.js'
 
 const codec = recordCodec({ kind: PAGE_KIND.consumerPel, payloadBytes: 0 })
 const tree = { id: 77, codec, owner: new StoreObject(1) }
@@ -75,7 +75,7 @@ t.test('a stream page is handed out as it is, and as it was: whatever is done to
   }
   for (const [what, change] of Object.entries(changes)) {
     const whole = streamNode.encodeRow()
-    const image = streamNode.imageRow() as LentImage
+    const image = streamNode.imageRow() as BorrowedImage
     t.equal(image.bytes, page.bytes, 'nothing was copied')
     change()
     t.same(image.whole(), whole, `it may ${what}`)

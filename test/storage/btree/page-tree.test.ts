@@ -137,7 +137,7 @@ t.test('flipped bytes of pages, blocks and roots are refused or read as somethin
   const read = rows.read.bind(rows)
   let refused = 0
   for (let round = 0; round < 600; round++) {
-    const target = random.pick([Table.Heads, Table.Blocks, Table.Pages])
+    const target = random.pick([Table.Metadata, Table.Blocks, Table.Pages])
     rows.read = (table, key) => {
       const value = read(table, key)
       return table === target && value !== undefined ? flipped(value, random) : value
@@ -148,7 +148,7 @@ t.test('flipped bytes of pages, blocks and roots are refused or read as somethin
         new StoreObject(rows.newId()),
         codec,
         () => {},
-        target === Table.Heads ? flipped(root, random) : root,
+        target === Table.Metadata ? flipped(root, random) : root,
       )
       readSome(opened)
     } catch (error) {

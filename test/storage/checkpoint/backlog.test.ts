@@ -10,12 +10,12 @@ function setUp() {
 
 t.test('writes wait when a checkpoint is being written and far too much has come meanwhile', async t => {
   const { host, backlog, relieved } = setUp()
-  backlog.look(10_000, 10_000)
+  backlog.check(10_000, 10_000)
   t.equal(backlog.congested, false, 'nothing runs whose end would set them free')
   host.writing = true
-  backlog.look(199, 1999)
+  backlog.check(199, 1999)
   t.equal(backlog.congested, false)
-  backlog.look(200, 0)
+  backlog.check(200, 0)
   t.equal(backlog.congested, true)
   t.equal(backlog.fault, undefined)
   t.equal(relieved(), 0)
@@ -24,16 +24,16 @@ t.test('writes wait when a checkpoint is being written and far too much has come
   t.equal(relieved(), 1)
   backlog.over()
   t.equal(relieved(), 1)
-  backlog.look(0, 2000)
+  backlog.check(0, 2000)
   t.equal(backlog.congested, true, 'the journal counts for itself')
 })
 
 t.test('writes are refused when the last checkpoint failed and much waits, until one succeeds', async t => {
   const { host, backlog } = setUp()
   host.failure = 'No space left on device'
-  backlog.look(199, 0)
+  backlog.check(199, 0)
   t.equal(backlog.fault, undefined)
-  backlog.look(3_000_000, 0)
+  backlog.check(3_000_000, 0)
   t.equal(
     backlog.fault,
     'MISCONF The last checkpoint failed (No space left on device), and 3 MiB of changes wait for one: ' +
@@ -51,6 +51,6 @@ t.test('a trigger that is switched off sets no limit', async t => {
   const { host, backlog } = setUp()
   host.dirtyBytesDue = host.journalBytesDue = 0
   host.writing = true
-  backlog.look(2 ** 40, 2 ** 40)
+  backlog.check(2 ** 40, 2 ** 40)
   t.equal(backlog.congested, false)
 })

@@ -3,7 +3,7 @@ import type { Test } from 'tap'
 import { InvariantError } from '../../../src/base/assert.js'
 import { CheckpointThread } from '../../../src/storage/checkpoint/checkpoint-thread.js'
 import { Environment } from '../../../src/storage/lmdb/environment.js'
-import { RetiredKind } from '../../../src/storage/lmdb/retirement.js'
+import { DeletionKind } from '../../../src/storage/lmdb/pending-deletions.js'
 import { PACK_BYTES, PackBuilder } from '../../../src/storage/checkpoint/row-pack.js'
 import type { Pack } from '../../../src/storage/checkpoint/row-pack.js'
 import { idKey, numberedKey, Table } from '../../../src/storage/row.js'
@@ -19,14 +19,14 @@ function setUp(t: Test) {
   })
   const read = (id: number) => {
     environment.refresh()
-    return environment.read(Table.Heads, idKey(id))?.toString()
+    return environment.read(Table.Metadata, idKey(id))?.toString()
   }
   return { environment, thread, read }
 }
 
 function pack(id: number, text: string | undefined): Pack {
   const builder = new PackBuilder()
-  builder.add(Table.Heads, idKey(id), text === undefined ? undefined : Buffer.from(text))
+  builder.add(Table.Metadata, idKey(id), text === undefined ? undefined : Buffer.from(text))
   return builder.take()
 }
 
@@ -68,7 +68,7 @@ t.test('a run that is given up, or fails, writes nothing; the next one works', a
   thread.send(pack(1, 'one'), 'more')
   const impossible = new PackBuilder()
   // LMDB takes no key of that length.
-  impossible.add(Table.Heads, Buffer.alloc(3000, 1), Buffer.from('x'))
+  impossible.add(Table.Metadata, Buffer.alloc(3000, 1), Buffer.from('x'))
   thread.send(impossible.take(), 'more')
   t.match(await second, { failure: /\w/ })
   thread.send(pack(1, 'late'), 'commit')
@@ -97,7 +97,7 @@ t.test('a run deletes a bounded number of rows of dropped objects', async t => {
   const builder = new PackBuilder()
   for (let page = 0; page < 10; page++) builder.add(Table.Pages, numberedKey(7, page), Buffer.from('page'))
   builder.add(Table.Pages, numberedKey(8, 0), Buffer.from('another'))
-  builder.add(Table.Retired, idKey(7), Buffer.of(RetiredKind.Tree))
+  builder.add(Table.PendingDeletions, idKey(7), Buffer.of(DeletionKind.Tree))
   const run = async (last: Pack | undefined) => {
     const over = thread.begin()
     thread.send(last, 'commit', 6)
@@ -108,7 +108,7 @@ t.test('a run deletes a bounded number of rows of dropped objects', async t => {
   t.same(await run(builder.take()), { rows: 6, ids: 0 })
   t.equal(environment.countOf(Table.Pages), 5)
   t.same(await run(undefined), { rows: 4, ids: 1 })
-  t.equal(environment.countOf(Table.Retired), 0)
+  t.equal(environment.countOf(Table.PendingDeletions), 0)
   t.equal(environment.countOf(Table.Pages), 1, 'what nobody dropped stays')
 })
 

@@ -6,7 +6,7 @@ import type { CheckpointHost, ExtraRow } from '../../../src/storage/checkpoint/c
 import type { CheckpointThread } from '../../../src/storage/checkpoint/checkpoint-thread.js'
 import type { WriterReply } from '../../../src/storage/checkpoint/checkpoint-writer.js'
 import { DirtyRows } from '../../../src/storage/checkpoint/dirty-rows.js'
-import type { Reclaimed } from '../../../src/storage/lmdb/retirement.js'
+import type { Reclaimed } from '../../../src/storage/lmdb/pending-deletions.js'
 import { readPack } from '../../../src/storage/checkpoint/row-pack.js'
 import type { Pack } from '../../../src/storage/checkpoint/row-pack.js'
 import { idKey, Table } from '../../../src/storage/row.js'
@@ -47,18 +47,18 @@ class FakeHost implements CheckpointHost {
   retired = 0
   cleanings = 0
   constructor(readonly dirty: DirtyRows) {}
-  canCut(): boolean {
+  canSnapshot(): boolean {
     return this.mayCut
   }
   hasNews(): boolean {
     return this.dirty.count > 0
   }
-  retiredIds(): number {
+  pendingDeletionIds(): number {
     return this.retired
   }
-  onCut(): readonly ExtraRow[] {
+  onSnapshot(): readonly ExtraRow[] {
     this.events.push('cut')
-    return [{ table: Table.Meta, key: Buffer.from('store'), value: Buffer.alloc(4) }]
+    return [{ table: Table.Server, key: Buffer.from('store'), value: Buffer.alloc(4) }]
   }
   onEncoded(copyBytes: number): void {
     this.copies.push(copyBytes)
@@ -91,8 +91,8 @@ function setUp(t: { teardown(fn: () => void): void }) {
   t.teardown(() => checkpoints.close())
   let id = 0
   const change = () => {
-    const row = new NumberRow(Table.Heads, idKey(++id), undefined, id)
-    dirty.touch(row)
+    const row = new NumberRow(Table.Metadata, idKey(++id), undefined, id)
+    dirty.markDirty(row)
     return row
   }
   /** Waits until the run has been sent everything. */
@@ -151,8 +151,8 @@ t.test('what takes long is done in slices: many rows beside the dirty ones, and 
     return read()
   }
   for (let i = 0; i < 2000; i++) change()
-  const extra = (id: number) => ({ table: Table.Retired, key: idKey(id), value: Buffer.of(1) })
-  host.onCut = () => Array.from({ length: 5000 }, (_, i) => extra(i + 1))
+  const extra = (id: number) => ({ table: Table.PendingDeletions, key: idKey(id), value: Buffer.of(1) })
+  host.onSnapshot = () => Array.from({ length: 5000 }, (_, i) => extra(i + 1))
   void checkpoints.request()
   await new Promise(resolve => setImmediate(resolve))
   let turns = 0
@@ -240,12 +240,12 @@ t.test('a row that cannot be encoded ends the run and is our defect', async t =>
   process.env.MILLRACE_VERIFY_CHECKPOINTS = ''
   t.teardown(() => void (process.env.MILLRACE_VERIFY_CHECKPOINTS = verifies))
   const { thread, dirty, checkpoints, change } = setUp(t)
-  dirty.touch(
+  dirty.markDirty(
     new (class extends NumberRow {
       override encodeRow(): Buffer {
         throw new TypeError('a defect')
       }
-    })(Table.Heads, idKey(99), undefined, 1),
+    })(Table.Metadata, idKey(99), undefined, 1),
   )
   change()
   const caught = new Promise(resolve => process.once('uncaughtException', resolve))

@@ -2,7 +2,7 @@ import t from 'tap'
 import { VALUE_CRC_BYTES } from '../../../src/storage/lmdb/environment.js'
 import { PACK_BYTES, PackBuilder, readPack, unshared } from '../../../src/storage/checkpoint/row-pack.js'
 import { encodePageRow, PageImage } from '../../../src/storage/pages/page-row.js'
-import { LentImage, Table } from '../../../src/storage/row.js'
+import { BorrowedImage, Table } from '../../../src/storage/row.js'
 
 function rowsOf(builder: PackBuilder): [Table, string, string | undefined][] {
   const rows: [Table, string, string | undefined][] = []
@@ -16,23 +16,23 @@ t.test('rows come out of a pack as they went in, with room for the checksum', as
   const builder = new PackBuilder()
   builder.add(Table.Pages, Buffer.from('page'), Buffer.from('bytes'))
   builder.add(Table.Directory, Buffer.from('gone'), undefined)
-  builder.add(Table.Heads, Buffer.from('empty'), Buffer.alloc(0))
+  builder.add(Table.Metadata, Buffer.from('empty'), Buffer.alloc(0))
   t.same(rowsOf(builder), [
     [Table.Pages, 'page', 'bytes'],
     [Table.Directory, 'gone', undefined],
-    [Table.Heads, 'empty', ''],
+    [Table.Metadata, 'empty', ''],
   ])
   t.equal(builder.used, 0, 'the builder is empty then')
   t.same(rowsOf(builder), [])
-  builder.add(Table.Meta, Buffer.from('next'), Buffer.from('x'))
-  t.same(rowsOf(builder), [[Table.Meta, 'next', 'x']])
+  builder.add(Table.Server, Buffer.from('next'), Buffer.from('x'))
+  t.same(rowsOf(builder), [[Table.Server, 'next', 'x']])
 })
 
 t.test('a lent value is one value, with its head if it has one', async t => {
   const builder = new PackBuilder()
   const page = new PageImage(1, 7, Buffer.from('.body.'), 1, 5)
   builder.add(Table.Pages, Buffer.from('page'), page)
-  builder.add(Table.Pages, Buffer.from('next'), new LentImage(Buffer.from('.whole.'), 1, 6))
+  builder.add(Table.Pages, Buffer.from('next'), new BorrowedImage(Buffer.from('.whole.'), 1, 6))
   t.same(rowsOf(builder), [
     [Table.Pages, 'page', encodePageRow(1, 7, Buffer.from('body')).toString()],
     [Table.Pages, 'next', 'whole'],
@@ -60,9 +60,9 @@ t.test('a pack holds its bytes and no more; its first row may be of any size', a
 
 t.test('a pack is shared between threads; one of more bytes than usual is handed over whole', async t => {
   const builder = new PackBuilder()
-  builder.add(Table.Meta, Buffer.from('k'), Buffer.from('v'))
+  builder.add(Table.Server, Buffer.from('k'), Buffer.from('v'))
   t.type(builder.take().bytes, SharedArrayBuffer)
-  builder.add(Table.Meta, Buffer.from('k'), Buffer.alloc(PACK_BYTES))
+  builder.add(Table.Server, Buffer.from('k'), Buffer.alloc(PACK_BYTES))
   const { bytes } = builder.take()
   if (!(bytes instanceof ArrayBuffer)) return t.fail('its memory is an ArrayBuffer')
   structuredClone(bytes, { transfer: [bytes] })
@@ -73,15 +73,15 @@ t.test('memory that was given back is used again, but not for a first row that i
   const spares = [new SharedArrayBuffer(PACK_BYTES), new SharedArrayBuffer(PACK_BYTES)]
   const [first, second] = spares
   const builder = new PackBuilder(() => spares.pop())
-  builder.add(Table.Meta, Buffer.from('k'), Buffer.from('v'))
+  builder.add(Table.Server, Buffer.from('k'), Buffer.from('v'))
   t.equal(builder.take().bytes, second)
   builder.add(Table.Pages, Buffer.from('k'), Buffer.alloc(PACK_BYTES, 'b'))
   t.ok(builder.take().bytes.byteLength > PACK_BYTES)
-  builder.add(Table.Meta, Buffer.from('k'), Buffer.from('w'))
+  builder.add(Table.Server, Buffer.from('k'), Buffer.from('w'))
   const { bytes, used } = builder.take()
   t.equal(bytes, first)
   t.same(Buffer.from(bytes, 8, used - 8).toString('latin1', 0, 2), 'kw')
-  builder.add(Table.Meta, Buffer.from('k'), Buffer.from('v'))
+  builder.add(Table.Server, Buffer.from('k'), Buffer.from('v'))
   t.equal(builder.take().bytes.byteLength, PACK_BYTES, 'none is left: new memory')
 })
 

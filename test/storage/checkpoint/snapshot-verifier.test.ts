@@ -8,15 +8,15 @@ process.env.MILLRACE_VERIFY_CHECKPOINTS = '1'
 /** Runs the steps between a snapshot point and the encoding of its only row. */
 function checkpointAround(...steps: ('touch' | 'change' | 'remove')[]): void {
   const dirty = new DirtyRows()
-  const row = new NumberRow(Table.Heads, idKey(7), undefined, 1)
-  dirty.touch(row)
-  const cut = dirty.cut()
+  const row = new NumberRow(Table.Metadata, idKey(7), undefined, 1)
+  dirty.markDirty(row)
+  const snapshot = dirty.takeSnapshot()
   for (const step of steps) {
-    if (step === 'touch') dirty.touch(row)
+    if (step === 'touch') dirty.markDirty(row)
     else if (step === 'change') row.value++
     else row.removed = true
   }
-  cut.encodeNext(() => undefined)
+  snapshot.encodeNext(() => undefined)
 }
 
 for (const change of ['change', 'remove'] as const) {

@@ -20,7 +20,7 @@ function sealed(content: Buffer): Buffer {
 
 function filled(t: Test): Environment {
   const environment = new Environment(temporaryFolder(t))
-  const heads = environment.tables[Table.Heads]
+  const heads = environment.tables[Table.Metadata]
   for (let i = 0; i < ROWS; i++) heads.putSync(keyOf(i), sealed(valueOf(i)))
   for (const other of ['Z', 'b']) heads.putSync(Buffer.from(other), sealed(Buffer.from('other')))
   return environment
@@ -33,34 +33,34 @@ const copyOf = ({ key, keyFrom, keyTo, value, valueTo }: BorrowedRow) => ({
 
 t.test('the rows under a prefix come in order, each right while it is the last one', async t => {
   const environment = filled(t)
-  const seen = Array.from(environment.scanBorrowed(Table.Heads, Buffer.from('a')), copyOf)
+  const seen = Array.from(environment.scanBorrowed(Table.Metadata, Buffer.from('a')), copyOf)
   t.same(
     seen,
     Array.from({ length: ROWS }, (_, i) => ({ key: keyOf(i), value: valueOf(i) })),
   )
-  t.equal(Array.from(environment.scanBorrowed(Table.Heads, Buffer.alloc(0))).length, ROWS + 2)
+  t.equal(Array.from(environment.scanBorrowed(Table.Metadata, Buffer.alloc(0))).length, ROWS + 2)
   t.same(Array.from(environment.scanBorrowed(Table.Parts, Buffer.alloc(0))), [], 'an empty table')
   await environment.close()
 })
 
 t.test('the table is read and written through its other door as before', async t => {
   const environment = filled(t)
-  Array.from(environment.scanBorrowed(Table.Heads, Buffer.from('a')))
-  t.same(environment.read(Table.Heads, keyOf(7)), valueOf(7))
-  environment.tables[Table.Heads].putSync(keyOf(7), sealed(Buffer.from('new')))
+  Array.from(environment.scanBorrowed(Table.Metadata, Buffer.from('a')))
+  t.same(environment.read(Table.Metadata, keyOf(7)), valueOf(7))
+  environment.tables[Table.Metadata].putSync(keyOf(7), sealed(Buffer.from('new')))
   environment.refresh()
-  t.same(environment.read(Table.Heads, keyOf(7))?.toString(), 'new')
-  const [, again] = Array.from(environment.scanBorrowed(Table.Heads, keyOf(7)), copyOf)
+  t.same(environment.read(Table.Metadata, keyOf(7))?.toString(), 'new')
+  const [, again] = Array.from(environment.scanBorrowed(Table.Metadata, keyOf(7)), copyOf)
   t.equal(again, undefined)
-  t.same(Array.from(environment.scanBorrowed(Table.Heads, keyOf(7)), copyOf)[0].value.toString(), 'new')
-  t.equal(Array.from(environment.scan(Table.Heads, Buffer.from('a'))).length, ROWS)
+  t.same(Array.from(environment.scanBorrowed(Table.Metadata, keyOf(7)), copyOf)[0].value.toString(), 'new')
+  t.equal(Array.from(environment.scan(Table.Metadata, Buffer.from('a'))).length, ROWS)
   await environment.close()
 })
 
 t.test('a row whose checksum does not hold, or that has none, is named', async t => {
   const environment = filled(t)
-  const heads = environment.tables[Table.Heads]
-  const look = () => Array.from(environment.scanBorrowed(Table.Heads, Buffer.from('a')))
+  const heads = environment.tables[Table.Metadata]
+  const look = () => Array.from(environment.scanBorrowed(Table.Metadata, Buffer.from('a')))
   const damaged = sealed(valueOf(9))
   damaged[3] ^= 1
   heads.putSync(keyOf(9), damaged)

@@ -17,10 +17,10 @@ function sealed(text: string): Buffer {
 t.test('a sealed value is read without its checksum; its table alone has it', async t => {
   const environment = new Environment(temporaryFolder(t))
   const key = Buffer.from([0, 1, 255])
-  environment.tables[Table.Heads].putSync(key, sealed('value'))
-  t.same(environment.read(Table.Heads, key), Buffer.from('value'))
+  environment.tables[Table.Metadata].putSync(key, sealed('value'))
+  t.same(environment.read(Table.Metadata, key), Buffer.from('value'))
   t.equal(environment.read(Table.Parts, key), undefined)
-  t.equal(environment.countOf(Table.Heads), 1)
+  t.equal(environment.countOf(Table.Metadata), 1)
   t.equal(environment.countOf(Table.Parts), 0)
   await environment.close()
 })
@@ -72,21 +72,21 @@ t.test('a full map grows, in the middle of a transaction and under a reader', as
   const { tables, root } = environment
   const key = (i: number) => Buffer.from(`row${i}`)
   const text = 'x'.repeat(3000)
-  root.transactionSync(() => tables[Table.Heads].putSync(key(0), sealed('first')))
+  root.transactionSync(() => tables[Table.Metadata].putSync(key(0), sealed('first')))
   const before = environment.beginRead()
   for (let round = 0; round < 3; round++) {
     root.transactionSync(() => {
-      for (let i = 1; i <= 1000; i++) tables[Table.Heads].putSync(key(round * 1000 + i), sealed(text + i))
+      for (let i = 1; i <= 1000; i++) tables[Table.Metadata].putSync(key(round * 1000 + i), sealed(text + i))
     })
   }
   environment.refresh()
   t.ok(environment.space().fileBytes > 8 * mapBytes, `${environment.space().fileBytes} bytes of file`)
-  t.equal(environment.countOf(Table.Heads), 3001)
+  t.equal(environment.countOf(Table.Metadata), 3001)
   for (let i = 1; i <= 3000; i += 97) {
-    t.equal(environment.read(Table.Heads, key(i))?.toString(), text + (((i - 1) % 1000) + 1))
+    t.equal(environment.read(Table.Metadata, key(i))?.toString(), text + (((i - 1) % 1000) + 1))
   }
-  t.equal(environment.readAsOf(before, Table.Heads, key(0))?.toString(), 'first', 'the older state is still there')
-  t.equal(environment.readAsOf(before, Table.Heads, key(5)), undefined)
+  t.equal(environment.readAsOf(before, Table.Metadata, key(0))?.toString(), 'first', 'the older state is still there')
+  t.equal(environment.readAsOf(before, Table.Metadata, key(5)), undefined)
   before.done()
   await environment.close()
 })
@@ -94,9 +94,9 @@ t.test('a full map grows, in the middle of a transaction and under a reader', as
 t.test('a scan gives keys and values that stay', async t => {
   const environment = new Environment(temporaryFolder(t))
   const names = Array.from({ length: 300 }, (_, i) => `a${String(i).padStart(3, '0')}`)
-  for (const name of names) environment.tables[Table.Heads].putSync(Buffer.from(name), sealed(`value of ${name}`))
-  environment.tables[Table.Heads].putSync(Buffer.from('b'), sealed('other'))
-  const rows = Array.from(environment.scan(Table.Heads, Buffer.from('a')))
+  for (const name of names) environment.tables[Table.Metadata].putSync(Buffer.from(name), sealed(`value of ${name}`))
+  environment.tables[Table.Metadata].putSync(Buffer.from('b'), sealed('other'))
+  const rows = Array.from(environment.scan(Table.Metadata, Buffer.from('a')))
   t.same(
     rows.map(({ key }) => key.toString()),
     names,
@@ -136,7 +136,7 @@ t.test('a corrupt LMDB page is corruption for lookups and scans, and leaves othe
   const key = (i: number) => Buffer.from(`row${String(i).padStart(4, '0')}`)
   const writer = new Environment(folder)
   writer.root.transactionSync(() => {
-    for (let i = 0; i < 1000; i++) writer.tables[Table.Heads].putSync(key(i), sealed(`value ${i};`))
+    for (let i = 0; i < 1000; i++) writer.tables[Table.Metadata].putSync(key(i), sealed(`value ${i};`))
   })
   await writer.close()
   const bytes = readFileSync(join(folder, 'data.mdb'))
@@ -144,13 +144,13 @@ t.test('a corrupt LMDB page is corruption for lookups and scans, and leaves othe
   writeFileSync(join(folder, 'data.mdb'), bytes.fill(0, page, page + 4096))
   const environment = new Environment(folder, 'read')
   for (const read of [
-    () => environment.read(Table.Heads, key(500)),
-    () => [...environment.scan(Table.Heads, key(500))],
-    () => [...environment.scanBorrowed(Table.Heads, key(500))],
-    () => [...environment.keys(Table.Heads, key(500))],
+    () => environment.read(Table.Metadata, key(500)),
+    () => [...environment.scan(Table.Metadata, key(500))],
+    () => [...environment.scanBorrowed(Table.Metadata, key(500))],
+    () => [...environment.keys(Table.Metadata, key(500))],
   ]) {
     t.throws(read, CorruptionError)
-    t.equal(String(environment.read(Table.Heads, key(0))), 'value 0;')
+    t.equal(String(environment.read(Table.Metadata, key(0))), 'value 0;')
   }
   await environment.close()
 })

@@ -5,8 +5,8 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { systemClock } from '../../../src/base/clock.js'
 import { isUsable, isWhole } from '../../../src/cli/admin/check.js'
-import { checkFolder } from '../../../src/cli/admin/folder-check.js'
-import { repairFolder } from '../../../src/cli/admin/repair.js'
+import { checkDirectory } from '../../../src/cli/admin/directory-check.js'
+import { repairDirectory } from '../../../src/cli/admin/repair.js'
 import { Environment, sealValue, VALUE_CRC_BYTES } from '../../../src/storage/lmdb/environment.js'
 import { decodePosition, POSITION, POSITION_KEY } from '../../../src/storage/lmdb/store-position.js'
 import { putU48, Table } from '../../../src/storage/row.js'
@@ -16,7 +16,7 @@ import { tempDir } from '../../support/temp-dir.js'
 
 const VERSION_1_BYTES = 22
 const SILENT = { out: () => undefined, err: () => undefined }
-const check = (dir: string) => checkFolder(dir, SILENT, systemClock)
+const check = (dir: string) => checkDirectory(dir, SILENT, systemClock)
 t.setTimeout(300_000)
 
 /** Runs the commands on a server that then stops cleanly. */
@@ -49,7 +49,7 @@ t.test('ids that only a record refers to are reported, and never allocated again
     'XCLAIM s g c 0 1',
     'XACK s g 1',
   )
-  await rewrite(dir, Table.Meta, POSITION_KEY, position => {
+  await rewrite(dir, Table.Server, POSITION_KEY, position => {
     putU48(position, POSITION.NEXT_ID, decodePosition(position).nextId - 2)
     position.writeUInt32BE(1, POSITION.VERSION)
     return position.subarray(0, VERSION_1_BYTES)
@@ -59,7 +59,7 @@ t.test('ids that only a record refers to are reported, and never allocated again
   t.same([isWhole(report), isUsable(report)], [false, true])
 
   const repaired = join(tempDir(t), 'repaired')
-  await repairFolder(dir, repaired, SILENT, systemClock)
+  await repairDirectory(dir, repaired, SILENT, systemClock)
   t.same((await check(repaired)).store.findings, [])
 
   await run(t, dir, 'XADD other 7 n 7', 'XADD s 2 n 2', 'XREADGROUP GROUP g c STREAMS s >')

@@ -20,7 +20,7 @@ function fillBlock(builder: BlockBuilder, serial: number, next: () => Buffer) {
   for (;;) {
     const record = next()
     const name = Buffer.from(`key:${added.length}`)
-    const facts = { slot: rng.pick([0, 0, 7]), typeCode: rng.between(1, 6), expireAtMs: rng.pick([0, 1.8e12]) }
+    const facts = { generation: rng.pick([0, 0, 7]), typeCode: rng.between(1, 6), expireAtMs: rng.pick([0, 1.8e12]) }
     const key = Object.assign(new ListedKey(), facts, { bytes: name, nameBytes: name.length })
     if (builder.add(key, record, 0, record.length, BYTES_MAX) === NO_ROOM) break
     added.push({ ...facts, name: String(name), record })
@@ -32,9 +32,9 @@ function fillBlock(builder: BlockBuilder, serial: number, next: () => Buffer) {
 function readBlock({ records, list }: { records: Buffer; list: Buffer }, serial: number) {
   const found = []
   for (const keys = new KeyListReader(1, list); keys.next();) {
-    const { slot, typeCode, expireAtMs, name } = keys
+    const { generation, typeCode, expireAtMs, name } = keys
     const record = decodeRecord(records, serial, keys.place, keys.storedBytes)
-    found.push({ slot, typeCode, expireAtMs, name, record: record && Buffer.from(record) })
+    found.push({ generation, typeCode, expireAtMs, name, record: record && Buffer.from(record) })
   }
   return found
 }

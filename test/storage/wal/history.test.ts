@@ -14,7 +14,7 @@ import { committed, openJournal, record, recover } from './journal-fixture.js'
 
 /** Opens the store, writes `records` and closes it. */
 async function run(folder: string, records: number, checkpoint = false): Promise<History> {
-  const store = Store.open({ folder, log: silentLog(), clock: systemClock, fsync: 'no', cacheBytesMax: 1 << 20 })
+  const store = Store.open({ dir: folder, log: silentLog(), clock: systemClock, fsync: 'no', cacheBytesMax: 1 << 20 })
   try {
     store.replay(() => undefined)
     for (let i = 0; i < records; i++) record(store.sink.journal, 'v')

@@ -39,7 +39,7 @@ export class FaultyFiles implements JournalFiles {
   writes = 0
   #heldSyncs: (() => void)[] = []
 
-  makeFolder = systemFiles.makeFolder
+  makeDirectory = systemFiles.makeDirectory
   writeHeader = systemFiles.writeHeader
   writeMark = systemFiles.writeMark
   close = systemFiles.close
@@ -92,8 +92,8 @@ export class FaultyFiles implements JournalFiles {
     return this.syncError ?? systemFiles.syncNow(fd)
   }
 
-  syncFolder(path: string, done: (error: NodeJS.ErrnoException | null) => void): void {
-    systemFiles.syncFolder(path, done)
+  syncDirectory(path: string, done: (error: NodeJS.ErrnoException | null) => void): void {
+    systemFiles.syncDirectory(path, done)
   }
 
   releaseSyncs(): void {
@@ -105,7 +105,7 @@ export class FaultyFiles implements JournalFiles {
 export function openJournal(folder: string, options: Partial<JournalOptions> = {}): Journal {
   return new Journal({
     clock: new FakeClock(0),
-    folder,
+    dir: folder,
     policy: 'always',
     files: systemFiles,
     log: silentLog(),

@@ -113,7 +113,7 @@ t.test('a row with more expiries than fields is refused', async t => {
   hash.set('f', '1', LIMITS)
   hash.setExpiry('f', 5)
   rows.flush()
-  const row = rows.read(Table.Heads, idKey(hash.object.id))!
+  const row = rows.read(Table.Metadata, idKey(hash.object.id))!
   t.equal(ExpiringFields.decode(FORM.expiringListpack, row.subarray(2), undefined, 'it').count, 1)
   const fields = row.subarray(2)
   // The fields are five bytes behind their length; without them one expiry is left.

@@ -65,7 +65,7 @@ t.test('setting the same value again makes nothing dirty', async t => {
 t.test('a copy shares nothing with its source', async t => {
   const rows = new MemoryRows()
   const tree = filled(rows, 1000)
-  const copy = FieldTree.like(tree, { rows, object: new StoreObject(rows.newId()), touchHead: () => undefined })
+  const copy = FieldTree.like(tree, { rows, object: new StoreObject(rows.newId()), markMetadataDirty: () => undefined })
   copy.fillFrom(tree)
   t.same(fieldsOf(copy), fieldsOf(tree))
   copy.set('f1', 'other')

@@ -98,7 +98,7 @@ t.test('lists of every size equal an array through flushes, evictions, reloads a
     rows.verifyClean([list])
     list.drop()
     rows.flush()
-    for (const table of [Table.Heads, Table.Blocks, Table.Pages]) t.equal(rows.rowCount(table), 0)
+    for (const table of [Table.Metadata, Table.Blocks, Table.Pages]) t.equal(rows.rowCount(table), 0)
   }
 })
 
@@ -134,7 +134,7 @@ t.test('a queue of many elements keeps its order, and pages that are used up go'
   const value = (i: number) => Buffer.from(`element ${i}`)
   for (let i = 0; i < 60_000; i++) list.pushLast(value(i))
   rows.flushAndEvict()
-  t.equal(rows.rowCount(Table.Heads), 1)
+  t.equal(rows.rowCount(Table.Metadata), 1)
   t.ok(rows.rowCount(Table.Blocks) >= 1)
   t.equal(list.at(31_415).toString(), 'element 31415')
   t.equal(list.at(59_999).toString(), 'element 59999')

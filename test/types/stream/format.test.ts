@@ -13,7 +13,7 @@ import { IDEMPOTENCE } from '../../../src/types/stream/idempotence.js'
 import { CLOSED_NODE } from '../../../src/types/stream/trim/closed-nodes.js'
 import { PEL_RECORD } from '../../../src/types/stream/pel/pel-record.js'
 import { IDEMPOTENT_ENTRY, PRODUCER, PRODUCER_VERSION } from '../../../src/types/stream/producer.js'
-import { HEAD, HEAD_VERSION, OPEN_NODE } from '../../../src/types/stream/stream-head.js'
+import { METADATA, METADATA_VERSION, OPEN_NODE } from '../../../src/types/stream/stream-metadata.js'
 
 const text = readFileSync(new URL('../../../docs/format/stream.md', import.meta.url), 'utf8')
 
@@ -30,7 +30,7 @@ function tableOf(heading: string): { offset: number; size: number | undefined; n
 }
 
 const LAYOUTS: Record<string, { offsets: Record<string, number>; version?: number; bytes?: number }> = {
-  'Metadata record': { offsets: HEAD, version: HEAD_VERSION },
+  'Metadata record': { offsets: METADATA, version: METADATA_VERSION },
   'Dropped references': { offsets: DROPPED_RANGE, bytes: DROPPED_RANGE.BYTES },
   'Open logical node': { offsets: OPEN_NODE },
   'Closed logical node': { offsets: CLOSED_NODE, bytes: CLOSED_NODE.PAYLOAD_BYTES },

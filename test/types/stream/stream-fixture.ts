@@ -6,7 +6,7 @@ import { formatId } from '../../../src/base/stream-id.js'
 import type { StreamId } from '../../../src/base/stream-id.js'
 import type { MemoryRows } from '../../support/memory-rows.js'
 import { StoreObject } from '../../../src/storage/row.js'
-import type { HeadRow } from '../../../src/types/stream/head-row.js'
+import type { MetadataRow } from '../../../src/types/stream/metadata-row.js'
 import { Stream } from '../../../src/types/stream/stream.js'
 import type { WireSlice } from '../../../src/types/stream/entries/entries.js'
 import type { NodeLimits } from '../../../src/types/stream/trim/macro-nodes.js'
@@ -134,12 +134,12 @@ export function lastListpackBytes(dump: Buffer): number | undefined {
 }
 
 /** In place of a stream, for its parts alone. */
-export function headIn(rows: MemoryRows): HeadRow {
+export function headIn(rows: MemoryRows): MetadataRow {
   const head = {
     rows,
     object: new StoreObject(rows.newId()),
     dirtyEpoch: 0,
-    touch: () => void (head.dirtyEpoch = rows.epoch),
+    markDirty: () => void (head.dirtyEpoch = rows.epoch),
   }
   return head
 }

@@ -193,7 +193,7 @@ t.test('a stream does what plain arrays would do, across reloads', async t => {
       copy.drop()
       run.stream.drop()
       run.rows.flush()
-      for (const table of [Table.Heads, Table.Parts, Table.Pages, Table.Blocks]) {
+      for (const table of [Table.Metadata, Table.Parts, Table.Pages, Table.Blocks]) {
         t.equal(run.rows.rowCount(table), 0, `table ${table} is empty after the drops`)
       }
     })
@@ -228,7 +228,7 @@ t.test('a stream without its head, or with another length, is refused by name', 
   const read = rows.read.bind(rows)
   rows.read = (table, key) => {
     const value = read(table, key)
-    if (table === Table.Heads && value !== undefined) value[9]++
+    if (table === Table.Metadata && value !== undefined) value[9]++
     return value
   }
   t.throws(() => streamType.load(rows, stream.object.id), { message: /head of stream \d+ and its entries disagree/ })

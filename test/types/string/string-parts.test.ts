@@ -1,22 +1,22 @@
 import t from 'tap'
-import { combinedPieces, countIn, findIn } from '../../../src/commands/string/bit-values.js'
+import { combinedChunks, countIn, findIn } from '../../../src/commands/string/bit-values.js'
 import { MemoryRows } from '../../support/memory-rows.js'
 import { PageMiss } from '../../../src/storage/cache/page-misses.js'
 import { combineBits, countBits, findBit } from '../../../src/types/string/bits.js'
-import { PiecedString } from '../../../src/types/string/pieced-string.js'
-import { PIECES_PER_PART } from '../../../src/types/string/string-parts.js'
+import { ChunkedString } from '../../../src/types/string/chunked-string.js'
+import { CHUNKS_PER_PART } from '../../../src/types/string/string-parts.js'
 import { seeded } from '../../support/seeded.js'
 
 const PIECE = 8
 const PARTS = 10
-const BYTES = PARTS * PIECES_PER_PART * PIECE
+const BYTES = PARTS * CHUNKS_PER_PART * PIECE
 
 /** Each in parts, and of the bytes as a whole. */
-const WORKS: Record<string, [(value: PiecedString) => unknown, (bytes: Buffer) => unknown]> = {
+const WORKS: Record<string, [(value: ChunkedString) => unknown, (bytes: Buffer) => unknown]> = {
   BITCOUNT: [value => countIn(value, 3, value.length * 8 - 2), bytes => countBits(bytes, 3, bytes.length * 8 - 2)],
   BITPOS: [value => findIn(value, 1, 3, value.length * 8), bytes => findBit(bytes, 1, 3, bytes.length * 8)],
   BITOP: [
-    value => Buffer.concat(combinedPieces('not', [value], value.length, PIECE)),
+    value => Buffer.concat(combinedChunks('not', [value], value.length, PIECE)),
     bytes => combineBits('not', [bytes]),
   ],
   COPY: [value => value.copy().bytes(), bytes => bytes],
@@ -42,7 +42,7 @@ for (const [name, [inParts, whole]] of Object.entries(WORKS)) {
     const random = seeded()
     t.comment(`SEED=${random.seed}`)
     const rows = new MemoryRows()
-    let value = PiecedString.zeros(rows, BYTES, PIECE)
+    let value = ChunkedString.zeros(rows, BYTES, PIECE)
     let rests = 0
     comingBack(
       rows,
@@ -54,10 +54,10 @@ for (const [name, [inParts, whole]] of Object.entries(WORKS)) {
       () => value.setBit(random.below(value.length * 8), 1),
       () => value.overwrite(random.below(value.length), random.bytes(20)),
       () => value.append(random.bytes(30)),
-      () => (value = PiecedString.zeros(rows, random.between(1, BYTES), random.pick([PIECE, 2 * PIECE]))),
+      () => (value = ChunkedString.zeros(rows, random.between(1, BYTES), random.pick([PIECE, 2 * PIECE]))),
     ]
     for (let round = 0; round < 100; round++) {
-      value = PiecedString.zeros(rows, BYTES, PIECE)
+      value = ChunkedString.zeros(rows, BYTES, PIECE)
       t.same(
         comingBack(
           rows,

@@ -121,7 +121,7 @@ t.test('the cache knows the bytes of clean values, and of no others', async t =>
   value.drop()
   t.equal(rows.cache.bytesUsed, 0)
   rows.flush()
-  t.equal(rows.rowCount(Table.Heads), 0)
+  t.equal(rows.rowCount(Table.Metadata), 0)
 })
 
 t.test('a value without its row is corruption; one can be dropped or replaced without being read', async t => {
@@ -135,7 +135,7 @@ t.test('a value without its row is corruption; one can be dropped or replaced wi
   t.equal((stringType.load(rows, value.object.id) as StringValue).content(), 'unread')
   stringType.dropUnloaded!(rows, value.object.id)
   rows.flush()
-  t.equal(rows.rowCount(Table.Heads), 0)
+  t.equal(rows.rowCount(Table.Metadata), 0)
 })
 
 t.test('many values read in one go through a small cache are all there when they are read', t => {

@@ -31,7 +31,7 @@ t.test('forms and page kinds are those of the text', async t => {
   t.match(text, `| ${ZSET_FORM.tree} | skiplist | two trees |`)
   t.match(text, `| ${ZSET_FORM.packed} | skiplist | packed |`)
   t.match(text, `| ${ZSET_FORM.listpack} | listpack | packed |`)
-  t.match(text, `| ${ZSET_FORM.treeWithLeftovers} | skiplist | two trees, stale index entries |`)
+  t.match(text, `| ${ZSET_FORM.treeWithStaleMembers} | skiplist | two trees, stale index entries |`)
   t.match(text, `(page kind ${PAGE_KIND.fields}, [hash]`)
   t.match(text, `(page kind ${PAGE_KIND.scores})`)
 })

@@ -3,7 +3,7 @@
 import type { StreamId } from '../../../base/stream-id.js'
 import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
 import { Allowance } from '../../../types/stream/scheduler/allowance.js'
-import type { GroupConsumer, Look, Pending } from '../../../types/stream/stream-api.js'
+import type { GroupConsumer, PelMatches, Pending } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { failExhausted, wakeLimitedReaders } from './failures.js'
 import { raiseLowWaterMark } from './low-water-mark.js'
@@ -65,7 +65,7 @@ export class ClaimRules {
     return this.target.group.pending(id)?.isIdle(this.ctx.nowMs, minIdleMs) === false
   }
 
-  filter({ claims, deletedIds, next }: Look, minIdleMs: number): Look {
+  filter({ claims, deletedIds, next }: PelMatches, minIdleMs: number): PelMatches {
     const admitted = claims.filter(({ row }) => this.admits(row.id, row, false))
     const last = this.justId ? -1 : admitted.findIndex(({ row }) => this.delivery.isLastAttempt(row.deliveries))
     const end = last < 0 ? admitted.length : Math.max(last, 1)

@@ -105,7 +105,7 @@ function append(outcome: PolicyOutcome, key: string, failure: Failure, entry: Wi
   if (existing === undefined) ctx.db.put(key, stream)
   stream.append(id, words.length / 2, fields, 0, fields.length, nodeLimits(ctx))
   ctx.effect('XADD', key, formatId(id), words)
-  ctx.touched(key)
+  ctx.signalModified(key)
   ctx.notify('t', 'xadd', key)
   if (existing === undefined) adoptStream(ctx, key, ctx.db, sources)
 }

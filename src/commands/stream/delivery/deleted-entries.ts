@@ -1,7 +1,7 @@
 // A held entry that is deleted will never be delivered, so it leaves its groups at once. That frees its ORDERBY value
 // and its place under MAXPENDING and MAXBACKLOG.
 
-import { ReplyError, unlessDamaged } from '../../../base/errors.js'
+import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
 import { compareIds, formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { TRIMMED_FROM } from '../../../types/stream/delivery/group-delivery.js'
@@ -28,7 +28,7 @@ export class HeldEntries {
   static of(ctx: CommandContext, key: string, stream: StreamValue | undefined): HeldEntries | undefined {
     if (stream === undefined || stream.isQuiet || stream.policy === undefined || ctx.replaying) return undefined
     // A corrupt group must not keep anybody from deleting.
-    return unlessDamaged(() => {
+    return unlessCorrupt(() => {
       const groups = schedulingGroups(stream)
       return groups.length === 0 ? undefined : new HeldEntries(ctx, key, stream, groups)
     }, undefined)
@@ -60,7 +60,7 @@ export class HeldEntries {
     ctx.journalRequest?.()
     for (const group of this.groups) {
       try {
-        unlessDamaged(() => PolicyOutcome.record(ctx, { key, stream, group }, work), undefined)
+        unlessCorrupt(() => PolicyOutcome.record(ctx, { key, stream, group }, work), undefined)
       } catch (error) {
         // The deletion stands without room in the journal. A read then drops each entry when it is due.
         if (!(error instanceof ReplyError)) throw error

@@ -1,7 +1,7 @@
 // Keeps the scheduler of an indexed group up to date, in bounded steps: it indexes new entries, drops trimmed ones, and
 // gives turns to retries and tenants whose time has come. Timers, reads and XADD all take these steps.
 
-import { ReplyError, unlessDamaged } from '../../../base/errors.js'
+import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
 import { compareIds, formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { REFRESH_FROM } from '../../../types/stream/delivery/group-delivery.js'
@@ -63,7 +63,7 @@ export function indexAdded(ctx: CommandContext, key: string, stream: StreamValue
   if (ctx.replaying || Number(stream.entriesAdded) % GATHERED_ENTRIES !== 0) return
   ctx.journalRequest?.()
   try {
-    unlessDamaged(() => {
+    unlessCorrupt(() => {
       for (const group of schedulingGroups(stream)) {
         const isBehind = group.delivery!.isIndexed && group.delivery!.scheduler.backlog.tailCount >= GATHERED_ENTRIES
         if (isBehind) advanceIndex(ctx, { key, stream, group }, STEP_ENTRIES)

@@ -128,7 +128,7 @@ export function canProgress(ctx: CommandContext, group: StreamGroup, options: Re
 }
 
 /** Milliseconds until a blocked reader should look again without being woken; Infinity for never. */
-export function nextLookMs(ctx: CommandContext, group: StreamGroup | undefined, options: ReadOptions): number {
+export function nextPollMs(ctx: CommandContext, group: StreamGroup | undefined, options: ReadOptions): number {
   const delivery = group?.delivery
   if (group === undefined || delivery === undefined || delivery.reindexFrom !== undefined) return Infinity
   const tokenMs = delivery.nextTokenMs(ctx.nowMs)

@@ -138,7 +138,7 @@ function runRedrive(ctx: CommandContext, { key, group, count }: RedriveOptions):
   const ids = letters.map(({ letterId }) => letterId)
   source.deleteAll(ids)
   ctx.effect('XDEL', sourceKey, ids.map(formatId))
-  ctx.touched(sourceKey)
+  ctx.signalModified(sourceKey)
   ctx.notify('t', 'xdel', sourceKey)
   ctx.reply.integer(letters.length)
   held?.releaseDeleted(ids)

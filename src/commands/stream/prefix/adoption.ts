@@ -1,6 +1,6 @@
 // Brings streams in line with the prefix definitions. Only a primary decides to, and journals it as XPREFIXAPPLY.
 
-import { unlessDamaged } from '../../../base/errors.js'
+import { unlessCorrupt } from '../../../base/errors.js'
 import { ID_MIN } from '../../../base/stream-id.js'
 import type { Database, KeyEntry } from '../../../keyspace/keyspace.js'
 import { GROUP, SECTION } from '../../../types/stream/packed/layout.js'
@@ -69,12 +69,12 @@ function planAdoption(
   }
   const plan = planFor(newOrigins(space, key, stream, sources))
   // A replica has the same strays, and needs the effect even if it changes nothing.
-  const isStray = space.strays.has(key)
-  if (plan.origins === undefined && plan.missing.length === 0 && isBound(stream, plan.profile) && !isStray) {
+  const isUnadopted = space.unadopted.has(key)
+  if (plan.origins === undefined && plan.missing.length === 0 && isBound(stream, plan.profile) && !isUnadopted) {
     return undefined
   }
   // What a producer adds is a job, whatever its fields.
-  const isProduced = isStray && ctx.request.argc > 0 && ctx.request.is(0, 'XADD')
+  const isProduced = isUnadopted && ctx.request.argc > 0 && ctx.request.is(0, 'XADD')
   const found = isProduced ? [] : sourcesOfNewest(key, stream)
   return found.length === 0 ? plan : planFor(newOrigins(space, key, stream, [...sources, ...found]))
 }
@@ -119,10 +119,10 @@ export function applyProfile(ctx: CommandContext, db: Database, entry: KeyEntry,
   if (profile === undefined && stream instanceof PackedStream && stream.policies?.hasOwn === false) {
     // What is left of the prefix's policies needs a timer.
     stream.policies.makeOwn()
-    db.prefixBook.ownPolicies.count(db.slotNumber, 1)
+    db.prefixRegistry.ownPolicies.count(db.generationNumber, 1)
   }
   stream = savePolicies(db, entry)
-  db.prefixes?.removeStray(key)
+  db.prefixes?.removeUnadopted(key)
   ctx.wake(key, db)
   if (profile !== undefined) enter(db, stream, profile.number)
   else if (stream instanceof PackedStream && stream.hasOwnPolicy) enterAlone(stream)
@@ -177,22 +177,22 @@ export function adoptSome(ctx: CommandContext, max: number): void {
   const { db } = ctx
   const space = db.prefixes!
   let left = max
-  for (const key of space.strays) {
+  for (const key of space.unadopted) {
     if (left === 0) return
     if (!ifReadable(ctx, key, () => adoptStream(ctx, key))) continue
-    space.removeStray(key)
+    space.removeUnadopted(key)
     left--
   }
   if (space.needsPass) continuePass(ctx, space, left)
-  else space.isStalled = space.strays.size > 0 && ctx.keyspace.scope !== undefined
-  db.prefixBook.dropUnused()
+  else space.isStalled = space.unadopted.size > 0 && ctx.keyspace.scope !== undefined
+  db.prefixRegistry.dropUnused()
 }
 
 function continuePass(ctx: CommandContext, space: PrefixSpace, max: number): void {
   const pass = (space.pass ??= { cursor: 0n, hasSkipped: false, lacksRoom: false, changed: [], hasLostTrack: false })
   let names = max * NAMES_PER_STREAM
   do {
-    const found = ctx.db.look(pass.cursor, NAMES_PER_STREAM)
+    const found = ctx.db.scanAll(pass.cursor, NAMES_PER_STREAM)
     pass.cursor = found.cursor
     names -= Math.max(found.entries.length, 1)
     for (const { name, type } of found.entries) {
@@ -227,7 +227,7 @@ function ifReadable(ctx: CommandContext, key: string, adopt: () => boolean): boo
     if (ctx.db.mayChange(key) && !isExhausted(ctx.server)) ctx.db.pack(key)
     return adopt()
   }
-  return ctx.keyspace.rows.misses.suspended(() => unlessDamaged(packAndAdopt, true))
+  return ctx.keyspace.rows.misses.suspended(() => unlessCorrupt(packAndAdopt, true))
 }
 
 /** Keys that could not be changed may be now: they are served and adopted again. */

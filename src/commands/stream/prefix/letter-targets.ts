@@ -1,7 +1,7 @@
 // Decides which origins a dead-letter stream under a prefix stores, and journals them. Only a primary does, so a
 // replayed adoption gives the profile that it gave the first time.
 
-import { unlessDamaged } from '../../../base/errors.js'
+import { unlessCorrupt } from '../../../base/errors.js'
 import { ID_MAX, ID_MIN } from '../../../base/stream-id.js'
 import type { Database, KeyEntry } from '../../../keyspace/keyspace.js'
 import { encodePolicy } from '../../../types/stream/policy/policy-codec.js'
@@ -34,7 +34,7 @@ export function sourcesOf(headers: readonly LetterHeader[]): string[] {
  * that were restored, or written before the prefix was defined. @throws PageMiss
  */
 export function sourcesOfNewest(key: string, stream: StreamValue): string[] {
-  return unlessDamaged(() => {
+  return unlessCorrupt(() => {
     const [newest] = stream.rangeReverse(ID_MIN, ID_MAX, 1)
     const headers = newest === undefined ? [] : headersOf(newest)
     if (headers.length === 0 || headers[0].stream.latin1Slice() === key) return []

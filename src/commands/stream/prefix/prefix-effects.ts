@@ -12,11 +12,11 @@ export const LOAD_COMMAND = 'XPREFIXLOAD'
 /** Replaces the definitions of the selected database, without journaling that. Its streams follow by adoption. */
 export function loadCatalog(ctx: CommandContext, catalog: Catalog): void {
   const { db } = ctx
-  const space = db.prefixBook.spaceOf(db.index)
+  const space = db.prefixRegistry.spaceOf(db.index)
   const gone = space.setCatalog(catalog)
   if (db.size === 0) space.endPass(true)
   for (const { waitKey } of [...gone, ...space.queues]) ctx.wake(waitKey)
-  db.prefixBook.dropUnused()
+  db.prefixRegistry.dropUnused()
 }
 
 const INTERNAL = { flags: Flag.Write | Flag.Internal, categories: [], group: 'stream', since: '8.8.0' } as const
@@ -41,7 +41,7 @@ const apply = defineCommand({
   run(ctx, { key, groups }) {
     const entry = ctx.db.held(key)
     if (entry?.type === 'stream') applyProfile(ctx, ctx.db, entry, groups)
-    ctx.db.prefixBook.dropUnused()
+    ctx.db.prefixRegistry.dropUnused()
   },
 })
 
@@ -54,7 +54,7 @@ const adopted = defineCommand({
   parse: () => undefined,
   run({ db }) {
     db.prefixes?.endPass(false)
-    db.prefixBook.dropUnused()
+    db.prefixRegistry.dropUnused()
   },
 })
 

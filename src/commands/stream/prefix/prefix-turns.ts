@@ -11,7 +11,7 @@ import { ConsumerGroup } from '../../../types/stream/stream-api.js'
 import type { StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { newEntriesMax, requireConsumerRoom, SPACE_POLL_MS } from '../delivery/disk-limits.js'
-import { needsPlan, nextLookMs, prepareTargets, readWithPolicy } from '../delivery/policy-read.js'
+import { needsPlan, nextPollMs, prepareTargets, readWithPolicy } from '../delivery/policy-read.js'
 import type { KeyedGroup } from '../delivery/policy-outcome.js'
 import { hasPendingAhead, ReadPlan } from '../delivery/read-plan.js'
 import { withRoom } from '../stream-arguments.js'
@@ -154,7 +154,7 @@ export class PrefixTurns {
         const slices = ctx.db.fenced(key, () => this.#take({ key, stream, group }, share))
         if (slices === undefined) return settleMember(ctx, entry)
         if (slices.length > 0) this.#add(key, slices)
-        else notBeforeMs = ctx.nowMs + nextLookMs(ctx, group, { ...this.#options, noAck: false })
+        else notBeforeMs = ctx.nowMs + nextPollMs(ctx, group, { ...this.#options, noAck: false })
       }
     } catch (error) {
       if (!(error instanceof ReplyError || error instanceof CorruptionError)) throw error

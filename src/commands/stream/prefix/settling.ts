@@ -1,7 +1,7 @@
 // The end of a command for streams under prefixes, and for packed ones with a policy: those that it has changed are
 // saved and counted again, and those that it has created or moved are adopted.
 
-import { unlessDamaged } from '../../../base/errors.js'
+import { unlessCorrupt } from '../../../base/errors.js'
 import type { KeyEntry } from '../../../keyspace/keyspace.js'
 import { recount } from '../../../types/stream/prefix/counting.js'
 import type { Findings } from '../../../types/stream/prefix/counting.js'
@@ -9,7 +9,7 @@ import type { CommandContext } from '../../table/context.js'
 import { adoptStream, savePolicies } from './adoption.js'
 
 /** More are left over from a replicated or imported write, and to the background. */
-const STRAYS_AT_ONCE = 16
+const ADOPTED_AT_ONCE = 16
 
 /** @param members keys of the selected database @param hasChanged false after a command that has only read */
 export function settlePrefixes(ctx: CommandContext, members: readonly string[], hasChanged: boolean): void {
@@ -21,15 +21,15 @@ export function settlePrefixes(ctx: CommandContext, members: readonly string[], 
   }
   if (ctx.replaying) return
   for (const [index, space] of ctx.keyspace.prefixes.spaces) {
-    if (space.strays.size === 0 || space.isStalled || !ctx.keyspace.hasDatabase(index)) continue
+    if (space.unadopted.size === 0 || space.isStalled || !ctx.keyspace.hasDatabase(index)) continue
     const db = ctx.keyspace.database(index)
-    for (const key of [...space.strays].slice(-STRAYS_AT_ONCE)) {
-      if (unlessDamaged(() => adoptStream(ctx, key, db), true)) space.removeStray(key)
+    for (const key of [...space.unadopted].slice(-ADOPTED_AT_ONCE)) {
+      if (unlessCorrupt(() => adoptStream(ctx, key, db), true)) space.removeUnadopted(key)
       if (db.held(key)?.isPacked === true && space.profileOf(key)?.settings.fsync !== undefined) {
-        db.prefixBook.needsSync = true
+        db.prefixRegistry.needsSync = true
       }
     }
-    db.prefixBook.dropUnused()
+    db.prefixRegistry.dropUnused()
   }
 }
 
@@ -37,7 +37,7 @@ export function settlePrefixes(ctx: CommandContext, members: readonly string[], 
 export function settleMember(ctx: CommandContext, entry: KeyEntry, findings?: Findings): void {
   const { db } = ctx
   const stream = savePolicies(db, entry)
-  if (stream.limits?.fsync !== undefined) db.prefixBook.needsSync = true
+  if (stream.limits?.fsync !== undefined) db.prefixRegistry.needsSync = true
   // XGROUP DESTROY has removed a prefix group, which adoption creates again.
-  if (!recount(db, entry.name, stream, ctx, findings)) db.prefixes?.addStray(entry.name)
+  if (!recount(db, entry.name, stream, ctx, findings)) db.prefixes?.addUnadopted(entry.name)
 }

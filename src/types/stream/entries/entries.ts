@@ -22,7 +22,7 @@ import {
 } from '../../../storage/pages/wire-changes.js'
 import { wireCodec } from '../../../storage/pages/wire-page.js'
 import type { WirePage } from '../../../storage/pages/wire-page.js'
-import type { HeadRow } from '../head-row.js'
+import type { MetadataRow } from '../metadata-row.js'
 import { fieldNamesOfEntry } from '../trim/listpack-size.js'
 import { TreeRead } from '../../long-read.js'
 import type { LongRead } from '../../long-read.js'
@@ -31,7 +31,7 @@ import { EntryRun } from './entry-run.js'
 import { FoundEntries, showEntries, showEntriesBackwards } from './entry-read.js'
 import type { VisitFound, VisitSlice } from './entry-read.js'
 import { copyPages } from '../tree-copy.js'
-import { dropFirstItems } from '../tree-cut.js'
+import { dropFirstItems } from '../tree-truncate.js'
 
 export { EntryRun } from './entry-run.js'
 export type { WireSlice } from './entry-run.js'
@@ -53,12 +53,12 @@ export class Entries {
   #tailNode: Node | undefined = undefined
   #unflushed = 0
   readonly #pages: Tree
-  readonly #head: HeadRow
+  readonly #head: MetadataRow
 
   /** @param root what encodeRoot() gave */
-  constructor(head: HeadRow, root?: Buffer) {
+  constructor(head: MetadataRow, root?: Buffer) {
     this.#head = head
-    this.#pages = new OrderedPages(head.rows, head.object, wireCodec, () => head.touch(), root)
+    this.#pages = new OrderedPages(head.rows, head.object, wireCodec, () => head.markDirty(), root)
   }
 
   /** The pages, which know of all entries then. */

@@ -32,7 +32,7 @@ const ROW_BYTES = 64
 const NOTHING = Buffer.alloc(0)
 
 /** Where the rows of a group's consumers live. */
-export interface ConsumerHome {
+export interface ConsumerParent {
   readonly rows: Rows
   /** The group's own object: it dies with the group. */
   readonly object: StoreObject
@@ -50,7 +50,7 @@ export class Consumer extends Row implements GroupConsumer {
   #pendingStored = 0
 
   constructor(
-    readonly home: ConsumerHome,
+    readonly parent: ConsumerParent,
     /** Within the group, from 1; 0 means no consumer. */
     readonly number: number,
     /** latin1. */
@@ -59,13 +59,13 @@ export class Consumer extends Row implements GroupConsumer {
   ) {
     super()
     this.#seenMs = seenMs
-    home.rows.cache.heldBytes += CONSUMER_BYTES + name.length
+    parent.rows.cache.heldBytes += CONSUMER_BYTES + name.length
   }
 
   /** It is deleted, or its group dropped. */
   release(): void {
     this.#owned?.release()
-    this.home.rows.cache.heldBytes -= CONSUMER_BYTES + this.name.length
+    this.parent.rows.cache.heldBytes -= CONSUMER_BYTES + this.name.length
   }
 
   /** False while it is dirty, which it is whenever its tree is. */
@@ -77,12 +77,12 @@ export class Consumer extends Row implements GroupConsumer {
   }
 
   /** @throws CorruptionError */
-  static decode(home: ConsumerHome, key: Buffer, value: Buffer): Consumer {
+  static decode(parent: ConsumerParent, key: Buffer, value: Buffer): Consumer {
     const what = `consumer row ${key.toString('hex')}`
     checkVersion(value, CONSUMER.SECTIONS, CONSUMER_VERSION, what)
     const [root, name] = splitSections(value, CONSUMER.SECTIONS, 2, what)
     const number = partNumberOf(key)
-    const consumer = new Consumer(home, number, name.toString('latin1'), Number(getCount(value, CONSUMER.SEEN)))
+    const consumer = new Consumer(parent, number, name.toString('latin1'), Number(getCount(value, CONSUMER.SEEN)))
     if (value[CONSUMER.HAS_ACTIVE] === 1) consumer.#activeMs = Number(getCount(value, CONSUMER.ACTIVE))
     consumer.#pendingStored = Number(getCount(value, CONSUMER.PENDING))
     consumer.#root = copySection(root)
@@ -99,11 +99,11 @@ export class Consumer extends Row implements GroupConsumer {
   }
 
   get owner(): StoreObject {
-    return this.home.object
+    return this.parent.object
   }
 
   rowKey(): Buffer {
-    return numberedPartKey(this.home.object, PART.consumer, this.number)
+    return numberedPartKey(this.parent.object, PART.consumer, this.number)
   }
 
   encodeRow(): Buffer {
@@ -137,13 +137,13 @@ export class Consumer extends Row implements GroupConsumer {
 
   setSeen(nowMs: number): void {
     if (this.#seenMs === nowMs) return
-    this.home.rows.touch(this)
+    this.parent.rows.markDirty(this)
     this.#seenMs = nowMs
   }
 
   setActive(nowMs: number): void {
     if (this.#activeMs === nowMs) return
-    this.home.rows.touch(this)
+    this.parent.rows.markDirty(this)
     this.#activeMs = nowMs
   }
 
@@ -178,11 +178,11 @@ export class Consumer extends Row implements GroupConsumer {
 
   /** Gives up the tree without a look at what is in it: the group's records go as well. */
   dropTree(): void {
-    const { rows } = this.home
+    const { rows } = this.parent
     if (this.#owned !== undefined) this.#owned.clear()
     else if (this.#root !== undefined) {
       const id = treeIdOfRoot(this.#root)
-      rows.touch(this)
+      rows.markDirty(this)
       this.#root = undefined
       this.#pendingStored = 0
       rows.drop(new StoreObject(id), [id])
@@ -190,13 +190,13 @@ export class Consumer extends Row implements GroupConsumer {
   }
 
   /** Before it is deleted: its group will no longer know the tree, whose emptied pages may still be stored. */
-  retireEmptiedTree(): void {
+  dropEmptiedTree(): void {
     this.#owned?.clear()
   }
 
   /** Fills the tree, which is new, with the IDs of `source`. */
   copyOwned(source: Consumer): void {
-    this.home.rows.touch(this)
+    this.parent.rows.markDirty(this)
     copyPages(ownedCodec, source.owned(), this.owned())
   }
 
@@ -211,8 +211,8 @@ export class Consumer extends Row implements GroupConsumer {
   }
 
   #open(): OrderedPages<StreamId, RecordPage> {
-    const { rows, object } = this.home
-    const owned = new OrderedPages(rows, object, ownedCodec, () => rows.touch(this), this.#root)
+    const { rows, object } = this.parent
+    const owned = new OrderedPages(rows, object, ownedCodec, () => rows.markDirty(this), this.#root)
     if (owned.count !== this.#pendingStored) {
       owned.release()
       throw new CorruptionError(

@@ -11,21 +11,21 @@ export class Consumers extends PartTable<Consumer> {
   }
 
   protected decode(key: Buffer, value: Buffer): Consumer {
-    return Consumer.decode(this.home, key, value)
+    return Consumer.decode(this.parent, key, value)
   }
 
   /** @throws CorruptionError when a PEL record names a consumer that does not exist */
   numbered(number: number): Consumer {
-    const consumer = this.home.rows.readOnly === true ? this.peek(number) : this.withId(number)
-    if (consumer === undefined) throw new CorruptionError(`group ${this.home.object.id} has no consumer ${number}`)
+    const consumer = this.parent.rows.readOnly === true ? this.peek(number) : this.withId(number)
+    if (consumer === undefined) throw new CorruptionError(`group ${this.parent.object.id} has no consumer ${number}`)
     return consumer
   }
 
   create(number: number, name: string, seenMs: number): Consumer {
     const known = this.get(name)
     assert(known === undefined, 'the consumer is new')
-    const consumer = new Consumer(this.home, number, name, seenMs)
-    this.home.rows.touch(consumer)
+    const consumer = new Consumer(this.parent, number, name, seenMs)
+    this.parent.rows.markDirty(consumer)
     this.insert(consumer)
     return consumer
   }
@@ -33,7 +33,7 @@ export class Consumers extends PartTable<Consumer> {
   /** Its pending entries have gone already. */
   delete(consumer: Consumer): void {
     assert(consumer.pendingCount === 0 || this.dropping, 'a consumer goes without pending entries')
-    this.home.rows.touch(consumer)
+    this.parent.rows.markDirty(consumer)
     consumer.removed = true
     consumer.release()
     this.erase(consumer)

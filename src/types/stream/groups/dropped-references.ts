@@ -11,7 +11,7 @@
 // offset  size  field                          offset  size  field
 //      0    16  first ID                           16    16  last ID
 
-import { CorruptionError, unlessDamaged } from '../../../base/errors.js'
+import { CorruptionError, unlessCorrupt } from '../../../base/errors.js'
 import { compareIds, equalIds, getId, ID_MIN, nextId, putId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Row } from '../../../storage/row.js'
@@ -73,7 +73,7 @@ export class DroppedReferences {
 
   /**
    * Has `max` more groups catch up, going round all of them; after each round what all have seen is forgotten. A
-   * damaged group is passed over.
+   * corrupt group is passed over.
    * @param onForget called before
    */
   goRound(all: () => Iterator<CatchesUp>, max: number, onForget: () => void): void {
@@ -81,7 +81,7 @@ export class DroppedReferences {
       const round = (this.#round ??= { groups: all(), epoch: this.epoch })
       const next = round.groups.next()
       if (next.done !== true) {
-        unlessDamaged(() => next.value.catchUp(), undefined)
+        unlessCorrupt(() => next.value.catchUp(), undefined)
         continue
       }
       onForget()
@@ -121,14 +121,14 @@ export class DroppedReferences {
 export const NOTHING_DROPPED = new DroppedReferences()
 
 /** A stream, as far as a round is concerned. */
-export interface RoundHome extends Row {
+export interface RoundParent extends Row {
   readonly rows: Rows
   readonly dropped: DroppedReferences
   eachGroupLazily(): Iterator<CatchesUp>
 }
 
 /** Goes on with the round over the groups of `stream`, for `max` of them: see goRound(). */
-export function catchUp(stream: RoundHome, max: number): void {
+export function catchUp(stream: RoundParent, max: number): void {
   const groups = (): Iterator<CatchesUp> => stream.eachGroupLazily()
-  stream.dropped.goRound(groups, max, () => stream.rows.touch(stream))
+  stream.dropped.goRound(groups, max, () => stream.rows.markDirty(stream))
 }

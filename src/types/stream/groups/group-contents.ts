@@ -1,12 +1,12 @@
 // What a consumer group holds: its consumers and its PEL, both opened on the first use. They belong to the group's own
 // object in the store, so they stay what they are when another group takes over.
 
-import { CorruptionError, unlessDamaged } from '../../../base/errors.js'
+import { CorruptionError, unlessCorrupt } from '../../../base/errors.js'
 import { treeIdOfRoot } from '../../../storage/btree/tree-root.js'
 import { StoreObject } from '../../../storage/row.js'
 import type { Rows } from '../../../storage/rows.js'
 import { CONSUMER_BYTES } from './consumer.js'
-import type { ConsumerHome } from './consumer.js'
+import type { ConsumerParent } from './consumer.js'
 import { Consumers } from './consumers.js'
 import { consumerAt, deliveredMsAt, deliveriesAt, PEL_RECORD_BYTES, RELEASED } from '../pel/pel-record.js'
 import { Pel } from '../pel/pel.js'
@@ -36,7 +36,7 @@ const NOTHING: StoredContents = {
   pelRoot: undefined,
 }
 
-export class GroupContents implements ConsumerHome {
+export class GroupContents implements ConsumerParent {
   /** Called before what stored() gives changes. */
   onChange: () => void = ignore
   readonly releases: Releases
@@ -180,7 +180,7 @@ export class GroupContents implements ConsumerHome {
     let left = max
     for (const consumer of this.#consumers.drain()) {
       if (left-- <= 0) return true
-      unlessDamaged(() => consumer.dropTree(), undefined)
+      unlessCorrupt(() => consumer.dropTree(), undefined)
       this.#consumers.delete(consumer)
     }
     this.#consumers.drained()
@@ -191,14 +191,14 @@ export class GroupContents implements ConsumerHome {
     const { rows } = this
     this.#pel?.clear()
     const root = this.#pelRoot
-    const id = root && unlessDamaged(() => treeIdOfRoot(root), undefined)
+    const id = root && unlessCorrupt(() => treeIdOfRoot(root), undefined)
     if (id !== undefined) rows.drop(new StoreObject(id), [id])
     this.releases.count = 0
     this.#pelRoot = undefined
     this.#pendingStored = 0
   }
 
-  /** Takes the pages of PEL and consumers out of the cache; the ids of the trees, as far as they are not damaged. */
+  /** Takes the pages of PEL and consumers out of the cache; the ids of the trees, as far as they are not corrupt. */
   #releaseTrees(): number[] {
     const treeIds: number[] = []
     const pel = this.#pel
@@ -207,16 +207,16 @@ export class GroupContents implements ConsumerHome {
       treeIds.push(pel.treeId)
       pel.release()
     } else if (root !== undefined) {
-      const id = unlessDamaged(() => treeIdOfRoot(root), undefined)
+      const id = unlessCorrupt(() => treeIdOfRoot(root), undefined)
       if (id !== undefined) treeIds.push(id)
     }
-    if (this.consumerCount > 0) unlessDamaged(() => this.#releaseConsumerTrees(treeIds), undefined)
+    if (this.consumerCount > 0) unlessCorrupt(() => this.#releaseConsumerTrees(treeIds), undefined)
     return treeIds
   }
 
   #releaseConsumerTrees(treeIds: number[]): void {
     for (const consumer of this.#consumers.drain()) {
-      const id = unlessDamaged(() => consumer.releaseTree(), undefined)
+      const id = unlessCorrupt(() => consumer.releaseTree(), undefined)
       if (id !== undefined) treeIds.push(id)
       consumer.release()
     }

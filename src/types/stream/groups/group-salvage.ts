@@ -1,8 +1,8 @@
-// What can be read of a damaged consumer group, brought into a new one. Its two records of what is pending, by ID and
+// What can be read of a corrupt consumer group, brought into a new one. Its two records of what is pending, by ID and
 // by consumer, make good for each other: an entry that only its consumer's tree knows is pending as if it was delivered
 // once, long ago, so that the next XAUTOCLAIM takes it; one of a consumer whose row is lost goes to `lost-<number>`.
 
-import { unlessDamaged } from '../../../base/errors.js'
+import { unlessCorrupt } from '../../../base/errors.js'
 import { OrderedPages } from '../../../storage/btree/ordered-pages.js'
 import { wholePages } from '../../../storage/btree/whole-pages.js'
 import { Table } from '../../../storage/row.js'
@@ -18,7 +18,7 @@ export function salvageGroup(source: ConsumerGroup, target: ConsumerGroup, step:
   const { rows, object } = source
   const consumers = new Map<number, { stored: Consumer; made: Consumer }>()
   for (const { key, value } of rows.scan(Table.Parts, Consumer.keyPrefix(object))) {
-    const stored = unlessDamaged(() => Consumer.decode(source, key, value), undefined)
+    const stored = unlessCorrupt(() => Consumer.decode(source, key, value), undefined)
     if (stored === undefined) continue
     const { consumer: made } = target.ensureConsumer(stored.name, stored.seenMs)
     if (stored.activeMs !== undefined) made.setActive(stored.activeMs)
@@ -26,7 +26,7 @@ export function salvageGroup(source: ConsumerGroup, target: ConsumerGroup, step:
   }
   const root = source.storedPelRoot
   const nothing = (): void => undefined
-  const tree = unlessDamaged(() => root && new OrderedPages(rows, object, pelCodec, nothing, root), undefined)
+  const tree = unlessCorrupt(() => root && new OrderedPages(rows, object, pelCodec, nothing, root), undefined)
   for (const page of tree === undefined ? [] : wholePages(tree)) {
     for (let i = 0; i < page.count; i++) {
       const at = page.payloadAt(i)
@@ -41,7 +41,7 @@ export function salvageGroup(source: ConsumerGroup, target: ConsumerGroup, step:
     }
   }
   for (const { stored, made } of consumers.values()) {
-    const owned = stored.pendingCount === 0 ? undefined : unlessDamaged(() => stored.owned(), undefined)
+    const owned = stored.pendingCount === 0 ? undefined : unlessCorrupt(() => stored.owned(), undefined)
     for (const page of owned === undefined ? [] : wholePages(owned)) {
       for (let i = 0; i < page.count; i++) {
         if (target.pending(page.keyAt(i)) === undefined) target.setPending(page.keyAt(i), made, 0, 1)

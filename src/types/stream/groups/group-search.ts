@@ -85,7 +85,7 @@ export function searchGroups<S extends GroupSearch>({ stream, mayLast, name, mak
   try {
     isOver = misses.suspended(() => attempt(current, of.changes), true)
   } catch (error) {
-    // One that meets a damaged group is over: it would go on behind it.
+    // One that meets a corrupt group is over: it would go on behind it.
     if (!(error instanceof PageMiss)) {
       end(of, current)
       throw error

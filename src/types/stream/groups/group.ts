@@ -12,7 +12,7 @@ import type { GroupCounters } from './read-progress.js'
 import type { GroupStream } from './group-stream.js'
 import { PART, PART_PREFIX_BYTES, partPrefix } from '../part-key.js'
 import type { StreamGroup } from '../stream-value.js'
-import { GROUP_BYTES } from './group-head.js'
+import { GROUP_BYTES } from './group-metadata.js'
 import { PendingGroup } from './pending-group.js'
 
 export class ConsumerGroup extends PendingGroup implements StreamGroup {
@@ -28,7 +28,7 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup {
     const group = new ConsumerGroup(stream, contents, name, lastDeliveredId, entriesRead)
     group.droppedSeen = stream.dropped.epoch
     referencesMayCome(stream)
-    rows.touch(group)
+    rows.markDirty(group)
     return group
   }
 
@@ -62,7 +62,7 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup {
     this.contents = new GroupContents(this.rows, contents.object, { ...contents.stored(), pelRoot: undefined })
     contents.object.moveTo(stream.object)
     const heir = new ConsumerGroup(stream, contents, this.name, this.deliveredId, this.readCount)
-    heir.rows.touch(heir)
+    heir.rows.markDirty(heir)
     return heir
   }
 
@@ -87,8 +87,8 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup {
     this.rows.cache.heldBytes -= GROUP_BYTES + this.name.length
   }
 
-  /** As KeyValue.dropPieces. */
-  get dropPieces(): number {
+  /** As KeyValue.dropEffort. */
+  get dropEffort(): number {
     return 1 + this.consumerCount
   }
 
@@ -129,13 +129,13 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup {
   /** For filling such a copy with consumers and pending entries exactly as they were stored. */
   contentsToRestore(): GroupContents {
     referencesMayCome(this.stream)
-    this.touch()
+    this.markDirty()
     return this.contents
   }
 
   /** A deep copy of consumers and PEL into `target`, which is new. */
   copyTo(target: ConsumerGroup): void {
-    target.rows.touch(target)
+    target.rows.markDirty(target)
     target.readPosition = this.readPosition
     target.contents.copyFrom(this.held)
     if (this.policy !== undefined) target.createPolicy().copyFrom(this.policy)

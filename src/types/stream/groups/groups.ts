@@ -1,7 +1,7 @@
 // The consumer groups of a stream.
 
 import { assert } from '../../../base/assert.js'
-import { unlessDamaged } from '../../../base/errors.js'
+import { unlessCorrupt } from '../../../base/errors.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { Table } from '../../../storage/row.js'
 import type { Count } from '../count.js'
@@ -11,7 +11,7 @@ import { forgetSearches } from './group-search.js'
 import { PartTable } from '../part-table.js'
 
 /** Whoever asks wants to know whether it is much. */
-const PIECES_TOLD = 1000
+const CHUNKS_REPORTED = 1000
 
 export class Groups extends PartTable<ConsumerGroup, GroupStream> {
   protected get kind(): 'group' {
@@ -20,36 +20,36 @@ export class Groups extends PartTable<ConsumerGroup, GroupStream> {
 
   /** A group created with its stream takes the id after those of the stream and its tree. */
   protected override get likelyId(): number {
-    return this.home.object.id + 2
+    return this.parent.object.id + 2
   }
 
   protected decode(key: Buffer, value: Buffer): ConsumerGroup {
-    return ConsumerGroup.decode(this.home, key, value)
+    return ConsumerGroup.decode(this.parent, key, value)
   }
 
   protected override onUnloaded(): void {
-    forgetSearches(this.home)
+    forgetSearches(this.parent)
   }
 
-  /** How many objects there are to be dropped, as far as it is known, and not much further than PIECES_TOLD. */
-  get dropPieces(): number {
-    let pieces = this.size
-    if (pieces === 0 || pieces > PIECES_TOLD) return pieces
-    const groups = this.dropping ? this.loaded() : unlessDamaged(() => this.values(), undefined)
-    if (groups === undefined) return PIECES_TOLD
-    for (const group of groups) pieces += group.dropPieces - 1
-    return pieces
+  /** How many objects there are to be dropped, as far as it is known, and not much further than CHUNKS_REPORTED. */
+  get dropEffort(): number {
+    let chunks = this.size
+    if (chunks === 0 || chunks > CHUNKS_REPORTED) return chunks
+    const groups = this.dropping ? this.loaded() : unlessCorrupt(() => this.values(), undefined)
+    if (groups === undefined) return CHUNKS_REPORTED
+    for (const group of groups) chunks += group.dropEffort - 1
+    return chunks
   }
 
   /** Drops about `max` of them, which nobody uses any more. The caller has touched the stream. */
   dropSome(max: number): void {
     let left = max
     for (const group of this.drain()) {
-      const pieces = group.dropPieces
-      if (pieces <= left) group.drop()
+      const chunks = group.dropEffort
+      if (chunks <= left) group.drop()
       else if (group.dropSome(left)) return
       this.remove(group)
-      left -= pieces
+      left -= chunks
       if (left <= 0) return
     }
     this.drained()
@@ -63,9 +63,9 @@ export class Groups extends PartTable<ConsumerGroup, GroupStream> {
   /** Those whose rows can be read, for repair. */
   readable(): ConsumerGroup[] {
     const groups: ConsumerGroup[] = []
-    const { rows, object } = this.home
+    const { rows, object } = this.parent
     for (const { key, value } of rows.scan(Table.Parts, ConsumerGroup.keyPrefix(object))) {
-      const group = unlessDamaged(() => this.decode(key, value), undefined)
+      const group = unlessCorrupt(() => this.decode(key, value), undefined)
       if (group !== undefined) groups.push(group)
     }
     return groups
@@ -74,21 +74,21 @@ export class Groups extends PartTable<ConsumerGroup, GroupStream> {
   create(name: string, lastDeliveredId: StreamId, entriesRead: Count | undefined): ConsumerGroup {
     const known = this.get(name)
     assert(known === undefined, 'the group is new')
-    const group = ConsumerGroup.create(this.home, name, lastDeliveredId, entriesRead)
+    const group = ConsumerGroup.create(this.parent, name, lastDeliveredId, entriesRead)
     this.insert(group)
     return group
   }
 
   /** Deletes the row of a group that was dropped, or that another stream takes over next. */
   remove(group: ConsumerGroup): void {
-    this.home.rows.touch(group)
+    this.parent.rows.markDirty(group)
     group.removed = true
     this.erase(group)
   }
 
   /** Takes over what `group`, which was removed from its own stream, holds; there is no group of its name. */
   takeOver(group: ConsumerGroup): void {
-    this.insert(group.handOver(this.home))
+    this.insert(group.handOver(this.parent))
   }
 
   destroy(group: ConsumerGroup): void {

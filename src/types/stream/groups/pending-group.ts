@@ -9,18 +9,18 @@ import type { Count } from '../count.js'
 import type { WireSlice } from '../entries/entry-run.js'
 import { referencesMayCome } from './group-search.js'
 import type { PelState } from '../pel/pel.js'
-import type { Look, LookQuery } from '../pel/pel-look.js'
+import type { PelMatches, PelSearch } from '../pel/pel-search.js'
 import type { IdleQuery, IdleRows } from '../pel/pel-idle-rows.js'
 import type { Span, VisitPending } from '../pel/pel-read.js'
 import { HELD } from '../pel/pel-record.js'
 import type { Claimable, Located, Pending } from '../pel/pending.js'
 import { deliveryOf, entriesReadAfter, positionAfter } from './read-progress.js'
-import { GroupHead } from './group-head.js'
+import { GroupMetadata } from './group-metadata.js'
 
 const NO_SPAN: Span = { from: 0, to: 0 }
-const NOTHING_FOUND: Look = { claims: [], deletedIds: [], next: undefined }
+const NOTHING_FOUND: PelMatches = { claims: [], deletedIds: [], next: undefined }
 
-export abstract class PendingGroup extends GroupHead {
+export abstract class PendingGroup extends GroupMetadata {
   consumerCreatedMs = 0
 
   consumer(name: string): Consumer | undefined {
@@ -48,7 +48,7 @@ export abstract class PendingGroup extends GroupHead {
   ensureConsumer(name: string, nowMs: number): { consumer: Consumer; created: boolean } {
     const known = this.held.consumers().get(name)
     if (known !== undefined) return { consumer: known, created: false }
-    this.touch()
+    this.markDirty()
     this.consumerCreatedMs = nowMs
     this.policyDelivery?.onConsumerCreated(nowMs)
     return { consumer: this.held.consumers().create(this.held.takeNumber(), name, nowMs), created: true }
@@ -58,9 +58,9 @@ export abstract class PendingGroup extends GroupHead {
     const consumer = this.held.consumers().get(name)
     if (consumer === undefined) return undefined
     const pending = consumer.pendingCount
-    this.touch()
+    this.markDirty()
     if (pending > 0) this.held.pel().removeOwned(consumer)
-    consumer.retireEmptiedTree()
+    consumer.dropEmptiedTree()
     this.held.consumers().delete(consumer)
     return pending
   }
@@ -77,7 +77,7 @@ export abstract class PendingGroup extends GroupHead {
     for (const run of runs) entries += run.entries
     const delivery = deliveryOf(stream, firstId, lastId, entries)
     const pel = noAck ? undefined : this.held.pel()
-    this.touch()
+    this.markDirty()
     this.readCount = entriesReadAfter(stream, this.readCount, delivery)
     this.readPosition = positionAfter(stream, this.readPosition, this.deliveredId, delivery)
     this.deliveredId = lastId
@@ -93,10 +93,10 @@ export abstract class PendingGroup extends GroupHead {
     return this.pendingCount === 0 ? undefined : this.held.pel().find(id)
   }
 
-  lookForIdle(query: LookQuery): Look {
+  searchIdle(query: PelSearch): PelMatches {
     if (this.pendingCount === 0) return NOTHING_FOUND
     const entries = this.stream.finder()
-    return this.held.pel().look(query, this.policyDelivery?.withPayloads(entries) ?? entries)
+    return this.held.pel().search(query, this.policyDelivery?.withPayloads(entries) ?? entries)
   }
 
   pendingRange(start: StreamId, end: StreamId, consumer?: Consumer): Iterable<Pending> {

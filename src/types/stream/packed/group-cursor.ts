@@ -17,7 +17,7 @@ export const PENDING = {
   CONSUMER: STREAM_ID_BYTES + PEL_RECORD.CONSUMER,
 } as const
 
-export interface GroupsHome {
+export interface GroupsParent {
   readonly record: PackedRecord
   /** Counts the changes that move a group or a consumer among the groups. */
   generation: number
@@ -38,27 +38,27 @@ export function findGroup(record: PackedRecord, name: string): number {
 
 export class GroupCursor {
   protected readonly record: PackedRecord
-  readonly #home: GroupsHome
+  readonly #parent: GroupsParent
   #offset: number
   #generation: number
 
   /** @param offset as findGroup() gave it just now */
   constructor(
-    home: GroupsHome,
+    parent: GroupsParent,
     readonly name: string,
     offset: number,
   ) {
-    this.record = home.record
-    this.#home = home
+    this.record = parent.record
+    this.#parent = parent
     this.#offset = offset
-    this.#generation = home.generation
+    this.#generation = parent.generation
   }
 
   /** Where the group lies in the record's view, until the next change. */
   get at(): number {
-    if (this.#generation !== this.#home.generation) {
+    if (this.#generation !== this.#parent.generation) {
       this.#offset = findGroup(this.record, this.name)
-      this.#generation = this.#home.generation
+      this.#generation = this.#parent.generation
       assert(this.#offset >= 0, 'a destroyed group is not used')
     }
     return this.record.at + groupsOffset(this.record) + this.#offset
@@ -85,7 +85,7 @@ export class GroupCursor {
 
   consumer(name: string): PackedConsumer | undefined {
     const offset = this.findConsumer(name)
-    return offset < 0 ? undefined : new PackedConsumer(this, this.#home, name, offset)
+    return offset < 0 ? undefined : new PackedConsumer(this, this.#parent, name, offset)
   }
 
   consumers(): PackedConsumer[] {
@@ -94,7 +94,7 @@ export class GroupCursor {
     const consumers: PackedConsumer[] = []
     for (let from = at + GROUP.NAME + this.name.length, end = this.pendingAt; from < end;) {
       const to = from + CONSUMER.NAME + view.getUint16(from + CONSUMER.NAME_BYTES)
-      consumers.push(new PackedConsumer(this, this.#home, latin1Of(bytes, from + CONSUMER.NAME, to), from - at))
+      consumers.push(new PackedConsumer(this, this.#parent, latin1Of(bytes, from + CONSUMER.NAME, to), from - at))
       from = to
     }
     return consumers
@@ -126,7 +126,7 @@ export class GroupCursor {
     view.setFloat64(at + CONSUMER.ACTIVE, NEVER_ACTIVE)
     view.setUint16(at + CONSUMER.NAME_BYTES, name.length)
     putLatin1(name, bytes, at + CONSUMER.NAME)
-    return new PackedConsumer(this, this.#home, name, offset)
+    return new PackedConsumer(this, this.#parent, name, offset)
   }
 
   /** As PackedRecord.splice(), inside the group and by position in the view; adds `delta` to the count in `field`. */
@@ -136,48 +136,48 @@ export class GroupCursor {
     const moved = record.splice(at - record.at, removed, inserted)
     addToField(record, group + GROUP.GROUP_BYTES, inserted - removed)
     addToField(record, group + field, delta)
-    this.#generation = ++this.#home.generation
+    this.#generation = ++this.#parent.generation
     return moved
   }
 }
 
 export class PackedConsumer implements GroupConsumer {
   readonly #group: GroupCursor
-  readonly #home: GroupsHome
+  readonly #parent: GroupsParent
   #offset: number
   #generation: number
 
   constructor(
     group: GroupCursor,
-    home: GroupsHome,
+    parent: GroupsParent,
     readonly name: string,
     offset: number,
   ) {
     this.#group = group
-    this.#home = home
+    this.#parent = parent
     this.#offset = offset
-    this.#generation = home.generation
+    this.#generation = parent.generation
   }
 
   get #at(): number {
-    if (this.#generation !== this.#home.generation) {
+    if (this.#generation !== this.#parent.generation) {
       this.#offset = this.#group.findConsumer(this.name)
-      this.#generation = this.#home.generation
+      this.#generation = this.#parent.generation
       assert(this.#offset >= 0, 'a deleted consumer is not used')
     }
     return this.#group.at + this.#offset
   }
 
   get number(): number {
-    return this.#home.record.view.getUint32(this.#at + CONSUMER.NUMBER)
+    return this.#parent.record.view.getUint32(this.#at + CONSUMER.NUMBER)
   }
 
   get seenMs(): number {
-    return this.#home.record.view.getFloat64(this.#at + CONSUMER.SEEN)
+    return this.#parent.record.view.getFloat64(this.#at + CONSUMER.SEEN)
   }
 
   get activeMs(): number | undefined {
-    const ms = this.#home.record.view.getFloat64(this.#at + CONSUMER.ACTIVE)
+    const ms = this.#parent.record.view.getFloat64(this.#at + CONSUMER.ACTIVE)
     return ms === NEVER_ACTIVE ? undefined : ms
   }
 
@@ -194,12 +194,12 @@ export class PackedConsumer implements GroupConsumer {
   }
 
   ownedIds(): StreamId[] {
-    return this.#owned().map(at => readId(this.#home.record.view, at))
+    return this.#owned().map(at => readId(this.#parent.record.view, at))
   }
 
   /** Where its pending entries lie. */
   #owned(): number[] {
-    const { view } = this.#home.record
+    const { view } = this.#parent.record
     const { number } = this
     const places: number[] = []
     for (let left = this.#group.pendingCount, at = this.#group.pendingAt; left > 0; left--, at += PEL_RECORD_BYTES) {
@@ -209,7 +209,7 @@ export class PackedConsumer implements GroupConsumer {
   }
 
   #setTime(field: number, ms: number): void {
-    const { record } = this.#home
+    const { record } = this.#parent
     const at = this.#at + field
     if (record.view.getFloat64(at) === ms) return
     record.willChange()

@@ -11,7 +11,7 @@ import type { GroupCounters } from '../groups/read-progress.js'
 import type { PelObserver } from '../pel/pending.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
 import type { GroupConsumer, StreamGroup, StreamValue } from '../stream-value.js'
-import type { GroupsHome } from './group-cursor.js'
+import type { GroupsParent } from './group-cursor.js'
 import {
   addToField,
   CONSUMER,
@@ -28,18 +28,18 @@ import { idAtRank, rankOf, sliceOf } from './packed-entries.js'
 import { PackedPel } from './packed-pel.js'
 import type { PackedPolicies } from './packed-policies.js'
 
-type GroupHome = StreamValue & GroupsHome & { readonly policies: PackedPolicies | undefined }
+type GroupParent = StreamValue & GroupsParent & { readonly policies: PackedPolicies | undefined }
 
 export class PackedGroup extends PackedPel implements StreamGroup {
-  readonly #stream: GroupHome
+  readonly #stream: GroupParent
 
-  constructor(stream: GroupHome, name: string, offset: number) {
+  constructor(stream: GroupParent, name: string, offset: number) {
     super(stream, name, offset)
     this.#stream = stream
   }
 
   /** Adds an empty group whose name belongs at `offset`. The caller sets its ID. */
-  static insert(stream: GroupHome, name: string, offset: number): PackedGroup {
+  static insert(stream: GroupParent, name: string, offset: number): PackedGroup {
     const { record } = stream
     const length = GROUP.NAME + name.length
     const at = record.splice(groupsOffset(record) + offset, 0, length)

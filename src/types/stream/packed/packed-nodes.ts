@@ -3,7 +3,7 @@
 import { latin1Of, putLatin1 } from '../../../base/copy-bytes.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
-import type { OpenNode } from '../stream-head.js'
+import type { OpenNode } from '../stream-metadata.js'
 import { differenceBytes, fieldNamesOfEntry } from '../trim/listpack-size.js'
 import { countDeleted, countEntry, goesWhole } from '../trim/node-rules.js'
 import type { GrowingCounts, NodeLimits } from '../trim/node-rules.js'

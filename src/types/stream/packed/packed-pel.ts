@@ -5,7 +5,7 @@ import type { StreamId } from '../../../base/stream-id.js'
 import { StreamIdList } from '../../../base/stream-id-list.js'
 import type { Count } from '../count.js'
 import type { WireSlice } from '../entries/entry-run.js'
-import type { Look, LookQuery } from '../pel/pel-look.js'
+import type { PelMatches, PelSearch } from '../pel/pel-search.js'
 import { HELD, PEL_RECORD_BYTES, RELEASED } from '../pel/pel-record.js'
 import { Pending } from '../pel/pending.js'
 import type { Claimable, Located, PelObserver } from '../pel/pending.js'
@@ -105,7 +105,7 @@ export abstract class PackedPel extends GroupCursor {
     return sinceMs
   }
 
-  lookForIdle({ start, deliveredMaxMs, foundMax, rowsMax, goesOn, accepts }: LookQuery): Look {
+  searchIdle({ start, deliveredMaxMs, foundMax, rowsMax, goesOn, accepts }: PelSearch): PelMatches {
     assert(!goesOn, 'a packed PEL is too short for the search that skips pages')
     const count = this.pendingCount
     const idle: number[] = []

@@ -22,7 +22,7 @@ import { bindGroup } from '../prefix/binding.js'
 import { differ } from '../prefix/catalog.js'
 import { MEMBERSHIP, membershipBytes, readMembership, writeMembership } from '../prefix/membership.js'
 import type { Membership, Profile } from '../prefix/membership.js'
-import { PrefixBook } from '../prefix/prefix-book.js'
+import { PrefixRegistry } from '../prefix/prefix-registry.js'
 import { HOLDS_LETTERS } from '../prefix/readiness.js'
 import { ownSettings } from '../prefix/resolve.js'
 import { INDEXED_TO } from '../scheduler/backlog.js'
@@ -39,7 +39,7 @@ const NO_AGREED: readonly Scalars[] = []
 const NOTHING = Buffer.alloc(0)
 const BUSY_VALUES = [REINDEX_FROM, TRIMMED_FROM, HOLDS_LETTERS, INDEXED_TO, REFRESH_FROM]
 
-interface PoliciesHome {
+interface PoliciesParent {
   readonly rows: Rows
   readonly record: PackedRecord
   readonly length: number
@@ -55,7 +55,7 @@ export class PackedPolicies {
   base: Profile | undefined
   /** The settings in effect; undefined without a prefix and a policy of its own. */
   profile: Profile | undefined
-  readonly #home: PoliciesHome
+  readonly #parent: PoliciesParent
   /** As the section has it, and as save() will write it. */
   #storedOwn: OwnPolicy | undefined
   #own: OwnPolicy | undefined
@@ -68,12 +68,12 @@ export class PackedPolicies {
   #isDirty = false
 
   /** The record must have a policy section. @throws CorruptionError */
-  constructor(home: PoliciesHome) {
-    this.#home = home
-    this.rows = home.rows
-    const book = PrefixBook.of(home.rows)
-    this.base = book.profiles.get(this.#profileNumber)
-    this.#own = this.#storedOwn = (this.#flags & SECTION_FLAG.OWN) === 0 ? undefined : this.#readOwn(book)
+  constructor(parent: PoliciesParent) {
+    this.#parent = parent
+    this.rows = parent.rows
+    const registry = PrefixRegistry.of(parent.rows)
+    this.base = registry.profiles.get(this.#profileNumber)
+    this.#own = this.#storedOwn = (this.#flags & SECTION_FLAG.OWN) === 0 ? undefined : this.#readOwn(registry)
     this.profile = this.#own?.over(this.base) ?? this.base
   }
 
@@ -88,7 +88,7 @@ export class PackedPolicies {
 
   /** It has no counters, and holds no entries. */
   get isEmpty(): boolean {
-    return !this.#isDirty && stateOffset(this.#home.record) === sectionBytes(this.#home.record)
+    return !this.#isDirty && stateOffset(this.#parent.record) === sectionBytes(this.#parent.record)
   }
 
   /** Once it has a policy of its own it keeps one, perhaps without settings. */
@@ -101,22 +101,22 @@ export class PackedPolicies {
     const own = this.#own ?? OwnPolicy.EMPTY
     const isNew = group !== undefined && !own.groups.has(group)
     if (own === this.#own && !isNew) return
-    this.touch()
+    this.markDirty()
     this.#setOwn(isNew ? new OwnPolicy(own.settings, new Map(own.groups).set(group, {})) : own)
   }
 
   removeSection(): void {
-    const { record } = this.#home
+    const { record } = this.#parent
     record.splice(sectionOffset(record), sectionBytes(record), 0)
     record.view.setUint32(record.at + HEADER.SHARED_POLICY, 0)
   }
 
   get length(): number {
-    return this.#home.length
+    return this.#parent.length
   }
 
   get entryBytes(): number {
-    return this.#home.entryBytes
+    return this.#parent.entryBytes
   }
 
   /** Nothing is scheduled, and no group is paused, holds an entry, keeps a route or has work for its timer. */
@@ -125,12 +125,12 @@ export class PackedPolicies {
   }
 
   get membership(): Membership {
-    const { view } = this.#home.record
+    const { view } = this.#parent.record
     return (this.#membership ??= readMembership(this.#profileNumber, view, this.#at + SECTION.MEMBERSHIP))
   }
 
   setMembership(membership: Membership): void {
-    const { record } = this.#home
+    const { record } = this.#parent
     const at = this.#resize(SECTION.MEMBERSHIP, ownOffset(record), membershipBytes(membership.marks.length))
     writeMembership((this.#membership = membership), record.view, at)
     record.view.setUint32(record.at + HEADER.SHARED_POLICY, membership.profile)
@@ -158,7 +158,7 @@ export class PackedPolicies {
   delivery(name: string, group: PolicyGroup): GroupDelivery {
     let delivery = this.#groups?.get(name)
     if (delivery === undefined) {
-      const owner = { rows: this.rows, object: NO_OBJECT, touch: () => this.touch(name) }
+      const owner = { rows: this.rows, object: NO_OBJECT, markDirty: () => this.markDirty(name) }
       const record = new PolicyRecord(owner, NO_TIMER, this.#contentsOf(name, this.profile?.groups.get(name)))
       ;(this.#groups ??= new Map()).set(name, (delivery = new GroupDelivery(record, group)))
     }
@@ -177,15 +177,15 @@ export class PackedPolicies {
   }
 
   forget(name: string): void {
-    this.touch()
+    this.markDirty()
     this.#groups?.delete(name)
     const groups = new Map(this.#own?.groups)
     if (groups.delete(name)) this.#setOwn(new OwnPolicy(this.#own!.settings, groups))
     this.#stored = this.#states.filter(([stored]) => stored !== name)
   }
 
-  touch(group?: string): void {
-    this.#home.record.willChange()
+  markDirty(group?: string): void {
+    this.#parent.record.willChange()
     this.#isDirty = true
     if (group !== undefined) this.#stream?.holdingGroups?.add(group)
   }
@@ -203,7 +203,7 @@ export class PackedPolicies {
       if (stored[2].length + Object.keys(stored[1]).length > 0) states.push(stored)
     }
     const bytes = states.length === 0 ? NOTHING : packr.pack(states)
-    const { record } = this.#home
+    const { record } = this.#parent
     const own = this.#own === this.#storedOwn ? undefined : this.#encodeOwn()
     const [from, to] = [own === undefined ? stateOffset(record) : ownOffset(record), sectionBytes(record)]
     const length = (own?.length ?? 0) + bytes.length
@@ -250,38 +250,38 @@ export class PackedPolicies {
 
   #encodeOwn(): Buffer {
     const { text } = this.#own!
-    const number = PrefixBook.of(this.rows).ownPolicies.numberFor(this.#own!)
+    const number = PrefixRegistry.of(this.rows).ownPolicies.numberFor(this.#own!)
     const bytes = Buffer.allocUnsafe(OWN.TEXT + (number === undefined ? text.length : 0))
     bytes.writeUInt16BE(number === undefined ? text.length % OWN.SHARED : OWN.SHARED + number)
     if (number === undefined) bytes.latin1Write(text, OWN.TEXT)
     return bytes
   }
 
-  #readOwn({ ownPolicies }: PrefixBook): OwnPolicy {
-    const { bytes, view } = this.#home.record
-    const at = this.#at + ownOffset(this.#home.record)
+  #readOwn({ ownPolicies }: PrefixRegistry): OwnPolicy {
+    const { bytes, view } = this.#parent.record
+    const at = this.#at + ownOffset(this.#parent.record)
     const own = view.getUint16(at)
     if (own >= OWN.SHARED) return ownPolicies.byNumber(own - OWN.SHARED)
     return ownPolicies.byText(bytes.latin1Slice(at + OWN.TEXT, at + OWN.TEXT + own))
   }
 
   get #flags(): number {
-    return this.#home.record.bytes[this.#at + SECTION.FLAGS]
+    return this.#parent.record.bytes[this.#at + SECTION.FLAGS]
   }
 
   get #at(): number {
-    const { record } = this.#home
+    const { record } = this.#parent
     return record.at + sectionOffset(record)
   }
 
   get #profileNumber(): number {
-    const { view, at } = this.#home.record
+    const { view, at } = this.#parent.record
     return view.getUint32(at + HEADER.SHARED_POLICY)
   }
 
   get #states(): StoredState[] {
     if (this.#stored !== undefined) return this.#stored
-    const { record } = this.#home
+    const { record } = this.#parent
     const [start, from, to] = [sectionOffset(record), stateOffset(record), sectionBytes(record)]
     return (this.#stored = from === to ? [] : decodeStates(record.slice(start + from, start + to)))
   }
@@ -293,7 +293,7 @@ export class PackedPolicies {
 
   /** Replaces [from, to) of the section with `length` bytes, and returns where those lie. */
   #resize(from: number, to: number, length: number): number {
-    const { record } = this.#home
+    const { record } = this.#parent
     const [start, before] = [sectionOffset(record), sectionBytes(record)]
     const at = record.splice(start + from, to - from, length)
     record.view.setUint16(record.at + start + SECTION.SECTION_BYTES, before + length - (to - from))

@@ -25,7 +25,7 @@ import { partialOf } from '../trim/node-rules.js'
 import type { MacroNode, NodeLimits } from '../trim/node-rules.js'
 import type { Trim } from '../trim/trim.js'
 import { findGroup } from './group-cursor.js'
-import type { GroupsHome } from './group-cursor.js'
+import type { GroupsParent } from './group-cursor.js'
 import {
   addToField,
   compareWith,
@@ -69,7 +69,7 @@ const TWO_32 = 4294967296
 /** Makes the paged form, which in turn makes this one. */
 export type Promote = (stream: PackedStream) => KeyValue
 
-export class PackedStream implements StreamValue, GroupsHome {
+export class PackedStream implements StreamValue, GroupsParent {
   generation = 0
   readonly #promote: Promote
   /** The groups that were looked up, so that each has one cursor. */

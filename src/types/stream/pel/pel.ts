@@ -11,15 +11,15 @@ import { OrderedPages } from '../../../storage/btree/ordered-pages.js'
 import type { PageNode, Position } from '../../../storage/btree/ordered-pages.js'
 import type { RecordPage } from '../../../storage/pages/record-page.js'
 import { checkTree } from '../../../storage/btree/tree-check.js'
-import type { Consumer, ConsumerHome } from '../groups/consumer.js'
+import type { Consumer, ConsumerParent } from '../groups/consumer.js'
 import type { Consumers } from '../groups/consumers.js'
 import type { Count } from '../count.js'
 import type { EntryRun } from '../entries/entry-run.js'
 import { appendDelivery } from './pel-delivery.js'
 import { oldestFirst } from './pel-oldest.js'
 import { consumerAt, deliveredMsAt, deliveriesAt, HELD, pelCodec, putPelRecord, RELEASED } from './pel-record.js'
-import { look, recordsAmong } from './pel-look.js'
-import type { EntryLookup, Look, LookQuery } from './pel-look.js'
+import { search, recordsAmong } from './pel-search.js'
+import type { EntryLookup, PelMatches, PelSearch } from './pel-search.js'
 import { gatherIdle } from './pel-idle-rows.js'
 import { ownedIdle } from './pel-owned.js'
 import type { IdleQuery, IdleRows } from './pel-idle-rows.js'
@@ -53,7 +53,7 @@ export class Pel {
    * @param onChange called before the root or `releases` changes
    */
   constructor(
-    home: ConsumerHome,
+    parent: ConsumerParent,
     consumers: Consumers,
     releases: Releases,
     onChange: () => void,
@@ -62,7 +62,7 @@ export class Pel {
     this.#consumers = consumers
     this.#releases = releases
     this.#onChange = onChange
-    this.#tree = new OrderedPages(home.rows, home.object, pelCodec, onChange, root)
+    this.#tree = new OrderedPages(parent.rows, parent.object, pelCodec, onChange, root)
   }
 
   get count(): number {
@@ -407,9 +407,9 @@ export class Pel {
   }
 
   /** What an XAUTOCLAIM finds. */
-  look(query: LookQuery, entries: EntryLookup): Look {
+  search(query: PelSearch, entries: EntryLookup): PelMatches {
     const summaryMax = this.#summaryMax(query.deliveredMaxMs)
-    return look(this.#tree, (page, index) => this.#read(page, index), entries, query, summaryMax)
+    return search(this.#tree, (page, index) => this.#read(page, index), entries, query, summaryMax)
   }
 
   /**

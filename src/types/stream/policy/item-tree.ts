@@ -12,7 +12,7 @@ import type { ItemPage } from '../../../storage/pages/item-page.js'
 import type { StoreObject } from '../../../storage/row.js'
 import type { Rows } from '../../../storage/rows.js'
 import { copyPages } from '../tree-copy.js'
-import { dropFirstItems } from '../tree-cut.js'
+import { dropFirstItems } from '../tree-truncate.js'
 
 const CODEC = itemCodec()
 const EMPTY: Buffer = Buffer.alloc(0)
@@ -27,7 +27,7 @@ export interface TreeOwner {
   readonly rows: Rows
   readonly object: StoreObject
   /** Called before every change of the tree. */
-  touch(): void
+  markDirty(): void
 }
 
 export class ItemTree {
@@ -42,7 +42,7 @@ export class ItemTree {
 
   #open(root?: Buffer): ItemPages {
     const owner = this.#owner
-    return (this.#pages ??= new ItemPages(owner.rows, owner.object, CODEC, () => owner.touch(), root))
+    return (this.#pages ??= new ItemPages(owner.rows, owner.object, CODEC, () => owner.markDirty(), root))
   }
 
   get count(): number {
@@ -136,7 +136,7 @@ export class ItemTree {
   /** Removes everything without reading it. */
   clear(): void {
     if (this.#pages === undefined) return
-    this.#owner.touch()
+    this.#owner.markDirty()
     this.#pages.clear()
     this.#pages.release()
     this.#pages = undefined

@@ -17,7 +17,7 @@ const SHARED_TEXT_BYTES_MAX = 1024
 const REMEMBERED_BYTES_MAX = 256 << 10
 
 type Content = [settings: Scalars, groups: [string, GroupPolicy][]]
-export type StoredOwnPolicies = [shared: string[], streams: [slot: number, count: number][]]
+export type StoredOwnPolicies = [shared: string[], streams: [generation: number, count: number][]]
 
 /** It never changes. A group that has had a policy stays listed, without settings. */
 export class OwnPolicy {
@@ -60,25 +60,25 @@ export class OwnPolicy {
 }
 
 export class OwnPolicies {
-  readonly #touch: () => void
+  readonly #markDirty: () => void
   readonly #shared: OwnPolicy[] = []
   readonly #numbers = new Map<string, number>()
   #sharedBytes = 0
   /** By text, the policies that were lately read from a stream or written to one. */
   readonly #remembered = new Map<string, OwnPolicy>()
   #rememberedBytes = 0
-  /** By slot of the key directory, the packed streams that have a policy of their own. */
+  /** By generation of the key directory, the packed streams that have a policy of their own. */
   readonly #streams = new Map<number, number>()
 
   /** @param touch called before what stored() gives changes */
-  constructor(touch: () => void) {
-    this.#touch = touch
+  constructor(markDirty: () => void) {
+    this.#markDirty = markDirty
   }
 
   /** @throws CorruptionError */
   load([shared, streams]: StoredOwnPolicies): void {
     for (const text of shared) this.#share(OwnPolicy.parse(text))
-    for (const [slot, count] of streams) this.#streams.set(slot, count)
+    for (const [generation, count] of streams) this.#streams.set(generation, count)
   }
 
   stored(): StoredOwnPolicies {
@@ -110,7 +110,7 @@ export class OwnPolicies {
     if (number !== undefined) return number
     if (!this.#remembered.has(text)) return void this.#remember(policy)
     if (text.length > SHARED_TEXT_BYTES_MAX || this.#sharedBytes + text.length > SHARED_BYTES_MAX) return undefined
-    this.#touch()
+    this.#markDirty()
     return this.#share(policy)
   }
 
@@ -118,18 +118,18 @@ export class OwnPolicies {
     return [...this.#streams.values()].reduce((sum, count) => sum + count, 0)
   }
 
-  /** Whether any packed stream of the slot may have a policy of its own. */
-  isUsedIn(slot: number): boolean {
-    return this.#streams.size > 0 && this.#streams.has(slot)
+  /** Whether any packed stream of the generation may have a policy of its own. */
+  isUsedIn(generation: number): boolean {
+    return this.#streams.size > 0 && this.#streams.has(generation)
   }
 
   /** @param delta -Infinity for all */
-  count(slot: number, delta: number): void {
-    const count = (this.#streams.get(slot) ?? 0) + delta
-    if (count <= 0 && !this.#streams.has(slot)) return
-    this.#touch()
-    if (count > 0) this.#streams.set(slot, count)
-    else this.#streams.delete(slot)
+  count(generation: number, delta: number): void {
+    const count = (this.#streams.get(generation) ?? 0) + delta
+    if (count <= 0 && !this.#streams.has(generation)) return
+    this.#markDirty()
+    if (count > 0) this.#streams.set(generation, count)
+    else this.#streams.delete(generation)
   }
 
   #share(policy: OwnPolicy): number {

@@ -63,7 +63,7 @@ export class PolicyRecord {
       return
     }
     this.index = TimerIndex.of(owner.rows)
-    if (stored === undefined) owner.touch()
+    if (stored === undefined) owner.markDirty()
     else {
       const { settings, state, roots, dueMs, membership } = decodePolicy(stored, `object ${owner.object.id}`)
       const loaded = loadSettings(owner.rows, settings, this.#groupName)
@@ -84,7 +84,7 @@ export class PolicyRecord {
   }
 
   configure(settings: Scalars): void {
-    this.#owner.touch()
+    this.#owner.markDirty()
     this.#settings = { ...settings }
     this.#storedSettings = undefined
   }
@@ -92,7 +92,7 @@ export class PolicyRecord {
   /** Names the profile that has its inherited settings, so that it need not store them. Only in pages. */
   share(profile: Profile | undefined): void {
     if (profile === this.#profile) return
-    this.#owner.touch()
+    this.#owner.markDirty()
     this.#profile = profile
     this.#storedSettings = undefined
   }
@@ -116,7 +116,7 @@ export class PolicyRecord {
   }
 
   setCounter(name: string, value: number): void {
-    this.#owner.touch()
+    this.#owner.markDirty()
     this.#state[name] = value
   }
 
@@ -135,7 +135,7 @@ export class PolicyRecord {
   }
 
   setValue(name: string, value: string | undefined): void {
-    this.#owner.touch()
+    this.#owner.markDirty()
     if (value === undefined) delete this.#state[name]
     else this.#state[name] = value
   }
@@ -176,8 +176,8 @@ export class PolicyRecord {
 
   #setTimer(unixMs: number): void {
     const dueMs = unixMs > TIME_MS_MAX ? Infinity : Math.max(Math.ceil(unixMs), 0)
-    // Not the owner's touch(): moving a timer is not a write to the stream.
-    this.#owner.rows.touch(this.#owner as PolicyOwner)
+    // Not the owner's markDirty(): moving a timer is not a write to the stream.
+    this.#owner.rows.markDirty(this.#owner as PolicyOwner)
     this.index?.move(this.#target, this.#dueMs, dueMs)
     this.#dueMs = dueMs
   }
@@ -206,7 +206,7 @@ export class PolicyRecord {
 
   /** Deletes its trees and its timer. */
   drop(): void {
-    this.#owner.touch()
+    this.#owner.markDirty()
     this.#setTimer(Infinity)
     for (const tree of this.#trees) tree.clear()
     this.release()

@@ -102,7 +102,7 @@ export class SmallTree extends ItemTree {
   }
 
   #splice(rank: number, removed: number, ...inserted: string[]): void {
-    this.#owner.touch()
+    this.#owner.markDirty()
     this.#items = this.#items.toSpliced(2 * rank, 2 * removed, ...inserted)
   }
 }

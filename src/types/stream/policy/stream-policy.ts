@@ -69,8 +69,8 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
   }
 
   setMembership(membership: Membership | undefined): void {
-    // Not the stream's touch(): this is no write to it.
-    this.#stream.rows.touch(this.#stream as PolicyStream & PolicyOwner)
+    // Not the stream's markDirty(): this is no write to it.
+    this.#stream.rows.markDirty(this.#stream as PolicyStream & PolicyOwner)
     this.#membership = membership
     this.storedMembership = membership && encodeMembership(membership)
   }

@@ -16,7 +16,7 @@ const VERSION = 1
 const FIXED_BYTES = 2
 const RECORD_BYTES = 256
 const TIMER = { DUE_MS: 0, STREAM: 6, GROUP: 12, BYTES: 18 } as const
-const SLOT_BYTES = 4
+const GENERATION_BYTES = 4
 
 /** The latest time that a timer can have, in the year 10889. */
 export const TIME_MS_MAX = 2 ** 48 - 1
@@ -34,14 +34,19 @@ export interface Timer extends TimerTarget {
 
 export interface StreamLocation {
   /** Of the key directory; it follows SWAPDB and FLUSHDB. */
-  readonly slot: number
+  readonly generation: number
   readonly key: string
 }
 
 /** A packed stream has no object id, so its one timer has a number and holds the location itself. */
-export function packedTimer(number: number, { slot, key }: StreamLocation): TimerTarget {
-  const slotText = String.fromCharCode(slot >>> 24, (slot >>> 16) & 255, (slot >>> 8) & 255, slot & 255)
-  return { streamId: 0, groupId: number, groupName: slotText + key }
+export function packedTimer(number: number, { generation, key }: StreamLocation): TimerTarget {
+  const generationText = String.fromCharCode(
+    generation >>> 24,
+    (generation >>> 16) & 255,
+    (generation >>> 8) & 255,
+    generation & 255,
+  )
+  return { streamId: 0, groupId: number, groupName: generationText + key }
 }
 
 export interface WriteObserver {
@@ -95,7 +100,7 @@ export class TimerIndex extends Row {
   }
 
   #read(): boolean {
-    const bytes = this.rows.read(Table.Meta, RECORD_KEY)
+    const bytes = this.rows.read(Table.Server, RECORD_KEY)
     if (bytes === undefined) return false
     checkVersion(bytes, FIXED_BYTES, VERSION, WHAT)
     const [timers, locations] = splitSections(bytes, FIXED_BYTES, 2, WHAT)
@@ -120,13 +125,13 @@ export class TimerIndex extends Row {
   }
 
   markComplete(): void {
-    this.touch()
+    this.markDirty()
     this.#incomplete = false
   }
 
   /** Empties it and asks for a rebuild. */
   reset(): void {
-    this.touch()
+    this.markDirty()
     this.#timers.clear()
     this.#locations.clear()
     this.#incomplete = true
@@ -136,7 +141,7 @@ export class TimerIndex extends Row {
   /** Infinity stands for no timer, on either side. */
   move(target: TimerTarget, fromMs: number, toMs: number): void {
     this.#resetIfCorrupt(() => {
-      this.touch()
+      this.markDirty()
       if (toMs !== Infinity) this.#timers.set(timerKey(target, toMs), Buffer.from(target.groupName, 'latin1'))
       if (fromMs !== Infinity && fromMs !== toMs) this.#timers.delete(timerKey(target, fromMs))
     })
@@ -171,19 +176,19 @@ export class TimerIndex extends Row {
       streamId === 0
         ? Buffer.from(groupName, 'latin1')
         : this.#resetIfCorrupt(() => this.#locations.get(idKey(streamId)))
-    return value && { slot: value.readUInt32BE(0), key: value.latin1Slice(SLOT_BYTES) }
+    return value && { generation: value.readUInt32BE(0), key: value.latin1Slice(GENERATION_BYTES) }
   }
 
-  setLocation(streamId: number, { slot, key }: StreamLocation): void {
-    const value = Buffer.allocUnsafe(SLOT_BYTES + key.length)
-    value.writeUInt32BE(slot)
-    value.latin1Write(key, SLOT_BYTES)
-    this.touch()
+  setLocation(streamId: number, { generation, key }: StreamLocation): void {
+    const value = Buffer.allocUnsafe(GENERATION_BYTES + key.length)
+    value.writeUInt32BE(generation)
+    value.latin1Write(key, GENERATION_BYTES)
+    this.markDirty()
     this.#resetIfCorrupt(() => this.#locations.set(idKey(streamId), value))
   }
 
   deleteLocation(streamId: number): void {
-    this.touch()
+    this.markDirty()
     this.#resetIfCorrupt(() => this.#locations.delete(idKey(streamId)))
   }
 
@@ -216,12 +221,12 @@ export class TimerIndex extends Row {
     for (const tree of [this.#timers, this.#locations]) tree.check(inspection, 'rebuildable items of the timer index')
   }
 
-  touch(): void {
-    this.rows.touch(this)
+  markDirty(): void {
+    this.rows.markDirty(this)
   }
 
   get table(): Table {
-    return Table.Meta
+    return Table.Server
   }
 
   get owner(): undefined {

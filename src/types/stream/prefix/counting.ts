@@ -1,24 +1,24 @@
 // Keeps a stream's tickets, its share of the totals and, if it is packed, its timer in step with its contents.
 
-import { CorruptionError, unlessDamaged } from '../../../base/errors.js'
+import { CorruptionError, unlessCorrupt } from '../../../base/errors.js'
 import { PackedStream } from '../packed/packed-stream.js'
 import { packedTimer, TIME_MS_MAX } from '../policy/timer-index.js'
 import type { StreamLocation, TimerIndex } from '../policy/timer-index.js'
 import type { StreamValue } from '../stream-value.js'
 import { MARK_COUNT_MAX, NO_MARK, NO_PROFILE, uncounted } from './membership.js'
 import type { Mark, Membership, Profile } from './membership.js'
-import type { PrefixBook } from './prefix-book.js'
+import type { PrefixRegistry } from './prefix-registry.js'
 import type { PrefixSpace } from './prefix-space.js'
 import { HOLDS_LETTERS, readyAtMs, timerDueMs } from './readiness.js'
 import { PARKED } from './ready-queue.js'
 import type { ReadyQueue } from './ready-queue.js'
 
 /** The database of a stream. */
-export interface StreamHome {
+export interface StreamDatabase {
   readonly prefixes: PrefixSpace | undefined
-  readonly prefixBook: PrefixBook
+  readonly prefixRegistry: PrefixRegistry
   readonly timers: TimerIndex
-  readonly slotNumber: number
+  readonly generationNumber: number
   mayChange(key: string): boolean
   /** Of a stream in pages: whether none of its groups has an unread or a pending entry. */
   noteSettled(key: string, isSettled: boolean): void
@@ -43,29 +43,29 @@ const NO_FINDINGS: Findings = {}
 const SETTLED_GROUPS_MAX = 8
 
 /** After its adoption; the stream is not counted. */
-export function enter(home: StreamHome, stream: StreamValue, number: number): void {
-  const book = home.prefixBook
-  const profile = book.profiles.get(number)!
-  book.touch()
+export function enter(db: StreamDatabase, stream: StreamValue, number: number): void {
+  const registry = db.prefixRegistry
+  const profile = registry.profiles.get(number)!
+  registry.markDirty()
   profile.streams++
-  for (const id of profile.queues) book.queues.get(id)!.count(1, 0, 0)
+  for (const id of profile.queues) registry.queues.get(id)!.count(1, 0, 0)
   const marks = profile.queues.map(() => NO_MARK)
   stream.setMembership({ profile: number, isCounted: true, timer: 0, timerMs: 0, marks })
 }
 
 /** Takes the stream out of the queues and totals, without changing it. */
-export function leave(home: StreamHome, key: string, { membership, record }: StreamValue): void {
+export function leave(db: StreamDatabase, key: string, { membership, record }: StreamValue): void {
   if (membership?.isCounted !== true) return
-  if (record === undefined) home.noteSettled(key, false)
-  const book = home.prefixBook
-  moveTimer(home, key, membership, 0, 0)
-  const profile = book.profiles.get(membership.profile)
+  if (record === undefined) db.noteSettled(key, false)
+  const registry = db.prefixRegistry
+  moveTimer(db, key, membership, 0, 0)
+  const profile = registry.profiles.get(membership.profile)
   if (profile === undefined) return
-  book.touch()
+  registry.markDirty()
   profile.streams--
-  rebuildIfCorrupt(home, () => {
+  rebuildIfCorrupt(db, () => {
     for (const [i, { ticket, dueMs, lag, pending }] of membership.marks.entries()) {
-      const queue = book.queues.get(profile.queues[i])
+      const queue = registry.queues.get(profile.queues[i])
       queue?.count(-1, -lag, -pending)
       if (ticket !== 0) queue?.remove(ticket, dueMs)
     }
@@ -73,23 +73,29 @@ export function leave(home: StreamHome, key: string, { membership, record }: Str
 }
 
 /** After the stream has changed. Reads block. Returns false if one of its prefix groups is missing. */
-export function recount(home: StreamHome, key: string, stream: StreamValue, at: Recount, found = NO_FINDINGS): boolean {
+export function recount(
+  db: StreamDatabase,
+  key: string,
+  stream: StreamValue,
+  at: Recount,
+  found = NO_FINDINGS,
+): boolean {
   const { membership } = stream
-  const book = home.prefixBook
-  const profile = membership?.isCounted === true ? profileInEffect(book, stream) : undefined
+  const registry = db.prefixRegistry
+  const profile = membership?.isCounted === true ? profileInEffect(registry, stream) : undefined
   if (membership === undefined || profile === undefined) return true
   let { marks, timer, timerMs } = membership
   let isWhole = true
   for (let i = 0; i < marks.length; i++) {
-    const queue = book.queues.get(profile.queues[i])
+    const queue = registry.queues.get(profile.queues[i])
     if (queue === undefined) continue
     const before = queue === found.served ? withoutTicket(marks[i]) : marks[i]
     let wanted = wantedMark(stream, profile, queue, before, at.nowMs)
     if (wanted === undefined) [wanted, isWhole] = [UNREADY, false]
     let { dueMs } = wanted
     if (queue === found.served) dueMs = Math.max(dueMs, found.notBeforeMs ?? 0)
-    if (dueMs !== Infinity) dueMs = home.mayChange(key) ? Math.min(dueMs, PARKED - 1) : PARKED
-    const mark = moveMark(home, queue, key, before, wanted, dueMs, at)
+    if (dueMs !== Infinity) dueMs = db.mayChange(key) ? Math.min(dueMs, PARKED - 1) : PARKED
+    const mark = moveMark(db, queue, key, before, wanted, dueMs, at)
     if (mark === marks[i]) continue
     if (marks === membership.marks) marks = marks.slice()
     ;(marks as Mark[])[i] = mark
@@ -98,21 +104,21 @@ export function recount(home: StreamHome, key: string, stream: StreamValue, at: 
   // As every timer it is a lower bound, which only a run raises.
   if (wantedMs > TIME_MS_MAX) timerMs = timer = 0
   else if (timer === 0 || found.timerMs !== undefined || Math.max(wantedMs, at.nowMs) < timerMs) {
-    timer ||= book.newTimer()
+    timer ||= registry.newTimer()
     timerMs = Math.ceil(Math.max(wantedMs, at.nowMs))
   }
   const hasMoved = timer !== membership.timer || timerMs !== membership.timerMs
-  if (hasMoved) moveTimer(home, key, membership, timer, timerMs)
+  if (hasMoved) moveTimer(db, key, membership, timer, timerMs)
   if (hasMoved || marks !== membership.marks) {
     stream.setMembership({ profile: membership.profile, isCounted: true, timer, timerMs, marks })
   }
-  if (stream.record === undefined) home.noteSettled(key, isSettled(stream, marks))
+  if (stream.record === undefined) db.noteSettled(key, isSettled(stream, marks))
   return isWhole
 }
 
 /** Of a stream with a membership. It lacks the own settings of a paged stream, which is never taken for a plain one. */
-export function profileInEffect(book: PrefixBook, stream: StreamValue): Profile | undefined {
-  return stream instanceof PackedStream ? stream.policies!.profile : book.profiles.get(stream.membership!.profile)
+export function profileInEffect(registry: PrefixRegistry, stream: StreamValue): Profile | undefined {
+  return stream instanceof PackedStream ? stream.policies!.profile : registry.profiles.get(stream.membership!.profile)
 }
 
 /** Outside all prefixes no adoption comes to count a stream, so that recount() gives it a timer. */
@@ -128,7 +134,7 @@ function withoutTicket({ dueMs, lag, pending }: Mark): Mark {
 /** False where it would take long to tell; a background read of all groups may then note it. */
 function isSettled(stream: StreamValue, marks: readonly Mark[]): boolean {
   if (stream.groupCount > SETTLED_GROUPS_MAX || marks.some(({ lag, pending }) => lag + pending > 0)) return false
-  return unlessDamaged(() => stream.groups().every(group => group.pendingCount === 0 && !group.hasNew()), false)
+  return unlessCorrupt(() => stream.groups().every(group => group.pendingCount === 0 && !group.hasNew()), false)
 }
 
 /** Infinity as the due time stands for no ticket. */
@@ -161,7 +167,7 @@ function wantedMark(
 }
 
 function moveMark(
-  home: StreamHome,
+  db: StreamDatabase,
   queue: ReadyQueue,
   key: string,
   before: Mark,
@@ -175,7 +181,7 @@ function moveMark(
   const stays = before.ticket === 0 ? dueMs === Infinity : dueMs === before.dueMs || (dueMs === 0 && isDue(before, at))
   if (stays) return hasCounts ? before : { ticket: before.ticket, dueMs: before.dueMs, lag, pending }
   let ticket = 0
-  rebuildIfCorrupt(home, () => {
+  rebuildIfCorrupt(db, () => {
     if (before.ticket !== 0) queue.remove(before.ticket, before.dueMs)
     if (dueMs !== Infinity) ticket = queue.add(key, dueMs, at.nowMs)
   })
@@ -187,19 +193,19 @@ function isDue({ dueMs }: Mark, { nowMs }: Recount): boolean {
   return dueMs <= nowMs
 }
 
-function moveTimer(home: StreamHome, key: string, before: Membership, timer: number, timerMs: number): void {
+function moveTimer(db: StreamDatabase, key: string, before: Membership, timer: number, timerMs: number): void {
   if (before.timer === 0 && timer === 0) return
-  const location: StreamLocation = { slot: home.slotNumber, key }
+  const location: StreamLocation = { generation: db.generationNumber, key }
   const fromMs = before.timer === 0 ? Infinity : before.timerMs
-  home.timers.move(packedTimer(timer || before.timer, location), fromMs, timer === 0 ? Infinity : timerMs)
+  db.timers.move(packedTimer(timer || before.timer, location), fromMs, timer === 0 ? Infinity : timerMs)
 }
 
 /** Enters the timer of a packed stream in an index that is being rebuilt. */
-export function reindexTimer(home: StreamHome, key: string, { membership }: StreamValue): void {
-  if (membership?.isCounted === true) moveTimer(home, key, uncounted(0), membership.timer, membership.timerMs)
+export function reindexTimer(db: StreamDatabase, key: string, { membership }: StreamValue): void {
+  if (membership?.isCounted === true) moveTimer(db, key, uncounted(0), membership.timer, membership.timerMs)
 }
 
 /** The queues are derived, and their callers are in the middle of a change. */
-export function rebuildIfCorrupt(home: StreamHome, work: () => void): void {
-  if (!unlessDamaged(() => (work(), true), false)) home.prefixes?.rebuild()
+export function rebuildIfCorrupt(db: StreamDatabase, work: () => void): void {
+  if (!unlessCorrupt(() => (work(), true), false)) db.prefixes?.rebuild()
 }

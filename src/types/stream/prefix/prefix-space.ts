@@ -14,7 +14,7 @@ import type { StoredQueue } from './ready-queue.js'
 import { inherit, isLetterTarget, overlay } from './resolve.js'
 
 /** With more, a pass over all keys finds them. */
-const STRAYS_MAX = 1024
+const UNADOPTED_MAX = 1024
 const CHANGED_MAX = 64
 
 export interface SpaceOwner extends TreeOwner {
@@ -38,7 +38,7 @@ export type StoredSpace = [
   queues: StoredQueue[],
   profiles: [number: number, streams: number, content: string][],
   changed: string[],
-  strays: string[],
+  unadopted: string[],
   hasLostTrack: boolean,
 ]
 
@@ -70,7 +70,7 @@ export interface Pass {
 
 export class PrefixSpace {
   /** Keys that have got a stream which is not adopted yet. */
-  readonly strays = new Set<string>()
+  readonly unadopted = new Set<string>()
   /** Where the pass over the keys goes on. It starts over after a restart, which changes their order. */
   pass: Pass | undefined
   /** All that is left to adopt belongs to another shard at present. */
@@ -99,10 +99,10 @@ export class PrefixSpace {
   constructor(owner: SpaceOwner, stored?: StoredSpace) {
     this.#owner = owner
     if (stored === undefined) return
-    const [catalog, queues, profiles, changed, strays, hasLostTrack] = stored
+    const [catalog, queues, profiles, changed, unadopted, hasLostTrack] = stored
     this.#index(decodeCatalog(catalog), queues.values())
     for (const [number, streams, content] of profiles) this.#addProfile(number, content).streams = streams
-    for (const key of strays) this.strays.add(key)
+    for (const key of unadopted) this.unadopted.add(key)
     this.#changed = this.#unvisited = changed
     this.#hasLostTrack = hasLostTrack
   }
@@ -120,16 +120,16 @@ export class PrefixSpace {
   }
 
   get hasUncounted(): boolean {
-    return this.strays.size > 0 || this.#hasLostTrack
+    return this.unadopted.size > 0 || this.#hasLostTrack
   }
 
   get isAdopting(): boolean {
-    return this.needsPass || this.strays.size > 0
+    return this.needsPass || this.unadopted.size > 0
   }
 
   isAdoptingUnder(prefix: string): boolean {
     if (this.#hasLostTrack || this.#unvisited.some(other => overlap(other, prefix))) return true
-    return [...this.strays].some(key => key.startsWith(prefix))
+    return [...this.unadopted].some(key => key.startsWith(prefix))
   }
 
   /** Whether the stream may need adoption before a write or its timer. */
@@ -157,7 +157,7 @@ export class PrefixSpace {
 
   /** Whether a stream with this key is under a prefix, or may still think so. */
   covers(key: string): boolean {
-    return this.#longest(key) !== undefined || this.awaitsPass(key) || this.strays.has(key)
+    return this.#longest(key) !== undefined || this.awaitsPass(key) || this.unadopted.has(key)
   }
 
   awaitsPass(key: string): boolean {
@@ -214,7 +214,7 @@ export class PrefixSpace {
 
   /** Returns the queues that have gone. */
   setCatalog(catalog: Catalog): ReadyQueue[] {
-    this.#owner.touch()
+    this.#owner.markDirty()
     const [before, queues] = [this.#definitions, [...this.queues]]
     this.#index(catalog)
     const hasTarget = (definition?: Definition): boolean =>
@@ -236,24 +236,24 @@ export class PrefixSpace {
     return gone
   }
 
-  addStray(key: string): void {
-    this.#owner.touch()
+  addUnadopted(key: string): void {
+    this.#owner.markDirty()
     this.isStalled = this.needsRoom = false
-    if (this.strays.add(key).size <= STRAYS_MAX) return
-    this.strays.clear()
+    if (this.unadopted.add(key).size <= UNADOPTED_MAX) return
+    this.unadopted.clear()
     this.#hasLostTrack = true
     if (this.pass !== undefined) this.pass.hasLostTrack = true
   }
 
-  removeStray(key: string): void {
-    if (this.strays.size === 0 || !this.strays.has(key)) return
-    this.#owner.touch()
-    this.strays.delete(key)
+  removeUnadopted(key: string): void {
+    if (this.unadopted.size === 0 || !this.unadopted.has(key)) return
+    this.#owner.markDirty()
+    this.unadopted.delete(key)
   }
 
   /** After a pass that has left out no stream. Returns whether no other is needed. */
   completePass({ changed, hasLostTrack }: Pass): boolean {
-    this.#owner.touch()
+    this.#owner.markDirty()
     this.#unvisited = changed
     this.#hasLostTrack = hasLostTrack
     return changed.length === 0 && !hasLostTrack
@@ -261,7 +261,7 @@ export class PrefixSpace {
 
   /** @param isOwn this server has made the pass, and not its primary */
   endPass(isOwn: boolean): void {
-    this.#owner.touch()
+    this.#owner.markDirty()
     this.#changed = this.#unvisited = []
     this.pass = undefined
     if (isOwn) this.#hasLostTrack = false
@@ -278,7 +278,7 @@ export class PrefixSpace {
   /** The database has been emptied. */
   flush(): void {
     this.#renewQueues()
-    this.strays.clear()
+    this.unadopted.clear()
     for (const profile of this.#profiles.values()) profile.streams = 0
     this.endPass(true)
   }
@@ -289,13 +289,13 @@ export class PrefixSpace {
       Array.from(this.queues, queue => queue.stored()),
       Array.from(this.#profiles, ([content, { number, streams }]) => [number, streams, content]),
       this.#changed,
-      [...this.strays],
+      [...this.unadopted],
       this.#hasLostTrack,
     ]
   }
 
   #renewQueues(): void {
-    this.#owner.touch()
+    this.#owner.markDirty()
     for (const queue of this.queues) this.#dropQueue(queue)
     this.#queues.clear()
     this.#index(this.#catalog)

@@ -86,7 +86,7 @@ export class ReadyQueue {
   }
 
   count(streams: number, lag: number, pending: number): void {
-    this.#owner.touch()
+    this.#owner.markDirty()
     this.streams += streams
     this.lag += lag
     this.pending += pending
@@ -94,7 +94,7 @@ export class ReadyQueue {
 
   /** Returns the number of the new ticket. */
   add(key: string, dueMs: number, nowMs: number): number {
-    this.#owner.touch()
+    this.#owner.markDirty()
     const number = ++this.#lastTicket
     if (dueMs !== 0) this.#put(number, dueMs, dueMs === PARKED ? nowMs : dueMs, key)
     else this.#addNewest({ number, dueMs, sinceMs: nowMs, key })
@@ -109,7 +109,7 @@ export class ReadyQueue {
   remove(ticket: number, dueMs: number): void {
     const newest = dueMs === 0 ? this.#newest.get(ticket) : undefined
     if (newest === undefined) return void this.#treeOf(dueMs).delete(keyOf(dueMs, ticket))
-    this.#owner.touch()
+    this.#owner.markDirty()
     this.#newest.delete(ticket)
     this.#newestKeyBytes -= newest.key.length
   }

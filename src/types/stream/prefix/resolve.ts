@@ -51,7 +51,9 @@ export function isLetterTarget({ stamp }: Catalog, { deadLetter }: GroupPolicy, 
   return deadLetter === key || (stamp > 0 && deadLetter !== undefined && isDeadLetterKey(deadLetter, key))
 }
 
-/** The dead-letter stream of a group of the stream `key`. Under a cluster's definitions, each slot has its own. */
+/**
+ * The dead-letter stream of a group of the stream `key`. Under a cluster's definitions, each generation has its own.
+ */
 export function letterTargetOf(
   db: { readonly prefixes: { readonly catalog: Catalog } | undefined },
   key: string,

@@ -4,7 +4,7 @@ import type { Rows } from '../../../storage/rows.js'
 import type { Scalars } from '../policy/policy-codec.js'
 import { differ } from './catalog.js'
 import type { Profile } from './membership.js'
-import { PrefixBook } from './prefix-book.js'
+import { PrefixRegistry } from './prefix-registry.js'
 import { inherit, INHERITED, ownSettings } from './resolve.js'
 
 /** The setting that has the number. It is only in the stored form. */
@@ -34,7 +34,7 @@ export function loadSettings(
 ): { readonly settings: Scalars; readonly profile: Profile | undefined } {
   if (stored[PROFILE] === undefined) return { settings: stored, profile: undefined }
   const { [PROFILE]: number, ...own } = stored
-  const profile = PrefixBook.of(rows).profiles.get(number as number)
+  const profile = PrefixRegistry.of(rows).profiles.get(number as number)
   const defaults = defaultsOf(profile, group)
   if (defaults === undefined) return { settings: { ...own, [INHERITED]: '' }, profile: undefined }
   return { settings: Object.keys(own).length === 0 ? defaults : inherit(own, defaults), profile }

@@ -15,9 +15,9 @@ import { PAGE_KIND } from '../../../storage/pages/page.js'
 import { recordCodec } from '../../../storage/pages/record-page.js'
 import type { RecordPage } from '../../../storage/pages/record-page.js'
 import { checkTree } from '../../../storage/btree/tree-check.js'
-import type { HeadRow } from '../head-row.js'
+import type { MetadataRow } from '../metadata-row.js'
 import { copyPages } from '../tree-copy.js'
-import { dropFirstItems } from '../tree-cut.js'
+import { dropFirstItems } from '../tree-truncate.js'
 
 /** Payload of a closed node's record; its key is the ID of the node's first entry. */
 export const CLOSED_NODE = { LAST_ID: 0, LIVE: 16, DELETED: 20, BYTES: 24, PAYLOAD_BYTES: 28 } as const
@@ -38,7 +38,7 @@ type Tree = OrderedPages<StreamId, RecordPage>
 type Change = (page: RecordPage, index: number) => void
 
 export class ClosedNodes {
-  readonly #head: HeadRow
+  readonly #head: MetadataRow
   readonly #latest = codec.empty()
   #tree: Tree | undefined
 
@@ -46,7 +46,7 @@ export class ClosedNodes {
    * @param root, latest what encodeRoot() and encodeLatest() gave
    * @throws CorruptionError
    */
-  constructor(head: HeadRow, root?: Buffer, latest?: Buffer) {
+  constructor(head: MetadataRow, root?: Buffer, latest?: Buffer) {
     this.#head = head
     if (root !== undefined) this.#tree = this.#treeOf(root)
     if (latest !== undefined) this.#latest.absorb(decodeLatest(latest, head.object.id))
@@ -110,7 +110,7 @@ export class ClosedNodes {
   /** A record behind all others, whose payload `fill` writes. */
   add(firstId: StreamId, fill: Change): void {
     const latest = this.#latest
-    this.#head.touch()
+    this.#head.markDirty()
     if (latest.count >= LATEST_NODES_MAX) {
       const tree = (this.#tree ??= this.#treeOf(undefined))
       const node = tree.nodeForInsert(latest.keyAt(0))
@@ -144,7 +144,7 @@ export class ClosedNodes {
   }
 
   #changeLatest(index: number, change: Change): void {
-    this.#head.touch()
+    this.#head.markDirty()
     change(this.#latest, index)
   }
 
@@ -165,7 +165,7 @@ export class ClosedNodes {
     const tree = this.#tree
     const ofTree = Math.min(count, tree?.count ?? 0)
     if (tree !== undefined && ofTree > 0) dropFirstItems(tree, ofTree)
-    this.#head.touch()
+    this.#head.markDirty()
     this.#latest.removeRange(0, count - ofTree)
   }
 
@@ -188,7 +188,7 @@ export class ClosedNodes {
 
   #treeOf(root: Buffer | undefined): Tree {
     const head = this.#head
-    return new OrderedPages(head.rows, head.object, codec, () => head.touch(), root)
+    return new OrderedPages(head.rows, head.object, codec, () => head.markDirty(), root)
   }
 }
 

@@ -8,9 +8,9 @@ import type { Inspection } from '../../../storage/btree/inspection.js'
 import type { RecordPage } from '../../../storage/pages/record-page.js'
 import { CLOSED_NODE, ClosedNodes } from './closed-nodes.js'
 import type { Entries } from '../entries/entries.js'
-import type { HeadRow } from '../head-row.js'
+import type { MetadataRow } from '../metadata-row.js'
 import { LastId } from '../last-id.js'
-import type { OpenNode, StreamHead } from '../stream-head.js'
+import type { OpenNode, StreamMetadata } from '../stream-metadata.js'
 import { countDeleted, countEntry, goesWhole, isFull } from './node-rules.js'
 import type { MacroNode, NodeCounts, NodeLimits } from './node-rules.js'
 import type { Trim, TrimPlan } from './trim.js'
@@ -50,10 +50,10 @@ export class MacroNodes {
   open: GrowingNode | undefined
   /** Created when the first node closes: most streams have one node. */
   closed: ClosedNodes | undefined
-  readonly #head: HeadRow
+  readonly #head: MetadataRow
 
   /** @throws CorruptionError */
-  constructor(head: HeadRow, stored?: Pick<StreamHead, 'closedRoot' | 'latestNodes' | 'openNode'>) {
+  constructor(head: MetadataRow, stored?: Pick<StreamMetadata, 'closedRoot' | 'latestNodes' | 'openNode'>) {
     this.#head = head
     this.open = stored?.openNode && new GrowingNode(stored.openNode)
     if (stored?.closedRoot !== undefined || stored?.latestNodes !== undefined) {

@@ -8,7 +8,7 @@
 
 import { assert } from '../../../base/assert.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import type { OpenNode } from '../stream-head.js'
+import type { OpenNode } from '../stream-metadata.js'
 import {
   EntryMeasure,
   fieldNames,

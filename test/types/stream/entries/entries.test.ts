@@ -148,7 +148,7 @@ t.test(
       const entries = new Entries(head)
       const fields = wireOf(['f', 'x'.repeat(100)])
       for (const count of [first, 20]) {
-        head.touch()
+        head.markDirty()
         for (let i = 0; i < count; i++) {
           entries.append(idOf(2 * entries.count + 2), 1, fields, 0, fields.length)
           entries.encodeRoot()
@@ -172,7 +172,7 @@ t.test('a slow stream grows by runs, and only its last page keeps any', async t 
   const fields = wireOf(['f', 'x'.repeat(100)])
   let withRuns = 0
   for (let i = 1; i <= 400; i++) {
-    head.touch()
+    head.markDirty()
     entries.append(idOf(2 * i), 1, fields, 0, fields.length)
     entries.encodeRoot()
     rows.flushAndEvict()

@@ -4,7 +4,7 @@ import { CorruptionError } from '../../../../src/base/errors.js'
 import { ALL_FETCHED, MemoryRows } from '../../../support/memory-rows.js'
 import { PageMiss } from '../../../../src/storage/cache/page-misses.js'
 import { StoreObject } from '../../../../src/storage/row.js'
-import type { ConsumerHome } from '../../../../src/types/stream/groups/consumer.js'
+import type { ConsumerParent } from '../../../../src/types/stream/groups/consumer.js'
 import { Consumers } from '../../../../src/types/stream/groups/consumers.js'
 import { GroupContents } from '../../../../src/types/stream/groups/group-contents.js'
 
@@ -13,7 +13,7 @@ function setUp() {
   return { rows, home: { rows, object: new StoreObject(rows.newId()) } }
 }
 
-function opened(home: ConsumerHome, stored: number): Consumers {
+function opened(home: ConsumerParent, stored: number): Consumers {
   const consumers = new Consumers(home, stored)
   consumers.open()
   return consumers

@@ -46,15 +46,15 @@ t.test('a large group is not dropped by who destroys it, and goes piece by piece
     t.match(group, { dropped: true, pendingCount: CONSUMERS - 1, consumerCount: CONSUMERS }, 'its figures stay')
     t.equal(reopened(rows, stream).groupCount, 0)
     let [grave] = graves
-    t.equal(grave.dropPieces, 2 + CONSUMERS)
+    t.equal(grave.dropEffort, 2 + CONSUMERS)
     t.ok(grave.dropSome(100))
     t.match(grave.group('large'), { pendingCount: 0, consumerCount: CONSUMERS - 100 })
     grave = reopened(rows, grave)
-    t.equal(grave.dropPieces, 2 + CONSUMERS - 100, 'also after a restart')
+    t.equal(grave.dropEffort, 2 + CONSUMERS - 100, 'also after a restart')
     for (let slices = 1; grave.dropSome(100); slices++) t.ok(slices <= 7)
     stream.drop()
     rows.flush()
-    for (const table of [Table.Pages, Table.Blocks, Table.Parts, Table.Heads]) t.equal(rows.rowCount(table), 0)
+    for (const table of [Table.Pages, Table.Blocks, Table.Parts, Table.Metadata]) t.equal(rows.rowCount(table), 0)
   }
 })
 

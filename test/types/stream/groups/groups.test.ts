@@ -61,7 +61,7 @@ t.test('very many rows are read in parts by commands that can come back, and at 
   const held = rows.cache.heldBytes
   const again = new Groups(stream, COUNT)
   let rests = 0
-  const look = (): unknown => {
+  const search = (): unknown => {
     rows.misses.arm(ALL_FETCHED)
     try {
       return again.get('g650')?.lastDeliveredId
@@ -73,12 +73,12 @@ t.test('very many rows are read in parts by commands that can come back, and at 
       rows.misses.disarm()
     }
   }
-  t.equal(look(), undefined)
+  t.equal(search(), undefined)
   t.ok(rows.cache.heldBytes > held, 'what was read is kept')
   t.equal(again.size, COUNT)
-  for (let i = 0; i < 20 && look() === undefined; i++);
+  for (let i = 0; i < 20 && search() === undefined; i++);
   t.equal(rests, Math.floor(COUNT / 128))
-  t.same(look(), idOf(651))
+  t.same(search(), idOf(651))
   t.equal(names(again).length, COUNT)
   const bytes = rows.cache.heldBytes - held
 
@@ -108,11 +108,11 @@ t.test(
         group.deliver(group.ensureConsumer('c', 0).consumer, 1, 5, false)
       }
       const left = reopened(rows, stream)
-      t.equal(left.dropPieces, 1 + 2 * GROUPS)
-      while (left.dropPieces > 100 && left.dropSome(100)) if (isWritten) rows.flush()
+      t.equal(left.dropEffort, 1 + 2 * GROUPS)
+      while (left.dropEffort > 100 && left.dropSome(100)) if (isWritten) rows.flush()
       if (left.groupCount > 0) left.drop()
       rows.flush()
-      for (const table of [Table.Pages, Table.Parts, Table.Heads]) t.equal(rows.rowCount(table), 0)
+      for (const table of [Table.Pages, Table.Parts, Table.Metadata]) t.equal(rows.rowCount(table), 0)
     }
     t.end()
   },
@@ -123,11 +123,11 @@ t.test('more groups than are looked at for it are dropped without being opened',
   const GROUPS = 1_250
   for (let i = 0; i < GROUPS; i++) stream.createGroup(`g${i}`, ID_MIN, 0)
   const left = reopened(rows, stream)
-  t.equal(left.dropPieces, 1 + GROUPS)
-  while (left.dropPieces > 100 && left.dropSome(100)) continue
+  t.equal(left.dropEffort, 1 + GROUPS)
+  while (left.dropEffort > 100 && left.dropSome(100)) continue
   t.equal(left.groupCount, 50, 'what is left is less than a slice')
   left.drop()
   rows.flush()
-  for (const table of [Table.Pages, Table.Parts, Table.Heads]) t.equal(rows.rowCount(table), 0)
+  for (const table of [Table.Pages, Table.Parts, Table.Metadata]) t.equal(rows.rowCount(table), 0)
   t.end()
 })

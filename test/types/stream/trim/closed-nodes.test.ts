@@ -82,7 +82,7 @@ t.test('each change of the latest touches the head first', async t => {
   const countsAtTouch: number[] = []
   const nodes: ClosedNodes = new ClosedNodes({
     ...headIn(new MemoryRows()),
-    touch: () => countsAtTouch.push(nodes.count),
+    markDirty: () => countsAtTouch.push(nodes.count),
   })
   for (const ms of [1, 2, 3]) add(nodes, [ms, 1])
   nodes.changeFirst(page => page.removeRange(0, 1))

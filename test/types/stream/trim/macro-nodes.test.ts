@@ -9,7 +9,7 @@ import { CLOSED_NODE, LATEST_NODES_MAX } from '../../../../src/types/stream/trim
 import { MacroNodes } from '../../../../src/types/stream/trim/macro-nodes.js'
 import type { NodeLimits } from '../../../../src/types/stream/trim/macro-nodes.js'
 import { Table } from '../../../../src/storage/row.js'
-import { decodeHead } from '../../../../src/types/stream/stream-head.js'
+import { decodeMetadata } from '../../../../src/types/stream/stream-metadata.js'
 import { Stream } from '../../../../src/types/stream/stream.js'
 import type { Trim } from '../../../../src/types/stream/trim/trim.js'
 import { findRedisServer } from '../../../support/redis-server.js'
@@ -47,7 +47,7 @@ class Pair {
     if (this.random.chance(0.05)) this.stream = reopened(this.rows, this.stream)
     const [answer, dump] = await this.twin.run(p => p.xinfo('STREAM', this.key).dumpBuffer(this.key))
     const info = pairsOf(answer)
-    const { openNode } = decodeHead(this.stream.encodeRow(), 'head')
+    const { openNode } = decodeMetadata(this.stream.encodeRow(), 'head')
     t.same(
       {
         length: this.stream.length,

@@ -1,0 +1,64 @@
+// The file of effects that could not be done again, as commands that `redis-cli --pipe` takes
+// (docs/format/journal.md).
+//
+// It is named after the checkpoint that the journal follows: a second replay of that journal writes it anew, and once
+// the journal is gone nobody writes it again.
+
+import { closeSync, fsyncSync, openSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { FILE_MODE, syncPath } from '../base/durable-file.js'
+import { outcomeAsCommands } from '../commands/stream/stream-outcomes.js'
+import { requestOf } from '../resp/request.js'
+import type { Request } from '../resp/request.js'
+import { argumentsOf, journaledForm } from '../exec/staged-arguments.js'
+
+export class RejectedEffects {
+  readonly #dir: string
+  #checkpoints: number
+  #fd: number | undefined
+  #database = -1
+
+  /** Makes no file yet. @param checkpoints how many the directory has had */
+  constructor(dir: string, checkpoints: number) {
+    this.#dir = dir
+    this.#checkpoints = checkpoints
+  }
+
+  get path(): string {
+    return join(this.#dir, `set-aside-${this.#checkpoints}.resp`)
+  }
+
+  /** @throws what the system says */
+  add(request: Request, database: number): void {
+    this.#fd ??= openSync(this.path, 'w', FILE_MODE)
+    if (database !== this.#database) writeFileSync(this.#fd, requestOf(['SELECT', database]).buffer)
+    this.#database = database
+    const commands = outcomeAsCommands(request) ?? [journaledForm(argumentsOf(request), undefined)]
+    for (const command of commands) writeFileSync(this.#fd, requestOf(command).buffer)
+  }
+
+  /** After the last one, and before the journal may go. @throws what the system says */
+  finish(): void {
+    this.sync()
+    this.#close()
+  }
+
+  /** Call before a checkpoint during replay. @throws what the system says */
+  sync(): void {
+    if (this.#fd === undefined) return
+    fsyncSync(this.#fd)
+    syncPath(this.#dir)
+  }
+
+  /** That checkpoint was committed: later effects go to its own file. */
+  checkpointed(): void {
+    this.#close()
+    this.#checkpoints++
+  }
+
+  #close(): void {
+    if (this.#fd !== undefined) closeSync(this.#fd)
+    this.#fd = undefined
+    this.#database = -1
+  }
+}

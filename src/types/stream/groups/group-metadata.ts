@@ -1,0 +1,232 @@
+// The record of a consumer group in pages: how far it has read, its policy, and the way to what it holds.
+
+import { assert } from '../../../base/assert.js'
+import { compareIds, ID_MAX, nextId } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import { isUnloaded, Row, StoreObject, Table } from '../../../storage/row.js'
+import type { Rows } from '../../../storage/rows.js'
+import type { Count } from '../count.js'
+import { GroupDelivery } from '../delivery/group-delivery.js'
+import type { WireSlice } from '../entries/entry-run.js'
+import { GroupContents } from './group-contents.js'
+import { encodeGroupRow } from './group-row.js'
+import { referencesMayCome } from './group-search.js'
+import type { GroupStream } from './group-stream.js'
+import { objectPartKey, PART } from '../part-key.js'
+import { PolicyRecord } from '../policy/policy-record.js'
+import { atMost, lagOf } from './read-progress.js'
+
+const ROW_BYTES = 96
+/** What a group takes in memory beside what it holds, as measured. */
+export const GROUP_BYTES = 750
+
+export abstract class GroupMetadata extends Row {
+  policy: PolicyRecord | undefined = undefined
+  protected deliveredId: StreamId
+  protected readCount: Count | undefined
+  protected readPosition: Count | undefined
+  /** See held. */
+  protected contents: GroupContents
+  protected policyDelivery: GroupDelivery | undefined
+  protected droppedSeen = 0
+  protected isDropped = false
+
+  constructor(
+    readonly stream: GroupStream,
+    contents: GroupContents,
+    /** latin1. */
+    readonly name: string,
+    lastDeliveredId: StreamId,
+    entriesRead: Count | undefined,
+  ) {
+    super()
+    this.contents = contents
+    contents.onChange = () => this.markDirty()
+    this.deliveredId = lastDeliveredId
+    this.readCount = entriesRead
+    this.readPosition = atMost(entriesRead, stream.entriesAdded)
+    stream.rows.cache.heldBytes += GROUP_BYTES + name.length
+  }
+
+  get table(): Table {
+    return Table.Parts
+  }
+
+  get owner(): StoreObject {
+    return this.stream.object
+  }
+
+  get object(): StoreObject {
+    return this.contents.object
+  }
+
+  get number(): number {
+    return this.object.id
+  }
+
+  get rows(): Rows {
+    return this.stream.rows
+  }
+
+  rowKey(): Buffer {
+    return objectPartKey(this.stream.object, PART.group, this.object.id)
+  }
+
+  encodeRow(): Buffer {
+    const { consumers, nextConsumer, pending, released, nextRelease, pelRoot } = this.contents.stored()
+    return encodeGroupRow({
+      consumers,
+      nextConsumer,
+      pending,
+      released,
+      nextRelease,
+      pelRoot,
+      lastDeliveredId: this.deliveredId,
+      entriesRead: this.readCount,
+      position: this.readPosition,
+      name: this.name,
+      policy: this.policy?.encode(),
+    })
+  }
+
+  rowBytes(): number {
+    return ROW_BYTES + this.name.length
+  }
+
+  markDirty(): void {
+    this.stream.rows.markDirty(this)
+    this.stream.policy?.noteWrite(this.policy && this.name)
+  }
+
+  /** The stream must have a policy record too. */
+  createPolicy(stored?: Buffer): PolicyRecord {
+    const target = { streamId: this.stream.object.id, groupId: this.object.id, groupName: this.name }
+    this.policy = new PolicyRecord(this, target, stored)
+    this.contents.observePel((this.policyDelivery = new GroupDelivery(this.policy, this)))
+    return this.policy
+  }
+
+  removePolicy(): void {
+    this.policy?.drop()
+    this.policy = this.policyDelivery = undefined
+    this.contents.observePel(undefined)
+  }
+
+  /** Root of the PEL as it was stored; undefined when there is none, or the PEL is open. For repair. */
+  get storedPelRoot(): Buffer | undefined {
+    return this.contents.storedPelRoot
+  }
+
+  /** What it holds, caught up with what was dropped from all groups. */
+  protected get held(): GroupContents {
+    assert(!isUnloaded(this), 'an unloaded group is not read')
+    if (this.droppedSeen !== this.stream.dropped.epoch) this.catchUp()
+    return this.contents
+  }
+
+  catchUp(): void {
+    const { dropped } = this.stream
+    if (this.droppedSeen === dropped.epoch || this.isDropped || this.rows.readOnly === true) return
+    if (this.contents.pendingCount > 0) {
+      const { ranges, ids } = dropped.since(this.droppedSeen)
+      const pel = ranges.length + ids.length > 0 ? this.contents.pel() : undefined
+      for (const { first, last } of ranges) pel?.removeRange(first, last)
+      pel?.removeAll(pel.among(ids))
+    }
+    this.droppedSeen = dropped.epoch
+  }
+
+  get delivery(): GroupDelivery | undefined {
+    if (this.policyDelivery !== undefined) this.catchUp()
+    return this.policyDelivery
+  }
+
+  get isIndexed(): boolean {
+    return this.delivery?.isIndexed === true
+  }
+
+  entry(id: StreamId): WireSlice | undefined {
+    return this.policyDelivery?.payloadOf(id) ?? this.stream.get(id)
+  }
+
+  get lastDeliveredId(): StreamId {
+    return this.deliveredId
+  }
+
+  get entriesRead(): Count | undefined {
+    return this.readCount
+  }
+
+  get position(): Count | undefined {
+    return this.readPosition
+  }
+
+  /** The stream says that no more than `entriesAdded` were ever added. */
+  boundPosition(entriesAdded: Count): void {
+    if (this.readPosition === undefined || this.readPosition <= entriesAdded) return
+    this.markDirty()
+    this.readPosition = entriesAdded
+  }
+
+  get dropped(): boolean {
+    return this.isDropped
+  }
+
+  get pendingCount(): number {
+    return this.held.pendingCount
+  }
+
+  get releasedCount(): number {
+    return this.held.releases.count
+  }
+
+  get consumerCount(): number {
+    return this.contents.consumerCount
+  }
+
+  estimatedLag(): Count | undefined {
+    if (this.policyDelivery?.isIndexed === true) return this.lag()
+    return lagOf(this.stream, this.deliveredId, this.readCount)
+  }
+
+  lag(): number {
+    return this.policyDelivery?.isIndexed === true
+      ? this.policyDelivery.lag()
+      : this.stream.countAfter(this.deliveredId)
+  }
+
+  setId(id: StreamId, entriesRead: Count | undefined): void {
+    referencesMayCome(this.stream)
+    this.passTo(id, entriesRead)
+    this.policyDelivery?.rewind()
+  }
+
+  passTo(id: StreamId, entriesRead: Count | undefined): void {
+    this.markDirty()
+    this.deliveredId = id
+    this.readCount = entriesRead
+    this.readPosition = atMost(entriesRead, this.stream.entriesAdded)
+  }
+
+  raiseLastDeliveredId(id: StreamId): void {
+    this.markDirty()
+    this.deliveredId = id
+  }
+
+  upcoming(max: number): Iterable<WireSlice> {
+    const start = nextId(this.deliveredId)
+    return start === undefined || max <= 0 ? [] : this.stream.range(start, ID_MAX, max)
+  }
+
+  hasNew(): boolean {
+    if (compareIds(this.stream.lastId, this.deliveredId) <= 0) return false
+    const start = nextId(this.deliveredId)
+    return start !== undefined && this.stream.hasFrom(start)
+  }
+
+  firstUndeliveredId(): StreamId | undefined {
+    if (!this.hasNew()) return undefined
+    const start = nextId(this.deliveredId)
+    return start === undefined ? undefined : this.stream.runsFrom(start, 1)[0]?.firstId
+  }
+}

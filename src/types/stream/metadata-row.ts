@@ -1,0 +1,13 @@
+// The stream as the parts of its head see it. Implemented by: stream.
+
+import type { StoreObject } from '../../storage/row.js'
+import type { Rows } from '../../storage/rows.js'
+
+export interface MetadataRow {
+  readonly rows: Rows
+  readonly object: StoreObject
+  /** See Row. */
+  readonly dirtyEpoch: number
+  /** To be called before a change of anything that the row holds, such as the root of a tree. */
+  markDirty(): void
+}
