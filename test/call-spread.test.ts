@@ -32,7 +32,6 @@ const BOUNDED: Record<string, readonly string[]> = {
   'storage/disk/disk-space': ['verdicts'],
   'storage/disk/space-policy': ['allowances'],
   'storage/watched-environment': ['range'],
-  'types/stream/packed/conversion': ['entry'],
   'types/stream/policy/small-tree': ['inserted'],
   'types/stream/prefix/prefix-space': ['chain'],
 }

@@ -7,16 +7,10 @@ import type { GroupConsumer, StreamGroup, StreamValue } from '../types/stream/st
 import { RDB_VERSION, RELEASED_OWNER } from './rdb-dialect.js'
 import type { RdbWriter } from './rdb-writer.js'
 
-/** An export holds one group at a time. DUMP loads them all: it sorts them by name, and they may have to catch up. */
-export function visitGroups(stream: StreamValue, visit: (group: StreamGroup) => void): void {
-  if (stream.rows.readOnly === true) stream.inspectGroups(visit)
-  else for (const group of stream.groups()) visit(group)
-}
-
 export function writeGroups(writer: RdbWriter, stream: StreamValue, version: number): void {
   const lists = new PendingLists(stream)
   writer.length(stream.groupCount)
-  visitGroups(stream, group => {
+  for (const group of stream.groupsToCopy()) {
     writer.text(group.name)
     writer.id(group.lastDeliveredId)
     writer.length(unsigned((writer.key === undefined ? group.entriesRead : group.position) ?? -1))
@@ -29,7 +23,7 @@ export function writeGroups(writer: RdbWriter, stream: StreamValue, version: num
     }
     writeConsumers(writer, group, version, lists)
     if (version >= RDB_VERSION.RELEASED) writeIds(writer, lists.released(group))
-  })
+  }
 }
 
 function writeConsumers(writer: RdbWriter, group: StreamGroup, version: number, lists: PendingLists): void {
@@ -46,11 +40,9 @@ function writeConsumers(writer: RdbWriter, group: StreamGroup, version: number, 
     const owned = filtered(lists.all(group).entries, ({ ownerName }) => ownerName === RELEASED_OWNER)
     write({ name: RELEASED_OWNER, seenMs: 0, activeMs: undefined }, owned)
   }
-  const visit = (consumer: GroupConsumer): void => {
+  for (const consumer of group.consumersToCopy()) {
     if (!needsOwner || consumer.name !== RELEASED_OWNER) write(consumer, lists.ownedBy(consumer))
   }
-  if (group.rows.readOnly === true) group.inspectConsumers(visit)
-  else group.consumers().forEach(visit)
 }
 
 function writeIds(writer: RdbWriter, list: CountedList): void {

@@ -1,15 +1,14 @@
-// What a stream's dump tells of idempotence, from type 26 on (Redis 8.6).
+// The idempotence state in a stream's dump, from type 26 on (Redis 8.6).
 //
 // duration (seconds), entries per producer
 // producers: number, then each: name, entries: number, then each: idempotent ID (a string), ID of the entry
 // entries ever added with an ID, duplicates ever found
 //
-// Here the digest of an ID is kept, not the ID (idempotence.ts). It is written behind a word of ours, by which it is
-// known when it comes back; Redis takes it for an ID that nobody uses. An entry counts as added at the time in its ID.
+// Millrace keeps the digest of an ID, not the ID (idempotence.ts). A dump has the digest behind a prefix, by which
+// RESTORE recognizes it; to Redis it is an ID that nobody uses. An entry counts as added at the time in its ID.
 
 import type { StreamId } from '../base/stream-id.js'
 import { digestOfId } from '../types/stream/idempotence.js'
-import type { ProducerWindow } from '../types/stream/idempotence-window.js'
 import { DIGEST_BYTES } from '../types/stream/producer.js'
 import type { Stream } from '../types/stream/stream.js'
 import type { StreamValue } from '../types/stream/stream-value.js'
@@ -33,11 +32,11 @@ const ENTRY_BYTES = 220
 
 export function writeIdempotence(writer: RdbWriter, stream: StreamValue): void {
   const idempotence = stream.usesIdempotence ? stream.idempotence : undefined
-  const { durationS, sizeMax, added, duplicates } = idempotence?.figures(0, UNTOUCHED) ?? NOTHING
+  const { durationS, sizeMax, added, duplicates } = idempotence?.totals ?? NOTHING
   writer.length(durationS)
   writer.length(sizeMax)
   writer.length(idempotence?.producerCount ?? 0)
-  const write = (producer: ProducerWindow): void => {
+  for (const producer of idempotence?.producersToCopy() ?? []) {
     writer.text(producer.name)
     writer.length(producer.size)
     for (const { digest, id } of producer.contents()) {
@@ -45,8 +44,6 @@ export function writeIdempotence(writer: RdbWriter, stream: StreamValue): void {
       writer.id(id)
     }
   }
-  if (stream.rows.readOnly === true) idempotence?.inspectProducers(write)
-  else idempotence?.producers().forEach(write)
   writer.length(added)
   writer.length(duplicates)
 }

@@ -1,6 +1,5 @@
-// The nodes of a stream in Redis' dumps: listpacks of entries, each told as its difference from the first one.
-// A node becomes a macro node of ours and the other way round; deleted entries, which Redis' nodes still
-// hold, are counted when they come in and left out when a node goes out.
+// The nodes of a stream in Redis' dumps: listpacks of entries, each encoded as its difference from the first. One node
+// is one macro node. Redis' nodes still hold deleted entries: reading counts them, and writing leaves them out.
 //
 // Listpack: live entries, deleted entries, number of master fields, master fields, 0; then for each entry
 //   flags (1 deleted, 2 fields are the master's), ms and sequence minus those of the node's first ID,
@@ -10,6 +9,8 @@ import { allocate } from '../base/allocation.js'
 import { ID_MAX, ID_MIN, parseId } from '../base/stream-id.js'
 import type { StreamId } from '../base/stream-id.js'
 import { NODE_INDEX, NODE_RESULT, unpackStreamNode } from '../native/rdb.js'
+import { WireCursor } from '../storage/pages/wire-cursor.js'
+import { fieldNamesOfEntry } from '../types/stream/trim/listpack-size.js'
 import type { MacroNode } from '../types/stream/trim/node-rules.js'
 import type { Stream } from '../types/stream/stream.js'
 import type { StreamValue } from '../types/stream/stream-value.js'
@@ -17,7 +18,6 @@ import { isBoundaryLength } from './listpack.js'
 import type { ListpackWriter } from './listpack.js'
 import { PayloadError } from './payload-error.js'
 import type { RdbReader } from './rdb-reader.js'
-import { WireCursor, WireFields } from './wire-fields.js'
 
 const SAME_FIELDS = 2
 const TWO_32 = 4294967296
@@ -27,7 +27,6 @@ const ELEMENTS_SAME = 3
 const ELEMENTS_OWN = 4
 const OUTPUT_BYTES_MAX = 2 ** 31
 
-const wire = new WireFields()
 /** Enough for a node of the default size. */
 const scratch = { output: Buffer.allocUnsafeSlow(64 * 1024) as Buffer, index: new Uint32Array(1024 * NODE_INDEX.WORDS) }
 
@@ -39,17 +38,10 @@ export function readNode(reader: RdbReader, stream: Stream, firstId: StreamId, p
   const { END, WORDS } = NODE_INDEX
   const { output, index } = unpack(reader, firstId, packed)
   const live = index[NODE_INDEX.LIVE]
-  const final = live * WORDS
-  reader.spendAppended(index[final + END])
-  for (let at = WORDS; at <= final; at += WORDS) {
-    // The first entry opens a page if necessary; those that fit after it are copied together.
-    const first = at
-    const from = index[at + END]
-    stream.adoptEntry(idAt(index, at), index[at + NODE_INDEX.PAIRS], output, index[at + NODE_INDEX.FIELDS_FROM], from)
-    const limit = from + stream.encodedRoom
-    while (at < final && index[at + WORDS + END] <= limit) at += WORDS
-    if (at > first) stream.adoptEncoded(output, from, index[at + END], (at - first) / WORDS, idAt(index, at))
-  }
+  // The index has a record for the node, then one for each entry.
+  const startOf = (entry: number): number => index[entry * WORDS + END]
+  reader.spendAppended(startOf(live))
+  stream.adoptEntries({ bytes: output, count: live, startOf, idAt: entry => idAt(index, (entry + 1) * WORDS) })
   const masterFields = output.latin1Slice(0, index[END])
   const deleted = index[NODE_INDEX.DELETED]
   stream.adoptNode({ firstId, lastId: idAt(index, 0), live, deleted, bytes: packed.length, masterFields })
@@ -85,13 +77,16 @@ export function writeNode(listpack: ListpackWriter, stream: StreamValue, node: M
   listpack.integer(0)
   if (master !== undefined) writeMaster(listpack, master)
   for (const slice of stream.range(firstId, endId, live)) {
+    if (master === undefined) {
+      master = Buffer.from(fieldNamesOfEntry(slice.bytes, slice.from), 'latin1')
+      writeMaster(listpack, master)
+    }
     const cursor = new WireCursor(slice.bytes, slice.from)
     for (let i = 0; i < slice.entries; i++) {
       cursor.header()
       cursor.bulk()
       const id = parseId(cursor.bytes, cursor.from, cursor.to)!
       const pairs = cursor.header() / 2
-      if (master === undefined) writeMaster(listpack, (master = fieldsAt(cursor.bytes, cursor.at, pairs)))
       writeEntry(listpack, firstId, id, cursor, pairs, master)
     }
   }
@@ -157,19 +152,6 @@ function writeEntry(
     listpack.bytes(bytes, cursor.from, cursor.to)
   }
   listpack.integer(same ? pairs + ELEMENTS_SAME : 2 * pairs + ELEMENTS_OWN)
-}
-
-/** The fields among the `pairs` fields and values at `at`, as bulk strings. */
-function fieldsAt(bytes: Buffer, at: number, pairs: number): Buffer {
-  const cursor = new WireCursor(bytes, at)
-  wire.clear()
-  for (let i = 0; i < pairs; i++) {
-    const from = cursor.at
-    cursor.bulk()
-    wire.copy(bytes, from, cursor.at)
-    cursor.bulk()
-  }
-  return Buffer.from(wire.bytes.subarray(0, wire.length))
 }
 
 function hasFields(bytes: Buffer, at: number, pairs: number, master: Buffer): boolean {

@@ -18,14 +18,14 @@ import type { ConsumerGroup } from '../types/stream/groups/group.js'
 import type { MacroNode } from '../types/stream/trim/node-rules.js'
 import { entriesAddedUpTo } from '../types/stream/groups/read-progress.js'
 import { Stream } from '../types/stream/stream.js'
-import type { StreamGroup, StreamValue } from '../types/stream/stream-value.js'
+import type { StreamValue } from '../types/stream/stream-value.js'
 import { ListpackWriter } from './listpack.js'
 import { PayloadError } from './payload-error.js'
 import { RDB_VERSION } from './rdb-dialect.js'
 import type { Dialect } from './rdb-dialect.js'
 import type { RdbReader } from './rdb-reader.js'
 import type { RdbWriter } from './rdb-writer.js'
-import { unsigned, visitGroups, writeGroups } from './stream-group-rdb.js'
+import { unsigned, writeGroups } from './stream-group-rdb.js'
 import { readIdempotence, writeIdempotence } from './stream-idempotence-rdb.js'
 import { hasBoundaryElement, readNode, writeNode } from './stream-node-rdb.js'
 import { readOwned, readPending, signed, timeOf } from './stream-pel-rdb.js'
@@ -99,10 +99,9 @@ export const streamCodec: ValueCodec = {
  */
 export function streamVersion(stream: StreamValue, dialect: Dialect, isDump = false): number {
   let released = 0
-  const count = (group: StreamGroup): void => {
+  for (const group of dialect.releasedEntries ? stream.groupsToCopy() : []) {
     released += group.releasedCount - (isDump ? (group.delivery?.scheduler.heldCount ?? 0) : 0)
   }
-  if (dialect.releasedEntries) visitGroups(stream, count)
   if (released > 0 || (dialect.marksBackLengths === true && hasBoundaryElement(stream))) return RDB_VERSION.RELEASED
   if (dialect.idempotence && stream.usesIdempotence) return RDB_VERSION.IDEMPOTENCE
   return dialect.activeTimes ? RDB_VERSION.ACTIVE_TIMES : RDB_VERSION.BASE
@@ -209,7 +208,7 @@ export function entriesLeftOut(stream: StreamValue): string[] {
   if (stream.policy === undefined) return []
   const kinds = stream.policy.schedule.count > 0 ? ['scheduled entries'] : []
   let hasRedriven = false
-  visitGroups(stream, group => (hasRedriven ||= group.delivery?.scheduler.hasPayloads === true))
+  for (const group of stream.groupsToCopy()) hasRedriven ||= group.delivery?.scheduler.hasPayloads === true
   if (hasRedriven) kinds.push('redriven entries')
   return kinds
 }

@@ -1,6 +1,7 @@
 // Policies in a stream file. Each section holds the arguments of XCFGSET or XCFGRESTORE commands, so that the server
 // validates and authorizes whatever `load-stream` sends.
 
+import { batches } from '../../base/batches.js'
 import { GROUP_OPTIONS, policyArguments } from '../../base/policy-options.js'
 import { formatId, ID_MAX, nextId } from '../../base/stream-id.js'
 import { originsOf } from '../../commands/stream/delivery/dead-letters.js'
@@ -38,13 +39,10 @@ export function writePolicies(file: StreamFileWriter, stream: StreamValue, onSec
   const { policy } = stream
   if (policy === undefined) return
   const write = (kind: SectionKind, commands: Iterable<Arguments>): void => {
-    for (const batch of batches(commands)) {
-      file.section(kind, writer => {
-        writer.varint(batch.length)
-        for (const args of batch) {
-          writer.varint(args.length)
-          for (const arg of args) writer.sized(arg)
-        }
+    for (const batch of batches(encoded(commands), { bytes: SECTION_BYTES, bytesOf })) {
+      file.list(kind, batch, (writer, args) => {
+        writer.varint(args.length)
+        for (const arg of args) writer.sized(arg)
       })
       onSection()
     }
@@ -88,19 +86,12 @@ export function deadLetterAt(args: readonly Buffer[]): number | undefined {
   return undefined
 }
 
-function* batches(commands: Iterable<Arguments>): Generator<Buffer[][]> {
-  let batch: Buffer[][] = []
-  let bytes = 0
-  for (const command of commands) {
-    const args = command.map(arg => (Buffer.isBuffer(arg) ? arg : Buffer.from(String(arg), 'latin1')))
-    batch.push(args)
-    for (const arg of args) bytes += arg.length
-    if (bytes < SECTION_BYTES) continue
-    yield batch
-    batch = []
-    bytes = 0
-  }
-  if (batch.length > 0) yield batch
+function* encoded(commands: Iterable<Arguments>): Generator<Buffer[]> {
+  for (const args of commands) yield args.map(arg => (Buffer.isBuffer(arg) ? arg : Buffer.from(String(arg), 'latin1')))
+}
+
+function bytesOf(args: readonly Buffer[]): number {
+  return args.reduce((bytes, arg) => bytes + arg.length, 0)
 }
 
 function* scheduledEntries(policy: StreamPolicy): Generator<Arguments> {

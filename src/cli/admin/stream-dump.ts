@@ -1,9 +1,9 @@
 // `millrace dump-stream`: one stream of a data directory, with its groups, consumers and pending entries, to a file.
-// Reads beside a running server, as of its last checkpoint; when the journal behind that has changes of the key, it
-// says so instead of leaving them out.
+// It reads the last checkpoint, also beside a running server, and refuses if the journal has later changes of the key.
 
 import { existsSync, renameSync, rmSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
+import { batches } from '../../base/batches.js'
 import { systemClock } from '../../base/clock.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import { compareIds, formatId, ID_MAX, ID_MIN } from '../../base/stream-id.js'
@@ -130,10 +130,18 @@ export function dumpStream(
   const stream = key.load() as StreamValue
   const file = new StreamFileWriter(path, stream.policy !== undefined)
   try {
-    const dump = new Dump(stream, file, rows, new Progress(output, systemClock, 'dumped % entries', stream.length))
-    const words = dump.run(name, db, key.expireAtMs)
+    const { lastId, maxDeletedId, entriesAdded, length, groupCount } = stream
+    const ids = [formatId(lastId), formatId(maxDeletedId)]
+    file.texts(SECTION.stream, [name, db, key.expireAtMs, ...ids, entriesAdded, length, groupCount])
+    const dump = { file, lists: new PendingLists(stream), advance: () => rows.cache.advance() }
+    writeDeleted(dump, stream)
+    const entries = writeEntries(dump, stream, new Progress(output, systemClock, 'dumped % entries', length))
+    let pending = 0
+    for (const group of stream.groups()) pending += writeGroup(dump, group)
+    writePolicies(file, stream, dump.advance)
+    file.texts(SECTION.end, [entries, groupCount, pending])
     file.close()
-    return words
+    return `${entries} entries, ${groupCount} groups, ${pending} pending, ${file.bytes} bytes`
   } catch (error) {
     file.abandon()
     if (!(error instanceof CorruptionError)) throw error
@@ -141,126 +149,66 @@ export function dumpStream(
   }
 }
 
-class Dump {
-  readonly #stream: StreamValue
-  readonly #file: StreamFileWriter
-  readonly #rows: ReadRows
-  readonly #progress: Progress
-  readonly #lists: PendingLists
-  #entries = 0
-  #pending = 0
+interface Dump {
+  readonly file: StreamFileWriter
+  readonly lists: PendingLists
+  /** Lets the cache evict what has been read. */
+  readonly advance: () => void
+}
 
-  constructor(stream: StreamValue, file: StreamFileWriter, rows: ReadRows, progress: Progress) {
-    this.#stream = stream
-    this.#file = file
-    this.#rows = rows
-    this.#progress = progress
-    this.#lists = new PendingLists(stream)
+/** IDs that are pending but deleted. A loader adds them for a while, since only an entry can be made pending. */
+function writeDeleted({ file, lists, advance }: Dump, stream: StreamValue): void {
+  const deleted = new Map<string, StreamId>()
+  for (const group of stream.groups()) {
+    for (const { id } of lists.all(group).entries()) {
+      if (!stream.has(id)) deleted.set(formatId(id), id)
+      advance()
+    }
   }
+  for (const ids of batches([...deleted.values()].sort(compareIds), { items: PENDING_PER_SECTION })) {
+    file.list(SECTION.deleted, ids, (writer, id) => writer.sizedText(formatId(id)))
+  }
+}
 
-  run(key: string, database: number, expireAtMs: number): string {
-    const stream = this.#stream
-    const groups = stream.groups()
-    this.#file.section(SECTION.stream, writer => {
-      writer.sizedText(key)
-      for (const number of [database, expireAtMs]) writer.sizedText(String(number))
-      writer.sizedText(formatId(stream.lastId))
-      writer.sizedText(formatId(stream.maxDeletedId))
-      for (const number of [stream.entriesAdded, stream.length, groups.length]) writer.sizedText(String(number))
+/** Returns their number. */
+function writeEntries({ file, advance }: Dump, stream: StreamValue, progress: Progress): number {
+  let total = 0
+  const all = stream.range(ID_MIN, ID_MAX, Infinity)
+  for (const slices of batches(all, { bytes: ENTRIES_BYTES, bytesOf: ({ from, to }) => to - from })) {
+    const count = slices.reduce((sum, { entries }) => sum + entries, 0)
+    file.section(SECTION.entries, writer => {
+      writer.varint(count)
+      writer.sized(Buffer.concat(slices.map(({ bytes, from, to }) => bytes.subarray(from, to))))
     })
-    this.#deleted(groups)
-    this.#allEntries()
-    for (const group of groups) this.#group(group)
-    writePolicies(this.#file, stream, () => this.#rows.cache.advance())
-    const counts = [this.#entries, groups.length, this.#pending]
-    this.#file.section(SECTION.end, writer => counts.forEach(count => writer.sizedText(String(count))))
-    return `${this.#entries} entries, ${groups.length} groups, ${this.#pending} pending, ${this.#file.bytes} bytes`
+    total += count
+    progress.step(count)
+    advance()
   }
+  return total
+}
 
-  /** Who loads the file must know them before the entries: only an entry that exists can be made pending. */
-  #deleted(groups: readonly StreamGroup[]): void {
-    const deleted = new Map<string, StreamId>()
-    for (const group of groups) {
-      for (const { id } of this.#lists.all(group).entries()) {
-        if (!this.#stream.has(id)) deleted.set(formatId(id), id)
-        this.#rows.cache.advance()
-      }
-    }
-    const ids = [...deleted.values()].sort(compareIds)
-    for (let at = 0; at < ids.length; at += PENDING_PER_SECTION) {
-      const some = ids.slice(at, at + PENDING_PER_SECTION)
-      this.#file.section(SECTION.deleted, writer => {
-        writer.varint(some.length)
-        for (const id of some) writer.sizedText(formatId(id))
-      })
-    }
-  }
-
-  #allEntries(): void {
-    let slices: Buffer[] = []
-    let bytes = 0
-    let entries = 0
-    const flush = (): void => {
-      if (entries === 0) return
-      this.#file.section(SECTION.entries, writer => {
-        writer.varint(entries)
-        writer.sized(Buffer.concat(slices))
-      })
-      this.#entries += entries
-      this.#progress.step(entries)
-      slices = []
-      bytes = entries = 0
-    }
-    for (const slice of this.#stream.range(ID_MIN, ID_MAX, Infinity)) {
-      slices.push(slice.bytes.subarray(slice.from, slice.to))
-      bytes += slice.to - slice.from
-      entries += slice.entries
-      if (bytes >= ENTRIES_BYTES) flush()
-      this.#rows.cache.advance()
-    }
-    flush()
-  }
-
-  #group(group: StreamGroup): void {
-    const consumers = group.consumers()
-    const pending = this.#lists.all(group)
-    this.#file.section(SECTION.group, writer => {
-      writer.sizedText(group.name)
-      writer.sizedText(formatId(group.lastDeliveredId))
-      writer.sizedText(String(group.position ?? group.entriesRead ?? ''))
-      for (const count of [consumers.length, pending.count()]) writer.sizedText(String(count))
+/** Returns the number of its pending entries. */
+function writeGroup({ file, lists, advance }: Dump, group: StreamGroup): number {
+  const consumers = group.consumers()
+  const entriesRead = group.position ?? group.entriesRead ?? ''
+  const count = lists.all(group).count()
+  file.texts(SECTION.group, [group.name, formatId(group.lastDeliveredId), entriesRead, consumers.length, count])
+  for (const { name, seenMs, activeMs = '' } of consumers) file.texts(SECTION.consumer, [name, seenMs, activeMs])
+  const indexes = new Map(consumers.map(({ number }, index) => [number, index]))
+  let written = 0
+  for (const batch of batches(inClaimOrder(group, lists), { items: PENDING_PER_SECTION })) {
+    file.list(SECTION.pending, batch, (writer, { id, owner, deliveredMs, deliveries }) => {
+      for (const text of [formatId(id), String(deliveredMs), String(deliveries)]) writer.sizedText(text)
+      writer.varint(owner === undefined ? consumers.length : indexes.get(owner.number)!)
     })
-    const places = new Map<number, number>()
-    for (const { name, number, seenMs, activeMs } of consumers) {
-      places.set(number, places.size)
-      this.#file.section(SECTION.consumer, writer => {
-        writer.sizedText(name)
-        writer.sizedText(String(seenMs))
-        writer.sizedText(activeMs === undefined ? '' : String(activeMs))
-      })
-    }
-    let some: [id: string, delivered: string, deliveries: string, consumer: number][] = []
-    const flush = (): void => {
-      if (some.length === 0) return
-      this.#file.section(SECTION.pending, writer => {
-        writer.varint(some.length)
-        for (const [id, delivered, deliveries, consumer] of some) {
-          for (const text of [id, delivered, deliveries]) writer.sizedText(text)
-          writer.varint(consumer)
-        }
-      })
-      this.#pending += some.length
-      some = []
-    }
-    const add = ({ id, owner, deliveredMs, deliveries }: Pending): void => {
-      const place = owner === undefined ? consumers.length : places.get(owner.number)!
-      some.push([formatId(id), String(deliveredMs), String(deliveries), place])
-      if (some.length === PENDING_PER_SECTION) flush()
-      this.#rows.cache.advance()
-    }
-    for (const row of pending.entries()) if (row.owner !== undefined) add(row)
-    // What XNACK released is claimed in the order of its release.
-    for (const row of this.#lists.released(group).entries()) add(row)
-    flush()
+    written += batch.length
+    advance()
   }
+  return written
+}
+
+/** Owned entries by ID, then released ones in the order of their release. */
+function* inClaimOrder(group: StreamGroup, lists: PendingLists): Generator<Pending> {
+  for (const pending of lists.all(group).entries()) if (pending.owner !== undefined) yield pending
+  yield* lists.released(group).entries()
 }

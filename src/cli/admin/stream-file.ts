@@ -59,18 +59,31 @@ export class StreamFileWriter {
     this.#write(bytes)
   }
 
+  /** A section that consists of texts. Strings are latin1. */
+  texts(kind: SectionKind, values: readonly (string | number | bigint)[]): void {
+    this.section(kind, writer => values.forEach(value => writer.sizedText(String(value))))
+  }
+
+  /** A section that consists of a count and that many items. */
+  list<T>(kind: SectionKind, items: readonly T[], write: (writer: ByteWriter, item: T) => void): void {
+    this.section(kind, writer => {
+      writer.varint(items.length)
+      for (const item of items) write(writer, item)
+    })
+  }
+
   #write(bytes: Buffer): void {
     for (let at = 0; at < bytes.length;) at += writeSync(this.#fd, bytes, at)
     this.bytes += bytes.length
   }
 
-  /** Brings it to the device. */
+  /** Syncs it first. */
   close(): void {
     fsyncSync(this.#fd)
     closeSync(this.#fd)
   }
 
-  /** Closes what was given up. */
+  /** Closes it without a sync. */
   abandon(): void {
     closeSync(this.#fd)
   }

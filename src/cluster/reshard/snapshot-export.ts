@@ -6,8 +6,8 @@ import { formatDouble } from '../../base/numbers.js'
 import { wholeMs } from '../../commands/shared/expire-time.js'
 import { journaledLimits, NODE_LIMITS_COMMAND } from '../../commands/stream/node-limits.js'
 import { APPLY_COMMAND } from '../../commands/stream/prefix/adoption.js'
+import { IMPORT_COMMAND } from '../../commands/stream/stream-import.js'
 import type { WriteSettings } from '../../commands/table/settings.js'
-import { PACKED } from '../../keyspace/key-entry.js'
 import { StoredKeys } from '../../keyspace/stored-keys.js'
 import type { StoredKey } from '../../keyspace/stored-keys.js'
 import { quotedName } from '../../rdb/rdb-loader.js'
@@ -20,12 +20,13 @@ import { ListValue } from '../../types/list/list-value.js'
 import { SetValue } from '../../types/set/set-value.js'
 import { PrefixRegistry } from '../../types/stream/prefix/prefix-registry.js'
 import { PackedStream } from '../../types/stream/stream-api.js'
+import type { StreamValue } from '../../types/stream/stream-api.js'
 import { ChunkedString } from '../../types/string/chunked-string.js'
 import type { StringValue } from '../../types/string/string-value.js'
 import { ZsetValue } from '../../types/zset/zset-value.js'
 import { batched, EFFECT_BYTES } from './effect-batches.js'
 import type { Effect } from './effect-batches.js'
-import { exportPackedStream, exportStream } from './stream-export.js'
+import { exportStream } from './stream-export.js'
 
 const CACHE_BYTES = 2 * 1024 * 1024
 
@@ -59,23 +60,24 @@ export function* exportSlots(
 
 function* exportKey(rows: Rows, key: StoredKey, settings: WriteSettings): Generator<Effect | undefined> {
   if (key.quarantined) throw new CorruptionError('it is quarantined')
-  const { name } = key
-  const space = key.type === 'stream' ? PrefixRegistry.of(rows).spaces.get(0) : undefined
-  // One that is not adopted yet is adopted by a later effect, or by the target once it owns the slot.
-  const isAdopted = space !== undefined && !space.awaitsPass(name) && !space.unadopted.has(name)
-  if (key.type === 'stream' && key.objectId !== PACKED) {
-    yield* exportStream(rows, name, key.objectId)
-    if (isAdopted && space.covers(name)) yield [APPLY_COMMAND, name]
-  } else {
-    const value = key.load()
-    yield* value instanceof PackedStream
-      ? exportPackedStream(name, value, isAdopted)
-      : exportValue(name, value, settings)
-    const isInParts = value instanceof PackedStream && value.hasOwnPolicy
-    if (isInParts && isAdopted && space.covers(name)) yield [APPLY_COMMAND, name]
-    value.unload()
-  }
+  const value = key.load()
+  if (key.type === 'stream') yield* exportAnyStream(rows, key.name, value as StreamValue)
+  else yield* exportValue(key.name, value, settings)
+  value.unload()
   if (key.expireAtMs !== 0) yield ['PEXPIREAT', key.name, wholeMs(key.expireAtMs)]
+}
+
+function* exportAnyStream(rows: Rows, key: string, stream: StreamValue): Generator<Effect> {
+  const space = PrefixRegistry.of(rows).spaces.get(0)
+  // One that is not adopted yet is adopted by a later effect, or by the target once it owns the slot.
+  const isAdopted = space !== undefined && !space.awaitsPass(key) && !space.unadopted.has(key)
+  // The number of a shared policy is local to a server, so a record with its own policy is sent in parts.
+  const isPlainRecord = stream instanceof PackedStream && !stream.hasOwnPolicy
+  if (isPlainRecord && isAdopted && stream.isMember) {
+    return yield [IMPORT_COMMAND, key, 'RECORD', stream.record.slice(0, stream.record.length)]
+  }
+  yield* exportStream(key, stream)
+  if (!isPlainRecord && isAdopted && space.covers(key)) yield [APPLY_COMMAND, key]
 }
 
 /** Not for a stream. */

@@ -11,7 +11,7 @@ import { decodePolicy, TREES_MAX } from '../../types/stream/policy/policy-codec.
 import type { PolicyRecord } from '../../types/stream/policy/policy-record.js'
 import { NO_PROFILE, uncounted } from '../../types/stream/prefix/membership.js'
 import { DIGEST_BYTES } from '../../types/stream/producer.js'
-import { UNLIMITED_WINDOW } from '../../types/stream/idempotence-window.js'
+import { addPart } from '../../types/stream/stream-parts.js'
 import { packedStreamOf, Stream } from '../../types/stream/stream.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
@@ -78,7 +78,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     const stream = streamNeeded(ctx, key)
     const lastId = takeId(a)
     check(compareIds(lastId, stream.lastId) >= 0)
-    stream.setId(lastId, a.int64(), takeId(a))
+    addPart(stream, { kind: 'counters', lastId, entriesAdded: a.int64(), maxDeletedId: takeId(a) })
   },
 
   GROUP(ctx, key, a) {
@@ -86,29 +86,29 @@ const PARTS: Readonly<Record<string, Part>> = {
     const [name, lastDeliveredId, entriesRead] = [a.text(), takeId(a), takeOptionalCount(a)]
     const counters = { position: takeOptionalCount(a), nextConsumer: takeUint32(a), nextRelease: takeUnsigned(a) }
     check(stream.group(name) === undefined)
-    stream.createGroup(name, lastDeliveredId, entriesRead).restoreCounters(counters)
+    addPart(stream, { kind: 'group', state: { name, lastDeliveredId, entriesRead, counters } })
   },
 
   CONSUMER(ctx, key, a) {
-    const { group } = pagedGroup(ctx, key, a.text())
-    const [number, name, seenMs, activeMs] = [takeUint32(a), a.text(), takeUnsigned(a), takeOptionalCount(a)]
+    const { stream, group } = pagedGroup(ctx, key, a.text())
+    const [number, name, seenMs] = [takeUint32(a), a.text(), takeUnsigned(a)]
+    const activeMs = a.take('') ? undefined : Number(a.int64())
     const consumers = group.contentsToRestore().consumers()
     check(number !== RELEASED && consumers.withId(number) === undefined && consumers.get(name) === undefined)
-    const consumer = consumers.create(number, name, seenMs)
-    if (activeMs !== undefined) consumer.setActive(Number(activeMs))
+    addPart(stream, { kind: 'consumer', group: group.name, state: { number, name, seenMs, activeMs } })
   },
 
   PENDING(ctx, key, a) {
-    const contents = pagedGroup(ctx, key, a.text()).group.contentsToRestore()
+    const { stream, group } = pagedGroup(ctx, key, a.text())
     const records = a.bytes()
     check(records.length % PEL_RECORD_BYTES === 0)
-    contents.restorePending(records)
+    addPart(stream, { kind: 'pending', group: group.name, records })
   },
 
   DROPPED(ctx, key, a) {
     const [first, last] = [takeId(a), takeId(a)]
     check(compareIds(first, last) <= 0)
-    streamNeeded(ctx, key).noteDropped(dropped => dropped.addRange(first, last))
+    addPart(streamNeeded(ctx, key), { kind: 'dropped', first, last })
   },
 
   POLICY(ctx, key, a) {
@@ -128,18 +128,16 @@ const PARTS: Readonly<Record<string, Part>> = {
   },
 
   PRODUCER(ctx, key, a) {
-    const { idempotence } = streamNeeded(ctx, key)
     const name = a.text()
-    while (a.remaining > 0) {
-      const digest = a.text()
-      check(digest.length === DIGEST_BYTES)
-      idempotence.add(name, digest, takeId(a), takeUnsigned(a), UNLIMITED_WINDOW)
-    }
+    const entries = []
+    while (a.remaining > 0) entries.push({ digest: a.text(), id: takeId(a), addedMs: takeUnsigned(a) })
+    check(entries.every(({ digest }) => digest.length === DIGEST_BYTES))
+    addPart(streamNeeded(ctx, key), { kind: 'producer', name, entries })
   },
 
   IDMP(ctx, key, a) {
-    const limits = { durationS: takeUint32(a), sizeMax: takeUint32(a) }
-    streamNeeded(ctx, key).idempotence.adopt(limits, takeUnsigned(a), takeUnsigned(a))
+    const [durationS, sizeMax, added, duplicates] = [takeUint32(a), takeUint32(a), takeUnsigned(a), takeUnsigned(a)]
+    addPart(streamNeeded(ctx, key), { kind: 'idempotence', totals: { durationS, sizeMax, added, duplicates } })
   },
 }
 

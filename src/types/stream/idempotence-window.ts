@@ -10,12 +10,15 @@ export interface IdempotenceLimits {
   sizeMax: number
 }
 
-export interface IdempotenceFigures extends IdempotenceLimits {
-  readonly producers: number
-  readonly ids: number
+export interface IdempotenceTotals extends IdempotenceLimits {
   /** Over the stream's life. */
   readonly added: number
   readonly duplicates: number
+}
+
+export interface IdempotenceFigures extends IdempotenceTotals {
+  readonly producers: number
+  readonly ids: number
 }
 
 export interface IdempotentEntry {
@@ -35,6 +38,8 @@ export interface ProducerWindow {
 export interface IdempotenceWindow {
   /** Undefined until it is first used. */
   readonly limits: IdempotenceLimits | undefined
+  /** Undefined until it is first used. Unlike figures(), it reads no producer. */
+  readonly totals: IdempotenceTotals | undefined
   readonly producerCount: number
   /** Whether the last XADD was a duplicate, which its effect does not show. Not stored. */
   readonly lastWasDuplicate: boolean
@@ -53,8 +58,8 @@ export interface IdempotenceWindow {
   figures(nowMs: number, defaults: IdempotenceLimits): IdempotenceFigures
   /** Names ascending by bytes. */
   producers(): readonly ProducerWindow[]
-  /** Visits each producer, in no order, without keeping it loaded. */
-  inspectProducers(visit: (producer: ProducerWindow) => void): void
+  /** As StreamValue.groupsToCopy(). */
+  producersToCopy(): Iterable<ProducerWindow>
 }
 
 /** In force while a window is copied, so that adding one producer's entries cuts no other's. */
@@ -63,17 +68,4 @@ export const UNLIMITED_WINDOW: IdempotenceLimits = { durationS: 0xffffffff, size
 /** The earliest time of an entry that is still known. */
 export function addedMsMin({ durationS }: IdempotenceLimits, nowMs: number): number {
   return nowMs - durationS * 1000 + 1
-}
-
-/** @param target never used */
-export function copyWindow(source: IdempotenceWindow, target: IdempotenceWindow): void {
-  const { limits } = source
-  if (limits === undefined) return
-  for (const producer of source.producers()) {
-    for (const { digest, id, addedMs } of producer.contents()) {
-      target.add(producer.name, digest, id, addedMs, UNLIMITED_WINDOW)
-    }
-  }
-  const { added, duplicates } = source.figures(0, limits)
-  target.adopt({ ...limits }, added, duplicates)
 }

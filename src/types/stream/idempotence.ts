@@ -14,7 +14,12 @@ import type { StoreObject } from '../../storage/row.js'
 import type { Rows } from '../../storage/rows.js'
 import { getCount, putCount } from './count.js'
 import { addedMsMin } from './idempotence-window.js'
-import type { IdempotenceFigures, IdempotenceLimits, IdempotenceWindow } from './idempotence-window.js'
+import type {
+  IdempotenceFigures,
+  IdempotenceLimits,
+  IdempotenceTotals,
+  IdempotenceWindow,
+} from './idempotence-window.js'
 import { DIGEST_BYTES } from './producer.js'
 import type { Producer } from './producer.js'
 import { Producers } from './producers.js'
@@ -153,6 +158,10 @@ export class Idempotence implements IdempotenceWindow {
     return this.#limits
   }
 
+  get totals(): IdempotenceTotals | undefined {
+    return this.#limits && { ...this.#limits, added: this.#added, duplicates: this.#duplicates }
+  }
+
   copyFrom(source: Idempotence): void {
     if (source.#limits === undefined) return
     this.#onChange()
@@ -192,8 +201,8 @@ export class Idempotence implements IdempotenceWindow {
     return this.#producers.get(name) !== undefined
   }
 
-  inspectProducers(visit: (producer: Producer) => void): void {
-    this.#producers.inspect(visit)
+  producersToCopy(): Iterable<Producer> {
+    return this.#producers.toCopy()
   }
 
   #note(name: string, digest: string, id: StreamId, addedMs: number, defaults: IdempotenceLimits): void {

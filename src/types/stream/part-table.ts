@@ -141,6 +141,32 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
     }
   }
 
+  /**
+   * All parts, for a copy. Writable rows give all(). Read-only rows give them in stored order, and if there are many,
+   * each is unloaded when the next is taken.
+   */
+  toCopy(): Iterable<T> {
+    if (this.parent.rows.readOnly !== true) return this.all()
+    const fitsInMemory = this.#state === 'open' ? this.#unloaded === undefined : this.#size <= FEW_PARTS
+    return fitsInMemory ? this.values() : this.#stored()
+  }
+
+  *#stored(): Generator<T> {
+    let found = 0
+    for (const { key, value } of this.parent.rows.scan(Table.Parts, this.#prefix)) {
+      const part = this.decode(key, value)
+      found++
+      yield part
+      part.unload()
+    }
+    this.#checkCount(found)
+  }
+
+  #checkCount(found: number): void {
+    if (found === this.#size) return
+    throw new CorruptionError(`${this.#ownerName} has ${found} ${this.kind}s instead of ${this.#size}`)
+  }
+
   /** Each intact part that exists now, loaded when its turn comes. It may span commands without a pin. */
   lazily(): Iterator<T> {
     this.open()
@@ -279,10 +305,7 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
         if (++count % READ_AT_ONCE === 0) rows.misses.rest()
       }
     }
-    const found = this.#loaded.size + (this.#unloaded?.size ?? 0)
-    if (found !== this.#size) {
-      throw new CorruptionError(`${this.#ownerName} has ${found} ${this.kind}s instead of ${this.#size}`)
-    }
+    this.#checkCount(this.#loaded.size + (this.#unloaded?.size ?? 0))
     this.#scannedUpTo = undefined
     this.#state = 'open'
   }

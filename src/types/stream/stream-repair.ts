@@ -12,7 +12,7 @@ const NODE_LIMITS_DEFAULT: NodeLimits = { entriesMax: 100, bytesMax: 4096 }
 
 interface CorruptStream {
   readonly record: StreamRecord
-  readonly entries: Pick<Entries, 'eachWhole'>
+  readonly entries: Pick<Entries, 'eachIntact'>
   readonly groups: Pick<Groups, 'readable'>
 }
 
@@ -25,7 +25,7 @@ export function salvageStream(
   target: Pick<Stream, 'append' | 'setId' | 'createGroup'>,
   step: () => void,
 ): void {
-  entries.eachWhole((id, pairs, bytes, from, to) => {
+  entries.eachIntact((id, pairs, bytes, from, to) => {
     target.append(id, pairs, bytes, from, to, NODE_LIMITS_DEFAULT)
     step()
   })

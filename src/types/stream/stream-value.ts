@@ -7,7 +7,8 @@ import type { KeyValue } from '../key-value.js'
 import type { Count } from './count.js'
 import type { GroupDelivery } from './delivery/group-delivery.js'
 import type { WireSlice } from './entries/entry-run.js'
-import type { StreamCounters } from './groups/read-progress.js'
+import type { DroppedReferences } from './groups/dropped-references.js'
+import type { GroupCounters, StreamCounters } from './groups/read-progress.js'
 import type { IdempotenceWindow } from './idempotence-window.js'
 import type { PelState } from './pel/pel.js'
 import type { PelMatches, PelSearch } from './pel/pel-search.js'
@@ -39,6 +40,9 @@ export interface StreamValue extends KeyValue, StreamCounters {
   /** Macro nodes, as XINFO's radix-tree-keys shows them. */
   readonly nodeCount: number
   readonly groupCount: number
+  /** Only in pages: references that its groups have yet to remove. */
+  readonly dropped?: DroppedReferences
+  noteDropped?(add: (dropped: DroppedReferences) => void): void
 
   /** The ID that XADD makes at Unix ms `nowMs`; undefined after the last possible one. */
   idAt(nowMs: number): StreamId | undefined
@@ -89,8 +93,8 @@ export interface StreamValue extends KeyValue, StreamCounters {
   eachGroup(): Iterator<StreamGroup>
   /** As eachGroup(), loading each only when its turn comes. */
   eachGroupLazily(): Iterator<StreamGroup>
-  /** Visits each group, in no order, without keeping it loaded. `visit` must change nothing. */
-  inspectGroups(visit: (group: StreamGroup) => void): void
+  /** As groups(), but on read-only rows in stored order, and each is valid only until the next is taken. */
+  groupsToCopy(): Iterable<StreamGroup>
   /** The name must be new. @param entriesRead undefined when it is unknown */
   createGroup(name: string, lastDeliveredId: StreamId, entriesRead: Count | undefined): StreamGroup
   /** False when there is no such group. @param bury gets what takes long to drop, as a stream that nobody knows */
@@ -148,8 +152,10 @@ export interface StreamGroup {
   consumerNumbers(): Float64Array
   /** Loads nothing, so the consumer may have been deleted. */
   peekConsumer(number: number): Pick<GroupConsumer, 'name' | 'seenMs'> | undefined
-  /** As StreamValue.inspectGroups(). */
+  /** Visits each consumer, in no order, without keeping it loaded. `visit` must change nothing. */
   inspectConsumers(visit: (consumer: GroupConsumer) => void): void
+  /** As StreamValue.groupsToCopy(). */
+  consumersToCopy(): Iterable<GroupConsumer>
   /** The consumer, and whether it is new: then it was seen at `nowMs` and never active. */
   ensureConsumer(name: string, nowMs: number): { consumer: GroupConsumer; created: boolean }
   /** Drops its pending entries too; returns how many those were, undefined when there is no such consumer. */
@@ -207,6 +213,16 @@ export interface StreamGroup {
   release(id: StreamId, deliveries: Count): void
   /** As release(), for an entry that its policy holds: searches by time pass over it. */
   hold(id: StreamId, deliveries: Count): void
+
+  // These copy a group exactly as it is stored: see stream-parts.ts.
+  readonly counters: GroupCounters
+  restoreCounters(counters: GroupCounters): void
+  /** The number and the name must be new. */
+  addConsumer(number: number, name: string, seenMs: number): GroupConsumer
+  /** The bodies of the PEL's pages. There must be pending entries. */
+  pendingRecords(): Iterable<Buffer>
+  /** Adds the records of one such body. Their owners must exist. */
+  restorePending(records: Buffer): void
 }
 
 export interface GroupConsumer {

@@ -17,7 +17,8 @@ import { addCounts } from './count.js'
 import type { Count } from './count.js'
 import { catchUp } from './groups/dropped-references.js'
 import type { EntryFinder } from './entries/entry-finder.js'
-import type { EntryRun, WireSlice } from './entries/entry-run.js'
+import { fieldsOfEntry } from './entries/entry-run.js'
+import type { EncodedEntries, EntryRun, WireSlice } from './entries/entry-run.js'
 import type { VisitFound, VisitSlice } from './entries/entry-read.js'
 import type { ConsumerGroup } from './groups/group.js'
 import { referencesMayCome } from './groups/group-search.js'
@@ -105,7 +106,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     this.nodes.prepareAppend(to - from, limits)
     this.markDirty()
     this.nodes.append(id, pairs, fields, from, limits, this.entries)
-    this.adoptEntry(id, pairs, fields, from, to)
+    this.#addEntry(id, pairs, fields, from, to)
     this.addedCount = addCounts(this.addedCount, 1)
     if (this.policy !== undefined && this.policy.backlogHeadroom > 0) this.policy.backlogHeadroom--
   }
@@ -138,13 +139,13 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     return this.nodes.all()
   }
 
-  /** A macro node as another server packed it, for RESTORE: it counts what adoptEntry() brought since the last one. */
+  /** Adds a macro node as the source of a copy has it. Its counts include the entries from adoptEntries(). */
   adoptNode(node: OpenNode): void {
     this.markDirty()
     this.nodes.adopt(node)
   }
 
-  /** The node that adoptNode() brought last takes no more entries. */
+  /** The last node takes no more entries. */
   closeNode(): void {
     this.markDirty()
     this.nodes.closeOpen()
@@ -154,23 +155,29 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     return this.nodes.open
   }
 
-  /** As append(), of an entry that the node adopted next counts. Leaves entriesAdded to setId(). */
-  adoptEntry(id: StreamId, pairs: number, fields: Buffer, from: number, to: number): void {
+  /** Appends entries without counting them: adoptNode() and setId() do that. */
+  adoptEntries(run: EncodedEntries): void {
+    const { bytes, count } = run
+    for (let next = 0; next < count;) {
+      // One entry opens a page if necessary, and those that fit after it are copied together.
+      const first = next++
+      const from = run.startOf(next)
+      const { pairs, fieldsFrom } = fieldsOfEntry(bytes, run.startOf(first))
+      this.#addEntry(run.idAt(first), pairs, bytes, fieldsFrom, from)
+      const limit = from + this.entries.encodedRoom
+      while (next < count && run.startOf(next + 1) <= limit) next++
+      if (next === first + 1) continue
+      this.entries.appendEncoded(bytes, from, run.startOf(next), next - first - 1)
+      this.topId.set(run.idAt(next - 1))
+    }
+  }
+
+  #addEntry(id: StreamId, pairs: number, fields: Buffer, from: number, to: number): void {
     assert(this.topId.isBelow(id), 'an ID is above the last one')
     this.markDirty()
     this.entries.append(id, pairs, fields, from, to)
     this.topId.set(id)
     if (this.#firstId === ID_MIN) this.#firstId = id
-  }
-
-  get encodedRoom(): number {
-    return this.entries.encodedRoom
-  }
-
-  /** Right after adoptEntry(): `count` more entries as a page holds them, `encodedRoom` bytes at most. */
-  adoptEncoded(entries: Buffer, from: number, to: number, count: number, lastId: StreamId): void {
-    this.entries.appendEncoded(entries, from, to, count)
-    this.topId.set(lastId)
   }
 
   has(id: StreamId): boolean {
@@ -351,9 +358,8 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     return this.#groups.values()
   }
 
-  /** Visits each group, in no order, without keeping it loaded. `visit` must change nothing. */
-  inspectGroups(visit: (group: ConsumerGroup) => void): void {
-    this.#groups.inspect(visit)
+  groupsToCopy(): Iterable<ConsumerGroup> {
+    return this.#groups.toCopy()
   }
 
   /** See PartTable.lazily(). */

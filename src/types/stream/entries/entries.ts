@@ -28,6 +28,7 @@ import { TreeRead } from '../../long-read.js'
 import type { LongRead } from '../../long-read.js'
 import { EntryFinder } from './entry-finder.js'
 import { EntryRun } from './entry-run.js'
+import type { VisitEntry } from './entry-run.js'
 import { FoundEntries, showEntries, showEntriesBackwards } from './entry-read.js'
 import type { VisitFound, VisitSlice } from './entry-read.js'
 import { copyPages } from '../tree-copy.js'
@@ -111,18 +112,9 @@ export class Entries {
     })
   }
 
-  /** Visits the entries on pages that can be read: the RESP of fields and values, and how many pairs they are. */
-  eachWhole(visit: (id: StreamId, pairs: number, bytes: Buffer, from: number, to: number) => void): void {
-    for (const page of wholePages(this.#tree)) {
-      for (let i = 0; i < page.count; i++) {
-        const run = new EntryRun(page, i, 1)
-        // The entry is '*2', '$<bytes>', the ID, '*<strings>', fields and values.
-        let at = run.from
-        for (let lines = 0; lines < 3; lines++) at = run.bytes.indexOf('\r\n', at, 'latin1') + 2
-        const end = run.bytes.indexOf('\r\n', at, 'latin1')
-        visit(page.keyAt(i), Number(run.bytes.latin1Slice(at + 1, end)) / 2, run.bytes, end + 2, run.to)
-      }
-    }
+  /** Visits the entries of the pages that are not corrupt. */
+  eachIntact(visit: VisitEntry): void {
+    for (const page of wholePages(this.#tree)) if (page.count > 0) new EntryRun(page, 0, page.count).eachEntry(visit)
   }
 
   /** The ID of the entry that has `rank` entries before it, which must exist. */

@@ -1,6 +1,7 @@
 // Slices of the pages of a stream that answer reads.
 
 import type { StreamId } from '../../../base/stream-id.js'
+import { WireCursor } from '../../../storage/pages/wire-cursor.js'
 import { EntryCursor } from '../../../storage/pages/wire-entry.js'
 import type { WirePage } from '../../../storage/pages/wire-page.js'
 
@@ -17,6 +18,28 @@ export interface WireSlice {
   head(entries: number): WireSlice
   /** Each entry by itself. */
   singly(): Iterable<WireSlice>
+}
+
+/** Consecutive entries in RESP, with an index. */
+export interface EncodedEntries {
+  readonly bytes: Buffer
+  readonly count: number
+  /** For `count`, the end of the last entry. */
+  startOf(index: number): number
+  idAt(index: number): StreamId
+}
+
+/** An entry as StreamValue.append() takes it. */
+export type VisitEntry = (id: StreamId, pairs: number, fields: Buffer, from: number, to: number) => void
+
+const LINE_FEED = 10
+
+/** Of the well-formed entry at `at`, which is '*2', '$<bytes>', the ID, '*<strings>', then fields and values. */
+export function fieldsOfEntry(bytes: Buffer, at: number): { pairs: number; fieldsFrom: number } {
+  let countAt = at
+  for (let lines = 0; lines < 3; countAt++) if (bytes[countAt] === LINE_FEED) lines++
+  const cursor = new WireCursor(bytes, countAt)
+  return { pairs: cursor.header() / 2, fieldsFrom: cursor.at }
 }
 
 /** The ID of its first entry, as text. */
@@ -58,6 +81,13 @@ export class EntryRun implements WireSlice {
 
   *singly(): Generator<EntryRun> {
     for (let i = 0; i < this.entries; i++) yield new EntryRun(this.page, this.index + i, 1)
+  }
+
+  eachEntry(visit: VisitEntry): void {
+    for (const { firstId, bytes, from, to } of this.singly()) {
+      const { pairs, fieldsFrom } = fieldsOfEntry(bytes, from)
+      visit(firstId, pairs, bytes, fieldsFrom, to)
+    }
   }
 
   get firstId(): StreamId {

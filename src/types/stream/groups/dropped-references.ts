@@ -43,6 +43,11 @@ export class DroppedReferences {
     return this.#ranges.length
   }
 
+  /** In the order in which they were noted. */
+  get ranges(): readonly DroppedRange[] {
+    return this.#ranges
+  }
+
   /** Ranges were loaded from the store, and none was noted since. */
   get inherited(): boolean {
     return this.#inherited && this.epoch === 1

@@ -6,12 +6,10 @@ import { treeIdOfRoot } from '../../../storage/btree/tree-root.js'
 import { StoreObject } from '../../../storage/row.js'
 import type { Rows } from '../../../storage/rows.js'
 import { CONSUMER_BYTES } from './consumer.js'
-import type { ConsumerParent } from './consumer.js'
+import type { Consumer, ConsumerParent } from './consumer.js'
 import { Consumers } from './consumers.js'
-import { consumerAt, deliveredMsAt, deliveriesAt, PEL_RECORD_BYTES, RELEASED } from '../pel/pel-record.js'
 import { Pel } from '../pel/pel.js'
 import type { PelObserver, Releases } from '../pel/pending.js'
-import { getId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 
 const OWNED_BYTES = 16
 const RECORD_BYTES = 36
@@ -93,14 +91,13 @@ export class GroupContents implements ConsumerParent {
     return this.#nextConsumer
   }
 
-  /** Adds pending entries exactly as a page of a PEL holds them. Their owners must exist. */
-  restorePending(records: Buffer): void {
-    for (let at = 0; at < records.length; at += PEL_RECORD_BYTES) {
-      const payloadAt = at + STREAM_ID_BYTES
-      const number = consumerAt(records, payloadAt)
-      const owner = number === RELEASED ? undefined : this.consumers().numbered(number)
-      this.pel().set(getId(records, at), owner, deliveredMsAt(records, payloadAt), deliveriesAt(records, payloadAt))
-    }
+  consumersToCopy(): Iterable<Consumer> {
+    return this.#consumers.toCopy()
+  }
+
+  /** Does not scan the consumers, of which there may be very many. */
+  pendingRecords(): Iterable<Buffer> {
+    return (this.#pel ?? this.#openPel(this.#consumers)).pageBodies()
   }
 
   /** The number of a new consumer; the caller has called onChange(). */
@@ -120,7 +117,7 @@ export class GroupContents implements ConsumerParent {
   }
 
   pel(): Pel {
-    return this.#pel ?? this.#openPel()
+    return this.#pel ?? this.#openPel(this.consumers())
   }
 
   /** The PEL, if it was opened. */
@@ -133,8 +130,8 @@ export class GroupContents implements ConsumerParent {
     if (this.#pel !== undefined) this.#pel.observer = observer
   }
 
-  #openPel(): Pel {
-    const pel = new Pel(this, this.consumers(), this.releases, () => this.onChange(), this.#pelRoot)
+  #openPel(consumers: Consumers): Pel {
+    const pel = new Pel(this, consumers, this.releases, () => this.onChange(), this.#pelRoot)
     if (pel.count !== this.#pendingStored) {
       pel.release()
       throw new CorruptionError(`group ${this.object.id} and its PEL disagree about the number of pending entries`)

@@ -1,6 +1,6 @@
-// What can be read of a corrupt consumer group, brought into a new one. Its two records of what is pending, by ID and
-// by consumer, make good for each other: an entry that only its consumer's tree knows is pending as if it was delivered
-// once, long ago, so that the next XAUTOCLAIM takes it; one of a consumer whose row is lost goes to `lost-<number>`.
+// Copies what is readable of a corrupt consumer group into a new one. The group's PEL and its consumers' trees fill
+// each other's gaps. An entry that only a consumer's tree lists counts as delivered once, long ago, so that the next
+// XAUTOCLAIM takes it. An entry whose consumer is lost goes to `lost-<number>`.
 
 import { unlessCorrupt } from '../../../base/errors.js'
 import { OrderedPages } from '../../../storage/btree/ordered-pages.js'
@@ -8,10 +8,7 @@ import { wholePages } from '../../../storage/btree/whole-pages.js'
 import { Table } from '../../../storage/row.js'
 import { Consumer } from './consumer.js'
 import type { ConsumerGroup } from './group.js'
-import { consumerAt, deliveredMsAt, deliveriesAt, pelCodec } from '../pel/pel-record.js'
-
-/** Number of no consumer: of an entry that was released. */
-const NOBODY = 0
+import { eachPelRecord, pelCodec, RELEASED } from '../pel/pel-record.js'
 
 /** @param step called between two changes */
 export function salvageGroup(source: ConsumerGroup, target: ConsumerGroup, step: () => void): void {
@@ -28,17 +25,14 @@ export function salvageGroup(source: ConsumerGroup, target: ConsumerGroup, step:
   const nothing = (): void => undefined
   const tree = unlessCorrupt(() => root && new OrderedPages(rows, object, pelCodec, nothing, root), undefined)
   for (const page of tree === undefined ? [] : wholePages(tree)) {
-    for (let i = 0; i < page.count; i++) {
-      const at = page.payloadAt(i)
-      const number = consumerAt(page.bytes, at)
-      const [deliveredMs, deliveries] = [deliveredMsAt(page.bytes, at), deliveriesAt(page.bytes, at)]
-      if (number === NOBODY) target.release(page.keyAt(i), deliveries)
+    eachPelRecord(page.encodeBody(), (id, number, deliveredMs, deliveries) => {
+      if (number === RELEASED) target.release(id, deliveries)
       else {
         const owner = consumers.get(number)?.made ?? target.ensureConsumer(`lost-${number}`, deliveredMs).consumer
-        target.setPending(page.keyAt(i), owner, deliveredMs, deliveries)
+        target.setPending(id, owner, deliveredMs, deliveries)
       }
       step()
-    }
+    })
   }
   for (const { stored, made } of consumers.values()) {
     const owned = stored.pendingCount === 0 ? undefined : unlessCorrupt(() => stored.owned(), undefined)

@@ -5,6 +5,8 @@ import type { StreamId } from '../../../base/stream-id.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import { getU48, markUnloaded, StoreObject } from '../../../storage/row.js'
 import type { Count } from '../count.js'
+import { eachPelRecord, RELEASED } from '../pel/pel-record.js'
+import type { Consumer } from './consumer.js'
 import { GroupContents } from './group-contents.js'
 import { decodeGroupRow, GROUP } from './group-row.js'
 import { referencesMayCome } from './group-search.js'
@@ -120,13 +122,32 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup {
     return { position: this.readPosition, nextConsumer: this.held.nextConsumer, nextRelease: this.held.releases.next }
   }
 
-  /** For a new group that is a copy of one in another form, or on another server. */
   restoreCounters(counters: GroupCounters): void {
     this.contentsToRestore().restoreCounters(counters)
     this.readPosition = counters.position
   }
 
-  /** For filling such a copy with consumers and pending entries exactly as they were stored. */
+  consumersToCopy(): Iterable<Consumer> {
+    return this.held.consumersToCopy()
+  }
+
+  addConsumer(number: number, name: string, seenMs: number): Consumer {
+    return this.contentsToRestore().consumers().create(number, name, seenMs)
+  }
+
+  pendingRecords(): Iterable<Buffer> {
+    return this.held.pendingRecords()
+  }
+
+  restorePending(records: Buffer): void {
+    const contents = this.contentsToRestore()
+    eachPelRecord(records, (id, number, timeOrPlace, deliveries) => {
+      const owner = number === RELEASED ? undefined : contents.consumers().numbered(number)
+      contents.pel().set(id, owner, timeOrPlace, deliveries)
+    })
+  }
+
+  /** Marks the group dirty, for filling it as a copy. */
   contentsToRestore(): GroupContents {
     referencesMayCome(this.stream)
     this.markDirty()

@@ -137,6 +137,14 @@ export class PackedGroup extends PackedPel implements StreamGroup {
     this.#setProgress(this.lastDeliveredId, this.entriesRead, atMost(this.position, entriesAdded))
   }
 
+  get counters(): GroupCounters {
+    return this
+  }
+
+  consumersToCopy(): GroupConsumer[] {
+    return this.consumers()
+  }
+
   restoreCounters({ position, nextConsumer, nextRelease }: GroupCounters): void {
     this.#setProgress(this.lastDeliveredId, this.entriesRead, position)
     this.record.view.setUint32(this.at + GROUP.NEXT_CONSUMER, nextConsumer)

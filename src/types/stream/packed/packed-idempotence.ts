@@ -11,6 +11,7 @@ import { addedMsMin } from '../idempotence-window.js'
 import type {
   IdempotenceFigures,
   IdempotenceLimits,
+  IdempotenceTotals,
   IdempotenceWindow,
   IdempotentEntry,
   ProducerWindow,
@@ -47,6 +48,11 @@ export class PackedIdempotence implements IdempotenceWindow {
     const { view } = this.record
     const at = this.record.at + windowOffset(this.record)
     return { durationS: view.getUint32(at + WINDOW.DURATION), sizeMax: view.getUint32(at + WINDOW.SIZE_MAX) }
+  }
+
+  get totals(): IdempotenceTotals | undefined {
+    const { limits } = this
+    return limits && { ...limits, added: this.#counter(WINDOW.ADDED), duplicates: this.#counter(WINDOW.DUPLICATES) }
   }
 
   get producerCount(): number {
@@ -114,16 +120,14 @@ export class PackedIdempotence implements IdempotenceWindow {
   }
 
   figures(nowMs: number, defaults: IdempotenceLimits): IdempotenceFigures {
-    const { limits } = this
-    if (limits === undefined) return { ...defaults, producers: 0, ids: 0, added: 0, duplicates: 0 }
-    const oldestMs = addedMsMin(limits, nowMs)
+    const { totals } = this
+    if (totals === undefined) return { ...defaults, producers: 0, ids: 0, added: 0, duplicates: 0 }
+    const oldestMs = addedMsMin(totals, nowMs)
     const known = this.#offsets().map(offset => this.#entries(offset).filter(one => one.addedMs >= oldestMs).length)
     return {
-      ...limits,
+      ...totals,
       producers: known.filter(count => count > 0).length,
       ids: known.reduce((sum, count) => sum + count, 0),
-      added: this.#counter(WINDOW.ADDED),
-      duplicates: this.#counter(WINDOW.DUPLICATES),
     }
   }
 
@@ -136,8 +140,8 @@ export class PackedIdempotence implements IdempotenceWindow {
     })
   }
 
-  inspectProducers(visit: (producer: ProducerWindow) => void): void {
-    for (const producer of this.producers()) visit(producer)
+  producersToCopy(): ProducerWindow[] {
+    return this.producers()
   }
 
   /** Creates the section if necessary. */

@@ -6,7 +6,7 @@ import { StreamIdList } from '../../../base/stream-id-list.js'
 import type { Count } from '../count.js'
 import type { WireSlice } from '../entries/entry-run.js'
 import type { PelMatches, PelSearch } from '../pel/pel-search.js'
-import { HELD, PEL_RECORD_BYTES, RELEASED } from '../pel/pel-record.js'
+import { eachPelRecord, HELD, PEL_RECORD_BYTES, RELEASED } from '../pel/pel-record.js'
 import { Pending } from '../pel/pending.js'
 import type { Claimable, Located, PelObserver } from '../pel/pending.js'
 import type { GroupConsumer } from '../stream-value.js'
@@ -36,10 +36,13 @@ export abstract class PackedPel extends GroupCursor {
     return this.record.view.getFloat64(this.at + GROUP.NEXT_RELEASE)
   }
 
-  /** A copy of all of them, as the body of a PEL page. */
-  pendingRecords(): Buffer {
+  pendingRecords(): Buffer[] {
     const from = this.pendingAt - this.record.at
-    return this.record.slice(from, from + this.pendingCount * PEL_RECORD_BYTES)
+    return [this.record.slice(from, from + this.pendingCount * PEL_RECORD_BYTES)]
+  }
+
+  restorePending(records: Buffer): void {
+    eachPelRecord(records, (id, owner, timeOrPlace, deliveries) => this.put(id, owner, timeOrPlace, deliveries))
   }
 
   entry(id: StreamId): WireSlice | undefined {

@@ -377,8 +377,8 @@ export class PackedStream implements StreamValue, GroupsParent {
     return this.eachGroup()
   }
 
-  inspectGroups(visit: (group: PackedGroup) => void): void {
-    for (const group of this.groups()) visit(group)
+  groupsToCopy(): PackedGroup[] {
+    return this.groups()
   }
 
   createGroup(name: string, lastDeliveredId: StreamId, entriesRead: Count | undefined): PackedGroup {

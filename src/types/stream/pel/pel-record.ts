@@ -7,7 +7,8 @@
 //      8     8  deliveries, int64
 //     16     4  consumer number; 0 (RELEASED): nobody's, and the first field is its place among those, from 1
 
-import { STREAM_ID_BYTES } from '../../../base/stream-id.js'
+import { getId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
 import { PAGE_KIND } from '../../../storage/pages/page.js'
 import { recordCodec } from '../../../storage/pages/record-page.js'
 import { getCount, putCount } from '../count.js'
@@ -52,4 +53,15 @@ export function deliveriesAt(bytes: Buffer, at: number): Count {
 
 export function consumerAt(bytes: Buffer, at: number): number {
   return bytes.readUInt32BE(at + PEL_RECORD.CONSUMER)
+}
+
+/** @param records the body of a page */
+export function eachPelRecord(
+  records: Buffer,
+  visit: (id: StreamId, consumer: number, timeOrPlace: number, deliveries: Count) => void,
+): void {
+  for (let start = 0; start < records.length; start += PEL_RECORD_BYTES) {
+    const at = start + STREAM_ID_BYTES
+    visit(getId(records, start), consumerAt(records, at), deliveredMsAt(records, at), deliveriesAt(records, at))
+  }
 }

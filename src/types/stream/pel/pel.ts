@@ -93,6 +93,11 @@ export class Pel {
     copyPages(pelCodec, source.#tree, this.#tree)
   }
 
+  *pageBodies(): Generator<Buffer> {
+    const tree = this.#tree
+    for (let node = tree.first(); node !== undefined; node = tree.next(node)) yield tree.page(node).encodeBody()
+  }
+
   /** As KeyValue.check(), of the records: each must be owned by one consumer, and nobody may own another. */
   check(inspection: Inspection): void {
     const whole = new Set<Consumer>()
