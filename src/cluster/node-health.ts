@@ -45,7 +45,7 @@ export function keysBySlot({ executor }: Parts): [slot: number, count: number][]
   const db = executor.keyspace.database(0)
   const counts: [number, number][] = []
   for (let slot = 0; slot < SLOT_COUNT && db.size > 0; slot++) {
-    const count = db.countInHashSlot(slot)
+    const count = db.scanner.countInHashSlot(slot)
     if (count > 0) counts.push([slot, count])
   }
   return counts
@@ -57,7 +57,7 @@ function keysOutsideSlots(parts: Parts, topology: Topology, shard: ShardRecord):
   const db = parts.executor.keyspace.database(0)
   let count = 0
   for (let slot = 0; slot < SLOT_COUNT && db.size > 0; slot++) {
-    if (topology.shardOfSlot(slot) !== shard && !moving.has(slot)) count += db.countInHashSlot(slot)
+    if (topology.shardOfSlot(slot) !== shard && !moving.has(slot)) count += db.scanner.countInHashSlot(slot)
   }
   return count
 }

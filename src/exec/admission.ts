@@ -1,14 +1,15 @@
-// Whether a command may run now: why it may not at all, in Redis' order of checks, and whether it must wait. Clients,
-// transactions and scripts all ask here.
+// Decides whether a command is refused, in Redis' order of checks, and whether it must wait. Clients, transactions and
+// scripts all ask here.
 //
-// Nearly always nothing is special about the server or the session. That is found out once, and holds until something
-// other than a data command runs: only inside one synchronous run of commands, so that no callback can change it.
+// Usually nothing is special about the server or the session. That finding is cached for one synchronous run of data
+// commands, in which no callback can change it.
 
 import { replyErrors } from '../base/errors.js'
-import { logDenial } from '../commands/acl/acl-log.js'
+import { logDenial } from '../commands/acl/log-denial.js'
 import { describeDenial } from '../commands/shared/denial-text.js'
 import { MASTER_DOWN } from '../commands/table/replication.js'
 import type { Denial } from '../commands/acl/acl-selector.js'
+import { ScriptFlag } from '../commands/table/scripts.js'
 import type { Server } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
 import type { CommandEntry } from '../commands/table/table.js'
@@ -19,8 +20,10 @@ import type { ClientSession } from './clients/session.js'
 import { diskRefusal, requestBytes, transactionDiskRefusal } from './disk-admission.js'
 import { fitsDirectory, newKeyRefusal, transactionNewKeyRefusal } from './key-admission.js'
 import type { ReplyGate } from './reply-gate.js'
+import { ScriptOverdraft } from './script-overdraft.js'
+import type { ScriptRun } from './script-overdraft.js'
 
-/** What the checks depend on beside the client and the row. */
+/** What the checks depend on beside the client and the command. */
 export interface AdmissionState {
   readonly server: Server
   readonly pause: Pause
@@ -40,6 +43,14 @@ const NOT_IN_MULTI = 'ERR Command not allowed inside a transaction'
 /** Redis counts a client in MONITOR among its replicas. */
 const NOT_FOR_FOLLOWERS = "ERR Replica can't interact with the keyspace"
 
+const FROM_SCRIPT = {
+  wrongArity: 'ERR Wrong number of args calling Redis command from script',
+  notAllowed: 'ERR This Redis command is not allowed from script',
+  denied: 'ERR ACL failure in script: ',
+  stale: 'ERR Can not execute the command on a stale replica',
+  readOnly: 'ERR Write commands are not allowed from read-only scripts.',
+} as const
+
 const TOUCHES_KEYS = Flag.Write | Flag.ReadOnly | Flag.MayReplicate
 
 /** A paused or stopping primary still needs to hear from its replicas. */
@@ -47,16 +58,21 @@ function isAcknowledgement(session: ClientSession, command: CommandEntry): boole
   return session.following && command.name === 'replconf'
 }
 
+function allowsOom({ flags = 0 }: ScriptRun): boolean {
+  return (flags & ScriptFlag.AllowOom) !== 0
+}
+
 export class Admission {
+  readonly #overdraft = new ScriptOverdraft()
   readonly #state: AdmissionState
-  readonly #execRow: CommandEntry | undefined
+  readonly #exec: CommandEntry | undefined
   /** The Tick.stableRun for which #isOrdinary was found. */
   #checkedRun = 0
   #isOrdinary = false
 
-  constructor(state: AdmissionState, execRow: CommandEntry | undefined) {
+  constructor(state: AdmissionState, exec: CommandEntry | undefined) {
     this.#state = state
-    this.#execRow = execRow
+    this.#exec = exec
   }
 
   /** True when neither refusal() nor mustWait() has an objection. False says nothing. */
@@ -92,8 +108,8 @@ export class Admission {
   }
 
   /**
-   * What the user's rules have against the command; noted in ACL LOG.
-   * @param client who is named there
+   * Why the user's rules deny the command, if they do. A denial is added to ACL LOG.
+   * @param client the one that the log names
    */
   denial(
     client: ClientSession,
@@ -125,23 +141,12 @@ export class Admission {
       const redirection = cluster.router.refusal(session, command, request) ?? state.tick.gate?.refusal(command)
       if (redirection !== undefined) return redirection
     }
-    const flags = multi !== undefined && command === this.#execRow ? command.flags | multi.flags : command.flags
+    const flags = multi !== undefined && command === this.#exec ? command.flags | multi.flags : command.flags
     if (state.memory.bytesMax > 0 && state.memory.makeRoom()) {
       if ((flags & Flag.DenyOom) !== 0 || (multi !== undefined && this.#wouldBeQueued(command))) return OUT_OF_MEMORY
     }
-    if ((flags & Flag.Write) !== 0) {
-      const { durability } = state.server
-      const isExec = multi !== undefined && command === this.#execRow
-      const fault =
-        this.writeFault() ??
-        (isExec ? transactionDiskRefusal(durability, multi) : diskRefusal(durability, command, request))
-      if (fault !== undefined) return fault
-      const { keyspace } = state
-      const noRoom = isExec
-        ? transactionNewKeyRefusal(keyspace, session.databaseIndex, multi)
-        : newKeyRefusal(keyspace, session.databaseIndex, command, request)
-      if (noRoom !== undefined && !state.loading) return noRoom
-    }
+    const writeRefusal = (flags & Flag.Write) === 0 ? undefined : this.#writeRefusal(session, command, request)
+    if (writeRefusal !== undefined) return writeRefusal
     if (session.subscriber && session.protocol === 2 && !command.whileSubscribed) {
       return (
         `ERR Can't execute '${command.name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET ` +
@@ -154,17 +159,60 @@ export class Admission {
     return undefined
   }
 
+  /** As refusal(), for a command that a script calls. Redis has another order and other texts there. */
+  scriptRefusal(
+    session: ClientSession,
+    caller: ClientSession,
+    command: CommandEntry,
+    request: Request,
+    run: ScriptRun,
+  ): string | undefined {
+    const { server, loading } = this.#state
+    const { flags } = command
+    if (!command.takes(request.argc)) return FROM_SCRIPT.wrongArity
+    if ((flags & Flag.NoScript) !== 0 && !run.mayCallAll) return FROM_SCRIPT.notAllowed
+    const denial = this.denial(caller, command, request, 'lua')
+    if (denial !== undefined) return `${FROM_SCRIPT.denied}${describeDenial(denial, command, session.account.name)}`
+    if (server.replication.refusesStale && (flags & Flag.Stale) === 0) return FROM_SCRIPT.stale
+    if (loading && (flags & Flag.Loading) === 0) return LOADING
+    if (run.readOnly && (flags & (Flag.Write | Flag.MayReplicate)) !== 0) return FROM_SCRIPT.readOnly
+    const writeRefusal = (flags & Flag.Write) === 0 ? undefined : this.#writeRefusal(session, command, request, run)
+    if (writeRefusal !== undefined) return writeRefusal
+    // A script that has written may finish, so that nothing is left half done.
+    if (run.outOfMemory && !run.wrote && !allowsOom(run) && (flags & Flag.DenyOom) !== 0) return OUT_OF_MEMORY
+    return server.cluster?.router.scriptRefusal(command, request)
+  }
+
+  /** The checks of every write: the journal and the replicas, then the disk, then the key directory. */
+  #writeRefusal(session: ClientSession, command: CommandEntry, request: Request, run?: ScriptRun): string | undefined {
+    const { server, keyspace, loading } = this.#state
+    const fault = this.writeFault()
+    if (fault !== undefined) return fault
+    const { databaseIndex } = session
+    if (run !== undefined) {
+      const refusal = allowsOom(run) ? undefined : this.#overdraft.diskRefusal(server, run, command, request)
+      return refusal ?? this.#overdraft.newKeyRefusal(server, run, databaseIndex, command, request)
+    }
+    const queue = command === this.#exec ? session.multi : undefined
+    const { durability } = server
+    const refusal = queue ? transactionDiskRefusal(durability, queue) : diskRefusal(durability, command, request)
+    if (refusal !== undefined || loading) return refusal
+    return queue
+      ? transactionNewKeyRefusal(keyspace, databaseIndex, queue)
+      : newKeyRefusal(keyspace, databaseIndex, command, request)
+  }
+
   #needsFreshData({ multi }: ClientSession, command: CommandEntry): boolean {
-    const calls = multi !== undefined && command === this.#execRow ? multi.commands : [{ command }]
+    const calls = multi !== undefined && command === this.#exec ? multi.commands : [{ command }]
     return calls.some(call => (call.command.flags & Flag.Stale) === 0)
   }
 
-  /** A queue can take any amount of memory: what would join it is refused, what ends it is not. */
+  /** A transaction's queue can take any amount of memory, so only the commands that end it are admitted. */
   #wouldBeQueued(command: CommandEntry): boolean {
-    return !command.unqueued && command !== this.#execRow
+    return !command.unqueued && command !== this.#exec
   }
 
-  /** Kept back by CLIENT PAUSE, by a reload, or, if it writes, by a checkpoint that has too much to bring in. */
+  /** A command waits during CLIENT PAUSE and a reload. A write also waits while checkpoints are behind. */
   mustWait(session: ClientSession, command: CommandEntry, request: Request): boolean {
     const state = this.#state
     if (state.held) return !isAcknowledgement(session, command)
@@ -172,7 +220,7 @@ export class Admission {
     const mode = state.pause.mode
     if (mode === undefined && !this.#isCongested(request)) return false
     if (mode === 'all') return !isAcknowledgement(session, command)
-    const queued = command === this.#execRow ? session.multi : undefined
+    const queued = command === this.#exec ? session.multi : undefined
     const flags = queued?.flags ?? this.flagsOf(command, request)
     return (flags & (Flag.Write | Flag.MayReplicate)) !== 0
   }
@@ -185,7 +233,7 @@ export class Admission {
     return durability.congested || durability.checkpointOverdue === true
   }
 
-  /** Flags of a command; of one that runs a script or function those that it announced. */
+  /** The command's flags, or those that the script or function which it runs has declared. */
   flagsOf(command: CommandEntry, request: Request): number {
     return (command.flags & Flag.SkipMonitor) === 0
       ? command.flags

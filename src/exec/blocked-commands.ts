@@ -1,7 +1,7 @@
 // The life of a blocking command after its first run: it waits for keys, then is served, times out or is unblocked.
 
 import { assert } from '../base/assert.js'
-import { logDenial } from '../commands/acl/acl-log.js'
+import { logDenial } from '../commands/acl/log-denial.js'
 import type { Denial } from '../commands/acl/acl-selector.js'
 import { describeDenial } from '../commands/shared/denial-text.js'
 import type { Wait } from '../commands/table/context.js'
@@ -143,7 +143,7 @@ export class BlockedCommands {
       host.accounting.served(session, command, us, failedCall, context.nowMs)
       this.#resume(session, position)
     }
-    session.endSpeaking()
+    session.endReply()
     return served
   }
 

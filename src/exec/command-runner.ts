@@ -35,7 +35,7 @@ import type { ServerStats } from '../metrics/stats.js'
 import type { Tick } from './tick.js'
 import type { Tracking } from './clients/tracking.js'
 import { Transactions } from './transactions.js'
-import type { Scheduler } from './scheduler/scheduler.js'
+import type { CommandScheduler } from './scheduler/command-scheduler.js'
 import { WatchedKeys } from './clients/watched-keys.js'
 import { BlockedCommands } from './blocked-commands.js'
 
@@ -44,7 +44,7 @@ export interface RunnerServices {
   readonly admission: Admission
   readonly tick: Tick
   readonly deadlines: Deadlines
-  readonly scheduler: Scheduler
+  readonly scheduler: CommandScheduler
   readonly streams: ReplyStreams
   readonly tracking: Tracking
   readonly monitors: Monitors
@@ -57,7 +57,7 @@ export class CommandRunner implements ContextParts {
   readonly server: Server
   readonly clock: CommandClock
   readonly tick: Tick
-  readonly scheduler: Scheduler
+  readonly scheduler: CommandScheduler
   readonly streams: ReplyStreams
   readonly tracking: Tracking
   readonly watched = new WatchedKeys()

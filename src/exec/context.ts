@@ -1,10 +1,9 @@
-// The context that running commands see, one object used again and again. It gathers what a command did: effects for
-// the journal, keys touched. The executor binds it before a command and settles it afterwards.
+// The context of the running command: one object, which the runner binds before each command and settles after it. It
+// collects the command's effects for the journal, and signals the keys that it modified.
 //
-// Invariants: (1) a journal record is opened at the first effect and closed by settle() of the outermost command, so
-// that a transaction or script is one record; (2) an error keeps the effects named before it, which are true (keys that
-// were found expired, deliveries made), and never journals the request itself. Keys with changes that no effect
-// names are then quarantined.
+// Invariants: (1) the first effect opens a journal record and the outermost command's settle() closes it, so a
+// transaction or script is one record; (2) a command that fails keeps the effects that it has named, such as expiries,
+// but its request is never journaled. A key with changes that no effect names is then quarantined.
 
 import { assert } from '../base/assert.js'
 import { ReplyError } from '../base/errors.js'
@@ -42,7 +41,7 @@ export interface ContextParts {
   park(wait: Wait): void
   /** An effect that must precede the next one; usually undefined. Settings can change inside a transaction. */
   preamble(): readonly EffectArgument[] | undefined
-  /** What the running command changed is going to be in the journal. */
+  /** A journal record was closed, and needs a commit. */
   recorded(): void
   /** The running command wrote to a stream with FSYNC ALWAYS. */
   syncBeforeReply(): void
@@ -59,10 +58,10 @@ export class ExecContext implements CommandContext {
   settings: WriteSettings
   nowMs = 0
   replaying = false
-  /** The replayed effects come from a primary and happen now: clients are told of them. */
+  /** The replayed effects come from a primary, so clients are notified of them. */
   live = false
   mayBlock = false
-  /** Error replies of commands inside others that did not fail themselves (EVAL, EXEC), ever. */
+  /** Counts the error replies inside scripts and transactions that did not fail themselves. */
   caughtErrors = 0
   /** Changes since the start of the outermost command. */
   dirty = 0
@@ -70,7 +69,7 @@ export class ExecContext implements CommandContext {
   readonly #parts: ContextParts
   readonly #sink: EffectSink
   #recordOpen = false
-  /** Commands around the running one: 1 inside EXEC. */
+  /** How deeply the running command is nested: 1 inside EXEC. */
   #depth = 0
   #commandDirty = 0
   #explicitEffects = 0
@@ -96,11 +95,12 @@ export class ExecContext implements CommandContext {
     this.#explicitEffects = 0
     this.#reservedBytes = 0
     this.keyspace.rows.misses.journaled()
+    this.keyspace.rows.packed?.bound.beginCommand()
   }
 
   /** Commands that follow belong to the running one, until leaveGroup(). */
   enterGroup(): void {
-    // Its commands cannot be run one by one again.
+    // Its commands cannot be retried one by one.
     this.keyspace.rows.misses.disarm()
     this.#depth++
   }
@@ -116,7 +116,7 @@ export class ExecContext implements CommandContext {
     return this.#depth > 0
   }
 
-  /** After a command: journals its request if it changed something and said nothing of its own. */
+  /** After a command: journals its request if it changed something and named no effect. */
   settle(failed: boolean): void {
     if (!failed) this.#addRequest()
     this.#reservedBytes = 0
@@ -167,7 +167,7 @@ export class ExecContext implements CommandContext {
     this.#parts.recorded()
   }
 
-  /** Gives up the open record: nothing of the running command will be in the journal. The data are worthless then. */
+  /** Discards the open record. Memory then differs from the journal, so the server must stop. */
   abandonRecord(): void {
     if (this.#recordOpen) this.#sink.abandon()
     this.#recordOpen = false
@@ -199,7 +199,7 @@ export class ExecContext implements CommandContext {
     this.#reservedBytes += bytes
   }
 
-  /** False when there is no room, and then until the command ends: a key that it found alive must stay so. */
+  /** False if there is no room, and from then until the command ends, so that a key which it found stays. */
   reserveSideEffect(bytes: number): boolean {
     try {
       this.#sink.reserve?.(this.#reservedBytes + bytes)
@@ -227,13 +227,13 @@ export class ExecContext implements CommandContext {
 
   /** An effect that no command named: the removal of an expired key. It stays even if the running command fails. */
   sideEffect(database: number, args: readonly EffectArgument[]): void {
-    assert(!this.replaying, 'nothing happens by itself at replay')
+    assert(!this.replaying, 'replay causes no side effect')
     this.#open()
     this.#sink.add(database, args)
   }
 
   signalModified(key: string, db: Database = this.db): void {
-    // What is replayed late had happened before anybody watched or waited.
+    // A deferred effect happened before any client watched or waited.
     if (this.replaying && !this.live) return
     const { watched, tracking, blocked } = this.#parts
     if (watched.size > 0) watched.signalModified(db.index, key)
@@ -254,7 +254,7 @@ export class ExecContext implements CommandContext {
     if (blocked.count > 0) blocked.signalModified(db.index, key)
   }
 
-  /** As signalModified(), of a key that no command changed: a part of it expired, or it was evicted. */
+  /** As signalModified(), for a key whose field expired, or that was evicted. */
   signalModifiedByServer(key: string, db: Database): void {
     const { watched, tracking, blocked } = this.#parts
     if (watched.size > 0) watched.signalModified(db.index, key)
@@ -262,7 +262,7 @@ export class ExecContext implements CommandContext {
     if (blocked.count > 0) blocked.signalModified(db.index, key)
   }
 
-  /** As signalModified(), of a key that was removed because its time has come. */
+  /** As signalModified(), for a key that has expired. */
   expired(key: string, db: Database): void {
     const { watched, tracking, blocked } = this.#parts
     if (watched.size > 0) watched.expire(db.index, key)

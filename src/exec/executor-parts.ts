@@ -36,11 +36,11 @@ export interface ExecutorParts {
   preamble(): readonly EffectArgument[] | undefined
   /** An invariant of ours is broken: nothing more may be executed. Logs and stops the process. */
   panic(error: unknown, doing: string): void
-  /** Milliseconds after which a client is closed that takes nothing of a long reply; 0 for never. */
+  /** A client that reads nothing of a long reply for this long is closed; 0 for never. */
   streamTimeoutMs(): number
-  /** That happened. */
+  /** A client was closed for that reason. */
   stalled(session: ClientSession): void
-  /** A corrupt piece of data was met: notes it and gives the text of the reply. */
+  /** Reports corrupt data, and returns the error reply. */
   corrupt(error: CorruptionError, doing: string, request: Request): string
   /** A write has failed in the middle, and its key was quarantined. */
   fenced?(database: number, key: string, error: CorruptionError): void

@@ -27,11 +27,11 @@ import type { ClientSession, SessionHost } from './clients/session.js'
 import type { ServerStats } from '../metrics/stats.js'
 import { Tick } from './tick.js'
 import { Tracking } from './clients/tracking.js'
-import { Scheduler } from './scheduler/scheduler.js'
+import { CommandScheduler } from './scheduler/command-scheduler.js'
 import { closeIfHttp } from './clients/http-guard.js'
 import { onlyReads } from './failures.js'
 
-/** A reply beyond it is held against the output limits when its command ends; shorter ones when they leave. */
+/** A longer reply is checked against the output limits when its command ends, a shorter one when it is sent. */
 const OUTPUT_CHECK_BYTES = 16_384
 const COMMANDS_PER_BUDGET_CHECK = 32
 
@@ -42,16 +42,16 @@ export class Executor implements SessionHost, AdmissionState {
   readonly deadlines: Deadlines
   readonly pause: Pause
   readonly tick: Tick
-  readonly scheduler: Scheduler
+  readonly scheduler: CommandScheduler
   readonly pubsub = new PubSub()
   readonly busyClients: BusyClients
   readonly monitors: Monitors
   readonly memory: MemoryGuard
   readonly laterReplies: LaterReplies
   readonly streams: ReplyStreams
-  /** Data are not there yet: only commands that work without them are allowed. */
+  /** The data is being loaded, so only commands with Flag.Loading run. */
   loading = false
-  /** Every command waits: data are being closed and opened again. */
+  /** The store is being reopened, so every command waits. */
   held = false
   readonly defaultUser: SessionHost['defaultUser']
   /** New clients must authenticate first. */
@@ -66,7 +66,7 @@ export class Executor implements SessionHost, AdmissionState {
   readonly #clientMemory: ClientMemory
   readonly #large: LargeRequests
   readonly #lookahead: Lookahead
-  readonly #execRow: CommandEntry | undefined
+  readonly #exec: CommandEntry | undefined
   #untilBudgetCheck = COMMANDS_PER_BUDGET_CHECK
 
   constructor(parts: ExecutorParts) {
@@ -81,7 +81,7 @@ export class Executor implements SessionHost, AdmissionState {
     this.deadlines = new Deadlines(() => parts.clock.monotonicUs() / 1000)
     this.pause = new Pause(this.deadlines, () => this.releasePostponed())
     this.tracking = new Tracking(parts)
-    this.scheduler = new Scheduler(parts.clock, () => this.tick.endIfDue())
+    this.scheduler = new CommandScheduler(parts.clock, () => this.tick.endIfDue())
     this.streams = new ReplyStreams({
       streamTimeoutMs: parts.streamTimeoutMs,
       corrupt: parts.corrupt,
@@ -101,8 +101,8 @@ export class Executor implements SessionHost, AdmissionState {
       () => parts.server.durability.synced(),
     )
     this.monitors = new Monitors(parts.clock)
-    this.#execRow = parts.table.row('exec')
-    this.admission = new Admission(this, this.#execRow)
+    this.#exec = parts.table.byName('exec')
+    this.admission = new Admission(this, this.#exec)
     this.runner = new CommandRunner(parts, this)
     this.#clock = this.runner.clock
     this.laterReplies = new LaterReplies(this.runner)
@@ -135,7 +135,7 @@ export class Executor implements SessionHost, AdmissionState {
     else if (session.cold !== undefined) this.lookAhead(session)
     // CLIENT REPLY SKIP silences the command after it, not itself.
     if (session.replyMode === 'skip-next') session.replyMode = 'skip'
-    session.endSpeaking()
+    session.endReply()
     if (this.tracking.active) this.tracking.leave(session, request)
     if (session.reply.position > OUTPUT_CHECK_BYTES) this.#parts.outputLimits.check(session, this.#clock.nowMs)
     this.noteMemory(session)
@@ -206,7 +206,7 @@ export class Executor implements SessionHost, AdmissionState {
     return this.admission.mustWait(session, command, request) || this.tick.gate?.admit(session, command) === false
   }
 
-  /** For a client that is heard in the middle of a script. */
+  /** For a client that is answered while a script runs. */
   refusal(session: ClientSession, command: CommandEntry, request: Request): string | undefined {
     return this.admission.refusal(session, command, request)
   }
@@ -216,7 +216,7 @@ export class Executor implements SessionHost, AdmissionState {
     if (command !== undefined) this.#stats.of(command.index, command.name).rejectedCalls++
     const multi = session.multi
     if (multi !== undefined) multi.aborted = true
-    if (command !== undefined && command === this.#execRow) {
+    if (command !== undefined && command === this.#exec) {
       this.runner.transactions.forget(session)
       // Cluster clients act on these, so they are not wrapped.
       if (/^(MOVED|CROSSSLOT|CLUSTERDOWN) /.test(text)) return session.reply.error(text)
@@ -231,7 +231,7 @@ export class Executor implements SessionHost, AdmissionState {
   }
 
   #streamed(session: ClientSession): void {
-    session.endSpeaking()
+    session.endReply()
     this.tick.enlist(session)
     this.tick.resume(session)
   }
@@ -264,8 +264,8 @@ export class Executor implements SessionHost, AdmissionState {
   }
 
   isReading(session: ClientSession): boolean {
-    const isSpeaking = session.isScript || (session.isWritingReply && session.streaming === undefined)
-    return this.runner.running && isSpeaking && onlyReads(this.table, session.lastCommand)
+    const isWriting = session.isScript || (session.isWritingReply && session.streaming === undefined)
+    return this.runner.running && isWriting && onlyReads(this.table, session.lastCommand)
   }
 
   outputFull(session: ClientSession): boolean {

@@ -54,7 +54,7 @@ export class Failures {
 
 /** Whether the named command can be interrupted anywhere without leaving a change half done. */
 export function onlyReads(table: ExecutorParts['table'], name: string): boolean {
-  return ((table.row(name)?.flags ?? 0) & Flag.ReadOnly) !== 0 || name.startsWith('command')
+  return ((table.byName(name)?.flags ?? 0) & Flag.ReadOnly) !== 0 || name.startsWith('command')
 }
 
 /** For the log, when `error` ends the server. */

@@ -13,10 +13,8 @@ export const NO_ROOM_FOR_KEYS = 'OOM no memory is left for new keys'
 
 /** These create a key name although `maxmemory` admits them. */
 const OTHER_CREATORS: ReadonlySet<string> = new Set(['smove', 'rename', 'renamenx'])
-/** How far scripts may grow a full directory in order to finish. */
-const OVERDRAFT_BYTES_MAX = 8 * 1024 * 1024
 
-/** Even if each argument were a new key. Not for a request in pieces. */
+/** Even if each argument were a new key. Not for a request in chunks. */
 export function fitsDirectory({ directoryMemory }: Keyspace, { from, to, argc }: Request): boolean {
   return directoryMemory.hasRoomFor(to - from + argc * KEY_BYTES_MAX)
 }
@@ -54,7 +52,8 @@ function refusalOf(keyspace: Keyspace, bytes: number): string | undefined {
   return bytes === 0 || keyspace.directoryMemory.hasRoomFor(bytes) ? undefined : NO_ROOM_FOR_KEYS
 }
 
-function newKeyBytes(keyspace: Keyspace, database: number, command: CommandEntry, request: Request): number {
+/** What the key directory grows by if the command creates all the keys that it may. */
+export function newKeyBytes(keyspace: Keyspace, database: number, command: CommandEntry, request: Request): number {
   if ((command.flags & Flag.DenyOom) === 0 && !OTHER_CREATORS.has(command.name)) return 0
   let bytes = 0
   for (const key of namedKeys(command, request, database)) {
@@ -62,33 +61,4 @@ function newKeyBytes(keyspace: Keyspace, database: number, command: CommandEntry
     if (keyspace.database(key.database).info(key.name) === undefined) bytes += KEY_BYTES_MAX + key.name.length
   }
   return bytes
-}
-
-/**
- * The rule for scripts. One that has written may finish on an overdraft, so that nothing is left half done. Once half
- * of the overdraft is spent, scripts that drew on it are refused at their first write; once all is, no key is created.
- */
-export class ScriptKeyAdmission {
-  /** Identifies the running script. */
-  script: object = this
-  readonly #creators = new WeakSet<object>()
-
-  refusal(
-    keyspace: Keyspace,
-    database: number,
-    command: CommandEntry,
-    request: Request,
-    hasWritten: boolean,
-  ): string | undefined {
-    const refusal = newKeyRefusal(keyspace, database, command, request)
-    const { overdraftBytes } = keyspace.directoryMemory
-    if (!hasWritten) {
-      return overdraftBytes > OVERDRAFT_BYTES_MAX / 2 && this.#creators.has(this.script) ? NO_ROOM_FOR_KEYS : refusal
-    }
-    if (refusal === undefined) return undefined
-    this.#creators.add(this.script)
-    return overdraftBytes + newKeyBytes(keyspace, database, command, request) > OVERDRAFT_BYTES_MAX
-      ? refusal
-      : undefined
-  }
 }

@@ -1,20 +1,21 @@
-// The end of a tick. All commands that arrived in one turn of the event loop are executed as they come; then, once:
-// clients that no longer wait go on, the journal is written (and synced in `always`), and only then the replies leave.
+// The end of a tick, which is the commands of one event-loop iteration. They run as they arrive. Then, once for all of
+// them, clients that no longer wait are resumed, the journal is written (and synced with `always`), and replies are
+// sent.
 //
-// Invariants: (1) a reply never leaves before everything executed before it is as durable as the policy says; (2) the
-// replies of a client leave in order, see ClientSession.release.
+// Invariants: (1) no reply is sent before everything executed before it is as durable as the policy says; (2) a
+// client's replies are sent in order, see ClientSession.release.
 
 import type { Clock } from '../base/clock.js'
 import type { ClientSession, SealedOutput } from './clients/session.js'
 import type { ReplyGate } from './reply-gate.js'
 
 /**
- * Writes what was executed until now; `done` is called when it is as durable as the policy says, at once when nothing
- * is to be waited for; with a reason when it never will be. `clients`: how many wait for it.
+ * Journals what was executed until now. Calls `done` when that is as durable as the policy says, possibly at once, or
+ * with a fault if it never will be. `clients` is the number that wait for it.
  */
 export type Commit = (done: (fault?: string) => void, clients: number) => void
 
-/** The end of a checkpoint or a pause may set thousands free: so many go on at once, and more while there is time. */
+/** The end of a checkpoint or a pause may release thousands of clients. A tick resumes these, or more in time. */
 const RESUMED_AT_ONCE = 8
 const RESUMING_US = 2000
 
@@ -26,11 +27,11 @@ export class Tick {
     this.#immediate = undefined
     this.endIfDue()
   }
-  /** One at most: each more would end another tick in the same turn of the event loop. */
+  /** At most one, or an iteration would end several ticks. */
   #immediate: NodeJS.Immediate | undefined
   #scheduled = false
-  /** What arrived in a turn of the event loop is being handled: the tick ends with it. */
-  #turning = false
+  /** The reactor is delivering an iteration's input, and will end the tick afterwards. */
+  #isReading = false
   #output: ClientSession[] = []
   readonly #resumable: ClientSession[] = []
   /** Sessions whose output of this tick waits for a journal sync, whatever `appendfsync` says. */
@@ -43,7 +44,7 @@ export class Tick {
   stableRun = 0
   #runs = 0
 
-  /** @param beforeOutput may add to it; called at the end of each tick */
+  /** @param beforeOutput called at the end of each tick, while output can still be added */
   constructor(
     clock: Clock,
     commit: Commit,
@@ -56,7 +57,7 @@ export class Tick {
     this.#beforeOutput = beforeOutput
   }
 
-  /** The session has output, or wants to end: it is seen to at the end of the tick. */
+  /** The session has output to send, or wants to close, at the end of the tick. */
   enlist(session: ClientSession): void {
     if (session.enlisted) return
     session.enlisted = true
@@ -64,7 +65,7 @@ export class Tick {
     this.schedule()
   }
 
-  /** The session may parse on; at the end of a tick, so that commands never run inside one another. */
+  /** Lets the session run its next commands at the end of a tick, so that commands never nest. */
   resume(session: ClientSession): void {
     this.#resumable.push(session)
     this.schedule()
@@ -75,15 +76,15 @@ export class Tick {
     this.#syncing.add(session)
   }
 
-  /** Something is to be committed, even if nobody waits for a reply. */
+  /** Makes sure that the tick ends, even if nobody waits for a reply. */
   schedule(): void {
     if (this.#scheduled) return
     this.#scheduled = true
-    if (!this.#turning && this.#immediate === undefined) this.#immediate = setImmediate(this.#run)
+    if (!this.#isReading && this.#immediate === undefined) this.#immediate = setImmediate(this.#run)
   }
 
   turnBegins(): void {
-    this.#turning = true
+    this.#isReading = true
     this.stableRun = ++this.#runs
   }
 
@@ -92,16 +93,16 @@ export class Tick {
     if (this.stableRun !== 0) this.stableRun = ++this.#runs
   }
 
-  /** All sockets that were readable in this turn have been heard, so that they share one write of the journal. */
+  /** All readable sockets were read, so their commands share one write of the journal. */
   turnEnds(): void {
-    this.#turning = false
+    this.#isReading = false
     this.stableRun = 0
     if (this.#scheduled) this.end()
   }
 
-  /** What was answered beside a turn need not wait for the next. */
+  /** Ends a tick that background work has begun, so that its replies need not wait for another iteration. */
   endIfDue(): void {
-    if (this.#scheduled && !this.#turning) this.end()
+    if (this.#scheduled && !this.#isReading) this.end()
   }
 
   end(): void {
@@ -124,8 +125,8 @@ export class Tick {
   }
 
   /**
-   * Sends off what was answered until now. Between commands, or in the middle of one that has recorded nothing: then
-   * without the output of its own client, whose place in it the command knows.
+   * Commits and sends the replies so far. Call between commands, or inside one that has journaled nothing.
+   * @param except the client of that command, whose output stays
    */
   flush(except?: ClientSession): void {
     let sessions = except === undefined ? this.#output : this.#output.filter(session => session !== except)
@@ -150,7 +151,7 @@ export class Tick {
       if (held !== undefined) this.#releaseAfterSync(held, fault)
       outputs ??= sealAll(sessions, fault === undefined)
       for (const { session, sealed } of outputs) {
-        // A reply must not claim what was lost; the client sees a broken connection and knows nothing, as it should.
+        // A reply must not acknowledge a lost write. A broken connection leaves the outcome open.
         if (fault === undefined) session.release(sealed)
         else session.close('now')
       }
@@ -173,7 +174,7 @@ interface Output {
   readonly sealed: SealedOutput
 }
 
-/** All before any is released, which may run commands. @param mayLeave what can is sent instead */
+/** Seals all outputs before any is released, which may run commands. With `mayLeave`, sends what it can at once. */
 function sealAll(sessions: readonly ClientSession[], mayLeave: boolean): Output[] {
   const outputs: Output[] = []
   for (const session of sessions) {

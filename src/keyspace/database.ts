@@ -14,17 +14,13 @@
 
 import { assert } from '../base/assert.js'
 import { CorruptionError, ReplyError, replyErrors, unlessCorrupt } from '../base/errors.js'
-import { SLOT_COUNT } from '../base/hash-slot.js'
 import { PACKED_NAME_BYTES_MAX } from '../storage/packed/block-format.js'
 import type { HashValue } from '../types/hash/hash-value.js'
-import { FETCHED_KEYS_MAX } from './background-reads.js'
-import type { BackgroundReads } from './background-reads.js'
-import type { ExpiryHeap } from './expiry.js'
 import type { KeyEntry } from './key-entry.js'
 import { KeyInfo } from './key-info.js'
-import { Mark, NO_RECORD } from './key-records.js'
-import type { RecordRef } from './key-records.js'
-import { DueSearch } from './key-scope.js'
+import { KeyExpirer } from './key-expirer.js'
+import { NO_RECORD } from './key-records.js'
+import { KeyScanner } from './key-scanner.js'
 import type { KeptName } from './key-lookup.js'
 import type { KeyValue, TypeName } from '../types/key-value.js'
 import type { Keyspace } from './keyspace.js'
@@ -35,9 +31,6 @@ import type { PrefixRegistry } from '../types/stream/prefix/prefix-registry.js'
 import type { PrefixSpace } from '../types/stream/prefix/prefix-space.js'
 import { PackedStream } from '../types/stream/packed/packed-stream.js'
 import { Stream } from '../types/stream/stream.js'
-
-/** Expired keys that RANDOMKEY meets and removes before it gives up, so that one call stays short. */
-const RANDOM_TRIES_MAX = 100
 
 /** A value with more stored objects than this is freed in the background. */
 const DROP_EFFORT_MAX = 200
@@ -51,17 +44,19 @@ export interface Detached {
 }
 
 export class Database {
+  readonly scanner: KeyScanner
+  readonly expirer: KeyExpirer
   readonly #keyspace: Keyspace
   #generation: Generation
   #toPack: string | undefined
-  #dueKeys: DueSearch | undefined
-  #dueFields: DueSearch | undefined
 
   constructor(
     keyspace: Keyspace,
     readonly index: number,
     generation: Generation,
   ) {
+    this.scanner = new KeyScanner(this, keyspace)
+    this.expirer = new KeyExpirer(this, keyspace)
     this.#keyspace = keyspace
     this.#generation = generation
   }
@@ -88,16 +83,6 @@ export class Database {
 
   get timers(): TimerIndex {
     return this.#keyspace.timers
-  }
-
-  /** Number of keys with an expiry. */
-  get expiringCount(): number {
-    return this.#generation.directory.expiries.size
-  }
-
-  /** Mean time to live of the keys with an expiry, in ms; estimated from a sample. */
-  averageTtlMs(): number {
-    return this.#generation.directory.expiries.meanTtlMs(this.#keyspace.nowMs)
   }
 
   /** The lookup for commands that read. No key expires during replay. */
@@ -131,11 +116,8 @@ export class Database {
     const entry = this.#generation.keys.find(key)
     if (entry === undefined) return undefined
     entry.referenced = true
-    if (entry.deadline !== undefined && this.#isDue(entry.deadline)) {
-      if (this.#keyspace.expiryHeld || this.#expire(entry)) return undefined
-    }
-    if (entry.fieldDeadline === undefined) return entry
-    return this.#expireFields(entry, Infinity) ? entry : undefined
+    if (entry.deadline === undefined && entry.fieldDeadline === undefined) return entry
+    return this.expirer.survives(entry) ? entry : undefined
   }
 
   /** See KeyLookup.nameOf(). */
@@ -189,7 +171,7 @@ export class Database {
       this.#generation.replaceValue(entry, value)
       this.#keyspace.noteReplacement(entry)
     }
-    if (value.type === 'hash') this.noteFieldExpiry(entry, (value as HashValue).soonestExpiryMs)
+    if (value.type === 'hash') this.expirer.noteFieldExpiry(entry, (value as HashValue).soonestExpiryMs)
     else if (value.type === 'stream') {
       if (entry.value instanceof Stream) this.indexStream(key, entry.value)
       noteArrival(this, entry, this.#keyspace.nowMs)
@@ -264,10 +246,13 @@ export class Database {
   /** Removes a key and drops its value. False when there was none. */
   remove(key: string): boolean {
     const entry = this.#generation.keys.find(key)
-    if (entry === undefined) return false
-    this.#removeEntry(entry)
+    if (entry !== undefined) this.removeEntry(entry)
+    return entry !== undefined
+  }
+
+  removeEntry(entry: KeyEntry): void {
+    this.#unlink(entry)
     this.#dropValue(entry)
-    return true
   }
 
   /** Reads what removing the key will need. @throws PageMiss, CorruptionError */
@@ -283,7 +268,7 @@ export class Database {
     const taken = { value: entry.value, expireAtMs: entry.expireAtMs, stamp: entry.stamp }
     // What put() reads is read before the first change.
     if (entry.type === 'hash') void (taken.value as HashValue).soonestExpiryMs
-    this.#removeEntry(entry, true)
+    this.#unlink(entry, true)
     return taken
   }
 
@@ -296,12 +281,6 @@ export class Database {
     if (entry.type === 'stream') noteKeyChange(this, entry)
   }
 
-  /** Notes that a field of the entry's hash expires at `atMs`, in case it is the earliest. 0 is ignored. */
-  noteFieldExpiry(entry: KeyEntry, atMs: number): void {
-    const known = entry.fieldDeadline
-    if (atMs !== 0 && (known === undefined || atMs < known)) this.#setFieldDeadline(entry, atMs)
-  }
-
   /** Removes all keys; O(1) for the caller, objects are dropped in background slices. Returns how many there were. */
   flush(): number {
     const count = this.#generation.directory.size
@@ -312,183 +291,21 @@ export class Database {
     return count
   }
 
-  /**
-   * Every live key, in no order. The database must not change meanwhile. A value that the caller loads is valid until
-   * the next step, which unloads it again.
-   */
-  *keys(): Iterable<KeyInfo> {
-    for (const { first, count } of this.#generation.directory.records.runs()) {
-      for (let i = 0; i < count; i++) {
-        const key = new KeyInfo(this.#generation, first + i)
-        if (this.#hasExpired(key) || this.#keyspace.hides(key.name)) continue
-        yield key
-        key.release()
-      }
-    }
-  }
-
-  /** In cluster mode only. Includes expired keys that are not removed yet. */
-  countInHashSlot(hashSlot: number): number {
-    return this.#generation.directory.hashSlots?.count(hashSlot) ?? 0
-  }
-
-  /**
-   * The keys that countInHashSlot() counts at the first step, less those removed before their turn. The database may
-   * change between steps. Call return() on an abandoned iteration.
-   */
-  *keysInHashSlot(hashSlot: number): Generator<KeyInfo, void, undefined> {
-    const generation = this.#generation
-    for (const ref of generation.directory.hashSlots?.records(hashSlot) ?? []) {
-      if (generation !== this.#generation) return
-      yield new KeyInfo(generation, ref)
-    }
-  }
-
-  /** As scan(), but it changes nothing, and also returns expired keys. */
-  scanAll(cursor: bigint, count: number): { cursor: bigint; entries: KeyInfo[] } {
-    const refs: RecordRef[] = []
-    // Like Redis, this accepts any number as a cursor, even one that it never returned.
-    const next = this.#generation.directory.scan(Number(cursor & 0xffffffffn), count, refs)
-    return { cursor: BigInt(next), entries: refs.map(ref => new KeyInfo(this.#generation, ref)) }
-  }
-
-  /**
-   * Stateless SCAN: a cursor (unsigned 64-bit; 0 begins and ends) to the next cursor and some entries, `count` or a few
-   * more. A key that is there from the first call to the last is given at least once. Expired keys met are removed.
-   */
-  scan(cursor: bigint, count: number): { cursor: bigint; entries: KeyInfo[] } {
-    const found = this.scanAll(cursor, count)
-    return { cursor: found.cursor, entries: found.entries.filter(key => this.#isVisible(key)) }
-  }
-
-  /** A live key, each with the same chance; `pick` gives [0, 1). */
-  random(pick: () => number): KeyInfo | undefined {
-    for (let tries = 0; tries < RANDOM_TRIES_MAX; tries++) {
-      const key = this.sample(false, pick)
-      if (key === undefined || this.#isVisible(key)) return key
-    }
-    return this.#anyOwned(pick)
-  }
-
-  /** For a cluster node whose keys are nearly all hidden. */
-  #anyOwned(pick: () => number): KeyInfo | undefined {
-    const { scope } = this.#keyspace
-    if (scope === undefined) return undefined
-    for (let i = 0, slot = Math.floor(pick() * SLOT_COUNT); i < SLOT_COUNT; i++, slot = (slot + 1) % SLOT_COUNT) {
-      if (!scope.ownsSlot(slot) || this.countInHashSlot(slot) === 0) continue
-      const [key] = this.keysInHashSlot(slot)
-      if (!this.#hasExpired(key)) return key
-    }
-    return undefined
-  }
-
-  #isVisible(key: KeyInfo): boolean {
-    return !this.#keyspace.hides(key.name) && !this.#expireIfDue(key)
-  }
-
   /** Whether expiry, eviction and timers may change the key. */
   mayChange(key: string): boolean {
     return this.#keyspace.scope?.mayChange(key) !== false
   }
 
-  /** A due key that may change, or NO_RECORD. The heap's earliest deadline is due. */
-  #nextDue(heap: ExpiryHeap, search: DueSearch): RecordRef {
-    if (this.#keyspace.scope === undefined) return heap.at(0)
-    const accepts = (ref: RecordRef): boolean => this.mayChange(this.#generation.directory.records.name(ref))
-    return accepts(heap.at(0)) ? heap.at(0) : search.next(heap, atMs => this.#isDue(atMs), accepts)
-  }
-
-  /** A random key for eviction, possibly an expired one. With `volatile`, only keys with an expiry are drawn. */
-  sample(volatile: boolean, pick: () => number): KeyInfo | undefined {
-    const { records, expiries } = this.#generation.directory
-    const population = volatile ? expiries : records
-    return this.#infoAt(population.at(Math.floor(pick() * population.size)))
-  }
-
-  /** The key that expires first, or has already. */
-  soonestToExpire(): KeyInfo | undefined {
-    return this.#infoAt(this.#generation.directory.expiries.at(0))
-  }
-
   /** As held(), without opening the key. */
   info(key: string): KeyInfo | undefined {
-    return this.#infoAt(this.#generation.directory.find(this.#generation.keys.hashOf(key), key))
-  }
-
-  #infoAt(ref: RecordRef): KeyInfo | undefined {
-    return ref === NO_RECORD ? undefined : new KeyInfo(this.#generation, ref)
+    const generation = this.#generation
+    const ref = generation.directory.find(generation.keys.hashOf(key), key)
+    return ref === NO_RECORD ? undefined : new KeyInfo(generation, ref)
   }
 
   /** Whether the entry is still an open one of this database. */
   holds(entry: KeyEntry): boolean {
     return entry.generation === this.#generation && entry.isOpen
-  }
-
-  /**
-   * Removes up to `max` expired keys; returns how many, and whether more are waiting. For the expire cycle.
-   * @param reads with it, this stops at a key whose rows are being fetched
-   */
-  expireSome(max: number, reads?: BackgroundReads): { removed: number; more: boolean } {
-    let removed = 0
-    for (;;) {
-      const { expiries } = this.#generation.directory
-      if (!this.#isDue(expiries.soonestMs)) return { removed, more: false }
-      if (removed === max) return { removed, more: true }
-      const ref = this.#nextDue(expiries, (this.#dueKeys ??= new DueSearch()))
-      if (ref === NO_RECORD) return { removed, more: false }
-      const needsRows =
-        !this.#generation.directory.records.has(ref, Mark.Packed) || this.prefixes !== undefined || this.hasOwnPolicies
-      if (needsRows && !this.#isReady(reads, expiries, ref, entry => this.preloadRemoval(entry))) {
-        return { removed, more: true }
-      }
-      if (!this.#expire(this.#generation.entryAt(ref))) return { removed, more: false }
-      removed++
-    }
-  }
-
-  /** See BackgroundReads. Other due keys near the top of the heap are fetched with `next`. */
-  #isReady(
-    reads: BackgroundReads | undefined,
-    heap: ExpiryHeap,
-    next: RecordRef,
-    preload: (entry: KeyEntry) => void,
-  ): boolean {
-    // Loading a value would run its deferred replay.
-    if (reads === undefined || this.#generation.deferred !== undefined) return true
-    return reads.isReady(this.#generation.rows, Math.min(heap.size + 1, FETCHED_KEYS_MAX), step => {
-      const ref = step === 0 ? next : heap.at(step - 1)
-      if (heap.get(ref) <= this.#keyspace.nowMs) preload(this.#generation.entryAt(ref))
-    })
-  }
-
-  /** Removes up to `max` expired hash fields, for the expire cycle. True when more may be waiting. */
-  expireFieldsSome(max: number, reads?: BackgroundReads): boolean {
-    const { fieldExpiries } = this.#generation.directory
-    if (!this.#isFieldDue(fieldExpiries.soonestMs)) return false
-    const ref = this.#nextDue(fieldExpiries, (this.#dueFields ??= new DueSearch()))
-    if (ref === NO_RECORD) return false
-    const readDue = ({ value }: KeyEntry): void =>
-      value.readMembers?.((value as HashValue).dueFields(this.#keyspace.nowMs, max))
-    if (!this.#isReady(reads, fieldExpiries, ref, readDue)) return true
-    const entry = this.#generation.entryAt(ref)
-    const done = unlessCorrupt(() => {
-      this.#expireFields(entry, max)
-      return true
-    }, false)
-    // No field of a corrupt hash expires until the next start. Commands on it are refused.
-    if (!done) this.#generation.setFieldDeadline(entry, 0)
-    return true
-  }
-
-  /** Hashes with fields that expire. */
-  get expiringFieldsCount(): number {
-    return this.#generation.directory.fieldExpiries.size
-  }
-
-  /** The earliest deadline of a key or a hash field; Infinity if there is none. */
-  get soonestExpiryMs(): number {
-    const { expiries, fieldExpiries } = this.#generation.directory
-    return Math.min(expiries.soonestMs, fieldExpiries.soonestMs)
   }
 
   /**
@@ -561,66 +378,7 @@ export class Database {
       this.#quarantine(this.held(key) ?? this.put(key, Stream.create(generation.rows)), true)
   }
 
-  #isDue(atMs: number): boolean {
-    return this.#keyspace.nowMs > atMs && !this.#keyspace.replaying
-  }
-
-  #hasExpired({ expireAtMs }: KeyInfo): boolean {
-    return expireAtMs !== 0 && this.#isDue(expireAtMs)
-  }
-
-  #expireIfDue(key: KeyInfo): boolean {
-    return this.#hasExpired(key) && this.peek(key.name) === undefined
-  }
-
-  #isFieldDue(atMs: number): boolean {
-    const { nowMs, replaying, expiryHeld } = this.#keyspace
-    return nowMs >= atMs && !replaying && !expiryHeld
-  }
-
-  /** Removes up to `max` expired fields. False if that emptied the hash, and so removed the key. */
-  #expireFields(entry: KeyEntry, max: number): boolean {
-    const deadline = entry.fieldDeadline
-    if (deadline === undefined || !this.#isFieldDue(deadline) || !this.mayChange(entry.name)) return true
-    return this.fenced(entry.name, () => this.#removeDueFields(entry, max))
-  }
-
-  #removeDueFields(entry: KeyEntry, max: number): boolean {
-    const hash = entry.value as HashValue
-    const due = hash.dueFields(this.#keyspace.nowMs, max)
-    if (this.#keyspace.hooks.reserveExpiry?.(entry.name, due) === false) return true
-    hash.readMembers(due)
-    for (const field of due) hash.remove(field)
-    const emptied = hash.count === 0
-    if (emptied) {
-      this.#removeEntry(entry)
-      this.#dropValue(entry)
-    } else {
-      this.#setFieldDeadline(entry, hash.soonestExpiryMs)
-    }
-    if (due.length > 0) this.#keyspace.hooks.onFieldsExpired?.(this, entry.name, due, emptied)
-    return !emptied
-  }
-
-  /** Sets when the hash is next checked for expired fields; 0 for never. */
-  #setFieldDeadline(entry: KeyEntry, atMs: number): void {
-    if (entry.fieldDeadline === atMs) return
-    this.#generation.markDirty(entry)
-    this.#generation.setFieldDeadline(entry, atMs)
-  }
-
-  /** False when the key has to stay for now. */
-  #expire(entry: KeyEntry): boolean {
-    if (!this.mayChange(entry.name) || this.#keyspace.hooks.reserveExpiry?.(entry.name) === false) return false
-    this.fenced(entry.name, () => {
-      this.#removeEntry(entry)
-      this.#dropValue(entry)
-    })
-    this.#keyspace.hooks.onExpired(this, entry.name)
-    return true
-  }
-
-  #removeEntry(entry: KeyEntry, keepsValue = false): void {
+  #unlink(entry: KeyEntry, keepsValue = false): void {
     if (entry.type === 'stream') noteDeparture(this, entry)
     this.#generation.vacate(entry, keepsValue)
     this.#generation.remove(entry)

@@ -48,7 +48,7 @@ export class KeyEntry implements RecordOwner {
   /** Its row in the directory table, once that was changed. A packed key has one only in quarantine. */
   row: KeyRow | undefined = undefined
   #value: KeyValue | undefined = undefined
-  /** Set while the value is withheld. */
+  /** Set while the value waits for its deferred replay. */
   #catchUp: ((entry: KeyEntry) => void) | undefined = undefined
 
   constructor(
@@ -94,7 +94,7 @@ export class KeyEntry implements RecordOwner {
     return this.#value !== undefined && this.#catchUp === undefined ? this.#value : this.#load()
   }
 
-  /** The value if it is in memory and not withheld. Loads nothing. */
+  /** The value if it is in memory and up to date. Loads nothing. */
   get openValue(): KeyValue | undefined {
     return this.#catchUp === undefined ? this.#value : undefined
   }
@@ -104,12 +104,13 @@ export class KeyEntry implements RecordOwner {
     return this.#value !== undefined || this.#catchUp !== undefined
   }
 
-  /** False while the value is withheld, or has rows of its own that are dirty or pinned. */
+  /** False while the value is deferred, or has rows of its own that are dirty or pinned. */
   unloadValue(): boolean {
     const value = this.#value
     if (this.#catchUp !== undefined) return false
     if (value === undefined) return true
     const { reloadHint = 0, record } = value
+    record?.assertUnchanged()
     if (record !== undefined) record.close()
     else if (!value.unload()) return false
     this.#value = undefined
@@ -126,11 +127,11 @@ export class KeyEntry implements RecordOwner {
   }
 
   release(): void {
-    assert(this.#catchUp !== undefined, 'what is released was withheld')
+    assert(this.#catchUp !== undefined, 'what is released was deferred')
     this.#catchUp = undefined
   }
 
-  /** Its value lacks changes that were acknowledged, and is given to nobody. */
+  /** Its value lacks changes that were acknowledged, so no command may use it. */
   get quarantined(): boolean {
     return this.generation.quarantined?.has(this) ?? false
   }
@@ -169,7 +170,7 @@ export class KeyEntry implements RecordOwner {
     if (!this.loaded && this.spec.dropUnloaded !== undefined) {
       this.spec.dropUnloaded(this.generation.rows, this.objectId)
     } else {
-      // Of a value whose head is corrupt no tree is known: its pages stay behind, and `millrace check` tells of them.
+      // Without its metadata record no tree is known. Its pages stay behind, and `millrace check` reports them.
       const value = unlessCorrupt(() => this.value, undefined)
       if (value === undefined) this.generation.rows.drop(new StoreObject(this.objectId), [])
       else value.drop()
@@ -188,10 +189,10 @@ export class KeyEntry implements RecordOwner {
     return unlessCorrupt(() => this.value, undefined)?.dropEffort ?? 1
   }
 
-  /** Drops about `max` pieces of a value that has more than that; true while there is more. */
+  /** Frees about `max` objects of a large value. True while there are more. */
   dropSome(max: number): boolean {
     const { value } = this
-    assert(value.dropSome !== undefined, 'a value of many pieces is dropped in pieces')
+    assert(value.dropSome !== undefined, 'a large value can be freed in steps')
     return value.dropSome(max)
   }
 

@@ -1,6 +1,7 @@
 // The packed keys of one generation: keeps its directory and the store of packed records pointing at each other.
 
 import { assert } from '../base/assert.js'
+import { verifiesCheckpoints } from '../storage/checkpoint/snapshot-verifier.js'
 import type { ListedKey } from '../storage/packed/block-builder.js'
 import { StoredWork } from '../storage/packed/block-format.js'
 import { byteOf, wordOf } from '../storage/packed/cell-arena.js'
@@ -20,7 +21,8 @@ export class PackedKeys implements RecordOwner {
   readonly #directory: KeyDirectory
   readonly #records: KeyRecords
   readonly #generation: number
-  readonly #home: number
+  readonly #owner: number
+  readonly #isVerifying = verifiesCheckpoints()
   readonly #peeked = new PackedRecord()
 
   constructor(store: PackedStore, directory: KeyDirectory, generation: number) {
@@ -28,12 +30,12 @@ export class PackedKeys implements RecordOwner {
     this.#directory = directory
     this.#records = directory.records
     this.#generation = generation
-    this.#home = store.addOwner(this)
+    this.#owner = store.addOwner(this)
   }
 
   /** Makes `record` that of the entry's key, which has none. */
   attach(entry: KeyEntry, record: PackedRecord): void {
-    const cell = this.#store.adopt(record, this.#home, entry.ref, entry.name.length)
+    const cell = this.#store.adopt(record, this.#owner, entry.ref, entry.name.length)
     this.#records.setCell(entry.ref, entry.spec.code, cell)
     record.owner = entry
   }
@@ -41,6 +43,7 @@ export class PackedKeys implements RecordOwner {
   /** @throws PageMiss, CorruptionError */
   open(entry: KeyEntry): PackedRecord {
     const record = this.#store.open(this.#residentCell(entry.ref))
+    if (this.#isVerifying) record.watch()
     record.owner = entry
     return record
   }
@@ -85,7 +88,7 @@ export class PackedKeys implements RecordOwner {
   rewrite(ref: RecordRef, read: () => Buffer): void {
     const records = this.#records
     if (!records.has(ref, Mark.Resident)) {
-      this.moved(ref, this.#store.loadFrom(read(), this.#home, ref, records.nameBytes(ref), records.stored(ref)))
+      this.moved(ref, this.#store.loadFrom(read(), this.#owner, ref, records.nameBytes(ref), records.stored(ref)))
     }
     this.markDirty(ref)
   }
@@ -96,7 +99,7 @@ export class PackedKeys implements RecordOwner {
   }
 
   dispose(): void {
-    this.#store.removeOwner(this.#home)
+    this.#store.removeOwner(this.#owner)
   }
 
   moved(ref: RecordRef, cell: Cell): void {
@@ -120,7 +123,7 @@ export class PackedKeys implements RecordOwner {
   #residentCell(ref: RecordRef): Cell {
     const records = this.#records
     if (!records.has(ref, Mark.Resident)) {
-      this.moved(ref, this.#store.load(this.#home, ref, records.nameBytes(ref), records.stored(ref)))
+      this.moved(ref, this.#store.load(this.#owner, ref, records.nameBytes(ref), records.stored(ref)))
     }
     return records.get(ref, Field.Address)
   }

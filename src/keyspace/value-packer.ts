@@ -20,7 +20,7 @@ export function* packSmallValues(keyspace: Keyspace): Steps<boolean> {
     let db: Database | undefined = first
     let cursor = 0n
     do {
-      const found = db.scanAll(cursor, KEYS_PER_STEP)
+      const found = db.scanner.scanAll(cursor, KEYS_PER_STEP)
       for (const { name, isPacked } of found.entries) {
         if (!isPacked && !(yield* packKey(keyspace, db, name))) isComplete = false
       }

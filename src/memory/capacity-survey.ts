@@ -1,12 +1,12 @@
-// What all streams take together: what they keep for replay and what for deliveries. A walk through the key directory
-// in slices, begun when somebody asks, whose last result is told: a sum kept at every append would cost each of them,
-// and the figures of streams that nobody uses stand on the disk only.
+// The sums of INFO capacity over all streams. A walk through the key directory computes them when they are asked for,
+// and INFO reports its last result: running sums would slow every append.
 //
-// Invariant: streams that are not loaded are read by rows of the walk's own, so that a look at all of them leaves
-// nothing in memory.
+// Invariant: a stream that is not loaded is read through rows of the walk's own, so the walk leaves nothing in memory.
 
 import type { Clock } from '../base/clock.js'
 import { unlessCorrupt } from '../base/errors.js'
+import { sliceFromNow, Task } from '../base/task.js'
+import type { IsOver } from '../base/task.js'
 import { ReadRows } from '../storage/read-rows.js'
 import type { Rows } from '../storage/rows.js'
 import type { Database, KeyInfo, Keyspace } from '../keyspace/keyspace.js'
@@ -26,10 +26,10 @@ export interface SurveyHost {
 }
 
 const SLICE_US = 2000
-/** While it goes on it takes a tenth of the time. */
+/** A walk takes a tenth of the main thread. */
 const PAUSE_MS = 20
 const KEYS_PER_STEP = 32
-/** A result is good for so long, and for so many times as long as it took. */
+/** A result is reused for this long, and for this many times as long as its walk took. */
 const FRESH_US = 1_000_000
 const FRESH_FACTOR = 20
 
@@ -59,13 +59,17 @@ export class CapacitySurvey {
   readonly #host: SurveyHost
   #walk: Walk | undefined
   #last: (Walk & { readonly endedUs: number }) | undefined
-  #timer: NodeJS.Timeout | undefined
+  readonly #task: Task
 
   constructor(host: SurveyHost) {
     this.#host = host
+    this.#task = new Task(host.clock, { minUs: SLICE_US }, isOver => {
+      if (host.mayRun()) host.background(() => this.#runSlice(isOver))
+      return this.#walk === undefined ? undefined : PAUSE_MS
+    })
   }
 
-  /** Sums of all streams: of the last walk that ended, and how old they are. Begins another when they are too old. */
+  /** The sums of the last walk, and their age. Begins another walk if they are too old. */
   infoFields(): Record<string, number> {
     this.#ask()
     const nowUs = this.#host.clock.monotonicUs()
@@ -83,7 +87,7 @@ export class CapacitySurvey {
   }
 
   stop(): void {
-    clearTimeout(this.#timer)
+    this.#task.cancel()
     this.#walk = undefined
   }
 
@@ -96,32 +100,24 @@ export class CapacitySurvey {
     const keyspace = this.#host.keyspace()
     const sums = { ...NONE }
     this.#walk = { keyspace, startedUs: nowUs, database: 0, cursor: 0n, fetch: 'none', streams: 0, unreadable: 0, sums }
-    // Of few keys whoever asks is told at once.
-    if (this.#host.mayRun()) this.#slice()
-    if (this.#walk !== undefined) this.#resume()
+    // The first slice runs inside the command, so that a small keyspace gets its sums at once.
+    if (this.#host.mayRun()) this.#runSlice(sliceFromNow(this.#host.clock, SLICE_US))
+    if (this.#walk !== undefined) this.#task.wake(PAUSE_MS)
   }
 
-  #resume(): void {
-    this.#timer = setTimeout(() => {
-      if (this.#walk !== undefined && this.#host.mayRun()) this.#host.background(() => this.#slice())
-      if (this.#walk !== undefined) this.#resume()
-    }, PAUSE_MS).unref()
-  }
-
-  #slice(): void {
+  #runSlice(isOver: IsOver): void {
     const walk = this.#walk!
     if (walk.keyspace !== this.#host.keyspace()) return this.stop()
-    // It reads for itself, also inside the command that asks.
-    walk.keyspace.rows.misses.suspended(() => this.#scan(walk))
+    // A miss must not make the command that asks run again.
+    walk.keyspace.rows.misses.suspended(() => this.#scan(walk, isOver))
   }
 
-  #scan(walk: Walk): void {
+  #scan(walk: Walk, isOver: IsOver): void {
     const { clock } = this.#host
     const cold = new ReadRows(this.#host.rows())
-    const untilUs = clock.monotonicUs() + SLICE_US
     do {
       const db = walk.keyspace.database(walk.database)
-      const { cursor, entries } = db.scanAll(walk.cursor, KEYS_PER_STEP)
+      const { cursor, entries } = db.scanner.scanAll(walk.cursor, KEYS_PER_STEP)
       if (!isFetched(walk, db, entries)) return
       for (const entry of entries) if (entry.type === 'stream') add(walk, entry, cold)
       walk.cursor = cursor
@@ -130,7 +126,7 @@ export class CapacitySurvey {
         this.#walk = undefined
         return
       }
-    } while (clock.monotonicUs() < untilUs)
+    } while (!isOver())
   }
 }
 

@@ -56,7 +56,7 @@ export class Eviction {
   choose(keyspace: Keyspace): { db: Database; entry: KeyInfo } | undefined {
     const { policy } = this
     if (policy === 'noeviction') return undefined
-    const databases = keyspace.databases.filter(db => (this.#volatile ? db.expiringCount : db.size) > 0)
+    const databases = keyspace.databases.filter(db => (this.#volatile ? db.expirer.expiringCount : db.size) > 0)
     if (databases.length === 0) return undefined
     if (policy === 'allkeys-random' || policy === 'volatile-random') return this.#anyOf(databases)
     if (policy === 'volatile-ttl') return this.#soonestOf(databases) ?? this.#bestOf(databases, keyspace)
@@ -80,7 +80,7 @@ export class Eviction {
   #anyOf(databases: readonly Database[]): Candidate | undefined {
     for (let tries = ROUNDS_MAX * databases.length; tries > 0; tries--) {
       const db = databases[this.#nextDatabase++ % databases.length]
-      const entry = db.sample(this.#volatile, this.#pick)
+      const entry = db.scanner.sample(this.#volatile, this.#pick)
       if (entry !== undefined && this.#mayGo(db, entry)) return { db, entry, score: 0 }
     }
     return undefined
@@ -89,7 +89,7 @@ export class Eviction {
   #soonestOf(databases: readonly Database[]): Candidate | undefined {
     let best: Candidate | undefined
     for (const db of databases) {
-      const entry = db.soonestToExpire()
+      const entry = db.scanner.soonestToExpire()
       if (entry === undefined || !this.#mayGo(db, entry)) continue
       if (best === undefined || -entry.expireAtMs > best.score) best = { db, entry, score: -entry.expireAtMs }
     }
@@ -112,7 +112,7 @@ export class Eviction {
   }
 
   #draw(db: Database, keyspace: Keyspace): void {
-    const entry = db.sample(this.#volatile, this.#pick)
+    const entry = db.scanner.sample(this.#volatile, this.#pick)
     if (entry === undefined) return
     const pool = this.#pool
     const score = this.#scoreOf(entry, keyspace)

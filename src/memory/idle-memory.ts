@@ -1,24 +1,22 @@
-// Memory that was needed once and is free now goes back to the system: while clients ask, what is much of it and in
-// large pieces, in slices that nobody notices; when nobody asks for anything, all of it.
+// Returns the allocator's free memory to the system: its large free ranges, in short slices, while the server is busy,
+// and all of it once the server is idle.
 //
-// Looked at once a second: it is worth it when what is resident and unused has grown by a step since it was last given
-// back. Under load the step is larger, and half of it stays: garbage comes and goes, and what is needed again at once
-// would have to be had from the system again.
+// A pass begins when the unused resident memory has grown by a step since the last one. Under load the step is larger
+// and half of it is kept, because that memory would soon be needed again.
 
+import { systemClock } from '../base/clock.js'
+import { Task } from '../base/task.js'
 import { collectGarbage } from '../runtime/collector.js'
 import { trimHeap, trimHeapSome } from '../runtime/heap-trim.js'
 import { anonymousBytes } from '../runtime/process-memory.js'
 import { isTuningEnabled } from '../runtime/tuning-switch.js'
 
 const POLL_MS = 1000
-/** Commands in a second that a server may have and be quiet: INFO and PING of whoever watches it. */
+/** A server with at most this many commands a second is idle; monitoring sends INFO and PING. */
 const QUIET_COMMANDS_MAX = 20
 const STEP_BYTES = 12 * 1024 * 1024
 const BUSY_STEP_BYTES = 128 * 1024 * 1024
-/**
- * After a pass that was in vain what is resident counts as used, and from look to look so much less of it: it may have
- * been in use just then only, such as what a checkpoint writes.
- */
+/** Memory that a pass could not return may have been in use only then, so the baseline sinks by this at each poll. */
 const SINK_BYTES = BUSY_STEP_BYTES / 8
 /** A slice, and the pause behind it. */
 const SLICE_US = 500
@@ -27,18 +25,18 @@ const SLICE_PAUSE_MS = 5
 const AFTER_COLLECTION_MS = 100
 
 export interface IdleMemoryHost {
-  /** Ever, of all clients. */
+  /** The number of commands since the start. */
   commands(): number
   /** Resident memory that neither V8's heap nor a buffer takes. */
   unusedBytes(): number
   /** All in one go. */
   trim(): boolean
-  /** A slice of a pass that gives back so much at most; true while it is not over. */
+  /** Runs one slice of a pass that returns at most `bytesMax`. True if the pass goes on. */
   trimSome(bytesMax: number, usMax: number): boolean
   collectGarbage(): unknown
   /** Calls `work` later. */
-  later(work: () => void, ms: number): NodeJS.Timeout
-  /** What a piece of work kept others waiting for. */
+  later(work: () => void, ms: number): Pick<Task, 'cancel'>
+  /** Reports how long a slice took. */
   took(ms: number): void
   nowUs(): number
 }
@@ -53,18 +51,18 @@ const SYSTEM = {
   trim: trimHeap,
   trimSome: trimHeapSome,
   collectGarbage,
-  later: (work: () => void, ms: number) => setTimeout(work, ms).unref(),
+  later: (work: () => void, ms: number) => new Task(systemClock, { minUs: SLICE_US }, work).wake(ms),
 }
 
 export class IdleMemory {
   readonly #host: IdleMemoryHost
   #commands = 0
-  /** Unused memory when it was last given back, or less since: all of it, and the large pieces. */
+  /** The least unused memory since the last idle pass, and since the last pass under load. */
   #lowBytes = 0
   #busyLowBytes = 0
   #timer: NodeJS.Timeout | undefined
-  /** Of the pass that is going on. */
-  #passTimer: NodeJS.Timeout | undefined
+  /** Set while a pass runs. */
+  #nextSlice: Pick<Task, 'cancel'> | undefined
 
   constructor(host: Omit<IdleMemoryHost, keyof typeof SYSTEM> & Partial<IdleMemoryHost>) {
     this.#host = { ...SYSTEM, ...host }
@@ -75,7 +73,7 @@ export class IdleMemory {
     const commands = host.commands()
     const isQuiet = Math.abs(commands - this.#commands) <= QUIET_COMMANDS_MAX
     this.#commands = commands
-    if (this.#passTimer !== undefined) return
+    if (this.#nextSlice !== undefined) return
     const bytes = host.unusedBytes()
     this.#lowBytes = Math.min(this.#lowBytes, bytes)
     this.#busyLowBytes = Math.max(this.#lowBytes, Math.min(this.#busyLowBytes, bytes) - SINK_BYTES)
@@ -84,16 +82,16 @@ export class IdleMemory {
     if (!isQuiet && busyBytes >= BUSY_STEP_BYTES) this.#pass(busyBytes - BUSY_STEP_BYTES / 2)
   }
 
-  /** Looks for garbage now, and gives back whatever is free soon after. */
+  /** Collects garbage now, and returns all free memory soon after. */
   purge(): void {
     this.#host.collectGarbage()
-    if (this.#passTimer !== undefined) clearTimeout(this.#passTimer)
-    this.#passTimer = this.#host.later(() => this.#pass(Infinity), AFTER_COLLECTION_MS)
+    this.#nextSlice?.cancel()
+    this.#nextSlice = this.#host.later(() => this.#pass(Infinity), AFTER_COLLECTION_MS)
   }
 
   /** Starts returning the larger free pieces, however busy the server is. */
   trimSoon(): void {
-    if (this.#passTimer === undefined) this.#pass(Number.MAX_SAFE_INTEGER)
+    if (this.#nextSlice === undefined) this.#pass(Number.MAX_SAFE_INTEGER)
   }
 
   start(): void {
@@ -105,7 +103,7 @@ export class IdleMemory {
 
   stop(): void {
     clearInterval(this.#timer)
-    clearTimeout(this.#passTimer)
+    this.#nextSlice?.cancel()
   }
 
   /** @param bytesMax Infinity for all, the small pieces as well */
@@ -113,11 +111,11 @@ export class IdleMemory {
     const host = this.#host
     const more = this.#timed(() => host.trimSome(Math.min(bytesMax, Number.MAX_SAFE_INTEGER), SLICE_US))
     if (more) {
-      this.#passTimer = host.later(() => this.#pass(bytesMax), SLICE_PAUSE_MS)
+      this.#nextSlice = host.later(() => this.#pass(bytesMax), SLICE_PAUSE_MS)
       return
     }
-    this.#passTimer = undefined
-    // What is left for it is little.
+    this.#nextSlice = undefined
+    // Little is left by now, so this takes no long pause.
     if (bytesMax === Infinity) this.#timed(() => host.trim())
     const bytes = host.unusedBytes()
     if (bytesMax === Infinity) this.#lowBytes = bytes

@@ -7,6 +7,7 @@
 // after a garbage collection. It leaves out what does not grow with data or clients.
 
 import type { Clock } from '../base/clock.js'
+import { Task } from '../base/task.js'
 import type { PageCache } from '../storage/rows.js'
 import type { Database, KeyInfo, Keyspace } from '../keyspace/keyspace.js'
 import type { Eviction } from './eviction.js'
@@ -59,7 +60,8 @@ export class MemoryGuard {
   #bytesMax = 0
   #luaBytes = 0
   #timer: NodeJS.Timeout | undefined
-  #resumption: NodeJS.Immediate | undefined
+  /** Goes on evicting between commands. The tenacity sets the length of its slices. */
+  readonly #evictor: Task
   /** Since when the limit has been passed, monotonic; 0 while it is not. */
   #exceededSinceUs = 0
   #exceededUs = 0
@@ -73,6 +75,7 @@ export class MemoryGuard {
 
   constructor(host: MemoryHost) {
     this.#host = host
+    this.#evictor = new Task(host.clock, { minUs: 0 }, () => void (this.#bytesMax > 0 && this.makeRoom()))
   }
 
   /** maxmemory; 0 for none. What is too much goes soon, not within the running command. */
@@ -80,7 +83,7 @@ export class MemoryGuard {
     this.#bytesMax = bytes
     if (bytes === 0) this.#settle(false)
     this.#watch()
-    if (bytes > 0) this.#resume()
+    if (bytes > 0) this.#evictor.wake()
   }
 
   get bytesMax(): number {
@@ -125,7 +128,7 @@ export class MemoryGuard {
 
   stop(): void {
     clearInterval(this.#timer)
-    clearImmediate(this.#resumption)
+    this.#evictor.cancel()
     this.#host.clients.stop()
   }
 
@@ -149,7 +152,7 @@ export class MemoryGuard {
 
   #settle(full: boolean): boolean {
     this.full = full
-    if (full || this.#resumption !== undefined) {
+    if (full || this.#evictor.isPending) {
       if (this.#exceededSinceUs === 0) this.#exceededSinceUs = this.#host.clock.monotonicUs()
     } else {
       this.#exceededUs += this.#exceededNowUs
@@ -183,7 +186,7 @@ export class MemoryGuard {
     this.#host.background(() => (outcome.result = this.#evictKeys(startUs + this.#patienceUs)))
     this.#reportedBytes += Math.max(0, clients.bytes - clientBytes)
     this.#host.took('eviction-cycle', (this.#host.clock.monotonicUs() - startUs) / 1000)
-    if (outcome.result === 'more') this.#resume()
+    if (outcome.result === 'more') this.#evictor.wake()
     return outcome.result
   }
 
@@ -207,13 +210,6 @@ export class MemoryGuard {
     return this.tenacity < 100 ? 500 * 1.15 ** (this.tenacity - 10) : Infinity
   }
 
-  #resume(): void {
-    this.#resumption ??= setImmediate(() => {
-      this.#resumption = undefined
-      if (this.#bytesMax > 0) this.makeRoom()
-    })
-  }
-
   #watch(): void {
     const { clients } = this.#host
     clients.active = this.#bytesMax > 0 || clients.bytesMax > 0
@@ -232,6 +228,6 @@ export class MemoryGuard {
     this.#polledReportedBytes = this.#reportedBytes
     const used = this.#used()
     if (used > this.peakBytes) this.peakBytes = used
-    if (this.#bytesMax > 0 && used > this.#bytesMax) this.#resume()
+    if (this.#bytesMax > 0 && used > this.#bytesMax) this.#evictor.wake()
   }
 }

@@ -2,6 +2,8 @@
 // have rows of their own. Neither is journaled, and neither changes what a client sees.
 
 import type { Clock } from '../base/clock.js'
+import { advance, Task } from '../base/task.js'
+import type { IsOver } from '../base/task.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import { packDrainedStreams, packSmallValues } from '../keyspace/value-packer.js'
 import type { RowRef } from '../storage/cache/page-misses.js'
@@ -10,7 +12,7 @@ import { CleanerPacing } from './cleaner-pacing.js'
 
 export interface PackingHost {
   readonly clock: Clock
-  /** The present ones: a reload brings others. */
+  /** The current ones; a reload replaces them. */
   store(): Store
   keyspace(): Keyspace
   /** The memory that dirty data may take. */
@@ -20,14 +22,14 @@ export interface PackingHost {
 }
 
 /** Yields between short steps, with the rows to fetch before the next one. */
-type Task = Generator<readonly RowRef[] | undefined, void, undefined>
+type Steps = Generator<readonly RowRef[] | undefined, void, undefined>
 
 const IDLE_MS = 100
 /** Of PackedBound. Below IDLE_MS, since a timer may fire a little early. */
 const PROMOTION_INTERVAL_US = 90_000
 const SLICE_US = 1000
 /** The cleaner has to keep up with writers. The conversion is in no hurry. */
-const CLEANER_PAUSE_MS = 0
+const CLEANER_PAUSE_MS = 1
 const PACKER_PAUSE_MS = 4
 /** Of the room for dirty data, in memory and on the disk. */
 const ROUND_SHARE = 1 / 4
@@ -36,26 +38,29 @@ export class PackingCycle {
   readonly #host: PackingHost
   readonly #pacing = new CleanerPacing()
   #store: Store | undefined
-  #cleaner: Task | undefined
-  #packer: Task | undefined
+  #cleaner: Steps | undefined
+  #packer: Steps | undefined
   #hasPacked = false
   #isFetching = false
   /** What moved in a round counts only after a checkpoint, so the next round waits for one. */
   #cleanedAt = -1
   #intervalEndUs = 0
-  #timer: NodeJS.Timeout | undefined
+  #isStarted = false
+  readonly #task: Task
 
   constructor(host: PackingHost) {
     this.#host = host
+    this.#task = new Task(host.clock, { minUs: SLICE_US }, isOver => this.#runSlice(isOver))
   }
 
   start(): void {
-    this.#runIn(IDLE_MS)
+    this.#isStarted = true
+    this.#task.wake(IDLE_MS)
   }
 
   stop(): void {
-    clearTimeout(this.#timer)
-    this.#timer = undefined
+    this.#isStarted = false
+    this.#task.cancel()
     if (this.#store !== undefined) this.#store.waitsForCleaner = false
   }
 
@@ -69,32 +74,29 @@ export class PackingCycle {
     packed.bound.configured = bytes
   }
 
-  #runIn(ms: number): void {
-    clearTimeout(this.#timer)
-    this.#timer = setTimeout(() => this.#run(), ms).unref()
-  }
-
-  #run(): void {
+  #runSlice(isOver: IsOver): number | undefined {
     const nowUs = this.#host.clock.monotonicUs()
     if (nowUs >= this.#intervalEndUs) {
       this.#intervalEndUs = nowUs + PROMOTION_INTERVAL_US
       this.#store?.packed.bound.beginInterval()
     }
-    const task = this.#host.mayRun() ? this.#dueTask() : undefined
-    if (task === undefined) return this.#runIn(this.#store?.waitsForCleaner === true ? 1 : IDLE_MS)
-    const pauseMs = task === this.#cleaner ? CLEANER_PAUSE_MS : PACKER_PAUSE_MS
-    const rows = this.#slice(task)
-    if (rows === undefined) return this.#runIn(pauseMs)
-    // A read that fails here fails again in the task, which deals with it.
+    const steps = this.#host.mayRun() ? this.#dueSteps() : undefined
+    if (steps === undefined) return this.#store?.waitsForCleaner === true ? 1 : IDLE_MS
+    const pauseMs = steps === this.#cleaner ? CLEANER_PAUSE_MS : PACKER_PAUSE_MS
+    let rows = undefined as readonly RowRef[] | undefined | void
+    this.#host.background(() => (rows = advance(steps, isOver).value))
+    if (rows === undefined) return pauseMs
+    // A read that fails here fails again in the next step, which deals with it.
     const resume = (): void => {
       this.#isFetching = false
-      if (this.#timer !== undefined) this.#runIn(0)
+      if (this.#isStarted) this.#task.wake(CLEANER_PAUSE_MS)
     }
     this.#isFetching = true
     this.#host.store().fetch(rows).then(resume, resume)
+    return undefined
   }
 
-  #dueTask(): Task | undefined {
+  #dueSteps(): Steps | undefined {
     const store = this.#host.store()
     if (store !== this.#store) this.#adopt(store)
     if (store.waitsForCleaner && this.#cleaner === undefined && !store.checkpointRunning) this.#keepGoing(store)
@@ -121,8 +123,8 @@ export class PackingCycle {
     this.#pacing.reset()
     store.packed.onCommitted = () => {
       this.#pacing.update(store.packed.table, slackOf(store))
-      store.waitsForCleaner = this.#pacing.holdsWriters && this.#timer !== undefined
-      if (store.waitsForCleaner && !this.#isFetching) this.#runIn(0)
+      store.waitsForCleaner = this.#pacing.holdsWriters && this.#isStarted
+      if (store.waitsForCleaner && !this.#isFetching) this.#task.wake(CLEANER_PAUSE_MS)
     }
   }
 
@@ -134,19 +136,7 @@ export class PackingCycle {
     else if (!isRoundDue) store.wantCheckpoint()
   }
 
-  #slice(task: Task): readonly RowRef[] | undefined {
-    const { clock } = this.#host
-    const untilUs = clock.monotonicUs() + SLICE_US
-    let rows: readonly RowRef[] | undefined
-    this.#host.background(() => {
-      let step = task.next()
-      while (step.done !== true && step.value === undefined && clock.monotonicUs() < untilUs) step = task.next()
-      rows = step.value ?? undefined
-    })
-    return rows
-  }
-
-  *#clean(store: Store): Task {
+  *#clean(store: Store): Steps {
     const { disk, packed } = store
     const isIdle = packed.dirtyBytes + packed.deltas.dirtyBytes === 0
     // While writers wait, the cleaner has the checkpoint to itself. Short blocks cost several pages of the trees each.
@@ -161,13 +151,13 @@ export class PackingCycle {
     this.#cleaner = undefined
   }
 
-  *#pack(store: Store): Task {
+  *#pack(store: Store): Steps {
     store.packed.table.converted = yield* packSmallValues(this.#host.keyspace())
     this.#hasPacked = true
     this.#packer = undefined
   }
 
-  *#packDrained(): Task {
+  *#packDrained(): Steps {
     yield* packDrainedStreams(this.#host.keyspace(), this.#host.clock)
     this.#packer = undefined
   }

@@ -25,5 +25,5 @@ const DEFERRALS: readonly [names: string, deferral: Deferral][] = [
 
 /** By CommandEntry.index. */
 export function deferralsOf(table: CommandTable): (Deferral | undefined)[] {
-  return table.rows.map(command => DEFERRALS.find(([names]) => names.split(' ').includes(command.name))?.[1])
+  return table.entries.map(command => DEFERRALS.find(([names]) => names.split(' ').includes(command.name))?.[1])
 }

@@ -5,6 +5,7 @@
 // while any is left, since the journal would go; (3) whoever is interrupted by them finds clock and counters unchanged.
 
 import { assert } from '../base/assert.js'
+import { Task } from '../base/task.js'
 import type { Executor } from '../exec/executor.js'
 import { DeferredKeys } from '../keyspace/deferred-keys.js'
 import { hashBytes } from '../keyspace/key-hash.js'
@@ -97,16 +98,17 @@ export class DeferredReplay implements DeferredSizes {
     if (this.#generations.size === 0) return beforeSnapshot()
     const { store, executor } = this.#parts
     const steps = this.drain()
-    const slice = (): void => {
+    // EFFECTS_AT_ONCE bounds a slice.
+    const task: Task = new Task(executor.server.clock, { minUs: 0 }, () => {
       if (store.closed || executor.runner.dead) return
       executor.runner.background(() => {
-        if (steps.next().done !== true) return void setImmediate(slice)
+        if (steps.next().done !== true) return void task.wake()
         beforeSnapshot()
         store.sink.staging.holders--
       })
-    }
+    })
     store.sink.staging.holders++
-    setImmediate(slice)
+    task.wake()
   }
 
   #defer(database: number, segment: Buffer, recordAt: number, at: number): boolean {

@@ -1,15 +1,15 @@
-// Brings the data back at a start while clients are answered already: in slices between the turns of the event loop, so
-// that -LOADING, INFO and SHUTDOWN do not wait. Knows how far it is: for INFO and the log.
+// Runs a recovery in time slices, so that -LOADING, INFO and SHUTDOWN are answered meanwhile, and reports its progress.
 //
-// Invariant: the steps are given up between two of them only, never in the middle of a record.
+// Invariant: a recovery is cancelled only between two steps, never in the middle of a record.
 
 import type { Clock } from '../base/clock.js'
 import { UsageError } from '../base/errors.js'
 import type { Log } from '../base/log.js'
+import { nextSlice, sliceFromNow } from '../base/task.js'
+import type { IsOver } from '../base/task.js'
 
-/** What is done between two turns of the event loop. */
 const SLICE_US = 10_000
-/** Steps between two looks at the clock. */
+/** Steps between two readings of the clock. */
 const STEPS_PER_CHECK = 8
 const REPORT_US = 1_000_000
 
@@ -71,39 +71,29 @@ export class Loading {
     this.#cancelled = true
   }
 
-  /**
-   * Runs all steps, others in between; a step that yields a promise is waited for. Rejects with what a step throws, and
-   * with UsageError after cancel().
-   */
-  run(steps: Iterator<unknown>): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const slice = (): void => {
-        try {
-          if (this.#cancelled) throw new UsageError('the server was told to end while it was loading')
-          const outcome = this.#slice(steps)
-          if (outcome instanceof Promise) return void outcome.then(slice, reject)
-          if (outcome) return resolve()
-        } catch (error) {
-          steps.return?.()
-          return reject(error as Error)
-        }
-        setImmediate(slice)
+  /** Runs all steps, and waits for a promise that one yields. Rejects with UsageError after cancel(). */
+  async run(steps: Iterator<unknown>): Promise<void> {
+    try {
+      for (let isOver = sliceFromNow(this.#clock, SLICE_US); ; isOver = await nextSlice(this.#clock, SLICE_US)) {
+        if (this.#cancelled) throw new UsageError('the server was told to end while it was loading')
+        const { done, value } = this.#runSlice(steps, isOver)
+        if (done === true) return
+        if (value instanceof Promise) await value
       }
-      slice()
-    })
+    } catch (error) {
+      steps.return?.()
+      throw error
+    }
   }
 
-  /** True when there is nothing left. */
-  #slice(steps: Iterator<unknown>): boolean | Promise<unknown> {
-    const untilUs = this.#clock.monotonicUs() + SLICE_US
-    for (let step = 1; ; step++) {
-      const { done, value } = steps.next()
-      if (done === true) return true
-      if (value instanceof Promise) return value
-      if (step % STEPS_PER_CHECK !== 0) continue
-      const nowUs = this.#clock.monotonicUs()
-      this.#report(nowUs)
-      if (nowUs >= untilUs) return false
+  /** Returns the last step. */
+  #runSlice(steps: Iterator<unknown>, isOver: IsOver): IteratorResult<unknown> {
+    for (let count = 1; ; count++) {
+      const step = steps.next()
+      if (step.done === true || step.value instanceof Promise) return step
+      if (count % STEPS_PER_CHECK !== 0) continue
+      this.#report(this.#clock.monotonicUs())
+      if (isOver()) return step
     }
   }
 

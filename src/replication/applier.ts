@@ -1,8 +1,9 @@
 // Runs a primary's effects on the live keyspace and journals them. They run as in recovery, with their record's clock
 // and no expiry, but wake blocked clients and reach WATCH, tracking, notifications and MONITOR.
 
-import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { ReplyError } from '../base/errors.js'
+import { nextSlice } from '../base/task.js'
 import { STAGE_COMMAND, STAGED_COMMAND } from '../commands/server/staged.js'
 import { Flag } from '../commands/table/spec.js'
 import type { CommandEntry } from '../commands/table/table.js'
@@ -68,7 +69,7 @@ export class Applier {
     const { executor, clock, budget } = this.#parts
     for (let more = true; more;) {
       if (this.#busyUs >= SLICE_US) {
-        await nextTurn()
+        await nextSlice(clock, SLICE_US)
         this.#busyUs = 0
       }
       while (!this.#signal.aborted && this.#mustWait) await sleep(WAIT_MS)

@@ -39,7 +39,7 @@ export function slotDeletions(keyspace: Keyspace, slots: ReadonlySet<number>): D
     let cursor = 0n
     const names: string[] = []
     do {
-      const page = db.scanAll(cursor, KEYS_PER_DELETION)
+      const page = db.scanner.scanAll(cursor, KEYS_PER_DELETION)
       for (const { name } of page.entries) if (slots.has(hashSlot(name))) names.push(name)
       cursor = page.cursor
       if (names.length < (cursor === 0n ? 1 : KEYS_PER_DELETION)) continue

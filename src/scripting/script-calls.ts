@@ -9,10 +9,7 @@ import { ReplyError, replyErrors } from '../base/errors.js'
 import type { Log } from '../base/log.js'
 import { printable } from '../base/printable.js'
 import { allocate } from '../base/allocation.js'
-import { describeDenial } from '../commands/shared/denial-text.js'
-import { ScriptFlag } from '../commands/table/scripts.js'
 import type { LibraryFunction } from '../commands/table/scripts.js'
-import type { Server } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
 import type { CommandTable, CommandEntry } from '../commands/table/table.js'
 import { ABORT, Service, Verdict } from '../native/lua.js'
@@ -22,20 +19,16 @@ import { Request } from '../resp/request.js'
 import { parseOne } from '../resp/request-parser.js'
 import type { CommandRunner } from '../exec/command-runner.js'
 import type { ClientReply } from '../exec/clients/client-reply.js'
-import { LOADING } from '../exec/admission.js'
 import type { Admission } from '../exec/admission.js'
 import type { ScriptRetry } from './script-retry.js'
 import { flagOf } from './script-shebang.js'
-import { ScriptDiskAdmission } from '../exec/disk-admission.js'
-import { ScriptKeyAdmission } from '../exec/key-admission.js'
+import type { ScriptRun } from '../exec/script-overdraft.js'
 import type { ClientSession } from '../exec/clients/session.js'
 import { sizeRefusal, UNCHECKED_REQUEST_BYTES } from '../exec/request-size.js'
 
 /** What the calls need of the executor. */
 export interface CallHost {
   readonly executor: {
-    readonly loading: boolean
-    readonly server: Server
     readonly admission: Admission
     readonly runner: Pick<CommandRunner, 'context' | 'accounting'>
   }
@@ -46,15 +39,6 @@ export interface CallHost {
   rejected(command: CommandEntry): void
   /** The script has been running for longer than busy-reply-threshold; asked again and again. */
   busy(): number
-}
-
-/** The script that runs. */
-export interface CallRules {
-  /** Flags of the script; undefined for one without a shebang. */
-  flags: number | undefined
-  readOnly: boolean
-  /** Memory was short when it began. */
-  outOfMemory: boolean
 }
 
 export interface Registered extends LibraryFunction {
@@ -68,28 +52,24 @@ export interface Registered extends LibraryFunction {
 const LOG_BYTES_MAX = 64 * 1024
 
 const UNKNOWN = 'ERR Unknown Redis command called from script'
-const STALE = 'ERR Can not execute the command on a stale replica'
-const WRONG_ARITY = 'ERR Wrong number of args calling Redis command from script'
-const NOT_ALLOWED = 'ERR This Redis command is not allowed from script'
-const READ_ONLY = 'ERR Write commands are not allowed from read-only scripts.'
-const OUT_OF_MEMORY = "OOM command not allowed when used memory > 'maxmemory'."
 const INVALID_CHECK = 'ERR Invalid command passed to redis.acl_check_cmd()'
 
 export class ScriptCalls {
   /** Set for the time of a run. */
-  readonly rules: CallRules = { flags: undefined, readOnly: false, outOfMemory: false }
-  /** See Scripts. */
-  mayCallAll = false
-  /** A write command was called since the run began. */
-  wrote = false
+  readonly rules: ScriptRun = {
+    script: this,
+    flags: undefined,
+    readOnly: false,
+    outOfMemory: false,
+    wrote: false,
+    mayCallAll: false,
+  }
   /** Takes what a library registers while it is loaded. @throws ReplyError */
   register: ((one: Registered) => void) | undefined
 
   readonly session: ClientSession
   /** The client that runs the script; its rules are the script's. */
   #caller: ClientSession | undefined
-  readonly disk = new ScriptDiskAdmission()
-  readonly newKeys = new ScriptKeyAdmission()
   readonly #host: CallHost
   /** Its places are the interpreter's. */
   readonly #placed = new Request()
@@ -241,7 +221,7 @@ export class ScriptCalls {
       this.#reply.error(refusal)
       return
     }
-    if ((command!.flags & Flag.Write) !== 0) this.wrote = true
+    if ((command!.flags & Flag.Write) !== 0) this.rules.wrote = true
     const hasFailed = this.#host.retry.call(command!, this.session, request)
     if (hasFailed === undefined) return
     this.#hasFailed = hasFailed
@@ -257,41 +237,9 @@ export class ScriptCalls {
   }
 
   #refusal(command: CommandEntry | undefined): string | undefined {
-    const host = this.#host
-    const rules = this.rules
     if (command === undefined || (command.flags & Flag.Internal) !== 0) return UNKNOWN
-    if (!command.takes(this.#request.argc)) return WRONG_ARITY
-    const flags = command.flags
-    if ((flags & Flag.NoScript) !== 0 && !this.mayCallAll) return NOT_ALLOWED
-    const denial = host.executor.admission.denial(this.#caller ?? this.session, command, this.#request, 'lua')
-    if (denial !== undefined)
-      return `ERR ACL failure in script: ${describeDenial(denial, command, this.session.account.name)}`
-    if (host.executor.server.replication.refusesStale && (flags & Flag.Stale) === 0) return STALE
-    if (host.executor.loading && (flags & Flag.Loading) === 0) return LOADING
-    if ((flags & Flag.Write) !== 0) {
-      if (rules.readOnly) return READ_ONLY
-      const fault = host.executor.admission.writeFault() ?? this.#diskRefusal(command) ?? this.#newKeyRefusal(command)
-      if (fault !== undefined) return fault
-    } else if (rules.readOnly && (flags & Flag.MayReplicate) !== 0) return READ_ONLY
-    // What has begun to write may finish, so that nothing is left half done.
-    const mayGrow = !rules.outOfMemory || this.wrote || ((rules.flags ?? 0) & ScriptFlag.AllowOom) !== 0
-    if (!mayGrow && (flags & Flag.DenyOom) !== 0) return OUT_OF_MEMORY
-    return host.executor.server.cluster?.router.scriptRefusal(command, this.#request)
-  }
-
-  #diskRefusal(command: CommandEntry): string | undefined {
-    if (((this.rules.flags ?? 0) & ScriptFlag.AllowOom) !== 0) return undefined
-    return this.disk.refusal(this.#host.executor.server.durability, command, this.#request, this.wrote)
-  }
-
-  #newKeyRefusal(command: CommandEntry): string | undefined {
-    return this.newKeys.refusal(
-      this.#host.executor.server.keyspace,
-      this.session.databaseIndex,
-      command,
-      this.#request,
-      this.wrote,
-    )
+    const { session, rules } = this
+    return this.#host.executor.admission.scriptRefusal(session, this.#caller ?? session, command, this.#request, rules)
   }
 
   #serve(service: number): void {

@@ -293,11 +293,11 @@ export class ScriptHost implements Scripts {
       if (outOfMemory && (flags & ScriptFlag.AllowOom) === 0) throw new ReplyError(OUT_OF_MEMORY)
     }
     const { rules } = this.#calls
-    this.#calls.disk.script = this.#calls.newKeys.script = code
+    this.#calls.rules.script = code
     rules.flags = flags
     rules.readOnly = readOnly || (flags !== undefined && (flags & ScriptFlag.NoWrites) !== 0)
     rules.outOfMemory = outOfMemory
-    this.#calls.wrote = false
+    this.#calls.rules.wrote = false
     const errors = this.#parts.stats.totalErrorReplies
     const result = this.#runInside(executor.runner.context, code, keys)
     const failed = typeof result !== 'number' && result.counted
@@ -372,10 +372,10 @@ export class ScriptHost implements Scripts {
   }
 
   get mayCallAll(): boolean {
-    return this.#calls.mayCallAll
+    return this.#calls.rules.mayCallAll
   }
   set mayCallAll(all: boolean) {
-    this.#calls.mayCallAll = all
+    this.#calls.rules.mayCallAll = all
   }
 
   // --- scripts that run on and on
@@ -399,7 +399,7 @@ export class ScriptHost implements Scripts {
     const run = this.#run
     if (run === undefined) throw new ReplyError(NOT_BUSY)
     if (run.code.kind !== kind) throw new ReplyError(busyText(run.code))
-    if (this.#calls.wrote) throw new ReplyError(UNKILLABLE)
+    if (this.#calls.rules.wrote) throw new ReplyError(UNKILLABLE)
     run.killed = true
   }
 
@@ -409,7 +409,7 @@ export class ScriptHost implements Scripts {
    */
   end(): boolean {
     if (this.#run !== undefined) this.#run.killed = true
-    return this.#calls.wrote
+    return this.#calls.rules.wrote
   }
 
   close(): void {

@@ -1,11 +1,11 @@
-// Joins what is done about memory - the guard, the clients' sums, the choice of keys - with the configuration and the
-// parts of the server they look at.
+// Builds the parts that manage memory, and connects them with the configuration and the rest of the server.
 
 import type { Clock } from '../base/clock.js'
 import type { Config } from '../config/config.js'
 import type { Log } from '../base/log.js'
 import { randomBelow } from '../base/random.js'
 import type { Scripts } from '../commands/table/scripts.js'
+import type { DirtyTriggers } from '../storage/checkpoint/checkpoint-triggers.js'
 import type { Store } from '../storage/store.js'
 import { Frequencies } from '../keyspace/access.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
@@ -32,16 +32,18 @@ export interface MemoryControlHost {
   readonly latency: Latency
   readonly stats: ServerStats
   readonly sessions: SessionRegistry
-  /** The present ones: they are made later, and a reload brings another store. */
+  /** These are made later, and a reload replaces the store. */
   executor(): Executor
   store(): Store
   scripts(): Scripts
-  /** False while no key may go by itself. */
+  /** False while no key may be evicted. */
   mayEvict(): boolean
 }
 
 /** Without checkpoint-dirty-bytes. Unless the budget is large, its own limits start a checkpoint earlier. */
 const DIRTY_BYTES_DEFAULT = 512 * 1024 * 1024
+/** Well below twice the other, at which writers wait for a running checkpoint. */
+const ROLLING_DIRTY_BYTES_DEFAULT = 768 * 1024 * 1024
 const RANDOM_STEPS = 2 ** 32
 
 /** A number in [0, 1). */
@@ -137,7 +139,7 @@ export class MemoryControl {
     return this.clients.bytes
   }
 
-  /** Data and executor are there: limits are kept from now on. */
+  /** Enforces the limits from now on. Call once the data is loaded. */
   start(): void {
     const { config } = this.#host
     const { values } = config
@@ -156,13 +158,13 @@ export class MemoryControl {
     config.onChange('maxmemory', bytes => {
       guard.bytesMax = bytes
       guard.clientsMax = values.maxmemoryClients
-      this.#host.store().triggers.dirtyBytes = this.dirtyBytesMax
+      Object.assign(this.#host.store().triggers, this.dirtyTriggers)
     })
     config.onChange('maxmemory-clients', bytes => (guard.clientsMax = bytes))
     config.onChange('maxmemory-policy', () => this.#policyChanged())
     this.#collections.on = values.latencyMonitorThreshold > 0
     config.onChange('latency-monitor-threshold', ms => (this.#collections.on = ms > 0))
-    config.onChange('checkpoint-dirty-bytes', () => (this.#host.store().triggers.dirtyBytes = this.dirtyBytesMax))
+    config.onChange('checkpoint-dirty-bytes', () => void Object.assign(this.#host.store().triggers, this.dirtyTriggers))
   }
 
   #followTuning(): void {
@@ -196,11 +198,12 @@ export class MemoryControl {
     this.adopt(this.#host.executor().keyspace)
   }
 
-  /** Changed bytes that start a checkpoint: what is changed cannot leave memory, so it may take half of it at most. */
-  get dirtyBytesMax(): number {
+  /** Dirty data cannot leave memory, so it may take half of maxmemory at most. */
+  get dirtyTriggers(): DirtyTriggers {
     const { maxmemory, checkpointDirtyBytes } = this.#host.config.values
-    const bytes = checkpointDirtyBytes || DIRTY_BYTES_DEFAULT
-    return maxmemory === 0 ? bytes : Math.min(bytes, Math.ceil(maxmemory / 2))
+    const limit = (defaultBytes: number): number =>
+      Math.min(checkpointDirtyBytes || defaultBytes, Math.ceil(maxmemory / 2) || Infinity)
+    return { dirtyBytes: limit(DIRTY_BYTES_DEFAULT), rollingDirtyBytes: limit(ROLLING_DIRTY_BYTES_DEFAULT) }
   }
 
   /** Dates the peak of used memory, if there is a new one. */

@@ -1,7 +1,7 @@
-// Composition root: builds every part, connects them, and presents them to commands as one Server.
+// The composition root: builds every part, connects them, and presents them to commands as one Server.
 //
-// Order of a start: directory and LMDB (store), sockets (listener; -LOADING from here on), key directory (keyspace),
-// journal (replay), background.
+// A start opens the data directory and LMDB, listens, loads the key directory, replays the journal, and then starts the
+// background work. Clients get -LOADING until the replay has ended.
 
 import { randomBytes } from 'node:crypto'
 import { Archiver, checkArchiveDir } from '../archive/archiver.js'
@@ -15,13 +15,11 @@ import { agentSetup, ClusterAgent } from '../cluster/agent.js'
 import { ClusterFrontend } from '../cluster/clients/frontend.js'
 import { Resharding } from '../cluster/reshard/resharding.js'
 import { AclUsers } from '../commands/acl/acl-users.js'
-import { authenticateByCertificate } from '../commands/acl/authentication.js'
 import { commandTable } from '../commands/all-commands.js'
 import type { Durability, PubSub, Server } from '../commands/table/server.js'
 import { CorruptionLog } from '../exec/corruption-log.js'
 import { Executor } from '../exec/executor.js'
-import { TimerDriver } from '../exec/timers/timer-driver.js'
-import { ExpireCycle } from '../memory/expire-cycle.js'
+import type { TimerDriver } from '../exec/timers/timer-driver.js'
 import { Latency } from '../metrics/latency.js'
 import { followConfig } from './live-config.js'
 import { LoopDelay } from '../metrics/loop-delay.js'
@@ -29,22 +27,21 @@ import { MemoryControl } from './memory-control.js'
 import { OutputLimits } from '../exec/clients/output-limits.js'
 import type { ReplyStreams } from '../exec/scheduler/reply-streams.js'
 import { ScriptHost } from '../scripting/script-host.js'
-import { ClientSession } from '../exec/clients/session.js'
+import type { ClientSession } from '../exec/clients/session.js'
 import { SessionRegistry } from '../exec/clients/session-registry.js'
 import { SlowlogList } from '../metrics/slowlog.js'
 import { ServerStats } from '../metrics/stats.js'
 import type { Tracking } from '../exec/clients/tracking.js'
 import type { Transport } from '../exec/clients/transport.js'
-import { HttpService } from '../http/http-service.js'
-import { Listener } from '../net/listener.js'
 import type { Reply } from '../resp/reply.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import { ReplicationManager } from '../replication/manager.js'
 import type { ReplicationParts } from '../replication/parts.js'
+import { AutonomousChanges } from './autonomous-changes.js'
 import { Dataset } from './dataset.js'
 import type { StoreOverrides } from './dataset.js'
-import { connectionPolicy, listenOptions, publicAddress } from './endpoints.js'
-import { PortBindings } from './port-bindings.js'
+import { publicAddress } from './endpoints.js'
+import { Network } from './network.js'
 import { Shutdown } from './shutdown.js'
 import { TlsControl } from './tls-control.js'
 
@@ -54,7 +51,7 @@ export interface ServerOptions extends StoreOverrides {
   readonly clock?: Clock
   /** memory-budget applies to the measured memory of the whole process, not only to the server's estimates. */
   readonly measuresProcess?: boolean
-  /** Clients can connect; the data is loaded when what this returns has settled. */
+  /** Called when clients can connect. Loading begins when its result has settled. */
   readonly onListening?: (server: MillraceServer) => void | Promise<void>
   /** An orderly shutdown has begun. */
   readonly onStopping?: () => void
@@ -88,27 +85,25 @@ export class MillraceServer implements Server {
   readonly #dataset: Dataset
   readonly #corruptionLog: CorruptionLog
   readonly #executor: Executor
-  readonly #expireCycle: ExpireCycle
+  readonly #autonomous: AutonomousChanges
   readonly #memory: MemoryControl
   readonly #outputLimits: OutputLimits
-  readonly #listener: Listener
-  readonly #http: HttpService
-  readonly #ports: PortBindings
+  readonly #network: Network
   readonly #shutdown: Shutdown
   readonly #took = (event: string, ms: number): void => this.latency.sample(event, ms, this.clock.nowMs())
 
   /**
-   * Opens the data directory, listens, and brings the data back; meanwhile clients are told that it is loading.
-   * @throws UsageError when the directory or an address cannot be had, or close() came before the end of the load;
+   * Opens the data directory, listens, and recovers the data.
+   * @throws UsageError when the directory or an address is unavailable, or close() was called during the load;
    * CorruptionError when the data are corrupt
    */
   static async start(options: ServerOptions): Promise<MillraceServer> {
     const server = new MillraceServer(options)
     try {
       await server.#dataset.load(async () => {
-        await server.#listener.listen()
+        await server.#network.listener.listen()
         await options.onListening?.(server)
-        await server.#http.start()
+        await server.#network.http.start()
       })
       if (server.archiver === undefined) removeOutbox(server.#dataset.store.replayStart.dir)
       server.clusterNode?.start()
@@ -118,8 +113,7 @@ export class MillraceServer implements Server {
     }
     server.tls.start()
     server.loopDelay.start()
-    server.#expireCycle.start()
-    server.timers.start()
+    server.#autonomous.start()
     server.#memory.start()
     server.#dataset.integrity.start(server.#dataset.scrub)
     server.#dataset.scrub.start()
@@ -158,22 +152,7 @@ export class MillraceServer implements Server {
     this.users.loadAtStart()
     this.#memory = this.#newMemoryControl()
     this.#memory.budget.measuresProcess = options.measuresProcess === true
-    this.#dataset = new Dataset({
-      config,
-      log,
-      clock: this.clock,
-      table: this.table,
-      memory: this.#memory,
-      overrides: {
-        journalFiles: options.journalFiles,
-        checkpointSink: options.checkpointSink,
-        rowFile: options.rowFile,
-        bulkLoad: options.bulkLoad,
-      },
-      took: this.#took,
-      onStoreDisabled: reason => this.#shutdown.storeDisabled(reason),
-      executor: () => this.#executor,
-    })
+    this.#dataset = this.#newDataset(options)
     this.#outputLimits = new OutputLimits(values.clientOutputBufferLimit, message => {
       this.stats.outputLimitDisconnections++
       log.warning(message)
@@ -182,16 +161,11 @@ export class MillraceServer implements Server {
     this.#executor = this.#newExecutor()
     const parts = this.#replicationParts()
     this.replication = new ReplicationManager(parts)
-    this.clusterNode = clusterSetup && new ClusterAgent({ ...parts, replication: this.replication }, clusterSetup)
-    this.cluster = this.clusterNode && new ClusterFrontend({ ...parts, node: this.clusterNode })
-    this.slotMoves =
-      this.cluster &&
-      new Resharding({
-        ...parts,
-        node: this.clusterNode!,
-        router: this.cluster.router,
-        prefixes: this.cluster.prefixes,
-      })
+    const node = clusterSetup && new ClusterAgent({ ...parts, replication: this.replication }, clusterSetup)
+    const cluster = node && new ClusterFrontend({ ...parts, node })
+    this.clusterNode = node
+    this.cluster = cluster
+    this.slotMoves = cluster && new Resharding({ ...parts, node, router: cluster.router, prefixes: cluster.prefixes })
     this.archiver = this.#dataset.archiver = this.#newArchiver()
     this.scripts = new ScriptHost({
       executor: this.#executor,
@@ -201,19 +175,22 @@ export class MillraceServer implements Server {
       clock: this.clock,
       deprecatedApi: values.luaEnableDeprecatedApi,
       versionNumber: versionNumber(values.reportedRedisVersion),
-      pollNow: () => this.#listener.pollNow(),
+      pollNow: () => this.#network.listener.pollNow(),
     })
-    this.#expireCycle = this.#newExpireCycle()
-    this.timers = this.#newTimerDriver()
-    this.#listener = this.#newListener()
-    this.#ports = new PortBindings(values, this.#listener)
-    this.#http = this.#newHttpService()
+    this.#autonomous = new AutonomousChanges({
+      server: this,
+      dataset: this.#dataset,
+      executor: this.#executor,
+      memory: this.#memory,
+      corruptionLog: this.#corruptionLog,
+      took: this.#took,
+    })
+    this.timers = this.#autonomous.timers
+    this.#network = new Network(this, this.#executor, this.#sessions)
     this.#followConfig()
     this.#shutdown = this.#newShutdown(options)
     this.#outputLimits.watch(this.#sessions, () => this.clock.nowMs())
   }
-
-  // --- what commands see
 
   get keyspace(): Keyspace {
     return this.#dataset.keyspace
@@ -225,7 +202,7 @@ export class MillraceServer implements Server {
     return this.#dataset.integrity
   }
   get tcpPort(): number {
-    return this.#listener.port || this.#listener.portOf('tls')
+    return this.#network.listener.port || this.#network.listener.portOf('tls')
   }
   get loading(): boolean {
     return this.#executor.loading
@@ -306,7 +283,7 @@ export class MillraceServer implements Server {
     this.tls.exchange(host, port, timeoutMs, request, lines)
 
   rebind(): Promise<void> {
-    return this.#ports.update()
+    return this.#network.ports.update()
   }
 
   /** Where clients reach it: '127.0.0.1:6379', or the path of the Unix socket. */
@@ -314,7 +291,7 @@ export class MillraceServer implements Server {
     return publicAddress(this.config.values, this.tcpPort)
   }
 
-  /** Journal records that the start ran again. */
+  /** Journal records that the start replayed. */
   get replayedRecords(): number {
     return this.#dataset.replayedRecords
   }
@@ -327,25 +304,33 @@ export class MillraceServer implements Server {
     this.#shutdown.request(options)
   }
 
-  /**
-   * Ends the server: last replies, last checkpoint (unless `save` is false: the journal holds everything), directory.
-   */
+  /** Sends the last replies, checkpoints unless `save` is false, and releases the data directory. */
   close(options: { save?: boolean; now?: boolean } = {}): Promise<void> {
     return this.#shutdown.close(options)
   }
 
-  // --- parts
+  accept(transport: Transport): ClientSession {
+    return this.#network.accept(transport)
+  }
 
   #replicationParts(): ReplicationParts {
-    return {
-      config: this.config,
-      log: this.log,
+    const { config, log, clock } = this
+    const { budget } = this.#memory
+    return { config, log, clock, dataset: this.#dataset, executor: this.#executor, sessions: this.#sessions, budget }
+  }
+
+  #newDataset({ config, log, journalFiles, checkpointSink, rowFile, bulkLoad }: ServerOptions): Dataset {
+    return new Dataset({
+      config,
+      log,
       clock: this.clock,
-      dataset: this.#dataset,
-      executor: this.#executor,
-      sessions: this.#sessions,
-      budget: this.#memory.budget,
-    }
+      table: this.table,
+      memory: this.#memory,
+      overrides: { journalFiles, checkpointSink, rowFile, bulkLoad },
+      took: this.#took,
+      onStoreDisabled: reason => this.#shutdown.storeDisabled(reason),
+      executor: () => this.#executor,
+    })
   }
 
   #newArchiver(): Archiver | undefined {
@@ -400,38 +385,11 @@ export class MillraceServer implements Server {
       latency: this.latency,
       scripts: this.scripts,
       outputLimits: this.#outputLimits,
-      expireCycle: this.#expireCycle,
+      expireCycle: this.#autonomous.expireCycle,
       nodeLimits: this.#dataset.nodeLimits,
-      setParserLimits: limits => this.#listener.setParserLimits(limits),
+      setParserLimits: limits => this.#network.listener.setParserLimits(limits),
       store: () => this.#dataset.store,
     })
-  }
-
-  #newExpireCycle(): ExpireCycle {
-    const executor = this.#executor
-    const { stats } = this
-    const cycle = new ExpireCycle({
-      clock: this.clock,
-      keyspace: () => this.#dataset.keyspace,
-      background: work => {
-        const { expiredKeys, expiredFields } = stats
-        executor.runner.background(work)
-        stats.cycleExpiredKeys += stats.expiredKeys - expiredKeys
-        stats.cycleExpiredFields += stats.expiredFields - expiredFields
-      },
-      congested: () => this.#dataset.store.congested || executor.held || executor.loading,
-      mayExpire: () => this.activeExpire && this.#mayWrite && !this.replication.holdsExpiry,
-      took: ms => {
-        this.#took('expire-cycle', ms)
-        stats.expireCycleMs += ms
-        // Sampled here, because another timer would wake an idle server more often.
-        stats.rates.sample(this.clock.monotonicUs())
-        this.#memory.notePeak()
-      },
-    })
-    cycle.roundsPerSecond = this.config.values.hz
-    cycle.effort = this.config.values.activeExpireEffort
-    return cycle
   }
 
   #newShutdown(options: ServerOptions): Shutdown {
@@ -442,28 +400,15 @@ export class MillraceServer implements Server {
       sessions: this.#sessions,
       executor: this.#executor,
       scripts: this.scripts,
-      listener: this.#listener,
-      http: this.#http,
-      tasks: [this.tls, this.loopDelay, this.#expireCycle, this.timers, this.#memory, this.#outputLimits],
+      listener: this.#network.listener,
+      http: this.#network.http,
+      tasks: [this.tls, this.loopDelay, this.#autonomous, this.#memory, this.#outputLimits],
       onStopping: options.onStopping,
       replication: this.replication,
       clusterNode: this.clusterNode,
       cluster: this.cluster,
       slotMoves: this.slotMoves,
       onStopped: options.onStopped,
-    })
-  }
-
-  #newTimerDriver(): TimerDriver {
-    return new TimerDriver({
-      clock: this.clock,
-      executor: this.#executor,
-      counters: this.stats.delivery,
-      mayRun: () => this.#mayRemoveKeys,
-      congested: () => this.#dataset.store.congested,
-      enforceBudget: () => void this.#memory.budget.enforce(),
-      onCorruption: error => void this.#corruptionLog.refuse(error, 'stream timer', undefined),
-      took: ms => this.#took('stream-timers', ms),
     })
   }
 
@@ -478,48 +423,7 @@ export class MillraceServer implements Server {
       executor: () => this.#executor,
       store: () => this.#dataset.store,
       scripts: () => this.scripts,
-      mayEvict: () => (this.config.values.replicaIgnoreMaxmemory ? this.#mayRemoveKeys : this.#mayWrite),
+      mayEvict: () => this.#autonomous.mayEvict,
     })
-  }
-
-  /** Keys may change by themselves. A replica leaves that to its primary. */
-  get #mayRemoveKeys(): boolean {
-    return this.#mayWrite && !this.replication.isReplica
-  }
-
-  /** Nothing is loading, paused, or in the way of the journal. */
-  get #mayWrite(): boolean {
-    if (this.clusterNode?.writable === false) return false
-    const { held, loading, pause } = this.#executor
-    return !held && !loading && pause.mode === undefined && this.#dataset.store.writeFault === undefined
-  }
-
-  #newHttpService(): HttpService {
-    return new HttpService({
-      log: this.log,
-      executor: this.#executor,
-      accept: transport => this.accept(transport),
-      tlsOptions: () => this.tls.httpOptions,
-    })
-  }
-
-  #newListener(): Listener {
-    const { values } = this.config
-    const policy = connectionPolicy(values, this.users)
-    return new Listener(
-      listenOptions(values, this.tls.terminator),
-      policy,
-      this.stats,
-      (transport, userNames) => this.accept(transport, userNames),
-      this.#executor.tick,
-    )
-  }
-
-  accept(transport: Transport, certificateNames?: readonly string[]): ClientSession {
-    const session = new ClientSession(this.#sessions.newId(), transport, this.#executor)
-    session.usesTls = certificateNames !== undefined
-    if (certificateNames !== undefined) authenticateByCertificate(this, session, certificateNames)
-    this.#sessions.add(session)
-    return session
   }
 }

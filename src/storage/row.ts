@@ -1,11 +1,10 @@
-// A Row owns one row of one LMDB table and knows how to encode itself. It is how everything above the store becomes
-// durable: pages, descriptor blocks, collection heads, directory entries, groups, consumers.
+// A Row is the object in memory that stands for one key and value in LMDB, and encodes it. Everything above the store
+// becomes durable as rows: pages, index blocks, metadata records, directory entries, groups and consumers.
 //
-// Rules (the checkpoint's consistent cut rests on them):
-// (1) call store.markDirty(row) BEFORE the first change of every command that changes the row;
-// (2) encode() must depend on nothing but the row's present state, and hand out bytes the row will not change later;
-// (3) a row that was removed sets `removed` (after touch) and stays in the dirty list, so that its key is deleted;
-// (4) rows of a dropped object need no touch: dropping the object (store.drop) makes the next snapshots skip them.
+// A checkpoint is consistent only if: (1) markDirty(row) precedes each command's first change to the row; (2)
+// encodeRow() depends on the row's state alone, and returns bytes that never change; (3) a removed row is marked dirty
+// and then sets `removed`, so that its key is deleted. The rows of a dropped object need no marking: snapshots skip
+// them.
 
 import { assert } from '../base/assert.js'
 
@@ -14,9 +13,9 @@ export const enum Table {
   Server = 0,
   /** One row per key that is not packed. */
   Directory = 1,
-  /** One row per object: the head of a collection, or the value of a large string. Key: object id. */
+  /** One row per object: the metadata record of a paged value. Key: object id. */
   Metadata = 2,
-  /** Descriptor blocks. Key: tree id, block number. */
+  /** Index blocks. Key: tree id, block number. */
   Blocks = 3,
   /** Pages. Key: tree id, page number. */
   Pages = 4,
@@ -44,7 +43,7 @@ export const NEVER_STORED = -1
 
 const UNLOADED = -1
 
-/** Identity of a dropped-as-a-whole thing: a collection with all its trees and parts. */
+/** What is loaded and dropped as a whole: a value with all its trees and child records. */
 export class StoreObject {
   /** Epoch in which the object was dropped; 0 while it lives. */
   droppedEpoch = 0
@@ -71,7 +70,7 @@ export class StoreObject {
     return this.#dirtyRows === 0 && this.#pins === 0 && this.droppedEpoch === 0
   }
 
-  /** Somebody relies on this copy between commands. */
+  /** It is pinned, so it must stay loaded between commands. */
   get held(): boolean {
     return this.#pins > 0
   }
@@ -159,26 +158,26 @@ export class BorrowedImage {
 export type RowImage = Buffer | BorrowedImage
 
 export abstract class Row {
-  /** Epoch of the last touch, 0 when clean. Owned by the store. */
+  /** The epoch in which it was last marked dirty; 0 when clean. Owned by the store. */
   dirtyEpoch = 0
-  /** Epoch whose snapshot this row was last encoded for, or NEVER_STORED; below that see dirty-rows.ts, its owner. */
+  /** Epoch whose snapshot this row was last encoded for, or NEVER_STORED. See dirty-rows.ts for lower values. */
   capturedEpoch = 0
   /** True once the row is to be deleted. */
   removed = false
   abstract readonly table: Table
-  /** The object whose death makes this row worthless, if any. */
+  /** The object that this row is dropped with, if any. */
   abstract readonly owner: StoreObject | undefined
   /** LMDB key, at most 511 bytes. */
   abstract rowKey(): Buffer
   /** The row's value. Not called when `removed`. */
   abstract encodeRow(): Buffer
-  /** As encodeRow(), for the checkpoint: rows of many bytes that do not change hand those out as they are. */
+  /** As encodeRow(), for the checkpoint. A row with large immutable bytes returns them without a copy. */
   imageRow(): RowImage {
     return this.encodeRow()
   }
   /** Bytes this row holds in memory and that a checkpoint would write; for back-pressure. */
   abstract rowBytes(): number
-  /** Called when the row's state has become durable and it was not touched since: it may be evicted now. */
+  /** Called when the row's state has become durable and has not changed since, so that it may be evicted. */
   onClean(): void {}
 }
 
@@ -194,7 +193,7 @@ export function markClean(row: Row): void {
   row.owner?.countDirty(-1)
 }
 
-/** Of a clean row that leaves memory while its owner stays: touching it afterwards fails an assertion. */
+/** Of a clean row that leaves memory while its owner stays: marking it dirty afterwards fails an assertion. */
 export function markUnloaded(row: Row): void {
   assert(row.dirtyEpoch === 0, 'only a clean row is unloaded')
   row.dirtyEpoch = UNLOADED
@@ -228,7 +227,7 @@ export function getU48(bytes: Uint8Array, at: number): number {
   )
 }
 
-/** Key of a row of Heads or Retired. */
+/** The key of a row of Metadata or PendingDeletions. */
 export function idKey(id: number): Buffer {
   const key = Buffer.allocUnsafe(6)
   putU48(key, 0, id)

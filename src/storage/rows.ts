@@ -12,7 +12,7 @@ export interface Rows {
   readonly readOnly?: boolean
   /** A checkpoint is still encoding its snapshot: not even a stored hint may change without markDirty(). */
   readonly snapshotPending?: boolean
-  /** Row.dirtyEpoch of what was touched since the last snapshot point. */
+  /** Row.dirtyEpoch of the rows that have changed since the last snapshot point. */
   readonly epoch?: number
   /** Without it every change rewrites its page. Needs `epoch`. */
   readonly takesDeltas?: boolean
@@ -27,8 +27,8 @@ export interface Rows {
   /** As markDirty(), of a row that was made just now, of which no checkpoint knows. */
   markNew(row: Row): void
   /**
-   * Forgets a row that is not needed any more, if it was added a moment ago: keys that come and go then leave nothing
-   * behind. False when a checkpoint may know of it, or it was too long ago: the caller removes it as ever.
+   * Forgets a row that was added a moment ago, so that short-lived keys cost no write. False if a checkpoint may know
+   * of it, or it is older: the caller then removes it as usual.
    */
   withdraw(row: Row): boolean
   /** Stream entries were removed, `discardedBytes` of them from dirty pages. It affects when checkpoints start. */
@@ -44,7 +44,7 @@ export interface Rows {
   read(table: Table, key: Buffer, mode?: 'pooled' | 'borrowed', bytes?: number): Buffer | undefined
   /** One record of a shared block, valid until the next is read. @throws as read() */
   readRecord?(stored: StoredRun): Buffer
-  /** Asked at each read whether the command should come back when the row is in memory. */
+  /** Decides at each read whether to block, or to throw a PageMiss so that the command is retried. */
   readonly misses: PageMisses
   /** Has rows read into memory off the main thread. Never rejects. */
   fetch(rows: readonly RowRef[]): Promise<void>
@@ -59,10 +59,11 @@ export interface Rows {
    * @param behind only those whose key is above this one
    */
   scan(table: Table, prefix: Buffer, behind?: Buffer): Iterable<{ key: Buffer; value: Buffer }>
-  /** As scan(), without a copy of any row: whoever reads millions of them saves as many. */
+  /** As scan(), without copying the rows. */
   scanBorrowed(table: Table, prefix: Buffer): Iterable<BorrowedRow>
   /**
-   * Drops `object` with every row that belongs to it: its head, its parts, and all pages and blocks of the trees named.
+   * Drops `object` with every row that belongs to it: its metadata and child records, and all pages and blocks of the
+   * trees named.
    * O(trees) for the caller; space is reclaimed in bounded background slices that survive restart.
    */
   drop(object: StoreObject, treeIds: readonly number[]): void
@@ -100,7 +101,7 @@ export interface BorrowedRow {
   readonly key: Buffer
   readonly keyFrom: number
   readonly keyTo: number
-  /** May say another length. */
+  /** Its own length means nothing. */
   readonly value: Buffer
   readonly valueTo: number
 }
@@ -134,8 +135,8 @@ export interface PageCache {
   forget(item: Evictable): void
   readonly bytesUsed: number
   /**
-   * Bytes in memory that are no item's: the directory, changed values, what stays of a value that was evicted. Whoever
-   * holds them counts them, in place.
+   * Memory that the cache cannot evict: the key directory, and the objects of open values. Each owner adds its bytes
+   * here, and subtracts them when it is released.
    */
   heldBytes: number
   /**
@@ -144,6 +145,6 @@ export interface PageCache {
    */
   shed(bytes: number): number
   bytesMax: number
-  /** What of that is for its items. */
+  /** The part of `bytesMax` that is left for evictable items. */
   readonly roomBytes: number
 }

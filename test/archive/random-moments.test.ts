@@ -81,7 +81,9 @@ async function record(client: RespClient): Promise<{ ms: number; state: string }
 async function stateOf(dir: string, ms: number): Promise<string> {
   const options = { config: new Config({ dir }), log: silentLog(), clock: new FakeClock(ms) }
   const { server } = await MillraceServer.openOffline(options)
-  const expiries = new Map(Array.from(server.keyspace.database(0).keys(), key => [key.name, key.expireAtMs || -1]))
+  const expiries = new Map(
+    Array.from(server.keyspace.database(0).scanner.keys(), key => [key.name, key.expireAtMs || -1]),
+  )
   const state = [...KEYS.map(key => expiries.get(key) ?? -2), digestOfAll(server.keyspace)].join(' ')
   await server.close({ save: false, now: true })
   return state

@@ -69,8 +69,8 @@ function permissions(users: AclUsers, name: string, firstArguments: string[]): s
     selector.allKeys,
     selector.describe().keys,
     selector.describe().channels,
-    table.rows.map(command => Number(selector.allows(command, bare))).join(''),
-    firstArguments.filter(word => selector.allows(table.row('echo')!, requestOf(['echo', word]))),
+    table.entries.map(command => Number(selector.allows(command, bare))).join(''),
+    firstArguments.filter(word => selector.allows(table.byName('echo')!, requestOf(['echo', word]))),
   ])
   return JSON.stringify([flags, passwords, described])
 }

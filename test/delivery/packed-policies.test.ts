@@ -16,7 +16,7 @@ const sharedCount = (f: TimerFixture): number => f.server.keyspace.prefixes.ownP
 
 /** For the report of a difference. */
 function describe({ server }: TimerFixture): string[] {
-  return Array.from(server.keyspace.databases[0].keys(), ({ name, value }) => {
+  return Array.from(server.keyspace.databases[0].scanner.keys(), ({ name, value }) => {
     const stream = value as StreamValue
     return [stream, ...stream.groups()].map((one, i) => {
       const { settings, state, trees } = one.policy ?? {}

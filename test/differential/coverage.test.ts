@@ -18,10 +18,10 @@ t.test('each row of the table is generated or listed', async t => {
     const command = table.lookup(requestOf(generator.next()))
     if (command !== undefined) counts.set(command.name, (counts.get(command.name) ?? 0) + 1)
   }
-  for (const { name, children } of table.rows) {
+  for (const { name, children } of table.entries) {
     const reason = UNGENERATED.get(name) ?? UNSENT.get(name) ?? LATER.get(name)
     if (children === undefined && reason === undefined) t.ok((counts.get(name) ?? 0) > 0, `${name} is generated`)
   }
   for (const [name, reason] of UNGENERATED) t.notOk(counts.has(name), `${name} is not generated: ${reason}`)
-  for (const name of UNGENERATED.keys()) t.ok(table.row(name) !== undefined, `${name} is a row`)
+  for (const name of UNGENERATED.keys()) t.ok(table.byName(name) !== undefined, `${name} is a row`)
 })

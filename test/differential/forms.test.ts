@@ -28,7 +28,7 @@ for (const streamNodeMaxEntries of [3, 100]) {
       const found = await pair.run(commands)
       const short = found && (await pair.shorten(commands, found))
       if (short) return t.same({ ...short.difference, after: listing(short.commands) }, undefined, `SEED=${rng.seed}`)
-      packedKeys += Array.from(packed.server.keyspace.database(0).keys()).filter(key => key.isPacked).length
+      packedKeys += Array.from(packed.server.keyspace.database(0).scanner.keys()).filter(key => key.isPacked).length
     }
     t.ok(packedKeys > COUNT / RUN / 4, `${packedKeys} keys were packed at the end of a run`)
   })

@@ -39,7 +39,7 @@ const SPECIAL: ReadonlyMap<string, string> = new Map([
   ['flushdb', 'as flushall'],
 ])
 
-const rows: readonly CommandEntry[] = commandTable().rows.filter(
+const rows: readonly CommandEntry[] = commandTable().entries.filter(
   ({ name, children }) =>
     children === undefined && !UNSENT.has(name) && !LATER.has(name) && !UNGENERATED.has(name) && !SPECIAL.has(name),
 )
@@ -47,7 +47,7 @@ const rows: readonly CommandEntry[] = commandTable().rows.filter(
 /** The later stream commands have their own generator, redis8-generator.ts. */
 const redis8Rows: readonly CommandEntry[] = [
   ...rows,
-  ...commandTable().rows.filter(({ name }) => LATER.has(name) && /^(h|client)/.test(name)),
+  ...commandTable().entries.filter(({ name }) => LATER.has(name) && /^(h|client)/.test(name)),
 ]
 
 const KEYS: readonly string[] = ['s1', 's2', 'v1', 'v2', 'l1', 'l2', 't1', 't2', 'h1', 'h2', 'z1', 'z2', 'missing']

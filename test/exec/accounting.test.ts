@@ -42,7 +42,13 @@ t.test('the latency monitor has a threshold of its own, whatever the slow log ha
   const { table, latency, slowlog } = harness
   const { accounting } = harness.executor.runner
   const note = (us: number) =>
-    accounting.noteIfSlow(table.row('xadd')!, { address: '', name: '' } as ClientSession, requestOf(['XADD']), us, 5000)
+    accounting.noteIfSlow(
+      table.byName('xadd')!,
+      { address: '', name: '' } as ClientSession,
+      requestOf(['XADD']),
+      us,
+      5000,
+    )
   note(9000)
   t.equal(latency.events.size, 0, 'it is off')
   latency.thresholdMs = 5

@@ -46,14 +46,14 @@ function setUp() {
     patternSubscriptions: 0,
     protocol: 2,
   }
-  const admission = new Admission(state as unknown as AdmissionState, table.row('exec'))
+  const admission = new Admission(state as unknown as AdmissionState, table.byName('exec'))
   const client = session as unknown as ClientSession
-  const refusal = (name: string, argc = Math.abs(table.row(name)!.spec.arity)) =>
-    admission.refusal(client, table.row(name)!, requestOf(Array.from({ length: argc }, () => name)))?.split(' ')[0]
-  const waits = (name: string) => admission.mustWait(client, table.row(name)!, requestOf([name]))
+  const refusal = (name: string, argc = Math.abs(table.byName(name)!.spec.arity)) =>
+    admission.refusal(client, table.byName(name)!, requestOf(Array.from({ length: argc }, () => name)))?.split(' ')[0]
+  const waits = (name: string) => admission.mustWait(client, table.byName(name)!, requestOf([name]))
   const queue = (name: string) => {
     session.multi ??= new TransactionQueue()
-    session.multi.add(table.row(name)!, requestOf([name]))
+    session.multi.add(table.byName(name)!, requestOf([name]))
   }
   return { state, session, admission, refusal, waits, queue }
 }
@@ -98,8 +98,8 @@ t.test('a script waits as what it announces to be', async t => {
   t.equal(waits('eval'), true)
   state.announced = Flag.ReadOnly
   t.equal(waits('eval'), false)
-  t.equal(admission.flagsOf(table.row('eval')!, requestOf(['eval'])), Flag.ReadOnly)
-  t.equal(admission.flagsOf(table.row('set')!, requestOf(['set'])), Flag.Write | Flag.DenyOom)
+  t.equal(admission.flagsOf(table.byName('eval')!, requestOf(['eval'])), Flag.ReadOnly)
+  t.equal(admission.flagsOf(table.byName('set')!, requestOf(['set'])), Flag.Write | Flag.DenyOom)
 })
 
 t.test('EXEC is judged by what it is going to run', async t => {

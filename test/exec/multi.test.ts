@@ -12,9 +12,9 @@ t.test('queued requests are copies, with their bytes and flags counted', async t
   ])
   const multi = new TransactionQueue()
   const request = requestOf(['SET', 'k', 'v'])
-  multi.add(table.row('set')!, request)
+  multi.add(table.byName('set')!, request)
   request.buffer.fill(0)
-  multi.add(table.row('get')!, requestOf(['GET', 'k']))
+  multi.add(table.byName('get')!, requestOf(['GET', 'k']))
   t.same(
     multi.commands.map(({ command: row, request: kept }) => [row.name, kept.text(1)]),
     [

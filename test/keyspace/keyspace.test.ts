@@ -40,7 +40,7 @@ t.test('keys, values and expiries come back after a reload', async t => {
   t.equal(textOf(after.database(0), long), 'long')
   t.equal(textOf(after.database(3), ''), 'empty name')
   t.equal(after.database(0).peek('a')!.expireAtMs, NOW_MS + 50)
-  t.equal(after.database(0).expiringCount, 1)
+  t.equal(after.database(0).expirer.expiringCount, 1)
   t.equal(after.database(1).size, 0)
 })
 
@@ -63,28 +63,28 @@ t.test('an expired key is gone for find, peek, keys, scan and random, and told o
   t.equal(db.find('a'), undefined)
   t.equal(db.peek('b'), undefined)
   t.same(
-    [...db.keys()].map(entry => entry.name),
+    [...db.scanner.keys()].map(entry => entry.name),
     ['stays'],
   )
   t.same(expired, ['1:a', '1:b'])
   t.same(
-    db
+    db.scanner
       .scanAll(0n, 10)
       .entries.map(entry => entry.name)
       .sort(),
     ['c', 'd', 'e', 'stays'],
     'a look removes nothing',
   )
-  t.same(db.expireSome(2), { removed: 2, more: true })
-  t.same(db.expireSome(2), { removed: 1, more: false })
+  t.same(db.expirer.expireSome(2), { removed: 2, more: true })
+  t.same(db.expirer.expireSome(2), { removed: 1, more: false })
   const random = seeded()
-  t.equal(db.random(() => random.fraction())?.name, 'stays')
+  t.equal(db.scanner.random(() => random.fraction())?.name, 'stays')
   t.same(
-    db.scan(0n, 10).entries.map(entry => entry.name),
+    db.scanner.scan(0n, 10).entries.map(entry => entry.name),
     ['stays'],
   )
   t.same(expired.sort(), ['1:a', '1:b', '1:c', '1:d', '1:e'])
-  t.equal(db.expiringCount, 0)
+  t.equal(db.expirer.expiringCount, 0)
 })
 
 t.test('look-ups count hits and misses, note accesses, or neither', async t => {
@@ -232,7 +232,7 @@ function change(random: Seeded, keyspace: Keyspace, model: Model): void {
 
 function dump(db: Database): Map<string, Modelled> {
   const all: [string, Modelled][] = []
-  for (const entry of db.keys()) {
+  for (const entry of db.scanner.keys()) {
     all.push([entry.name, { text: (entry.value as StringValue).content() as string, expireAtMs: entry.expireAtMs }])
   }
   return new Map(all.sort())

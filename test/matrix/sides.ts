@@ -53,7 +53,7 @@ export const rows = sentRows(table)
 export function batchesOf(make: MakeBatch): { asked: Batch[]; reference: Batch[] } {
   return {
     asked: rows.map(make),
-    reference: rows.map(command => make(table.row(LATER.get(command.name) ?? command.name)!)),
+    reference: rows.map(command => make(table.byName(LATER.get(command.name) ?? command.name)!)),
   }
 }
 

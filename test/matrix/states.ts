@@ -25,7 +25,7 @@ const keyName = (n: number): string => `key${n}`
 
 /** Rows that clients may send, without the containers. */
 export function sentRows(table: CommandTable): CommandEntry[] {
-  return table.rows.filter(command => command.children === undefined && !UNSENT.has(command.name))
+  return table.entries.filter(command => command.children === undefined && !UNSENT.has(command.name))
 }
 
 /** Empties the keys and gives each key of the request a value of `type`. */

@@ -73,7 +73,7 @@ t.test('streams that are not in memory are counted and stay where they are', asy
     pending: 160,
   })
   t.equal(server.keyspace.rows.cache.heldBytes, before)
-  const loaded = Array.from(server.keyspace.database(0).keys()).filter(entry => entry.loaded)
+  const loaded = Array.from(server.keyspace.database(0).scanner.keys()).filter(entry => entry.loaded)
   t.same(loaded, [])
 })
 

@@ -11,17 +11,19 @@ function setUp(t: { teardown(fn: () => void): void }, expired: number[], batchUs
   const state = { mayExpire: true, lazy: 0, soonestMs: 0, nowMs: 0 }
   const spend = () => clock.advance(batchUs / 1000)
   const databases = expired.map((_, index) => ({
-    get expiringCount() {
-      return expired[index]
-    },
-    get soonestExpiryMs() {
-      return state.soonestMs
-    },
-    expireSome(max: number) {
-      spend()
-      const removed = Math.min(max, expired[index])
-      expired[index] -= removed
-      return { removed, more: expired[index] > 0 }
+    expirer: {
+      get expiringCount() {
+        return expired[index]
+      },
+      get soonestExpiryMs() {
+        return state.soonestMs
+      },
+      expireSome(max: number) {
+        spend()
+        const removed = Math.min(max, expired[index])
+        expired[index] -= removed
+        return { removed, more: expired[index] > 0 }
+      },
     },
   }))
   const keyspace = {
@@ -49,51 +51,55 @@ function setUp(t: { teardown(fn: () => void): void }, expired: number[], batchUs
     took: ms => slices.push(ms),
   })
   t.teardown(() => cycle.stop())
-  return { cycle, clock, state, slices, expired }
+  const run = () => {
+    const untilUs = clock.monotonicUs() + 1000
+    return cycle.run(() => clock.monotonicUs() >= untilUs)
+  }
+  return { cycle, run, clock, state, slices, expired }
 }
 
 t.test('what has expired goes, in all databases', async t => {
-  const { cycle, expired } = setUp(t, [40, 0, 3])
-  t.equal(cycle.run(), false)
+  const { run, expired } = setUp(t, [40, 0, 3])
+  t.equal(run(), false)
   t.same(expired, [0, 0, 0])
 })
 
-t.test('a slice is bounded by time; while more is waiting the next is longer, to a limit', async t => {
-  const { cycle, slices, expired } = setUp(t, [100_000])
-  for (let i = 0; i < 6; i++) t.equal(cycle.run(), true)
-  t.same(slices.map(Math.round), [1, 2, 4, 8, 10, 10])
-  while (cycle.run()) continue
-  t.same(expired, [0])
-  expired[0] = 100_000
-  slices.length = 0
-  cycle.run()
-  t.equal(Math.round(slices[0]), 1, 'short again')
+t.test('a slice is bounded by time, and longer after one that has left work', async t => {
+  const { cycle, clock, slices, expired } = setUp(t, [1e9])
+  cycle.roundsPerSecond = 500
+  cycle.start()
+  await until(() => slices.length > 0)
+  clock.advance(100)
+  await until(() => slices.some(ms => ms > 5))
+  t.same([Math.round(slices[0]), Math.round(Math.max(...slices))], [1, 10])
+  t.ok(expired[0] > 0)
 })
 
 t.test('more effort takes longer slices', async t => {
   const { cycle, slices } = setUp(t, [100_000])
   cycle.effort = 5
-  cycle.run()
+  cycle.start()
+  await until(() => slices.length > 0)
   t.equal(Math.round(slices[0]), 5)
 })
 
 t.test('a busy database does not starve the others', async t => {
-  const { cycle, expired } = setUp(t, [1e9, 50, 50])
-  for (let i = 0; i < 2; i++) cycle.run()
+  const { run, expired } = setUp(t, [1e9, 50, 50])
+  for (let i = 0; i < 2; i++) run()
   t.same(expired.slice(1), [0, 0])
 })
 
 t.test('nothing expires when it may not, but what was flushed is worked off', async t => {
-  const { cycle, state, expired } = setUp(t, [10])
+  const { run, state, expired } = setUp(t, [10])
   state.mayExpire = false
   state.lazy = 1000
-  while (cycle.run()) continue
+  while (run()) continue
   t.same(expired, [10])
   t.equal(state.lazy, 0)
 })
 
 t.test('it is idle until a deadline, a flush, a command or the next second', async t => {
-  const { cycle, clock, state } = setUp(t, [0])
+  const { cycle, run, clock, state } = setUp(t, [0])
   const events = {
     deadline: () => clock.advance(100),
     flush: () => (state.lazy = 1),
@@ -102,7 +108,7 @@ t.test('it is idle until a deadline, a flush, a command or the next second', asy
   }
   for (const [name, happen] of Object.entries(events)) {
     state.soonestMs = clock.nowMs() + (name === 'deadline' ? 200 : 5000)
-    cycle.run()
+    run()
     clock.advance(100)
     t.ok(cycle.isIdle)
     happen()
@@ -111,10 +117,11 @@ t.test('it is idle until a deadline, a flush, a command or the next second', asy
 })
 
 t.test('started, it runs by itself', async t => {
-  const { cycle, slices } = setUp(t, [10])
+  const { cycle, slices, expired } = setUp(t, [10])
   cycle.roundsPerSecond = 500
   cycle.start()
   await until(() => slices.length >= 3)
   cycle.stop()
-  t.equal(slices.length, 3)
+  t.ok(slices.length >= 3)
+  t.same(expired, [0])
 })

@@ -39,7 +39,7 @@ function rig() {
     collectGarbage: () => state.collections++,
     later: work => {
       state.later.push(work)
-      return { unref: () => undefined } as unknown as NodeJS.Timeout
+      return { cancel: () => undefined }
     },
     took: ms => state.took.push(ms),
     nowUs: () => state.nowUs,

@@ -50,7 +50,7 @@ async function tryMutations(original: Buffer): Promise<number> {
     const bytes = run === 0 ? original : mutate(original)
     try {
       load(bytes)
-      for (const db of server.keyspace.allDatabases()) for (const key of db.keys()) dumpOf(key.value, Infinity)
+      for (const db of server.keyspace.allDatabases()) for (const key of db.scanner.keys()) dumpOf(key.value, Infinity)
     } catch (error) {
       if (run === 0 || !(error instanceof UsageError && /at offset \d+/.test(error.message))) {
         t.comment(bytes.toString('base64'))

@@ -20,7 +20,7 @@ function assertQueueRight(db: Database, queue: ReadyQueue): void {
   const strangers = new Set(tickets)
   assert.equal(strangers.size, tickets.length, `${what}: a stream has two tickets`)
   const totals = { streams: 0, lag: 0, pending: 0 }
-  for (const key of db.scanAll(0n, db.size + 1).entries) {
+  for (const key of db.scanner.scanAll(0n, db.size + 1).entries) {
     if (key.type !== 'stream' || !key.name.startsWith(queue.prefix)) continue
     const stream = key.value as StreamValue
     if (!db.prefixes!.queuesOf(key.name, letterOriginsOf(stream)).includes(queue)) {

@@ -111,11 +111,11 @@ t.test('a cache under allkeys-lru keeps to its limit, and what is gone is gone a
   const size = server.keyspace.database(0).size
   t.equal(evicted + size, 3000)
   t.ok(size > 100 && size < 1500, `${size} keys are left`)
-  const names = [...server.keyspace.database(0).keys()].map(entry => entry.name).sort()
+  const names = [...server.keyspace.database(0).scanner.keys()].map(entry => entry.name).sort()
   client.close()
   await server.close({ save: false })
   const again = await startInProcess(t, dir)
-  t.same([...again.server.keyspace.database(0).keys()].map(entry => entry.name).sort(), names)
+  t.same([...again.server.keyspace.database(0).scanner.keys()].map(entry => entry.name).sort(), names)
 })
 
 t.test('maxmemory starts checkpoints early: changes take half of it at most', async t => {

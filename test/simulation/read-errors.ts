@@ -202,7 +202,7 @@ export class ReadErrorSimulation {
     // Both servers then have nothing left to expire.
     const subject = this.#subject
     for (const db of subject.server.keyspace.databases) {
-      const names = Array.from(db.keys(), ({ name }) => ['EXISTS', name])
+      const names = Array.from(db.scanner.keys(), ({ name }) => ['EXISTS', name])
       if (names.length > 0) await this.#send([['SELECT', String(db.index)], ...names])
     }
     const replayed = await this.#loop.settle(Instance.start({ ...VALUES, dir: this.#copy() }, this.#loop.clock(0)))

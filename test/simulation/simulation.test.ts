@@ -11,7 +11,7 @@ const CRASHES = Number(process.env.SIMULATION_CRASHES ?? 100)
 t.setTimeout(600_000 + CRASHES * 1000)
 
 t.test('the workload sends every command of the table, with a valid number of arguments', async t => {
-  const rows = new Map(commandTable().rows.map(row => [row.name, row]))
+  const rows = new Map(commandTable().entries.map(row => [row.name, row]))
   const unsent = new Set([...rows.values()].filter(row => !row.children && (row.flags & Flag.Internal) === 0))
   const invalid = new Set<string>()
   const rng = new Seeded(1)

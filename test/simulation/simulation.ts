@@ -193,7 +193,7 @@ export class Simulation {
    */
   #alignTimers(): void {
     for (const db of this.#reference.server.keyspace.databases) {
-      for (const { name, type, value } of db.keys()) {
+      for (const { name, type, value } of db.scanner.keys()) {
         if (type !== 'stream' || !dependsOnTimerOrder(value as StreamValue)) continue
         const twin = this.#subject.server.keyspace.databases[db.index].held(name)?.value
         for (const stream of [value, twin] as (StreamValue | undefined)[]) {
@@ -251,7 +251,7 @@ export class Simulation {
     this.#packed.bound.configured = randomBound(this.#rng)
     const before = this.#packed.dirtyBytes
     for (const db of this.#subject.server.keyspace.databases) {
-      for (const { name } of Array.from(db.keys())) if (this.#rng.chance(0.7)) db.pack(name)
+      for (const { name } of Array.from(db.scanner.keys())) if (this.#rng.chance(0.7)) db.pack(name)
     }
     if (this.#packed.dirtyBytes > before) this.#options.note('conversion')
   }
@@ -424,7 +424,7 @@ export class Simulation {
   #hashLookups(): Command[] {
     return [this.#subject, this.#reference].flatMap(({ server }) =>
       server.keyspace.databases.flatMap(db => {
-        const hashes = Array.from(db.keys()).filter(entry => entry.type === 'hash')
+        const hashes = Array.from(db.scanner.keys()).filter(entry => entry.type === 'hash')
         return hashes.flatMap(({ name }) => [
           ['SELECT', String(db.index)],
           ['HLEN', name],

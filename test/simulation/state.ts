@@ -30,7 +30,7 @@ function describe({ keyspace }: MillraceServer, ignored?: ReadonlySet<string>): 
   for (const db of keyspace.databases) {
     const catalog = db.prefixes?.catalog ?? EMPTY_CATALOG
     if (catalog.definitions.length > 0) state.set(`${db.index} (prefixes)`, encodeCatalog(catalog))
-    for (const key of db.keys()) {
+    for (const key of db.scanner.keys()) {
       if (ignored?.has(`${db.index}/${key.name}`) === true) continue
       const { name, type, expireAtMs, value } = key
       const contents = type === 'stream' ? describeStream(value as StreamValue) : describeValue(value)

@@ -7,7 +7,7 @@ import { Environment } from '../../src/storage/lmdb/environment.js'
 import { splitInline } from '../../src/resp/inline-request.js'
 import { ColdReads } from '../../src/exec/scheduler/cold-reads.js'
 import { ScanThrottle } from '../../src/exec/scheduler/scan-throttle.js'
-import { Scheduler } from '../../src/exec/scheduler/scheduler.js'
+import { CommandScheduler } from '../../src/exec/scheduler/command-scheduler.js'
 import { emptyKernelCache } from '../support/cold-device.js'
 import { startInProcess } from '../support/in-process.js'
 import { encodeCommand } from '../support/resp-client.js'
@@ -213,9 +213,9 @@ await t.test('a resumed pipeline lets others in when its time slice is over, and
   const commands = INBOXES.flatMap(key => [`XLEN ${key}`, 'INCR turn'])
   await run(client, ['DEL turn'])
   await makeCold()
-  const property = Object.getOwnPropertyDescriptor(Scheduler.prototype, 'isForegroundOver')!
-  Object.defineProperty(Scheduler.prototype, 'isForegroundOver', { ...property, get: () => true })
-  t.teardown(() => void Object.defineProperty(Scheduler.prototype, 'isForegroundOver', property))
+  const property = Object.getOwnPropertyDescriptor(CommandScheduler.prototype, 'isForegroundOver')!
+  Object.defineProperty(CommandScheduler.prototype, 'isForegroundOver', { ...property, get: () => true })
+  t.teardown(() => void Object.defineProperty(CommandScheduler.prototype, 'isForegroundOver', property))
   device.duringFetch = async () => undefined
   const replies = run(client, commands)
   const turns = new Set<string>()

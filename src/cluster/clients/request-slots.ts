@@ -41,7 +41,7 @@ export class RequestSlots {
   readonly #commands: readonly { readonly position: number; readonly keys: readonly KeySpec[] }[]
 
   constructor(table: CommandTable) {
-    this.#commands = table.rows.map(({ name, spec: { keys } }) => ({
+    this.#commands = table.entries.map(({ name, spec: { keys } }) => ({
       position: fixedPosition(keys),
       // A client may unsubscribe on any node.
       keys: name === 'sunsubscribe' ? [] : keys.map(key => ({ ...key, flags: [] })),

@@ -51,7 +51,7 @@ export class Router implements Routing {
   constructor(parts: FrontendParts) {
     this.#parts = parts
     this.#slots = new RequestSlots(parts.executor.table)
-    this.#execRow = parts.executor.table.row('exec')
+    this.#execRow = parts.executor.table.byName('exec')
     this.#update()
     parts.node.onChange(() => {
       this.#update()

@@ -1,6 +1,7 @@
 // One attempt at a move, on the source's primary: copy a checkpoint, catch up, hold the slots, switch their owner.
 
-import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { nextSlice, sliceFromNow } from '../../base/task.js'
 import { SLOT_MOVE_VERSION } from '../../commands/table/slot-moves.js'
 import { requestOf } from '../../resp/request.js'
 import type { StoreSnapshot } from '../../storage/lmdb/store-snapshot.js'
@@ -100,24 +101,22 @@ export class SlotSender {
     const { clock, config, dataset, executor } = this.#parts
     const { progress } = this.#attempt
     const db = executor.keyspace.database(0)
-    for (const slot of this.#slots) progress.keys += db.countInHashSlot(slot)
+    for (const slot of this.#slots) progress.keys += db.scanner.countInHashSlot(slot)
     if (progress.keys === 0) return backlog.startNow()
     const snapshot = (this.#snapshot = await dataset.store.snapshot())
     this.#check()
     backlog.startAfter(snapshot)
     const frames = new FrameWriter()
     let sentUs = clock.monotonicUs()
-    let sliceStartUs = sentUs
+    let isOver = sliceFromNow(clock, SLICE_US)
     for (const effect of exportSlots(snapshot, this.#slots, config.values, () => progress.copiedKeys++)) {
       if (effect !== undefined) frames.add(clock.nowMs(), requestOf(effect).buffer)
-      const nowUs = clock.monotonicUs()
-      if (frames.bytes >= CHUNK_BYTES || nowUs - sentUs > SILENCE_US_MAX) {
+      if (frames.bytes >= CHUNK_BYTES || clock.monotonicUs() - sentUs > SILENCE_US_MAX) {
         await this.#send(frames.take(), backlog)
         sentUs = clock.monotonicUs()
-      } else if (nowUs - sliceStartUs < SLICE_US) continue
-      await nextTurn()
+      } else if (!isOver()) continue
+      isOver = await nextSlice(clock, SLICE_US)
       this.#check()
-      sliceStartUs = clock.monotonicUs()
     }
     snapshot.close()
     await this.#send(frames.take(), backlog)

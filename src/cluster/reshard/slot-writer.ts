@@ -95,7 +95,7 @@ export class SlotWriter {
   }
 
   *#keys(): Generator<string, void> {
-    for (const slot of this.#slots) for (const { name } of this.#db.keysInHashSlot(slot)) yield name
+    for (const slot of this.#slots) for (const { name } of this.#db.scanner.keysInHashSlot(slot)) yield name
   }
 
   async #run(step: () => boolean): Promise<void> {

@@ -1,13 +1,6 @@
 // What users were denied, newest first, as ACL LOG shows it. The same denial again within a minute is counted instead
 // of told twice. Nothing of it is durable.
 
-import type { Request } from '../../resp/request.js'
-import { Denied } from './acl-selector.js'
-import type { Denial } from './acl-selector.js'
-import { clientLine } from '../connection/client-line.js'
-import type { Server, Session } from '../table/server.js'
-import type { CommandEntry } from '../table/table.js'
-
 export type AclContext = 'toplevel' | 'multi' | 'lua'
 
 export interface AclLogEntry {
@@ -81,30 +74,4 @@ function isSame(a: AclLogEntry, b: AclLogEntry): boolean {
     a.username === b.username &&
     Math.abs(b.atMs - a.atMs) <= SAME_WITHIN_MS
   )
-}
-
-/**
- * Notes that `session` was denied a command.
- * @param username whose rules denied it
- */
-export function logDenial(
-  server: Server,
-  session: Session,
-  context: AclContext,
-  what: {
-    readonly denial: Denial
-    readonly command: CommandEntry
-    readonly request: Request
-    readonly username: string
-  },
-): void {
-  const { denial, command, request, username } = what
-  server.users.log.add({
-    reason: denial.reason === Denied.Key ? 'key' : denial.reason === Denied.Channel ? 'channel' : 'command',
-    context,
-    object: denial.reason === Denied.Command ? command.name : request.text(denial.at),
-    username,
-    clientInfo: clientLine(server, session, 0),
-    atMs: server.clock.nowMs(),
-  })
 }

@@ -11,7 +11,7 @@ import type { AclCatalog } from './acl-catalog.js'
 import { isForeignCategory, isForeignCommand } from '../table/foreign-commands.js'
 import type { KeyAccess } from '../table/key-access.js'
 import type { CommandEntry } from '../table/table.js'
-import { Flag } from '../table/spec.js'
+import { Flag } from '../table/metadata.js'
 import { quoteRule } from './acl-quoting.js'
 
 /** Why something is denied; the greater number is told when several selectors deny. */

@@ -6,7 +6,7 @@ import { describeDenial } from '../shared/denial-text.js'
 import type { CommandContext } from '../table/context.js'
 import type { KeyAccess } from '../table/key-access.js'
 import type { Server, Session } from '../table/server.js'
-import { logDenial } from './acl-log.js'
+import { logDenial } from './log-denial.js'
 
 type Access = 'R' | 'W' | 'RW'
 

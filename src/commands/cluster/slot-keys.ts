@@ -13,7 +13,7 @@ function isSlot(slot: number): boolean {
 }
 
 function keyCount(db: Database, { router }: Cluster, slot: number): number {
-  return router.owns(slot) ? db.countInHashSlot(slot) : 0
+  return router.owns(slot) ? db.scanner.countInHashSlot(slot) : 0
 }
 
 /** A spare counts all its keys, so that an operator sees what it would lose by becoming a replica. */
@@ -35,7 +35,7 @@ export function replyKeys(ctx: CommandContext, cluster: Cluster, args: Args): vo
   if (!isSlot(slot) || wanted < 0) throw new ReplyError('ERR Invalid slot or number of keys')
   let left = cluster.router.owns(slot) ? wanted : 0
   const names = new NameList()
-  for (const { name } of ctx.db.keysInHashSlot(slot)) {
+  for (const { name } of ctx.db.scanner.keysInHashSlot(slot)) {
     if (left-- === 0) break
     names.add(name)
   }

@@ -63,7 +63,7 @@ function expireFields(
 ): void {
   if (isPast(ctx, atMs)) return removeFields(ctx, key, hash, fields)
   for (const field of fields) hash.setExpiry(field, atMs)
-  ctx.db.noteFieldExpiry(ctx.db.peek(key)!, atMs)
+  ctx.db.expirer.noteFieldExpiry(ctx.db.peek(key)!, atMs)
   ctx.effect('HPEXPIREAT', key, atMs, 'FIELDS', fields.length, fields)
   ctx.signalModified(key)
   ctx.notify('h', 'hexpire', key, ctx.db, fields)

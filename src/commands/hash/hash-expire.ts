@@ -57,7 +57,7 @@ function runExpire(ctx: CommandContext, key: string, hash: HashValue, options: E
   if (removed.length > 0) ctx.notify('h', 'hdel', key, ctx.db, removed)
   else ctx.notify('h', 'hexpire', key, ctx.db, set)
   if (hash.count > 0) {
-    if (set.length > 0) ctx.db.noteFieldExpiry(ctx.db.peek(key)!, atMs)
+    if (set.length > 0) ctx.db.expirer.noteFieldExpiry(ctx.db.peek(key)!, atMs)
     return
   }
   ctx.db.remove(key)

@@ -160,7 +160,7 @@ const randomkey = defineCommand({
   tips: ['request_policy:all_shards', 'response_policy:special', 'nondeterministic_output'],
   parse: () => undefined,
   run(ctx) {
-    const entry = ctx.db.random(() => randomInt(RANDOM_RANGE) / RANDOM_RANGE)
+    const entry = ctx.db.scanner.random(() => randomInt(RANDOM_RANGE) / RANDOM_RANGE)
     if (entry === undefined) ctx.reply.nullBulk()
     else ctx.reply.latin1(entry.name)
   },

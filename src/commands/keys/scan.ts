@@ -81,7 +81,7 @@ const scan = defineCommand({
     const names = new NameList()
     let next = cursor
     for (let left = count; left > 0; left -= BATCH_KEYS) {
-      const found = ctx.db.scan(next, Math.min(left, BATCH_KEYS))
+      const found = ctx.db.scanner.scan(next, Math.min(left, BATCH_KEYS))
       for (const key of found.entries) {
         if (pattern !== undefined && !globMatch(pattern, key.name)) continue
         if (type === undefined || type === key.type) names.add(key.name)
@@ -112,7 +112,7 @@ const keys = defineCommand({
     if (isLiteral(pattern)) {
       if (ctx.db.peek(pattern) !== undefined) names.add(pattern)
     } else {
-      for (const { name } of ctx.db.keys()) if (pattern === '*' || globMatch(pattern, name)) names.add(name)
+      for (const { name } of ctx.db.scanner.keys()) if (pattern === '*' || globMatch(pattern, name)) names.add(name)
     }
     names.send(ctx)
   },

@@ -12,7 +12,7 @@ const DIGEST_BYTES = 20
 export function digestOfAll(keyspace: Keyspace): string {
   const sum = Buffer.alloc(DIGEST_BYTES)
   for (const db of keyspace.databases) {
-    for (const entry of db.keys()) {
+    for (const entry of db.scanner.keys()) {
       const hash = createHash('sha1')
       hash.update(`${db.index} ${entry.name.length} `).update(entry.name, 'latin1')
       hash.update(digestOfValue(entry))

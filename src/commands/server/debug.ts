@@ -166,7 +166,7 @@ function tableFigures({ reply, keyspace }: CommandContext, [number]: readonly st
   if (db === undefined) throw new ReplyError('ERR Out of range database')
   const part = (title: string, size: number) =>
     `[${title}]\n${size === 0 ? 'No stats available for empty dictionaries\n' : ` number of elements: ${size}\n`}`
-  reply.verbatim('txt', part('Dictionary HT', db.size) + part('Expires HT', db.expiringCount))
+  reply.verbatim('txt', part('Dictionary HT', db.size) + part('Expires HT', db.expirer.expiringCount))
 }
 
 function populate(ctx: CommandContext, [count, prefix = 'key', size]: readonly string[]): void {

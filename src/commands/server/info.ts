@@ -89,8 +89,8 @@ function keyspaceFields({ keyspace }: Server): Fields {
   for (const db of keyspace.databases) {
     if (db.size === 0) continue
     fields[`db${db.index}`] =
-      `keys=${db.size},expires=${db.expiringCount},avg_ttl=${Math.floor(db.averageTtlMs())},` +
-      `subexpiry=${db.expiringFieldsCount}`
+      `keys=${db.size},expires=${db.expirer.expiringCount},avg_ttl=${Math.floor(db.expirer.averageTtlMs())},` +
+      `subexpiry=${db.expirer.expiringFieldsCount}`
   }
   return fields
 }

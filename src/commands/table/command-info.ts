@@ -1,8 +1,8 @@
 // How a row is told to clients: the ten fields of COMMAND INFO, the map of COMMAND DOCS, and the ACL categories.
 
 import type { Reply } from '../../resp/reply.js'
-import { Flag } from './spec.js'
-import type { CommandSpec, KeySpec } from './spec.js'
+import { Flag } from './metadata.js'
+import type { CommandMetadata, KeySpec } from './metadata.js'
 import { syntaxOf } from './redis-syntax.js'
 import { parseSyntax } from './syntax.js'
 import type { SyntaxArgument } from './syntax.js'
@@ -54,7 +54,7 @@ export const CATEGORIES = [
 ] as const
 
 /** The categories of a row without '@': its own and those its flags imply, in Redis' order. */
-export function categoriesOf(spec: CommandSpec<never>): string[] {
+export function categoriesOf(spec: CommandMetadata): string[] {
   const { flags, categories } = spec
   const has = new Set<string>(categories)
   if (flags & Flag.Write) has.add('write')
@@ -67,7 +67,7 @@ export function categoriesOf(spec: CommandSpec<never>): string[] {
   return CATEGORIES.filter(category => has.has(category))
 }
 
-export function writeInfo(reply: Reply, spec: CommandSpec<never>): void {
+export function writeInfo(reply: Reply, spec: CommandMetadata): void {
   const range = legacyRange(spec.keys)
   reply.array(10)
   reply.latin1(spec.name)
@@ -157,7 +157,7 @@ function writeFields(reply: Reply, fields: readonly (readonly [string, string | 
 }
 
 /** Name, then the map of its documentation. */
-export function writeDocs(reply: Reply, spec: CommandSpec<never>): void {
+export function writeDocs(reply: Reply, spec: CommandMetadata): void {
   const subcommands = spec.subcommands ?? []
   reply.latin1(spec.name)
   const args = parseSyntax(syntaxOf(spec), spec.keys.length)

@@ -1,7 +1,7 @@
 // The keys of a whole request with what the command does to each, for COMMAND GETKEYS and the rules of users.
 
 import type { Request } from '../../resp/request.js'
-import type { CommandSpec, KeySpec } from './spec.js'
+import type { CommandMetadata, KeySpec } from './metadata.js'
 import { keysOf } from './table.js'
 
 export interface KeyPlace {
@@ -11,7 +11,7 @@ export interface KeyPlace {
 }
 
 /** Positions of the keys with the specification that found each; none when one of them does not fit the request. */
-export function keyPlaces(spec: Pick<CommandSpec, 'keys'>, request: Request): KeyPlace[] {
+export function keyPlaces(spec: Pick<CommandMetadata, 'keys'>, request: Request): KeyPlace[] {
   const places: KeyPlace[] = []
   for (const key of spec.keys) {
     const found = keysOf({ keys: [key] }, request)
@@ -37,7 +37,7 @@ export interface KeyAccess {
 }
 
 /** What the request does to its keys; nothing when its arguments fit no specification, as it will be refused. */
-export function keyAccesses(spec: Pick<CommandSpec, 'keys' | 'prefix'>, request: Request): KeyAccess[] {
+export function keyAccesses(spec: Pick<CommandMetadata, 'keys' | 'prefix'>, request: Request): KeyAccess[] {
   if (spec.prefix !== undefined) return [{ at: 1, reads: true, writes: spec.prefix === 'RW', isPrefix: true }]
   return keyPlaces(spec, request).map(({ at, key }) => {
     const flags = flagsIn(key, request)

@@ -1,7 +1,7 @@
 // The arguments of the commands that Millrace shares with Redis, in the notation of syntax.ts. A command that Redis
 // lacks, or that Millrace extends, gives its `syntax` in its definition.
 
-import type { CommandSpec } from './spec.js'
+import type { CommandMetadata } from './metadata.js'
 
 const KEYS = 'key [key ...]'
 const CLIENT_TYPE = '<NORMAL | MASTER | REPLICA | PUBSUB>'
@@ -275,7 +275,7 @@ const SYNTAX: Readonly<Record<string, string>> = {
 let byName: ReadonlyMap<string, string> | undefined
 
 /** Empty for a command without arguments. */
-export function syntaxOf(spec: Pick<CommandSpec, 'name' | 'syntax'>): string {
+export function syntaxOf(spec: Pick<CommandMetadata, 'name' | 'syntax'>): string {
   byName ??= new Map(Object.entries(SYNTAX).flatMap(([names, syntax]) => names.split(' ').map(name => [name, syntax])))
   return spec.syntax ?? byName.get(spec.name) ?? ''
 }

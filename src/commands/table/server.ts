@@ -147,7 +147,7 @@ export interface Stats {
   reset(): void
 }
 
-/** What is done about memory. */
+/** Memory management, as INFO and MEMORY see it. */
 export interface MemoryParts {
   /** Sums over all streams, for INFO capacity. */
   readonly capacity: { infoFields(): Readonly<Record<string, number>> }
@@ -157,8 +157,6 @@ export interface MemoryParts {
   breakdown(arrayBuffers: number): Readonly<Record<string, number>>
 }
 
-/** What the store tells INFO, SAVE, WAITAOF and friends. */
-/** The background work of stream policies. */
 /** Measures a worker's time without the stalls and pauses of the server. All times are Unix ms. */
 export interface WorkerTime {
   /** Whoever began at the returned time or earlier has had `durationMs`, and what it sent in time has been read. */
@@ -167,6 +165,7 @@ export interface WorkerTime {
   deadline(sinceMs: number, durationMs: number): number
 }
 
+/** The background work of stream policies. */
 export interface PolicyTimers {
   readonly workerTime: WorkerTime
   /** False while timers are suspended. */
@@ -186,6 +185,7 @@ export interface DiskHeadroom {
   readonly roomBytes: number
 }
 
+/** The store, as INFO, SAVE and admission see it. */
 export interface Durability {
   /** Starts a checkpoint, or joins the running one. Resolves when it is durable. */
   checkpoint(): Promise<void>
@@ -381,7 +381,7 @@ export interface Server {
   activeExpire: boolean
   /** `alert` is a sentence that anyone may see. */
   readonly archiver?: { readonly alert: string | undefined } | undefined
-  /** Fields of INFO by Redis' name that other parts know better than commands/info: they replace its own figures. */
+  /** INFO fields that other parts provide. They replace the command's own fields of the same name. */
   infoFields?(): Readonly<Record<string, string | number>>
   /** Fields of INFO persistence that are there while data are being loaded. */
   loadingFields?(): Readonly<Record<string, string | number>>

@@ -1,19 +1,25 @@
-// The table of all commands: finds the row of a request from its bytes, without making a string of the name.
+// The table of all commands: finds a request's command by its bytes, without making a string of the name.
 //
 // Invariants, checked once at construction: names are unique and lower case; a subcommand is named 'container|sub'; the
-// first key lies inside the minimum arity; a row is not both for reading and for writing.
+// first key lies inside the minimum arity; no command is both read-only and a write.
 
 import { assert } from '../../base/assert.js'
 import type { Directive } from '../../config/config-file.js'
+import type { Database } from '../../keyspace/keyspace.js'
 import type { Request } from '../../resp/request.js'
 import { Args } from './args.js'
-import type { CommandContext } from './context.js'
 import { NameIndex } from './name-index.js'
 import { CommandRenames } from './renames.js'
-import { Flag } from './spec.js'
-import type { CommandSpec, KeySpec } from './spec.js'
+import { Flag } from './metadata.js'
+import type { CommandDefinition, KeySpec } from './metadata.js'
 
-/** A row as the executor uses it: flat, one shape for all rows, numbered so that counters can lie in arrays. */
+/** The table hands a command's context through, and needs only this of it. */
+interface Context {
+  readonly db: Database
+}
+type CommandSpec<O> = CommandDefinition<Context, O>
+
+/** A command as the executor uses it: all have one shape, and a number that indexes the counters. */
 export class CommandEntry {
   /** Full name, 'xgroup|create' for a subcommand. */
   readonly name: string
@@ -29,7 +35,7 @@ export class CommandEntry {
   readonly runsCommands: boolean
   /** A command for clients that works on keys, and changes nothing else about the server or its session. */
   readonly isData: boolean
-  /** Rows of a container's subcommands. */
+  /** A container's subcommands. */
   readonly children: NameIndex<CommandEntry> | undefined
   // Specs have many shapes, so reading these from the spec is a megamorphic load.
   readonly #parse: CommandSpec<unknown>['parse']
@@ -37,7 +43,7 @@ export class CommandEntry {
 
   constructor(
     readonly spec: CommandSpec<unknown>,
-    /** Position in CommandTable.rows. */
+    /** Position in CommandTable.entries. */
     readonly index: number,
     readonly parent: CommandEntry | undefined,
   ) {
@@ -56,7 +62,7 @@ export class CommandEntry {
   }
 
   /** Parses the request and runs the command. */
-  perform(ctx: CommandContext, request: Request): void {
+  perform(ctx: Context, request: Request): void {
     this.#run(ctx, this.#parse(new Args(request, this.argsAt, ctx.db)))
   }
 
@@ -81,11 +87,11 @@ const WHILE_SUBSCRIBED = new Set([
 ])
 
 export class CommandTable {
-  /** Every row, subcommands included, by CommandEntry.index. */
-  readonly rows: CommandEntry[] = []
+  /** Every command, subcommands included, by CommandEntry.index. */
+  readonly entries: CommandEntry[] = []
   /** Top-level commands that clients may see, in the order given. */
   commands: readonly CommandSpec<never>[]
-  /** Undefined without rename-command. lookup() and row() always take the original names. */
+  /** Undefined without rename-command. lookup() and byName() always take the original names. */
   renames: CommandRenames | undefined = undefined
   readonly #names = new NameIndex<CommandEntry>()
   readonly #byFullName = new Map<string, CommandEntry>()
@@ -104,8 +110,8 @@ export class CommandTable {
   }
 
   /**
-   * The row that runs `request`. Undefined when the name, or the subcommand of a container, is not known. A container
-   * without a subcommand is its own row: its arity decides.
+   * The command that runs `request`. Undefined when the name, or the subcommand of a container, is not known. A
+   * container without a subcommand is returned itself, and its arity decides.
    */
   lookup(request: Request): CommandEntry | undefined {
     const command = this.#names.find(request.buffer, request.starts[0], request.lengths[0])
@@ -113,16 +119,19 @@ export class CommandTable {
     return command.children.find(request.buffer, request.starts[1], request.lengths[1])
   }
 
-  /** The row of a full name ('xgroup|create'), in any case. */
-  row(fullName: string): CommandEntry | undefined {
+  /** The command of a full name ('xgroup|create'), in any case. */
+  byName(fullName: string): CommandEntry | undefined {
     return this.#byFullName.get(fullName.toLowerCase())
   }
 
   /**
-   * The specification of a full name ('xgroup|create') as clients know it, in any case; internal rows are not found.
+   * The specification of a full name ('xgroup|create') as clients know it, in any case; internal commands are not
+   * found.
    */
   find(fullName: string): CommandSpec<never> | undefined {
-    const command = this.row(fullName.replace(/^[^|]*/, name => this.renames?.originalOf(name.toLowerCase()) ?? name))
+    const command = this.byName(
+      fullName.replace(/^[^|]*/, name => this.renames?.originalOf(name.toLowerCase()) ?? name),
+    )
     if (command === undefined || (command.flags & Flag.Internal) !== 0) return undefined
     return command.spec as CommandSpec<never>
   }
@@ -145,8 +154,8 @@ export class CommandTable {
   #add(spec: CommandSpec<never>, parent: CommandEntry | undefined): void {
     checkSpec(spec, parent?.spec)
     assert(!this.#byFullName.has(spec.name), `duplicate command ${spec.name}`)
-    const command = new CommandEntry(spec as unknown as CommandSpec<unknown>, this.rows.length, parent)
-    this.rows.push(command)
+    const command = new CommandEntry(spec as unknown as CommandSpec<unknown>, this.entries.length, parent)
+    this.entries.push(command)
     this.#byFullName.set(spec.name, command)
     if (parent === undefined) this.#names.add(spec.name, command)
     else parent.children!.add(spec.name.slice(spec.name.indexOf('|') + 1), command)

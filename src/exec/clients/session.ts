@@ -316,7 +316,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   }
 
   /** Its command has ended, and what was written of it is final. */
-  endSpeaking(): void {
+  endReply(): void {
     if (this.streaming !== undefined) return
     this.isWritingReply = false
     if (this.#heldMessages.length === 0) return

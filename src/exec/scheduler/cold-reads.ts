@@ -1,10 +1,9 @@
-// Commands that need rows which are not in memory: what they missed is fetched off the main thread while others are
-// served, brought into the page cache in shares of the turns that follow, and then they are run again, from the
-// beginning, since they had changed nothing. The client executes nothing else meanwhile.
+// Suspends a command that needs rows which are not in memory. Reader threads fetch them, a later slice loads them, and
+// the command runs again from its start, since it had changed nothing. Its client runs nothing else meanwhile.
 //
-// Invariants: (1) a command that is run again finds its client, rights and transaction as if it came just now; (2) what
-// a given-up run counted is taken back; (3) after so many runs the command reads for itself, so that it ends;
-// (4) the open values of its keys are pinned while it waits, so that each run gets further.
+// Invariants: (1) a retried command is admitted anew; (2) an aborted run counts in no statistic; (3) after RUNS_MAX
+// runs the command reads with blocking, so that it ends; (4) its keys' open values are pinned while it waits, so that
+// each run gets further.
 
 import { isAllocationFailure } from '../../base/allocation.js'
 import { CorruptionError, StoreError } from '../../base/errors.js'
@@ -20,7 +19,7 @@ import type { ClientSession } from '../clients/session.js'
 import { Convoys } from './convoys.js'
 import type { Convoy } from './convoys.js'
 import { callsOf, DECLARED_MAX } from './declared-keys.js'
-import type { Scheduler } from './scheduler.js'
+import type { CommandScheduler } from './command-scheduler.js'
 
 export const RUNS_MAX = 32
 /** A script finds its keys one by one. */
@@ -30,7 +29,7 @@ const ATTEMPTS_MAX = 16_384
 
 /** A command that waits for rows. */
 export interface ColdRead {
-  /** Its own copy. */
+  /** A copy, since the connection's buffer is reused. */
   readonly request: Request
   /** Misses since it last yielded with progress. */
   readonly runs: number
@@ -45,14 +44,14 @@ export interface ColdRead {
   convoy: Convoy | undefined
   /** See Lookahead. */
   hasLookedAhead: boolean
-  /** They are there: the command can be run again. */
+  /** The rows have arrived, so the command can be retried. */
   ready: boolean
 }
 
 export interface ColdHost {
   readonly keyspace: Keyspace
-  readonly scheduler: Scheduler
-  /** Data are being closed and opened again: nothing is read. */
+  readonly scheduler: CommandScheduler
+  /** The store is being reopened, so nothing may be read. */
   readonly held: boolean
 }
 
@@ -83,7 +82,7 @@ export class ColdReads {
     keyspace.rows.misses.arm(cold?.arrived, cold?.kept, mayScan(command))
   }
 
-  /** The command has missed something: it waits, and nothing of this run counts. */
+  /** Suspends a command that has missed, and takes back what this run has counted and replied. */
   missed(session: ClientSession, command: CommandEntry, request: Request, miss: PageMiss, position: number): void {
     const { keyspace } = this.#host
     keyspace.hits = this.#hits
@@ -151,7 +150,7 @@ export class ColdReads {
   }
 }
 
-/** Which time slice of Scheduler a command resumes in. */
+/** Which time slice of CommandScheduler a command resumes in. */
 type Lane = 'foreground' | 'background' | 'scan'
 
 interface Suspension {
@@ -193,7 +192,7 @@ export class Pins {
 
 /** Rows that can be read without waiting for the disk, and the command that waits for them. */
 class Arrival {
-  /** In the keyspace of that time. */
+  /** The store at the time of the miss; a reload replaces it. */
   readonly #rows: unknown
   #next = 0
 
@@ -234,7 +233,7 @@ function load(row: RowRef): void {
   try {
     row.load?.()
   } catch (error) {
-    // The command meets it as well, and is refused.
+    // The command meets the same error, and reports it.
     if (!(error instanceof CorruptionError || error instanceof StoreError || isAllocationFailure(error))) throw error
   }
 }

@@ -15,14 +15,14 @@ import type { Request } from '../../resp/request.js'
 import type { Staging } from '../../storage/wal/effects.js'
 import type { CommandRunner } from '../command-runner.js'
 import type { ClientSession } from '../clients/session.js'
-import type { Scheduler } from './scheduler.js'
+import type { CommandScheduler } from './command-scheduler.js'
 
 /** Chunks in a part: half a MiB is some milliseconds of writing. */
 const CHUNKS_PER_PART = 8
 
 export interface LargeHost {
   readonly runner: Pick<CommandRunner, 'context' | 'sink' | 'dead' | 'background' | 'server'>
-  readonly scheduler: Scheduler
+  readonly scheduler: CommandScheduler
   readonly table: CommandTable
   readonly busyClients: { readonly active: boolean }
   readonly monitors: { readonly size: number }

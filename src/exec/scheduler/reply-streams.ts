@@ -10,7 +10,7 @@ import type { LongReply } from '../../commands/shared/long-reply.js'
 import type { Request } from '../../resp/request.js'
 import type { Deadline, Deadlines } from './deadlines.js'
 import type { ClientSession } from '../clients/session.js'
-import type { Scheduler } from './scheduler.js'
+import type { CommandScheduler } from './command-scheduler.js'
 
 /** Bytes handed to a client's socket ahead of what it takes. */
 const UNSENT_BYTES_MAX = 256 * 1024
@@ -23,7 +23,7 @@ export const STREAMS_MAX = 1000
 
 export interface StreamHost {
   readonly deadlines: Deadlines
-  readonly scheduler: Scheduler
+  readonly scheduler: CommandScheduler
   /** Milliseconds without progress after which a client is closed; 0 for never. */
   streamTimeoutMs(): number
   /** A corrupt piece of data was met in the middle of a reply to `request`. */

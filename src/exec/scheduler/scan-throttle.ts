@@ -1,16 +1,15 @@
-// Scans stand back: while other clients are being served, reading ranges from the disk and writing long replies get a
-// set share of the main thread's time. Short pieces alone do not do that: beside a thread that is never idle, every
-// command meets a piece under way or the collection of its garbage.
+// Limits scans, which read long ranges from the disk or write long replies, to a share of the main thread while other
+// clients are served. Short slices alone would not do: on a thread that is never idle, every command waits for one.
 
 import type { Clock } from '../../base/clock.js'
 
-/** So much goes at full speed after a quiet time: a reply of a MiB is no scan. */
+/** This much runs at full speed after a quiet time, so that a reply of a MiB is not throttled. */
 const CREDIT_US_MAX = 5000
-/** One long piece, or a thread that was not running, is not made up for beyond this. */
+/** A scan owes at most this after one long slice, or after a time in which the thread did not run. */
 const DEBT_US_MAX = 2000
-/** Others are there when one was served so lately: a health check now and then slows nobody. */
+/** Other clients count only if one was served this recently, so that a health check slows no scan. */
 const OTHERS_US = 3000
-/** For so long a scanner's other commands, its XACKs say, do not count as those of others. */
+/** For this long after a slice, a scanning client's other commands, such as XACK, are not those of others. */
 const SCANNER_US = 100_000
 
 export class ScanThrottle {
@@ -27,7 +26,7 @@ export class ScanThrottle {
     this.#clock = clock
   }
 
-  /** A piece of a client's scan is over that began at `fromUs`. */
+  /** A slice of a client's scan, which began at `fromUs`, has ended. */
   scanned(client: object, fromUs: number): void {
     const nowUs = this.#clock.monotonicUs()
     this.#scannedUs.set(client, nowUs)

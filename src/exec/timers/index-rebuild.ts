@@ -20,7 +20,7 @@ export function* rebuildTimerIndex(
     do {
       const db = databaseOf(generation)
       if (db === undefined) break
-      const found = db.scanAll(cursor, KEYS_PER_STEP)
+      const found = db.scanner.scanAll(cursor, KEYS_PER_STEP)
       for (const { name, isPacked } of found.entries.filter(key => key.type === 'stream')) {
         unlessCorrupt(() => {
           if (!isPacked) db.indexStream(name, db.held(name)!.value as Stream)

@@ -4,6 +4,8 @@
 import { isAllocationFailure } from '../../base/allocation.js'
 import type { Clock } from '../../base/clock.js'
 import { CorruptionError, ReplyError } from '../../base/errors.js'
+import { Task } from '../../base/task.js'
+import type { IsOver, SliceLimits } from '../../base/task.js'
 import { adoptSome, mayAdopt } from '../../commands/stream/prefix/adoption.js'
 import { runTimer } from '../../commands/stream/stream-timer.js'
 import type { PolicyTimers } from '../../commands/table/server.js'
@@ -21,8 +23,7 @@ import { ServiceTime } from './service-time.js'
 import type { Service } from './service-time.js'
 
 /** A slice may last as long as clients took since the one before, within these bounds. */
-const SLICE_US_MIN = 1000
-const SLICE_US_MAX = 5000
+const SLICES: SliceLimits = { minUs: 1000, catchUp: { share: 1, maxUs: 5000 } }
 /** The longest sleep. It bounds how late a clock step, a reload or a promotion is noticed. */
 const POLL_MS = 100
 const CONGESTED_POLL_MS = 5
@@ -73,16 +74,16 @@ export class TimerDriver implements PolicyTimers {
   #adoptionSteps = 0
   #started = false
   #timeout: NodeJS.Timeout | undefined
-  #immediate: NodeJS.Immediate | undefined
+  readonly #task: Task
   /** Unix ms of the next slice. */
   #wakeMs = Infinity
-  #sliceEndUs = 0
   /** The longest sleep that was begun since the last observation. */
   #sleepMs = 0
 
   constructor(host: TimerHost) {
     this.#host = host
     this.counters = host.counters
+    this.#task = new Task(host.clock, SLICES, isOver => this.#slice(isOver))
     this.#session = new ClientSession(0, NO_TRANSPORT, host.executor)
   }
 
@@ -107,7 +108,7 @@ export class TimerDriver implements PolicyTimers {
     this.#forgetRuns()
     const [nowMs, service] = [clock.nowMs(), this.mayRun ? 'serving' : 'suspended'] as const
     this.workerTime.jumpTo(nowMs, clock.monotonicUs() / 1000, service, this.manual ? Infinity : nowMs)
-    if (this.mayRun) this.#run(Infinity, false)
+    if (this.mayRun) this.#run(() => false, false)
   }
 
   get mayRun(): boolean {
@@ -133,26 +134,24 @@ export class TimerDriver implements PolicyTimers {
 
   #cancel(): void {
     clearTimeout(this.#timeout)
-    if (this.#immediate !== undefined) clearImmediate(this.#immediate)
-    this.#timeout = this.#immediate = undefined
+    this.#task.cancel()
   }
 
   #wakeAt(unixMs: number): void {
-    if (!this.#started || unixMs > this.#wakeMs || this.#immediate !== undefined) return
+    if (!this.#started || unixMs > this.#wakeMs || this.#task.isPending) return
     const nowMs = this.#host.clock.nowMs()
     const delayMs = Math.min(unixMs - nowMs, POLL_MS)
     this.#cancel()
     this.#wakeMs = nowMs + delayMs
     this.#sleepMs = Math.max(this.#sleepMs, delayMs)
-    if (delayMs <= 0) this.#immediate = setImmediate(this.#slice)
+    if (delayMs <= 0) this.#task.wake()
     else this.#timeout = setTimeout(this.#wake, delayMs).unref()
   }
 
   /** The sockets are polled before the slice, so that an acknowledgement which has arrived beats its timeout. */
   readonly #wake = (): void => {
     this.#observe()
-    this.#timeout = undefined
-    this.#immediate = setImmediate(this.#slice)
+    this.#task.wake()
   }
 
   #observe(): void {
@@ -161,37 +160,34 @@ export class TimerDriver implements PolicyTimers {
     this.#sleepMs = 0
   }
 
-  readonly #slice = (): void => {
+  #slice(isOver: IsOver): void {
     this.#observe()
     const { clock } = this.#host
     const keyspace = this.#follow()
-    this.#timeout = this.#immediate = undefined
     this.#wakeMs = -Infinity
     let nextMs = this.#hasScan(keyspace) ? 0 : keyspace.timers.soonestMs
     if (this.manual || !this.mayRun) {
       this.#forgetRuns()
       nextMs = Infinity
     } else if (nextMs <= clock.nowMs() || this.#ready.length > 0) {
-      nextMs = this.#host.congested() ? clock.nowMs() + CONGESTED_POLL_MS : this.#runSlice()
+      nextMs = this.#host.congested() ? clock.nowMs() + CONGESTED_POLL_MS : this.#runSlice(isOver)
     }
     this.#wakeMs = Infinity
     this.#wakeAt(nextMs)
     this.#host.executor.tick.endIfDue()
   }
 
-  #runSlice(): number {
+  #runSlice(isOver: IsOver): number {
     const { clock } = this.#host
     const startUs = clock.monotonicUs()
-    const nextMs = this.#run(startUs + Math.min(Math.max(startUs - this.#sliceEndUs, SLICE_US_MIN), SLICE_US_MAX), true)
-    this.#sliceEndUs = clock.monotonicUs()
-    this.#host.took((this.#sliceEndUs - startUs) / 1000)
+    const nextMs = this.#run(isOver, true)
+    this.#host.took((clock.monotonicUs() - startUs) / 1000)
     return nextMs
   }
 
   /** Returns when to go on, in Unix ms. */
-  #run(untilUs: number, mayFetch: boolean): number {
-    const { clock, executor } = this.#host
-    const { runner } = executor
+  #run(isOver: IsOver, mayFetch: boolean): number {
+    const { runner } = this.#host.executor
     const keyspace = this.#follow()
     // A tick that is under way may have read the clock before the timer was due.
     runner.clock.beginTick()
@@ -203,7 +199,7 @@ export class TimerDriver implements PolicyTimers {
       }
       const nextMs = this.#refill(keyspace)
       if (this.#ready.length === 0 && !this.#hasScan(keyspace)) return nextMs
-    } while (!runner.dead && clock.monotonicUs() < untilUs)
+    } while (!runner.dead && !isOver())
     return 0
   }
 

@@ -57,7 +57,7 @@ function* search(
   let cursor = BigInt(input.cursor ?? 0)
   let visits = 0
   do {
-    const step = reader.keyspace.database(db).scanAll(cursor, Math.max(count - keys.length - exact.length, 1))
+    const step = reader.keyspace.database(db).scanner.scanAll(cursor, Math.max(count - keys.length - exact.length, 1))
     for (const { name, type } of step.entries) {
       if (type === 'stream' && name !== text && matches(name) && isVisible(name)) keys.push(name)
     }

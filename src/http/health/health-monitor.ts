@@ -101,7 +101,7 @@ export class HealthMonitor {
       let owedMs = 0
       const pause = async (sliceMs: number): Promise<void> => {
         owedMs += sliceMs / (this.#isBusy() ? schedule.busyShare : schedule.idleShare) - sliceMs
-        if (owedMs < PAUSE_MS_MIN) return new Promise(resolve => setImmediate(resolve))
+        if (owedMs < PAUSE_MS_MIN) return
         await this.#sleep(Math.min(owedMs, PAUSE_MS_MAX))
         owedMs = 0
       }

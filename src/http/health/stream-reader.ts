@@ -1,8 +1,8 @@
 // Reads streams between commands, in time slices, without counting as an access. A task is a generator that yields
 // wherever other work may run. Across a yield it may keep its stream, but must look groups and entries up again.
 
-import { setImmediate as nextIteration } from 'node:timers/promises'
 import { hashSlot } from '../../base/hash-slot.js'
+import { advance, nextSlice, sliceFromNow } from '../../base/task.js'
 import type { Executor } from '../../exec/executor.js'
 import { PACKED } from '../../keyspace/key-entry.js'
 import type { KeyInfo, Keyspace } from '../../keyspace/keyspace.js'
@@ -34,27 +34,28 @@ export class StreamReader {
   }
 
   /**
-   * @param pause waits between slices, and is told how long the last one took
+   * @param pause adds a wait between slices, and is told how long the last one took
    * @throws HttpError if the data are closed or replaced meanwhile
    */
-  async run<T>(task: Task<T>, pause: (sliceMs: number) => Promise<unknown> = () => nextIteration()): Promise<T> {
+  async run<T>(task: Task<T>, pause?: (sliceMs: number) => Promise<unknown>): Promise<T> {
     const { keyspace } = this
     const { clock } = this.executor.server
+    let isOver = sliceFromNow(clock, SLICE_US)
     while (this.available && this.keyspace === keyspace) {
       const startUs = clock.monotonicUs()
       let step = undefined as IteratorResult<undefined, T> | undefined
       let failure: unknown
       this.executor.runner.background(() => {
         try {
-          do step = task.next()
-          while (step.done !== true && clock.monotonicUs() - startUs < SLICE_US)
+          step = advance<undefined, T>(task, isOver)
         } catch (error) {
           failure = error
         }
       })
       if (failure !== undefined) throw failure
       if (step?.done === true) return step.value
-      await pause((clock.monotonicUs() - startUs) / 1000)
+      await pause?.((clock.monotonicUs() - startUs) / 1000)
+      isOver = await nextSlice(clock, SLICE_US)
     }
     cancel(task)
     throw new HttpError('unavailable', 'The server is loading its data.')

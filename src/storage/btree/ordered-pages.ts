@@ -1,13 +1,14 @@
-// OrderedPages: items sorted by key, in pages of bounded size, with resident descriptors (nodes) in blocks with partial
-// sums. A node is the Row of its page; a block is the Row of its descriptors; the root (the list of blocks, or the
-// descriptors themselves while they are few) is bytes that the owner keeps in its metadata record.
-// A change either rewrites its page (willChange, changed) or is described in the page's delta (willAmend, amended).
+// A B+tree of items in pages of bounded size. Each page has a descriptor (PageNode), which is also its row. Descriptors
+// lie in index blocks with the sums of their pages, and the owner stores the root: the list of blocks, or the
+// descriptors themselves while they are few. This file changes pages, and page-tree.ts finds them. A change either
+// rewrites its page (willChange, then changed) or goes into the page's delta (willAmend, then amended).
 //
-// Invariants: (1) a page row, its descriptor and the sums above it change together, so root, block and page are touched
-// together, before the change; (2) everything that may fail (loading) comes before the first touch; (3) no page in the
-// tree is empty between commands; (4) a page above codec.bodyBytesMax holds a single item, but see isOverfull().
-// A node stays valid until its page is removed, which changed() may do to `node` itself (it became empty, or small and
-// was merged); indexes are void after every change.
+// Invariants: (1) a page, its descriptor and the sums above it change together, so all three are marked dirty first;
+// (2) every read, which may fail, comes before that; (3) no page is empty between commands; (4) a page above
+// codec.bodyBytesMax holds one item, but see isOverfull().
+//
+// A node is valid until its page is removed, which changed() does to an empty or merged page. Every change invalidates
+// the indexes of items.
 
 import { assert } from '../../base/assert.js'
 import { isOverfull } from '../pages/page-row.js'
@@ -24,8 +25,10 @@ import {
 } from './descriptor-block.js'
 import { ascends, type Page, type PageCodec } from '../pages/page.js'
 import { readDelta } from './delta-read.js'
-import { hasLeafDelta, RemovedLeafDelta } from './leaf-delta.js'
-import { DELTA_BYTES_MAX, DELTA_RUNS_MAX, DeltaRun } from './page-delta.js'
+import { deleteDelta, fitsDelta, openRun } from './delta-write.js'
+import { countNodes, MERGE_BELOW, MERGED_MAX, moveNodes, rebalance, replaceBlock } from './index-blocks.js'
+import { hasLeafDelta } from './leaf-delta.js'
+import type { DeltaRun } from './page-delta.js'
 import { PAGE_NO_MAX, PageNode } from './page-node.js'
 import { PageTree } from './page-tree.js'
 import { FIRST_NO } from './tree-root.js'
@@ -33,12 +36,6 @@ import { FIRST_NO } from './tree-root.js'
 export type { PageNode } from './page-node.js'
 export type { Position } from './page-tree.js'
 
-/** Pages below this share of the maximum are merged where that is free. */
-const MERGE_BELOW = 1 / 4
-/** What a merged page or block may fill at most, so that it is not split again at once. */
-const MERGED_MAX = 1 / 2
-/** A shorter page is rewritten to grow: that costs no more than a run. */
-const GROWN_BYTES_MIN = 1024
 /** Removed nodes kept to be used again. */
 const SPARE_NODES_MAX = 16
 /** What an empty tree takes in memory, as measured. */
@@ -49,16 +46,15 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   readonly #owner: StoreObject
   readonly #onRootChange: () => void
   /**
-   * Nodes of removed pages, to be used again under their numbers: a queue that fills and empties all day would leave a
-   * row to delete behind for every page it ever had.
+   * The nodes of removed pages are reused with their numbers. Otherwise a queue that fills and empties all day would
+   * leave a row to delete for every page that it ever had.
    */
   #spares: PageNode<K, P>[] = NO_SPARES
   #heldBytes = 0
 
   /**
    * @param root what encodeRoot() gave; undefined for an empty new tree
-   * @param onRootChange called before every change of what encodeRoot() gives: the owner touches its metadata record
-   * there
+   * @param onRootChange called before the root changes, so that the owner can mark its metadata record dirty
    * @throws CorruptionError when `root` is corrupt
    */
   constructor(rows: Rows, owner: StoreObject, codec: PageCodec<K, P>, onRootChange: () => void, root?: Buffer) {
@@ -85,7 +81,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     this.#markDirty(this.blockBodyOf(node))
     this.#markPageDirty(node)
     if (node.pin !== undefined) this.#unpin(node)
-    if (node.resident === undefined) node.admit(page, this.rows.cache) // a full cache took it back before it was dirty
+    if (node.resident === undefined) node.admit(page, this.rows.cache) // A full cache has evicted it already.
     return page
   }
 
@@ -96,6 +92,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   changed(node: PageNode<K, P>): void {
     const page = node.resident
     assert(page !== undefined, 'a page being changed is resident')
+    assert(node.dirtyEpoch > 0, 'willChange() precedes every change of a page')
     const bytes = page.bodyBytes
     if (page.count === 0) {
       this.#remove(node)
@@ -113,15 +110,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
    * The page must then need neither a split nor a merge.
    */
   canAmend(node: PageNode<K, P>, bytes: number, growth: number): boolean {
-    if (node.dirtyEpoch === this.rows.epoch || this.rows.takesDeltas !== true) return false
-    const max = this.codec.bodyBytesMax
-    const bytesAfter = node.bodyBytes + growth
-    const isInBounds =
-      growth > 0 ? node.bodyBytes >= GROWN_BYTES_MIN && bytesAfter <= max : bytesAfter >= max * MERGE_BELOW
-    const takesRun =
-      node.run?.dirtyEpoch === this.rows.epoch || (node.deltaRuns < DELTA_RUNS_MAX && !hasLeafDelta(node))
-    const hasRoom = takesRun && node.deltaBytes + bytes <= DELTA_BYTES_MAX
-    return isInBounds && hasRoom && this.codec.applyChanges !== undefined
+    return fitsDelta(this.rows, node, bytes, growth)
   }
 
   /**
@@ -137,23 +126,15 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     // A running checkpoint may still have to write the page as it is.
     if (node.dirtyEpoch !== 0) rows.capture?.(node)
     if (node.pin !== undefined) this.#unpin(node)
-    if (leafDelta !== undefined) this.#endDelta(node)
-    let { run } = node
-    if (run === undefined || run.dirtyEpoch !== rows.epoch) {
-      run = node.run = new DeltaRun(node, node.deltaBytes)
-      body.setDelta(node.index, node.deltaBytes, node.deltaRuns + 1)
-    }
-    const heldBytes = run.reserve(bytes + (leafDelta?.length ?? 0))
-    rows.packed?.deltas.hold(heldBytes)
-    rows.markDirty(run)
-    if (leafDelta !== undefined) run.length = leafDelta.copy(run.bytes)
-    return run
+    return openRun(rows, node, body, bytes, leafDelta)
   }
 
   /** @param items, bytes what the page has gained */
   amended(node: PageNode<K, P>, items: number, bytes: number): void {
+    const { run } = node
+    assert(run !== undefined && run.dirtyEpoch > 0, 'willAmend() precedes every change of a delta')
     const body = this.blockBodyOf(node)
-    body.setDelta(node.index, node.run!.offset + node.run!.length, node.deltaRuns)
+    body.setDelta(node.index, run.offset + run.length, node.deltaRuns)
     this.#setSizes(body, node, node.count + items, node.bodyBytes + bytes)
     if (node.resident === undefined) return
     assert(node.resident.bodyBytes === node.bodyBytes, 'a page and its delta change alike')
@@ -212,7 +193,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     this.#onRootChange()
     this.#releasePages()
     const { tree } = this
-    // The rows already dirty follow their tree into an object of its own, whose death the store can record.
+    // The tree's dirty rows move to an object of their own, which can be dropped.
     tree.owner = new StoreObject(tree.id, this.#owner)
     this.rows.drop(tree.owner, [tree.id])
     this.tree = { id: this.rows.newId(), codec: this.codec, owner: this.#owner }
@@ -251,7 +232,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     }
   }
 
-  /** Says that the descriptors in `body` are about to change, and with them their block's sums and the root. */
+  /** The descriptors in `body` are about to change, and with them their block's sums and the root. */
   #markDirty(body: BlockBody<K, P>): void {
     this.#onRootChange()
     const { block } = body
@@ -260,25 +241,13 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     if (block.body === undefined) block.admit(body, this.rows.cache)
   }
 
-  /** The page will be written whole, or deleted, so its delta goes. Its block is touched. */
+  /** The page will be written whole, or deleted, so its delta goes. Its block is dirty. */
   #markPageDirty(node: PageNode<K, P>): void {
     this.rows.markDirty(node)
-    if (node.deltaBytes > 0) this.#endDelta(node)
+    if (node.deltaBytes > 0) deleteDelta(this.rows, node, this.blockBodyOf(node))
   }
 
-  #endDelta(node: PageNode<K, P>): void {
-    const { rows } = this
-    if (hasLeafDelta(node)) rows.markDirty(new RemovedLeafDelta(node))
-    else {
-      const run = node.run !== undefined && node.run.dirtyEpoch === rows.epoch ? node.run : new DeltaRun(node, 0)
-      rows.markDirty(run)
-      run.remove()
-      node.run = undefined
-    }
-    this.blockBodyOf(node).setDelta(node.index, 0, 0)
-  }
-
-  /** Leaves the page as it is to the replies that hold it, before it changes. */
+  /** Replies that are being sent from the page get a copy before it changes. */
   #unpin(node: PageNode<K, P>): void {
     node.pin?.keep(this.codec)
     node.pin = undefined
@@ -331,13 +300,13 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     return node.index === body.nodes.length - 1 && body.block.index === this.list.blocks.length - 1
   }
 
-  /** Makes the node of `page` and puts it behind `before`, whose rows are touched; at the start of an empty tree. */
+  /** Makes the node of `page` and puts it behind `before`, whose block is dirty, or into an empty tree. */
   #insert(before: PageNode<K, P> | undefined, firstKey: K, page: P): PageNode<K, P> {
     const body = before === undefined ? this.#firstBody(firstKey) : this.#bodyWithRoom(before)
     return this.#insertAt(body, before !== undefined && before.body === body ? before.index + 1 : 0, firstKey, page)
   }
 
-  /** Puts the node of a new page at place `at` of `body`, which is touched and has room. */
+  /** Puts the node of a new page at place `at` of `body`, which is dirty and has room. */
   #insertAt(body: BlockBody<K, P>, at: number, firstKey: K, page: P): PageNode<K, P> {
     const node = this.#spares.pop() ?? this.#newNode(firstKey)
     this.rows.markDirty(node)
@@ -345,10 +314,10 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     body.insert(at, node)
     if (at === 0) body.block.firstKey = firstKey
     this.nodeCount++
-    this.#nodesChanged(body.block, 1)
+    countNodes(this.rows, body.block, 1)
     node.admit(page, this.rows.cache)
     this.#account(node, page)
-    if (body.block.inline && body.nodes.length > NODES_INLINE_MAX) this.#giveRow(body)
+    if (body.block.inline && body.nodes.length > NODES_INLINE_MAX) this.#moveOutOfRoot(body)
     this.#charge()
     return node
   }
@@ -371,7 +340,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     if (body.nodes.length < NODES_PER_BLOCK_MAX) return body
     const at = this.#isLast(before) ? body.nodes.length : body.nodes.length / 2
     const right = this.#newBlock(body.block.index + 1, before.firstKey)
-    if (at < body.nodes.length) this.#moveNodes(body, at, right)
+    if (at < body.nodes.length) moveNodes(this.rows, this.list, body, at, right)
     return right.nodes.length === 0 || before.body === right ? right : body
   }
 
@@ -384,69 +353,15 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     return body
   }
 
-  /** Moves nodes [at, end) of `source` behind those of `target`, sums and all. Both blocks are touched. */
-  #moveNodes(source: BlockBody<K, P>, at: number, target: BlockBody<K, P>): void {
-    let count = 0
-    let bodyBytes = 0
-    let { summaryMin, visibleMin } = target.block
-    for (let i = at; i < source.nodes.length; i++) {
-      count += source.nodes[i].count
-      bodyBytes += source.nodes[i].bodyBytes
-      summaryMin = Math.min(summaryMin, source.nodes[i].summary)
-      visibleMin = Math.min(visibleMin, source.nodes[i].visibleSummary)
-    }
-    const moved = source.nodes.length - at
-    source.moveTo(target, at)
-    target.block.firstKey = target.nodes[0].firstKey
-    target.block.summaryMin = summaryMin
-    target.block.visibleMin = visibleMin
-    for (const [block, sign] of [
-      [source.block, -1],
-      [target.block, 1],
-    ] as const) {
-      block.count += sign * count
-      block.bodyBytes += sign * bodyBytes
-      this.#nodesChanged(block, sign * moved)
-      this.list.countChanged(block.index)
-    }
-  }
-
-  #nodesChanged(block: DescriptorBlock<K, P>, delta: number): void {
-    block.nodeCount += delta
-    if (block.inline) return
-    const memoryDelta = block.memoryBytes - block.cachedBytes
-    block.cachedBytes += memoryDelta
-    this.rows.cache.resized(block, memoryDelta)
-  }
-
   /** The inline block has become too large for the root: it gets a row of its own. */
-  #giveRow(body: BlockBody<K, P>): void {
+  #moveOutOfRoot(body: BlockBody<K, P>): void {
     const block = new DescriptorBlock<K, P>(this.tree, this.nextBlockNo++, body.block.firstKey)
     this.rows.markDirty(block)
-    this.#replaceBlock(body, block)
+    replaceBlock(this.list, body, block)
     block.admit(body, this.rows.cache)
   }
 
-  /** The only block has become small: its descriptors go into the root. */
-  #takeRow(body: BlockBody<K, P>): void {
-    const { block } = body
-    this.#replaceBlock(body, new DescriptorBlock<K, P>(this.tree, INLINE_BLOCK_NO, block.firstKey))
-    this.#removeBlockRow(block)
-  }
-
-  #replaceBlock(body: BlockBody<K, P>, block: DescriptorBlock<K, P>): void {
-    const old = body.block
-    block.nodeCount = old.nodeCount
-    block.count = old.count
-    block.bodyBytes = old.bodyBytes
-    block.summaryMin = old.summaryMin
-    block.visibleMin = old.visibleMin
-    block.body = body
-    body.block = block
-    this.list.replace(old.index, block)
-  }
-
-  /** Takes a touched node out of the tree. */
+  /** Takes a dirty node out of the tree. */
   #remove(node: PageNode<K, P>): void {
     const body = this.blockBodyOf(node)
     const { block } = body
@@ -465,53 +380,9 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     this.nodeCount--
     body.remove(node.index)
     this.list.countChanged(block.index)
-    this.#nodesChanged(block, -1)
-    if (body.nodes.length === 0) this.#removeBlock(block)
-    else {
-      block.firstKey = body.nodes[0].firstKey
-      if (!block.inline) this.#mergeBlocks(body)
-    }
-    this.#shrinkToInline()
+    countNodes(this.rows, block, -1)
+    rebalance(this.rows, this.list, this.tree, body)
     this.#charge()
-  }
-
-  #removeBlock(block: DescriptorBlock<K, P>): void {
-    this.list.remove(block.index)
-    if (!block.inline) this.#removeBlockRow(block)
-  }
-
-  /** The block is touched. */
-  #removeBlockRow(block: DescriptorBlock<K, P>): void {
-    this.rows.cache.forget(block)
-    block.body = undefined
-    block.removed = true
-  }
-
-  #shrinkToInline(): void {
-    const { blocks } = this.list
-    if (blocks.length !== 1 || blocks[0].inline || blocks[0].nodeCount > NODES_INLINE_MAX / 2) return
-    const { body } = blocks[0]
-    if (body === undefined) return // not worth a read now; the next removal in it comes here again
-    this.rows.markDirty(blocks[0])
-    this.#takeRow(body)
-  }
-
-  /** Joins a sparse block with a neighbour that is at hand. */
-  #mergeBlocks(body: BlockBody<K, P>): void {
-    if (body.nodes.length >= NODES_PER_BLOCK_MAX * MERGE_BELOW) return
-    const { blocks } = this.list
-    const { index } = body.block
-    for (let leftIndex = Math.max(index - 1, 0); leftIndex <= index; leftIndex++) {
-      const left = blocks[leftIndex]?.body
-      const right = blocks[leftIndex + 1]?.body
-      if (left === undefined || right === undefined) continue
-      if (left.nodes.length + right.nodes.length > NODES_PER_BLOCK_MAX * MERGED_MAX) continue
-      this.rows.markDirty(left.block)
-      this.rows.markDirty(right.block)
-      this.#moveNodes(right, 0, left)
-      this.#removeBlock(right.block)
-      return
-    }
   }
 
   /** Joins a small page with a neighbour in its block, when that costs neither a read nor another dirty page. */

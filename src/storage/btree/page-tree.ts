@@ -1,5 +1,5 @@
-// The finding half of OrderedPages: blocks, nodes and pages, loaded when needed. Nothing here changes what is stored.
-// See ordered-pages.ts for the whole.
+// Searches a tree of pages, and loads its blocks and pages on demand. It changes nothing that is stored: that is left
+// to ordered-pages.ts.
 
 import { assert } from '../../base/assert.js'
 import { Table, type StoreObject } from '../row.js'
@@ -30,7 +30,7 @@ export abstract class PageTree<K, P extends Page<K>> {
   protected itemBytes = 0
   protected nodeCount = 0
   protected released = false
-  /** A number belongs to one node for ever, so that a removed page's row is never taken for another's. */
+  /** Numbers are never given to a second node, so that a removed page's row is never mistaken for another's. */
   protected nextPageNo: number = FIRST_NO
   protected nextBlockNo: number = FIRST_NO
 
@@ -67,7 +67,7 @@ export abstract class PageTree<K, P extends Page<K>> {
     return this.itemBytes
   }
 
-  /** Of these, those whose pages are in memory; O(pages whose descriptors are). */
+  /** The bytes of the pages that are in memory. It visits every loaded descriptor. */
   residentBytes(): number {
     let bytes = 0
     for (const { body } of this.list.blocks) {
@@ -95,8 +95,8 @@ export abstract class PageTree<K, P extends Page<K>> {
   }
 
   /**
-   * The page of a node, loaded if need be; notes the use. `items` says how many are wanted from its start on, below
-   * zero from its end back: the pages that hold them are fetched with it, should it have to be fetched.
+   * The page of a node, loaded if necessary.
+   * @param items how many are wanted from its start, or if negative back from its end; a miss fetches their pages too
    * @param until no item beyond this key is wanted
    */
   page(node: PageNode<K, P>, items = 0, until?: K): P {
@@ -106,7 +106,7 @@ export abstract class PageTree<K, P extends Page<K>> {
     return page
   }
 
-  /** As page(), for a page that is only trimmed: its memory is given back by hand, and costs the collector nothing. */
+  /** As page(), for a page that is only trimmed: its memory comes from the arena, which spares the collector. */
   pageToTrim(node: PageNode<K, P>): P {
     const { arena } = this.rows
     return node.resident === undefined && arena.canSpare(node.bodyBytes)
@@ -190,7 +190,7 @@ export abstract class PageTree<K, P extends Page<K>> {
     return index < page.count && page.isAt(index, key) ? { node, index } : undefined
   }
 
-  /** True when `key`, whose nodeFor() is `node`, lies below its separator: so it may with the tree's first page. */
+  /** True when `key`, whose nodeFor() is `node`, lies below its separator: only the tree's first page can. */
   isBefore(key: K, node: PageNode<K, P>): boolean {
     if (node.index !== 0 || this.blockBodyOf(node).block.index !== 0) return false
     return this.codec.compare(key, node.firstKey) < 0
@@ -263,7 +263,7 @@ export abstract class PageTree<K, P extends Page<K>> {
 
   /**
    * Takes over summaries that the resident page has worked out anew. A bound is only made tighter, so no row is
-   * touched: what is stored stays right, and finds its way back here when it is loaded again.
+   * marked dirty: the stored bound stays valid.
    */
   summaryRefreshed(node: PageNode<K, P>): void {
     const page = node.resident
@@ -364,7 +364,7 @@ export abstract class PageTree<K, P extends Page<K>> {
   }
 }
 
-/** Of the pages that are fetched together, so that they are still there when the command comes to them. */
+/** Bounds the pages that are fetched together, so that none is evicted before the command reads it. */
 const AHEAD_BYTES_MAX = 1 << 20
 const AHEAD_OF_CACHE_MAX = 1 / 4
 

@@ -1,13 +1,9 @@
-// Keeps from running away what no checkpoint contains: changed rows in memory and the journal that has them. When there
-// is twice as much of it as starts a checkpoint, writes wait until the running one is committed; when the last
-// one failed, those that add data are refused with the reason, until one succeeds.
+// Bounds the changes that no checkpoint holds, in memory and in the journal. At twice the amount that starts a
+// checkpoint, writes wait for the running one. If the last one failed, writes that add data are refused instead.
 //
-// Invariant: writes wait only while a checkpoint is being written, so that its end sets them free.
+// Invariant: writes wait only while a checkpoint is being written, so its end releases them.
 
-/**
- * So many times what starts a checkpoint, what the running one has cut included: room for what comes while one is being
- * written to a slow disk. Pages that changed again are in memory twice until they are encoded.
- */
+/** Leaves room for what arrives while a checkpoint is written to a slow disk. The running one's rows count too. */
 const FACTOR = 2
 const MIB = 1 << 20
 
@@ -50,7 +46,7 @@ export class Backlog {
     else if (writing) this.congested = true
   }
 
-  /** As look(), for the disk space that the changes need. Call only while the checkpoint thread is writing. */
+  /** As check(), for the disk space that the changes need. Call only while the checkpoint thread is writing. */
   checkDisk(costBytes: number, dueBytes: number): void {
     if (costBytes >= FACTOR * dueBytes && this.#host.failure === undefined) this.congested = true
   }

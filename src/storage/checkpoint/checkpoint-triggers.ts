@@ -1,14 +1,17 @@
-// When so much has changed that a checkpoint should start before its time. Why:
-// docs/internals/durability.md.
+// Decides whether so much has changed that a checkpoint starts before its interval. See docs/internals/durability.md.
 
 /** What starts a checkpoint; may be changed at any time. 0 switches a trigger off. */
 export interface CheckpointTriggers {
   intervalMs: number
   dirtyBytes: number
+  /** In place of dirtyBytes while streams are capped or drained. */
+  rollingDirtyBytes?: number
   journalBytes: number
   /** Records that a start after a crash would replay; only when writing the checkpoint costs much less than that. */
   replayRecords: number
 }
+
+export type DirtyTriggers = Pick<CheckpointTriggers, 'dirtyBytes' | 'rollingDirtyBytes'>
 
 export interface DirtySizes {
   /** Rows; packed records count as the pages that they fill. */
@@ -54,7 +57,7 @@ const REPLAY_PAUSE_MS = 1000
 
 /** @param records, recordBytes what the journal has beyond the `last` checkpoint */
 export function isTriggered(
-  { dirtyBytes, journalBytes, replayRecords }: CheckpointTriggers,
+  { dirtyBytes, rollingDirtyBytes = dirtyBytes, journalBytes, replayRecords }: CheckpointTriggers,
   dirty: DirtySizes,
   records: number,
   recordBytes: number,
@@ -63,9 +66,10 @@ export function isTriggered(
 ): boolean {
   if (journalBytes > 0 && recordBytes >= journalBytes) return true
   const { removedBytes = 0, discardedBytes = 0 } = dirty
-  // Rows are counted when they are first touched; what they grow by is about as much as was recorded.
-  if (dirtyBytes > 0 && dirty.bytes + recordBytes - discardedBytes >= dirtyBytes) return true
   const isRolling = removedBytes >= recordBytes * ROLLING_SHARE
+  // A row is measured when it becomes dirty. It then grows by about as much as is journaled for it.
+  const changedBytes = dirty.bytes + recordBytes - discardedBytes
+  if (dirtyBytes > 0 && changedBytes >= (isRolling ? rollingDirtyBytes : dirtyBytes)) return true
   if (dirtyBytes > 0 && !isRolling && paysEarly(dirtyBytes, dirty, recordBytes, cache)) return true
   if (replayRecords === 0 || records < replayRecords || last.ageMs < REPLAY_PAUSE_MS) return false
   if (records >= dirty.count * RECORDS_PER_ROW) return true

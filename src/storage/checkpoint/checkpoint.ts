@@ -1,5 +1,5 @@
 // Writes a consistent snapshot of all dirty rows to LMDB in one transaction, with the journal position that it
-// represents, while commands go on. dirty-rows.ts takes the snapshot (a Cut), and checkpoint-thread.ts writes it.
+// represents, while commands go on. dirty-rows.ts takes the snapshot, and checkpoint-thread.ts writes it.
 //
 // One checkpoint runs at a time. A commit leads from Writing to Cleaning. After a failure the rows are dirty again, the
 // journal is kept, and the checkpoint is retried later.
@@ -7,6 +7,8 @@
 import { assert } from '../../base/assert.js'
 import type { Clock } from '../../base/clock.js'
 import type { Log } from '../../base/log.js'
+import { Task } from '../../base/task.js'
+import type { IsOver, SliceLimits } from '../../base/task.js'
 import type { CheckpointThread } from './checkpoint-thread.js'
 import type { WriterReply } from './checkpoint-writer.js'
 import type { CheckpointSnapshot, DirtyRows } from './dirty-rows.js'
@@ -18,15 +20,12 @@ import { PackBuilder } from './row-pack.js'
 import { LMDB_PAGE_BYTES, Table } from '../row.js'
 import type { Row, RowImage } from '../row.js'
 
-/** The limits of one time slice, small enough that clients keep most of the main thread. */
+/** Short, so that clients keep most of the main thread. */
 const SLICE_US = 400
-const SLICE_BYTES = 250_000
-/**
- * After a long event-loop iteration, a slice may take this share of it, up to SLICES_AT_ONCE_MAX slices. A row that
- * changes again before it is encoded is kept twice, so a checkpoint must keep up with the writers.
- */
-const TICK_SHARE = 1 / 4
-const SLICES_AT_ONCE_MAX = 25
+/** A row that changes again before it is encoded is kept twice, so the encoder must keep up with the writers. */
+const ENCODER: SliceLimits = { minUs: SLICE_US, catchUp: { share: 1 / 4, maxUs: 10_000 } }
+/** What a slice may send to the checkpoint thread for each of its microseconds. */
+const BYTES_PER_US = 625
 /** Rows between two readings of the clock. */
 const ROWS_PER_CHECK = 4
 const CLEAN_ROWS_PER_CHECK = 250
@@ -36,7 +35,7 @@ const RECLAIM_ROWS_PER_RUN = 2000
 const RECLAIM_PAUSE_MS = 100
 const RETRY_MS = 5000
 
-/** One row outside the dirty list: the position, and ids to be retired. */
+/** One row outside the dirty list: the position, and pending deletions. */
 export interface ExtraRow {
   readonly table: Table
   readonly key: Buffer
@@ -111,6 +110,8 @@ export class Checkpoints {
   readonly #clock: Clock
   readonly #log: Log
   readonly #pack: PackBuilder
+  readonly #encoder: Task
+  readonly #cleaner: Task
   #state = State.Idle
   #snapshot: CheckpointSnapshot | undefined
   /** Encodes the packed records of the snapshot; undefined once that is done. */
@@ -127,8 +128,6 @@ export class Checkpoints {
   /** Callers that need a later snapshot than the running checkpoint has. */
   #nextWaiters: Waiter[] = []
   #startedUs = 0
-  /** When the last slice was over, or last could not begin. */
-  #sliceOverUs = 0
   #retryTimer: NodeJS.Timeout | undefined
   #reclaimTimer: NodeJS.Timeout | undefined
   #closed = false
@@ -138,6 +137,8 @@ export class Checkpoints {
     this.#dirty = dirty
     this.#thread = thread
     this.#pack = new PackBuilder(() => thread.spareMemory())
+    this.#encoder = new Task(clock, ENCODER, (isOver, sliceUs) => this.#encodeSlice(isOver, sliceUs))
+    this.#cleaner = new Task(clock, { minUs: SLICE_US }, isOver => this.#cleanSlice(isOver))
     this.#clock = clock
     this.#log = log
     this.lastMs = clock.nowMs()
@@ -226,43 +227,34 @@ export class Checkpoints {
     this.#sentBytes = this.#sharedBytes = 0
     void this.#thread.begin().then(reply => this.#onWritten(reply))
     this.#extras = [...this.#host.onSnapshot()]
-    this.#sliceOverUs = this.#clock.monotonicUs()
-    this.#host.took('checkpoint-cut', this.#sliceOverUs - this.#startedUs)
-    setImmediate(() => this.#encodeSlice())
+    this.#host.took('checkpoint-cut', this.#clock.monotonicUs() - this.#startedUs)
+    this.#encoder.wake()
   }
 
-  #encodeSlice(): void {
+  #encodeSlice(isOver: IsOver, sliceUs: number): number | undefined {
     const snapshot = this.#snapshot
-    if (snapshot === undefined || this.#closed) return
-    if (this.#thread.isBehind) {
-      this.#sliceOverUs = this.#clock.monotonicUs()
-      setTimeout(() => this.#encodeSlice(), 1)
-      return
-    }
+    if (snapshot === undefined || this.#closed) return undefined
+    // Unlike a task's delay, this timer keeps the process alive.
+    if (this.#thread.isBehind) return void setTimeout(() => this.#encoder.wake(), 1)
     const fromUs = this.#clock.monotonicUs()
-    const slices = ((fromUs - this.#sliceOverUs) * TICK_SHARE) / SLICE_US
     try {
-      this.#encodeSome(snapshot, Math.min(Math.max(slices, 1), SLICES_AT_ONCE_MAX))
+      this.#encodeSome(snapshot, isOver, sliceUs * BYTES_PER_US)
     } catch (error) {
       // After a broken invariant or a corrupt page, the thread must not wait for ever with its transaction open.
       this.#thread.send(undefined, 'abort')
       throw error
     }
-    this.#sliceOverUs = this.#clock.monotonicUs()
-    this.#host.took('checkpoint-slice', this.#sliceOverUs - fromUs)
-    if (!snapshot.allEncoded || this.#extras.length > 0 || this.#packedSteps !== undefined) {
-      setImmediate(() => this.#encodeSlice())
-      return
-    }
+    this.#host.took('checkpoint-slice', this.#clock.monotonicUs() - fromUs)
+    if (!snapshot.allEncoded || this.#extras.length > 0 || this.#packedSteps !== undefined) return 0
     this.#dirty.encoded()
     const rowPagesBytes = snapshot.rows.length * (this.#host.pageBytes ?? LMDB_PAGE_BYTES)
     this.#host.onEncoded(Math.min(this.#sentBytes - this.#sharedBytes, rowPagesBytes))
     this.#thread.send(this.#pack.take(), 'commit', RECLAIM_ROWS_PER_RUN)
+    return undefined
   }
 
-  #encodeSome(snapshot: CheckpointSnapshot, slices: number): void {
-    const untilUs = this.#clock.monotonicUs() + slices * SLICE_US
-    let bytesLeft = slices * SLICE_BYTES
+  #encodeSome(snapshot: CheckpointSnapshot, isOver: IsOver, bytesMax: number): void {
+    let bytesLeft = bytesMax
     const put = (row: Row, value: RowImage | undefined): void => {
       bytesLeft -= value?.length ?? 0
       if (value instanceof RunImage) this.#host.packed!.deltas.add(row.rowKey(), value, this.#putShared)
@@ -274,7 +266,7 @@ export class Checkpoints {
       else if (!snapshot.allEncoded) snapshot.encodeNext(put)
       else if (this.#packedSteps === undefined) return
       else bytesLeft -= this.#encodePacked(this.#packedSteps)
-      if (rows % ROWS_PER_CHECK === 0 && this.#clock.monotonicUs() >= untilUs) return
+      if (rows % ROWS_PER_CHECK === 0 && isOver()) return
     }
   }
 
@@ -308,7 +300,7 @@ export class Checkpoints {
     this.#host.onCommitted()
     this.#host.onReclaimed(reply.reclaimed)
     this.#settle(undefined)
-    this.#cleanSlice()
+    this.#cleaner.runNow()
   }
 
   #failed(reason: string, isFatal = false): void {
@@ -328,17 +320,14 @@ export class Checkpoints {
     this.#retryTimer ??= setTimeout(() => this.#wantNow(), RETRY_MS).unref()
   }
 
-  #cleanSlice(): void {
-    if (this.#closed) return
+  #cleanSlice(isOver: IsOver): number | undefined {
+    if (this.#closed) return undefined
     const fromUs = this.#clock.monotonicUs()
     let more = this.#cleanSome()
-    while (more && this.#clock.monotonicUs() - fromUs < SLICE_US) more = this.#cleanSome()
+    while (more && !isOver()) more = this.#cleanSome()
     this.#host.onCleaned()
     this.#host.took('checkpoint-slice', this.#clock.monotonicUs() - fromUs)
-    if (more) {
-      setImmediate(() => this.#cleanSlice())
-      return
-    }
+    if (more) return 0
     this.#snapshot = undefined
     this.cleaned = this.completed
     this.#transition([State.Cleaning, State.Reclaiming], State.Idle)
@@ -347,6 +336,7 @@ export class Checkpoints {
     }
     if (this.#nextWaiters.length > 0) this.#wanted = true
     setImmediate(() => this.startIfWanted())
+    return undefined
   }
 
   /** True while there is more. */
@@ -362,7 +352,7 @@ export class Checkpoints {
     void this.#thread.begin().then(reply => {
       if (reply.failure !== undefined) return this.#failed(reply.failure, reply.isFatal)
       this.#host.onReclaimed(reply.reclaimed)
-      this.#cleanSlice()
+      this.#cleaner.runNow()
     })
     this.#thread.send(undefined, 'commit', RECLAIM_ROWS_PER_RUN)
   }

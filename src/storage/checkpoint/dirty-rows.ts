@@ -1,9 +1,8 @@
-// Epochs: which rows changed since which cut.
+// The list of dirty rows, and the snapshot that a checkpoint takes of it. An epoch is the time between two snapshots.
 //
-// A snapshot ends the epoch in O(1): the epoch's list becomes the snapshot's. While a snapshot is being encoded, a row
-// that is touched again is encoded at that moment as it was at the snapshot (copy on write; stream pages, which are
-// most, hand out bytes that do not change and need no copy), and stays at its place in the list, because two rows may
-// share a key (a removed group and its successor) and the later one must win.
+// A snapshot takes over the epoch's list in O(1). A row that is about to change again before the checkpoint has encoded
+// it is encoded at that moment (copy on write). It keeps its place in the list, because two rows may share a key, such
+// as a removed group and its successor, and the later one must win.
 
 import { assert } from '../../base/assert.js'
 import { LongList } from '../../base/long-list.js'
@@ -11,11 +10,11 @@ import { isDropped, BorrowedImage, markClean, markDirty, NEVER_STORED } from '..
 import type { Row, RowImage } from '../row.js'
 import { SnapshotVerifier, verifiesCheckpoints } from './snapshot-verifier.js'
 
-/** Rows that are looked through for one that is withdrawn: what a command makes, it soon unmakes or keeps. */
+/** How many of the newest rows withdraw() searches. */
 const WITHDRAWN_SCAN_MAX = 16
 
 /**
- * In place of an epoch, downwards: where the snapshot keeps the row's image. A Map grows by pauses of 10 ms and more.
+ * A capturedEpoch from here downwards is the index of the row's image. A Map would grow in pauses of 10 ms.
  */
 const FIRST_IMAGE = NEVER_STORED - 1
 
@@ -29,7 +28,7 @@ export class DirtyRows {
    * The epoch that changes belong to now. Rows of the running snapshot, if any, have the one before or an older one.
    */
   epoch = 1
-  /** Bytes of the rows touched in this epoch, roughly. */
+  /** Bytes of the rows that became dirty in this epoch, roughly. */
   bytes = 0
   /** Bytes of the stream entries that were removed in this epoch. */
   removedBytes = 0
@@ -96,7 +95,7 @@ export class DirtyRows {
     return snapshot
   }
 
-  /** Says that every row of the snapshot is encoded: touching them is free again. */
+  /** Every row of the snapshot is encoded, so a change needs no copy any more. */
   encoded(): void {
     this.#encoding = undefined
   }
@@ -122,7 +121,7 @@ export class DirtyRows {
 }
 
 export class CheckpointSnapshot {
-  /** Encodings of rows that were touched before their turn came; undefined for a removed row. */
+  /** Encodings of rows that changed again before their turn; undefined for a removed row. */
   readonly #captured = new LongList<RowImage | undefined>()
   readonly #verifier: SnapshotVerifier | undefined
   #chunk = NO_CHUNK
@@ -148,7 +147,7 @@ export class CheckpointSnapshot {
     return this.#next === this.rows.length
   }
 
-  /** The row's object had been dropped when the snapshot was made: the row is worthless. */
+  /** The row's object had been dropped before the snapshot, so the row need not be written. */
   isObsolete(row: Row): boolean {
     const dropped = row.owner?.droppedEpoch ?? 0
     return dropped !== 0 && dropped <= this.epoch
@@ -189,7 +188,7 @@ export class CheckpointSnapshot {
     put(row, image)
   }
 
-  /** After the commit: marks up to `max` rows clean unless they were touched again. True while there are more. */
+  /** After the commit: marks up to `max` rows clean unless they have changed again. True while there are more. */
   cleanSome(max: number): boolean {
     const end = Math.min(this.#nextClean + max, this.rows.length)
     for (; this.#nextClean < end; this.#nextClean++) {

@@ -1,6 +1,8 @@
 // How long a packed record may be. Values that grow in step all reach the bound at once, and promoting them together
 // would stall every client. So after a burst of promotions, the bound is somewhat higher for the rest of an interval.
 
+import { verifiesCheckpoints } from '../checkpoint/snapshot-verifier.js'
+
 /** What a block can hold. */
 const RECORD_BYTES_LIMIT = 48 * 1024
 /** Few enough to leave most of an interval to clients. */
@@ -12,6 +14,9 @@ export class PackedBound {
   bytes = 0
   /** What the limits on a record's number of items are multiplied by. */
   stretch = 1
+  /** In verifying mode, counts the commands, so that a value can assert that the running one has asked it for room. */
+  command = 0
+  readonly #commandStep = verifiesCheckpoints() ? 1 : 0
   #configured = 0
   #promotions = 0
 
@@ -23,6 +28,10 @@ export class PackedBound {
   set configured(bytes: number) {
     this.#configured = bytes
     this.beginInterval()
+  }
+
+  beginCommand(): void {
+    this.command += this.#commandStep
   }
 
   beginInterval(): void {

@@ -7,6 +7,7 @@
 
 import { assert } from '../../base/assert.js'
 import { copyBytes, copyIntoView, viewOf } from '../../base/copy-bytes.js'
+import { crc32c } from '../../native/crc32c.js'
 import { NO_CELL } from './cell-arena.js'
 import type { Cell } from './cell-arena.js'
 import { scratchFor, Slab } from './scratch.js'
@@ -41,6 +42,7 @@ export class PackedRecord {
   owner: RecordOwner | undefined = undefined
   /** It outlives commands, so it must not keep a shared slab alive. */
   #lasting = false
+  #checksum: number | undefined = undefined
 
   /** A record of `length` arbitrary bytes. */
   static scratch(length: number): PackedRecord {
@@ -60,7 +62,21 @@ export class PackedRecord {
     return this.bytes === NOTHING
   }
 
+  /** For verifying mode: the bytes must stay as they are until willChange(). */
+  watch(): void {
+    this.#checksum = crc32c(this.bytes, this.at, this.at + this.length)
+  }
+
+  /** Ends watch(), if it was called. */
+  assertUnchanged(): void {
+    if (this.#checksum === undefined) return
+    const isSame = this.#checksum === crc32c(this.bytes, this.at, this.at + this.length)
+    this.#checksum = undefined
+    assert(isSame, 'willChange() precedes every change of a packed record')
+  }
+
   willChange(): void {
+    this.assertUnchanged()
     if (this.cell !== NO_CELL) this.store!.markDirty(this.cell)
     else assert(!this.isClosed, 'a closed cursor changes nothing')
   }
@@ -104,6 +120,7 @@ export class PackedRecord {
   }
 
   close(): void {
+    this.#checksum = undefined
     this.bytes = NOTHING
     this.view = NO_VIEW
     this.cell = NO_CELL

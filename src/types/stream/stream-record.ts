@@ -1,4 +1,4 @@
-// The stored state of a stream: its counters and the roots of its trees, as one record of the table Heads.
+// The stored state of a stream: its counters and the roots of its trees, as one record of the table Metadata.
 // markDirty() must precede every change of what encodeRow() reads. Groups have records of their own.
 
 import { ID_MIN } from '../../base/stream-id.js'

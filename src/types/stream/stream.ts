@@ -1,6 +1,6 @@
 // A stream in pages: its entries, trimming and consumer groups. stream-record.ts holds what is stored.
-// Invariants: (1) the macro nodes' live counts add up to the length; (2) every ID is <= lastId; (3) the head is touched
-// before anything that it holds changes.
+// Invariants: (1) the macro nodes' live counts add up to the length; (2) every ID is <= lastId; (3) the metadata record
+// is marked dirty before anything that it holds changes.
 
 import { assert } from '../../base/assert.js'
 import { CorruptionError, unlessCorrupt } from '../../base/errors.js'
@@ -64,7 +64,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     return stream
   }
 
-  /** @throws CorruptionError when the head is missing or corrupt */
+  /** @throws CorruptionError when the metadata record is missing or corrupt */
   static load(rows: Rows, objectId: number): Stream {
     const what = `head of stream ${objectId}`
     const value = rows.read(Table.Metadata, idKey(objectId), 'pooled')
@@ -375,9 +375,9 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   /**
    * False when there is no such group.
-   * @param bury frees a large group in the background; it gets the group inside a stream that has no key
+   * @param freeLazily frees a large group in the background; it gets the group inside a stream that has no key
    */
-  destroyGroup(name: string, bury: (rest: Stream) => void = rest => rest.drop()): boolean {
+  destroyGroup(name: string, freeLazily: (rest: Stream) => void = rest => rest.drop()): boolean {
     const group = this.#groups.get(name)
     if (group === undefined) return false
     this.markDirty()
@@ -389,7 +389,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     // Removing comes first, so that a running checkpoint captures the group's record before its contents move.
     this.#groups.remove(group)
     rest.#groups.takeOver(group)
-    bury(rest)
+    freeLazily(rest)
     return true
   }
 

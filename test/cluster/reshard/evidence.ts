@@ -21,7 +21,7 @@ export function slotState({ server: { keyspace } }: Side, slot: number): SlotSta
   const state: SlotState = { digests: {}, contents: {} }
   const db = keyspace.database(0)
   keyspace.replaying = true
-  for (const { name, value, expireAtMs } of db.keysInHashSlot(slot)) {
+  for (const { name, value, expireAtMs } of db.scanner.keysInHashSlot(slot)) {
     state.digests[name] = `${digestOfKey(db, name)} ${expireAtMs}`
     const pieces = (state.contents[name] = [value.type, value.constructor.name])
     value.digest!(bytes => void pieces.push(Buffer.from(bytes).toString('latin1')))

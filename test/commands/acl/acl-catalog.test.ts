@@ -11,7 +11,7 @@ t.test('rows are found by full name in any case, internal ones not', async t => 
   t.equal(catalog.row('GET')?.name, 'get')
   t.equal(catalog.row('Config|Get')?.name, 'config|get')
   t.equal(catalog.row('none'), undefined)
-  const internal = table.rows.find(command => (command.flags & Flag.Internal) !== 0)!
+  const internal = table.entries.find(command => (command.flags & Flag.Internal) !== 0)!
   t.equal(catalog.row(internal.name), undefined)
 })
 
@@ -27,7 +27,7 @@ t.test('a family is a container with its subcommands', async t => {
 
 t.test('every visible row is fast or slow, and categories hold subcommands', async t => {
   const names = (category: string) => catalog.category(category)!.map(command => command.name)
-  const visible = table.rows.filter(command => (command.flags & Flag.Internal) === 0)
+  const visible = table.entries.filter(command => (command.flags & Flag.Internal) === 0)
   t.equal(names('fast').length + names('slow').length, visible.length)
   t.ok(names('ADMIN').includes('config|set'))
   t.notOk(names('admin').includes('config'))

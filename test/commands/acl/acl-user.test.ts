@@ -93,7 +93,7 @@ t.test('the line of a user makes the same user again', async t => {
   const again = userOf(...(rules as string[]))
   t.equal(name, 'u')
   t.equal(again.line(), user.line())
-  for (const command of table.rows) {
+  for (const command of table.entries) {
     const request = requestOf([...command.name.split('|'), 'object', 'k'])
     t.equal(again.check(command, request)?.reason, user.check(command, request)?.reason, command.name)
   }

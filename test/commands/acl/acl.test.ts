@@ -71,6 +71,6 @@ t.test('ACL GENPASS gives as many bits as wanted, in whole digits', async t => {
 t.test('ACL SETUSER shows no password to MONITOR and SLOWLOG', async t => {
   const { server } = setUp()
   server.context.ask('ACL', 'SETUSER', 'u', '>secret')
-  const command = server.context.table.row('acl|setuser')!
+  const command = server.context.table.byName('acl|setuser')!
   t.same(command.spec.secrets!(server.context.request), [2, 3])
 })

@@ -142,20 +142,20 @@ t.test('active expiry removes what nobody asks for, a bounded number at a time, 
   ctx.ask('HSET', 'large', 'kept', 'v', ...fields.flatMap(field => [field, 'v'.repeat(70)]))
   ctx.ask('HPEXPIRE', 'large', 20, 'FIELDS', 100, ...fields)
   ask('HPEXPIRE h 50 FIELDS 1 a')
-  t.equal(ctx.db.expiringFieldsCount, 2)
-  t.equal(ctx.db.expireFieldsSome(32), false, 'nothing is due')
+  t.equal(ctx.db.expirer.expiringFieldsCount, 2)
+  t.equal(ctx.db.expirer.expireFieldsSome(32), false, 'nothing is due')
   ctx.clock.advance(20)
   ctx.keyspace.nowMs = ctx.nowMs
   const removed: number[] = []
   ctx.keyspace.hooks.onFieldsExpired = (_db, _key, expired) => void removed.push(expired.length)
-  while (ctx.db.expireFieldsSome(32));
+  while (ctx.db.expirer.expireFieldsSome(32));
   t.same(removed, [32, 32, 32, 4])
-  t.equal(ctx.db.expiringFieldsCount, 1, 'the large one has none left')
+  t.equal(ctx.db.expirer.expiringFieldsCount, 1, 'the large one has none left')
   t.equal(ask('HLEN large'), ':1')
   ctx.clock.advance(30)
   ctx.keyspace.nowMs = ctx.nowMs
-  while (ctx.db.expireFieldsSome(32));
-  t.equal(ctx.db.expiringFieldsCount, 0)
+  while (ctx.db.expirer.expireFieldsSome(32));
+  t.equal(ctx.db.expirer.expiringFieldsCount, 0)
   t.equal(ask('HLEN h'), ':2')
 })
 
@@ -180,7 +180,7 @@ t.test('RENAME and COPY take the expiries along', async t => {
   t.equal(ask('OBJECT ENCODING twin'), '$10\r\nlistpackex')
   t.same(ask('HPTTL moved FIELDS 1 a'), [50])
   t.same(ask('HPTTL twin FIELDS 1 a'), [50])
-  t.equal(ctx.db.expiringFieldsCount, 2)
+  t.equal(ctx.db.expirer.expiringFieldsCount, 2)
   ctx.clock.advance(50)
   t.equal(ask('HLEN moved'), ':2')
   t.equal(ask('HLEN twin'), ':2')

@@ -7,10 +7,11 @@ t.test('clients do not know the commands', async t => {
   const ctx = new FakeContext(stagedCommands)
   t.same(ctx.table.commands, [])
   for (const name of [STAGE_COMMAND, STAGED_COMMAND]) t.equal(ctx.table.find(name.toLowerCase()), undefined)
-  t.ok(ctx.table.rows.every(command => (command.flags & Flag.Internal) !== 0))
+  t.ok(ctx.table.entries.every(command => (command.flags & Flag.Internal) !== 0))
 })
 
 t.test('they never run by themselves', async t => {
   const ctx = new FakeContext(stagedCommands)
-  for (const command of ctx.table.rows) t.throws(() => command.spec.run(ctx, undefined as never), /is for the replay/)
+  for (const command of ctx.table.entries)
+    t.throws(() => command.spec.run(ctx, undefined as never), /is for the replay/)
 })

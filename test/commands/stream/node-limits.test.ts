@@ -16,5 +16,5 @@ t.test('clients do not know the command', async t => {
   const ctx = new FakeContext(nodeLimitsCommands)
   t.same(ctx.table.commands, [])
   t.equal(ctx.table.find('xnodelimits'), undefined)
-  t.ok(ctx.table.rows.every(command => (command.flags & Flag.Internal) !== 0))
+  t.ok(ctx.table.entries.every(command => (command.flags & Flag.Internal) !== 0))
 })

@@ -108,7 +108,7 @@ t.test('XSETID goes below the highest deleted ID only with a new one, and never 
 t.test('an entry above the bound of Redis is refused', async t => {
   const ctx = contextWith()
   const request = requestOf(['XADD', 's', '1-1', 'f', 'v'])
-  const command = ctx.table.row('xadd')!
+  const command = ctx.table.byName('xadd')!
   const options = command.spec.parse(new Args(request))
   // A request of a gigabyte in all but its bytes.
   ctx.request = Object.assign(requestOf(['XADD', 's', '1-1', 'f', 'v']), { to: 2 ** 30 + 100 })

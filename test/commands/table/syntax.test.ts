@@ -46,7 +46,7 @@ t.test('tokens, choices and repetitions', async t => {
 })
 
 t.test('every command documents its arguments', async t => {
-  for (const { name, spec, arity, argsAt, flags, children } of commandTable().rows) {
+  for (const { name, spec, arity, argsAt, flags, children } of commandTable().entries) {
     if (children !== undefined || flags & Flag.Internal || name === 'quit') continue
     const args = parseSyntax(syntaxOf(spec), spec.keys.length)
     const fewest = args.reduce((sum, argument) => sum + fewestWords(argument), argsAt)

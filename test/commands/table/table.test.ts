@@ -34,7 +34,7 @@ t.test('a row is found by its name in any case, a subcommand by both names', asy
   t.equal(table.lookup(requestOf(['', 'a'])), undefined)
   t.equal(table.find('XGROUP|CREATE')?.name, 'xgroup|create')
   t.same(
-    table.rows.map(r => r.index),
+    table.entries.map(r => r.index),
     [0, 1, 2, 3],
   )
 })

@@ -65,7 +65,7 @@ t.test('an expired key is told when it is met, and when the expire cycle finds i
   harness.clock.advance(100)
   client.ask('GET', 'a')
   t.same(heard(listener), ['__keyevent@0__:expired a'])
-  harness.executor.runner.background(() => void harness.executor.keyspace.database(0).expireSome(10))
+  harness.executor.runner.background(() => void harness.executor.keyspace.database(0).expirer.expireSome(10))
   harness.endTick()
   t.same(heard(listener), ['__keyevent@0__:expired b'])
 })

@@ -33,7 +33,7 @@ const scripted = defineCommand({
   run() {
     const { executor, table } = harness
     executor.runner.context.enterGroup()
-    executor.runner.callInside(table.row('get')!, executor.runner.context.session, requestOf(['GET', 'k']))
+    executor.runner.callInside(table.byName('get')!, executor.runner.context.session, requestOf(['GET', 'k']))
     executor.runner.context.leaveGroup()
   },
 })

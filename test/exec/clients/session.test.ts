@@ -166,7 +166,7 @@ t.test('a message does not stand inside the reply of the client’s own command'
   session.isWritingReply = true
   session.push([Buffer.from('>message')])
   session.reply.ok()
-  session.endSpeaking()
+  session.endReply()
   session.push([Buffer.from('>next')])
   session.release(session.seal())
   t.equal(transport.sent, '+OK\r\n>message>next')

@@ -101,7 +101,7 @@ t.test('a refusal, a follower, MULTI, MONITOR or a command that knows no pieces 
   other.session.onRequest(other.requestFor('ECHO'))
   other.harness.endTick()
   t.equal(other.transport.sent.length, `$${BYTES}\r\n`.length + BYTES + 2)
-  t.equal((other.harness.table.row('echo')!.flags & Flag.Write) === 0, true)
+  t.equal((other.harness.table.byName('echo')!.flags & Flag.Write) === 0, true)
 })
 
 t.test('a client that goes leaves parts behind and holds no cut up', async t => {

@@ -192,7 +192,7 @@ function continuePass(ctx: CommandContext, space: PrefixSpace, max: number): voi
   const pass = (space.pass ??= { cursor: 0n, hasSkipped: false, lacksRoom: false, changed: [], hasLostTrack: false })
   let names = max * NAMES_PER_STREAM
   do {
-    const found = ctx.db.scanAll(pass.cursor, NAMES_PER_STREAM)
+    const found = ctx.db.scanner.scanAll(pass.cursor, NAMES_PER_STREAM)
     pass.cursor = found.cursor
     names -= Math.max(found.entries.length, 1)
     for (const { name, type } of found.entries) {

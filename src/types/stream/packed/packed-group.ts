@@ -28,7 +28,7 @@ import { idAtRank, rankOf, sliceOf } from './packed-entries.js'
 import { PackedPel } from './packed-pel.js'
 import type { PackedPolicies } from './packed-policies.js'
 
-type GroupParent = StreamValue & GroupsParent & { readonly policies: PackedPolicies | undefined }
+type GroupParent = StreamValue & GroupsParent & { readonly policies: PackedPolicies | undefined; assertRoom(): void }
 
 export class PackedGroup extends PackedPel implements StreamGroup {
   readonly #stream: GroupParent
@@ -166,6 +166,7 @@ export class PackedGroup extends PackedPel implements StreamGroup {
   ensureConsumer(name: string, nowMs: number): { consumer: GroupConsumer; created: boolean } {
     const known = this.consumer(name)
     if (known !== undefined) return { consumer: known, created: false }
+    this.#stream.assertRoom()
     const number = this.nextConsumer
     const consumer = this.addConsumer(number, name, nowMs)
     this.record.view.setUint32(this.at + GROUP.NEXT_CONSUMER, number + 1)

@@ -6,6 +6,7 @@ import { latin1Of } from '../../../base/copy-bytes.js'
 import { compareIds, ID_MIN, idOf, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
+import { NO_CELL } from '../../../storage/packed/cell-arena.js'
 import { PackedRecord } from '../../../storage/packed/packed-record.js'
 import type { Rows } from '../../../storage/rows.js'
 import { PACKED_VALUE_BYTES } from '../../collection-value.js'
@@ -77,6 +78,8 @@ export class PackedStream implements StreamValue, GroupsParent {
   #otherGroups: Map<string, PackedGroup> | undefined = undefined
   #policies: PackedPolicies | undefined = undefined
   #idempotence: PackedIdempotence | undefined = undefined
+  /** The PackedBound.command for which hasRoom() was last true. */
+  #hadRoomIn: number
 
   constructor(
     readonly rows: Rows,
@@ -84,6 +87,8 @@ export class PackedStream implements StreamValue, GroupsParent {
     promote: Promote,
   ) {
     this.#promote = promote
+    // Whoever makes a new stream has chosen its form for what it adds.
+    this.#hadRoomIn = record.cell === NO_CELL ? packedBound(rows).command : 0
   }
 
   static emptyRecord(): PackedRecord {
@@ -217,7 +222,14 @@ export class PackedStream implements StreamValue, GroupsParent {
       consumers += view.getUint16(at + GROUP.CONSUMERS)
       pending += view.getUint16(at + GROUP.PENDING)
     }
-    return consumers < PACKED_LIMITS.consumers && pending < PACKED_LIMITS.pending
+    if (consumers >= PACKED_LIMITS.consumers || pending >= PACKED_LIMITS.pending) return false
+    this.#hadRoomIn = bound.command
+    return true
+  }
+
+  assertRoom(): void {
+    const hasAsked = this.#hadRoomIn === packedBound(this.rows).command
+    assert(hasAsked || this.record.cell === NO_CELL, 'a command that adds to a packed stream calls withRoom() first')
   }
 
   idAt(nowMs: number): StreamId | undefined {
@@ -229,6 +241,7 @@ export class PackedStream implements StreamValue, GroupsParent {
   append(id: StreamId, pairs: number, fields: Buffer, from: number, to: number, limits: NodeLimits): void {
     const { record } = this
     assert(compareWith(record.view, record.at + HEADER.LAST_ID, id) < 0, 'an ID is above the last one')
+    this.assertRoom()
     countAppended(record, id, pairs, fields, from, limits)
     appendEntry(record, id, pairs, fields, from, to)
     writeId(record.view, record.at + HEADER.LAST_ID, id)
@@ -384,6 +397,7 @@ export class PackedStream implements StreamValue, GroupsParent {
   createGroup(name: string, lastDeliveredId: StreamId, entriesRead: Count | undefined): PackedGroup {
     const offset = findGroup(this.record, name)
     assert(offset < 0, 'the group is new')
+    this.assertRoom()
     const group = this.#remember(PackedGroup.insert(this, name, ~offset))
     group.setId(lastDeliveredId, entriesRead)
     return group

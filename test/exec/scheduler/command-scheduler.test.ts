@@ -1,13 +1,13 @@
 import t from 'tap'
 import { FakeClock } from '../../../src/base/clock.js'
-import { Scheduler } from '../../../src/exec/scheduler/scheduler.js'
+import { CommandScheduler } from '../../../src/exec/scheduler/command-scheduler.js'
 
 const turn = () => new Promise(resolve => setImmediate(resolve))
 
 t.test('works come by turns, each as long as the share lasts, and others have their turn in between', async t => {
   const clock = new FakeClock(1000)
   const log: string[] = []
-  const scheduler = new Scheduler(clock, () => log.push('over'))
+  const scheduler = new CommandScheduler(clock, () => log.push('over'))
   const add = (name: string, pieces: number): void =>
     scheduler.add(isOver => {
       while (pieces > 0) {
@@ -36,7 +36,7 @@ t.test('a work runs once in a turn, however short it is, and one runs in each, h
   const clock = new FakeClock(1000)
   let short = 0
   let long = 0
-  const scheduler = new Scheduler(clock, () => undefined)
+  const scheduler = new CommandScheduler(clock, () => undefined)
   const shortWork = (): void => {
     if (++short < 3) scheduler.add(shortWork)
   }
@@ -62,7 +62,7 @@ t.test('a work runs once in a turn, however short it is, and one runs in each, h
 
 t.test('a scan that has had its share rests, other work does not, and the scan goes on later', async t => {
   const clock = new FakeClock(1000)
-  const scheduler = new Scheduler(clock, () => undefined)
+  const scheduler = new CommandScheduler(clock, () => undefined)
   scheduler.throttle.percent = 10
   const client = {}
   const log: string[] = []
@@ -82,7 +82,7 @@ t.test('a scan that has had its share rests, other work does not, and the scan g
 t.test('a scan pays for its sends, and the next one cannot go on the credit that it has used up', async t => {
   const clock = new FakeClock(1000)
   let unsent = false
-  const scheduler = new Scheduler(clock, () => {
+  const scheduler = new CommandScheduler(clock, () => {
     if (unsent) clock.advance(50)
     unsent = false
     scheduler.throttle.served([{}])
