@@ -4,6 +4,7 @@
 // Invariant: a list of dead runs is deleted by the checkpoint that stores their deaths in the block table. So a crash
 // loses no death, and a failed checkpoint has none to undo.
 
+import { assert } from '../../base/assert.js'
 import { CorruptionError, StoreError, unlessCorrupt } from '../../base/errors.js'
 import type { Environment } from '../lmdb/environment.js'
 import { BlockBuilder, bytesFilling, ListedKey, NO_ROOM } from '../packed/block-builder.js'
@@ -53,6 +54,7 @@ export class DeltaBlocks {
   }
 
   takeSnapshot(): void {
+    assert(this.#snapshotBytes === 0 && this.#blocks.length === 0, 'the previous checkpoint has ended')
     this.#snapshotBytes = this.dirtyBytes
     this.dirtyBytes = 0
   }
@@ -91,6 +93,7 @@ export class DeltaBlocks {
   }
 
   committed(): void {
+    assert((this.#builder?.block ?? 0) === 0, 'a checkpoint ends its last block of runs before it commits')
     this.#cache.heldBytes -= this.#snapshotBytes
     this.#snapshotBytes = 0
     this.#blocks = []
@@ -107,6 +110,7 @@ export class DeltaBlocks {
 
   /** Tells the block table of some more dead runs, between checkpoints. True while there are more. */
   applyDeaths(): boolean {
+    assert(this.#blocks.length === 0, 'runs die in the block table only between checkpoints')
     try {
       const keys = this.#nextDeadLists()
       for (const key of keys) {

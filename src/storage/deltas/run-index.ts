@@ -3,6 +3,7 @@
 //
 // Invariant: every run in a block is in the list of its page, in a list of dead runs, or dead in the block table.
 
+import { assert } from '../../base/assert.js'
 import { crc32c } from '../../native/crc32c.js'
 import { firstAfter, sealValue, VALUE_CRC_BYTES } from '../lmdb/environment.js'
 import type { Environment } from '../lmdb/environment.js'
@@ -42,6 +43,7 @@ export class RunIndex {
 
   finish(): void {
     if (this.#deadBytes === 0) return
+    assert(this.#deadBytes % RUN.BYTES === 0, 'a list of dead runs holds whole runs')
     const row = this.#dead.subarray(0, this.#deadBytes + VALUE_CRC_BYTES)
     this.#deadBytes = 0
     if (this.#lastDeadNumber === undefined) {

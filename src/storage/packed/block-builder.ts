@@ -1,5 +1,6 @@
 // Gathers records and their keys into one shared block after another.
 
+import { assert } from '../../base/assert.js'
 import { copyIntoView, viewOf } from '../../base/copy-bytes.js'
 import { CODE_BYTES, ENCODING_SLACK_BYTES, huffmanEncode } from '../../native/huffman.js'
 import { BorrowedImage, LMDB_OVERFLOW_HEADER_BYTES, LMDB_PAGE_BYTES } from '../row.js'
@@ -67,6 +68,7 @@ export class BlockBuilder {
   }
 
   begin(block: number, serial: number): void {
+    assert(this.block === 0, 'one block is built at a time')
     this.block = block
     this.serial = serial
     this.count = this.weight = this.#generation = 0
@@ -112,6 +114,7 @@ export class BlockBuilder {
 
   /** Ends the block. The rows are valid until the next one begins. */
   end(): { records: BorrowedImage; list: BorrowedImage } {
+    assert(this.count > 0, 'a block has records')
     this.#list[KEY_LIST.VERSION] = KEY_LIST_VERSION
     this.#listView.setInt32(KEY_LIST.SERIAL, this.serial)
     this.#listView.setUint16(KEY_LIST.COUNT, this.count)

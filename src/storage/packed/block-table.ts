@@ -2,6 +2,7 @@
 // writes the records' successors, so a key has one live record or none: nothing older can take the place of a lost one.
 // Bytes: docs/format/packed.md.
 
+import { assert } from '../../base/assert.js'
 import { CorruptionError } from '../../base/errors.js'
 import { getU48, putU48, Table } from '../row.js'
 import type { RowImage } from '../row.js'
@@ -152,7 +153,8 @@ export class BlockTable {
 
   /** @param padding counts as dead */
   add(block: number, serial: number, records: number, weight: number, padding: number, hasRuns = false): void {
-    this.#allocated.delete(block)
+    const wasAllocated = this.#allocated.delete(block)
+    assert(wasAllocated, 'a block gets its number from allocate()')
     if (block >>> GROUP_BITS === this.#groups.length) this.#groups.push(new BlockGroup())
     this.groupOf(block).add(block, serial, records, weight, padding, hasRuns)
     this.#count(block, 1)
@@ -228,6 +230,7 @@ export class BlockTable {
 
   /** What encoding() wrote last is committed. */
   committed(): void {
+    assert(this.#allocated.size === 0, 'a checkpoint adds every block that it began')
     this.#storedConverted = this.#writtenConverted
     this.#storedSerial = this.#serial
     this.#changedGroups.clear()

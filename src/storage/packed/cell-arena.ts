@@ -202,6 +202,7 @@ export class CellArena {
 
   #releaseChunk(size: SizeClass): void {
     const id = size.chunkIds.pop()!
+    assert(size.end === size.chunkIds.length * size.cellsPerChunk, 'only an empty chunk is released')
     if (this.#spares.length < SPARE_CHUNKS_MAX) this.#spares.push(this.#chunks[id]!)
     this.#chunks[id] = undefined
     this.#freeIds.push(id)

@@ -79,6 +79,7 @@ export class PackedSnapshot {
     const { words, bytes, size } = arena.chunkOf(cell)
     const at = wordOf(cell)
     if (words[at + Header.Block] !== 0) return
+    assert(words[at + Header.Epoch] === this.epoch, 'a snapshot captures only the records of its epoch')
     if (this.#expected !== undefined) {
       const isSame = this.#expected[words[at + Header.DirtyAt]] === this.#checksum(cell)
       assert(isSame, "a packed key changed after the checkpoint's snapshot point without being marked dirty first")

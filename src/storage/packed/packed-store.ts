@@ -8,12 +8,13 @@
 import { assert } from '../../base/assert.js'
 import { copyIntoView } from '../../base/copy-bytes.js'
 import type { PageMisses } from '../cache/page-misses.js'
+import { verifiesCheckpoints } from '../checkpoint/snapshot-verifier.js'
 import { DeltaBlocks } from '../deltas/delta-blocks.js'
 import type { StoredRun } from '../deltas/run-list.js'
 import type { Environment } from '../lmdb/environment.js'
 import { BlockBuilder, bytesFilling } from './block-builder.js'
 import type { ListedKey } from './block-builder.js'
-import { indexIn, weightOf } from './block-format.js'
+import { indexIn, PACKED_NAME_BYTES_MAX, weightOf } from './block-format.js'
 import { BlockTable } from './block-table.js'
 import { byteOf, CellArena, NO_CELL, wordOf } from './cell-arena.js'
 import type { Cell } from './cell-arena.js'
@@ -136,6 +137,7 @@ export class PackedStore implements CellStore, SnapshotParts {
   /** Moves a record that no key has into a dirty cell. */
   adopt(record: PackedRecord, owner: number, key: number, nameBytes: number): Cell {
     assert(record.cell === NO_CELL && !record.isClosed, 'a record belongs to one key')
+    assert(nameBytes <= PACKED_NAME_BYTES_MAX, 'a key with a long name is not packed')
     const cell = this.#fill(owner, key, nameBytes, record.bytes, record.at, record.length)
     this.markDirty(cell)
     this.#point(record, cell)
@@ -204,6 +206,7 @@ export class PackedStore implements CellStore, SnapshotParts {
     const at = wordOf(cell)
     if (words[at + Header.Epoch] === this.#epoch) {
       const dirty = this.#dirty
+      assert(dirty.at(words[at + Header.DirtyAt]) === cell, 'a dirty record is in the dirty list of its epoch')
       dirty.set(words[at + Header.DirtyAt], NO_CELL)
       while (dirty.length > 0 && dirty.at(dirty.length - 1) === NO_CELL) dirty.length--
       this.dirtyBytes -= size.cellBytes
@@ -222,6 +225,7 @@ export class PackedStore implements CellStore, SnapshotParts {
     const { words } = this.arena.chunkOf(cell)
     const at = wordOf(cell)
     if (words[at + Header.Epoch] > this.#cleanEpoch) return false
+    assert(words[at + Header.Block] !== 0, 'a clean record has a stored copy')
     this.#owners[words[at + Header.Owner]]!.evicted(words[at + Header.Key], this.storedPlaceOf(cell))
     this.#free(cell)
     return true
@@ -254,6 +258,7 @@ export class PackedStore implements CellStore, SnapshotParts {
   /** Ends the epoch. The snapshot before must have been settled. */
   takeSnapshot(): PackedSnapshot {
     assert(this.#snapshot === undefined && this.#committedSnapshot === undefined, 'one checkpoint runs at a time')
+    if (verifiesCheckpoints()) this.#verifyDirtyList()
     this.#snapshot = new PackedSnapshot(this, this.#epoch++, this.#dirty)
     this.#dirty = new IntList()
     this.deltas.takeSnapshot()
@@ -281,7 +286,8 @@ export class PackedStore implements CellStore, SnapshotParts {
 
   /** The checkpoint has failed: its records are dirty again. */
   giveBack(): void {
-    const snapshot = this.#snapshot!
+    const snapshot = this.#snapshot
+    assert(snapshot !== undefined, 'only a running checkpoint fails')
     this.#snapshot = undefined
     this.deltas.giveBack()
     snapshot.abort()
@@ -299,12 +305,28 @@ export class PackedStore implements CellStore, SnapshotParts {
     this.snapshotBytes = 0
   }
 
+  #verifyDirtyList(): void {
+    let bytes = 0
+    for (let i = 0; i < this.#dirty.length; i++) {
+      const cell = this.#dirty.at(i)
+      if (cell === NO_CELL) continue
+      const { words, size } = this.arena.chunkOf(cell)
+      const at = wordOf(cell)
+      const isListed = words[at + Header.Epoch] === this.#epoch && words[at + Header.DirtyAt] === i
+      assert(isListed && words[at + Header.Key] !== 0, 'the dirty list holds the live records of this epoch')
+      assert(words[at + Header.Block] === 0, 'a changed record has no live stored copy')
+      bytes += size.cellBytes
+    }
+    assert(bytes === this.dirtyBytes, 'the dirty list holds every dirty record')
+  }
+
   /** The record's present bytes belong to an earlier epoch, and end with this one. */
   #supersede(cell: Cell): void {
     const { words, size } = this.arena.chunkOf(cell)
     const at = wordOf(cell)
     const snapshot = this.#snapshot
     if (snapshot !== undefined && words[at + Header.Epoch] === snapshot.epoch) {
+      assert(snapshot.cells.at(words[at + Header.DirtyAt]) === cell, 'a dirty record is in the dirty list of its epoch')
       snapshot.capture(cell)
       snapshot.cells.set(words[at + Header.DirtyAt], NO_CELL)
       this.snapshotBytes -= size.cellBytes
@@ -339,6 +361,7 @@ export class PackedStore implements CellStore, SnapshotParts {
   #move(record: PackedRecord, length: number): void {
     const old = record.cell
     const source = this.arena.chunkOf(old)
+    assert(source.words[wordOf(old) + Header.Epoch] === this.#epoch, 'a record is marked dirty before it is resized')
     const cell = this.#allocate(length)
     const target = this.arena.chunkOf(cell)
     for (let i = 0; i < HEADER_WORDS; i++) target.words[wordOf(cell) + i] = source.words[wordOf(old) + i]

@@ -1,6 +1,7 @@
 // Copies a stream from one form to the other, exactly: with its macro nodes, counters, consumer numbers and the order
 // of released entries.
 
+import { assert } from '../../../base/assert.js'
 import { ID_MIN } from '../../../base/stream-id.js'
 import { packedBytesMax } from '../../key-value.js'
 import type { ConsumerGroup } from '../groups/group.js'
@@ -24,6 +25,7 @@ const REPACKED_PRODUCERS_MAX = 32
 
 /** @param target new and empty */
 export function copyToPages(source: PackedStream, target: Stream): Stream {
+  assert(target.length === 0 && target.groupCount === 0, 'a stream is promoted into an empty one')
   const { record, length: count, membership } = source
   const startOf = (rank: number): number => record.at + entryOffset(record, rank)
   target.adoptEntries({ bytes: record.bytes, count, startOf, idAt: rank => idAtRank(record, rank) })
@@ -97,6 +99,7 @@ export function copyToRecord(
   target: PackedStream,
 ): PackedStream | undefined {
   const { record } = target
+  assert(record.length === HEADER.BYTES, 'a stream is packed into an empty record')
   for (const run of source.runsFrom(ID_MIN, source.length)) {
     run.eachEntry((id, pairs, fields, from, to) => appendEntry(record, id, pairs, fields, from, to))
   }

@@ -4,6 +4,7 @@
 // window, the policy section and the groups. The entries come first because they are most of it, and a change moves
 // what lies behind it.
 
+import { assert } from '../../../base/assert.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
 import { countOf } from '../count.js'
@@ -70,7 +71,9 @@ export function headerField({ view, at }: PackedRecord, field: number): number {
 }
 
 export function addToField({ view, at }: PackedRecord, offset: number, delta: number): void {
-  view.setUint16(at + offset, view.getUint16(at + offset) + delta)
+  const sum = view.getUint16(at + offset) + delta
+  assert(sum >>> 16 === 0, 'a count or length of a packed stream fits 16 bits')
+  view.setUint16(at + offset, sum)
 }
 
 export function indexOffset({ view, at }: PackedRecord): number {

@@ -1,6 +1,7 @@
 // The entries of a packed stream: the RESP that a reader receives, and an index of their IDs. An entry is known by its
 // rank.
 
+import { assert } from '../../../base/assert.js'
 import { copyIntoView, viewOf } from '../../../base/copy-bytes.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
@@ -82,6 +83,7 @@ export function entryOffset(record: PackedRecord, rank: number): number {
 
 /** Entries [from, to), of which there are some. */
 export function sliceOf(record: PackedRecord, from: number, to: number): WireSlice {
+  assert(from < to && to <= headerField(record, HEADER.LENGTH), 'a slice holds entries that exist')
   const start = record.at + entryOffset(record, from)
   const end = record.at + entryOffset(record, to)
   const slab = scratchFor(end - start)
@@ -116,6 +118,7 @@ export function appendEntry(
 /** Removes entries [from, to), without the counts. */
 export function removeEntries(record: PackedRecord, from: number, to: number): void {
   if (from === to) return
+  assert(from >= 0 && from < to && to <= headerField(record, HEADER.LENGTH), 'only entries that exist are removed')
   const start = entryOffset(record, from)
   const length = entryOffset(record, to) - start
   record.splice(indexOffset(record) + from * INDEX.BYTES, (to - from) * INDEX.BYTES, 0)

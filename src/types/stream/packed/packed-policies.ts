@@ -3,6 +3,7 @@
 // save() writes them back.
 
 import { Packr } from 'msgpackr'
+import { assert } from '../../../base/assert.js'
 import { CorruptionError } from '../../../base/errors.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
@@ -26,7 +27,17 @@ import { PrefixRegistry } from '../prefix/prefix-registry.js'
 import { HOLDS_LETTERS } from '../prefix/readiness.js'
 import { ownSettings } from '../prefix/resolve.js'
 import { INDEXED_TO } from '../scheduler/backlog.js'
-import { HEADER, OWN, ownOffset, SECTION, SECTION_FLAG, sectionBytes, sectionOffset, stateOffset } from './layout.js'
+import {
+  hasSection,
+  HEADER,
+  OWN,
+  ownOffset,
+  SECTION,
+  SECTION_FLAG,
+  sectionBytes,
+  sectionOffset,
+  stateOffset,
+} from './layout.js'
 
 /** The name is the group's, or null for the stream. */
 type StoredState = [name: string | null, state: Scalars, trees: (readonly string[])[]]
@@ -79,6 +90,7 @@ export class PackedPolicies {
 
   /** Gives a record an empty section. */
   static addSection(record: PackedRecord, profile: number): void {
+    assert(!hasSection(record), 'a record has at most one policy section')
     const length = SECTION.MEMBERSHIP + MEMBERSHIP.BYTES
     const at = record.splice(sectionOffset(record), 0, length)
     for (let i = 0; i < length; i++) record.bytes[at + i] = 0
@@ -107,6 +119,7 @@ export class PackedPolicies {
 
   removeSection(): void {
     const { record } = this.#parent
+    assert(hasSection(record), 'a policy section is removed once')
     record.splice(sectionOffset(record), sectionBytes(record), 0)
     record.view.setUint32(record.at + HEADER.SHARED_POLICY, 0)
   }
