@@ -16,7 +16,7 @@ function setUp(text = 'content') {
 t.test('its row says name, type, object and expiry', async t => {
   const { value, entry } = setUp()
   t.equal(entry.row!.table, Table.Directory)
-  const plain = { name: 'name', typeCode: stringType.code, objectId: value.object.id, expireAtMs: 0 }
+  const plain = { name: 'name', typeCode: stringType.code, objectId: value.object!.id, expireAtMs: 0 }
   t.match(decodeDirectoryRow(entry.row!.rowKey(), entry.row!.encodeRow()), plain)
   entry.generation.setDeadline(entry, 1_700_000_000_123)
   t.match(decodeDirectoryRow(entry.row!.rowKey(), entry.row!.encodeRow()), { ...plain, expireAtMs: 1_700_000_000_123 })
@@ -26,7 +26,7 @@ t.test('a value is loaded at its first use, and only then', async t => {
   const { rows, value, entry } = setUp()
   rows.flush()
   t.ok(entry.unloadValue())
-  t.same([entry.objectId, entry.type, entry.loaded], [value.object.id, 'string', false])
+  t.same([entry.objectId, entry.type, entry.loaded], [value.object!.id, 'string', false])
   t.equal((entry.value as StringValue).content(), 'content')
   t.equal(entry.value, entry.value)
 })
@@ -52,5 +52,5 @@ t.test('another value may come behind the same key', async t => {
   const next = StringValue.create(rows, 'other')
   entry.replace(stringType, next)
   t.equal(entry.value, next)
-  t.equal(entry.objectId, next.object.id)
+  t.equal(entry.objectId, next.object!.id)
 })

@@ -9,14 +9,6 @@ import type { AnyString } from './string-store.js'
 
 const EMPTY: Buffer = Buffer.alloc(0)
 
-/** The byte at `at`; 0 behind the end. */
-export function bitByteAt(value: AnyString, at: number): number {
-  if (value instanceof ChunkedString) return value.byteAt(at)
-  const content = value.content()
-  if (at >= content.length) return 0
-  return typeof content === 'string' ? content.charCodeAt(at) : content[at]
-}
-
 /** Bits [from, to) of a value, in runs: bits [first, end) of `bytes`, the first of which is bit `at` of the value. */
 function eachRun(
   value: AnyString,

@@ -8,7 +8,6 @@ import { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
-import { bitByteAt } from './bit-values.js'
 import { BAD_OFFSET, checkOffset } from './bitmap.js'
 import { storeZeros, stringEntryToWrite, stringOf, stringToChange } from './string-store.js'
 import type { AnyString } from './string-store.js'
@@ -83,7 +82,7 @@ function readBytes(
   const from = Math.floor(offset / 8)
   const to = Math.ceil((offset + bits) / 8)
   let word = 0n
-  for (let at = from; at < to; at++) word = (word << 8n) | BigInt(bitByteAt(value, at))
+  for (let at = from; at < to; at++) word = (word << 8n) | BigInt(value.byteAt(at))
   return { word, shift: BigInt(to * 8 - offset - bits), from, to }
 }
 

@@ -4,7 +4,7 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import { combineBits } from '../../types/string/bits.js'
 import type { BitOperation } from '../../types/string/bits.js'
 import type { Args } from '../table/args.js'
-import { bitByteAt, bytesOf, combinedChunks, countIn, findIn } from './bit-values.js'
+import { bytesOf, combinedChunks, countIn, findIn } from './bit-values.js'
 import { notifyOverwrite } from '../shared/overwrite-events.js'
 import type { CommandContext } from '../table/context.js'
 import { parseKeys } from '../keys/keys.js'
@@ -81,7 +81,7 @@ const getbit = defineCommand({
   run(ctx, { key, offset }) {
     checkOffset(ctx, offset)
     const entry = ctx.db.find(key)
-    const byte = entry === undefined ? 0 : bitByteAt(stringOf(entry), Math.floor(offset / 8))
+    const byte = entry === undefined ? 0 : stringOf(entry).byteAt(Math.floor(offset / 8))
     ctx.reply.integer((byte >> (7 - (offset % 8))) & 1)
   },
 })

@@ -8,19 +8,18 @@ import type { Reply } from '../../resp/reply.js'
 import type { KeyEntry } from '../../keyspace/keyspace.js'
 import { PACKED_NAME_BYTES_MAX } from '../../keyspace/keyspace.js'
 import { ChunkedString } from '../../types/string/chunked-string.js'
-import { PackedString } from '../../types/string/packed-string.js'
-import { TEXT_BYTES_MAX } from '../../types/string/string-form.js'
-import type { StringForm } from '../../types/string/string-form.js'
+import { TEXT_BYTES_MAX } from '../../types/string/string-row.js'
 import { createString, fitsRecord, packedString, StringValue } from '../../types/string/string-value.js'
+import type { StringForm } from '../../types/string/string-value.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { JoinedReply, LONG_REPLY_BYTES, ReadReply, ShortReply } from '../shared/long-reply.js'
 
 const TOO_LONG = 'ERR string exceeds maximum allowed size (proto-max-bulk-len)'
 
-/** From here on what lies in memory is sent as it is: whoever changes it next copies it first. */
+/** A value of this length or more is sent by reference, and its next change copies it first. */
 const LENT_BYTES_MIN = 1 << 20
-/** Chunks are so many times shorter than the shortest string that is kept in chunks, unless that is very long. */
+/** The shortest chunked string has this many chunks, or more if they would exceed CHUNK_BYTES. */
 const CHUNKS_MIN = 4
 /** Of a string that is made in one go. */
 const CHUNKS_MAX = 16_384
@@ -29,7 +28,7 @@ const WORD_BYTES = 8
 const STRING_ROW_BYTES_MIN = 64
 const LINE_END = Buffer.from('\r\n')
 
-export type AnyString = PackedString | StringValue | ChunkedString
+export type AnyString = StringValue | ChunkedString
 
 /** The next argument as a value's content, its own copy: a latin1 string when short, else a Buffer. */
 export function contentOf(args: Args): string | Buffer {
@@ -66,7 +65,7 @@ export function stringToChange(ctx: CommandContext, entry: KeyEntry, lengthAfter
     return fitsRecord(ctx.keyspace.rows, lengthAfter) ? value : (ctx.db.promote(entry) as StringValue)
   }
   const chunked = ChunkedString.of(ctx.keyspace.rows, value.bytes(), chunkBytes(ctx, lengthAfter))
-  putValue(ctx, entry.name, chunked, entry.expireAtMs)
+  put(ctx, entry.name, entry, chunked, true)
   return chunked
 }
 
@@ -100,8 +99,8 @@ export function storeContent(
     const own = packs || typeof content === 'string' ? content : ownBytes(content)
     // A record that is not open is replaced without being read.
     const old = entry?.type !== 'string' ? undefined : entry.isPacked ? entry.openValue : entry.value
-    if (packs ? old instanceof PackedString : old instanceof StringValue) {
-      ;(old as PackedString | StringValue).assign(own, form)
+    if (old instanceof StringValue && packs === (old.record !== undefined)) {
+      old.assign(own, form)
       if (entry!.expireAtMs !== 0 && !keepTtl) ctx.db.setExpiry(entry!, 0)
       return entry!
     }
@@ -132,10 +131,7 @@ function put(
   value: AnyString,
   keepTtl: boolean,
 ): KeyEntry {
-  return putValue(ctx, key, value, entry !== undefined && keepTtl ? entry.expireAtMs : 0)
-}
-
-function putValue(ctx: CommandContext, key: string, value: AnyString, expireAtMs: number): KeyEntry {
+  const expireAtMs = entry !== undefined && keepTtl ? entry.expireAtMs : 0
   const stored = ctx.db.put(key, value)
   if (expireAtMs !== 0) ctx.db.setExpiry(stored, expireAtMs)
   return stored
@@ -165,9 +161,8 @@ export function replyContent(reply: Reply, content: string | Buffer): void {
   else reply.bulk(content)
 }
 
-/** The whole value, see replyRange(). */
 export function replyString(ctx: CommandContext, value: AnyString): void {
-  if (value instanceof ChunkedString) return replyChunks(ctx.reply, value, 0, value.length)
+  if (value instanceof ChunkedString) return replyByReference(ctx.reply, value.lend(0, value.length), value.length)
   replyWhole(ctx.reply, value)
 }
 
@@ -177,14 +172,12 @@ export function streamString(ctx: CommandContext, value: AnyString): void {
   replyWhole(ctx.reply, value)
 }
 
-function replyWhole(reply: Reply, value: PackedString | StringValue): void {
-  if (value instanceof PackedString)
-    return reply.slice(value.record.bytes, value.record.at, value.record.at + value.length)
+function replyWhole(reply: Reply, value: StringValue): void {
+  const { record } = value
+  if (record !== undefined) return reply.slice(record.bytes, record.at, record.at + value.length)
   const content = value.content()
-  if (content.length < LENT_BYTES_MIN) return replyContent(reply, content)
-  writeHead(reply, content.length)
-  reply.wire(value.lend(), 0, content.length)
-  reply.wire(LINE_END, 0, LINE_END.length)
+  if (content.length < LENT_BYTES_MIN) replyContent(reply, content)
+  else replyByReference(reply, [value.lend()], content.length)
 }
 
 /** Bytes [from, to) of a value, of which there are some; as streamString(). */
@@ -209,11 +202,11 @@ function streamChunks(ctx: CommandContext, value: ChunkedString, from: number, t
 function startChunks(ctx: CommandContext, value: ChunkedString, from: number, to: number): () => void {
   const read = ctx.mayStream && to - from >= LONG_REPLY_BYTES ? value.longRead(from, to) : undefined
   if (read === undefined) {
-    replyChunks(ctx.reply, value, from, to)
+    replyByReference(ctx.reply, value.lend(from, to), to - from)
     return nothing
   }
   return () => {
-    writeHead(ctx.reply, to - from)
+    writeBulkHeader(ctx.reply, to - from)
     const body = new ReadReply(read, reply => (bytes: Buffer) => reply.wire(bytes, 0, bytes.length))
     ctx.stream(new JoinedReply([body, new ShortReply(reply => reply.wire(LINE_END, 0, LINE_END.length))]))
   }
@@ -221,15 +214,14 @@ function startChunks(ctx: CommandContext, value: ChunkedString, from: number, to
 
 function nothing(): void {}
 
-/** As it lies in memory: copying 512 MiB takes seconds where memory is fresh, and all clients would wait. */
-function replyChunks(reply: Reply, value: ChunkedString, from: number, to: number): void {
-  const parts = value.lend(from, to)
-  writeHead(reply, to - from)
+/** Copying 512 MiB into fresh memory would take seconds, and all clients would wait. */
+function replyByReference(reply: Reply, parts: readonly Buffer[], length: number): void {
+  writeBulkHeader(reply, length)
   for (const part of parts) reply.wire(part, 0, part.length)
   reply.wire(LINE_END, 0, LINE_END.length)
 }
 
-function writeHead(reply: Reply, bytes: number): void {
+function writeBulkHeader(reply: Reply, bytes: number): void {
   const head = Buffer.from(`$${bytes}\r\n`)
   reply.wire(head, 0, head.length)
 }

@@ -1,10 +1,8 @@
-// A long string: its bytes in chunks of one size (the last one may be shorter), each a row of its own, so that a change
-// costs the chunks it concerns, and a checkpoint, a copy or a reply lends chunks instead of copying the whole. The head
-// is a row of Table.Metadata (string-head).
-// Neighbours: string-value (short strings), string-chunk, chunks-read (replies that go on after their command).
+// A long string. Its bytes are in chunks of one size (the last may be shorter), each a row of its own. So a change
+// rewrites only its chunks, and a checkpoint, a copy or a reply borrows chunks instead of copying the whole.
 //
-// Invariants: (1) it never becomes shorter in place; (2) chunks that are not in memory are clean; (3) what a change
-// needs is read before anything is touched.
+// Invariants: (1) it never becomes shorter in place; (2) chunks that are not in memory are clean; (3) a change reads
+// what it needs before it marks anything dirty.
 
 import { assert } from '../../base/assert.js'
 import { allocate, CHUNK_BYTES } from '../../base/allocation.js'
@@ -71,7 +69,7 @@ export class ChunkedString extends Row implements KeyValue, ChunkOwner {
 
   /** A new string with a copy of `bytes`. @throws ReplyError when there is no memory */
   static of(rows: Rows, bytes: Buffer, chunkBytes: number): ChunkedString {
-    return ChunkedString.create(rows, cut(bytes, chunkBytes), chunkBytes)
+    return ChunkedString.create(rows, splitIntoChunks(bytes, chunkBytes), chunkBytes)
   }
 
   /** A new string of `length` zeros, which take no memory before they are written to. */
@@ -81,7 +79,7 @@ export class ChunkedString extends Row implements KeyValue, ChunkOwner {
     return value
   }
 
-  /** The string whose head is the row `objectId`; read when it is used. */
+  /** The string whose metadata record is the row `objectId`; read when it is used. */
   static stored(rows: Rows, objectId: number): ChunkedString {
     return new ChunkedString(rows, objectId, undefined)
   }
@@ -186,7 +184,7 @@ export class ChunkedString extends Row implements KeyValue, ChunkOwner {
     const room = chunks.length * chunkBytes - contents.length
     const first = tail.subarray(0, Math.min(room, tail.length))
     const last = first.length === 0 ? undefined : this.#chunk(chunks.length - 1)
-    const rest = cut(tail.subarray(first.length), chunkBytes)
+    const rest = splitIntoChunks(tail.subarray(first.length), chunkBytes)
     this.rows.markDirty(this)
     if (last !== undefined) this.#extend(last, first.length).set(first)
     for (const chunk of rest) this.#push(chunk, false)
@@ -208,10 +206,7 @@ export class ChunkedString extends Row implements KeyValue, ChunkOwner {
       const to = Math.min(end, begin + this.#sizeOf(number))
       const part = bytes.subarray(at - offset, to - offset)
       if (part.length === this.#sizeOf(number)) this.#replace(number, part)
-      else
-        this.#touched(number)
-          .writable()
-          .set(part, at - begin)
+      else this.#writable(number).set(part, at - begin)
       at = to
     }
     return this.length
@@ -222,13 +217,11 @@ export class ChunkedString extends Row implements KeyValue, ChunkOwner {
     const at = Math.floor(offset / 8)
     const mask = 0x80 >>> (offset % 8)
     this.#reach(at, at + 1)
-    const number = Math.floor(at / this.chunkBytes)
-    const inChunk = at - number * this.chunkBytes
-    const bytes = this.#touched(number).writable()
-    const old = (bytes[inChunk] & mask) === 0 ? 0 : 1
-    if (bit === 1) bytes[inChunk] |= mask
-    else bytes[inChunk] &= ~mask
-    return old
+    const bytes = this.#writable(Math.floor(at / this.chunkBytes))
+    const inChunk = at % this.chunkBytes
+    const old = bytes[inChunk]
+    bytes[inChunk] = bit === 1 ? old | mask : old & ~mask
+    return (old & mask) === 0 ? 0 : 1
   }
 
   /** The byte at `offset`; 0 behind the end. */
@@ -261,7 +254,7 @@ export class ChunkedString extends Row implements KeyValue, ChunkOwner {
     return Math.min(chunkBytes, length - number * chunkBytes)
   }
 
-  /** Adds `more` bytes, for the caller to fill, to the last chunk. The head was touched. */
+  /** Adds `more` bytes, for the caller to fill, to the last chunk. The metadata record is dirty. */
   #extend(last: StringChunk, more: number): Buffer {
     const contents = this.#loaded
     this.#markDirty(last)
@@ -290,10 +283,10 @@ export class ChunkedString extends Row implements KeyValue, ChunkOwner {
     chunk.replace(content)
   }
 
-  #touched(number: number): StringChunk {
+  #writable(number: number): Buffer {
     const chunk = this.#chunk(number)
     this.#markDirty(chunk)
-    return chunk
+    return chunk.writable()
   }
 
   #markDirty(chunk: StringChunk): void {
@@ -381,7 +374,7 @@ export class ChunkedString extends Row implements KeyValue, ChunkOwner {
   }
 
   digest(feed: (bytes: Uint8Array) => void): void {
-    // Cut as a StringValue cuts, whatever the size of this string's own chunks.
+    // Split as a StringValue does, whatever the size of this string's own chunks.
     for (let at = 0; at < this.length; at += CHUNK_BYTES) feed(this.bytes(at, Math.min(at + CHUNK_BYTES, this.length)))
   }
 
@@ -440,7 +433,7 @@ export class ChunkedString extends Row implements KeyValue, ChunkOwner {
 }
 
 /** Chunks with copies of the bytes. @throws ReplyError OOM when there is no memory for them and for what others need */
-export function cut(bytes: Buffer, chunkBytes: number): Buffer[] {
+export function splitIntoChunks(bytes: Buffer, chunkBytes: number): Buffer[] {
   const chunks: Buffer[] = []
   for (let at = 0; at < bytes.length; at += chunkBytes) {
     const part = bytes.subarray(at, at + chunkBytes)

@@ -1,6 +1,5 @@
-// The bytes of a long string as they were at one moment, a chunk at a time, while the string changes: chunks that were
-// in memory are lent, the others are read when their turn comes, from a view of the store opened with it, fetched ahead
-// off the main thread and never admitted to the page cache. Made by: chunked-string.
+// Reads a snapshot of a long string, a chunk at a time, while the string changes. Resident chunks are borrowed. The
+// others are fetched ahead from a view of the store, off the main thread, and bypass the page cache.
 //
 // Invariants: (1) chunks that were not in memory were clean, so the view has them; (2) after close() nothing is read.
 

@@ -80,7 +80,7 @@ export class StringChunk extends Row implements Evictable {
     if (this.#counted === 'no') this.#hold()
   }
 
-  /** Its bytes, which may be written to. It was touched. @throws ReplyError when there is no memory */
+  /** Its bytes, which may be written to. It must be dirty. @throws ReplyError when there is no memory */
   writable(): Buffer {
     if (this.#shared) {
       const copy = allocate(this.#content.length)
@@ -92,7 +92,7 @@ export class StringChunk extends Row implements Evictable {
   }
 
   /**
-   * Adds `more` bytes and returns them for the caller to fill. It was touched.
+   * Adds `more` bytes and returns them for the caller to fill. It must be dirty.
    * @param capacity bytes that a chunk may have; room for all of them is made
    * @throws ReplyError when there is no memory
    */
@@ -110,7 +110,7 @@ export class StringChunk extends Row implements Evictable {
     return this.#content.subarray(before.length)
   }
 
-  /** Puts other bytes, its own from now on, in place of these. It was touched. */
+  /** Puts other bytes, its own from now on, in place of these. It must be dirty. */
   replace(content: Buffer): void {
     this.#put(content, 0)
     this.#shared = false

@@ -1,10 +1,11 @@
-// The rows of a string in chunks: its head, drawn in docs/format/string.md, and what is known of the row of a chunk.
+// The rows of a string in chunks: its metadata record, drawn in docs/format/string.md, and what is known of the row of
+// a chunk.
 // Frozen: add a version, never change one.
 
 import { CorruptionError } from '../../base/errors.js'
 import { getU48, putU48 } from '../../storage/row.js'
 
-/** Head of a string in chunks, version 1. Numbers are big-endian. */
+/** Version 1. Numbers are big-endian. */
 export const STRING_METADATA = { VERSION: 0, CHUNK_BYTES: 1, LENGTH: 5, TREE: 11, BYTES: 17 } as const
 export const STRING_METADATA_VERSION = 1
 export interface StringShape {

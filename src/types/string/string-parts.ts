@@ -1,5 +1,5 @@
-// Work on all bytes of long strings, a part in each turn: the command rests between two parts and comes back. What it
-// gets is of the moment it ends, since parts whose bytes others changed meanwhile are done again then.
+// Processes a long string one part per event-loop iteration, by retrying the command. The result reflects the moment at
+// which the command ends: parts that have changed meanwhile are processed again then.
 
 import type { PageMisses } from '../../storage/cache/page-misses.js'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { bitByteAt, combinedChunks, countIn, findIn } from '../../../src/commands/string/bit-values.js'
+import { combinedChunks, countIn, findIn } from '../../../src/commands/string/bit-values.js'
 import { MemoryRows } from '../../support/memory-rows.js'
 import { combineBits, countBits, findBit } from '../../../src/types/string/bits.js'
 import { ChunkedString } from '../../../src/types/string/chunked-string.js'
@@ -25,7 +25,7 @@ t.test('strings in pieces are counted, searched and combined as whole ones are',
     t.equal(countIn(value, from, to), countBits(bytes, from, to))
     for (const bit of [0, 1]) t.equal(findIn(value, bit, from, to), from < to ? findBit(bytes, bit, from, to) : -1)
     const at = random.below(length + 5)
-    t.equal(bitByteAt(value, at), bytes[at] ?? 0)
+    t.equal(value.byteAt(at), bytes[at] ?? 0)
 
     const operation = random.pick(OPERATIONS)
     const operands = Array.from({ length: operation === 'not' ? 1 : random.between(1, 4) }, () =>

@@ -6,7 +6,7 @@ import { stringCommands } from '../../../src/commands/string/string-commands.js'
 import { ReplyWriter } from '../../../src/resp/reply-writer.js'
 import { requestOf } from '../../../src/resp/request.js'
 import { MemoryRows } from '../../support/memory-rows.js'
-import { TEXT_BYTES_MAX } from '../../../src/types/string/string-form.js'
+import { TEXT_BYTES_MAX } from '../../../src/types/string/string-row.js'
 import { StringValue } from '../../../src/types/string/string-value.js'
 import { FakeContext } from '../../support/fake-context.js'
 

@@ -3,7 +3,7 @@ import { CorruptionError } from '../../../src/base/errors.js'
 import { Inspection } from '../../../src/storage/btree/inspection.js'
 import { MemoryRows } from '../../support/memory-rows.js'
 import { idKey, numberedKey, Table } from '../../../src/storage/row.js'
-import { cut, ChunkedString, chunkedStringType } from '../../../src/types/string/chunked-string.js'
+import { ChunkedString, chunkedStringType, splitIntoChunks } from '../../../src/types/string/chunked-string.js'
 import { outputOfLimited } from '../../support/limited-process.js'
 import { seeded } from '../../support/seeded.js'
 
@@ -147,14 +147,14 @@ t.test('in the directory it is a type of its own', async t => {
 
 t.test('bytes are cut into pieces of their own', async t => {
   const bytes = Buffer.alloc(2 * CHUNK_BYTES + 1, 'x')
-  const pieces = cut(bytes, CHUNK_BYTES)
+  const pieces = splitIntoChunks(bytes, CHUNK_BYTES)
   t.same(
     pieces.map(piece => piece.length),
     [CHUNK_BYTES, CHUNK_BYTES, 1],
   )
   bytes.fill(0)
   t.equal(String(pieces[2]), 'x')
-  t.same(cut(Buffer.alloc(0), 8), [])
+  t.same(splitIntoChunks(Buffer.alloc(0), 8), [])
 })
 
 t.test('a change that gets no memory changes nothing', async t => {

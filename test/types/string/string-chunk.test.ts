@@ -44,15 +44,15 @@ t.test('a change while a checkpoint has still to write the row is not in the che
     [
       'a whole string, one bit of it',
       rows => {
-        const row = StringValue.create(rows, Buffer.from(before))
-        return { row, change: () => void row.setBit(6, 1) }
+        const value = StringValue.create(rows, Buffer.from(before))
+        return { row: value.row!, change: () => void value.setBit(6, 1) }
       },
     ],
     [
       'a whole string, a range of it',
       rows => {
-        const row = StringValue.create(rows, Buffer.from(before))
-        return { row, change: () => void row.overwrite(10, Buffer.from('new')) }
+        const value = StringValue.create(rows, Buffer.from(before))
+        return { row: value.row!, change: () => void value.overwrite(10, Buffer.from('new')) }
       },
     ],
   ]

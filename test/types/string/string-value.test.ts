@@ -2,7 +2,7 @@ import t from 'tap'
 import { CorruptionError } from '../../../src/base/errors.js'
 import { MemoryRows } from '../../support/memory-rows.js'
 import { Table } from '../../../src/storage/row.js'
-import { TEXT_BYTES_MAX } from '../../../src/types/string/string-form.js'
+import { TEXT_BYTES_MAX } from '../../../src/types/string/string-row.js'
 import { StringValue, stringType } from '../../../src/types/string/string-value.js'
 import { seeded } from '../../support/seeded.js'
 
@@ -88,7 +88,7 @@ t.test(
           break
         }
         default:
-          rows.verifyClean([value])
+          rows.verifyClean([value.row!])
       }
       if (!value.bytes().equals(model)) t.fail(`step ${step}: the bytes differ`)
       t.equal(value.length, model.length)
@@ -99,7 +99,7 @@ t.test(
       'lent bytes stayed as they were',
     )
     rows.flush()
-    const stored = stringType.load(rows, value.object.id) as StringValue
+    const stored = stringType.load(rows, value.object!.id) as StringValue
     t.ok(stored.bytes().equals(model))
   },
 )
@@ -109,15 +109,15 @@ t.test('the cache knows the bytes of clean values, and of no others', async t =>
   const value = StringValue.create(rows, 'x'.repeat(5000))
   t.equal(rows.cache.bytesUsed, 0)
   rows.flush()
-  t.equal(rows.cache.bytesUsed, value.cachedBytes)
+  t.equal(rows.cache.bytesUsed, value.row!.cachedBytes)
   value.append(Buffer.alloc(100))
-  t.equal(rows.cache.bytesUsed, value.cachedBytes)
+  t.equal(rows.cache.bytesUsed, value.row!.cachedBytes)
   rows.cache.advance()
-  t.notOk(value.evict(), 'a dirty value stays')
+  t.notOk(value.row!.evict(), 'a dirty value stays')
   t.equal(rows.flushAndEvict(), 1)
   t.equal(rows.cache.bytesUsed, 0)
   t.equal(value.length, 5100, 'it is read again')
-  t.equal(rows.cache.bytesUsed, value.cachedBytes)
+  t.equal(rows.cache.bytesUsed, value.row!.cachedBytes)
   value.drop()
   t.equal(rows.cache.bytesUsed, 0)
   rows.flush()
@@ -129,11 +129,11 @@ t.test('a value without its row is corruption; one can be dropped or replaced wi
   t.throws(() => (stringType.load(rows, 99) as StringValue).length, CorruptionError)
   const value = StringValue.create(rows, 'abc')
   rows.flush()
-  const again = stringType.load(rows, value.object.id) as StringValue
+  const again = stringType.load(rows, value.object!.id) as StringValue
   again.assign('unread')
   rows.flush()
-  t.equal((stringType.load(rows, value.object.id) as StringValue).content(), 'unread')
-  stringType.dropUnloaded!(rows, value.object.id)
+  t.equal((stringType.load(rows, value.object!.id) as StringValue).content(), 'unread')
+  stringType.dropUnloaded!(rows, value.object!.id)
   rows.flush()
   t.equal(rows.rowCount(Table.Metadata), 0)
 })
