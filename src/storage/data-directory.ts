@@ -17,7 +17,7 @@ import { systemErrorText } from './system-error.js'
 
 export { syncPath } from '../base/durable-file.js'
 
-export const DATA_FORMAT_VERSION = 10
+export const DATA_FORMAT_VERSION = 11
 /** A release that writes this version, or a later one, can apply today's journal records. */
 export const JOURNAL_SINCE_VERSION = 3
 /** In store/: where `millrace compact` builds its copy. */

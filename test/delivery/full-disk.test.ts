@@ -90,6 +90,22 @@ t.test('scheduled entries', async t => {
   await queue.drains()
 })
 
+t.test('scheduled entries pass the repeating ones, which wait for space', async t => {
+  const f = await TimerFixture.start(t, LIMITS)
+  await f.run('XSCHEDULE small NAME a EVERY 100 n a; XSCHEDULE small IN 200 n once')
+  await f.repeat(300, 'XSCHEDULE s NAME # EVERY 400 n #')
+  const queue = await FullQueue.fill(t, '', 'XSCHEDULE s IN 500 v', f)
+  await queue.overfill('overdrawn')
+  f.pass(500)
+  const added = await f.contents('s')
+  t.ok(added.length > 0 && added.split(' ').every(value => value.length > 300), 'only entries that do not repeat')
+  t.equal(await f.contents('small'), 'once')
+  await f.run('DEL filler; DEL s')
+  await until('there is space', async () => !(await queue.settled()).full)
+  f.pass(1000)
+  t.equal(await f.contents('small'), 'once a')
+})
+
 t.test('scheduled entries with idempotent IDs, which are forgotten', async t => {
   const f = await TimerFixture.start(t, LIMITS)
   await f.run('XSCHEDULE s IN 0 n 1; XCFGSET s IDMP-DURATION 1; XUNSCHEDULE s 1800000000000-1')

@@ -26,6 +26,7 @@ async function populated(t: Test): Promise<TimerFixture> {
   const run = (commands: string) => f.run(commands.replaceAll('$s', KEY))
   await run(`XADD $s 1 k a; XADD $s 2 k b; XADD $s 3 k b; XADD $s 4 k c; XGROUP CREATE $s g 0;
     XCFGSET $s MAXLEN 0 MAXBACKLOG 50 MAXAGE 9000000000000; XSCHEDULE $s IDMP p 1 IN 5000 k scheduled;
+    XSCHEDULE $s NAME daily EVERY 86400000 k daily;
     XCFGSET $s GROUP g ACKWAIT 1000 MAXDELIVER 5 BACKOFF 10 10 DEADLETTER dead ORDERBY k;
     XREADGROUP GROUP g c STREAMS $s >; XNACK $s g FATAL IDS 1 1; XNACK $s g FAIL IDS 1 2 DELAY 3000`)
   f.pass(100)
@@ -92,7 +93,8 @@ const JOURNEYS: Record<string, (f: TimerFixture) => Promise<unknown>> = {
 for (const [name, journey] of Object.entries(JOURNEYS)) {
   t.test(`policies and state survive ${name}`, async t => {
     const f = await populated(t)
-    const state = () => Promise.all([f.config(KEY), f.config(`${KEY} GROUP g`), f.run(`XSCHEDULED ${KEY}`)])
+    const lists = () => ['', ' NAMES'].map(by => f.run(`XSCHEDULED ${KEY}${by}`))
+    const state = () => Promise.all([f.config(KEY), f.config(`${KEY} GROUP g`), ...lists()])
     const before = await state()
     await journey(f)
     t.same(await state(), before)
@@ -125,6 +127,7 @@ t.test('a corrupt schedule stops no other timer, and repair keeps the rest of it
   await f.close(true)
   await repair(f)
   t.has(await f.config(KEY), { maxlen: 0, scheduled: 0 })
+  t.same(await f.run(`XSCHEDULED ${KEY} NAMES`), [], 'a name that has lost its entry is not listed')
   t.match(await drain(f), /^(\d:[abc],? ){4}0 left$/)
 })
 

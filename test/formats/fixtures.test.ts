@@ -22,6 +22,7 @@ import { deltaValuesOf } from './delta-workload.js'
 import { FAIR_PAUSE_MS, FAIR_REST, restOf, scheduleOnce } from './fair-workload.js'
 import { policiesOf, POLICY_DELAY_MS, POLICY_KEYS } from './policy-workload.js'
 import { PREFIX_DELAY_MS, PREFIX_READY_STREAMS, PREFIXES } from './prefix-workload.js'
+import { NAMED_DELAY_MS, NAMED_KEYS, namedSchedulesOf } from './named-workload.js'
 import { OWN_DELAY_MS, OWN_KEYS, ownPoliciesOf } from './own-workload.js'
 import { run, stateOf, streamOf } from './workload.js'
 
@@ -150,6 +151,22 @@ for (let version = 1; version <= DATA_FORMAT_VERSION; version++) {
         [await f.info('streams'), await f.info('timed_out'), await f.info('scheduled_added')],
         [count, count, count],
       )
+    })
+  }
+
+  if (version >= 11) {
+    t.test(`version ${version}: named schedules open from the store, the journal and a stream file`, async t => {
+      const f = new TimerFixture(t, {}, {})
+      f.dir = copyOf(t, 'named')
+      f.clock.step(expected.nowMs - f.clock.nowMs())
+      t.equal(await checkTool([f.dir], QUIET), 0)
+      await f.open()
+      t.same(await namedSchedulesOf(f.client), expected.named)
+      await loadStreamTool([join(root, 'named-file'), '--port', String(f.server.tcpPort), '--key', 'loaded'], QUIET)
+      f.pass(NAMED_DELAY_MS)
+      for (const key of [...NAMED_KEYS, 'loaded']) {
+        t.same((await f.contents(key)).split(' ').sort(), ['cron', 'every', 'every', 'once'], key)
+      }
     })
   }
 

@@ -11,6 +11,7 @@ import { startServer } from '../support/start-server.js'
 import { pack } from './archive.js'
 import { deltaValuesOf, writeDeltas } from './delta-workload.js'
 import { scheduleOnce, writeFair } from './fair-workload.js'
+import { namedSchedulesOf, writeNamedSchedules } from './named-workload.js'
 import { ownPoliciesOf, writeOwnPolicies } from './own-workload.js'
 import { policiesOf, POLICY_KEYS, writePolicies } from './policy-workload.js'
 import { PREFIXES, writePrefix } from './prefix-workload.js'
@@ -91,6 +92,14 @@ await session('own', async client => {
   await client.save()
   await writeOwnPolicies(client, 'journaled')
   expected.own = await ownPoliciesOf(client)
+})
+
+await session('named', async client => {
+  await writeNamedSchedules(client, 'stored')
+  await client.save()
+  execFileSync(main, ['dump-stream', join(root, 'named'), 'stored:paged', join(root, 'named-file')])
+  await writeNamedSchedules(client, 'journaled')
+  expected.named = await namedSchedulesOf(client)
 })
 
 await session('deltas', async client => {

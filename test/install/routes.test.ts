@@ -123,7 +123,7 @@ route('tarball', 'the tarball of a fresh clone needs no compiler, script or root
   checkTypes(t, project)
   run(project, ['npm', 'install', '--global', '--prefix', 'global', tarball], NO_COMPILER)
   await checkServer(t, join(project, 'global/bin/millrace'))
-  for (const name of ['fastify', 'ajv', 'pino', 'prom-client']) {
+  for (const name of ['fastify', 'ajv', 'croner', 'pino', 'prom-client']) {
     t.ok(fs.existsSync(join(modules, 'millrace/node_modules', name)), `${name} is bundled`)
   }
   t.same(untestedPackages(join(modules, 'millrace')), [])

@@ -26,7 +26,7 @@ import type { Peer, Product } from './peers.js'
 const ROUNDS = Number(process.env.MIGRATION_ROUNDS ?? 0) + 3
 const FIELD_EXPIRY = /\bH(P?EXPIRE|[GS]ETEX)/
 /** Timers would go on changing the data during a comparison. */
-const TIMERS = /MAXAGE|XSCHEDULE \S+ (IN 2500|AT \d\d)/
+const TIMERS = /MAXAGE|XSCHEDULE \S+ (NAME \S+ )?(IN 2500|AT \d\d)/
 /** A server without XNACK cannot hold a released entry that was deleted. */
 const ACK_RELEASED_AND_DELETED = `
   for db = 0, 15 do

@@ -12,6 +12,16 @@ const DRAIN_SECONDS_MAX = 60
 const setting = (value: number): string => (value === Infinity ? 'NONE' : String(value))
 const replyOf = (entries: readonly Entry[]): unknown[] => entries.map(({ id, words }) => [id, words])
 
+interface Scheduled {
+  dueMs: number
+  readonly sequence: number
+  readonly words: string[]
+  readonly name?: string
+  readonly everyMs?: number | undefined
+}
+
+const tokenOf = ({ dueMs, sequence }: Scheduled): string => `${dueMs}-${sequence}`
+
 export class DeliveryModel implements Model {
   readonly #rng: Seeded
   readonly #host: ModelHost
@@ -21,7 +31,9 @@ export class DeliveryModel implements Model {
   #limits = { length: Infinity, ageMs: Infinity, bytes: Infinity, any: false }
   #maxBacklog = Infinity
   #entries: Entry[] = []
-  #scheduled: { token: unknown; dueMs: number; words: string[] }[] = []
+  #scheduled: Scheduled[] = []
+  #sequence = 0
+  #isDiskFull = false
   #last = { ms: 0, sequence: 0, rank: 0 }
 
   constructor(rng: Seeded, host: ModelHost) {
@@ -49,6 +61,7 @@ export class DeliveryModel implements Model {
     const actions: [weight: number, () => Promise<void>][] = [
       [10, () => this.#add()],
       [3, () => this.#schedule()],
+      [2, () => this.#scheduleNamed()],
       [1, () => this.#unschedule()],
       [14, () => this.#read(group)],
       [14, () => this.#finish(group)],
@@ -65,6 +78,11 @@ export class DeliveryModel implements Model {
   async verify(): Promise<void> {
     await this.#client.expect('XRANGE jobs - +', replyOf(this.#entries))
     await this.#client.expectFields('XCFGGET jobs', { ...this.#counters, scheduled: this.#scheduled.length })
+    const named = this.#scheduled.filter(({ name }) => name !== undefined).sort((a, b) => (a.name! < b.name! ? -1 : 1))
+    await this.#client.expect(
+      'XSCHEDULED jobs NAMES',
+      named.map(one => [tokenOf(one), one.dueMs, one.words, one.name, one.everyMs ?? null, null, null]),
+    )
     for (const { name, pending, letters, counters, blocked } of this.#groups) {
       const rows = pending.map(({ entry, owner, atMs, deliveries }) => {
         return [entry.id, owner, owner === '' ? -1 : this.#host.nowMs() - atMs, deliveries]
@@ -82,12 +100,13 @@ export class DeliveryModel implements Model {
   /** On a full disk, workers that succeed get every entry, scheduled ones included, and retention frees them all. */
   async drain(): Promise<void> {
     await this.#host.fillDisk()
+    this.#isDiskFull = true
     for (const group of this.#groups) group.isDiskFull = true
     assert.equal(await this.#client.call('XADD jobs * k a', true), 'MISCONF')
     this.#limits = { length: 0, ageMs: Infinity, bytes: Infinity, any: false }
     await this.#client.expect('XCFGSET jobs MAXLEN 0 MAXAGE NONE MAXBYTES NONE DROP ACKED', 'OK')
     const left = (): number =>
-      this.#groups.reduce((sum, { pending }) => sum + pending.length, this.#entries.length + this.#scheduled.length)
+      this.#groups.reduce((sum, { pending }) => sum + pending.length, this.#entries.length + this.#addable.length)
     for (let seconds = 0; left() > 0; seconds++) {
       assert.ok(seconds < DRAIN_SECONDS_MAX, `${left()} entries do not drain`)
       await this.#passSecond()
@@ -172,16 +191,51 @@ export class DeliveryModel implements Model {
     return this.#client.expect(`XADD jobs * ${words.join(' ')}`, this.#isFull ? 'BACKLOG' : this.#append(words))
   }
 
-  async #schedule(): Promise<void> {
+  /** Repeats wait while the disk is full. */
+  get #addable(): Scheduled[] {
+    return this.#scheduled
+      .filter(({ everyMs }) => everyMs === undefined || !this.#isDiskFull)
+      .sort((a, b) => a.dueMs - b.dueMs || a.sequence - b.sequence)
+  }
+
+  #schedule(): Promise<void> {
     const [words, delayMs] = [this.#words(), 300 + 1000 * this.#rng.below(4)]
-    const token = await this.#client.call(`XSCHEDULE jobs IN ${delayMs} ${words.join(' ')}`)
-    this.#scheduled.push({ token, dueMs: this.#host.nowMs() + delayMs, words })
-    this.#scheduled.sort((a, b) => a.dueMs - b.dueMs)
+    const one = { dueMs: this.#host.nowMs() + delayMs, sequence: ++this.#sequence, words }
+    this.#scheduled.push(one)
+    return this.#client.expect(`XSCHEDULE jobs IN ${delayMs} ${words.join(' ')}`, tokenOf(one))
+  }
+
+  /** @param everyMs only at the point of a second at which schedules are due */
+  #scheduleNamed(everyMs?: number): Promise<void> {
+    const [name, words] = [this.#rng.pick(['x', 'y', 'z']), this.#words()]
+    const delayMs = everyMs ?? 300 + 1000 * this.#rng.below(4)
+    const old = this.#scheduled.find(one => one.name === name)
+    if (old !== undefined && everyMs === undefined) this.#host.note('debounced')
+    const isKept = everyMs !== undefined && old?.everyMs === everyMs
+    const time = isKept ? old : { dueMs: this.#host.nowMs() + delayMs, sequence: ++this.#sequence }
+    const one = { ...time, words, name, everyMs }
+    this.#scheduled = [...this.#scheduled.filter(other => other !== old), one]
+    const when = `${everyMs === undefined ? 'IN' : 'EVERY'} ${delayMs}`
+    return this.#client.expect(`XSCHEDULE jobs NAME ${name} ${when} ${words.join(' ')}`, tokenOf(one))
   }
 
   async #unschedule(): Promise<void> {
-    for (const { token } of this.#scheduled.splice(this.#rng.below(3), 1)) {
-      for (const reply of [1, 0]) await this.#client.expect(`XUNSCHEDULE jobs ${token}`, reply)
+    for (const one of this.#scheduled.splice(this.#rng.below(3), 1)) {
+      const which = one.name !== undefined && this.#rng.chance(0.5) ? `NAME ${one.name}` : tokenOf(one)
+      for (const reply of [1, 0]) await this.#client.expect(`XUNSCHEDULE jobs ${which}`, reply)
+    }
+  }
+
+  #addDue(nowMs: number): void {
+    for (const one of this.#addable) {
+      if (one.dueMs > nowMs || this.#isFull) return
+      this.#append(one.words)
+      this.#count('scheduled-added')
+      if (one.everyMs === undefined) this.#scheduled.splice(this.#scheduled.indexOf(one), 1)
+      else {
+        while (one.dueMs <= nowMs) one.dueMs += one.everyMs
+        this.#host.note('repeated')
+      }
     }
   }
 
@@ -220,11 +274,9 @@ export class DeliveryModel implements Model {
   async #passSecond(): Promise<void> {
     const host = this.#host
     await host.pass(300)
-    while (this.#scheduled[0]?.dueMs <= host.nowMs() && !this.#isFull) {
-      this.#append(this.#scheduled.shift()!.words)
-      this.#count('scheduled-added')
-    }
+    this.#addDue(host.nowMs())
     this.#trim()
+    if (!this.#isDiskFull && this.#rng.chance(0.3)) await this.#scheduleNamed(this.#rng.pick([1000, 2000]))
     await host.pass(300)
     this.#trim()
     await host.pass(399)

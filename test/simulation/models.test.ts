@@ -22,7 +22,7 @@ t.test('delivery policies follow their model through crashes', async t => {
   if (!t.equal(status, 0, 'every reply is the predicted one', { stderr })) return
   const counts = JSON.parse(stdout) as Record<string, number>
   const groups = ['timed-out', 'redelivered', 'dead-lettered', 'blocked by order']
-  for (const event of [...groups, 'scheduled-added', 'trimmed']) {
+  for (const event of [...groups, 'scheduled-added', 'repeated', 'debounced', 'trimmed']) {
     t.ok(counts[event] > 0, event)
   }
   t.equal(counts['drained on a full disk'], counts.crashes / 10, 'every seed drains its queues under a quota')

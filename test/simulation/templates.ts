@@ -18,6 +18,8 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       3x XADD $stream IDMP,$consumer,$member|IDMPAUTO,$consumer * f $value
       XIDMPRECORD $stream $consumer $member $id; XCFGSET $stream IDMP-DURATION|IDMP-MAXSIZE $count
       3x XSCHEDULE $stream IN,$count|IN,2500|AT,$soonMs|AT,1 $member $value; XUNSCHEDULE $stream 1-1|1-2|1-3
+      2x XSCHEDULE $stream NAME $consumer IN,$count|IN,2500|EVERY,3600000|CRON,0\t0\t29\t2\t*,TZ,Asia/Tokyo f $value
+      XUNSCHEDULE $stream NAME $consumer; XSCHEDULED $stream NAMES|NAME,$consumer
       2x XSCHEDULE $stream IDMP $consumer m1|$member IN,$count|IN,2500|AT,1 f $value
       2x XCFGSET $stream MAXLEN,$count|MAXAGE,3000|MAXBYTES,5000|MAXBACKLOG,$many|MAXLEN,NONE |DROP,ANY|FSYNC,ALWAYS
       XSCHEDULED $stream |COUNT,2; XCFGGET $stream; XCFGRESTORE $stream COUNTER,trimmed,$count|SCHEDULED,1-2,f,$value

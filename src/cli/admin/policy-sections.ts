@@ -16,7 +16,7 @@ import { PAUSED_UNTIL } from '../../types/stream/delivery/group-delivery.js'
 import type { GroupDelivery } from '../../types/stream/delivery/group-delivery.js'
 import { optionsOf } from '../../types/stream/delivery/group-policy.js'
 import { PendingLists } from '../../types/stream/groups/pending-lists.js'
-import { tokenOf } from '../../types/stream/policy/schedule.js'
+import { decodeScheduled, ruleText, tokenOf } from '../../types/stream/policy/schedule.js'
 import { HAS_INDEXED_GROUPS } from '../../types/stream/policy/stream-policy.js'
 import { ScheduleReceipts } from '../../types/stream/policy/schedule-receipts.js'
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
@@ -95,10 +95,12 @@ function bytesOf(args: readonly Buffer[]): number {
 }
 
 function* scheduledEntries(policy: StreamPolicy): Generator<Arguments> {
-  const fields = new Request()
+  const words = new Request()
   for (const { key, value } of policy.schedule.from()) {
-    parseOne(value, 0, fields)
-    yield ['SCHEDULED', tokenOf(key), ...Array.from({ length: fields.argc }, (_, i) => fields.bytes(i))]
+    const { name, rule, fields } = decodeScheduled(value)
+    parseOne(fields, 0, words)
+    const start = name === undefined ? ['SCHEDULED', tokenOf(key)] : ['NAMED', tokenOf(key), name, ruleText(rule)]
+    yield [...start, ...Array.from({ length: words.argc }, (_, i) => words.bytes(i))]
   }
   for (const receipt of new ScheduleReceipts(policy).all()) yield receiptArguments(receipt)
 }

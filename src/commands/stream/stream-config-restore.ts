@@ -6,6 +6,8 @@ import type { StreamId } from '../../base/stream-id.js'
 import { Queue } from '../../types/stream/scheduler/hold.js'
 import { encodeWords } from '../../types/stream/delivery/entry-fields.js'
 import { reachOf } from '../../types/stream/groups/unread.js'
+import { findNamed, moveScheduled, putScheduled } from '../../types/stream/policy/named-schedules.js'
+import { decodeScheduled, encodeScheduled, scheduleKey, sequenceOf } from '../../types/stream/policy/schedule.js'
 import { ScheduleReceipts } from '../../types/stream/policy/schedule-receipts.js'
 import { TIME_MS_MAX } from '../../types/stream/policy/timer-index.js'
 import { INDEXED_TO, UNROUTED_FROM } from '../../types/stream/scheduler/backlog.js'
@@ -20,8 +22,9 @@ import { COUNTERS, PolicyOutcome } from './delivery/policy-outcome.js'
 import { pagedGroup, streamToWrite, takeId } from './stream-arguments.js'
 import { streamNeeded } from './stream-idempotence.js'
 import { ensureGroupPolicy, ensureStreamPolicy, STREAM_COUNTERS, takeInRange } from './stream-policy.js'
-import { putScheduled, takeScheduledFields, takeToken } from './stream-schedule.js'
+import { streamToSchedule, takeScheduledFields, takeToken } from './stream-schedule.js'
 import { FORGET_BATCH, takeDigest } from './stream-schedule-receipts.js'
+import { firstDueMs, takeName, takeStoredRule } from './stream-schedule-rules.js'
 
 export const QUEUE_NAMES: Readonly<Record<Queue, string>> = {
   [Queue.Retry]: 'RETRY',
@@ -66,12 +69,39 @@ function parseStreamState(a: Args): Restore {
     const count = takeInRange(a, 'FORGET', 1, FORGET_BATCH)
     return (ctx, key) => receiptsOf(ctx, key).forgetFirst(count)
   }
-  if (!a.take('SCHEDULED')) throw new ReplyError(replyErrors.syntax)
-  const item = { key: takeToken(a), value: takeScheduledFields(a, 'xcfgrestore') }
+  if (a.take('REPEAT')) return parseRepeat(a)
+  const isNamed = a.take('NAMED')
+  if (!isNamed && !a.take('SCHEDULED')) throw new ReplyError(replyErrors.syntax)
+  return parseScheduled(a, isNamed)
+}
+
+function parseScheduled(a: Args, isNamed: boolean): Restore {
+  const token = takeToken(a)
+  const [name, rule] = isNamed ? [takeName(a), takeStoredRule(a)] : []
+  const value = encodeScheduled({ name, rule, fields: takeScheduledFields(a, 'xcfgrestore', isNamed) })
   return (ctx, key) => {
-    const policy = ensureStreamPolicy(ctx, key, streamNeeded(ctx, key))
-    if (policy.schedule.get(item.key) !== undefined) throw new ReplyError('ERR the token is in use')
-    putScheduled(policy, item)
+    // Replay must not depend on the zones that this server knows.
+    if (rule !== undefined && !ctx.replaying) firstDueMs(rule, ctx.nowMs)
+    const stream = streamToSchedule(ctx, key, value.length) ?? streamNeeded(ctx, key)
+    const replaced = name && stream.policy && findNamed(stream.policy, name)
+    if (stream.policy?.schedule.has(token) === true && replaced?.key.equals(token) !== true) {
+      throw new ReplyError('ERR the token is in use')
+    }
+    putScheduled(ensureStreamPolicy(ctx, key, stream), { key: token, value })
+  }
+}
+
+function parseRepeat(a: Args): Restore {
+  const token = takeToken(a)
+  const next = scheduleKey(takeInRange(a, 'the next time', 0, TIME_MS_MAX), sequenceOf(token))
+  return (ctx, key) => {
+    const policy = streamToWrite(ctx, key)?.policy
+    const value = policy?.schedule.get(token)
+    if (value === undefined || decodeScheduled(value).rule === undefined) {
+      throw new ReplyError('ERR the token is not that of a repeating entry')
+    }
+    if (policy!.schedule.has(next)) throw new ReplyError('ERR the token is in use')
+    moveScheduled(policy!, { key: token, value }, next)
   }
 }
 
@@ -171,6 +201,7 @@ export const xcfgrestore = defineCommand({
   syntax:
     'key [GROUP group] <COUNTER name count | SCHEDULED token field value [field value ...] | ORIGIN name | ' +
     'INDEXED last-id [unread-id [unread-id ...]] | PAUSED-UNTIL until-ms:integer | ' +
+    'NAMED token name rule field value [field value ...] | REPEAT token next-ms:integer | ' +
     'RECEIPT digest token expiry-ms:integer | FORGET receipts:integer | ' +
     'HELD id <RETRY | NEW | DEAD> unix-time-milliseconds consumer reason | REDRIVEN id field value [field value ...]>',
   parse(a) {

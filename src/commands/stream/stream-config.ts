@@ -23,7 +23,7 @@ import {
   takeInRange,
   writeFields,
 } from './stream-policy.js'
-import { nextDueMs } from './stream-schedule.js'
+import { nextDueMs } from './stream-schedule-due.js'
 
 const OPTIONS = Object.values(STREAM_OPTIONS).map(({ keyword }) => keyword)
 

@@ -8,7 +8,7 @@ import { runGroupTimer } from './group-timer.js'
 import { adoptStream } from './prefix/adoption.js'
 import { runPackedTimer } from './prefix/packed-timer.js'
 import { runRetention } from './stream-retention.js'
-import { addDueEntries } from './stream-schedule.js'
+import { addDueEntries } from './stream-schedule-due.js'
 import { forgetReceipts } from './stream-schedule-receipts.js'
 
 /** How often a timer checks whether the move of its stream's slot has ended, or the stream can be adopted. */

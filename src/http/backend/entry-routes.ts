@@ -5,7 +5,7 @@ import type { StreamId } from '../../base/stream-id.js'
 import { originsOf } from '../../commands/stream/delivery/dead-letters.js'
 import { firstIdText } from '../../types/stream/entries/entry-run.js'
 import type { WireSlice } from '../../types/stream/entries/entry-run.js'
-import { dueMsOf, keyOfToken, tokenOf } from '../../types/stream/policy/schedule.js'
+import { decodeScheduled, dueMsOf, keyOfToken, tokenOf } from '../../types/stream/policy/schedule.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import { letterTargetOf } from '../../types/stream/prefix/resolve.js'
 import type { DeadLetter, Name, Page, Paging } from '../api.js'
@@ -143,7 +143,8 @@ export const entryHandlers = {
         const [found] = stream.policy?.schedule.from(Buffer.concat(from)) ?? []
         if (found === undefined) return undefined
         const token = tokenOf(found.key)
-        const item = { token, dueAtMs: dueMsOf(found.key), ...new FieldReader(found.value, 0).rest(IN_LIST) }
+        const { fields } = decodeScheduled(found.value)
+        const item = { token, dueAtMs: dueMsOf(found.key), ...new FieldReader(fields, 0).rest(IN_LIST) }
         return { cursor: token, readBytes: found.value.length, item }
       }),
     )

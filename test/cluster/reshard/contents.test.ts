@@ -175,6 +175,7 @@ t.test('slot moves', { skip: needsEtcd.skip || NEEDS_OPENSSL.skip }, async t => 
       'XGROUP CREATE {b}s g 0',
       'XCFGSET {b}s GROUP g MAXDELIVER 5 DEADLETTER {b}dead ORDERBY k',
       'XSCHEDULE {b}s IDMP p 1 IN 5000 k later',
+      ...['s', 'packed'].map(key => `XSCHEDULE {b}${key} NAME a EVERY 9000000 k again`),
       'XREADGROUP GROUP g c STREAMS {b}s >',
       'XNACK {b}s g FATAL IDS 1 1',
       'XNACK {b}s g FAIL IDS 1 2 DELAY 5000',
@@ -183,6 +184,7 @@ t.test('slot moves', { skip: needsEtcd.skip || NEEDS_OPENSSL.skip }, async t => 
     const { sent, received } = await move()
     t.same(received, sent)
     t.equal(await source.run('XSCHEDULE {b}s IDMP p 1 IN 0 k again'), `${nowMs + 5000}-1`)
+    for (const key of ['s', 'packed']) t.equal(await source.run(`XUNSCHEDULE {b}${key} NAME a`), 1)
     const read = async () => String(await source.run('XREADGROUP GROUP g c STREAMS {b}s >'))
     t.equal(await read(), '{b}s,1-0,k,a')
     nowMs += 5000

@@ -13,7 +13,7 @@ import { nextAdvanceMs } from '../delivery/indexing.js'
 import { runGroupTimer } from '../group-timer.js'
 import { backlogRoom } from '../stream-policy.js'
 import { runRetention } from '../stream-retention.js'
-import { addDueEntries } from '../stream-schedule.js'
+import { addDueEntries } from '../stream-schedule-due.js'
 import { settleMember } from './settling.js'
 
 /** An upper bound for what an entry takes in a record beside its fields. */

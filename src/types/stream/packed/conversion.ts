@@ -77,9 +77,10 @@ function windowBytes(window: IdempotenceWindow): number {
 
 /** Receipts, the origins of dead letters and redriven entries exist only in pages. */
 function hasSmallPolicies(stream: Stream, groups: readonly ConsumerGroup[]): boolean {
-  const { schedule, trees, state } = stream.policy!
+  const { schedule, scheduleNames, trees, state } = stream.policy!
   if (stream.membership?.isCounted === false || LETTERS_FROM in state || LETTERS_EXPECTED_FROM in state) return false
-  if (schedule.count > PACKED_SCHEDULE.entries || trees.some(tree => tree !== schedule && tree.count > 0)) return false
+  if (schedule.count > PACKED_SCHEDULE.entries) return false
+  if (trees.some(tree => tree !== schedule && tree !== scheduleNames && tree.count > 0)) return false
   let { bytes } = schedule
   for (const { policy, pendingCount, releasedCount } of groups) {
     const treeBytes = policy?.trees.reduce((sum, tree) => sum + tree.bytes, 0) ?? 0

@@ -1,13 +1,31 @@
-// The encoding of scheduled entries and their tokens. Layout: docs/format/policy.md.
+// The encoding of scheduled entries, their tokens and their rules. Layout: docs/format/policy.md.
 
+import { CorruptionError } from '../../../base/errors.js'
 import { getU48, putU48 } from '../../../storage/row.js'
+import type { Item } from './item-tree.js'
 import { TIME_MS_MAX } from './timer-index.js'
 
 const SEQUENCE_AT = 6
 const KEY_BYTES = 12
 const TOKEN = /^(\d{1,15})-(\d{1,15})$/
+const RULE = /^(?:EVERY ([1-9]\d*)|CRON (\S+) (.+))$/
+/** The value of a named entry. That of another begins with the `*` of its fields. */
+const NAMED = { MARK: 0x4e, NAME_BYTES: 1, RULE_BYTES: 3, NAME: 5 } as const
 
 export const SEQUENCE_MAX = 2 ** 48 - 1
+export const EVERY_MS_MAX = 10 ** 13
+
+/** When a named entry repeats. */
+export type Rule =
+  | { readonly everyMs: number; readonly cron?: undefined; readonly zone?: undefined }
+  | { readonly cron: string; readonly zone: string; readonly everyMs?: undefined }
+
+export interface Scheduled {
+  readonly name: Buffer | undefined
+  readonly rule: Rule | undefined
+  /** A RESP array. */
+  readonly fields: Buffer
+}
 
 export function scheduleKey(dueMs: number, sequence: number): Buffer {
   const key = Buffer.allocUnsafe(KEY_BYTES)
@@ -41,4 +59,57 @@ export function scheduleValue(count: number, fields: Buffer): Buffer {
   const value = Buffer.allocUnsafe(header.length + fields.length)
   value.set(fields, value.latin1Write(header))
   return value
+}
+
+/** The empty string for none. */
+export function ruleText(rule: Rule | undefined): string {
+  if (rule === undefined) return ''
+  return rule.cron === undefined ? `EVERY ${rule.everyMs}` : `CRON ${rule.zone} ${rule.cron}`
+}
+
+/** Undefined when the text is not a rule. It does not look into an expression or a zone. */
+export function parseRule(text: string): Rule | undefined {
+  const [, everyMs, zone, cron] = RULE.exec(text) ?? []
+  if (cron !== undefined) return { cron, zone }
+  return Number(everyMs) <= EVERY_MS_MAX ? { everyMs: Number(everyMs) } : undefined
+}
+
+export function encodeScheduled({ name, rule, fields }: Scheduled): Buffer {
+  if (name === undefined) return fields
+  const text = ruleText(rule)
+  const header = Buffer.alloc(NAMED.NAME, NAMED.MARK)
+  header.writeUInt16BE(name.length, NAMED.NAME_BYTES)
+  header.writeUInt16BE(text.length, NAMED.RULE_BYTES)
+  return Buffer.concat([header, name, Buffer.from(text, 'latin1'), fields])
+}
+
+/** Gives views of `value`. @throws CorruptionError */
+export function decodeScheduled(value: Buffer): Scheduled {
+  if (value[0] !== NAMED.MARK) return { name: undefined, rule: undefined, fields: value }
+  if (value.length > NAMED.NAME) {
+    const ruleAt = NAMED.NAME + value.readUInt16BE(NAMED.NAME_BYTES)
+    const fieldsAt = ruleAt + value.readUInt16BE(NAMED.RULE_BYTES)
+    const rule = fieldsAt < value.length ? parseRule(value.latin1Slice(ruleAt, fieldsAt)) : undefined
+    if (rule !== undefined || (fieldsAt === ruleAt && fieldsAt < value.length)) {
+      return { name: value.subarray(NAMED.NAME, ruleAt), rule, fields: value.subarray(fieldsAt) }
+    }
+  }
+  throw new CorruptionError('a named schedule is malformed')
+}
+
+/** The lowest key above `key`. */
+export function keyAfter(key: Buffer): Buffer {
+  return Buffer.concat([key, Buffer.of(0)])
+}
+
+/** Up to the one that reaches `bytesMax`. @param dueMsMax for scheduled entries: none that is due later */
+export function firstItems(items: Iterable<Item>, countMax: number, bytesMax: number, dueMsMax?: number): Item[] {
+  const first: Item[] = []
+  let bytes = 0
+  for (const item of items) {
+    if (dueMsMax !== undefined && dueMsOf(item.key) > dueMsMax) break
+    bytes += item.value.length
+    if (first.push(item) === countMax || bytes >= bytesMax) break
+  }
+  return first
 }

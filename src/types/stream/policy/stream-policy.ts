@@ -47,6 +47,8 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
   backlogHeadroom = 0
   /** Scheduled entries are due, but the stream cannot take them. */
   scheduleBlocked = false
+  /** On a full disk: the scheduled entries below this key all repeat, and wait for space. */
+  scheduleCursor: Buffer | undefined
   /** Commands that have changed the stream since it was loaded. */
   writes = 0
   retentionPass: RetentionPass | undefined
@@ -93,6 +95,11 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
 
   get schedule(): ItemTree {
     return this.tree(0)
+  }
+
+  /** The keys in `schedule` of the named entries, by name. */
+  get scheduleNames(): ItemTree {
+    return this.tree(3)
   }
 
   /** The stream is about to change, or one of its groups. @param group its name, if it has a policy */
