@@ -1,4 +1,4 @@
-// What the running of a command leaves in the counters of INFO, in LATENCY and in SLOWLOG.
+// Counts commands for INFO, LATENCY and SLOWLOG.
 
 import { Flag } from '../commands/table/spec.js'
 import type { CommandEntry } from '../commands/table/table.js'
@@ -37,7 +37,7 @@ export class Accounting {
     this.#stats.of(command.index, command.name).calls--
   }
 
-  /** The second half of a command that waited; its call was counted when it began. */
+  /** Adds the time of a blocked command that was served. Its call was counted when it began. */
   served(session: ClientSession, command: WaitingCommand, us: number, failed: boolean, nowMs: number): void {
     const { command: row, request } = command
     const stat = this.#stats.of(row.index, row.name)

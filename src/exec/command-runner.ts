@@ -75,7 +75,7 @@ export class CommandRunner implements ContextParts {
   notifier: ContextParts['notifier']
   /** A command is running, so that expired keys join its record. */
   running = false
-  /** A defect of ours was met, or the data were given up: nothing more is executed. */
+  /** An invariant is broken, or memory differs from the journal, so nothing more may run. */
   dead = false
 
   readonly #parts: ExecutorParts
@@ -124,7 +124,7 @@ export class CommandRunner implements ContextParts {
     return new ExecContext(this, this.transactions)
   }
 
-  /** notify-keyspace-events; a keyspace is asked for what costs its hot paths something only when it is wanted. */
+  /** Applies notify-keyspace-events. Hooks that slow lookups are installed only for events that are wanted. */
   publishEvents(letters: string): void {
     this.#events = letters
     this.notifier = keyspaceNotifier(letters, this.#services.pubsub)
@@ -198,7 +198,7 @@ export class CommandRunner implements ContextParts {
     if (typeof failed !== 'boolean') return 0
     const us = this.clock.read() - startUs
     this.accounting.called(command, us, failed)
-    // What waits is noted when it was served, as a whole.
+    // A blocked command is logged when it is served, with its whole time.
     if (!this.waits.requested) this.accounting.noteIfSlow(command, session, request, us, this.context.nowMs)
     return us
   }

@@ -1,5 +1,5 @@
-// What becomes of an error that a command threw: its reply, in place of what the command had written, or the end of the
-// server, when its state can no longer be trusted.
+// Handles an error that a command has thrown. It replaces the command's reply, or stops the server if its state can no
+// longer be trusted.
 
 import { isAllocationFailure } from '../base/allocation.js'
 import { CorruptionError, ReplyError, replyErrors, StoreError } from '../base/errors.js'
@@ -12,7 +12,7 @@ import { Flag } from '../commands/table/spec.js'
 export interface FailureHost {
   /** Its rows know whether the running command has changed anything. */
   readonly keyspace: Keyspace
-  /** A defect of ours was met: nothing more is executed. */
+  /** An invariant is broken, so nothing more may run. */
   dead: boolean
 }
 

@@ -49,7 +49,7 @@ export class DatabaseMap extends Row {
     this.#number(databases)
   }
 
-  /** Maps a generation to its database as of now; undefined for a dead one. Slots not numbered yet follow in order. */
+  /** Maps a generation to its current database; undefined for a dead one. Unassigned numbers follow in order. */
   reverseLookup(): (generation: number) => number | undefined {
     const known = new Map(this.#generations.map((generation, database) => [generation, database]))
     const next = this.#nextGeneration
@@ -67,7 +67,7 @@ export class DatabaseMap extends Row {
     return this.#generations[database]
   }
 
-  /** Slots of the databases, in their order. */
+  /** The generations of the databases, in their order. */
   get generations(): readonly number[] {
     return this.#generations
   }

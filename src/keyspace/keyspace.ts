@@ -60,14 +60,14 @@ export class Keyspace {
   replaying = false
   /** Set in cluster mode. */
   scope: KeyScope | undefined = undefined
-  /** False until a key is quarantined: till then no command is asked for its keys. */
+  /** False until a key is quarantined. Until then, no command's keys need checking. */
   hasQuarantined = false
   readonly databases: readonly Database[]
-  /** False while an access shall leave no trace in access times (CLIENT NO-TOUCH). */
+  /** False while a lookup must not update access times (CLIENT NO-TOUCH). */
   notesAccess = true
-  /** Set under the LFU policies: then it is counted how often keys are used, instead of noted when. */
+  /** Set under the LFU policies, which count accesses instead of timing them. */
   frequencies: Frequencies | undefined = undefined
-  /** Look-ups by find() and typed() that met a key, and that met none; for INFO. */
+  /** Lookups of commands that read, for INFO. */
   hits = 0
   misses = 0
 
@@ -81,7 +81,7 @@ export class Keyspace {
   readonly directoryMemory: DirectoryMemory
   /** Undefined where nothing is packed. */
   readonly cleaner: BlockCleaner | undefined
-  /** The last stamp of an access and its time: making one is a division. */
+  /** The last access stamp and its time, cached because making one takes a division. */
   #stamp = 0
   #stampedMs = NaN
   /** Databases beyond the configured number, written under a higher one. Kept and replayed, but not selectable. */
@@ -272,7 +272,7 @@ export class Keyspace {
     }
   }
 
-  /** For Database.flush: a fresh generation for the database; the old one is worked off by lazyFreeSome. */
+  /** Gives a flushed database a new generation. lazyFreeSome() frees the old one. */
   renewGeneration(index: number, old: Generation): Generation {
     const generation = new Generation(this.#map.renew(index), this.#context, this.#indexesHashSlots)
     this.#lazyFree.add(old)
@@ -286,19 +286,19 @@ export class Keyspace {
     this.timers.markComplete()
   }
 
-  /** What becomes of a value that no key names any more and that takes long to drop: a dead generation of its own. */
+  /** Frees a large value without a key in the background, in a dead generation of its own. */
   freeLazily(value: KeyValue): void {
     const generation = new Generation(this.#map.grave(), this.#context)
     generation.create(String(value.object!.id), value)
     this.#lazyFree.add(generation)
   }
 
-  /** Objects dropped by flush() or buried whose slices are still to be worked off. */
+  /** The keys of dead generations that are still to be freed. */
   get lazyFreePending(): number {
     return this.#lazyFree.pending
   }
 
-  /** Works off a bounded slice of it; true while there is more. */
+  /** Frees about `max` of them. True while there are more. */
   lazyFreeSome(max: number, reads?: BackgroundReads): boolean {
     return this.#lazyFree.some(max, reads)
   }

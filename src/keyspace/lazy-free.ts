@@ -1,7 +1,5 @@
-// Slots whose database was flushed, and those made for a value that takes long to drop: their objects are dropped and
-// their directory rows deleted in slices. The dead generations stand in the database map, so a crash only means that
-// the next start queues them again. Nothing finds the keys of a dead generation any more, and no new key can have
-// its number.
+// Frees dead generations in slices: those of flushed databases, and those made for one large value. The database map
+// stores which are dead, so after a crash the next start queues them again. No lookup finds their keys.
 
 import { FETCHED_KEYS_MAX } from './background-reads.js'
 import type { BackgroundReads } from './background-reads.js'
@@ -18,7 +16,7 @@ export class LazyFree {
     this.#onEmptied = onEmptied
   }
 
-  /** Keys still to be worked off. */
+  /** Keys still to be freed. */
   get pending(): number {
     return this.#pending
   }
@@ -28,7 +26,7 @@ export class LazyFree {
     this.#pending += generation.directory.size
   }
 
-  /** Works off about `max` keys, or as many pieces of their values; true while there is more. */
+  /** Frees about `max` keys, or as many objects of their values. True while there are more. */
   some(max: number, reads?: BackgroundReads): boolean {
     for (let left = max; left > 0 && this.#generations.length > 0;) {
       const [generation] = this.#generations
@@ -42,7 +40,7 @@ export class LazyFree {
     return this.#generations.length > 0
   }
 
-  /** Frees one key, or `max` pieces of its value; the next call then finds the same key. Returns the pieces freed. */
+  /** Frees one key, or `max` objects of its value; the next call then finds the same key. Returns how many it freed. */
   #freeNext(generation: Generation, max: number): number {
     const entry = generation.entryAt(generation.directory.records.tail())
     const chunks = entry.dropEffort

@@ -141,7 +141,7 @@ export class Connection implements Transport, SocketUser, Sender {
 
   sendAtOnce(bytes: Buffer, view: DataView, from: number, to: number): number {
     if (this.#slot < 0 || this.#endsAfterSend || this.#output.bytes > 0) return 0
-    // What is wrong, send() meets as well.
+    // send() meets the same error.
     const sent = post(this, bytes, view, from, to) ? to - from : Math.max(sendRange(this.fd, bytes, from, to), 0)
     this.#countOutput(sent)
     return sent
@@ -208,8 +208,8 @@ export class Connection implements Transport, SocketUser, Sender {
   }
 
   /**
-   * Looks by itself for what has arrived, without the event loop, and has it handled. Nothing while a command of this
-   * connection runs. `buffer` is written to.
+   * Reads and handles this connection's input without the event loop, unless one of its commands is running.
+   * @param buffer is overwritten
    */
   receiveNow(buffer: Buffer): void {
     if (this.#parsing || this.#ending || this.#stopped || this.#slot < 0) return
@@ -244,7 +244,7 @@ export class Connection implements Transport, SocketUser, Sender {
     } else if (buffered > 0) this.#handler.onPartialInput?.()
   }
 
-  /** For what it has sent there is no room: this client goes, the others stay. */
+  /** There is no memory for this client's input, so it alone is closed. */
   #noMemory(error: unknown): void {
     if (!isAllocationFailure(error)) throw error
     if (this.#stopped) return this.destroy()

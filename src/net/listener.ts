@@ -1,8 +1,8 @@
-// Listening sockets, and the door policy: who is let in, who is refused with which words, who is shown out for idling.
-// Everything behind the door is connection.ts.
+// The listening sockets, and the policy for connections: which are accepted, which are refused with what error, and
+// which are closed as idle.
 //
-// Invariants: (1) rebind() either listens where it was told to, or where it did before; connections survive it;
-// (2) after close() nothing listens and no connection lives.
+// Invariants: (1) after rebind() it listens either on the new addresses or on the old ones, and connections survive;
+// (2) after close() nothing listens and no connection is open.
 
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'

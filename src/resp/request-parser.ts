@@ -1,12 +1,10 @@
-// Bytes of one connection in, Requests out. A command that lies whole in the received chunk is a view of that chunk;
-// only what is unfinished at a chunk's end is copied, into a carry buffer that grows with what has really arrived; of a
-// long argument into pieces of its own (large-argument), so that it need not be copied again.
-// Accepts and refuses what redis-server 7.0 does, with its texts. Neighbours: request.ts (the view), inline-request.ts
-// (text commands).
+// Parses a connection's bytes into Requests, and accepts and refuses what Redis does, with its texts. A command that
+// lies whole in the received chunk is a view of that chunk. Only an unfinished command is copied, into a carry buffer
+// that grows with what has arrived; a long argument gets chunks of its own (large-argument.ts).
 //
-// Invariants: [from, end) of the buffer are the bytes received and not yet returned by next(); a command that is being
-// read starts at `from`, and `at` is how far it was read. A fed chunk belongs to the parser, which may write to it,
-// until settle().
+// Invariants: (1) [from, end) of the buffer are the bytes that next() has not returned yet; (2) the command being read
+// starts at `from`, and was read up to `at`; (3) a fed chunk belongs to the parser, which may write to it, until
+// settle().
 
 import { readInt64 } from '../base/numbers.js'
 import { splitInline } from './inline-request.js'

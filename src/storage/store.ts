@@ -209,7 +209,7 @@ export class Store implements Rows {
     const retain = (path: string): boolean => this.archive.take(path)
     const start = { ...this.#coordinator.position, keepFrom, retain }
     const recovered = yield* recoveryOf(this.#dir.journal, start, log, apply, applyInPlace)
-    // Only now: the previous release can still open a directory whose replay failed.
+    // This comes last, so that the previous release can still open a directory whose replay has failed.
     upgradeFormat(this.#dir.path)
     this.sink.opened = new Journal({
       dir: this.#dir.journal,
@@ -416,7 +416,7 @@ export class Store implements Rows {
     return this.disk.headroom
   }
 
-  /** So much waits for the running checkpoint that writes should wait as well, see StoreOptions.onRelieved. */
+  /** Checkpoints are so far behind that writes should wait until StoreOptions.onRelieved. */
   get congested(): boolean {
     return this.#coordinator.backlog.congested || this.#coordinator.throttle.active || this.#waitsForCleaner
   }
@@ -436,7 +436,7 @@ export class Store implements Rows {
     return this.sink.journal.synced()
   }
 
-  /** Asks for a checkpoint without waiting for it; after one that failed the next try keeps its own time. */
+  /** Asks for a checkpoint without waiting for it. After a failed one, the retry is not brought forward. */
   wantCheckpoint(): void {
     const isDirty = this.#dirty.count > 0 || this.packed.hasChanges
     if (this.#checkpoints.lastOk && isDirty && !this.#checkpoints.running) this.#checkpoints.wantSoon()
@@ -456,7 +456,7 @@ export class Store implements Rows {
     return new StoreSnapshot(this.#environment, this.#dir.store)
   }
 
-  /** No checkpoint starts until the result is called, once. */
+  /** No checkpoint starts until the returned function is called, once. */
   holdCheckpoints(): () => void {
     this.sink.staging.holders++
     return () => {
@@ -528,7 +528,7 @@ export class Store implements Rows {
     }
   }
 
-  /** Ends everything; a running checkpoint is given up (the journal has it all). Rows must not be used afterwards. */
+  /** Aborts a running checkpoint, whose changes are all in the journal. No row may be used afterwards. */
   async close(options: { checkpoint: boolean } = { checkpoint: false }): Promise<void> {
     if (this.closed) return
     if (options.checkpoint && this.sink.opened !== undefined) {

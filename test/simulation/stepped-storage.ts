@@ -2,9 +2,9 @@
 // step.
 
 import type { CheckpointSink } from '../../src/storage/checkpoint/checkpoint.js'
-import type { PackMessage, WriterReply } from '../../src/storage/checkpoint/checkpoint-writer.js'
-import { PACK_BYTES, readPack } from '../../src/storage/checkpoint/row-pack.js'
-import type { Pack } from '../../src/storage/checkpoint/row-pack.js'
+import type { BatchMessage, WriterReply } from '../../src/storage/checkpoint/checkpoint-writer.js'
+import { BATCH_BYTES, readBatch } from '../../src/storage/checkpoint/write-batch.js'
+import type { Batch } from '../../src/storage/checkpoint/write-batch.js'
 import { sealValue } from '../../src/storage/lmdb/environment.js'
 import type { Environment } from '../../src/storage/lmdb/environment.js'
 import { RunIndex } from '../../src/storage/deltas/run-index.js'
@@ -21,7 +21,7 @@ const spares: SharedArrayBuffer[] = []
 export class SteppedStorage implements CheckpointSink {
   phase: Phase = 'idle'
   readonly #environment: Environment
-  #packs: Pack[] = []
+  #batches: Batch[] = []
   #sliceAllowed = false
   #reclaimed = NOTHING
   #finish: ((reply: WriterReply) => void) | undefined
@@ -60,12 +60,12 @@ export class SteppedStorage implements CheckpointSink {
     return spares.pop()
   }
 
-  send(pack: Pack | undefined, next: PackMessage['next']): void {
+  send(batch: Batch | undefined, next: BatchMessage['next']): void {
     if (this.phase !== 'encoding') return
-    if (pack !== undefined) {
-      const { bytes, used } = pack
-      this.#packs.push({ bytes: new Uint8Array(bytes, 0, used).slice().buffer, used })
-      if (bytes instanceof SharedArrayBuffer && bytes.byteLength === PACK_BYTES) spares.push(bytes)
+    if (batch !== undefined) {
+      const { bytes, used } = batch
+      this.#batches.push({ bytes: new Uint8Array(bytes, 0, used).slice().buffer, used })
+      if (bytes instanceof SharedArrayBuffer && bytes.byteLength === BATCH_BYTES) spares.push(bytes)
     }
     if (next === 'commit') this.phase = 'encoded'
     else if (next === 'abort') this.fail()
@@ -80,8 +80,8 @@ export class SteppedStorage implements CheckpointSink {
     const { root, tables } = this.#environment
     root.transactionSync(() => {
       const runs = new RunIndex(this.#environment)
-      for (const pack of this.#packs) {
-        readPack(pack, (table, key, value) => {
+      for (const batch of this.#batches) {
+        readBatch(batch, (table, key, value) => {
           if (table === Table.Deltas) return runs.write(key, value)
           if (value === undefined) return void tables[table].removeSync(key)
           sealValue(value)
@@ -96,7 +96,7 @@ export class SteppedStorage implements CheckpointSink {
 
   #end(failure: string | undefined): void {
     this.phase = 'idle'
-    this.#packs = []
+    this.#batches = []
     this.#sliceAllowed = false
     this.#finish?.({ run: 0, failure, reclaimed: this.#reclaimed })
   }

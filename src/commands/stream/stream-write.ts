@@ -159,7 +159,7 @@ function journalWithId(ctx: CommandContext, idIndex: number, id: StreamId): void
   ctx.effect(ctx.request.encoded(0, idIndex), id, ctx.request.encoded(idIndex + 1))
 }
 
-/** What nearly every XADD is; whatever has an option is done apart, so that this stays small enough to be inlined. */
+/** The XADD without options. The others are handled apart, so that this stays small enough to be inlined. */
 function runAdd(ctx: CommandContext, options: AddOptions): void {
   if (options.idempotence !== undefined || options.trim !== undefined) return runAddWith(ctx, options)
   const { key } = options
@@ -183,7 +183,7 @@ function runAddWith(ctx: CommandContext, options: AddOptions): void {
   const digest = idempotence === undefined ? undefined : digestOfAdd(idempotence, request, idIndex + 1)
   if (digest !== undefined && answersDuplicate(ctx, options, present, digest)) return
   const id = newId(options, present, ctx.nowMs)
-  // Before anything is changed: among very many groups the command comes back for it.
+  // This comes before any change, because with very many groups the command may yield and be retried.
   const trimmable = present && trim && planTrim(ctx, trim, present, 1)
   const held = trim && HeldEntries.of(ctx, key, present)
   const stream = append(ctx, options, present, id)

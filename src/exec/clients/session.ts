@@ -1,10 +1,9 @@
-// One client: what the commands see of it (Session) and what its connection calls (ClientHandler). Its output is
-// gathered in `reply`, sealed at the end of the tick and released when the tick's journal write is as durable as it
-// must be.
+// One client, as commands see it (Session) and as its connection calls it (ClientHandler). Its output is collected in
+// `reply`, sealed at the end of the tick, and released when the tick's journal write is durable enough.
 //
-// Invariants: (1) while one of `waiter`, `busy`, `postponed` or `closing` says so, no further command is executed; the
-// transport was told to stop and is resumed at the end of the tick in which the reason went; (2) output leaves in the
-// order in which it was sealed.
+// Invariants: (1) while `waiter`, `busy`, `postponed` or `closing` is set, no further command runs; the transport is
+// stopped, and resumed at the end of the tick in which the reason ends; (2) output is sent in the order in which it was
+// sealed.
 
 import { replyErrors } from '../../base/errors.js'
 import type { CommandRenames } from '../../commands/table/renames.js'
@@ -27,7 +26,7 @@ export interface SessionHost {
   readonly renames?: CommandRenames
   /** Runs or queues one command, or makes the session wait. */
   execute(session: ClientSession, request: Request): void
-  /** As execute(), of a request in pieces that are not in the journal yet. */
+  /** As execute(), for a request in chunks that are not in the journal yet. */
   executeLarge(session: ClientSession, request: LargeRequest): void
   /** Answers a request with an error instead of running it. */
   refuse(session: ClientSession, row: undefined, text: string): void
@@ -57,7 +56,7 @@ export interface SessionHost {
   readonly keyspace: Keyspace
   /** Whether new clients must authenticate first. */
   readonly passwordRequired: boolean
-  /** Whom new clients are. */
+  /** The user that new clients begin as. */
   readonly defaultUser: AclUser
 }
 
@@ -89,7 +88,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   readonly reply: ClientReply
   /** Set while the client waits for keys. */
   waiter: Waiter<ClientSession> | undefined = undefined
-  /** Works begun by Server.later that have not ended. */
+  /** The number of unfinished Server.later() calls. */
   busy = 0
   /** A command that CLIENT PAUSE or a reload keeps back. */
   postponed: Request | undefined = undefined
@@ -118,7 +117,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   link: { drained(): void; close(): void } | undefined = undefined
   /** Stands for the link to this server's primary. */
   isPrimary = false
-  /** Its command is running: a message must not stand inside the reply, nor be taken back with it. */
+  /** Its command is running, so a message must wait: it would land inside the reply, or be truncated with it. */
   isWritingReply = false
   /** Unix ms since when the output has been above the soft limit; 0 when it is not. */
   softLimitSinceMs = 0
@@ -327,7 +326,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   }
 
   close(when: 'now' | 'after-reply'): void {
-    // What would be served to a client that goes would be lost.
+    // An entry that is delivered to a closing client would be lost.
     this.#host.stopWaiting(this)
     const already = this.closing
     this.closing = true
@@ -356,7 +355,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     return this.#host.unblock(this, how)
   }
 
-  /** Goes on with what was kept back and what the client sent meanwhile; called between commands only. */
+  /** Runs the postponed command, and those that the client has sent meanwhile. Between commands only. */
   resume(): void {
     if (this.closing || this.waiter !== undefined || this.busy > 0 || this.streaming !== undefined) return
     const { cold } = this
@@ -376,12 +375,12 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     return this.reply.position === 0 && this.#sealed.length === 0
   }
 
-  /** Sends the reply now, in the middle of a tick; for replies that nothing has to be durable for. */
+  /** Sends the reply in the middle of a tick. Only for a reply that depends on no write. */
   sendNow(): void {
     if (!this.closed) this.transport.send(this.reply.take())
   }
 
-  /** As sendNow(), of a piece of a long reply. */
+  /** As sendNow(), for a chunk of a long reply. */
   sendChunk(): void {
     this.sendNow()
     if (this.transport.unsentBytes > 0) this.#host.overOutputLimit(this)
@@ -455,7 +454,7 @@ function isToBeStaged(request: Request): request is LargeRequest {
   return false
 }
 
-/** A fair guess of what a client costs beside its buffers. */
+/** An estimate of a client's memory without its buffers. */
 const SESSION_BYTES = 2048
 /** A watched key or a subscription, its name included. */
 const NAME_BYTES = 120

@@ -1,10 +1,10 @@
-// Requests with very long arguments: their bytes go to the journal in parts, a part in each turn of the event loop, and
-// then the command runs, journaled as one that refers to them (commands/staged). So others wait for a part at most, and
-// nothing is copied whole. The client executes nothing else meanwhile.
+// Runs requests with very long arguments. Their bytes are journaled first, a part in each iteration, and the command is
+// then journaled with a reference to them (commands/server/staged.ts). So other clients wait for one part at most, and
+// nothing is copied whole. The client runs nothing else meanwhile.
 //
-// Invariants: (1) no cut is made between the first part and the command, because the segments before a cut go; where
-// one came all the same (the command had to wait), the context journals the command whole; (2) a client that ends
-// leaves parts behind that nobody refers to, which the replay forgets.
+// Invariants: (1) no checkpoint starts between the first part and the command, because it would delete the parts; if
+// one did while the command had to wait, the command is journaled whole; (2) replay ignores the parts of a client that
+// has closed.
 
 import { ReplyError } from '../../base/errors.js'
 import { STAGE_COMMAND } from '../../commands/server/staged.js'

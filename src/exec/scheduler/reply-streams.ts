@@ -1,9 +1,10 @@
-// Long replies under way: each is written a piece at a time, as its client takes it, while others are served.
+// Writes long replies in chunks, as fast as their clients read them, while other clients are served.
 //
-// A reply runs from the moment in which what its command wrote has left (so that nothing leaves before it is as durable
-// as the policy says) to its last piece. Meanwhile its client executes no command, and messages to it wait.
-// Invariants: (1) between two pieces nothing of a running reply is in the session's own output; (2) what a reply holds
-// is let go with its last piece, with its client, or when the client has taken nothing for so long that it is closed.
+// A long reply starts once the command's own output was sent, so it is never sent before the journal is durable. Until
+// its last chunk, the client runs no command and messages to it wait.
+//
+// Invariants: (1) between two chunks, the session's own output holds nothing of the reply; (2) the reply releases its
+// pages after its last chunk, when its client closes, or when that has read nothing for too long.
 
 import { CorruptionError } from '../../base/errors.js'
 import type { LongReply } from '../../commands/shared/long-reply.js'
@@ -14,11 +15,11 @@ import type { CommandScheduler } from './command-scheduler.js'
 
 /** Bytes handed to a client's socket ahead of what it takes. */
 const UNSENT_BYTES_MAX = 256 * 1024
-/** Bytes written in one go before others have their turn, should that not be over before. */
+/** The most bytes that one slice writes. */
 const TURN_BYTES = 256 * 1024
-/** Chunks are gathered up to so many bytes for a send: that takes about a share of a turn when they are cold. */
+/** Chunks are collected up to this size for one send, which takes about a slice when they are cold. */
 const SEND_BYTES = 64 * 1024
-/** Each holds a view of the store: beyond it replies are written at once. */
+/** Each holds a read transaction. Further replies are written at once. */
 export const STREAMS_MAX = 1000
 
 export interface StreamHost {
@@ -26,9 +27,9 @@ export interface StreamHost {
   readonly scheduler: CommandScheduler
   /** Milliseconds without progress after which a client is closed; 0 for never. */
   streamTimeoutMs(): number
-  /** A corrupt piece of data was met in the middle of a reply to `request`. */
+  /** Corrupt data was met in the middle of the reply to `request`. */
   corrupt(error: CorruptionError, doing: string, request: Request): void
-  /** A defect of ours. */
+  /** An invariant is broken. */
   panic(error: unknown, doing: string): void
   /** The client has its whole reply and goes on. */
   streamed(session: ClientSession): void
@@ -131,7 +132,7 @@ export class RunningReply {
     try {
       this.#writeSome(isOver)
     } catch (error) {
-      // Its head has promised what cannot be given any more: only a broken connection tells the client.
+      // The reply's header has announced more than can be sent, so only closing the connection tells the client.
       if (error instanceof CorruptionError) this.host.corrupt(error, this.session.lastCommand, this.request)
       else this.host.panic(error, this.session.lastCommand)
       this.session.close('now')

@@ -1,9 +1,9 @@
-// A block: the descriptors of up to NODES_PER_BLOCK_MAX neighbouring pages, one row of the table Blocks. Its sums (a
-// BlockSummary) live in the root, so that rank and seek over blocks never load another block's descriptors.
-// A tree of few pages has one block that is part of the root and no row of its own (inline).
+// An index block: the descriptors of up to NODES_PER_BLOCK_MAX neighbouring pages, as one row of Table.Blocks. Its sums
+// are in the root, so a search loads only the block that it needs. A tree of few pages has one inline block, which is
+// part of the root.
 //
-// The descriptors (BlockBody) of a clean block may be evicted. A caller may still hold one of its nodes then, so the
-// block remembers the body weakly: as long as anybody has a node, loading the block gives back the same nodes.
+// The descriptors (BlockBody) of a clean block may be evicted while a caller still holds one of its nodes. So the block
+// keeps a weak reference to them, and loading it gives back the same nodes as long as anybody has one.
 
 import { assert } from '../../base/assert.js'
 import { CorruptionError } from '../../base/errors.js'
@@ -35,9 +35,9 @@ const NODE_MEMORY_BYTES = 300
 export const BLOCK_MEMORY_BYTES = 280
 
 /**
- * How many pages the last block of a tree of so many takes by appends. Its descriptors stay in memory as long as the
- * tree is written to, and of every other block only its sums, which take about as much as one descriptor: the two
- * together are least near the square root. Each checkpoint writes both, too.
+ * How many pages the last block takes by appends. Its descriptors stay in memory while the tree is written to, as do
+ * the sums of every other block, which are about one descriptor each. The total is least near the square root of the
+ * number of pages.
  */
 export function nodesOfLastBlock(pages: number): number {
   return Math.min(Math.max(Math.ceil(Math.sqrt(2 * pages)), 2 * NODES_INLINE_MAX), NODES_PER_BLOCK_MAX)
@@ -48,8 +48,7 @@ const NO_NUMBERS: number[] = []
 
 export class BlockBody<K, P extends Page<K>> {
   nodes: PageNode<K, P>[] = NO_NODES
-  // Side by side: gone through far faster than through the objects. Most bodies are of very many small trees and have
-  // a few nodes for ever: they do without.
+  // Arrays are searched far faster than the nodes themselves. The bodies of small trees, which are most, have none.
   /** nodes[i].count. */
   #counts: number[] = NO_NUMBERS
   /** nodes[i].summary. */
@@ -66,7 +65,7 @@ export class BlockBody<K, P extends Page<K>> {
     node.body = this
     this.#changedAt(at)
     if (this.#isFew) {
-      // An array of just so many: a push makes room for seventeen more.
+      // Allocated at its exact length, since a push would make room for seventeen more.
       this.nodes = this.nodes.toSpliced(at, 0, node)
       this.#renumber(at)
       if (this.nodes.length > NODES_INLINE_MAX) this.#layOut()

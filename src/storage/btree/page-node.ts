@@ -1,7 +1,7 @@
-// A node: the descriptor of one page, the Row of that page, and its place in the page cache. Part of a DescriptorBlock.
-// Its fields are changed by its tree only.
-// Invariants: (1) dirty implies resident, unless removed; (2) resident implies known to the page cache and that the
-// block holds its body; (3) count, bodyBytes and the sums above them agree except between willChange() and changed().
+// The descriptor of one page, which is also that page's row and its item in the page cache. Only its tree changes it.
+//
+// Invariants: (1) a dirty node is resident, unless it was removed; (2) a resident node is in the page cache, and its
+// block is loaded; (3) count, bodyBytes and the sums above them agree, except between willChange() and changed().
 
 import { assert } from '../../base/assert.js'
 import { CorruptionError } from '../../base/errors.js'
@@ -27,7 +27,7 @@ export interface TreeIdentity<K, P extends Page<K>> {
 }
 
 export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
-  // What every visit looks at comes first, to lie together.
+  // The fields that every lookup reads come first, so that they share a cache line.
   usedTick = 0
   /** The page when it is resident. */
   resident: P | undefined = undefined
@@ -73,7 +73,7 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
     return this.run?.unstored
   }
 
-  /** Makes a removed node, or a new one, that of a page to come. It has been touched. */
+  /** Prepares a removed or new node, which is dirty, for a new page. */
   reuse(firstKey: K): void {
     this.removed = false
     this.firstKey = firstKey

@@ -1,29 +1,26 @@
-// The page cache's books: what is resident, in how many bytes, and who goes first when the budget is passed. It owns no
-// memory itself; each item frees its own in evict().
+// Accounts for the cached items and chooses which to evict. It owns no memory: each item frees its own in evict().
 //
-// Eviction is a clock with a second chance: one hand walks the items, roughly in the order of their admission (the last
-// one takes the place of one that goes); what was used since the hand passed it last is skipped once.
-// Pages that are read into a full cache are on probation (as in 2Q): they go in the order in which they came, a few MiB
-// later, and stay only when they are read again soon. So a scan drives out nothing, and its buffers die young, which
-// spares V8 the marking of its whole heap several times a second.
-// Invariants: (1) bytesUsed is the sum of the sizes of all items; items[i].cacheSlot is i; (2) an item used in the
-// present tick is never evicted, so a command may hold a page it has just loaded and change it after markDirty(); a
-// tick ends with the server's tick or when a quarter of the budget was admitted within it, so that one huge command
-// stays bounded as well.
+// Eviction is CLOCK: a hand walks the items and skips, once, those used since it last passed. Pages that are read into
+// a full cache are on probation, as in 2Q: they are evicted in order a few MiB later, unless they are read again soon.
+// So a scan displaces nothing, and its buffers die young, which spares V8 full collections.
+//
+// Invariants: (1) bytesUsed is the sum of the items' sizes, and items[i].cacheSlot is i; (2) an item used in the
+// current tick is not evicted, so a command can change a page that it has just loaded. The cache's tick ends with the
+// server's, or once a quarter of the budget was admitted in it, which bounds one huge command too.
 
 import { assert } from '../../base/assert.js'
 import { LongList } from '../../base/long-list.js'
 import type { Evictable, PageCache, PartHolder } from '../rows.js'
 
-/** Within one tick at least so many items may be admitted before the first of them can go. */
+/** A tick admits at least this many items before the first of them can be evicted. */
 const ITEMS_PER_TICK_MIN = 64
 const STEPS_PER_ADMISSION = 64
 const STEPS_PER_TICK = 1024
-/** When all is dirty a tick's steps are in vain: the next tries wait up to so many ticks. */
+/** While all items are dirty, eviction backs off for up to this many ticks. */
 const TICKS_OF_REST_MAX = 256
-/** Meanwhile, for each admission: every step is a miss of the processor's cache. */
+/** The hand's steps for each admission during that time. Each step is a miss in the processor's cache. */
 const STEPS_AT_REST = 4
-/** What is on probation: what several readers have asked for ahead, or this share of a small cache. */
+/** The size of the probation queue: enough for several readers' read-ahead, or this share of a small cache. */
 const PROBATION_BYTES_MAX = 4 << 20
 const PROBATION_SHARE_MAX = 1 / 4
 const RESERVED_SHARE_MAX = 1 / 3
@@ -37,14 +34,14 @@ export class ClockCache implements PageCache {
   #bytesMax: number
   #reservedBytes = 0
   #roomBytes: number
-  // Not a Set: one that sees the same items come and go fills up with the traces of those that went.
+  // An array, because a Set whose items keep coming and going fills up with deleted slots.
   readonly #items = new LongList<Evictable>()
   #hand = 0
   /** Tick in which the hand began its present turn. */
   #turnTick = 1
   #admittedBytes = 0
   #admittedItems = 0
-  /** Ticks to pass before the next try, and how many the last one that was in vain asked for. */
+  /** The ticks until the next attempt, and the length of the last back-off. */
   #rest = 0
   #restAfterFailure = 1
   /** False once shed() has met nothing but dirty items and no other has come since. */
@@ -77,7 +74,7 @@ export class ClockCache implements PageCache {
     return this.#roomBytes
   }
 
-  /** From now on so many bytes of the budget are for copies of pages that somebody else holds: a third at most. */
+  /** Reserves part of the budget, a third at most, for copies of pages that are held elsewhere. */
   reserve(bytes: number): void {
     this.#reservedBytes = bytes
     this.#roomBytes = this.#bytesMax - Math.min(bytes, Math.floor(this.#bytesMax * RESERVED_SHARE_MAX))
@@ -204,7 +201,7 @@ export class ClockCache implements PageCache {
     return freed
   }
 
-  /** Evicts whatever agrees to go, whenever it was used; for tests and for DEBUG. Returns how many went. */
+  /** Evicts every clean item, however recently it was used, and returns how many. For tests and DEBUG. */
   evictAll(): number {
     this.advance()
     let evicted = 0

@@ -19,7 +19,7 @@ export interface RowRef {
   readonly load?: (() => void) | undefined
 }
 
-/** Thrown through a command that is to be run again. No Error: nobody wants to know where, and a stack costs. */
+/** Aborts a command that will be retried. It is no Error, because a stack trace is costly and of no use. */
 export class PageMiss {
   /**
    * @param rows none when the command only yields
@@ -38,16 +38,16 @@ const GATHERED_MAX = 128
 export class PageMisses {
   readonly sequential = new SequentialReads()
   #armed = false
-  /** It may not miss, but rest(): what it reads is kept for it wherever it is left. */
+  /** It may yield with rest() but not miss, because what it has read is kept for it. */
   #mayRest = false
-  /** What the running command has worked out so far, to find it here when it comes back. Only while armed. */
+  /** The running command's partial result, which its retry finds here. Only while armed. */
   kept: unknown = undefined
   #arrived: ReadonlySet<string> | undefined
   #mayScan = false
   #directReadsLeft = 0
   /** The running work has changed something since its last effect. */
   hasUnjournaled = false
-  /** Objects from this id on were made since then. No key has them yet, or that was a change too. */
+  /** Objects from this id on were made since then, and belong to no key yet. */
   #firstNewId = Infinity
 
   /**
@@ -178,8 +178,9 @@ export class PageMisses {
   }
 
   /**
-   * Between two parts of work that lasts, of which nothing is lost when it is left here: the running command comes back
-   * in a later turn, unless it cannot. @throws PageMiss
+   * Yields between two steps of long work whose progress is kept: the command is retried in a later iteration, if it
+   * can be.
+   * @throws PageMiss
    */
   rest(): void {
     if (this.#armed || this.#mayRest) throw this.resting()

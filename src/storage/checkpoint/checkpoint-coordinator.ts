@@ -26,7 +26,7 @@ import { WriteThrottle } from './write-throttle.js'
 const CORRUPT_TREE = /MDB_(CORRUPTED|PAGE_NOTFOUND|CURSOR_FULL)/
 
 export interface CheckpointEvents {
-  /** Called right after each snapshot: what is recorded now stands at the head of the new segment. */
+  /** Called right after each snapshot. What is journaled now is the first in the new segment. */
   readonly onSnapshot?: () => void
   /** Further records for the checkpoint, as of its snapshot point. */
   readonly extraRows?: () => readonly ExtraRow[]
@@ -36,7 +36,7 @@ export interface CheckpointEvents {
   readonly onDisabled?: (reason: string) => void
   /** A read or a checkpoint met corrupt data. */
   readonly onCorruption?: (what: string) => void
-  /** What a piece of a checkpoint took that others waited for, in ms; as LATENCY has it. */
+  /** Reports how long a step of a checkpoint has held the main thread, in ms, for LATENCY. */
   readonly took?: ((event: string, ms: number) => void) | undefined
 }
 

@@ -1,34 +1,35 @@
-// The main thread's end of the checkpoint writer: starts its thread, sends packs, and hands back what became of a run.
+// The main thread's side of the checkpoint writer: starts its thread, sends it write batches, and reports the outcome
+// of each transaction.
 
 import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'
 import { assert } from '../../base/assert.js'
 import { startWorker } from '../../runtime/worker-thread.js'
-import type { PackMessage, WriterCommand, WriterData, WriterReply } from './checkpoint-writer.js'
-import type { Pack } from './row-pack.js'
+import type { BatchMessage, WriterCommand, WriterData, WriterReply } from './checkpoint-writer.js'
+import type { Batch } from './write-batch.js'
 
-/** Packs on their way before the sender is asked to wait. */
-const PACKS_IN_FLIGHT_MAX = 2
+/** Batches in flight before the sender has to wait. */
+const BATCHES_IN_FLIGHT_MAX = 2
 /** A bulk load returns to the event loop seldom, and the writer must not run out meanwhile. */
-const BULK_PACKS_IN_FLIGHT_MAX = 12
+const BULK_BATCHES_IN_FLIGHT_MAX = 12
 
 export class CheckpointThread {
   readonly #dir: string
-  readonly #packsMax: number
+  readonly #batchesMax: number
   #worker: Worker | undefined
-  #packs: MessagePort | undefined
+  #batches: MessagePort | undefined
   #counters = new Int32Array(new SharedArrayBuffer(8))
-  #packsSent = 0
+  #batchesSent = 0
   #run = 0
   #finish: ((reply: WriterReply) => void) | undefined
 
-  /** @param directory of the LMDB environment, which must be open in this process already */
+  /** @param dir of the LMDB environment, which must be open in this process already */
   constructor(dir: string, bulkLoad = false) {
-    this.#packsMax = bulkLoad ? BULK_PACKS_IN_FLIGHT_MAX : PACKS_IN_FLIGHT_MAX
+    this.#batchesMax = bulkLoad ? BULK_BATCHES_IN_FLIGHT_MAX : BATCHES_IN_FLIGHT_MAX
     this.#dir = dir
   }
 
-  /** Starts the thread before it is needed: that takes a core for 0.2 s, and a checkpoint comes under load. */
+  /** Starts the thread early, because that takes a core for 0.2 s and checkpoints come under load. */
   warmUp(): void {
     if (this.#run === 0) this.#worker ??= this.#start()
   }
@@ -43,28 +44,28 @@ export class CheckpointThread {
     return new Promise(resolve => (this.#finish = resolve))
   }
 
-  /** True when the writer is so far behind that the next pack should wait. */
+  /** True when the writer is so far behind that the next batch should wait. */
   get isBehind(): boolean {
-    return this.#packsSent - Atomics.load(this.#counters, 1) >= this.#packsMax
+    return this.#batchesSent - Atomics.load(this.#counters, 1) >= this.#batchesMax
   }
 
-  /** Memory of a pack that was written. No more are on their way back than were in flight at once. */
+  /** The memory of a batch that was written, for reuse. */
   spareMemory(): SharedArrayBuffer | undefined {
-    if (this.#packs === undefined) return undefined
-    return (receiveMessageOnPort(this.#packs) as { message: SharedArrayBuffer } | undefined)?.message
+    if (this.#batches === undefined) return undefined
+    return (receiveMessageOnPort(this.#batches) as { message: SharedArrayBuffer } | undefined)?.message
   }
 
-  /** Sends a pack (none to end a run with what was sent). Nothing happens when the run has failed meanwhile. */
-  send(pack: Pack | undefined, next: PackMessage['next'], reclaimRowsMax = 0): void {
-    if (this.#finish === undefined || this.#packs === undefined) return
-    const message: PackMessage = { run: this.#run, next, pack, reclaimRowsMax }
-    if (pack !== undefined) this.#packsSent++
-    this.#packs.postMessage(message, pack?.bytes instanceof ArrayBuffer ? [pack.bytes] : [])
+  /** Sends a batch, or none to end the transaction with what was sent. Does nothing if the transaction has failed. */
+  send(batch: Batch | undefined, next: BatchMessage['next'], reclaimRowsMax = 0): void {
+    if (this.#finish === undefined || this.#batches === undefined) return
+    const message: BatchMessage = { run: this.#run, next, batch, reclaimRowsMax }
+    if (batch !== undefined) this.#batchesSent++
+    this.#batches.postMessage(message, batch?.bytes instanceof ArrayBuffer ? [batch.bytes] : [])
     Atomics.add(this.#counters, 0, 1)
     Atomics.notify(this.#counters, 0)
   }
 
-  /** Ends the thread; a run still going on is given up first. */
+  /** Ends the thread, after aborting a transaction that is open. */
   async close(): Promise<void> {
     const worker = this.#worker
     if (worker === undefined) return
@@ -87,11 +88,11 @@ export class CheckpointThread {
 
   #start(): Worker {
     const { port1, port2 } = new MessageChannel()
-    this.#packs = port1
+    this.#batches = port1
     this.#counters = new Int32Array(new SharedArrayBuffer(8))
-    this.#packsSent = 0
+    this.#batchesSent = 0
     port1.unref()
-    const data: WriterData = { dir: this.#dir, packs: port2, counters: this.#counters }
+    const data: WriterData = { dir: this.#dir, batches: port2, counters: this.#counters }
     const worker = startWriter(data)
     worker.on('message', (reply: WriterReply) => this.#over(reply))
     worker.on('error', error => this.#died(worker, error.message))
@@ -103,8 +104,8 @@ export class CheckpointThread {
   #died(worker: Worker, reason: string): void {
     if (this.#worker !== worker) return
     this.#worker = undefined
-    this.#packs?.close()
-    this.#packs = undefined
+    this.#batches?.close()
+    this.#batches = undefined
     this.#over({ run: this.#run, failure: reason, reclaimed: { rows: 0, ids: 0 } })
   }
 
@@ -113,12 +114,12 @@ export class CheckpointThread {
     if (finish === undefined || reply.run !== this.#run) return
     this.#finish = undefined
     this.#worker?.unref()
-    // What the writer did not get to is passed over by it; it counts as written.
-    this.#packsSent = Atomics.load(this.#counters, 1)
+    // The writer skips the batches that it has not reached, so they count as written.
+    this.#batchesSent = Atomics.load(this.#counters, 1)
     finish(reply)
   }
 }
 
 function startWriter(data: WriterData): Worker {
-  return startWorker('./checkpoint-writer.js', import.meta.url, data, [data.packs])
+  return startWorker('./checkpoint-writer.js', import.meta.url, data, [data.batches])
 }

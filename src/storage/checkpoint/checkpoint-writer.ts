@@ -1,8 +1,8 @@
-// The checkpoint's own thread: writes packs of rows to LMDB in one transaction each checkpoint, and reclaims what was
-// dropped. Started and spoken to by checkpoint-thread.ts only.
+// The checkpoint thread: writes batches of rows to LMDB, in one transaction for each checkpoint, and deletes the rows
+// of dropped objects.
 //
-// LMDB wants one thread per write transaction, so the transaction is held while packs arrive: the thread sleeps on a
-// shared counter and takes messages synchronously. Messages of a run that was given up are passed over by its number.
+// An LMDB write transaction must stay on one thread, so this one sleeps on a shared counter and receives its batches
+// synchronously. It skips the messages of an aborted transaction by their number.
 
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'
@@ -17,27 +17,27 @@ import { reclaimSome } from '../lmdb/pending-deletions.js'
 import type { Reclaimed } from '../lmdb/pending-deletions.js'
 import { POSITION_KEY } from '../lmdb/store-position.js'
 import { Table } from '../row.js'
-import { PACK_BYTES, readPack, unshared } from './row-pack.js'
-import type { Pack } from './row-pack.js'
+import { BATCH_BYTES, readBatch, unshared } from './write-batch.js'
+import type { Batch } from './write-batch.js'
 import { MAP_FULL, storeFailureText } from '../system-error.js'
 import { PageWriter } from '../lmdb/page-writer.js'
 
 export interface WriterData {
   readonly dir: string
-  /** Brings PackMessages; takes the memory of packs of the usual size back. */
-  readonly packs: MessagePort
-  /** [0] counts messages sent to `packs`; [1] packs that were written. */
+  /** Brings BatchMessages; takes the memory of batches of the usual size back. */
+  readonly batches: MessagePort
+  /** [0] counts messages sent to `batches`; [1] batches that were written. */
   readonly counters: Int32Array
 }
 
 export type WriterCommand = { readonly kind: 'run'; readonly run: number } | { readonly kind: 'close' }
 
-export interface PackMessage {
+export interface BatchMessage {
   readonly run: number
-  /** What to do after this pack: wait for another, commit, or give up. */
+  /** What to do after this batch: wait for another, commit, or give up. */
   readonly next: 'more' | 'commit' | 'abort'
-  readonly pack: Pack | undefined
-  /** With 'commit': how many rows of retired ids to delete at most. */
+  readonly batch: Batch | undefined
+  /** With 'commit': the most rows of dropped objects to delete. */
   readonly reclaimRowsMax: number
 }
 
@@ -51,8 +51,8 @@ export interface WriterReply {
 }
 
 /**
- * LMDB keeps what a transaction changes in memory of this thread until the commit. What is more than this goes back
- * afterwards; the allocator would keep it.
+ * LMDB holds a transaction's changes in this thread's memory. Beyond this much it is returned after the commit, since
+ * the allocator would keep it.
  */
 const KEPT_BYTES = 32 * 1024 * 1024
 
@@ -73,7 +73,7 @@ class Writer {
   /** Ids reclaimed ahead of a run; the next successful run reports them. */
   #unreportedIds = 0
   #fatalFailure: string | undefined
-  readonly #own = Buffer.from(new ArrayBuffer(PACK_BYTES))
+  readonly #own = Buffer.from(new ArrayBuffer(BATCH_BYTES))
 
   constructor(data: WriterData) {
     this.#data = data
@@ -98,7 +98,7 @@ class Writer {
         aborted = last.next === 'abort'
         if (aborted) return lmdb().ABORT
         reclaimed = reclaimSome(this.#environment, last.reclaimRowsMax)
-        // Somebody met a page that the device does not give: who knows whether it was seen here as well.
+        // A page of the file was unreadable meanwhile, and this transaction may have used it too.
         if (readFaults() !== faults) throw new Error('the device does not give all of the file store/data.mdb')
         return undefined
       })
@@ -146,24 +146,24 @@ class Writer {
     }
   }
 
-  /** Writes packs until one says that it is the last. */
-  #drain(run: number): PackMessage {
+  /** Writes batches until one says that it is the last. */
+  #drain(run: number): BatchMessage {
     const runs = new RunIndex(this.#environment)
     for (;;) {
       const message = this.#next()
       if (message.run !== run) continue
-      if (message.pack !== undefined) this.#write(message.pack, runs)
+      if (message.batch !== undefined) this.#write(message.batch, runs)
       if (message.next === 'more') continue
       runs.finish()
       return message
     }
   }
 
-  #next(): PackMessage {
-    const { packs, counters } = this.#data
+  #next(): BatchMessage {
+    const { batches, counters } = this.#data
     for (;;) {
       const sent = Atomics.load(counters, 0)
-      const received = receiveMessageOnPort(packs) as { message: PackMessage } | undefined
+      const received = receiveMessageOnPort(batches) as { message: BatchMessage } | undefined
       if (received !== undefined) return received.message
       Atomics.wait(counters, 0, sent)
     }
@@ -175,11 +175,11 @@ class Writer {
     while (bytes > 0 && trimHeapSome(bytes, SLICE_US));
   }
 
-  #write(pack: Pack, runs: RunIndex): void {
-    this.#bytesWritten += pack.used
+  #write(batch: Batch, runs: RunIndex): void {
+    this.#bytesWritten += batch.used
     if (this.#bytesWritten > this.#bytesMax) throw new Error(MAP_FULL)
     const { tables } = this.#environment
-    readPack(unshared(pack, this.#own), (table, key, value) => {
+    readBatch(unshared(batch, this.#own), (table, key, value) => {
       if (table === Table.Deltas) return runs.write(key, value)
       if (value === undefined) {
         tables[table].removeSync(key)
@@ -189,7 +189,7 @@ class Writer {
       if (table === Table.Pages) this.#pages.put(key, value)
       else tables[table].putSync(key, value)
     })
-    if (pack.bytes.byteLength === PACK_BYTES) this.#data.packs.postMessage(pack.bytes)
+    if (batch.bytes.byteLength === BATCH_BYTES) this.#data.batches.postMessage(batch.bytes)
     Atomics.add(this.#data.counters, 1, 1)
   }
 

@@ -16,7 +16,7 @@ import type { Reclaimed } from '../lmdb/pending-deletions.js'
 import { RunImage } from '../deltas/run-row.js'
 import type { PutRow } from '../packed/block-table.js'
 import type { PackedStore } from '../packed/packed-store.js'
-import { PackBuilder } from './row-pack.js'
+import { BatchBuilder } from './write-batch.js'
 import { LMDB_PAGE_BYTES, Table } from '../row.js'
 import type { Row, RowImage } from '../row.js'
 
@@ -109,7 +109,7 @@ export class Checkpoints {
   readonly #thread: CheckpointSink
   readonly #clock: Clock
   readonly #log: Log
-  readonly #pack: PackBuilder
+  readonly #batch: BatchBuilder
   readonly #encoder: Task
   readonly #cleaner: Task
   #state = State.Idle
@@ -136,7 +136,7 @@ export class Checkpoints {
     this.#host = host
     this.#dirty = dirty
     this.#thread = thread
-    this.#pack = new PackBuilder(() => thread.spareMemory())
+    this.#batch = new BatchBuilder(() => thread.spareMemory())
     this.#encoder = new Task(clock, ENCODER, (isOver, sliceUs) => this.#encodeSlice(isOver, sliceUs))
     this.#cleaner = new Task(clock, { minUs: SLICE_US }, isOver => this.#cleanSlice(isOver))
     this.#clock = clock
@@ -249,7 +249,7 @@ export class Checkpoints {
     this.#dirty.encoded()
     const rowPagesBytes = snapshot.rows.length * (this.#host.pageBytes ?? LMDB_PAGE_BYTES)
     this.#host.onEncoded(Math.min(this.#sentBytes - this.#sharedBytes, rowPagesBytes))
-    this.#thread.send(this.#pack.take(), 'commit', RECLAIM_ROWS_PER_RUN)
+    this.#thread.send(this.#batch.take(), 'commit', RECLAIM_ROWS_PER_RUN)
     return undefined
   }
 
@@ -283,13 +283,13 @@ export class Checkpoints {
   }
 
   #put(table: Table, key: Buffer, value: RowImage | undefined): void {
-    if (this.#pack.isFullFor(key.length, value?.length ?? 0)) this.#thread.send(this.#pack.take(), 'more')
-    this.#pack.add(table, key, value)
+    if (this.#batch.isFullFor(key.length, value?.length ?? 0)) this.#thread.send(this.#batch.take(), 'more')
+    this.#batch.add(table, key, value)
     this.#sentBytes += key.length + (value?.length ?? 0)
   }
 
   #onWritten(reply: WriterReply): void {
-    this.#pack.take()
+    this.#batch.take()
     if (reply.failure !== undefined) return this.#failed(reply.failure, reply.isFatal)
     this.#transition([State.Writing], State.Cleaning)
     this.completed++

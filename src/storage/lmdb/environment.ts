@@ -1,7 +1,6 @@
-// The LMDB environment: one named database per table, binary keys and values, a checksum behind every value. Opened
-// twice in the process: by store.ts for reading and by checkpoint-writer.ts, on its own thread, for writing. The tools
-// of admin/ open it for reading beside a server.
-// Values and the meta row are drawn in docs/format/store.md.
+// The LMDB environment: one named database for each table, with binary keys and a checksum after every value. The main
+// thread opens it for reading, the checkpoint thread for writing, and the tools for reading beside a server. See
+// docs/format/store.md.
 
 import { join } from 'node:path'
 import type { Database, RootDatabase, Transaction } from 'lmdb'
@@ -160,8 +159,8 @@ export class Environment {
   }
 
   /**
-   * From now on a row of which the device gives no bytes is refused as a corrupt one is; before that, and for the
-   * thread that writes, the process ends. Of one environment of a process.
+   * From now on an unreadable row is refused like a corrupt one. Until then, and on the writing thread, a read error
+   * ends the process. Only for one environment in a process.
    */
   guard(): void {
     this.#guarded = guardMapped(join(this.#dir, DATA_FILE))
@@ -181,7 +180,7 @@ export class Environment {
     } catch (error) {
       if (restorePages() === 0) throw error
     }
-    // Some page was not read, maybe a while ago and for somebody else: the device is asked once more.
+    // An earlier read of some page has failed, perhaps for another row, so the device is asked once more.
     this.refresh()
     try {
       return this.#readOnce(table, key, transaction)
@@ -243,7 +242,7 @@ export class Environment {
     const rows = this.tables[table].getRange(transaction ? { ...range, transaction } : range)
     for (const { key, value } of this.#follow(table, rows)) {
       if (behind !== undefined && key.equals(behind)) continue
-      // A key of lmdb's is a copy already, a value may be its memory.
+      // lmdb copies keys, but a value may point into its memory.
       yield { key, value: this.#checkedNow(table, key, Buffer.from(value)) }
     }
   }
@@ -266,7 +265,7 @@ export class Environment {
     try {
       return checkedValue(table, key, value)
     } catch (error) {
-      // The next look asks the device again.
+      // The next read asks the device again.
       if (this.#guarded) restorePages()
       throw error
     }

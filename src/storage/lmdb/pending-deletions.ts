@@ -1,27 +1,27 @@
-// Reclaims what dropped objects left in the store. A row of Table.PendingDeletions names an id; all rows under that id
-// are deleted, a bounded number at a time, and then the Retired row itself, so the work survives a restart.
+// Deletes the rows that dropped objects have left in the store. A row of Table.PendingDeletions names an id. The rows
+// under that id are deleted a bounded number at a time, and that row last, so the work survives a restart.
 
 import { RunIndex } from '../deltas/run-index.js'
 import { firstAfter } from './environment.js'
 import type { Environment } from './environment.js'
 import { Table } from '../row.js'
 
-/** The value of a Retired row. On disk, so frozen. */
+/** The value of a row of Table.PendingDeletions. On disk, so frozen. */
 export const enum DeletionKind {
-  /** Rows in Heads and Parts. */
+  /** Rows in Metadata and Parts. */
   Object = 1,
   /** Rows in Blocks, Pages and Deltas. */
   Tree = 2,
 }
 
 export interface Reclaimed {
-  /** Rows deleted, those of Retired not counted. */
+  /** Rows deleted, apart from those of Table.PendingDeletions. */
   readonly rows: number
   /** Ids that are gone altogether. */
   readonly ids: number
 }
 
-/** Deletes up to `rowsMax` rows of retired ids. Inside a write transaction of `environment`. */
+/** Deletes up to `rowsMax` rows of dropped objects. Call inside a write transaction of `environment`. */
 export function reclaimSome(environment: Environment, rowsMax: number): Reclaimed {
   const retired = environment.tables[Table.PendingDeletions]
   let rowsLeft = rowsMax

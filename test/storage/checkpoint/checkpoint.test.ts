@@ -7,8 +7,8 @@ import type { CheckpointThread } from '../../../src/storage/checkpoint/checkpoin
 import type { WriterReply } from '../../../src/storage/checkpoint/checkpoint-writer.js'
 import { DirtyRows } from '../../../src/storage/checkpoint/dirty-rows.js'
 import type { Reclaimed } from '../../../src/storage/lmdb/pending-deletions.js'
-import { readPack } from '../../../src/storage/checkpoint/row-pack.js'
-import type { Pack } from '../../../src/storage/checkpoint/row-pack.js'
+import { readBatch } from '../../../src/storage/checkpoint/write-batch.js'
+import type { Batch } from '../../../src/storage/checkpoint/write-batch.js'
 import { idKey, Table } from '../../../src/storage/row.js'
 import { until } from '../wal/journal-fixture.js'
 import { NumberRow } from '../store-fixture.js'
@@ -29,9 +29,9 @@ class FakeThread {
     this.rows.push(0)
     return new Promise(resolve => (this.#finish = resolve))
   }
-  send(pack: Pack | undefined, next: string): void {
+  send(batch: Batch | undefined, next: string): void {
     const run = this.ends.length - 1
-    if (pack !== undefined) readPack(pack, () => void this.rows[run]++)
+    if (batch !== undefined) readBatch(batch, () => void this.rows[run]++)
     if (next !== 'more') this.ends[run] = next
   }
   over(failure?: string, ids = 0): void {

@@ -1,9 +1,9 @@
-// The entries of a stream: an ordered tree of wire pages, and the slices of them that answer reads.
+// The entries of a stream: a tree of wire pages, and the slices of them that answer reads.
 //
-// Appends go straight to the last page while they fit, and the tree is told when somebody next looks at it: among
-// many streams each of the ten objects on the way through the tree would be a miss of the processor's cache. This rests
-// on the head being touched before an append: a checkpoint then encodes the root, and so looks at the tree, before the
-// page can be clean or change in a later epoch.
+// An append goes straight to the last page while it fits, and the tree learns of it at its next use. With many streams,
+// each object on the path through the tree would be a miss in the processor's cache. This is safe because the metadata
+// record is marked dirty first: a checkpoint encodes its root, and so updates the tree, before the page can become
+// clean.
 
 import { assert } from '../../../base/assert.js'
 import { compareIds, formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
@@ -38,8 +38,8 @@ export { EntryRun } from './entry-run.js'
 export type { WireSlice } from './entry-run.js'
 
 /**
- * With more streams than the cache holds last pages of, one of so many bytes stays as a checkpoint has taken it. Else
- * it would be read or kept, and written again, for every few entries (docs/internals/streams.md).
+ * When the cache cannot hold the last page of every stream, a checkpointed page of this size is sealed. Otherwise it
+ * would be read and written again for every few entries (docs/internals/streams.md).
  */
 const SEALED_BYTES_MIN = 1024
 /** Longer entries would fill a delta within one checkpoint, and the page would be written all the same. */
@@ -169,7 +169,7 @@ export class Entries {
   #isSealed(last: Node): boolean {
     if (last.bodyBytes < SEALED_BYTES_MIN || last.deltaRuns > 0) return false
     if (last.resident === undefined) return true
-    // Only what cannot leave, being changed, takes a cache beyond its budget. A head that was touched is of this epoch.
+    // Only dirty data takes a cache beyond its budget. A dirty metadata record belongs to this epoch.
     const { cache } = this.#head.rows
     return cache.bytesUsed > cache.bytesMax && last.dirtyEpoch !== this.#head.dirtyEpoch
   }
@@ -211,7 +211,7 @@ export class Entries {
     if (!fits && last !== undefined && last.deltaRuns > 0) this.#pages.willChange(last)
     const node = fits ? last : this.#pages.appendNode(id)
     const page = this.#pages.willChange(node)
-    // A stream that has filled a page is going to fill the next, and so with one that was sealed.
+    // A stream whose last page was filled or sealed is likely to fill the next one.
     if (last !== undefined && node !== last) page.reserve(arena)
     else if (last === undefined && this.#pages.count > 0) page.reserve(arena, SEALED_BYTES_MIN)
     page.append(id, pairs, fields, from, to, arena)
