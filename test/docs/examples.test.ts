@@ -31,6 +31,10 @@ t.test('the worker in the README gets past a poison message, also on a second ru
   t.equal(redisCli('XREDRIVE demo workers\n'), '(integer) 1\n')
 })
 
+t.test('the library worker in the README handles its job and stops', async t => {
+  t.equal((await runProgramOf('README.md', [String(server.port)], 1)).stdout, 'sending to ann@example.com\n')
+})
+
 t.test('the first queue retries its second job, and gets it back from the dead letters', async t => {
   const blocks = blocksOf('docs/guides/first-queue.md', '').map(block => redisCli(block.replace(/ +#.*/g, '')))
   const [, , pending, retry, redrive] = blocks
@@ -47,7 +51,7 @@ t.test('the fair delivery example runs', async t => {
 
 t.test('the examples on the delivery page run', async t => {
   t.notMatch(redisCli(`DEL jobs\n${blocksOf('docs/guides/delivery.md', '')[0]}`), '(error)')
-  t.equal((await runProgramOf('docs/guides/delivery.md', [String(server.port)])).stdout, 'true 5\n')
+  t.equal((await runProgramOf('docs/guides/delivery-library.md', [String(server.port)])).stdout, 'true 5\n')
 })
 
 t.test('the server accepts every command on the streams page', async t => {

@@ -1,12 +1,11 @@
-// millrace/delivery: typed calls of the delivery policy commands, over an ioredis client. See docs/guides/delivery.md.
+// millrace/delivery: a worker, and typed calls of the policy commands. See docs/guides/delivery-library.md.
 
-import { UsageError } from '../../base/errors.js'
 import { GROUP_OPTIONS, policyArguments } from '../../base/policy-options.js'
 import type { GroupOptions } from '../../base/policy-options.js'
 import { Connection } from '../client/connection.js'
 import type { RedisClient } from '../client/redis-client.js'
 import { pairsOf } from '../client/replies.js'
-import { idempotenceArguments, nackArguments } from './arguments.js'
+import { nackArguments } from './arguments.js'
 import type { Failure, Fields, Idempotence, NackOptions } from './arguments.js'
 import { inCamelCase, statusOf, STREAM_AND_WINDOW_OPTIONS } from './policies.js'
 import type { GroupPolicy, GroupStatus, IdempotenceWindow, StreamPolicy, StreamStatus, Tenant } from './policies.js'
@@ -15,21 +14,14 @@ export type { GroupPolicy, GroupStatus, IdempotenceWindow, RedisClient, StreamPo
 export type { Failure, Fields, Idempotence, NackOptions }
 export { PartitionedProducer, partitionOf } from './partitions.js'
 export type { ProducerOptions } from './partitions.js'
-export type { PrefixEntry } from './prefix-entry.js'
-export { PrefixReader } from './prefix-reader.js'
-export type { ReaderEvents, ReaderOptions } from './prefix-reader.js'
-export { PrefixWorker } from './prefix-worker.js'
-export type { PrefixWorkerEvents, PrefixWorkerOptions } from './prefix-worker.js'
+export { add } from './producer.js'
+export type { Entry, Entry as PrefixEntry } from './entry.js'
+export { PrefixReader } from './reader.js'
+export type { ReaderEvents, ReaderOptions } from './reader.js'
+export { PrefixWorker, Worker } from './worker.js'
+export type { PrefixWorkerOptions, WorkerEvents, WorkerEvents as PrefixWorkerEvents, WorkerOptions } from './worker.js'
 export * from './prefixes.js'
-
-/** A delay, or a time as a Date or in Unix ms. */
-export type DueTime = { inMs: number; at?: never } | { at: Date | number; inMs?: never }
-
-export interface ScheduledEntry {
-  token: string
-  dueMs: number
-  fields: Record<string, string>
-}
+export * from './schedules.js'
 
 /** Options that are left out stay as they are; `null` clears one, except those of the window. */
 export async function setStreamPolicy(
@@ -78,36 +70,6 @@ export async function listTenants(
   const limit = count === undefined ? [] : ['COUNT', count]
   const reply = await Connection.borrow(redis).textWithKey<string[][]>('XTENANTS', key, group, 'BY', by, limit)
   return reply.map(fields => inCamelCase<Tenant>(pairsOf(fields)))
-}
-
-/** Resolves with the token that cancels the entry; for a resend with the same `idempotence`, with the first token. */
-export async function schedule(
-  redis: RedisClient,
-  key: string,
-  { inMs, at }: DueTime,
-  fields: Fields,
-  idempotence?: Idempotence,
-): Promise<string> {
-  if ((inMs === undefined) === (at === undefined)) throw new UsageError('expected either inMs or at')
-  const due = inMs === undefined ? ['AT', Math.ceil(Number(at))] : ['IN', Math.ceil(inMs)]
-  const once = idempotenceArguments(idempotence)
-  return Connection.borrow(redis).textWithKey('XSCHEDULE', key, once, due, Object.entries(fields).flat())
-}
-
-/** False when the entry was already added or cancelled. */
-export async function unschedule(redis: RedisClient, key: string, token: string): Promise<boolean> {
-  return (await Connection.borrow(redis).textWithKey('XUNSCHEDULE', key, token)) === 1
-}
-
-/** Earliest first. */
-export async function* listScheduled(redis: RedisClient, key: string): AsyncGenerator<ScheduledEntry> {
-  const connection = Connection.borrow(redis)
-  for (let after: string[] = []; ;) {
-    const page = await connection.textWithKey<[string, number, string[]][]>('XSCHEDULED', key, after)
-    if (page.length === 0) return
-    for (const [token, dueMs, words] of page) yield { token, dueMs, fields: Object.fromEntries(pairsOf(words)) }
-    after = ['AFTER', page[page.length - 1][0]]
-  }
 }
 
 /** Resolves with the number of entries released. */

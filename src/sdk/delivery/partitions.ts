@@ -4,8 +4,9 @@ import { createHash } from 'node:crypto'
 import { UsageError } from '../../base/errors.js'
 import { Connection } from '../client/connection.js'
 import type { RedisClient } from '../client/redis-client.js'
-import { checkWhole, idempotenceArguments } from './arguments.js'
+import { checkWhole } from './arguments.js'
 import type { Fields, Idempotence } from './arguments.js'
+import { add } from './producer.js'
 
 const PARTITIONS_MAX = 2 ** 32
 
@@ -46,11 +47,6 @@ export class PartitionedProducer {
   /** With `idempotence`, a resend resolves with the first ID and adds nothing. */
   async add(key: string | Buffer, fields: Fields, idempotence?: Idempotence): Promise<{ stream: string; id: string }> {
     const stream = this.streamOf(key)
-    const words = Object.entries(fields).flat()
-    if (words.length === 0) throw new UsageError('an entry needs at least one field')
-    return {
-      stream,
-      id: await this.#connection.text<string>('XADD', stream, idempotenceArguments(idempotence), '*', words),
-    }
+    return { stream, id: await add(this.#connection.client, stream, fields, idempotence) }
   }
 }

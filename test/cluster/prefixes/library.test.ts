@@ -6,11 +6,13 @@ import { promisify } from 'node:util'
 import { Cluster, Redis } from 'ioredis'
 import t from 'tap'
 import {
+  add,
   getPrefixGroup,
   PartitionedProducer,
   PrefixReader,
   PrefixWorker,
   setPrefixGroup,
+  Worker,
 } from '../../../src/sdk/delivery/index.js'
 import type { PrefixEntry } from '../../../src/sdk/delivery/index.js'
 import { runProgramOf } from '../../support/document-program.js'
@@ -34,15 +36,22 @@ t.test('one queue over all shards', { ...needsEtcd, ...LONG }, async t => {
   const handler = ({ fields }: PrefixEntry): unknown => handled.get(fields.user)!.add(Number(fields.round))
   const worker = await PrefixWorker.start({ redis, prefix: 'q:', group: 'g', handler, refreshMs: 300 })
   t.teardown(() => worker.stop())
+  await setPrefixGroup(redis, 'one', 'g', { ackWaitMs: 1000 })
+  await add(redis, 'one', { round: 0 })
+  const ofKey = new Set<string>()
+  const single = await Worker.start({ redis, key: 'one', group: 'g', handler: ({ fields }) => ofKey.add(fields.round) })
+  t.teardown(() => single.stop())
   const rounds: number[] = []
   const produce = async (): Promise<void> => {
     const round = rounds.push(rounds.length) - 1
     await Promise.all(USERS.map(user => producer.add(user, { user, round }, { producer: user, id: String(round) })))
+    await add(redis, 'one', { round })
   }
   const through = (what: string, change: () => Promise<unknown>) =>
     t.test(what, async t => {
       await Promise.all([produce(), change()])
       await produce()
+      await until('the worker of one key has got all', () => ofKey.size === rounds.length)
       await until('all is handled', () => USERS.every(user => handled.get(user)!.size === rounds.length))
       t.same(
         Array.from(handled.values(), seen => [...seen]),

@@ -1,4 +1,4 @@
-// One delivery of a prefix group, with the calls that end or extend it.
+// One delivery to a consumer, with the calls that end or extend it.
 
 import { pairsOf } from '../client/replies.js'
 import { doubledMs, pause } from '../client/waiting.js'
@@ -25,7 +25,7 @@ export function isPassing(error: Error): boolean {
   return error.name !== 'ReplyError' || PASSING.test(error.message)
 }
 
-export class PrefixEntry {
+export class Entry {
   /** Without the client's `keyPrefix`. */
   readonly stream: string
   /** Decoded as UTF-8. */

@@ -1,5 +1,5 @@
-// Reads a prefix group from every primary. Each has its own connection and holds at most one batch, and the batches
-// take turns, so a busy or failed shard does not hold up the others.
+// Reads a group of one stream, or a prefix group from every primary. Each primary has its own connection and holds at
+// most one batch, and the batches take turns, so a busy or failed shard does not hold up the others.
 
 import { randomUUID } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
@@ -9,8 +9,8 @@ import { asError, Events } from '../client/events.js'
 import type { RedisTarget } from '../client/redis-client.js'
 import { Bell, doubledMs, pause } from '../client/waiting.js'
 import { checkWhole } from './arguments.js'
-import { PrefixEntry } from './prefix-entry.js'
-import type { EntryOrigin } from './prefix-entry.js'
+import { Entry } from './entry.js'
+import type { EntryOrigin } from './entry.js'
 import { findPrimaries, refuseClusterNode, RenewedConnection } from './primaries.js'
 
 export interface ReaderOptions {
@@ -26,6 +26,12 @@ export interface ReaderOptions {
   readonly refreshMs?: number
 }
 
+/** One stream, or all streams under a prefix. */
+export type Source =
+  { readonly key: string; readonly prefix?: never } | { readonly prefix: string; readonly key?: never }
+
+type SourceOptions = Omit<ReaderOptions, 'prefix'> & Source
+
 export interface ReaderEvents {
   /** A request failed. The reader goes on. */
   error: Error
@@ -35,7 +41,7 @@ type ReadReply = [key: Buffer, entries: [id: Buffer, fields: Buffer[] | null][]]
 
 interface Batch {
   /** The next one is last. */
-  readonly entries: PrefixEntry[]
+  readonly entries: Entry[]
   readonly taken: () => void
 }
 
@@ -48,52 +54,67 @@ const RETRY_MAX_MS = 1000
 const REFRESH_GAP_MS = 250
 const REFRESH_MAX_MS = 3_600_000
 
-export class PrefixReader extends Events<ReaderEvents> implements AsyncIterable<PrefixEntry> {
+/** @throws UsageError */
+export function checkSource({ redis, key, prefix, group, consumer = '' }: SourceOptions): void {
+  if (redis === undefined) throw new UsageError('redis is required')
+  if (key !== undefined && prefix !== undefined) throw new UsageError('expected either a key or a prefix')
+  if ([key ?? prefix, group, consumer].some(name => typeof name !== 'string')) {
+    throw new UsageError('the prefix or key, group and consumer must be strings')
+  }
+}
+
+export class Reader extends Events<ReaderEvents> implements AsyncIterable<Entry> {
   readonly consumer: string
-  readonly #options: ReaderOptions
+  readonly #options: SourceOptions
+  readonly #holdMs: number
   readonly #count: number
   readonly #origin: EntryOrigin
   readonly #stopping = new AbortController()
   readonly #closed = new AbortController()
   readonly #suspicion = new Bell()
+  readonly #demand = new Bell()
   /** By address. A loop ends once the slot map no longer lists its node. */
   readonly #loops = new Map<string, { readonly connection: RenewedConnection; readonly ended: Promise<void> }>()
   #primaries: ReadonlyMap<string, RedisTarget> = new Map()
   readonly #batches: Batch[] = []
-  readonly #takers: ((entry: PrefixEntry | undefined) => void)[] = []
+  readonly #takers: ((entry: Entry | undefined) => void)[] = []
   #isStarted = false
   #stopped: Promise<void> | undefined
 
-  /** It reads from the first call of next(). @throws UsageError */
-  constructor(options: ReaderOptions) {
+  /**
+   * It reads from the first call of next().
+   * @param holdMs unless it is Infinity, the reader fetches only for calls that wait, and after so long gives back what
+   * none of them took
+   * @throws UsageError
+   */
+  constructor(options: SourceOptions, holdMs: number) {
     super()
-    const { redis, prefix, group, count = 16, refreshMs = 2000 } = options
+    const { redis, group, count = 16, refreshMs = 2000 } = options
     const { consumer = `${hostname()}-${process.pid}-${randomUUID().slice(0, 8)}` } = options
-    if (redis === undefined) throw new UsageError('redis is required')
-    if ([prefix, group, consumer].some(name => typeof name !== 'string')) {
-      throw new UsageError('prefix, group and consumer must be strings')
-    }
+    checkSource(options)
     checkWhole('count', count, COUNT_MAX)
     checkWhole('refreshMs', refreshMs, REFRESH_MAX_MS)
     setMaxListeners(0, this.#stopping.signal, this.#closed.signal)
     this.consumer = consumer
     this.#options = { ...options, refreshMs }
     this.#count = count
+    this.#holdMs = holdMs
     this.#origin = { commands: new RenewedConnection(redis), group, consumer, closed: this.#closed.signal }
   }
 
   /** Waits for an entry. Undefined once the reader is stopped. Calls may overlap. */
-  next(): Promise<PrefixEntry | undefined> {
+  next(): Promise<Entry | undefined> {
     if (this.#stopping.signal.aborted) return Promise.resolve(undefined)
     if (!this.#isStarted) this.#start()
     return new Promise(resolve => {
       this.#takers.push(resolve)
       this.#handOut()
+      if (this.#takers.length > 0) this.#demand.ring()
     })
   }
 
   /** Leaving the loop does not close the reader. */
-  async *[Symbol.asyncIterator](): AsyncGenerator<PrefixEntry, void> {
+  async *[Symbol.asyncIterator](): AsyncGenerator<Entry, void> {
     for (let entry = await this.next(); entry !== undefined; entry = await this.next()) yield entry
   }
 
@@ -122,7 +143,8 @@ export class PrefixReader extends Events<ReaderEvents> implements AsyncIterable<
 
   #start(): void {
     this.#isStarted = true
-    if (this.#origin.commands.current.isCluster) void this.#followCluster()
+    // A cluster client finds the node of one key by itself.
+    if (this.#origin.commands.current.isCluster && this.#options.key === undefined) void this.#followCluster()
     else this.#follow(new Map([['', this.#options.redis]]))
   }
 
@@ -155,12 +177,13 @@ export class PrefixReader extends Events<ReaderEvents> implements AsyncIterable<
 
   async #readFrom(address: string, connection: RenewedConnection): Promise<void> {
     const { signal } = this.#stopping
-    let isSuitable = this.#origin.commands.current.isCluster
+    let isSuitable = this.#origin.commands.current.isCluster || this.#options.key !== undefined
     for (let failures = 0; !signal.aborted && this.#primaries.has(address);) {
       try {
         if (!isSuitable) await connection.request(refuseClusterNode)
         isSuitable = true
-        await this.#offer(await this.#read(connection))
+        if (this.#wanted === 0) await this.#demand.wait(BLOCK_MS, signal)
+        else await this.#offer(await this.#read(connection))
         failures = 0
       } catch (error) {
         if (signal.aborted) return
@@ -171,27 +194,47 @@ export class PrefixReader extends Events<ReaderEvents> implements AsyncIterable<
     }
   }
 
-  async #read(connection: RenewedConnection): Promise<PrefixEntry[]> {
+  /** How many entries to ask the primaries for. */
+  get #wanted(): number {
+    return this.#holdMs === Infinity ? this.#count : Math.min(this.#count, this.#takers.length)
+  }
+
+  async #read(connection: RenewedConnection): Promise<Entry[]> {
     const origin = this.#origin
-    const names = [origin.commands.current.keyPrefix + this.#options.prefix, origin.group, origin.consumer]
-    const limits = ['COUNT', Math.ceil(this.#count / this.#primaries.size), 'BLOCK', BLOCK_MS]
-    const reply = await connection.request(node => node.send<ReadReply>('XREADPREFIX', names, limits))
+    const { key, prefix } = this.#options
+    const names = [origin.group, origin.consumer]
+    const limits = ['COUNT', Math.ceil(this.#wanted / this.#primaries.size), 'BLOCK', BLOCK_MS]
+    const reply = await connection.request(node =>
+      key === undefined
+        ? node.send<ReadReply>('XREADPREFIX', origin.commands.current.keyPrefix + prefix, names, limits)
+        : node.send<ReadReply>('XREADGROUP', 'GROUP', names, limits, 'STREAMS', key, '>'),
+    )
     return (reply ?? []).flatMap(([key, entries]) =>
-      entries.map(([id, fields]) => new PrefixEntry(origin, key, id.toString(), fields ?? [])),
+      entries.map(([id, fields]) => new Entry(origin, key, id.toString(), fields ?? [])),
     )
   }
 
   /** Resolves when all entries are handed out or given back. */
-  async #offer(entries: PrefixEntry[]): Promise<void> {
+  async #offer(entries: Entry[]): Promise<void> {
     entries.reverse()
     if (entries.length > 0 && !this.#stopping.signal.aborted) {
+      let timer: NodeJS.Timeout | undefined
       await new Promise<void>(taken => {
-        this.#batches.push({ entries, taken })
+        const batch = { entries, taken }
+        this.#batches.push(batch)
         this.#handOut()
+        if (entries.length > 0 && this.#holdMs < Infinity) timer = setTimeout(() => this.#withdraw(batch), this.#holdMs)
       })
+      clearTimeout(timer)
     }
     const report = (error: unknown): void => this.emit('error', asError(error))
     await Promise.all(entries.reverse().map(entry => entry.nack({ mode: 'silent', delayMs: 0 }).catch(report)))
+  }
+
+  #withdraw(batch: Batch): void {
+    const at = this.#batches.indexOf(batch)
+    if (at >= 0) this.#batches.splice(at, 1)
+    batch.taken()
   }
 
   #handOut(): void {
@@ -201,5 +244,12 @@ export class PrefixReader extends Events<ReaderEvents> implements AsyncIterable<
       if (batch.entries.length > 0) this.#batches.push(batch)
       else batch.taken()
     }
+  }
+}
+
+export class PrefixReader extends Reader {
+  /** It reads from the first call of next(). @throws UsageError */
+  constructor(options: ReaderOptions) {
+    super(options, Infinity)
   }
 }

@@ -1,0 +1,120 @@
+// Typed calls of XSCHEDULE, XUNSCHEDULE and XSCHEDULED.
+
+import { UsageError } from '../../base/errors.js'
+import { Connection } from '../client/connection.js'
+import type { Argument } from '../client/connection.js'
+import type { RedisClient } from '../client/redis-client.js'
+import { pairsOf } from '../client/replies.js'
+import { idempotenceArguments } from './arguments.js'
+import type { Fields, Idempotence } from './arguments.js'
+import { withActiveTrace } from './tracing.js'
+
+/** A delay, or a time as a Date or in Unix ms. */
+export type DueTime = { inMs: number; at?: never } | { at: Date | number; inMs?: never }
+
+/** `timeZone` is an IANA name, and UTC by default. */
+export type Repeat = { everyMs: number } | { cron: string; timeZone?: string }
+
+export interface ScheduledEntry {
+  token: string
+  dueMs: number
+  fields: Record<string, string>
+}
+
+export interface NamedSchedule extends ScheduledEntry {
+  name: string
+  everyMs: number | null
+  cron: string | null
+  timeZone: string | null
+}
+
+type AnyTime = Partial<{ inMs: number; at: Date | number; everyMs: number; cron: string; timeZone: string }>
+type Row = [token: string, dueMs: number, words: string[]]
+type NamedRow = [Buffer, number, Buffer[], name: Buffer, number | null, cron: Buffer | null, timeZone: Buffer | null]
+
+const PAGE_ENTRIES = 100
+
+function dueArguments({ inMs, at }: AnyTime): Argument[] {
+  if ((inMs === undefined) === (at === undefined)) throw new UsageError('expected either inMs or at')
+  return inMs === undefined ? ['AT', Math.ceil(Number(at))] : ['IN', Math.ceil(inMs)]
+}
+
+/** Resolves with the token that cancels the entry; for a resend with the same `idempotence`, with the first token. */
+export async function schedule(
+  redis: RedisClient,
+  key: string,
+  due: DueTime,
+  fields: Fields,
+  idempotence?: Idempotence,
+): Promise<string> {
+  const once = idempotenceArguments(idempotence)
+  const words = Object.entries(withActiveTrace(fields)).flat()
+  return Connection.borrow(redis).textWithKey('XSCHEDULE', key, once, dueArguments(due), words)
+}
+
+/** False when the entry was already added or cancelled. */
+export async function unschedule(redis: RedisClient, key: string, token: string): Promise<boolean> {
+  return (await Connection.borrow(redis).textWithKey('XUNSCHEDULE', key, token)) === 1
+}
+
+/** Earliest first. One that repeats or is postponed meanwhile may come again. */
+export async function* listScheduled(redis: RedisClient, key: string): AsyncGenerator<ScheduledEntry> {
+  const connection = Connection.borrow(redis)
+  const sequenceOf = ([token]: Row): string => token.split('-')[1]
+  for (let page: Row[] = []; ;) {
+    const after = page.length === 0 ? [] : ['AFTER', page[page.length - 1][0]]
+    // A repeat keeps its sequence number, and may be ahead of every cursor.
+    const seen = new Set(page.map(sequenceOf))
+    page = await connection.textWithKey<Row[]>('XSCHEDULED', key, after, 'COUNT', PAGE_ENTRIES)
+    const unseen = page.filter(row => !seen.has(sequenceOf(row)))
+    if (unseen.length === 0 && page.length < PAGE_ENTRIES) return
+    for (const [token, dueMs, words] of unseen) yield { token, dueMs, fields: Object.fromEntries(pairsOf(words)) }
+  }
+}
+
+/** Replaces the schedule of that name; the same `Repeat` keeps its next time. Resolves with that, in Unix ms. */
+export async function setSchedule(
+  redis: RedisClient,
+  key: string,
+  name: string,
+  when: DueTime | Repeat,
+  fields: Fields,
+): Promise<number> {
+  const { inMs, at, everyMs, cron, timeZone = 'UTC' } = when as AnyTime
+  if ([inMs, at, everyMs, cron].filter(value => value !== undefined).length !== 1) {
+    throw new UsageError('expected one of inMs, at, everyMs and cron')
+  }
+  const rule = cron === undefined ? everyMs !== undefined && ['EVERY', everyMs] : ['CRON', cron, 'TZ', timeZone]
+  // The trace of a repeat would never end.
+  const words = Object.entries(rule ? fields : withActiveTrace(fields)).flat()
+  const time = rule || dueArguments(when)
+  const token = await Connection.borrow(redis).textWithKey<string>('XSCHEDULE', key, 'NAME', name, time, words)
+  return Number.parseInt(token)
+}
+
+/** False when there was none. */
+export async function deleteSchedule(redis: RedisClient, key: string, name: string): Promise<boolean> {
+  return (await Connection.borrow(redis).textWithKey('XUNSCHEDULE', key, 'NAME', name)) === 1
+}
+
+export async function getSchedule(redis: RedisClient, key: string, name: string): Promise<NamedSchedule | null> {
+  const [row] = await Connection.borrow(redis).sendWithKeys<NamedRow[]>('XSCHEDULED', [key], 'NAME', name)
+  return row === undefined ? null : namedOf(row)
+}
+
+/** In the order of their names. */
+export async function* listSchedules(redis: RedisClient, key: string): AsyncGenerator<NamedSchedule> {
+  const connection = Connection.borrow(redis)
+  for (let after: Argument[] = []; ;) {
+    const page = await connection.sendWithKeys<NamedRow[]>('XSCHEDULED', [key], 'NAMES', after)
+    if (page.length === 0) return
+    yield* page.map(namedOf)
+    after = ['AFTER', page[page.length - 1][3]]
+  }
+}
+
+function namedOf([token, dueMs, words, name, everyMs, cron, timeZone]: NamedRow): NamedSchedule {
+  const fields = Object.fromEntries(pairsOf(words.map(String)))
+  const rule = { everyMs, cron: cron && String(cron), timeZone: timeZone && String(timeZone) }
+  return { name: String(name), token: String(token), dueMs, fields, ...rule }
+}
