@@ -1,18 +1,34 @@
-// The entries that will be added to a stream later.
+// The entries that will be added to a stream later, by time or by name.
 
 import type { ReactNode } from 'react'
 import type { ScheduledEntry, StreamRef } from '../../src/http/api.js'
-import { Card } from '../components/layout.js'
+import { Card, Name } from '../components/layout.js'
 import { FieldPreview } from '../components/payload.js'
 import { Empty } from '../components/status.js'
 import { PagedTable } from '../components/table.js'
 import type { Column } from '../components/table.js'
-import { duration, localTime } from '../lib/format.js'
-import { useGet } from '../lib/query.js'
-import { useRoute } from '../lib/route.js'
+import { get } from '../lib/client.js'
+import { duration, exactDuration, localTime } from '../lib/format.js'
+import { useQuery } from '../lib/query.js'
+import { setParams, useRoute } from '../lib/route.js'
+
+function Rule({ everyMs, cron, timeZone }: ScheduledEntry): ReactNode {
+  if (cron === null) return everyMs === null ? 'Once' : `Every ${exactDuration(everyMs)}`
+  return (
+    <>
+      <code>{cron}</code>
+      <small>{timeZone}</small>
+    </>
+  )
+}
 
 export function Scheduled({ target, nowMs }: { target: StreamRef; nowMs: number }): ReactNode {
-  const query = useGet('/api/scheduled', { ...target, cursor: useRoute().params.cursor })
+  const { cursor, name: from } = useRoute().params
+  const query = useQuery([target, cursor, from], () =>
+    from === undefined
+      ? get('/api/scheduled', { ...target, cursor })
+      : get('/api/schedules', { ...target, cursor, from }),
+  )
   const columns: Column<ScheduledEntry>[] = [
     {
       label: 'Due',
@@ -24,16 +40,47 @@ export function Scheduled({ target, nowMs }: { target: StreamRef; nowMs: number 
         </>
       ),
     },
-    { label: 'Token', kind: 'compact', cell: row => <code>{row.token}</code> },
+    {
+      label: 'Name or token',
+      kind: 'text',
+      cell: ({ name, token }) => (name === null ? <code>{token}</code> : <Name value={name} />),
+    },
+    { label: 'Repeats', kind: 'compact', cell: row => <Rule {...row} /> },
     { label: 'Fields', kind: 'payload', cell: row => <FieldPreview entry={row} /> },
   ]
-  const empty = (
-    <Empty title="Nothing is scheduled">
-      Delay an entry with <code>XSCHEDULE stream IN ms field value</code>.
-    </Empty>
+  const tools = (
+    <>
+      {from !== undefined && (
+        <input
+          type="search"
+          aria-label="Start at a name"
+          placeholder="Start at a name"
+          value={from}
+          onChange={event => setParams({ name: event.target.value }, 'replaceState')}
+        />
+      )}
+      <select
+        aria-label="Order"
+        value={from === undefined ? 'time' : 'name'}
+        onChange={event => setParams({ name: event.target.value === 'name' ? '' : undefined })}
+      >
+        <option value="time">All, earliest first</option>
+        <option value="name">Named, by name</option>
+      </select>
+    </>
   )
+  const empty =
+    from === undefined ? (
+      <Empty title="Nothing is scheduled">
+        Delay an entry with <code>XSCHEDULE stream IN ms field value</code>.
+      </Empty>
+    ) : (
+      <Empty title={from === '' ? 'No named schedules' : 'No schedules from this name on'}>
+        Repeat an entry with <code>XSCHEDULE stream NAME name EVERY ms field value</code>.
+      </Empty>
+    )
   return (
-    <Card title="Scheduled entries">
+    <Card title="Scheduled entries" tools={tools}>
       <PagedTable query={query} columns={columns} rowKey={row => row.token} empty={empty} />
     </Card>
   )

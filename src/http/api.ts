@@ -293,6 +293,11 @@ export interface PendingEntry {
 export interface ScheduledEntry extends Fields {
   readonly token: string
   readonly dueAtMs: number
+  readonly name: Name | null
+  /** A named one may repeat: by a period, or by an expression in a zone. */
+  readonly everyMs: number | null
+  readonly cron: Name | null
+  readonly timeZone: Name | null
 }
 
 /** `id` is the letter's own, and `fields` are those of the original entry. */
@@ -377,6 +382,8 @@ export interface GetRoutes {
   /** Cuts values at 256 KiB. */
   '/api/entry': Route<StreamRef & { id: EntryId }, Entry>
   '/api/scheduled': Route<StreamRef & Paging, Page<ScheduledEntry>>
+  /** The named ones in the order of their names, from the name `from` on. */
+  '/api/schedules': Route<StreamRef & Paging & { from?: Name }, Page<ScheduledEntry>>
   '/api/group': Route<GroupRef, GroupDetail>
   /** The largest by default, or the oldest: 10, or `count` up to 100. Empty without FAIRBY. */
   '/api/tenants': Route<GroupRef & { by?: 'size' | 'age'; count?: number }, { tenants: readonly Tenant[] }>

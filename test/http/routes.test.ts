@@ -35,6 +35,17 @@ t.test('entries page in both directions, from an ID or a time', async t => {
   t.has(await http.get('/api/scheduled', { ...stream, cursor: next! }), { items: [{ fields: [{ name: 'b' }] }] })
 })
 
+t.test('named schedules page by name, and have their rules', async t => {
+  await redis.call('XSCHEDULE', 'jobs', 'NAME', Buffer.of(97, 255), 'CRON', '@yearly', 'TZ', 'Asia/Tokyo', 'n', 1)
+  await run('XSCHEDULE jobs NAME b EVERY 9000000 n 2', 'XSCHEDULE jobs IN 8000000 n 3')
+  const first = await http.get('/api/schedules', { ...stream, count: 1 })
+  t.hasStrict(first.items, [{ name: 'a\\xff', everyMs: null, cron: '@yearly', timeZone: 'Asia/Tokyo' }])
+  for (const start of [{ cursor: first.next! }, { from: 'b' }]) {
+    const { items, next } = await http.get('/api/schedules', { ...stream, ...start })
+    t.hasStrict([items.length, items[0], next], [1, { name: 'b', everyMs: 9_000_000, fields: [{ name: 'n' }] }, null])
+  }
+})
+
 t.test('large, wide and binary payloads are cut to bounded replies', async t => {
   await redis.xadd('jobs', '6-0', 'text', '€'.repeat(1_000_000), 'raw', Buffer.of(255, 0), 'n'.repeat(1e6), '')
   await redis.call('XADD', ['jobs', '7-0'].concat(Array(20_000).fill('x')))

@@ -5,10 +5,12 @@ import type { StreamId } from '../../base/stream-id.js'
 import { originsOf } from '../../commands/stream/delivery/dead-letters.js'
 import { firstIdText } from '../../types/stream/entries/entry-run.js'
 import type { WireSlice } from '../../types/stream/entries/entry-run.js'
-import { decodeScheduled, dueMsOf, keyOfToken, tokenOf } from '../../types/stream/policy/schedule.js'
+import type { Item } from '../../types/stream/policy/item-tree.js'
+import { findNamed } from '../../types/stream/policy/named-schedules.js'
+import { decodeScheduled, dueMsOf, keyAfter, keyOfToken, tokenOf } from '../../types/stream/policy/schedule.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import { letterTargetOf } from '../../types/stream/prefix/resolve.js'
-import type { DeadLetter, Name, Page, Paging } from '../api.js'
+import type { DeadLetter, Name, Page, Paging, ScheduledEntry } from '../api.js'
 import { openGroup } from '../health/observation.js'
 import { stepwise } from '../health/stream-reader.js'
 import type { Task } from '../health/stream-reader.js'
@@ -109,6 +111,19 @@ function letterOf(id: string, fields: FieldReader, origins: readonly Name[], gro
   }
 }
 
+function scheduledEntryOf({ key, value }: Item): ScheduledEntry {
+  const { name, rule, fields } = decodeScheduled(value)
+  return {
+    token: tokenOf(key),
+    dueAtMs: dueMsOf(key),
+    name: name === undefined ? null : bytesToName(name),
+    everyMs: rule?.everyMs ?? null,
+    cron: rule?.cron === undefined ? null : toName(rule.cron),
+    timeZone: rule?.zone === undefined ? null : toName(rule.zone),
+    ...new FieldReader(fields, 0).rest(IN_LIST),
+  }
+}
+
 export const entryHandlers = {
   '/api/entries'(ctx, input) {
     const { db, order, from } = input
@@ -139,13 +154,26 @@ export const entryHandlers = {
     ctx.client.require(input.db, ['XSCHEDULED', key])
     return readStream(ctx, input.db, key, stream =>
       paginate(input, cursor => {
-        const from = cursor === undefined ? [] : [keyOfToken(cursor) ?? invalid(cursor), Buffer.of(0)]
-        const [found] = stream.policy?.schedule.from(Buffer.concat(from)) ?? []
-        if (found === undefined) return undefined
-        const token = tokenOf(found.key)
-        const { fields } = decodeScheduled(found.value)
-        const item = { token, dueAtMs: dueMsOf(found.key), ...new FieldReader(fields, 0).rest(IN_LIST) }
-        return { cursor: token, readBytes: found.value.length, item }
+        const from = cursor === undefined ? undefined : keyAfter(keyOfToken(cursor) ?? invalid(cursor))
+        const [found] = stream.policy?.schedule.from(from) ?? []
+        return found && { cursor: tokenOf(found.key), readBytes: found.value.length, item: scheduledEntryOf(found) }
+      }),
+    )
+  },
+
+  '/api/schedules'(ctx, input) {
+    const key = fromName(input.stream)
+    const bytesOf = (name: Name): Buffer => Buffer.from(fromName(name), 'latin1')
+    ctx.client.require(input.db, ['XSCHEDULED', key])
+    return readStream(ctx, input.db, key, stream =>
+      paginate(input, cursor => {
+        const { policy } = stream
+        const from = cursor === undefined ? bytesOf(input.from ?? '') : keyAfter(bytesOf(cursor))
+        const [next] = policy?.scheduleNames.from(from) ?? []
+        if (next === undefined) return undefined
+        const found = findNamed(policy!, next.key)
+        const item = found && scheduledEntryOf(found)
+        return { cursor: bytesToName(next.key), readBytes: found?.value.length ?? 0, item }
       }),
     )
   },

@@ -66,6 +66,7 @@ export const GET_SCHEMAS: Record<keyof GetRoutes, Schema> = {
   '/api/entries': object(stream, { ...paging, order: { enum: ['asc', 'desc'] }, from: id }),
   '/api/entry': object({ ...stream, id }),
   '/api/scheduled': object(stream, paging),
+  '/api/schedules': object(stream, { ...paging, cursor: name, from: name }),
   '/api/group': object(group),
   '/api/tenants': object(group, { by: { enum: ['size', 'age'] }, count: integer(1, 100) }),
   '/api/pending': object(group, { ...paging, consumer: name, trimmedOnly: flag }),
