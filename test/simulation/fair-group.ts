@@ -41,7 +41,6 @@ export interface Item {
 export type PendingRow = [id: string, owner: string, idleMs: number, deliveries: number]
 
 const NO_TENANT = '(none)'
-const ROUTING = ['ORDERBY', 'FAIRBY', 'PRIORITYBY', 'FILTER', 'MAXPENDINGPER', 'RATEPER'] as const
 const byRank = (a: Item, b: Item): number => a.job.rank - b.job.rank
 
 export class FairGroup {
@@ -73,21 +72,27 @@ export class FairGroup {
   }
 
   configure(changes: Options): void {
-    this.options = { ...this.options, ...changes }
+    const before = this.options
+    this.options = { ...before, ...changes }
+    const hasOtherTenants = before.FAIRBY !== this.options.FAIRBY
     if (this.options.FAIRBY === undefined) {
       this.options.MAXPENDINGPER = this.options.RATEPER = undefined
       this.weights.clear()
     }
     if ('RATE' in changes) this.#rate = new Buckets(changes.RATE, this.host.nowMs())
-    if (ROUTING.some(option => option in changes)) this.#reroute()
+    if (hasOtherTenants || 'RATEPER' in changes) this.#ratePer = new Buckets(this.options.RATEPER, this.host.nowMs())
+    // Only a change of what they stand for loses the lane or the tenant of a deleted entry.
+    const isLost = hasOtherTenants || before.ORDERBY !== this.options.ORDERBY || !this.#limitedTenants(before)
+    for (const item of isLost ? this.inFlight : []) item.isAnonymous = !this.#exists(item)
+    for (const { job, state } of this.pending.values()) {
+      if (state !== 'flight' && !this.#accepts(job)) this.pending.delete(job)
+    }
     for (const item of this.unread.values()) if (!this.#accepts(item.job)) item.state = 'maybe'
     this.#shares.reset()
   }
 
-  #reroute(): void {
-    this.#ratePer = new Buckets(this.options.RATEPER, this.host.nowMs())
-    for (const item of this.inFlight) item.isAnonymous = !this.#exists(item)
-    this.#shares.reset()
+  #limitedTenants({ MAXPENDINGPER, RATEPER }: Options): boolean {
+    return (MAXPENDINGPER ?? RATEPER) !== undefined
   }
 
   add(job: Job): void {
@@ -98,7 +103,7 @@ export class FairGroup {
   setId(rank: number): void {
     this.unread.clear()
     for (const job of this.jobs) if (job.rank > rank) this.add(job)
-    this.#reroute()
+    this.#shares.reset()
   }
 
   /** The timers have run, so what FILTER excludes is done for good. */
@@ -139,6 +144,7 @@ export class FairGroup {
   fail(item: Item, isFatal: boolean, delayMs = this.options.BACKOFF?.[0] ?? 0): void {
     if (this.#exists(item) && !isFatal && !this.#isExhausted(item.deliveries)) {
       Object.assign(item, { state: 'retry', owner: '', atMs: this.host.nowMs() + delayMs })
+      if (!this.#accepts(item.job)) this.pending.delete(item.job)
       return
     }
     this.pending.delete(item.job)
@@ -159,6 +165,7 @@ export class FairGroup {
   redrive(rows: readonly PendingRow[]): number {
     const before = this.letters.length
     this.letters = this.letters.filter(job => {
+      if (!this.#accepts(job)) return true
       if (this.pending.has(job) || (this.unread.has(job) && !rows.some(([id]) => parseInt(id) === job.rank)))
         return true
       this.pending.set(job, { job, state: 'held', owner: '', deliveries: 0, atMs: 0, isRedriven: true })

@@ -3,6 +3,7 @@
 
 import { ReplyError, unlessCorrupt } from '../../base/errors.js'
 import { formatId, ID_MAX, nextId } from '../../base/stream-id.js'
+import type { StreamId } from '../../base/stream-id.js'
 import { Queue } from '../../types/stream/scheduler/hold.js'
 import { REINDEX_FROM } from '../../types/stream/delivery/group-delivery.js'
 import { backoffMs } from '../../types/stream/delivery/group-policy.js'
@@ -63,13 +64,21 @@ export function reindexPending(outcome: PolicyOutcome): void {
   const from = delivery.reindexFrom
   if (from === undefined) return
   const rows = batchOf(target, target.group.pendingRange(from, ID_MAX))
-  for (const { id } of rows) {
-    const hold = delivery.scheduler.holdOf(id)
-    if (hold?.queue !== Queue.Dead) outcome.setRoute(id, delivery.routeFor(target.group.entry(id), hold !== undefined))
-  }
+  for (const { id } of rows) reindex(outcome, id)
   const after = rows.length === 0 ? undefined : nextId(rows[rows.length - 1].id)
   const [next] = after === undefined ? [] : target.group.pendingRange(after, ID_MAX)
   outcome.setValue(REINDEX_FROM, next && formatId(next.id))
+}
+
+function reindex(outcome: PolicyOutcome, id: StreamId): void {
+  const { delivery, target } = outcome
+  const hold = delivery.scheduler.holdOf(id)
+  if (hold?.queue === Queue.Dead) return
+  const entry = target.group.entry(id)
+  if (entry === undefined && hold === undefined) {
+    outcome.setRoute(id, delivery.routeInFlight(delivery.scheduler.survivingRouteOf(id)))
+  } else if (entry !== undefined && hold !== undefined && !delivery.router.accepts(entry)) outcome.ack(id, 'filtered')
+  else outcome.setRoute(id, delivery.routeFor(entry, hold !== undefined))
 }
 
 /** Fails a batch of the deliveries whose ACKWAIT has passed, and adopts released entries. Returns when to go on. */

@@ -15,7 +15,7 @@ import type { CommandContext, Wait } from '../table/context.js'
 import { ReadReply } from '../shared/long-reply.js'
 import type { LongReply } from '../shared/long-reply.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
-import { newEntriesMax, requireConsumerRoom, requireNothingWithheld } from './delivery/disk-limits.js'
+import { limitsConsumers, newEntriesMax, requireConsumerRoom, requireNothingWithheld } from './delivery/disk-limits.js'
 import { failExhausted, wakeLimitedReaders } from './delivery/failures.js'
 import {
   canProgress,
@@ -311,6 +311,8 @@ class ReadGroupWait implements Wait {
   readonly kind = 'stream'
   readonly keys: readonly string[]
   readonly timeoutMs: number
+  readonly pool: string
+  exclusive = true
   retryMs: number | undefined
   #hasPolicy: boolean
 
@@ -321,6 +323,7 @@ class ReadGroupWait implements Wait {
   ) {
     this.keys = options.keys.length === 1 ? options.keys : [...new Set(options.keys)]
     this.timeoutMs = options.blockMs
+    this.pool = `${options.noAck} ${options.claimIdleMs} ${options.group}`
     this.#hasPolicy = hasPolicy
     this.#lookAhead(ctx)
   }
@@ -350,6 +353,7 @@ class ReadGroupWait implements Wait {
         : (options.claimIdleMs !== undefined && hasClaimable(ctx, group, options.claimIdleMs)) || group.hasNew()
     if (hasWork && serveTargets(ctx, options, [target])) return true
     requireNothingWithheld(ctx, group, options)
+    this.exclusive = !limitsConsumers(ctx)
     this.#hasPolicy ||= group.delivery !== undefined
     this.#lookAhead(ctx)
     return false

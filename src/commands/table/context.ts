@@ -116,9 +116,11 @@ export interface Wait {
   readonly kind: string
   /** The consumer that waits, for XREADGROUP. */
   readonly reader?: { readonly group: string; readonly consumer: string }
+  /** Waits of one pool compete for the same items of a key. It is `kind` when undefined. */
+  readonly pool?: string
   /**
-   * What it takes is gone for those behind it: when one such finds nothing at a key, others of its kind are not asked.
-   * False when undefined.
+   * Read after a serve() that found nothing: the others of its pool would find nothing either, and are not asked. If it
+   * leaves while it has a `retryMs`, the next of them is served shortly. False when undefined.
    */
   readonly exclusive?: boolean
   /** Only the first in a key's queue keeps `retryMs`, so when one leaves, the next is served shortly. */

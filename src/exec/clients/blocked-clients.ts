@@ -24,6 +24,8 @@ export class Waiter<S> {
   deadline: Deadline | undefined = undefined
   /** When it is to be served although nothing touched its keys. */
   retry: Deadline | undefined = undefined
+  /** It has a retry, or is being served for one, which others of its pool may rely on. */
+  keepsTime = false
   /** It may not be served at present, and is tried again shortly. */
   postponed = false
   /** False once it was served, timed out or left. */
@@ -38,6 +40,43 @@ export class Waiter<S> {
     readonly database: number,
     readonly command: WaitingCommand,
   ) {}
+
+  get pool(): string {
+    return this.wait.pool ?? this.wait.kind
+  }
+}
+
+/** The waiters of one key. */
+class Queue<S> {
+  /** In the order of their arrival. */
+  readonly waiters = new Set<Waiter<S>>()
+  /** How many of them each pool has. */
+  readonly #pools = new Map<string, number>()
+
+  add(waiter: Waiter<S>): void {
+    if (this.waiters.has(waiter)) return
+    this.waiters.add(waiter)
+    this.#pools.set(waiter.pool, (this.#pools.get(waiter.pool) ?? 0) + 1)
+  }
+
+  delete(waiter: Waiter<S>): boolean {
+    if (!this.waiters.delete(waiter)) return false
+    const left = this.#pools.get(waiter.pool)! - 1
+    if (left === 0) this.#pools.delete(waiter.pool)
+    else this.#pools.set(waiter.pool, left)
+    return true
+  }
+
+  firstOf(pool: string): Waiter<S> | undefined {
+    if (this.#pools.has(pool)) for (const waiter of this.waiters) if (waiter.pool === pool) return waiter
+    return undefined
+  }
+
+  hasOnly(pools: ReadonlySet<string>): boolean {
+    if (pools.size < this.#pools.size) return false
+    for (const pool of this.#pools.keys()) if (!pools.has(pool)) return false
+    return true
+  }
 }
 
 /** 'later' stops serving the key's queue; whoever returns it makes the key ready again. */
@@ -51,7 +90,7 @@ interface ReadyKey {
 }
 
 export class BlockedClients<S> {
-  readonly #queues = new Map<number, Map<string, Set<Waiter<S>>>>()
+  readonly #queues = new Map<number, Map<string, Queue<S>>>()
   readonly #deadlines: Deadlines
   #ready: ReadyKey[] = []
   readonly #due: Waiter<S>[] = []
@@ -109,7 +148,7 @@ export class BlockedClients<S> {
       const key = keys[waiter.queuedKeys]
       let queue = queues.get(key)
       if (queue === undefined) {
-        queue = new Set()
+        queue = new Queue()
         queues.set(key, queue)
         this.keyCount++
       }
@@ -130,11 +169,13 @@ export class BlockedClients<S> {
     if (waiter.retry !== undefined) this.#deadlines.cancel(waiter.retry)
     const queues = this.#queues.get(waiter.database)
     assert(queues !== undefined, 'a waiter stands in a queue')
+    const handsOver = waiter.wait.takesTurns === true || (waiter.keepsTime && waiter.wait.pool !== undefined)
     for (const key of waiter.wait.keys) {
       const queue = queues.get(key)
       if (queue === undefined || !queue.delete(waiter)) continue
-      if (queue.size > 0 && waiter.wait.takesTurns === true) this.#arm(queue.values().next().value!, 1)
-      if (queue.size > 0) continue
+      const next = handsOver ? queue.firstOf(waiter.pool) : undefined
+      if (next !== undefined) this.#arm(next, 1)
+      if (queue.waiters.size > 0) continue
       queues.delete(key)
       this.keyCount--
     }
@@ -145,15 +186,15 @@ export class BlockedClients<S> {
   }
 
   waitsOn(database: number, key: string): Wait[] {
-    return Array.from(this.#queues.get(database)?.get(key) ?? [], waiter => waiter.wait)
+    return Array.from(this.#queues.get(database)?.get(key)?.waiters ?? [], waiter => waiter.wait)
   }
 
   firstWaitOn(database: number, key: string): Wait | undefined {
-    return this.#queues.get(database)?.get(key)?.values().next().value?.wait
+    return this.#queues.get(database)?.get(key)?.waiters.values().next().value?.wait
   }
 
   countOn(database: number, key: string): number {
-    return this.#queues.get(database)?.get(key)?.size ?? 0
+    return this.#queues.get(database)?.get(key)?.waiters.size ?? 0
   }
 
   signalAllModified(database: number): void {
@@ -179,14 +220,13 @@ export class BlockedClients<S> {
     }
   }
 
-  #serveQueue(queue: Set<Waiter<S>>, key: string, serve: (waiter: Waiter<S>, key: string) => Served): void {
+  #serveQueue(queue: Queue<S>, key: string, serve: (waiter: Waiter<S>, key: string) => Served): void {
     const turn = ++this.#turn
-    let hungry: string | undefined
-    for (const waiter of queue) {
+    let emptyPools: Set<string> | undefined
+    for (const waiter of queue.waiters) {
       // Who was served may have come back to the queue, and waits for the next turn then.
       if (waiter.turn >= turn) return
-      const { exclusive, kind } = waiter.wait
-      if (exclusive === true && kind === hungry) continue
+      if (emptyPools?.has(waiter.pool) === true) continue
       // Serving an earlier one may have sent this one away.
       if (!waiter.waiting) continue
       const served = serve(waiter, key)
@@ -195,9 +235,10 @@ export class BlockedClients<S> {
         this.remove(waiter)
         continue
       }
-      if (exclusive === true) hungry = kind
       if (waiter.waiting && waiter.queuedKeys < waiter.wait.keys.length) this.#enqueue(waiter)
       this.#arm(waiter)
+      if (waiter.wait.exclusive !== true || waiter.postponed) continue
+      if (queue.hasOnly((emptyPools ??= new Set()).add(waiter.pool))) return
     }
   }
 
@@ -214,6 +255,7 @@ export class BlockedClients<S> {
     if (waiter.retry !== undefined) this.#deadlines.cancel(waiter.retry)
     waiter.retry = undefined
     const retryMs = waiter.postponed ? POSTPONED_MS : afterMs
+    waiter.keepsTime = retryMs !== undefined
     if (retryMs === undefined || !waiter.waiting) return
     waiter.retry = this.#deadlines.add(retryMs, () => {
       waiter.retry = undefined

@@ -18,6 +18,7 @@ import { nodeLimits, pagedStream } from '../stream-arguments.js'
 import { backlogRefusal } from '../stream-policy.js'
 import { letterRefusal } from './disk-limits.js'
 import { HEADER, headersOf, takeHeader } from './letter-header.js'
+import type { LetterHeader } from './letter-header.js'
 import type { PolicyOutcome } from './policy-outcome.js'
 import { checkDeadLetterSlot } from '../../cluster/restrictions.js'
 
@@ -117,16 +118,17 @@ function jobId(entryId: string, entry: WireSlice): Buffer {
   return version === undefined ? job : Buffer.concat([job, Buffer.from('@'), version])
 }
 
-/** The entry that a letter was made from; undefined unless it is a letter of this group and one of these streams. */
-export function originalOf(
-  letter: WireSlice,
-  keys: readonly Buffer[],
-  group: Buffer,
-): { id: StreamId; entry: Buffer } | undefined {
+/** The entry that a letter was made from. */
+export interface Original {
+  readonly id: StreamId
+  readonly entry: Buffer
+}
+
+/** Undefined unless the entry is a letter that `isWanted` accepts. */
+export function originalOf(letter: WireSlice, isWanted: (header: LetterHeader) => boolean): Original | undefined {
   const words = wordsOf(letter)
   const header = takeHeader(words)
-  if (header === undefined || !keys.some(key => key.equals(header.stream)) || !group.equals(header.group))
-    return undefined
+  if (header === undefined || !isWanted(header)) return undefined
   const id = parseId(header.id, 0, header.id.length)
   const payload = Array.from(words)
   return id === undefined || isZeroId(id) || payload.length === 0 ? undefined : { id, entry: encodeWords(payload, id) }

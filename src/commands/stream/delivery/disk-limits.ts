@@ -29,6 +29,11 @@ function refusal(advice: string): ReplyError {
   return new ReplyError(`MISCONF The disk reserve is used up: ${advice}.`)
 }
 
+/** Whether one consumer may get an entry that another may not. */
+export function limitsConsumers(ctx: CommandContext): boolean {
+  return headroomOf(ctx).full
+}
+
 /** How many entries a read may make pending. */
 export function newEntriesMax(ctx: CommandContext, group: StreamGroup, options: ReadOptions): number {
   const { full, overdrawn, roomBytes } = headroomOf(ctx)

@@ -34,6 +34,7 @@ export function fail(outcome: PolicyOutcome, failure: Failure, failedMs: number,
     outcome.hold(id, deliveries, { queue: Queue.Dead, dueMs: 0, consumer, reason }, '')
     return outcome.count('dead-letter-failures')
   }
+  if (delivery?.router.accepts(entry) === false) return outcome.ack(id, 'filtered')
   const dueMs = failedMs + (delayMs ?? backoffMs(delivery?.policy ?? {}, id, Number(deliveries), failedMs))
   outcome.hold(
     id,

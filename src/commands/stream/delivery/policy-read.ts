@@ -123,6 +123,7 @@ function preloadTurns(ctx: CommandContext, { stream, group }: KeyedGroup, option
 /** Whether a read would deliver something, or get closer to it. */
 export function canProgress(ctx: CommandContext, group: StreamGroup, options: ReadOptions): boolean {
   if (group.delivery!.tokensLeft(ctx.nowMs) < 1) return false
+  if (options.claimIdleMs === undefined && group.delivery!.awaitsMatch) return false
   const needsStep = group.delivery!.reindexFrom === undefined && nextAdvanceMs(ctx, group) <= ctx.nowMs
   return needsStep || !ReadPlan.probe(ctx, group, options).isEmpty
 }

@@ -8,7 +8,7 @@ import { isPlain } from '../../../types/stream/prefix/readiness.js'
 import type { ReadyQueue, Ticket } from '../../../types/stream/prefix/ready-queue.js'
 import { mayBeCold, preloadDelivery } from '../../../types/stream/preload.js'
 import { ConsumerGroup } from '../../../types/stream/stream-api.js'
-import type { StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
+import type { StreamGroup, StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { newEntriesMax, requireConsumerRoom, SPACE_POLL_MS } from '../delivery/disk-limits.js'
 import { needsPlan, nextPollMs, prepareTargets, readWithPolicy } from '../delivery/policy-read.js'
@@ -154,7 +154,7 @@ export class PrefixTurns {
         const slices = ctx.db.fenced(key, () => this.#take({ key, stream, group }, share))
         if (slices === undefined) return settleMember(ctx, entry)
         if (slices.length > 0) this.#add(key, slices)
-        else notBeforeMs = ctx.nowMs + nextPollMs(ctx, group, { ...this.#options, noAck: false })
+        else notBeforeMs = this.#nextLookMs(group)
       }
     } catch (error) {
       if (!(error instanceof ReplyError || error instanceof CorruptionError)) throw error
@@ -164,6 +164,13 @@ export class PrefixTurns {
     }
     this.#remove(mark.ticket, mark.dueMs)
     settleMember(ctx, entry, { served: this.#queue, notBeforeMs })
+  }
+
+  /** In Unix ms, after a turn that gave nothing. */
+  #nextLookMs(group: StreamGroup): number {
+    const { nowMs } = this.#ctx
+    const releaseMs = Math.max(group.delivery?.scheduler.tenants.nextReleaseMs ?? Infinity, nowMs + 1)
+    return Math.min(nowMs + nextPollMs(this.#ctx, group, { ...this.#options, noAck: false }), releaseMs)
   }
 
   #remove(ticket: number, dueMs: number): void {

@@ -2,7 +2,7 @@
 // the scheduler and the timer right. Decisions are made in commands/stream/delivery.
 
 import type { GroupLimit } from '../../../base/policy-options.js'
-import { formatId, getId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
+import { formatId, getId, ID_MIN } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { oneMore } from '../count.js'
 import type { Count } from '../count.js'
@@ -15,7 +15,9 @@ import type { Reader } from '../scheduler/backlog.js'
 import { Queue } from '../scheduler/hold.js'
 import { laneOf, Router } from '../scheduler/route.js'
 import type { Route } from '../scheduler/route.js'
+import type { KeptParts } from '../scheduler/routes.js'
 import { Scheduler } from '../scheduler/scheduler.js'
+import { Tail } from '../scheduler/tail.js'
 import { Limit } from '../scheduler/tenant.js'
 import { refilledAtMs, tokensLeft, usedAt } from '../scheduler/token-bucket.js'
 import type { Usage } from '../scheduler/token-bucket.js'
@@ -31,8 +33,8 @@ export const PAUSED_UNTIL = 'paused-until'
 const RATE_USED = 'rate-used'
 const RATE_USED_AT = 'rate-used-at'
 
-/** lag() applies FILTER to so many entries that are not indexed yet. */
-const FILTERED_TAIL_MAX = 512
+/** tail() counts up to so many entries. */
+const TAIL_MAX = 512
 
 /** The group, as far as its policy looks at it. */
 export interface PolicyGroup extends Reader {
@@ -58,6 +60,7 @@ export class GroupDelivery implements PelObserver {
   consumerScan: ConsumerScan | undefined
   readonly #group: PolicyGroup
   #router: Router | undefined
+  #tail: Tail | undefined
 
   constructor(
     readonly record: PolicyRecord,
@@ -92,16 +95,15 @@ export class GroupDelivery implements PelObserver {
   }
 
   configure(policy: GroupPolicy, nowMs: number): void {
-    const { policy: before, isIndexed: wasIndexed, limitsTenants: limitedTenants } = this
+    const { policy: before, limitsTenants: limitedTenants } = this
     const differsIn = (names: readonly (keyof GroupPolicy)[]): boolean => names.some(at => policy[at] !== before[at])
     this.record.configure(policy)
     this.scheduler.weights.reconfigured(before)
     if (differsIn(ROUTING_SETTINGS)) {
-      if (wasIndexed || this.isIndexed) this.#reroute()
-      else this.#reindexPending()
+      this.#reroute({ lanes: !differsIn(['orderBy']), tenants: !differsIn(['fairBy']) })
     } else if (differsIn(TENANT_SETTINGS)) {
       if (!limitedTenants) this.#reindexPending()
-      if (this.scheduler.tenants.count > 0) this.record.setValue(REFRESH_FROM, '')
+      this.#refreshTenants()
     }
     this.timeoutsDueMs = this.consumersDueMs = this.deadLettersDueMs = 0
     this.consumerScan = undefined
@@ -112,7 +114,7 @@ export class GroupDelivery implements PelObserver {
   rewind(): void {
     if (this.record.value(INDEXED_TO) === undefined) return
     this.scheduler.backlog.clear()
-    this.#reroute()
+    this.#reroute({ lanes: true, tenants: true })
     this.record.wakeAt(0)
   }
 
@@ -122,10 +124,15 @@ export class GroupDelivery implements PelObserver {
     this.record.setValue(REINDEX_FROM, formatId(ID_MIN))
   }
 
-  #reroute(): void {
-    this.scheduler.clearRoutes()
+  #reroute(kept: KeptParts): void {
+    this.scheduler.outdateRoutes(kept)
+    this.#refreshTenants()
     this.#reindexPending()
     if (this.scheduler.backlog.count > 0) this.record.setValue(UNROUTED_FROM, formatId(ID_MIN))
+  }
+
+  #refreshTenants(): void {
+    if (this.scheduler.tenants.count > 0) this.record.setValue(REFRESH_FROM, '')
   }
 
   #reindexPending(): void {
@@ -154,12 +161,24 @@ export class GroupDelivery implements PelObserver {
   lag(): number {
     const { backlog } = this.scheduler
     const { tailCount } = backlog
-    let lag = backlog.count - backlog.staleCount + tailCount
-    if (this.policy.filter === undefined || tailCount === 0 || tailCount > FILTERED_TAIL_MAX) return lag
-    for (const run of this.#group.stream.range(nextId(backlog.reach)!, ID_MAX, tailCount)) {
-      for (const entry of run.singly()) if (!this.router.accepts(entry)) lag--
-    }
-    return lag
+    const accepted = this.policy.filter === undefined || tailCount === 0 ? undefined : this.tail()?.accepted
+    return backlog.count - backlog.staleCount + (accepted ?? tailCount)
+  }
+
+  /** The entries that are not indexed yet; undefined while they are many. @throws PageMiss */
+  tail(): Tail | undefined {
+    const { stream } = this.#group
+    const { reach, tailCount } = this.scheduler.backlog
+    if (tailCount > TAIL_MAX) return (this.#tail = undefined)
+    if (this.#tail?.isStartOf(stream, this.router, reach, tailCount) !== true) this.#tail = new Tail(this.router, reach)
+    this.#tail.extend(stream, tailCount)
+    return this.#tail
+  }
+
+  /** Whether nothing waits but entries that FILTER excludes. The timer passes those in batches. @throws PageMiss */
+  get awaitsMatch(): boolean {
+    const { heldCount, backlog } = this.scheduler
+    return this.policy.filter !== undefined && heldCount + backlog.count === 0 && this.tail()?.accepted === 0
   }
 
   /** How many first deliveries MAXPENDING allows now. Entries in flight and those waiting for a retry count. */

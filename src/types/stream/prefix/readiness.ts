@@ -1,5 +1,4 @@
-// When a stream under a prefix next needs a reader, and a packed one its timer. The answers read no entry, and err on
-// the early side.
+// When a stream under a prefix next needs a reader, and a packed one its timer. The answers err on the early side.
 
 import { REFRESH_FROM } from '../delivery/group-delivery.js'
 import type { GroupDelivery } from '../delivery/group-delivery.js'
@@ -41,11 +40,23 @@ export function readyAtMs(stream: StreamValue, group: StreamGroup, policy: Group
   const { delivery } = group
   if (delivery === undefined) return group.hasNew() ? 0 : Infinity
   if (delivery.reindexFrom !== undefined) return Infinity
-  const { scheduler } = delivery
-  const hasFirsts = delivery.pendingRoom > 0 && (scheduler.length(Queue.New) > 0 || group.hasNew())
-  const workMs = hasFirsts || scheduler.length(Queue.Due) > 0 ? 0 : scheduler.firstDueMs(Queue.Retry)
-  const readyMs = Math.max(workMs, nowMs + delivery.nextTokenMs(nowMs))
+  const readyMs = Math.max(workAtMs(group, delivery), nowMs + delivery.nextTokenMs(nowMs))
   return readyMs <= nowMs ? 0 : readyMs
+}
+
+/** As readyAtMs(), apart from PAUSE and RATE. */
+function workAtMs(group: StreamGroup, delivery: GroupDelivery): number {
+  const { scheduler } = delivery
+  const retryMs = scheduler.firstDueMs(Queue.Retry)
+  if (delivery.awaitsMatch) return Infinity
+  if (hasOnlyLimitedTenants(delivery)) return Math.min(retryMs, scheduler.tenants.nextReleaseMs)
+  const hasFirsts = delivery.pendingRoom > 0 && (scheduler.length(Queue.New) > 0 || group.hasNew())
+  return hasFirsts || scheduler.length(Queue.Due) > 0 ? 0 : retryMs
+}
+
+function hasOnlyLimitedTenants({ limitsTenants, scheduler: { tenants, backlog }, record }: GroupDelivery): boolean {
+  if (!limitsTenants || tenants.readyCount > 0 || record.value(REFRESH_FROM) !== undefined) return false
+  return backlog.unroutedFrom === undefined && backlog.staleCount + backlog.tailCount === 0
 }
 
 /** Unix ms at which the timer of a packed stream may have work; Infinity for not until the stream changes. */

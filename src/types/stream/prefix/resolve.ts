@@ -40,10 +40,14 @@ export function inherit(own: Scalars, defaults: Scalars | undefined): Scalars {
   return defaults === undefined ? settings : { ...settings, [INHERITED]: names.sort().join(' ') }
 }
 
-/** What nested prefixes give a group: the longer one wins, for each option and each weight. */
+/** What nested prefixes give a group: the longer one wins, for each option and each weight. Every pause holds. */
 export function overlay(outer: GroupPolicy = {}, inner: GroupPolicy): GroupPolicy {
-  if (outer.weights === undefined || inner.weights === undefined) return { ...outer, ...inner }
-  return { ...outer, ...inner, weights: JSON.stringify([...new Map([...weightsOf(outer), ...weightsOf(inner)])]) }
+  const merged = { ...outer, ...inner }
+  if (outer.pausedUntil !== undefined) merged.pausedUntil = Math.max(outer.pausedUntil, inner.pausedUntil ?? 0)
+  if (outer.weights !== undefined && inner.weights !== undefined) {
+    merged.weights = JSON.stringify([...new Map([...weightsOf(outer), ...weightsOf(inner)])])
+  }
+  return merged
 }
 
 /** Whether a prefix group with these settings writes dead letters to `key`. */

@@ -19,6 +19,8 @@ import type { Hold } from './hold.js'
 import { keyOf, NUMBER_BYTES, numberKey, TREE } from './keys.js'
 import { laneOf, subQueueOf, tenantOf } from './route.js'
 import type { Route } from './route.js'
+import { Routes } from './routes.js'
+import type { KeptParts } from './routes.js'
 import { SubQueues } from './sub-queues.js'
 import { Tenants } from './tenants.js'
 import { Weights } from './weights.js'
@@ -43,14 +45,14 @@ export class Scheduler {
   readonly subQueues: SubQueues
   readonly #record: PolicyRecord
   readonly #holds: ItemTree
-  readonly #routes: ItemTree
+  readonly #routes: Routes
   readonly #payloads: ItemTree
   readonly #lanes: SubQueues
 
   constructor(record: PolicyRecord, reader: Reader) {
     this.#record = record
     this.#holds = record.tree(TREE.HOLDS)
-    this.#routes = record.tree(TREE.ROUTES)
+    this.#routes = new Routes(record)
     this.#payloads = record.tree(TREE.PAYLOADS)
     this.#lanes = new SubQueues(record.tree(TREE.LANES))
     this.subQueues = new SubQueues(record.tree(TREE.SUB_QUEUES))
@@ -118,12 +120,17 @@ export class Scheduler {
 
   /** Of a pending entry. */
   routeOf(id: StreamId): Route {
-    return this.hasRoutes ? (this.#routes.text(keyOf('', id)) ?? '') : ''
+    return this.#routes.get(id)
+  }
+
+  /** As routeOf(); while that is outdated, the parts of it that are still true. */
+  survivingRouteOf(id: StreamId): Route {
+    return this.#routes.surviving(id)
   }
 
   /** Whether a pending entry has an ORDERBY value. */
   isOrdered(id: StreamId): boolean {
-    return laneOf(this.routeOf(id)) !== ''
+    return laneOf(this.survivingRouteOf(id)) !== ''
   }
 
   isBusy(lane: string): boolean {
@@ -175,17 +182,17 @@ export class Scheduler {
     this.tenants.charge(tenantOf(subQueue), 1, nowMs)
   }
 
-  /** Forgets all routes. Until they are set again, held entries that were not eligible are in no queue. */
-  clearRoutes(): void {
-    this.#routes.clear()
+  /** Outdates all routes. Until they are set again, held entries that were not eligible are in no queue. */
+  outdateRoutes(kept: KeptParts): void {
+    this.#routes.outdate(kept)
     this.#lanes.clear()
     this.subQueues.clear()
-    this.tenants.clear()
+    this.tenants.clear(kept.tenants)
   }
 
   /** Forgets all that can be rebuilt from the PEL and the stream, which leaves the payloads and weights. */
   clear(): void {
-    this.clearRoutes()
+    this.outdateRoutes({ lanes: false, tenants: false })
     this.backlog.clear()
     this.#holds.clear()
     for (const queue of Object.values(Queue)) this.#record.tree(queue).clear()
@@ -205,8 +212,7 @@ export class Scheduler {
     if (after.hold !== undefined) this.#holds.set(keyOf('', id), encodeHold(after.hold))
     else if (before.hold !== undefined) this.#holds.delete(keyOf('', id))
     const [oldRoute, route] = [before.isUnread ? '' : before.route, after.isUnread ? '' : after.route]
-    if (route === '' && oldRoute !== '') this.#routes.delete(keyOf('', id))
-    else if (route !== oldRoute) this.#routes.set(keyOf('', id), route)
+    if (route !== oldRoute || (route === '' && !after.isUnread && this.#routes.mayBeOutdated)) this.#routes.set(id, route)
     this.#countFor(before, -1)
     this.#countFor(after, 1)
     if (lane === '') this.#setEligible(id, after, true)

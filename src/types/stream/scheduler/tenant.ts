@@ -8,6 +8,10 @@ import type { Usage } from './token-bucket.js'
 export const Limit = { None: 0, InFlight: 1, Rate: 2 } as const
 export type Limit = (typeof Limit)[keyof typeof Limit]
 
+/** Which of the optional parts follow. Stored. */
+const HAS_BUCKET = 1
+const HAS_EPOCH = 2
+
 /** A tenant's sub-queue of one priority. */
 export interface Level {
   /** The first byte of the sub-queue's name. */
@@ -33,12 +37,16 @@ export class Tenant implements Usage {
   limit: Limit = Limit.None
   levels: Level[] = []
 
-  constructor(readonly key: string) {}
+  /** @param epoch see Tenants.clear() */
+  constructor(
+    readonly key: string,
+    readonly epoch: number,
+  ) {}
 
-  /** @throws CorruptionError */
-  static decode(key: string, bytes: Buffer): Tenant {
+  /** Of a state from another epoch, only the token bucket counts. @throws CorruptionError */
+  static decode(key: string, epoch: number, bytes: Buffer): Tenant {
     const reader = new ByteReader(bytes, 'the state of a tenant')
-    const tenant = new Tenant(key)
+    const tenant = new Tenant(key, epoch)
     tenant.waiting = reader.varint()
     tenant.inFlight = reader.varint()
     tenant.limit = reader.u8() as Limit
@@ -48,13 +56,17 @@ export class Tenant implements Usage {
       if (count === 0) Object.assign(tenant.level(level), { served, place })
       else tenant.levels.push({ level, count, served, place, storedPlace: place })
     }
-    if (reader.u8() === 1) {
+    const parts = reader.u8()
+    if (parts & HAS_BUCKET) {
       tenant.used = reader.f64()
       tenant.usedAtMs = reader.u48()
       tenant.refillMs = reader.u48()
     }
+    const storedEpoch = parts & HAS_EPOCH ? reader.varint() : 0
     reader.end()
-    return tenant
+    if (storedEpoch === epoch) return tenant
+    const { used, usedAtMs, refillMs } = tenant
+    return Object.assign(new Tenant(key, epoch), { used, usedAtMs, refillMs })
   }
 
   encode(): Buffer {
@@ -74,12 +86,13 @@ export class Tenant implements Usage {
       writer.varint(served)
       writer.sizedText(storedPlace)
     }
-    writer.u8(this.used > 0 ? 1 : 0)
+    writer.u8((this.used > 0 ? HAS_BUCKET : 0) | (this.epoch > 0 ? HAS_EPOCH : 0))
     if (this.used > 0) {
       writer.f64(this.used)
       writer.u48(this.usedAtMs)
       writer.u48(this.refillMs)
     }
+    if (this.epoch > 0) writer.varint(this.epoch)
     return writer.done()
   }
 

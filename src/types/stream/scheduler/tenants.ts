@@ -19,6 +19,7 @@ import type { Weights } from './weights.js'
 /** Counters in the policy's state. */
 const TURNS = 'turns'
 const ARRIVALS = 'arrivals'
+const EPOCH = 'tenant-epoch'
 const LIMITED = { [Limit.InFlight]: 'tenants-at-maxpendingper', [Limit.Rate]: 'tenants-at-rateper' } as const
 /** In the policy's state. Effects that were journaled without it are replayed with no turn suspended. */
 export const KEEPS_TURNS = 'keeps-turns'
@@ -65,7 +66,8 @@ export class Tenants {
   /** A copy. */
   get(key: string): Tenant {
     const bytes = this.#states.get(keyOf(key))
-    return bytes === undefined ? new Tenant(key) : Tenant.decode(key, bytes)
+    const epoch = this.#record.counter(EPOCH)
+    return bytes === undefined ? new Tenant(key, epoch) : Tenant.decode(key, epoch, bytes)
   }
 
   /** The first `max` keys from `key` on. */
@@ -85,6 +87,11 @@ export class Tenants {
   /** Infinity when every token bucket is full. */
   get firstRefillMs(): number {
     return this.#refills.first()?.key.readUIntBE(0, NUMBER_BYTES) ?? Infinity
+  }
+
+  /** When time alone may free a tenant that has entries; Infinity if none waits for that. */
+  get nextReleaseMs(): number {
+    return this.limitedCount(Limit.Rate) > 0 ? this.firstRefillMs : Infinity
   }
 
   /** The first `max` tenants for which refresh() is due. */
@@ -185,8 +192,11 @@ export class Tenants {
     this.#record.wakeAt(unixMs)
   }
 
-  clear(): void {
-    for (const tree of [this.#states, this.#ready, this.#refills]) tree.clear()
+  /** To keep the token buckets it raises the epoch, which voids the rest of each state. A refresh then removes that. */
+  clear(keepsBuckets: boolean): void {
+    this.#ready.clear()
+    if (keepsBuckets && this.#refills.count > 0) this.#record.count(EPOCH)
+    else for (const tree of [this.#states, this.#refills]) tree.clear()
     for (const name of Object.values(LIMITED)) this.#record.count(name, -this.#record.counter(name))
   }
 }
