@@ -19,6 +19,7 @@ export function LimitNotice({ group }: { group: GroupDetail }): ReactNode {
     return <Notice tone="neutral" title={`Paused for another ${duration(policy.pauseMs)}`} />
   }
   if (limitedBy === null) return null
+  if (limitedBy === 'tenant-pause') return <Notice tone="neutral" title="The waiting tenants are paused" />
   const keyword = limitedBy.toUpperCase()
   const index = Object.values(GROUP_OPTIONS).findIndex(option => option.keyword === keyword)
   return (

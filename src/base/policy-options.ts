@@ -38,11 +38,22 @@ export interface GroupOptions {
   filter: { field: string; values: string[] } | null
   /** From now. */
   pauseMs: number | null
+  maxBacklogPer: number | null
 }
 
-/** Why entries that could be delivered wait: the keyword of an option, in lower case. */
-export type GroupLimit = 'pause' | 'rate' | 'maxpending' | TenantLimit
-export type TenantLimit = 'maxpendingper' | 'rateper'
+/** What XTENANT SET gives one tenant. `null` means not set. */
+export interface TenantOptions {
+  /** From now. */
+  pauseMs: number | null
+  rate: Rate | null
+  maxPending: number | null
+  maxBacklog: number | null
+  weight: number | null
+}
+
+/** Why entries that could be delivered wait: the keyword of an option in lower case, or the PAUSE of tenants. */
+export type GroupLimit = 'rate' | 'maxpending' | 'tenant-pause' | TenantLimit
+export type TenantLimit = 'pause' | 'maxpendingper' | 'rateper'
 
 export type OptionKind = 'count' | 'duration' | 'name' | 'choice' | 'range' | 'rate' | 'filter' | 'weights'
 
@@ -98,6 +109,18 @@ export const GROUP_OPTIONS: OptionTable<GroupOptions> = {
   ratePer: { ...option('RATEPER', 'rate', 'Rate per tenant', 'deliveries per period and tenant'), needs: 'fairBy' },
   filter: option('FILTER', 'filter', 'Filter', 'only entries with one of these values are delivered'),
   pauseMs: option('PAUSE', 'duration', 'Pause', 'no deliveries for this long'),
+  maxBacklogPer: {
+    ...option('MAXBACKLOGPER', 'count', 'Max backlog per tenant', 'refuses entries of a tenant that has this many'),
+    needs: 'fairBy',
+  },
+}
+
+export const TENANT_OPTIONS: OptionTable<TenantOptions> = {
+  pauseMs: option('PAUSE', 'duration', 'Pause', 'no deliveries for this long'),
+  rate: option('RATE', 'rate', 'Rate', 'deliveries per period, retries included'),
+  maxPending: option('MAXPENDING', 'count', 'Max in flight', 'the tenant waits at this many'),
+  maxBacklog: option('MAXBACKLOG', 'count', 'Max backlog', 'refuses entries while it has this many'),
+  weight: option('WEIGHT', 'count', 'Weight', 'entries per turn, 1 by default'),
 }
 
 export function optionsIn<Options>(table: OptionTable<Options>): [name: keyof Options & string, PolicyOption][] {

@@ -105,10 +105,10 @@ t.test("an XADD asks one of a group's idle workers, which keeps the time for the
   await f.run('XADD s 3 k b; XNACK s g FAIL IDS 1 3 DELAY 1000; XADD s 4 k c')
   t.same(await Promise.all(readers.slice(0, 2).map(({ reply }) => reply)), ['s=b', 's=c'])
   await f.run('XNACK s g FAIL IDS 1 4 DELAY 5')
-  const [, first] = /id=(\d+).* cmd=xreadgroup/.exec((await f.run('CLIENT LIST')) as string)!
+  const [, first] = /^id=(\d+).* flags=b /m.exec((await f.run('CLIENT LIST')) as string)!
   t.equal(await f.run(`CLIENT UNBLOCK ${first}`), 1)
   f.clock.advance(5)
-  while (f.server.blockedCount > 16) await f.run('PING')
+  t.equal(await readers[3].reply, 's=c')
   t.equal(((await f.run('XPENDING s g 4 4 1')) as unknown[][])[0][3], 2, 'another has got the retry')
 })
 
@@ -125,7 +125,7 @@ t.test('an entry is matched once for each waiting group that excludes it, and is
 })
 
 t.test('XREDRIVE passes the letters of other streams once', async t => {
-  const f = await PrefixFixture.start(t)
+  const f = await PrefixFixture.start(t, { packedMaxBytes: 0 })
   await f.run('XPREFIXSET h: GROUP g DEADLETTER dead')
   await f.repeat(60, 'XADD h:# 1 k a; XADD h:# 2 k b; XREADPREFIX h: g c; XNACK h:# g FATAL IDS 2 1 2')
   t.equal(await f.run('XREDRIVE h:1 g'), 2)

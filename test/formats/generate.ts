@@ -15,6 +15,7 @@ import { namedSchedulesOf, writeNamedSchedules } from './named-workload.js'
 import { ownPoliciesOf, writeOwnPolicies } from './own-workload.js'
 import { policiesOf, POLICY_KEYS, writePolicies } from './policy-workload.js'
 import { PREFIXES, writePrefix } from './prefix-workload.js'
+import { writeTenants } from './tenant-workload.js'
 import { run, stateOf, streamOf, writeRound } from './workload.js'
 
 const main = process.env.MILLRACE_MAIN
@@ -85,6 +86,12 @@ await session('fair', async client => {
   await client.save()
   execFileSync(main, ['dump-stream', join(root, 'fair'), stored, join(root, 'fair-file')])
   await write(journaled)
+})
+
+await session('tenants', async client => {
+  await writeTenants(client, 'stored')
+  await client.save()
+  await writeTenants(client, 'journaled')
 })
 
 await session('own', async client => {

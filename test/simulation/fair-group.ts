@@ -25,6 +25,13 @@ export interface Options {
   FILTER?: readonly [field: string, count: number, ...values: string[]]
 }
 
+/** Of XTENANT SET. */
+export interface OwnLimits {
+  pausedUntilMs?: number
+  rate?: Buckets
+  maxPending?: number
+}
+
 export interface Item {
   readonly job: Job
   /** `held` is pending before its first delivery. `maybe` is unread or done: the rules allow both. */
@@ -46,6 +53,7 @@ const byRank = (a: Item, b: Item): number => a.job.rank - b.job.rank
 export class FairGroup {
   options: Options = {}
   readonly weights = new Map<string, number>()
+  readonly limits = new Map<string, OwnLimits>()
   pausedUntilMs = 0
   /** The disk is full, and the index has only a window of the backlog. */
   seesWindow = false
@@ -78,7 +86,10 @@ export class FairGroup {
     if (this.options.FAIRBY === undefined) {
       this.options.MAXPENDINGPER = this.options.RATEPER = undefined
       this.weights.clear()
+      this.limits.clear()
     }
+    for (const own of hasOtherTenants ? this.limits.values() : [])
+      own.rate &&= new Buckets(own.rate.rate, this.host.nowMs())
     if ('RATE' in changes) this.#rate = new Buckets(changes.RATE, this.host.nowMs())
     if (hasOtherTenants || 'RATEPER' in changes) this.#ratePer = new Buckets(this.options.RATEPER, this.host.nowMs())
     // Only a change of what they stand for loses the lane or the tenant of a deleted entry.
@@ -89,6 +100,41 @@ export class FairGroup {
     }
     for (const item of this.unread.values()) if (!this.#accepts(item.job)) item.state = 'maybe'
     this.#shares.reset()
+  }
+
+  limit(tenant: string, changes: OwnLimits): void {
+    this.limits.set(tenant, { ...this.limits.get(tenant), ...changes })
+    if ('rate' in changes) this.#ratePer.forget(tenant, this.host.nowMs())
+    if (!this.#limitedTenants(this.options)) for (const item of this.inFlight) item.isAnonymous = !this.#exists(item)
+    this.#shares.reset()
+  }
+
+  /** The tenant's unfinished entries. */
+  itemsOf(tenant: string, certainty: Certainty): Item[] {
+    const unread = [...this.unread.values()].filter(({ job }) => this.#accepts(job))
+    return [...this.pending.values(), ...unread]
+      .filter(({ job }) => this.#queueOf(job).tenant === tenant)
+      .filter(item => certainty === 'possibly' || (item.state !== 'maybe' && this.#exists(item)))
+  }
+
+  /** Checks the reply to XTENANT PURGE. */
+  purge(tenant: string, count: number): void {
+    const isPurged = ({ state, isRedriven, job }: Item): boolean =>
+      state === 'held' ? isRedriven !== true : (state === 'unread' || state === 'maybe') && !this.pending.has(job)
+    const [least, most] = (['surely', 'possibly'] as const).map(how => this.itemsOf(tenant, how).filter(isPurged))
+    assert.ok(count >= least.length && count <= most.length, `${count} purged, not ${least.length} to ${most.length}`)
+    for (const { job, state } of most) (state === 'held' ? this.pending : this.unread).delete(job)
+    if (count > 0) this.host.note('purged')
+    this.#shares.reset()
+  }
+
+  /** Undefined for an entry that FILTER excludes. */
+  tenantOf(job: Job): string | undefined {
+    return this.#accepts(job) ? this.#queueOf(job).tenant : undefined
+  }
+
+  #bucketsOf(tenant: string): Buckets {
+    return this.limits.get(tenant)?.rate ?? this.#ratePer
   }
 
   #limitedTenants({ MAXPENDINGPER, RATEPER }: Options): boolean {
@@ -265,7 +311,8 @@ export class FairGroup {
     if (!this.pending.has(job)) this.unread.delete(job)
     this.pending.set(job, Object.assign(item, { state: 'flight', owner, atMs: nowMs, deliveries: item.deliveries + 1 }))
     this.#rate.take('', nowMs)
-    this.#ratePer.take(this.#queueOf(job).tenant, nowMs)
+    const { tenant } = this.#queueOf(job)
+    this.#bucketsOf(tenant).take(tenant, nowMs)
     this.watchShares()
   }
 
@@ -277,7 +324,7 @@ export class FairGroup {
     if (this.pausedUntilMs > nowMs) this.host.note('at PAUSE')
     else if (!this.#rate.hasToken('', nowMs, 'possibly')) this.host.note('at RATE')
     else if (this.#room('possibly') <= 0) this.host.note('at MAXPENDING')
-    else if (!this.#ratePer.hasToken(tenant, nowMs, 'possibly')) this.host.note('at RATEPER')
+    else if (!this.#bucketsOf(tenant).hasToken(tenant, nowMs, 'possibly')) this.host.note('at RATEPER')
     else if (this.#fullTenants('possibly').has(tenant)) this.host.note('at MAXPENDINGPER')
   }
 
@@ -294,7 +341,8 @@ export class FairGroup {
     const full = this.#fullTenants(certainty)
     return this.#due(certainty).filter(({ job }) => {
       const { tenant } = this.#queueOf(job)
-      return !full.has(tenant) && this.#ratePer.hasToken(tenant, nowMs, certainty)
+      const isPaused = (this.limits.get(tenant)?.pausedUntilMs ?? 0) > nowMs
+      return !isPaused && !full.has(tenant) && this.#bucketsOf(tenant).hasToken(tenant, nowMs, certainty)
     })
   }
 
@@ -330,7 +378,8 @@ export class FairGroup {
   #fullTenants(certainty: Certainty): Set<string> {
     const { MAXPENDINGPER = Infinity } = this.options
     const tenants = this.#occupants(certainty).map(({ job }) => this.#queueOf(job).tenant)
-    return new Set(tenants.filter(tenant => tenants.filter(other => other === tenant).length >= MAXPENDINGPER))
+    const maxOf = (tenant: string): number => this.limits.get(tenant)?.maxPending ?? MAXPENDINGPER
+    return new Set(tenants.filter(tenant => tenants.filter(other => other === tenant).length >= maxOf(tenant)))
   }
 
   /** For first deliveries. A retry counts unless it waits for its ORDERBY value. */

@@ -28,6 +28,11 @@ export class Buckets {
     level.possibly--
   }
 
+  /** The name has had another rate. */
+  forget(name: string, nowMs: number): void {
+    this.#levels.set(name, { surely: 0, possibly: this.rate?.[0] ?? 0, atMs: nowMs })
+  }
+
   #refilled(name: string, nowMs: number, [count, periodMs]: Rate): Record<Certainty, number> {
     const { surely, possibly, atMs } = this.#levels.get(name) ?? { surely: 0, possibly: count, atMs: this.sinceMs }
     const gain = ((nowMs - atMs) * count) / periodMs

@@ -4,7 +4,8 @@
 import assert from 'node:assert/strict'
 import type { Seeded } from '../support/seeded.js'
 import { FairGroup } from './fair-group.js'
-import type { Item, Job, Options, PendingRow } from './fair-group.js'
+import type { Item, Job, Options, OwnLimits, PendingRow } from './fair-group.js'
+import { Buckets } from './fair-limits.js'
 import { fieldIn, ModelClient, pickWeighted } from './model-host.js'
 import type { Model, ModelHost } from './model-host.js'
 
@@ -33,6 +34,7 @@ const CHOICES: { readonly [Name in keyof Options]-?: readonly [number, ...Option
   BACKOFF: [0.5, [1000, 1000], [2000, 2000]],
 }
 const OPTION_NAMES = Object.keys(CHOICES) as (keyof Options)[]
+const NAMED_TENANTS = ['a', 'ab', 'k', LONG]
 const BACKLOG_MAX = 50
 /** More than the index takes on a full disk. */
 const FLOOD = 300
@@ -75,6 +77,7 @@ export class FairModel implements Model {
       [12, () => this.#passSecond()],
       [4, () => this.#configure(group, this.#draw(OPTION_NAMES.filter(() => rng.chance(0.2))))],
       [1, () => this.#pause(group)],
+      [7, () => this.#controlTenant(group, rng.pick(NAMED_TENANTS))],
       [2, () => this.#redrive(group)],
       [1, () => this.#retain(rng.pick([0, 6, 25, Infinity]), rng.chance(0.3))],
       [1, () => this.#setId(group)],
@@ -104,6 +107,10 @@ export class FairModel implements Model {
     await this.#host.fillDisk()
     assert.equal(await this.#client.call('XADD jobs * n 1', true), 'MISCONF')
     for (const group of floods ? this.#groups : []) {
+      for (const tenant of group.limits.keys()) {
+        group.limit(tenant, { rate: undefined })
+        await this.#client.expect(`XTENANT SET jobs ${group.name} ${tenant} RATE NONE`, 'OK')
+      }
       group.seesWindow = true
       await this.#configure(group, { ...this.#draw(['FAIRBY', 'PRIORITYBY']), RATE: undefined, RATEPER: undefined })
     }
@@ -141,7 +148,7 @@ export class FairModel implements Model {
     if (changes.MAXPENDINGPER === group.options.MAXPENDINGPER) delete changes.MAXPENDINGPER
     group.configure(changes)
     const words = Object.entries(changes).flatMap(([name, value]) => [name, value ?? 'NONE'].flat())
-    for (const tenant of FAIRBY === undefined ? [] : ['a', 'ab', 'k', LONG].filter(() => rng.chance(0.3))) {
+    for (const tenant of FAIRBY === undefined ? [] : NAMED_TENANTS.filter(() => rng.chance(0.3))) {
       const weight = rng.pick([1, 2, 3, 5])
       group.weights.set(tenant, weight)
       words.push('WEIGHT', tenant, weight === 1 ? 'NONE' : weight)
@@ -158,6 +165,55 @@ export class FairModel implements Model {
     return this.#client.expect(`XCFGSET jobs GROUP ${group.name} PAUSE ${ms === 0 ? 'NONE' : ms}`, 'OK')
   }
 
+  async #controlTenant(group: FairGroup, tenant: string): Promise<void> {
+    const [rng, nowMs, who] = [this.#rng, this.#host.nowMs(), `jobs ${group.name} ${tenant}`]
+    if (group.options.FAIRBY === undefined) return this.#client.expect(`XTENANT GET ${who}`, 'ERR')
+    const set = (changes: OwnLimits, words: string): Promise<void> => {
+      group.limit(tenant, changes)
+      return this.#client.expect(`XTENANT SET ${who} ${words}`, 'OK')
+    }
+    const [ms, maxPending] = [rng.pick([0, 1000, 2001]), rng.pick([1, 2, 5, undefined])]
+    const rate = rng.pick([[2, 1000] as const, [9, 2000] as const, undefined])
+    await pickWeighted<() => Promise<void>>(rng, [
+      [1, () => set({ pausedUntilMs: nowMs + ms }, `PAUSE ${ms}`)],
+      [1, () => set({ maxPending }, `MAXPENDING ${maxPending ?? 'NONE'}`)],
+      [1, () => set({ rate: rate && new Buckets(rate, nowMs) }, `RATE ${rate?.join(' ') ?? 'NONE'}`)],
+      [1, async () => group.purge(tenant, (await this.#client.call(`XTENANT PURGE ${who}`)) as number)],
+      [2, () => this.#addAtLimit(group)],
+      [2, () => this.#checkTenant(group, tenant)],
+    ])()
+  }
+
+  async #checkTenant(group: FairGroup, tenant: string): Promise<void> {
+    const reply = (await this.#client.call(`XTENANT GET jobs ${group.name} ${tenant}`)) as unknown[]
+    const [least, most] = [group.itemsOf(tenant, 'surely'), group.itemsOf(tenant, 'possibly')]
+    const check = (name: string, of: (items: Item[]) => number): void => {
+      const figure = (fieldIn(reply, name) ?? 0) as number
+      assert.ok(figure >= of(least) && figure <= of(most), `${name} is ${figure}, not ${of(least)} to ${of(most)}`)
+    }
+    check('backlog', items => items.length)
+    check('in-flight', items => items.filter(({ state }) => state === 'flight').length)
+    check('oldest-ms', items => Math.max(0, ...items.map(({ job }) => this.#host.nowMs() - job.rank)))
+  }
+
+  /** Adds an entry while its tenant has a limit close to its backlog. */
+  async #addAtLimit(group: FairGroup): Promise<void> {
+    const job = this.#newJob()
+    const tenant = group.tenantOf(job) ?? ''
+    const [least, most] = [group.itemsOf(tenant, 'surely').length, group.itemsOf(tenant, 'possibly').length]
+    const limit = Math.max(least + this.#rng.below(2), 1)
+    const isOwn = NAMED_TENANTS.includes(tenant) && this.#rng.chance(0.5)
+    const option = isOwn
+      ? `XTENANT SET jobs ${group.name} ${tenant} MAXBACKLOG`
+      : `XCFGSET jobs GROUP ${group.name} MAXBACKLOGPER`
+    await this.#client.expect(`${option} ${limit}`, 'OK')
+    const isRefused = (await this.#client.call(`XADD jobs ${entryOf(job).flat().join(' ')}`)) === 'BACKLOG'
+    assert.ok(isRefused ? most >= limit : least < limit, `${least} to ${most} entries under a limit of ${limit}`)
+    if (isRefused) this.#host.note('refused for its tenant')
+    else this.#enter(job)
+    await this.#client.expect(`${option} NONE`, 'OK')
+  }
+
   #retain(length: number, any: boolean): Promise<void> {
     this.#retention = { length, any }
     const limit = length === Infinity ? 'NONE' : length
@@ -170,16 +226,24 @@ export class FairModel implements Model {
     return this.#client.expect(`XGROUP SETID jobs ${group.name} ${rank}`, 'OK')
   }
 
-  async #add(count: number): Promise<void> {
+  #newJob(): Job {
     const rng = this.#rng
+    const drawn = Object.entries(FIELDS).map(([name, values]) => [name, rng.pick(values)])
+    const body = ['body', 'b'.repeat(rng.pick([1, 1, 1, 900]))]
+    const fields = Object.fromEntries([...drawn.filter(([, value]) => value !== ''), body])
+    return { rank: this.#added.length + 1, fields }
+  }
+
+  #enter(job: Job): void {
+    this.#added.push(job)
+    this.#jobs.add(job)
+    for (const group of this.#groups) group.add(job)
+  }
+
+  async #add(count: number): Promise<void> {
     const commands = Array.from({ length: count }, () => {
-      const drawn = Object.entries(FIELDS).map(([name, values]) => [name, rng.pick(values)])
-      const body = ['body', 'b'.repeat(rng.pick([1, 1, 1, 900]))]
-      const fields = Object.fromEntries([...drawn.filter(([, value]) => value !== ''), body])
-      const job = { rank: this.#added.length + 1, fields }
-      this.#added.push(job)
-      this.#jobs.add(job)
-      for (const group of this.#groups) group.add(job)
+      const job = this.#newJob()
+      this.#enter(job)
       return ['XADD', 'jobs', ...entryOf(job).flat()]
     })
     assert.match(await this.#host.send(commands), /^\$/)

@@ -56,7 +56,8 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       3x XCFGSET $stream GROUP $group $routing; 4x XCFGSET $stream GROUP $group $fairness
       XCFGSET $stream GROUP $group FAIRBY f $tenantLimit; 2x XTENANTS $stream $group |BY,SIZE|BY,AGE |COUNT,$count
       8x XREADGROUP GROUP g0 $consumer COUNT $count STREAMS $stream >; XCFGSET $stream MAXLEN 0|$many|NONE
-      XDEL $stream *$id`,
+      3x XTENANT SET $stream g0 $member $ownLimit; XTENANT GET $stream g0 $member; XTENANT PURGE $stream g0 $member
+      XCFGSET $stream GROUP $group MAXBACKLOGPER $many|NONE; XDEL $stream *$id`,
   },
   // A read names one stream as its prefix, since the order of turns need not survive a crash.
   prefix: {
@@ -206,6 +207,7 @@ export const MACROS: Readonly<Record<string, string>> = {
   fairness: 'RATE,$many,$ms|RATE,NONE|PAUSE,$idle|PAUSE,NONE|$tenantLimit|$tenantLimit',
   tenantLimit:
     'WEIGHT,$member,$count|WEIGHT,NONE|MAXPENDINGPER,$count|MAXPENDINGPER,NONE|RATEPER,$count,$ms|RATEPER,NONE',
+  ownLimit: 'PAUSE,$idle|RATE,$count,$ms|RATE,NONE|MAXPENDING,$count|MAXPENDING,NONE|MAXBACKLOG,$many|WEIGHT,$count',
   when: '||||NX|XX|GT|LT',
   side: 'LEFT|RIGHT',
   group: 'g0|g0|g0|g1|g2',

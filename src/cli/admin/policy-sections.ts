@@ -118,7 +118,11 @@ function* groupState(group: StreamGroup, delivery: GroupDelivery, lists: Pending
     if (hold === undefined) continue
     yield [...prefix, 'HELD', formatId(id), QUEUE_NAMES[hold.queue], hold.dueMs, hold.consumer, hold.reason]
   }
-  const { backlog } = delivery.scheduler
+  const { backlog, limits, purges } = delivery.scheduler
+  for (const { value, pausedUntil = 0, rate, maxPending = 0, maxBacklog = 0 } of limits.all()) {
+    yield [...prefix, 'LIMITS', value, pausedUntil, rate?.count ?? 0, rate?.periodMs ?? 0, maxPending, maxBacklog]
+  }
+  for (const { key, lastId } of purges.all()) yield [...prefix, 'PURGED', key, formatId(lastId)]
   if (backlog.indexedTo === undefined) return
   let ids = backlog.idsFrom(backlog.floor, IDS_PER_COMMAND)
   for (; ids.length === IDS_PER_COMMAND; ids = backlog.idsFrom(nextId(ids.at(-1)!) ?? ID_MAX, IDS_PER_COMMAND)) {

@@ -12,7 +12,7 @@ import { Limit } from '../../types/stream/scheduler/tenant.js'
 import { requireKeyAccess } from '../acl/implied-access.js'
 import type { CommandContext } from '../table/context.js'
 import { LAST_REFUSAL } from './delivery/dead-letters.js'
-import { advanceIndex, GATHERED_ENTRIES, STEP_ENTRIES } from './delivery/indexing.js'
+import { advanceIndex, GATHERED_ENTRIES, INDEXED_AT_ONCE, STEP_ENTRIES } from './delivery/indexing.js'
 import { COUNTERS, PolicyOutcome } from './delivery/policy-outcome.js'
 import { ownAfter } from './group-options.js'
 import type { GroupConfig } from './group-options.js'
@@ -21,12 +21,11 @@ import { profileOf } from './prefix/adoption.js'
 import { groupAt, policyGroup } from './stream-arguments.js'
 import { writeFields } from './stream-policy.js'
 
-/** A backlog of this size is indexed before XCFGSET replies. */
-const INDEXED_AT_ONCE = 4096
 const WEIGHTS_LISTED_MAX = 1000
 const WEIGHT_BYTES_LISTED_MAX = 256 << 10
-/** The options that XCFGGET lists before the counters, since clients may know those by their position. */
+/** Clients may know fields by their position, so XCFGGET lists the options in three runs, with counters between. */
 const LEADING_OPTIONS = 8
+const MIDDLE_OPTIONS = 16
 
 /** Replies too. */
 export function setGroupConfig(ctx: CommandContext, key: string, config: GroupConfig): void {
@@ -38,6 +37,7 @@ export function setGroupConfig(ctx: CommandContext, key: string, config: GroupCo
   const defaults = profileOf(ctx, target.stream)?.groups.get(config.group)
   const policy: GroupPolicy = inherit(ownAfter(ownSettings(target.group.delivery?.policy), defaults, config), defaults)
   const hadWeights = (target.group.delivery?.scheduler.weights.count ?? 0) > 0
+  const hadLimits = (target.group.delivery?.scheduler.limits.count ?? 0) > 0
   if (Object.keys(policy).length > 0 || target.group.delivery !== undefined || (pauseMs ?? 0) > 0) {
     // What lag has counted as done must stay so under another filter.
     if (target.group.delivery?.policy.filter !== undefined) advanceIndex(ctx, target, STEP_ENTRIES)
@@ -46,6 +46,7 @@ export function setGroupConfig(ctx: CommandContext, key: string, config: GroupCo
       if (pauseMs !== undefined) outcome.pauseUntil(pauseMs ? ctx.nowMs + pauseMs : 0)
       for (const [value, weight] of config.weights) outcome.setWeight(value, weight)
       if (hadWeights && policy.fairBy === undefined) outcome.setWeight(null, null)
+      if (hadLimits && policy.fairBy === undefined) outcome.setLimits(null)
       // With few pending entries, deliveries do not pause at all.
       reindexPending(outcome)
     })
@@ -78,7 +79,7 @@ export function replyGroupConfig(ctx: CommandContext, key: string, name: string)
     ['dead-letters-waiting', refused],
     [LAST_REFUSAL, refused === 0 ? undefined : record?.value(LAST_REFUSAL)],
     ...COUNTERS.map(counter => [counter, record?.counter(counter) ?? 0] as const),
-    ...options.slice(LEADING_OPTIONS).flat(),
+    ...options.slice(LEADING_OPTIONS, MIDDLE_OPTIONS).flat(),
     ['weighted-tenants', scheduler?.weights.count ?? 0],
     ['tenants', shown.fairBy === null ? 0 : scheduler!.tenants.count],
     ['indexed', scheduler === undefined ? 0 : scheduler.backlog.count - scheduler.backlog.unroutedCount],
@@ -86,6 +87,9 @@ export function replyGroupConfig(ctx: CommandContext, key: string, name: string)
     ['tenants-at-maxpendingper', scheduler?.tenants.limitedCount(Limit.InFlight) ?? 0],
     ['tenants-at-rateper', scheduler?.tenants.limitedCount(Limit.Rate) ?? 0],
     ['limited-by', delivery?.limitedBy(ctx.nowMs)],
+    ...options.slice(MIDDLE_OPTIONS).flat(),
+    ['tenants-with-limits', scheduler?.limits.count ?? 0],
+    ['tenants-paused', scheduler?.tenants.limitedCount(Limit.Pause) ?? 0],
   ]
   writeFields(ctx.reply, fields)
 }

@@ -1,8 +1,8 @@
-// Parses the options of `XCFGSET key GROUP group`, and checks how they combine.
+// Parses the options of `XCFGSET key GROUP group` and of XTENANT SET, and checks how they combine.
 
 import { quoting, ReplyError } from '../../base/errors.js'
-import { GROUP_OPTIONS, optionsIn } from '../../base/policy-options.js'
-import type { GroupOptions, PolicyOption } from '../../base/policy-options.js'
+import { GROUP_OPTIONS, optionsIn, TENANT_OPTIONS } from '../../base/policy-options.js'
+import type { GroupOptions, PolicyOption, TenantOptions } from '../../base/policy-options.js'
 import type { Request } from '../../resp/request.js'
 import { optionsOf, policyOf } from '../../types/stream/delivery/group-policy.js'
 import type { GroupPolicy, SettingOptions } from '../../types/stream/delivery/group-policy.js'
@@ -61,6 +61,20 @@ export function parseGroupOptions(a: Args): GroupConfig {
   return config
 }
 
+/** All arguments that are left. @throws ReplyError */
+export function parseTenantOptions(a: Args): Partial<TenantOptions> {
+  const changes: Partial<TenantOptions> = {}
+  while (a.remaining > 0) {
+    const found = optionsIn(TENANT_OPTIONS).find(([, { keyword }]) => a.take(keyword))
+    if (found === undefined) throw new ReplyError(quoting`ERR unknown tenant option '${a.text()}'`)
+    const [name, option] = found
+    if (name in changes) throw new ReplyError(`ERR ${option.keyword} is given twice`)
+    if (a.remaining === 0) throw new ReplyError(`ERR ${option.keyword} needs a value, or NONE`)
+    Object.assign(changes, { [name]: name === 'weight' ? takeTurns(a) : takeValue(a, option) })
+  }
+  return changes
+}
+
 function takeValue(a: Args, { keyword, kind }: PolicyOption): unknown {
   if (kind === 'filter') return takeClear(a) ? null : takeFilter(a)
   if (a.take('NONE')) return null
@@ -86,7 +100,8 @@ function takeClear(a: Args): boolean {
   return isLast && a.take('NONE')
 }
 
-function takeName(a: Args, keyword: string): string {
+/** @throws ReplyError */
+export function takeName(a: Args, keyword: string): string {
   if (a.request.lengths[a.at] <= NAME_BYTES_MAX) return a.text()
   throw new ReplyError(`ERR ${keyword} takes a name of at most ${NAME_BYTES_MAX} bytes`)
 }
@@ -94,7 +109,11 @@ function takeName(a: Args, keyword: string): string {
 function takeWeight(a: Args): GroupConfig['weights'][number] {
   if (takeClear(a)) return [null, null]
   if (a.remaining < 2) throw new ReplyError('ERR WEIGHT needs a value and a number of turns, or NONE')
-  return [takeName(a, 'WEIGHT'), a.take('NONE') ? null : takeInRange(a, 'WEIGHT', 1, WEIGHT_MAX)]
+  return [takeName(a, 'WEIGHT'), takeTurns(a)]
+}
+
+function takeTurns(a: Args): number | null {
+  return a.take('NONE') ? null : takeInRange(a, 'WEIGHT', 1, WEIGHT_MAX)
 }
 
 function takeFilter(a: Args): GroupOptions['filter'] {

@@ -18,6 +18,7 @@ import { xlen, xrange, xread, xrevrange } from './stream-read.js'
 import { xack, xreadgroup } from './stream-readgroup.js'
 import { xschedule, xunschedule } from './stream-schedule.js'
 import { xscheduled } from './stream-schedule-list.js'
+import { xtenant } from './stream-tenant.js'
 import { xtenants } from './stream-tenants.js'
 import { xadd, xdel, xsetid, xtrim } from './stream-write.js'
 
@@ -52,6 +53,7 @@ export const streamCommands: readonly CommandSpec<never>[] = [
   xschedule,
   xscheduled,
   xsetid,
+  xtenant,
   xtenants,
   xtrim,
   xunschedule,

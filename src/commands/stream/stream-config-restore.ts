@@ -1,7 +1,7 @@
 // XCFGRESTORE: sets one piece of a policy's state, for `millrace load-stream` and for the journal.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import { compareIds, formatId } from '../../base/stream-id.js'
+import { compareIds, formatId, ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { Queue } from '../../types/stream/scheduler/hold.js'
 import { encodeWords } from '../../types/stream/delivery/entry-fields.js'
@@ -11,6 +11,7 @@ import { decodeScheduled, encodeScheduled, scheduleKey, sequenceOf } from '../..
 import { ScheduleReceipts } from '../../types/stream/policy/schedule-receipts.js'
 import { TIME_MS_MAX } from '../../types/stream/policy/timer-index.js'
 import { INDEXED_TO, UNROUTED_FROM } from '../../types/stream/scheduler/backlog.js'
+import { isValueKey } from '../../types/stream/scheduler/route.js'
 import { hasOwnSettings } from '../../types/stream/prefix/resolve.js'
 import type { Pending, StreamGroup } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
@@ -19,6 +20,7 @@ import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { addOrigin } from './delivery/dead-letters.js'
 import type { PagedGroup } from './delivery/group-changes.js'
 import { COUNTERS, PolicyOutcome } from './delivery/policy-outcome.js'
+import { takeName as takeTenant, takePolicyNumber } from './group-options.js'
 import { pagedGroup, streamToWrite, takeId } from './stream-arguments.js'
 import { streamNeeded } from './stream-idempotence.js'
 import { ensureGroupPolicy, ensureStreamPolicy, STREAM_COUNTERS, takeInRange } from './stream-policy.js'
@@ -115,6 +117,8 @@ function parseGroupChunk(a: Args): GroupRestore {
   if (a.take('HELD')) return parseHeld(a)
   if (a.take('REDRIVEN')) return parseRedriven(a)
   if (a.take('INDEXED')) return parseIndexed(a)
+  if (a.take('LIMITS')) return parseLimits(a)
+  if (a.take('PURGED')) return parsePurged(a)
   if (a.take('PAUSED-UNTIL')) {
     const untilMs = takeInRange(a, 'the end of the pause', 0, TIME_MS_MAX)
     return outcome => outcome.pauseUntil(untilMs)
@@ -140,6 +144,23 @@ function parseHeld(a: Args): GroupRestore {
   const dueMs = takeInRange(a, 'the due time', 0, queue === Queue.Retry ? TIME_MS_MAX : 0)
   const hold = { queue, dueMs, consumer: a.text(), reason: a.text() }
   return outcome => outcome.hold(id, pendingToRestore(outcome, id).deliveries, hold, '')
+}
+
+/** Each number is 0 for no limit. */
+function parseLimits(a: Args): GroupRestore {
+  if (a.remaining === 0) throw new ReplyError(replyErrors.syntax)
+  const value = takeTenant(a, 'LIMITS')
+  const pausedUntil = takeInRange(a, 'the end of the pause', 0, TIME_MS_MAX) || undefined
+  const next = (): number | undefined => takePolicyNumber(a, 'a limit', 0) || undefined
+  const [count, periodMs, maxPending, maxBacklog] = [next(), next(), next(), next()]
+  const rate = count === undefined || periodMs === undefined ? undefined : { count, periodMs }
+  return outcome => outcome.setLimits({ value, pausedUntil, rate, maxPending, maxBacklog })
+}
+
+function parsePurged(a: Args): GroupRestore {
+  const purge = { key: a.text(), lastId: takeId(a) }
+  if (!isValueKey(purge.key)) throw new ReplyError('ERR the tenant key is malformed')
+  return outcome => outcome.purge(purge, ID_MIN)
 }
 
 /** The group has looked at the entries up to an ID, and has yet to deliver those listed. */
@@ -202,6 +223,8 @@ export const xcfgrestore = defineCommand({
     'key [GROUP group] <COUNTER name count | SCHEDULED token field value [field value ...] | ORIGIN name | ' +
     'INDEXED last-id [unread-id [unread-id ...]] | PAUSED-UNTIL until-ms:integer | ' +
     'NAMED token name rule field value [field value ...] | REPEAT token next-ms:integer | ' +
+    'LIMITS tenant paused-until-ms:integer rate:integer period-ms:integer in-flight:integer backlog:integer | ' +
+    'PURGED tenant-key last-purged-id | ' +
     'RECEIPT digest token expiry-ms:integer | FORGET receipts:integer | ' +
     'HELD id <RETRY | NEW | DEAD> unix-time-milliseconds consumer reason | REDRIVEN id field value [field value ...]>',
   parse(a) {

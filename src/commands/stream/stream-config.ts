@@ -158,7 +158,8 @@ export const xcfgset = defineCommand({
     '[CONSUMERTTL ttl-ms:integer] [ORDERBY field] [LOOKAHEAD waiting:integer] [FAIRBY tenant-field] ' +
     '[WEIGHT value turns:integer] [PRIORITYBY priority-field] [MAXPENDINGPER in-flight:integer] ' +
     '[RATE rate:integer period-ms:integer] [RATEPER tenant-rate:integer tenant-period-ms:integer] ' +
-    '[FILTER filter-field numvalues:integer accepted [accepted ...]] [PAUSE pause-ms:integer]]',
+    '[FILTER filter-field numvalues:integer accepted [accepted ...]] [PAUSE pause-ms:integer] ' +
+    '[MAXBACKLOGPER unfinished:integer]]',
   // Redis looks for the stream before it complains about the options.
   parse: a => ({ key: a.key(), config: a.take('GROUP') ? parseGroupConfig(a) : tryParse(a, parseStreamConfig) }),
   run(ctx, { key, config }) {

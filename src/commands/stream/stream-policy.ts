@@ -17,7 +17,7 @@ import type { CommandContext } from '../table/context.js'
 export const STREAM_COUNTERS = ['scheduled-added', 'trimmed', 'dropped-unfinished'] as const
 /** An upper bound for a journaled command without its key, names and entries. */
 export const EFFECT_FRAMING_BYTES = 160
-const QUOTED_NAME_MAX = 128
+export const QUOTED_NAME_MAX = 128
 
 /** Before the stream gets settings or scheduled entries of its own. */
 export function ensureStreamPolicy(ctx: CommandContext, key: string, stream: StreamValue): StreamPolicy {

@@ -17,7 +17,7 @@ const COUNT_DEFAULT = 10
 const COUNT_MAX = 100
 const VALUE_BYTES_MAX = 256
 /** By the values of Limit. */
-const LIMIT_NAMES = [null, 'maxpendingper', 'rateper'] as const
+const LIMIT_NAMES = [null, 'maxpendingper', 'rateper', 'pause'] as const
 
 interface TenantQuery {
   readonly key: string

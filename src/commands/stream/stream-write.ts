@@ -15,6 +15,7 @@ import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { HeldEntries } from './delivery/deleted-entries.js'
 import { indexAdded } from './delivery/indexing.js'
+import { checkTenantBacklogs, mayLimitTenants } from './delivery/tenant-backlog.js'
 import {
   tryParse,
   unwrap,
@@ -145,6 +146,7 @@ function append(ctx: CommandContext, options: AddOptions, present: StreamValue |
   const from = request.headerOf(idIndex + 1)
   if (request.to - from > ENTRY_BYTES_MAX) throw new ReplyError(streamErrors.tooLarge)
   if (present?.limits?.maxbacklog !== undefined) checkBacklog(ctx, present)
+  if (present !== undefined && mayLimitTenants(present)) checkTenantBacklogs(ctx, present, idIndex + 1)
   const stream = present ?? putStream(ctx, options.key, roomFor(request, options))
   stream.append(id, (request.argc - idIndex - 1) / 2, request.buffer, from, request.to, nodeLimits(ctx))
   return stream

@@ -40,6 +40,7 @@ const LIMIT_REASONS: Readonly<Record<GroupLimit, string>> = {
   maxpending: 'deliveries are paused at MAXPENDING',
   maxpendingper: 'the waiting tenants are at MAXPENDINGPER',
   rateper: 'the waiting tenants are limited by RATEPER',
+  'tenant-pause': 'the waiting tenants are paused',
 }
 
 /** Worst first. */
@@ -99,7 +100,7 @@ const RULES: readonly Rule[] = [
 
 /** No reader would get an entry. A cap on entries in flight is different: it lasts until workers finish them. */
 function waitsForClock({ limitedBy }: Observation): boolean {
-  return limitedBy === 'pause' || limitedBy === 'rate' || limitedBy === 'rateper'
+  return limitedBy === 'pause' || limitedBy === 'rate' || limitedBy === 'rateper' || limitedBy === 'tenant-pause'
 }
 
 /** How long consumers may work without reading: ACKWAIT, while they hold entries. */

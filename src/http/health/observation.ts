@@ -136,7 +136,7 @@ function plainPolicyOf(stream: StreamValue, group: StreamGroup): GroupPolicy | u
 /** The limit of some tenants does not explain why others wait, and must not hide that workers are missing. */
 function limitOf(delivery: GroupDelivery | undefined, nowMs: number): GroupLimit | null {
   const limit = delivery?.limitedBy(nowMs) ?? null
-  if (limit !== 'maxpendingper' && limit !== 'rateper') return limit
+  if (limit !== 'maxpendingper' && limit !== 'rateper' && limit !== 'tenant-pause') return limit
   const { tenants, backlog } = delivery!.scheduler
   return tenants.readyCount + backlog.tailCount > 0 ? null : limit
 }

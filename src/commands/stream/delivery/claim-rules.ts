@@ -83,7 +83,8 @@ export class ClaimRules {
     PolicyOutcome.record(ctx, target, outcome => {
       for (const id of this.#forced) outcome.setRoute(id, delivery.routeFor(target.group.entry(id), false))
       if (this.#forced.length > 0) raiseLowWaterMark(outcome)
-      if (delivery.policy.ratePer !== undefined) outcome.serve(this.#charged, false)
+      if (delivery.policy.ratePer !== undefined || delivery.scheduler.limits.count > 0)
+        outcome.serve(this.#charged, false)
       outcome.charge(this.#charged.length)
     })
     failExhausted(ctx, target, this.#exhausted)

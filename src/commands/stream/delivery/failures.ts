@@ -102,7 +102,8 @@ export function wakeLimitedReaders(ctx: CommandContext, key: string, group: Stre
   if (group.stream instanceof PackedStream && group.stream.isMember) return ctx.wake(key)
   const { delivery } = group
   if (delivery === undefined) return
-  const { policy, record } = delivery
-  const isLimited = (policy.maxPending ?? policy.orderBy ?? policy.maxPendingPer) !== undefined
+  const { policy, record, scheduler } = delivery
+  const isLimited =
+    (policy.maxPending ?? policy.orderBy ?? policy.maxPendingPer) !== undefined || scheduler.limits.count > 0
   if (isLimited || (record.counter('redriven') > 0 && group.hasNew())) ctx.wake(key)
 }

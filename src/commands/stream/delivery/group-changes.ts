@@ -10,7 +10,8 @@ import type { GroupPolicy } from '../../../types/stream/delivery/group-policy.js
 import { HAS_INDEXED_GROUPS } from '../../../types/stream/policy/stream-policy.js'
 import { UNROUTED_FROM } from '../../../types/stream/scheduler/backlog.js'
 import { decodeHold, Queue } from '../../../types/stream/scheduler/hold.js'
-import type { Route } from '../../../types/stream/scheduler/route.js'
+import type { Route, RoutedEntry } from '../../../types/stream/scheduler/route.js'
+import { decodeLimits } from '../../../types/stream/scheduler/tenant-limits.js'
 import type { ConsumerGroup, Count, Stream, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { ensureGroupPolicy } from '../stream-policy.js'
@@ -36,6 +37,9 @@ export type Change =
   | readonly [kind: 'value', name: string, text: string | null]
   | readonly [kind: 'pause', untilMs: number]
   | readonly [kind: 'weight', value: string | null, weight: number | null]
+  | readonly [kind: 'limits', limits: Buffer | null]
+  | readonly [kind: 'purge', tenant: string, firstAndLastId: Buffer]
+  | readonly [kind: 'purged']
   | readonly [kind: 'unread', entries: Buffer]
   | readonly [kind: 'drop' | 'due', ids: Buffer]
   | readonly [kind: 'cut', entries: number]
@@ -44,13 +48,10 @@ export type Change =
   | readonly [kind: 'refresh', tenants: readonly string[]]
   | readonly [kind: 'pass', id: Buffer, entriesRead: Count | null]
 
-export interface RoutedEntry {
-  readonly id: StreamId
-  readonly route: Route
-}
+export type { RoutedEntry }
 
 /** What a prefix cannot do to a group. */
-const OWN_KINDS: ReadonlySet<string> = new Set(['policy', 'pause', 'weight'])
+const OWN_KINDS: ReadonlySet<string> = new Set(['policy', 'pause', 'weight', 'limits'])
 
 /** Whether a packed stream can take it. */
 export function fitsPacked([kind]: Change): boolean {
@@ -99,6 +100,13 @@ function applyTo(delivery: GroupDelivery, group: StreamGroup, change: Change, no
     case 'weight':
       if (change[1] === null) return scheduler.weights.clear()
       return scheduler.weights.set(change[1], change[2] ?? undefined)
+    case 'limits':
+      return change[1] === null ? scheduler.limits.clear() : delivery.setLimits(decodeLimits(change[1]), nowMs)
+    case 'purge':
+      scheduler.purges.add({ key: change[1], lastId: getId(change[2], STREAM_ID_BYTES) }, getId(change[2], 0))
+      return record.wakeAt(nowMs)
+    case 'purged':
+      return scheduler.purges.clear()
     case 'unread':
       return eachRouted(change[1], (id, route) => scheduler.addUnread(id, route))
     case 'drop':

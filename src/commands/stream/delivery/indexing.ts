@@ -1,5 +1,5 @@
-// Keeps the scheduler of an indexed group up to date, in bounded steps: it indexes new entries, drops trimmed ones, and
-// gives turns to retries and tenants whose time has come. Timers, reads and XADD all take these steps.
+// Keeps the scheduler of an indexed group up to date, in bounded steps: it indexes new entries, drops trimmed and
+// purged ones, and gives turns to retries and tenants whose time has come. Timers, reads and XADD all take these steps.
 
 import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
 import { compareIds, formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
@@ -18,11 +18,14 @@ import { lookAheadMax, SPACE_POLL_MS } from './disk-limits.js'
 import type { KeyedGroup, RoutedEntry } from './group-changes.js'
 import { raiseLowWaterMark } from './low-water-mark.js'
 import { PolicyOutcome } from './policy-outcome.js'
+import { hasPurgeWork, purgeSome } from './purging.js'
 import { BATCH_BYTES } from './timer-batch.js'
 
 /** XADD indexes once so many entries have gathered, so that no producer outruns the index. */
 export const GATHERED_ENTRIES = 128
 export const STEP_ENTRIES = 512
+/** The step that a command takes which has given the index work. */
+export const INDEXED_AT_ONCE = 4096
 /** Trimmed entries that are in no sub-queue go by whole pages. */
 const CUT_ENTRIES = 200_000
 
@@ -40,6 +43,7 @@ export function advanceIndex(ctx: CommandContext, target: KeyedGroup, max: numbe
     const room = cuts && staleCount > CUT_ENTRIES ? 0 : Math.min(indexRoom(ctx, delivery), max)
     if (room > 0 && backlog.unroutedFrom !== undefined) reroute(outcome, backlog.unroutedFrom, room)
     if (room > 0 && backlog.unroutedFrom === undefined && hasTail(target.group)) indexTail(outcome, room)
+    purgeSome(outcome, max)
     if (count === 0 || backlog.count !== count || backlog.indexedTo !== indexedTo) raiseLowWaterMark(outcome)
     releaseDue(outcome, max)
   })
@@ -53,6 +57,7 @@ export function nextAdvanceMs(ctx: CommandContext, group: StreamGroup): number {
   const { backlog } = scheduler
   const isDrained = backlog.count === 0 && backlog.indexedTo !== undefined
   if (isDrained || backlog.staleCount > 0 || record.value(REFRESH_FROM) !== undefined) return ctx.nowMs
+  if (hasPurgeWork(scheduler)) return ctx.nowMs
   const dueMs = Math.min(scheduler.firstDueMs(Queue.Retry), scheduler.tenants.firstRefillMs)
   if (backlog.unroutedFrom === undefined && !hasTail(group)) return dueMs
   return Math.min(dueMs, ctx.nowMs + (indexRoom(ctx, delivery) > 0 ? 0 : SPACE_POLL_MS))

@@ -10,7 +10,10 @@ import type { GroupDelivery } from '../../../types/stream/delivery/group-deliver
 import type { GroupPolicy } from '../../../types/stream/delivery/group-policy.js'
 import { encodeHold } from '../../../types/stream/scheduler/hold.js'
 import type { Hold } from '../../../types/stream/scheduler/hold.js'
+import type { Purge } from '../../../types/stream/scheduler/purges.js'
 import type { Route } from '../../../types/stream/scheduler/route.js'
+import { encodeLimits } from '../../../types/stream/scheduler/tenant-limits.js'
+import type { OwnLimits } from '../../../types/stream/scheduler/tenant-limits.js'
 import { KEEPS_TURNS } from '../../../types/stream/scheduler/tenants.js'
 import type { Count } from '../../../types/stream/stream-api.js'
 import { Args } from '../../table/args.js'
@@ -120,6 +123,20 @@ export class PolicyOutcome {
   /** @param value null for all tenants @param weight null for the default */
   setWeight(value: string | null, weight: number | null): void {
     this.#add(['weight', value, weight], 2 * (value?.length ?? 0))
+  }
+
+  /** @param own null clears those of all tenants */
+  setLimits(own: OwnLimits | null): void {
+    this.#add(['limits', own && encodeLimits(own)], own?.value.length ?? 0)
+  }
+
+  /** @param firstId none of the purged entries precedes it */
+  purge({ key, lastId }: Purge, firstId: StreamId): void {
+    this.#add(['purge', key, encodeIds([firstId, lastId])], 0)
+  }
+
+  endPurges(): void {
+    this.#add(['purged'], 0)
   }
 
   /** Puts entries into the backlog of an indexed group. */

@@ -197,6 +197,7 @@ function carryOut(
     for (const { id, route } of fresh) if (!options.noAck && laneOf(route) !== '') outcome.setRoute(id, route)
     for (const { id, route } of plan.blocked) outcome.hold(id, 0, HOLD_NEW, route)
     for (const id of plan.deleted) outcome.ack(id, 'deleted')
+    for (const id of plan.purged) outcome.ack(id)
     outcome.drop(plan.dropped)
     outcome.charge(plan.count)
     if (plan.usesIndex) raiseLowWaterMark(outcome)

@@ -39,6 +39,7 @@ export function bypassesIndex(ctx: CommandContext, group: StreamGroup, options: 
   if (policy.maxDeliver === 1 || (options.claimIdleMs ?? options.countMax ?? options.sizeMax) !== undefined)
     return false
   if (scheduler.length(Queue.New) > 0 || scheduler.hasDueRetry(ctx.nowMs)) return false
+  if (scheduler.purges.from !== undefined) return false
   const room = Math.min(delivery.pendingRoom, delivery.tokensLeft(ctx.nowMs), newEntriesMax(ctx, group, options))
   return scheduler.backlog.tailCount <= Math.min(options.count, room, BYPASSED_MAX)
 }
@@ -72,6 +73,8 @@ export class ReadPlan {
   /** Entries that are gone: pending ones, and those in the backlog. */
   readonly deleted: StreamId[] = []
   readonly dropped: StreamId[] = []
+  /** Pending entries that a purge has ended. */
+  readonly purged: StreamId[] = []
   readonly exhausted: Pending[] = []
   /** Whether the deliveries come from the scheduler's sub-queues. */
   readonly usesIndex: boolean
@@ -122,7 +125,7 @@ export class ReadPlan {
 
   /** The entries that it disposes of without delivering them. */
   get cleanups(): number {
-    return this.deleted.length + this.dropped.length + this.exhausted.length + this.advance
+    return this.deleted.length + this.dropped.length + this.purged.length + this.exhausted.length + this.advance
   }
 
   /** Whether carrying it out would change nothing. */
@@ -161,6 +164,10 @@ export class ReadPlan {
   }
 
   #addHeld(id: StreamId, isRetry: boolean): boolean {
+    if (!isRetry && this.#delivery.scheduler.isPurged(id)) {
+      this.purged.push(id)
+      return false
+    }
     const [row, entry] = [this.#group.pending(id), this.#group.entry(id)]
     const isAdded = row !== undefined && entry !== undefined && this.#addPending(row, entry, isRetry)
     if (row === undefined || entry === undefined) this.deleted.push(id)

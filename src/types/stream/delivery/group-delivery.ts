@@ -13,12 +13,13 @@ import type { PolicyRecord } from '../policy/policy-record.js'
 import { INDEXED_TO, UNROUTED_FROM } from '../scheduler/backlog.js'
 import type { Reader } from '../scheduler/backlog.js'
 import { Queue } from '../scheduler/hold.js'
-import { laneOf, Router } from '../scheduler/route.js'
+import { laneOf, Router, tenantKey } from '../scheduler/route.js'
 import type { Route } from '../scheduler/route.js'
 import type { KeptParts } from '../scheduler/routes.js'
 import { Scheduler } from '../scheduler/scheduler.js'
 import { Tail } from '../scheduler/tail.js'
 import { Limit } from '../scheduler/tenant.js'
+import type { OwnLimits } from '../scheduler/tenant-limits.js'
 import { refilledAtMs, tokensLeft, usedAt } from '../scheduler/token-bucket.js'
 import type { Usage } from '../scheduler/token-bucket.js'
 import { sliceOfEntry } from './entry-fields.js'
@@ -86,7 +87,8 @@ export class GroupDelivery implements PelObserver {
 
   /** Whether entries in flight keep their sub-queue, so that their tenant is known. */
   get limitsTenants(): boolean {
-    return (this.policy.maxPendingPer ?? this.policy.ratePer) !== undefined
+    const { maxPendingPer, ratePer, maxBacklogPer } = this.policy
+    return (maxPendingPer ?? ratePer ?? maxBacklogPer) !== undefined || this.scheduler.limits.count > 0
   }
 
   get router(): Router {
@@ -99,6 +101,7 @@ export class GroupDelivery implements PelObserver {
     const differsIn = (names: readonly (keyof GroupPolicy)[]): boolean => names.some(at => policy[at] !== before[at])
     this.record.configure(policy)
     this.scheduler.weights.reconfigured(before)
+    if (before.fairBy !== undefined && differsIn(['fairBy'])) this.scheduler.purges.clear()
     if (differsIn(ROUTING_SETTINGS)) {
       this.#reroute({ lanes: !differsIn(['orderBy']), tenants: !differsIn(['fairBy']) })
     } else if (differsIn(TENANT_SETTINGS)) {
@@ -110,8 +113,18 @@ export class GroupDelivery implements PelObserver {
     this.record.wakeAt(nowMs)
   }
 
+  setLimits(own: OwnLimits, nowMs: number): void {
+    const { limitsTenants: limitedTenants, scheduler } = this
+    scheduler.limits.set(own)
+    if (this.policy.fairBy === undefined) return
+    if (!limitedTenants && this.limitsTenants) this.#reindexPending()
+    scheduler.tenants.charge(tenantKey(own.value), 0, nowMs)
+    this.record.wakeAt(nowMs)
+  }
+
   /** After XGROUP SETID: all entries after the new ID are unread. */
   rewind(): void {
+    this.scheduler.purges.clear()
     if (this.record.value(INDEXED_TO) === undefined) return
     this.scheduler.backlog.clear()
     this.#reroute({ lanes: true, tenants: true })
@@ -226,7 +239,8 @@ export class GroupDelivery implements PelObserver {
     if (this.tokensLeft(nowMs) < 1 && (hasNew || scheduler.hasDueRetry(nowMs))) return 'rate'
     if (hasNew && this.pendingRoom === 0) return 'maxpending'
     const [atCap, atRate] = [tenants.limitedCount(Limit.InFlight), tenants.limitedCount(Limit.Rate)]
-    return atCap + atRate === 0 ? undefined : atCap >= atRate ? 'maxpendingper' : 'rateper'
+    if (atCap + atRate > 0) return atCap >= atRate ? 'maxpendingper' : 'rateper'
+    return tenants.limitedCount(Limit.Pause) > 0 ? 'tenant-pause' : undefined
   }
 
   /** The group's own copy of a redriven entry. */

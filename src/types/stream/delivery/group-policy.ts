@@ -17,6 +17,7 @@ export type GroupPolicy = {
   readonly fairBy?: string
   readonly priorityBy?: string
   readonly maxPendingPer?: number
+  readonly maxBacklogPer?: number
   readonly rate?: number
   readonly rateMs?: number
   readonly ratePer?: number
@@ -34,7 +35,7 @@ export type SettingOptions = Omit<GroupOptions, 'weights' | 'pauseMs'>
 
 /** The settings that routes depend on, and those that limit a tenant. */
 export const ROUTING_SETTINGS = ['orderBy', 'fairBy', 'priorityBy', 'filter', 'filterValues'] as const
-export const TENANT_SETTINGS = ['maxPendingPer', 'ratePer', 'ratePerMs'] as const
+export const TENANT_SETTINGS = ['maxPendingPer', 'maxBacklogPer', 'ratePer', 'ratePerMs'] as const
 
 export const LOOK_AHEAD_DEFAULT = 100_000
 const JITTER_FACTOR = 1.5
@@ -70,6 +71,7 @@ export function optionsOf(policy: GroupPolicy): SettingOptions {
     fairBy: policy.fairBy ?? null,
     priorityBy: policy.priorityBy ?? null,
     maxPendingPer: policy.maxPendingPer ?? null,
+    maxBacklogPer: policy.maxBacklogPer ?? null,
     rate: groupRate(policy) ?? null,
     ratePer: tenantRate(policy) ?? null,
     filter: filter === undefined ? null : { field: filter, values: JSON.parse(filterValues!) as string[] },

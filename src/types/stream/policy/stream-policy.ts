@@ -55,6 +55,8 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
   retentionPausedUntilMs = 0
   /** The groups that may hold or index entries, so that a write need not ask all; undefined when unknown. */
   holdingGroups: Set<string> | undefined
+  /** Likewise, in pages, the groups that may limit the backlog of a tenant. */
+  limitingGroups: Set<string> | undefined
   readonly #stream: PolicyStream
   #written = false
   #membership: Membership | undefined
@@ -104,7 +106,10 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
 
   /** The stream is about to change, or one of its groups. @param group its name, if it has a policy */
   noteWrite(group?: string): void {
-    if (group !== undefined) this.holdingGroups?.add(group)
+    if (group !== undefined) {
+      this.holdingGroups?.add(group)
+      this.limitingGroups?.add(group)
+    }
     if (this.#written) return
     this.#written = true
     this.index?.written.push(this)

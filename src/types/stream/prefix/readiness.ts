@@ -85,9 +85,13 @@ export function timerDueMs(stream: PackedStream, profile: Profile, nowMs: number
 
 /** New entries wait a moment, in which a reader mostly takes them without the index. */
 function indexDueMs({ scheduler, record }: GroupDelivery, nowMs: number): number {
-  const { backlog, tenants } = scheduler
+  const { backlog, tenants, purges } = scheduler
   const isDrained = backlog.count === 0 && backlog.indexedTo !== undefined
-  if (isDrained || backlog.staleCount > 0 || (backlog.unroutedFrom ?? record.value(REFRESH_FROM)) !== undefined)
+  if (
+    isDrained ||
+    backlog.staleCount > 0 ||
+    (backlog.unroutedFrom ?? purges.from ?? record.value(REFRESH_FROM)) !== undefined
+  )
     return nowMs
   const tailMs = backlog.tailCount > 0 ? nowMs + RETENTION_DELAY_MS : Infinity
   return Math.min(tailMs, scheduler.firstDueMs(Queue.Retry), tenants.firstRefillMs)

@@ -1,7 +1,7 @@
 // Which settings a stream gets: for each option its own, or else that of the longest prefix.
 
 import { deadLetterKey, isDeadLetterKey } from '../../../base/dead-letter-key.js'
-import { needsIndex, weightsOf } from '../delivery/group-policy.js'
+import { needsIndex, TENANT_SETTINGS, weightsOf } from '../delivery/group-policy.js'
 import type { GroupPolicy } from '../delivery/group-policy.js'
 import type { Scalars } from '../policy/policy-codec.js'
 import type { Catalog } from './catalog.js'
@@ -29,7 +29,7 @@ export function inherit(own: Scalars, defaults: Scalars | undefined): Scalars {
   const settings: Record<string, number | string> = { ...defaults, ...own }
   const policy: GroupPolicy = settings
   const unusable = [
-    ...(policy.fairBy === undefined ? ['maxPendingPer', 'ratePer', 'ratePerMs', 'weights'] : []),
+    ...(policy.fairBy === undefined ? [...TENANT_SETTINGS, 'weights'] : []),
     ...(policy.orderBy === undefined || needsIndex(policy) ? ['lookAhead'] : []),
     INHERITED,
   ]

@@ -1,8 +1,7 @@
-// What PAUSE, RATE, RATEPER and MAXPENDINGPER leave to one command. It changes nothing in the group.
+// What PAUSE, RATE and the limits of the tenants leave to one command. It changes nothing in the group.
 
 import type { StreamId } from '../../../base/stream-id.js'
 import type { GroupDelivery } from '../delivery/group-delivery.js'
-import { tenantRate } from '../delivery/group-policy.js'
 import { subQueueOf, tenantOf } from './route.js'
 import type { Tenant } from './tenant.js'
 import { tokensLeft } from './token-bucket.js'
@@ -32,10 +31,10 @@ export class Allowance {
     const shares = (this.#shares ??= new Map())
     let share = shares.get(key)
     if (share === undefined) {
-      const { policy, scheduler } = this.delivery
-      const [tenant, rate] = [scheduler.tenants.get(key), tenantRate(policy)]
-      const tokens = rate === undefined ? Infinity : tokensLeft(tenant, rate, this.nowMs)
-      shares.set(key, (share = { tenant, tokens, room: (policy.maxPendingPer ?? Infinity) - tenant.inFlight }))
+      const { tenants, limits } = this.delivery.scheduler
+      const [tenant, { pausedUntil = 0, rate, maxPending = Infinity }] = [tenants.get(key), limits.of(key)]
+      const tokens = pausedUntil > this.nowMs ? 0 : rate === undefined ? Infinity : tokensLeft(tenant, rate, this.nowMs)
+      shares.set(key, (share = { tenant, tokens, room: maxPending - tenant.inFlight }))
     }
     return share
   }

@@ -8,7 +8,7 @@ import type { GroupStream } from '../groups/group-stream.js'
 import type { ItemTree } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
 import { keyOf, TREE } from './keys.js'
-import type { Route } from './route.js'
+import type { Route, RoutedEntry } from './route.js'
 
 export const INDEXED_TO = 'indexed-to'
 export const UNROUTED_FROM = 'unrouted-from'
@@ -101,6 +101,15 @@ export class Backlog {
       if (ids.push(getId(items.page.bytes, items.page.keyStart(items.index))) >= max) break
     }
     return ids
+  }
+
+  /** As routeOf(), from `start` on. Nothing may change during the iteration. */
+  *routesFrom(start: StreamId): Generator<RoutedEntry, undefined> {
+    const { unroutedFrom } = this
+    for (const { key, value } of this.#tree.from(Buffer.from(keyOf('', start)))) {
+      const id = getId(key, 0)
+      yield { id, route: unroutedFrom !== undefined && compareIds(id, unroutedFrom) >= 0 ? '' : value.latin1Slice() }
+    }
   }
 
   /** `rank` must be below `count`. */

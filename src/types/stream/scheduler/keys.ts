@@ -15,6 +15,8 @@ export const TREE = {
   READY: 11,
   REFILLS: 12,
   WEIGHTS: 13,
+  LIMITS: 14,
+  PURGES: 15,
 } as const
 export const NUMBER_BYTES = 6
 

@@ -2,12 +2,18 @@
 // FAIRBY. Layout: docs/format/delivery.md.
 
 import { createHash } from 'node:crypto'
+import type { StreamId } from '../../../base/stream-id.js'
 import { FieldFinder } from '../delivery/entry-fields.js'
 import type { GroupPolicy } from '../delivery/group-policy.js'
 import type { WireSlice } from '../entries/entry-run.js'
 
 /** A value key for the lane, and then optionally a sub-queue: a level and the tenant's value key. Empty for neither. */
 export type Route = string
+
+export interface RoutedEntry {
+  readonly id: StreamId
+  readonly route: Route
+}
 
 /** Shorter values are their own key; others are hashed to this length. */
 const HASH_BYTES = 40
@@ -22,6 +28,15 @@ export function valueKey(bytes: Buffer, from = 0, to: number = bytes.length): st
   if (to - from < HASH_BYTES) return String.fromCharCode(to - from) + bytes.latin1Slice(from, to)
   const hash = createHash('sha512').update(bytes.subarray(from, to)).digest()
   return String.fromCharCode(HASH_BYTES) + hash.latin1Slice(0, HASH_BYTES)
+}
+
+export function isValueKey(key: string): boolean {
+  return key === NO_VALUE || (key.length === 1 + key.charCodeAt(0) && key.length <= 1 + HASH_BYTES)
+}
+
+/** @param value latin1 */
+export function tenantKey(value: string): string {
+  return valueKey(Buffer.from(value, 'latin1'))
 }
 
 /** Undefined when the value is missing or hashed. */
@@ -65,6 +80,12 @@ export class Router {
     if (this.#accepted === undefined) return true
     this.#fields.find(entry.bytes, entry.from, entry.to)
     return this.#isAccepted(entry.bytes)
+  }
+
+  /** As accepts(), given the entry's value of the field that FILTER names. */
+  acceptsValue(value: Buffer | undefined): boolean {
+    if (this.#accepted === undefined) return true
+    return value !== undefined && value.length <= this.#acceptedBytesMax && this.#accepted.has(value.latin1Slice())
   }
 
   route({ bytes, from, to }: WireSlice, withSubQueue: boolean): Route {

@@ -8,7 +8,7 @@
 // a sub-queue is in it exactly when it is eligible and needs only its turn. So queues, lanes and sub-queues depend on
 // the holds and routes alone, whatever the order of changes. Whoever changes entries calls tenants.flush() afterwards.
 
-import { equalIds, getId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
+import { compareIds, equalIds, getId, ID_MAX, nextId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { ItemTree } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
@@ -17,11 +17,13 @@ import type { Reader } from './backlog.js'
 import { decodeHold, encodeHold, Queue } from './hold.js'
 import type { Hold } from './hold.js'
 import { keyOf, NUMBER_BYTES, numberKey, TREE } from './keys.js'
+import { Purges } from './purges.js'
 import { laneOf, subQueueOf, tenantOf } from './route.js'
 import type { Route } from './route.js'
 import { Routes } from './routes.js'
 import type { KeptParts } from './routes.js'
 import { SubQueues } from './sub-queues.js'
+import { TenantLimits } from './tenant-limits.js'
 import { Tenants } from './tenants.js'
 import { Weights } from './weights.js'
 
@@ -42,6 +44,8 @@ export class Scheduler {
   readonly backlog: Backlog
   readonly tenants: Tenants
   readonly weights: Weights
+  readonly limits: TenantLimits
+  readonly purges: Purges
   readonly subQueues: SubQueues
   readonly #record: PolicyRecord
   readonly #holds: ItemTree
@@ -58,7 +62,9 @@ export class Scheduler {
     this.subQueues = new SubQueues(record.tree(TREE.SUB_QUEUES))
     this.backlog = new Backlog(record, reader)
     this.weights = new Weights(record)
-    this.tenants = new Tenants(record, this.weights)
+    this.limits = new TenantLimits(record)
+    this.purges = new Purges(record)
+    this.tenants = new Tenants(record, this.weights, this.limits)
   }
 
   get heldCount(): number {
@@ -133,6 +139,23 @@ export class Scheduler {
     return laneOf(this.survivingRouteOf(id)) !== ''
   }
 
+  /** Whether ORDERBY has made the entry pending before its first delivery. */
+  isSetAside(id: StreamId): boolean {
+    return this.holdOf(id)?.queue === Queue.New && this.payloadOf(id) === undefined
+  }
+
+  /** Whether a purge covers a held entry. */
+  isPurged(id: StreamId): boolean {
+    if (this.purges.from === undefined) return false
+    return this.purges.covers(tenantOf(subQueueOf(this.routeOf(id))), id) && this.isSetAside(id)
+  }
+
+  /** The tenant's unread entries below it are stale or purged. @param floor that of the backlog */
+  floorOf(key: string, floor = this.backlog.floor): StreamId {
+    const purgedId = this.purges.lastOf(key)
+    return purgedId === undefined || compareIds(purgedId, floor) < 0 ? floor : (nextId(purgedId) ?? ID_MAX)
+  }
+
   isBusy(lane: string): boolean {
     return this.#lanes.open(lane).id !== undefined
   }
@@ -190,7 +213,7 @@ export class Scheduler {
     this.tenants.clear(kept.tenants)
   }
 
-  /** Forgets all that can be rebuilt from the PEL and the stream, which leaves the payloads and weights. */
+  /** Forgets what can be rebuilt from the PEL and the stream. That leaves payloads, weights, limits and purges. */
   clear(): void {
     this.outdateRoutes({ lanes: false, tenants: false })
     this.backlog.clear()
@@ -212,7 +235,8 @@ export class Scheduler {
     if (after.hold !== undefined) this.#holds.set(keyOf('', id), encodeHold(after.hold))
     else if (before.hold !== undefined) this.#holds.delete(keyOf('', id))
     const [oldRoute, route] = [before.isUnread ? '' : before.route, after.isUnread ? '' : after.route]
-    if (route !== oldRoute || (route === '' && !after.isUnread && this.#routes.mayBeOutdated)) this.#routes.set(id, route)
+    if (route !== oldRoute || (route === '' && !after.isUnread && this.#routes.mayBeOutdated))
+      this.#routes.set(id, route)
     this.#countFor(before, -1)
     this.#countFor(after, 1)
     if (lane === '') this.#setEligible(id, after, true)

@@ -20,6 +20,12 @@ export class SubQueues {
     return new SubQueueCursor(name, this.tree.cursor(keyOf(name + String.fromCharCode(section), id)))
   }
 
+  /** The members of a section that precede `id`. */
+  countBelow(name: string, section: number, id: StreamId): number {
+    const prefix = name + String.fromCharCode(section)
+    return this.tree.rank(keyOf(prefix, id)) - this.tree.rank(keyOf(prefix, ID_MIN))
+  }
+
   preload(name: string, section: number, id: StreamId): void {
     this.tree.preload(keyOf(name + String.fromCharCode(section), id))
   }

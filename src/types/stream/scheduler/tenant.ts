@@ -5,7 +5,7 @@ import { ByteWriter } from '../../../storage/pages/byte-writer.js'
 import type { Usage } from './token-bucket.js'
 
 /** What keeps a tenant's waiting entries from their turn. Stored. */
-export const Limit = { None: 0, InFlight: 1, Rate: 2 } as const
+export const Limit = { None: 0, InFlight: 1, Rate: 2, Pause: 3 } as const
 export type Limit = (typeof Limit)[keyof typeof Limit]
 
 /** Which of the optional parts follow. Stored. */
@@ -28,11 +28,11 @@ export interface Level {
 export class Tenant implements Usage {
   /** Entries without an owner, in its sub-queues or not. */
   waiting = 0
-  /** Complete only under MAXPENDINGPER or RATEPER. */
+  /** Complete only while the group limits tenants. */
   inFlight = 0
   used = 0
   usedAtMs = 0
-  /** When its token bucket is looked at again; 0 for never. */
+  /** When its token bucket or its pause is looked at again; 0 for never. */
   refillMs = 0
   limit: Limit = Limit.None
   levels: Level[] = []
@@ -86,8 +86,9 @@ export class Tenant implements Usage {
       writer.varint(served)
       writer.sizedText(storedPlace)
     }
-    writer.u8((this.used > 0 ? HAS_BUCKET : 0) | (this.epoch > 0 ? HAS_EPOCH : 0))
-    if (this.used > 0) {
+    const hasBucket = this.used + this.refillMs > 0
+    writer.u8((hasBucket ? HAS_BUCKET : 0) | (this.epoch > 0 ? HAS_EPOCH : 0))
+    if (hasBucket) {
       writer.f64(this.used)
       writer.u48(this.usedAtMs)
       writer.u48(this.refillMs)
@@ -97,7 +98,7 @@ export class Tenant implements Usage {
   }
 
   get isEmpty(): boolean {
-    return this.waiting + this.inFlight + this.used === 0
+    return this.waiting + this.inFlight + this.used + this.refillMs === 0
   }
 
   /** Adds it if need be. */

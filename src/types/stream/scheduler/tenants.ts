@@ -4,8 +4,6 @@
 // limits when it last changed. A limit or ORDERBY only suspends a turn: the sub-queue comes back to the same place,
 // with what it had left. Everything here follows from journaled changes and their time alone.
 
-import type { Rate } from '../../../base/policy-options.js'
-import { tenantRate } from '../delivery/group-policy.js'
 import type { GroupPolicy } from '../delivery/group-policy.js'
 import type { ItemTree } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
@@ -13,6 +11,7 @@ import { keyOf, NUMBER_BYTES, numberKey, TREE } from './keys.js'
 import { tenantOf } from './route.js'
 import { Limit, Tenant } from './tenant.js'
 import type { Level } from './tenant.js'
+import type { TenantLimits } from './tenant-limits.js'
 import { refilledAtMs, tokensLeft, usedAt } from './token-bucket.js'
 import type { Weights } from './weights.js'
 
@@ -20,7 +19,11 @@ import type { Weights } from './weights.js'
 const TURNS = 'turns'
 const ARRIVALS = 'arrivals'
 const EPOCH = 'tenant-epoch'
-const LIMITED = { [Limit.InFlight]: 'tenants-at-maxpendingper', [Limit.Rate]: 'tenants-at-rateper' } as const
+const LIMITED = {
+  [Limit.InFlight]: 'tenants-at-maxpendingper',
+  [Limit.Rate]: 'tenants-at-rateper',
+  [Limit.Pause]: 'tenants-paused',
+} as const
 /** In the policy's state. Effects that were journaled without it are replayed with no turn suspended. */
 export const KEEPS_TURNS = 'keeps-turns'
 
@@ -30,15 +33,17 @@ export class Tenants {
   readonly #ready: ItemTree
   readonly #refills: ItemTree
   readonly #weights: Weights
+  readonly #limits: TenantLimits
   /** Since the last flush(), in the order of their first change. */
   #changed: Map<string, Tenant> | undefined
 
-  constructor(record: PolicyRecord, weights: Weights) {
+  constructor(record: PolicyRecord, weights: Weights, limits: TenantLimits) {
     this.#record = record
     this.#states = record.tree(TREE.TENANTS)
     this.#ready = record.tree(TREE.READY)
     this.#refills = record.tree(TREE.REFILLS)
     this.#weights = weights
+    this.#limits = limits
   }
 
   get #policy(): GroupPolicy {
@@ -49,7 +54,7 @@ export class Tenants {
     return this.#record.value(KEEPS_TURNS) !== undefined
   }
 
-  /** Those with entries, or with a token bucket that is not full. */
+  /** Those with entries, a pause, or a token bucket that is not full. */
   get count(): number {
     return this.#states.count
   }
@@ -84,14 +89,14 @@ export class Tenants {
     for (const { key, value } of this.#ready.from()) yield String.fromCharCode(key[0]) + value.latin1Slice()
   }
 
-  /** Infinity when every token bucket is full. */
+  /** Infinity when no tenant is paused and every token bucket is full. */
   get firstRefillMs(): number {
     return this.#refills.first()?.key.readUIntBE(0, NUMBER_BYTES) ?? Infinity
   }
 
   /** When time alone may free a tenant that has entries; Infinity if none waits for that. */
   get nextReleaseMs(): number {
-    return this.limitedCount(Limit.Rate) > 0 ? this.firstRefillMs : Infinity
+    return this.limitedCount(Limit.Rate) + this.limitedCount(Limit.Pause) > 0 ? this.firstRefillMs : Infinity
   }
 
   /** The first `max` tenants for which refresh() is due. */
@@ -129,29 +134,33 @@ export class Tenants {
   /** Takes tokens from its bucket. Taking none brings it up to date with the time and the limits. */
   charge(key: string, tokens: number, nowMs: number): void {
     const tenant = this.change(key)
-    const rate = tenantRate(this.#policy)
+    const { rate, pausedUntil = Infinity } = this.#limits.of(key)
     tenant.used = rate === undefined ? 0 : usedAt(tenant, rate, nowMs) + tokens
     tenant.usedAtMs = nowMs
-    if (tokens === 0) this.#setRefill(tenant, 0)
+    if (tokens > 0) return
+    this.#setRefill(tenant, 0)
+    if (pausedUntil <= nowMs) this.#limits.set({ ...this.#limits.own(key)!, pausedUntil: undefined })
   }
 
   flush(): void {
     const changed = this.#changed
     if (changed === undefined) return
     this.#changed = undefined
-    const rate = tenantRate(this.#policy)
-    for (const tenant of changed.values()) this.#store(tenant, rate)
+    for (const tenant of changed.values()) this.#store(tenant)
   }
 
-  #store(tenant: Tenant, rate: Rate | undefined): void {
+  #store(tenant: Tenant): void {
+    const { pausedUntil, rate, maxPending = Infinity } = this.#limits.of(tenant.key)
     const lacksToken = rate !== undefined && tokensLeft(tenant, rate, tenant.usedAtMs) < 1
-    const isFull = tenant.inFlight >= (this.#policy.maxPendingPer ?? Infinity)
-    for (const level of tenant.levels) this.#place(tenant, level, level.count > 0 && !isFull && !lacksToken)
+    let limit: Limit = lacksToken ? Limit.Rate : Limit.None
+    if (pausedUntil !== undefined) limit = Limit.Pause
+    else if (tenant.inFlight >= maxPending) limit = Limit.InFlight
+    for (const level of tenant.levels) this.#place(tenant, level, level.count > 0 && limit === Limit.None)
     tenant.levels = tenant.levels.filter(({ count, served }) => count > 0 || (served > 0 && this.#isHeldBack(tenant)))
-    const limit = isFull ? Limit.InFlight : lacksToken ? Limit.Rate : Limit.None
     this.#setLimit(tenant, tenant.levels.some(({ count }) => count > 0) ? limit : Limit.None)
     if (rate === undefined) tenant.used = 0
-    if (rate === undefined || tenant.used === 0) this.#setRefill(tenant, 0)
+    if (pausedUntil !== undefined) this.#setRefill(tenant, pausedUntil)
+    else if (rate === undefined || tenant.used === 0) this.#setRefill(tenant, 0)
     else if (lacksToken) this.#setRefill(tenant, refilledAtMs(tenant, rate, 1))
     // The state can be forgotten once the bucket is full.
     else if (tenant.refillMs === 0) this.#setRefill(tenant, refilledAtMs(tenant, rate, rate.count))

@@ -25,6 +25,8 @@ interface OpenQueue {
   readonly name: string
   readonly share: TenantShare
   readonly weight: number
+  /** Its unread members below this are passed over. */
+  readonly floor: StreamId
   members: SubQueueCursor
 }
 
@@ -58,8 +60,10 @@ export class Turns {
     for (const name of tenants.ready()) {
       if (rotated.length > 0 && rotated[0].name[0] !== name[0]) rotated = this.#takeRounds(rotated)
       if (this.#isOver || fruitless > FRUITLESS_MAX) break
-      const share = this.allowance.shareOf(tenantOf(name))
-      const queue = { name, share, weight: weights.of(tenantOf(name)), members: subQueues.open(name) }
+      const key = tenantOf(name)
+      const share = this.allowance.shareOf(key)
+      const floor = this.scheduler.floorOf(key, this.#floor)
+      const queue = { name, share, weight: weights.of(key), floor, members: subQueues.open(name) }
       const before = this.taken.length
       if (this.#takeTurn(queue, Math.max(queue.weight - share.tenant.level(name[0]).served, 1))) rotated.push(queue)
       if (this.taken.length === before) fruitless++
@@ -77,9 +81,7 @@ export class Turns {
   #takeTurn(queue: OpenQueue, entries: number): boolean {
     for (let left = entries; left > 0; left--) {
       if (this.#isOver) return false
-      if (this.#isStale(queue.members)) {
-        queue.members = this.scheduler.subQueues.open(queue.name, Section.Unread, this.#floor)
-      }
+      if (isBelowFloor(queue)) queue.members = this.scheduler.subQueues.open(queue.name, Section.Unread, queue.floor)
       const { id, section } = queue.members
       if (id === undefined || queue.share.tokens < 1 || queue.share.room < 1) return false
       if (section === Section.Retry) this.#retriesLeft--
@@ -93,10 +95,10 @@ export class Turns {
     }
     return queue.members.id !== undefined
   }
+}
 
-  #isStale({ id, section }: SubQueueCursor): boolean {
-    return id !== undefined && section === Section.Unread && compareIds(id, this.#floor) < 0
-  }
+function isBelowFloor({ members: { id, section }, floor }: OpenQueue): boolean {
+  return id !== undefined && section === Section.Unread && compareIds(id, floor) < 0
 }
 
 /** The same order for entries that are delivered all at once, and so need no index. */

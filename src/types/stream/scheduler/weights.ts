@@ -8,7 +8,7 @@ import type { GroupPolicy } from '../delivery/group-policy.js'
 import type { ItemTree } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
 import { keyOf, TREE } from './keys.js'
-import { valueKey } from './route.js'
+import { tenantKey } from './route.js'
 
 /** In the state. Without it, as in format version 7, the tree may have copies of the inherited weights. */
 const OWN_WEIGHTS = 'own-weights'
@@ -36,10 +36,6 @@ function inheritedWeights(policy: GroupPolicy): ReadonlyMap<string, Weight> {
   return weights
 }
 
-function tenantKey(value: string): string {
-  return valueKey(Buffer.from(value, 'latin1'))
-}
-
 export class Weights {
   readonly #record: PolicyRecord
   readonly #own: ItemTree
@@ -55,7 +51,12 @@ export class Weights {
 
   /** @param key of a tenant */
   of(key: string): number {
-    return this.#ownOf(key) ?? inheritedWeights(this.#record.settings).get(key)?.[1] ?? 1
+    return this.setFor(key) ?? 1
+  }
+
+  /** As of(); undefined for the default. */
+  setFor(key: string): number | undefined {
+    return this.#ownOf(key) ?? inheritedWeights(this.#record.settings).get(key)?.[1]
   }
 
   *all(): Generator<Weight, undefined> {
