@@ -56,7 +56,7 @@ function describeStream(stream: StreamValue): string[] {
   for (const group of stream.groups()) parts.push(describeGroup(group))
   if (!stream.usesIdempotence) return parts
   const { idempotence } = stream
-  parts.push(JSON.stringify(idempotence.figures(0, { durationS: 0, sizeMax: 0 })))
+  parts.push(JSON.stringify(Object.entries(idempotence.figures(0, { durationS: 0, sizeMax: 0 })).sort()))
   for (const producer of idempotence.producers())
     parts.push(
       JSON.stringify([
