@@ -33,6 +33,7 @@ const onlyWith =
   ({ dialect }) =>
     dialect[feature] ? undefined : []
 
+/** An effect that is neither here nor a policy effect or an outcome is sent unchanged. */
 const TRANSLATIONS = new Map<string, Translation>([
   ['XNODELIMITS', () => []],
   [UPSTREAM_COMMAND, () => []],

@@ -37,8 +37,8 @@ export const UNSENT: ReadonlyMap<string, string> = new Map([
 ])
 
 /**
- * Rows of Redis after 7.0, with a row of 7.0 that has the same flags: the reference's refusal of that one, with the
- * name exchanged, is what is expected.
+ * Commands that Redis 7.0 lacks, later ones and our own, each with a command of 7.0 that has the same flags: the
+ * reference's refusal of that one, with the name exchanged, is what is expected.
  */
 export const LATER: ReadonlyMap<string, string> = new Map([
   ['waitaof', 'wait'],

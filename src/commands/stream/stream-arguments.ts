@@ -105,7 +105,7 @@ export function takeCount(a: Args): number {
 
 /**
  * Runs `parse` and returns its result or its ReplyError: where Redis looks at the key before it complains about the
- * arguments, the error waits until run() calls granted().
+ * arguments, the error waits until run() calls unwrap().
  */
 export function tryParse<T>(a: Args, parse: (a: Args) => T): T | ReplyError {
   try {
@@ -116,7 +116,7 @@ export function tryParse<T>(a: Args, parse: (a: Args) => T): T | ReplyError {
   }
 }
 
-/** The result of attempt(). @throws ReplyError when it was one */
+/** The result of tryParse(). @throws ReplyError when it was one */
 export function unwrap<T>(result: T | ReplyError): T {
   if (result instanceof ReplyError) throw result
   return result

@@ -62,7 +62,10 @@ export class PackedRecord {
     return this.bytes === NOTHING
   }
 
-  /** For verifying mode: the bytes must stay as they are until willChange(). */
+  /**
+   * For verifying mode: the bytes must stay as they are until willChange(). That call ends the watch, so later commands
+   * that use the same cursor are not checked.
+   */
   watch(): void {
     this.#checksum = crc32c(this.bytes, this.at, this.at + this.length)
   }

@@ -1,7 +1,7 @@
 // The row of a stream in Table.Metadata: everything about the stream as a whole, and the roots of its trees. Pure
 // codec.
 //
-// Head, version 5. On disk, so frozen: add a version, never edit a row. docs/format/stream.md repeats the drawing.
+// Version 5. On disk, so frozen: add a version, never edit a row. docs/format/stream.md repeats the drawing.
 // offset  size  field                          offset  size  field
 //      0     1  version                            42     8  entries added, int64
 //      1     1  zero                               50     4  groups
@@ -12,8 +12,9 @@
 //                                                   .     .  section: dropped references (dropped-references.ts)
 //                                                   .     .  section: latest closed macro nodes (closed-nodes.ts)
 //                                                   .     .  section: policy (policy/policy-codec.ts)
-// What is missing is an empty section. Version 1 ends before idempotence, and each later one has a section more. A head
-// is written in the lowest version from 2 on that has room for it.
+// Version 1 ends before idempotence, and each later one has a section more. The record is written in the lowest version
+// from 2 on that has room for it. An unused section is empty, except for the policy: version 5 always has one, so an
+// empty policy section is corrupt.
 //
 // Open macro node
 // offset  size  field                          offset  size  field
@@ -77,7 +78,7 @@ export interface StreamMetadata {
   policy?: Buffer | undefined
 }
 
-/** A head has so many sections more than its version says. */
+/** A record has so many sections more than its version says. */
 const SECTIONS_BEYOND_VERSION = 2
 const SECTIONS_AT = {
   1: METADATA.SECTIONS,

@@ -1,5 +1,6 @@
 // A stream's state as a sequence of parts, for copying it between forms and between servers. partsOf() reads either
 // form, and addPart() builds either. Entries come before all parts, and are copied in bulk from range().
+// COPY, repair, stream files and RDB files do not use parts: see docs/internals/architecture.md#adding-a-stored-field.
 
 import { assert } from '../../base/assert.js'
 import type { StreamId } from '../../base/stream-id.js'

@@ -46,7 +46,8 @@ t.test('COMMAND INFO of each row is that of redis-server', { skip: findRedisServ
   t.teardown(() => client.close())
   for (const row of streamCommands) {
     if (NEWER.has(row.name) || OWN.has(row.name)) continue
-    const [theirs] = parsed(await client.command('COMMAND', 'INFO', row.name)) as [Info]
+    const [theirs] = parsed(await client.command('COMMAND', 'INFO', row.name)) as [Info | null]
+    if (theirs === null) throw new Error(`Redis has no ${row.name}: list it in NEWER or OWN`)
     const reply = new ReplyWriter()
     writeInfo(reply, row)
     const ours = parsed(Buffer.concat(reply.take())) as Info
