@@ -16,7 +16,7 @@ import { createLog } from '../base/log.js'
 import type { Log } from '../base/log.js'
 import { printableJson, printableLines } from '../base/printable.js'
 import { MILLRACE_VERSION } from '../base/version.js'
-import { sayAtBusError } from '../native/bus-error.js'
+import { installBusErrorHandler } from '../native/bus-error.js'
 import { withRuntimeTuning } from '../runtime/tuning.js'
 import { MillraceServer } from '../server/server.js'
 import { mapStackTraces } from '../runtime/stack-traces.js'
@@ -44,7 +44,7 @@ async function main(): Promise<void> {
     process.stdout.write(asked === 'version' ? `millrace ${MILLRACE_VERSION}\n` : USAGE + toolsUsage())
     return
   }
-  if (!CLIENT_TOOLS.has(argv[0])) sayAtBusError(UNREADABLE)
+  if (!CLIENT_TOOLS.has(argv[0])) installBusErrorHandler(UNREADABLE)
   const tool = TOOLS.get(argv[0])
   if (tool !== undefined) {
     const run = await tool.load()

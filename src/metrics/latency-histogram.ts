@@ -74,5 +74,5 @@ function highestOf(counter: number): number {
   return (((counter % STEPS) + STEPS + 1) << shift) - 1
 }
 
-/** Counters of a histogram; native/src/turn_meter.cc knows the layout as well. */
+/** Counters of a histogram; native/src/runtime/loop_cpu_meter.cc knows the layout as well. */
 export const COUNTERS = counterOf(NS_MAX) + 1

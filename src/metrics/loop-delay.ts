@@ -6,7 +6,7 @@
 
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import type { IntervalHistogram } from 'node:perf_hooks'
-import { TurnMeter } from '../native/turn-meter.js'
+import { LoopCpuMeter } from '../native/loop-cpu-meter.js'
 import { COUNTERS, LatencyHistogram } from './latency-histogram.js'
 
 /** The loop is looked at so often; shorter delays are seen in part only. Each look wakes an idle server. */
@@ -15,7 +15,7 @@ const NS_PER_US = 1000
 
 export class LoopDelay {
   readonly #histogram: IntervalHistogram
-  readonly #meter = new TurnMeter(COUNTERS)
+  readonly #meter = new LoopCpuMeter(COUNTERS)
   #metered = false
 
   constructor(histogram = monitorEventLoopDelay({ resolution: RESOLUTION_MS })) {

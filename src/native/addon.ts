@@ -15,9 +15,9 @@ import type { PageItemsAddon } from './page-items.js'
 import type { RdbAddon } from './rdb.js'
 import type { ReactorAddon } from './reactor.js'
 import type { RowFileAddon } from './row-file.js'
-import type { TurnMeterAddon } from './turn-meter.js'
+import type { LoopCpuMeterAddon } from './loop-cpu-meter.js'
 
-/** What native/src/addon.cc exports. Arguments are checked by the doors, not here. */
+/** What the *_binding.cc files of native/src/ export. They check their own arguments. */
 export interface Addon
   extends
     BusErrorAddon,
@@ -30,7 +30,7 @@ export interface Addon
     RdbAddon,
     ReactorAddon,
     RowFileAddon,
-    TurnMeterAddon {
+    LoopCpuMeterAddon {
   crc32c(bytes: Uint8Array, from: number, to: number): number
   huffmanEncode(source: Buffer, from: number, to: number, block: Buffer, at: number): number
   huffmanDecode(source: Buffer, from: number, to: number, code: Buffer, target: Buffer, length: number): number
@@ -40,17 +40,17 @@ export interface Addon
   probeFileMap(fd: number, bytes: number): number
   fragmentBytes(path: Buffer): number
   reserveRoom(fd: number, offset: number, bytes: number): number
-  sendPieces(fd: number, chunks: readonly Uint8Array[]): number
+  sendBuffers(fd: number, buffers: readonly Uint8Array[]): number
   sendRange(fd: number, bytes: Uint8Array, from: number, to: number): number
   sendEach(bytes: Uint8Array, sends: Int32Array, count: number): number
   shutDown(fd: number): number
-  receiveNow(fd: number, bytes: Uint8Array): number
-  acceptNow(fd: number): number
+  tryReceive(fd: number, bytes: Uint8Array): number
+  tryAccept(fd: number): number
   socketPair(fds: Uint8Array): number
   sendDatagram(address: Buffer, message: Buffer): number
   tuneSocket(fd: number, keepAliveS: number): void
   socketAddress(fd: number, ofPeer: 0 | 1): string
-  standBack(threadId: number): number
+  lowerThreadPriority(threadId: number): number
   trimHeap(): number
   allocatorUsage(): { usedBytes: number; freeBytes: number }
   trimHeapSome(bytesMax: number, usMax: number): number

@@ -1,31 +1,27 @@
-// What becomes of a process that reads a mapped file whose bytes cannot be had: LMDB reads its file through memory, and
-// the system's answer to a failing device, or to a file that was cut short, is a signal. Either the process ends with
-// words of ours, or, in a guarded file, the reader finds zeros in place of the page, takes them for corruption, and can
-// ask afterwards whether it was that.
+// Handles SIGBUS, which a failing device or a truncated file causes when LMDB reads through its mapping. The process
+// exits with a message, unless the file is guarded. Then the reader sees zeros, detects them as corruption, and can ask
+// afterwards whether a fault was the cause.
 //
-// Invariant: zeros that were read as data are never written: whoever writes asks readFaults() before and after.
+// Invariant: such zeros are never stored. A writer compares readFaults() before and after its reads.
 
 import { addon } from './addon.js'
 
 /** The addon's part. A number below zero is -errno. */
 export interface BusErrorAddon {
-  sayAtBusError(words: Uint8Array): number
+  installBusErrorHandler(message: Uint8Array): number
   guardMapped(path: Uint8Array): number
-  unguardMapped(): number
+  unguardMapped(): void
   readFaults(): number
   restorePages(): number
-  makeThreadMortal(): number
+  makeBusErrorFatal(): void
 }
 
-/** From now on the process then writes `text` to standard error and exits with status 1, but for guarded files. */
-export function sayAtBusError(text: string): void {
-  addon.sayAtBusError(Buffer.from(text))
+/** A fault outside a guarded file then writes `text` to standard error and exits with status 1. */
+export function installBusErrorHandler(text: string): void {
+  addon.installBusErrorHandler(Buffer.from(text))
 }
 
-/**
- * Guards a file that this process has mapped, in place of the one before, after sayAtBusError(). False where that
- * cannot be done.
- */
+/** Guards one mapped file, replacing the previous one. It needs the handler. Returns whether it could. */
 export function guardMapped(path: string): boolean {
   return addon.guardMapped(Buffer.from(path)) === 0
 }
@@ -35,17 +31,17 @@ export function unguardMapped(): void {
   addon.unguardMapped()
 }
 
-/** Pages of guarded files that could not be read, ever. */
+/** The number of unreadable pages that were met in guarded files since the process started. */
 export function readFaults(): number {
   return addon.readFaults()
 }
 
-/** Has the device asked again for the pages that could not be read. Returns how many these were. */
+/** Makes the next access to each unreadable page retry the device. Returns their number. */
 export function restorePages(): number {
   return addon.restorePages()
 }
 
-/** The process ends when the calling thread, and no other, meets a page that cannot be read: it is one that writes. */
-export function makeThreadMortal(): void {
-  addon.makeThreadMortal()
+/** Makes the faults of the calling thread fatal in a guarded file too. It is for the one thread that writes. */
+export function makeBusErrorFatal(): void {
+  addon.makeBusErrorFatal()
 }

@@ -26,7 +26,7 @@ function makeTables(): Int32Array[] {
 }
 
 /** The same checksum in TypeScript: for a few bytes it is cheaper than a native call. */
-export const twinCrc32c: Crc32c = (bytes, from, to) => {
+export const jsCrc32c: Crc32c = (bytes, from, to) => {
   let crc = -1
   let at = from
   for (; to - at >= 4; at += 4) {

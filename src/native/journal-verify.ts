@@ -1,4 +1,4 @@
-// Verifies journal records in bulk: a call into the addon for each checksum would be much of a startup.
+// Verifies journal records in bulk: a call into the addon for each checksum would dominate startup.
 
 import { addon } from './addon.js'
 

@@ -1,5 +1,4 @@
-// Seals and writes journal records: the checksum of each, then all of them with one write.
-// The layout is drawn in docs/format/journal.md; store/journal-record.ts reads and builds the rest of a record.
+// Checksums journal records and writes them with one system call. docs/format/journal.md has their layout.
 
 import { closeSync, openSync } from 'node:fs'
 import { addon } from './addon.js'
@@ -15,17 +14,12 @@ export type WriteRecords = (fd: number, bytes: Buffer, length: number, offset: n
 
 export const writeRecords: WriteRecords = addon.writeRecords
 
-/**
- * Makes [offset, offset + bytes) of the file room for records, which reads as zeros until then, and the file as long.
- * Returns 0, or -errno.
- */
-export function reserveRoom(fd: number, offset: number, bytes: number): number {
-  return addon.reserveRoom(fd, offset, bytes)
-}
+/** Preallocates [offset, offset + bytes), which reads as zeros, and extends the file to cover it. 0, or -errno. */
+export const reserveRoom = addon.reserveRoom
 
 /**
- * Sends the file on its way to the device, so that a sync finds less to do. Not a sync that nobody waits for: a failure
- * is told once, and must be told to the one that counts.
+ * Starts writing the file to the device, so that a later sync has less to do. It is not a sync itself, because the
+ * kernel reports a write error only once, and the sync that replies wait for must get it.
  */
 export function beginWriteBack(path: string): void {
   const fd = openSync(path, 'r')

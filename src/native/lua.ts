@@ -1,13 +1,13 @@
-// The Lua interpreter of native/src/lua_*.cc.
+// The Lua interpreter of native/src/lua/.
 //
-// Everything crosses as RESP in two shared buffers: `wire` carries what a script asks for, and its result at the end;
-// `reply` what it was answered. The interpreter never calls: the door returns when it wants something or has finished,
-// with what that is on a shared board, and is called again with the answer.
+// Data crosses as RESP in two shared buffers: `wire` carries a script's requests and finally its result, and `reply`
+// carries the answers. The interpreter never calls TypeScript. Its resume() returns when it needs a service or has
+// finished, with a message in the shared control block, and is called again with the answer.
 
 import { ReplyError } from '../base/errors.js'
 import { addon } from './addon.js'
 
-/** What a script asks for; the same numbers, and those of Order and BOARD, stand in native/src/lua_board.h. */
+/** These numbers, and those of Op, CONTROL and Verdict, repeat native/src/lua/lua_control_block.h. */
 export const Service = {
   Command: 0,
   Sha1: 1,
@@ -16,12 +16,12 @@ export const Service = {
   AclCheck: 4,
   Register: 5,
   Busy: 6,
-  Room: 7,
+  GrowWire: 7,
   Slow: 8,
   Done: 9,
   Failed: 10,
 } as const
-const Order = {
+const Op = {
   Answer: 0,
   Run: 1,
   Compile: 2,
@@ -34,9 +34,9 @@ const Order = {
   Inspect: 9,
 } as const
 const FLAG = { LIBRARY: 1, RESP3: 2 } as const
-const PLACES_MAX = 128
+const INDEXED_ARGUMENTS_MAX = 128
 /** In 32-bit words. */
-const BOARD = {
+const CONTROL = {
   MESSAGE: 0,
   NUMBER: 1,
   REFERENCE: 2,
@@ -51,24 +51,24 @@ const BOARD = {
   SLOW_US: 11,
   ARGC: 12,
   STARTS: 13,
-  LENGTHS: 13 + PLACES_MAX,
-  ATOMS: 13 + 2 * PLACES_MAX,
-  KNOWN: 13 + 2.5 * PLACES_MAX,
+  LENGTHS: 13 + INDEXED_ARGUMENTS_MAX,
+  INTERN_IDS: 13 + 2 * INDEXED_ARGUMENTS_MAX,
+  KNOWN: 13 + 2.5 * INDEXED_ARGUMENTS_MAX,
 } as const
-const ATOMS = 1024
+const INTERNED_MAX = 1024
 
 /** Answers to Service.Busy. */
-export const Verdict = { GoOn: 0, Kill: 1, TimeOut: 2 } as const
+export const Verdict = { Continue: 0, Kill: 1, TimeOut: 2 } as const
 
 /** An answer to Service.Command that ends the script, which cannot catch that. */
 export const ABORT = -1
 
-type Door = (buffer?: Buffer) => void
+type Resume = (buffer?: Buffer) => void
 
 /** The addon's part. It keeps the addresses of all buffers, not the buffers. */
 export interface LuaAddon {
-  luaOpen(board: Buffer, reply: Buffer, bytesMax: number, deprecated: boolean, version: number): Door | undefined
-  luaStopWatchdog(door: Door): void
+  luaOpen(control: Buffer, reply: Buffer, bytesMax: number, deprecated: boolean, version: number): Resume | undefined
+  luaStopWatchdog(resume: Resume): void
 }
 
 /**
@@ -78,14 +78,14 @@ export interface LuaAddon {
  */
 export type Serve = (service: number, used: number) => number | Buffer
 
-/** Of the call that is served, unless it has more arguments than these have room for: then it must be parsed. */
-export interface ArgumentPlaces {
+/** Locates the arguments of the present call. A call with more than it has room for must be parsed instead. */
+export interface ArgumentIndex {
   /** Where they lie on the wire. */
   readonly starts: Uint32Array
   readonly lengths: Uint32Array
-  /** Their numbers, and which of all numbers have been made: see resp/atoms. */
-  readonly atoms: Uint16Array
-  readonly knownAtoms: Uint8Array
+  /** See InternTable. */
+  readonly internIds: Uint16Array
+  readonly internKnown: Uint8Array
 }
 
 /** Room for replies; longer ones cross in a Buffer of their own. */
@@ -112,16 +112,16 @@ export class LuaState {
   readonly reply: Buffer
   /** Milliseconds after which Service.Busy is asked for again and again; 0 for never. */
   thresholdMs = 0
-  readonly places: ArgumentPlaces
-  readonly #board: Uint32Array
+  readonly argumentIndex: ArgumentIndex
+  readonly #control: Uint32Array
   readonly #times: Float32Array
-  readonly #door: Door
+  readonly #resume: Resume
   readonly #serve: Serve
   /** The buffer of the last run, unless it is large: the addon still has its address, and this keeps it alive. */
   #input: Buffer | undefined = undefined
   /** Where scripts have finalizers, one may ask for something while a long reply is still being read. */
   readonly #longReplies: Buffer[] | undefined
-  #isAtWork = false
+  #isRunning = false
 
   /**
    * Undefined when there is no memory for an interpreter.
@@ -129,41 +129,43 @@ export class LuaState {
    * @param version redis.REDIS_VERSION_NUM
    */
   static open(serve: Serve, bytesMax: number, deprecated = false, version = 0): LuaState | undefined {
-    const board = new Uint32Array(BOARD.KNOWN + ATOMS / Uint32Array.BYTES_PER_ELEMENT)
+    const control = new Uint32Array(CONTROL.KNOWN + INTERNED_MAX / Uint32Array.BYTES_PER_ELEMENT)
     const reply = Buffer.allocUnsafeSlow(REPLY_BYTES)
-    const door = addon.luaOpen(Buffer.from(board.buffer), reply, bytesMax, deprecated, version)
-    return door === undefined ? undefined : new LuaState(door, board, reply, serve, deprecated)
+    const resume = addon.luaOpen(Buffer.from(control.buffer), reply, bytesMax, deprecated, version)
+    return resume === undefined ? undefined : new LuaState(resume, control, reply, serve, deprecated)
   }
 
-  private constructor(door: Door, board: Uint32Array, reply: Buffer, serve: Serve, deprecated: boolean) {
-    this.#door = door
-    this.#board = board
-    this.#times = new Float32Array(board.buffer)
-    const bytesAt = (word: number) => word * board.BYTES_PER_ELEMENT
-    this.places = {
-      starts: board.subarray(BOARD.STARTS, BOARD.LENGTHS),
-      lengths: board.subarray(BOARD.LENGTHS, BOARD.ATOMS),
-      atoms: new Uint16Array(board.buffer, bytesAt(BOARD.ATOMS), PLACES_MAX),
-      knownAtoms: new Uint8Array(board.buffer, bytesAt(BOARD.KNOWN)),
+  private constructor(resume: Resume, control: Uint32Array, reply: Buffer, serve: Serve, deprecated: boolean) {
+    this.#resume = resume
+    this.#control = control
+    this.#times = new Float32Array(control.buffer)
+    const bytesAt = (word: number) => word * control.BYTES_PER_ELEMENT
+    this.argumentIndex = {
+      starts: control.subarray(CONTROL.STARTS, CONTROL.LENGTHS),
+      lengths: control.subarray(CONTROL.LENGTHS, CONTROL.INTERN_IDS),
+      internIds: new Uint16Array(control.buffer, bytesAt(CONTROL.INTERN_IDS), INDEXED_ARGUMENTS_MAX),
+      internKnown: new Uint8Array(control.buffer, bytesAt(CONTROL.KNOWN)),
     }
     this.slowUs = Infinity
     this.reply = reply
     this.#serve = serve
     this.#longReplies = deprecated ? [] : undefined
-    this.#order(Order.Wire, this.wire)
+    this.#perform(Op.Wire, this.wire)
   }
 
   /** Compiles a script or a library; returns its reference or the compiler's message. */
   compile(source: Buffer, kind: 'script' | 'library'): number | string {
     this.#prepare(0, kind === 'library' ? FLAG.LIBRARY : 0, 0)
-    const board = this.#board
-    return this.#order(Order.Compile, source) ? board[BOARD.REFERENCE] : this.wire.latin1Slice(0, board[BOARD.NUMBER])
+    const control = this.#control
+    return this.#perform(Op.Compile, source)
+      ? control[CONTROL.REFERENCE]
+      : this.wire.latin1Slice(0, control[CONTROL.NUMBER])
   }
 
   /** Runs a library's code, once; undefined when all went well. @param thresholdMs for this run */
   load(reference: number, thresholdMs: number): LuaFailure | undefined {
     this.#prepare(reference, FLAG.LIBRARY, thresholdMs)
-    return this.#order(Order.Load, undefined) ? undefined : this.#failure()
+    return this.#perform(Op.Load, undefined) ? undefined : this.#failure()
   }
 
   /**
@@ -182,122 +184,122 @@ export class LuaState {
   ): number | LuaFailure {
     const flags = (kind === 'function' ? FLAG.LIBRARY : 0) | (protocol === 3 ? FLAG.RESP3 : 0)
     this.#prepare(reference, flags, this.thresholdMs)
-    const board = this.#board
-    board[BOARD.FROM] = from
-    board[BOARD.TO] = to
-    board[BOARD.SKIP] = skip
-    board[BOARD.KEYS] = keys
+    const control = this.#control
+    control[CONTROL.FROM] = from
+    control[CONTROL.TO] = to
+    control[CONTROL.SKIP] = skip
+    control[CONTROL.KEYS] = keys
     const isKnown = buffer === this.#input
     if (!isKnown) this.#input = buffer.length <= INPUT_BYTES_KEPT_MAX ? buffer : undefined
-    return this.#order(Order.Run, isKnown ? undefined : buffer) ? board[BOARD.NUMBER] : this.#failure()
+    return this.#perform(Op.Run, isKnown ? undefined : buffer) ? control[CONTROL.NUMBER] : this.#failure()
   }
 
   /** Of the call that is served. */
   get argc(): number {
-    return this.#board[BOARD.ARGC]
+    return this.#control[CONTROL.ARGC]
   }
 
   /** Microseconds that the last answer took; known from the next request or the end of the run on. */
   get commandUs(): number {
-    return this.#times[BOARD.COMMAND_US]
+    return this.#times[CONTROL.COMMAND_US]
   }
 
   /** A command that takes so many microseconds is followed by Service.Slow, while it still lies on the wire. */
   set slowUs(us: number) {
-    this.#times[BOARD.SLOW_US] = us
+    this.#times[CONTROL.SLOW_US] = us
   }
 
   /** True only if no call of the function can change what a later one sees in Lua. */
   isStateless(reference: number): boolean {
     this.#prepare(reference, 0, 0)
-    return this.#order(Order.Inspect, undefined)
+    return this.#perform(Op.Inspect, undefined)
   }
 
   drop(reference: number): void {
     this.#prepare(reference, 0, 0)
-    this.#order(Order.Drop, undefined)
+    this.#perform(Op.Drop, undefined)
   }
 
   /** Releases the watchdog's thread and signal handler. No script may run afterwards. */
   close(): void {
-    addon.luaStopWatchdog(this.#door)
+    addon.luaStopWatchdog(this.#resume)
   }
 
   /** Bytes that Lua holds. */
   get bytes(): number {
-    return this.#board[BOARD.MEMORY_BYTES]
+    return this.#control[CONTROL.MEMORY_BYTES]
   }
 
-  /** Gives back what nobody needs any more. */
+  /** Runs a full garbage collection. */
   collect(): void {
     this.#prepare(0, 0, 0)
-    this.#order(Order.Collect, undefined)
-    this.tidy()
+    this.#perform(Op.Collect, undefined)
+    this.shrink()
   }
 
-  /** When a result has been taken from the wire: gives up what one large value made large. */
-  tidy(): void {
+  /** Call it once a result has been taken from the wire. Frees the buffers that a large value needed. */
+  shrink(): void {
     if (this.#longReplies !== undefined) this.#longReplies.length = 0
     if (this.wire.length <= WIRE_BYTES_KEPT_MAX) return
     this.wire = Buffer.allocUnsafeSlow(WIRE_BYTES)
-    this.#order(Order.Wire, this.wire)
+    this.#perform(Op.Wire, this.wire)
   }
 
   /** @throws ReplyError in the middle of a script, which can ask for that only where it may call every command */
   #prepare(reference: number, flags: number, thresholdMs: number): void {
-    if (this.#isAtWork) throw new ReplyError('ERR a script cannot load or remove others')
-    const board = this.#board
-    board[BOARD.REFERENCE] = reference
-    board[BOARD.FLAGS] = flags
-    board[BOARD.THRESHOLD_MS] = thresholdMs < WORD_MAX ? thresholdMs : WORD_MAX
+    if (this.#isRunning) throw new ReplyError('ERR a script cannot load or remove others')
+    const control = this.#control
+    control[CONTROL.REFERENCE] = reference
+    control[CONTROL.FLAGS] = flags
+    control[CONTROL.THRESHOLD_MS] = thresholdMs < WORD_MAX ? thresholdMs : WORD_MAX
   }
 
   /**
-   * Gives the order and answers what is asked until it is carried out; whether that went well. A closure, like the
-   * next: V8 compiles those for their own object, and then knows where the board lies and how long it is.
+   * Starts an operation and serves its requests until it ends; returns whether it succeeded. This and #answer are
+   * closures so that V8 specializes them for the address and length of the control block.
    */
-  readonly #order = (order: number, buffer: Buffer | undefined): boolean => {
-    const board = this.#board
-    const door = this.#door
-    this.#isAtWork = true
-    board[BOARD.MESSAGE] = order
+  readonly #perform = (operation: number, buffer: Buffer | undefined): boolean => {
+    const control = this.#control
+    const resume = this.#resume
+    this.#isRunning = true
+    control[CONTROL.MESSAGE] = operation
     for (let given = buffer; ; given = this.#answer()) {
-      if (given === undefined) door()
-      else door(given)
-      if (board[BOARD.MESSAGE] >= Service.Done) break
+      if (given === undefined) resume()
+      else resume(given)
+      if (control[CONTROL.MESSAGE] >= Service.Done) break
     }
-    this.#isAtWork = false
-    return board[BOARD.MESSAGE] === Service.Done
+    this.#isRunning = false
+    return control[CONTROL.MESSAGE] === Service.Done
   }
 
-  /** Writes the answer to what stands on the board; returns the Buffer that goes with it. */
+  /** Serves the request in the control block; returns the Buffer that goes with it. */
   readonly #answer = (): Buffer | undefined => {
-    const board = this.#board
-    const service = board[BOARD.MESSAGE]
+    const control = this.#control
+    const service = control[CONTROL.MESSAGE]
     try {
-      if (service === Service.Room) return this.#widenWire(board[BOARD.NUMBER])
-      const answer = this.#serve(service, board[BOARD.NUMBER])
-      board[BOARD.MESSAGE] = answer === ABORT ? Order.Abort : Order.Answer
-      board[BOARD.NUMBER] = typeof answer === 'number' ? answer : answer.length
+      if (service === Service.GrowWire) return this.#growWire(control[CONTROL.NUMBER])
+      const answer = this.#serve(service, control[CONTROL.NUMBER])
+      control[CONTROL.MESSAGE] = answer === ABORT ? Op.Abort : Op.Answer
+      control[CONTROL.NUMBER] = typeof answer === 'number' ? answer : answer.length
       if (typeof answer === 'number') return undefined
       this.#longReplies?.push(answer)
       return answer
     } catch {
-      // The interpreter stands in the middle of a call, and must get to its end.
-      board[BOARD.MESSAGE] = Order.Refuse
+      // The interpreter is suspended in a call, and must be allowed to finish it.
+      control[CONTROL.MESSAGE] = Op.Refuse
       return undefined
     }
   }
 
-  #widenWire(bytes: number): Buffer {
+  #growWire(bytes: number): Buffer {
     const wider = Buffer.allocUnsafeSlow(2 ** Math.ceil(Math.log2(bytes)))
     this.wire.copy(wider)
-    this.#board[BOARD.MESSAGE] = Order.Wire
+    this.#control[CONTROL.MESSAGE] = Op.Wire
     return (this.wire = wider)
   }
 
   #failure(): LuaFailure {
-    const lines = this.wire.latin1Slice(0, this.#board[BOARD.NUMBER])
+    const lines = this.wire.latin1Slice(0, this.#control[CONTROL.NUMBER])
     const counted = lines.lastIndexOf('\n')
     const place = lines.lastIndexOf('\n', counted - 1)
     const kind = lines.slice(counted + 1)

@@ -1,5 +1,4 @@
-// The bytes of a file without a copy: fresh memory for one costs 2 ms a MiB in faults, a mapping of what the kernel has
-// a tenth of that.
+// Maps a file instead of copying it. Fresh memory for a copy costs 2 ms per MiB in page faults, and a mapping a tenth.
 
 import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs'
 import { addon } from './addon.js'
@@ -13,14 +12,14 @@ export interface MappedFileAddon {
 export const MAPPED_BYTES_MIN = 8 << 20
 
 /**
- * As readFileSync(), of a file that nobody else writes to. A look at what is cut off the file afterwards ends the
- * process.
+ * As readFileSync(), of a file that nobody else writes to. If the file is truncated later, accessing the lost part
+ * ends the process.
  */
 export function mappedFile(path: string): Buffer {
   const fd = openSync(path, 'r')
   try {
     const { size } = fstatSync(fd)
-    // Where the device does not give all of it, the read says why.
+    // If the mapping cannot be populated, the read reports why.
     return (size < MAPPED_BYTES_MIN ? undefined : addon.mapFile(fd, size)) ?? readFileSync(fd)
   } finally {
     closeSync(fd)

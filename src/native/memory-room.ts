@@ -1,16 +1,16 @@
-// Whether the system still gives memory. Who takes it in small pieces is refused only when there is none left at all,
-// and then V8 ends the process at its next breath: so long values, which are made of pieces, look ahead.
+// Checks that the system still gives memory. Small allocations fail only when none is left at all, and then V8 aborts
+// the process. So a long value, which is allocated in chunks, checks for headroom first.
 
 import { addon } from './addon.js'
 
-/** What V8 and everybody else need to go on while the one who asked for too much is refused. */
+/** The headroom that the rest of the process needs while one request is refused. */
 const ROOM_BYTES = 64 * 1024 * 1024
-/** A look costs some microseconds. */
+/** A check costs some microseconds. */
 const CHECK_BYTES = 1024 * 1024
 
 let sinceCheckBytes = 0
 
-/** False when so many bytes, in pieces, are not to be had without taking what others need. */
+/** False if allocating `bytes` would use up the headroom. */
 export function hasRoomFor(bytes: number): boolean {
   sinceCheckBytes += bytes
   if (sinceCheckBytes < CHECK_BYTES) return true

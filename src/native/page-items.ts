@@ -1,4 +1,4 @@
-// The items of a page, many in one call: where they lie, and copied in the order of their places.
+// Indexes and copies the items of a page in bulk. See native/src/storage/page_items.h and wire_entries.h.
 
 import { addon } from './addon.js'
 

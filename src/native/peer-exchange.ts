@@ -1,9 +1,8 @@
-// One conversation with another server while everything else stands still.
-// Node cannot wait for a socket.
+// A blocking request to another server, which Node cannot make.
 
 import { addon } from './addon.js'
 
-/** By native/src/peer_exchange.h's numbers. */
+/** By ExchangeStage of native/src/net/peer_exchange.h. */
 const FAILED = [undefined, 'connecting', 'writing', 'reading', undefined] as const
 
 export interface Exchange {

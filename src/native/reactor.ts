@@ -1,9 +1,8 @@
-// Sockets without Node's streams: everything that arrived at all of them in one turn of the event loop is told in one
-// go. A read through Node's streams runs through four layers and a callback of its own, which costs more than most of
-// the commands that it brings.
+// Sockets without Node's streams: what arrives at all of them in one event-loop iteration comes in one callback. A read
+// through a stream costs more than most of the commands that it brings.
 //
-// Invariants: (1) users hear of their sockets in the order in which things happened; (2) after close() a user hears
-// nothing more; (3) the bytes handed over are valid until the call returns.
+// Invariants: (1) a handler gets its socket's events in order; (2) it gets none after close(); (3) received bytes are
+// valid until the handler returns.
 
 import { getSystemErrorName } from 'node:util'
 import { UsageError } from '../base/errors.js'
@@ -11,7 +10,7 @@ import { addon } from './addon.js'
 
 /** The addon's part. Handles are opaque; numbers below zero are -errno. */
 export interface ReactorAddon {
-  reactorOpen(onTurn: (events: number) => void, input: Buffer, events: Buffer): unknown
+  reactorOpen(onEvents: (events: number) => void, input: Buffer, events: Buffer): unknown
   reactorDuplicate(fd: number): number
   reactorAdd(handle: unknown, fd: number): number
   reactorWatch(handle: unknown, slot: number, watched: number): void
@@ -21,34 +20,34 @@ export interface ReactorAddon {
   reserveWatch(fd: number): number
 }
 
-/** Who owns a socket. What these methods throw ends the process. */
-export interface SocketUser {
+/** The owner of a socket. What these methods throw ends the process. */
+export interface SocketHandler {
   /** bytes[from, to) arrived; the buffer may be written to there, until this returns. */
   received(bytes: Buffer, from: number, to: number): void
   /** The peer sends nothing more. */
   ended(): void
   /** The connection broke, or the kernel refused to watch it. Only close() is left to be called. */
   broke(errno: number): void
-  /** More can be sent. Comes in each turn while it is watched for. */
+  /** More can be sent. It is called in each iteration while it is watched for. */
   writable(): void
 }
 
-/** Around everything that is heard in one turn. */
+/** Called before and after the events of one iteration. */
 export interface TurnListener {
   turnBegins(): void
   turnEnds(): void
 }
 
-/** What Reactor.watch looks for; the numbers stand in native/src/reactor.h. */
+/** What Reactor.watch watches for. The numbers repeat native/src/net/reactor.h. */
 export const Watch = { None: 0, Read: 1, Write: 2 } as const
 
 /**
- * What all sockets together may bring in a turn: some hundreds of small commands, so that no turn takes long, however
- * deep the pipelines are. Who finds no room comes first in the next turn.
+ * The input of all sockets in one iteration: a few hundred small commands, so that deep pipelines do not make it long.
+ * A socket that finds no room comes first in the next.
  */
 const INPUT_BYTES = 64 * 1024
 const EVENTS_MAX = 4096
-/** Layout of ReactorEvent in native/src/reactor.h, in 32-bit words. */
+/** Layout of ReactorEvent in native/src/net/reactor.h, in 32-bit words. */
 const EVENT = { SLOT: 0, RESULT: 1, OFFSET: 2, WORDS: 3 } as const
 const WRITABLE = -(2 ** 31)
 
@@ -65,8 +64,8 @@ export class Reactor {
   readonly #turn: TurnListener
   readonly #input = Buffer.allocUnsafeSlow(INPUT_BYTES)
   readonly #events: Int32Array
-  readonly #users: (SocketUser | undefined)[] = []
-  /** Events of the turn that are not told yet: [#at, #count). */
+  readonly #handlers: (SocketHandler | undefined)[] = []
+  /** The events that are not dispatched yet: [#at, #count). */
   #at = 0
   #count = 0
 
@@ -74,7 +73,7 @@ export class Reactor {
     this.#turn = turn
     const events = Buffer.alloc(EVENTS_MAX * EVENT.WORDS * 4)
     this.#events = new Int32Array(events.buffer, events.byteOffset, EVENTS_MAX * EVENT.WORDS)
-    this.#handle = addon.reactorOpen(count => this.#onTurn(count), this.#input, events)
+    this.#handle = addon.reactorOpen(count => this.#onEvents(count), this.#input, events)
     if (typeof this.#handle === 'number') {
       throw new UsageError(`The system refuses an epoll set for the connections (${getSystemErrorName(this.#handle)}).`)
     }
@@ -89,9 +88,9 @@ export class Reactor {
    * Takes over the descriptor of a connected socket; returns its slot, or -errno, and then the descriptor is closed.
    * Nothing is watched for yet.
    */
-  add(fd: number, user: SocketUser): number {
+  add(fd: number, handler: SocketHandler): number {
     const slot = addon.reactorAdd(this.#handle, fd)
-    if (slot >= 0) this.#users[slot] = user
+    if (slot >= 0) this.#handlers[slot] = handler
     return slot
   }
 
@@ -102,37 +101,37 @@ export class Reactor {
 
   /** Closes the descriptor at once. */
   close(slot: number): void {
-    this.#users[slot] = undefined
+    this.#handlers[slot] = undefined
     addon.reactorClose(this.#handle, slot)
   }
 
-  /** Ends it; all sockets are closed already. */
+  /** Call it after all sockets are closed. */
   stop(): void {
     addon.reactorStop(this.#handle)
   }
 
-  /** Tells what the turn has brought and is not told yet; also from inside a user's call, about the others. */
-  tell(): void {
+  /** Dispatches the remaining events of this iteration. A handler may call it to have the others served. */
+  dispatch(): void {
     const events = this.#events
     while (this.#at < this.#count) {
       const at = this.#at++ * EVENT.WORDS
-      const user = this.#users[events[at + EVENT.SLOT]]
-      if (user === undefined) continue
+      const handler = this.#handlers[events[at + EVENT.SLOT]]
+      if (handler === undefined) continue
       const result = events[at + EVENT.RESULT]
       const offset = events[at + EVENT.OFFSET]
-      if (result > 0) user.received(this.#input, offset, offset + result)
-      else if (result === 0) user.ended()
-      else if (result === WRITABLE) user.writable()
-      else user.broke(-result)
+      if (result > 0) handler.received(this.#input, offset, offset + result)
+      else if (result === 0) handler.ended()
+      else if (result === WRITABLE) handler.writable()
+      else handler.broke(-result)
     }
   }
 
-  #onTurn(count: number): void {
+  #onEvents(count: number): void {
     this.#at = 0
     this.#count = count
     this.#turn.turnBegins()
     while (this.#at < this.#count) {
-      this.tell()
+      this.dispatch()
       this.#count = addon.reactorReceiveMore(this.#handle)
     }
     this.#turn.turnEnds()

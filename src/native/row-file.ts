@@ -55,9 +55,9 @@ export type ReadDone = (result: number, us: number) => void
 export interface RowFile {
   /** Returns a RowStatus or the value's length. The target holds the value only if that fits. */
   read(query: RowQuery, target: Buffer, mayWait: boolean): number
-  /** As read(), on another thread. `done` is called in a later turn, unless the file is closed first. */
+  /** As read(), on another thread. `done` is called in a later iteration, unless the file is closed first. */
   submit(query: RowQuery, target: Buffer, done: ReadDone): void
-  /** Has the kernel begin to read a row, or without a key the whole tree. `done` as for submit(). */
+  /** Asks the kernel to prefetch a row, or without a key the whole tree. `done` as for submit(). */
   readAhead(tree: Tree, key: Buffer | undefined, done: () => void): void
   close(): void
 }

@@ -9,8 +9,8 @@ import { constants } from 'node:os'
 import { isAllocationFailure } from '../base/allocation.js'
 import type { Traffic } from '../commands/table/server.js'
 import type { ClientHandler, ParserLimits, Transport } from '../exec/clients/transport.js'
-import { Watch, type Reactor, type SocketUser } from '../native/reactor.js'
-import { receiveNow } from '../native/socket-now.js'
+import { Watch, type Reactor, type SocketHandler } from '../native/reactor.js'
+import { tryReceive } from '../native/nonblocking-socket.js'
 import { sendRange, shutDown } from '../native/socket-send.js'
 import type { Request } from '../resp/request.js'
 import { RequestParser } from '../resp/request-parser.js'
@@ -49,7 +49,7 @@ export interface AcceptedSocket {
   readonly unix: boolean
 }
 
-export class Connection implements Transport, SocketUser, Sender {
+export class Connection implements Transport, SocketHandler, Sender {
   readonly fd: number
   readonly address: string
   readonly localAddress: string
@@ -213,7 +213,7 @@ export class Connection implements Transport, SocketUser, Sender {
    */
   receiveNow(buffer: Buffer): void {
     if (this.#parsing || this.#ending || this.#stopped || this.#slot < 0) return
-    const length = receiveNow(this.fd, buffer)
+    const length = tryReceive(this.fd, buffer)
     // An end or a failure is left to the event loop, which meets it as well.
     if (length > 0) this.received(buffer, 0, length)
   }

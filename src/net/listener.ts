@@ -11,8 +11,8 @@ import { createServer, type AddressInfo, type ListenOptions, type Server } from 
 import { UsageError } from '../base/errors.js'
 import type { ClientHandler, ParserLimits, Transport } from '../exec/clients/transport.js'
 import { Reactor, type TurnListener } from '../native/reactor.js'
-import { acceptNow, socketAddress, tuneSocket } from '../native/socket-now.js'
-import { sendPieces, shutDown } from '../native/socket-send.js'
+import { socketAddress, tryAccept, tuneSocket } from '../native/nonblocking-socket.js'
+import { sendBuffers, shutDown } from '../native/socket-send.js'
 import { isLoopback, isMissingAddress, parseBindAddress } from './bind-address.js'
 import { closeSocket } from './close-socket.js'
 import { Connection, type AcceptedSocket, type ConnectionHost, type NetCounters } from './connection.js'
@@ -207,7 +207,7 @@ export class Listener implements ConnectionHost {
   pollNow(): void {
     this.#checkBuffer ??= Buffer.allocUnsafeSlow(CHECK_BYTES)
     // What the running turn has already received comes first.
-    this.reactor.tell()
+    this.reactor.dispatch()
     for (const server of this.#tcp.plain) this.#acceptNow(server, 'plain')
     for (const server of this.#tcp.tls) this.#acceptNow(server, 'tls')
     if (this.#unix !== undefined) this.#acceptNow(this.#unix, 'unix')
@@ -217,7 +217,7 @@ export class Listener implements ConnectionHost {
 
   #acceptNow(server: Server, kind: PortKind | 'unix', max = Infinity): void {
     for (let count = 0; count < max; count++) {
-      const fd = acceptNow(handleOf(server)?.fd ?? -1)
+      const fd = tryAccept(handleOf(server)?.fd ?? -1)
       if (fd < 0) return
       this.#admit(fd, kind)
     }
@@ -309,7 +309,7 @@ export class Listener implements ConnectionHost {
 
   #refuse(fd: number, text: string): void {
     this.counters.rejectedConnections++
-    sendPieces(fd, [Buffer.from(text)])
+    sendBuffers(fd, [Buffer.from(text)])
     shutDown(fd)
     closeSocket(fd)
   }

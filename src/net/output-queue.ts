@@ -2,7 +2,7 @@
 //
 // Invariant: bytes leave in the order in which they were handed over, each once.
 
-import { sendPieces } from '../native/socket-send.js'
+import { sendBuffers } from '../native/socket-send.js'
 
 /** Chunks that one system call takes. */
 const CHUNKS_MAX = 64
@@ -26,7 +26,7 @@ export class OutputQueue {
   /** Sends what the kernel takes at once and keeps the rest. False when the connection is broken. */
   send(chunks: Buffer[], bytes: number): boolean {
     if (this.bytes === 0) {
-      const sent = sendPieces(this.fd, chunks)
+      const sent = sendBuffers(this.fd, chunks)
       if (sent === bytes) return true
       if (sent < 0 && sent !== -EAGAIN) return false
       this.#keep(chunks)
@@ -42,7 +42,7 @@ export class OutputQueue {
   /** Sends more of what waits. False when the connection is broken. */
   flush(): boolean {
     while (this.bytes > 0) {
-      const sent = sendPieces(this.fd, this.#chunks.slice(this.#first, this.#first + CHUNKS_MAX))
+      const sent = sendBuffers(this.fd, this.#chunks.slice(this.#first, this.#first + CHUNKS_MAX))
       if (sent === -EAGAIN) return true
       if (sent < 0) return false
       this.#sent(sent)

@@ -4,7 +4,7 @@
 import { EncodedArguments } from '../base/bulk.js'
 import { copyBytes, latin1Of } from '../base/copy-bytes.js'
 import { digitsOf } from '../base/decimal.js'
-import type { Atom, Atoms } from './atoms.js'
+import type { InternedString, InternTable } from './intern-table.js'
 import type { LargeArgument } from './large-argument.js'
 import { shortText } from './short-text.js'
 
@@ -37,7 +37,7 @@ export class Request {
   /** Arguments that were received in pieces, by index: see LargeRequest. Undefined in nearly all requests. */
   readonly large: ReadonlyMap<number, LargeArgument> | undefined = undefined
   /** Of the requests of scripts. */
-  atoms: Atoms | undefined = undefined
+  internTable: InternTable | undefined = undefined
 
   /** @param room for so many arguments */
   constructor(room = ARGS_ROOM) {
@@ -62,8 +62,8 @@ export class Request {
   }
 
   /** Argument `i` as one that has come before; undefined when that is not known. */
-  atom(i: number): Atom | undefined {
-    return this.atoms === undefined ? undefined : this.atoms.at(i, this)
+  interned(i: number): InternedString | undefined {
+    return this.internTable === undefined ? undefined : this.internTable.at(i, this)
   }
 
   /** A view of argument `i`. Copy it before keeping it. */
@@ -74,7 +74,7 @@ export class Request {
 
   /** Argument `i` as a latin1 string: one character per byte, lossless. */
   text(i: number): string {
-    if (this.atoms !== undefined) return this.atoms.text(i, this)
+    if (this.internTable !== undefined) return this.internTable.text(i, this)
     const start = this.starts[i]
     if (this.argc > CACHED_ARGS_MAX) return latin1Of(this.buffer, start, start + this.lengths[i])
     return shortText(this.buffer, start, this.lengths[i])

@@ -32,7 +32,7 @@ export function lowerThisThread(): void {
  */
 function lower(id: number): void {
   setPriority(id, Math.min(getPriority(id) + NICE_STEPS, constants.priority.PRIORITY_LOW))
-  addon.standBack(id)
+  addon.lowerThreadPriority(id)
 }
 
 /** How many Node gives V8: it tells only by its options. */

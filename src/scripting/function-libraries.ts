@@ -1,12 +1,12 @@
-// The loaded function libraries: compiled code beside the code that is kept in the store (types/libraries). A change is
-// made to a copy of the names first and takes effect as a whole, or not at all.
+// The loaded function libraries: compiled code beside the code that is kept in the store (src/keyspace/libraries.ts). A
+// change is made to a copy of the names first and takes effect as a whole, or not at all.
 
 import { CorruptionError, ReplyError } from '../base/errors.js'
 import type { Library } from '../commands/table/scripts.js'
 import type { LuaState } from '../native/lua.js'
 import type { Libraries } from '../keyspace/libraries.js'
 import type { Registered, ScriptCalls } from './script-calls.js'
-import { BAD_NAME, isLibraryName, readLibraryHead } from './script-shebang.js'
+import { BAD_NAME, isLibraryName, readLibraryHeader } from './script-shebang.js'
 
 export interface LoadedLibrary extends Library {
   readonly functions: readonly Registered[]
@@ -66,18 +66,18 @@ export class FunctionLibraries {
 
   /** Returns the name. @throws ReplyError; then nothing has changed */
   load(code: Buffer, replace: boolean, accepted = false): string {
-    const head = readLibraryHead(code.latin1Slice())
-    if (!ENGINE.test(head.engine)) throw new ReplyError(`ERR Engine '${head.engine}' not found`)
-    const known = this.#loaded.get(head.name)
-    if (known !== undefined && !replace) throw new ReplyError(`ERR Library '${head.name}' already exists`)
+    const header = readLibraryHeader(code.latin1Slice())
+    if (!ENGINE.test(header.engine)) throw new ReplyError(`ERR Engine '${header.engine}' not found`)
+    const known = this.#loaded.get(header.name)
+    if (known !== undefined && !replace) throw new ReplyError(`ERR Library '${header.name}' already exists`)
     const library = this.#compile(code, accepted)
     const loaded = new Map(this.#loaded)
-    loaded.delete(head.name)
+    loaded.delete(header.name)
     this.#join(loaded, library)
     if (known !== undefined) this.#drop(known)
     this.#use(loaded)
-    this.#kept!.set(head.name, code)
-    return head.name
+    this.#kept!.set(header.name, code)
+    return header.name
   }
 
   /** @throws ReplyError; then nothing has changed */
@@ -157,11 +157,11 @@ export class FunctionLibraries {
   /** @param accepted the library comes from the store or the journal: a slow machine must not refuse it */
   #compile(code: Buffer, accepted: boolean): LoadedLibrary {
     const state = this.#state!
-    const head = readLibraryHead(code.latin1Slice())
-    const reference = state.compile(code.subarray(head.codeAt), 'library')
+    const header = readLibraryHeader(code.latin1Slice())
+    const reference = state.compile(code.subarray(header.codeAt), 'library')
     if (typeof reference === 'string') throw new ReplyError(`ERR Error compiling function: ${reference}`)
     const functions: Registered[] = []
-    const library = { name: head.name, code, functions, reference }
+    const library = { name: header.name, code, functions, reference }
     try {
       this.#run(reference, functions, accepted ? 0 : LOAD_MS_MAX)
     } catch (error) {

@@ -1,7 +1,7 @@
 // What a running script asks for: commands, and the services of the `redis` table. Each request lies in the wire buffer
 // as RESP, the answer is written into the reply buffer as RESP.
 //
-// Invariants: (1) nothing is thrown across this edge; (2) a command runs here as it would for a client, through the
+// Invariants: (1) nothing is thrown into the interpreter; (2) a command runs here as it would for a client, through the
 // executor, inside the record of the script.
 
 import { createHash } from 'node:crypto'
@@ -14,7 +14,7 @@ import { Flag } from '../commands/table/spec.js'
 import type { CommandTable, CommandEntry } from '../commands/table/table.js'
 import { ABORT, Service, Verdict } from '../native/lua.js'
 import type { LuaState } from '../native/lua.js'
-import { Atoms } from '../resp/atoms.js'
+import { InternTable } from '../resp/intern-table.js'
 import { Request } from '../resp/request.js'
 import { parseOne } from '../resp/request-parser.js'
 import type { CommandRunner } from '../exec/command-runner.js'
@@ -71,13 +71,13 @@ export class ScriptCalls {
   /** The client that runs the script; its rules are the script's. */
   #caller: ClientSession | undefined
   readonly #host: CallHost
-  /** Its places are the interpreter's. */
-  readonly #placed = new Request()
-  /** That, or one with more arguments. */
-  #request = this.#placed
+  /** Uses the interpreter's ArgumentIndex instead of parsing. */
+  readonly #indexed = new Request()
+  /** The present request: that one, or a parsed one with more arguments. */
+  #request = this.#indexed
   readonly #reply: ClientReply
   #state!: LuaState
-  /** The last command, until its time is known: the interpreter takes that, without the script's own. */
+  /** The last command, until its time is known: the interpreter measures that, apart from the script's own time. */
   #uncounted: CommandEntry | undefined = undefined
   #hasFailed = false
   /** Flags that make a command of the running script need all checks. */
@@ -100,11 +100,11 @@ export class ScriptCalls {
 
   attach(state: LuaState): void {
     this.#state = state
-    const { starts, lengths, atoms, knownAtoms } = state.places
-    Object.assign(this.#placed, { starts, lengths, atoms: new Atoms(atoms, knownAtoms) })
+    const { starts, lengths, internIds, internKnown } = state.argumentIndex
+    Object.assign(this.#indexed, { starts, lengths, internTable: new InternTable(internIds, internKnown) })
   }
 
-  /** See native/lua Serve. */
+  /** See Serve in src/native/lua.ts. */
   serve(service: number, used: number): number | Buffer {
     if (service === Service.Slow) return this.#noteSlow()
     this.#count()
@@ -123,7 +123,7 @@ export class ScriptCalls {
     }
     if (this.#host.retry.miss !== undefined) return ABORT
     const bytes = reply.contiguousBytes
-    return bytes > 0 ? bytes : this.#oddAnswer(bytes)
+    return bytes > 0 ? bytes : this.#fallbackAnswer(bytes)
   }
 
   #translate(service: number): void {
@@ -146,7 +146,7 @@ export class ScriptCalls {
     else reply.error(`ERR internal error: ${error instanceof Error ? error.message : String(error)}`)
   }
 
-  #oddAnswer(contiguousBytes: number): number | Buffer {
+  #fallbackAnswer(contiguousBytes: number): number | Buffer {
     if (contiguousBytes < 0) return this.#joinedReply()
     // The server is stopping over a defect: what the script gets no longer matters, but it must be a reply.
     this.#reply.error('ERR internal error')
@@ -168,9 +168,9 @@ export class ScriptCalls {
   /** A run is over, and its result has been taken: forgets what was large. */
   end(): void {
     this.#count()
-    this.#state.tidy()
-    this.#request = this.#placed
-    this.#placed.buffer = this.#state.wire
+    this.#state.shrink()
+    this.#request = this.#indexed
+    this.#indexed.buffer = this.#state.wire
   }
 
   #count(): void {
@@ -189,10 +189,10 @@ export class ScriptCalls {
 
   #readRequest(bytes: number): void {
     const { argc, wire } = this.#state
-    const request = argc > this.#placed.starts.length ? new Request(argc) : this.#placed
+    const request = argc > this.#indexed.starts.length ? new Request(argc) : this.#indexed
     // Storing a reference costs a write barrier, even if it does not change.
     if (this.#request !== request) this.#request = request
-    if (request !== this.#placed) return void parseOne(wire, 0, request, bytes)
+    if (request !== this.#indexed) return void parseOne(wire, 0, request, bytes)
     request.argc = argc
     if (request.buffer !== wire) request.buffer = wire
     request.to = bytes
@@ -229,10 +229,10 @@ export class ScriptCalls {
   }
 
   #lookUp(request: Request): CommandEntry | undefined {
-    const name = request.atom(0)
-    if (name?.row !== undefined) return name.row as CommandEntry
+    const name = request.interned(0)
+    if (name?.command !== undefined) return name.command as CommandEntry
     const command = this.#host.table.lookup(request)
-    if (name !== undefined && command?.parent === undefined && command?.children === undefined) name.row = command
+    if (name !== undefined && command?.parent === undefined && command?.children === undefined) name.command = command
     return command
   }
 

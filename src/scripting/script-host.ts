@@ -31,7 +31,7 @@ import { ScriptCalls } from './script-calls.js'
 import type { CallHost } from './script-calls.js'
 import { ScriptRetry } from './script-retry.js'
 import { scriptSession } from './script-session.js'
-import { readScriptHead } from './script-shebang.js'
+import { readScriptHeader } from './script-shebang.js'
 import type { ClientSession, SessionHost } from '../exec/clients/session.js'
 import type { ServerStats } from '../metrics/stats.js'
 
@@ -89,7 +89,7 @@ interface Run {
   code: Code
   client: ClientSession
   request: Request
-  /** Other clients have been heard in it. */
+  /** It has passed busy-reply-threshold, and other clients are being answered. */
   busy: boolean
   killed: boolean
 }
@@ -103,7 +103,7 @@ export class ScriptHost implements Scripts {
   #state: LuaState | undefined
   #thresholdMs = 0
   #run: Run | undefined
-  /** Used again: V8 notes each new object that is put into an old one, which costs more than filling this. */
+  /** Reused, because storing a new object in an old one costs a write barrier. */
   #lastRun: Run | undefined
 
   constructor(parts: ScriptParts) {
@@ -189,13 +189,13 @@ export class ScriptHost implements Scripts {
 
   #compile(source: string, bytes: Buffer, evictable: boolean): CachedScript {
     requireEntries(this.scriptCount, 1)
-    const head = readScriptHead(source)
-    const reference = this.#open().compile(bytes.subarray(head.codeAt), 'script')
+    const header = readScriptHeader(source)
+    const reference = this.#open().compile(bytes.subarray(header.codeAt), 'script')
     if (typeof reference === 'string') {
       throw new ReplyError(`ERR Error compiling script (new function): ${reference}`)
     }
     const sha = createHash('sha1').update(bytes).digest('hex')
-    const script: CachedScript = { kind: 'script', name: sha, reference, flags: head.flags, source, lastUse: 0 }
+    const script: CachedScript = { kind: 'script', name: sha, reference, flags: header.flags, source, lastUse: 0 }
     const evicted = this.#cache.add(script, evictable)
     if (evicted !== undefined) {
       this.#open().drop(evicted.reference)
@@ -247,16 +247,16 @@ export class ScriptHost implements Scripts {
 
   /** See Scripts. What has no flags of its own, or is not known, is checked when it runs. */
   commandFlags(command: CommandEntry, request: Request): number {
-    const own = this.#announced(command.name, request.argc > 1 ? request.text(1) : '')
+    const own = this.#declaredFlags(command.name, request.argc > 1 ? request.text(1) : '')
     if (own === undefined) return command.flags
     return (command.flags & ~(Flag.Write | Flag.MayReplicate)) | ((own & ScriptFlag.NoWrites) === 0 ? Flag.Write : 0)
   }
 
-  #announced(command: string, argument: string): number | undefined {
+  #declaredFlags(command: string, argument: string): number | undefined {
     if (command.startsWith('fcall')) return this.#libraries.find(argument)?.flags
     if (command.startsWith('evalsha')) return this.#cache.byDigest.get(argument)?.flags
     try {
-      return readScriptHead(argument).flags
+      return readScriptHeader(argument).flags
     } catch (error) {
       if (error instanceof ReplyError) return undefined
       throw error
@@ -378,11 +378,11 @@ export class ScriptHost implements Scripts {
     this.#calls.rules.mayCallAll = all
   }
 
-  // --- scripts that run on and on
+  // --- long-running scripts
 
   get running(): RunningScript | undefined {
     const run = this.#run
-    // Nobody can ask before others are heard.
+    // No other client is served before that.
     if (run === undefined || !run.busy) return undefined
     const { code, request } = run
     const command: Buffer[] = []
@@ -390,7 +390,7 @@ export class ScriptHost implements Scripts {
     return { kind: code.kind, name: code.name, command, durationMs: this.#durationMs() }
   }
 
-  /** Of the run under way, whose command's clock stands at its beginning. */
+  /** The command's timestamp is frozen, so it is the time at which the run began. */
   #durationMs(): number {
     return Math.max(this.#parts.clock.nowMs() - this.#parts.executor.runner.context.nowMs, 0)
   }
@@ -426,7 +426,7 @@ export class ScriptHost implements Scripts {
     const run = this.#run
     if (run === undefined) return Verdict.TimeOut // a library that is being loaded
     if (!run.killed) this.#pollSockets(run)
-    return run.killed ? Verdict.Kill : Verdict.GoOn
+    return run.killed ? Verdict.Kill : Verdict.Continue
   }
 
   #pollSockets(run: Run): void {

@@ -8,7 +8,7 @@ const SHEBANG = '#!'
 const FLAGS = 'flags='
 const NAME = 'name='
 
-export interface ScriptHead {
+export interface ScriptHeader {
   /** Where the code begins: at the line end of the shebang, so that lines keep their numbers. 0 without one. */
   readonly codeAt: number
   /** Undefined without a shebang: then the checks of scripts before Redis 7 apply. */
@@ -16,7 +16,7 @@ export interface ScriptHead {
 }
 
 /** @throws ReplyError for a shebang that says something unknown */
-export function readScriptHead(source: string): ScriptHead {
+export function readScriptHeader(source: string): ScriptHeader {
   if (!source.startsWith(SHEBANG)) return { codeAt: 0, flags: undefined }
   const end = source.indexOf('\n')
   if (end < 0) throw new ReplyError('ERR Invalid script shebang')
@@ -40,14 +40,14 @@ export function flagOf(name: string): number | undefined {
   return SCRIPT_FLAG_NAMES.find(([, known]) => known === name)?.[0]
 }
 
-export interface LibraryHead {
+export interface LibraryHeader {
   readonly name: string
   readonly engine: string
   readonly codeAt: number
 }
 
 /** @throws ReplyError when the line is missing or says something unknown */
-export function readLibraryHead(code: string): LibraryHead {
+export function readLibraryHeader(code: string): LibraryHeader {
   if (!code.startsWith(SHEBANG)) throw new ReplyError('ERR Missing library metadata')
   const end = code.indexOf('\n')
   if (end < 0) throw new ReplyError('ERR Invalid library metadata')

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { Test } from 'tap'
-import { crc32c, twinCrc32c } from '../../src/native/crc32c.js'
+import { crc32c, jsCrc32c } from '../../src/native/crc32c.js'
 import type { Crc32c } from '../../src/native/crc32c.js'
 
 function laws(t: Test, crc: Crc32c): void {
@@ -14,7 +14,7 @@ function laws(t: Test, crc: Crc32c): void {
   t.equal(crc(rising, 7, 7), 0)
 }
 
-t.test('the twin in TypeScript gives the known values', async t => laws(t, twinCrc32c))
+t.test('the TypeScript version gives the known values', async t => laws(t, jsCrc32c))
 
 t.test('the addon gives the known values', async t => laws(t, crc32c))
 
@@ -23,7 +23,7 @@ t.test('both agree on every range of a buffer', async t => {
   const bytes = Buffer.from(Array.from({ length: 70 }, (_, i) => (i * 151 + 7) & 255))
   for (let from = 0; from < 20; from++) {
     for (let to = from; to <= bytes.length; to++) {
-      if (twinCrc32c(bytes, from, to) !== crc32c(bytes, from, to)) mismatches.push(`range ${from}..${to}`)
+      if (jsCrc32c(bytes, from, to) !== crc32c(bytes, from, to)) mismatches.push(`range ${from}..${to}`)
     }
   }
   t.same(mismatches, [])
@@ -32,7 +32,7 @@ t.test('both agree on every range of a buffer', async t => {
 t.test('both agree on ranges that the addon takes in three lanes, and on their rests', async t => {
   const bytes = Buffer.from(Array.from({ length: 70_000 }, (_, i) => Math.imul(i * i, 0x9e3779b1) >>> 24))
   const ends = [...Array.from({ length: 2400 }, (_, i) => 3 + i), bytes.length]
-  const differing = ends.filter(to => twinCrc32c(bytes, 3, to) !== crc32c(bytes, 3, to))
+  const differing = ends.filter(to => jsCrc32c(bytes, 3, to) !== crc32c(bytes, 3, to))
   t.same(differing, [])
 })
 

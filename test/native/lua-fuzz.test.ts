@@ -1,5 +1,5 @@
 // The edge between Lua and TypeScript under random load: scripts that run out of memory anywhere, replies that are
-// nonsense, arguments that make no sense, damaged input to the decoders. Nothing may end the process, and the
+// nonsense, arguments that make no sense, corrupt input to the decoders. Nothing may end the process, and the
 // interpreter must work afterwards. FUZZ_RUNS scripts (500). `npm run build:debug` runs this under AddressSanitizer.
 
 import t from 'tap'
@@ -103,14 +103,14 @@ t.test('decoders take any bytes', async t => {
     'string.gsub(ARGV[2], ARGV[1], ARGV[2])',
   ]
   for (let i = 0; i < RUNS * 4; i++) {
-    const damaged = (): Buffer => {
+    const corrupt = (): Buffer => {
       const bytes = Buffer.from(rng.pick(good), 'latin1').subarray(0, rng.chance(0.3) ? rng.below(60) : undefined)
       for (let k = rng.below(4); k > 0 && bytes.length > 0; k--) bytes[rng.below(bytes.length)] = rng.below(256)
       return rng.chance(0.2) ? rng.bytes(rng.below(40)) : bytes
     }
-    run(state, `return {pcall(function() return ${rng.pick(decoders)} end)}`, [damaged(), damaged()])
+    run(state, `return {pcall(function() return ${rng.pick(decoders)} end)}`, [corrupt(), corrupt()])
     // A script is bytes of anybody, too.
-    if (i % 8 === 0) run(state, damaged())
+    if (i % 8 === 0) run(state, corrupt())
   }
   t.equal(run(state, 'return 1'), ':1\r\n')
 })

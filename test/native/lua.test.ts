@@ -2,7 +2,7 @@
 
 import t from 'tap'
 import { LuaState, Service } from '../../src/native/lua.js'
-import { Atoms } from '../../src/resp/atoms.js'
+import { InternTable } from '../../src/resp/intern-table.js'
 import { Request, requestOf } from '../../src/resp/request.js'
 import { parseOne } from '../../src/resp/request-parser.js'
 
@@ -212,23 +212,23 @@ t.test('a script finds its own arguments and no unknown global, by whatever way 
   for (const way of ['', '_G.']) t.match(run(state, `return ${way}nothing`), /nonexistent global variable 'nothing'/)
 })
 
-t.test('places and atoms tell the arguments that lie on the wire, however many and whichever came before', async t => {
+t.test('the index and the intern table give the arguments on the wire, whichever came before', async t => {
   const [placed, parsed] = [new Request(), new Request()]
-  const counts = { wrong: 0, atoms: 0, unplaced: 0 }
+  const counts = { wrong: 0, interned: 0, unplaced: 0 }
   const state: LuaState = LuaState.open((_, used) => {
     parseOne(state.wire, 0, parsed, used)
     if (state.argc !== parsed.argc) counts.wrong++
     if (state.argc > placed.starts.length && ++counts.unplaced) return state.reply.write(':1\r\n')
     placed.buffer = state.wire
-    // Backwards, and not all: an atom is made when it is asked for.
+    // Backwards, and not all: an interned string is made when it is asked for.
     for (let i = parsed.argc - 1; i >= 0; i -= 1 + (used % 2)) {
       if (placed.text(i) !== parsed.bytes(i).latin1Slice()) counts.wrong++
-      if (placed.atom(i) !== undefined) counts.atoms++
+      if (placed.interned(i) !== undefined) counts.interned++
     }
     return state.reply.write(':1\r\n')
   }, 64 * MIB)!
-  const { starts, lengths, atoms, knownAtoms } = state.places
-  Object.assign(placed, { starts, lengths, atoms: new Atoms(atoms, knownAtoms) })
+  const { starts, lengths, internIds, internKnown } = state.argumentIndex
+  Object.assign(placed, { starts, lengths, internTable: new InternTable(internIds, internKnown) })
   const script = `for call = 1, 3000 do
     local words = {}
     for i = 1, math.random(140) do
@@ -239,7 +239,7 @@ t.test('places and atoms tell the arguments that lie on the wire, however many a
   end`
   t.equal(run(state, script), '$-1\r\n')
   t.equal(counts.wrong, 0)
-  t.ok(counts.atoms > 10_000 && counts.unplaced > 100, JSON.stringify(counts))
+  t.ok(counts.interned > 10_000 && counts.unplaced > 100, JSON.stringify(counts))
 })
 
 t.test('words of a script that share a place do not push each other out', async t => {
@@ -247,7 +247,7 @@ t.test('words of a script that share a place do not push each other out', async 
   const state: LuaState = stateOf(command => {
     if (command.endsWith('last\r\n')) {
       words++
-      if (state.places.atoms[0] === 0) unnumbered++
+      if (state.argumentIndex.internIds[0] === 0) unnumbered++
     }
     return ':1\r\n'
   })
@@ -310,7 +310,7 @@ t.test('nothing is compiled or dropped in the middle of a script, which goes on'
 t.test('a long result makes the wire wide until it has been taken', async t => {
   const state = stateOf(() => '')
   t.equal(run(state, "return ('x'):rep(5e6)").length, 5e6 + '$5000000\r\n\r\n'.length)
-  state.tidy()
+  state.shrink()
   t.ok(state.wire.length < MIB)
   t.equal(run(state, 'return 1'), ':1\r\n')
 })

@@ -16,7 +16,7 @@ t.test('a process near its limit is told before it reaches it', async t => {
     console.log(large, held.length)`,
   )
   if (output === undefined) return
-  const [large, pieces] = output.trim().split(' ')
+  const [large, chunks] = output.trim().split(' ')
   t.equal(large, 'false', 'what is asked for in one go counts')
-  t.ok(Number(pieces) > 1000 && Number(pieces) < (600_000_000 - 64 * 1024 * 1024) / 65536, `${pieces} pieces`)
+  t.ok(Number(chunks) > 1000 && Number(chunks) < (600_000_000 - 64 * 1024 * 1024) / 65536, `${chunks} chunks`)
 })

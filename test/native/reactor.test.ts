@@ -1,12 +1,12 @@
 import { once } from 'node:events'
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
-import { setImmediate as turn } from 'node:timers/promises'
+import { setImmediate as iteration } from 'node:timers/promises'
 import t, { type Test } from 'tap'
-import { Reactor, Watch, type SocketUser } from '../../src/native/reactor.js'
-import { sendPieces } from '../../src/native/socket-send.js'
+import { Reactor, Watch, type SocketHandler } from '../../src/native/reactor.js'
+import { sendBuffers } from '../../src/native/socket-send.js'
 
 /** Writes down what it hears, in one list for all sockets of a test. */
-class Recorder implements SocketUser {
+class Recorder implements SocketHandler {
   slot = -1
   onReceived: (() => void) | undefined
   constructor(
@@ -59,30 +59,30 @@ async function start(t: Test, ...names: string[]) {
     }
     reactor.stop()
     server.close()
-    await turn()
+    await iteration()
   })
   return { heard, reactor, pairs }
 }
 
 /** Waits until something was heard; fails the test rather than wait for ever. */
 async function until(t: Test, heard: string[], what: string): Promise<void> {
-  for (let turns = 0; !heard.includes(what); turns++) {
-    if (turns > 1_000_000) return void t.fail(`never heard: ${what}, but ${heard.join(', ')}`)
-    await turn()
+  for (let iterations = 0; !heard.includes(what); iterations++) {
+    if (iterations > 1_000_000) return void t.fail(`never heard: ${what}, but ${heard.join(', ')}`)
+    await iteration()
   }
 }
 
 t.test('nothing is heard of a socket until it is watched', async t => {
   const { heard, reactor, pairs } = await start(t, 'a')
   pairs[0].peer.write('one')
-  for (let i = 0; i < 20; i++) await turn()
+  for (let i = 0; i < 20; i++) await iteration()
   t.same(heard, [])
   reactor.watch(pairs[0].user.slot, Watch.Read)
   await until(t, heard, 'a received one')
   t.same(heard, ['(', 'a received one', ')'])
 })
 
-t.test('what lies ready at several sockets is told in one turn', async t => {
+t.test('what lies ready at several sockets is reported in one iteration', async t => {
   const { heard, reactor, pairs } = await start(t, 'a', 'b', 'c')
   for (const { peer, user } of pairs) await new Promise<unknown>(resolve => peer.write(user.name, resolve))
   for (const { user } of pairs) reactor.watch(user.slot, Watch.Read)
@@ -91,12 +91,12 @@ t.test('what lies ready at several sockets is told in one turn', async t => {
   t.equal(heard.length, 5)
 })
 
-t.test('a user may have the rest of the turn told from inside its call', async t => {
+t.test('a user may have the rest of the iteration reported from inside its call', async t => {
   const { heard, reactor, pairs } = await start(t, 'a', 'b')
   for (const { peer } of pairs) await new Promise(resolve => peer.write('x', resolve))
   for (const { user } of pairs) {
     user.onReceived = () => {
-      reactor.tell()
+      reactor.dispatch()
       heard.push(`${user.name} done`)
     }
     reactor.watch(user.slot, Watch.Read)
@@ -105,7 +105,7 @@ t.test('a user may have the rest of the turn told from inside its call', async t
   t.match(heard.join(), /^\(,(a received x,b received x,b done,a done|b received x,a received x,a done,b done),\)$/)
 })
 
-t.test('after its close a socket is not heard of, even in the same turn', async t => {
+t.test('after its close a socket is not heard of, even in the same iteration', async t => {
   const { heard, reactor, pairs } = await start(t, 'a', 'b')
   for (const { peer } of pairs) await new Promise(resolve => peer.write('x', resolve))
   for (const [i, { user }] of pairs.entries()) {
@@ -116,12 +116,12 @@ t.test('after its close a socket is not heard of, even in the same turn', async 
   t.equal(heard.length, 3, `one of the two: ${heard.join()}`)
 })
 
-t.test('an end is told once, a reset breaks', async t => {
+t.test('an end is reported once, a reset breaks', async t => {
   const { heard, reactor, pairs } = await start(t, 'a', 'b')
   for (const { user } of pairs) reactor.watch(user.slot, Watch.Read)
   pairs[0].peer.end('last')
   await until(t, heard, 'a ended')
-  for (let i = 0; i < 20; i++) await turn()
+  for (let i = 0; i < 20; i++) await iteration()
   t.equal(heard.filter(word => word === 'a ended').length, 1)
   pairs[1].peer.resetAndDestroy()
   await until(t, heard, 'b broke')
@@ -131,17 +131,17 @@ t.test('a full socket is writable when the peer has read', async t => {
   const { heard, reactor, pairs } = await start(t, 'a')
   const [{ peer, fd, user }] = pairs
   peer.pause()
-  const piece = Buffer.alloc(1 << 20)
-  while (sendPieces(fd, [piece]) > 0);
+  const chunk = Buffer.alloc(1 << 20)
+  while (sendBuffers(fd, [chunk]) > 0);
   reactor.watch(user.slot, Watch.Write)
-  for (let i = 0; i < 20; i++) await turn()
+  for (let i = 0; i < 20; i++) await iteration()
   t.same(heard, [])
   peer.resume()
   await until(t, heard, 'a writable')
   reactor.watch(user.slot, Watch.None)
 })
 
-t.test('a slot is used again only in a later turn', async t => {
+t.test('a slot is used again only in a later iteration', async t => {
   const { reactor, pairs } = await start(t, 'a', 'b')
   const [{ fd, user }] = pairs
   const twin = Reactor.duplicate(fd)
@@ -149,8 +149,8 @@ t.test('a slot is used again only in a later turn', async t => {
   const other = new Recorder('other', [])
   other.slot = reactor.add(twin, other)
   t.equal(other.slot, 2)
-  await turn()
-  await turn()
+  await iteration()
+  await iteration()
   const third = reactor.add(Reactor.duplicate(pairs[1].fd), other)
   t.equal(third, 0)
   reactor.close(third)
@@ -163,17 +163,17 @@ t.test('what is no socket is refused', async t => {
   t.ok(Reactor.duplicate(-1) < 0)
 })
 
-t.test('a turn takes a bounded number of bytes, and whoever had to wait comes first in the next', async t => {
+t.test('an iteration takes a bounded number of bytes, and whoever had to wait comes first in the next', async t => {
   const names = ['a', 'b', 'c', 'd', 'e']
   const { reactor, pairs } = await start(t, ...names)
-  const turns: { name: string; bytes: number }[][] = []
+  const iterations: { name: string; bytes: number }[][] = []
   const totals = new Map(names.map(name => [name, 0]))
   const each = 400_000
   let left = each * names.length
   const over = new Promise<void>(resolve => {
     for (const { user } of pairs) {
       user.received = (_bytes, from, to) => {
-        turns.at(-1)!.push({ name: user.name, bytes: to - from })
+        iterations.at(-1)!.push({ name: user.name, bytes: to - from })
         totals.set(user.name, totals.get(user.name)! + to - from)
         left -= to - from
         if (left === 0) resolve()
@@ -182,21 +182,21 @@ t.test('a turn takes a bounded number of bytes, and whoever had to wait comes fi
   })
   const heard = pairs[0].user.heard
   heard.push = (...words) => {
-    if (words[0] === '(') turns.push([])
+    if (words[0] === '(') iterations.push([])
     return words.length
   }
   for (const { peer } of pairs) peer.write(Buffer.alloc(each))
   for (const { user } of pairs) reactor.watch(user.slot, Watch.Read)
   await over
   t.same([...totals.values()], [each, each, each, each, each])
-  t.ok(Math.max(...turns.map(turn => turn.reduce((sum, { bytes }) => sum + bytes, 0))) <= 64 * 1024)
+  t.ok(Math.max(...iterations.map(iteration => iteration.reduce((sum, { bytes }) => sum + bytes, 0))) <= 64 * 1024)
   // While all of them send, none is heard twice before each was heard once.
-  const order = turns.flat().map(({ name }) => name)
+  const order = iterations.flat().map(({ name }) => name)
   const first = names.map(name => order.indexOf(name))
   t.ok(Math.max(...first) < 2 * names.length, `first heard at ${first} of ${order.length}`)
 })
 
-t.test('a turn that has used up its time hears no further socket', async t => {
+t.test('an iteration that has used up its time hears no further socket', async t => {
   const { heard, reactor, pairs } = await start(t, 'a', 'b', 'c')
   for (const { peer } of pairs) await new Promise(resolve => peer.write(Buffer.alloc(3000), resolve))
   let count = 0
@@ -211,7 +211,7 @@ t.test('a turn that has used up its time hears no further socket', async t => {
   t.equal(heard.join(''), '(1)(2)(3)')
 })
 
-t.test('of many busy sockets a turn is told of some only, and all have theirs', async t => {
+t.test('of many busy sockets an iteration is reported of some only, and all have theirs', async t => {
   const { heard, reactor, pairs } = await start(t, ...Array.from({ length: 400 }, (_, i) => String(i)))
   for (const { user } of pairs) reactor.watch(user.slot, Watch.Write)
   for (const { user } of pairs) await until(t, heard, `${user.name} writable`)

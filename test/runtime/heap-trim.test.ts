@@ -2,24 +2,24 @@ import { execFileSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import t, { type Test } from 'tap'
 
-const DOOR = fileURLToPath(new URL('../../src/runtime/heap-trim.ts', import.meta.url))
+const MODULE = fileURLToPath(new URL('../../src/runtime/heap-trim.ts', import.meta.url))
 
 t.setTimeout(120_000)
 const ADDON = fileURLToPath(new URL('../../native/build/Release/millrace.node', import.meta.url))
-const PIECES = `
-    let pieces = []
-    for (let i = 0; i < 10240; i++) pieces.push(Buffer.allocUnsafeSlow(16000).fill(1))
+const BLOCKS = `
+    let blocks = []
+    for (let i = 0; i < 10240; i++) blocks.push(Buffer.allocUnsafeSlow(16000).fill(1))
     // One in thirty stays, so that the others are not at the end of the heap.
-    pieces = pieces.filter((_, i) => i % 30 === 0)
+    blocks = blocks.filter((_, i) => i % 30 === 0)
     for (let i = 0; i < 5; i++) { gc(); await new Promise(resolve => setTimeout(resolve, 20)) }`
 
-t.test('what lies free between pieces in use goes back to the system', async t => {
+t.test('what lies free between blocks in use goes back to the system', async t => {
   const program = `
-    const { trimHeap } = await import(${JSON.stringify(DOOR)})
-${PIECES}
+    const { trimHeap } = await import(${JSON.stringify(MODULE)})
+${BLOCKS}
     const before = process.memoryUsage.rss()
     const went = trimHeap()
-    console.log(JSON.stringify([went, before, process.memoryUsage.rss(), pieces.length]))`
+    console.log(JSON.stringify([went, before, process.memoryUsage.rss(), blocks.length]))`
   const args = ['--expose-gc', '--import', 'tsx', '--input-type=module', '-e', program]
   const [went, before, after] = JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' }))
   t.equal(went, true)
@@ -28,8 +28,8 @@ ${PIECES}
 
 async function passInSlices(t: Test, env: NodeJS.ProcessEnv): Promise<unknown> {
   const program = `
-    const { trimHeapSome } = await import(${JSON.stringify(DOOR)})
-    ${PIECES}
+    const { trimHeapSome } = await import(${JSON.stringify(MODULE)})
+    ${BLOCKS}
     const pass = bytesMax => {
       let slices = 1
       while (trimHeapSome(bytesMax, 0)) if (++slices > 20_000) throw new Error('the pass does not end')
@@ -39,14 +39,14 @@ async function passInSlices(t: Test, env: NodeJS.ProcessEnv): Promise<unknown> {
     const [half, all, again] = [pass(60e6), pass(1e12), pass(1e12)]
     // What was given back can be had again, and what stayed is whole.
     const more = Array.from({ length: 4096 }, () => Buffer.allocUnsafeSlow(16000).fill(2))
-    const all1 = pieces.every(piece => piece[0] === 1 && piece[8000] === 1 && piece[15999] === 1)
-    const whole = all1 && more.every(piece => piece[15999] === 2)
+    const all1 = blocks.every(block => block[0] === 1 && block[8000] === 1 && block[15999] === 1)
+    const whole = all1 && more.every(block => block[15999] === 2)
     console.log(JSON.stringify({ before, half, all, again, whole }))`
   const args = ['--expose-gc', '--import', 'tsx', '--input-type=module', '-e', program]
   const { before, half, all, again, whole } = JSON.parse(
     execFileSync(process.execPath, args, { encoding: 'utf8', env }),
   )
-  t.ok(half[0] > 50 && all[0] > 50, 'a slice is a piece at least')
+  t.ok(half[0] > 50 && all[0] > 50, 'a slice is a block at least')
   t.ok(half[1] < before - 30e6 && half[1] > before - 90e6, `${before} bytes resident, then ${half[1]}`)
   t.ok(all[1] < before - 110e6, `and ${all[1]}`)
   t.ok(again[1] < all[1] + 10e6)
@@ -71,26 +71,26 @@ t.test('so it does when a mapping lies behind the program break, and the heap gr
 t.test('a pass of another thread is its own', async t => {
   const program = `
     const { Worker } = await import('node:worker_threads')
-    const { trimHeapSome } = await import(${JSON.stringify(DOOR)})
-    ${PIECES}
+    const { trimHeapSome } = await import(${JSON.stringify(MODULE)})
+    ${BLOCKS}
     trimHeapSome(1e12, 0)
     const code = "import { createRequire } from 'node:module'; import { parentPort } from 'node:worker_threads';" +
       "const { trimHeapSome } = createRequire('/')(" + JSON.stringify(${JSON.stringify(ADDON)}) + ");" +
       "let n = 1; while (trimHeapSome(1e8, 0) === 1) n++; parentPort.postMessage(n)"
     const slices = await new Promise(resolve => new Worker(code, { eval: true }).once('message', resolve))
     while (trimHeapSome(1e12, 1e6));
-    console.log(JSON.stringify([slices, pieces.every(piece => piece[0] === 1)]))`
+    console.log(JSON.stringify([slices, blocks.every(block => block[0] === 1)]))`
   const args = ['--expose-gc', '--import', 'tsx', '--input-type=module', '-e', program]
   const [slices, whole] = JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' }))
   t.ok(slices > 0)
   t.ok(whole)
 })
 
-t.test('a heap gives back its free end, also after the allocator has seen large pieces', async t => {
+t.test('a heap gives back its free end, also after the allocator has seen large blocks', async t => {
   const keptBytes = (before: string): number => {
     // zlib works on a thread of the pool, in whose heap Brotli's tables come and go as a compilation's zones do.
     const program = `
-      const { trimHeapEnds } = await import(${JSON.stringify(DOOR)})
+      const { trimHeapEnds } = await import(${JSON.stringify(MODULE)})
       const { brotliCompress } = await import('node:zlib')
       const compress = bytes => new Promise(resolve => brotliCompress(Buffer.alloc(bytes, 'some text '), resolve))
       const collect = async () => { for (let i = 0; i < 5; i++) { gc(); await new Promise(r => setTimeout(r, 20)) } }

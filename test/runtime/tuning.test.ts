@@ -22,7 +22,7 @@ const SPY = `
     constructor(file, options) { super(file, { ...options, execArgv: ['--require', __filename] }) }
   }
   spy(require('node:v8'), 'setFlagsFromString')
-  for (const name of ['trimHeapEnds', 'standBack']) spy(require(${JSON.stringify(ADDON)}), name)`
+  for (const name of ['trimHeapEnds', 'lowerThreadPriority']) spy(require(${JSON.stringify(ADDON)}), name)`
 
 /** The kinds of tuning call that a server makes on the way through a script and a checkpoint. */
 async function tuningCalls(t: Test, args: string[]) {
@@ -41,7 +41,7 @@ async function tuningCalls(t: Test, args: string[]) {
 
 t.test('the allocator and threads are tuned by default, and no V8 flag is set', async t => {
   const calls = await tuningCalls(t, [])
-  t.same(calls, ['main standBack', 'main trimHeapEnds', 'worker standBack'])
+  t.same(calls, ['main lowerThreadPriority', 'main trimHeapEnds', 'worker lowerThreadPriority'])
 })
 
 t.test('runtime-tuning no turns that off in every thread; the older directives are accepted', async t => {

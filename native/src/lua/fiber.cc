@@ -2,15 +2,13 @@
 
 #include <sys/mman.h>
 
-#include <cstdlib>
-
 namespace millrace {
 namespace {
 
 // Beneath the stack, and more than any one frame: an overflow is a fault, never a write into something else.
 constexpr size_t kGuardBytes = 256 * 1024;
 
-// Begin() can be given no pointer.
+// Begin() takes no argument, so this passes it the fiber.
 thread_local Fiber* starting = nullptr;
 
 }  // namespace
@@ -51,7 +49,7 @@ void Fiber::Begin() {
   __sanitizer_finish_switch_fiber(nullptr, &starting->caller_.stack, &starting->caller_.stack_bytes);
 #endif
   starting->body_(starting->user_);
-  abort();
+  CheckFailed(__FILE__, __LINE__, "the body of a fiber never returns");
 }
 
 }  // namespace millrace

@@ -1,4 +1,4 @@
-// A function with a stack of its own, on the caller's thread: it can stop anywhere, however deep, and go on from there.
+// A function with a stack of its own, on the caller's thread: it can be suspended at any depth, and resumed.
 // Nothing may be thrown out of it, and V8 must never run on it.
 #pragma once
 
@@ -14,6 +14,8 @@
 #ifdef __SANITIZE_ADDRESS__
 #include <sanitizer/common_interface_defs.h>
 #endif
+
+#include "check.h"
 
 namespace millrace {
 
@@ -61,7 +63,7 @@ class Fiber {
 };
 
 #ifdef MILLRACE_OWN_SWITCH
-// Inline and by a jump, so that the processor's guesses of return addresses stay right for the frames beneath.
+// Inline and by a jump, so that the processor's return address predictions stay right for the frames beneath.
 inline __attribute__((always_inline)) void Fiber::Switch(Context* from, Context* to) {
   asm volatile(
       "leaq 1f(%%rip), %%rax\n"
@@ -92,12 +94,16 @@ inline void Fiber::Switch(Context* from, Context* to) {
 #endif
 
 inline void Fiber::Enter() {
+  CHECK(!inside_, "a fiber is entered only from outside");
   if (!begun_) Start(this);
   inside_ = true;
   Switch(&caller_, &own_);
   inside_ = false;
 }
 
-inline void Fiber::Leave() { Switch(&own_, &caller_); }
+inline void Fiber::Leave() {
+  CHECK(inside_, "only a running fiber is suspended");
+  Switch(&own_, &caller_);
+}
 
 }  // namespace millrace

@@ -3,7 +3,8 @@
 #include <charconv>
 #include <cstring>
 
-#include "lua/lua_reach.h"
+#include "check.h"
+#include "lua/lua_global_access.h"
 #include "lua/lua_sandbox.h"
 
 namespace millrace {
@@ -18,12 +19,12 @@ void* Allocate(void* user, void* block, size_t old_bytes, size_t new_bytes) {
 }
 
 int OpenProtected(lua_State* L) {
-  OpenReach(L);
-  // After that: opening LuaJIT's library of itself turns the compiler on.
+  OpenAccessAnalysis(L);
+  // This comes second, because opening the jit library turns the compiler on.
   luaJIT_setmode(L, 0, LUAJIT_MODE_ENGINE | LUAJIT_MODE_OFF);
   OpenSandbox(L);
   MakePlainGlobals(L);
-  HostOf(L)->atoms.Reset(L);
+  HostOf(L)->intern_table.Reset(L);
   lua_gc(L, LUA_GCSETPAUSE, kPausePercent);
   return 0;
 }
@@ -80,8 +81,9 @@ void AdoptWire(LuaHost* host) {
 }
 
 [[gnu::noinline]] void GrowWire(lua_State* L, LuaHost* host, size_t needed) {
-  if (needed > UINT32_MAX || !Ask(host, kServiceRoom, needed)) luaL_error(L, "not enough memory");
+  if (needed > UINT32_MAX || !Ask(host, kServiceGrowWire, needed)) luaL_error(L, "not enough memory");
   AdoptWire(host);
+  CHECK(host->wire_capacity >= needed, "a grown wire has the size that was asked for");
 }
 
 void WireBytes(lua_State* L, LuaHost* host, const void* bytes, size_t length) {

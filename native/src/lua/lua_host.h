@@ -1,12 +1,12 @@
-// One Lua interpreter (LuaJIT with its compiler off, so that count hooks always fire) and the memory it shares with
-// TypeScript. Everything that crosses goes through two buffers as RESP: `wire` holds the arguments of a call on their
-// way out and a script's result at its end, the reply buffer what TypeScript answered.
+// One Lua interpreter and the memory that it shares with TypeScript. It is LuaJIT with the compiler off, so that count
+// hooks always fire. Data crosses as RESP in two buffers: `wire` carries a call's arguments and finally the script's
+// result, and `reply` carries TypeScript's answers.
 //
-// It runs on a stack of its own and asks for something by returning to TypeScript, which answers by calling it again:
-// that costs less than a call from C++ into V8, and no frame of either ever lies on one of the other.
+// The interpreter runs on a fiber. It requests a service by suspending, and TypeScript resumes it with the answer. That
+// is cheaper than calling into V8, and the frames of the two never share a stack.
 //
-// Invariants: (1) every order runs protected; (2) functions that may raise own nothing that needs a destructor; (3)
-// nothing on that stack calls N-API.
+// Invariants: (1) every operation runs protected; (2) functions that may raise own nothing that needs a destructor;
+// (3) nothing on the fiber calls N-API.
 #pragma once
 
 #include <cstddef>
@@ -14,29 +14,25 @@
 
 #include <lua.hpp>
 
+#include "bytes.h"
 #include "lua/fiber.h"
-#include "lua/lua_atoms.h"
-#include "lua/lua_board.h"
+#include "lua/lua_control_block.h"
+#include "lua/lua_intern_table.h"
 #include "lua/lua_memory.h"
 #include "lua/lua_watchdog.h"
 #include "runtime/stopwatch.h"
 
 namespace millrace {
 
-struct Bytes {
-  uint8_t* data = nullptr;
-  size_t length = 0;
-};
-
 // All buffers are TypeScript's, which keeps them alive.
 struct LuaHost {
   lua_State* state = nullptr;
   Fiber fiber;
-  Board* board = nullptr;
-  // The Buffer that came with the last order or answer, if one did.
+  ControlBlock* control = nullptr;
+  // The Buffer that came with the last operation or answer, if one did.
   Bytes given;
   Bytes reply;
-  // What held the arguments of the last run.
+  // The Buffer with the arguments of the last run.
   Bytes input;
 
   // Bytes on their way to TypeScript.
@@ -48,9 +44,9 @@ struct LuaHost {
   Stopwatch stopwatch;
 
   int globals_ref = LUA_NOREF;
-  // The globals without proxies, see lua_reach.h.
+  // The globals without proxies, see lua_global_access.h.
   int plain_globals_ref = LUA_NOREF;
-  // What lua_cpcall would make anew for each run.
+  // The closure of Perform, which lua_cpcall would create again for each run.
   int perform_ref = LUA_NOREF;
   // Scripts have getfenv, setfenv and newproxy.
   bool deprecated = false;
@@ -61,16 +57,16 @@ struct LuaHost {
   int client_protocol = 2;
   // Functions are being declared: redis.register_function works and redis.call does not.
   bool loading_library = false;
-  // Where an error is said to be when its own place is lost.
+  // The source named in an error whose own location is lost.
   const char* chunk_name = "";
-  // Calls from C to Lua inside each other.
+  // The nesting of calls from C to Lua.
   int depth = 0;
   // State of math.random.
   uint64_t random = 0;
   Watchdog watchdog;
   // Set by SCRIPT KILL and the like: the script ends with this text whatever it catches.
   const char* killed = nullptr;
-  Atoms atoms;
+  InternTable intern_table;
 };
 
 LuaHost* HostOf(lua_State* L);
@@ -91,19 +87,19 @@ void WireBytes(lua_State* L, LuaHost* host, const void* bytes, size_t length);
 void WireHeader(lua_State* L, LuaHost* host, char type, int64_t value);
 void WireBulk(lua_State* L, LuaHost* host, const char* bytes, size_t length);
 
-// Hands over to TypeScript; returns with its next order or its answer on the board.
-inline void Tell(LuaHost* host, Service service, size_t number) {
-  host->board->message = service;
-  host->board->number = static_cast<uint32_t>(number);
-  host->board->memory_bytes = static_cast<uint32_t>(host->memory.UsedBytes());
+// Hands over to TypeScript; returns with its next operation or its answer on the control block.
+inline void Suspend(LuaHost* host, Service service, size_t number) {
+  host->control->message = service;
+  host->control->number = static_cast<uint32_t>(number);
+  host->control->memory_bytes = static_cast<uint32_t>(host->memory.UsedBytes());
   host->fiber.Leave();
 }
 
 // Whether TypeScript has answered. Finalizers that run while the interpreter is closed have nobody to ask.
 inline bool Ask(LuaHost* host, Service service, size_t number) {
   if (!host->fiber.IsInside()) return false;
-  Tell(host, service, number);
-  return host->board->message != kOrderRefuse;
+  Suspend(host, service, number);
+  return host->control->message != kOpRefuse;
 }
 
 }  // namespace millrace

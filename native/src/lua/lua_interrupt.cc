@@ -8,9 +8,9 @@ namespace millrace {
 void Interrupt(lua_State* L, lua_Debug*) {
   LuaHost* host = HostOf(L);
   if (host->killed == nullptr) {
-    const uint32_t verdict = Ask(host, kServiceBusy, 0) ? host->board->number : 1;
-    if (verdict == 0) return host->watchdog.Rest();
-    Kill(L, verdict == 1 ? "Script killed by user with SCRIPT KILL..." : "FUNCTION LOAD timeout");
+    const uint32_t verdict = Ask(host, kServiceBusy, 0) ? host->control->number : kVerdictKill;
+    if (verdict == kVerdictContinue) return host->watchdog.Snooze();
+    Kill(L, verdict == kVerdictKill ? "Script killed by user with SCRIPT KILL..." : "FUNCTION LOAD timeout");
   }
   RaiseIfKilled(L);
 }
@@ -18,7 +18,7 @@ void Interrupt(lua_State* L, lua_Debug*) {
 void Kill(lua_State* L, const char* reason) {
   LuaHost* host = HostOf(L);
   host->killed = reason;
-  host->watchdog.Insist();
+  host->watchdog.KeepArmed();
   RaiseIfKilled(L);
 }
 

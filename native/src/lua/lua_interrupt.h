@@ -1,5 +1,5 @@
-// What happens to a script that has run for too long: TypeScript is asked again and again whether it may go on, and
-// once it may not, nothing in the script can hold up its end.
+// Interrupts a script that has run for too long. TypeScript is asked repeatedly whether it may continue. Once it is
+// killed, nothing in the script can delay its end.
 #pragma once
 
 #include <lua.hpp>

@@ -4,7 +4,8 @@
 #include <cstring>
 
 #include "argument_reader.h"
-#include "lua/lua_reach.h"
+#include "check.h"
+#include "lua/lua_global_access.h"
 #include "lua/lua_redis_api.h"
 #include "lua/lua_resp.h"
 #include "lua/lua_sandbox.h"
@@ -83,7 +84,7 @@ bool CallScript(lua_State* L, LuaHost* host) {
   const int status = lua_pcall(L, lua_gettop(L) - 2, 1, 1);
   host->memory.limited = false;
   host->wire_used = 0;
-  // Until the order is done: a finalizer that calls a command would write over what it has put on the wire.
+  // Until the operation is done: a finalizer that calls a command would write over what it has put on the wire.
   if (host->deprecated) lua_gc(L, LUA_GCSTOP, 0);
   return status == 0;
 }
@@ -117,18 +118,18 @@ bool IsPlain(lua_State* L) {
 }
 
 bool Run(lua_State* L, LuaHost* host) {
-  const Board& board = *host->board;
-  if (board.to < board.from || board.to > host->input.length) luaL_error(L, "no request");
-  host->client_protocol = (board.flags & kFlagResp3) != 0 ? 3 : 2;
+  const ControlBlock& control = *host->control;
+  if (control.to < control.from || control.to > host->input.length) luaL_error(L, "no request");
+  host->client_protocol = (control.flags & kFlagResp3) != 0 ? 3 : 2;
   host->script_protocol = 2;
-  ArgumentReader reader(host->input.data + board.from, board.to - board.from);
-  const int64_t keys = board.keys;
-  const int64_t others = std::max<int64_t>(reader.Count() - board.skip - keys, 0);
+  ArgumentReader reader(host->input.data + control.from, control.to - control.from);
+  const int64_t keys = control.keys;
+  const int64_t others = std::max<int64_t>(reader.Count() - control.skip - keys, 0);
   const char* bytes = nullptr;
   size_t length = 0;
-  for (uint32_t i = 0; i < board.skip && reader.Next(&bytes, &length);) i++;
+  for (uint32_t i = 0; i < control.skip && reader.Next(&bytes, &length);) i++;
   bool is_guarded = false;
-  if ((board.flags & kFlagLibrary) != 0) {
+  if ((control.flags & kFlagLibrary) != 0) {
     PushArguments(L, &reader, keys);
     PushArguments(L, &reader, others);
   } else {
@@ -158,13 +159,13 @@ bool Compile(lua_State* L, LuaHost* host) {
     lua_pushvalue(L, kPlainGlobals);
     lua_setfenv(L, -2);
   }
-  host->board->reference = static_cast<uint32_t>(luaL_ref(L, LUA_REGISTRYINDEX));
+  host->control->reference = static_cast<uint32_t>(luaL_ref(L, LUA_REGISTRYINDEX));
   return true;
 }
 
 // Runs a library's code, which registers functions.
 bool Load(lua_State* L, LuaHost* host) {
-  const int reference = static_cast<int>(host->board->reference);
+  const int reference = static_cast<int>(host->control->reference);
   const bool is_plain = IsPlain(L);
   lua_settop(L, 2);
   PushLibraryEnvironment(L);
@@ -181,21 +182,21 @@ bool Load(lua_State* L, LuaHost* host) {
   return true;
 }
 
-// Carries out the order on the board; returns whether that went well.
+// Carries out the operation on the control block; returns whether that went well.
 int Perform(lua_State* L) {
   LuaHost* host = HostOf(L);
-  // It lies among the scripts, where a wrong reference may find it.
+  // This closure is in the registry beside the scripts, so a wrong reference could call it recursively.
   if (host->memory.limited) return 0;
-  const uint32_t order = host->board->message;
+  const uint32_t operation = host->control->message;
   host->memory.limited = true;
   lua_pushvalue(L, kHandler);
-  if (order != kOrderCompile) lua_rawgeti(L, LUA_REGISTRYINDEX, static_cast<int>(host->board->reference));
-  lua_pushboolean(L, order == kOrderRun ? Run(L, host) : order == kOrderLoad ? Load(L, host) : Compile(L, host));
+  if (operation != kOpCompile) lua_rawgeti(L, LUA_REGISTRYINDEX, static_cast<int>(host->control->reference));
+  lua_pushboolean(L, operation == kOpRun ? Run(L, host) : operation == kOpLoad ? Load(L, host) : Compile(L, host));
   return 1;
 }
 
 int Collect(lua_State* L) {
-  HostOf(L)->atoms.Reset(L);
+  HostOf(L)->intern_table.Reset(L);
   // A collection only halves the table of strings, the stack and the buffer that a large script has left.
   const LuaMemory& memory = HostOf(L)->memory;
   for (size_t before = SIZE_MAX; memory.UsedBytes() + kShrunkBytesMin < before;) {
@@ -207,13 +208,13 @@ int Collect(lua_State* L) {
 }
 
 int Drop(lua_State* L) {
-  luaL_unref(L, LUA_REGISTRYINDEX, static_cast<int>(HostOf(L)->board->reference));
+  luaL_unref(L, LUA_REGISTRYINDEX, static_cast<int>(HostOf(L)->control->reference));
   return 0;
 }
 
 int Inspect(lua_State* L) {
   LuaHost* host = HostOf(L);
-  lua_rawgeti(L, LUA_REGISTRYINDEX, static_cast<int>(host->board->reference));
+  lua_rawgeti(L, LUA_REGISTRYINDEX, static_cast<int>(host->control->reference));
   *static_cast<bool*>(lua_touserdata(L, 1)) = IsStateless(L);
   return 0;
 }
@@ -230,13 +231,13 @@ void CallQuietly(lua_State* L, lua_CFunction function) {
   lua_settop(L, 0);
 }
 
-// What went wrong outside of the script's own protection is said on the wire too.
+// An error outside the script's own pcall is reported on the wire too.
 bool PerformProtected(LuaHost* host) {
   lua_State* L = host->state;
-  host->chunk_name = (host->board->flags & kFlagLibrary) != 0 ? "@user_function" : "@user_script";
+  host->chunk_name = (host->control->flags & kFlagLibrary) != 0 ? "@user_function" : "@user_script";
   host->killed = nullptr;
   host->depth = 1;
-  host->watchdog.SetThreshold(host->board->threshold_ms);
+  host->watchdog.SetThreshold(host->control->threshold_ms);
   host->watchdog.Begin();
   lua_rawgeti(L, LUA_REGISTRYINDEX, host->perform_ref);
   const int status = lua_pcall(L, 0, 1, 0);
@@ -250,6 +251,7 @@ bool PerformProtected(LuaHost* host) {
   host->memory.refused = false;
   if (status != 0) {
     constexpr char kText[] = "ERR not enough memory\n\ne";
+    CHECK(host->wire_capacity >= sizeof(kText), "the first operation brings a wire");
     memcpy(host->wire, kText, sizeof(kText) - 1);
     host->wire_used = sizeof(kText) - 1;
   }
@@ -273,16 +275,16 @@ int PrepareJobs(lua_State* L) {
 void DoJobs(void* user) {
   LuaHost* host = static_cast<LuaHost*>(user);
   for (;;) {
-    const uint32_t order = host->board->message;
+    const uint32_t operation = host->control->message;
     bool is_done = true;
     host->wire_used = 0;
-    if (order == kOrderRun && host->given.data != nullptr) host->input = host->given;
-    if (order == kOrderWire) AdoptWire(host);
-    else if (order == kOrderDrop) CallQuietly(host->state, Drop);
-    else if (order == kOrderCollect) CallQuietly(host->state, Collect);
-    else if (order == kOrderInspect) is_done = InspectQuietly(host->state);
+    if (operation == kOpRun && host->given.data != nullptr) host->input = host->given;
+    if (operation == kOpWire) AdoptWire(host);
+    else if (operation == kOpDrop) CallQuietly(host->state, Drop);
+    else if (operation == kOpCollect) CallQuietly(host->state, Collect);
+    else if (operation == kOpInspect) is_done = InspectQuietly(host->state);
     else is_done = PerformProtected(host);
-    Tell(host, is_done ? kServiceDone : kServiceFailed, host->wire_used);
+    Suspend(host, is_done ? kServiceDone : kServiceFailed, host->wire_used);
   }
 }
 

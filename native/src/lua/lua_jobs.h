@@ -8,7 +8,7 @@ namespace millrace {
 // Once, protected, in a fresh state.
 int PrepareJobs(lua_State* L);
 
-// The body of the host's fiber: carries out one order of the board after the other.
+// The body of the host's fiber: performs the operations in the control block, one after another.
 [[noreturn]] void DoJobs(void* host);
 
 }  // namespace millrace

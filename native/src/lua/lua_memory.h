@@ -15,7 +15,7 @@ class LuaMemory {
   void Attach(lua_State* L, lua_Alloc allocate, void* user);
   // Before lua_close: LuaJIT gives back its allocator's memory only when it finds that allocator in place.
   void Detach(lua_State* L);
-  // As lua_Alloc. A script that wants more than it may have gets "not enough memory", the server goes on.
+  // As lua_Alloc. A script that exceeds the limit gets "not enough memory", and the server continues.
   void* Resize(void* block, size_t old_bytes, size_t new_bytes);
   // Gives back the blocks that were kept.
   void Trim();

@@ -22,7 +22,7 @@ int RaiseText(lua_State* L, const char* text) {
   return lua_error(L);
 }
 
-// An argument without a number; returns its length, or kNoArgument when it is neither string nor number.
+// Writes an argument that is not interned; returns its length, or kNoArgument when it is neither string nor number.
 [[gnu::noinline]] size_t WireUnknown(lua_State* L, LuaHost* host, int index, bool may_intern) {
   char digits[64];
   const char* bytes = digits;
@@ -34,7 +34,7 @@ int RaiseText(lua_State* L, const char* text) {
   const size_t from = host->wire_used;
   WireBulk(L, host, bytes, length);
   if (type != LUA_TSTRING || !may_intern) return length;
-  host->atoms.Note(L, index, length, host->wire + from, host->wire_used - from, host->board->known);
+  host->intern_table.Note(L, index, length, host->wire + from, host->wire_used - from, host->control->known);
   return length;
 }
 
@@ -43,46 +43,46 @@ bool WireArguments(lua_State* L, LuaHost* host, int first = 1) {
   const size_t count = static_cast<size_t>(lua_gettop(L) - first + 1);
   host->wire_used = 0;
   WireHeader(L, host, '*', static_cast<int64_t>(count));
-  Board& board = *host->board;
-  host->atoms.BeginCall();
-  // Not the host's own count: for all the compiler knows, each byte written might change that.
+  ControlBlock& control = *host->control;
+  host->intern_table.BeginCall();
+  // A local copy, because the compiler must assume that any byte written changes the host's field.
   size_t used = host->wire_used;
-  const bool may_intern = count <= kPlacesMax;
+  const bool may_intern = count <= kIndexedArgumentsMax;
   for (size_t i = 0; i < count; i++) {
     const int index = first + static_cast<int>(i);
-    const uint16_t number = may_intern ? host->atoms.Find(lua_topointer(L, index)) : 0;
+    const uint16_t id = may_intern ? host->intern_table.Find(lua_topointer(L, index)) : 0;
     size_t length = 0;
-    if (number != 0 && used + Atoms::kBulkBytesMax <= host->wire_capacity) {
-      used += host->atoms.CopyBulk(number, host->wire + used, &length);
+    if (id != 0 && used + InternTable::kBulkBytesMax <= host->wire_capacity) {
+      used += host->intern_table.CopyBulk(id, host->wire + used, &length);
     } else {
       host->wire_used = used;
       length = WireUnknown(L, host, index, may_intern);
       if (length == kNoArgument) return false;
       used = host->wire_used;
     }
-    if (i >= kPlacesMax) continue;
-    board.starts[i] = static_cast<uint32_t>(used - 2 - length);
-    board.lengths[i] = static_cast<uint32_t>(length);
-    board.atoms[i] = number;
+    if (i >= kIndexedArgumentsMax) continue;
+    control.starts[i] = static_cast<uint32_t>(used - 2 - length);
+    control.lengths[i] = static_cast<uint32_t>(length);
+    control.intern_ids[i] = id;
   }
   host->wire_used = used;
-  board.argc = static_cast<uint32_t>(count);
+  control.argc = static_cast<uint32_t>(count);
   return true;
 }
 
 // Asks TypeScript with what is on the wire and pushes its answer; true when that is an error.
 inline __attribute__((always_inline)) bool PushAnswer(lua_State* L, LuaHost* host, Service service) {
-  Board& board = *host->board;
+  ControlBlock& control = *host->control;
   host->stopwatch.Start();
   const bool is_answered = Ask(host, service, host->wire_used);
-  board.command_us = host->stopwatch.ElapsedUs();
-  if (is_answered && board.message == kOrderAbort) Kill(L, "Script aborted");
+  control.command_us = host->stopwatch.ElapsedUs();
+  if (is_answered && control.message == kOpAbort) Kill(L, "Script aborted");
   const Bytes reply = host->given.data != nullptr ? host->given : host->reply;
-  if (!is_answered || board.number > reply.length || !PushReply(L, reply.data, board.number)) {
+  if (!is_answered || control.number > reply.length || !PushReply(L, reply.data, control.number)) {
     RaiseText(L, "internal error while a script was running");
   }
   const bool is_error = reply.data[0] == '-';
-  if (service == kServiceCommand && board.command_us >= board.slow_us) Ask(host, kServiceSlow, 0);
+  if (service == kServiceCommand && control.command_us >= control.slow_us) Ask(host, kServiceSlow, 0);
   return is_error;
 }
 
@@ -93,11 +93,11 @@ inline __attribute__((always_inline)) int Command(lua_State* L, Service service,
     PushError(L, "redis.call/pcall can only be called inside a script invocation");
   } else if (!WireArguments(L, host)) {
     PushError(L, kWrongType);
-  } else if (host->board->argc == 0) {
+  } else if (host->control->argc == 0) {
     PushError(L, kNoArguments);
   } else {
     // A script may have filled the stack with arguments; the reply needs room.
-    if (host->board->argc > kPlacesMax) lua_settop(L, 0);
+    if (host->control->argc > kIndexedArgumentsMax) lua_settop(L, 0);
     failed = PushAnswer(L, host, service);
   }
   return raise && failed ? lua_error(L) : 1;

@@ -8,7 +8,7 @@
 #include "lua/lua_host.h"
 #include "lua/lua_interrupt.h"
 #include "lua/lua_library.h"
-#include "lua/lua_lists.h"
+#include "lua/lua_constructors.h"
 #include "lua/lua_nesting.h"
 #include "lua/lua_redis_api.h"
 #include "lua/lua_source.h"
@@ -143,7 +143,7 @@ int LoadString(lua_State* L) {
   return 2;
 }
 
-// load(function [, name]): the pieces that the function returns, until nil or an empty one.
+// load(function [, name]): the strings that the function returns, until nil or an empty one.
 int Load(lua_State* L) {
   luaL_checktype(L, 1, LUA_TFUNCTION);
   const char* name = luaL_optstring(L, 2, "=(load)");
@@ -155,7 +155,7 @@ int Load(lua_State* L) {
     Enter(L);
     lua_call(L, 0, 1);
     Leave(L);
-    // A function that is no Lua could go on for ever without an instruction.
+    // A C function could run for ever without reaching the hook.
     if (HostOf(L)->watchdog.Due()) Interrupt(L, nullptr);
     if (lua_isnil(L, -1)) break;
     size_t length = 0;
@@ -293,7 +293,7 @@ void AddStrings(lua_State* L, int all, int globals) {
   Wrap(L, "rep", Repeat);
   lua_getfield(L, -1, "gmatch");
   lua_setfield(L, -2, "gfind");
-  AddListFunctions(L);
+  AddConstructorFunctions(L);
   // ("x"):rep() and the like must reach our table, and nobody may change it through getmetatable("").
   lua_pushliteral(L, "");
   lua_getmetatable(L, -1);
@@ -387,17 +387,17 @@ void Protect(lua_State* L) {
 }
 
 int CompileText(lua_State* L, const char* source, size_t length, const char* chunk_name) {
-  size_t mended_length = 0;
-  const char* mended = MendSource(L, source, length, &mended_length);
-  int status = luaL_loadbufferx(L, mended, mended_length, chunk_name, "t");
-  if (status == LUA_ERRSYNTAX && mended != source) {
-    // The message must quote the text as it was written, unless only the mended one is wrong.
+  size_t adapted_length = 0;
+  const char* adapted = AdaptSource(L, source, length, &adapted_length);
+  int status = luaL_loadbufferx(L, adapted, adapted_length, chunk_name, "t");
+  if (status == LUA_ERRSYNTAX && adapted != source) {
+    // The message must quote the text as it was written, unless only the adapted one is wrong.
     status = luaL_loadbufferx(L, source, length, chunk_name, "t");
     lua_remove(L, status == 0 ? -1 : -2);
     status = LUA_ERRSYNTAX;
   }
   if (status == 0) {
-    const std::string rewritten = RewriteLists({mended, mended_length});
+    const std::string rewritten = RewriteConstructors({adapted, adapted_length});
     if (!rewritten.empty()) {
       // If the rewrite exceeds one of the compiler's limits, the script runs without it.
       status = luaL_loadbufferx(L, rewritten.data(), rewritten.size(), chunk_name, "t");
@@ -405,7 +405,7 @@ int CompileText(lua_State* L, const char* source, size_t length, const char* chu
       if (status == LUA_ERRSYNTAX) status = 0;
     }
   }
-  if (mended != source) lua_remove(L, -2);
+  if (adapted != source) lua_remove(L, -2);
   return status;
 }
 

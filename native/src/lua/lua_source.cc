@@ -36,9 +36,9 @@ bool IsNameStart(char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z
 bool IsDigit(char c) { return c >= '0' && c <= '9'; }
 bool IsBlank(char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
 
-class Mender {
+class Adapter {
  public:
-  Mender(const char* source, size_t length, char* out) : source_(source), length_(length), out_(out) {}
+  Adapter(const char* source, size_t length, char* out) : source_(source), length_(length), out_(out) {}
 
   bool changed() const { return changed_; }
 
@@ -218,7 +218,7 @@ class Mender {
     token_end_ = used_;
     Return& statement = blocks_[depth_].statement;
     statement = Return();
-    // A blank behind the word becomes the bracket; where there is none, nothing is mended.
+    // A blank behind the word becomes the bracket; where there is none, nothing is adapted.
     if (at_ < length_ && (source_[at_] == ' ' || source_[at_] == '\t')) {
       statement.open = true;
       statement.blank = used_;
@@ -309,15 +309,15 @@ class Mender {
 
 }  // namespace
 
-const char* MendSource(lua_State* L, const char* source, size_t length, size_t* mended_length) {
+const char* AdaptSource(lua_State* L, const char* source, size_t length, size_t* adapted_length) {
   // Each `return` takes seven characters and can gain one; so can a number of two.
-  char* out = static_cast<char*>(lua_newuserdata(L, length + length / 2 + 16 + sizeof(Mender)));
-  char* text = out + sizeof(Mender);
-  Mender* mender = new (out) Mender(source, length, text);
-  *mended_length = mender->Run();
-  if (mender->changed()) return text;
+  char* out = static_cast<char*>(lua_newuserdata(L, length + length / 2 + 16 + sizeof(Adapter)));
+  char* text = out + sizeof(Adapter);
+  Adapter* adapter = new (out) Adapter(source, length, text);
+  *adapted_length = adapter->Run();
+  if (adapter->changed()) return text;
   lua_pop(L, 1);
-  *mended_length = length;
+  *adapted_length = length;
   return source;
 }
 

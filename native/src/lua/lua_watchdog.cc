@@ -4,17 +4,20 @@
 #include <chrono>
 #include <csignal>
 
+#include "check.h"
+
 namespace millrace {
 namespace {
 
 // Ignored by default, used by nobody here, and no signal of Node, V8 or libuv.
 constexpr int kSignal = SIGURG;
-constexpr int64_t kLookMsMin = 5;
-constexpr int64_t kLookMsMax = 250;
-// Looks without any script after which the thread sleeps until one begins.
-constexpr int kIdleLooksMax = 20;
+constexpr int64_t kCheckMsMin = 5;
+constexpr int64_t kCheckMsMax = 250;
+// Checks without any script after which the thread sleeps until one begins.
+constexpr int kIdleChecksMax = 20;
 
-// The one whose script this thread runs. Begin() touches it before a signal can be sent, so the handler finds it made.
+// The one whose script this thread runs. Begin() touches it before a signal can be sent, so the handler never allocates
+// it.
 thread_local Watchdog* running = nullptr;
 
 // The handler is shared by the watchdogs of all threads. The last one restores that of the embedding program.
@@ -42,6 +45,7 @@ void AcquireSignal(Handler handler) {
 
 void ReleaseSignal(Handler handler) {
   const std::lock_guard<std::mutex> lock(handler_mutex);
+  CHECK(handler_users > 0, "the signal is released once");
   if (--handler_users == 0 && IsInstalled(handler)) sigaction(kSignal, &previous_action, nullptr);
 }
 
@@ -76,7 +80,8 @@ void Watchdog::Stop() {
 
 void Watchdog::Begin() {
   running = this;
-  run_.fetch_add(1);
+  const uint64_t run = run_.fetch_add(1);
+  CHECK(run % 2 == 0, "runs do not nest");
   if (asleep_.load()) {
     const std::lock_guard<std::mutex> lock(mutex_);
     asleep_.store(false);
@@ -93,9 +98,9 @@ void Watchdog::End() {
   running = nullptr;
 }
 
-void Watchdog::Rest() { Disarm(); }
+void Watchdog::Snooze() { Disarm(); }
 
-void Watchdog::Insist() {
+void Watchdog::KeepArmed() {
   changing_.store(true);
   Arm();
   changing_.store(false);
@@ -118,7 +123,7 @@ void Watchdog::Disarm() {
 void Watchdog::OnSignal(int signal, siginfo_t* info, void* context) {
   if (info->si_code != SI_TKILL) return ForwardSignal(signal, info, context);
   Watchdog* dog = running;
-  // A signal that comes at the wrong moment is lost: the next look sends another one.
+  // A signal that comes at the wrong moment is lost: the next check sends another one.
   if (dog == nullptr || dog->changing_.load() || dog->overdue_.load() != dog->run_.load()) return;
   dog->Arm();
 }
@@ -132,7 +137,7 @@ void Watchdog::Loop() {
     const uint64_t run = run_.load();
     const int64_t threshold = threshold_ms_.load(std::memory_order_relaxed);
     const auto now = std::chrono::steady_clock::now();
-    int64_t look = threshold == 0 ? kLookMsMax : std::min(std::max(threshold / 4, kLookMsMin), kLookMsMax);
+    int64_t wait_ms = threshold == 0 ? kCheckMsMax : std::min(std::max(threshold / 4, kCheckMsMin), kCheckMsMax);
     if (run != seen) {
       seen = run;
       since = now;
@@ -140,11 +145,11 @@ void Watchdog::Loop() {
     } else if (run % 2 == 0) {
       idle++;
     } else if (threshold > 0 && now - since >= std::chrono::milliseconds(threshold)) {
-      look = kLookMsMin;
+      wait_ms = kCheckMsMin;
       overdue_.store(run);
       pthread_kill(interpreter_, kSignal);
     }
-    if (idle >= kIdleLooksMax) {
+    if (idle >= kIdleChecksMax) {
       asleep_.store(true);
       // A script may have begun between the two reads: it would not have seen that we sleep.
       if (run_.load() == seen) wake_.wait(lock, [this] { return stopping_ || !asleep_.load(); });
@@ -152,7 +157,7 @@ void Watchdog::Loop() {
       idle = 0;
       continue;
     }
-    wake_.wait_for(lock, std::chrono::milliseconds(look));
+    wake_.wait_for(lock, std::chrono::milliseconds(wait_ms));
   }
 }
 

@@ -1,11 +1,10 @@
-// Notices a script that runs for too long. Running scripts carry no count hook, which would slow every instruction: a
-// thread of its own looks now and then, and when the same run has lasted longer than allowed sends a signal to the
-// interpreter's thread, again at every look. The handler asks the interpreter to call the hook at its next
-// instruction, and the hook takes itself away until the next signal.
+// Detects a script that runs for too long, without a count hook, which would slow every instruction. A thread checks
+// periodically, and signals the interpreter's thread at each check once a run is overdue. The signal handler sets a
+// hook for the next instruction, and the hook removes itself until the next signal.
 //
-// The state is changed by the interpreter's thread only, in the handler or outside of it. From another thread,
-// lua_sethook loses against the interpreter's own changes of the same flags; and a hook that counts many instructions
-// is never called when its count is set anew before slow instructions have used it up.
+// Only the interpreter's thread changes the Lua state, because lua_sethook on another thread would race with the
+// interpreter. The hook's count is 1, because each signal resets it, and slow instructions might never use up a larger
+// one.
 #pragma once
 
 #include <pthread.h>
@@ -32,10 +31,10 @@ class Watchdog {
   void Begin();
   // Takes the hook away.
   void End();
-  // From the hook: not again before the next look.
-  void Rest();
-  // From the hook: at every instruction, until the end of the run.
-  void Insist();
+  // From the hook: do not call it again before the next check.
+  void Snooze();
+  // From the hook: call it at every instruction, until the end of the run.
+  void KeepArmed();
   // The hook is due and has not been called yet: for loops that run no instruction of Lua.
   bool Due() const { return armed_.load(std::memory_order_relaxed); }
 
@@ -58,7 +57,7 @@ class Watchdog {
   std::atomic<int64_t> threshold_ms_{0};
   std::atomic<bool> asleep_{false};
   std::atomic<bool> armed_{false};
-  // The interpreter's thread changes its hook itself: the handler must keep off.
+  // The interpreter's thread changes its hook itself: the handler must not.
   std::atomic<bool> changing_{false};
   bool stopping_ = false;
 };

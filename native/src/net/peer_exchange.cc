@@ -22,7 +22,7 @@ int64_t NowMs() {
   return int64_t{now.tv_sec} * 1000 + now.tv_nsec / 1000000;
 }
 
-// Waits until the socket is ready for `events`, or broken: then the next call says so. False when it takes too long.
+// Waits until the socket is ready for `events`, or has failed, which the next call reports. False on a timeout.
 bool Ready(int fd, short events, int timeout_ms) {
   const int64_t until = NowMs() + timeout_ms;
   for (;;) {

@@ -1,5 +1,5 @@
-// One conversation with another server, done before the call returns: connect, send, read as many reply lines as are
-// owed. For MIGRATE, which is atomic because nothing else happens meanwhile.
+// A blocking request to another server: connect, send, and read the expected number of reply lines. MIGRATE is atomic
+// because nothing else runs meanwhile.
 #pragma once
 
 #include <cstddef>

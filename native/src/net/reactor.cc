@@ -8,21 +8,24 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "check.h"
+
 namespace millrace {
 namespace {
 
-// What one socket may bring in a turn, so that one that sends without end leaves room for the others.
+// Per socket and iteration, so that one client cannot starve the others.
 constexpr size_t kReceiveBytesMax = 64 * 1024;
-// With less room than this a socket waits for the next turn: many tiny receives cost more.
+// With less room than this in the buffer, a socket waits for the next iteration: many tiny reads cost more.
 constexpr size_t kReceiveBytesMin = 16 * 1024;
-// What a turn is to take: its replies wait for its end, and so does all else on the loop.
-constexpr uint64_t kTurnNs = 1000 * 1000;
-// Between two looks at the clock. What a byte will cost is not known before: after a cut, far more than usual.
+// The time budget of an iteration. Its replies, and all other work on the loop, wait for its end.
+constexpr uint64_t kIterationNs = 1000 * 1000;
+// Input between two readings of the clock. Its cost is unpredictable, and far higher just after a checkpoint's
+// snapshot.
 constexpr size_t kBatchBytes = 2 * 1024;
-// Sockets that the kernel is asked for at once. It names them by turns, so a turn costs no more among thousands.
+// Events per epoll_wait. The kernel reports ready sockets round robin, so an iteration costs no more among thousands.
 constexpr int kPolledMax = 128;
 
-// 0 when it cannot be had.
+// 0 on failure.
 int OptionOf(int fd, int name) {
   int value = 0;
   socklen_t length = sizeof(value);
@@ -38,12 +41,13 @@ int ReserveWatch(uv_loop_t* loop, int fd) {
   return epoll_ctl(uv_backend_fd(loop), EPOLL_CTL_ADD, fd, &event) == 0 ? 0 : -errno;
 }
 
-Reactor::Reactor(uint8_t* input, size_t input_bytes, ReactorEvent* events, size_t events_max, Turn turn, void* context)
+Reactor::Reactor(uint8_t* input, size_t input_bytes, ReactorEvent* events, size_t events_max, Callback callback,
+                 void* context)
     : input_(input),
       input_bytes_(input_bytes),
       events_(events),
       events_max_(events_max),
-      turn_(turn),
+      callback_(callback),
       context_(context) {}
 
 int Reactor::Start(uv_loop_t* loop) {
@@ -74,8 +78,9 @@ int Reactor::Add(int fd) {
   }
   const size_t slot = free_slots_.back();
   free_slots_.pop_back();
+  CHECK(sockets_[slot].fd < 0 && sockets_[slot].watched == 0, "a free slot has no socket");
   sockets_[slot].fd = fd;
-  sockets_[slot].stops_short = false;
+  sockets_[slot].may_read_short = false;
   return static_cast<int>(slot);
 }
 
@@ -83,13 +88,14 @@ void Reactor::Watch(size_t slot, int watched) {
   if (slot >= sockets_.size() || sockets_[slot].fd < 0 || sockets_[slot].watched == watched) return;
   Socket& socket = sockets_[slot];
   if (socket.refusal != 0) return;
-  // One that stayed in the set would be named for ever once its peer has gone.
+  // An unwatched socket leaves the set, or epoll would report its hang-up for ever.
   const int operation = watched == 0 ? EPOLL_CTL_DEL : socket.watched == 0 ? EPOLL_CTL_ADD : EPOLL_CTL_MOD;
   SetWatched(socket, watched);
   Register(slot, operation);
 }
 
 void Reactor::SetWatched(Socket& socket, int watched) {
+  CHECK(socket.watched == 0 || watched_count_ > 0, "a watched socket is counted");
   if (socket.watched == 0 && watched != 0 && watched_count_++ == 0) uv_ref(reinterpret_cast<uv_handle_t*>(&poll_));
   if (socket.watched != 0 && watched == 0 && --watched_count_ == 0) uv_unref(reinterpret_cast<uv_handle_t*>(&poll_));
   socket.watched = watched;
@@ -99,7 +105,7 @@ void Reactor::Register(size_t slot, int operation) {
   const Socket& socket = sockets_[slot];
   epoll_event event = {};
   if ((socket.watched & kWatchRead) != 0) event.events |= EPOLLIN | EPOLLRDHUP;
-  // Named once for each arrival: else the kernel would look at all that wait in queue_ again in each turn.
+  // Reads are edge-triggered, or the kernel would poll every socket in queue_ again in each iteration.
   event.events |= (socket.watched & kWatchWrite) != 0 ? uint32_t{EPOLLOUT} : uint32_t{EPOLLET | EPOLLPRI};
   event.data.u64 = slot;
   if (epoll_ctl(epoll_fd_, operation, socket.fd, &event) != 0) Refuse(slot, errno);
@@ -115,7 +121,7 @@ void Reactor::Refuse(size_t slot, int error) {
   uv_idle_start(&idle_, [](uv_idle_t*) {});
 }
 
-// Whoever found no room in the turn before keeps its place.
+// A socket that is still waiting from the previous iteration keeps its place.
 void Reactor::Enqueue(size_t slot) {
   if (sockets_[slot].queued) return;
   sockets_[slot].queued = true;
@@ -133,6 +139,7 @@ void Reactor::Close(size_t slot) {
 
 void Reactor::Stop() {
   for (size_t slot = 0; slot < sockets_.size(); slot++) Close(slot);
+  CHECK(watched_count_ == 0, "closed sockets are not watched");
   const auto closed = [](uv_handle_t* handle) {
     auto* reactor = static_cast<Reactor*>(handle->data);
     if (--reactor->handles_ > 0) return;
@@ -159,7 +166,7 @@ void Reactor::Poll() {
       continue;
     }
     if ((events & (EPOLLOUT | EPOLLHUP)) != 0 && (socket.watched & kWatchWrite) != 0) Report(slot, kWritable, 0);
-    if ((events & (EPOLLRDHUP | EPOLLHUP | EPOLLPRI)) != 0) socket.stops_short = true;
+    if ((events & (EPOLLRDHUP | EPOLLHUP | EPOLLPRI)) != 0) socket.may_read_short = true;
     if ((events & (EPOLLIN | EPOLLHUP)) != 0) Enqueue(slot);
   }
 }
@@ -169,6 +176,7 @@ void Reactor::ReceiveQueued() {
   while (!queue_.empty() && used_ < enough && input_bytes_ - used_ >= kReceiveBytesMin && count_ < events_max_) {
     const size_t slot = queue_.front();
     queue_.pop_front();
+    CHECK(sockets_[slot].queued, "a slot is queued once");
     sockets_[slot].queued = false;
     if (sockets_[slot].refusal != 0) Report(slot, -sockets_[slot].refusal, 0);
     else if ((sockets_[slot].watched & kWatchRead) != 0) Receive(slot);
@@ -185,23 +193,24 @@ void Reactor::Receive(size_t slot) {
   if (received > 0) {
     Report(slot, static_cast<int32_t>(received), used_);
     used_ += static_cast<size_t>(received);
-    // What has arrived already would not be named again.
-    if (static_cast<size_t>(received) == room || sockets_[slot].stops_short) Register(slot, EPOLL_CTL_MOD);
+    // Input may be left, and the edge trigger would not report it again.
+    if (static_cast<size_t>(received) == room || sockets_[slot].may_read_short) Register(slot, EPOLL_CTL_MOD);
     return;
   }
   if (received < 0 && errno == EAGAIN) return;
   Report(slot, received == 0 ? 0 : -errno, 0);
-  // An end stays readable for ever.
+  // A socket at its end would be reported as readable for ever.
   Watch(slot, sockets_[slot].watched & ~kWatchRead);
 }
 
 void Reactor::Report(size_t slot, int32_t result, size_t offset) {
+  CHECK(count_ < events_max_, "an event is reported only while there is room for it");
   events_[count_++] = ReactorEvent{static_cast<int32_t>(slot), result, static_cast<int32_t>(offset)};
 }
 
 void Reactor::OnCheck(uv_check_t* check) {
   auto* reactor = static_cast<Reactor*>(check->data);
-  if (reactor->ready_ || !reactor->queue_.empty()) reactor->RunTurn();
+  if (reactor->ready_ || !reactor->queue_.empty()) reactor->RunIteration();
   if (reactor->queue_.empty() || uv_is_closing(reinterpret_cast<uv_handle_t*>(check))) uv_idle_stop(&reactor->idle_);
   else uv_idle_start(&reactor->idle_, [](uv_idle_t*) {});
   for (const size_t slot : reactor->closed_slots_) reactor->free_slots_.push_back(slot);
@@ -209,17 +218,17 @@ void Reactor::OnCheck(uv_check_t* check) {
 }
 
 size_t Reactor::ReceiveMore() {
-  if (!queue_.empty() && uv_hrtime() < turn_over_ns_) ReceiveQueued();
+  if (!queue_.empty() && uv_hrtime() < deadline_ns_) ReceiveQueued();
   return count_;
 }
 
-void Reactor::RunTurn() {
+void Reactor::RunIteration() {
   if (ready_ && queue_.size() < kPolledMax) Poll();
   ready_ = false;
   ReceiveQueued();
   if (count_ == 0) return;
-  turn_over_ns_ = uv_hrtime() + kTurnNs;
-  turn_(context_, count_);
+  deadline_ns_ = uv_hrtime() + kIterationNs;
+  callback_(context_, count_);
   count_ = 0;
   used_ = 0;
 }

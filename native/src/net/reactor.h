@@ -1,11 +1,9 @@
-// The sockets of all clients on Node's own event loop, without Node's streams: what arrives in one turn of the loop is
-// received into one buffer and told in one call.
-// They lie in an epoll set of its own, which the loop watches as one descriptor (docs/internals/networking.md).
-// What would make the turn long waits for the next (docs/internals/scheduling.md).
+// The sockets of all clients, on Node's event loop but without Node's streams. They are in an epoll set of their own,
+// which the loop watches as one descriptor. What arrives in one iteration of the loop is received into one buffer and
+// reported in one call; input that would make the iteration long waits for the next. See docs/internals/networking.md.
 //
-// Life of a socket: Add, any number of Watch, Close; its slot is used again only in a later turn, so that what was
-// received before its end cannot be taken for its successor's.
-
+// Invariants: (1) a slot is reused only in a later iteration, so events of a closed socket never reach its successor;
+// (2) a slot is in queue_ exactly while it is `queued`; (3) watched_count_ sockets are watched for something.
 #pragma once
 
 #include <uv.h>
@@ -17,7 +15,7 @@
 
 namespace millrace {
 
-// What happened at a socket. Layout shared with src/native/reactor.ts.
+// The layout of EVENT in src/native/reactor.ts.
 struct ReactorEvent {
   int32_t slot;
   // Bytes received; 0 at the end of the stream; -errno; kWritable.
@@ -25,6 +23,7 @@ struct ReactorEvent {
   // Where the bytes lie in the buffer.
   int32_t offset;
 };
+static_assert(sizeof(ReactorEvent) == 3 * sizeof(int32_t));
 
 constexpr int32_t kWritable = INT32_MIN;
 constexpr int kWatchRead = 1;
@@ -36,26 +35,27 @@ int ReserveWatch(uv_loop_t* loop, int fd);
 
 class Reactor {
  public:
-  // Called once a turn with the number of its first events; must not throw.
-  using Turn = void (*)(void* context, size_t events);
+  // Called at most once per iteration, with the number of events so far. It must not throw.
+  using Callback = void (*)(void* context, size_t events);
 
   // `input` and `events` stay the caller's and must outlive the reactor.
-  Reactor(uint8_t* input, size_t input_bytes, ReactorEvent* events, size_t events_max, Turn turn, void* context);
+  Reactor(uint8_t* input, size_t input_bytes, ReactorEvent* events, size_t events_max, Callback callback,
+          void* context);
   Reactor(const Reactor&) = delete;
   Reactor& operator=(const Reactor&) = delete;
 
   // 0, or -errno.
   int Start(uv_loop_t* loop);
-  // Takes over a connected socket; returns its slot, or -errno, and then the descriptor is closed.
+  // Takes over a connected socket; returns its slot. On failure it closes the descriptor and returns -errno.
   int Add(int fd);
-  // What to look for from now on: kWatchRead, kWatchWrite, both, or 0. If the kernel refuses, the socket is
+  // What to watch for: kWatchRead, kWatchWrite, both, or 0. If the kernel refuses, the socket is
   // watched no more and its next event is that error.
   void Watch(size_t slot, int watched);
-  // Within a turn: hears some more sockets if there is time left. Returns the number of all its events.
+  // From the callback: reads more sockets if there is time left. Returns the iteration's total number of events.
   size_t ReceiveMore();
   // Closes the descriptor.
   void Close(size_t slot);
-  // The loop forgets the reactor, which deletes itself when the loop has let go of it. Closes remaining sockets.
+  // Closes the remaining sockets. The reactor deletes itself once libuv has closed its handles.
   void Stop();
 
  private:
@@ -63,22 +63,22 @@ class Reactor {
     // -1 in a slot that is free.
     int fd = -1;
     int watched = 0;
-    // Readable, and not heard yet: it is in queue_.
+    // It waits in queue_ to be read.
     bool queued = false;
-    // A receive may leave something although it had room: the stream's end, or what follows an urgent byte.
-    bool stops_short = false;
-    // Why the kernel refused to watch it; 0 if it has not.
+    // A short read does not mean that it is drained: the stream's end, or bytes after an urgent one, may remain.
+    bool may_read_short = false;
+    // The errno with which the kernel refused to watch it, or 0.
     int refusal = 0;
   };
 
   static void OnCheck(uv_check_t* check);
-  // Tells the kernel what is watched for; it then names the socket if that is there already.
+  // Updates the epoll set. That also rearms the edge trigger, so a socket that is ready now is reported again.
   void Register(size_t slot, int operation);
   void SetWatched(Socket& socket, int watched);
   void Refuse(size_t slot, int error);
   void Enqueue(size_t slot);
   void Poll();
-  void RunTurn();
+  void RunIteration();
   void ReceiveQueued();
   void Receive(size_t slot);
   void Report(size_t slot, int32_t result, size_t offset);
@@ -87,26 +87,27 @@ class Reactor {
   const size_t input_bytes_;
   ReactorEvent* const events_;
   const size_t events_max_;
-  const Turn turn_;
+  const Callback callback_;
   void* const context_;
   int epoll_fd_ = -1;
   uv_poll_t poll_ = {};
   uv_check_t check_ = {};
   // Keeps the loop from sleeping while sockets wait in queue_.
   uv_idle_t idle_ = {};
-  // Of those three, how many the loop has not let go of.
+  // How many of those three libuv has yet to close.
   int handles_ = 3;
   // The loop has found some socket ready.
   bool ready_ = false;
   size_t watched_count_ = 0;
-  uint64_t turn_over_ns_ = 0;
+  uint64_t deadline_ns_ = 0;
+  // How much of input_ and of events_ this iteration has filled.
   size_t used_ = 0;
   size_t count_ = 0;
-  // Slots of readable sockets, those first that found no room in the turn before.
+  // Slots of readable sockets, longest waiting first.
   std::deque<size_t> queue_;
   std::vector<Socket> sockets_;
   std::vector<size_t> free_slots_;
-  // Free when the turn is over.
+  // They become free when the iteration ends.
   std::vector<size_t> closed_slots_;
 };
 

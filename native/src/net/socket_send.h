@@ -8,7 +8,7 @@ struct iovec;
 
 namespace millrace {
 
-// Sends as much of the pieces, in order, as the kernel takes without waiting: the number of bytes, or -errno.
-int64_t SendPieces(int fd, iovec* pieces, size_t count);
+// Sends as much of the buffers, in order, as the kernel takes without waiting: the number of bytes, or -errno.
+int64_t SendBuffers(int fd, iovec* buffers, size_t count);
 
 }  // namespace millrace

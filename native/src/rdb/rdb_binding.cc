@@ -1,9 +1,8 @@
-#include "rdb/rdb_binding.h"
+// Bindings of the RDB routines, for src/native/rdb.ts.
 
-#include <cerrno>
 #include <cstring>
 
-#include "door.h"
+#include "binding.h"
 #include "rdb/crc64.h"
 #include "rdb/lzf.h"
 #include "rdb/stream_node.h"
@@ -70,8 +69,7 @@ napi_value Unpack(napi_env env, napi_callback_info info) {
 }  // namespace
 
 bool ExportRdb(napi_env env, napi_value exports) {
-  return Export(env, exports, "updateCrc64", UpdateCrc64) && Export(env, exports, "expandLzf", Expand) &&
-         Export(env, exports, "unpackStreamNode", Unpack);
+  return Export(env, exports, {{"updateCrc64", UpdateCrc64}, {"expandLzf", Expand}, {"unpackStreamNode", Unpack}});
 }
 
 }  // namespace millrace

@@ -15,17 +15,16 @@ namespace millrace {
 #ifdef __GLIBC__
 namespace {
 
-// Less what the allocator writes before a piece: a chunk is a power of two then.
+// The allocator's header. With it, each size is a power of two.
 constexpr size_t kOverhead = 16;
 constexpr size_t kSizes[] = {(1 << 20) - kOverhead, (128 << 10) - kOverhead, (32 << 10) - kOverhead};
 constexpr size_t kLevels = sizeof(kSizes) / sizeof(kSizes[0]);
 constexpr size_t kPagesMax = 256;
 
-// The pages that lie in the piece as a whole, given back. The first one of them stays where it holds the piece's own
-// beginning, and so does the last one: the allocator writes both.
-uint64_t GiveBack(void* piece, size_t size) {
+// Releases the pages that lie wholly inside the block; the allocator writes to those at its ends. Returns their bytes.
+uint64_t ReleasePages(void* block, size_t size) {
   static const size_t page = static_cast<size_t>(sysconf(_SC_PAGESIZE));
-  const auto begin = reinterpret_cast<uintptr_t>(piece);
+  const auto begin = reinterpret_cast<uintptr_t>(block);
   const uintptr_t from = (begin + page - 1) / page * page;
   const uintptr_t to = (begin + size) / page * page;
   if (to <= from || (to - from) / page > kPagesMax) return 0;
@@ -38,8 +37,8 @@ uint64_t GiveBack(void* piece, size_t size) {
   return count * page;
 }
 
-// Pages that the process may write to, resident or not; -1 where the system does not tell. They become more however
-// the allocator asks for memory. The program break does not do for that: it stands still once a mapping is in its way.
+// The process's writable pages, resident or not; -1 if unknown. Unlike the program break, this grows however the
+// allocator obtains memory.
 long DataPages() {
   static const int fd = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
   char text[160] = {};
@@ -51,53 +50,53 @@ long DataPages() {
 }  // namespace
 
 HeapPass::~HeapPass() {
-  for (void* piece : pieces_) free(piece);
+  for (void* block : blocks_) free(block);
 }
 
-bool HeapPass::Some(uint64_t bytes_max, uint64_t us_max) {
+bool HeapPass::Step(uint64_t bytes_max, uint64_t us_max) {
   using std::chrono::steady_clock;
   const auto until = steady_clock::now() + std::chrono::microseconds(us_max);
   if (!active_) {
     active_ = true;
     level_ = 0;
-    given_ = 0;
+    released_ = 0;
   }
   do {
     if (level_ < kLevels) {
       if (!TakeOne(bytes_max)) level_++;
-    } else if (!pieces_.empty()) {
-      free(pieces_.back());
-      pieces_.pop_back();
+    } else if (!blocks_.empty()) {
+      free(blocks_.back());
+      blocks_.pop_back();
     } else {
       active_ = false;
-      pieces_.shrink_to_fit();
+      blocks_.shrink_to_fit();
       return false;
     }
   } while (steady_clock::now() < until);
   return true;
 }
 
-// False when there is no other of this size.
+// False when no free block of this size is left.
 bool HeapPass::TakeOne(uint64_t bytes_max) {
   const size_t size = kSizes[level_];
   const long pages = DataPages();
-  if (given_ >= bytes_max || pages < 0) return false;
-  void* piece = malloc(size);
-  // If it was another thread that asked the system just now, the next size takes what is left of this one.
-  if (piece == nullptr || DataPages() > pages) {
-    free(piece);
+  if (released_ >= bytes_max || pages < 0) return false;
+  void* block = malloc(size);
+  // The heap grew, so the block was not a free one. If another thread grew it, the next size picks up the rest.
+  if (block == nullptr || DataPages() > pages) {
+    free(block);
     return false;
   }
-  pieces_.push_back(piece);
-  given_ += GiveBack(piece, size);
+  blocks_.push_back(block);
+  released_ += ReleasePages(block, size);
   return true;
 }
 
 #else
 
-// Another allocator gives back what it likes.
+// Other allocators are left alone.
 HeapPass::~HeapPass() = default;
-bool HeapPass::Some(uint64_t, uint64_t) { return false; }
+bool HeapPass::Step(uint64_t, uint64_t) { return false; }
 bool HeapPass::TakeOne(uint64_t) { return false; }
 
 #endif

@@ -1,12 +1,11 @@
-// Gives memory that the allocator keeps free back to the system a little at a time. glibc's malloc_trim does it all in
-// one go, some 0.2 ms a MiB, while nobody else can allocate; what a server frees in a moment may be half a gigabyte.
+// Returns the allocator's free memory to the system a little at a time. glibc's malloc_trim does it all at once, at
+// about 0.2 ms per MiB, and blocks all allocation meanwhile; a server may free half a gigabyte in a moment.
 //
-// A pass takes free pieces out of the allocator, large ones first, and keeps them so that it meets none twice; tells
-// the system of each that its pages are not needed; and hands them all in again at the end. What is allocated meanwhile
-// comes from elsewhere, which costs address space only.
+// A pass allocates the free blocks, large ones first, and holds them so that it meets none twice. It releases their
+// pages with madvise, and frees them at the end. Allocations meanwhile come from elsewhere, which costs only address
+// space.
 //
-// Reaches what is free in pieces of 32 KiB and more, in the part of the heap that the calling thread allocates from. A
-// pass belongs to its thread.
+// It reaches free blocks of 32 KiB or more in the calling thread's arena. A pass belongs to one thread.
 #pragma once
 
 #include <cstddef>
@@ -19,18 +18,16 @@ class HeapPass {
  public:
   ~HeapPass();
 
-  // Goes on, or begins one of at most so many bytes given back, for so many microseconds about. False once it is over.
-  bool Some(uint64_t bytes_max, uint64_t us_max);
-  // Bytes that it has given back, or that the last one has.
-  uint64_t given() const { return given_; }
+  // Works for about `us_max`, beginning a pass if necessary. False when it is over, at the latest after `bytes_max`.
+  bool Step(uint64_t bytes_max, uint64_t us_max);
 
  private:
   bool TakeOne(uint64_t bytes_max);
 
-  std::vector<void*> pieces_;
+  std::vector<void*> blocks_;
   size_t level_ = 0;
   bool active_ = false;
-  uint64_t given_ = 0;
+  uint64_t released_ = 0;
 };
 
 }  // namespace millrace

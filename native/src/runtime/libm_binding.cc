@@ -1,8 +1,8 @@
-#include "runtime/libm_binding.h"
+// Bindings of the C library's trigonometric functions, since V8's round differently. Anything but a number is NaN.
 
 #include <cmath>
 
-#include "door.h"
+#include "binding.h"
 
 namespace millrace {
 namespace {
@@ -27,8 +27,7 @@ napi_value Call(napi_env env, napi_callback_info info) {
 }  // namespace
 
 bool ExportLibm(napi_env env, napi_value exports) {
-  return Export(env, exports, "sin", Call<Sin>) && Export(env, exports, "cos", Call<Cos>) &&
-         Export(env, exports, "asin", Call<Asin>) && Export(env, exports, "atan2", Call<Atan2>);
+  return Export(env, exports, {{"sin", Call<Sin>}, {"cos", Call<Cos>}, {"asin", Call<Asin>}, {"atan2", Call<Atan2>}});
 }
 
 }  // namespace millrace

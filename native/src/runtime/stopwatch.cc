@@ -18,7 +18,7 @@ Stopwatch::Stopwatch() {
   struct Moment {
     int64_t ticks, ns;
   };
-  // Of several readings of both the closest: the thread may be stopped between any two.
+  // Reads both clocks several times and keeps the closest pair, since the thread may be preempted between them.
   const auto now = [] {
     Moment best = {};
     int64_t least = INT64_MAX;

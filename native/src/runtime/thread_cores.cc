@@ -11,7 +11,7 @@
 namespace millrace {
 namespace {
 
-// The one that the main thread waits for comes after a slice of each of the others. Linux heeds it since 6.12.
+// Short, because a thread that the main thread waits for runs after a slice of each other one. Needs Linux 6.12.
 constexpr uint64_t kSliceNs = 400'000;
 
 // The first version of what sched_setattr takes; the C library of Debian 12 does not declare it.
@@ -43,7 +43,7 @@ int LeaveOneCore([[maybe_unused]] int thread_id) {
 #endif
 }
 
-int WaitForTurn(int thread_id) {
+int UseBatchScheduling(int thread_id) {
   // A policy that the operator has chosen stays.
   if (sched_getscheduler(thread_id) != SCHED_OTHER) return 0;
   SchedulingAttributes attributes;

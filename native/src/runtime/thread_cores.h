@@ -3,11 +3,11 @@
 
 namespace millrace {
 
-// Takes one core from a thread that has several: the same for all threads of this process that have the same cores, and
-// mostly another in another process. 0, or -errno.
+// Removes one core from the thread's affinity, if it has several. The core depends on the PID, so the threads of one
+// process all leave the same one free. 0, or -errno.
 int LeaveOneCore(int thread_id);
 
-// When the thread wakes up, it no longer takes the core from one that runs; and its turns are short. 0, or -errno.
-int WaitForTurn(int thread_id);
+// Gives the thread short time slices, and keeps it from preempting another when it wakes up. 0, or -errno.
+int UseBatchScheduling(int thread_id);
 
 }  // namespace millrace

@@ -17,35 +17,35 @@
 namespace millrace {
 namespace {
 
-// LMDB's roots: what it does with zeros there nobody checks.
+// LMDB's meta pages, where zeros would go unnoticed.
 constexpr uintptr_t kPagesNeverReplaced = 2;
 constexpr size_t kReplacedMax = 256;
 
 // A signal handler may use nothing that allocates or locks.
-char said[4096];
-size_t said_length = 0;
+char fatal_message[4096];
+size_t fatal_message_length = 0;
 
 uintptr_t page_bytes = 4096;
 std::atomic<uintptr_t> map_from{0};
 std::atomic<uintptr_t> map_to{0};
 std::atomic<int> map_fd{-1};
-std::atomic<long> mortal_thread{0};
+std::atomic<long> fatal_thread{0};
 std::atomic<int64_t> faults{0};
-// Addresses of pages of zeros; 0 is a free place.
+// Addresses of pages of zeros; 0 is a free slot.
 std::atomic<uintptr_t> replaced[kReplacedMax];
 
 bool Replace(uintptr_t address) {
   const uintptr_t from = map_from.load();
   if (from == 0 || address < from + kPagesNeverReplaced * page_bytes || address >= map_to.load()) return false;
-  if (syscall(SYS_gettid) == mortal_thread.load()) return false;
+  if (syscall(SYS_gettid) == fatal_thread.load()) return false;
   const uintptr_t page = address & ~(page_bytes - 1);
   faults.fetch_add(1);
   void* const zeros = mmap(reinterpret_cast<void*>(page), page_bytes, PROT_READ,
                            MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0);
   if (zeros == MAP_FAILED) return false;
-  for (auto& place : replaced) {
-    uintptr_t free_place = 0;
-    if (place.compare_exchange_strong(free_place, page)) return true;
+  for (auto& slot : replaced) {
+    uintptr_t free_slot = 0;
+    if (slot.compare_exchange_strong(free_slot, page)) return true;
   }
   return false;
 }
@@ -56,7 +56,7 @@ void OnBusError(int, siginfo_t* info, void*) {
     errno = error;
     return;
   }
-  [[maybe_unused]] const ssize_t written = write(STDERR_FILENO, said, said_length);
+  [[maybe_unused]] const ssize_t written = write(STDERR_FILENO, fatal_message, fatal_message_length);
   _exit(1);
 }
 
@@ -88,9 +88,9 @@ Range MappingOf(const char* path) {
 
 }  // namespace
 
-int SayAtBusError(const uint8_t* words, size_t length) {
-  said_length = std::min(length, sizeof(said));
-  std::memcpy(said, words, said_length);
+int InstallBusErrorHandler(const uint8_t* message, size_t length) {
+  fatal_message_length = std::min(length, sizeof(fatal_message));
+  std::memcpy(fatal_message, message, fatal_message_length);
   struct sigaction action = {};
   action.sa_sigaction = OnBusError;
   action.sa_flags = SA_SIGINFO;
@@ -99,7 +99,7 @@ int SayAtBusError(const uint8_t* words, size_t length) {
 
 int GuardMapped(const char* path) {
   // An embedded server installs no handler.
-  if (said_length == 0) return -ENOTSUP;
+  if (fatal_message_length == 0) return -ENOTSUP;
   UnguardMapped();
   page_bytes = static_cast<uintptr_t>(sysconf(_SC_PAGESIZE));
   const Range range = MappingOf(path);
@@ -123,8 +123,8 @@ int64_t ReadFaults() { return faults.load(); }
 
 int64_t RestorePages() {
   int64_t count = 0;
-  for (auto& place : replaced) {
-    const uintptr_t page = place.exchange(0);
+  for (auto& slot : replaced) {
+    const uintptr_t page = slot.exchange(0);
     if (page == 0) continue;
     count++;
     mmap(reinterpret_cast<void*>(page), page_bytes, PROT_READ, MAP_SHARED | MAP_FIXED, map_fd.load(),
@@ -133,6 +133,6 @@ int64_t RestorePages() {
   return count;
 }
 
-void MakeThreadMortal() { mortal_thread.store(syscall(SYS_gettid)); }
+void MakeBusErrorFatal() { fatal_thread.store(syscall(SYS_gettid)); }
 
 }  // namespace millrace

@@ -1,9 +1,9 @@
-// A process that touches memory mapped from a file which cannot be read - the device failed, or the file is shorter
-// than it should be - is sent a signal. Either it ends with words of ours, or, in the mapping of a guarded file, it
-// finds zeros in place of the page, which its reader takes for damage.
+// Handles SIGBUS, which a process gets when it touches a mapped page that cannot be read: the device has failed, or the
+// file was truncated. In a guarded file, zeros replace the page, and its reader detects them as corruption. Anywhere
+// else, the process exits with a message.
 //
-// Invariants: (1) the count of faults goes up before anybody can see zeros; (2) a page of zeros is known to
-// RestorePages(), or the process ends; (3) a mortal thread makes no zeros: its next step might be to write them.
+// Invariants: (1) the count of faults rises before anybody can see zeros; (2) RestorePages() knows every page of zeros,
+// or the process ends; (3) a fault of the writing thread is always fatal, because it might store the zeros.
 #pragma once
 
 #include <cstddef>
@@ -11,24 +11,22 @@
 
 namespace millrace {
 
-// From now on such an end writes `words` to standard error and exits with status 1; more than a page of them is cut.
-// 0, or -errno.
-int SayAtBusError(const uint8_t* words, size_t length);
+// A fatal fault then writes `message`, up to 4 KiB of it, to standard error and exits with status 1. 0, or -errno.
+int InstallBusErrorHandler(const uint8_t* message, size_t length);
 
-// From now on pages of that file, mapped already, are replaced when they cannot be read, but for the first two. One
-// file at a time. 0, or -errno.
+// Guards a file that is already mapped, except its first two pages. One file is guarded at a time. 0, or -errno.
 int GuardMapped(const char* path);
 
-// The end of that. Before the file is unmapped.
+// Call it before the file is unmapped.
 void UnguardMapped();
 
-// Pages that were replaced, ever.
+// The number of pages replaced since the process started.
 int64_t ReadFaults();
 
-// Maps the file again where its pages were replaced, so that the next look asks the device again. How many there were.
+// Maps the file again where its pages were replaced, so that the next access retries the device. Returns their number.
 int64_t RestorePages();
 
-// The process ends when the calling thread, and no other, meets a page that cannot be read.
-void MakeThreadMortal();
+// Makes the faults of the calling thread fatal in a guarded file too. It applies to one thread at a time.
+void MakeBusErrorFatal();
 
 }  // namespace millrace

@@ -1,34 +1,15 @@
-#include "storage/file_cache_binding.h"
+// Bindings that keep bulk reads and writes out of the kernel's cache. They throw a TypeError for invalid arguments.
 
 #include <fcntl.h>
 
 #include <memory>
 #include <string>
 
-#include "door.h"
+#include "binding.h"
 #include "storage/cache_sweeper.h"
 
 namespace millrace {
 namespace {
-
-struct Arguments {
-  napi_env env;
-  napi_value values[3] = {};
-
-  Arguments(napi_env env_, napi_callback_info info) : env(env_) {
-    size_t count = 3;
-    napi_get_cb_info(env, info, &count, values, nullptr, nullptr);
-  }
-  bool Size(size_t index, size_t* out) const {
-    int64_t value = -1;
-    napi_get_value_int64(env, values[index], &value);
-    *out = static_cast<size_t>(value);
-    return value >= 0;
-  }
-  bool Bytes(size_t index, void** data, size_t* length) const {
-    return napi_get_buffer_info(env, values[index], data, length) == napi_ok;
-  }
-};
 
 napi_value Refuse(napi_env env) {
   napi_throw_type_error(env, nullptr, "invalid argument");
@@ -37,13 +18,12 @@ napi_value Refuse(napi_env env) {
 
 // The handle has no finalizer: the collector may come after the file is unmapped, when a sweep is no longer safe.
 napi_value StartSweeper(napi_env env, napi_callback_info info) {
-  const Arguments args(env, info);
-  void* path = nullptr;
-  size_t length = 0;
-  size_t keep_bytes = 0;
-  size_t reach_bytes = 0;
-  if (!args.Bytes(0, &path, &length) || !args.Size(1, &keep_bytes) || !args.Size(2, &reach_bytes)) return Refuse(env);
-  auto sweeper = std::make_unique<CacheSweeper>(std::string(static_cast<char*>(path), length), keep_bytes, reach_bytes);
+  Arguments<3> args(env, info);
+  const std::string path = args.Text(0);
+  const size_t keep_bytes = args.Size(1);
+  const size_t reach_bytes = args.Size(2);
+  if (!args.ok()) return Refuse(env);
+  auto sweeper = std::make_unique<CacheSweeper>(path, keep_bytes, reach_bytes);
   napi_value handle = nullptr;
   if (napi_create_object(env, &handle) != napi_ok) return nullptr;
   if (napi_wrap(env, handle, sweeper.get(), nullptr, nullptr, nullptr) != napi_ok) return nullptr;
@@ -53,7 +33,7 @@ napi_value StartSweeper(napi_env env, napi_callback_info info) {
 
 napi_value StopSweeper(napi_env env, napi_callback_info info) {
   void* sweeper = nullptr;
-  if (napi_remove_wrap(env, Arguments(env, info).values[0], &sweeper) == napi_ok) {
+  if (napi_remove_wrap(env, Arguments<1>(env, info).Value(0), &sweeper) == napi_ok) {
     delete static_cast<CacheSweeper*>(sweeper);
   }
   return nullptr;
@@ -76,8 +56,9 @@ struct DropJob {
 };
 
 napi_value DropFromCache(napi_env env, napi_callback_info info) {
-  size_t fd = 0;
-  if (!Arguments(env, info).Size(0, &fd)) return Refuse(env);
+  Arguments<1> args(env, info);
+  const size_t fd = args.Size(0);
+  if (!args.ok()) return Refuse(env);
   auto job = std::make_unique<DropJob>();
   job->fd = static_cast<int>(fd);
   napi_value name = nullptr;
@@ -93,20 +74,19 @@ napi_value DropFromCache(napi_env env, napi_callback_info info) {
 }
 
 napi_value BytesToAlignment(napi_env env, napi_callback_info info) {
-  const Arguments args(env, info);
-  void* data = nullptr;
-  size_t length = 0;
-  size_t alignment = 0;
-  if (!args.Bytes(0, &data, &length) || !args.Size(1, &alignment) || alignment == 0) return Refuse(env);
+  Arguments<2> args(env, info);
+  const uint8_t* data = args.Buffer(0).data;
+  const size_t alignment = args.Size(1);
+  if (!args.ok() || alignment == 0) return Refuse(env);
   return Number(env, static_cast<int64_t>((alignment - reinterpret_cast<uintptr_t>(data) % alignment) % alignment));
 }
 
 }  // namespace
 
 bool ExportFileCache(napi_env env, napi_value exports) {
-  return Export(env, exports, "startSweeper", StartSweeper) && Export(env, exports, "stopSweeper", StopSweeper) &&
-         Export(env, exports, "dropFromCache", DropFromCache) &&
-         Export(env, exports, "bytesToAlignment", BytesToAlignment);
+  return Export(env, exports,
+                {{"startSweeper", StartSweeper}, {"stopSweeper", StopSweeper}, {"dropFromCache", DropFromCache},
+                 {"bytesToAlignment", BytesToAlignment}});
 }
 
 }  // namespace millrace

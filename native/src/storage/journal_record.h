@@ -15,12 +15,13 @@ constexpr size_t kEffectsAt = 24;
 constexpr size_t kHeaderBytes = 28;
 constexpr size_t kEffectLengthAt = 4;
 constexpr size_t kEffectHeaderBytes = 8;
+static_assert(kSequenceAt == kCrcAt + 4, "the checksum covers everything after itself");
 
 inline uint32_t GetU32(const uint8_t* bytes) {
   return uint32_t{bytes[0]} | uint32_t{bytes[1]} << 8 | uint32_t{bytes[2]} << 16 | uint32_t{bytes[3]} << 24;
 }
 
-// What the record says of its length; 0 unless it lies within `room` bytes.
+// The record's length field, or 0 if that is shorter than a header or longer than `room`.
 inline uint32_t RecordBytes(const uint8_t* record, size_t room) {
   const uint32_t bytes = room < kHeaderBytes ? 0 : GetU32(record + kLengthAt);
   return bytes < kHeaderBytes || bytes > room ? 0 : bytes;

@@ -5,6 +5,7 @@
 namespace millrace {
 namespace {
 
+// Whether the record holds exactly the effects that its header counts, with no byte left over.
 bool EffectsFill(const uint8_t* record, size_t bytes) {
   size_t at = kHeaderBytes;
   uint32_t left = GetU32(record + kEffectsAt);

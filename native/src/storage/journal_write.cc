@@ -45,7 +45,6 @@ int64_t WriteRecords(int fd, uint8_t* bytes, size_t length, int64_t offset) {
 }
 
 void BeginWriteBack(int fd) {
-#ifdef __linux__
   const auto write_back = [](void* argument) -> void* {
     const int own = static_cast<int>(reinterpret_cast<intptr_t>(argument));
     sync_file_range(own, 0, 0, SYNC_FILE_RANGE_WRITE);
@@ -57,21 +56,15 @@ void BeginWriteBack(int fd) {
     pthread_detach(thread);
     return;
   }
-#endif
   close(fd);
 }
 
 int64_t ReserveRoom(int fd, int64_t offset, int64_t length) {
-#ifdef __linux__
-  // Not posix_fallocate: where the file system cannot do it, that writes to each block.
+  // Not posix_fallocate: where the file system lacks support, it writes to every block.
   while (fallocate(fd, 0, offset, length) != 0) {
     if (errno != EINTR) return -errno;
   }
   return 0;
-#else
-  (void)fd, (void)offset, (void)length;
-  return -ENOTSUP;
-#endif
 }
 
 }  // namespace millrace

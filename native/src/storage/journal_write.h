@@ -1,4 +1,4 @@
-// The journal's write: checksums and one pwrite for all records of a tick. Layout: docs/format/journal.md.
+// Writes all journal records of an event-loop iteration with one pwrite. The layout is in docs/format/journal.md.
 #pragma once
 
 #include <cstddef>
@@ -6,15 +6,15 @@
 
 namespace millrace {
 
-// `bytes[0, length)` holds whole records. Fills in the checksum of each and writes all of them at `offset` of `fd`.
-// Returns `length`, or -errno; then any part of the bytes may be in the file. -EINVAL when the lengths inside the
-// records do not add up to `length` (nothing is written).
+// Fills in the checksum of each record in `bytes[0, length)` and writes them at `offset`. Returns `length` or -errno.
+// After an error, any part of the bytes may be in the file. Unless they are whole records, nothing is written and the
+// result is -EINVAL.
 int64_t WriteRecords(int fd, uint8_t* bytes, size_t length, int64_t offset);
 
-// Makes [offset, offset + length) blocks of the file that read as zeros, and the file as long. 0, or -errno.
+// Preallocates [offset, offset + length), which reads as zeros, and extends the file to cover it. 0, or -errno.
 int64_t ReserveRoom(int fd, int64_t offset, int64_t length);
 
-// Has the file's changed pages sent to the device, by a thread of its own. Takes over the descriptor.
+// Starts writing the file's dirty pages to the device, on a new thread. Takes over the descriptor.
 void BeginWriteBack(int fd);
 
 }  // namespace millrace

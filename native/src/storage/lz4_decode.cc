@@ -7,7 +7,7 @@ namespace millrace {
 namespace {
 
 constexpr size_t kMatchBytesMin = 4;
-// A length of this value in a token goes on in further bytes.
+// A length of this value in a token continues in further bytes.
 constexpr size_t kLongLength = 15;
 // A copy of a fixed size is one instruction, so short runs are copied with some bytes too many where there is room.
 constexpr size_t kStepBytes = 16;

@@ -1,6 +1,5 @@
-// The items of a page (src/pages/item-page.ts), many at once: where they lie, and copied in the order of their places.
-// An item is two varints, the lengths of its key and its value, then these. A place is two numbers: the first bytes of
-// the key behind those that all keys of the page begin with, and the item's offset.
+// Indexes and copies the items of a page (src/storage/pages/item-page.ts) in bulk. An item is the lengths of its key
+// and its value, as varints, followed by both.
 #pragma once
 
 #include <cstddef>
@@ -8,13 +7,16 @@
 
 namespace millrace {
 
-// Copies items to `to`. Returns the bytes written, or -1 when an item does not lie within `length` bytes, or the items
-// need more than `room`.
+// An item's place is the four bytes of its key after the prefix that all keys of the page share, then its offset.
+constexpr size_t kPlaceWords = 2;
+
+// Copies items to `to`, in the order of `places`. Returns the bytes written, or -1 if an item does not lie within
+// `length` bytes or the items need more than `room`.
 int64_t GatherItems(const uint8_t* bytes, size_t length, const uint32_t* places, size_t count, uint8_t* to,
                     size_t room);
 
-// Fills in the places of `count` items that take `length` bytes, all of them, in ascending order of their keys. Returns
-// how many bytes all keys begin with, or -1 when the items are not so.
+// Fills in `places`, and returns the length of the shared prefix. Returns -1 unless the bytes are exactly `count` items
+// in ascending order of key.
 int64_t PlaceItems(const uint8_t* bytes, size_t length, uint32_t* places, size_t count);
 
 }  // namespace millrace

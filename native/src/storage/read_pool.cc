@@ -5,6 +5,7 @@
 #include <chrono>
 #include <utility>
 
+#include "check.h"
 #include "runtime/thread_cores.h"
 
 namespace millrace {
@@ -27,6 +28,7 @@ void ReadPool::Queue::Push(ReadJob* job) {
 }
 
 ReadJob* ReadPool::Queue::Pop() {
+  CHECK((first == nullptr) == (length == 0), "a queue counts its jobs");
   if (first == nullptr) return nullptr;
   length--;
   return std::exchange(first, first->next);
@@ -48,10 +50,11 @@ ReadPool::~ReadPool() {
 }
 
 void ReadPool::Submit(ReadJob* job) {
+  CHECK(pthread_equal(pthread_self(), owner_), "only the owner submits jobs");
   job->submitted_ns = NowNs();
   std::unique_lock lock(mutex_);
   if (waiting_.length >= idle_ && threads_.size() < threads_max_ && !StartThread() && threads_.empty()) {
-    // The system gives no thread at all. Waiting here is slow, but still right.
+    // No thread can be started. Blocking here is slow, but correct.
     Scratch scratch;
     Run(job, scratch);
     done_.Push(job);
@@ -64,6 +67,7 @@ void ReadPool::Submit(ReadJob* job) {
 }
 
 ReadJob* ReadPool::TakeDone() {
+  CHECK(pthread_equal(pthread_self(), owner_), "only the owner takes jobs back");
   const std::lock_guard lock(mutex_);
   return std::exchange(done_, {}).first;
 }
@@ -96,8 +100,8 @@ bool ReadPool::StartThread() {
 
 void ReadPool::Work() {
   pthread_setname_np(pthread_self(), "millrace-read");
-  // Otherwise each completed read would take the core from the owner, who is the one that has to use it.
-  WaitForTurn(0);
+  // Otherwise each completed read would preempt the owner, which has to process it.
+  UseBatchScheduling(0);
   Scratch scratch;
   std::unique_lock lock(mutex_);
   while (!stopping_.load()) {

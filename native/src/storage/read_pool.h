@@ -1,4 +1,4 @@
-// Threads that wait for the device. They are apart from Node's pool, so that reads never hold up a sync.
+// Threads for blocking reads. They are separate from Node's pool, so that reads never hold up a sync.
 //
 // Invariant: jobs are allocated and freed on the owner's thread, and every submitted job comes back once through
 // TakeDone(), unless the pool is destroyed first.
@@ -18,7 +18,7 @@
 namespace millrace {
 
 struct ReadJob {
-  // The same numbers stand in src/native/row-file.ts.
+  // src/native/row-file.ts repeats these numbers.
   enum Kind : uint32_t { kRead = 0, kReadAhead = 1, kReadTreeAhead = 2 };
 
   uint32_t id;
@@ -60,6 +60,7 @@ class ReadPool {
   // With the lock held. Whether the caller must notify a thread.
   bool NeedsWakeUp();
 
+  const pthread_t owner_ = pthread_self();
   RowFile& file_;
   const size_t threads_max_;
   const std::function<void()> on_done_;

@@ -12,11 +12,14 @@
 #include <cstring>
 #include <utility>
 
+#include "check.h"
 #include "storage/crc32c.h"
 #include "storage/lz4_decode.h"
 
 namespace millrace {
 namespace {
+
+static_assert(sizeof(size_t) == 8 && __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "LMDB's layout depends on both");
 
 constexpr size_t kScratchBytes = 128 * 1024;
 constexpr unsigned kDepthMax = 32;
@@ -32,7 +35,7 @@ constexpr unsigned kBranchPage = 1;
 constexpr unsigned kLeafPage = 2;
 // A node: value length (4) and flags (2), which in a branch are the child's number; key length (2), key, value.
 constexpr size_t kNodeHeaderBytes = 8;
-// Such a node has, in place of its value: first page (8), transaction (8), number of pages (8).
+// A node with this flag has, in place of its value: first page (8), transaction (8), number of pages (8).
 constexpr unsigned kLargeValue = 1;
 constexpr size_t kLargeValueBytes = 24;
 // A value that begins with this byte or a higher one is compressed: 254 and a length of 3 bytes, or 255 and one of 7.
@@ -90,7 +93,7 @@ struct TreePage {
     return NodeAt(low, node);
   }
 
-  // Of a node of the leaf with this number. False if it makes no sense.
+  // Locates the value of one of this leaf's nodes, given the leaf's page number. False if the node is corrupt.
   bool ExtentOf(const Node& node, uint64_t number, Extent* extent) const {
     if (node.flags == 0) {
       *extent = {number * length + node.value_at, node.value_bytes};
@@ -145,7 +148,7 @@ RowFile::~RowFile() { close(fd_); }
 int64_t RowFile::ReadAt(uint64_t offset, size_t bytes, uint8_t* target, Mode mode) const {
   if (mode == Mode::kCachedOnly && !is_in_memory_) {
     const iovec range = {target, bytes};
-    // Whatever else went wrong, the read that waits meets it as well. Some file systems refuse the flag.
+    // Any failure counts as a miss: the blocking read reports real errors, and some file systems refuse the flag.
     const ssize_t got = preadv2(fd_, &range, 1, static_cast<off_t>(offset), RWF_NOWAIT);
     return got == static_cast<ssize_t>(bytes) ? 0 : int64_t{kRowNotCached};
   }
@@ -204,6 +207,7 @@ int64_t RowFile::Locate(RowQuery& query, Mode mode, Scratch& scratch, const uint
 }
 
 int64_t RowFile::Read(RowQuery& query, Mode mode, Scratch& scratch) {
+  CHECK(mode == Mode::kWorker || pthread_equal(pthread_self(), owner_), "only the owner uses the branch cache");
   const uint8_t* stored = nullptr;
   if (query.extent.offset == 0) {
     if (const int64_t status = Locate(query, mode, scratch, &stored); status < 0) return status;
@@ -216,7 +220,7 @@ int64_t RowFile::Read(RowQuery& query, Mode mode, Scratch& scratch) {
   if (stored != nullptr) {
     stored += from;
   } else {
-    // A value that is as long as its target is hardly a compressed one.
+    // Read straight into the target unless the value is probably compressed. One that fills it exactly seldom is.
     const bool is_direct = may_be_compressed ? bytes == query.capacity : bytes <= query.capacity;
     if (!is_direct && !may_be_compressed && mode != Mode::kWorker) return static_cast<int64_t>(bytes);
     uint8_t* const into = is_direct ? query.target : scratch.Room(bytes);

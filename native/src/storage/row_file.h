@@ -3,6 +3,8 @@
 // 64-bit little-endian systems. No content of the file can make it read or write out of bounds.
 #pragma once
 
+#include <pthread.h>
+
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -11,7 +13,7 @@
 
 namespace millrace {
 
-// Results below zero. The same numbers stand in src/native/row-file.ts, as do the flags.
+// src/native/row-file.ts repeats these numbers and the flags.
 enum RowStatus : int64_t {
   kRowMissing = -1,
   kRowNotCached = -2,
@@ -44,11 +46,11 @@ struct RowQuery {
   uint64_t from;
   uint8_t* target;
   size_t capacity;
-  // Set by a read that found the value's place, so that another attempt need not search again.
+  // Set by a read that located the value, so that another attempt need not search again.
   Extent extent;
 };
 
-// Memory that one thread works in. It is mapped, because a thread that calls malloc gets an arena of its own.
+// A thread's working buffer. It comes from mmap, because a thread that calls malloc gets an arena of its own.
 class Scratch {
  public:
   Scratch() = default;
@@ -56,7 +58,7 @@ class Scratch {
   ~Scratch() { Release(); }
   // Null when there is no memory. The contents do not survive growth.
   uint8_t* Room(size_t bytes);
-  // Gives back what a large value needed.
+  // Frees the buffer if a large value has made it grow.
   void Shrink();
 
  private:
@@ -83,7 +85,7 @@ class RowFile {
   // Returns a RowStatus or the length of the value. If that exceeds the capacity, the target's contents are undefined.
   int64_t Read(RowQuery& query, Mode mode, Scratch& scratch);
 
-  // Has the kernel begin to read the value, and waits only for the tree's pages.
+  // Asks the kernel to prefetch the value, and waits only for the tree's pages.
   void ReadAhead(RowQuery& query, Scratch& scratch);
 
   // The same for a whole tree. `has_large_values` says whether any lie in pages of their own.
@@ -103,11 +105,13 @@ class RowFile {
   int64_t Decompress(const uint8_t* stored, const RowQuery& query) const;
   void Advise(uint64_t offset, uint64_t bytes) const;
 
+  const pthread_t owner_ = pthread_self();
   const int fd_;
   const size_t page_bytes_;
   const std::string dictionary_;
   // The file system has no device behind it.
   bool is_in_memory_ = false;
+  // A direct-mapped cache of branch pages.
   Scratch branches_;
   BranchTag tags_[kBranchSlots];
 };

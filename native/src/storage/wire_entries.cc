@@ -5,7 +5,7 @@
 namespace millrace {
 namespace {
 
-// So many never overflow.
+// A number with this many digits cannot overflow.
 constexpr ptrdiff_t kDigitsMax = 19;
 
 // Each step is false when the bytes are something else.

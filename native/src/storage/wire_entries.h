@@ -1,4 +1,4 @@
-// The entries of a stream's page (src/pages/wire-entry.ts): where they begin, and their IDs.
+// The entries of a stream's page (src/storage/pages/wire-entry.ts): where they begin, and their IDs.
 #pragma once
 
 #include <cstddef>
@@ -9,8 +9,8 @@ namespace millrace {
 // Of an entry: the four halves of its ID, most significant first, then its offset.
 constexpr size_t kEntryWords = 5;
 
-// Fills in the words of `count` entries that take all of bytes[from, to), with ascending IDs. False when they are not
-// so, and for IDs with a part of twenty digits.
+// Fills in `words`. False unless bytes[from, to) are exactly `count` entries with ascending IDs, and also if a part of
+// an ID has twenty digits.
 bool PlaceEntries(const uint8_t* bytes, size_t from, size_t to, uint32_t* words, size_t count);
 
 }  // namespace millrace

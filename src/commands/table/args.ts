@@ -2,7 +2,7 @@
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { readInt64, readDouble } from '../../base/numbers.js'
-import type { Atom } from '../../resp/atoms.js'
+import type { InternedString } from '../../resp/intern-table.js'
 import type { Request } from '../../resp/request.js'
 
 /** The names of the keys that there are. */
@@ -11,8 +11,8 @@ export interface KeyNames {
   nameOf(bytes: Buffer, from: number, length: number): string | undefined
   /** As nameOf(); undefined when there is no such key. */
   existingName(bytes: Buffer, from: number, length: number): string | undefined
-  /** The atom's text, which is about to be looked up. */
-  expect(atom: Atom): string
+  /** Returns the text of a key that is about to be looked up. */
+  expect(interned: InternedString): string
 }
 
 export class Args {
@@ -36,15 +36,15 @@ export class Args {
     this.#need()
     const i = this.at++
     const { request } = this
-    const atom = request.atom(i)
-    if (atom !== undefined) return this.names === undefined ? atom.text : this.names.expect(atom)
+    const interned = request.interned(i)
+    if (interned !== undefined) return this.names === undefined ? interned.text : this.names.expect(interned)
     return this.names?.nameOf(request.buffer, request.starts[i], request.lengths[i]) ?? request.text(i)
   }
 
   /** As key(), but may give undefined when there is no such key, and then makes no string. */
   existingKey(): string | undefined {
     const { request, names, at } = this
-    if (names === undefined || request.atom(at) !== undefined) return this.key()
+    if (names === undefined || request.interned(at) !== undefined) return this.key()
     this.at++
     return names.existingName(request.buffer, request.starts[at], request.lengths[at])
   }

@@ -30,7 +30,7 @@ export const MAILBOX_USAGE = `Usage:
   --trust-durability                                   take an epoch as durable without asking the server
 `
 
-/** As ToolOutput of src/tools.ts. */
+/** As ToolOutput of src/base/tool.ts. */
 interface Output {
   out(text: string): void
   err(text: string): void

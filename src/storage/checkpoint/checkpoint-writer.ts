@@ -6,7 +6,7 @@
 
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'
-import { makeThreadMortal, readFaults, restorePages } from '../../native/bus-error.js'
+import { makeBusErrorFatal, readFaults, restorePages } from '../../native/bus-error.js'
 import { trimHeapSome } from '../../runtime/heap-trim.js'
 import { lowerThisThread } from '../../runtime/thread-priority.js'
 import { RunIndex } from '../deltas/run-index.js'
@@ -79,7 +79,7 @@ class Writer {
     this.#data = data
     this.#environment = new Environment(data.dir, 'write')
     this.#pages = new PageWriter(this.#environment)
-    makeThreadMortal()
+    makeBusErrorFatal()
   }
 
   run(run: number): WriterReply {

@@ -5,7 +5,7 @@
 // Invariant: a row is good until the next one is asked for, or anything else is read.
 
 import type { Database, RootDatabase } from 'lmdb'
-import { twinCrc32c } from '../../native/crc32c.js'
+import { jsCrc32c } from '../../native/crc32c.js'
 import type { BorrowedRow } from '../rows.js'
 
 /** The checksum behind a value. */
@@ -95,5 +95,5 @@ class RowIterator implements Iterator<BorrowedRow, undefined> {
 /** The values are short: a call of the addon costs more than the sum. */
 function isSound(value: Buffer, length: number): boolean {
   const crc = value[length] | (value[length + 1] << 8) | (value[length + 2] << 16) | (value[length + 3] << 24)
-  return crc >>> 0 === twinCrc32c(value, 0, length)
+  return crc >>> 0 === jsCrc32c(value, 0, length)
 }

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { Args } from '../../../src/commands/table/args.js'
-import { Atoms } from '../../../src/resp/atoms.js'
+import { InternTable } from '../../../src/resp/intern-table.js'
 import { requestOf } from '../../../src/resp/request.js'
 
 const args = (...words: (string | number | Buffer)[]) => new Args(requestOf(['NAME', ...words]))
@@ -66,7 +66,7 @@ t.test('the string of a key is the one that the keys have, where they have one',
   const cursor = new Args(requestOf(['GET', 'here', 'away', 'text']), 1, names)
   t.same([cursor.key(), cursor.key(), cursor.text()], ['theirs', 'away', 'text'])
   t.same(asked, ['here', 'away'])
-  const atoms = new Atoms(Uint16Array.of(0, 1), new Uint8Array(2))
-  t.equal(new Args(Object.assign(requestOf(['GET', 'again']), { atoms }), 1, names).key(), 'expected')
+  const internTable = new InternTable(Uint16Array.of(0, 1), new Uint8Array(2))
+  t.equal(new Args(Object.assign(requestOf(['GET', 'again']), { internTable }), 1, names).key(), 'expected')
   t.throws(() => cursor.key(), { message: /syntax error/ })
 })

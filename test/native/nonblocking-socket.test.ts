@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs'
 import { connect, createServer, Socket } from 'node:net'
 import type { AddressInfo, Server } from 'node:net'
 import t from 'tap'
-import { acceptNow, receiveNow, socketAddress, tuneSocket } from '../../src/native/socket-now.js'
+import { tryAccept, tryReceive, socketAddress, tuneSocket } from '../../src/native/nonblocking-socket.js'
 
 const EAGAIN = -11
 const WAITS_MAX = 15_000
@@ -27,34 +27,34 @@ function untilThere(ask: () => number): number {
   return EAGAIN
 }
 
-t.test('a connection is accepted and heard in one turn of the event loop', async t => {
+t.test('a connection is accepted and heard in one iteration of the event loop', async t => {
   const accepted: Socket[] = []
   const server = createServer(socket => void accepted.push(socket))
   server.listen(0, '127.0.0.1')
   await once(server, 'listening')
   const listening = descriptorOf(server)
-  t.equal(acceptNow(listening), EAGAIN, 'nobody waits')
+  t.equal(tryAccept(listening), EAGAIN, 'nobody waits')
   const { port } = server.address() as AddressInfo
   const code = `const s = require('net').connect(${port}, '127.0.0.1', () => s.end('hello'))`
   const peer = spawn(process.execPath, ['-e', code], { stdio: 'ignore' })
   const gone = once(peer, 'exit')
-  // All of this turn: the peer connects, writes and ends meanwhile.
-  const fd = untilThere(() => acceptNow(listening))
+  // All of this iteration: the peer connects, writes and ends meanwhile.
+  const fd = untilThere(() => tryAccept(listening))
   t.ok(fd > 0)
   if (fd > 0) {
     const bytes = Buffer.alloc(16)
     t.equal(
-      untilThere(() => receiveNow(fd, bytes)),
+      untilThere(() => tryReceive(fd, bytes)),
       5,
     )
     t.equal(bytes.toString('latin1', 0, 5), 'hello')
     t.equal(
-      untilThere(() => receiveNow(fd, bytes)),
+      untilThere(() => tryReceive(fd, bytes)),
       0,
       'the end of the stream',
     )
     t.equal(accepted.length, 0, 'the event loop has not seen it')
-    t.equal(acceptNow(listening), EAGAIN, 'nobody else waits')
+    t.equal(tryAccept(listening), EAGAIN, 'nobody else waits')
     new Socket({ fd }).destroy()
   }
   server.close()
@@ -63,11 +63,11 @@ t.test('a connection is accepted and heard in one turn of the event loop', async
 })
 
 t.test('what is no socket is an error', async t => {
-  t.ok(receiveNow(-1, Buffer.alloc(1)) < 0)
-  t.ok(acceptNow(-1) < 0)
+  t.ok(tryReceive(-1, Buffer.alloc(1)) < 0)
+  t.ok(tryAccept(-1) < 0)
 })
 
-t.test('a connection tells its addresses, and is probed once it was told to', async t => {
+t.test('a connection tells its addresses, and is probed once it was reported to', async t => {
   const server = createServer().listen(0, '127.0.0.1')
   await once(server, 'listening')
   const { port } = server.address() as AddressInfo

@@ -1,21 +1,17 @@
-#include "runtime/heap_trim_door.h"
+// Bindings that ask the system for memory and give it back.
 
-#ifdef __linux__
 #include <malloc.h>
-#endif
+#include <sys/mman.h>
 
-#include <cerrno>
-
-#include "door.h"
+#include "binding.h"
 #include "runtime/heap_trim.h"
 
 namespace millrace {
 namespace {
 
-// Of the thread that asks.
 thread_local HeapPass pass;
 
-// trimHeap(): 1 when memory went back to the system, 0 when there was none, or no way
+// trimHeap(): 1 if memory was released, else 0
 napi_value TrimHeap(napi_env env, napi_callback_info) {
 #ifdef __GLIBC__
   return Number(env, malloc_trim(0));
@@ -24,18 +20,13 @@ napi_value TrimHeap(napi_env env, napi_callback_info) {
 #endif
 }
 
-// trimHeapEnds(freeBytesMax, mappedBytesMin): 1 when the allocator has taken both
+// trimHeapEnds(freeBytesMax, mappedBytesMin): 1 if the allocator accepted both thresholds
 napi_value TrimHeapEnds(napi_env env, [[maybe_unused]] napi_callback_info info) {
 #ifdef __GLIBC__
-  napi_value values[2] = {};
-  size_t count = 2;
-  int32_t free_bytes = 0;
-  int32_t mapped_bytes = 0;
-  napi_get_cb_info(env, info, &count, values, nullptr, nullptr);
-  if (napi_get_value_int32(env, values[0], &free_bytes) != napi_ok ||
-      napi_get_value_int32(env, values[1], &mapped_bytes) != napi_ok) {
-    return Number(env, -EINVAL);
-  }
+  Arguments<2> args(env, info);
+  const int free_bytes = args.Int(0);
+  const int mapped_bytes = args.Int(1);
+  if (!args.ok()) return Number(env, -EINVAL);
   return Number(env, mallopt(M_MMAP_THRESHOLD, mapped_bytes) == 1 && mallopt(M_TRIM_THRESHOLD, free_bytes) == 1);
 #else
   return Number(env, 0);
@@ -44,16 +35,24 @@ napi_value TrimHeapEnds(napi_env env, [[maybe_unused]] napi_callback_info info) 
 
 // trimHeapSome(bytesMax, usMax): 1 while there is more to do, 0 when the pass is over
 napi_value TrimHeapSome(napi_env env, napi_callback_info info) {
-  napi_value values[2] = {};
-  size_t count = 2;
-  int64_t bytes = 0;
-  int64_t us = 0;
-  napi_get_cb_info(env, info, &count, values, nullptr, nullptr);
-  if (count < 2 || napi_get_value_int64(env, values[0], &bytes) != napi_ok || bytes < 0 ||
-      napi_get_value_int64(env, values[1], &us) != napi_ok || us < 0) {
-    return Number(env, -EINVAL);
+  Arguments<2> args(env, info);
+  const size_t bytes_max = args.Size(0);
+  const size_t us_max = args.Size(1);
+  return Number(env, args.ok() ? int{pass.Step(bytes_max, us_max)} : -EINVAL);
+}
+
+// canMap(bytes): whether the system gives that much memory now
+napi_value CanMap(napi_env env, napi_callback_info info) {
+  Arguments<1> args(env, info);
+  const size_t length = args.Size(0);
+  bool is_given = true;
+  if (length > 0) {
+    void* mapped = mmap(nullptr, length, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    is_given = mapped != MAP_FAILED && munmap(mapped, length) == 0;
   }
-  return Number(env, pass.Some(static_cast<uint64_t>(bytes), static_cast<uint64_t>(us)) ? 1 : 0);
+  napi_value result = nullptr;
+  napi_get_boolean(env, is_given, &result);
+  return result;
 }
 
 // allocatorUsage(): { usedBytes, freeBytes } of malloc in all threads; zeros where it does not tell
@@ -74,9 +73,10 @@ napi_value AllocatorUsage(napi_env env, napi_callback_info) {
 
 }  // namespace
 
-bool ExportHeapTrim(napi_env env, napi_value exports) {
-  return Export(env, exports, "trimHeap", TrimHeap) && Export(env, exports, "trimHeapSome", TrimHeapSome) &&
-         Export(env, exports, "trimHeapEnds", TrimHeapEnds) && Export(env, exports, "allocatorUsage", AllocatorUsage);
+bool ExportMemory(napi_env env, napi_value exports) {
+  return Export(env, exports,
+                {{"trimHeap", TrimHeap}, {"trimHeapSome", TrimHeapSome}, {"trimHeapEnds", TrimHeapEnds},
+                 {"allocatorUsage", AllocatorUsage}, {"canMap", CanMap}});
 }
 
 }  // namespace millrace

@@ -1,4 +1,4 @@
-#include "runtime/turn_meter.h"
+#include "runtime/loop_cpu_meter.h"
 
 #include <time.h>
 
@@ -7,8 +7,8 @@
 namespace millrace {
 namespace {
 
-// Asking for a thread's time is a call of the system: turns may be shorter than it.
-constexpr uint64_t kLookNs = 1'000'000;
+// Reading a thread's CPU time is a system call, which can take longer than an iteration.
+constexpr uint64_t kSampleNs = 1'000'000;
 constexpr uint64_t kNsMax = 1'000'000'000;
 constexpr uint64_t kSteps = 128;
 
@@ -21,35 +21,35 @@ uint64_t Used() {
 
 }  // namespace
 
-size_t TurnMeter::CounterOf(uint64_t ns) {
+size_t LoopCpuMeter::CounterOf(uint64_t ns) {
   const uint64_t value = std::clamp<uint64_t>(ns, 1, kNsMax);
   if (value < 2 * kSteps) return static_cast<size_t>(value);
   const int shift = 63 - __builtin_clzll(value) - 7;
   return static_cast<size_t>(static_cast<uint64_t>(shift + 1) * kSteps + ((value >> shift) - kSteps));
 }
 
-int TurnMeter::Start(uv_loop_t* loop) {
+int LoopCpuMeter::Start(uv_loop_t* loop) {
   const int status = uv_prepare_init(loop, &prepare_);
   if (status != 0) return status;
   prepare_.data = this;
   uv_unref(reinterpret_cast<uv_handle_t*>(&prepare_));
-  seen_ = uv_hrtime();
+  sampled_ns_ = uv_hrtime();
   used_ = Used();
   return uv_prepare_start(&prepare_, OnPrepare);
 }
 
-void TurnMeter::Stop() {
+void LoopCpuMeter::Stop() {
   uv_prepare_stop(&prepare_);
   uv_close(reinterpret_cast<uv_handle_t*>(&prepare_),
-           [](uv_handle_t* handle) { delete static_cast<TurnMeter*>(handle->data); });
+           [](uv_handle_t* handle) { delete static_cast<LoopCpuMeter*>(handle->data); });
 }
 
-void TurnMeter::OnPrepare(uv_prepare_t* prepare) { static_cast<TurnMeter*>(prepare->data)->Look(); }
+void LoopCpuMeter::OnPrepare(uv_prepare_t* prepare) { static_cast<LoopCpuMeter*>(prepare->data)->Sample(); }
 
-void TurnMeter::Look() {
+void LoopCpuMeter::Sample() {
   const uint64_t now = uv_hrtime();
-  if (now - seen_ < kLookNs) return;
-  seen_ = now;
+  if (now - sampled_ns_ < kSampleNs) return;
+  sampled_ns_ = now;
   const uint64_t used = Used();
   const size_t counter = CounterOf(used - used_);
   if (counter < counters_) counts_[counter]++;

@@ -12,10 +12,10 @@
 namespace millrace {
 
 // `source` must compile. Line numbers are kept. Returns an empty string if there is nothing to rewrite.
-std::string RewriteLists(std::string_view source);
+std::string RewriteConstructors(std::string_view source);
 
 // Adds the functions that rewritten code calls to the string library, which is on the top. Code reaches them through
 // a string, whatever its environment and locals are, and they do not show when the library is enumerated.
-void AddListFunctions(lua_State* L);
+void AddConstructorFunctions(lua_State* L);
 
 }  // namespace millrace

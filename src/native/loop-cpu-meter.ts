@@ -1,16 +1,15 @@
-// What the turns of the event loop take of the processor: how long they would keep others waiting if no other process
-// wanted it.
+// Measures the CPU time of event-loop iterations, which other processes on a busy machine do not affect.
 
 import { addon } from './addon.js'
 
 /** The addon's part. A handle is opaque; a number below zero is -errno. */
-export interface TurnMeterAddon {
-  turnMeterStart(counts: Buffer): unknown
-  turnMeterStop(handle: unknown): number
+export interface LoopCpuMeterAddon {
+  loopCpuMeterStart(counts: Buffer): unknown
+  loopCpuMeterStop(handle: unknown): void
 }
 
-export class TurnMeter {
-  /** Of turns, by the nanoseconds that they took, in the layout of exec/latency-histogram. */
+export class LoopCpuMeter {
+  /** A histogram of nanoseconds, in the layout of src/metrics/latency-histogram.ts. */
   readonly counts: Uint32Array
   readonly #bytes: Buffer
   #handle: unknown
@@ -23,13 +22,13 @@ export class TurnMeter {
   /** Measures the calling thread's event loop from now on. False when that cannot be done here. */
   start(): boolean {
     this.stop()
-    const handle = addon.turnMeterStart(this.#bytes)
+    const handle = addon.loopCpuMeterStart(this.#bytes)
     this.#handle = typeof handle === 'number' ? undefined : handle
     return this.#handle !== undefined
   }
 
   stop(): void {
-    if (this.#handle !== undefined) addon.turnMeterStop(this.#handle)
+    if (this.#handle !== undefined) addon.loopCpuMeterStop(this.#handle)
     this.#handle = undefined
   }
 }

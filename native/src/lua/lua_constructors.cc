@@ -1,4 +1,4 @@
-#include "lua/lua_lists.h"
+#include "lua/lua_constructors.h"
 
 #include <algorithm>
 #include <cctype>
@@ -277,11 +277,11 @@ int Arg(lua_State* L) {
 
 }  // namespace
 
-std::string RewriteLists(std::string_view source) {
+std::string RewriteConstructors(std::string_view source) {
   return source.size() > kSourceBytesMax ? std::string() : Rewriter(source).Run();
 }
 
-void AddListFunctions(lua_State* L) {
+void AddConstructorFunctions(lua_State* L) {
   constexpr luaL_Reg functions[] = {{"__list", List}, {"__arg", Arg}, {nullptr, nullptr}};
   lua_createtable(L, 0, 1);
   lua_createtable(L, 0, 2);

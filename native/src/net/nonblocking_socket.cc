@@ -1,7 +1,6 @@
-#include "net/socket_now.h"
+#include "net/nonblocking_socket.h"
 
 #include <arpa/inet.h>
-#include <fcntl.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -13,7 +12,7 @@
 
 namespace millrace {
 
-int64_t ReceiveNow(int fd, uint8_t* bytes, size_t length) {
+int64_t TryReceive(int fd, uint8_t* bytes, size_t length) {
   for (;;) {
     const ssize_t received = recv(fd, bytes, length, MSG_DONTWAIT);
     if (received >= 0) return received;
@@ -21,19 +20,10 @@ int64_t ReceiveNow(int fd, uint8_t* bytes, size_t length) {
   }
 }
 
-int64_t AcceptNow(int fd) {
+int64_t TryAccept(int fd) {
   for (;;) {
-#ifdef __linux__
     const int accepted = accept4(fd, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (accepted >= 0) return accepted;
-#else
-    const int accepted = accept(fd, nullptr, nullptr);
-    if (accepted >= 0) {
-      fcntl(accepted, F_SETFD, FD_CLOEXEC);
-      fcntl(accepted, F_SETFL, O_NONBLOCK);
-      return accepted;
-    }
-#endif
     if (errno != EINTR) return -errno;
   }
 }

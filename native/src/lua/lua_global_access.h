@@ -1,9 +1,9 @@
-// Which code can do without the sandbox's proxies. Each look through one leaves the interpreter's fast path, and a line
-// such as redis.call('GET', KEYS[1]) has three.
+// Finds the code that can do without the sandbox's proxies. Each access through one leaves the interpreter's fast path,
+// and a line such as redis.call('GET', KEYS[1]) has three.
 //
-// Code whose bytecode assigns no global, and takes a library's table only to read one member of it in the next
-// instruction, never holds a shared table, so it cannot change one: it is given the real tables. Nearly all scripts are
-// such; the others behave the same, more slowly.
+// Code gets the real tables if its bytecode assigns no global, and loads a library's table only to read one member in
+// the next instruction. It then never holds a shared table, so it cannot change one. Nearly all scripts qualify; the
+// others behave the same, more slowly.
 #pragma once
 
 #include <lua.hpp>
@@ -11,7 +11,7 @@
 namespace millrace {
 
 // In a fresh state, before the sandbox. Raises Lua errors, as the others do.
-void OpenReach(lua_State* L);
+void OpenAccessAnalysis(lua_State* L);
 
 // After the sandbox: sets the host's plain_globals_ref.
 void MakePlainGlobals(lua_State* L);

@@ -1,4 +1,4 @@
-#include "lua/lua_reach.h"
+#include "lua/lua_global_access.h"
 
 #include <cstring>
 #include <initializer_list>
@@ -94,11 +94,11 @@ int Upvalue(lua_State* L) {
 
 }  // namespace
 
-void OpenReach(lua_State* L) {
+void OpenAccessAnalysis(lua_State* L) {
   lua_pushcfunction(L, luaopen_jit);
   lua_call(L, 0, 0);
   lua_pushlightuserdata(L, &check_key);
-  if (luaL_loadbuffer(L, kCheck, sizeof(kCheck) - 1, "=reach") != 0) lua_error(L);
+  if (luaL_loadbuffer(L, kCheck, sizeof(kCheck) - 1, "=access") != 0) lua_error(L);
   lua_getfield(L, LUA_REGISTRYINDEX, "_PRELOAD");
   if (lua_istable(L, -1)) lua_getfield(L, -1, "jit.util");
   // A LuaJIT that was built without it: all code keeps the proxies.

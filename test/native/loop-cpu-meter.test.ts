@@ -1,9 +1,9 @@
 import t from 'tap'
-import { TurnMeter } from '../../src/native/turn-meter.js'
+import { LoopCpuMeter } from '../../src/native/loop-cpu-meter.js'
 import { COUNTERS, LatencyHistogram } from '../../src/metrics/latency-histogram.js'
 
-const longestUs = (meter: TurnMeter) => LatencyHistogram.of(meter.counts).percentile(100) ?? 0
-const turn = () => new Promise(resolve => setTimeout(resolve, 2))
+const longestUs = (meter: LoopCpuMeter) => LatencyHistogram.of(meter.counts).percentile(100) ?? 0
+const iteration = () => new Promise(resolve => setTimeout(resolve, 2))
 
 /** Works for so much processor time. */
 function work(us: number): void {
@@ -14,17 +14,17 @@ function work(us: number): void {
   }
 }
 
-t.test('the turn that works longest is seen, until the meter is stopped', async t => {
-  const meter = new TurnMeter(COUNTERS)
+t.test('the iteration that works longest is seen, until the meter is stopped', async t => {
+  const meter = new LoopCpuMeter(COUNTERS)
   t.equal(meter.start(), true)
-  await turn()
+  await iteration()
   work(60_000)
-  await turn()
+  await iteration()
   t.ok(longestUs(meter) >= 30_000, `${longestUs(meter)} microseconds`)
   meter.stop()
   meter.counts.fill(0)
   work(20_000)
-  await turn()
+  await iteration()
   t.equal(longestUs(meter), 0)
   t.equal(meter.start(), true, 'it can be started again')
   meter.stop()

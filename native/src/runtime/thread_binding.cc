@@ -1,0 +1,64 @@
+// Bindings that lower a thread's priority and measure its event loop.
+
+#include "binding.h"
+#include "runtime/loop_cleanup.h"
+#include "runtime/loop_cpu_meter.h"
+#include "runtime/thread_cores.h"
+
+namespace millrace {
+namespace {
+
+// lowerThreadPriority(threadId): 0, or -errno
+napi_value LowerPriority(napi_env env, napi_callback_info info) {
+  Arguments<1> args(env, info);
+  const int id = args.Int(0);
+  const int status = args.ok() ? LeaveOneCore(id) : -EINVAL;
+  return Number(env, status < 0 ? status : UseBatchScheduling(id));
+}
+
+// A meter, and the Buffer that it counts in.
+struct MeterHandle {
+  napi_ref counts = nullptr;
+  LoopCpuMeter* meter = nullptr;
+  LoopCleanup cleanup;
+
+  bool IsOpen() const { return meter != nullptr; }
+
+  void Stop(napi_env env) {
+    cleanup.Cancel();
+    std::exchange(meter, nullptr)->Stop();
+    napi_delete_reference(env, counts);
+  }
+};
+
+// loopCpuMeterStart(counts): a handle, or -errno
+napi_value StartMeter(napi_env env, napi_callback_info info) {
+  Arguments<1> args(env, info);
+  const Bytes counts = args.Buffer(0);
+  uv_loop_t* loop = nullptr;
+  if (!args.ok() || napi_get_uv_event_loop(env, &loop) != napi_ok) return Number(env, -EINVAL);
+  auto* handle = new MeterHandle;
+  napi_create_reference(env, args.Value(0), 1, &handle->counts);
+  handle->meter = new LoopCpuMeter(reinterpret_cast<uint32_t*>(counts.data), counts.length / sizeof(uint32_t));
+  const napi_value result = NewHandle(env, handle);
+  if (const int status = handle->meter->Start(loop); status != 0) return Number(env, status);
+  handle->cleanup.Register(env, loop, [handle, env] { handle->Stop(env); });
+  return result;
+}
+
+// loopCpuMeterStop(handle)
+napi_value StopMeter(napi_env env, napi_callback_info info) {
+  Arguments<1> args(env, info);
+  if (auto* handle = args.Handle<MeterHandle>()) handle->Stop(env);
+  return nullptr;
+}
+
+}  // namespace
+
+bool ExportThreads(napi_env env, napi_value exports) {
+  return Export(env, exports,
+                {{"lowerThreadPriority", LowerPriority}, {"loopCpuMeterStart", StartMeter},
+                 {"loopCpuMeterStop", StopMeter}});
+}
+
+}  // namespace millrace

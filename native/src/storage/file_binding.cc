@@ -1,0 +1,88 @@
+// Bindings that lock and map files, and that survive the faults of a mapped one.
+
+#include <sys/mman.h>
+
+#include "binding.h"
+#include "storage/bus_error.h"
+#include "storage/file_lock.h"
+#include "storage/file_system.h"
+#include "storage/lmdb_error_bound.h"
+
+namespace millrace {
+namespace {
+
+// lockFile(fd)
+napi_value Lock(napi_env env, napi_callback_info info) {
+  Arguments<1> args(env, info);
+  const int fd = args.Int(0);
+  return Number(env, args.ok() ? LockFile(fd) : -EINVAL);
+}
+
+// fragmentBytes(path)
+napi_value Fragment(napi_env env, napi_callback_info info) {
+  Arguments<1> args(env, info);
+  const std::string path = args.Text(0);
+  return Number(env, args.ok() ? FragmentBytes(path.c_str()) : -EINVAL);
+}
+
+// probeFileMap(fd, bytes)
+napi_value Probe(napi_env env, napi_callback_info info) {
+  Arguments<2> args(env, info);
+  const int fd = args.Int(0);
+  const size_t bytes = args.Size(1);
+  return Number(env, args.ok() && bytes > 0 ? ProbeFileMap(fd, bytes) : -EINVAL);
+}
+
+// mapFile(fd, bytes): a private mapping as a Buffer, or undefined unless all of it could be read into memory
+napi_value Map(napi_env env, napi_callback_info info) {
+  Arguments<2> args(env, info);
+  [[maybe_unused]] const int fd = args.Int(0);
+  [[maybe_unused]] const size_t length = args.Size(1);
+  napi_value result = nullptr;
+#ifdef MADV_POPULATE_READ
+  void* data = args.ok() ? mmap(nullptr, length, PROT_READ | PROT_WRITE, MAP_PRIVATE, fd, 0) : MAP_FAILED;
+  if (data == MAP_FAILED) return nullptr;
+  const auto unmap = [](napi_env, void* at, void* size) { munmap(at, reinterpret_cast<size_t>(size)); };
+  if (madvise(data, length, MADV_POPULATE_READ) != 0) munmap(data, length);
+  else napi_create_external_buffer(env, length, data, unmap, reinterpret_cast<void*>(length), &result);
+#endif
+  return result;
+}
+
+// installBusErrorHandler(message)
+napi_value InstallHandler(napi_env env, napi_callback_info info) {
+  Arguments<1> args(env, info);
+  const Bytes message = args.Buffer(0);
+  return Number(env, args.ok() ? InstallBusErrorHandler(message.data, message.length) : -EINVAL);
+}
+
+// guardMapped(path)
+napi_value Guard(napi_env env, napi_callback_info info) {
+  Arguments<1> args(env, info);
+  const std::string path = args.Text(0);
+  return Number(env, args.ok() ? GuardMapped(path.c_str()) : -EINVAL);
+}
+
+template <auto kFunction>
+napi_value Count(napi_env env, napi_callback_info) {
+  return Number(env, kFunction());
+}
+
+template <void (*kFunction)()>
+napi_value Run(napi_env, napi_callback_info) {
+  kFunction();
+  return nullptr;
+}
+
+}  // namespace
+
+bool ExportFiles(napi_env env, napi_value exports) {
+  return Export(env, exports,
+                {{"lockFile", Lock}, {"fragmentBytes", Fragment}, {"probeFileMap", Probe}, {"mapFile", Map},
+                 {"installBusErrorHandler", InstallHandler}, {"guardMapped", Guard},
+                 {"unguardMapped", Run<UnguardMapped>}, {"readFaults", Count<ReadFaults>},
+                 {"restorePages", Count<RestorePages>}, {"makeBusErrorFatal", Run<MakeBusErrorFatal>},
+                 {"boundLmdbErrors", Count<BoundLmdbErrors>}});
+}
+
+}  // namespace millrace
