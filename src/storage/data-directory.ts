@@ -18,7 +18,10 @@ import { systemErrorText } from './system-error.js'
 export { syncPath } from '../base/durable-file.js'
 
 export const DATA_FORMAT_VERSION = 11
-/** A release that writes this version, or a later one, can apply today's journal records. */
+/**
+ * A replica of this version or a later one can read today's journal records. It stops at an effect of a newer feature,
+ * and its request for a full sync is then refused until it is upgraded.
+ */
 export const JOURNAL_SINCE_VERSION = 3
 /** In store/: where `millrace compact` builds its copy. */
 export const COMPACTION_NAME = 'compacting'

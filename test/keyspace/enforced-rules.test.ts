@@ -1,13 +1,14 @@
-// In verifying mode, a command that forgets a rule of packed values fails an assertion instead of losing data.
+// In verifying mode, a command that forgets a rule fails an assertion instead of losing data.
 
 import t from 'tap'
 import { ID_MIN } from '../../src/base/stream-id.js'
 import { HEADER } from '../../src/types/stream/packed/layout.js'
 import type { PackedStream } from '../../src/types/stream/packed/packed-stream.js'
+import type { Stream } from '../../src/types/stream/stream.js'
 import { startInProcess } from '../support/in-process.js'
 import { tempDir } from '../support/temp-dir.js'
+import { unloadEverything } from '../support/unload.js'
 
-process.env.MILLRACE_VERIFY_CHECKPOINTS = '1'
 const { server, connect } = await startInProcess(t, tempDir(t))
 const client = await connect()
 
@@ -37,4 +38,13 @@ await t.test('a packed record that has changed without willChange() is noticed',
     const goOn = next === 'change' ? () => stream.record.willChange() : () => entry.unloadValue()
     t.throws(goOn, { name: 'InvariantError', message: /willChange/ }, next)
   }
+})
+
+await t.test('so is a paged stream that has changed without markDirty()', async t => {
+  await client.text('XADD', 'paged', '1-0', 'f', 'x'.repeat(70_000))
+  await unloadEverything(server)
+  const stream = server.keyspace.database(0).held('paged')!.value as Stream
+  Object.assign(stream, { addedCount: 7 })
+  t.throws(() => stream.markDirty(), { name: 'InvariantError', message: /markDirty/ })
+  Object.assign(stream, { addedCount: 1 })
 })

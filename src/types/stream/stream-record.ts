@@ -1,8 +1,11 @@
 // The stored state of a stream: its counters and the roots of its trees, as one record of the table Metadata.
 // markDirty() must precede every change of what encodeRow() reads. Groups have records of their own.
 
+import { assert } from '../../base/assert.js'
 import { ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
+import { crc32c } from '../../native/crc32c.js'
+import { verifiesCheckpoints } from '../../storage/checkpoint/snapshot-verifier.js'
 import { idKey, Row, Table } from '../../storage/row.js'
 import type { StoreObject } from '../../storage/row.js'
 import type { Rows } from '../../storage/rows.js'
@@ -21,6 +24,9 @@ import { MacroNodes } from './trim/macro-nodes.js'
 
 /** What a stream takes in memory beside its entries and their tree, as measured. */
 const STREAM_BYTES = 900
+
+const IS_VERIFYING = verifiesCheckpoints()
+const cleanChecksums = new WeakMap<StreamRecord, number>()
 
 export abstract class StreamRecord extends Row implements MetadataRow {
   /** Undefined until it or one of its groups gets a policy, or an entry is scheduled. */
@@ -70,6 +76,10 @@ export abstract class StreamRecord extends Row implements MetadataRow {
   }
 
   encodeRow(): Buffer {
+    return this.#encode(this.policy?.encode())
+  }
+
+  #encode(policy: Buffer | undefined): Buffer {
     return encodeMetadata({
       length: this.length,
       lastId: this.lastId,
@@ -82,7 +92,7 @@ export abstract class StreamRecord extends Row implements MetadataRow {
       openNode: this.nodes.open,
       idempotence: this.#idempotence?.encode(),
       dropped: this.#dropped?.encode(),
-      policy: this.policy?.encode(),
+      policy,
     })
   }
 
@@ -90,7 +100,23 @@ export abstract class StreamRecord extends Row implements MetadataRow {
     return STREAM_BYTES
   }
 
+  /** In verifying mode, remembers what is stored. The policy is left out, since it follows its prefix unmarked. */
+  override onClean(): void {
+    if (IS_VERIFYING) cleanChecksums.set(this, this.#checksum())
+  }
+
+  protected assertUnchangedIfClean(): void {
+    const expected = IS_VERIFYING && this.dirtyEpoch === 0 ? cleanChecksums.get(this) : undefined
+    assert(expected === undefined || expected === this.#checksum(), 'markDirty() precedes every change of a stream')
+  }
+
+  #checksum(): number {
+    const bytes = this.#encode(undefined)
+    return crc32c(bytes, 0, bytes.length)
+  }
+
   markDirty(): void {
+    this.assertUnchangedIfClean()
     this.rows.markDirty(this)
     this.policy?.noteWrite()
   }

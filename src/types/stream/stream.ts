@@ -71,7 +71,10 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     if (value === undefined) throw new CorruptionError(`${what} is missing`)
     const metadata = decodeMetadata(value, what)
     const stream = new Stream(rows, new StoreObject(objectId), metadata)
-    if (stream.length === metadata.length) return stream
+    if (stream.length === metadata.length) {
+      stream.onClean()
+      return stream
+    }
     stream.unload()
     throw new CorruptionError(`${what} and its entries disagree about the length`)
   }
@@ -409,6 +412,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   unload(): boolean {
     if (!this.object.tryUnload()) return false
+    this.assertUnchangedIfClean()
     this.#usedGroups?.unload()
     this.releaseRecord()
     return true

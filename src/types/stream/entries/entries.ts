@@ -54,12 +54,12 @@ export class Entries {
   #tailNode: Node | undefined = undefined
   #unflushed = 0
   readonly #pages: Tree
-  readonly #head: MetadataRow
+  readonly #metadata: MetadataRow
 
   /** @param root what encodeRoot() gave */
-  constructor(head: MetadataRow, root?: Buffer) {
-    this.#head = head
-    this.#pages = new OrderedPages(head.rows, head.object, wireCodec, () => head.markDirty(), root)
+  constructor(metadata: MetadataRow, root?: Buffer) {
+    this.#metadata = metadata
+    this.#pages = new OrderedPages(metadata.rows, metadata.object, wireCodec, () => metadata.markDirty(), root)
   }
 
   /** The pages, which know of all entries then. */
@@ -170,15 +170,15 @@ export class Entries {
     if (last.bodyBytes < SEALED_BYTES_MIN || last.deltaRuns > 0) return false
     if (last.resident === undefined) return true
     // Only dirty data takes a cache beyond its budget. A dirty metadata record belongs to this epoch.
-    const { cache } = this.#head.rows
-    return cache.bytesUsed > cache.bytesMax && last.dirtyEpoch !== this.#head.dirtyEpoch
+    const { cache } = this.#metadata.rows
+    return cache.bytesUsed > cache.bytesMax && last.dirtyEpoch !== this.#metadata.dirtyEpoch
   }
 
   /** `id` is above all others; `pairs` fields and values are RESP bulk strings in fields[from, to). */
   append(id: StreamId, pairs: number, fields: Buffer, from: number, to: number): void {
     const tail = this.#tail
     if (tail === undefined || !tail.fits(to - from)) return this.#appendInTree(id, pairs, fields, from, to)
-    const { arena, cache } = this.#head.rows
+    const { arena, cache } = this.#metadata.rows
     const grows = !tail.hasRoom(to - from)
     tail.append(id, pairs, fields, from, to, arena)
     this.#unflushed++
@@ -196,7 +196,7 @@ export class Entries {
   }
 
   #appendInTree(id: StreamId, pairs: number, fields: Buffer, from: number, to: number): void {
-    const { arena } = this.#head.rows
+    const { arena } = this.#metadata.rows
     const amended = this.#tree.last()
     if (amended !== undefined && this.#goesIntoDelta(amended, to - from)) {
       const delta = this.#pages.willAmend(amended, appendBytesMax(to - from))
@@ -378,7 +378,7 @@ export class Entries {
   deleteRun({ firstId, index, entries }: EntryRun): void {
     const position = this.#tree.find(firstId)
     assert(position !== undefined && position.index === index, 'the entries to remove are there')
-    const { rows } = this.#head
+    const { rows } = this.#metadata
     const isDirty = position.node.dirtyEpoch === rows.epoch
     const before = this.bodyBytes
     this.#tree.willChange(position.node).removeRange(index, index + entries)
@@ -388,13 +388,13 @@ export class Entries {
 
   /** Reads what dropFirst() will need: the index blocks up to the cut, and the one page that is cut. */
   prepareDropFirst(count: number): void {
-    if (count === 0 || this.#head.object.isResident) return
+    if (count === 0 || this.#metadata.object.isResident) return
     const tree = this.#tree
     const { blocks } = tree
     let covered = 0
     for (let left = count; covered < blocks.length && left > 0; covered++) left -= blocks[covered].count
     if (covered === 1) tree.nodesOf(blocks[0])
-    else this.#head.rows.misses.readFirst(covered, i => void tree.nodesOf(blocks[i]))
+    else this.#metadata.rows.misses.readFirst(covered, i => void tree.nodesOf(blocks[i]))
     const cut = tree.at(count)
     if (cut !== undefined && cut.index > 0) tree.pageToTrim(cut.node)
   }
@@ -402,7 +402,7 @@ export class Entries {
   /** Removes the first `count` entries, after prepareDropFirst(). */
   dropFirst(count: number): void {
     const before = this.bodyBytes
-    const { rows } = this.#head
+    const { rows } = this.#metadata
     const discarded = dropFirstItems(this.#tree, count, (node, entries) => this.#trimByDelta(node, entries), rows.epoch)
     rows.noteRemoval?.(before - this.bodyBytes, discarded)
   }

@@ -1,6 +1,6 @@
 // The closed macro nodes of a stream, as records in order: a tree, and behind it the latest few, which are part of the
-// stream's head. So a stream of some hundred entries needs no tree, and that of a longer one is not read, changed and
-// written for each node (docs/internals/streams.md).
+// stream's metadata. So a stream of some hundred entries needs no tree, and that of a longer one is not read, changed
+// and written for each node (docs/internals/streams.md).
 //
 // A page that is handed out is good until the next call.
 
@@ -21,7 +21,7 @@ import { dropFirstItems } from '../tree-truncate.js'
 
 /** Payload of a closed node's record; its key is the ID of the node's first entry. */
 export const CLOSED_NODE = { LAST_ID: 0, LIVE: 16, DELETED: 20, BYTES: 24, PAYLOAD_BYTES: 28 } as const
-/** The head is written at each checkpoint after a change, with all of these. */
+/** The metadata record is rewritten with all of these after each change. */
 export const LATEST_NODES_MAX = 8
 const RECORD_BYTES = STREAM_ID_BYTES + CLOSED_NODE.PAYLOAD_BYTES
 /** Small pages: a checkpoint copies and writes a whole one for the few records that changed. */
@@ -38,7 +38,7 @@ type Tree = OrderedPages<StreamId, RecordPage>
 type Change = (page: RecordPage, index: number) => void
 
 export class ClosedNodes {
-  readonly #head: MetadataRow
+  readonly #metadata: MetadataRow
   readonly #latest = codec.empty()
   #tree: Tree | undefined
 
@@ -46,11 +46,11 @@ export class ClosedNodes {
    * @param root, latest what encodeRoot() and encodeLatest() gave
    * @throws CorruptionError
    */
-  constructor(head: MetadataRow, root?: Buffer, latest?: Buffer) {
-    this.#head = head
+  constructor(metadata: MetadataRow, root?: Buffer, latest?: Buffer) {
+    this.#metadata = metadata
     if (root !== undefined) this.#tree = this.#treeOf(root)
-    if (latest !== undefined) this.#latest.absorb(decodeLatest(latest, head.object.id))
-    head.rows.cache.heldBytes += LATEST_BYTES
+    if (latest !== undefined) this.#latest.absorb(decodeLatest(latest, metadata.object.id))
+    metadata.rows.cache.heldBytes += LATEST_BYTES
   }
 
   get count(): number {
@@ -110,7 +110,7 @@ export class ClosedNodes {
   /** A record behind all others, whose payload `fill` writes. */
   add(firstId: StreamId, fill: Change): void {
     const latest = this.#latest
-    this.#head.markDirty()
+    this.#metadata.markDirty()
     if (latest.count >= LATEST_NODES_MAX) {
       const tree = (this.#tree ??= this.#treeOf(undefined))
       const node = tree.nodeForInsert(latest.keyAt(0))
@@ -144,7 +144,7 @@ export class ClosedNodes {
   }
 
   #changeLatest(index: number, change: Change): void {
-    this.#head.markDirty()
+    this.#metadata.markDirty()
     change(this.#latest, index)
   }
 
@@ -165,7 +165,7 @@ export class ClosedNodes {
     const tree = this.#tree
     const ofTree = Math.min(count, tree?.count ?? 0)
     if (tree !== undefined && ofTree > 0) dropFirstItems(tree, ofTree)
-    this.#head.markDirty()
+    this.#metadata.markDirty()
     this.#latest.removeRange(0, count - ofTree)
   }
 
@@ -183,12 +183,12 @@ export class ClosedNodes {
   /** Lets go of all pages in memory: the stream is being dropped. */
   release(): void {
     this.#tree?.release()
-    this.#head.rows.cache.heldBytes -= LATEST_BYTES
+    this.#metadata.rows.cache.heldBytes -= LATEST_BYTES
   }
 
   #treeOf(root: Buffer | undefined): Tree {
-    const head = this.#head
-    return new OrderedPages(head.rows, head.object, codec, () => head.markDirty(), root)
+    const metadata = this.#metadata
+    return new OrderedPages(metadata.rows, metadata.object, codec, () => metadata.markDirty(), root)
   }
 }
 

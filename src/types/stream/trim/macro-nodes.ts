@@ -1,5 +1,5 @@
-// The macro nodes of a stream in pages; see node-rules.ts. The open node lives in the stream's head, and comes after
-// all closed ones. Invariant: the live counts add up to the stream's length.
+// The macro nodes of a stream in pages; see node-rules.ts. The open node lives in the stream's metadata, and comes
+// after all closed ones. Invariant: the live counts add up to the stream's length.
 
 import { assert } from '../../../base/assert.js'
 import { compareIdAt, compareIds, formatId, getId, ID_MAX, previousId, putId } from '../../../base/stream-id.js'
@@ -50,14 +50,14 @@ export class MacroNodes {
   open: GrowingNode | undefined
   /** Created when the first node closes: most streams have one node. */
   closed: ClosedNodes | undefined
-  readonly #head: MetadataRow
+  readonly #metadata: MetadataRow
 
   /** @throws CorruptionError */
-  constructor(head: MetadataRow, stored?: Pick<StreamMetadata, 'closedRoot' | 'latestNodes' | 'openNode'>) {
-    this.#head = head
+  constructor(metadata: MetadataRow, stored?: Pick<StreamMetadata, 'closedRoot' | 'latestNodes' | 'openNode'>) {
+    this.#metadata = metadata
     this.open = stored?.openNode && new GrowingNode(stored.openNode)
     if (stored?.closedRoot !== undefined || stored?.latestNodes !== undefined) {
-      this.closed = new ClosedNodes(head, stored.closedRoot, stored.latestNodes)
+      this.closed = new ClosedNodes(metadata, stored.closedRoot, stored.latestNodes)
     }
   }
 
@@ -114,7 +114,7 @@ export class MacroNodes {
 
   copyFrom(source: MacroNodes): void {
     this.open = source.open && new GrowingNode(source.open)
-    if (source.closed !== undefined) (this.closed = new ClosedNodes(this.#head)).copyFrom(source.closed)
+    if (source.closed !== undefined) (this.closed = new ClosedNodes(this.#metadata)).copyFrom(source.closed)
   }
 
   /** As Entries.prepareAppend(), for an entry of `bytes` at most. */
@@ -194,7 +194,7 @@ export class MacroNodes {
   }
 
   #close(open: OpenNode): void {
-    this.closed ??= new ClosedNodes(this.#head)
+    this.closed ??= new ClosedNodes(this.#metadata)
     this.closed.add(open.firstId, (page, index) => {
       putId(page.bytes, page.payloadAt(index) + CLOSED_NODE.LAST_ID, open.lastId)
       putCounts(page, index, open)
