@@ -11,6 +11,7 @@ export interface StreamOptions {
   drop: 'acked' | 'any' | null
   maxBacklog: number | null
   fsync: 'always' | null
+  idleTtlMs: number | null
 }
 
 export interface Rate {
@@ -84,6 +85,7 @@ export const STREAM_OPTIONS: OptionTable<StreamOptions> = {
   },
   maxBacklog: option('MAXBACKLOG', 'count', 'Max backlog', 'refuses entries while a group is this far behind'),
   fsync: { ...option('FSYNC', 'choice', 'Sync writes', 'replies wait for the disk'), choices: { always: 'Always' } },
+  idleTtlMs: option('IDLETTL', 'duration', 'Idle expiry', 'deletes the stream once it has been empty for this long'),
 }
 
 export const GROUP_OPTIONS: OptionTable<GroupOptions> = {

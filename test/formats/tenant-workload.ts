@@ -16,5 +16,6 @@ export function writeTenants(client: Redis, key: string): Promise<unknown> {
     `XCFGSET ${key} GROUP g PRIORITYBY p`,
     `XTENANT SET ${key} g a PAUSE ${TENANT_PAUSE_MS} RATE 7 1000 MAXPENDING 3 MAXBACKLOG 9 WEIGHT 2`,
     `XTENANT PURGE ${key} g b`,
+    `XCFGSET ${key} IDLETTL ${TENANT_PAUSE_MS}`,
   )
 }

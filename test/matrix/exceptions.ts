@@ -23,7 +23,7 @@ export const UNSENT: ReadonlyMap<string, string> = new Map([
   ...['xtenant', 'xtenant|set', 'xtenant|get', 'xtenant|purge', 'xtenant|help'].map(
     name => [name, 'the reference has no such command; test/delivery proves it'] as const,
   ),
-  ...['xprefixset', 'xprefixget', 'xprefixdel', 'xprefixlist', 'xreadprefix'].map(
+  ...['xprefixset', 'xprefixget', 'xprefixdel', 'xprefixlist', 'xreadprefix', 'xredriveprefix'].map(
     name => [name, 'no row of the reference takes a prefix in place of keys; test/prefix proves it'] as const,
   ),
   ...['xprefixapply', 'xprefixadopted', 'xprefixload'].map(name => [name, 'internal: unknown to clients'] as const),

@@ -66,6 +66,7 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       4x XPREFIXSET $prefix GROUP $group |$delivery |DEADLETTER,dead|DEADLETTER,stream2
       2x XPREFIXSET $prefix MAXLEN,0|MAXLEN,$count|MAXAGE,3000|MAXBACKLOG,$many|MAXLEN,NONE |DROP,ANY|FSYNC,ALWAYS
       XPREFIXSET $stream GROUP $group $routing|RATE,$many,$ms|RATE,NONE|PAUSE,$idle|FAIRBY,f,WEIGHT,$member,$count
+      XPREFIXSET $prefix IDLETTL $ms|NONE; XREDRIVEPREFIX $prefix $group |COUNT,$count
       XPREFIXDEL $prefix |GROUP,$group; XPREFIXLIST; 8x XADD $stream * f $member; 2x DEL $stream
       12x XREADPREFIX $stream $group $consumer COUNT $count|$many ||||NOACK|BLOCK,0`,
   },

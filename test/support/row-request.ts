@@ -68,6 +68,7 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
   xprefixset: 'unused: GROUP g',
   xprefixget: 'unused:',
   xprefixdel: 'absent:',
+  xredriveprefix: 'unused: g',
   xreadprefix: 'unused: g c',
   xcfgrestore: 'K COUNTER trimmed 1',
   xcfgset: 'K IDMP-DURATION 100',

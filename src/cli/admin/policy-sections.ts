@@ -16,6 +16,7 @@ import { PAUSED_UNTIL } from '../../types/stream/delivery/group-delivery.js'
 import type { GroupDelivery } from '../../types/stream/delivery/group-delivery.js'
 import { optionsOf } from '../../types/stream/delivery/group-policy.js'
 import { PendingLists } from '../../types/stream/groups/pending-lists.js'
+import { IDLE_ACTIVITY, IDLE_SINCE } from '../../types/stream/policy/idle.js'
 import { decodeScheduled, ruleText, tokenOf } from '../../types/stream/policy/schedule.js'
 import { HAS_INDEXED_GROUPS } from '../../types/stream/policy/stream-policy.js'
 import { ScheduleReceipts } from '../../types/stream/policy/schedule-receipts.js'
@@ -29,7 +30,7 @@ import type { SectionKind, StreamFileWriter } from './stream-file.js'
 const SECTION_BYTES = 1 << 16
 const IDS_PER_COMMAND = 1000
 /** The server that loads the stream finds these out by itself. */
-const DERIVED_STATE = [HAS_INDEXED_GROUPS, LETTERS_FROM, LETTERS_EXPECTED_FROM]
+const DERIVED_STATE = [HAS_INDEXED_GROUPS, LETTERS_FROM, LETTERS_EXPECTED_FROM, IDLE_SINCE, IDLE_ACTIVITY]
 
 /** What follows the key. Strings are latin1. */
 type Arguments = readonly (Buffer | string | number)[]

@@ -86,9 +86,9 @@ function expireDeliveries(ctx: CommandContext, target: KeyedGroup): number {
   const { group } = target
   const { nowMs } = ctx
   const delivery = group.delivery!
+  const { policy } = delivery
   if (delivery.timeoutsDueMs > nowMs) return delivery.timeoutsDueMs
   if (!delivery.hasPolicy) return (delivery.timeoutsDueMs = Infinity)
-  const { policy } = delivery
   const { ackWait = Infinity } = policy
   const time = ctx.server.timers!.workerTime
   const overdueMs = ackWait === Infinity ? -1 : time.overdueUpTo(ackWait, nowMs)

@@ -4,6 +4,7 @@ import type { CommandSpec } from '../table/spec.js'
 import { xredrive } from './delivery/redrive.js'
 import { xprefixdel, xprefixget, xprefixlist, xprefixset } from './prefix/prefix-commands.js'
 import { xreadprefix } from './prefix/prefix-read.js'
+import { xredriveprefix } from './prefix/prefix-redrive.js'
 import { xautoclaim, xclaim } from './stream-claim.js'
 import { xcfgget, xcfgset } from './stream-config.js'
 import { xcfgrestore } from './stream-config-restore.js'
@@ -49,6 +50,7 @@ export const streamCommands: readonly CommandSpec<never>[] = [
   xreadgroup,
   xreadprefix,
   xredrive,
+  xredriveprefix,
   xrevrange,
   xschedule,
   xscheduled,

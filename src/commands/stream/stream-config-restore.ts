@@ -6,6 +6,7 @@ import type { StreamId } from '../../base/stream-id.js'
 import { Queue } from '../../types/stream/scheduler/hold.js'
 import { encodeWords } from '../../types/stream/delivery/entry-fields.js'
 import { reachOf } from '../../types/stream/groups/unread.js'
+import { markIdle } from '../../types/stream/policy/idle.js'
 import { findNamed, moveScheduled, putScheduled } from '../../types/stream/policy/named-schedules.js'
 import { decodeScheduled, encodeScheduled, scheduleKey, sequenceOf } from '../../types/stream/policy/schedule.js'
 import { ScheduleReceipts } from '../../types/stream/policy/schedule-receipts.js'
@@ -57,6 +58,14 @@ function parseStreamState(a: Args): Restore {
       // A repeated token would overwrite a scheduled entry.
       if (name === 'sequence' && value < policy.counter(name)) throw new ReplyError('ERR the sequence cannot decrease')
       policy.setCounter(name, value)
+    }
+  }
+  if (a.take('IDLE')) {
+    const sinceMs = takeInRange(a, 'the time', 0, TIME_MS_MAX)
+    return (ctx, key) => {
+      const stream = streamToWrite(ctx, key)
+      if (stream?.policy === undefined) throw new ReplyError('ERR the key is no stream with a policy')
+      markIdle(stream, sinceMs)
     }
   }
   if (a.take('RECEIPT')) {
@@ -225,7 +234,7 @@ export const xcfgrestore = defineCommand({
     'NAMED token name rule field value [field value ...] | REPEAT token next-ms:integer | ' +
     'LIMITS tenant paused-until-ms:integer rate:integer period-ms:integer in-flight:integer backlog:integer | ' +
     'PURGED tenant-key last-purged-id | ' +
-    'RECEIPT digest token expiry-ms:integer | FORGET receipts:integer | ' +
+    'RECEIPT digest token expiry-ms:integer | FORGET receipts:integer | IDLE since-ms:integer | ' +
     'HELD id <RETRY | NEW | DEAD> unix-time-milliseconds consumer reason | REDRIVEN id field value [field value ...]>',
   parse(a) {
     const options = { key: a.key(), restore: a.take('GROUP') ? parseGroupState(a) : parseStreamState(a) }

@@ -69,7 +69,7 @@ function takeValue(a: Args, option: string): Value {
     if (a.take('ALWAYS')) return 'always'
     throw new ReplyError('ERR FSYNC must be ALWAYS or NONE')
   }
-  return takeInRange(a, option, option === 'MAXBACKLOG' ? 1 : 0, Number.MAX_SAFE_INTEGER)
+  return takeInRange(a, option, option === 'MAXBACKLOG' || option === 'IDLETTL' ? 1 : 0, Number.MAX_SAFE_INTEGER)
 }
 
 /** The two kinds of settings are separate effects, because a Redis replica gets only the first. */
@@ -136,6 +136,7 @@ function replyStreamConfig(ctx: CommandContext, key: string): void {
     ['scheduled', policy?.schedule.count ?? 0],
     ['next-due', dueMs === Infinity ? undefined : dueMs],
     ...STREAM_COUNTERS.map(name => [name, policy?.counter(name) ?? 0] as const),
+    ['idlettl', limits.idlettl],
   ]
   writeFields(ctx.reply, fields)
 }
@@ -152,7 +153,7 @@ export const xcfgset = defineCommand({
   complexity: 'O(1); O(P) in the producers that a change of the idempotence limits forgets',
   syntax:
     'key [IDMP-DURATION seconds] [IDMP-MAXSIZE count] [MAXAGE ms] [MAXLEN entries:integer] [MAXBYTES bytes:integer] ' +
-    '[DROP <ACKED | ANY>] [MAXBACKLOG backlog:integer] [FSYNC <ALWAYS | NONE>] ' +
+    '[DROP <ACKED | ANY>] [MAXBACKLOG backlog:integer] [FSYNC <ALWAYS | NONE>] [IDLETTL idle-ms:integer] ' +
     '[GROUP group [ACKWAIT wait-ms:integer] [MAXDELIVER deliveries:integer] ' +
     '[BACKOFF min-ms:integer max-ms:integer] [DEADLETTER target:key] [MAXPENDING pending:integer] ' +
     '[CONSUMERTTL ttl-ms:integer] [ORDERBY field] [LOOKAHEAD waiting:integer] [FAIRBY tenant-field] ' +

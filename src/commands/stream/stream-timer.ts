@@ -7,6 +7,7 @@ import { wakeIndexedGroups } from './delivery/indexing.js'
 import { runGroupTimer } from './group-timer.js'
 import { adoptStream } from './prefix/adoption.js'
 import { runPackedTimer } from './prefix/packed-timer.js'
+import { deleteIfIdle, noteIfIdle } from './stream-idle.js'
 import { runRetention } from './stream-retention.js'
 import { addDueEntries } from './stream-schedule-due.js'
 import { forgetReceipts } from './stream-schedule-receipts.js'
@@ -36,11 +37,11 @@ export function runTimer(ctx: CommandContext, key: string, timer: Timer): number
     return group.policy.fire(timer.dueMs, ctx.nowMs, () => runGroupTimer(ctx, key, stream, group))
   }
   const { policy } = stream
-  if (policy === undefined) return undefined
+  if (policy === undefined || deleteIfIdle(ctx, key, stream)) return undefined
   return policy.fire(timer.dueMs, ctx.nowMs, () => {
     const scheduleMs = addDueEntries(ctx, key, stream, policy)
     const retentionMs = runRetention(ctx, key, stream, policy)
     wakeIndexedGroups(ctx, stream)
-    return Math.min(scheduleMs, retentionMs, forgetReceipts(ctx, key, policy))
+    return Math.min(scheduleMs, retentionMs, forgetReceipts(ctx, key, policy), noteIfIdle(ctx, key, stream))
   })
 }

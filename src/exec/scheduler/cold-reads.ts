@@ -127,7 +127,8 @@ export class ColdReads {
       const positions = keysOf(call.command.spec, call.request) ?? []
       for (const at of positions.slice(0, DECLARED_MAX)) pins.add(call.db, call.request.text(at), hasYielded)
     }
-    const progressed = lane === 'background' && (command.spec.keys.length > 0 || command.runsCommands)
+    const keepsProgress = command.spec.keys.length > 0 || command.runsCommands || command.spec.prefix === 'RW'
+    const progressed = lane === 'background' && keepsProgress
     const cold: ColdRead = {
       request: before?.request ?? request.detach(),
       runs: progressed ? 0 : (before?.runs ?? 0) + 1,

@@ -7,6 +7,7 @@ import { CorruptionError, ReplyError } from '../../base/errors.js'
 import { Task } from '../../base/task.js'
 import type { IsOver, SliceLimits } from '../../base/task.js'
 import { adoptSome, mayAdopt } from '../../commands/stream/prefix/adoption.js'
+import { recheckSome } from '../../commands/stream/prefix/retuning.js'
 import { runTimer } from '../../commands/stream/stream-timer.js'
 import type { PolicyTimers } from '../../commands/table/server.js'
 import type { Database, Keyspace } from '../../keyspace/keyspace.js'
@@ -212,7 +213,8 @@ export class TimerDriver implements PolicyTimers {
   #adopting(keyspace: Keyspace): Database | undefined {
     const indexes: number[] = []
     for (const [index, space] of keyspace.prefixes.spaces) {
-      if (keyspace.hasDatabase(index) && mayAdopt(this.#host.executor.server, space)) indexes.push(index)
+      const hasWork = space.unchecked.length > 0 || mayAdopt(this.#host.executor.server, space)
+      if (hasWork && keyspace.hasDatabase(index)) indexes.push(index)
     }
     return indexes.length === 0 ? undefined : keyspace.database(indexes[this.#adoptionSteps % indexes.length])
   }
@@ -222,7 +224,8 @@ export class TimerDriver implements PolicyTimers {
     this.#bind(keyspace, db)
     this.#adoptionSteps++
     try {
-      adoptSome(context, ADOPTED_PER_STEP)
+      if (mayAdopt(context.server, db.prefixes!)) adoptSome(context, ADOPTED_PER_STEP)
+      recheckSome(context, ADOPTED_PER_STEP)
     } catch (error) {
       context.abandonRecord()
       failures.stop(error, 'the adoption of streams')

@@ -26,7 +26,7 @@ import { checkDeadLetterSlot } from '../../cluster/restrictions.js'
 
 /** One call stops after so many bytes of letters. */
 export const BYTES_MAX = 16 << 20
-export const STEP_BYTES = 256 << 10
+const STEP_BYTES = 256 << 10
 const BAD_COUNT = 'ERR COUNT must be a positive integer'
 
 interface RedriveOptions {

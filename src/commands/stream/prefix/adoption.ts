@@ -24,7 +24,7 @@ export const ADOPTED_COMMAND = 'XPREFIXADOPTED'
 
 const FRAMING_BYTES = 64
 /** Looking at a name costs far less than adopting a stream. */
-const NAMES_PER_STREAM = 8
+export const NAMES_PER_STREAM = 8
 
 /** The profile that a stream has now, which may be outdated. */
 export function profileOf(ctx: CommandContext, { membership }: StreamValue): Profile | undefined {

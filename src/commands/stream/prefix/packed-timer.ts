@@ -11,6 +11,7 @@ import type { PackedStream } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { nextAdvanceMs } from '../delivery/indexing.js'
 import { runGroupTimer } from '../group-timer.js'
+import { deleteIfIdle, noteIfIdle } from '../stream-idle.js'
 import { backlogRoom } from '../stream-policy.js'
 import { runRetention } from '../stream-retention.js'
 import { addDueEntries } from '../stream-schedule-due.js'
@@ -25,7 +26,7 @@ export function runPackedTimer(ctx: CommandContext, entry: KeyEntry, timer: Time
   const key = entry.name
   const stream = entry.value as PackedStream
   const { membership } = stream
-  if (membership?.timer !== timer.groupId) return undefined
+  if (membership?.timer !== timer.groupId || deleteIfIdle(ctx, key, stream)) return undefined
   if (!stream.isQuiet && !hasRoomForSchedule(stream)) {
     ctx.db.promote(entry)
     settleMember(ctx, entry)
@@ -35,7 +36,7 @@ export function runPackedTimer(ctx: CommandContext, entry: KeyEntry, timer: Time
   try {
     const hasSchedule = !stream.isQuiet && stream.policy!.schedule.count > 0
     if (hasSchedule) timerMs = addDueEntries(ctx, key, stream, stream.policy!)
-    timerMs = Math.min(timerMs, runGroupsAndRetention(ctx, key, stream))
+    timerMs = Math.min(timerMs, runGroupsAndRetention(ctx, key, stream), noteIfIdle(ctx, key, stream))
     // This run may have made the room that the schedule waits for.
     if (hasSchedule && stream.policy!.scheduleBlocked && backlogRoom(stream, 1) > 0) timerMs = ctx.nowMs
   } catch (error) {

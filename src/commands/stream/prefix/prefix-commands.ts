@@ -22,10 +22,7 @@ import type { StreamConfig } from '../stream-config.js'
 import { writeFields } from '../stream-policy.js'
 import { adoptSome, mayAdopt } from './adoption.js'
 import { deleteDefinition, PREFIX_LIMITS, setGroupOptions, setStreamOptions } from './catalog-changes.js'
-import { loadCatalog } from './prefix-effects.js'
-
-/** A database of up to so many keys is adopted before the command replies. */
-export const ADOPTED_AT_ONCE = 1000
+import { ADOPTED_AT_ONCE, loadCatalog } from './prefix-effects.js'
 
 const COMMON = { categories: ['stream'], keys: [], group: 'stream', since: '8.8.0' } as const
 
@@ -45,7 +42,7 @@ export function queueNeeded(ctx: CommandContext, prefix: string, group: string):
 }
 
 /** The settings that a definition gives its group. */
-export function settingsOf(ctx: CommandContext, { prefix, group }: ReadyQueue): GroupPolicy {
+function settingsOf(ctx: CommandContext, { prefix, group }: ReadyQueue): GroupPolicy {
   return ctx.db.prefixes!.definition(prefix)!.groups.find(({ name }) => name === group)!.settings
 }
 
@@ -135,7 +132,8 @@ export const xprefixset = defineCommand({
   complexity: 'O(D) in the definitions; present streams are adopted in the background',
   syntax:
     'prefix [MAXAGE ms] [MAXLEN entries:integer] [MAXBYTES bytes:integer] [DROP <ACKED | ANY>] ' +
-    '[MAXBACKLOG backlog:integer] [FSYNC <ALWAYS | NONE>] [GROUP group [option value [option value ...]]]',
+    '[MAXBACKLOG backlog:integer] [FSYNC <ALWAYS | NONE>] [IDLETTL idle-ms:integer] ' +
+    '[GROUP group [option value [option value ...]]]',
   parse: parseSet,
   run(ctx, { prefix, config }) {
     const deadLetter = config instanceof Map ? undefined : config.changes.deadLetter

@@ -6,15 +6,22 @@ import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
 import type { CommandSpec } from '../../table/spec.js'
 import { ADOPTED_COMMAND, APPLY_COMMAND, applyProfile } from './adoption.js'
+import { recheckSome } from './retuning.js'
 
 export const LOAD_COMMAND = 'XPREFIXLOAD'
+/** A database of up to so many keys is adopted, or checked again, before the command replies. */
+export const ADOPTED_AT_ONCE = 1000
 
-/** Replaces the definitions of the selected database, without journaling that. Its streams follow by adoption. */
+/** Replaces the definitions of the selected database, without journaling that. */
 export function loadCatalog(ctx: CommandContext, catalog: Catalog): void {
   const { db } = ctx
   const space = db.prefixRegistry.spaceOf(db.index)
   const gone = space.setCatalog(catalog)
   if (db.size === 0) space.endPass(true)
+  if (db.size <= ADOPTED_AT_ONCE) {
+    space.recheck = undefined
+    recheckSome(ctx, Infinity)
+  }
   for (const { waitKey } of [...gone, ...space.queues]) ctx.wake(waitKey)
   db.prefixRegistry.dropUnused()
 }

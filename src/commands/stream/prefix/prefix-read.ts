@@ -9,7 +9,7 @@ import { defineCommand, Flag } from '../../table/spec.js'
 import { COUNT_ALL, takeCount } from '../stream-arguments.js'
 import { BLOCK_NOT, defaultReadOptions, takeTimeoutMs } from '../stream-read-options.js'
 import type { ReadOptions } from '../stream-read-options.js'
-import { queueNeeded, settingsOf, takeName } from './prefix-commands.js'
+import { queueNeeded, takeName } from './prefix-commands.js'
 import { PrefixTurns } from './prefix-turns.js'
 
 interface PrefixRead {
@@ -29,14 +29,10 @@ function parseRead(a: Args): PrefixRead {
   return { prefix, options }
 }
 
-function pausedForMs(ctx: CommandContext, queue: ReadyQueue): number {
-  return Math.max((settingsOf(ctx, queue).pausedUntil ?? 0) - ctx.nowMs, 0)
-}
-
 /** False, and nothing is written, when there is nothing to deliver. */
 function serve(ctx: CommandContext, queue: ReadyQueue, options: ReadOptions): boolean {
   queue.lastReadMs = ctx.nowMs
-  return pausedForMs(ctx, queue) === 0 && new PrefixTurns(ctx, queue, options).serve()
+  return new PrefixTurns(ctx, queue, options).serve()
 }
 
 class PrefixWait implements Wait {
@@ -72,7 +68,7 @@ class PrefixWait implements Wait {
     if ((ctx.firstWaitOn?.(queue.waitKey) ?? this) !== this) return
     const { nowMs } = ctx
     const dueMs = ctx.keyspace.rows.misses.suspended(() => (queue.readyCount(nowMs) > 0 ? nowMs : queue.nextDueMs))
-    const ms = pausedForMs(ctx, queue) || Math.max(dueMs - nowMs, 1)
+    const ms = queue.pausedUntilMs > nowMs ? queue.pausedUntilMs - nowMs : Math.max(dueMs - nowMs, 1)
     if (ms !== Infinity) this.retryMs = ms
   }
 

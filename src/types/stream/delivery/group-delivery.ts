@@ -54,12 +54,14 @@ interface ConsumerScan {
 
 export class GroupDelivery implements PelObserver {
   readonly scheduler: Scheduler
-  // Unix ms, in memory only: lower bounds of when each kind of background work is due.
+  // Unix ms, in memory only: lower bounds of when each kind of background work is due. Read `policy` first.
   timeoutsDueMs = 0
   consumersDueMs = 0
   deadLettersDueMs = 0
   consumerScan: ConsumerScan | undefined
   readonly #group: PolicyGroup
+  /** The settings that those times were found under. */
+  #policy: GroupPolicy | undefined
   #router: Router | undefined
   #tail: Tail | undefined
 
@@ -72,7 +74,11 @@ export class GroupDelivery implements PelObserver {
   }
 
   get policy(): GroupPolicy {
-    return this.record.settings
+    const { settings } = this.record
+    if (settings === this.#policy) return settings
+    this.timeoutsDueMs = this.consumersDueMs = this.deadLettersDueMs = 0
+    this.consumerScan = undefined
+    return (this.#policy = settings)
   }
 
   /** False when only counters and entries that are still held remain. */
@@ -106,10 +112,8 @@ export class GroupDelivery implements PelObserver {
       this.#reroute({ lanes: !differsIn(['orderBy']), tenants: !differsIn(['fairBy']) })
     } else if (differsIn(TENANT_SETTINGS)) {
       if (!limitedTenants) this.#reindexPending()
-      this.#refreshTenants()
+      this.refreshTenants()
     }
-    this.timeoutsDueMs = this.consumersDueMs = this.deadLettersDueMs = 0
-    this.consumerScan = undefined
     this.record.wakeAt(nowMs)
   }
 
@@ -139,13 +143,16 @@ export class GroupDelivery implements PelObserver {
 
   #reroute(kept: KeptParts): void {
     this.scheduler.outdateRoutes(kept)
-    this.#refreshTenants()
+    this.refreshTenants()
     this.#reindexPending()
     if (this.scheduler.backlog.count > 0) this.record.setValue(UNROUTED_FROM, formatId(ID_MIN))
   }
 
-  #refreshTenants(): void {
-    if (this.scheduler.tenants.count > 0) this.record.setValue(REFRESH_FROM, '')
+  /** Has the timer apply the present limits to all tenants. False if there is none. */
+  refreshTenants(): boolean {
+    if (this.scheduler.tenants.count === 0) return false
+    this.record.setValue(REFRESH_FROM, '')
+    return true
   }
 
   #reindexPending(): void {
@@ -201,8 +208,10 @@ export class GroupDelivery implements PelObserver {
     return Math.max(policy.maxPending - (this.#group.pendingCount - scheduler.heldCount) - scheduler.retryCount, 0)
   }
 
-  pausedForMs(nowMs: number): number {
-    return Math.max(this.record.counter(PAUSED_UNTIL), this.policy.pausedUntil ?? 0, nowMs) - nowMs
+  /** @param exceptUntilMs leaves out an inherited pause that ends by then */
+  pausedForMs(nowMs: number, exceptUntilMs = 0): number {
+    const { pausedUntil = 0 } = this.policy
+    return Math.max(this.record.counter(PAUSED_UNTIL), pausedUntil > exceptUntilMs ? pausedUntil : 0, nowMs) - nowMs
   }
 
   /** How many deliveries PAUSE and RATE allow now. */
@@ -212,11 +221,11 @@ export class GroupDelivery implements PelObserver {
     return rate === undefined ? Infinity : tokensLeft(this.#usage, rate, nowMs)
   }
 
-  /** Milliseconds until they allow one. */
-  nextTokenMs(nowMs: number): number {
+  /** Milliseconds until they allow one. @param exceptUntilMs see pausedForMs() */
+  nextTokenMs(nowMs: number, exceptUntilMs = 0): number {
     const rate = groupRate(this.policy)
     const lacksToken = rate !== undefined && tokensLeft(this.#usage, rate, nowMs) < 1
-    return Math.max(this.pausedForMs(nowMs), lacksToken ? Math.max(refilledAtMs(this.#usage, rate, 1) - nowMs, 1) : 0)
+    return Math.max(this.pausedForMs(nowMs, exceptUntilMs), lacksToken ? Math.max(refilledAtMs(this.#usage, rate, 1) - nowMs, 1) : 0)
   }
 
   charge(deliveries: number, nowMs: number): void {

@@ -112,6 +112,8 @@ export class PackedStream implements StreamValue, GroupsParent {
 
   /** Only if it has or had a policy, of its own or of a prefix. */
   get policies(): PackedPolicies | undefined {
+    // They were saved when the last command ended.
+    if (this.#policies?.base?.isReplaced === true) this.#policies = undefined
     return hasSection(this.record) ? (this.#policies ??= new PackedPolicies(this)) : undefined
   }
 

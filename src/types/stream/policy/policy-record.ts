@@ -78,19 +78,36 @@ export class PolicyRecord {
     owner.rows.cache.heldBytes += RECORD_BYTES
   }
 
-  /** A new object after each configure(). */
+  /** A new object after each change. */
   get settings(): Scalars {
+    this.#followProfile()
     return this.#settings
   }
 
   configure(settings: Scalars): void {
+    this.#followProfile()
     this.#owner.markDirty()
     this.#settings = { ...settings }
     this.#storedSettings = undefined
+    this.settingsChanged()
+  }
+
+  /** Forgets what was derived from the former settings. */
+  protected settingsChanged(): void {}
+
+  /** After a prefix's options have changed in place, it gets the settings that loading it again would give. */
+  #followProfile(): void {
+    if (this.#profile?.isReplaced !== true) return
+    this.#storedSettings ??= storedSettings(this.#settings, this.#profile, this.#groupName)
+    const { settings, profile } = loadSettings(this.#owner.rows, this.#storedSettings, this.#groupName)
+    this.#settings = settings
+    this.#profile = profile
+    this.settingsChanged()
   }
 
   /** Names the profile that has its inherited settings, so that it need not store them. Only in pages. */
   share(profile: Profile | undefined): void {
+    this.#followProfile()
     if (profile === this.#profile) return
     this.#owner.markDirty()
     this.#profile = profile
@@ -220,7 +237,7 @@ export class PolicyRecord {
 
   /** Fills this new record. @param salvageStep skips corrupt pages, and is called between changes */
   copyFrom(source: PolicyRecord, salvageStep?: () => void): void {
-    this.configure(source.#settings)
+    this.configure(source.settings)
     this.#state = { ...source.#state }
     for (const [number, tree] of source.#trees.entries()) {
       if (source.#isPacked || this.#isPacked)
@@ -238,7 +255,7 @@ export class PolicyRecord {
 
   /** An empty record feeds nothing, like a missing one. */
   digest(feed: (bytes: Uint8Array) => void): void {
-    const scalars = Object.entries(this.#settings).concat(
+    const scalars = Object.entries(this.settings).concat(
       Object.entries(this.#state).filter(([, value]) => value !== 0),
     )
     for (const text of scalars.map(pair => pair.join('=')).sort()) feed(Buffer.from(text, 'latin1'))

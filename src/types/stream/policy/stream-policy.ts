@@ -25,6 +25,7 @@ export interface StreamSettings {
   readonly drop?: 'any' | 'acked'
   readonly maxbacklog?: number
   readonly fsync?: 'always'
+  readonly idlettl?: number
 }
 
 export interface PolicyStream extends TreeOwner {
@@ -89,10 +90,13 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
 
   override configure(settings: Scalars): void {
     super.configure(settings)
-    this.backlogHeadroom = this.retentionPausedUntilMs = 0
-    this.retentionPass = undefined
     // MAXBACKLOG may have blocked it.
     if (this.schedule.count > 0) this.wakeAt(0)
+  }
+
+  protected override settingsChanged(): void {
+    this.backlogHeadroom = this.retentionPausedUntilMs = 0
+    this.retentionPass = undefined
   }
 
   get schedule(): ItemTree {
@@ -125,10 +129,10 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
   /** Reads no page, and errs on the early side. */
   #wakeAfterWrite(nowMs: number): number {
     if (this.scheduleBlocked) return nowMs
-    const { maxage, maxlen = Infinity, maxbytes, maxbacklog } = this.limits
+    const { maxage, maxlen = Infinity, maxbytes, maxbacklog, idlettl } = this.limits
     const { length, cachedFirstId } = this.#stream
     const soonMs = nowMs + RETENTION_DELAY_MS
-    if (this.hasIndexedGroups) return soonMs
+    if (this.hasIndexedGroups || (idlettl !== undefined && length === 0)) return soonMs
     if (length > maxlen || (maxbytes !== undefined && this.#stream.entryBytes > maxbytes)) return soonMs
     // `scheduleBlocked` does not survive unloading.
     if (maxbacklog !== undefined && this.schedule.count > 0) return soonMs

@@ -1,6 +1,7 @@
 // The prefix definitions of one database, as an immutable value. Strings are latin1.
 
 import { CorruptionError } from '../../../base/errors.js'
+import { ROUTING_SETTINGS } from '../delivery/group-policy.js'
 import type { GroupPolicy } from '../delivery/group-policy.js'
 import { isScalars } from '../policy/policy-codec.js'
 import type { Scalars } from '../policy/policy-codec.js'
@@ -49,6 +50,26 @@ export function sorted(settings: Scalars): Scalars {
 export function differ(a: Scalars, b: Scalars): boolean {
   const names = Object.keys(a)
   return names.length !== Object.keys(b).length || names.some(name => a[name] !== b[name])
+}
+
+/** A new value of these rebuilds a stream's index, or changes which streams inherit. */
+const STRUCTURAL_SETTINGS: ReadonlySet<string> = new Set([...ROUTING_SETTINGS, 'deadLetter'])
+
+/** Whether two catalogs differ only in pauses, and in values that streams can take over without adoption. */
+export function haveSameShape(a: Catalog, b: Catalog): boolean {
+  const isKept = (before: Definition, i: number): boolean => {
+    const after = b.definitions[i]
+    return before === after || shapeOf(before) === shapeOf(after)
+  }
+  return a.stamp > 0 === b.stamp > 0 && a.definitions.length === b.definitions.length && a.definitions.every(isKept)
+}
+
+function shapeOf({ prefix, settings, groups }: Definition): string {
+  const namesOf = (all: Scalars): unknown[] =>
+    Object.entries(sorted(all))
+      .filter(([name]) => name !== 'pausedUntil')
+      .map(pair => (STRUCTURAL_SETTINGS.has(pair[0]) ? pair : pair[0]))
+  return JSON.stringify([prefix, namesOf(settings), groups.map(group => [group.name, namesOf(group.settings)])])
 }
 
 /** JSON. */

@@ -155,7 +155,7 @@ function wantedMark(
     if (group === undefined) return undefined
     if (!stream.isQuiet && group.policy?.value(HOLDS_LETTERS) !== undefined) return UNREADY
     return {
-      dueMs: readyAtMs(stream, group, profile.groups.get(queue.group)!, nowMs),
+      dueMs: readyAtMs(stream, group, profile.groups.get(queue.group)!, nowMs, queue.pausedUntilMs),
       lag: Math.min(group.lag(), MARK_COUNT_MAX),
       pending: Math.min(group.pendingCount, MARK_COUNT_MAX),
     }

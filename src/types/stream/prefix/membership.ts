@@ -4,7 +4,7 @@
 import type { GroupPolicy } from '../delivery/group-policy.js'
 import type { Scalars } from '../policy/policy-codec.js'
 
-/** What the definitions of a database come to for some of its streams. It never changes. */
+/** What the definitions of a database come to for some of its streams. */
 export interface Profile {
   readonly number: number
   /** As they are in effect on a stream that has none of its own. */
@@ -12,6 +12,8 @@ export interface Profile {
   readonly groups: ReadonlyMap<string, GroupPolicy>
   /** The ids of the ready queues that the streams take part in. */
   readonly queues: readonly number[]
+  /** The registry has one with other values under its number. Nothing else of it ever changes. */
+  isReplaced?: boolean
 }
 
 /** A stream as one queue has counted it. */

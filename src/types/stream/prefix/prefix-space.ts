@@ -5,7 +5,7 @@
 import type { GroupPolicy } from '../delivery/group-policy.js'
 import type { TreeOwner } from '../policy/item-tree.js'
 import type { Scalars } from '../policy/policy-codec.js'
-import { decodeCatalog, EMPTY_CATALOG, encodeCatalog, encodeDefinition, sorted } from './catalog.js'
+import { decodeCatalog, EMPTY_CATALOG, encodeCatalog, encodeDefinition, haveSameShape, sorted } from './catalog.js'
 import type { Catalog, Definition, GroupDefinition } from './catalog.js'
 import { closestTo, commonPrefix, hasOriginUnder, NO_ORIGINS } from './letter-origins.js'
 import type { Profile } from './membership.js'
@@ -40,6 +40,7 @@ export type StoredSpace = [
   changed: string[],
   unadopted: string[],
   hasLostTrack: boolean,
+  unchecked?: readonly string[],
 ]
 
 /** The keys whose longest prefix is one definition. */
@@ -68,11 +69,18 @@ export interface Pass {
   hasLostTrack: boolean
 }
 
+/** A walk over the keys after options have changed in place. As with a Pass, a later change is left to the next. */
+export interface Recheck {
+  cursor: bigint
+  readonly prefixes: readonly string[]
+}
+
 export class PrefixSpace {
   /** Keys that have got a stream which is not adopted yet. */
   readonly unadopted = new Set<string>()
   /** Where the pass over the keys goes on. It starts over after a restart, which changes their order. */
   pass: Pass | undefined
+  recheck: Recheck | undefined
   /** All that is left to adopt belongs to another shard at present. */
   isStalled = false
   /** All that is left to adopt would take disk space. */
@@ -94,17 +102,19 @@ export class PrefixSpace {
   #unvisited: string[] = []
   /** Any stream may be uncounted here, whatever the primary has adopted. */
   #hasLostTrack = false
+  #unchecked: readonly string[] = []
 
   /** @throws CorruptionError */
   constructor(owner: SpaceOwner, stored?: StoredSpace) {
     this.#owner = owner
     if (stored === undefined) return
-    const [catalog, queues, profiles, changed, unadopted, hasLostTrack] = stored
+    const [catalog, queues, profiles, changed, unadopted, hasLostTrack, unchecked = []] = stored
     this.#index(decodeCatalog(catalog), queues.values())
     for (const [number, streams, content] of profiles) this.#addProfile(number, content).streams = streams
     for (const key of unadopted) this.unadopted.add(key)
     this.#changed = this.#unvisited = changed
     this.#hasLostTrack = hasLostTrack
+    this.#unchecked = unchecked
   }
 
   get catalog(): Catalog {
@@ -117,6 +127,11 @@ export class PrefixSpace {
 
   get needsPass(): boolean {
     return this.#changed.length > 0 || this.#hasLostTrack
+  }
+
+  /** Prefixes under which this server's tickets and timers may be late, since options have changed in place. */
+  get unchecked(): readonly string[] {
+    return this.#unchecked
   }
 
   get hasUncounted(): boolean {
@@ -215,8 +230,12 @@ export class PrefixSpace {
   /** Returns the queues that have gone. */
   setCatalog(catalog: Catalog): ReadyQueue[] {
     this.#owner.markDirty()
-    const [before, queues] = [this.#definitions, [...this.queues]]
+    const [previous, before, queues] = [this.#catalog, this.#definitions, [...this.queues]]
     this.#index(catalog)
+    if (haveSameShape(previous, catalog)) {
+      this.#retune(previous)
+      return []
+    }
     const hasTarget = (definition?: Definition): boolean =>
       definition?.groups.some(({ settings }) => settings.deadLetter !== undefined) === true
     for (const prefix of new Set([...before.keys(), ...this.#definitions.keys()])) {
@@ -234,6 +253,42 @@ export class PrefixSpace {
     const gone = queues.filter(queue => !this.#queues.has(queue.waitKey))
     for (const queue of gone) this.#dropQueue(queue)
     return gone
+  }
+
+  /**
+   * Replaces each profile that was current with what the present catalog makes of it, under the same number. Its
+   * streams thereby have the new values. Whether it was current follows from its content, so replicas agree.
+   */
+  #retune(previous: Catalog): void {
+    const changed = previous.definitions
+      .filter(old => encodeDefinition(old) !== encodeDefinition(this.#definitions.get(old.prefix)!))
+      .map(({ prefix }) => prefix)
+    for (const prefix of changed) this.#unchecked = withPrefix(this.#unchecked, prefix)
+    const updates = Array.from(this.#profiles).flatMap(([content, profile]) => {
+      const longest = prefixOf(content)
+      if (!changed.some(prefix => longest.startsWith(prefix))) return []
+      const chain = previous.definitions.filter(({ prefix }) => longest.startsWith(prefix))
+      const excluded = chain.flatMap(one => one.groups.map(({ name }) => name)).filter(name => !profile.groups.has(name))
+      const skipped = chain.findIndex((_, i) => this.#contentOf(chain.slice(i), excluded) === content)
+      if (skipped < 0) return []
+      const present = chain.slice(skipped).map(({ prefix }) => this.#definitions.get(prefix)!)
+      return [{ content, profile, next: this.#contentOf(present, excluded) }]
+    })
+    for (const { content } of updates) this.#profiles.delete(content)
+    for (const { profile, next } of updates) {
+      // An outdated profile may have this content. White space keeps it apart until its streams are adopted.
+      let spare = next
+      while (this.#profiles.has(spare)) spare += ' '
+      if (spare !== next) this.#profiles.set(spare, this.#profiles.get(next)!)
+      profile.isReplaced = true
+      this.#addProfile(profile.number, next).streams = profile.streams
+    }
+  }
+
+  endRecheck({ prefixes }: Recheck): void {
+    this.#owner.markDirty()
+    this.recheck = undefined
+    if (prefixes === this.#unchecked) this.#unchecked = []
   }
 
   addUnadopted(key: string): void {
@@ -291,6 +346,7 @@ export class PrefixSpace {
       this.#changed,
       [...this.unadopted],
       this.#hasLostTrack,
+      this.#unchecked,
     ]
   }
 
@@ -328,9 +384,12 @@ export class PrefixSpace {
       }),
     )
     const queues = definitions.flatMap(({ prefix, groups }) =>
-      groups.map(({ name }) => {
+      groups.map(({ name, settings }) => {
         const state = stored?.next().value
-        return this.queue(prefix, name) ?? new ReadyQueue(owner, state?.[0] ?? owner.newNumber(), prefix, name, state)
+        const queue =
+          this.queue(prefix, name) ?? new ReadyQueue(owner, state?.[0] ?? owner.newNumber(), prefix, name, state)
+        queue.pausedUntilMs = settings.pausedUntil ?? 0
+        return queue
       }),
     )
     this.#queues = new Map(queues.map(queue => [queue.waitKey, queue]))
@@ -364,6 +423,11 @@ export class PrefixSpace {
   }
 
   #resolve(chain: readonly Definition[], excluded: readonly string[]): CountedProfile {
+    const content = this.#contentOf(chain, excluded)
+    return this.#profiles.get(content) ?? this.#addProfile(this.#owner.newNumber(), content)
+  }
+
+  #contentOf(chain: readonly Definition[], excluded: readonly string[]): string {
     const groups = new Map<string, GroupPolicy>()
     const queues: number[] = []
     for (const definition of chain) {
@@ -375,13 +439,12 @@ export class PrefixSpace {
     const inEffect = (defaults: Scalars): Scalars => sorted(inherit({}, defaults))
     const settings = inEffect(Object.assign({}, ...chain.map(definition => definition.settings)) as Scalars)
     const parts: ProfileContent = [settings, Array.from(groups, ([name, own]) => [name, inEffect(own)]), queues]
-    const content = JSON.stringify([...parts, chain.at(-1)!.prefix])
-    return this.#profiles.get(content) ?? this.#addProfile(this.#owner.newNumber(), content)
+    return JSON.stringify([...parts, chain.at(-1)!.prefix])
   }
 
   #addProfile(number: number, content: string): CountedProfile {
     const [settings, groups, queues] = JSON.parse(content) as ProfileContent
-    const profile = { number, settings, groups: new Map(groups), queues, streams: 0 }
+    const profile = { number, settings, groups: new Map(groups), queues, streams: 0, isReplaced: false }
     this.#profiles.set(content, profile)
     this.#owner.profiles.set(number, profile)
     return profile

@@ -6,6 +6,7 @@ import { needsIndex } from '../delivery/group-policy.js'
 import type { GroupPolicy } from '../delivery/group-policy.js'
 import type { PackedGroup } from '../packed/packed-group.js'
 import type { PackedStream } from '../packed/packed-stream.js'
+import { idleDueMs } from '../policy/idle.js'
 import { exceedsLimitsAtMs, hasRetention } from '../policy/retention.js'
 import { dueMsOf } from '../policy/schedule.js'
 import { RETENTION_DELAY_MS } from '../policy/stream-policy.js'
@@ -32,15 +33,24 @@ export function idlePolicyOf(stream: StreamValue, group: StreamGroup, nowMs: num
   return (group as PackedGroup).oldestDeliveryMs + (policy.ackWait ?? Infinity) > nowMs ? policy : undefined
 }
 
-/** Unix ms from which a read may get an entry: 0 for now, Infinity for not until the stream changes. */
-export function readyAtMs(stream: StreamValue, group: StreamGroup, policy: GroupPolicy, nowMs: number): number {
+/**
+ * Unix ms from which a read may get an entry: 0 for now, Infinity for not until the stream changes.
+ * @param pausedUntilMs the queue serves no ticket until then, so the ticket need not follow that pause
+ */
+export function readyAtMs(
+  stream: StreamValue,
+  group: StreamGroup,
+  policy: GroupPolicy,
+  nowMs: number,
+  pausedUntilMs: number,
+): number {
   if (isPlain(stream, group, policy)) {
     return group.hasNew() && group.pendingCount < (policy.maxPending ?? Infinity) ? 0 : Infinity
   }
   const { delivery } = group
   if (delivery === undefined) return group.hasNew() ? 0 : Infinity
   if (delivery.reindexFrom !== undefined) return Infinity
-  const readyMs = Math.max(workAtMs(group, delivery), nowMs + delivery.nextTokenMs(nowMs))
+  const readyMs = Math.max(workAtMs(group, delivery), nowMs + delivery.nextTokenMs(nowMs, pausedUntilMs))
   return readyMs <= nowMs ? 0 : readyMs
 }
 
@@ -61,7 +71,7 @@ function hasOnlyLimitedTenants({ limitsTenants, scheduler: { tenants, backlog },
 
 /** Unix ms at which the timer of a packed stream may have work; Infinity for not until the stream changes. */
 export function timerDueMs(stream: PackedStream, profile: Profile, nowMs: number): number {
-  let dueMs = retentionDueMs(stream, profile.settings, nowMs)
+  let dueMs = Math.min(retentionDueMs(stream, profile.settings, nowMs), idleDueMs(stream, nowMs))
   const { isQuiet } = stream
   const scheduled = isQuiet ? undefined : stream.policy!.schedule.first()
   if (scheduled !== undefined) dueMs = Math.min(dueMs, dueMsOf(scheduled.key))

@@ -57,6 +57,8 @@ export class ReadyQueue {
   pending = 0
   /** Unix ms of the latest XREADPREFIX; 0 if there was none since the start. */
   lastReadMs = 0
+  /** The end of its definition's PAUSE. Until then no ticket is served, and all count as waiting. */
+  pausedUntilMs = 0
   readonly #owner: TreeOwner
   readonly #ready: ItemTree
   readonly #waiting: ItemTree
@@ -140,6 +142,10 @@ export class ReadyQueue {
   }
 
   readyCount(nowMs: number): number {
+    return this.pausedUntilMs > nowMs ? 0 : this.#dueCount(nowMs)
+  }
+
+  #dueCount(nowMs: number): number {
     const waiting = this.#waiting
     const ready = this.#ready.count + this.#newest.size
     if (waiting.count === 0) return ready
@@ -149,13 +155,14 @@ export class ReadyQueue {
 
   /** Streams that wait for a backoff, a rate or the end of a pause. */
   waitingCount(nowMs: number): number {
-    return this.#waiting.rank(keyOf(PARKED, 0)) - this.#waiting.rank(keyOf(nowMs + 1, 0))
+    const paused = this.pausedUntilMs > nowMs ? this.#dueCount(nowMs) : 0
+    return paused + this.#waiting.rank(keyOf(PARKED, 0)) - this.#waiting.rank(keyOf(nowMs + 1, 0))
   }
 
   /** How long the next stream has waited for a reader. */
   oldestReadyMs(nowMs: number): number | undefined {
-    const [first] = this.next(nowMs, 1)
-    return first && Math.max(nowMs - first.sinceMs, 0)
+    const [first] = this.pausedUntilMs > nowMs ? [] : this.next(nowMs, 1)
+    return first && Math.max(nowMs - Math.max(first.sinceMs, this.pausedUntilMs), 0)
   }
 
   /** Unix ms at which time alone makes a stream ready; Infinity for never. */

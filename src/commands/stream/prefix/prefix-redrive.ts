@@ -1,0 +1,268 @@
+// XREDRIVEPREFIX: reads the dead-letter streams of a prefix group once, and returns each letter to its stream.
+
+import { familyOf, isDeadLetterKey } from '../../../base/dead-letter-key.js'
+import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
+import { hashSlot } from '../../../base/hash-slot.js'
+import { formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import { sliceOfEntry } from '../../../types/stream/delivery/entry-fields.js'
+import type { GroupPolicy } from '../../../types/stream/delivery/group-policy.js'
+import type { Catalog } from '../../../types/stream/prefix/catalog.js'
+import { letterOriginsOf } from '../../../types/stream/prefix/letter-origins.js'
+import type { ReadyQueue } from '../../../types/stream/prefix/ready-queue.js'
+import { Router } from '../../../types/stream/scheduler/route.js'
+import type { StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
+import { requireKeyAccess, requirePrefixAccess } from '../../acl/implied-access.js'
+import type { CommandContext } from '../../table/context.js'
+import { defineCommand, Flag } from '../../table/spec.js'
+import { originalOf } from '../delivery/dead-letters.js'
+import type { Original } from '../delivery/dead-letters.js'
+import { BYTES_MAX, lettersThatFit, moveLetters, redrivenBytes, takeRedriveCount, takesBack } from '../delivery/redrive.js'
+import type { Letter } from '../delivery/redrive.js'
+import { inPages, pagedStream, putStream, streamToWrite } from '../stream-arguments.js'
+import { adoptStream } from './adoption.js'
+import { queueNeeded, takeName } from './prefix-commands.js'
+
+/** Each is moved to pages, which takes time and about so many bytes. */
+const STREAMS_MAX = 1000
+const STREAM_BYTES = 2048
+/** The letters and key names that one step looks at. A letter counts once more for each BYTES_PER_ITEM. */
+const STEP_ITEMS = 1024
+const BYTES_PER_ITEM = 1024
+const NAMES_AT_ONCE = 64
+
+interface PrefixLetter extends Letter {
+  readonly key: string
+  readonly sourceKey: string
+}
+
+/** The DEADLETTER settings of a prefix group's streams. In a cluster, some stand for a family of keys. */
+interface Targets {
+  readonly keys: readonly string[]
+  readonly families: readonly string[]
+}
+
+/** A place in one walk over all letters. */
+class Walk {
+  /** The streams that are left, the present one last. */
+  readonly sources: string[]
+  /** In the present one. */
+  afterId = ID_MIN
+  /** Of the search for the members of families; undefined once it has ended. */
+  keyCursor: bigint | undefined
+  /** Letters and names that it has had no use for. */
+  passed = 0
+
+  constructor(readonly targets: Targets) {
+    this.sources = targets.keys.toReversed()
+    this.keyCursor = targets.families.length > 0 ? 0n : undefined
+  }
+}
+
+/** Where the last call stopped, if starting over would repeat much. Repeated calls then take linear time. */
+const walks = new WeakMap<ReadyQueue, Walk>()
+
+function targetsOf({ definitions, stamp }: Catalog, { prefix, group }: ReadyQueue): Targets {
+  const named = definitions.flatMap(one => {
+    const deadLetter = one.groups.find(({ name }) => name === group)?.settings.deadLetter
+    return deadLetter === undefined ? [] : [{ prefix: one.prefix, deadLetter }]
+  })
+  const inEffect = named.filter(one => prefix.startsWith(one.prefix)).slice(-1)
+  const all = new Set([...inEffect, ...named.filter(one => one.prefix.startsWith(prefix))].map(one => one.deadLetter))
+  const families = [...all].filter(name => stamp > 0 && familyOf(name) !== undefined)
+  return { keys: [...all].filter(name => !families.includes(name)), families }
+}
+
+/** Undefined unless it is a stream that this server may change. */
+function streamOf({ db }: CommandContext, key: string): StreamValue | undefined {
+  const entry = db.mayChange(key) ? db.peek(key) : undefined
+  return entry?.type === 'stream' && !entry.quarantined ? (entry.value as StreamValue) : undefined
+}
+
+/** Undefined unless the entry is a letter that a stream of the prefix group can take back now. */
+function readLetter(ctx: CommandContext, queue: ReadyQueue, sourceKey: string, slice: WireSlice): PrefixLetter | undefined {
+  let key = ''
+  const original = originalOf(slice, ({ stream, group }) => {
+    key = stream.latin1Slice()
+    return key.startsWith(queue.prefix) && key !== sourceKey && group.latin1Slice() === queue.group
+  })
+  if (original === undefined || !ctx.db.mayChange(key)) return undefined
+  if (ctx.server.cluster !== undefined && hashSlot(key) !== hashSlot(sourceKey)) return undefined
+  const isTaken = unlessCorrupt(() => {
+    const stream = streamOf(ctx, key)
+    if (stream === undefined && ctx.db.peek(key) !== undefined) return false
+    const policy = ctx.db.prefixes!.profileOf(key, stream && letterOriginsOf(stream))?.groups.get(queue.group)
+    const group = stream?.group(queue.group)
+    return policy !== undefined && (group === undefined ? passesFilter(policy, original) : takesBack(group, original))
+  }, false)
+  return isTaken ? { ...original, letterId: slice.firstId, key, sourceKey } : undefined
+}
+
+function passesFilter(policy: GroupPolicy, { entry }: Original): boolean {
+  return policy.filter === undefined || new Router(policy).accepts(sliceOfEntry(entry))
+}
+
+/** The search of one call, which the command keeps while it yields to other clients. */
+class PrefixSearch {
+  /** By the ID and the key of the original. */
+  readonly found = new Map<string, { readonly sourceKey: string; readonly letterId: StreamId }>()
+  walk: Walk
+  readonly #keys = new Set<string>()
+  #isFromStart: boolean
+  #bytes = 0
+  #work = 0
+
+  constructor(
+    readonly queue: ReadyQueue,
+    private readonly targets: Targets,
+    private readonly count: number,
+  ) {
+    const last = walks.get(queue)
+    walks.delete(queue)
+    this.#isFromStart = JSON.stringify(last?.targets) !== JSON.stringify(targets)
+    this.walk = this.#isFromStart ? new Walk(targets) : last!
+  }
+
+  /** False once it is complete. It finds nothing only after a whole walk. */
+  step(ctx: CommandContext): boolean {
+    for (this.#work = 0; this.#work < STEP_ITEMS; this.#work++) {
+      const { walk } = this
+      if (walk.sources.length > 0) {
+        if (!this.#readLetters(ctx, walk.sources.at(-1)!)) return false
+      } else if (walk.keyCursor !== undefined) this.#findSources(ctx, walk.keyCursor)
+      else {
+        this.walk = new Walk(this.targets)
+        if (this.#isFromStart || this.found.size > 0) return false
+        this.#isFromStart = true
+      }
+    }
+    return true
+  }
+
+  #findSources({ db }: CommandContext, keyCursor: bigint): void {
+    const { cursor, entries } = db.scanner.scanAll(keyCursor, NAMES_AT_ONCE)
+    for (const { name } of entries) {
+      if (this.targets.families.some(target => isDeadLetterKey(target, name))) this.walk.sources.push(name)
+    }
+    this.walk.keyCursor = cursor === 0n ? undefined : cursor
+    this.walk.passed += entries.length
+    this.#work += entries.length
+  }
+
+  /** False once it has enough. */
+  #readLetters(ctx: CommandContext, sourceKey: string): boolean {
+    const { walk } = this
+    const [source, from] = [streamOf(ctx, sourceKey), nextId(walk.afterId)]
+    for (const run of source === undefined || from === undefined ? [] : source.range(from, ID_MAX, source.length)) {
+      for (const slice of run.singly()) {
+        if (this.#work >= STEP_ITEMS) return true
+        this.#work += 1 + slice.bytesOf(1) / BYTES_PER_ITEM
+        walk.afterId = slice.firstId
+        const letter = readLetter(ctx, this.queue, sourceKey, slice)
+        if (letter === undefined || this.found.has(nameOf(letter))) walk.passed++
+        else if (!this.#add(letter)) return false
+      }
+    }
+    walk.sources.pop()
+    walk.afterId = ID_MIN
+    return true
+  }
+
+  #add(letter: PrefixLetter): boolean {
+    this.found.set(nameOf(letter), { sourceKey: letter.sourceKey, letterId: letter.letterId })
+    this.#keys.add(letter.key)
+    this.#bytes += redrivenBytes(letter.key, this.queue.group, letter) + letter.key.length
+    return this.found.size < this.count && this.#bytes < BYTES_MAX && this.#keys.size < STREAMS_MAX
+  }
+}
+
+function nameOf({ id, key }: PrefixLetter): string {
+  return `${formatId(id)} ${key}`
+}
+
+/** @throws PageMiss between the steps of a long search */
+function findLetters(ctx: CommandContext, queue: ReadyQueue, targets: Targets, count: number): PrefixLetter[] {
+  const { misses } = ctx.keyspace.rows
+  // The commands of a transaction or script would share what is kept.
+  if (!ctx.mayBlock) misses.disarm()
+  for (let kept = misses.armed ? misses.kept : undefined; ; kept = undefined) {
+    const search = kept instanceof PrefixSearch && kept.queue === queue ? kept : new PrefixSearch(queue, targets, count)
+    if (misses.armed) misses.kept = search
+    // Blocking reads, since a command that has missed too many pages may no longer yield.
+    while (misses.suspended(() => search.step(ctx))) misses.rest()
+    if (search.walk.passed >= STEP_ITEMS) walks.set(queue, search.walk)
+    // Other clients may have taken letters meanwhile. A reply of 0 must still mean that none is left.
+    const letters = misses.suspended(() =>
+      Array.from(search.found).flatMap(([name, { sourceKey, letterId }]) => {
+        const slice = streamOf(ctx, sourceKey)?.get(letterId)
+        const letter = slice && readLetter(ctx, queue, sourceKey, slice)
+        return letter !== undefined && nameOf(letter) === name ? [letter] : []
+      }),
+    )
+    if (letters.length === 0 && search.found.size > 0) continue
+    misses.disarm()
+    return letters
+  }
+}
+
+function byStream(letters: readonly PrefixLetter[]): Iterable<PrefixLetter[]> {
+  const batches = new Map<string, PrefixLetter[]>()
+  for (const letter of letters) {
+    const name = `${letter.key.length} ${letter.key}${letter.sourceKey}`
+    if (batches.has(name)) batches.get(name)!.push(letter)
+    else batches.set(name, [letter])
+  }
+  return batches.values()
+}
+
+/** Returns how many it has moved. @param letters of one stream, in one dead-letter stream */
+function returnLetters(ctx: CommandContext, name: string, letters: readonly PrefixLetter[]): number {
+  const { key, sourceKey } = letters[0]
+  // IDLETTL deletes a stream whose last entry has become a letter.
+  if (streamToWrite(ctx, key) === undefined) {
+    putStream(ctx, key, name.length).createGroup(name, ID_MIN, undefined)
+    ctx.effect('XGROUP', 'CREATE', key, name, 0, 'MKSTREAM')
+    ctx.signalModified(key)
+    ctx.notify('t', 'xgroup-create', key)
+    adoptStream(ctx, key)
+  }
+  const stream = inPages(ctx, key, streamToWrite(ctx, key)!)
+  const group = stream.group(name)
+  const taken = group?.delivery === undefined ? [] : letters.filter(letter => takesBack(group, letter))
+  if (taken.length === 0) return 0
+  moveLetters(ctx, { key, stream, group: group! }, { key: sourceKey, stream: pagedStream(ctx, sourceKey)! }, taken)
+  return taken.length
+}
+
+export const xredriveprefix = defineCommand({
+  name: 'xredriveprefix',
+  arity: -3,
+  flags: Flag.Write | Flag.DenyOom,
+  categories: ['stream'],
+  keys: [],
+  prefix: 'RW',
+  servesOwnSlots: true,
+  group: 'stream',
+  since: '8.8.0',
+  summary: 'Returns the dead letters of a prefix group to their streams, and replies with their number.',
+  complexity: 'O(N) in the letters, over all calls; in a cluster also in the keys',
+  syntax: 'prefix group [COUNT count]',
+  parse: a => ({ prefix: takeName(a, 'prefix'), group: takeName(a, 'group'), count: takeRedriveCount(a) }),
+  run(ctx, { prefix, group, count }) {
+    const queue = queueNeeded(ctx, prefix, group)
+    const targets = targetsOf(ctx.db.prefixes!.catalog, queue)
+    if (targets.keys.length + targets.families.length === 0) throw new ReplyError('ERR the group has no DEADLETTER stream')
+    for (const key of targets.keys) requireKeyAccess(ctx, 'XREDRIVEPREFIX', key, 'RW')
+    for (const target of targets.families) requirePrefixAccess(ctx, 'XREDRIVEPREFIX', familyOf(target)!, 'RW')
+    const found = findLetters(ctx, queue, targets, count)
+    if (found.length === 0) return ctx.reply.integer(0)
+    const firsts = new Map(found.toReversed().map(letter => [letter.key, letter]))
+    const bytesOf = (letter: PrefixLetter): number =>
+      redrivenBytes(letter.key, group, letter) + (firsts.get(letter.key) === letter ? STREAM_BYTES + letter.key.length : 0)
+    const letters = lettersThatFit(ctx, found, bytesOf)
+    ctx.reserveEffects(letters.reduce((sum, letter) => sum + 2 * bytesOf(letter), 0))
+    let moved = 0
+    for (const batch of byStream(letters)) moved += returnLetters(ctx, group, batch)
+    ctx.reply.integer(moved)
+  },
+})

@@ -1,0 +1,82 @@
+// After options of a prefix have changed in place, a stream may need a reader or its timer sooner than it has arranged.
+// A pass over the keys finds those streams, and writes no other. Tickets and timers are local, so it journals nothing.
+
+import { unlessCorrupt } from '../../../base/errors.js'
+import { idleDueMs } from '../../../types/stream/policy/idle.js'
+import type { PolicyRecord } from '../../../types/stream/policy/policy-record.js'
+import type { Scalars } from '../../../types/stream/policy/policy-codec.js'
+import { exceedsLimitsAtMs, hasRetention } from '../../../types/stream/policy/retention.js'
+import { RETENTION_DELAY_MS } from '../../../types/stream/policy/stream-policy.js'
+import { differ } from '../../../types/stream/prefix/catalog.js'
+import type { Profile } from '../../../types/stream/prefix/membership.js'
+import { inherit, ownSettings } from '../../../types/stream/prefix/resolve.js'
+import { Stream } from '../../../types/stream/stream-api.js'
+import type { StreamValue } from '../../../types/stream/stream-api.js'
+import type { CommandContext } from '../../table/context.js'
+import { nextDueMs } from '../stream-schedule-due.js'
+import { NAMES_PER_STREAM, profileOf } from './adoption.js'
+import { settleMember } from './settling.js'
+
+/** A step of the pass in the selected database, of about `max` streams. Reads block. */
+export function recheckSome(ctx: CommandContext, max: number): void {
+  const { db, keyspace } = ctx
+  const space = db.prefixes
+  if (space === undefined || space.unchecked.length === 0) return
+  const pass = (space.recheck ??= { cursor: 0n, prefixes: space.unchecked })
+  let names = max * NAMES_PER_STREAM
+  do {
+    const found = db.scanner.scanAll(pass.cursor, NAMES_PER_STREAM)
+    pass.cursor = found.cursor
+    names -= Math.max(found.entries.length, 1)
+    for (const { name, type } of found.entries) {
+      if (type !== 'stream' || !pass.prefixes.some(prefix => name.startsWith(prefix))) continue
+      names -= NAMES_PER_STREAM
+      keyspace.rows.misses.suspended(() => unlessCorrupt(() => recheck(ctx, name), undefined))
+    }
+  } while (pass.cursor !== 0n && names > 0)
+  if (pass.cursor === 0n) space.endRecheck(pass)
+}
+
+function recheck(ctx: CommandContext, key: string): void {
+  const entry = ctx.db.held(key)
+  if (entry?.type !== 'stream' || entry.quarantined) return
+  const stream = entry.value as StreamValue
+  const profile = stream.membership?.isCounted === true ? profileOf(ctx, stream) : undefined
+  if (profile === undefined) return
+  if (stream instanceof Stream) {
+    if (!followsProfile(stream, profile)) return ctx.db.prefixes!.addUnadopted(key)
+    lowerTimers(stream, profile, ctx.nowMs)
+  }
+  for (const name of stream.isQuiet ? [] : profile.groups.keys()) {
+    const delivery = stream.group(name)?.delivery
+    if (delivery?.limitsTenants === true && delivery.refreshTenants()) delivery.record.wakeAt(ctx.nowMs)
+  }
+  settleMember(ctx, entry)
+  ctx.wake(key)
+}
+
+/** A stream of format version 7 stores all its settings, until it is adopted. */
+function followsProfile(stream: Stream, profile: Profile): boolean {
+  const follows = (policy: PolicyRecord | undefined, defaults: Scalars): boolean =>
+    policy === undefined || !differ(policy.settings, inherit(ownSettings(policy.settings), defaults))
+  if (!follows(stream.policy, profile.settings)) return false
+  return [...profile.groups].every(([name, defaults]) => follows(stream.group(name)?.policy, defaults))
+}
+
+/** The timer of a packed stream is derived when it is counted. */
+function lowerTimers(stream: Stream, profile: Profile, nowMs: number): void {
+  const policy = stream.policy!
+  if (hasRetention(policy.limits) && stream.length > 0) {
+    policy.wakeAt(Math.max(exceedsLimitsAtMs(stream, policy.limits), nowMs + RETENTION_DELAY_MS))
+  }
+  // MAXBACKLOG may have held back a scheduled entry.
+  policy.wakeAt(Math.max(Math.min(nextDueMs(policy), idleDueMs(stream, nowMs)), nowMs))
+  for (const name of profile.groups.keys()) {
+    const group = stream.group(name)
+    if (group?.delivery === undefined) continue
+    const { ackWait, consumerTtl } = group.delivery.policy
+    const [oldest] = ackWait === undefined ? [] : group.oldestUnheld(Infinity)
+    if (oldest !== undefined) group.policy!.wakeAt(Math.max(oldest.deliveredMs + ackWait!, nowMs))
+    if (consumerTtl !== undefined && group.consumerCount > 0) group.policy!.wakeAt(nowMs + consumerTtl / 2)
+  }
+}
