@@ -143,7 +143,7 @@ for (let version = 1; version <= DATA_FORMAT_VERSION; version++) {
       f.clock.step(expected.nowMs - f.clock.nowMs())
       t.equal(await checkTool([f.dir], QUIET), 0)
       await f.open()
-      t.same(await ownPoliciesOf(f.client), expected.own)
+      t.hasStrict(await ownPoliciesOf(f.client), expected.own, 'later fields come at the end')
       t.ok(OWN_KEYS.every(key => f.server.keyspace.databases[0].info(key)!.isPacked))
       f.pass(OWN_DELAY_MS)
       const count = OWN_KEYS.length

@@ -13,13 +13,9 @@ const STREAMS = 1200
 /** Runs one step of the background work at a time, and `change` in between. Returns whether `isDone` came true. */
 async function adoptsBetween(f: PrefixFixture, change: string, isDone: () => Promise<boolean>): Promise<boolean> {
   const { timers } = f.server
-  const monotonicUs = f.clock.monotonicUs.bind(f.clock)
   for (let step = 1; step <= STREAMS / 4; step++) {
     await f.run(change.replaceAll('#', String(step)))
-    // Every slice is over at this time.
-    f.clock.monotonicUs = () => Infinity
-    timers.runDue()
-    f.clock.monotonicUs = monotonicUs
+    timers.runDue(() => true)
     if (await isDone()) return step > 1
   }
   return false
@@ -48,7 +44,8 @@ for (const [name, change] of Object.entries(CHANGES)) {
 t.test('a prefix that keeps changing reaches all its streams, and they end with its last options', async t => {
   const f = await PrefixFixture.start(t)
   await f.repeat(STREAMS, 'XADD h:# 1 n 1')
-  t.ok(await adoptsBetween(f, 'XPREFIXSET h: GROUP g MAXPENDING #', async () => (await f.totals())[0] === STREAMS))
+  const change = 'XPREFIXSET h: GROUP g MAXPENDING # DEADLETTER dead#'
+  t.ok(await adoptsBetween(f, change, async () => (await f.totals())[0] === STREAMS))
   const { maxpending, adopting } = await f.fields('XPREFIXGET h: GROUP g')
   t.equal(adopting, 1)
   f.pass(0)

@@ -104,12 +104,12 @@ export class TimerDriver implements PolicyTimers {
   }
 
   /** Runs everything that is due, with blocking reads. For a controlled clock. */
-  runDue(): void {
+  runDue(isOver: IsOver = () => false): void {
     const { clock } = this.#host
     this.#forgetRuns()
     const [nowMs, service] = [clock.nowMs(), this.mayRun ? 'serving' : 'suspended'] as const
     this.workerTime.jumpTo(nowMs, clock.monotonicUs() / 1000, service, this.manual ? Infinity : nowMs)
-    if (this.mayRun) this.#run(() => false, false)
+    if (this.mayRun) this.#run(isOver, false)
   }
 
   get mayRun(): boolean {

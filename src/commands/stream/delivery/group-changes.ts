@@ -122,7 +122,7 @@ function applyTo(delivery: GroupDelivery, group: StreamGroup, change: Change, no
     case 'charge':
       return delivery.charge(change[1], nowMs)
     case 'refresh':
-      for (const tenant of change[1]) scheduler.tenants.charge(tenant, 0, nowMs)
+      for (const tenant of change[1]) scheduler.tenants.refresh(tenant, nowMs)
       return
     case 'pass':
       return group.passTo(getId(change[1], 0), change[2] ?? undefined)

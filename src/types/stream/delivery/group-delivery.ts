@@ -122,7 +122,7 @@ export class GroupDelivery implements PelObserver {
     scheduler.limits.set(own)
     if (this.policy.fairBy === undefined) return
     if (!limitedTenants && this.limitsTenants) this.#reindexPending()
-    scheduler.tenants.charge(tenantKey(own.value), 0, nowMs)
+    scheduler.tenants.refresh(tenantKey(own.value), nowMs)
     this.record.wakeAt(nowMs)
   }
 

@@ -98,6 +98,16 @@ export class ItemTree {
     return true
   }
 
+  /** As text() and delete(), with one search. */
+  take(key: Buffer): string | undefined {
+    const pages = this.#pages
+    const found = pages?.find(key)
+    if (pages === undefined || found === undefined) return undefined
+    const text = pages.page(found.node).textAt(found.index)
+    pages.removeAt(found.node, found.index)
+    return text
+  }
+
   first(): Item | undefined {
     const node = this.#pages?.first()
     return node && itemAt(this.#pages!.page(node), 0)
@@ -174,7 +184,7 @@ export class ItemTree {
 /** Void once the tree changes. */
 export interface KeyCursor {
   /** Undefined after the last item. */
-  readonly page: Pick<ItemPage, 'bytes' | 'keyStart' | 'keyEnd'> | undefined
+  readonly page: Pick<ItemPage, 'bytes' | 'keyStart' | 'keyEnd' | 'textAt'> | undefined
   readonly index: number
   next(): void
 }

@@ -56,6 +56,12 @@ export class SmallTree extends ItemTree {
     return isThere
   }
 
+  override take(key: Buffer): string | undefined {
+    const text = this.text(key)
+    if (text !== undefined) this.#splice(this.rank(key), 1)
+    return text
+  }
+
   override first(): Item | undefined {
     return this.at(0)
   }
@@ -67,7 +73,7 @@ export class SmallTree extends ItemTree {
   override cursor(key: Buffer): KeyCursor {
     const pageAt = (rank: number): KeyCursor['page'] => {
       const bytes = this.at(rank)?.key
-      return bytes && { bytes, keyStart: () => 0, keyEnd: () => bytes.length }
+      return bytes && { bytes, keyStart: () => 0, keyEnd: () => bytes.length, textAt: () => this.#items[2 * rank + 1] }
     }
     const index = this.rank(key)
     const cursor = { page: pageAt(index), index, next: () => void (cursor.page = pageAt(++cursor.index)) }

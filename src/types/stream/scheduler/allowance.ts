@@ -32,7 +32,7 @@ export class Allowance {
     let share = shares.get(key)
     if (share === undefined) {
       const { tenants, limits } = this.delivery.scheduler
-      const [tenant, { pausedUntil = 0, rate, maxPending = Infinity }] = [tenants.get(key), limits.of(key)]
+      const [tenant, { pausedUntil = 0, rate, maxPending = Infinity }] = [tenants.peek(key), limits.of(key)]
       const tokens = pausedUntil > this.nowMs ? 0 : rate === undefined ? Infinity : tokensLeft(tenant, rate, this.nowMs)
       shares.set(key, (share = { tenant, tokens, room: maxPending - tenant.inFlight }))
     }

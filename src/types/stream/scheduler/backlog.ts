@@ -89,7 +89,15 @@ export class Backlog {
 
   /** Undefined unless the entry is here; empty while it is unrouted. */
   routeOf(id: StreamId): Route | undefined {
-    const route = this.count === 0 ? undefined : this.#tree.text(keyOf('', id))
+    return this.#unlessOutdated(id, this.count === 0 ? undefined : this.#tree.text(keyOf('', id)))
+  }
+
+  /** As routeOf(), and removes the entry. */
+  take(id: StreamId): Route | undefined {
+    return this.#unlessOutdated(id, this.count === 0 ? undefined : this.#tree.take(keyOf('', id)))
+  }
+
+  #unlessOutdated(id: StreamId, route: Route | undefined): Route | undefined {
     const { unroutedFrom } = this
     return route !== undefined && unroutedFrom !== undefined && compareIds(id, unroutedFrom) >= 0 ? '' : route
   }
@@ -105,10 +113,9 @@ export class Backlog {
 
   /** As routeOf(), from `start` on. Nothing may change during the iteration. */
   *routesFrom(start: StreamId): Generator<RoutedEntry, undefined> {
-    const { unroutedFrom } = this
-    for (const { key, value } of this.#tree.from(Buffer.from(keyOf('', start)))) {
-      const id = getId(key, 0)
-      yield { id, route: unroutedFrom !== undefined && compareIds(id, unroutedFrom) >= 0 ? '' : value.latin1Slice() }
+    for (const items = this.#tree.cursor(keyOf('', start)); items.page !== undefined; items.next()) {
+      const id = getId(items.page.bytes, items.page.keyStart(items.index))
+      yield { id, route: this.#unlessOutdated(id, items.page.textAt(items.index))! }
     }
   }
 
@@ -117,9 +124,8 @@ export class Backlog {
     return getId(this.#tree.at(rank)!.key, 0)
   }
 
-  set(id: StreamId, route: Route | undefined): void {
-    if (route === undefined) this.#tree.delete(keyOf('', id))
-    else this.#tree.set(keyOf('', id), route)
+  set(id: StreamId, route: Route): void {
+    this.#tree.set(keyOf('', id), route)
   }
 
   dropFirst(count: number): void {

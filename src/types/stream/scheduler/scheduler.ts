@@ -178,7 +178,7 @@ export class Scheduler {
 
   /** The entry is pending from now on, with this hold and route. */
   set(id: StreamId, hold: Hold | undefined, route: Route): void {
-    this.#change(id, this.#stateOf(id), { hold, isUnread: false, route })
+    this.#change(id, this.#takeState(id), { hold, isUnread: false, route })
   }
 
   /** The entry is neither pending nor unread any more. */
@@ -197,12 +197,13 @@ export class Scheduler {
    * @param inFlight what stays of its route
    */
   serve(id: StreamId, inFlight: (route: Route) => Route, nowMs: number): void {
-    const before = this.#stateOf(id)
+    const before = this.#takeState(id)
     this.#change(id, before, { hold: undefined, isUnread: false, route: inFlight(before.route) })
     const subQueue = subQueueOf(before.route)
     if (subQueue === '') return
-    if (sectionOf(before) !== undefined) this.tenants.served(subQueue)
-    this.tenants.charge(tenantOf(subQueue), 1, nowMs)
+    const tenant = this.tenants.change(tenantOf(subQueue))
+    if (sectionOf(before) !== undefined) this.tenants.served(tenant, subQueue[0])
+    this.tenants.charge(tenant, 1, nowMs)
   }
 
   /** Outdates all routes. Until they are set again, held entries that were not eligible are in no queue. */
@@ -221,8 +222,17 @@ export class Scheduler {
     for (const queue of Object.values(Queue)) this.#record.tree(queue).clear()
   }
 
+  /** For #change(), which expects an entry that stops being unread to have left the backlog. */
+  #takeState(id: StreamId): EntryState {
+    return this.#stateWith(id, this.backlog.take(id))
+  }
+
   #stateOf(id: StreamId): EntryState {
-    const unread = this.backlog.routeOf(id)
+    return this.#stateWith(id, this.backlog.routeOf(id))
+  }
+
+  /** @param unread its route in the backlog */
+  #stateWith(id: StreamId, unread: Route | undefined): EntryState {
     if (unread !== undefined) return { hold: undefined, isUnread: true, route: unread }
     return { hold: this.holdOf(id), isUnread: false, route: this.routeOf(id) }
   }
@@ -231,7 +241,7 @@ export class Scheduler {
     const [oldLane, lane] = [laneOf(before.route), laneOf(after.route)]
     if (oldLane === '') this.#setEligible(id, before, false)
     else if (oldLane !== lane) this.#changeLane(oldLane, id, before, undefined)
-    if (before.isUnread || after.isUnread) this.backlog.set(id, after.isUnread ? after.route : undefined)
+    if (after.isUnread) this.backlog.set(id, after.route)
     if (after.hold !== undefined) this.#holds.set(keyOf('', id), encodeHold(after.hold))
     else if (before.hold !== undefined) this.#holds.delete(keyOf('', id))
     const [oldRoute, route] = [before.isUnread ? '' : before.route, after.isUnread ? '' : after.route]

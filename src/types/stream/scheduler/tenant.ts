@@ -75,17 +75,11 @@ export class Tenant implements Usage {
     writer.varint(this.inFlight)
     writer.u8(this.limit)
     // A kept place is an item without members, because every release takes the place of the others to be in the tree.
-    const kept = this.levels.filter(({ place, storedPlace }) => place !== storedPlace)
-    const items = this.levels
-      .filter(({ count }) => count > 0)
-      .concat(kept.map(one => ({ ...one, count: 0, storedPlace: one.place })))
-    writer.varint(items.length)
-    for (const { level, count, served, storedPlace } of items) {
-      writer.u8(level.charCodeAt(0))
-      writer.varint(count)
-      writer.varint(served)
-      writer.sizedText(storedPlace)
-    }
+    let items = 0
+    for (const { count, place, storedPlace } of this.levels) items += Number(count > 0) + Number(place !== storedPlace)
+    writer.varint(items)
+    for (const level of this.levels) if (level.count > 0) writeLevel(writer, level, level.count, level.storedPlace)
+    for (const level of this.levels) if (level.place !== level.storedPlace) writeLevel(writer, level, 0, level.place)
     const hasBucket = this.used + this.refillMs > 0
     writer.u8((hasBucket ? HAS_BUCKET : 0) | (this.epoch > 0 ? HAS_EPOCH : 0))
     if (hasBucket) {
@@ -108,4 +102,13 @@ export class Tenant implements Usage {
     this.levels.push(added)
     return added
   }
+}
+
+function writeLevel(writer: ByteWriter, { level, served }: Level, count: number, place: string): void {
+  writer.u8(level.charCodeAt(0))
+  writer.varint(count)
+  writer.varint(served)
+  // For so few bytes, a loop is cheaper than a call into the runtime.
+  writer.varint(place.length)
+  for (let i = 0; i < place.length; i++) writer.u8(place.charCodeAt(i))
 }

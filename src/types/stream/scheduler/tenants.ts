@@ -8,7 +8,6 @@ import type { GroupPolicy } from '../delivery/group-policy.js'
 import type { ItemTree } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
 import { keyOf, NUMBER_BYTES, numberKey, TREE } from './keys.js'
-import { tenantOf } from './route.js'
 import { Limit, Tenant } from './tenant.js'
 import type { Level } from './tenant.js'
 import type { TenantLimits } from './tenant-limits.js'
@@ -27,6 +26,8 @@ const LIMITED = {
 /** In the policy's state. Effects that were journaled without it are replayed with no turn suspended. */
 export const KEEPS_TURNS = 'keeps-turns'
 
+const PEEKED_MAX = 1024
+
 export class Tenants {
   readonly #record: PolicyRecord
   readonly #states: ItemTree
@@ -36,6 +37,8 @@ export class Tenants {
   readonly #limits: TenantLimits
   /** Since the last flush(), in the order of their first change. */
   #changed: Map<string, Tenant> | undefined
+  /** As they are stored. */
+  #peeked: Map<string, Tenant> | undefined
 
   constructor(record: PolicyRecord, weights: Weights, limits: TenantLimits) {
     this.#record = record
@@ -75,6 +78,13 @@ export class Tenants {
     return bytes === undefined ? new Tenant(key, epoch) : Tenant.decode(key, epoch, bytes)
   }
 
+  /** As get(), for a tenant that is likely to change next, which then need not be decoded again. */
+  peek(key: string): Tenant {
+    const tenant = this.get(key)
+    if ((this.#peeked ??= new Map()).size < PEEKED_MAX) this.#peeked.set(key, tenant)
+    return tenant
+  }
+
   /** The first `max` keys from `key` on. */
   keysFrom(key: string, max: number): string[] {
     const keys: string[] = []
@@ -86,7 +96,10 @@ export class Tenants {
 
   /** The names of the ready sub-queues: by priority, then by turn. Nothing may change during the iteration. */
   *ready(): Generator<string, undefined> {
-    for (const { key, value } of this.#ready.from()) yield String.fromCharCode(key[0]) + value.latin1Slice()
+    for (const items = this.#ready.cursor(keyOf('\0')); items.page !== undefined; items.next()) {
+      const { page, index } = items
+      yield String.fromCharCode(page.bytes[page.keyStart(index)]) + page.textAt(index)
+    }
   }
 
   /** Infinity when no tenant is paused and every token bucket is full. */
@@ -112,14 +125,13 @@ export class Tenants {
   change(key: string): Tenant {
     const changed = (this.#changed ??= new Map())
     let tenant = changed.get(key)
-    if (tenant === undefined) changed.set(key, (tenant = this.get(key)))
+    if (tenant === undefined) changed.set(key, (tenant = this.#peeked?.get(key) ?? this.get(key)))
     return tenant
   }
 
-  /** A member has left the sub-queue to be delivered. */
-  served(subQueue: string): void {
-    const tenant = this.change(tenantOf(subQueue))
-    const level = tenant.level(subQueue[0])
+  /** A member has left a sub-queue to be delivered. @param tenant from change() */
+  served(tenant: Tenant, levelName: string): void {
+    const level = tenant.level(levelName)
     if (++level.served < this.#weights.of(tenant.key) && (level.count > 0 || this.#isHeldBack(tenant))) return
     level.served = 0
     this.#record.count(TURNS)
@@ -131,21 +143,25 @@ export class Tenants {
     return waiting > 0 && this.#policy.orderBy !== undefined && this.keepsTurns
   }
 
-  /** Takes tokens from its bucket. Taking none brings it up to date with the time and the limits. */
-  charge(key: string, tokens: number, nowMs: number): void {
-    const tenant = this.change(key)
-    const { rate, pausedUntil = Infinity } = this.#limits.of(key)
+  /** Takes tokens from its bucket. @param tenant from change() */
+  charge(tenant: Tenant, tokens: number, nowMs: number): void {
+    const { rate } = this.#limits.of(tenant.key)
     tenant.used = rate === undefined ? 0 : usedAt(tenant, rate, nowMs) + tokens
     tenant.usedAtMs = nowMs
-    if (tokens > 0) return
+  }
+
+  /** Brings the tenant up to date with the time and its limits. */
+  refresh(key: string, nowMs: number): void {
+    const [tenant, own] = [this.change(key), this.#limits.own(key)]
+    this.charge(tenant, 0, nowMs)
     this.#setRefill(tenant, 0)
-    if (pausedUntil <= nowMs) this.#limits.set({ ...this.#limits.own(key)!, pausedUntil: undefined })
+    if (own?.pausedUntil !== undefined && own.pausedUntil <= nowMs) this.#limits.set({ ...own, pausedUntil: undefined })
   }
 
   flush(): void {
     const changed = this.#changed
     if (changed === undefined) return
-    this.#changed = undefined
+    this.#changed = this.#peeked = undefined
     for (const tenant of changed.values()) this.#store(tenant)
   }
 
@@ -156,8 +172,10 @@ export class Tenants {
     if (pausedUntil !== undefined) limit = Limit.Pause
     else if (tenant.inFlight >= maxPending) limit = Limit.InFlight
     for (const level of tenant.levels) this.#place(tenant, level, level.count > 0 && limit === Limit.None)
-    tenant.levels = tenant.levels.filter(({ count, served }) => count > 0 || (served > 0 && this.#isHeldBack(tenant)))
-    this.#setLimit(tenant, tenant.levels.some(({ count }) => count > 0) ? limit : Limit.None)
+    if (tenant.levels.some(isEmpty)) {
+      tenant.levels = tenant.levels.filter(({ count, served }) => count > 0 || (served > 0 && this.#isHeldBack(tenant)))
+    }
+    this.#setLimit(tenant, tenant.levels.every(isEmpty) ? Limit.None : limit)
     if (rate === undefined) tenant.used = 0
     if (pausedUntil !== undefined) this.#setRefill(tenant, pausedUntil)
     else if (rate === undefined || tenant.used === 0) this.#setRefill(tenant, 0)
@@ -203,9 +221,14 @@ export class Tenants {
 
   /** To keep the token buckets it raises the epoch, which voids the rest of each state. A refresh then removes that. */
   clear(keepsBuckets: boolean): void {
+    this.#peeked = undefined
     this.#ready.clear()
     if (keepsBuckets && this.#refills.count > 0) this.#record.count(EPOCH)
     else for (const tree of [this.#states, this.#refills]) tree.clear()
     for (const name of Object.values(LIMITED)) this.#record.count(name, -this.#record.counter(name))
   }
+}
+
+function isEmpty({ count }: Level): boolean {
+  return count === 0
 }
