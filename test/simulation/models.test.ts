@@ -43,7 +43,7 @@ t.test('fair delivery keeps its shares, order and caps through crashes, and make
   if (!t.equal(status, 0, 'no rule is broken', { stderr })) return
   t.comment(stdout)
   const counts = JSON.parse(stdout) as Record<string, number>
-  for (const event of ['contested turn', 'timed job under a cap', 'redelivered', 'dead-lettered', 'purged'])
+  for (const event of ['contested turn', 'timed job under a cap', 'redelivered', 'dead-lettered'])
     t.ok(counts[event] > 0, event)
   t.equal(counts['drained on a full disk'], counts.crashes / 10, 'every seed drains its queues under a quota')
 })

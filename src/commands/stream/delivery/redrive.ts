@@ -81,7 +81,7 @@ class LetterSearch {
   /** False once the search is complete. */
   step(source: Stream, read: (letter: WireSlice) => Original | undefined): boolean {
     let stepBytes = 0
-    for (let id; (id = this.#indexed?.next().value) !== undefined; ) {
+    for (let id; (id = this.#indexed?.next().value) !== undefined;) {
       const letter = source.get(id)
       if (letter !== undefined && !this.#add(letter, read(letter))) return false
       if ((stepBytes += letter?.bytesOf(1) ?? STREAM_ID_BYTES) >= STEP_BYTES) return true

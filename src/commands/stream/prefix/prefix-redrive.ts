@@ -17,7 +17,14 @@ import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag } from '../../table/spec.js'
 import { originalOf } from '../delivery/dead-letters.js'
 import type { Original } from '../delivery/dead-letters.js'
-import { BYTES_MAX, lettersThatFit, moveLetters, redrivenBytes, takeRedriveCount, takesBack } from '../delivery/redrive.js'
+import {
+  BYTES_MAX,
+  lettersThatFit,
+  moveLetters,
+  redrivenBytes,
+  takeRedriveCount,
+  takesBack,
+} from '../delivery/redrive.js'
 import type { Letter } from '../delivery/redrive.js'
 import { inPages, pagedStream, putStream, streamToWrite } from '../stream-arguments.js'
 import { adoptStream } from './adoption.js'
@@ -80,7 +87,12 @@ function streamOf({ db }: CommandContext, key: string): StreamValue | undefined 
 }
 
 /** Undefined unless the entry is a letter that a stream of the prefix group can take back now. */
-function readLetter(ctx: CommandContext, queue: ReadyQueue, sourceKey: string, slice: WireSlice): PrefixLetter | undefined {
+function readLetter(
+  ctx: CommandContext,
+  queue: ReadyQueue,
+  sourceKey: string,
+  slice: WireSlice,
+): PrefixLetter | undefined {
   let key = ''
   const original = originalOf(slice, ({ stream, group }) => {
     key = stream.latin1Slice()
@@ -251,14 +263,16 @@ export const xredriveprefix = defineCommand({
   run(ctx, { prefix, group, count }) {
     const queue = queueNeeded(ctx, prefix, group)
     const targets = targetsOf(ctx.db.prefixes!.catalog, queue)
-    if (targets.keys.length + targets.families.length === 0) throw new ReplyError('ERR the group has no DEADLETTER stream')
+    if (targets.keys.length + targets.families.length === 0)
+      throw new ReplyError('ERR the group has no DEADLETTER stream')
     for (const key of targets.keys) requireKeyAccess(ctx, 'XREDRIVEPREFIX', key, 'RW')
     for (const target of targets.families) requirePrefixAccess(ctx, 'XREDRIVEPREFIX', familyOf(target)!, 'RW')
     const found = findLetters(ctx, queue, targets, count)
     if (found.length === 0) return ctx.reply.integer(0)
     const firsts = new Map(found.toReversed().map(letter => [letter.key, letter]))
     const bytesOf = (letter: PrefixLetter): number =>
-      redrivenBytes(letter.key, group, letter) + (firsts.get(letter.key) === letter ? STREAM_BYTES + letter.key.length : 0)
+      redrivenBytes(letter.key, group, letter) +
+      (firsts.get(letter.key) === letter ? STREAM_BYTES + letter.key.length : 0)
     const letters = lettersThatFit(ctx, found, bytesOf)
     ctx.reserveEffects(letters.reduce((sum, letter) => sum + 2 * bytesOf(letter), 0))
     let moved = 0

@@ -225,7 +225,10 @@ export class GroupDelivery implements PelObserver {
   nextTokenMs(nowMs: number, exceptUntilMs = 0): number {
     const rate = groupRate(this.policy)
     const lacksToken = rate !== undefined && tokensLeft(this.#usage, rate, nowMs) < 1
-    return Math.max(this.pausedForMs(nowMs, exceptUntilMs), lacksToken ? Math.max(refilledAtMs(this.#usage, rate, 1) - nowMs, 1) : 0)
+    return Math.max(
+      this.pausedForMs(nowMs, exceptUntilMs),
+      lacksToken ? Math.max(refilledAtMs(this.#usage, rate, 1) - nowMs, 1) : 0,
+    )
   }
 
   charge(deliveries: number, nowMs: number): void {

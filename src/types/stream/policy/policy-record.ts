@@ -255,9 +255,7 @@ export class PolicyRecord {
 
   /** An empty record feeds nothing, like a missing one. */
   digest(feed: (bytes: Uint8Array) => void): void {
-    const scalars = Object.entries(this.settings).concat(
-      Object.entries(this.#state).filter(([, value]) => value !== 0),
-    )
+    const scalars = Object.entries(this.settings).concat(Object.entries(this.#state).filter(([, value]) => value !== 0))
     for (const text of scalars.map(pair => pair.join('=')).sort()) feed(Buffer.from(text, 'latin1'))
     for (const [number, tree] of this.#trees.entries()) {
       if (tree.count > 0) feed(Buffer.of(number))

@@ -268,7 +268,9 @@ export class PrefixSpace {
       const longest = prefixOf(content)
       if (!changed.some(prefix => longest.startsWith(prefix))) return []
       const chain = previous.definitions.filter(({ prefix }) => longest.startsWith(prefix))
-      const excluded = chain.flatMap(one => one.groups.map(({ name }) => name)).filter(name => !profile.groups.has(name))
+      const excluded = chain
+        .flatMap(one => one.groups.map(({ name }) => name))
+        .filter(name => !profile.groups.has(name))
       const skipped = chain.findIndex((_, i) => this.#contentOf(chain.slice(i), excluded) === content)
       if (skipped < 0) return []
       const present = chain.slice(skipped).map(({ prefix }) => this.#definitions.get(prefix)!)

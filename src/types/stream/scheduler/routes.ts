@@ -51,7 +51,8 @@ export class Routes {
   surviving(id: StreamId): Route {
     const text = this.#stored(id)
     if (text === '' || !this.mayBeOutdated) return text
-    const [tag, route] = text[0] === TAG ? [text.slice(0, TAG_BYTES), text.slice(TAG_BYTES)] : [TAG + numberKey(0), text]
+    const [tag, route] =
+      text[0] === TAG ? [text.slice(0, TAG_BYTES), text.slice(TAG_BYTES)] : [TAG + numberKey(0), text]
     const lane = tag >= this.#tag(LANES_SINCE) ? laneOf(route) : ''
     const subQueue = tag >= this.#tag(TENANTS_SINCE) ? subQueueOf(route) : ''
     return subQueue === '' ? lane : (lane || NO_VALUE) + subQueue
@@ -74,7 +75,8 @@ export class Routes {
   }
 
   #resetEpochs(): void {
-    if (this.mayBeOutdated) for (const name of [EPOCH, LANES_SINCE, TENANTS_SINCE]) this.#record.setValue(name, undefined)
+    if (this.mayBeOutdated)
+      for (const name of [EPOCH, LANES_SINCE, TENANTS_SINCE]) this.#record.setValue(name, undefined)
   }
 
   #stored(id: StreamId): string {
