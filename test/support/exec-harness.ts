@@ -23,7 +23,7 @@ import { requestOf } from '../../src/resp/request.js'
 import type { EffectArgument, EffectSink } from '../../src/storage/wal/effects.js'
 import { effectWords } from './effect-words.js'
 import { STANDALONE } from './standalone.js'
-import { MemoryRows } from './memory-rows.js'
+import { fixtureForm, MemoryRows } from './memory-rows.js'
 import { Keyspace } from '../../src/keyspace/keyspace.js'
 import { Seeded } from './seeded.js'
 
@@ -90,7 +90,7 @@ export class ExecHarness {
   readonly table: CommandTable
   readonly executor: Executor
   readonly #random = new Seeded(1)
-  readonly rows = new MemoryRows()
+  readonly rows = new MemoryRows(undefined, fixtureForm.packedMaxBytes)
   readonly clientMemory = new ClientMemory({
     sessions: this.sessions,
     log: undefined,

@@ -17,7 +17,7 @@ import { ReplyWriter } from '../../src/resp/reply-writer.js'
 import type { EffectArgument } from '../../src/storage/wal/effects.js'
 import { effectWords } from './effect-words.js'
 import { STANDALONE } from './standalone.js'
-import { MemoryRows } from './memory-rows.js'
+import { fixtureForm, MemoryRows } from './memory-rows.js'
 import { Keyspace } from '../../src/keyspace/keyspace.js'
 import type { Database } from '../../src/keyspace/keyspace.js'
 
@@ -25,7 +25,7 @@ export type FakeArgument = Buffer | string | number | bigint
 
 export class FakeContext implements CommandContext {
   readonly clock = new FakeClock(1_700_000_000_000)
-  readonly rows = new MemoryRows()
+  readonly rows = new MemoryRows(undefined, fixtureForm.packedMaxBytes)
   readonly config = new Config()
   readonly keyspace = new Keyspace({ rows: this.rows, databases: 16, clock: this.clock })
   readonly reply = new ReplyWriter()

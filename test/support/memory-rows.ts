@@ -9,7 +9,9 @@ import { PageMiss, PageMisses } from '../../src/storage/cache/page-misses.js'
 import { RUN } from '../../src/storage/deltas/run-list.js'
 import type { RunImage } from '../../src/storage/deltas/run-row.js'
 import { BlockBuilder, ListedKey } from '../../src/storage/packed/block-builder.js'
-import { blockKey } from '../../src/storage/packed/block-format.js'
+import { blockKey, decodeRecord } from '../../src/storage/packed/block-format.js'
+import { PackedStore } from '../../src/storage/packed/packed-store.js'
+import type { PackedHost } from '../../src/storage/packed/packed-store.js'
 import {
   getU48,
   idKey,
@@ -28,10 +30,14 @@ import { rowName } from '../../src/storage/lmdb/table-name.js'
 /** Bytes that belong to no row. */
 const STALE = Buffer.alloc(3, 0xdd)
 const KEY_BYTES_MAX = 511
+const NO_DEAD_RUNS = { keys: () => [] } as unknown as PackedHost['environment']
 const builder = new BlockBuilder(false)
 
 /** For PageMisses.arm(): no read misses, but long work still yields. */
 export const ALL_FETCHED = { has: () => true } as unknown as ReadonlySet<string>
+
+/** What the fixtures of commands are made with now; see both-forms.ts. */
+export const fixtureForm = { packedMaxBytes: 0 }
 
 interface Kept {
   /** What a reload gives. */
@@ -44,6 +50,7 @@ export class MemoryRows implements Rows {
   readonly cache: ClockCache
   readonly arena: PageArena
   readonly misses = new PageMisses()
+  readonly packed: PackedStore | undefined
   epoch = 1
   takesDeltas = true
   #lastId = 0
@@ -51,13 +58,25 @@ export class MemoryRows implements Rows {
   #dirty: Row[] = []
   /** Keys as latin1 text, which sorts as the bytes do. */
   readonly #tables: Map<string, Kept>[] = []
+  /** The blocks of packed records, by number. Those of runs are numbered apart. */
+  readonly #packedBlocks = new Map<number, Buffer>()
   /** Ids dropped and not yet flushed. */
   #droppedIds: { objectId: number; treeIds: readonly number[] }[] = []
 
-  constructor(cacheBytesMax = 64 * 1024 * 1024) {
+  /** @param packedMaxBytes with 0, every value is paged */
+  constructor(cacheBytesMax = 64 * 1024 * 1024, packedMaxBytes = 0) {
     this.cache = new ClockCache(cacheBytesMax)
     this.arena = new PageArena(this.cache)
     for (let i = 0; i < TABLE_COUNT; i++) this.#tables.push(new Map())
+    if (packedMaxBytes === 0) return
+    this.packed = new PackedStore({
+      cache: this.cache,
+      misses: this.misses,
+      environment: NO_DEAD_RUNS,
+      readRecord: ({ block, serial, place, storedBytes }) =>
+        decodeRecord(this.#packedBlocks.get(block), serial, place, storedBytes)!,
+    })
+    this.packed.bound.configured = packedMaxBytes
   }
 
   newId(): number {
@@ -161,6 +180,7 @@ export class MemoryRows implements Rows {
       else if (row.table === Table.Deltas) this.#keepRun(row.imageRow() as RunImage, key)
       else this.#keep(row, key)
     }
+    if (this.packed !== undefined) this.#keepPacked(this.packed)
     for (const { objectId, treeIds } of this.#droppedIds.splice(0)) this.#deleteRowsOf(objectId, treeIds)
     this.cache.advance()
     for (const row of list) {
@@ -212,6 +232,15 @@ export class MemoryRows implements Rows {
     const whole = image instanceof BorrowedImage ? image.whole() : image
     assert(given.equals(whole), `${rowName(row.table, key)} has an image of other bytes than its encoding`)
     this.#tables[row.table].set(name, { given, bytes: Buffer.from(given) })
+  }
+
+  #keepPacked(packed: PackedStore): void {
+    const steps = packed.takeSnapshot().encoding((table, key, value) => {
+      if (table !== Table.Records || value === undefined) return
+      this.#packedBlocks.set(key.readUInt32BE(), Buffer.from(value instanceof BorrowedImage ? value.whole() : value))
+    })
+    while (steps.next().done !== true);
+    while (packed.settleSome(Infinity));
   }
 
   /** In a block of its own, which is never reclaimed. */

@@ -1,6 +1,6 @@
-import t from 'tap'
 import { hashCommands } from '../../../src/commands/hash/hash-commands.js'
 import { keyCommands } from '../../../src/commands/keys/key-commands.js'
+import t from '../../support/both-forms.js'
 import { FakeContext } from '../../support/fake-context.js'
 
 const context = () => new FakeContext([...hashCommands, ...keyCommands])

@@ -1,5 +1,5 @@
-import t from 'tap'
 import { hashCommands } from '../../../src/commands/hash/hash-commands.js'
+import t from '../../support/both-forms.js'
 import { FakeContext } from '../../support/fake-context.js'
 
 function bulks(reply: string): string[] {

@@ -1,5 +1,5 @@
-import t from 'tap'
 import { hashCommands } from '../../../src/commands/hash/hash-commands.js'
+import t from '../../support/both-forms.js'
 import { FakeContext } from '../../support/fake-context.js'
 
 t.test('HGETALL, HKEYS and HVALS give a small hash in the order its fields came', async t => {

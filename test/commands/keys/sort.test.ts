@@ -1,4 +1,3 @@
-import t from 'tap'
 import { hashCommands } from '../../../src/commands/hash/hash-commands.js'
 import { keyCommands } from '../../../src/commands/keys/key-commands.js'
 import { listCommands } from '../../../src/commands/list/list-commands.js'
@@ -8,6 +7,7 @@ import { keysOf } from '../../../src/commands/table/table.js'
 import { stringCommands } from '../../../src/commands/string/string-commands.js'
 import { zsetCommands } from '../../../src/commands/zset/zset-commands.js'
 import { requestOf } from '../../../src/resp/request.js'
+import t from '../../support/both-forms.js'
 import { againstRedis } from '../../support/against-redis.js'
 import { FakeContext } from '../../support/fake-context.js'
 

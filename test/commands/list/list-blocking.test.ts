@@ -1,8 +1,8 @@
 // The list commands that wait, on a context of their own: what they journal. Replies: test/wire/list-blocking.test.ts.
 
-import t from 'tap'
 import { listCommands } from '../../../src/commands/list/list-commands.js'
 import { stringCommands } from '../../../src/commands/string/string-commands.js'
+import t from '../../support/both-forms.js'
 import { FakeContext } from '../../support/fake-context.js'
 
 const COMMANDS = [...listCommands, ...stringCommands]

@@ -1,8 +1,8 @@
 // LSET, LTRIM, LREM and LINSERT on a context of their own: what they journal, touch and tell.
 // Replies: test/wire/list.test.ts.
 
-import t from 'tap'
 import { listCommands } from '../../../src/commands/list/list-commands.js'
+import t from '../../support/both-forms.js'
 import { FakeContext } from '../../support/fake-context.js'
 
 function contextWith(...elements: string[]): FakeContext {

@@ -1,7 +1,7 @@
 // LMOVE and RPOPLPUSH on a context of their own: what they journal, touch and tell. Replies: test/wire/list.test.ts.
 
-import t from 'tap'
 import { listCommands } from '../../../src/commands/list/list-commands.js'
+import t from '../../support/both-forms.js'
 import { FakeContext } from '../../support/fake-context.js'
 
 t.test('a move tells of both lists, the target first, and journals its request', async t => {

@@ -1,8 +1,8 @@
 // LPUSH, RPUSH and their X forms on a context of their own, and beside redis-server.
 
-import t from 'tap'
 import { listCommands } from '../../../src/commands/list/list-commands.js'
 import { stringCommands } from '../../../src/commands/string/string-commands.js'
+import t from '../../support/both-forms.js'
 import { againstRedis } from '../../support/against-redis.js'
 import { FakeContext } from '../../support/fake-context.js'
 

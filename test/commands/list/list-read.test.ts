@@ -1,7 +1,7 @@
 // LINDEX, LRANGE and LPOS over lists of many pages. Replies to odd arguments: test/wire/list.test.ts.
 
-import t from 'tap'
 import { listCommands } from '../../../src/commands/list/list-commands.js'
+import t from '../../support/both-forms.js'
 import { FakeContext } from '../../support/fake-context.js'
 
 const COUNT = 5_000

@@ -1,7 +1,7 @@
-import t from 'tap'
 import { CHUNK_BYTES } from '../../../src/base/allocation.js'
 import { digestOfAll, digestOfKey } from '../../../src/commands/server/debug-digest.js'
 import { stringCommands } from '../../../src/commands/string/string-commands.js'
+import t from '../../support/both-forms.js'
 import { FakeContext } from '../../support/fake-context.js'
 import { noise } from '../../support/seeded.js'
 

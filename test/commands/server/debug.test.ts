@@ -1,5 +1,5 @@
-import t from 'tap'
 import { StringValue } from '../../../src/types/string/string-value.js'
+import t from '../../support/both-forms.js'
 import { FakeServer, sameAsRedis } from '../../support/fake-server.js'
 
 const ALLOWED = ['--enable-debug-command', 'yes']

@@ -1,6 +1,6 @@
-import t from 'tap'
 import { humanBytes } from '../../../src/commands/server/memory-figures.js'
 import { StringValue } from '../../../src/types/string/string-value.js'
+import t from '../../support/both-forms.js'
 import { FakeServer, sameAsRedis } from '../../support/fake-server.js'
 
 t.test('MEMORY answers as redis-server', t =>

@@ -1,7 +1,7 @@
-import t from 'tap'
 import { keyCommands } from '../../../src/commands/keys/key-commands.js'
 import { setCommands } from '../../../src/commands/set/set-commands.js'
 import { stringCommands } from '../../../src/commands/string/string-commands.js'
+import t from '../../support/both-forms.js'
 import { FakeContext } from '../../support/fake-context.js'
 import { seeded } from '../../support/seeded.js'
 

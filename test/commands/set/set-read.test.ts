@@ -1,5 +1,5 @@
-import t from 'tap'
 import { setCommands } from '../../../src/commands/set/set-commands.js'
+import t from '../../support/both-forms.js'
 import { FakeContext } from '../../support/fake-context.js'
 
 function bulks(reply: string): string[] {

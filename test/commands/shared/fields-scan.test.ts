@@ -1,7 +1,7 @@
-import t from 'tap'
 import { hashCommands } from '../../../src/commands/hash/hash-commands.js'
 import { setCommands } from '../../../src/commands/set/set-commands.js'
 import { zsetCommands } from '../../../src/commands/zset/zset-commands.js'
+import t from '../../support/both-forms.js'
 import { FakeContext } from '../../support/fake-context.js'
 
 function bulks(reply: string): string[] {
@@ -21,7 +21,7 @@ function passOf(ctx: FakeContext, command: string, ...options: string[]): { call
   return { calls, given }
 }
 
-t.test('SSCAN of a large set needs many calls, gives each member once, and takes COUNT and MATCH', async t => {
+t.paged('SSCAN of a large set needs many calls, gives each member once, and takes COUNT and MATCH', async t => {
   const ctx = new FakeContext(setCommands)
   const members = Array.from({ length: 1000 }, (_, i) => `m${i}`)
   ctx.ask('SADD', 'k', ...members)
@@ -64,7 +64,7 @@ t.test(
   },
 )
 
-t.test('cursors fit a double: clients keep them as numbers', async t => {
+t.paged('cursors fit a double: clients keep them as numbers', async t => {
   const ctx = new FakeContext(setCommands)
   ctx.ask('SADD', 'k', ...Array.from({ length: 1000 }, (_, i) => `m${i}`))
   let cursor = '0'

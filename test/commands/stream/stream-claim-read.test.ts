@@ -1,7 +1,7 @@
 // XREADGROUP CLAIM: what is taken over, in which order and shape, the journal, and how long a client waits for it.
 
-import t from 'tap'
 import { Stream } from '../../../src/types/stream/stream.js'
+import t from '../../support/both-forms.js'
 import { Streams, valueOf } from './stream-fixture.js'
 
 const READ = [

@@ -1,7 +1,7 @@
 // XCLAIM and XAUTOCLAIM: the journal, consumers as from Redis 7.2 on, and long PELs.
 
-import t from 'tap'
 import { streamCommands } from '../../../src/commands/stream/stream-commands.js'
+import t from '../../support/both-forms.js'
 import { FakeContext } from '../../support/fake-context.js'
 
 const ask = (ctx: FakeContext, line: string) => ctx.ask(...line.split(' '))

@@ -7,6 +7,7 @@ import { writeInfo } from '../../../src/commands/table/command-info.js'
 import { streamCommands } from '../../../src/commands/stream/stream-commands.js'
 import { ReplyWriter } from '../../../src/resp/reply-writer.js'
 import { requestOf } from '../../../src/resp/request.js'
+import bothForms from '../../support/both-forms.js'
 import { FakeContext } from '../../support/fake-context.js'
 import { findRedisServer, startRedisServer } from '../../support/redis-server.js'
 import { RespClient } from '../../support/resp-client.js'
@@ -105,7 +106,7 @@ function stateOf(ctx: FakeContext): string[] {
   )
 }
 
-t.test('the effects of random commands replay to the same streams, groups and pending entries', async t => {
+bothForms.test('the effects of random commands replay to the same streams, groups and pending entries', async t => {
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
   const live = new FakeContext(streamCommands)

@@ -1,7 +1,7 @@
 // XDELEX and XACKDEL: answers for each ID, what becomes of references, errors, the journal.
 
-import t from 'tap'
 import { StringValue } from '../../../src/types/string/string-value.js'
+import t from '../../support/both-forms.js'
 import { Streams } from './stream-fixture.js'
 
 /** Three entries, read by group g; group h has read the first one only. */

@@ -1,7 +1,7 @@
 // XADD with IDMP and IDMPAUTO, XCFGSET, XIDMPRECORD: what counts as sent before, the window, figures, the journal.
 
-import t from 'tap'
 import { StringValue } from '../../../src/types/string/string-value.js'
+import t from '../../support/both-forms.js'
 import { Streams } from './stream-fixture.js'
 
 function figures(streams: Streams, key = 's'): Record<string, unknown> {

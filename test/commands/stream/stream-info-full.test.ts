@@ -1,8 +1,8 @@
 // XINFO of streams with very many groups: told a piece at a time, while others change them.
 
-import t from 'tap'
 import type { LongReply } from '../../../src/commands/shared/long-reply.js'
 import { LISTED_AT_ONCE } from '../../../src/commands/stream/stream-info-full.js'
+import t from '../../support/both-forms.js'
 import { Streams, valueOf } from './stream-fixture.js'
 
 const GROUPS = LISTED_AT_ONCE + 200
@@ -59,7 +59,7 @@ t.test('what is told in pieces is what is told at once', async t => {
   t.ok(consumers.chunks > 4)
 })
 
-t.test('groups that go meanwhile leave their figures behind, and the reply stays whole', async t => {
+t.paged('groups that go meanwhile leave their figures behind, and the reply stays whole', async t => {
   const changes: [name: string, change: (streams: Streams) => void, rowsLeft: number][] = [
     ['the group is destroyed', streams => void streams.ask('XGROUP DESTROY s g999'), 0],
     // It is dropped in slices, and none of them has come yet.
@@ -101,7 +101,7 @@ function manyPending(): Streams {
   return streams
 }
 
-t.test('very many pending entries are told in pieces as they are told at once', async t => {
+t.paged('very many pending entries are told in pieces as they are told at once', async t => {
   const streams = manyPending()
   for (const count of [0, LISTED_AT_ONCE + 700]) {
     const line = `XINFO STREAM s FULL COUNT ${count}`
@@ -113,7 +113,7 @@ t.test('very many pending entries are told in pieces as they are told at once', 
   t.equal(streamed(streams, 'XINFO STREAM s FULL COUNT 100', () => {}).chunks, 0, 'few of many are told at once')
 })
 
-t.test('a list of pending entries is that of one moment, whatever happens while it is told', async t => {
+t.paged('a list of pending entries is that of one moment, whatever happens while it is told', async t => {
   const changes: [name: string, change: (streams: Streams) => void][] = [
     ['they are acknowledged', streams => streams.ask(`XACK s g ${IDS}`)],
     ['they change hands', streams => streams.ask(`XCLAIM s g cat 0 ${IDS} JUSTID`)],

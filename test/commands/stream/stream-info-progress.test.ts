@@ -1,8 +1,8 @@
-import t from 'tap'
 import { factsOf, writeAges, writeProgress } from '../../../src/commands/stream/stream-info-progress.js'
 import type { Reply } from '../../../src/resp/reply.js'
 import { ReplyWriter } from '../../../src/resp/reply-writer.js'
 import type { ConsumerGroup, Stream } from '../../../src/types/stream/stream-api.js'
+import t from '../../support/both-forms.js'
 import { Streams } from './stream-fixture.js'
 
 const READ = ['XADD s 1-0 f v', 'XADD s 2-0 f v', 'XGROUP CREATE s g 0', 'XREADGROUP GROUP g c COUNT 1 STREAMS s >']
@@ -33,7 +33,7 @@ t.test('lag is counted, or estimated as Redis 7 does', async t => {
   )
 })
 
-t.test('ages count from a delivery and from an ID; of a group that was dropped there are none', async t => {
+t.paged('ages count from a delivery and from an ID; of a group that was dropped there are none', async t => {
   const streams = new Streams(...READ)
   const group = groupOf(streams)
   const facts = { nowMs: streams.ctx.clock.nowMs() + 5, exactLag: true }

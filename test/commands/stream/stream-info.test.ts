@@ -1,7 +1,7 @@
 // XINFO: the fields that Redis 7.2 added, and counters of 64 bits.
 
-import t from 'tap'
 import { streamCommands } from '../../../src/commands/stream/stream-commands.js'
+import t from '../../support/both-forms.js'
 import { FakeContext } from '../../support/fake-context.js'
 
 const ask = (ctx: FakeContext, line: string) => ctx.ask(...line.split(' '))

@@ -1,7 +1,7 @@
 // XNACK: modes, counts, who sees released entries and who does not, the order they are claimed in, errors, the journal.
 
-import t from 'tap'
 import { StringValue } from '../../../src/types/string/string-value.js'
+import t from '../../support/both-forms.js'
 import { Streams } from './stream-fixture.js'
 
 const READ = [

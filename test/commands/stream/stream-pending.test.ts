@@ -1,9 +1,10 @@
 // XPENDING: what tests over TCP cannot hold still, idle times.
 
-import t from 'tap'
+import assert from 'node:assert/strict'
 import type { LongReply } from '../../../src/commands/shared/long-reply.js'
 import { streamCommands } from '../../../src/commands/stream/stream-commands.js'
 import { LISTED_AT_ONCE } from '../../../src/commands/stream/stream-info-full.js'
+import t from '../../support/both-forms.js'
 import { FakeContext } from '../../support/fake-context.js'
 import { Streams, valueOf } from './stream-fixture.js'
 
@@ -90,11 +91,11 @@ function streamed(streams: Streams, line: string, meanwhile: (piece: number) => 
     text += Buffer.concat(ctx.reply.take()).toString('latin1')
   }
   rest?.close()
-  t.equal(rest?.pinnedBytes ?? 0, 0, 'everything is let go')
+  assert.equal(rest?.pinnedBytes ?? 0, 0, 'everything is let go')
   return { value: valueOf(text), chunks: pieces }
 }
 
-t.test('very many rows are told in pieces, and are those that would be told at once', async t => {
+t.paged('very many rows are told in pieces, and are those that would be told at once', async t => {
   const streams = manyPending()
   const first = { chunks: 3 }
   const ranges = ['- +', '200-0 +', '- (2500-0', '17 2900-5', '2999 3', '(18446744073709551615-18446744073709551614 +']
@@ -115,7 +116,7 @@ t.test('very many rows are told in pieces, and are those that would be told at o
   t.ok(first.chunks > 8, `${first.chunks} pieces`)
 })
 
-t.test('what is told in pieces is as it was at the command, whatever happens meanwhile', async t => {
+t.paged('what is told in pieces is as it was at the command, whatever happens meanwhile', async t => {
   const changes = ['XGROUP DESTROY s g', 'XGROUP DELCONSUMER s g ann', 'XACKDEL s g IDS 3 1-0 2000-0 2900-0']
   for (const line of ['XPENDING s g - + 1000000', 'XPENDING s g IDLE 400 - + 1000000', 'XPENDING s g - + 100000 ann']) {
     for (const change of changes) {

@@ -1,8 +1,8 @@
 // MAXCOUNT and MAXSIZE of XREAD and XREADGROUP, and the sums behind them.
 
-import t from 'tap'
 import { ReadBudget } from '../../../src/commands/stream/stream-read-budget.js'
 import type { WireSlice } from '../../../src/types/stream/stream-api.js'
+import t from '../../support/both-forms.js'
 import { Streams } from './stream-fixture.js'
 
 /** A slice of `entries` entries of 10 bytes. */

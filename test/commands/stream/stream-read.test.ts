@@ -1,7 +1,7 @@
 // XREAD: what Redis 7.4 added, and waiting. Replies that 7.0 gives too are compared with it in test/wire.
 
-import t from 'tap'
 import { streamCommands } from '../../../src/commands/stream/stream-commands.js'
+import t from '../../support/both-forms.js'
 import { FakeContext } from '../../support/fake-context.js'
 
 function contextWith(...lines: string[]): FakeContext {

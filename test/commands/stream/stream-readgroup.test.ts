@@ -1,8 +1,8 @@
 // XREADGROUP and XACK: the journal, consumers as from Redis 7.2 on, and waiting.
 
-import t from 'tap'
 import { streamCommands } from '../../../src/commands/stream/stream-commands.js'
 import { StringValue } from '../../../src/types/string/string-value.js'
+import t from '../../support/both-forms.js'
 import { FakeContext } from '../../support/fake-context.js'
 
 function contextWith(...lines: string[]): FakeContext {

@@ -1,10 +1,10 @@
 // XADD, XDEL, XTRIM, XSETID: what they leave in the journal, whom they tell, and where Redis 7.2 differs from 7.0.
 
-import t from 'tap'
 import { streamErrors } from '../../../src/base/stream-errors.js'
 import { Args } from '../../../src/commands/table/args.js'
 import { streamCommands } from '../../../src/commands/stream/stream-commands.js'
 import { requestOf } from '../../../src/resp/request.js'
+import t from '../../support/both-forms.js'
 import { FakeContext } from '../../support/fake-context.js'
 
 function contextWith(...lines: string[]): FakeContext {

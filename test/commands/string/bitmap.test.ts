@@ -1,6 +1,6 @@
-import t from 'tap'
 import { keyCommands } from '../../../src/commands/keys/key-commands.js'
 import { stringCommands } from '../../../src/commands/string/string-commands.js'
+import t from '../../support/both-forms.js'
 import { againstRedis } from '../../support/against-redis.js'
 import { FakeContext } from '../../support/fake-context.js'
 

@@ -1,5 +1,5 @@
-import t from 'tap'
 import { zsetCommands } from '../../../src/commands/zset/zset-commands.js'
+import t from '../../support/both-forms.js'
 import { FakeContext } from '../../support/fake-context.js'
 
 function context(count: number): FakeContext {

@@ -1,6 +1,6 @@
-import t from 'tap'
 import { keyCommands } from '../../../src/commands/keys/key-commands.js'
 import { zsetCommands } from '../../../src/commands/zset/zset-commands.js'
+import t from '../../support/both-forms.js'
 import { FakeContext } from '../../support/fake-context.js'
 
 function context(count: number): FakeContext {
