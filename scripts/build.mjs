@@ -1,5 +1,6 @@
 // npm run build: compiles src/ and console/ into dist/, and joins the server's modules into one function with its
-// bytecode, which dist/millrace.js runs (docs/internals/runtime.md).
+// bytecode, which dist/millrace.js runs (docs/internals/runtime.md). An installation passes --no-check, which leaves
+// out the type check.
 
 import { spawnSync } from 'node:child_process'
 import { chmodSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
@@ -27,7 +28,8 @@ const pathInDist = path => `./${relative(dist, path).replaceAll('\\', '/')}`
 programTarget.stamp().clear()
 
 const compiler = createRequire(import.meta.url).resolve('typescript/bin/tsc')
-const compiled = spawnSync(process.execPath, [compiler, '-p', 'tsconfig.build.json'], { cwd: root, stdio: 'inherit' })
+const flags = ['-p', 'tsconfig.build.json', ...(process.argv.includes('--no-check') ? ['--noCheck'] : [])]
+const compiled = spawnSync(process.execPath, [compiler, ...flags], { cwd: root, stdio: 'inherit' })
 if (compiled.status !== 0) process.exit(1)
 
 // The libraries' public paths do not follow the layout of src/.

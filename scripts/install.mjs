@@ -3,6 +3,7 @@
 // With --if-missing, any existing build is left alone.
 
 import { existsSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { addonTarget, lmdbTarget } from './install/native.mjs'
 import { requireDependencies, restoreGlobalDestination, withBuildTools } from './install/npm-packages.mjs'
@@ -25,6 +26,19 @@ async function buildTarget(target) {
   }
 }
 
+/** TypeScript is compiled on one core, so it runs beside the native code. */
+async function buildTargets(targets) {
+  const native = targets.filter(target => target !== programTarget)
+  const groups = availableParallelism() > 1 ? [native, targets.filter(target => target === programTarget)] : [targets]
+  // The build tools are removed afterwards, so a failure waits for the other group.
+  const outcomes = await Promise.allSettled(
+    groups.map(async group => {
+      for (const target of group) await buildTarget(target)
+    }),
+  )
+  for (const { status, reason } of outcomes) if (status === 'rejected') throw reason
+}
+
 async function install() {
   const isClone = exists('src')
   const buildsServer = process.platform === 'linux' && process.env.MILLRACE_LIBRARIES_ONLY !== '1'
@@ -34,9 +48,7 @@ async function install() {
   if (!buildsServer) report('building the client libraries only, without the server')
   if (tools.includes('node-gyp')) await requirePackages(TOOLCHAIN, 'to compile the server')
   if (isClone) await requireDependencies()
-  await withBuildTools(tools, async () => {
-    for (const target of targets) await buildTarget(target)
-  })
+  await withBuildTools(tools, () => buildTargets(targets))
   restoreGlobalDestination()
   if (targets.length > 0) report('the build is complete')
 }

@@ -13,6 +13,6 @@ export const programTarget = {
   async build() {
     // The output of a deleted source file must not be packed.
     rmSync(join(root, 'dist'), { recursive: true, force: true })
-    await runStep('compiling TypeScript', process.execPath, ['scripts/build.mjs'])
+    await runStep('compiling TypeScript', process.execPath, ['scripts/build.mjs', '--no-check'])
   },
 }

@@ -104,10 +104,14 @@ async function checkImage(t: Test, clone: string, prefix: string): Promise<void>
 function installFromGit(t: Test, clone: string, project: string, flags: string): void {
   const command = `npm install --no-progress ${flags} git+file://${clone}`
   const { stdout } = run(project, ['script', '--quiet', '--return', '--command', command, '/dev/null'])
-  t.same(stdout.match(/(?<=millrace: compiling ).*/g), ['the native addon', 'LMDB', 'TypeScript'])
+  t.same(stdout.match(/(?<=millrace: compiling ).*/g)?.sort(), ['LMDB', 'TypeScript', 'the native addon'])
 }
 
 route('tarball', 'the tarball of a fresh clone needs no compiler, script or root', async (t, clone, project) => {
+  // Its stamp lets the clone keep this build only if it is of the same sources. test:long compiles it anew.
+  const lmdb = ['lmdb', 'licenses'].map(name => `native/build/${name}`)
+  for (const path of ROUTES.includes('all') ? [] : lmdb)
+    fs.cpSync(join(ROOT, path), join(clone, path), { recursive: true })
   const tarball = join(clone, JSON.parse(run(clone, ['npm', 'pack', '--json']).stdout)[0].filename)
   t.equal(run(clone, ['git', 'status', '--short']).stdout, '')
   run(project, ['npm', 'install', '--ignore-scripts', tarball], NO_COMPILER)
