@@ -1,5 +1,5 @@
-// A cluster of an earlier release is upgraded node by node under writes. RELEASE_MAIN names the dist/millrace.js of a
-// built checkout of that release.
+// A cluster of an earlier release is upgraded node by node under writes. RELEASE_MAIN names the program of that
+// release, which scripts/build-release.sh builds.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
