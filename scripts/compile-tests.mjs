@@ -2,10 +2,12 @@
 // and each checkpoint thread in them, would start a loader and ask it for every module: a third of the run's time.
 
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { dirname, join, relative } from 'node:path'
-import { pathToFileURL } from 'node:url'
+import { basename, dirname, join, relative } from 'node:path'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { build, transform } from 'esbuild'
 import { bundleSources } from './bundle-sources.mjs'
+import { bundleWithBytecode } from './bytecode.mjs'
+import { Stamp } from './install/stamp.mjs'
 
 const FOLDERS = ['bench', 'console', 'examples', 'scripts', 'src', 'test']
 const MAINS = ['src/millrace.ts', 'src/cli/main.ts']
@@ -16,6 +18,9 @@ const PROGRAM_NAME = /'(\.[^']*\.js)', import\.meta\.url/g
 /** Fills `folder`, which lies inside `root`; returns a function from a source's relative path to its module. */
 export async function compileTests(root, folder) {
   const moduleOf = path => join(folder, path.replace(/\.ts$/, '.js'))
+  const inputs = [...FOLDERS, 'package-lock.json', 'tsconfig.json'].map(name => join(root, name))
+  const stamp = new Stamp(join(folder, 'sources.js'), inputs, process.version)
+  if (stamp.isCurrent) return moduleOf
   const tsconfigRaw = readFileSync(join(root, 'tsconfig.json'), 'utf8')
   const programs = new Set()
   const compile = async source => {
@@ -40,6 +45,7 @@ export async function compileTests(root, folder) {
   const modules = inSrc.filter(path => !MAINS.includes(path) && !programs.has(moduleOf(path))).map(moduleOf)
   await bundleSources(modules, folder)
   await bundleTap(root, join(folder, 'node_modules/tap'))
+  stamp.write()
   return moduleOf
 }
 
@@ -49,17 +55,16 @@ async function bundlePrograms(entryPoints, folder) {
   await build({ entryPoints, bundle: true, platform: 'node', format: 'esm', packages: 'external', ...inPlace })
 }
 
-/** As one file, tap loads in half the time, and every test process loads it. */
+/** Every test process loads tap. Only its default export is kept. */
 export async function bundleTap(root, folder) {
-  await build({
-    stdin: { contents: "export * from 'tap'; export { default } from 'tap'", resolveDir: root },
-    bundle: true,
-    platform: 'node',
-    format: 'esm',
-    keepNames: true,
-    alias: { 'async-hook-domain': join(root, 'scripts/tap-domain.mjs') },
-    banner: { js: "const require = (await import('node:module')).createRequire(import.meta.url)" },
-    outfile: join(folder, 'index.js'),
+  mkdirSync(folder, { recursive: true })
+  const loader = await bundleWithBytecode(join(folder, 'tap'), {
+    stdin: { contents: "import t from 'tap'; module.exports = t", resolveDir: root },
+    alias: {
+      'async-hook-domain': join(root, 'scripts/tap-domain.mjs'),
+      tcompare: join(root, 'scripts/tap-compare.mjs'),
+      'original-tcompare': fileURLToPath(import.meta.resolve('tcompare')),
+    },
   })
-  writeFileSync(join(folder, 'package.json'), JSON.stringify({ type: 'module', exports: './index.js' }))
+  writeFileSync(join(folder, 'package.json'), JSON.stringify({ type: 'module', exports: `./${basename(loader)}` }))
 }

@@ -20,6 +20,7 @@ const LONG = {
   REDIS8_COUNT: '250000', // in each of four settings
   STREAM_SIZE: '100000',
   CRASH_ROUNDS: '50',
+  QUARANTINE_ROUNDS: '50',
   AUDIT_STEPS: '5000',
   AUDIT_KILLS: '20',
   RACE_STEPS: '1000',

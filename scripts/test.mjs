@@ -6,7 +6,6 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { availableParallelism } from 'node:os'
 import { join, relative, resolve as resolvePath } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
@@ -16,12 +15,11 @@ import { countCases } from './count-cases.mjs'
 import { programTarget } from './install/program.mjs'
 import { exitOnInstallError } from './install/steps.mjs'
 import { OPTIONAL_TEST_TOOLS, requirePackages, TEST_TOOLS } from './install/system-packages.mjs'
+import { childCpuSeconds, inLanes } from './lanes.mjs'
 import { isRandomized, slowFiles, testFiles, usesRedis8 } from './test-files.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const TIMEOUT_MS = Number(process.env.TEST_TIMEOUT_S ?? 300) * 1000
-// Many files mostly wait for servers and timers.
-const JOBS = Number(process.env.TEST_JOBS ?? availableParallelism() + 1)
 // With every core busy, more of V8's helper threads only wait for each other, which costs an eighth of the CPU time.
 const ONE_HELPER_THREAD = '--v8-pool-size=1'
 
@@ -94,6 +92,8 @@ async function run({ file, name, variables }, total) {
   const counts = countCases(parser, name)
   let output = ''
   let late = false
+  let cpuSeconds = 0
+  child.on('exit', () => (cpuSeconds = childCpuSeconds()))
   child.stdout.on('data', chunk => (output += chunk))
   child.stderr.on('data', chunk => (output += chunk))
   child.stdout.pipe(parser)
@@ -110,8 +110,8 @@ async function run({ file, name, variables }, total) {
     counts.failures.push(`${name} > ${late ? `not done after ${TIMEOUT_MS / 1000} s` : `ended with ${status}`}`)
   }
   const fine = counts.failures.length === 0
-  const seconds = ((performance.now() - began) / 1000).toFixed(1)
-  console.log(`[${++total.files}/${runs.length}] ${fine ? 'ok' : 'FAILED'} ${name}: ${summary(counts)}, ${seconds} s`)
+  const times = `${((performance.now() - began) / 1000).toFixed(1)} s, CPU ${cpuSeconds.toFixed(1)} s`
+  console.log(`[${++total.files}/${runs.length}] ${fine ? 'ok' : 'FAILED'} ${name}: ${summary(counts)}, ${times}`)
   if (!fine) console.log(output.replace(/^ *ok \d.*\n/gm, '').replace(/^/gm, '    '))
   total.passed += counts.passed
   total.failures.push(...counts.failures)
@@ -133,11 +133,8 @@ const isFromSource = asked.positionals.length > 0 && asked.values.seeds === unde
 const moduleOf = isFromSource ? undefined : await compileTests(root, join(root, '.compiled'))
 const argumentsFor = file => (moduleOf === undefined ? ['--import', 'tsx', file] : [moduleOf(file)])
 const total = { files: 0, passed: 0, failures: [], skips: [] }
-const queue = [...runs]
-const lane = async () => {
-  for (let next = queue.shift(); next !== undefined; next = queue.shift()) await run(next, total)
-}
-await Promise.all(Array.from({ length: JOBS }, lane))
+childCpuSeconds()
+await inLanes(runs.map(next => () => run(next, total)))
 if (total.skips.length > 0) console.log(`\nskipped:\n  ${total.skips.join('\n  ')}`)
 if (total.failures.length > 0) console.log(`\nfailed:\n  ${total.failures.join('\n  ')}`)
 if (process.argv.length === 2) console.log(`\nnpm test -- --slow runs the ${slowFiles(root).length} slow files.`)

@@ -2,7 +2,6 @@
 
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { millraceCommand } from '../../bench/programs.js'
 import { UsageError } from '../../src/base/errors.js'
 import { hashSlot } from '../../src/base/hash-slot.js'
@@ -18,27 +17,14 @@ import type { Teardown } from '../support/temp-dir.js'
 import { NodeClient } from './client.js'
 import type { Argument } from './client.js'
 import { Network, reservePort } from './network.js'
+import { until } from '../support/until.js'
 
 export const needsEtcd = { skip: findOnPath('etcd') === undefined && 'etcd is not installed' }
 
 /** Errors that say that the command did not run, and may succeed later or elsewhere. */
 export const REFUSED = /^(MOVED|CLUSTERDOWN|TRYAGAIN|NOREPLICAS|LOADING|MASTERDOWN) /
 
-const PATIENCE_MS = 90_000
-
-/** Resolves with the first truthy result. An exception counts as "not yet". */
-export async function until<T>(what: string, look: () => T | Promise<T>): Promise<Exclude<T, false | undefined>> {
-  for (const end = performance.now() + PATIENCE_MS; ; await sleep(50)) {
-    let failure = ''
-    try {
-      const result = await look()
-      if (result) return result as Exclude<T, false | undefined>
-    } catch (error) {
-      failure = `: ${(error as Error).message}`
-    }
-    if (performance.now() > end) throw new Error(`gave up waiting until ${what}${failure}`)
-  }
-}
+export { until }
 
 /** Runs `use` outside tap, and then the teardowns in reverse order. */
 export async function withTeardown<T>(use: (t: Teardown) => Promise<T>): Promise<T> {

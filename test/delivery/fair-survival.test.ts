@@ -7,8 +7,9 @@ import { checkDirectory } from '../../src/cli/admin/directory-check.js'
 import { dumpStreamTool } from '../../src/cli/admin/stream-dump.js'
 import { loadStreamTool } from '../../src/cli/admin/stream-load.js'
 import { FAIR_PAUSE_MS, FAIR_REST, restOf, writeFair } from '../formats/fair-workload.js'
+import { REDIS7, REDIS8 } from '../migration/peers.js'
 import { caughtUp } from '../replication/harness.js'
-import { findRedisServer, startRedisServer } from '../support/redis-server.js'
+import { startRedisServer } from '../support/redis-server.js'
 import { RespClient } from '../support/resp-client.js'
 import { tempDir } from '../support/temp-dir.js'
 import { unloadEverything } from '../support/unload.js'
@@ -86,24 +87,25 @@ t.test('a promoted replica goes on with the same turns', async t => {
   t.same([await replica.run(READ), restOf(expected)], [expected, FAIR_REST])
 })
 
-const binary = process.env.REDIS8_SERVER ?? findRedisServer()
-t.test('a Redis replica and a dump lose no entry', { skip: !binary && 'no redis-server' }, async t => {
-  const [f, redis] = await Promise.all([TimerFixture.start(t), startRedisServer([], binary)])
-  t.teardown(() => redis.stop())
-  const [ours, theirs] = await Promise.all([f.server.tcpPort, redis.port].map(port => RespClient.connect(port)))
-  t.teardown(() => [ours, theirs].forEach(client => client.close()))
-  await theirs.text('REPLICAOF', '127.0.0.1', f.server.tcpPort)
-  await caughtUp(ours, theirs)
-  await writeFair(f.client, 's')
-  await f.run('WAIT 1 0')
-  await theirs.text('REPLICAOF', 'NO', 'ONE')
-  await theirs.text('RESTORE', 'dumped', 0, await f.client.dumpBuffer('s'))
-  for (const key of ['s', 'dumped']) {
-    const ids = async (line: string) =>
-      String(await theirs.lines([line]))
-        .match(/\d+(?=-0)/g)!
-        .join(' ')
-    t.equal(await ids(`XPENDING ${key} g - + 10`), '1 2')
-    t.equal(await ids(`XREADGROUP GROUP g c STREAMS ${key} >`), '3 4 5 6 7 8 9 10')
-  }
-})
+for (const { name, binary, skip } of [REDIS7, REDIS8]) {
+  t.test(`a replica of ${name} and a dump lose no entry`, { skip }, async t => {
+    const [f, redis] = await Promise.all([TimerFixture.start(t), startRedisServer([], binary)])
+    t.teardown(() => redis.stop())
+    const [ours, theirs] = await Promise.all([f.server.tcpPort, redis.port].map(port => RespClient.connect(port)))
+    t.teardown(() => [ours, theirs].forEach(client => client.close()))
+    await theirs.text('REPLICAOF', '127.0.0.1', f.server.tcpPort)
+    await caughtUp(ours, theirs)
+    await writeFair(f.client, 's')
+    await f.run('WAIT 1 0')
+    await theirs.text('REPLICAOF', 'NO', 'ONE')
+    await theirs.text('RESTORE', 'dumped', 0, await f.client.dumpBuffer('s'))
+    for (const key of ['s', 'dumped']) {
+      const ids = async (line: string) =>
+        String(await theirs.lines([line]))
+          .match(/\d+(?=-0)/g)!
+          .join(' ')
+      t.equal(await ids(`XPENDING ${key} g - + 10`), '1 2')
+      t.equal(await ids(`XREADGROUP GROUP g c STREAMS ${key} >`), '3 4 5 6 7 8 9 10')
+    }
+  })
+}

@@ -7,9 +7,10 @@ import { boundSetter, randomBound } from '../support/packed-bound.js'
 import { seeded, Seeded } from '../support/seeded.js'
 import { startServer } from '../support/start-server.js'
 import { Generator, type Command } from './generator.js'
-import { listing, Pair, REFERENCE } from './pair.js'
+import { listing, Pair, REDIS7, REDIS8_ALL_COMMANDS } from './pair.js'
 import { HAS_REDIS8, startReference } from './reference.js'
 
+const REFERENCE = HAS_REDIS8 ? REDIS8_ALL_COMMANDS : REDIS7
 const COUNT = Number(process.env.DIFF_COUNT ?? 2500)
 /** Commands between two FLUSHALLs: long enough for big streams, short enough for readable failures. */
 const RUN = 1250

@@ -2,7 +2,7 @@
 // Redis 7.2 that the reference (7.0.15) lacks. Everything else stays as the bytes came. Each rule gives its reason.
 
 import type { Command } from './generator.js'
-import { commonWording } from './reference.js'
+import { commonWording } from './wording.js'
 
 /** A reply as a tree; `head` is the type byte and what stood beside it. */
 interface Node {

@@ -6,7 +6,6 @@ import type { Argument, Command } from './generator.js'
 import { comparable, REDIS8_RULES } from './normalise.js'
 import { SET_UP } from './redis8-generator.js'
 import { ReplyView } from './reply-view.js'
-import { HAS_REDIS8 } from './reference.js'
 
 export interface Difference {
   /** Index of the command in the run. */
@@ -24,11 +23,16 @@ export interface Comparison {
   readonly setUp?: readonly Command[]
   /** What is sent before a command; its replies are dropped. */
   readonly before?: (command: Command) => Command[]
+  /** Whether two different replies are a known difference. */
+  readonly excuses?: (reference: Buffer, ours: Buffer) => boolean
 }
 
-const REDIS7: Comparison = { view: () => new ReplyView(), before: preludeOf }
-/** For all commands, beside the server of startReference(). */
-export const REFERENCE: Comparison = HAS_REDIS8 ? { view: () => new ReplyView(true), before: clearErrno } : REDIS7
+export const REDIS7: Comparison = { view: () => new ReplyView(), before: preludeOf }
+export const REDIS8_ALL_COMMANDS: Comparison = {
+  view: () => new ReplyView(true),
+  before: clearErrno,
+  excuses: isStricterSort,
+}
 export const REDIS8: Comparison = {
   view: () => ({ textOf: (command, reply) => comparable(command, reply, REDIS8_RULES), follow: () => undefined }),
   setUp: SET_UP,
@@ -69,7 +73,7 @@ export class Pair {
         const a = view.textOf(batch[i], reference[i])
         const b = view.textOf(batch[i], ours[i])
         view.follow(batch[i], reference[i])
-        if (a !== b && !isStricterSort(reference[i], ours[i]))
+        if (a !== b && !this.comparison.excuses?.(reference[i], ours[i]))
           return { at: from + i, command: batch[i], reference: a, ours: b }
       }
       progress?.(from + batch.length)
@@ -175,5 +179,5 @@ export function listing(commands: readonly Command[]): string {
 /** Redis 8 no longer sorts an empty element or one with leading blanks as a number. Redis 7.0 and Millrace do. */
 function isStricterSort(reference: Buffer, ours: Buffer): boolean {
   const isRefused = reference.toString('latin1', 0, 30).startsWith('-ERR One or more scores')
-  return isRefused && process.env.REDIS8_SERVER !== undefined && ours.toString('latin1', 0, 1) === '*'
+  return isRefused && ours.toString('latin1', 0, 1) === '*'
 }

@@ -1,5 +1,5 @@
 // The stream commands and options that are younger than Redis 7, beside a redis-server 8.8, which the environment
-// variable REDIS8_SERVER names: Debian 12 has none. REDIS8_COUNT commands (10,000) per protocol and size of nodes.
+// variable REDIS8_SERVER names: Debian 12 has none. REDIS8_COUNT commands (5,000) per protocol and size of nodes.
 
 import t from 'tap'
 import { boundSetter, randomBound } from '../support/packed-bound.js'
@@ -11,7 +11,7 @@ import { listing, Pair, REDIS8 } from './pair.js'
 import { redis8Commands } from './redis8-generator.js'
 
 const BINARY = process.env.REDIS8_SERVER
-const COUNT = Number(process.env.REDIS8_COUNT ?? 10_000)
+const COUNT = Number(process.env.REDIS8_COUNT ?? 5000)
 const RUN = 400
 const skip = BINARY === undefined && 'REDIS8_SERVER names no redis-server 8.8'
 

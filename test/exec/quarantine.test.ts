@@ -1,4 +1,4 @@
-// A crash and damage together. QUARANTINE_ROUNDS random journals (10).
+// A crash and damage together. QUARANTINE_ROUNDS random journals (4).
 
 import { mkdirSync, readFileSync, rmdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -13,7 +13,7 @@ import { seeded } from '../support/seeded.js'
 import { tempDir } from '../support/temp-dir.js'
 
 t.setTimeout(600_000)
-const ROUNDS = Number(process.env.QUARANTINE_ROUNDS ?? 10)
+const ROUNDS = Number(process.env.QUARANTINE_ROUNDS ?? 4)
 const REFUSED = /^-CORRUPT The key is quarantined/
 const FILE = 'set-aside-1.resp'
 

@@ -18,6 +18,7 @@ import { startServer } from '../support/start-server.js'
 import type { RunningServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 import type { Teardown } from '../support/temp-dir.js'
+import { until } from '../support/until.js'
 
 t.setTimeout(120_000)
 const SET_LARGE = "return redis.call('SET', KEYS[1], string.rep('x', 3e6))"
@@ -29,14 +30,9 @@ async function connect(t: Teardown, server: RunningServer): Promise<RespClient> 
   return client
 }
 
-/** Asks until the reply fits. */
-async function until(ask: () => Promise<string>, fits: RegExp): Promise<string> {
-  for (;;) {
-    const reply = await ask()
-    if (fits.test(reply)) return reply
-    await sleep(10)
-  }
-}
+/** Asks until the reply is a status. */
+const accepted = (ask: () => Promise<string>): Promise<string> =>
+  until(() => ask().then(reply => reply.startsWith('+') && reply))
 
 const field = async (client: RespClient, section: string, name: string) =>
   new RegExp(`^${name}:(.*)\\r$`, 'm').exec(await client.text('INFO', section))?.[1]
@@ -94,10 +90,10 @@ t.test(
     disk.release()
     t.equal(await held, '+OK\r\n')
     keys++
-    t.equal(await until(() => other.text('SAVE'), /^\+/), '+OK\r\n')
-    t.equal(await until(() => other.text('SET', `key${keys}`, VALUE), /^\+/), '+OK\r\n', 'writes resume')
+    t.equal(await accepted(() => other.text('SAVE')), '+OK\r\n')
+    t.equal(await accepted(() => other.text('SET', `key${keys}`, VALUE)), '+OK\r\n', 'writes resume')
     keys++
-    t.equal(await until(() => other.text('SAVE'), /^\+/), '+OK\r\n', 'and so do checkpoints')
+    t.equal(await accepted(() => other.text('SAVE')), '+OK\r\n', 'and so do checkpoints')
     t.equal(await field(other, 'storage', 'write_fault'), '')
     t.equal(await field(other, 'persistence', 'rdb_last_bgsave_status'), 'ok')
     t.equal(await other.text('SET', `key${keys++}`, VALUE), '+OK\r\n')
@@ -125,7 +121,7 @@ t.test('a server starts on a full disk, and serves reads until there is room', {
   t.match(await reader.text('SET', 'key', 1), /^-MISCONF The disk is full: no space/)
   t.equal(await reader.text('EXISTS', 'key0'), ':1\r\n')
   disk.release()
-  t.equal(await until(() => reader.text('SET', 'key', 1), /^\+/), '+OK\r\n')
+  t.equal(await accepted(() => reader.text('SET', 'key', 1)), '+OK\r\n')
 })
 
 t.test(
@@ -157,8 +153,8 @@ t.test(
     t.equal((await client.text('GET', `key${keys - 1}`)).length, 10_010, 'reads go on')
     t.equal(await client.text('DBSIZE'), `:${keys}\r\n`)
     disk.release()
-    t.equal(await until(() => client.text('SAVE'), /^\+/), '+OK\r\n')
-    t.equal(await until(() => client.text('SET', `key${keys}`, VALUE), /^\+/), '+OK\r\n', 'writes resume')
+    t.equal(await accepted(() => client.text('SAVE')), '+OK\r\n')
+    t.equal(await accepted(() => client.text('SET', `key${keys}`, VALUE)), '+OK\r\n', 'writes resume')
     keys++
     process.kill(server.pid, 'SIGSTOP')
     const copy = join(tempDir(t), 'copy')

@@ -14,6 +14,7 @@ import { smallDisk } from '../support/small-disk.js'
 import { startServer } from '../support/start-server.js'
 import type { StartOptions } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
+import { until } from '../support/until.js'
 
 t.setTimeout(300_000)
 const MIB = 1 << 20
@@ -30,7 +31,7 @@ async function serve(t: Test, options: StartOptions) {
 }
 
 async function untilInfo(client: RespClient, line: string): Promise<void> {
-  while (!(await client.text('INFO', 'storage')).includes(line)) await sleep(10)
+  await until(`INFO shows ${line}`, async () => (await client.text('INFO', 'storage')).includes(line))
 }
 
 /** Adds entries of 10 kB to the stream `s` until one is refused. */

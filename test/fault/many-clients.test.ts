@@ -4,10 +4,10 @@
 
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { encodeCommand, RespClient } from '../support/resp-client.js'
 import { startServer } from '../support/start-server.js'
+import { until } from '../support/until.js'
 
 t.setTimeout(300_000)
 const WANTED = Number(process.env.MANY_CLIENTS ?? 10_000)
@@ -46,9 +46,6 @@ t.test('all clients are served, and again after each storm of reconnects', async
   const admin = await RespClient.connect(server.port)
   t.teardown(() => admin.close())
   const clientsHeld = async () => numberOf(await admin.text('INFO', 'clients'), 'connected_clients')
-  const untilGone = async () => {
-    while ((await clientsHeld()) > 1) await sleep(10)
-  }
   const [before, memory] = [anonymousBytes(server.pid), numberOf(await admin.text('INFO', 'memory'), 'used_memory')]
   const after: number[] = []
   for (let storm = 0; storm <= STORMS; storm++) {
@@ -63,7 +60,7 @@ t.test('all clients are served, and again after each storm of reconnects', async
       if (i % 2 === 0) client.send('*2\r\n$4\r\nINCR\r\n$9\r\nnev')
       client.close()
     }
-    await untilGone()
+    await until('they are gone', async () => (await clientsHeld()) === 1)
     after.push(anonymousBytes(server.pid))
   }
   t.equal(await admin.text('GET', 'never'), '$-1\r\n')
@@ -103,7 +100,7 @@ t.test('slow clients hold nobody up, and their memory is bounded', async t => {
   for (const sender of senders) sender.close()
   const peak = anonymousBytes(server.pid)
   t.ok(peak - before < slowCount * 6 * MIB, `${(peak - before) / MIB} MiB for ${slowCount} clients that do not read`)
-  while (numberOf(await fast.text('INFO', 'clients'), 'connected_clients') > 1) await sleep(20)
+  await until('they are closed', async () => numberOf(await fast.text('INFO', 'clients'), 'connected_clients') === 1)
   t.pass('who takes nothing is closed, by the limit of its output or as a stalled reader')
   for (const reader of readers) reader.close()
 })

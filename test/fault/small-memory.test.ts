@@ -6,7 +6,7 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { encodeCommand, RespClient } from '../support/resp-client.js'
-import { seeded } from '../support/seeded.js'
+import { noise, seeded } from '../support/seeded.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 
@@ -25,15 +25,12 @@ const PER_KEY = 500
 const KINDS = ['stream', 'hash', 'zset', 'list', 'string'] as const
 const KEYS = Math.ceil(DATA_BYTES / VALUE_BYTES / PER_KEY / KINDS.length)
 
+const NOISE = noise(3 * MIB).toString('base64')
+
 /** Value number `i` of key `key`: of text that packs badly, so that it takes its room on the disk as well. */
 function valueOf(key: number, i: number): string {
-  let state = (key * 7919 + i * 104_729 + 1) >>> 0
-  let text = `${key}:${i}:`
-  while (text.length < VALUE_BYTES) {
-    state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0
-    text += state.toString(36)
-  }
-  return text.slice(0, VALUE_BYTES)
+  const from = (key * 7919 + i * 104_729) % (NOISE.length - VALUE_BYTES)
+  return `${key}:${i}:${NOISE.slice(from, from + VALUE_BYTES)}`.slice(0, VALUE_BYTES)
 }
 
 function commandsFor(key: number): (string | number)[][] {

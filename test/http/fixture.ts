@@ -6,12 +6,12 @@ import type { IncomingHttpHeaders } from 'node:http'
 import { request as secureRequest } from 'node:https'
 import type { RequestOptions } from 'node:https'
 import { text as readText } from 'node:stream/consumers'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { Redis } from 'ioredis'
 import type { GetRoutes, PostRoutes } from '../../src/http/api.js'
 import { freePort } from '../support/redis-server.js'
 import { startServer } from '../support/start-server.js'
 import type { Teardown } from '../support/temp-dir.js'
+import { until } from '../support/until.js'
 
 export const NEEDS_PROMTOOL = { skip: spawnSync('promtool', ['--version']).status !== 0 && 'promtool is not installed' }
 
@@ -68,22 +68,14 @@ export class Http {
 
   /** Waits for the state, and returns the status of /readyz. */
   reaches(state: string): Promise<number> {
-    return eventually(async () => {
+    return until(async () => {
       const { status, text } = await this.send('/readyz')
       return JSON.parse(text).state === state && status
     })
   }
 }
 
-/** Repeats `look` while it fails or finds nothing. */
-export async function eventually<T>(look: () => Promise<T | false | undefined>): Promise<T> {
-  let cause: unknown
-  for (const untilMs = Date.now() + 200_000; Date.now() < untilMs; await sleep(250)) {
-    const found = await look().catch(error => void (cause = error))
-    if (found) return found
-  }
-  throw new Error(`never true: ${look}`, { cause })
-}
+export { until as eventually }
 
 /** Tries again if another process takes the port first. */
 export async function onFreePort<T>(start: (port: number) => Promise<T>): Promise<[T, Http]> {

@@ -3,7 +3,7 @@
 import { comparable } from '../differential/normalise.js'
 import type { Batch } from './batch.js'
 import { isHelp, LATER, VARYING } from './exceptions.js'
-import { commonWording } from '../differential/reference.js'
+import { commonWording } from '../differential/wording.js'
 
 /** Comparable text of all replies to a cell; `from` is the cell as it was asked. */
 export function cellText(batch: Batch, replies: readonly Buffer[]): string {

@@ -12,7 +12,7 @@ import { batchesOf, compareCell, compareRows, rows, startPair } from './sides.js
 import type { Pair } from './sides.js'
 import { plain, VALUES } from './states.js'
 import type { MakeBatch } from './states.js'
-import { commonWakeUp } from '../differential/reference.js'
+import { commonWakeUp } from '../differential/wording.js'
 
 t.setTimeout(300_000)
 

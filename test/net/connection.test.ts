@@ -9,6 +9,7 @@ import { ReplyWriter } from '../../src/resp/reply-writer.js'
 import type { Request } from '../../src/resp/request.js'
 import { encodeCommand, RespClient } from '../support/resp-client.js'
 import { tempDir } from '../support/temp-dir.js'
+import { until } from '../support/until.js'
 
 /** Answers ECHO, HOLD (stop until release()), BIG and QUIT; records what it was told. */
 class EchoHandler implements ClientHandler {
@@ -69,10 +70,6 @@ async function start(t: Test, options: Partial<ListenerOptions> = {}) {
   t.teardown(() => client.close())
   await client.command('ECHO', 'ready')
   return { listener, counters, handlers, handler: handlers[0], client }
-}
-
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await turn()
 }
 
 t.test('pipelined commands are answered in order, however they are cut', async t => {

@@ -3,21 +3,15 @@
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
 import type { AddressInfo, Socket } from 'node:net'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { ConfigValues } from '../../src/config/config.js'
 import { startInProcess } from '../support/in-process.js'
 import type { InProcess } from '../support/in-process.js'
 import type { RespClient } from '../support/resp-client.js'
 import { tempDir } from '../support/temp-dir.js'
 import type { Teardown } from '../support/temp-dir.js'
+import { until } from '../support/until.js'
 
-const PATIENCE_MS = 90_000
-
-export async function until(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
-  for (const end = performance.now() + PATIENCE_MS; !(await condition()); await sleep(10)) {
-    if (performance.now() > end) throw new Error(`gave up waiting until ${what}`)
-  }
-}
+export { until }
 
 /** The replication and stats sections, of Millrace or Redis. */
 export async function info(client: RespClient): Promise<Record<string, string>> {

@@ -33,3 +33,23 @@ t.test('under the compiled tap, no uncaught error is lost, and each fails the te
   t.not(late.status, 0)
   t.match(late.stdout + late.stderr, 'late')
 })
+
+t.test('the compiled tap tells apart what differs, and keeps its loose rules', async t => {
+  const dir = tempDir(t)
+  await bundleTap(ROOT, join(dir, 'node_modules/tap'))
+  const program = `
+    import t from 'tap'
+    class Box { #n; constructor(n) { this.#n = n } *[Symbol.iterator]() { yield this.#n } }
+    t.same({ a: [1, Buffer.of(1)] }, { a: [1, Buffer.of(1)] })
+    t.same([1], ['1'])
+    t.strictSame([1], ['1'])
+    t.same([1], [1, 2])
+    t.same({ a: 1 }, { a: 1, b: 2 })
+    t.same({ a: [Buffer.of(1)] }, { a: [Buffer.of(2)] })
+    t.same(new Set([1]), new Set([2]))
+    t.same(new Box(1), new Box(2))`
+  writeFileSync(join(dir, 'a.mjs'), program)
+  const env = { ...process.env, NODE_PATH: join(ROOT, 'node_modules') }
+  const { stdout } = spawnSync(process.execPath, ['a.mjs'], { cwd: dir, env, encoding: 'utf8' })
+  t.same(stdout.match(/^(not )?ok/gm), ['ok', 'ok', ...Array<string>(6).fill('not ok')])
+})

@@ -30,7 +30,7 @@ t.test('used memory is near what keys and values really take', async t => {
   const { connect } = await startInProcess(t, tempDir(t))
   const client = await connect()
   const ask = (...args: (string | number)[]) => client.text(...args)
-  const kinds: Record<string, (i: number) => Promise<string>> = {
+  const kinds: Record<string, (i: number) => Promise<unknown>> = {
     'short strings': i => ask('SET', `string:${i}`, `value ${i}`),
     'strings that expire': i => ask('SET', `volatile:${i}`, `value ${i}`, 'EX', 10_000),
     'strings of 2,000 bytes': i => ask('SET', `long:${i}`, 'x'.repeat(2000)),
@@ -39,12 +39,17 @@ t.test('used memory is near what keys and values really take', async t => {
     'small sorted sets': i => ask('ZADD', `zset:${i}`, i, 'a', i + 1, 'b'),
     streams: i => ask('XADD', `stream:${i}`, '*', 'field', `value ${i}`),
     'streams that were read': i =>
-      ask('XADD', `read:${i}`, '*', 'f', i).then(() => ask('XRANGE', `read:${i}`, '-', '+')),
+      Promise.all([ask('XADD', `read:${i}`, '*', 'f', i), ask('XRANGE', `read:${i}`, '-', '+')]),
   }
   for (const [what, make] of Object.entries(kinds)) {
     // What is compiled and cached at first belongs to no key.
     const fill = async (from: number, to: number) => {
-      for (let at = from; at < to; at += 200) await Promise.all(Array.from({ length: 200 }, (_, i) => make(at + i)))
+      for (let at = from; at < to; at += 200) {
+        client.socket.cork()
+        const replies = Array.from({ length: 200 }, (_, i) => make(at + i))
+        client.socket.uncork()
+        await Promise.all(replies)
+      }
     }
     await fill(-6000, 0)
     const live = await liveBytes()

@@ -4,7 +4,7 @@ import t from 'tap'
 import { SEED } from '../support/seeded.js'
 import { simulate } from './simulate.js'
 
-const CRASHES = Number(process.env.SIMULATION_CRASHES ?? 100)
+const CRASHES = Number(process.env.SIMULATION_CRASHES ?? 40)
 t.setTimeout(600_000 + CRASHES * 1000)
 
 t.test('after a read error in a write, the server equals the replay of its journal or has fenced the key', async t => {

@@ -11,5 +11,5 @@ export function simulate(args: readonly string[], revertedFix?: string) {
   const isCompiled = revertedFix === undefined && process.argv[1].endsWith('.js')
   const program = isCompiled ? [join(process.argv[1], '../run.js')] : [...preload, '--import', 'tsx', path('run.ts')]
   const env = { ...process.env, REVERT_FIX: revertedFix }
-  return spawnSync(process.execPath, [...program, ...args], { env, encoding: 'utf8' })
+  return spawnSync(process.execPath, ['--v8-pool-size=1', ...program, ...args], { env, encoding: 'utf8' })
 }

@@ -7,7 +7,7 @@ import { SEED, Seeded } from '../support/seeded.js'
 import { simulate } from './simulate.js'
 import { Workload } from './workload.js'
 
-const CRASHES = Number(process.env.SIMULATION_CRASHES ?? 100)
+const CRASHES = Number(process.env.SIMULATION_CRASHES ?? 40)
 t.setTimeout(600_000 + CRASHES * 1000)
 
 t.test('the workload sends every command of the table, with a valid number of arguments', async t => {

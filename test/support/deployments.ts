@@ -5,13 +5,13 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { Redis } from 'ioredis'
 import { Redis as Redis5 } from 'ioredis5'
 import type { Test } from 'tap'
 import type { ClientOptions } from '../../src/sdk/client/redis-client.js'
 import { findRedisServer, freePort, startRedisServer } from './redis-server.js'
 import { startServer } from './start-server.js'
+import { until } from './until.js'
 
 const NAMES = ['millrace', 'millrace-cluster', 'redis', 'redis8', 'valkey', 'cluster', 'sentinel'] as const
 export type DeploymentName = (typeof NAMES)[number]
@@ -171,11 +171,9 @@ export async function startSentinel(binary: string, primaryPort: number, folder:
 }
 
 async function untilReply(port: number, expected: RegExp, command: string, ...args: string[]): Promise<void> {
-  for (let poll = 0; poll < 1200; poll++) {
-    if (expected.test(await request(port, command, ...args).then(String, String))) return
-    await sleep(50)
-  }
-  throw new Error(`the server on port ${port} never answered ${command} with ${expected}`)
+  await until(`port ${port} answers ${command} with ${expected}`, async () =>
+    expected.test(String(await request(port, command, ...args))),
+  )
 }
 
 async function request(port: number, command: string, ...args: (string | number)[]): Promise<unknown> {

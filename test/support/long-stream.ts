@@ -6,8 +6,7 @@ const VALUE = 'x'.repeat(3000)
 
 /** Sends the commands at once and reads their replies. */
 export async function run(client: RespClient, commands: readonly string[]): Promise<void> {
-  client.send(commands.map(command => `${command}\r\n`).join(''))
-  for (const command of commands) if (command !== '') await client.reply()
+  await client.lines(commands.filter(command => command !== ''))
 }
 
 /** Commands that add the entries `from` to `to`. */

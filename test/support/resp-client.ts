@@ -9,16 +9,31 @@ export interface ConnectOptions {
   readonly path?: string
 }
 
+interface Waiter {
+  /** Receives one reply, which lies in bytes[from, to) until the call returns. True once it wants no more. */
+  take(bytes: Buffer, from: number, to: number): boolean
+  reject(error: Error): void
+}
+
+/** How far a reply has been scanned: `open` values remain from `at` on. */
+interface Scan {
+  at: number
+  open: number
+}
+
+/** From this many lines on, they are a bulk load, which the server parses much faster as arrays. */
+const BULK_LINES = 100
+const UNQUOTED = /^[!#-&(-~][ !#-&(-~]*$/
+
 export class RespClient {
-  #received: Buffer = EMPTY
-  /**
-   * Room that #received is a part of; grows by doubling, so that large replies do not cost the square of their length.
-   */
+  /** Grows by doubling, so that large replies do not cost the square of their length. */
   #room: Buffer = EMPTY
-  /** Where #received begins in #room. */
+  /** The part of #room up to the last byte received. What was not asked for yet begins at #at. */
+  #received: Buffer = EMPTY
   #at = 0
+  readonly #scan: Scan = { at: 0, open: 1 }
   #ended = false
-  #waiting: { resolve(reply: Buffer): void; reject(error: Error): void }[] = []
+  #waiting: Waiter[] = []
   #closeWaiting: (() => void)[] = []
 
   constructor(readonly socket: Socket) {
@@ -51,7 +66,11 @@ export class RespClient {
   /** The exact bytes of the next complete reply. Rejects when the connection ends first. */
   reply(): Promise<Buffer> {
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ resolve, reject })
+      const take: Waiter['take'] = (bytes, from, to) => {
+        resolve(Buffer.from(bytes.subarray(from, to)))
+        return true
+      }
+      this.#waiting.push({ take, reject })
       this.#serve()
     })
   }
@@ -70,17 +89,29 @@ export class RespClient {
   /** Resolves when the server has ended the connection, with everything received and not yet asked for. */
   async closed(): Promise<Buffer> {
     if (!this.#ended) await new Promise<void>(resolve => this.#closeWaiting.push(resolve))
-    return this.#received
+    return this.#received.subarray(this.#at)
   }
 
   get ended(): boolean {
     return this.#ended
   }
 
-  /** Sends inline commands in one piece; their replies as latin1. */
+  /** Sends commands, written as inline commands are, in one write; their replies as latin1. */
   lines(commands: readonly string[]): Promise<string[]> {
-    this.send(commands.map(command => `${command}\r\n`).join(''))
-    return Promise.all(commands.map(async () => (await this.reply()).toString('latin1')))
+    if (commands.length === 0) return Promise.resolve([])
+    const asArray = (line: string): boolean => commands.length >= BULK_LINES && UNQUOTED.test(line)
+    this.send(commands.map(line => (asArray(line) ? encodeText(line.match(/[^ ]+/g)!) : `${line}\r\n`)).join(''))
+    const { length } = commands
+    return new Promise((resolve, reject) => {
+      const replies: string[] = []
+      const take: Waiter['take'] = (bytes, from, to) => {
+        if (replies.push(bytes.toString('latin1', from, to)) < length) return false
+        resolve(replies)
+        return true
+      }
+      this.#waiting.push({ take, reject })
+      this.#serve()
+    })
   }
 
   close(): void {
@@ -88,27 +119,25 @@ export class RespClient {
   }
 
   #append(bytes: Buffer): void {
-    const kept = this.#received.length
-    if (kept === 0 || this.#at + kept + bytes.length > this.#room.length) {
-      const room = Buffer.allocUnsafeSlow(2 * (kept + bytes.length))
-      this.#received.copy(room)
-      this.#room = room
+    let end = this.#received.length
+    if (end === this.#at || end + bytes.length > this.#room.length) {
+      const kept = this.#received.subarray(this.#at)
+      this.#room = kept.length === 0 ? bytes : Buffer.allocUnsafeSlow(2 * (kept.length + bytes.length))
+      end = kept.copy(this.#room)
+      this.#scan.at -= this.#at
       this.#at = 0
     }
-    bytes.copy(this.#room, this.#at + kept)
-    this.#received = this.#room.subarray(this.#at, this.#at + kept + bytes.length)
+    if (this.#room !== bytes) bytes.copy(this.#room, end)
+    this.#received = this.#room.subarray(0, end + bytes.length)
   }
 
   #serve(): void {
     // One splice at the end: shift() copies a long array each time.
     let served = 0
-    while (served < this.#waiting.length) {
-      const end = replyEnd(this.#received, 0)
-      if (end < 0) break
-      const reply = Buffer.from(this.#received.subarray(0, end))
-      this.#received = this.#received.subarray(end)
-      this.#at += end
-      this.#waiting[served++].resolve(reply)
+    while (served < this.#waiting.length && scanReply(this.#received, this.#scan)) {
+      if (this.#waiting[served].take(this.#received, this.#at, this.#scan.at)) served++
+      this.#at = this.#scan.at
+      this.#scan.open = 1
     }
     if (served > 0) this.#waiting.splice(0, served)
     if (this.#ended) for (const { reject } of this.#waiting.splice(0)) reject(new Error('connection closed'))
@@ -123,6 +152,7 @@ export class RespClient {
 
 /** A command as a RESP array; strings are latin1. */
 export function encodeCommand(args: readonly (Buffer | string | number)[]): Buffer {
+  if (!args.some(arg => Buffer.isBuffer(arg))) return Buffer.from(encodeText(args.map(String)), 'latin1')
   const pieces: Buffer[] = [Buffer.from(`*${args.length}\r\n`)]
   for (const arg of args) {
     const bytes = Buffer.isBuffer(arg) ? arg : Buffer.from(String(arg), 'latin1')
@@ -131,26 +161,45 @@ export function encodeCommand(args: readonly (Buffer | string | number)[]): Buff
   return Buffer.concat(pieces)
 }
 
+function encodeText(words: readonly string[]): string {
+  let text = `*${words.length}\r\n`
+  for (const word of words) text += `$${word.length}\r\n${word}\r\n`
+  return text
+}
+
 /** Where the reply (RESP2 or RESP3) that starts at `at` ends, or -1 when it is not complete. */
 export function replyEnd(bytes: Buffer, at: number): number {
-  let open = 1
-  while (open > 0) {
-    const line = bytes.indexOf('\r\n', at)
-    if (line < 0) return -1
+  const scan = { at, open: 1 }
+  return scanReply(bytes, scan) ? scan.at : -1
+}
+
+/** Passes over complete values. True at the end of the reply; otherwise it can go on when there are more bytes. */
+function scanReply(bytes: Buffer, scan: Scan): boolean {
+  while (scan.open > 0) {
+    const { at } = scan
+    let line = at
+    while (line < bytes.length && (bytes[line] !== 13 || bytes[line + 1] !== 10)) line++
+    if (line >= bytes.length) return false
     const kind = String.fromCharCode(bytes[at])
-    const length = Number(bytes.toString('latin1', at + 1, line))
-    at = line + 2
-    open--
+    let end = line + 2
     if ('$=!'.includes(kind)) {
-      if (length >= 0) at += length + 2
-      if (at > bytes.length) return -1
-    } else if ('*~>'.includes(kind)) open += Math.max(length, 0)
-    else if (kind === '%') open += length * 2
-    else if (kind === '|')
-      open += length * 2 + 1 // an attribute comes before the value it belongs to
+      if (bytes[at + 1] !== 45) end += countIn(bytes, at + 1, line) + 2
+      if (end > bytes.length) return false
+    } else if ('*~>'.includes(kind)) scan.open += bytes[at + 1] === 45 ? 0 : countIn(bytes, at + 1, line)
+    else if (kind === '%') scan.open += 2 * countIn(bytes, at + 1, line)
+    // An attribute comes before the value that it belongs to.
+    else if (kind === '|') scan.open += 2 * countIn(bytes, at + 1, line) + 1
     else if (!'+-:_,#('.includes(kind)) throw new Error(`not RESP: ${bytes.toString('latin1', at, at + 40)}`)
+    scan.at = end
+    scan.open--
   }
-  return at
+  return true
+}
+
+function countIn(bytes: Buffer, from: number, to: number): number {
+  let count = 0
+  for (let at = from; at < to; at++) count = count * 10 + bytes[at] - 48
+  return count
 }
 
 const CRLF = Buffer.from('\r\n')

@@ -5,7 +5,7 @@ import { startRedisServer } from '../support/redis-server.js'
 import { encodeCommand, RespClient } from '../support/resp-client.js'
 import { startServer } from '../support/start-server.js'
 import { answersAlike, needsRedis, words } from './wire-pair.js'
-import { commonWording } from '../differential/reference.js'
+import { commonWording } from '../differential/wording.js'
 
 // Redis 7.0 shows sanitize-payload only once it is set, and drops redundant rules. introspection.test.ts has both.
 const RULES = [

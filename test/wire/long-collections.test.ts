@@ -3,18 +3,13 @@
 
 import t from 'tap'
 import { startInProcess } from '../support/in-process.js'
-import type { RespClient } from '../support/resp-client.js'
+import { run } from '../support/long-stream.js'
 import { becomes, SlowReader } from '../support/slow-reader.js'
 import { tempDir } from '../support/temp-dir.js'
 
 const ITEMS = 8000
 const SMALL_CACHE = { pageCacheBytes: 1024 * 1024 }
 const PAD = 'p'.repeat(1000)
-
-async function run(client: RespClient, commands: readonly string[]): Promise<void> {
-  client.send(commands.map(command => `${command}\r\n`).join(''))
-  for (let i = 0; i < commands.length; i++) await client.reply()
-}
 
 /** Commands of 20 items each. */
 function filling(of: (from: number) => string): string[] {

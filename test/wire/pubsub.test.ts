@@ -6,7 +6,7 @@ import { startRedisServer } from '../support/redis-server.js'
 import { encodeCommand, RespClient } from '../support/resp-client.js'
 import { startServer } from '../support/start-server.js'
 import { needsRedis, words } from './wire-pair.js'
-import { commonWording } from '../differential/reference.js'
+import { commonWording } from '../differential/wording.js'
 
 /** '<client> <command> ; <command>'; client 2 and 3 listen in RESP2 and RESP3, s speaks. */
 const STEPS = [

@@ -6,7 +6,7 @@ import { startRedisServer } from '../support/redis-server.js'
 import { RespClient } from '../support/resp-client.js'
 import { startServer } from '../support/start-server.js'
 import { needsRedis, words } from './wire-pair.js'
-import { commonWakeUp } from '../differential/reference.js'
+import { commonWakeUp } from '../differential/wording.js'
 
 interface Case {
   readonly name: string

@@ -5,6 +5,7 @@ import { RespClient } from '../support/resp-client.js'
 import { startRedisServer } from '../support/redis-server.js'
 import { startServer } from '../support/start-server.js'
 import { answersAlike, needsRedis, words } from './wire-pair.js'
+import { until } from '../support/until.js'
 
 const SETUP = ['SET str x', 'ZADD z 1 a 2 b 3 c 4 d 5 e', 'ZADD names 0 a 0 b 0 ba 0 c 0 d 0 e\\0x']
 
@@ -84,6 +85,6 @@ t.test('blocked clients are served as by redis-server', needsRedis, async t => {
 
 async function untilBlocked(port: number, count: number): Promise<void> {
   const client = await RespClient.connect(port)
-  while (!(await client.text('INFO', 'clients')).includes(`blocked_clients:${count}\r\n`)) await client.text('PING')
+  await until(async () => (await client.text('INFO', 'clients')).includes(`blocked_clients:${count}\r\n`))
   client.close()
 }

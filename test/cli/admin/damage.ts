@@ -28,8 +28,8 @@ export async function fill(client: RespClient): Promise<void> {
   }
   commands.push(['HSET', 'expiring', 'a', 1, 'b', 2], ['HPEXPIREAT', 'expiring', 4_000_000_000_000, 'FIELDS', 1, 'a'])
   commands.push(['SET', 'string', 'y'.repeat(5000)], ['SET', 'short', 'z'], ['ZADD', 'small', 1, 'a'])
-  commands.push(['SET', 'k'.repeat(600), 'a long name'], ['SELECT', 3], ['SET', 'elsewhere', 1], ['SELECT', 0])
-  for (const command of commands) await client.command(...command)
+  commands.push(['SET', 'k'.repeat(600), '"a long name"'], ['SELECT', 3], ['SET', 'elsewhere', 1], ['SELECT', 0])
+  await client.lines(commands.map(words => words.join(' ')))
 }
 
 /** A folder that was closed with a checkpoint. */

@@ -1,7 +1,6 @@
 import { execFile, spawnSync } from 'node:child_process'
 import { constants, createPrivateKey } from 'node:crypto'
 import { copyFileSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { ConnectionOptions } from 'node:tls'
 import { promisify } from 'node:util'
 import { Redis } from 'ioredis'
@@ -13,16 +12,13 @@ import { RespClient } from '../../support/resp-client.js'
 import { noise } from '../../support/seeded.js'
 import { startServer } from '../../support/start-server.js'
 import { NEEDS_OPENSSL, startTlsServer } from './fixture.js'
+import { until } from '../../support/until.js'
 
 const OK = '+OK\r\n'
 const PONG = '+PONG\r\n'
 const ANONYMOUS = { cert: undefined, key: undefined }
 const TLS12 = { maxVersion: 'TLSv1.2' } as const
 const MIB = 1024 * 1024
-
-async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await condition())) await sleep(20)
-}
 
 t.test('TLS', NEEDS_OPENSSL, async t => {
   const { server, port, lines, path, files, identity, options, open } = await startTlsServer(t)

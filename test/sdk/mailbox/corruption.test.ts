@@ -1,4 +1,4 @@
-// Damaged watermarks fail closed: every length of the blob from 0 to 1,300, every invariant broken, on every script
+// Damaged watermarks fail closed: lengths of the blob from 0 to 1,300, every invariant broken, on every script
 // that reads them, in both layouts, on redis-server and on Millrace. A typed error, and nothing is written.
 
 import type { Redis } from 'ioredis'
@@ -50,10 +50,16 @@ const CALLS: readonly MailboxCall[] = [
 ]
 type Damage = readonly [name: string, fields: Readonly<Record<string, string | Buffer>>]
 
+/** Those around the two valid lengths, and whole numbers of lanes. test:long tries all the others too. */
+function isTelling(length: number): boolean {
+  return length <= 2 * 19 || Math.abs(length - 1216) <= 19 || length % 19 === 0
+}
+
 function lengths(): Damage[] {
   const damages: Damage[] = []
   const sound = Buffer.concat([DIVERGED, DIVERGED])
   for (let length = 0; length <= BLOB_BYTES_MAX; length++) {
+    if (!process.env.LONG && !isTelling(length)) continue
     const blob = sound.subarray(0, length)
     for (const layout of ['packed-v1', 'packed-v2']) {
       if (length === 1216 || (layout === 'packed-v2' && length === 19)) continue
@@ -167,7 +173,7 @@ for (const { name, start } of servers) {
         }
       }
     })
-    await t.test('every length from 0 to 1,300', async t => failsClosed(t, client, lengths()))
+    await t.test('lengths from 0 to 1,300', async t => failsClosed(t, client, lengths()))
     await t.test('every invariant of a lane', async t => failsClosed(t, client, brokenLanes()))
     await t.test('every odd hash', async t => failsClosed(t, client, brokenHashes()))
     await t.test('a key of another type', async t => {

@@ -1,7 +1,6 @@
 // The contract of a queue backend: every case runs on memory, redis-server and Millrace alike. A case gets a way to
 // make backends over the same data, as many processes would have, and a storage name of its own.
 
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Test } from 'tap'
 import { MessageStateError, MessageStorage, QueueMissingError, StorageFailure } from '../../../src/sdk/queue/index.js'
 import type { Delivery, QueueBackend } from '../../../src/sdk/queue/index.js'
@@ -11,6 +10,7 @@ import { expiryCases } from './contract-expiry.js'
 import { isolationCases } from './contract-isolation.js'
 import { leaseCases } from './contract-leases.js'
 import { workCases } from './contract-work.js'
+import { until } from '../../support/until.js'
 
 export interface Place {
   /** A further backend over the same data; disposed of with the test. */
@@ -64,15 +64,7 @@ export async function fill({ backend, name, storage }: Case, queue: string, coun
   }
 }
 
-/** Looks until `look` finds something; for what happens in its own time. */
-export async function eventually<T>(what: string, look: () => Promise<T | undefined | false>): Promise<T> {
-  for (let tries = 0; tries < 3000; tries++) {
-    const found = await look()
-    if (found !== undefined && found !== false) return found
-    await sleep(5)
-  }
-  throw new Error(`${what} did not happen`)
-}
+export { until as eventually }
 
 export const texts = (deliveries: readonly Delivery[]): string[] => deliveries.map(delivery => delivery.text())
 

@@ -12,6 +12,7 @@ import type { JournalRecord } from '../../../src/storage/wal/journal-record.js'
 import { systemFiles } from '../../../src/storage/wal/journal-segment.js'
 import type { JournalFiles } from '../../../src/storage/wal/journal-segment.js'
 import { recoverJournal } from '../../../src/storage/wal/recovery.js'
+import { until } from '../../support/until.js'
 
 export function temporaryFolder(t: Test): string {
   const folder = mkdtempSync(join(tmpdir(), 'millrace-'))
@@ -152,9 +153,4 @@ export function segmentsIn(folder: string): string[] {
     .sort()
 }
 
-export function until(condition: () => boolean): Promise<void> {
-  return new Promise(resolve => {
-    const look = (): void => void (condition() ? resolve() : setTimeout(look, 2))
-    look()
-  })
-}
+export { until }
