@@ -27,7 +27,7 @@ export async function info(client: RespClient): Promise<Record<string, string>> 
   return Object.fromEntries(Array.from(text.matchAll(/^(\w+):(.*)/gm), ([, name, value]) => [name, value]))
 }
 
-export function shows(client: RespClient, field: string, value: string): Promise<void> {
+export function shows(client: RespClient, field: string, value: string): Promise<unknown> {
   return until(`INFO shows ${field}:${value}`, async () => (await info(client))[field] === value)
 }
 

@@ -14,6 +14,8 @@ for (const first of ['replicas', 'primaries']) {
   t.test(`with the ${first} first, and slots moving both ways, nothing acknowledged is lost`, { skip }, async t => {
     const cluster = await startCluster(t, { shards: 2, replicas: 2, release })
     await cluster.healthy()
+    const [prefixCommand] = await cluster.nodes[0].call<unknown[]>('COMMAND', 'INFO', 'XPREFIXSET')
+    const hadPrefixes = prefixCommand !== null
     for (const key of KEYS) await cluster.call(key, 'XGROUP', 'CREATE', key, 'g', 0, 'MKSTREAM')
     const acknowledged = new Map(KEYS.map(key => [key, [] as string[]]))
     let isRunning = true
@@ -45,7 +47,10 @@ for (const first of ['replicas', 'primaries']) {
           return sleep(1000, false)
         })
         await cluster.healthy()
-        await t.rejects(upgraded.call('XPREFIXSET', 'inbox:', 'GROUP', 'all'), /runs an earlier release/)
+        const define = () => upgraded.call('XPREFIXSET', 'inbox:', 'GROUP', 'all').then(() => true)
+        // The reply is UNCONFIRMED while an old primary is slow to read the definition from etcd.
+        if (hadPrefixes) await until('both releases have the prefix group', define)
+        else await t.rejects(define(), /runs an earlier release/)
       }
       await cluster.healthy()
       for (const key of KEYS.slice(2 * i, 2 * i + 2)) await moveSlotOf(key)
@@ -63,9 +68,11 @@ for (const first of ['replicas', 'primaries']) {
         return Number((await primary.call<string>('INFO', 'storage')).match(/packed_keys:(\d+)/)![1]) > 0
       })
     }
-    await cluster.call(KEYS[0], 'XPREFIXSET', 'inbox:', 'GROUP', 'all')
-    const old = await cluster.addNode()
-    t.match(await cluster.cli('add', old.address), { status: 1, err: /runs an earlier release/ })
+    if (!hadPrefixes) {
+      await cluster.call(KEYS[0], 'XPREFIXSET', 'inbox:', 'GROUP', 'all')
+      const old = await cluster.addNode()
+      t.match(await cluster.cli('add', old.address), { status: 1, err: /runs an earlier release/ })
+    }
     for (const shard of (await cluster.topology()).shards.values()) {
       const [primary] = cluster.nodesOf(shard)
       t.ok(await until('the prefix group delivers', () => primary.call('XREADPREFIX', 'inbox:', 'all', 'c')))

@@ -17,7 +17,7 @@ const primary = await startNode(t)
 const replica = await startNode(t, { notifyKeyspaceEvents: 'tE', streamNodeMaxEntries: 3 })
 const proxy = await Proxy.start(t, primary.port)
 const settle = (): Promise<void> => caughtUp(primary.client, replica.client)
-const linkIsDown = (): Promise<void> =>
+const linkIsDown = (): Promise<unknown> =>
   until('the link is down', async () => (await info(replica.client)).master_link_status === 'down')
 
 t.test('a full sync replaces the data, and ends the waits of the former primary', async t => {

@@ -27,7 +27,7 @@ async function outage(): Promise<void> {
   for (let i = 0; i < 3; i++) await a.say('XADD s * f v', 'INCR n', 'SAVE')
 }
 
-const failoverEnded = (node: Node): Promise<void> =>
+const failoverEnded = (node: Node): Promise<unknown> =>
   until('the failover ends', async () => (await info(node.client)).master_failover_state === 'no-failover')
 
 t.test('a server keeps no backlog until a replica connects', async t => {
