@@ -1,4 +1,5 @@
-// Verifies one snapshot of a store: the meta records, and keys with their values, by the types' own code.
+// Verifies the contents of one snapshot of a store: the server's records, and each key with its value, by the types'
+// own code. store-walk.ts runs it in steps, and store-check.ts at once.
 
 import { CorruptionError } from '../base/errors.js'
 import { DatabaseMap } from '../keyspace/database-map.js'
@@ -12,8 +13,10 @@ import { decodePosition, EMPTY_POSITION, POSITION_KEY } from '../storage/lmdb/st
 import type { StorePosition } from '../storage/lmdb/store-position.js'
 import { weightOf } from '../storage/packed/block-format.js'
 import type { KeyListReader } from '../storage/packed/block-format.js'
+import { GROUP_BITS, GROUP_BLOCKS } from '../storage/packed/block-group.js'
 import type { BlockGroup } from '../storage/packed/block-group.js'
-import { GROUP_COPIES, readGroupCopy } from '../storage/packed/block-table.js'
+import { GROUP_COPIES, readGroup, readGroupCopy, readSummary } from '../storage/packed/block-table.js'
+import { blocksOf } from '../storage/packed/stored-blocks.js'
 import type { StoredBlock } from '../storage/packed/stored-blocks.js'
 import type { ReadRows } from '../storage/read-rows.js'
 import { Table } from '../storage/row.js'
@@ -109,8 +112,19 @@ export class KeyCheck {
     this.#rows.cache.advance()
   }
 
+  /** Verifies the packed blocks from number `first` on, one in each step. @throws CorruptionError */
+  *blocksFrom(first: number): Generator<{ number: number; liveKeys: number }> {
+    const rows = this.#rows
+    for (let number = first >>> GROUP_BITS, { groups } = readSummary(rows); number < groups; number++) {
+      const group = first > number * GROUP_BLOCKS ? readGroup(rows, number) : this.#blockGroup(number)
+      for (const block of group === undefined ? [] : blocksOf(rows, number, group)) {
+        if (block.number >= first) yield { number: block.number, liveKeys: this.#block(block) }
+      }
+    }
+  }
+
   /** Undefined when no copy can be read. */
-  blockGroup(number: number): BlockGroup | undefined {
+  #blockGroup(number: number): BlockGroup | undefined {
     const copies: BlockGroup[] = []
     for (let copy = 0; copy < GROUP_COPIES; copy++) {
       this.inspection.attempt(() => void copies.push(readGroupCopy(this.#rows, number, copy)))
@@ -122,7 +136,7 @@ export class KeyCheck {
   }
 
   /** Returns the number of its live keys. */
-  block(block: StoredBlock): number {
+  #block(block: StoredBlock): number {
     let count = 0
     const consequence = block.hasRuns ? '; its space cannot be reclaimed' : '; its keys are lost'
     this.inspection.attempt(() => {
@@ -159,7 +173,7 @@ export class KeyCheck {
   }
 }
 
-/** The name as far as the key of a directory row tells it. */
+/** A long name is stored as its digest, which then stands for it. */
 function nameIn(key: Buffer): string {
   const digested = key[DIRECTORY_KEY.FORM] === 1
   return digested ? `(SHA-256 ${key.toString('hex', DIRECTORY_KEY.NAME)})` : key.latin1Slice(DIRECTORY_KEY.NAME)

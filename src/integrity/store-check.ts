@@ -1,5 +1,5 @@
-// Verifies everything in one snapshot of a store: each key and meta record, what was retired, and that no row belongs
-// to nobody. Needs memory for every key; store-walk.ts does without.
+// The full check of one snapshot of a store: all that key-check.ts verifies, and that every record has exactly one
+// owner. It needs memory for every key, which store-walk.ts does not.
 
 import { hashName } from '../keyspace/key-hash.js'
 import { StoredKeys } from '../keyspace/stored-keys.js'
@@ -11,7 +11,6 @@ import { firstFreeId } from '../storage/lmdb/first-free-id.js'
 import type { StorePosition } from '../storage/lmdb/store-position.js'
 import { rowName } from '../storage/lmdb/table-name.js'
 import { BlockTable, readSummary } from '../storage/packed/block-table.js'
-import { blocksOf } from '../storage/packed/stored-blocks.js'
 import { ReadRows } from '../storage/read-rows.js'
 import { getU48, Table } from '../storage/row.js'
 import { KeyCheck } from './key-check.js'
@@ -25,9 +24,9 @@ const TREE_TABLES = [
 
 export interface StoreReport {
   readonly findings: readonly Finding[]
-  /** Rows that belong to nobody: space lost, nothing else. */
+  /** Unreferenced records, which only waste space. */
   readonly waste: readonly string[]
-  /** Ids of objects, and of trees, that belong to a key or are retired. */
+  /** Ids of objects, and of trees, that belong to a key or are pending deletion. */
   readonly owned: Pick<ReadonlySet<number>, 'has'>
   readonly trees: Pick<ReadonlySet<number>, 'has'>
   readonly position: StorePosition
@@ -48,7 +47,7 @@ class StoreCheck {
   readonly #findings: Finding[] = []
   readonly #waste: string[] = []
   /** Ascending. Not a Set, which holds at most 2^24 ids. */
-  readonly #retired: number[] = []
+  readonly #pendingDeletions: number[] = []
   #keys = 0
   #pages = 0
 
@@ -77,25 +76,22 @@ class StoreCheck {
     if (this.#findings.length === 0) inspection.attempt(() => this.#runs())
     if (this.#findings.length === 0) this.#names()
     const objects = new Float64Array(inspection.objects).sort()
-    inspection.attempt(() => this.#belongings(objects, position.nextId))
-    const owned = { has: (id: number) => has(objects, id) || has(this.#retired, id) }
-    const trees = { has: (id: number) => inspection.trees.get(id) !== undefined || has(this.#retired, id) }
+    inspection.attempt(() => this.#ownership(objects, position.nextId))
+    const owned = { has: (id: number) => has(objects, id) || has(this.#pendingDeletions, id) }
+    const trees = { has: (id: number) => inspection.trees.get(id) !== undefined || has(this.#pendingDeletions, id) }
     const [keys, pages] = [this.#keys, this.#pages]
     return { findings: this.#findings, waste: this.#waste, owned, trees, position, keys, pages }
   }
 
   #blocks(): void {
     const environment = this.#environment
-    const { groups, keys } = readSummary(environment)
+    const { keys } = readSummary(environment)
     const [keysBefore, findingsBefore] = [this.#keys, this.#findings.length]
     const blocks: number[] = []
-    for (let number = 0; number < groups; number++) {
-      const group = this.#check.blockGroup(number)
-      for (const block of group === undefined ? [] : blocksOf(environment, number, group)) {
-        blocks.push(block.number)
-        this.#keys += this.#check.block(block)
-        this.#onPage()
-      }
+    for (const { number, liveKeys } of this.#check.blocksFrom(0)) {
+      blocks.push(number)
+      this.#keys += liveKeys
+      this.#onPage()
     }
     const live = this.#keys - keysBefore
     if (this.#findings.length === findingsBefore && live !== keys) {
@@ -134,18 +130,18 @@ class StoreCheck {
     }
   }
 
-  /** Every row of heads, parts, blocks and pages must belong to a value that was met, or be retired. */
-  #belongings(objects: Float64Array, nextId: number): void {
+  /** Every record of an object or a tree must belong to a value that was checked, or be pending deletion. */
+  #ownership(objects: Float64Array, nextId: number): void {
     for (let i = 1; i < objects.length; i++) {
       if (objects[i] === objects[i - 1]) this.#inspection.found(`object ${objects[i]} belongs to two keys`)
     }
-    const retired = this.#retired
-    for (const key of this.#environment.keys(Table.PendingDeletions)) retired.push(getU48(key, 0))
+    const deleted = this.#pendingDeletions
+    for (const key of this.#environment.keys(Table.PendingDeletions)) deleted.push(getU48(key, 0))
     const unallocated = new Set<number>()
-    for (const ids of [objects, this.#inspection.trees.keys(), retired]) {
+    for (const ids of [objects, this.#inspection.trees.keys(), deleted]) {
       for (const id of ids) if (id >= nextId) unallocated.add(id)
     }
-    const known = (id: number) => has(objects, id) || has(retired, id)
+    const known = (id: number) => has(objects, id) || has(deleted, id)
     for (const table of [Table.Metadata, Table.Parts]) {
       for (const [id, rows] of this.#rowsById(table)) {
         if (id >= nextId) unallocated.add(id)
@@ -158,7 +154,7 @@ class StoreCheck {
         if (id >= nextId) unallocated.add(id)
         const size = this.#inspection.trees.get(id)
         const more = rows - (size?.[what] ?? 0)
-        if (more > 0 && !has(retired, id)) this.#waste.push(`${more} ${what} of tree ${id}, which nothing refers to`)
+        if (more > 0 && !has(deleted, id)) this.#waste.push(`${more} ${what} of tree ${id}, which nothing refers to`)
       }
     }
     for (const id of Float64Array.from(unallocated).sort()) {

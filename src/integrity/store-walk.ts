@@ -4,10 +4,7 @@
 import { CorruptionError } from '../base/errors.js'
 import type { Environment } from '../storage/lmdb/environment.js'
 import { rowName, TABLE_NAMES } from '../storage/lmdb/table-name.js'
-import { GROUP_BITS, GROUP_BLOCKS } from '../storage/packed/block-group.js'
-import { readGroup, readSummary } from '../storage/packed/block-table.js'
 import type { RowSource } from '../storage/packed/block-table.js'
-import { blocksOf } from '../storage/packed/stored-blocks.js'
 import { ReadRows } from '../storage/read-rows.js'
 import { Table } from '../storage/row.js'
 import { findingText } from './finding-text.js'
@@ -139,20 +136,14 @@ export class StoreWalk {
   #blocks(): () => boolean {
     let next = 0
     return () => {
-      const source = this.#source()
       const check = this.#newCheck()
-      const number = next >>> GROUP_BITS
-      if (number >= readSummary(source).groups || !check.databases()) return true
+      if (!check.databases()) return true
       const [until, findings] = [this.#pages + this.#pagesPerStep, this.#findings]
-      const group = next % GROUP_BLOCKS === 0 ? check.blockGroup(number) : readGroup(source, number)
-      for (const block of group === undefined ? [] : blocksOf(source, number, group)) {
-        if (block.number < next) continue
-        check.block(block)
-        next = block.number + 1
+      for (const { number } of check.blocksFrom(next)) {
+        next = number + 1
         if ((this.#pages += PAGES_PER_BLOCK) >= until || this.#findings > findings) return false
       }
-      next = (number + 1) * GROUP_BLOCKS
-      return false
+      return true
     }
   }
 

@@ -1,14 +1,14 @@
-// Finds the effects before a checkpoint that later records depend on: the write settings, and the parts of long
-// arguments whose command is still to come. A running server repeats or avoids those at a snapshot point, where it also
-// begins a segment. A checkpoint made during replay lies inside a segment and cannot.
+// Finds the effects before a checkpoint that later records depend on: the write settings, and the chunks of long
+// arguments whose command is still to come. A running server's checkpoints begin a new segment that needs neither. A
+// checkpoint taken during replay lies inside a segment, and does.
 
 import { STAGE_COMMAND, STAGED_COMMAND } from '../commands/server/staged.js'
 import { NODE_LIMITS_COMMAND } from '../commands/stream/node-limits.js'
 import { mappedFile } from '../native/mapped-file.js'
 import { Request } from '../resp/request.js'
-import { readRecord, recordBytesAt } from '../storage/wal/journal-record.js'
 import type { JournalRecord } from '../storage/wal/journal-record.js'
 import { decodeSegmentHeader, listSegments } from '../storage/wal/journal-segment.js'
+import { RecordReader } from '../storage/wal/record-reader.js'
 import { viewCommand } from './replay.js'
 
 const RECORDS_PER_STEP = 256
@@ -34,7 +34,7 @@ export function* carriedEffects(dir: string, position: number): Generator<void, 
   return [settings, ...staged.values()].flat()
 }
 
-/** None when a segment begins at `position`. A segment is read up to its first bad record; recovery judges those. */
+/** None when a segment begins at `position`. A segment is read up to its first corrupt record. */
 function* recordsBefore(dir: string, position: number): Generator<JournalRecord, void, undefined> {
   const segments = listSegments(dir).filter(({ first }) => first <= position)
   if (segments.at(-1)?.first === position) return
@@ -43,12 +43,7 @@ function* recordsBefore(dir: string, position: number): Generator<JournalRecord,
     const header = decodeSegmentHeader(bytes)
     if (header === undefined) continue
     const end = segments[i + 1]?.first ?? position
-    for (let at = header.bytes, next = first; next < end; next++) {
-      const length = recordBytesAt(bytes, at)
-      const record = length === 0 ? undefined : readRecord(bytes, at, length, header.version)
-      if (record?.sequence !== next) break
-      yield record
-      at += length
-    }
+    const reader = new RecordReader(bytes, header.bytes, header.version)
+    for (let next = first; next < end && reader.nextRecord() && reader.sequence === next; next++) yield reader.record()
   }
 }

@@ -6,7 +6,7 @@ import type { TypeName } from '../types/key-value.js'
 
 export interface Deferral {
   readonly type: TypeName
-  /** Also on a paged value. A paged stream may have a policy, whose timers must be known from the start. */
+  /** It may be deferred on a paged value too. A paged stream may have a policy, whose timers are needed at startup. */
   readonly inPages: boolean
   /** The value may grow by what follows the key in the effect. */
   readonly grows: boolean

@@ -1,16 +1,17 @@
-// Where deferred effects lie in the journal, as chains off the heap. A chain is a ring, known by its last effect.
+// The journal positions of deferred effects, off the heap. Each key has a chain: a circular list, identified by its
+// last effect.
 
 import type { WriteSettings } from '../commands/table/settings.js'
 import { IntList } from '../storage/packed/int-list.js'
 
 /** A part of one segment within which the settings stay the same. */
-interface Stretch {
+interface Span {
   readonly segment: Buffer
   readonly settings: WriteSettings
   readonly firstEffect: number
 }
 
-/** The memory of one effect here. */
+/** The memory that one effect takes. */
 export const LINK_BYTES = 12
 
 export class DeferredEffects {
@@ -18,13 +19,13 @@ export class DeferredEffects {
   /** Offsets in the segment: of the effect's record, and of the effect. */
   readonly #records = new IntList()
   readonly #effects = new IntList()
-  readonly #stretches: Stretch[] = []
+  readonly #spans: Span[] = []
 
-  /** Where the effects come from that are appended next. */
+  /** Sets the segment and the settings of the effects that are appended next. */
   enter(segment: Buffer, settings: WriteSettings): void {
-    const last = this.#stretches.at(-1)
+    const last = this.#spans.at(-1)
     if (last?.segment === segment && last.settings === settings) return
-    this.#stretches.push({ segment, settings, firstEffect: this.#next.length })
+    this.#spans.push({ segment, settings, firstEffect: this.#next.length })
   }
 
   /** Returns the longer chain. */
@@ -36,7 +37,7 @@ export class DeferredEffects {
     return effect
   }
 
-  /** Removes the first effect and returns it. The chain is empty once that is its own number. */
+  /** Removes and returns the first effect. If that equals `chain`, it was the last. */
   shift(chain: number): number {
     const first = this.#next.at(chain)
     this.#next.set(chain, this.#next.at(first))
@@ -51,13 +52,13 @@ export class DeferredEffects {
     return this.#effects.at(effect)
   }
 
-  stretchOf(effect: number): Stretch {
-    let [low, high] = [0, this.#stretches.length - 1]
+  stretchOf(effect: number): Span {
+    let [low, high] = [0, this.#spans.length - 1]
     while (low < high) {
       const middle = (low + high + 1) >>> 1
-      if (this.#stretches[middle].firstEffect <= effect) low = middle
+      if (this.#spans[middle].firstEffect <= effect) low = middle
       else high = middle - 1
     }
-    return this.#stretches[low]
+    return this.#spans[low]
   }
 }

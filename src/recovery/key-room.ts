@@ -1,4 +1,4 @@
-// Gives up loading a full sync whose key directory does not fit in the machine's memory.
+// Aborts the loading of a full sync whose key directory does not fit in the machine's memory.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { UsageError } from '../base/errors.js'

@@ -12,7 +12,7 @@ import type { StoreOptions } from '../storage/store.js'
 const DATABASE_HEAP_BYTES = 3072
 
 /**
- * @param parts what the configuration does not say
+ * @param parts the options that do not come from the configuration
  * @throws UsageError, CorruptionError
  */
 export function openStore(

@@ -1,8 +1,8 @@
-// What a replay does with an effect that needs corrupt data: the effect is set aside in a file, the keys that it would
-// have changed are quarantined, and the rest is served. Why: docs/internals/recovery.md.
+// Handles an effect that cannot be replayed because it needs corrupt data. The effect is saved in a file, the keys that
+// it writes are quarantined, and replay goes on. See docs/internals/recovery.md.
 //
-// Invariant: clients and the replay are kept from such a key by one rule, meetsQuarantine(), so that what is
-// acknowledged after a start is done alike by the next replay.
+// Invariant: meetsQuarantine() decides for both clients and replay, so a command that was acknowledged after a startup
+// has the same result in the next replay.
 
 import type { Log } from '../base/log.js'
 import type { CommandEntry } from '../commands/table/table.js'
@@ -30,9 +30,9 @@ export class Quarantine {
     this.#log = log
   }
 
-  /** Takes an effect that cannot be done again. @param why a sentence, for the log */
+  /** @param why a sentence, for the log */
   take(command: CommandEntry, request: Request, database: number, why: string): void {
-    // The keys first: what was postponed of them is older than this effect.
+    // Quarantining a key saves its deferred effects, which must precede this one in the file.
     for (const key of namedKeys(command, request, database)) {
       if (!key.written || !this.#keyspace.database(key.database).quarantine(key.name)) continue
       this.#log.warning(

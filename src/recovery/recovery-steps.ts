@@ -1,4 +1,4 @@
-// Bringing the data back, a little in each step: the key directory, then the journal's effects run again.
+// Recovery, in short steps: loads the key directory, then replays the journal.
 
 import type { Clock } from '../base/clock.js'
 import type { Log } from '../base/log.js'
@@ -25,7 +25,7 @@ export interface RecoveredParts extends DeferredParts {
 }
 
 /**
- * Returns the number of journal records that were or will be run again.
+ * Returns the number of journal records that were replayed or deferred.
  * @param loading with it, replay makes checkpoints to stay within the memory budget, and yields a promise for each
  * @throws CorruptionError, UsageError
  */
@@ -34,7 +34,7 @@ export function* recoverySteps(
   loading?: Loading,
 ): Generator<void | Promise<void>, number, undefined> {
   const { store, keyspace, executor, config } = parts
-  // Nothing expires before the journal is open: its DEL would have nowhere to go.
+  // No key may expire before the journal is open, since its DEL could not be journaled.
   keyspace.replaying = true
   for (const keys of keyspace.loading()) yield loading?.keysLoaded(keys)
   const rejected = new RejectedEffects(config.values.dir, store.figures().checkpoints)

@@ -1,8 +1,7 @@
-// The file of effects that could not be done again, as commands that `redis-cli --pipe` takes
-// (docs/format/journal.md).
+// The file of effects that could not be replayed, as commands for `redis-cli --pipe`. See docs/format/journal.md.
 //
-// It is named after the checkpoint that the journal follows: a second replay of that journal writes it anew, and once
-// the journal is gone nobody writes it again.
+// It is named after the checkpoint that the journal follows. So a second replay of the same journal rewrites it, and
+// nothing does once that journal is gone.
 
 import { closeSync, fsyncSync, openSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -18,7 +17,7 @@ export class RejectedEffects {
   #fd: number | undefined
   #database = -1
 
-  /** Makes no file yet. @param checkpoints how many the directory has had */
+  /** The first add() creates the file. @param checkpoints how many the directory has had */
   constructor(dir: string, checkpoints: number) {
     this.#dir = dir
     this.#checkpoints = checkpoints
@@ -28,7 +27,7 @@ export class RejectedEffects {
     return join(this.#dir, `set-aside-${this.#checkpoints}.resp`)
   }
 
-  /** @throws what the system says */
+  /** @throws the system's error */
   add(request: Request, database: number): void {
     this.#fd ??= openSync(this.path, 'w', FILE_MODE)
     if (database !== this.#database) writeFileSync(this.#fd, requestOf(['SELECT', database]).buffer)
@@ -37,13 +36,13 @@ export class RejectedEffects {
     for (const command of commands) writeFileSync(this.#fd, requestOf(command).buffer)
   }
 
-  /** After the last one, and before the journal may go. @throws what the system says */
+  /** Call after the last effect, before the journal can be deleted. @throws the system's error */
   finish(): void {
     this.sync()
     this.#close()
   }
 
-  /** Call before a checkpoint during replay. @throws what the system says */
+  /** Call before a checkpoint during replay. @throws the system's error */
   sync(): void {
     if (this.#fd === undefined) return
     fsyncSync(this.#fd)

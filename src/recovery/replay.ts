@@ -1,7 +1,6 @@
-// Runs the journal's effects again after a start: each is a command, looked up in the same table, run with the clock of
-// its record, with nobody waiting and replies going nowhere. What was journaled succeeded once, so a command that is
-// unknown or fails now means a journal this version cannot read, and the start is refused. One that meets
-// corrupt data goes to the quarantine.
+// Runs the journal's effects through the command table, with the clock of their record, and discards the replies. Each
+// succeeded once, so an unknown or failing command means that this version cannot read the journal, and startup fails.
+// An effect that needs corrupt data goes to the quarantine.
 
 import { CorruptionError, ReplyError } from '../base/errors.js'
 import { STAGE_COMMAND, STAGED_COMMAND } from '../commands/server/staged.js'
@@ -81,13 +80,13 @@ export class Replay {
     this.#context.settings = settings
   }
 
-  /** Back to ordinary work. */
+  /** Ends replay mode. */
   end(): void {
     this.#context.replaying = false
     this.#keyspace.replaying = false
   }
 
-  /** Of the command in bytes[from, to). @throws CorruptionError naming the record */
+  /** Runs the command in bytes[from, to). @throws CorruptionError naming the record */
   runEffect(database: number, bytes: Buffer, from: number, to: number): void {
     const request = this.#request
     const sequence = this.#sequence

@@ -1,5 +1,4 @@
-// A reply that goes nowhere, for the journal's replay. Only an error is remembered: the replay of what once succeeded
-// must succeed.
+// A reply that is discarded, for replay. It keeps only an error, since a replayed command must not fail.
 
 import type { Reply } from '../resp/reply.js'
 

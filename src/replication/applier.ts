@@ -58,7 +58,7 @@ export class Applier {
     context.reply = this.#reply
     context.settings = parts.dataset.applyState.carried.settings
     parts.dataset.applyState.inUse = true
-    parts.dataset.store.archive.enable()
+    parts.dataset.store.backlog.enable()
   }
 
   /**

@@ -37,7 +37,7 @@ export class ApplyState {
     const row = store.read(Table.Server, ROW_KEY) ?? Buffer.alloc(0)
     this.carried = replay
     this.upstream = undefined
-    this.inUse ||= row.length > 0 || store.archive.enabled
+    this.inUse ||= row.length > 0 || store.backlog.enabled
     for (let at = 0; at < row.length;) {
       const end = parseOne(row, at, new Request())
       if (end < 0) throw new CorruptionError('The row "replication" of table meta is malformed.')

@@ -78,7 +78,7 @@ export class ReplicationManager implements Replication, DatasetObserver {
   start(): void {
     this.#running = true
     this.#setLink(this.#link?.address)
-    if (this.#parts.dataset.store.archive.enabled) this.#startTimer()
+    if (this.#parts.dataset.store.backlog.enabled) this.#startTimer()
   }
 
   /** At shutdown, once commands are held: waits up to shutdown-timeout for the replicas to have everything. */

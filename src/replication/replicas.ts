@@ -57,14 +57,14 @@ export class Replicas {
 
   /** The oldest record that a Millrace replica can resume with. */
   get firstSequence(): number {
-    const { archive, sink } = this.#parts.dataset.store
-    const oldest = archive.segments.at(0) ?? sink.opened?.segments.at(0)
+    const { backlog, sink } = this.#parts.dataset.store
+    const oldest = backlog.segments.at(0) ?? sink.opened?.segments.at(0)
     return Math.max(oldest?.first ?? sink.opened?.writtenSequence ?? 1, this.#readableFrom)
   }
 
   get backlogBytes(): number {
     const spool = this.stream?.spool
-    return this.#parts.dataset.store.archive.bytes + (spool === undefined ? 0 : spool.end - spool.start)
+    return this.#parts.dataset.store.backlog.bytes + (spool === undefined ? 0 : spool.end - spool.start)
   }
 
   /** Replicas that count for min-replicas-to-write. */
@@ -128,7 +128,7 @@ export class Replicas {
 
   snapshotPoint(): void {
     for (const sender of this.senders) if (sender instanceof CommandSender) sender.snapshotPoint()
-    this.#trimArchive()
+    this.#trimBacklog()
   }
 
   /** Once a second. */
@@ -143,8 +143,8 @@ export class Replicas {
     if (pingIsDue && this.#hasRedisReplica) this.stream?.write(PING)
     this.#flush()
     this.#trimStream()
-    if (dataset.store.archive.enabled && this.#hasExpired('journal')) dataset.store.archive.disable()
-    this.#trimArchive()
+    if (dataset.store.backlog.enabled && this.#hasExpired('journal')) dataset.store.backlog.disable()
+    this.#trimBacklog()
     const oldest: Offsets = { journal: this.firstSequence - 1, commands: this.stream?.spool.start ?? 0 }
     for (const sender of this.senders) {
       if (sender.state === 'wait_bgsave' || sender.sentOffset >= oldest[sender.kind]) continue
@@ -166,8 +166,8 @@ export class Replicas {
   }
 
   #newJournalSender(parts: SenderParts, request: SyncRequest): Sender {
-    const { archive, sink } = parts.dataset.store
-    archive.enable()
+    const { backlog, sink } = parts.dataset.store
+    backlog.enable()
     const isPrefix = isPrefixOf(sink.journal, { id: request.id, sequence: request.offset })
     const isRetained = request.offset >= this.firstSequence
     if (parts.handshake.format! < (isPrefix && isRetained ? JOURNAL_SINCE_VERSION : DATA_FORMAT_VERSION)) {
@@ -243,12 +243,12 @@ export class Replicas {
     return { keptBytes, heldBytes: keptBytes + (clientOutputBufferLimit.replica.hardBytes || Infinity) }
   }
 
-  #trimArchive(): void {
-    const { archive } = this.#parts.dataset.store
-    if (!archive.enabled) return
+  #trimBacklog(): void {
+    const { backlog } = this.#parts.dataset.store
+    if (!backlog.enabled) return
     const { keptBytes, heldBytes } = this.#limits
-    archive.trim(keptBytes, this.#slowest('journal') + 1)
-    archive.trim(heldBytes)
+    backlog.trim(keptBytes, this.#slowest('journal') + 1)
+    backlog.trim(heldBytes)
   }
 
   #trimStream(): void {

@@ -120,9 +120,9 @@ function linkFields({ clock, config: { values } }: Status, link: PrimaryLink, of
 }
 
 function backlogFields({ replicas, dataset, config }: Status): Fields {
-  const { archive } = dataset.store
+  const { backlog } = dataset.store
   const stream = soleCommandStream(replicas)
-  const isActive = archive.enabled || replicas.stream !== undefined
+  const isActive = backlog.enabled || replicas.stream !== undefined
   const first = stream === undefined ? replicas.firstSequence : stream.spool.start + 1
   return {
     repl_backlog_active: Number(isActive),

@@ -223,7 +223,7 @@ export class Dataset {
       memory.dirtyTriggers,
       memory.budget.plan,
     )
-    store.archive.onOffered = path => this.archiver?.retiring(path)
+    store.backlog.onOffered = path => this.archiver?.retiring(path)
     return store
   }
 

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { makeDirectory, renameDurably, syncPath } from '../base/durable-file.js'
 import { DATA_FILE, READERS_FILE } from './lmdb/store-files.js'
 import { systemFiles } from './wal/journal-segment.js'
-import { ARCHIVE_NAME } from './wal/segment-archive.js'
+import { BACKLOG_NAME } from './wal/replication-backlog.js'
 import { SYNC_MARK_NAME } from './wal/sync-mark.js'
 
 const DATA = join('store', DATA_FILE)
@@ -63,7 +63,7 @@ function install(dir: string, file: string): void {
 
 function moveJournal(from: string, to: string): void {
   for (const name of readdirSync(from)) {
-    if (name.endsWith('.seg') || name === SYNC_MARK_NAME || name === ARCHIVE_NAME) {
+    if (name.endsWith('.seg') || name === SYNC_MARK_NAME || name === BACKLOG_NAME) {
       renameSync(join(from, name), join(to, name))
     }
   }

@@ -48,7 +48,7 @@ import { CheckpointCoordinator } from './checkpoint/checkpoint-coordinator.js'
 import type { CheckpointEvents, DeferredSizes } from './checkpoint/checkpoint-coordinator.js'
 import type { DirtyLimits } from './checkpoint/dirty-memory.js'
 import { ObjectIds } from './checkpoint/object-ids.js'
-import { SegmentArchive } from './wal/segment-archive.js'
+import { ReplicationBacklog } from './wal/replication-backlog.js'
 import { StoreSnapshot } from './lmdb/store-snapshot.js'
 import { JournalSink } from './wal/journal-sink.js'
 import { readSummary } from './packed/block-table.js'
@@ -87,7 +87,7 @@ export class Store implements Rows {
   readonly reader: RowReader
   readonly sink: JournalSink
   readonly disk: DiskSpace
-  readonly archive: SegmentArchive
+  readonly backlog: ReplicationBacklog
   readonly triggers: CheckpointTriggers
 
   readonly #options: StoreOptions
@@ -125,8 +125,8 @@ export class Store implements Rows {
     this.#fsync = options.fsync
     this.#dir = dir
     this.#environment = environment
-    this.archive = new SegmentArchive(dir.journal, options.log)
-    this.sink = new JournalSink(this.archive)
+    this.backlog = new ReplicationBacklog(dir.journal, options.log)
+    this.sink = new JournalSink(this.backlog)
     this.#ids = new ObjectIds(firstFreeId(environment), environment.countOf(Table.PendingDeletions))
     this.cache = new ClockCache(options.cacheBytesMax)
     this.arena = new PageArena(this.cache)
@@ -196,7 +196,7 @@ export class Store implements Rows {
   /**
    * Hands what the journal has beyond the last checkpoint to `apply`, oldest first, a few records in each step, and
    * opens the journal for writing. Returns the number of records.
-   * @param keepFrom see ReplayStart
+   * @param keepFrom see RecoveryOptions
    * @throws CorruptionError, UsageError
    */
   *replaying(
@@ -206,9 +206,9 @@ export class Store implements Rows {
   ): Generator<ReplayPoint, number, undefined> {
     assert(this.sink.opened === undefined, 'the journal was replayed already')
     const { log, clock, journalFiles } = this.#options
-    const retain = (path: string): boolean => this.archive.take(path)
-    const start = { ...this.#coordinator.position, keepFrom, retain }
-    const recovered = yield* recoveryOf(this.#dir.journal, start, log, apply, applyInPlace)
+    const retain = (path: string): boolean => this.backlog.take(path)
+    const options = { keepFrom, retain, applyInPlace }
+    const recovered = yield* recoveryOf(this.#dir.journal, this.#coordinator.position, log, apply, options)
     // This comes last, so that the previous release can still open a directory whose replay has failed.
     upgradeFormat(this.#dir.path)
     this.sink.opened = new Journal({

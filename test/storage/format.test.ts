@@ -2,7 +2,8 @@ import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { CLAIMED, CLAIMED_ENTRY, DELIVERED } from '../../src/commands/stream/stream-outcomes.js'
 import { RECORD } from '../../src/native/journal-write.js'
-import { EFFECT, readRecord, recordBytesAt } from '../../src/storage/wal/journal-record.js'
+import { EFFECT, recordBytesAt } from '../../src/storage/wal/journal-record.js'
+import { RecordReader } from '../../src/storage/wal/record-reader.js'
 import { SEGMENT, SEGMENT_MAGIC, SEGMENT_VERSION } from '../../src/storage/wal/journal-segment.js'
 import { RUN } from '../../src/storage/deltas/run-list.js'
 import { DeletionKind } from '../../src/storage/lmdb/pending-deletions.js'
@@ -98,7 +99,8 @@ t.test('the drawings of prefixes are those the code uses', async t => {
 t.test('the example of a record is one', async t => {
   const bytes = exampleUnder('journal.md', 'Worked example')
   t.equal(recordBytesAt(bytes, 0), bytes.length)
-  t.same(readRecord(bytes, 0, bytes.length), {
+  const reader = new RecordReader(bytes)
+  t.same(reader.nextRecord() && reader.record(), {
     version: 2,
     sequence: 1,
     nowMs: 1_700_000_000_000,

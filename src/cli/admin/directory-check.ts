@@ -7,8 +7,8 @@ import type { ToolOutput } from '../../base/tool.js'
 import { placesIn } from '../../storage/data-directory.js'
 import { UncachedEnvironment } from '../../storage/lmdb/uncached-environment.js'
 import { Table } from '../../storage/row.js'
-import { decodePosition, EMPTY_POSITION, POSITION_KEY } from '../../storage/lmdb/store-position.js'
-import { checkJournal } from './journal-check.js'
+import { EMPTY_POSITION } from '../../storage/lmdb/store-position.js'
+import { checkJournal, latestPosition } from './journal-check.js'
 import type { JournalReport } from './journal-check.js'
 import { Progress } from './progress.js'
 import { checkStore } from '../../integrity/store-check.js'
@@ -45,15 +45,10 @@ export async function checkDirectory(folder: string, output: ToolOutput, clock: 
   try {
     const progress = new Progress(output, clock, 'checked % pages', environment.countOf(Table.Pages))
     const store = checkStore(environment, () => progress.step())
-    const position = () => {
-      environment.refresh()
-      const row = environment.read(Table.Server, POSITION_KEY)
-      return row === undefined ? EMPTY_POSITION : decodePosition(row)
-    }
     const lost = store.findings.some(({ what }) => what.includes('of table meta'))
     const journal = lost
       ? { findings: [], notes: ['The journal was not read: its place is unknown.'], records: 0, segments: 0 }
-      : checkJournal(places.journal, position, inUse)
+      : checkJournal(places.journal, () => latestPosition(environment), inUse)
     return { folder, inUse, store, journal }
   } finally {
     await environment.close()

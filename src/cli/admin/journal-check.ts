@@ -1,53 +1,66 @@
-// Verifies the journal of a data directory as a start would read it, and that every effect is a command of this
-// version; changes nothing. Beside a running server the tail may be in the middle of being written, and segments may
-// vanish after a checkpoint: then it is looked at again.
+// Verifies the journal of a data directory as a startup would read it, and that every effect is a command of this
+// version. It changes nothing, and works beside a running server.
 
 import { isDeepStrictEqual } from 'node:util'
 import { CorruptionError } from '../../base/errors.js'
 import { commandTable } from '../../commands/all-commands.js'
 import { viewCommand } from '../../recovery/replay.js'
 import { Request } from '../../resp/request.js'
+import type { Environment } from '../../storage/lmdb/environment.js'
+import { decodePosition, EMPTY_POSITION, POSITION_KEY } from '../../storage/lmdb/store-position.js'
+import type { StorePosition } from '../../storage/lmdb/store-position.js'
+import { Table } from '../../storage/row.js'
 import type { JournalRecord } from '../../storage/wal/journal-record.js'
 import { recoverJournal } from '../../storage/wal/recovery.js'
-import type { Mending, ReplayStart } from '../../storage/wal/recovery.js'
+import type { ReplayStart } from '../../storage/wal/recovery.js'
 
 export interface JournalReport {
-  /** What stops a start. */
+  /** Problems that prevent a startup. */
   readonly findings: readonly string[]
-  /** What a start mends: a last write that was not completed. */
+  /** What a startup would repair: a torn tail. */
   readonly notes: readonly string[]
-  /** Records behind the checkpoint. */
+  /** Records after the checkpoint. */
   readonly records: number
   readonly segments: number
 }
 
 const TRIES_MAX = 10
-const NO_MENDING: Mending = { remove: () => undefined, cut: () => undefined, settle: () => undefined }
 
-/**
- * @param position reads the checkpoint's position anew
- * @param inUse a server writes to it
- */
-export function checkJournal(folder: string, position: () => ReplayStart, inUse: boolean): JournalReport {
+/** Moves `environment` to the latest checkpoint, and returns its position. */
+export function latestPosition(environment: Environment): StorePosition {
+  environment.refresh()
+  const row = environment.read(Table.Server, POSITION_KEY)
+  return row === undefined ? EMPTY_POSITION : decodePosition(row)
+}
+
+/** A running server's checkpoint may delete the segments that `read` needs, so it is retried if the position moved. */
+export function readFromCheckpoint<P, T>(position: () => P, read: (position: P) => T): T {
   for (let tries = 1; ; tries++) {
     const before = position()
     try {
-      return readOnce(folder, before, inUse)
+      return read(before)
     } catch (error) {
-      const moved = inUse && !isDeepStrictEqual(position(), before) && tries < TRIES_MAX
-      if (moved) continue
-      if (error instanceof CorruptionError) return { findings: [error.message], notes: [], records: 0, segments: 0 }
-      throw error
+      if (tries === TRIES_MAX || isDeepStrictEqual(position(), before)) throw error
     }
   }
 }
 
-function readOnce(folder: string, position: ReplayStart, inUse: boolean): JournalReport {
+/** @param position reads the checkpoint's position anew @param inUse a server may be in the middle of a write */
+export function checkJournal(dir: string, position: () => ReplayStart, inUse: boolean): JournalReport {
+  try {
+    return readFromCheckpoint(position, start => readOnce(dir, start, inUse))
+  } catch (error) {
+    if (error instanceof CorruptionError) return { findings: [error.message], notes: [], records: 0, segments: 0 }
+    throw error
+  }
+}
+
+function readOnce(dir: string, position: ReplayStart, inUse: boolean): JournalReport {
   const findings: string[] = []
   const notes: string[] = []
   const request = new Request()
   const table = commandTable()
-  const look = ({ sequence, effects }: JournalRecord): void => {
+  const check = ({ sequence, effects }: JournalRecord): void => {
     for (const { bytes } of effects) {
       if (!viewCommand(request, bytes)) findings.push(`journal record ${sequence} holds something that is no command`)
       else if (!table.lookup(request)?.takes(request.argc)) {
@@ -56,6 +69,6 @@ function readOnce(folder: string, position: ReplayStart, inUse: boolean): Journa
     }
   }
   const log = { warning: (message: string) => void notes.push(message) }
-  const { records, segments } = recoverJournal(folder, position, log, look, NO_MENDING)
+  const { records, segments } = recoverJournal(dir, position, log, check, { readOnly: true })
   return { findings, notes: inUse ? [] : notes, records, segments: segments.length }
 }

@@ -1,8 +1,8 @@
-// `millrace check <directory> --repair <new directory>`: what is whole of a corrupt directory in a new one, and what is
-// lost in words. The corrupt directory stays as it is and must not be in use. Keys without corruption keep their rows;
-// a corrupt value is made anew of what can be read of it (KeyValue.salvaged); what belongs to nobody is retired.
+// `millrace check <directory> --repair <new directory>`: copies what is intact into a new directory, and reports what
+// is lost. The corrupt directory is not changed, and must not be in use. Intact keys keep their records, a corrupt
+// value is rebuilt from its readable parts (KeyValue.salvaged), and unreferenced records are marked for deletion.
 //
-// The journal is copied up to its first corruption, without what lost-effects sets aside.
+// The journal is copied up to its first corrupt record, without the effects that lost-effects.ts rejects.
 
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -17,6 +17,7 @@ import { Request } from '../../resp/request.js'
 import { placesIn, syncPath, upgradeFormat } from '../../storage/data-directory.js'
 import { Environment } from '../../storage/lmdb/environment.js'
 import { RecordBuffer } from '../../storage/wal/journal-record.js'
+import type { JournalRecord } from '../../storage/wal/journal-record.js'
 import { encodeSegmentHeader, SEGMENT, segmentName, systemFiles } from '../../storage/wal/journal-segment.js'
 import { recoverJournal } from '../../storage/wal/recovery.js'
 import { DEAD_RUNS_ID } from '../../storage/deltas/run-list.js'
@@ -174,29 +175,22 @@ function copyJournal(from: string, to: string, position: number, lost: LostEffec
   const buffer = new RecordBuffer()
   let next = position
   const warnings: string[] = []
-  const nothing = { remove: () => undefined, cut: () => undefined, settle: () => undefined }
   const log = { warning: (message: string) => void warnings.push(message) }
   const steps = carriedEffects(from, position)
   let step = steps.next()
   while (step.done !== true) step = steps.next()
   const request = new Request()
   const carried = step.value.flatMap(({ effects }) => effects)
-  const { records } = recoverJournal(
-    from,
-    position,
-    log,
-    ({ nowMs, effects }) => {
-      buffer.begin(next, nowMs)
-      for (const { database, bytes } of carried.splice(0).concat(effects)) {
-        if (lost.take(bytes, database)) continue
-        if (parseOne(bytes, 0, request) === bytes.length) buffer.add(database, [request.encoded()])
-        else done.push('journal: an effect that is not a command is dropped')
-      }
-      if (buffer.end()) next++
-    },
-    nothing,
-    0,
-  )
+  const copy = ({ nowMs, effects }: JournalRecord): void => {
+    buffer.begin(next, nowMs)
+    for (const { database, bytes } of carried.splice(0).concat(effects)) {
+      if (lost.take(bytes, database)) continue
+      if (parseOne(bytes, 0, request) === bytes.length) buffer.add(database, [request.encoded()])
+      else done.push('journal: an effect that is not a command is dropped')
+    }
+    if (buffer.end()) next++
+  }
+  const { records } = recoverJournal(from, position, log, copy, { readOnly: true, syncedTo: 0 })
   for (const warning of warnings) done.push(`journal: ${warning}`)
   for (const sentence of lost.sentences()) done.push(sentence)
   if (buffer.used > 0) {

@@ -15,13 +15,13 @@ import { Request } from '../../resp/request.js'
 import { placesIn, syncPath } from '../../storage/data-directory.js'
 import { Environment } from '../../storage/lmdb/environment.js'
 import { recoverJournal } from '../../storage/wal/recovery.js'
-import { Table } from '../../storage/row.js'
-import { decodePosition, EMPTY_POSITION, POSITION_KEY } from '../../storage/lmdb/store-position.js'
+import type { Effect } from '../../storage/wal/journal-record.js'
 import { PendingLists } from '../../types/stream/groups/pending-lists.js'
 import type { Pending } from '../../types/stream/pel/pending.js'
 import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import { quoted } from '../../integrity/finding-text.js'
 import { STORE_FILE } from './directory-check.js'
+import { latestPosition, readFromCheckpoint } from './journal-check.js'
 import { writePolicies } from './policy-sections.js'
 import { Progress } from './progress.js'
 import { ReadRows } from '../../storage/read-rows.js'
@@ -30,7 +30,6 @@ import { parsed, toolCommand } from './tool-arguments.js'
 
 const ENTRIES_BYTES = 1 << 18
 const PENDING_PER_SECTION = 4096
-const TRIES_MAX = 10
 /** They change keys that they do not name. */
 const OF_ALL_KEYS = new Set(['FLUSHALL', 'FLUSHDB', 'SWAPDB'])
 
@@ -52,7 +51,7 @@ export const dumpStreamTool: ToolRun = async (argv, output) => {
   const environment = new Environment(places.store, 'read')
   try {
     if (checkpoint === true) environment.refresh()
-    else refuseNews(places.journal, environment, name)
+    else refuseLaterChanges(places.journal, environment, name)
     const draft = `${file}.new`
     rmSync(draft, { force: true })
     try {
@@ -69,48 +68,29 @@ export const dumpStreamTool: ToolRun = async (argv, output) => {
   return 0
 }
 
-/**
- * Leaves `environment` at a snapshot behind which the journal, at this moment, has no change of the key.
- * @throws UsageError when it has
- */
-function refuseNews(journal: string, environment: Environment, name: string): void {
-  for (let tries = 1; ; tries++) {
-    environment.refresh()
-    const position = positionOf(environment)
-    try {
-      const changes = changesIn(journal, position, name)
-      if (changes === 0) return
-      throw new UsageError(
-        `The journal has ${changes} changes of ${quoted(name)} behind the last checkpoint. Take one (SAVE, or start ` +
-          'and stop the server) and try again, or dump the older state with --checkpoint.',
-      )
-    } catch (error) {
-      // Beside a server a checkpoint may have deleted segments meanwhile.
-      if (error instanceof UsageError || tries === TRIES_MAX) throw error
-      environment.refresh()
-      if (positionOf(environment) === position) throw error
-    }
-  }
-}
-
-function positionOf(environment: Environment): number {
-  const row = environment.read(Table.Server, POSITION_KEY)
-  return (row === undefined ? EMPTY_POSITION : decodePosition(row)).sequence
+/** Leaves `environment` at a checkpoint after which the journal has no change of the key. @throws UsageError */
+function refuseLaterChanges(journal: string, environment: Environment, name: string): void {
+  const position = (): number => latestPosition(environment).sequence
+  const changes = readFromCheckpoint(position, start => changesIn(journal, start, name))
+  if (changes === 0) return
+  throw new UsageError(
+    `The journal has ${changes} changes of ${quoted(name)} behind the last checkpoint. Take one (SAVE, or start ` +
+      'and stop the server) and try again, or dump the older state with --checkpoint.',
+  )
 }
 
 function changesIn(journal: string, position: number, name: string): number {
   const key = Buffer.from(name, 'latin1')
   const request = new Request()
   let changes = 0
-  const look = (bytes: Buffer): void => {
+  const count = ({ bytes }: Effect): void => {
     if (!viewCommand(request, bytes)) return
     let concerned = OF_ALL_KEYS.has(request.text(0).toUpperCase())
     for (let i = 1; i < request.argc; i++) if (request.bytes(i).equals(key)) concerned = true
     if (concerned) changes++
   }
-  const nothing = { remove: () => undefined, cut: () => undefined, settle: () => undefined }
   const silent = { warning: () => undefined }
-  recoverJournal(journal, position, silent, ({ effects }) => effects.forEach(({ bytes }) => look(bytes)), nothing)
+  recoverJournal(journal, position, silent, ({ effects }) => effects.forEach(count), { readOnly: true })
   return changes
 }
 

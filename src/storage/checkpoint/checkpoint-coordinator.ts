@@ -405,7 +405,7 @@ export class CheckpointCoordinator {
     this.memory.reset()
     this.throttle.checkpointStarted(this.checkpoints.lastSeconds * 1e6)
     this.#snapshotPosition = {
-      sequence: point?.sequence ?? sink.journal.cut(),
+      sequence: point?.sequence ?? sink.journal.rotate(),
       nextId: ids.next,
       checkpoints: this.#position.checkpoints + 1,
       history: (point ?? sink.journal).history,
@@ -431,7 +431,7 @@ export class CheckpointCoordinator {
     this.#committedCommands = this.#snapshotCommands
     if (journal === undefined) return
     const before = journal.bytes
-    journal.contained(this.#position.sequence)
+    journal.checkpointed(this.#position.sequence)
     this.#snapshotBytes = Math.max(0, this.#snapshotBytes - (before - journal.bytes))
     this.backlog.over()
   }

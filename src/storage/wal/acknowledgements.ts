@@ -1,21 +1,24 @@
-// Who waits for the journal's syncs: the ticks, whose replies leave when they are durable, and callers of synced().
+// The callbacks that wait for a sync of the journal: ticks, whose replies leave once they are durable, and callers of
+// synced().
 //
-// Invariant: ticks are released in their order. They queue behind ticks only, never behind callers of synced(): in
-// `everysec` a caller that waits must not make everybody's replies wait.
+// Invariant: ticks are released in order. They queue only behind other ticks, so that under `everysec` one caller of
+// synced() does not delay everybody's replies.
 
-/** Called when a tick is as durable as the policy asks; with a reason when it never will be (the store was closed). */
+/** Called when a tick is as durable as the policy requires, or with a fault if the store was closed before that. */
 export type Done = (fault?: string) => void
 
 export class Acknowledgements {
-  /** Ticks that the running sync covers; that the next one will; that wait for a fault to end. */
+  /** Ticks that the running sync covers. */
   #covered: Done[] = []
+  /** Ticks that need the next sync. */
   #uncovered: Done[] = []
+  /** Ticks that wait for a write fault to end. */
   #held: Done[] = []
-  /** Callers of synced(); those held are among the uncovered. */
+  /** Callers of synced(). During a write fault they count as uncovered. */
   #waitersCovered: Done[] = []
   #waitersUncovered: Done[] = []
 
-  /** True when a sync is needed for somebody. */
+  /** Somebody waits for the next sync. */
   get pending(): boolean {
     return this.#uncovered.length > 0 || this.#waitersUncovered.length > 0
   }
@@ -29,8 +32,8 @@ export class Acknowledgements {
     this.#uncovered.push(done)
   }
 
-  /** A tick that needs none, in its turn; at once when nobody is before it. */
-  behind(done: Done): void {
+  /** A tick that needs no sync is released after the earlier ones, or at once if there are none. */
+  needsNoSync(done: Done): void {
     if (this.#uncovered.length > 0) this.#uncovered.push(done)
     else if (this.#covered.length > 0) this.#covered.push(done)
     else done()
@@ -41,7 +44,7 @@ export class Acknowledgements {
     this.#held.push(done)
   }
 
-  waiter(done: Done): void {
+  addWaiter(done: Done): void {
     this.#waitersUncovered.push(done)
   }
 
@@ -69,13 +72,13 @@ export class Acknowledgements {
     this.#waitersCovered = []
   }
 
-  /** What was held is written now and needs the next sync. */
+  /** The held ticks have been written, and need the next sync. */
   heldWritten(): void {
     this.#uncovered = [...this.#uncovered, ...this.#held]
     this.#held = []
   }
 
-  /** Calls everybody whom no running sync covers, with the reason if it is for the worse. */
+  /** Releases all that the running sync does not cover. @param fault why they are not durable, if they are not */
   releaseAll(fault?: string): void {
     const ticks = [...this.#uncovered, ...this.#held]
     const waiters = this.#waitersUncovered

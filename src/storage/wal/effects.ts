@@ -1,21 +1,21 @@
-// The journal as the executor sees it. An effect is a command in its deterministic form, kept as the RESP array that a
-// client would have sent ('*3\r\n$4\r\nXDEL\r\n…'); replaying a data directory means running those commands again.
-// All effects of one command, transaction or script are in one record, which is replayed whole or not at all.
+// The executor's interface to the journal. An effect is a command in deterministic form, stored as a RESP array, and
+// replay runs these commands again. All effects of one command, transaction or script are in one record, which is
+// replayed completely or not at all.
 
 import type { EffectArgument } from '../../base/bulk.js'
 
 export type { EffectArgument }
 
-/** What must be known of those who bring the bytes of a command in records of their own before it. */
+/** Coordinates checkpoints with staging, which journals a long argument in chunks before its command. */
 export interface Staging {
-  /** Cuts made ever: what was recorded before one is not read again once its checkpoint is committed. */
+  /** Counts checkpoint snapshots. Chunks from before one are not replayed once its checkpoint is committed. */
   snapshots: number
-  /** While there are any, no cut is made. */
+  /** No snapshot is taken while this is above 0. */
   holders: number
 }
 
 export interface EffectSink {
-  /** Undefined where a command must have all its bytes: others than the journal read it. */
+  /** Undefined while an observer reads the effects, since it needs each command in one piece. */
   readonly usableStaging?: Staging | undefined
   /** Makes room for `bytes` of further effects; absent in a sink without limits. @throws ReplyError when it cannot */
   reserve?(bytes: number): void
@@ -27,9 +27,9 @@ export interface EffectSink {
   begin(nowMs: number, mayShare?: boolean): void
   /** The arguments are copied. */
   add(database: number, args: readonly EffectArgument[]): void
-  /** Without effects nothing is left behind. */
+  /** A record without effects is not written. */
   end(): void
-  /** Nothing since `begin` is written. */
+  /** Discards the effects since `begin`. */
   abandon(): void
 }
 

@@ -35,7 +35,7 @@ export function epochOf(history: History, sequence: number): History[number] | u
   return history.findLast(({ first }) => first <= sequence)
 }
 
-/** Whether record `sequence` may belong to `epoch`. A replica's own epoch has no records and gives way. */
+/** Whether record `sequence` may belong to `epoch`. A replica's own epoch has no records, and is ignored. */
 export function continues(history: History, epoch: Epoch, sequence = Infinity): boolean {
   if (history.length > 0 && history[0].historyId !== epoch.historyId) return false
   const last = epochOf(history, sequence - 1)

@@ -1,9 +1,9 @@
-// Codec of journal records. RecordBuffer builds them one behind the other in one growing buffer, so that a tick's
-// records leave with one write; readRecord reads one back. The layout is drawn in docs/format/journal.md.
+// Encodes journal records. RecordBuffer appends them to one growing buffer, so that a tick's records take one write.
+// record-reader.ts decodes them. Layout: docs/format/journal.md.
 //
-// Invariants of RecordBuffer: (1) bytes[0, used) are whole records except for their checksums, which the write fills
-// in; (2) the effects since begin() or reopen() lie behind them, and only end() makes a header count them; (3) sequence
-// numbers are gapless.
+// Invariants of RecordBuffer: (1) bytes[0, used) are complete records except for their checksums, which the write fills
+// in; (2) the effects since begin() or reopen() follow them, and only end() counts them in a header; (3) sequence
+// numbers have no gaps.
 
 import { isAllocationFailure } from '../../base/allocation.js'
 import { assert } from '../../base/assert.js'
@@ -17,14 +17,12 @@ import type { StreamId } from '../../base/stream-id.js'
 import { crc32c } from '../../native/crc32c.js'
 import { RECORD } from '../../native/journal-write.js'
 import type { EffectArgument } from './effects.js'
-import { SEGMENT_VERSION } from './journal-segment.js'
 
 /** Offsets inside one effect of a record. On disk, so frozen. */
 export const EFFECT = { DATABASE: 0, LENGTH: 4, BODY: 8 } as const
-const EFFECT_V1 = { DATABASE: 0, LENGTH: 1, BODY: 5 } as const
 
 const BUFFER_BYTES_START = 1 << 20
-/** Buffers that one huge record made larger than this are given back. */
+/** A buffer that has grown beyond this is replaced when it is cleared. */
 const BUFFER_BYTES_KEPT_MAX = 16 << 20
 /** A segment is read into one Buffer, which must stay below 2 GiB with its header and preallocated tail. */
 const RECORD_BYTES_MAX = 2032 << 20
@@ -33,12 +31,12 @@ export const EFFECTS_BYTES_MAX = 2000 << 20
 export const EFFECTS_TOO_LARGE = 'ERR the writes of one command, transaction or script may not exceed 2000 MiB'
 /** Allocated beyond a reservation, for headers, settings and rewritten arguments. */
 const RESERVE_SLACK_BYTES = 4096
-/** A longer record takes no further command: a replica applies a record without a break. */
+/** A longer record takes no further command, because a replica applies a record without yielding. */
 const SHARED_BYTES_MAX = 8192
 const NOT_SHARED = -1
 const TWO_32 = 4294967296
 const MULTI_BULK = 42 // '*'
-/** A kind, a count, a line end. */
+/** Of a RESP array: the type byte, the count and CRLF. */
 const HEADER_BYTES_MAX = 16
 
 export interface Effect {
@@ -59,7 +57,7 @@ export interface JournalRecord {
 export class RecordBuffer {
   bytes = Buffer.allocUnsafeSlow(BUFFER_BYTES_START)
   #view = viewOf(this.bytes)
-  /** End of the whole records. */
+  /** The end of the complete records. */
   used = 0
   /** The header of the open record, or of the last one. */
   #start = 0
@@ -115,7 +113,7 @@ export class RecordBuffer {
     this.#overflowed = false
   }
 
-  /** Continues the last record, which must not be written yet. False unless it is short, shared and of this time. */
+  /** Continues the last record, which must not be written yet. False unless it is short, shareable and of `nowMs`. */
   reopen(nowMs: number): boolean {
     const bytes = this.used - this.#start
     if (nowMs !== this.#sharedMs || bytes <= 0 || bytes > SHARED_BYTES_MAX) return false
@@ -181,7 +179,7 @@ export class RecordBuffer {
     this.#sharedMs = target.#sharedMs = NOT_SHARED
   }
 
-  /** Forgets the whole records; an open one must not exist. */
+  /** Discards all records. None may be open. */
   clear(): void {
     assert(this.#at === 0, 'a journal record is open')
     this.used = 0
@@ -241,9 +239,7 @@ function argumentCount(args: readonly EffectArgument[]): number {
   return count
 }
 
-/**
- * Length of the good record at `at`, or 0 when there is none: cut short, wrong checksum, or lengths that do not fit.
- */
+/** The length of the record at `at`; 0 if it is incomplete or fails its checksum. */
 export function recordBytesAt(bytes: Buffer, at: number): number {
   if (bytes.length - at < RECORD.BODY) return 0
   const length = bytes.readUInt32LE(at + RECORD.LENGTH)
@@ -262,28 +258,4 @@ export function nowMsAt(bytes: Buffer, at: number): number {
 /** Where the effect at `at` ends. */
 export function effectEnd(bytes: Buffer, at: number): number {
   return at + EFFECT.BODY + bytes.readUInt32LE(at + EFFECT.LENGTH)
-}
-
-/** The record at `at`, whose checksum holds; undefined when its effects do not fill it exactly. Slices, not copies. */
-export function readRecord(
-  bytes: Buffer,
-  at: number,
-  length: number,
-  version = SEGMENT_VERSION,
-): JournalRecord | undefined {
-  const layout = version === 1 ? EFFECT_V1 : EFFECT
-  const end = at + length
-  const count = bytes.readUInt32LE(at + RECORD.EFFECTS)
-  const effects: Effect[] = []
-  let position = at + RECORD.BODY
-  for (let i = 0; i < count; i++) {
-    if (end - position < layout.BODY) return undefined
-    const database = bytes.readUIntLE(position + layout.DATABASE, layout.LENGTH - layout.DATABASE)
-    const from = position + layout.BODY
-    position = from + bytes.readUInt32LE(position + layout.LENGTH)
-    if (position > end) return undefined
-    effects.push({ database, bytes: bytes.subarray(from, position) })
-  }
-  if (position !== end) return undefined
-  return { version, sequence: sequenceAt(bytes, at), nowMs: nowMsAt(bytes, at), effects }
 }

@@ -1,5 +1,5 @@
-// One file of the journal: its name, its header, and the file operations the journal needs of the system. Handed in, so
-// that tests can let writes and syncs fail. Layout: docs/format/journal.md.
+// One file of the journal: its name, its header, and the file operations on it. The operations are injected, so that
+// tests can make writes and syncs fail. Layout: docs/format/journal.md.
 
 import { close, constants, fdatasync, fdatasyncSync, fsync, open, openSync, readdirSync, unlinkSync } from 'node:fs'
 import { join } from 'node:path'
@@ -33,7 +33,7 @@ export interface SegmentHeader {
   readonly epoch?: Epoch
 }
 
-/** Room that is written ahead at once. */
+/** The zeros that are preallocated at a time. */
 export const ZEROS_BYTES = 256 << 10
 const ZEROS = Buffer.alloc(ZEROS_BYTES)
 const TWO_32 = 4294967296
@@ -59,7 +59,7 @@ export function encodeSegmentHeader(first: number, epoch: Epoch = newEpoch()): B
   return header
 }
 
-/** What the header says, or undefined when it is cut short or corrupt. */
+/** Undefined if the header is incomplete or corrupt. */
 export function decodeSegmentHeader(bytes: Buffer): SegmentHeader | undefined {
   if (bytes.length < SEGMENT.HISTORY) return undefined
   if (bytes.toString('latin1', SEGMENT.MAGIC, SEGMENT.VERSION) !== SEGMENT_MAGIC) return undefined
@@ -77,7 +77,7 @@ export function decodeSegmentHeader(bytes: Buffer): SegmentHeader | undefined {
   return { version, first, bytes: SEGMENT.BODY, epoch }
 }
 
-/** Where the records of a segment end: behind them may be zeros, and the last byte of a record is a line feed. */
+/** The end of a segment without its preallocated zeros. A record ends in a line feed, so none is shortened. */
 export function segmentEnd(bytes: Buffer): number {
   const body = decodeSegmentHeader(bytes)?.bytes ?? SEGMENT.BODY
   let end = bytes.length
@@ -87,7 +87,7 @@ export function segmentEnd(bytes: Buffer): number {
   return end
 }
 
-/** The segments in a directory, lowest first sequence first. Other files are passed over. */
+/** The segments in a directory, oldest first. Other files are ignored. */
 export function listSegments(dir: string): { first: number; path: string }[] {
   const found: { first: number; path: string }[] = []
   for (const name of readdirSync(dir)) {
@@ -107,15 +107,15 @@ export interface JournalFiles {
   writeHeader(fd: number, header: Buffer): void
   /** Fills [offset, offset + ZEROS_BYTES) with zeros. */
   writeZeros(fd: number, offset: number): void
-  /** Makes [offset, offset + bytes) room that reads as zeros. 0, or -errno. */
+  /** Allocates [offset, offset + bytes), which then reads as zeros. Returns 0, or -errno. */
   reserve(fd: number, offset: number, bytes: number): number
-  /** Brings a file's bytes, and what is needed to find them, to the device. */
+  /** fdatasync. */
   sync(fd: number, done: (error: NodeJS.ErrnoException | null) => void): void
-  /** As sync(), on this thread; returns what that hands to `done`. */
+  /** As sync(), but blocking. */
   syncNow(fd: number): Error | null
-  /** Brings a directory's names to the device. */
+  /** Makes a directory's entries durable. */
   syncDirectory(path: string, done: (error: NodeJS.ErrnoException | null) => void): void
-  /** Puts the file SYNCED (sync-mark.ts) in place, without a sync. */
+  /** Writes the file SYNCED (sync-mark.ts), without a sync. */
   writeMark(path: string, bytes: Buffer): void
   close(fd: number): void
   remove(path: string): void
@@ -144,7 +144,7 @@ export const systemFiles: JournalFiles = {
     })
   },
   writeMark(path, bytes) {
-    // Overwritten in place: emptied first, it would say nothing after a crash in between.
+    // It is overwritten in place, since a crash after truncating it would leave it empty.
     withFile(path, constants.O_RDWR | constants.O_CREAT, fd => writeAll(fd, bytes, 0))
   },
   close: closeLater,
@@ -155,7 +155,7 @@ export const systemFiles: JournalFiles = {
   },
 }
 
-/** Whoever closes a deleted file last frees its blocks, which may take 100 ms: that must be a thread of the pool. */
+/** The last close of a deleted file frees its blocks. That can take 100 ms, so the thread pool does it. */
 function closeLater(fd: number): void {
   close(fd, () => undefined)
 }

@@ -28,7 +28,7 @@ export class JournalSink implements EffectSink {
   }
 
   begin(nowMs: number, mayShare = false): void {
-    // A replica applies a record as one step, so its blocked readers would miss what a later command takes back.
+    // A replica applies a record in one step. If commands shared it, blocked readers would miss the states between.
     this.journal.begin(nowMs, mayShare && !this.backlog.enabled)
     if (this.observer !== undefined) this.#nowMs = nowMs
   }

@@ -1,15 +1,13 @@
-// The journal: what was executed, in order, on the disk before its replies leave. Takes effects during a tick, writes
-// them with one call at its end, and tells when they are as durable as the policy asks.
-// Neighbours: journal-record.ts builds the bytes, segment-chain.ts keeps the files, acknowledgements.ts those who wait,
-// recovery.ts reads it all back.
+// The write-ahead log. It collects effects during a tick, writes them with one call at its end, and reports when they
+// are as durable as the policy requires. journal-record.ts encodes records, segment-chain.ts manages the files,
+// acknowledgements.ts holds the waiting callbacks, and recovery.ts reads the journal back.
 //
 // Invariants:
-// (1) sequence numbers on the disk are gapless from the checkpoint's position on;
-// (2) acknowledgements leave in the order of their ticks, and in `always` never before the sync that covers them;
-// (3) in `always` every record that is not known to be on the device is in #syncing or `records`: after a failed sync
-//     the kernel may have dropped the pages, so they are written again, to a new segment, before anything is
-//     acknowledged;
-// (4) while `writeFault` is set, ticks that recorded something stay unacknowledged; they are retried until it works.
+// (1) sequence numbers on disk have no gaps from the checkpoint's position on;
+// (2) ticks are acknowledged in order, and under `always` only after a sync that covers them;
+// (3) under `always`, every record that may not be durable is in #syncing or `records`. After a failed sync the kernel
+//     may have dropped its pages, so it is written again to a new segment before anything is acknowledged;
+// (4) while `writeFault` is set, ticks with records are not acknowledged, and their write is retried.
 
 import { assert } from '../../base/assert.js'
 import type { Clock } from '../../base/clock.js'
@@ -39,14 +37,14 @@ export interface JournalOptions {
   readonly history: History
   /** Segments found at the start, lowest first. */
   readonly segments: readonly FoundSegment[]
-  /** Acknowledged records may be lost with the power: only a checkpoint can make their effects durable. */
+  /** A sync of acknowledged records has failed, so only a checkpoint can make their effects durable. */
   readonly onRecordsLost: () => void
   /** See SegmentChain. */
   readonly retain?: (path: string) => boolean
 }
 
 const EVERYSEC_MS = 1000
-/** In `always` the file SYNCED lags by at most so many syncs, and at most so long. */
+/** Under `always`, the file SYNCED lags by at most this many syncs, and this long. */
 const SYNCS_PER_MARK = 32
 const MARK_DELAY_MS = 100
 const RETRY_MS_MIN = 100
@@ -59,7 +57,7 @@ export class Journal {
   policy: FsyncPolicy
   /** Sequence number of the next record. */
   nextSequence: number
-  /** Why writes are refused at present, as an error reply; undefined when all is well. */
+  /** The error reply for writes while the journal cannot be written. */
   writeFault: string | undefined = undefined
   /** Syncs that succeeded. */
   syncs = 0
@@ -75,19 +73,19 @@ export class Journal {
   readonly #group: SyncGroup
   /** How much of `records` is written. */
   #written = 0
-  /** In `always`: the records that the running sync, or one that failed, is to cover. */
+  /** Under `always`, the records of the running sync, or of one that failed. */
   #syncing = new RecordBuffer()
   #sequenceAtCommit: number
   /** Records were written and acknowledged that are neither synced nor kept in memory. */
   #unretained = false
-  /** The last sync failed: the segments it concerned must be given up. */
-  #relocate = false
-  /** Unless 0: a checkpoint with at least this position must be committed before the fault is over. */
-  #containNeeded = 0
+  /** The last sync failed, so its segments must be abandoned. */
+  #mustRewrite = false
+  /** If not 0, the write fault lasts until a checkpoint at this position or later is committed. */
+  #checkpointNeeded = 0
   #syncRunning = false
   #syncAgain = false
   #everysecTimer: NodeJS.Timeout | undefined
-  /** The records below it are on the device. */
+  /** The records below it are durable. */
   #syncedSequence = 0
   #markTimer: NodeJS.Timeout | undefined
   #retryTimer: NodeJS.Timeout | undefined
@@ -138,7 +136,7 @@ export class Journal {
 
   /** @param mayShare see EffectSink */
   begin(nowMs: number, mayShare = false): void {
-    // A record of this tick is not written yet, unless a retry after a fault has taken it along.
+    // This tick's records are unwritten, unless a retry after a fault has written them.
     const isLastUnwritten = this.nextSequence !== this.#sequenceAtCommit && this.records.used > this.#written
     const mayJoin = mayShare && isLastUnwritten && this.writeFault === undefined
     if (!mayJoin || !this.records.reopen(nowMs)) this.records.begin(this.nextSequence, nowMs, mayShare)
@@ -153,24 +151,23 @@ export class Journal {
 
   // --- the end of a tick
 
-  /** True when everything recorded was committed: the state in memory is that before record `nextSequence`. */
+  /** Every record has been committed, so the data in memory is the state before record `nextSequence`. */
   get betweenTicks(): boolean {
     return !this.records.open && this.#sequenceAtCommit === this.nextSequence
   }
 
   /**
    * Writes what was recorded since the last call. `done` may be called before this returns.
-   * @param clients how many wait for it, about
+   * @param clients roughly how many wait for it
    */
   commit(done: Done, clients = 1): void {
     const recorded = this.nextSequence !== this.#sequenceAtCommit
     const bytes = this.records.used - this.#written
     this.#sequenceAtCommit = this.nextSequence
-    // A tick that only read may have read what is not durable yet, and its replies may follow others: it queues as
-    // well.
-    if (!recorded) this.#waiting.behind(done)
+    // A tick without records queues too, since it may have read data that is not durable yet.
+    if (!recorded) this.#waiting.needsNoSync(done)
     else if (this.writeFault !== undefined || !this.#write()) this.#waiting.hold(done)
-    else if (this.policy !== 'always') this.#waiting.behind(done)
+    else if (this.policy !== 'always') this.#waiting.needsNoSync(done)
     else this.#awaitSync(done, clients, bytes)
   }
 
@@ -180,7 +177,7 @@ export class Journal {
     this.#group.add(clients, bytes)
     if (this.#syncRunning || !this.#group.complete) return
     if (isAlone || !this.#group.light) return this.#startSync(isAlone)
-    // Earlier ticks must not be released from inside this one: their clients might add to replies that it then sends.
+    // Releasing earlier ticks inside this one would let their clients add to the replies that it is about to send.
     queueMicrotask(() => this.#syncForWaiting())
   }
 
@@ -188,16 +185,16 @@ export class Journal {
     if (!this.#syncRunning && this.#waiting.pending) this.#startSync(true)
   }
 
-  /** Resolves when all that was committed is on the device. Rejects when the journal is closed before that. */
+  /** Resolves when all committed records are durable. Rejects if the journal is closed first. */
   synced(): Promise<void> {
     return new Promise((resolve, reject) => {
       if (this.writeFault === undefined && !this.#syncRunning && !this.#segments.dirty) return resolve()
-      this.#waiting.waiter(fault => (fault === undefined ? resolve() : reject(new Error(fault))))
+      this.#waiting.addWaiter(fault => (fault === undefined ? resolve() : reject(new Error(fault))))
       if (this.writeFault === undefined) this.#startSync()
     })
   }
 
-  /** Brings `records` to the current segment. False (and a fault) when that failed; then all is as before. */
+  /** Writes `records` to the current segment. On failure it keeps them, sets the write fault and returns false. */
   #write(): boolean {
     try {
       this.#segments.write(this.records, this.#written)
@@ -234,8 +231,8 @@ export class Journal {
   }
 
   /**
-   * Starts a sync of all that is written, or sees to it that one follows the running one.
-   * @param mayEnd whether it may be over, and those who waited be told, before this returns
+   * Starts a sync of all written records, or schedules one after the running sync.
+   * @param mayEnd whether it may finish, and release its waiters, before this returns
    */
   #startSync(mayEnd = false): void {
     if (this.#syncRunning) {
@@ -254,8 +251,8 @@ export class Journal {
     this.#segments.sync(blocks, error => {
       this.#syncRunning = false
       if (error === null) {
-        // Of what was lost a later sync has brought nothing to the device.
-        if (this.#containNeeded === 0) this.#mark(covered)
+        // A later sync does not make the records of a failed one durable.
+        if (this.#checkpointNeeded === 0) this.#mark(covered)
         return this.#syncSucceeded()
       }
       this.#unretained ||= unretained
@@ -275,7 +272,7 @@ export class Journal {
 
   #swapBuffers(): void {
     const records = this.records
-    // After a failed sync both hold records that the new segment has, those of #syncing first.
+    // After a failed sync, both buffers hold records of the new segment. Those in #syncing are older.
     if (this.#syncing.used > 0) return this.#joinBuffers()
     this.records = this.#syncing
     this.#syncing = records
@@ -304,17 +301,17 @@ export class Journal {
   }
 
   #syncFailed(error: Error): void {
-    this.#relocate = true
+    this.#mustRewrite = true
     if (this.#unretained) {
-      this.#containNeeded = this.nextSequence
+      this.#checkpointNeeded = this.nextSequence
       this.#unretained = false
     }
     this.#waiting.syncFailed()
     this.#fail('Errors syncing the journal', error)
-    if (this.#containNeeded > 0 && !this.#closing) this.#onRecordsLost()
+    if (this.#checkpointNeeded > 0 && !this.#closing) this.#onRecordsLost()
   }
 
-  // --- failure, and what follows it
+  // --- write faults
 
   #fail(what: string, error: unknown): void {
     const reason = error instanceof Error ? error.message : String(error)
@@ -335,7 +332,7 @@ export class Journal {
 
   #retry(): void {
     try {
-      if (this.#relocate) this.#startAfresh()
+      if (this.#mustRewrite) this.#rewriteRecords()
       else this.#segments.write(this.records, this.#written)
     } catch (error) {
       this.#fail('Errors writing to the journal', error)
@@ -347,25 +344,25 @@ export class Journal {
     this.#startSync()
   }
 
-  /** After a failed sync: gives up the segments it concerned, and writes what memory has of them to a new one. */
-  #startAfresh(): void {
+  /** After a failed sync: abandons its segments, and writes the records that are still in memory to a new one. */
+  #rewriteRecords(): void {
     const older = this.#syncing.used > 0 ? this.#syncing : this.records
     const first = older.used > 0 ? sequenceAt(older.bytes, 0) : this.nextSequence
     // Segments with older records keep their tails; recovery stops reading them where the new one begins.
     this.#segments.abandon(first)
     this.#segments.write(this.#syncing, 0)
     this.#segments.write(this.records, 0)
-    this.#relocate = false
+    this.#mustRewrite = false
   }
 
-  /** After a sync that succeeded, or a checkpoint that contains everything. */
+  /** Call after a successful sync, or a checkpoint that contains every record. */
   #endFault(): void {
     if (this.#closing) return this.#waiting.releaseAll(this.writeFault)
-    if (this.#relocate || this.#containNeeded > 0) return this.#scheduleRetry()
+    if (this.#mustRewrite || this.#checkpointNeeded > 0) return this.#scheduleRetry()
     this.writeFault = undefined
     this.#retryMs = RETRY_MS_MIN
     this.#log.notice('The journal takes writes again.')
-    // Ticks that recorded something while that sync ran.
+    // These ticks added records during that sync.
     if (this.#waiting.anyHeld && this.#write()) this.#waiting.heldWritten()
   }
 
@@ -375,35 +372,35 @@ export class Journal {
    * Ends the segment, so that it can be deleted once a checkpoint of the present state is committed. Returns the
    * checkpoint's position: the sequence number of the first record that it does not contain. Only between ticks.
    */
-  cut(): number {
-    assert(this.betweenTicks, 'a cut inside a tick')
+  rotate(): number {
+    assert(this.betweenTicks, 'the journal is rotated between ticks')
     // While writes fail, records may still have to go to this segment.
     if (this.writeFault === undefined) this.#segments.rotate()
     return this.nextSequence
   }
 
-  /** Says that a durable checkpoint contains every record below `position`: segments with nothing else are deleted. */
-  contained(position: number): void {
+  /** A durable checkpoint contains every record below `position`. Deletes the segments that have no others. */
+  checkpointed(position: number): void {
     // After a fault, a segment may hold records that count as unwritten again.
     this.#segments.deleteBelow(position, this.writeFault === undefined ? this.writtenSequence : this.nextSequence)
-    if (position >= this.#containNeeded) this.#containNeeded = 0
-    if (this.writeFault !== undefined && position === this.nextSequence && !this.#syncRunning) this.#startEmpty()
+    if (position >= this.#checkpointNeeded) this.#checkpointNeeded = 0
+    if (this.writeFault !== undefined && position === this.nextSequence && !this.#syncRunning) this.#restartEmpty()
   }
 
-  /** While writes fail, a checkpoint that contains every record makes all of them durable: the journal begins anew. */
-  #startEmpty(): void {
+  /** During a write fault, a checkpoint that contains every record makes them durable, so the journal can restart. */
+  #restartEmpty(): void {
     this.#segments.rotate()
     this.#segments.deleteBelow(this.nextSequence, this.nextSequence)
     this.records.clear()
     this.#syncing.clear()
     this.#written = 0
-    this.#relocate = false
+    this.#mustRewrite = false
     this.#unretained = false
     this.#waiting.releaseAll()
     this.#endFault()
   }
 
-  // --- figures, end
+  // --- statistics and closing
 
   get bytes(): number {
     return this.#segments.bytes
@@ -423,9 +420,7 @@ export class Journal {
     return this.#segments.count
   }
 
-  /**
-   * Brings everything committed to the device if that is possible, and closes the files. Ticks held are told the fault.
-   */
+  /** Syncs the committed records if it can, and closes the files. Held ticks get the write fault. */
   async close(): Promise<void> {
     if (this.#closing) return
     this.#closing = true
@@ -437,7 +432,7 @@ export class Journal {
     if (fault !== undefined && !this.#syncRunning) this.#waiting.releaseAll(fault)
     else {
       const mark = () => this.#segments.mark(this.#firstUnwritten())
-      await this.synced().then(mark, () => undefined) // whoever waits was told, and the log has it
+      await this.synced().then(mark, () => undefined) // A failure is already reported and logged.
     }
     this.#segments.close()
   }

@@ -1,8 +1,7 @@
-// Reads the journal back at the start: every record from the checkpoint's position on, in order.
+// Reads the journal from a checkpoint's position to its end, for a startup or, without changing it, for a tool.
 //
-// What a crash can leave is mended: a tail that was not written completely is cut with a warning, and segments that a
-// checkpoint made superfluous are deleted. Everything else (a corrupt record with good ones behind it, a segment or a
-// record that is missing) is refused: going on would silently lose what clients were told is kept.
+// It repairs what a crash can leave: a torn tail is truncated with a warning, and obsolete segments are deleted. A
+// missing record, or a corrupt one with intact ones after it, is an error: going on would lose acknowledged writes.
 
 import { ftruncateSync, fsyncSync, readFileSync, statSync, unlinkSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -14,9 +13,10 @@ import { beginWriteBack, RECORD } from '../../native/journal-write.js'
 import { mappedFile } from '../../native/mapped-file.js'
 import { continues, withEpoch } from './history.js'
 import type { Epoch, History } from './history.js'
-import { readRecord, recordBytesAt, sequenceAt } from './journal-record.js'
+import { recordBytesAt, sequenceAt } from './journal-record.js'
 import type { JournalRecord } from './journal-record.js'
 import { decodeSegmentHeader, listSegments, SEGMENT_VERSION, segmentEnd, systemFiles } from './journal-segment.js'
+import { RecordReader } from './record-reader.js'
 import type { FoundSegment } from './segment-chain.js'
 import { encodeSyncMark, readSyncMark, SYNC_MARK_NAME } from './sync-mark.js'
 
@@ -28,21 +28,12 @@ export interface Recovered {
   readonly history: History
 }
 
-/** The first sequence number to replay; with the checkpoint's history, segments of another history are refused. */
-export type ReplayStart =
-  | number
-  | {
-      readonly sequence: number
-      readonly history?: History
-      /** Segments with this earlier record or later ones are not deleted. */
-      readonly keepFrom?: number
-      /** Is offered each segment that would be deleted; true when it took the file. */
-      readonly retain?: (path: string) => boolean
-    }
+/** The first sequence number to replay. Given the checkpoint's history, segments of another history are refused. */
+export type ReplayStart = number | { readonly sequence: number; readonly history?: History }
 
-/** A place inside a segment, between two records. */
+/** A position between two records of a segment. */
 export interface ReplayPoint {
-  /** Of the journal, read so far. */
+  /** Journal bytes read so far. */
   readonly bytes: number
   /** Of the next record. */
   readonly sequence: number
@@ -50,73 +41,48 @@ export interface ReplayPoint {
 }
 
 type Apply = (record: JournalRecord) => void
-/** Takes the place of Apply for the verified record at `at` of a long segment, whose bytes it may keep. */
+/** Replaces Apply for the verified record at `at` of a long segment. It may keep `segment`. */
 export type ApplyInPlace = (segment: Buffer, at: number) => void
 type Warnings = Pick<Log, 'warning'>
+type SegmentFile = Pick<FoundSegment, 'first' | 'path'>
 
-/** What recovery does to files. A check hands in one that does nothing. */
-export interface Mending {
-  /** In place of a plain read, for who has the directory to itself and is going to settle() it. */
-  readonly read?: (path: string) => Buffer
-  remove(path: string): void
-  /** Cuts the file at byte `at`, durably. */
-  cut(path: string, at: number): void
-  /** Brings what was found to the device, and notes that the records below `next` are there. */
-  settle(dir: string, paths: readonly string[], next: number): void
+export interface RecoveryOptions {
+  /** Reports what a startup would repair, and changes no file. A server may be using the directory. */
+  readonly readOnly?: boolean
+  /** Overrides the file SYNCED. With 0, any corruption counts as a torn tail. */
+  readonly syncedTo?: number
+  /** Keeps the segments from this record on, although it precedes the start. */
+  readonly keepFrom?: number
+  /** Is offered each obsolete segment, and returns true if it has moved the file away. */
+  readonly retain?: (path: string) => boolean
+  readonly applyInPlace?: ApplyInPlace
 }
 
-const MENDING: Mending = {
-  read(path) {
-    beginWriteBack(path)
-    return mappedFile(path)
-  },
-  remove(path) {
-    unlinkSync(path)
-    // A dropped segment that came back after a power cut would overrule newer records.
-    syncPath(dirname(path))
-  },
-  cut(path, at) {
-    withFile(path, 'r+', fd => {
-      ftruncateSync(fd, at)
-      fsyncSync(fd)
-    })
-  },
-  settle(dir, paths, next) {
-    // The mark must not reach the device before the records that it vouches for.
-    for (const path of [...paths, dir]) syncPath(path)
-    const mark = join(dir, SYNC_MARK_NAME)
-    try {
-      systemFiles.writeMark(mark, encodeSyncMark(next))
-      for (const path of [mark, dir]) syncPath(path)
-    } catch (error) {
-      // The mark is optional, and startup must work on a full disk.
-      if (!isOutOfSpace(error)) throw error
-    }
-  },
+interface Recovery extends RecoveryOptions {
+  readonly dir: string
+  readonly position: number
+  readonly log: Warnings
+  readonly apply: Apply
+  /** The first record that is not known to be synced; Infinity without a sync mark. */
+  readonly syncedTo: number
 }
 
-/** Records between two steps of a recovery. */
 const RECORDS_PER_STEP = 64
 const BYTES_PER_STEP = 32 << 10
-/** At once: they are still in the processor's cache when they are replayed. */
+/** Verified at a time, so that they are still in the processor's cache when they are replayed. */
 const VERIFIED_BYTES = 2 << 20
-/** Fewer take no time, and what is wrong with them had better refuse the start. */
+/** Fewer effects are not deferred: they take no time, and an error in them then fails the startup. */
 const IN_PLACE_EFFECTS_MIN = 1000
 
-/**
- * As recoveryOf(), in one go.
- * @param syncedTo in place of what the file SYNCED says: with 0 all corruption is taken for what a power cut left
- */
+/** As recoveryOf(), without steps. */
 export function recoverJournal(
   dir: string,
   start: ReplayStart,
   log: Warnings,
   apply: Apply,
-  mending = MENDING,
-  syncedTo?: number,
+  options?: RecoveryOptions,
 ): Recovered {
-  const steps = recoveryOf(dir, start, log, apply, undefined, mending, syncedTo)
-  for (;;) {
+  for (const steps = recoveryOf(dir, start, log, apply, options); ;) {
     const step = steps.next()
     if (step.done === true) return step.value
   }
@@ -125,121 +91,96 @@ export function recoverJournal(
 /** Bytes of the segments that a recovery from `position` reads. */
 export function recoveryBytes(dir: string, position: number): number {
   const found = listSegments(dir)
-  const needed = found.filter((_, i) => i + 1 >= found.length || found[i + 1].first > position)
-  return needed.reduce((sum, { path }) => sum + statSync(path).size, 0)
+  takeBefore(found, position)
+  return found.reduce((sum, { path }) => sum + statSync(path).size, 0)
 }
 
 /**
- * Hands every record from `start` on to `apply`, a few in each step.
- * @throws CorruptionError naming the corrupt file and what to do; UsageError for a version we do not know
+ * Passes every record from `start` on to `apply`, a few in each step.
+ * @throws CorruptionError naming the corrupt file and the remedy; UsageError for an unknown version
  */
 export function* recoveryOf(
   dir: string,
   start: ReplayStart,
   log: Warnings,
   apply: Apply,
-  applyInPlace?: ApplyInPlace,
-  mending = MENDING,
-  knownSyncedTo?: number,
+  options: RecoveryOptions = {},
 ): Generator<ReplayPoint, Recovered, undefined> {
   const position = typeof start === 'number' ? start : start.sequence
   let history = typeof start === 'number' ? [] : (start.history ?? [])
-  const keepFrom = typeof start === 'number' ? start : (start.keepFrom ?? position)
-  const found = deleteSuperfluous(listSegments(dir), keepFrom, path => {
-    if (typeof start === 'number' || start.retain?.(path) !== true) mending.remove(path)
-  })
-  const passed = found.splice(
-    0,
-    found.findLastIndex(({ first }) => first <= position),
-  )
-  const mark = readSyncMark(dir)
-  const syncedTo = knownSyncedTo ?? mark ?? Infinity
-  if (found.length > 0 && found[0].first > position) {
-    if (position < syncedTo) throw missing(dir, position, found[0].first - 1)
-    log.warning(notSynced(`the segments from ${found[0].path} on are dropped`))
-    for (const { path } of found.splice(0)) mending.remove(path)
+  const found = listSegments(dir)
+  // These are left by a crash between a checkpoint and their deletion.
+  for (const { path } of takeBefore(found, options.keepFrom ?? position)) {
+    if (options.retain?.(path) !== true) removeSegment(path, options)
   }
-  const segments: FoundSegment[] = passed.map(segment => ({ ...segment, bytes: statSync(segment.path).size }))
+  const kept = takeBefore(found, position)
+  const mark = readSyncMark(dir)
+  const recovery = { ...options, dir, position, log, apply, syncedTo: options.syncedTo ?? mark ?? Infinity }
+  if (found.length > 0 && found[0].first > position) {
+    if (position < recovery.syncedTo) throw missing(dir, position, found[0].first - 1)
+    log.warning(notSynced(`the segments from ${found[0].path} on are dropped`))
+    for (const { path } of found.splice(0)) removeSegment(path, options)
+  }
+  const segments: FoundSegment[] = kept.map(segment => ({ ...segment, bytes: statSync(segment.path).size }))
   let next = position
   let bytesBefore = 0
-  for (let i = 0; i < found.length; i++) {
-    const reader = new SegmentReader(dir, found, i, log, mending, syncedTo, history)
-    for (const at of reader.read(position, apply, applyInPlace)) {
-      yield { bytes: bytesBefore + at, sequence: reader.next, history: reader.history }
-    }
-    next = reader.next
-    history = reader.history
-    bytesBefore += reader.goodBytes
-    if (reader.goodBytes > 0) segments.push({ ...found[i], bytes: reader.goodBytes })
-    if (reader.wasCut) break // what follows holds no record and was deleted
+  for (const [i, file] of found.entries()) {
+    const segment = new SegmentReplay(recovery, file, found.slice(i + 1), history)
+    for (const at of segment.run()) yield { bytes: bytesBefore + at, sequence: segment.next, history: segment.history }
+    next = segment.next
+    history = segment.history
+    bytesBefore += segment.intactBytes
+    if (segment.intactBytes > 0) segments.push({ ...file, bytes: segment.intactBytes })
+    if (segment.wasTruncated) break
   }
   const nextSequence = Math.max(next, position)
-  // After a crash the kernel may still have to write what was found; what comes behind it must not be there alone.
-  const paths = segments.map(({ path }) => path)
-  if (mark === undefined || mark < nextSequence) mending.settle(dir, paths, nextSequence)
-  return { nextSequence, segments, history, records: Math.max(next - position, 0) }
+  // After a crash these records may be only in the kernel's cache. New records must not become durable without them.
+  if (options.readOnly !== true && (mark === undefined || mark < nextSequence)) syncAndMark(dir, segments, nextSequence)
+  return { nextSequence, segments, history, records: nextSequence - position }
 }
 
-/**
- * Deletes the segments whose successor begins at or before `position`: a crash came between checkpoint and deletion.
- */
-function deleteSuperfluous<S extends { first: number; path: string }>(
-  found: S[],
-  position: number,
-  remove: (path: string) => void,
-): S[] {
-  return found.filter((segment, i) => {
-    if (i + 1 >= found.length || found[i + 1].first > position) return true
-    remove(segment.path)
-    return false
-  })
+/** Removes the segments whose records all precede `sequence` from `found`, and returns them. The last one stays. */
+function takeBefore(found: SegmentFile[], sequence: number): SegmentFile[] {
+  const holding = found.findLastIndex(({ first }) => first <= sequence)
+  return found.splice(0, Math.max(holding, 0))
 }
 
-class SegmentReader {
-  readonly #dir: string
-  readonly #log: Warnings
-  readonly #mending: Mending
-  /** No sync is known to have covered this record and those behind it; Infinity when nothing is known. */
-  readonly #syncedTo: number
+class SegmentReplay {
+  /** Up to the end of the last intact record; 0 if the file was deleted. */
+  intactBytes = 0
+  /** The sequence number after the last record read. */
+  next: number
+  /** The later segments were deleted too. */
+  wasTruncated = false
+  readonly #recovery: Recovery
   readonly #path: string
   readonly #first: number
-  /** Sequence number at which the next segment takes over. */
+  /** The first record of the next segment. */
   readonly #limit: number
-  readonly #later: readonly { first: number; path: string }[]
+  readonly #later: readonly SegmentFile[]
   readonly #bytes: Buffer
-  /** Bytes up to the end of the last good record; 0 when the file was deleted. */
-  goodBytes = 0
-  /** The sequence number after the last record. */
-  next = 0
-  wasCut = false
-  /** Includes this segment's epoch once one of its records is replayed. */
-  history: History
 
   constructor(
-    dir: string,
-    found: readonly { first: number; path: string }[],
-    index: number,
-    log: Warnings,
-    mending: Mending,
-    syncedTo: number,
-    history: History,
+    recovery: Recovery,
+    { first, path }: SegmentFile,
+    later: readonly SegmentFile[],
+    /** Includes this segment's epoch once one of its records is replayed. */
+    public history: History,
   ) {
-    this.history = history
-    this.#syncedTo = syncedTo
-    this.#dir = dir
-    this.#log = log
-    this.#mending = mending
-    this.#path = found[index].path
-    this.#first = found[index].first
-    this.#later = found.slice(index + 1)
-    this.#limit = this.#later[0]?.first ?? Infinity
-    this.#bytes = readSegment(this.#path, mending.read)
+    this.#recovery = recovery
+    this.#path = path
+    this.#first = this.next = first
+    this.#later = later
+    this.#limit = later[0]?.first ?? Infinity
+    this.#bytes = readSegment(path, recovery)
   }
 
-  /** Gives the place of the next record now and then. */
-  *read(position: number, apply: Apply, applyInPlace: ApplyInPlace | undefined): Generator<number, void, undefined> {
-    const header = decodeSegmentHeader(this.#bytes)
-    if (header === undefined) return this.#corruptAt(0, this.#first, position)
+  /** Yields the offset of the next record after each step. */
+  *run(): Generator<number, void, undefined> {
+    const { position, apply, applyInPlace } = this.#recovery
+    const bytes = this.#bytes
+    const header = decodeSegmentHeader(bytes)
+    if (header === undefined) return this.#endAt(0, this.#first)
     if (header.version < 1 || header.version > SEGMENT_VERSION) {
       throw new UsageError(
         `The journal segment ${this.#path} has format version ${header.version}; ` +
@@ -250,32 +191,28 @@ class SegmentReader {
       throw new CorruptionError(`The journal segment ${this.#path} begins with record ${header.first}: it was renamed.`)
     }
     const firstReplayed = Math.max(this.#first, position)
-    let at = header.bytes
-    let next = this.#first
-    const isCurrent = header.version === SEGMENT_VERSION
-    let verifiedTo = at
-    let stepAt = at
-    let effects = 0
+    const reader = new RecordReader(bytes, header.bytes, header.version)
+    let [next, verifiedTo, stepAt, effects] = [this.#first, reader.at, reader.at, 0]
     while (next < this.#limit) {
-      if (isCurrent && at === verifiedTo) {
-        verifiedTo += intactRecordBytes(this.#bytes, at, next, VERIFIED_BYTES)
-        if (effects < IN_PLACE_EFFECTS_MIN) effects += effectCount(this.#bytes, at, verifiedTo)
+      const { at } = reader
+      if (at === verifiedTo && header.version === SEGMENT_VERSION) {
+        verifiedTo += intactRecordBytes(bytes, at, next, VERIFIED_BYTES)
+        if (effects < IN_PLACE_EFFECTS_MIN) effects += effectCount(bytes, at, verifiedTo)
       }
-      const length = at < verifiedTo ? this.#bytes.readUInt32LE(at + RECORD.LENGTH) : this.#soundBytesAt(at, next)
-      if (length === 0) return this.#corruptAt(at, next, position)
+      const isInPlace = applyInPlace !== undefined && at < verifiedTo && effects >= IN_PLACE_EFFECTS_MIN
+      if (isInPlace) reader.at += reader.nextBytes
+      else if (!reader.nextRecord(at < verifiedTo) || reader.sequence !== next) return this.#endAt(at, next)
       if (next === firstReplayed && header.epoch !== undefined) this.#enter(header.epoch, next)
-      if (applyInPlace === undefined || at >= verifiedTo || effects < IN_PLACE_EFFECTS_MIN) {
-        const record = readRecord(this.#bytes, at, length, header.version)
-        if (record === undefined) return this.#corruptAt(at, next, position)
-        if (next >= position) apply(record)
-      } else if (next >= position) applyInPlace(this.#bytes, at)
-      at += length
+      if (next >= position) {
+        if (isInPlace) applyInPlace(bytes, at)
+        else apply(reader.record())
+      }
       next++
-      if (next === this.#limit || (next % RECORDS_PER_STEP !== 0 && at - stepAt < BYTES_PER_STEP)) continue
+      if (next === this.#limit || (next % RECORDS_PER_STEP !== 0 && reader.at - stepAt < BYTES_PER_STEP)) continue
       this.next = next
-      yield (stepAt = at)
+      yield (stepAt = reader.at)
     }
-    this.goodBytes = at
+    this.intactBytes = reader.at
     this.next = next
   }
 
@@ -289,44 +226,69 @@ class SegmentReader {
     this.history = withEpoch(this.history, epoch, this.#first)
   }
 
-  /** Length of the record `sequence` if that lies at `at`, else 0. */
-  #soundBytesAt(at: number, sequence: number): number {
-    const length = recordBytesAt(this.#bytes, at)
-    return length > 0 && sequenceAt(this.#bytes, at) === sequence ? length : 0
-  }
-
-  /** No good record `next` is at `at`: the end, a torn tail, or corruption. */
-  #corruptAt(at: number, next: number, position: number): void {
+  /** Record `next` is not intact at `at`. That is the end of the journal, a torn tail, or corruption. */
+  #endAt(at: number, next: number): void {
     this.next = next
-    const atEnd = at === this.#bytes.length && at > 0
-    const goodFollows = this.#goodRecordFollows(at, next, position)
-    if (goodFollows && next < this.#syncedTo) {
-      if (atEnd) throw missing(this.#dir, next, this.#limit - 1)
+    const isEndOfFile = at === this.#bytes.length && at > 0
+    const isFollowed = this.#hasRecordAfter(at, next)
+    if (isFollowed && next < this.#recovery.syncedTo) {
+      if (isEndOfFile) throw missing(this.#recovery.dir, next, this.#limit - 1)
       throw new CorruptionError(
         `The journal segment ${this.#path} is damaged at byte ${at} (record ${next}), and good records follow. ` +
           'Restore the data folder from a copy, or give up every record from there on: ' +
           `truncate -s ${at} ${this.#path}${this.#later.map(({ path }) => `; rm ${path}`).join('')}`,
       )
     }
-    if (!atEnd || this.#later.length > 0) this.#cut(at, goodFollows)
-    this.goodBytes = at
+    if (!isEndOfFile || this.#later.length > 0) this.#truncate(at, isFollowed)
+    this.intactBytes = at
   }
 
-  /** None below `position` counts: a segment that a checkpoint contains is not synced, and may outlive its removal. */
-  #goodRecordFollows(at: number, next: number, position: number): boolean {
-    if (holdsRecordAbove(this.#bytes, at + 1, Math.max(next, position - 1))) return true
-    return this.#later.some(({ path }) => holdsRecordAbove(readSegment(path, this.#mending.read), 0, next - 1))
+  /** Records before the checkpoint do not count: an obsolete segment is never synced, and may survive its deletion. */
+  #hasRecordAfter(at: number, next: number): boolean {
+    if (hasRecordAbove(this.#bytes, at + 1, Math.max(next, this.#recovery.position - 1))) return true
+    return this.#later.some(({ path }) => hasRecordAbove(readSegment(path, this.#recovery), 0, next - 1))
   }
 
-  #cut(at: number, goodFollows: boolean): void {
-    const lost = this.#bytes.length - at
-    const what = `${this.#path} is cut at byte ${at}, ${lost} bytes are dropped`
-    if (goodFollows) this.#log.warning(notSynced(`${what}, and ${this.#later.length} later segments`))
-    else this.#log.warning(`The last write to the journal was not completed: ${what}.`)
-    for (const { path } of this.#later) this.#mending.remove(path)
-    this.wasCut = true
-    if (at === 0) this.#mending.remove(this.#path)
-    else this.#mending.cut(this.#path, at)
+  #truncate(at: number, isFollowed: boolean): void {
+    const recovery = this.#recovery
+    const what = `${this.#path} is cut at byte ${at}, ${this.#bytes.length - at} bytes are dropped`
+    if (isFollowed) recovery.log.warning(notSynced(`${what}, and ${this.#later.length} later segments`))
+    else recovery.log.warning(`The last write to the journal was not completed: ${what}.`)
+    for (const { path } of this.#later) removeSegment(path, recovery)
+    this.wasTruncated = true
+    if (at === 0) return removeSegment(this.#path, recovery)
+    if (recovery.readOnly === true) return
+    withFile(this.#path, 'r+', fd => {
+      ftruncateSync(fd, at)
+      fsyncSync(fd)
+    })
+  }
+}
+
+/** Without its trailing zeros. A startup maps the file, and begins the write-back that syncAndMark() will wait for. */
+function readSegment(path: string, { readOnly }: RecoveryOptions): Buffer {
+  if (readOnly !== true) beginWriteBack(path)
+  const bytes = readOnly === true ? readFileSync(path) : mappedFile(path)
+  return bytes.subarray(0, segmentEnd(bytes))
+}
+
+function removeSegment(path: string, { readOnly }: RecoveryOptions): void {
+  if (readOnly === true) return
+  unlinkSync(path)
+  // If the segment came back after a power loss, it would hide newer records.
+  syncPath(dirname(path))
+}
+
+function syncAndMark(dir: string, segments: readonly SegmentFile[], nextSequence: number): void {
+  // The mark must not become durable before the records that it covers.
+  for (const { path } of [...segments, { path: dir }]) syncPath(path)
+  const mark = join(dir, SYNC_MARK_NAME)
+  try {
+    systemFiles.writeMark(mark, encodeSyncMark(nextSequence))
+    for (const path of [mark, dir]) syncPath(path)
+  } catch (error) {
+    // The mark is optional, and startup must work on a full disk.
+    if (!isOutOfSpace(error)) throw error
   }
 }
 
@@ -338,14 +300,8 @@ function effectCount(bytes: Buffer, from: number, to: number): number {
   return count
 }
 
-/** A segment up to the end of its records. */
-function readSegment(path: string, read: (path: string) => Buffer = readFileSync): Buffer {
-  const bytes = read(path)
-  return bytes.subarray(0, segmentEnd(bytes))
-}
-
-/** A good record with a sequence number above `above` begins at `from` or later. */
-function holdsRecordAbove(bytes: Buffer, from: number, above: number): boolean {
+/** Whether an intact record with a sequence number above `above` begins at any offset from `from` on. */
+function hasRecordAbove(bytes: Buffer, from: number, above: number): boolean {
   for (let at = from; at + RECORD.BODY <= bytes.length; at++) {
     // The length rules out nearly every offset without a checksum.
     const length = bytes.readUInt32LE(at + RECORD.LENGTH)
@@ -355,7 +311,7 @@ function holdsRecordAbove(bytes: Buffer, from: number, above: number): boolean {
   return false
 }
 
-/** After a power cut later writes may be there and earlier ones not; only of what no sync had covered. */
+/** A power loss can keep later unsynced writes and lose earlier ones. */
 function notSynced(what: string): string {
   return `The last writes to the journal did not all reach the device: ${what}. No sync is known to have covered them.`
 }

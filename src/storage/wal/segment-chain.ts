@@ -1,5 +1,4 @@
-// The segments of a journal that are on the disk: the one being written, and older ones that wait to be synced, or for
-// a checkpoint to contain them.
+// The journal's segment files: the one being written, and older ones that wait for a sync or a checkpoint.
 //
 // Invariants: (1) a segment ends where the next one begins; (2) a descriptor is never closed while a sync runs on it.
 
@@ -15,7 +14,7 @@ import type { JournalFiles } from './journal-segment.js'
 import { encodeSyncMark, SYNC_MARK_NAME } from './sync-mark.js'
 import { systemErrorText } from '../system-error.js'
 
-/** Room that is reserved at once: as much as the segment has, within these bounds. */
+/** Preallocation doubles the segment's size, within these bounds. */
 const RESERVE_BYTES_MIN = 256 << 10
 const RESERVE_BYTES_MAX = 8 << 20
 /** Recovery reads a segment into one Buffer. Only a single write may make a segment larger than this. */
@@ -33,13 +32,13 @@ interface Segment {
   /** -1 once closed. */
   fd: number
   bytes: number
-  /** Up to here the file has bytes on the device or on their way there. */
-  writtenTo: number
+  /** The end of the preallocated space; Infinity after preallocation has failed. */
+  allocatedTo: number
   /** Written since the last sync that succeeded. */
   dirty: boolean
   syncing: boolean
-  /** Deleted while a sync ran on it: to be closed when that is over. */
-  orphan: boolean
+  /** It is to be closed when the running sync ends. */
+  closesAfterSync: boolean
 }
 
 export class SegmentChain {
@@ -50,13 +49,13 @@ export class SegmentChain {
   readonly #dir: string
   readonly #files: JournalFiles
   readonly #log: Log
-  /** Records below it were written by a call that failed in a later epoch. */
+  /** After a write that failed part of the way: the first record that its retry has to write. */
   #resumeAt = 0
   #current: Segment | undefined
   #old: Segment[]
-  /** Given up after a failed sync, to be removed: the records of a new segment would not be read in their place. */
+  /** After a failed sync. They must be deleted first, or recovery would read them in place of the new segment. */
   #abandoned: Segment[] = []
-  /** A segment's name is not known to be on the device. */
+  /** A segment was created since the directory was last synced. */
   #isDirDirty = false
 
   /** @param found segments of an earlier run, lowest first; they are only ever deleted */
@@ -130,37 +129,35 @@ export class SegmentChain {
   }
 
   /**
-   * Sees to it that the next records overwrite zeros: a sync that has no new length of the file to bring to the device
-   * takes half the time.
+   * Preallocates by writing zeros. A sync that does not have to update the file's length takes half the time.
    */
   writeAhead(): void {
     const segment = this.#current
-    if (segment === undefined || segment.bytes <= segment.writtenTo) return
+    if (segment === undefined || segment.bytes <= segment.allocatedTo) return
     try {
       this.#files.writeZeros(segment.fd, segment.bytes)
-      segment.writtenTo = segment.bytes + ZEROS_BYTES
+      segment.allocatedTo = segment.bytes + ZEROS_BYTES
     } catch (error) {
-      // Nothing is lost but time. A disk this full has more use for its last bytes.
-      segment.writtenTo = Infinity
+      // This only costs speed, and a full disk needs its last bytes for records.
+      segment.allocatedTo = Infinity
       this.#log.verbose(`Writing zeros ahead in ${segment.path} failed: ${String(error)}`)
     }
   }
 
   /**
-   * Sees to it that the next records need no new blocks and no new length: a write that does waits for whatever the
-   * file system's own journal brings to the device at that moment, such as a sync of this file. Not while one runs, for
-   * the same reason.
+   * Preallocates without writing. A write that extends the file waits for the file system's own journal, which a sync
+   * may be committing. Preallocating waits for it too, so it is skipped during a sync.
    */
   reserveAhead(): void {
     const segment = this.#current
     if (segment === undefined || segment.syncing || this.#old.some(({ syncing }) => syncing)) return
     const bytes = Math.min(Math.max(segment.bytes, RESERVE_BYTES_MIN), RESERVE_BYTES_MAX)
-    const from = Math.max(segment.writtenTo, segment.bytes)
+    const from = Math.max(segment.allocatedTo, segment.bytes)
     if (from - segment.bytes > bytes / 2) return
     const failed = this.#files.reserve(segment.fd, from, bytes)
-    if (failed >= 0) segment.writtenTo = from + bytes
+    if (failed >= 0) segment.allocatedTo = from + bytes
     else {
-      segment.writtenTo = Infinity
+      segment.allocatedTo = Infinity
       this.#log.verbose(`Reserving room in ${segment.path} failed: ${systemErrorText(failed)}`)
     }
   }
@@ -190,8 +187,8 @@ export class SegmentChain {
   }
 
   /**
-   * Brings all that is written by now to the device. One at a time.
-   * @param mayBlock where that takes one sync of one file, to make it on this thread and call `done` before returning
+   * Syncs everything written so far. Only one call may be in progress.
+   * @param mayBlock if only one file needs it, syncs on this thread and calls `done` before returning
    */
   sync(mayBlock: boolean, done: (error: Error | null) => void): void {
     const targets = this.#old.filter(segment => segment.dirty)
@@ -207,8 +204,8 @@ export class SegmentChain {
       for (const target of targets) {
         target.syncing = false
         target.dirty ||= error !== null
-        const over = target.orphan || (error === null && target !== this.#current && !target.dirty)
-        if (over) this.#close(target)
+        const isDone = target.closesAfterSync || (error === null && target !== this.#current && !target.dirty)
+        if (isDone) this.#close(target)
       }
       done(error)
     }
@@ -228,7 +225,7 @@ export class SegmentChain {
     })
   }
 
-  /** Notes that all records below `sequence` are on the device. Recovery can do without: a failure hurts nobody. */
+  /** Notes that all records below `sequence` are durable. The mark is optional, so a failure is only logged. */
   mark(sequence: number): void {
     try {
       this.#files.writeMark(join(this.#dir, SYNC_MARK_NAME), encodeSyncMark(sequence))
@@ -238,8 +235,8 @@ export class SegmentChain {
   }
 
   /**
-   * Gives up every segment written so far; those with no record below `first` are deleted before the next is written.
-   * None must be syncing.
+   * Stops using every segment written so far. Those with no record below `first` are deleted before the next write.
+   * No sync may be running.
    */
   abandon(first: number): void {
     this.#resumeAt = 0
@@ -272,7 +269,7 @@ export class SegmentChain {
     }
   }
 
-  /** None must be syncing. */
+  /** No sync may be running. */
   close(): void {
     this.rotate()
     for (const segment of this.#old) this.#close(segment)
@@ -280,7 +277,7 @@ export class SegmentChain {
 
   #close(segment: Segment): void {
     if (segment.syncing) {
-      segment.orphan = true
+      segment.closesAfterSync = true
       return
     }
     if (segment.fd < 0) return
@@ -310,5 +307,5 @@ function offsetOf({ bytes, used }: RecordBuffer, from: number, sequence: number)
 }
 
 function newSegment(first: number, path: string, fd: number, bytes: number, dirty: boolean): Segment {
-  return { first, path, fd, bytes, writtenTo: bytes, dirty, syncing: false, orphan: false }
+  return { first, path, fd, bytes, allocatedTo: bytes, dirty, syncing: false, closesAfterSync: false }
 }

@@ -1,49 +1,49 @@
-// When the next sync of the journal begins, in `always`. A sync costs the device about the same for one record as for
-// a thousand, and clients answered together send their next commands together. A sync that began with the first of
-// them would leave the others to the one after it: two syncs, each for half of the clients, for ever. So the next one
-// is put off until about as many clients wait for it as can be expected, but never for long.
-// Where half of them take longer to come than half a sync, two halves are better: one is executed while the other is
-// synced.
-// Of a light load there is little to execute meanwhile, and handing the sync to a thread costs more than that gains: it
-// is made by the main thread, and where the device is quick nobody is waited for (docs/internals/durability.md).
+// Group commit: decides when the next sync begins under `always`. See docs/internals/durability.md.
 //
-// Invariant: whoever waits is put off only for as long as others join, each within GATHER_MS of the one before, and not
-// at all when nobody came for GATHER_MS after the last sync.
+// A sync costs about the same for one record as for a thousand, and clients that are answered together send their next
+// commands together. Syncing as soon as the first arrives would split them into two alternating groups. So a sync is
+// delayed, briefly, until about as many clients wait as took part in the last one. There are two exceptions:
+// - If half of them take longer than half a sync to arrive, two groups are faster: one runs while the other syncs.
+// - Under light load the main thread syncs, which saves a handoff, and on a fast device it does not wait for anyone.
+//
+// Invariant: a sync is delayed only while further clients arrive, each within GATHER_MS of the last.
 
 import type { Clock } from '../../base/clock.js'
 
-/** How long clients may wait for company. Expectations that fail are lowered, so it is rarely spent twice. */
+/** How long a sync waits for the next client. After a timeout fewer are expected, so it rarely happens twice. */
 const GATHER_MS = 1
-/** Records of one sync and the next that are executed in about the time of a quick one. */
+/** A load is light if two consecutive syncs cover at most this much, which runs in the time of a fast sync. */
 export const LIGHT_BYTES_MAX = 32 * 1024
-const FADING = 7 / 8
-/** A sync that takes less is over before company has come. */
+/** For each sync, of the recent peak of bytes. */
+const DECAY = 7 / 8
+/** A faster sync would be over before further clients arrive. */
 export const QUICK_US_MAX = 1500
-/** For longer ones the event loop is not held. */
+/** Slower syncs never block the event loop. */
 export const BLOCKING_US_MAX = 8000
-/** By this factor each sync moves the typical time towards its own: single ones stall on any device. */
+/** Each sync moves the typical duration towards its own by this factor, so that outliers count little. */
 const TYPICAL_STEP = 1.2
 const TYPICAL_US_MIN = 100
 
 export class SyncGroup {
   readonly #begin: () => void
   readonly #clock: Clock
-  /** Clients that the running sync covers, or the last one did; that wait for the next. */
+  /** Clients that the running sync covers. */
   #covered = 0
+  /** Clients that wait for the next sync. */
   #waiting = 0
   /** Clients worth waiting for; 0 when the next sync may begin at once. */
   #expected = 0
-  /** When the running sync began; from when on half of those expected are enough. */
   #startedUs = 0
+  /** After this time, half of the expected clients are enough. */
   #halfFromUs = 0
-  /** Of the records that wait; the most that a sync has covered lately, since a heavy load has its small ones too. */
   #waitingBytes = 0
+  /** The decaying peak of bytes per sync. A heavy load has small syncs too. */
   #recentBytes = 0
-  /** About the median of what the last syncs took. */
+  /** Approximates the median duration of recent syncs. */
   #typicalUs = QUICK_US_MAX
   #timer: NodeJS.Timeout | undefined
 
-  /** @param begin starts a sync; called when the time to gather is over and somebody waits */
+  /** @param begin starts a sync; called when the delay times out while clients wait */
   constructor(clock: Clock, begin: () => void) {
     this.#clock = clock
     this.#begin = begin
@@ -56,12 +56,12 @@ export class SyncGroup {
     this.#waitingBytes += bytes
   }
 
-  /** Whether the next sync is better made by the main thread. */
+  /** Whether the main thread should run the next sync. */
   get light(): boolean {
     return this.#typicalUs <= BLOCKING_US_MAX && this.#recentBytes + this.#waitingBytes <= LIGHT_BYTES_MAX
   }
 
-  /** Whether those who wait are company enough for a sync of their own. */
+  /** Whether enough clients wait to begin a sync. */
   get complete(): boolean {
     if (this.#waiting >= this.#expected) return true
     return 2 * this.#waiting >= this.#expected && this.#clock.monotonicUs() > this.#halfFromUs
@@ -70,13 +70,13 @@ export class SyncGroup {
   syncStarted(): void {
     this.#startedUs = this.#clock.monotonicUs()
     this.#covered = this.#waiting
-    this.#recentBytes = Math.max(this.#waitingBytes, Math.floor(this.#recentBytes * FADING))
+    this.#recentBytes = Math.max(this.#waitingBytes, Math.floor(this.#recentBytes * DECAY))
     this.#waiting = 0
     this.#waitingBytes = 0
     this.#stopGathering()
   }
 
-  /** Those it covered are about to be answered, and come again if they have more to say. */
+  /** Its clients are about to be answered, and most will send another command. */
   syncEnded(): void {
     const nowUs = this.#clock.monotonicUs()
     const tookUs = nowUs - this.#startedUs
@@ -85,7 +85,7 @@ export class SyncGroup {
     this.#halfFromUs = nowUs + tookUs / 2
     const both = this.#covered + this.#waiting
     this.#covered = 0
-    // A few may have nothing more to say.
+    // An eighth may not come back.
     this.#expected = this.light && this.#typicalUs <= QUICK_US_MAX ? 0 : both - (both >> 3)
     if (!this.complete) this.#gather()
   }

@@ -1,7 +1,6 @@
-// The file `SYNCED` of a journal: up to where records are known to be on the device. It is written after syncs and
-// hardly ever synced itself, so what it says is true, if late. Recovery needs it to tell corruption from what a power
-// cut may do: of records that no sync had covered, later ones may have reached the device and earlier ones not. Layout:
-// docs/format/journal.md.
+// The file `SYNCED`: the position up to which the journal is known to be durable. It is written after a sync and rarely
+// synced itself, so it may lag but never overstates. Recovery uses it to tell corruption from a power loss, which can
+// keep later unsynced records and lose earlier ones. Layout: docs/format/journal.md.
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -14,7 +13,7 @@ export const SYNC_MARK_MAGIC = 'MJSY'
 export const SYNC_MARK_VERSION = 1
 const TWO_32 = 4294967296
 
-/** @param sequence number of the first record that is not known to be on the device */
+/** @param sequence number of the first record that is not known to be durable */
 export function encodeSyncMark(sequence: number): Buffer {
   const bytes = Buffer.alloc(SYNC_MARK.BYTES)
   bytes.latin1Write(SYNC_MARK_MAGIC)
@@ -25,7 +24,7 @@ export function encodeSyncMark(sequence: number): Buffer {
   return bytes
 }
 
-/** What the file says; undefined when there is none, or none that is whole: then nothing is known. */
+/** Undefined if the file is missing or corrupt. */
 export function readSyncMark(dir: string): number | undefined {
   let bytes: Buffer
   try {

@@ -86,10 +86,10 @@ t.test('a checkpoint keeps the segment that replaced an empty one of the same na
     path,
     recoverJournal(path, 1, silentLog(), () => undefined),
   )
-  const position = journal.cut()
+  const position = journal.rotate()
   record(journal, 'acknowledged')
   await committed(journal)
-  journal.contained(position)
+  journal.checkpointed(position)
   await journal.close()
   t.same(recover(path).texts, ['acknowledged'])
 })
@@ -102,9 +102,9 @@ t.test('a checkpoint deletes its segments while a later record waits to be writt
     path,
     recoverJournal(path, 1, silentLog(), () => undefined),
   )
-  const position = journal.cut()
+  const position = journal.rotate()
   record(journal, 'later')
-  journal.contained(position)
+  journal.checkpointed(position)
   t.equal(journal.segmentCount, 0)
   await committed(journal)
   t.equal(journal.segmentCount, 1)

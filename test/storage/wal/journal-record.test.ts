@@ -3,7 +3,13 @@ import t from 'tap'
 import { idOf } from '../../../src/base/stream-id.js'
 import { requestOf } from '../../../src/resp/request.js'
 import { RECORD, writeRecords } from '../../../src/native/journal-write.js'
-import { readRecord, RecordBuffer, recordBytesAt, sequenceAt } from '../../../src/storage/wal/journal-record.js'
+import { RecordBuffer, recordBytesAt, sequenceAt } from '../../../src/storage/wal/journal-record.js'
+import { RecordReader } from '../../../src/storage/wal/record-reader.js'
+
+function readRecord(bytes: Buffer, at: number, isVerified = false) {
+  const reader = new RecordReader(bytes, at)
+  return reader.nextRecord(isVerified) ? reader.record() : undefined
+}
 
 /** The whole records of a buffer with their checksums, as a write would leave them. */
 function sealed(records: RecordBuffer): Buffer {
@@ -13,7 +19,7 @@ function sealed(records: RecordBuffer): Buffer {
 }
 
 function effectsAt(bytes: Buffer, at: number): string[] {
-  const record = readRecord(bytes, at, recordBytesAt(bytes, at))
+  const record = readRecord(bytes, at)
   return record!.effects.map(effect => `${effect.database} ${effect.bytes.toString('latin1')}`)
 }
 
@@ -24,7 +30,7 @@ t.test('an effect is kept as the RESP array that a client would have sent', asyn
   records.add(0, [requestOf(['TIME']).encoded()])
   t.equal(records.end(), true)
   const bytes = sealed(records)
-  t.match(readRecord(bytes, 0, bytes.length), { sequence: 2 ** 33 + 1, nowMs: 1_700_000_000_000 })
+  t.match(readRecord(bytes, 0), { sequence: 2 ** 33 + 1, nowMs: 1_700_000_000_000 })
   t.same(effectsAt(bytes, 0), [
     '15 *5\r\n$3\r\nSET\r\n$2\r\n\xff\0\r\n$2\r\n-7\r\n$20\r\n18446744073709551616\r\n$1\r\n\xe9\r\n',
     '0 *1\r\n$4\r\nTIME\r\n',
@@ -109,7 +115,7 @@ t.test('effects that do not fill their record exactly are no record', async t =>
   const read = (change: (bytes: Buffer) => void) => {
     const bytes = Buffer.from(records.bytes.subarray(0, records.used))
     change(bytes)
-    return readRecord(bytes, 0, bytes.length)
+    return readRecord(bytes, 0, true)
   }
   t.type(
     read(() => undefined),

@@ -372,7 +372,7 @@ t.test('everysec: after a failed sync writes are refused until a checkpoint cont
   await until(() => journal.syncs > before)
   t.ok(journal.writeFault)
   t.equal(readSyncMark(folder), marked, 'no sync says that it covers what an earlier one lost')
-  journal.contained(journal.cut())
+  journal.checkpointed(journal.rotate())
   await until(() => journal.writeFault === undefined)
   await synced
   t.equal(await held, undefined)
@@ -389,13 +389,13 @@ t.test('a checkpoint deletes the segments it contains and no other', async t => 
   for (const text of ['a', 'b', 'c']) {
     record(journal, text)
     await committed(journal)
-    positions.push(journal.cut())
+    positions.push(journal.rotate())
   }
   t.same(positions, [2, 3, 4])
   t.equal(journal.segmentCount, 3)
-  journal.contained(3)
+  journal.checkpointed(3)
   t.same(segmentsIn(folder), ['00000000000000000003.seg'])
-  t.equal(journal.cut(), 4, 'a cut without records between makes no segment')
+  t.equal(journal.rotate(), 4, 'a cut without records between makes no segment')
   await journal.close()
   t.same(recover(folder, 3).texts, ['c'])
 })
@@ -409,7 +409,7 @@ t.test('a full disk is mended by a checkpoint that contains every record', async
   files.writeError = -28
   record(journal, 'b')
   const held = committed(journal)
-  journal.contained(journal.cut())
+  journal.checkpointed(journal.rotate())
   t.equal(await held, undefined)
   t.equal(journal.writeFault, undefined)
   t.same(segmentsIn(folder), [])

@@ -1,9 +1,11 @@
-// RecordReader accepts and refuses the same bytes as the reader that recovery uses.
+// RecordReader accepts and refuses the same bytes as the native verifier, which recovery uses in bulk.
 
 import t from 'tap'
 import { crc32c } from '../../../src/native/crc32c.js'
+import { intactRecordBytes } from '../../../src/native/journal-verify.js'
+import { requestOf } from '../../../src/resp/request.js'
 import { RECORD } from '../../../src/native/journal-write.js'
-import { readRecord, RecordBuffer, recordBytesAt } from '../../../src/storage/wal/journal-record.js'
+import { RecordBuffer } from '../../../src/storage/wal/journal-record.js'
 import { RecordReader } from '../../../src/storage/wal/record-reader.js'
 
 function sealed(bytes: Buffer): Buffer {
@@ -12,22 +14,10 @@ function sealed(bytes: Buffer): Buffer {
   return copy
 }
 
-function next(reader: RecordReader) {
-  if (!reader.nextRecord()) return undefined
-  const effects = []
-  while (reader.nextEffect())
-    effects.push({ database: reader.database, bytes: reader.bytes.subarray(reader.from, reader.to) })
-  return [reader.sequence, reader.nowMs, effects]
-}
-
-function reference(bytes: Buffer) {
-  const length = recordBytesAt(bytes, 0)
-  const record = length === 0 ? undefined : readRecord(bytes, 0, length)
-  return record && [record.sequence, record.nowMs, record.effects]
-}
+const SEQUENCE = 2 ** 40 + 1
 
 const buffer = new RecordBuffer()
-buffer.begin(2 ** 40 + 1, 1_800_000_000_000)
+buffer.begin(SEQUENCE, 1_800_000_000_000)
 buffer.add(70_000, ['SET', 'k', 'v'])
 buffer.add(0, ['DEL', 'k'])
 buffer.end()
@@ -35,8 +25,15 @@ const record = sealed(buffer.bytes.subarray(0, buffer.used))
 
 t.test('reads consecutive records', async t => {
   const reader = new RecordReader(Buffer.concat([record, record]))
-  t.match(next(reader), [2 ** 40 + 1, 1_800_000_000_000, [{ database: 70_000 }, { database: 0 }]])
-  t.same([next(reader), next(reader)], [reference(record), undefined])
+  const effects = [
+    { database: 70_000, bytes: requestOf(['SET', 'k', 'v']).buffer },
+    { database: 0, bytes: requestOf(['DEL', 'k']).buffer },
+  ]
+  for (let i = 0; i < 2; i++) {
+    t.ok(reader.nextRecord())
+    t.same(reader.record(), { version: 2, sequence: SEQUENCE, nowMs: 1_800_000_000_000, effects })
+  }
+  t.notOk(reader.nextRecord())
 })
 
 t.test('agrees on every truncation and flipped bit, even under a matching checksum', async t => {
@@ -46,8 +43,10 @@ t.test('agrees on every truncation and flipped bit, even under a matching checks
     changed[bit >> 3] ^= 1 << (bit & 7)
     inputs.push(changed, sealed(changed))
   }
-  t.same(
-    inputs.filter(bytes => JSON.stringify(next(new RecordReader(bytes))) !== JSON.stringify(reference(bytes))),
-    [],
-  )
+  const disagrees = (bytes: Buffer): boolean => {
+    const reader = new RecordReader(bytes)
+    const length = reader.nextRecord() && reader.sequence === SEQUENCE ? reader.at : 0
+    return length !== intactRecordBytes(bytes, 0, SEQUENCE, 1)
+  }
+  t.same(inputs.filter(disagrees), [])
 })

@@ -9,9 +9,9 @@ import type { Log } from '../../base/log.js'
 import { listSegments, systemFiles } from './journal-segment.js'
 import type { FoundSegment } from './segment-chain.js'
 
-export const ARCHIVE_NAME = 'backlog'
+export const BACKLOG_NAME = 'backlog'
 
-export class SegmentArchive {
+export class ReplicationBacklog {
   enabled: boolean
   /** Lowest first. */
   readonly segments: FoundSegment[] = []
@@ -22,7 +22,7 @@ export class SegmentArchive {
   readonly #log: Log
 
   constructor(journalDir: string, log: Log) {
-    this.#dir = join(journalDir, ARCHIVE_NAME)
+    this.#dir = join(journalDir, BACKLOG_NAME)
     this.#log = log
     this.enabled = existsSync(this.#dir)
     if (this.enabled) for (const { path } of listSegments(this.#dir)) this.#add(path)
