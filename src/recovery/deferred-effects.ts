@@ -52,7 +52,7 @@ export class DeferredEffects {
     return this.#effects.at(effect)
   }
 
-  stretchOf(effect: number): Span {
+  spanOf(effect: number): Span {
     let [low, high] = [0, this.#spans.length - 1]
     while (low < high) {
       const middle = (low + high + 1) >>> 1

@@ -1,8 +1,9 @@
-// Effects that change nothing but the value of one existing key are not run at startup. They are noted by their key,
-// and run when somebody first asks for its value, or in time slices afterwards. Why: docs/internals/recovery.md.
+// Defers the effects that change only the value of one existing key. They are chained by key at startup, and run when
+// the value is first used, or in the background. See docs/internals/recovery.md.
 //
-// Invariants: (1) the effects of a key run in their order, under the settings of their time; (2) no checkpoint starts
-// while any is left, since the journal would go; (3) whoever is interrupted by them finds clock and counters unchanged.
+// Invariants: (1) a key's effects run in order, under the settings that they were journaled with; (2) no checkpoint
+// starts while any is left, since it would delete their journal; (3) a command that they interrupt finds its clock and
+// counters unchanged.
 
 import { assert } from '../base/assert.js'
 import { Task } from '../base/task.js'
@@ -25,13 +26,13 @@ import type { Deferral } from './deferrable-commands.js'
 import { DeferredEffects, LINK_BYTES } from './deferred-effects.js'
 import type { Replay } from './replay.js'
 
-/** Run before others have their turn: about a millisecond. */
+/** The effects in one slice, which take about a millisecond. */
 const EFFECTS_AT_ONCE = 256
-/** Opening a key takes as long as so many effects. */
+/** The cost of opening a key, in effects. */
 const OPENING_EFFECTS = { packed: 1, paged: 16 }
-/** What a paged value takes once it is changed, apart from the changes. */
+/** The memory of a dirty paged value, apart from its changes. */
 const PAGED_BYTES = 12 * 1024
-/** What a cell takes beyond its stored record, as a share. */
+/** The memory of a cell beyond its stored record, as a fraction of that. */
 const CELL_SLACK = 0.5
 /** Of a key in DeferredKeys. */
 const KEY_BYTES = 40
@@ -55,10 +56,10 @@ export class DeferredReplay implements DeferredSizes {
   readonly #deferrals: readonly (Deferral | undefined)[]
   readonly #generations = new Set<Generation>()
   #effects = new DeferredEffects()
-  /** Kept, since who asked for a value only to drop it passes over corruption. */
+  /** Kept for later, because a caller that only drops the value ignores a CorruptionError. */
   #failure: unknown
 
-  /** @param lateReplay for this alone: it runs in the middle of other commands, replayed ones too */
+  /** @param lateReplay runs the deferred effects. It is separate, since they can interrupt a replayed command. */
   constructor(parts: DeferredParts, replay: Replay, lateReplay: Replay) {
     this.#parts = parts
     this.#replay = replay
@@ -81,7 +82,7 @@ export class DeferredReplay implements DeferredSizes {
   *drain(): Generator<void, void, undefined> {
     for (const generation of this.#generations) {
       const { chains } = generation.deferred!
-      // The iterator also meets the keys that move or are given back meanwhile.
+      // The iterator also visits keys that are moved or re-added meanwhile.
       const refs = chains.keys()
       while (this.#failure === undefined && chains.size > 0) yield this.#runSlice(generation, refs)
       if (this.#failure !== undefined) throw this.#failure
@@ -92,8 +93,8 @@ export class DeferredReplay implements DeferredSizes {
     this.journalBytes = this.storedBytes = this.overheadBytes = 0
   }
 
-  /** The journal was read to its end. @param beforeSnapshot called when all have run @throws CorruptionError */
-  workOff(beforeSnapshot: () => void): void {
+  /** Call once the journal is read. @param beforeSnapshot called when all effects have run @throws CorruptionError */
+  finishInBackground(beforeSnapshot: () => void): void {
     if (this.#failure !== undefined) throw this.#failure
     if (this.#generations.size === 0) return beforeSnapshot()
     const { store, executor } = this.#parts
@@ -142,7 +143,7 @@ export class DeferredReplay implements DeferredSizes {
     return (generation.deferred = new DeferredKeys(this.#catchUp))
   }
 
-  /** False when the key cannot wait. */
+  /** False if the key's effects cannot be deferred. */
   #addKey(generation: Generation, ref: RecordRef): boolean {
     const entry = generation.openEntry(ref)
     if (entry?.quarantined === true || generation.deferred!.chains.size >= KEYS_MAX) return false
@@ -164,7 +165,7 @@ export class DeferredReplay implements DeferredSizes {
     }
   }
 
-  /** @throws PageMiss for a command that can be retried, while there is more */
+  /** Runs all effects of the key. @throws PageMiss between slices, if the command can be retried */
   readonly #catchUp = (entry: KeyEntry): void => {
     const { store, executor } = this.#parts
     for (;;) {
@@ -180,14 +181,14 @@ export class DeferredReplay implements DeferredSizes {
     const keys = entry.generation.deferred!
     const chain = keys.take(entry)!
     const db = this.#databaseOf(entry)
-    // Those of a flushed key are of no use.
+    // The key's database was flushed.
     if (db === undefined) return 0
     let count = 0
-    this.#asAtReplay(() => {
-      // Nobody will ask for a quarantined key again, and what is set aside next must stand behind these.
+    this.#inReplayMode(() => {
+      // A quarantined key gets no further turn, and its effects must be saved before later ones.
       for (; count < max || entry.quarantined; count++) {
         const effect = this.#effects.shift(chain)
-        const { segment, settings } = this.#effects.stretchOf(effect)
+        const { segment, settings } = this.#effects.spanOf(effect)
         this.#lateReplay.settings = settings
         run(this.#lateReplay, db.index, segment, this.#effects.recordAt(effect), this.#effects.effectAt(effect))
         if (effect === chain) return void count++
@@ -204,7 +205,7 @@ export class DeferredReplay implements DeferredSizes {
     return undefined
   }
 
-  #asAtReplay(work: () => void): void {
+  #inReplayMode(work: () => void): void {
     const { keyspace, store, executor } = this.#parts
     const { nowMs, replaying, notesAccess, hits, misses } = keyspace
     keyspace.replaying = true
@@ -212,7 +213,7 @@ export class DeferredReplay implements DeferredSizes {
     try {
       store.misses.suspended(work)
     } catch (error) {
-      // The start would have been refused. To go on would be to lose what was acknowledged.
+      // At startup this error would have been fatal. Going on would lose acknowledged writes.
       this.#failure = error
       if (executor.loading) throw error
       executor.runner.failures.stop(error, 'the replay of the journal')

@@ -54,19 +54,19 @@ export class Loading {
     return this.totalBytes === 0 ? 100 : (this.#loadedBytes / this.totalBytes) * 100
   }
 
-  /** So many keys of the directory were read. */
+  /** @param keys how many of the directory have been read */
   keysLoaded(keys: number): void {
     const { directoryRows, directoryBytes } = this.#sizes
     this.#keys = keys
     this.#loadedBytes = directoryRows === 0 ? 0 : Math.min(keys / directoryRows, 1) * directoryBytes
   }
 
-  /** The whole directory, and so many bytes of the journal. */
+  /** @param bytes how many of the journal have been read, after the whole directory */
   journalRead(bytes: number): void {
     this.#loadedBytes = this.#sizes.directoryBytes + Math.min(bytes, this.#sizes.journalBytes)
   }
 
-  /** Nothing more is loaded: run() rejects before the next step. */
+  /** Makes run() reject before its next slice. */
   cancel(): void {
     this.#cancelled = true
   }

@@ -82,7 +82,7 @@ export function* recoverySteps(
   }
   keyspace.nowMs = parts.clock.nowMs()
   warnOfHiddenKeys(parts)
-  deferred.workOff(() => rejected.finish())
+  deferred.finishInBackground(() => rejected.finish())
   return records
 }
 
