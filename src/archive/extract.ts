@@ -2,6 +2,7 @@
 
 import { closeSync, fsyncSync, mkdirSync, openSync } from 'node:fs'
 import { join } from 'node:path'
+import { assert } from '../base/assert.js'
 import { DIRECTORY_MODE, FILE_MODE, syncPath, withFile, writeAll } from '../base/durable-file.js'
 import { CorruptionError } from '../base/errors.js'
 import type { ShardEvidence } from '../cluster/evidence/shard-evidence.js'
@@ -140,6 +141,7 @@ class SegmentWriter {
   }
 
   add(record: Buffer, sequence: number, epoch: Epoch): void {
+    assert(sequenceAt(record, 0) === sequence, 'a restored journal has no gaps')
     if (this.#open?.epochId !== epoch.id || this.#open.bytes + record.length > SEGMENT_BYTES) {
       this.close()
       const fd = openSync(join(this.#dir, segmentName(sequence)), 'wx', FILE_MODE)

@@ -4,6 +4,7 @@
 import { randomBytes } from 'node:crypto'
 import { linkSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { basename, join } from 'node:path'
+import { assert } from '../base/assert.js'
 import { makeDirectory, writeFileAtomically } from '../base/durable-file.js'
 import { listSegments, systemFiles } from '../storage/wal/journal-segment.js'
 import { namesIn } from './catalog.js'
@@ -44,6 +45,7 @@ export class OutgoingTimeline {
 
   /** The change holds in memory even if it cannot be saved. */
   update(change: Partial<State>): void {
+    assert(change.last === undefined || this.state.last === undefined, 'a timeline ends once')
     this.state = { ...this.state, ...change }
     const json = JSON.stringify({ ...this.state, version: VERSION })
     writeFileAtomically(join(this.dir, STATE_NAME), Buffer.from(`${json}\n`))

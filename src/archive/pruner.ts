@@ -2,6 +2,7 @@
 
 import { rm, rmdir } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
+import { assert } from '../base/assert.js'
 import { shardOf, timelineOf } from './catalog.js'
 import type { Timeline } from './catalog.js'
 import type { Jobs, OnProgress } from './jobs.js'
@@ -34,6 +35,9 @@ export class Pruner {
     const own: Timeline[] = []
     for (const { name } of names) own.push(await this.#listings.of(archive, name).timeline())
     const outdated = outdatedFiles(own, job)
+    const current = own.at(-1)!
+    const newest = [current.bases.at(-1), current.segments.at(-1)]
+    assert(!outdated.some(file => newest.includes(file)), 'the newest base and segment are never pruned')
     for (const { path } of outdated) {
       const listing = this.#listings.of(archive, basename(dirname(path)))
       listing.drop(basename(path))
@@ -47,7 +51,7 @@ export class Pruner {
       await removeDirectory(path)
     }
     const others = found.filter(one => one.node !== node)
-    await this.#pruneOthers(job, own.at(-1)!, others, onProgress)
+    await this.#pruneOthers(job, current, others, onProgress)
   }
 
   async #pruneOthers(

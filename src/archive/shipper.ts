@@ -3,6 +3,7 @@
 
 import { closeSync } from 'node:fs'
 import { join } from 'node:path'
+import { assert } from '../base/assert.js'
 import { CorruptionError } from '../base/errors.js'
 import { epochOf } from '../storage/wal/history.js'
 import type { Epoch } from '../storage/wal/history.js'
@@ -40,13 +41,15 @@ export class Shipper {
   /** Stays until a job has succeeded in reporting it. */
   #lost: string | undefined
   readonly #seen = new Set<string>()
+  #isShipping = false
 
   constructor(listings: Listings) {
     this.#listings = listings
   }
 
-  /** One call at a time. */
   async ship(job: Job, onProgress: OnProgress): Promise<Jobs['ship']['result']> {
+    assert(!this.#isShipping, 'one shipment runs at a time')
+    this.#isShipping = true
     try {
       const tail = await this.#tailOf(job)
       // Writing on would put a second start of this timeline into a directory that may be a bare mount point.
@@ -62,6 +65,8 @@ export class Shipper {
       this.#tail = undefined
       if (error instanceof CorruptionError) return { broken: error.message }
       throw error
+    } finally {
+      this.#isShipping = false
     }
   }
 
@@ -130,6 +135,8 @@ export class Shipper {
   async #append(tail: Tail, job: Job, kind: SegmentName['kind'], onProgress: OnProgress, run?: Run): Promise<void> {
     const { moment, shards } = job
     const { end, epoch } = run ?? tail
+    assert(kind === 'data' ? end > tail.end : run === undefined, 'exactly the data files extend a timeline')
+    assert(end <= moment.end, 'only written records are archived')
     const { minMs = 0, maxMs = 0, from = 0, to = 0 } = run ?? {}
     const readingMs = end === moment.end ? moment.throughMs : 0
     // The next record may have the same time as the last of these. A primary's own reading holds even if it is lower.

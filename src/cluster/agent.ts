@@ -2,6 +2,7 @@
 // that the role or an election calls for. See docs/internals/cluster.md.
 
 import { setTimeout as sleep } from 'node:timers/promises'
+import { assert } from '../base/assert.js'
 import { ReplyError, UsageError } from '../base/errors.js'
 import { printable } from '../base/printable.js'
 import type { Address } from '../commands/table/replication.js'
@@ -338,6 +339,8 @@ export class ClusterAgent implements LocalNode {
 
   #promote(shard: ShardRecord): void {
     const { replication, dataset, executor, log } = this.#parts
+    assert(!replication.isReplica, 'a node stops following before it is promoted')
+    assert(this.#usedEpoch !== epochName(shard), 'a node is promoted once in an epoch')
     dataset.applyState.recovered(false)
     this.#usedEpoch = epochName(shard)
     this.#hasServed = true

@@ -2,6 +2,7 @@
 // and no expiry, but wake blocked clients and reach WATCH, tracking, notifications and MONITOR.
 
 import { setTimeout as sleep } from 'node:timers/promises'
+import { assert } from '../base/assert.js'
 import { ReplyError } from '../base/errors.js'
 import { nextSlice } from '../base/task.js'
 import { STAGE_COMMAND, STAGED_COMMAND } from '../commands/server/staged.js'
@@ -84,6 +85,8 @@ export class Applier {
 
   /** @param epoch the primary's, if the record keeps its sequence number; otherwise it becomes a local record */
   begin(nowMs: number, epoch?: Epoch): void {
+    assert(!this.#recordOpen, 'records do not nest')
+    assert(this.#context.keyspace.replaying, 'only a step of run() applies records')
     const { store } = this.#parts.dataset
     const { journal } = store.sink
     if (epoch === undefined) journal.ownEpoch()
@@ -95,6 +98,7 @@ export class Applier {
   }
 
   effect(database: number, request: Request): void {
+    assert(this.#recordOpen, 'an effect is inside a record')
     if (request.is(0, STAGE_COMMAND)) {
       if (this.staged.addChunks(request)) this.#journal(database, request)
     } else if (request.is(0, STAGED_COMMAND)) {
@@ -107,6 +111,7 @@ export class Applier {
   }
 
   end(): void {
+    assert(this.#recordOpen, 'only an open record ends')
     const { store } = this.#parts.dataset
     // A record without effects would not take its sequence number.
     if (this.#recordIsEmpty) this.#journalSettings()

@@ -2,6 +2,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { assert } from '../base/assert.js'
 import { CHILD_SHARE } from '../memory/memory-budget.js'
 import { UNSYNCED_BYTES_MAX } from '../storage/disk/uncached-file.js'
 import type { StoreSnapshot } from '../storage/lmdb/store-snapshot.js'
@@ -62,6 +63,7 @@ export class CommandSender extends Sender {
     const { handshake, session } = this.parts
     this.#closing.signal.throwIfAborted()
     const snapshot = await this.takeSnapshot()
+    assert(marks.has(snapshot.sequence), 'the command stream was marked where the snapshot was taken')
     this.sentOffset = marks.get(snapshot.sequence)!
     this.#marks = undefined
     if (this.acknowledges) this.send(`+FULLRESYNC ${this.#stream.id} ${this.sentOffset}\r\n`)

@@ -1,5 +1,6 @@
 // FAILOVER: pauses writes until a replica has everything, then follows that replica and asks it to promote itself.
 
+import { assert } from '../base/assert.js'
 import { ReplyError } from '../base/errors.js'
 import type { Address, FailoverRequest } from '../commands/table/replication.js'
 import type { Deadline } from '../exec/scheduler/deadlines.js'
@@ -48,6 +49,7 @@ export class Failover {
       if (sender.state !== 'online') throw new ReplyError('ERR FAILOVER target replica is not online.')
     }
     log.notice(`FAILOVER requested to ${target === undefined ? 'any replica' : `${target.host}:${target.port}`}`)
+    assert(this.#deadline === undefined, 'the last failover has cancelled its deadline')
     this.state = 'waiting-for-sync'
     executor.pause.failingOver = true
     this.#replicas.requestAcknowledgements()
@@ -87,6 +89,7 @@ export class Failover {
   }
 
   #handOver(target: Address): void {
+    assert(this.state === 'waiting-for-sync', 'a failover hands over once, after it has paused writes')
     this.state = 'failover-in-progress'
     this.#host.handOver(target, failure => this.end(failure))
   }

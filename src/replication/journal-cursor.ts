@@ -2,6 +2,7 @@
 // checksums to the replica.
 
 import { close } from 'node:fs'
+import { assert } from '../base/assert.js'
 import { hasCode } from '../base/durable-file.js'
 import { CorruptionError } from '../base/errors.js'
 import type { Store } from '../storage/store.js'
@@ -47,6 +48,7 @@ export class JournalCursor {
    */
   read(): number {
     if (this.#segment !== undefined && !this.#isOpen) throw new Error('the link is closed')
+    assert(!this.atEnd, 'only written records are read')
     const { journal } = this.#store.sink
     const current = this.#current
     let { segments } = journal

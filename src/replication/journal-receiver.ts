@@ -2,6 +2,7 @@
 // epochs, so that any two servers of a group can later find what they have in common.
 
 import { join } from 'node:path'
+import { assert } from '../base/assert.js'
 import { viewCommand } from '../recovery/replay.js'
 import { Request } from '../resp/request.js'
 import { parseOne } from '../resp/request-parser.js'
@@ -133,6 +134,7 @@ export class JournalReceiver implements Receiver {
       applier.effect(record.database, this.#request)
     }
     applier.end()
+    assert(!isCopy || journal.nextSequence === position.sequence + 1, 'a copied record keeps its sequence number')
     position.id = epoch.name
     position.sequence++
   }

@@ -1,5 +1,6 @@
 // Sends a Millrace replica a checkpoint if it needs one, then the journal and published messages.
 
+import { assert } from '../base/assert.js'
 import { encodeFrame, FRAME, FrameType, sealFrame } from './frames.js'
 import { JournalCursor } from './journal-cursor.js'
 import { Sender } from './sender.js'
@@ -50,6 +51,7 @@ export class JournalSender extends Sender {
   /** Sends a confirmation round after everything executed until now. */
   enqueueRound(round: number, frame: Buffer): void {
     if (this.isClosed) return
+    assert(round > (this.#rounds.at(-1)?.round ?? this.#unanswered.at(-1) ?? this.answeredRound), 'round numbers rise')
     const sequence = this.parts.dataset.store.sink.journal.nextSequence
     this.#rounds[Math.min(this.#rounds.length, 1)] = { sequence, round, frame }
   }
@@ -98,6 +100,7 @@ export class JournalSender extends Sender {
       const frames = this.#queue.splice(0, due < 0 ? this.#queue.length : due).map(({ frame }) => frame)
       const bytes = frames.length === 1 ? frames[0] : Buffer.concat(frames)
       this.#queuedBytes -= bytes.length + frames.length * QUEUE_ENTRY_BYTES
+      assert(this.#queue.length > 0 === this.#queuedBytes > 0, 'the queue and its size agree')
       this.send(bytes)
       return true
     }

@@ -1,6 +1,7 @@
 // A replica's link to its primary: connects, synchronizes, acknowledges, and reconnects until it is stopped.
 
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { assert } from '../base/assert.js'
 import type { Address, RedisPosition } from '../commands/table/replication.js'
 import { NO_TRANSPORT } from '../exec/clients/no-transport.js'
 import { ClientSession } from '../exec/clients/session.js'
@@ -120,6 +121,7 @@ export class PrimaryLink {
   }
 
   async #connect(): Promise<never> {
+    assert(this.#applier === undefined && this.#session === undefined, 'the last connection has been cleaned up')
     const parts = this.#parts
     const socket = (this.socket = openSocket(parts, this.address))
     socket.socket.once('connect', () => (this.state = 'handshake'))
@@ -160,6 +162,7 @@ export class PrimaryLink {
 
   #beginStreaming(link: LinkSocket): Applier {
     link.signal.throwIfAborted()
+    assert(this.state === 'sync' && link === this.socket, 'streaming follows the sync on the same connection')
     const { sessions, executor, log } = this.#parts
     const { socket } = link
     const close = (): void => link.close('the connection was killed')

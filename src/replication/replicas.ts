@@ -1,6 +1,7 @@
 // The replicas of this server: decides between partial and full sync, batches what is sent to them, and bounds the
 // backlogs.
 
+import { assert } from '../base/assert.js'
 import { CorruptionError, ReplyError } from '../base/errors.js'
 import type { Handshake, SyncRequest } from '../commands/table/replication.js'
 import type { ClientSession } from '../exec/clients/session.js'
@@ -206,6 +207,7 @@ export class Replicas {
 
   #closed(sender: Sender, error: Error | undefined): void {
     const { log, clock } = this.#parts
+    assert(this.senders.includes(sender), 'a sender closes once')
     this.senders = this.senders.filter(other => other !== sender)
     this.#lastUsedUs[sender.kind] = clock.monotonicUs()
     if (error === undefined) log.notice(`Connection with replica ${sender.host}:${sender.port} lost`)
@@ -265,6 +267,7 @@ export class Replicas {
     if (stream === undefined) return
     this.stream = this.#parts.dataset.feed.listener = undefined
     for (const sender of this.senders) if (sender.kind === 'commands') sender.close(stream.failure)
+    assert(stream.offset >= this.#streamEnd, 'offsets of the command stream only rise')
     this.#streamEnd = stream.offset
     this.#resumableOffset = -1
     stream.spool.close()

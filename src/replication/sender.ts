@@ -2,6 +2,7 @@
 // socket has taken everything before, so a slow replica costs disk space and no memory.
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { assert } from '../base/assert.js'
 import { viewOf } from '../base/copy-bytes.js'
 import type { Handshake } from '../commands/table/replication.js'
 import type { ClientSession } from '../exec/clients/session.js'
@@ -146,6 +147,7 @@ export abstract class Sender {
 
   /** It is released when the transfer or the link ends. */
   protected async takeSnapshot(): Promise<StoreSnapshot> {
+    assert(this.#snapshot === undefined && !this.streaming, 'a link has one snapshot, before any change')
     const snapshot = (this.#snapshot = await this.parts.dataset.store.snapshot())
     if (!this.#closed) return snapshot
     snapshot.close()

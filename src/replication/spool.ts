@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto'
 import { close, fdatasync, openSync, readSync, unlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { assert } from '../base/assert.js'
 import { FILE_MODE, writeAll } from '../base/durable-file.js'
 import { dropFromCache } from '../storage/disk/uncached-file.js'
 
@@ -39,6 +40,7 @@ export class Spool {
 
   /** Reads some bytes from `offset`, which is below `end`, and returns their number. @throws when they are gone */
   read(buffer: Buffer, offset: number): number {
+    assert(offset < this.end, 'only appended bytes are read')
     const file = this.#files.findLast(({ start }) => start <= offset)
     if (file === undefined) throw new Error(`offset ${offset} is not in the backlog`)
     return readSync(file.fd, buffer, 0, Math.min(buffer.length, this.end - offset), offset - file.start)

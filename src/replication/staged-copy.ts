@@ -1,6 +1,7 @@
 // Long arguments on a replica. Recovery needs their chunks and their command after the same snapshot point, so
 // checkpoints are put off while chunks arrive. If one comes between them all the same, the command is journaled whole.
 
+import { assert } from '../base/assert.js'
 import type { LargeRequest } from '../resp/large-request.js'
 import type { Request } from '../resp/request.js'
 import type { Staging } from '../storage/wal/effects.js'
@@ -68,6 +69,7 @@ export class StagedCopy {
   /** Lets checkpoints start. */
   release(): void {
     if (this.#held === undefined) return
+    assert(this.#held.holders > 0, 'a hold on checkpoints is released once')
     this.#held.holders--
     this.#held = undefined
     this.#parts.executor.tick.schedule()

@@ -1,6 +1,7 @@
 // Who becomes primary, given the reports that the in-sync set has published. Any member with its data intact would be
 // safe. The longest journal wins so that the others can follow it without a full sync.
 
+import { assert } from '../../base/assert.js'
 import type { ElectionReport, NodeHealth, ShardRecord } from '../records.js'
 import type { Topology } from '../topology.js'
 import { isSameData } from './identity.js'
@@ -96,6 +97,7 @@ function primaryFirst({ primary }: ShardRecord, a: MemberReport, b: MemberReport
 
 /** Promotes the first of `members`. They become the in-sync set if there are enough of them. */
 export function nextEpoch(shard: ShardRecord, members: readonly string[], minSize: number): ShardRecord {
+  assert(members.length > 0 && members.every(id => id in shard.inSync), 'a new epoch consists of in-sync members')
   const inSync = members.length < minSize ? shard.inSync : Object.fromEntries(members.map(id => [id, shard.inSync[id]]))
   return { ...shard, epoch: shard.epoch + 1, primary: members[0], inSync, successor: undefined }
 }

@@ -2,6 +2,7 @@
 //
 // Invariant: every replica that the shard record lists, or that a transaction in flight could make it list, is awaited.
 
+import { assert } from '../../base/assert.js'
 import type { ConfigValues } from '../../config/config.js'
 import type { JournalSender } from '../../replication/journal-sender.js'
 import type { ShardRecord } from '../records.js'
@@ -113,9 +114,14 @@ export class InSyncSet {
       replica.roundAtLastBeat = replica.round
       if (!replica.isProposed && !this.#isResponsive(replica)) replica.joinRound = undefined
     }
+    assert(
+      this.replicas.every(one => !one.isProposed || one.joinRound !== undefined),
+      'a proposed replica is awaited',
+    )
     this.replicas = this.replicas.filter(
       one => one.isMember || one.joinRound !== undefined || one.link?.isClosed === false,
     )
+    assert(this.#revision === 0 || this.#hasAllMembers, 'every replica that the shard record lists is awaited')
   }
 
   /** From `nextRound` on, also waits for the replicas that have nearly caught up. */
@@ -142,6 +148,11 @@ export class InSyncSet {
       replica.isProposed = true
     }
     return { ...shard, inSync }
+  }
+
+  get #hasAllMembers(): boolean {
+    const { inSync, primary } = this.shard
+    return Object.keys(inSync).every(id => id === primary || this.replicas.some(one => one.id === id && one.isMember))
   }
 
   #isAwaited(replica: Replica): boolean {

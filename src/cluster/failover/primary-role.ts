@@ -1,6 +1,7 @@
 // A primary during one epoch. It sends numbered rounds behind its journal records. A replica's answer proves that it
 // has journaled them and still follows this epoch. Its tickets are round numbers.
 
+import { assert } from '../../base/assert.js'
 import type { ConfigValues } from '../../config/config.js'
 import { encodeRound } from '../../replication/shard-hooks.js'
 import type { ShardRecord } from '../records.js'
@@ -183,7 +184,9 @@ export class PrimaryRole implements Role {
   }
 
   #confirm(): void {
-    const round = Math.min(this.set.answeredRound, this.#round)
+    const { answeredRound } = this.set
+    assert(answeredRound <= this.#round || answeredRound === Infinity, 'only a round that was started is answered')
+    const round = Math.min(answeredRound, this.#round)
     if (round <= this.confirmedTicket) return
     const inFlight = this.#inFlight
     this.confirmedTicket = round

@@ -1,5 +1,6 @@
 // Collects the effects on the slots that are being moved, on disk, until the target can take them.
 
+import { assert } from '../../base/assert.js'
 import { hashSlotOfBytes } from '../../base/hash-slot.js'
 import { NODE_LIMITS_COMMAND } from '../../commands/stream/node-limits.js'
 import { keysOf } from '../../commands/table/table.js'
@@ -40,12 +41,13 @@ export class ChangeBacklog implements FeedTap {
 
   /** @param onGap called, possibly inside a command, when a change cannot be passed on */
   constructor(parts: ReplicationParts, slots: ReadonlySet<number>, onGap: (error: Error) => void) {
+    assert(parts.dataset.feed.tap === undefined, 'one slot move at a time collects changes')
     this.#parts = parts
     this.#slots = slots
     this.#onGap = onGap
     this.#spool = new Spool(parts.config.values.dir)
-    parts.dataset.feed.tap = this
     this.snapshotPoint()
+    parts.dataset.feed.tap = this
   }
 
   /** Not read yet. */
@@ -63,11 +65,13 @@ export class ChangeBacklog implements FeedTap {
 
   /** In place of startAfter(), for slots that were empty at construction. */
   startNow(): void {
+    assert(this.#marks !== undefined, 'a backlog starts once')
     this.#marks = undefined
   }
 
   /** The next bytes, of which there must be some. */
   read(): Buffer {
+    assert(this.#marks === undefined, 'a backlog is read only after the copy that it follows')
     this.#flush()
     const chunk = Buffer.allocUnsafe(Math.min(this.bytes, CHUNK_BYTES))
     const length = this.#spool.read(chunk, this.#readOffset)

@@ -1,6 +1,7 @@
 // One attempt at a move, on the source's primary: copy a checkpoint, catch up, hold the slots, switch their owner.
 
 import { setTimeout as sleep } from 'node:timers/promises'
+import { assert } from '../../base/assert.js'
 import { nextSlice, sliceFromNow } from '../../base/task.js'
 import { SLOT_MOVE_VERSION } from '../../commands/table/slot-moves.js'
 import { requestOf } from '../../resp/request.js'
@@ -186,6 +187,7 @@ export class SlotSender {
       hold.keep()
       progress.state = 'switching'
       await switchOwner(node, start, closing)
+      assert(hold.active, 'the slots are held until the outcome of the switch is known')
       // Otherwise the target would redirect the waiting clients back here.
       await this.#link.refreshAndClose()
       // If etcd was restored meanwhile, only the target may know that the switch was made.
