@@ -52,8 +52,11 @@ export function differ(a: Scalars, b: Scalars): boolean {
   return names.length !== Object.keys(b).length || names.some(name => a[name] !== b[name])
 }
 
-/** A new value of these rebuilds a stream's index, or changes which streams inherit. */
-const STRUCTURAL_SETTINGS: ReadonlySet<string> = new Set([...ROUTING_SETTINGS, 'deadLetter'])
+/**
+ * A new value of these rebuilds a stream's index, or changes which streams inherit. A stream of format version 7 may
+ * have copies of the weights, which only a comparison with the former ones removes.
+ */
+const STRUCTURAL_SETTINGS: ReadonlySet<string> = new Set([...ROUTING_SETTINGS, 'deadLetter', 'weights'])
 
 /** Whether two catalogs differ only in pauses, and in values that streams can take over without adoption. */
 export function haveSameShape(a: Catalog, b: Catalog): boolean {
