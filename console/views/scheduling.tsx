@@ -12,6 +12,7 @@ import { count, duration, entryCount, MISSING, timeOfId } from '../lib/format.js
 import { policyRows } from '../lib/policy-options.js'
 import { useGet } from '../lib/query.js'
 import { groupHref, streamHref } from '../lib/route.js'
+import { TenantFinder } from './tenant.js'
 
 export function LimitNotice({ group }: { group: GroupDetail }): ReactNode {
   const { policy, limitedBy } = group
@@ -59,7 +60,14 @@ function TenantCard({ group, by, title }: { group: GroupDetail; by: 'size' | 'ag
     {
       label: 'Tenant',
       kind: 'wide',
-      cell: ({ value }) => (value === null ? <em>(without the field)</em> : <Name value={value} />),
+      cell: ({ value }) =>
+        value === null ? (
+          <em>(without the field)</em>
+        ) : (
+          <a href={groupHref(group, { tab: 'tenants', tenant: value })}>
+            <Name value={value} />
+          </a>
+        ),
     },
     {
       label: 'Limit',
@@ -92,6 +100,7 @@ function TenantCard({ group, by, title }: { group: GroupDetail; by: 'size' | 'ag
 export function Tenants({ group }: { group: GroupDetail }): ReactNode {
   return (
     <>
+      <TenantFinder group={group} />
       <TenantCard group={group} by="size" title="Largest tenants" />
       <TenantCard group={group} by="age" title="Oldest tenants" />
     </>

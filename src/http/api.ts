@@ -3,7 +3,7 @@
 // GET takes its input as query parameters and POST as a JSON body. A failure has a 4xx or 5xx status and an ApiFailure.
 // `…AtMs` is Unix time by the server's clock; any other `…Ms` is a duration.
 
-import type { GroupLimit, GroupOptions, StreamOptions, TenantLimit } from '../base/policy-options.js'
+import type { GroupLimit, GroupOptions, StreamOptions, TenantLimit, TenantOptions } from '../base/policy-options.js'
 
 /**
  * A key, group, consumer or field name. Printable UTF-8 stands for itself, a backslash is doubled, and any other byte
@@ -150,7 +150,8 @@ export interface Paging {
   readonly count?: number
 }
 
-export type Action = 'add' | 'ack' | 'release' | 'redrive' | 'rewind' | 'trim' | 'policy'
+export type Action =
+  'add' | 'ack' | 'release' | 'redrive' | 'rewind' | 'trim' | 'policy' | 'limit-tenant' | 'purge-tenant'
 
 export type StreamPolicy = Readonly<StreamOptions>
 /** Its strings, and the keys of `weights`, are Names. */
@@ -260,6 +261,21 @@ export interface Tenant {
   readonly weight: number
   readonly oldestId: EntryId | null
   readonly limitedBy: TenantLimit | null
+}
+
+export interface TenantRef extends GroupRef {
+  readonly tenant: Name
+}
+
+/** A tenant that has no entries and no limits is all zeros and nulls. */
+export interface TenantDetail {
+  /** Its unfinished entries, and those of them that have an owner. */
+  readonly backlog: number
+  readonly inFlight: number
+  readonly oldestMs: number | null
+  readonly limitedBy: GroupLimit | null
+  /** Its own. `pauseMs` is the time that remains. */
+  readonly limits: Readonly<TenantOptions>
 }
 
 export interface Payload {
@@ -387,6 +403,8 @@ export interface GetRoutes {
   '/api/group': Route<GroupRef, GroupDetail>
   /** The largest by default, or the oldest: 10, or `count` up to 100. Empty without FAIRBY. */
   '/api/tenants': Route<GroupRef & { by?: 'size' | 'age'; count?: number }, { tenants: readonly Tenant[] }>
+  /** Needs FAIRBY. */
+  '/api/tenant': Route<TenantRef, TenantDetail>
   '/api/pending': Route<GroupRef & Paging & { consumer?: Name; trimmedOnly?: boolean }, Page<PendingEntry>>
   /** Oldest first. Empty without a DEADLETTER policy. */
   '/api/dead-letters': Route<GroupRef & Paging, Page<DeadLetter>>
@@ -411,4 +429,7 @@ export interface PostRoutes {
   /** Options that are left out stay as they are, and null clears one. */
   '/api/stream-policy': Route<StreamRef & { policy: Partial<StreamPolicy> }, Empty>
   '/api/group-policy': Route<GroupRef & { policy: Partial<GroupPolicy> }, Empty>
+  '/api/tenant-limits': Route<TenantRef & { limits: Partial<TenantOptions> }, Empty>
+  /** Its undelivered entries count as done for the group. */
+  '/api/tenant-purge': Route<TenantRef, { count: number }>
 }

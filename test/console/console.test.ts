@@ -254,6 +254,19 @@ t.test('the console', { skip: CHROMIUM === undefined && 'chromium is not on PATH
     t.same(await readIds('reports', 9), [0, 1].map(idAt))
     await sees(t, 'Entries wait for RATEPER 1 per 1 h')
     await sees(t, card('Largest tenants').filter({ hasText: 'RATEPER' }))
+
+    await page.getByLabel('Tenant name').fill(noisy)
+    await button('Find').click()
+    await button('Pause tenant').click()
+    await confirm('Pause')
+    await sees(t, card('One tenant').filter({ hasText: noisy }).filter({ hasText: 'Paused for another' }))
+    await button('Purge tenant').click()
+    await confirm('Purge')
+    await sees(t, 'Purged 2 entries.')
+    await button('Resume tenant').click()
+    await confirm('Resume')
+    await sees(t, button('Pause tenant'))
+    t.equal(await page.locator('img[onerror], b').count(), 0)
   })
 
   await t.test('the progress of indexing is shown from a mocked reply', async t => {

@@ -49,6 +49,17 @@ t.test('options are set, shown and cleared, with binary names', async t => {
   t.strictSame(await http.get('/api/tenants', group), { tenants: [] })
 })
 
+t.test('one tenant is found, paused and purged, under a binary name', async t => {
+  const tenant = { ...group, tenant: 'big\\xff' }
+  await t.rejects(http.get('/api/tenant', tenant), /^409.*FAIRBY/)
+  await setPolicy({ fairBy: 'tenant' })
+  await http.post('/api/tenant-limits', { ...tenant, limits: { pauseMs: HOUR_MS, maxPending: 2 } })
+  const found = await http.get('/api/tenant', tenant)
+  t.hasStrict(found, { backlog: 3, inFlight: 0, limitedBy: 'pause', limits: { maxPending: 2, rate: null } })
+  t.strictSame(await http.post('/api/tenant-purge', tenant), { count: 3 })
+  t.equal((await detail()).lag, 2)
+})
+
 t.test('the longest lists come back whole', async t => {
   const names = Array.from({ length: 1000 }, (_, n) => String(n).padStart(64, 'x'))
   const weights = Object.fromEntries(names.map(name => [name, 2]))

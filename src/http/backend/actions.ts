@@ -1,6 +1,6 @@
 // The routes that change data. Each runs one ordinary command.
 
-import { GROUP_OPTIONS, STREAM_OPTIONS } from '../../base/policy-options.js'
+import { GROUP_OPTIONS, STREAM_OPTIONS, TENANT_OPTIONS } from '../../base/policy-options.js'
 import { compareIds, formatId, ID_MIN, idOf, previousId } from '../../base/stream-id.js'
 import type { Action, NewField } from '../api.js'
 import { openGroup } from '../health/observation.js'
@@ -21,6 +21,8 @@ export function allowedActions({ server, client }: RequestContext, key: string, 
     rewind: ['XGROUP', 'SETID', key, group, 0],
     trim: ['XTRIM', key, 'MAXLEN', 0],
     policy: ['XCFGSET', key],
+    'limit-tenant': ['XTENANT', 'SET', key, group, '', 'PAUSE', 1],
+    'purge-tenant': ['XTENANT', 'PURGE', key, group, ''],
   }
   return (Object.keys(examples) as Action[]).filter(action => client.may(examples[action]))
 }
@@ -77,4 +79,11 @@ export const actionHandlers = {
     await client.run(db, ['XCFGSET', fromName(stream), 'GROUP', fromName(group), ...changes])
     return {}
   },
+  async '/api/tenant-limits'({ client }, { db, stream, group, tenant, limits }) {
+    const names = [stream, group, tenant].map(fromName)
+    await client.run(db, ['XTENANT', 'SET', ...names, ...changeArguments(TENANT_OPTIONS, limits)])
+    return {}
+  },
+  '/api/tenant-purge': ({ client }, { db, stream, group, tenant }) =>
+    counting(client, db, ['XTENANT', 'PURGE', ...[stream, group, tenant].map(fromName)]),
 } satisfies Partial<Handlers>

@@ -2,10 +2,10 @@
 
 import { CorruptionError } from '../../base/errors.js'
 import { globMatch } from '../../base/glob.js'
-import { GROUP_OPTIONS, STREAM_OPTIONS } from '../../base/policy-options.js'
+import { GROUP_OPTIONS, STREAM_OPTIONS, TENANT_OPTIONS } from '../../base/policy-options.js'
 import { formatId, ID_MAX, ID_MIN } from '../../base/stream-id.js'
 import type { GroupConsumer, StreamGroup } from '../../types/stream/stream-api.js'
-import type { ConsumerInfo, GroupHealth, Page, StreamSummary } from '../api.js'
+import type { ConsumerInfo, GroupHealth, Page, StreamSummary, TenantDetail } from '../api.js'
 import type { Diagnosis } from '../health/diagnosis.js'
 import { describeGroup, worstFirst } from '../health/diagnosis.js'
 import { VISITS_MAX } from '../health/observation.js'
@@ -18,7 +18,7 @@ import { fromName, toName } from '../names.js'
 import { allowedActions } from './actions.js'
 import { notFound, PAGE_ITEMS, readStream, stuckMsOf } from './context.js'
 import type { Handlers, RequestContext } from './context.js'
-import { readPolicy, tenantOf } from './policies.js'
+import { readOptions, readPolicy, tenantOf } from './policies.js'
 import { describeWorst } from './rankings.js'
 
 /** A search looks at this many keys, and at more while it has time. */
@@ -164,5 +164,12 @@ export const streamHandlers = {
     const limit = count === undefined ? [] : ['COUNT', count]
     const reply = await client.run(db, ['XTENANTS', fromName(stream), fromName(group), 'BY', by, ...limit])
     return { tenants: reply.map(tenantOf) }
+  },
+
+  async '/api/tenant'({ client }, { db, stream, group, tenant }) {
+    const names = [stream, group, tenant].map(fromName)
+    const { policy: limits, counters } = await readOptions(client, TENANT_OPTIONS, db, ['XTENANT', 'GET', ...names])
+    const { backlog, 'in-flight': inFlight, 'oldest-ms': oldestMs, 'limited-by': limitedBy } = counters
+    return { backlog, inFlight, oldestMs, limitedBy, limits } as TenantDetail
   },
 } satisfies Partial<Handlers>

@@ -1,6 +1,6 @@
 // JSON schemas of the routes' inputs. An unknown property is an error.
 
-import { GROUP_OPTIONS, optionsIn, STREAM_OPTIONS } from '../../base/policy-options.js'
+import { GROUP_OPTIONS, optionsIn, STREAM_OPTIONS, TENANT_OPTIONS } from '../../base/policy-options.js'
 import type { OptionKind, OptionTable } from '../../base/policy-options.js'
 import type { GetRoutes, PostRoutes } from '../api.js'
 import { NAME_BYTES_MAX } from '../names.js'
@@ -28,6 +28,7 @@ const name = { ...text, maxLength: 4 * NAME_BYTES_MAX }
 const id = { ...text, pattern: '^\\d{1,20}(-\\d{1,20})?$' }
 const stream = { db: whole, stream: name }
 const group = { ...stream, group: name }
+const tenant = { ...group, tenant: name }
 const paging = { cursor: id, count: integer(1, 200) }
 
 const OPTION_SCHEMAS: Record<OptionKind, Schema> = {
@@ -69,6 +70,7 @@ export const GET_SCHEMAS: Record<keyof GetRoutes, Schema> = {
   '/api/schedules': object(stream, { ...paging, cursor: name, from: name }),
   '/api/group': object(group),
   '/api/tenants': object(group, { by: { enum: ['size', 'age'] }, count: integer(1, 100) }),
+  '/api/tenant': object(tenant),
   '/api/pending': object(group, { ...paging, consumer: name, trimmedOnly: flag }),
   '/api/dead-letters': object(group, paging),
 }
@@ -87,6 +89,8 @@ export const POST_SCHEMAS: Record<keyof PostRoutes, Schema> = {
   '/api/trim': object(stream, { maxLen: whole, minId: id, ackedOnly: flag }),
   '/api/stream-policy': object({ ...stream, policy: policy(STREAM_OPTIONS) }),
   '/api/group-policy': object({ ...group, policy: policy(GROUP_OPTIONS) }),
+  '/api/tenant-limits': object({ ...tenant, limits: policy(TENANT_OPTIONS) }),
+  '/api/tenant-purge': object(tenant),
 }
 
 /**

@@ -108,6 +108,18 @@ export class Connection {
     return asText(await this.sendWithKeys(name, [key], ...args)) as Reply
   }
 
+  /** As `textWithKey`, for a command whose key follows a subcommand. */
+  async textWithSubcommand<Reply = unknown>(
+    name: CommandName,
+    subcommand: CommandName,
+    key: string,
+    ...args: Arguments
+  ): Promise<Reply> {
+    const command = new Command(name, [subcommand, this.keyPrefix + key, ...args] as Argument[])
+    command.getSlot = () => this.#command('EXISTS', [key]).getSlot()
+    return asText(await this.#dispatch(command)) as Reply
+  }
+
   /** As `textWithKey`, for a key as the server named it, in bytes and with the `keyPrefix` already in front. */
   async textWithStoredKey<Reply = unknown>(name: CommandName, key: Buffer, ...args: Arguments): Promise<Reply> {
     const command = new Command(name, [key, ...args] as Argument[])

@@ -4,14 +4,14 @@ import { GROUP_OPTIONS, policyArguments } from '../../base/policy-options.js'
 import type { GroupOptions } from '../../base/policy-options.js'
 import { Connection } from '../client/connection.js'
 import type { RedisClient } from '../client/redis-client.js'
-import { pairsOf } from '../client/replies.js'
 import { nackArguments } from './arguments.js'
 import type { Failure, Fields, Idempotence, NackOptions } from './arguments.js'
-import { inCamelCase, statusOf, STREAM_AND_WINDOW_OPTIONS } from './policies.js'
+import { statusOf, STREAM_AND_WINDOW_OPTIONS } from './policies.js'
 import type { GroupPolicy, GroupStatus, IdempotenceWindow, StreamPolicy, StreamStatus, Tenant } from './policies.js'
 
 export type { GroupPolicy, GroupStatus, IdempotenceWindow, RedisClient, StreamPolicy, StreamStatus, Tenant }
 export type { Failure, Fields, Idempotence, NackOptions }
+export type { TenantLimits, TenantStatus } from './policies.js'
 export { PartitionedProducer, partitionOf } from './partitions.js'
 export type { ProducerOptions } from './partitions.js'
 export { add } from './producer.js'
@@ -22,6 +22,7 @@ export { PrefixWorker, Worker } from './worker.js'
 export type { PrefixWorkerOptions, WorkerEvents, WorkerEvents as PrefixWorkerEvents, WorkerOptions } from './worker.js'
 export * from './prefixes.js'
 export * from './schedules.js'
+export * from './tenants.js'
 
 /** Options that are left out stay as they are; `null` clears one, except those of the window. */
 export async function setStreamPolicy(
@@ -58,18 +59,6 @@ export async function getGroupPolicy(redis: RedisClient, key: string, group: str
   const status = statusOf<GroupOptions, GroupStatus>(reply, GROUP_OPTIONS)
   if (status.deadLetter?.startsWith(keyPrefix)) status.deadLetter = status.deadLetter.slice(keyPrefix.length)
   return status
-}
-
-/** Those with the most waiting entries, or with the oldest: 10 by default, at most 100. Empty without `fairBy`. */
-export async function listTenants(
-  redis: RedisClient,
-  key: string,
-  group: string,
-  { by = 'size', count }: { by?: 'size' | 'age'; count?: number } = {},
-): Promise<Tenant[]> {
-  const limit = count === undefined ? [] : ['COUNT', count]
-  const reply = await Connection.borrow(redis).textWithKey<string[][]>('XTENANTS', key, group, 'BY', by, limit)
-  return reply.map(fields => inCamelCase<Tenant>(pairsOf(fields)))
 }
 
 /** Resolves with the number of entries released. */
@@ -110,7 +99,7 @@ export async function redrive(
   return Connection.borrow(redis).textWithKey('XREDRIVE', key, group, count === undefined ? [] : ['COUNT', count])
 }
 
-/** Whether XADD failed because the stream is at MAXBACKLOG. */
+/** Whether XADD failed because the stream or the tenant is at its limit of unfinished entries. */
 export function isBacklogError(error: unknown): boolean {
   return error instanceof Error && error.message.startsWith('BACKLOG ')
 }

@@ -8,6 +8,7 @@ import type {
   OptionTable,
   StreamOptions,
   TenantLimit,
+  TenantOptions,
 } from '../../base/policy-options.js'
 import { pairsOf } from '../client/replies.js'
 
@@ -36,7 +37,7 @@ export interface StreamStatus extends StreamPolicy, IdempotenceWindow {
 
 type SchedulingOptions = Pick<
   GroupOptions,
-  'fairBy' | 'weights' | 'priorityBy' | 'maxPendingPer' | 'rate' | 'ratePer' | 'filter' | 'pauseMs'
+  'fairBy' | 'weights' | 'priorityBy' | 'maxPendingPer' | 'rate' | 'ratePer' | 'filter' | 'pauseMs' | 'maxBacklogPer'
 >
 
 /** `null` means not set. */
@@ -68,6 +69,8 @@ export interface GroupStatus extends GroupOptions {
   unindexed: number
   tenantsAtMaxpendingper: number
   tenantsAtRateper: number
+  tenantsPaused: number
+  tenantsWithLimits: number
   limitedBy: GroupLimit | null
 }
 
@@ -80,6 +83,18 @@ export interface Tenant {
   weight: number
   oldestId: string | null
   limitedBy: TenantLimit | null
+}
+
+/** In place of the group's limits per tenant. `null` means not set. */
+export interface TenantLimits extends TenantOptions {}
+
+/** `pauseMs` is the time that remains. */
+export interface TenantStatus extends TenantLimits {
+  /** Its unfinished entries, and those of them that have an owner. */
+  backlog: number
+  inFlight: number
+  oldestMs: number | null
+  limitedBy: GroupLimit | null
 }
 
 export const STREAM_AND_WINDOW_OPTIONS: OptionTable<StreamPolicy & IdempotenceWindow> = {

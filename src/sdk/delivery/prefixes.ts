@@ -99,6 +99,32 @@ export async function listPrefixes(redis: RedisClient): Promise<PrefixListing[]>
     .map(listing => ({ ...listing, prefix: listing.prefix.slice(keyPrefix.length) }))
 }
 
+/**
+ * Returns dead letters to the streams under the prefix, on every shard, and resolves with their number. One call may
+ * leave some, so repeat it until that is 0.
+ */
+export async function redrivePrefix(
+  redis: RedisClient,
+  prefix: string,
+  group: string,
+  { count }: { count?: number } = {},
+): Promise<number> {
+  const connection = Connection.borrow(redis)
+  let moved = 0
+  for (const node of await primariesOf(connection)) {
+    const limit = count === undefined ? [] : ['COUNT', count - moved]
+    moved += await node.text<number>('XREDRIVEPREFIX', connection.keyPrefix + prefix, group, limit)
+    if (moved === count) break
+  }
+  return moved
+}
+
+async function primariesOf(connection: Connection): Promise<Connection[]> {
+  if (connection.isCluster) return Array.from((await findPrimaries(connection)).values(), node => Connection.borrow(node))
+  await refuseClusterNode(connection)
+  return [connection]
+}
+
 /** The prefix is routed as a key would be, which finds a primary. */
 function change(redis: RedisClient, name: Uppercase<string>, prefix: string, args: Argument[]): Promise<unknown> {
   return Connection.borrow(redis).textWithKey(name, prefix, args)
@@ -106,9 +132,7 @@ function change(redis: RedisClient, name: Uppercase<string>, prefix: string, arg
 
 /** The XPREFIXGET replies of the primaries that have the definition. */
 async function askPrimaries(connection: Connection, prefix: string, ...args: string[]): Promise<string[][]> {
-  if (!connection.isCluster) await refuseClusterNode(connection)
-  const found = connection.isCluster ? await findPrimaries(connection) : undefined
-  const nodes = found === undefined ? [connection] : Array.from(found.values(), node => Connection.borrow(node))
+  const nodes = await primariesOf(connection)
   const ask = (node: Connection): Promise<string[][]> =>
     node.text<string[]>('XPREFIXGET', connection.keyPrefix + prefix, args).then(
       reply => [reply],

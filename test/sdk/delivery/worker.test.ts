@@ -1,4 +1,4 @@
-// The worker, the named schedules and the tracing of millrace/delivery. The server's clock moves only when told.
+// The worker, schedules, tenants and tracing of millrace/delivery. The server's clock moves only when told.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { once } from 'node:events'
@@ -151,4 +151,16 @@ t.test('named schedules', async t => {
   for await (const _ of delivery.listScheduled(redis, 'q')) if (++listed < 5) f.pass(4_000_000)
   t.equal(listed, 1, 'a repeat does not keep the list from ending')
   await t.rejects(delivery.setSchedule(redis, 'q', 'a', { inMs: 1, everyMs: 1 }, { n: 1 }), /expected one of/)
+})
+
+t.test('one tenant', async t => {
+  const { redis } = await queue(t)
+  await delivery.setGroupPolicy(redis, 'q', 'g', { fairBy: 'tenant', maxBacklogPer: 1 })
+  const limits = { pauseMs: 5000, rate: { count: 2, periodMs: 100 }, maxPending: null, maxBacklog: 2, weight: 3 }
+  await delivery.setTenant(redis, 'q', 'g', 'é', limits)
+  const add = () => delivery.add(redis, 'q', { tenant: 'é' }).then(() => 'added', delivery.isBacklogError)
+  t.same([await add(), await add(), await add()], ['added', 'added', true])
+  const figures = { backlog: 2, inFlight: 0, oldestMs: 0, limitedBy: 'pause' }
+  t.strictSame(await delivery.getTenant(redis, 'q', 'g', 'é'), { ...limits, ...figures })
+  t.equal(await delivery.purgeTenant(redis, 'q', 'g', 'é'), 2)
 })

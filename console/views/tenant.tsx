@@ -1,0 +1,133 @@
+// One tenant of a group, found by its name, and the dialogs that pause, resume and purge it.
+
+import type { ReactNode } from 'react'
+import { TENANT_OPTIONS } from '../../src/base/policy-options.js'
+import type { GroupDetail, TenantDetail, TenantRef } from '../../src/http/api.js'
+import { ActionButton, Confirm } from '../components/dialog.js'
+import { Field, useSubmit } from '../components/form.js'
+import type { FormValues } from '../components/form.js'
+import { Card, Name } from '../components/layout.js'
+import { Badge, Loaded } from '../components/status.js'
+import { Table } from '../components/table.js'
+import type { Column } from '../components/table.js'
+import { groupRef, post } from '../lib/client.js'
+import { count, duration, entryCount, exactDuration, parseDuration } from '../lib/format.js'
+import { policyRows } from '../lib/policy-options.js'
+import { useGet } from '../lib/query.js'
+import { setParams, useRoute } from '../lib/route.js'
+
+/** Exact figures can take a walk over the backlog. */
+const POLL_MS = 10_000
+
+function PauseDialog({ target }: { target: TenantRef }): ReactNode {
+  const run = async (values: FormValues): Promise<string> => {
+    const pauseMs = parseDuration(values.duration)
+    await post('/api/tenant-limits', { ...target, limits: { pauseMs } })
+    return `Paused the tenant for ${exactDuration(pauseMs)}.`
+  }
+  return (
+    <Confirm title="Pause the tenant" target={target} verb="Pause" run={run}>
+      <p>
+        Workers get no entries of <Name value={target.tenant} /> until the time is over or you resume. Other tenants go
+        on.
+      </p>
+      <Field label="Pause for" hint="Such as 30s, 10min or 2h" name="duration" defaultValue="1 h" required />
+    </Confirm>
+  )
+}
+
+function ResumeDialog({ target }: { target: TenantRef }): ReactNode {
+  const run = async (): Promise<string> => {
+    await post('/api/tenant-limits', { ...target, limits: { pauseMs: null } })
+    return 'Resumed the tenant.'
+  }
+  return (
+    <Confirm title="Resume the tenant" target={target} verb="Resume" run={run}>
+      <p>
+        Deliveries for <Name value={target.tenant} /> start again at once.
+      </p>
+    </Confirm>
+  )
+}
+
+function PurgeDialog({ target }: { target: TenantRef }): ReactNode {
+  const run = async (): Promise<string> => `Purged ${entryCount((await post('/api/tenant-purge', target)).count)}.`
+  return (
+    <Confirm title="Purge the tenant" target={target} verb="Purge" run={run} destructive>
+      <p>
+        Every entry of <Name value={target.tenant} /> that this group has not delivered yet counts as done, and no
+        worker will get it. Entries in flight and retries stay, and so do later entries.
+      </p>
+    </Confirm>
+  )
+}
+
+function ownLimits({ limits }: TenantDetail): string {
+  const rows = policyRows(TENANT_OPTIONS, { ...limits, pauseMs: null }).filter(({ text }) => text !== '')
+  const texts = rows.map(({ label, text }) => `${label} ${text}`)
+  return (limits.pauseMs ? [`Paused for another ${duration(limits.pauseMs)}`, ...texts] : texts).join(', ') || 'None'
+}
+
+function Found({ group, tenant }: { group: GroupDetail; tenant: string }): ReactNode {
+  const target = { ...groupRef(group), tenant }
+  const query = useGet('/api/tenant', target, POLL_MS)
+  const columns: Column<TenantDetail>[] = [
+    { label: 'Tenant', kind: 'wide', cell: () => <Name value={tenant} /> },
+    {
+      label: 'Limit',
+      kind: 'compact',
+      cell: ({ limitedBy }) => limitedBy && <Badge tone="warning">{limitedBy.toUpperCase()}</Badge>,
+    },
+    { label: 'Own limits', kind: 'text', cell: ownLimits },
+    { label: 'Backlog', kind: 'number', cell: row => count(row.backlog) },
+    { label: 'Oldest', kind: 'number', cell: row => duration(row.oldestMs) },
+    { label: 'In flight', kind: 'number', cell: row => count(row.inFlight) },
+  ]
+  return (
+    <Loaded query={query}>
+      {detail => (
+        <>
+          <Table rows={[detail]} columns={columns} rowKey={() => tenant} empty={null} />
+          <footer className="row end">
+            <ActionButton
+              action="limit-tenant"
+              on={group}
+              label={detail.limits.pauseMs ? 'Resume tenant' : 'Pause tenant'}
+              dialog={detail.limits.pauseMs ? <ResumeDialog target={target} /> : <PauseDialog target={target} />}
+            />
+            <ActionButton
+              action="purge-tenant"
+              on={group}
+              label="Purge tenant"
+              dialog={<PurgeDialog target={target} />}
+              unavailable={detail.backlog === detail.inFlight && 'No entry of this tenant is waiting'}
+            />
+          </footer>
+        </>
+      )}
+    </Loaded>
+  )
+}
+
+export function TenantFinder({ group }: { group: GroupDetail }): ReactNode {
+  const { tenant } = useRoute().params
+  const { onSubmit } = useSubmit(async values => setParams({ tenant: values.tenant || undefined }))
+  const tools = (
+    <form className="row" role="search" onSubmit={onSubmit}>
+      <input
+        key={tenant}
+        name="tenant"
+        aria-label="Tenant name"
+        placeholder="Its exact name"
+        autoComplete="off"
+        defaultValue={tenant}
+      />
+      <button>Find</button>
+    </form>
+  )
+  return (
+    <Card title="One tenant" tools={tools}>
+      {tenant !== undefined && <Found group={group} tenant={tenant} />}
+    </Card>
+  )
+}

@@ -1,0 +1,42 @@
+// Typed calls of XTENANT and XTENANTS, for groups with `fairBy`.
+
+import { policyArguments, TENANT_OPTIONS } from '../../base/policy-options.js'
+import { Connection } from '../client/connection.js'
+import type { RedisClient } from '../client/redis-client.js'
+import { pairsOf } from '../client/replies.js'
+import { inCamelCase, statusOf } from './policies.js'
+import type { Tenant, TenantLimits, TenantStatus } from './policies.js'
+
+/** Those with the most waiting entries, or with the oldest: 10 by default, at most 100. Empty without `fairBy`. */
+export async function listTenants(
+  redis: RedisClient,
+  key: string,
+  group: string,
+  { by = 'size', count }: { by?: 'size' | 'age'; count?: number } = {},
+): Promise<Tenant[]> {
+  const limit = count === undefined ? [] : ['COUNT', count]
+  const reply = await Connection.borrow(redis).textWithKey<string[][]>('XTENANTS', key, group, 'BY', by, limit)
+  return reply.map(fields => inCamelCase<Tenant>(pairsOf(fields)))
+}
+
+/** Limits that are left out stay as they are; `null` clears one. */
+export async function setTenant(
+  redis: RedisClient,
+  key: string,
+  group: string,
+  tenant: string,
+  limits: Partial<TenantLimits>,
+): Promise<void> {
+  const changes = policyArguments(TENANT_OPTIONS, limits)
+  await Connection.borrow(redis).textWithSubcommand('XTENANT', 'SET', key, group, tenant, changes)
+}
+
+export async function getTenant(redis: RedisClient, key: string, group: string, tenant: string): Promise<TenantStatus> {
+  const reply = await Connection.borrow(redis).textWithSubcommand<string[]>('XTENANT', 'GET', key, group, tenant)
+  return statusOf<TenantLimits, TenantStatus>(reply, TENANT_OPTIONS)
+}
+
+/** Its undelivered entries count as done for the group. Resolves with their number. */
+export async function purgeTenant(redis: RedisClient, key: string, group: string, tenant: string): Promise<number> {
+  return Connection.borrow(redis).textWithSubcommand('XTENANT', 'PURGE', key, group, tenant)
+}
