@@ -120,7 +120,8 @@ export async function redrivePrefix(
 }
 
 async function primariesOf(connection: Connection): Promise<Connection[]> {
-  if (connection.isCluster) return Array.from((await findPrimaries(connection)).values(), node => Connection.borrow(node))
+  if (connection.isCluster)
+    return Array.from((await findPrimaries(connection)).values(), node => Connection.borrow(node))
   await refuseClusterNode(connection)
   return [connection]
 }

@@ -97,20 +97,6 @@ t.test('a worker retries, leaves answered entries alone, keeps its limit and fin
   t.hasStrict(await delivery.getPrefixGroup(redis, 'w:', 'g'), { backlog: 0 })
 })
 
-t.test('the dead letters of all streams go back', async t => {
-  const client = await deployment.connect({ keyPrefix: 'app:' })
-  await delivery.setPrefixPolicy(client, 'r:', { idleTtlMs: 3_600_000 })
-  await delivery.setPrefixGroup(client, 'r:', 'g', { ...PATIENT, deadLetter: 'r-dead' })
-  for (const n of [1, 2, 3]) await delivery.add(client, `r:${n}`, { n })
-  const reader = new delivery.PrefixReader({ redis: client, prefix: 'r:', group: 'g' })
-  for (let i = 0; i < 3; i++) await (await reader.next())!.nack({ mode: 'fatal' })
-  await reader.close()
-  await until('all are dead', async () => (await client.xlen('r-dead')) === 3)
-  const redrive = (options = {}) => delivery.redrivePrefix(client, 'r:', 'g', options)
-  t.same([await redrive({ count: 1 }), await redrive(), await redrive()], [1, 2, 0])
-  t.hasStrict(await delivery.getPrefixPolicy(client, 'r:'), { idleTtlMs: 3_600_000 })
-})
-
 t.test('mistakes are reported', async t => {
   const options = { redis, prefix: 'm:', group: 'g', handler: () => undefined }
   await t.rejects(delivery.PrefixWorker.start(options), /has no group 'g'/)

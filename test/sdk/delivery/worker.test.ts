@@ -164,3 +164,17 @@ t.test('one tenant', async t => {
   t.strictSame(await delivery.getTenant(redis, 'q', 'g', 'é'), { ...limits, ...figures })
   t.equal(await delivery.purgeTenant(redis, 'q', 'g', 'é'), 2)
 })
+
+t.test('the dead letters of all streams go back', async t => {
+  const { f, redis: client } = await queue(t)
+  await delivery.setPrefixPolicy(client, 'r:', { idleTtlMs: 3_600_000 })
+  await delivery.setPrefixGroup(client, 'r:', 'g', { ackWaitMs: ACK_WAIT_MS, deadLetter: 'r-dead' })
+  for (const n of [1, 2, 3]) await delivery.add(client, `r:${n}`, { n })
+  const reader = new delivery.PrefixReader({ redis: client, prefix: 'r:', group: 'g' })
+  for (let i = 0; i < 3; i++) await (await reader.next())!.nack({ mode: 'fatal' })
+  await reader.close()
+  f.pass(0)
+  const redrive = (options = {}) => delivery.redrivePrefix(client, 'r:', 'g', options)
+  t.same([await redrive({ count: 1 }), await redrive(), await redrive()], [1, 2, 0])
+  t.hasStrict(await delivery.getPrefixPolicy(client, 'r:'), { idleTtlMs: 3_600_000 })
+})
