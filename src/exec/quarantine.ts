@@ -21,7 +21,7 @@ export function meetsQuarantine(
 ): boolean {
   if (!keyspace.hasQuarantined || REMOVALS.has(command.name)) return false
   return namedKeys(command, request, database).some(
-    key => keyspace.hasDatabase(key.database) && keyspace.database(key.database).held(key.name)?.quarantined,
+    key => keyspace.hasDatabase(key.database) && keyspace.database(key.database).findEvenExpired(key.name)?.quarantined,
   )
 }
 

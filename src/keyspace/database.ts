@@ -1,13 +1,15 @@
 // One numbered database: its keys by name, with their types, expiries and values. Keys are latin1 strings.
 //
-// Lookups differ in their side effects:
+// The lookups differ in their side effects. Those of commands are as in Redis:
 //
-//                     removes an expired key   counts a hit or miss   updates the access time
-//   find()            yes                      yes                    yes
-//   findUntouched()   yes                      yes                    no
-//   findToWrite()     yes                      no                     yes
-//   peek()            yes                      no                     no
-//   held(), info()    no, and returns it       no                     no
+//                       removes an expired key   counts a hit or miss   updates the access time
+//   findToRead()        yes                      yes                    yes
+//   findToInspect()     yes                      yes                    no
+//   findToWrite()       yes                      no                     yes
+//   peek()              yes                      no                     no
+//   findEvenExpired()   no, and returns it       no                     no
+//
+// info() is as findEvenExpired(), but does not open the key.
 //
 // Invariants: (1) a key is marked dirty before its entry changes; (2) an entry has a deadline exactly when the expiry
 // heap holds it; (3) a removed entry is in no table and no heap, and its value was dropped or handed to the caller.
@@ -86,14 +88,14 @@ export class Database {
   }
 
   /** The lookup for commands that read. No key expires during replay. */
-  find(key: string): KeyEntry | undefined {
-    const entry = this.findUntouched(key)
+  findToRead(key: string): KeyEntry | undefined {
+    const entry = this.findToInspect(key)
     if (entry !== undefined && this.#keyspace.notesAccess) this.#keyspace.noteAccess(entry)
     return entry
   }
 
   /** For TTL, EXISTS and TYPE, which do not count as an access for eviction. */
-  findUntouched(key: string): KeyEntry | undefined {
+  findToInspect(key: string): KeyEntry | undefined {
     const entry = this.peek(key)
     if (entry === undefined) {
       this.#keyspace.misses++
@@ -139,18 +141,17 @@ export class Database {
     this.#keyspace.releaseCursors()
   }
 
-  /** The key's entry, even if it has expired. */
-  held(key: string): KeyEntry | undefined {
+  findEvenExpired(key: string): KeyEntry | undefined {
     return this.#generation.keys.find(key)
   }
 
-  /** The value if it has this type; found as by find(). @throws ReplyError WRONGTYPE */
-  typed<T extends KeyValue>(key: string, type: TypeName): T | undefined {
-    return valueOf<T>(this.find(key), type)
+  /** The value if it has this type; found as by findToRead(). @throws ReplyError WRONGTYPE */
+  valueToRead<T extends KeyValue>(key: string, type: TypeName): T | undefined {
+    return valueOf<T>(this.findToRead(key), type)
   }
 
-  /** As typed(), found as by findToWrite(). */
-  typedToWrite<T extends KeyValue>(key: string, type: TypeName): T | undefined {
+  /** As valueToRead(), found as by findToWrite(). */
+  valueToWrite<T extends KeyValue>(key: string, type: TypeName): T | undefined {
     return valueOf<T>(this.findToWrite(key), type)
   }
 
@@ -229,7 +230,7 @@ export class Database {
 
   /** See StreamDatabase. */
   noteSettled(key: string, isSettled: boolean): void {
-    const entry = this.held(key)
+    const entry = this.findEvenExpired(key)
     if (entry !== undefined) this.#generation.setSettled(entry, isSettled)
   }
 
@@ -296,7 +297,7 @@ export class Database {
     return this.#keyspace.scope?.mayChange(key) !== false
   }
 
-  /** As held(), without opening the key. */
+  /** As findEvenExpired(), without opening the key. */
   info(key: string): KeyInfo | undefined {
     const generation = this.#generation
     const ref = generation.directory.find(generation.keys.hashOf(key), key)
@@ -314,7 +315,7 @@ export class Database {
    * already.
    */
   quarantine(key: string): boolean {
-    const entry = this.held(key) ?? this.put(key, Stream.create(this.#generation.rows))
+    const entry = this.findEvenExpired(key) ?? this.put(key, Stream.create(this.#generation.rows))
     // Loading the value runs its deferred replay, which may quarantine the key.
     if (!entry.quarantined) unlessCorrupt(() => entry.value, undefined)
     if (entry.quarantined) return false
@@ -375,7 +376,7 @@ export class Database {
   reset(generation: Generation, quarantined: readonly string[]): void {
     this.#generation = generation
     for (const key of quarantined)
-      this.#quarantine(this.held(key) ?? this.put(key, Stream.create(generation.rows)), true)
+      this.#quarantine(this.findEvenExpired(key) ?? this.put(key, Stream.create(generation.rows)), true)
   }
 
   #unlink(entry: KeyEntry, keepsValue = false): void {

@@ -46,7 +46,7 @@ export interface KeyspaceHooks {
   onFenced?(db: Database, key: string, error: CorruptionError): void
   /** A key appeared; for the 'new' notification. */
   onCreated?(db: Database, key: string): void
-  /** find() met no key; for the 'keymiss' notification. */
+  /** A command that reads has met no key; for the 'keymiss' notification. */
   onMissed?(db: Database, key: string): void
 }
 

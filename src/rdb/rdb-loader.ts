@@ -156,7 +156,7 @@ export class RdbLoader {
     const { rows, packing, nowMs } = this.#target
     const db = this.#db
     db.releaseCursors()
-    if (db.held(key) !== undefined) throw new PayloadError('duplicate key')
+    if (db.findEvenExpired(key) !== undefined) throw new PayloadError('duplicate key')
     this.#reader.spend(key.length)
     try {
       const value = yield* codec.read(this.#reader, code, rows, packing)

@@ -91,6 +91,6 @@ export function encodeCommand(command: Command): Buffer {
 
 /** The stream that the first argument names, whether or not it has expired. */
 export function streamOf(request: Request, db: Database): StreamValue | undefined {
-  const entry = db.held(request.text(1))
+  const entry = db.findEvenExpired(request.text(1))
   return entry?.type === 'stream' ? (entry.value as StreamValue) : undefined
 }

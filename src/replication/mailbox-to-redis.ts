@@ -15,7 +15,7 @@ export function mailboxCommands(effect: Effect, copyKey: CopyKey): Command[] {
   const isTrim = request.is(0, 'MBTRIM')
   const stateAt = isTrim ? 1 : 2
   const key = request.text(stateAt + 1)
-  const entry = db.held(key)
+  const entry = db.findEvenExpired(key)
   const stream = entry?.value as StreamValue | undefined
   const entries = isTrim ? [] : parseAppend(new Args(request)).groups[0].entries
   const state = copyKey(effect, stateAt)

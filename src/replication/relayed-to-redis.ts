@@ -44,7 +44,7 @@ export function setStrings(effect: Effect): Command[] {
 
 function plainSet({ request, db }: Effect, keyAt: number): Command {
   const command = ['SET', request.bytes(keyAt), request.bytes(keyAt + 1)]
-  const atMs = db.held(request.text(keyAt))?.expireAtMs ?? 0
+  const atMs = db.findEvenExpired(request.text(keyAt))?.expireAtMs ?? 0
   return atMs === 0 ? command : [...command, 'PXAT', wholeMs(atMs)]
 }
 
@@ -62,7 +62,7 @@ export function deleteFields({ request }: Effect): Command[] {
 
 /** HPERSIST. A Redis replica that is behind would ignore it for a field whose time has passed meanwhile. */
 export function persistFields({ request, db, dialect }: Effect): Command[] {
-  const hash = db.held(request.text(1))?.value as HashValue | undefined
+  const hash = db.findEvenExpired(request.text(1))?.value as HashValue | undefined
   if (hash === undefined || !dialect.fieldExpiry) return []
   return fieldBlock(request, 1).flatMap(field => {
     const value = hash.get(field.latin1Slice())
@@ -78,7 +78,7 @@ export function expireFields(effect: Effect): Command[] | undefined {
 }
 
 function currentExpiries({ request, db, dialect }: Effect, fields: Buffer[]): Command[] {
-  const hash = db.held(request.text(1))?.value as HashValue | undefined
+  const hash = db.findEvenExpired(request.text(1))?.value as HashValue | undefined
   if (hash === undefined || !dialect.fieldExpiry) return []
   return fields.flatMap(field => {
     const atMs = hash.expiryOf(field.latin1Slice())

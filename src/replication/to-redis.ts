@@ -116,7 +116,7 @@ function setId(effect: Effect): Command[] | undefined {
 /** Sends the resulting value of a key in place of the command. */
 function byValue({ request, db, dialect }: Effect, keyAt: number): Command[] {
   const key = request.text(keyAt)
-  const entry = db.held(key)
+  const entry = db.findEvenExpired(key)
   if (entry === undefined) return [['DEL', key]]
   const { value } = entry
   // Redis and Valkey share the commands for field expiry, but not its encoding.

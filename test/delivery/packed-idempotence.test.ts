@@ -52,8 +52,8 @@ t.test('random commands give the same replies and digests in both forms, and acr
     const passMs = rng.pick([0, 0, 1, 400])
     for (const f of [packed, paged]) f.pass(passMs)
     const db = packed.server.keyspace.databases[0]
-    if (rng.chance(0.03) && db.held('s') !== undefined) {
-      db.promote(db.held('s')!)
+    if (rng.chance(0.03) && db.findEvenExpired('s') !== undefined) {
+      db.promote(db.findEvenExpired('s')!)
       db.pack('s')
     }
   }

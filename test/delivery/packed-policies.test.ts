@@ -199,9 +199,9 @@ t.test('random commands give the same replies and data in both forms', async t =
       return void t.same([ours, ...describe(packed)], [theirs, ...describe(paged)], lines.slice(-8).join('; '))
     const db = packed.server.keyspace.databases[0]
     if (db.hasOwnPolicies) packedSteps++
-    if (rng.chance(0.02) && db.held('a') !== undefined) {
+    if (rng.chance(0.02) && db.findEvenExpired('a') !== undefined) {
       packed.server.keyspace.releaseCursors()
-      db.promote(db.held('a')!)
+      db.promote(db.findEvenExpired('a')!)
     }
     packDrained(packed)
     if (rng.chance(0.005)) await unloadEverything(packed.server)

@@ -65,8 +65,16 @@ for (const form of Object.keys(FORMS) as (keyof typeof FORMS)[]) {
     await f.run('XTENANT SET s g a PAUSE 1000; XTENANT SET s g b MAXPENDING 3 RATE 2 500')
     t.equal(await read(), '4,7,5')
     t.same(await get('b'), {
-      ...{ backlog: 3, 'in-flight': 2, 'oldest-ms': START_MS - 4, 'limited-by': 'rateper', pause: null },
-      ...{ rate: 2, 'rate-ms': 500, maxpending: 3, maxbacklog: null, weight: null },
+      backlog: 3,
+      'in-flight': 2,
+      'oldest-ms': START_MS - 4,
+      'limited-by': 'rateper',
+      pause: null,
+      rate: 2,
+      'rate-ms': 500,
+      maxpending: 3,
+      maxbacklog: null,
+      weight: null,
     })
     t.has([await get('a'), await get('c')], [{ 'limited-by': 'pause', pause: 1000 }, { 'limited-by': 'maxpendingper' }])
     await f.run('XTENANT SET s g c PAUSE 9000')

@@ -123,7 +123,7 @@ t.test('a restore whose replay quarantines a key refuses, unless it is told not 
   await archived(node.client)
   await node.say('XADD q 1 n 1', 'XADD q 2 n 2', 'XADD q 3 n 3', 'XGROUP CREATE q g 0', 'SET other 1')
   // Earlier releases could leave such a change out of the journal.
-  const stream = node.server.keyspace.databases[0].held('q')!.value as Stream
+  const stream = node.server.keyspace.databases[0].findEvenExpired('q')!.value as Stream
   stream.delete(stream.firstId)
   await node.say('XREADGROUP GROUP g c STREAMS q >')
   const time = await archived(node.client)

@@ -24,6 +24,7 @@ import { policiesOf, POLICY_DELAY_MS, POLICY_KEYS } from './policy-workload.js'
 import { PREFIX_DELAY_MS, PREFIX_READY_STREAMS, PREFIXES } from './prefix-workload.js'
 import { NAMED_DELAY_MS, NAMED_KEYS, namedSchedulesOf } from './named-workload.js'
 import { OWN_DELAY_MS, OWN_KEYS, ownPoliciesOf } from './own-workload.js'
+import { TENANT_PAUSE_MS } from './tenant-workload.js'
 import { run, stateOf, streamOf } from './workload.js'
 
 const QUIET = { out: () => undefined, err: () => undefined }
@@ -155,6 +156,24 @@ for (let version = 1; version <= DATA_FORMAT_VERSION; version++) {
   }
 
   if (version >= 11) {
+    t.test(`version ${version}: tenants keep their limits, their pause and their purge`, async t => {
+      const f = new TimerFixture(t, {}, {})
+      f.dir = copyOf(t, 'tenants')
+      f.clock.step(expected.nowMs - f.clock.nowMs())
+      t.equal(await checkTool([f.dir], QUIET), 0)
+      await f.open()
+      for (const key of ['stored', 'journaled']) {
+        const tenant = String(await f.run(`XTENANT GET ${key} g a`))
+        t.match(
+          tenant,
+          /^backlog,2,in-flight,1,.*limited-by,pause,.*rate,7,rate-ms,1000,maxpending,3,maxbacklog,9,weight,2$/,
+        )
+        await t.rejects(f.run(`XADD ${key} * k c`), /^BACKLOG/)
+        t.same(String(await f.run(`XREADGROUP GROUP g c STREAMS ${key} >`)).match(/k,\w/g), ['k,c', 'k,c'])
+        t.match(await f.config(key), { idlettl: TENANT_PAUSE_MS })
+      }
+    })
+
     t.test(`version ${version}: named schedules open from the store, the journal and a stream file`, async t => {
       const f = new TimerFixture(t, {}, {})
       f.dir = copyOf(t, 'named')

@@ -31,14 +31,14 @@ t.test('marks and lines stay with their keys as records move, and their memory g
         db.remove(key)
         model.delete(key)
       } else if (known !== undefined && known.state !== State.None) {
-        if (action === 'use') db.typed(key, 'stream')
+        if (action === 'use') db.valueToRead(key, 'stream')
         else known.lines = Array.from({ length: 3 * (number % 3) }, (_, i) => number + i + 1)
         known.state = action === 'use' ? State.Changed : State.Current
-        if (action === 'write') statsTable.write(db.held(key)!.ref, State.Current, 1, known.lines)
+        if (action === 'write') statsTable.write(db.findEvenExpired(key)!.ref, State.Current, 1, known.lines)
       }
     }
     for (const [key, expected] of model) {
-      const { ref } = db.held(key)!
+      const { ref } = db.findEvenExpired(key)!
       const found = { state: statsTable.stateOf(ref), lines: statsTable.linesOf(ref) }
       if (JSON.stringify(found) !== JSON.stringify(expected)) return false
     }

@@ -15,7 +15,7 @@ const client = await connect()
 async function openStream(key: string) {
   await client.text('XGROUP', 'CREATE', key, 'g', '0', 'MKSTREAM')
   await client.text('PING')
-  const entry = server.keyspace.database(0).held(key)!
+  const entry = server.keyspace.database(0).findEvenExpired(key)!
   entry.unloadValue()
   return { entry, stream: entry.value as PackedStream }
 }
@@ -43,7 +43,7 @@ await t.test('a packed record that has changed without willChange() is noticed',
 await t.test('so is a paged stream that has changed without markDirty()', async t => {
   await client.text('XADD', 'paged', '1-0', 'f', 'x'.repeat(70_000))
   await unloadEverything(server)
-  const stream = server.keyspace.database(0).held('paged')!.value as Stream
+  const stream = server.keyspace.database(0).findEvenExpired('paged')!.value as Stream
   Object.assign(stream, { addedCount: 7 })
   t.throws(() => stream.markDirty(), { name: 'InvariantError', message: /markDirty/ })
   Object.assign(stream, { addedCount: 1 })

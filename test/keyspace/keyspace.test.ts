@@ -24,7 +24,7 @@ function put(db: Database, keyspace: Keyspace, key: string, text: string): void 
   db.put(key, StringValue.create(keyspace.rows, text))
 }
 
-const textOf = (db: Database, key: string) => db.typed<StringValue>(key, 'string')?.content()
+const textOf = (db: Database, key: string) => db.valueToRead<StringValue>(key, 'string')?.content()
 
 t.test('keys, values and expiries come back after a reload', async t => {
   const rows = new MemoryRows()
@@ -55,12 +55,12 @@ t.test('an expired key is gone for find, peek, keys, scan and random, and told o
   }
   put(db, keyspace, 'stays', 'x')
   keyspace.nowMs = NOW_MS + 10
-  t.ok(db.find('a'), 'a key lives through the millisecond of its expiry')
+  t.ok(db.findToRead('a'), 'a key lives through the millisecond of its expiry')
   keyspace.nowMs = NOW_MS + 11
   keyspace.replaying = true
-  t.ok(db.find('a'), 'nothing expires at replay')
+  t.ok(db.findToRead('a'), 'nothing expires at replay')
   keyspace.replaying = false
-  t.equal(db.find('a'), undefined)
+  t.equal(db.findToRead('a'), undefined)
   t.equal(db.peek('b'), undefined)
   t.same(
     [...db.scanner.keys()].map(entry => entry.name),
@@ -93,17 +93,17 @@ t.test('look-ups count hits and misses, note accesses, or neither', async t => {
   put(db, keyspace, 'a', '1')
   keyspace.nowMs = NOW_MS + 5000
   db.peek('a')
-  db.findUntouched('a')
+  db.findToInspect('a')
   t.equal(db.peek('a')!.accessMs, NOW_MS)
   keyspace.notesAccess = false
-  db.find('a')
+  db.findToRead('a')
   t.equal(db.peek('a')!.accessMs, NOW_MS)
   keyspace.notesAccess = true
   db.findToWrite('a')
   t.equal(db.peek('a')!.accessMs, NOW_MS + 5000)
-  db.find('none')
+  db.findToRead('none')
   t.same([keyspace.hits, keyspace.misses], [2, 1])
-  t.throws(() => db.typed('a', 'stream'), { message: /^WRONGTYPE/ })
+  t.throws(() => db.valueToRead('a', 'stream'), { message: /^WRONGTYPE/ })
 })
 
 t.test('a key made again after a flush survives the slices of its predecessor, also after a crash', async t => {

@@ -22,7 +22,7 @@ function setUp(keys: number, rows = Object.assign(new MemoryRows(), { cleanedChe
 
 t.test('dirty keys stay open, and are not visited again before a checkpoint', async t => {
   const { rows, keyspace, db, checkpoint } = setUp(5000)
-  const { generation } = db.held('k0')!
+  const { generation } = db.findEvenExpired('k0')!
   const close = generation.close.bind(generation)
   let attempts = 0
   generation.close = entry => (attempts++, close(entry))
@@ -40,9 +40,9 @@ t.test('dirty keys stay open, and are not visited again before a checkpoint', as
 t.test('keys in use are closed last', async t => {
   const { keyspace, db, checkpoint } = setUp(1000)
   checkpoint()
-  const hot = ['k0', 'k500', 'k999'].map(name => db.held(name)!)
+  const hot = ['k0', 'k500', 'k999'].map(name => db.findEvenExpired(name)!)
   while (keyspace.openKeys > 50) {
-    for (const { name } of hot) db.find(name)
+    for (const { name } of hot) db.findToRead(name)
     keyspace.unloadSome(2000)
   }
   t.ok(hot.every(entry => entry.isOpen))
@@ -51,7 +51,7 @@ t.test('keys in use are closed last', async t => {
 t.test('a key reopens with its stamp and expiry, and its old entry cannot be used', async t => {
   const { keyspace, db, checkpoint } = setUp(1)
   keyspace.nowMs += 5000
-  const old = db.find('k0')!
+  const old = db.findToRead('k0')!
   db.setExpiry(old, NOW_MS + 9000)
   checkpoint()
   keyspace.unloadAll()
@@ -65,13 +65,13 @@ t.test('a key reopens with its stamp and expiry, and its old entry cannot be use
 t.test('withheld and quarantined keys stay open', async t => {
   const { rows, keyspace, db, checkpoint } = setUp(3)
   db.quarantine('k0')
-  db.held('k1')!.defer(entry => entry.release())
+  db.findEvenExpired('k1')!.defer(entry => entry.release())
   checkpoint()
   keyspace.unloadAll()
   t.equal(keyspace.openKeys, 2)
   const restarted = setUp(0, rows)
   restarted.keyspace.unloadAll()
-  t.ok(restarted.db.held('k0')!.quarantined)
+  t.ok(restarted.db.findEvenExpired('k0')!.quarantined)
 })
 
 t.test('startup, walks and lazy free leave no key open', async t => {

@@ -9,7 +9,7 @@ const OOM = "-OOM command not allowed when used memory > 'maxmemory'.\r\n"
 function setUp() {
   const harness = new ExecHarness([
     command('get', 2, Flag.ReadOnly, (ctx, [key]) => {
-      if (ctx.db.find(key) === undefined) ctx.reply.nullBulk()
+      if (ctx.db.findToRead(key) === undefined) ctx.reply.nullBulk()
       else ctx.reply.ok()
     }),
     command('set', 3, Flag.Write | Flag.DenyOom, (ctx, [key, value]) => {

@@ -68,7 +68,7 @@ t.test('a pause or a new value takes effect at once in a large database, and wri
   t.same(await f.totals(), [1100, 1100, 1101, 0])
   f.server.timers.runDue()
   t.equal(packedWrites().length, 0)
-  t.equal((f.server.keyspace.database(0).held('h:1')!.value as Stream).dirtyEpoch, 0)
+  t.equal((f.server.keyspace.database(0).findEvenExpired('h:1')!.value as Stream).dirtyEpoch, 0)
   await f.replay()
   t.match(await f.read('ann COUNT 1'), /^h:\d+=a$/)
 })

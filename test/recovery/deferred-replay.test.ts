@@ -33,7 +33,7 @@ t.test('a start is over before the appends have run, and a stream has them all w
   const { server } = await startInProcess(t, dir)
   const { cache } = server.keyspace.rows
   t.ok(cache.bytesUsed < 100_000, `${cache.bytesUsed} bytes of pages`)
-  t.equal((server.keyspace.database(0).held('b')!.value as Stream).length, 20_000)
+  t.equal((server.keyspace.database(0).findEvenExpired('b')!.value as Stream).length, 20_000)
   t.ok(cache.bytesUsed > 800_000)
 })
 

@@ -26,10 +26,10 @@ t.test('a closed key keeps its encoding and the expiry of its fields', async t =
     await client.text(...line.split(' '))
   }
   const { keyspace } = server
-  const deadline = keyspace.database(0).held('h')!.fieldDeadline
+  const deadline = keyspace.database(0).findEvenExpired('h')!.fieldDeadline
   keyspace.unloadAll()
   t.equal(keyspace.openKeys, 0)
   t.equal(await client.text('OBJECT', 'ENCODING', 's'), '$3\r\nraw\r\n')
   t.ok(deadline)
-  t.equal(keyspace.database(0).held('h')!.fieldDeadline, deadline)
+  t.equal(keyspace.database(0).findEvenExpired('h')!.fieldDeadline, deadline)
 })

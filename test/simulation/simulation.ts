@@ -195,7 +195,7 @@ export class Simulation {
     for (const db of this.#reference.server.keyspace.databases) {
       for (const { name, type, value } of db.scanner.keys()) {
         if (type !== 'stream' || !dependsOnTimerOrder(value as StreamValue)) continue
-        const twin = this.#subject.server.keyspace.databases[db.index].held(name)?.value
+        const twin = this.#subject.server.keyspace.databases[db.index].findEvenExpired(name)?.value
         for (const stream of [value, twin] as (StreamValue | undefined)[]) {
           if (stream?.policy === undefined || stream.record !== undefined) continue
           // Unlike wakeAt(), this can also postpone the timer.

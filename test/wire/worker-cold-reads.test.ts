@@ -306,8 +306,16 @@ for (const [state, change] of [
 }
 
 for (const [name, commands, done] of [
-  ['keys', ['COPY model s REPLACE', 'PEXPIRE s 1'], () => server.keyspace.databases[0].held('s') === undefined],
-  ['fields', ['HSET e f v g w', 'HPEXPIRE e 50 FIELDS 2 f g'], () => !server.keyspace.databases[0].held('e')],
+  [
+    'keys',
+    ['COPY model s REPLACE', 'PEXPIRE s 1'],
+    () => server.keyspace.databases[0].findEvenExpired('s') === undefined,
+  ],
+  [
+    'fields',
+    ['HSET e f v g w', 'HPEXPIRE e 50 FIELDS 2 f g'],
+    () => !server.keyspace.databases[0].findEvenExpired('e'),
+  ],
 ] as const) {
   await t.test(`no blocking read: the expiry of ${name}`, async t => {
     await run(client, ['DEBUG SET-ACTIVE-EXPIRE 0', ...commands])

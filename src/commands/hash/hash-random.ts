@@ -63,7 +63,7 @@ export const hrandfield = defineCommand({
   tips: ['nondeterministic_output'],
   parse,
   run(ctx, { key, count, withValues }) {
-    const hash = ctx.db.typed<HashValue>(key, 'hash')
+    const hash = ctx.db.valueToRead<HashValue>(key, 'hash')
     if (hash === undefined) {
       if (count === undefined) ctx.reply.nullBulk()
       else ctx.reply.array(0)

@@ -8,13 +8,13 @@ import type { CommandContext } from '../table/context.js'
 
 /** The hash of a key, looked up as Redis' reading commands do. @throws ReplyError WRONGTYPE */
 export function hashAt(ctx: CommandContext, key: string): ReadableHash | undefined {
-  const hash = ctx.db.typed<HashValue>(key, 'hash')
+  const hash = ctx.db.valueToRead<HashValue>(key, 'hash')
   return hash !== undefined && ctx.keyspace.expiryHeld ? unexpired(hash, ctx.nowMs) : hash
 }
 
 /** As hashAt(), for commands that Redis counts as neither hit nor miss. */
 export function hashToWrite(ctx: CommandContext, key: string): HashValue | undefined {
-  return ctx.db.typedToWrite<HashValue>(key, 'hash')
+  return ctx.db.valueToWrite<HashValue>(key, 'hash')
 }
 
 /** A new, empty hash behind the key; the caller adds to it at once. */

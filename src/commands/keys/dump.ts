@@ -19,7 +19,7 @@ export const dump = defineCommand({
   tips: ['nondeterministic_output'],
   parse: (args: Args) => args.key(),
   run(ctx, key) {
-    const entry = ctx.db.find(key)
+    const entry = ctx.db.findToRead(key)
     if (entry === undefined) return ctx.reply.nullBulk()
     const reader = (): BackLengths => backLengthsFor(ctx.server.config.values.replRedisVersion)
     ctx.reply.bulk(dumpFor(entry.value, ctx.settings.protoMaxBulkLen, reader))

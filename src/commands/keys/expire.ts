@@ -111,7 +111,7 @@ function ttlCommand(name: string, since: string, summary: string, read: Reading)
     ...(name.endsWith('ttl') ? { tips: ['nondeterministic_output'] } : {}),
     parse: (args: Args) => args.key(),
     run(ctx, key) {
-      const entry = ctx.db.findUntouched(key)
+      const entry = ctx.db.findToInspect(key)
       if (entry === undefined) return ctx.reply.integer(-2)
       if (entry.expireAtMs === 0) return ctx.reply.integer(-1)
       ctx.reply.integer(wholeMs(read(entry.expireAtMs, ctx.nowMs)))

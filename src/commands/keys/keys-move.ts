@@ -153,7 +153,7 @@ const copy = defineCommand({
     // Redis looks at the number of the database before it reads on.
     if (!complete) throw new ReplyError(replyErrors.syntax)
     if (target === ctx.db && from === to) throw new ReplyError(SAME_OBJECTS)
-    const source = ctx.db.find(from)
+    const source = ctx.db.findToRead(from)
     if (source === undefined) return ctx.reply.integer(0)
     const before = target.findToWrite(to)?.type
     if (before !== undefined && !replace) return ctx.reply.integer(0)

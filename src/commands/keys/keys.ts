@@ -21,7 +21,7 @@ export function preloadRemovals(db: Database, { buffer, starts, lengths, argc }:
   if (!db.generation.rows.misses.armed) return
   db.generation.rows.misses.gather(argc - 1, i => {
     if (!db.generation.mayBeCold(buffer, starts[i + 1], lengths[i + 1])) return
-    db.preloadRemoval(db.held(db.nameOf(buffer, starts[i + 1], lengths[i + 1]))!)
+    db.preloadRemoval(db.findEvenExpired(db.nameOf(buffer, starts[i + 1], lengths[i + 1]))!)
   })
 }
 
@@ -88,7 +88,7 @@ const exists = defineCommand({
   parse: parseKeys,
   run(ctx, keys) {
     let count = 0
-    for (const key of keys) if (ctx.db.findUntouched(key) !== undefined) count++
+    for (const key of keys) if (ctx.db.findToInspect(key) !== undefined) count++
     ctx.reply.integer(count)
   },
 })
@@ -104,7 +104,7 @@ const type = defineCommand({
   summary: 'Names the type of the value of a key.',
   complexity: 'O(1)',
   parse: (args: Args) => args.key(),
-  run: (ctx, key) => ctx.reply.status(ctx.db.findUntouched(key)?.type ?? 'none'),
+  run: (ctx, key) => ctx.reply.status(ctx.db.findToInspect(key)?.type ?? 'none'),
 })
 
 const touch = defineCommand({
@@ -122,7 +122,7 @@ const touch = defineCommand({
   run(ctx, keys) {
     let count = 0
     for (const key of keys) {
-      const entry = ctx.db.find(key)
+      const entry = ctx.db.findToRead(key)
       if (entry === undefined) continue
       // Also for a client with NO-TOUCH: that it asks for exactly this outweighs its mode, as in Redis.
       if (!ctx.keyspace.notesAccess) ctx.keyspace.noteAccess(entry)

@@ -125,7 +125,7 @@ function leavingKeys(ctx: CommandContext, options: MigrateOptions): Leaving[] {
   const leaving: Leaving[] = []
   const budget = new WorkingMemory()
   for (const key of keys) {
-    const entry = ctx.db.find(key)
+    const entry = ctx.db.findToRead(key)
     if (entry === undefined) continue
     const lost = !copy && entry.type === 'stream' ? entriesLeftOut(entry.value as StreamValue).at(0) : undefined
     if (lost !== undefined) throw new ReplyError(`ERR MIGRATE would lose ${lost}: use COPY, or millrace dump-stream`)

@@ -56,7 +56,7 @@ function about(
     tips: ['nondeterministic_output'],
     parse: (args: Args) => args.key(),
     run(ctx, key) {
-      const entry = ctx.db.findUntouched(key)
+      const entry = ctx.db.findToInspect(key)
       if (entry === undefined) ctx.reply.nullBulk()
       else answer(ctx, entry)
     },

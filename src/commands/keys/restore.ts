@@ -104,7 +104,7 @@ export const restore = defineCommand({
     if (ttl instanceof ReplyError) throw ttl
     const payload = ctx.request.bytes(PAYLOAD_AT)
     const value = restoredValue(ctx, payload)
-    const before = ctx.db.held(key)?.type
+    const before = ctx.db.findEvenExpired(key)?.type
     const removed = ctx.db.remove(key)
     const expireAtMs = expireAtMsOf(ttl, absolute, ctx.nowMs)
     ctx.reply.ok()

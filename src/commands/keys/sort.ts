@@ -78,7 +78,7 @@ function valueBy(ctx: CommandContext, pattern: string, element: string): string 
   const arrow = pattern.indexOf('->', star + 1)
   const named = arrow >= 0 && arrow + 2 < pattern.length
   const key = pattern.slice(0, star) + element + pattern.slice(star + 1, named ? arrow : undefined)
-  const entry = ctx.db.find(key)
+  const entry = ctx.db.findToRead(key)
   if (entry?.type !== (named ? 'hash' : 'string')) return undefined
   const content = named ? (entry.value as HashValue).get(pattern.slice(arrow + 2)) : stringOf(entry).content()
   return typeof content === 'object' ? textOf(content) : content
@@ -189,7 +189,7 @@ function sorted(
 }
 
 function chosenElements(ctx: CommandContext, options: SortOptions): string[] {
-  const entry = ctx.db.find(options.key)
+  const entry = ctx.db.findToRead(options.key)
   if (entry === undefined) return []
   if (entry.type !== 'list' && entry.type !== 'set' && entry.type !== 'zset')
     throw new ReplyError(replyErrors.wrongType)

@@ -9,12 +9,12 @@ export type End = 'left' | 'right'
 
 /** The list of a key, looked up as Redis' reading commands do. @throws ReplyError WRONGTYPE */
 export function listAt(ctx: CommandContext, key: string): ListValue | undefined {
-  return ctx.db.typed<ListValue>(key, 'list')
+  return ctx.db.valueToRead<ListValue>(key, 'list')
 }
 
 /** As listAt(), for commands that Redis counts as neither hit nor miss. */
 export function listToWrite(ctx: CommandContext, key: string): ListValue | undefined {
-  return ctx.db.typedToWrite<ListValue>(key, 'list')
+  return ctx.db.valueToWrite<ListValue>(key, 'list')
 }
 
 /** The list of a key if it is one now: for somebody who waits no other type is an error, and no look-up counts. */

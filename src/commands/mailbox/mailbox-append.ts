@@ -140,7 +140,7 @@ function checkSpan(mailbox: Mailbox, added: number): void {
 function preload(db: Database, { groups }: Append): void {
   db.generation.rows.misses.gather(2 * groups.length, i => {
     const group = groups[i >> 1]
-    db.held(i % 2 === 0 ? group.stateKey : group.streamKey)?.value.preload?.()
+    db.findEvenExpired(i % 2 === 0 ? group.stateKey : group.streamKey)?.value.preload?.()
   })
 }
 

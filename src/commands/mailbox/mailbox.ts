@@ -82,7 +82,7 @@ export class Mailbox {
     for (const day of state.days) day.first = Math.max(day.first, before)
     if (stream === undefined) return
     if (state.days.length === 0) {
-      ctx.db.preloadRemoval(ctx.db.held(streamKey)!)
+      ctx.db.preloadRemoval(ctx.db.findEvenExpired(streamKey)!)
       ctx.db.remove(streamKey)
       this.stream = undefined
       return ctx.notify('g', 'del', streamKey)
@@ -105,7 +105,7 @@ export class Mailbox {
     let lastS = 0
     for (const { expiresAtS } of state.days) lastS = Math.max(lastS, expiresAtS)
     assert(lastS > this.nowS, 'expired days are removed before a write')
-    const entry = ctx.db.held(streamKey)!
+    const entry = ctx.db.findEvenExpired(streamKey)!
     const expireAtMs = (lastS - this.aheadS) * 1000
     if (entry.expireAtMs !== expireAtMs) ctx.db.setExpiry(entry, expireAtMs)
   }
@@ -117,5 +117,5 @@ function requireTwoKeys({ stateKey, streamKey }: Place): void {
 
 /** Fetches both keys at once if they are cold. @throws PageMiss */
 export function preloadMailbox(db: Database, { stateKey, streamKey }: Place): void {
-  db.generation.rows.misses.gather(2, i => db.held(i === 0 ? stateKey : streamKey)?.value.preload?.())
+  db.generation.rows.misses.gather(2, i => db.findEvenExpired(i === 0 ? stateKey : streamKey)?.value.preload?.())
 }

@@ -150,7 +150,7 @@ function reloadFrom(ctx: CommandContext, checkpoint: boolean): void {
 }
 
 function describeObject({ reply, db, nowMs }: CommandContext, [key]: readonly string[]): void {
-  const entry = db.held(key)
+  const entry = db.findEvenExpired(key)
   if (entry === undefined) throw new ReplyError(replyErrors.noSuchKey)
   const { value, accessMs } = entry
   const lru = Math.floor(accessMs / 1000) & LRU_CLOCK_MASK

@@ -5,12 +5,12 @@ import type { CommandContext } from '../table/context.js'
 
 /** The set of a key, looked up as Redis' reading commands do. @throws ReplyError WRONGTYPE */
 export function setAt(ctx: CommandContext, key: string): SetValue | undefined {
-  return ctx.db.typed<SetValue>(key, 'set')
+  return ctx.db.valueToRead<SetValue>(key, 'set')
 }
 
 /** As setAt(), for commands that Redis counts as neither hit nor miss. */
 export function setToWrite(ctx: CommandContext, key: string): SetValue | undefined {
-  return ctx.db.typedToWrite<SetValue>(key, 'set')
+  return ctx.db.valueToWrite<SetValue>(key, 'set')
 }
 
 /** A new, empty set behind the key; the caller adds to it at once. */

@@ -28,5 +28,5 @@ export function readMembersFirst(value: KeyValue | undefined, members: readonly 
 
 /** As CommandSpec.preload(). */
 export function preloadMembers(db: Database, key: string, members: readonly string[]): void {
-  db.held(key)?.value.readMembers?.(members)
+  db.findEvenExpired(key)?.value.readMembers?.(members)
 }

@@ -124,7 +124,7 @@ export function unwrap<T>(result: T | ReplyError): T {
 
 /** The stream of a key, looked up as Redis' reading commands do. @throws ReplyError WRONGTYPE */
 export function streamAt(ctx: CommandContext, key: string): StreamValue | undefined {
-  return noted(ctx, key, ctx.db.typed<StreamValue>(key, 'stream'))
+  return noted(ctx, key, ctx.db.valueToRead<StreamValue>(key, 'stream'))
 }
 
 function noted<S extends StreamValue | undefined>(ctx: CommandContext, key: string, stream: S): S {
@@ -136,12 +136,12 @@ function noted<S extends StreamValue | undefined>(ctx: CommandContext, key: stri
 function adopted<S extends StreamValue | undefined>(ctx: CommandContext, key: string, stream: S): S | StreamValue {
   if (stream === undefined || ctx.db.prefixes?.mayBeOutdated(key) !== true || ctx.replaying) return stream
   adoptStream(ctx, key)
-  return noted(ctx, key, ctx.db.held(key)!.value as StreamValue)
+  return noted(ctx, key, ctx.db.findEvenExpired(key)!.value as StreamValue)
 }
 
 /** As streamAt(), for commands that Redis counts as neither hit nor miss. */
 export function streamToWrite(ctx: CommandContext, key: string): StreamValue | undefined {
-  return adopted(ctx, key, noted(ctx, key, ctx.db.typedToWrite<StreamValue>(key, 'stream')))
+  return adopted(ctx, key, noted(ctx, key, ctx.db.valueToWrite<StreamValue>(key, 'stream')))
 }
 
 /** As streamToWrite(), in pages: for what only that form has. */
@@ -152,7 +152,7 @@ export function pagedStream(ctx: CommandContext, key: string): Stream | undefine
 
 /** The stream of `key`, promoted if it is packed. Its groups and consumers must be looked up afterwards. */
 export function inPages(ctx: CommandContext, key: string, stream: StreamValue): Stream {
-  return stream instanceof Stream ? stream : (ctx.db.promote(ctx.db.held(key)!) as Stream)
+  return stream instanceof Stream ? stream : (ctx.db.promote(ctx.db.findEvenExpired(key)!) as Stream)
 }
 
 /**

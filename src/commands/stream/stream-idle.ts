@@ -9,7 +9,7 @@ import { EFFECT_FRAMING_BYTES } from './stream-policy.js'
 export function deleteIfIdle(ctx: CommandContext, key: string, stream: StreamValue): boolean {
   if (!isIdle(stream) || (idleExpiryMs(stream) ?? Infinity) > ctx.nowMs) return false
   ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
-  ctx.db.preloadRemoval(ctx.db.held(key)!)
+  ctx.db.preloadRemoval(ctx.db.findEvenExpired(key)!)
   ctx.db.remove(key)
   ctx.effect('DEL', key)
   ctx.signalModified(key)

@@ -17,7 +17,7 @@ const LISTED_MAX = 10_000
 
 /** Opens a group without counting a lookup or expiring the key. */
 export function openGroup(db: Database, key: string, name: string): FoundGroup | undefined {
-  const entry = db.held(key)
+  const entry = db.findEvenExpired(key)
   if (entry?.type !== 'stream') return undefined
   const stream = entry.value as StreamValue
   const group = stream.group(name)

@@ -120,7 +120,7 @@ export function replyRange(
 }
 
 function preloadRangeOf(db: Database, key: string, start: StreamId, end: StreamId, count: number): void {
-  const entry = db.held(key)
+  const entry = db.findEvenExpired(key)
   if (entry?.type === 'stream') preloadRange(entry.value as StreamValue, start, end, count)
 }
 

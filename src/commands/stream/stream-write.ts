@@ -265,7 +265,7 @@ export const xdel = defineCommand<DeleteOptions>({
   complexity: 'O(log N) per ID',
   parse: a => ({ key: a.key(), ids: tryParse(a, takeIds) }),
   preload(db, options) {
-    const entry = db.held(options.key)
+    const entry = db.findEvenExpired(options.key)
     if (entry?.type === 'stream') preloadDeletion(entry.value as StreamValue, unwrap(options.ids), 'keep')
   },
   run(ctx, options) {

@@ -149,7 +149,7 @@ function runBitfield(ctx: CommandContext, { readOnly }: { readOnly: boolean }): 
   const { key, operations } = options
   for (const { offset } of operations) checkOffset(ctx, offset)
   if (options.writtenBytes > 0) return runWrites(ctx, options)
-  const entry = ctx.db.find(key)
+  const entry = ctx.db.findToRead(key)
   const value = entry && stringOf(entry)
   ctx.reply.array(operations.length)
   for (const operation of operations) ctx.reply.integer(readField(value, operation))

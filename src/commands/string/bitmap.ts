@@ -80,7 +80,7 @@ const getbit = defineCommand({
   parse: (args: Args) => ({ key: args.key(), offset: parseOffset(args) }),
   run(ctx, { key, offset }) {
     checkOffset(ctx, offset)
-    const entry = ctx.db.find(key)
+    const entry = ctx.db.findToRead(key)
     const byte = entry === undefined ? 0 : stringOf(entry).byteAt(Math.floor(offset / 8))
     ctx.reply.integer((byte >> (7 - (offset % 8))) & 1)
   },
@@ -132,7 +132,7 @@ const bitcount = defineCommand({
   complexity: 'O(N) in the bytes looked at',
   parse: (args: Args) => ({ key: args.key(), range: parseCountRange(args) }),
   run(ctx, { key, range }) {
-    const entry = ctx.db.find(key)
+    const entry = ctx.db.findToRead(key)
     if (entry === undefined) return ctx.reply.integer(0)
     const value = stringOf(entry)
     const { start, end = start } = range
@@ -172,7 +172,7 @@ const bitpos = defineCommand({
     return { key, bit, range: parsePositionRange(args) }
   },
   run(ctx, { key, bit, range }) {
-    const entry = ctx.db.find(key)
+    const entry = ctx.db.findToRead(key)
     if (entry === undefined) return ctx.reply.integer(bit === 1 ? -1 : 0)
     const value = stringOf(entry)
     const { length } = value
@@ -211,7 +211,7 @@ const bitop = defineCommand({
   },
   run(ctx, { operation, target, sources }) {
     const values = sources.map(key => {
-      const entry = ctx.db.find(key)
+      const entry = ctx.db.findToRead(key)
       return entry === undefined ? undefined : stringOf(entry)
     })
     const length = values.reduce((longest, value) => Math.max(longest, value?.length ?? 0), 0)

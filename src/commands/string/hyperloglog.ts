@@ -35,7 +35,7 @@ function unionOf(ctx: CommandContext, keys: readonly string[]): { registers: Uin
   const registers = new Uint8Array(REGISTERS)
   let anyDense = false
   for (const key of keys) {
-    const entry = ctx.db.find(key)
+    const entry = ctx.db.findToRead(key)
     if (entry === undefined) continue
     const sketch = sketchOf(entry)
     sketch.mergeInto(registers)
@@ -94,7 +94,7 @@ const pfcount = defineCommand({
   parse: parseKeys,
   run(ctx, keys) {
     if (keys.length > 1) return ctx.reply.integer(countOfRegisters(unionOf(ctx, keys).registers))
-    const entry = ctx.db.find(keys[0])
+    const entry = ctx.db.findToRead(keys[0])
     if (entry === undefined) return ctx.reply.integer(0)
     const sketch = sketchOf(entry)
     const cached = sketch.cachedCount

@@ -34,7 +34,7 @@ function parseOptions(args: Args): LcsOptions {
 const EMPTY = Buffer.alloc(0)
 
 function bytesOf(ctx: CommandContext, key: string): Buffer {
-  const entry = ctx.db.find(key)
+  const entry = ctx.db.findToRead(key)
   if (entry === undefined) return EMPTY
   if (entry.type !== 'string') throw new ReplyError('ERR The specified keys must contain string values')
   return stringOf(entry).bytes()

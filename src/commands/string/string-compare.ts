@@ -71,7 +71,7 @@ const digest = defineCommand({
   summary: 'The XXH3 hash of a string value, for IFDEQ and IFDNE.',
   parse: (args: Args) => args.key(),
   run(ctx, key) {
-    const entry = ctx.db.find(key)
+    const entry = ctx.db.findToRead(key)
     if (entry === undefined) ctx.reply.nullBulk()
     else ctx.reply.latin1(digestOf(stringOf(entry)))
   },

@@ -21,7 +21,7 @@ const get = defineCommand({
   complexity: 'O(1)',
   parse: (args: Args) => args.key(),
   run(ctx, key) {
-    const entry = ctx.db.find(key)
+    const entry = ctx.db.findToRead(key)
     if (entry === undefined) ctx.reply.nullBulk()
     else streamString(ctx, stringOf(entry))
   },
@@ -42,7 +42,7 @@ const mget = defineCommand({
   run(ctx, keys) {
     ctx.reply.array(keys.length)
     for (const key of keys) {
-      const entry = ctx.db.find(key)
+      const entry = ctx.db.findToRead(key)
       if (entry === undefined || entry.type !== 'string') ctx.reply.nullBulk()
       else replyString(ctx, stringOf(entry))
     }
@@ -61,7 +61,7 @@ const getex = defineCommand({
   complexity: 'O(1)',
   parse: (args: Args) => ({ key: args.key(), options: parseStringOptions(args, 'getex') }),
   run(ctx, { key, options }) {
-    const entry = ctx.db.find(key)
+    const entry = ctx.db.findToRead(key)
     if (entry === undefined) return ctx.reply.nullBulk()
     const value = stringOf(entry)
     if (options.fault !== undefined) throw options.fault
@@ -105,7 +105,7 @@ const getdel = defineCommand({
   complexity: 'O(1)',
   parse: (args: Args) => args.key(),
   run(ctx, key) {
-    const entry = ctx.db.find(key)
+    const entry = ctx.db.findToRead(key)
     if (entry === undefined) return ctx.reply.nullBulk()
     const replyRest = streamBefore(ctx, stringOf(entry))
     removeKey(ctx, key)
@@ -121,7 +121,7 @@ interface RangeOptions {
 
 /** Offsets from the end are negative; what lies outside is cut off. */
 function runGetRange(ctx: CommandContext, { key, start, end }: RangeOptions): void {
-  const entry = ctx.db.find(key)
+  const entry = ctx.db.findToRead(key)
   if (entry === undefined) return ctx.reply.latin1('')
   const value = stringOf(entry)
   const { length } = value
@@ -160,7 +160,7 @@ const strlen = defineCommand({
   complexity: 'O(1)',
   parse: (args: Args) => args.key(),
   run(ctx, key) {
-    const entry = ctx.db.find(key)
+    const entry = ctx.db.findToRead(key)
     ctx.reply.integer(entry === undefined ? 0 : stringOf(entry).length)
   },
 })

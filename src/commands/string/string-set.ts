@@ -55,7 +55,7 @@ function runSet(ctx: CommandContext, { key, content, options }: SetOptions): voi
 
 function runSetWith(ctx: CommandContext, key: string, content: GivenContent, options: StringOptions): void {
   const expireAtMs = options.expire === undefined ? 0 : positiveExpireAtMsOf(options.expire, ctx.nowMs, 'set')
-  const entry = options.get ? ctx.db.find(key) : ctx.db.findToWrite(key)
+  const entry = options.get ? ctx.db.findToRead(key) : ctx.db.findToWrite(key)
   // Before it is replaced; a refusal from here on takes back what was written.
   if (options.get && entry !== undefined) replyString(ctx, stringOf(entry))
   const { condition } = options
@@ -182,7 +182,7 @@ const getset = defineCommand({
   complexity: 'O(1)',
   parse: (args: Args) => ({ key: args.key(), content: givenContent(args) }),
   run(ctx, { key, content }) {
-    const entry = ctx.db.find(key)
+    const entry = ctx.db.findToRead(key)
     if (entry === undefined) ctx.reply.nullBulk()
     else replyString(ctx, stringOf(entry))
     overwrite(ctx, key, entry, content)

@@ -75,7 +75,7 @@ function parseCombination(args: Args, name: string, operation: Operation, stores
 /** All inputs; the type of every key is checked before anything else is done. @throws ReplyError WRONGTYPE */
 function sourcesAt(ctx: CommandContext, keys: readonly string[]): Source[] {
   return keys.map(key => {
-    const entry = ctx.db.find(key)
+    const entry = ctx.db.findToRead(key)
     if (entry === undefined) return new Source(undefined)
     if (entry.type !== 'zset' && entry.type !== 'set') throw new ReplyError(replyErrors.wrongType)
     return new Source(entry.value as ZsetValue | SetValue)

@@ -7,12 +7,12 @@ import type { CommandContext } from '../table/context.js'
 
 /** The sorted set of a key, looked up as Redis' reading commands do. @throws ReplyError WRONGTYPE */
 export function zsetAt(ctx: CommandContext, key: string): ZsetValue | undefined {
-  return ctx.db.typed<ZsetValue>(key, 'zset')
+  return ctx.db.valueToRead<ZsetValue>(key, 'zset')
 }
 
 /** As zsetAt(), for commands that Redis counts as neither hit nor miss. */
 export function zsetToWrite(ctx: CommandContext, key: string): ZsetValue | undefined {
-  return ctx.db.typedToWrite<ZsetValue>(key, 'zset')
+  return ctx.db.valueToWrite<ZsetValue>(key, 'zset')
 }
 
 /** A new, empty sorted set behind the key; the caller adds to it at once. */

@@ -180,7 +180,7 @@ export class Pins {
    * @param parts also its groups and consumers; only for work that yields, or a busy stream would never unload any
    */
   add(db: Database, key: string, parts: boolean): void {
-    const object = db.held(key)?.openValue?.object
+    const object = db.findEvenExpired(key)?.openValue?.object
     if (object === undefined) return
     object.pin(parts)
     this.#pinned.push({ object, parts })

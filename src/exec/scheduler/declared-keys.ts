@@ -73,7 +73,7 @@ export function preloadCall(keyspace: Keyspace, { command, request, db }: Call):
 function preloadRewritten({ spec, flags, name }: CommandEntry, request: Request, db: Database): void {
   if ((flags & Flag.Write) === 0 || spec.keys.length === 0) return
   if (name === 'del' || name === 'unlink') return preloadRemovals(db, request)
-  const entry = db.held(request.text(1))
+  const entry = db.findEvenExpired(request.text(1))
   if (entry?.isPacked === true) void entry.value
 }
 
@@ -82,7 +82,7 @@ function preloadKeys({ rows }: Keyspace, command: CommandEntry, request: Request
   if (positions.length === 0) return
   rows.misses.gather(positions.length, i => {
     const at = positions[i]
-    const value = db.held(db.nameOf(request.buffer, request.starts[at], request.lengths[at]))?.value
+    const value = db.findEvenExpired(db.nameOf(request.buffer, request.starts[at], request.lengths[at]))?.value
     value?.preload?.()
     if (value instanceof Stream && command.runsCommands) preloadLikely(value)
   })

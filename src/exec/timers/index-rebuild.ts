@@ -23,9 +23,9 @@ export function* rebuildTimerIndex(
       const found = db.scanner.scanAll(cursor, KEYS_PER_STEP)
       for (const { name, isPacked } of found.entries.filter(key => key.type === 'stream')) {
         unlessCorrupt(() => {
-          if (!isPacked) db.indexStream(name, db.held(name)!.value as Stream)
+          if (!isPacked) db.indexStream(name, db.findEvenExpired(name)!.value as Stream)
           else if (db.hasOwnPolicies || db.prefixes?.covers(name) === true) {
-            reindexTimer(db, name, db.held(name)!.value as StreamValue)
+            reindexTimer(db, name, db.findEvenExpired(name)!.value as StreamValue)
           }
         }, undefined)
       }

@@ -192,7 +192,12 @@ export class FileLoader {
     const name = request.lengths[0] <= NAME_BYTES_MAX ? request.text(0) : ''
     if (MODULE_COMMAND.test(name)) {
       if (!this.#skipsModules) throw new PayloadError('modules are not supported; --skip-modules leaves them out')
-    } else if (this.#skipsModules && /^RENAME(NX)?$/i.test(name) && request.argc === 3 && !db.held(request.text(1))) {
+    } else if (
+      this.#skipsModules &&
+      /^RENAME(NX)?$/i.test(name) &&
+      request.argc === 3 &&
+      !db.findEvenExpired(request.text(1))
+    ) {
       // A key that was skipped replaces the destination.
       db.remove(request.text(2))
     } else return false

@@ -8,7 +8,7 @@ import { Streams } from './stream-fixture.js'
 const READ = ['XADD s 1-0 f v', 'XADD s 2-0 f v', 'XGROUP CREATE s g 0', 'XREADGROUP GROUP g c COUNT 1 STREAMS s >']
 
 function groupOf(streams: Streams): ConsumerGroup {
-  return streams.ctx.db.typed<Stream>('s', 'stream')!.group('g')!
+  return streams.ctx.db.valueToRead<Stream>('s', 'stream')!.group('g')!
 }
 
 function written(write: (reply: Reply) => void): string {

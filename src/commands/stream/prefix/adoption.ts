@@ -59,7 +59,7 @@ function planAdoption(
   sources: readonly string[],
 ): Adoption | undefined {
   const space = db.prefixes
-  const entry = db.held(key)
+  const entry = db.findEvenExpired(key)
   if (space === undefined || entry?.type !== 'stream') return undefined
   const stream = entry.value as StreamValue
   const planFor = (origins: LetterOrigins | undefined): Adoption => {

@@ -46,7 +46,7 @@ const apply = defineCommand({
   summary: 'Creates groups on a stream, and gives it the settings of its prefixes.',
   parse: a => ({ key: a.text(), groups: Array.from({ length: a.remaining }, () => a.text()) }),
   run(ctx, { key, groups }) {
-    const entry = ctx.db.held(key)
+    const entry = ctx.db.findEvenExpired(key)
     if (entry?.type === 'stream') applyProfile(ctx, ctx.db, entry, groups)
     ctx.db.prefixRegistry.dropUnused()
   },

@@ -94,7 +94,7 @@ export class PrefixTurns {
     const { db, keyspace, nowMs } = this.#ctx
     const options = this.#options
     keyspace.rows.misses.gather(tickets.length, i => {
-      const entry = db.held(tickets[i].key)
+      const entry = db.findEvenExpired(tickets[i].key)
       if (entry?.type !== 'stream' || entry.quarantined) return
       const stream = entry.value as StreamValue
       const group = entry.isPacked ? undefined : stream.group(options.group)
@@ -123,7 +123,7 @@ export class PrefixTurns {
     const { db, nowMs } = this.#ctx
     const queue = this.#queue
     const entry = db.peek(ticket.key)
-    if (entry === undefined && db.held(ticket.key) !== undefined) {
+    if (entry === undefined && db.findEvenExpired(ticket.key) !== undefined) {
       // It has expired, and cannot be removed at present.
       queue.postpone(ticket, nowMs + CORRUPT_RETRY_MS)
       return undefined

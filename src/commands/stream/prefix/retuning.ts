@@ -38,7 +38,7 @@ export function recheckSome(ctx: CommandContext, max: number): void {
 }
 
 function recheck(ctx: CommandContext, key: string): void {
-  const entry = ctx.db.held(key)
+  const entry = ctx.db.findEvenExpired(key)
   if (entry?.type !== 'stream' || entry.quarantined) return
   const stream = entry.value as StreamValue
   const profile = stream.membership?.isCounted === true ? profileOf(ctx, stream) : undefined

@@ -16,7 +16,7 @@ export function settlePrefixes(ctx: CommandContext, members: readonly string[], 
   if (!hasChanged) return
   ctx.keyspace.rows.misses.disarm()
   for (let i = 0; i < members.length; i++) {
-    const entry = ctx.db.held(members[i])
+    const entry = ctx.db.findEvenExpired(members[i])
     if (entry?.type === 'stream' && !entry.quarantined) settleMember(ctx, entry)
   }
   if (ctx.replaying) return
@@ -25,7 +25,7 @@ export function settlePrefixes(ctx: CommandContext, members: readonly string[], 
     const db = ctx.keyspace.database(index)
     for (const key of [...space.unadopted].slice(-ADOPTED_AT_ONCE)) {
       if (unlessCorrupt(() => adoptStream(ctx, key, db), true)) space.removeUnadopted(key)
-      if (db.held(key)?.isPacked === true && space.profileOf(key)?.settings.fsync !== undefined) {
+      if (db.findEvenExpired(key)?.isPacked === true && space.profileOf(key)?.settings.fsync !== undefined) {
         db.prefixRegistry.needsSync = true
       }
     }
