@@ -8,9 +8,11 @@ import t from 'tap'
 import {
   add,
   getPrefixGroup,
+  nack,
   PartitionedProducer,
   PrefixReader,
   PrefixWorker,
+  redrivePrefix,
   setPrefixGroup,
   Worker,
 } from '../../../src/sdk/delivery/index.js'
@@ -70,6 +72,18 @@ t.test('one queue over all shards', { ...needsEtcd, ...LONG }, async t => {
     const streams = new Set(USERS.map(user => producer.streamOf(user))).size
     await until('all is acknowledged', async () => (await getPrefixGroup(redis, 'q:', 'g'))?.backlog === 0)
     t.has(await getPrefixGroup(redis, 'q:', 'g'), { streams, maxPending: 1 })
+  })
+  await t.test('dead letters are redriven on all shards', async t => {
+    await setPrefixGroup(redis, 'r:', 'g', { deadLetter: 'r-dead' })
+    const keys = USERS.slice(0, 12).map(user => `r:${user}`)
+    for (const key of keys) {
+      const id = await add(redis, key, { key })
+      await redis.xreadgroup('GROUP', 'g', 'c', 'STREAMS', key, '>')
+      await nack(redis, key, 'g', [id], { mode: 'fatal' })
+    }
+    t.same([await redrivePrefix(redis, 'r:', 'g'), await redrivePrefix(redis, 'r:', 'g')], [keys.length, 0])
+    for (const key of keys)
+      t.match(String(await redis.xreadgroup('GROUP', 'g', 'c', 'STREAMS', key, '>')), `key,${key}`)
   })
   await t.test('a client of one node is refused, since it would miss the other shards', async t => {
     const [url, refusal] = [`redis://${added.address}`, /is a node of a cluster; pass an ioredis Cluster/]

@@ -6,6 +6,7 @@ import t from 'tap'
 import { hashSlot } from '../../../src/base/hash-slot.js'
 import { makeCertificates, NEEDS_OPENSSL } from '../../net/tls/fixture.js'
 import { FAIR_REST, fairCommands, restOf } from '../../formats/fair-workload.js'
+import { tenantCommands } from '../../formats/tenant-workload.js'
 import { Workload } from '../../simulation/workload.js'
 import { startInProcess } from '../../support/in-process.js'
 import { SEED, Seeded } from '../../support/seeded.js'
@@ -197,6 +198,16 @@ t.test('slot moves', { skip: needsEtcd.skip || NEEDS_OPENSSL.skip }, async t => 
     const { sent, received } = await move()
     t.same(received, sent)
     t.same(restOf(await source.run('XREADGROUP GROUP g c STREAMS {b}s >')), FAIR_REST)
+  })
+
+  await t.test('and a tenant with limits of its own', async t => {
+    await source.run(...tenantCommands('{b}s'))
+    const before = await source.run('XTENANT GET {b}s g a')
+    const { sent, received } = await move()
+    t.same(received, sent)
+    t.same(await source.run('XTENANT GET {b}s g a'), before)
+    await t.rejects(source.run('XADD {b}s * k c'), /^BACKLOG/)
+    t.same(String(await source.run('XREADGROUP GROUP g c STREAMS {b}s >')).match(/k,\w/g), ['k,c', 'k,c'])
   })
 
   await t.test('a partial copy is hidden, and left alone by expiry, timers and eviction', async t => {
