@@ -121,6 +121,7 @@ export class PackingCycle {
     this.#hasPacked = false
     this.#cleanedAt = -1
     this.#pacing.reset()
+    store.packed.bound.beginInterval()
     store.packed.onCommitted = () => {
       this.#pacing.update(store.packed.table, slackOf(store))
       store.waitsForCleaner = this.#pacing.holdsWriters && this.#isStarted

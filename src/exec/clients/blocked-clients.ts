@@ -237,7 +237,8 @@ export class BlockedClients<S> {
       }
       if (waiter.waiting && waiter.queuedKeys < waiter.wait.keys.length) this.#enqueue(waiter)
       this.#arm(waiter)
-      if (waiter.wait.exclusive !== true || waiter.postponed) continue
+      // Where all of a kind are one pool, the others stay behind a postponed one, so that they keep their order.
+      if (waiter.wait.exclusive !== true || (waiter.postponed && waiter.wait.pool !== undefined)) continue
       if (queue.hasOnly((emptyPools ??= new Set()).add(waiter.pool))) return
     }
   }
