@@ -21,7 +21,7 @@ export const enum State {
   Idle,
   /** Not to be opened until it is used. */
   Dormant,
-  /** Hidden from clients for now: in another shard's generation, or expired. */
+  /** Hidden from clients for now: in another shard's slot, or expired. */
   Hidden,
 }
 

@@ -41,7 +41,7 @@ export function* packDrainedStreams(keyspace: Keyspace, clock: Clock): Steps<voi
     drained.remove(due)
     yield
     const db = keyspace.databases.at(database)
-    // A generation move works with the form that it has found.
+    // A slot move works with the form that it has found.
     if (db?.info(key)?.type === 'stream' && db.mayChange(key)) yield* packKey(keyspace, db, key)
   }
 }

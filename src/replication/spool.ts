@@ -38,9 +38,9 @@ export class Spool {
     this.end += bytes.length
   }
 
-  /** Reads some bytes from `offset`, which is below `end`, and returns their number. @throws when they are gone */
+  /** Reads some bytes from `offset`, which is at most `end`, and returns their number. @throws when they are gone */
   read(buffer: Buffer, offset: number): number {
-    assert(offset < this.end, 'only appended bytes are read')
+    assert(offset <= this.end, 'only appended bytes are read')
     const file = this.#files.findLast(({ start }) => start <= offset)
     if (file === undefined) throw new Error(`offset ${offset} is not in the backlog`)
     return readSync(file.fd, buffer, 0, Math.min(buffer.length, this.end - offset), offset - file.start)

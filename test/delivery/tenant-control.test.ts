@@ -151,6 +151,7 @@ t.test('bad input and missing access change nothing', async t => {
   const digest = await f.run('DEBUG DIGEST')
   const errors = {
     'XTENANT SET s g a WEIGHT 2 RATE 1': /RATE needs a count and a period/,
+    'XTENANT SET s g a': /wrong number of arguments/,
     'XTENANT SET s g a PAUSE 1 PAUSE 2': /given twice/,
     'XTENANT SET s g a PAUSE 1 MAXBACKLOG': /needs a value/,
     'XTENANT SET s g a MAXPENDING 0': /must be an integer from 1/,

@@ -108,8 +108,16 @@ export async function randomCommands(
   }
 }
 
-/** Commands after which Redis' own AOF and replicas differ from it. A failed BITFIELD still extends its string. */
-export const NOT_PROPAGATED = [/DEBUG POPULATE/, /BITFIELD .*OVERFLOW FAIL/, /XREADGROUP .*[^>]$/]
+/**
+ * Commands after which Redis' own AOF and replicas differ from it. A failed BITFIELD still extends its string, and too
+ * little of a trim by MINID ~ with ACKED or DELREF is propagated.
+ */
+export const NOT_PROPAGATED = [
+  /DEBUG POPULATE/,
+  /BITFIELD .*OVERFLOW FAIL/,
+  /XREADGROUP .*[^>]$/,
+  /^(?=.*MINID ~).*(ACKED|DELREF)/,
+]
 
 /** Redis 7.0.15 can corrupt its own streams and crash under a workload with both of these. */
 export const CRASHES_REDIS7 = [/stream-node-max-bytes/, /PFDEBUG/]

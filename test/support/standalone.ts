@@ -6,7 +6,7 @@ import type { Status } from '../../src/replication/status.js'
 
 const status = {
   config: { values: { replBacklogSize: 0 } },
-  dataset: { store: { sink: {}, archive: {} } },
+  dataset: { store: { sink: {}, backlog: {} } },
   replicas: { senders: [], offsets: { journal: 0 } },
   failoverState: 'no-failover',
 } as unknown as Status

@@ -432,6 +432,7 @@ await t.test('readers that contend for a cold backlog take turns, also when the 
 
 await t.test('a checkpoint between a fetch and its use causes no blocking read', async t => {
   await makeCold()
+  t.teardown(() => void (device.duringFetch = async () => undefined))
   device.duringFetch = async () => {
     await run(other, [`XADD churn * f ${'x'.repeat(40_000)}`])
     await server.durability.checkpoint()

@@ -1,6 +1,6 @@
 // XTENANT: sets the limits of one tenant of a group with FAIRBY, shows it, and purges it.
 
-import { ReplyError } from '../../base/errors.js'
+import { ReplyError, replyErrors } from '../../base/errors.js'
 import { fieldsOfOption, optionsIn, TENANT_OPTIONS } from '../../base/policy-options.js'
 import type { GroupLimit, TenantOptions } from '../../base/policy-options.js'
 import { Allowance } from '../../types/stream/scheduler/allowance.js'
@@ -67,7 +67,7 @@ function limitsAfter(before: OwnLimits, changes: Partial<TenantOptions>, nowMs: 
 const set = defineCommand({
   ...COMMON,
   name: 'xtenant|set',
-  arity: -7,
+  arity: -5,
   flags: Flag.Write,
   keys: keysAt(['RW', 'update'], 2),
   summary: "Gives one tenant of a group limits of its own, in place of the group's limits per tenant.",
@@ -75,7 +75,11 @@ const set = defineCommand({
   syntax:
     'key group tenant [PAUSE pause-ms:integer] [RATE rate:integer period-ms:integer] [MAXPENDING in-flight:integer] ' +
     '[MAXBACKLOG backlog:integer] [WEIGHT turns:integer]',
-  parse: a => ({ ...parseName(a), changes: parseTenantOptions(a) }),
+  parse(a) {
+    const name = parseName(a)
+    if (a.remaining === 0) throw new ReplyError(replyErrors.wrongArity('xtenant|set'))
+    return { ...name, changes: parseTenantOptions(a) }
+  },
   run(ctx, { key, group, value, changes: { weight, ...changes } }) {
     const target = { key, ...withTenants(policyGroup(ctx, key, group)) }
     const { limits, tenants } = target.group.delivery!.scheduler

@@ -67,7 +67,7 @@ export class StreamReader {
     return info?.type === 'stream' && this.shows(key, info.expireAtMs) ? info : undefined
   }
 
-  /** Whether clients see a key that exists. While a generation moves, two shards have its keys. */
+  /** Whether clients see a key that exists. While a slot moves, two shards have its keys. */
   shows(key: string, expireAtMs: number): boolean {
     if (this.executor.server.cluster?.router.owns(hashSlot(key)) === false) return false
     return expireAtMs === 0 || expireAtMs >= this.nowMs()

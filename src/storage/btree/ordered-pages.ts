@@ -90,9 +90,14 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
    * empty; merges a page that became very small with a neighbour only when the neighbour is resident and dirty already.
    */
   changed(node: PageNode<K, P>): void {
+    assert(node.dirtyEpoch > 0, 'willChange() precedes every change of a page')
+    this.changedEarlier(node)
+  }
+
+  /** As changed(), for changes that a checkpoint may have written since. */
+  changedEarlier(node: PageNode<K, P>): void {
     const page = node.resident
     assert(page !== undefined, 'a page being changed is resident')
-    assert(node.dirtyEpoch > 0, 'willChange() precedes every change of a page')
     const bytes = page.bodyBytes
     if (page.count === 0) {
       this.#remove(node)

@@ -64,7 +64,7 @@ export class Entries {
 
   /** The pages, which know of all entries then. */
   get #tree(): Tree {
-    if (this.#unflushed > 0) this.#pages.changed(this.#tailNode!)
+    if (this.#unflushed > 0) this.#pages.changedEarlier(this.#tailNode!)
     this.#tail = this.#tailNode = undefined
     this.#unflushed = 0
     return this.#pages

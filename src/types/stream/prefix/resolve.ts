@@ -56,7 +56,7 @@ export function isLetterTarget({ stamp }: Catalog, { deadLetter }: GroupPolicy, 
 }
 
 /**
- * The dead-letter stream of a group of the stream `key`. Under a cluster's definitions, each generation has its own.
+ * The dead-letter stream of a group of the stream `key`. Under a cluster's definitions, each slot has its own.
  */
 export function letterTargetOf(
   db: { readonly prefixes: { readonly catalog: Catalog } | undefined },
