@@ -21,7 +21,7 @@ export const durability = {
   'checkpoint-dirty-bytes': option(
     budgetedSize(),
     0,
-    'Dirty data that triggers a checkpoint, unless memory-budget does; 0 means 512 MiB (768 for capped streams).',
+    'Amount of dirty data that triggers a checkpoint; 0 means 512 MiB. memory-budget may start one earlier.',
   ),
   'checkpoint-replay-records': option(
     integer(0, LONG_MAX),

@@ -4,7 +4,6 @@ import { getHeapStatistics } from 'node:v8'
 import { UsageError } from '../base/errors.js'
 import { companionFiles } from '../config/companion-files.js'
 import type { Config } from '../config/config.js'
-import type { DirtyTriggers } from '../storage/checkpoint/checkpoint-triggers.js'
 import { Store } from '../storage/store.js'
 import type { StoreOptions } from '../storage/store.js'
 
@@ -13,12 +12,13 @@ const DATABASE_HEAP_BYTES = 3072
 
 /**
  * @param parts the options that do not come from the configuration
+ * @param dirtyBytesMax dirty bytes that start a checkpoint
  * @throws UsageError, CorruptionError
  */
 export function openStore(
   { values, files }: Config,
   parts: Omit<StoreOptions, 'dir' | 'isCompanion' | 'fsync' | 'cacheBytesMax'>,
-  dirtyTriggers: DirtyTriggers,
+  dirtyBytesMax: number,
   limits: Parameters<Store['limitMemory']>[0],
 ): Store {
   const databasesMax = Math.floor(getHeapStatistics().heap_size_limit / DATABASE_HEAP_BYTES)
@@ -36,7 +36,7 @@ export function openStore(
   store.limitMemory(limits)
   store.packed.bound.configured = values.packedMaxBytes
   store.triggers.intervalMs = values.checkpointInterval * 1000
-  Object.assign(store.triggers, dirtyTriggers)
+  store.triggers.dirtyBytes = dirtyBytesMax
   store.triggers.journalBytes = values.journalMaxBytes
   store.triggers.replayRecords = values.checkpointReplayRecords
   store.disk.configure(values.maxDiskBytes, values.diskReserveBytes)

@@ -34,7 +34,7 @@ export interface DatasetParts {
   readonly log: Log
   readonly clock: Clock
   readonly table: CommandTable
-  readonly memory: Pick<MemoryControl, 'adopt' | 'dirtyTriggers' | 'budget' | 'purge'>
+  readonly memory: Pick<MemoryControl, 'adopt' | 'dirtyBytesMax' | 'budget' | 'purge'>
   readonly overrides: StoreOverrides
   /** Records a LATENCY sample. */
   readonly took: (event: string, ms: number) => void
@@ -220,7 +220,7 @@ export class Dataset {
         extraRows,
         swap,
       },
-      memory.dirtyTriggers,
+      memory.dirtyBytesMax,
       memory.budget.plan,
     )
     store.backlog.onOffered = path => this.archiver?.retiring(path)

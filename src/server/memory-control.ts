@@ -5,7 +5,6 @@ import type { Config } from '../config/config.js'
 import type { Log } from '../base/log.js'
 import { randomBelow } from '../base/random.js'
 import type { Scripts } from '../commands/table/scripts.js'
-import type { DirtyTriggers } from '../storage/checkpoint/checkpoint-triggers.js'
 import type { Store } from '../storage/store.js'
 import { Frequencies } from '../keyspace/access.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
@@ -42,8 +41,6 @@ export interface MemoryControlHost {
 
 /** Without checkpoint-dirty-bytes. Unless the budget is large, its own limits start a checkpoint earlier. */
 const DIRTY_BYTES_DEFAULT = 512 * 1024 * 1024
-/** Well below twice the other, at which writers wait for a running checkpoint. */
-const ROLLING_DIRTY_BYTES_DEFAULT = 768 * 1024 * 1024
 const RANDOM_STEPS = 2 ** 32
 
 /** A number in [0, 1). */
@@ -158,13 +155,13 @@ export class MemoryControl {
     config.onChange('maxmemory', bytes => {
       guard.bytesMax = bytes
       guard.clientsMax = values.maxmemoryClients
-      Object.assign(this.#host.store().triggers, this.dirtyTriggers)
+      this.#host.store().triggers.dirtyBytes = this.dirtyBytesMax
     })
     config.onChange('maxmemory-clients', bytes => (guard.clientsMax = bytes))
     config.onChange('maxmemory-policy', () => this.#policyChanged())
     this.#collections.on = values.latencyMonitorThreshold > 0
     config.onChange('latency-monitor-threshold', ms => (this.#collections.on = ms > 0))
-    config.onChange('checkpoint-dirty-bytes', () => void Object.assign(this.#host.store().triggers, this.dirtyTriggers))
+    config.onChange('checkpoint-dirty-bytes', () => (this.#host.store().triggers.dirtyBytes = this.dirtyBytesMax))
   }
 
   #followTuning(): void {
@@ -198,12 +195,11 @@ export class MemoryControl {
     this.adopt(this.#host.executor().keyspace)
   }
 
-  /** Dirty data cannot leave memory, so it may take half of maxmemory at most. */
-  get dirtyTriggers(): DirtyTriggers {
+  /** The dirty bytes that start a checkpoint. They cannot leave memory, so they get half of maxmemory at most. */
+  get dirtyBytesMax(): number {
     const { maxmemory, checkpointDirtyBytes } = this.#host.config.values
-    const limit = (defaultBytes: number): number =>
-      Math.min(checkpointDirtyBytes || defaultBytes, Math.ceil(maxmemory / 2) || Infinity)
-    return { dirtyBytes: limit(DIRTY_BYTES_DEFAULT), rollingDirtyBytes: limit(ROLLING_DIRTY_BYTES_DEFAULT) }
+    const bytes = checkpointDirtyBytes || DIRTY_BYTES_DEFAULT
+    return maxmemory === 0 ? bytes : Math.min(bytes, Math.ceil(maxmemory / 2))
   }
 
   /** Dates the peak of used memory, if there is a new one. */

@@ -14,7 +14,7 @@ t.test('the store does what the configuration says', async t => {
     checkpointReplayRecords: 11,
   })
   const limits = { cacheBytes: 5_000_000, pinnedBytes: Infinity, transactionBytes: Infinity }
-  const store = openStore(config, { log: silentLog(), clock: new FakeClock(1) }, { dirtyBytes: 4000 }, limits)
+  const store = openStore(config, { log: silentLog(), clock: new FakeClock(1) }, 4000, limits)
   t.teardown(() => store.close())
   t.same(store.triggers, { intervalMs: 7000, dirtyBytes: 4000, journalBytes: 3_000_000, replayRecords: 11 })
   t.equal(store.cache.bytesMax, 5_000_000)

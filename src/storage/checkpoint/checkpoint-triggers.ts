@@ -4,14 +4,10 @@
 export interface CheckpointTriggers {
   intervalMs: number
   dirtyBytes: number
-  /** In place of dirtyBytes while streams are capped or drained. */
-  rollingDirtyBytes?: number
   journalBytes: number
   /** Records that a start after a crash would replay; only when writing the checkpoint costs much less than that. */
   replayRecords: number
 }
-
-export type DirtyTriggers = Pick<CheckpointTriggers, 'dirtyBytes' | 'rollingDirtyBytes'>
 
 export interface DirtySizes {
   /** Rows; packed records count as the pages that they fill. */
@@ -57,7 +53,7 @@ const REPLAY_PAUSE_MS = 1000
 
 /** @param records, recordBytes what the journal has beyond the `last` checkpoint */
 export function isTriggered(
-  { dirtyBytes, rollingDirtyBytes = dirtyBytes, journalBytes, replayRecords }: CheckpointTriggers,
+  { dirtyBytes, journalBytes, replayRecords }: CheckpointTriggers,
   dirty: DirtySizes,
   records: number,
   recordBytes: number,
@@ -68,8 +64,7 @@ export function isTriggered(
   const { removedBytes = 0, discardedBytes = 0 } = dirty
   const isRolling = removedBytes >= recordBytes * ROLLING_SHARE
   // A row is measured when it becomes dirty. It then grows by about as much as is journaled for it.
-  const changedBytes = dirty.bytes + recordBytes - discardedBytes
-  if (dirtyBytes > 0 && changedBytes >= (isRolling ? rollingDirtyBytes : dirtyBytes)) return true
+  if (dirtyBytes > 0 && dirty.bytes + recordBytes - discardedBytes >= dirtyBytes) return true
   if (dirtyBytes > 0 && !isRolling && paysEarly(dirtyBytes, dirty, recordBytes, cache)) return true
   if (replayRecords === 0 || records < replayRecords || last.ageMs < REPLAY_PAUSE_MS) return false
   if (records >= dirty.count * RECORDS_PER_ROW) return true

@@ -60,6 +60,4 @@ t.test('entries that are trimmed as fast as they come wait for memory or the len
   t.same([isDue(50, 0, 0), isDue(50, 24, 0), isDue(50, 25, 0)], [true, true, false], 'no early checkpoint')
   t.same([isDue(100, 100, 0), isDue(900, 900, 800), isDue(900, 900, 801)], [true, true, false], 'what stays counts')
   t.ok(isDue(1000, 1000, 1000), 'the journal is still bounded')
-  Object.assign(triggers, { rollingDirtyBytes: 150 * MIB })
-  t.same([isDue(149, 149, 0), isDue(150, 150, 0), isDue(100, 0, 0)], [false, true, true], 'a limit of their own')
 })
