@@ -1,4 +1,4 @@
-// Both ends of a child process that works away from the server's event loop and heap. The job is its
+// Both ends of a child process that works away from the server's event loop and heap. The job is its first
 // argument, the result its standard output, and warnings or the cause of a failure its standard error.
 
 import { spawn } from 'node:child_process'
@@ -39,8 +39,8 @@ export async function* childOutput(
   { log, signal }: ChildOptions,
 ): AsyncGenerator<Buffer, void, undefined> {
   signal?.throwIfAborted()
-  const args = childArguments(program)
-  const child = spawn(process.execPath, [...args, JSON.stringify(job)], { env: { ...process.env, NODE_OPTIONS: '' } })
+  const args = [...childArguments(program), JSON.stringify(job), String(process.pid)]
+  const child = spawn(process.execPath, args, { env: { ...process.env, NODE_OPTIONS: '' } })
   if (child.pid === undefined) await new Promise((_, reject) => child.once('error', reject))
   const closed = new Promise(resolve => child.once('close', resolve))
   const kill = (): void => {
@@ -71,8 +71,11 @@ export interface ChildOutput {
 }
 
 export async function childMain<Job>(run: (job: Job, output: ChildOutput) => Promise<void>): Promise<never> {
-  // Standard input closes when the parent dies. process.exit() would wait for a running checkpoint.
-  process.stdin.on('close', () => process.kill(process.pid, 'SIGKILL')).resume()
+  // process.exit() would wait for a running checkpoint.
+  const end = (): void => void process.kill(process.pid, 'SIGKILL')
+  // Standard input closes when the parent dies, but the job would open the store before that is noticed.
+  if (process.ppid !== Number(process.argv[3])) end()
+  process.stdin.on('close', end).resume()
   const warn = (message: string): void => writeAll(2, Buffer.from(`${message}\n`))
   try {
     await run(JSON.parse(process.argv[2]) as Job, { write: bytes => writeAll(1, bytes), warn })

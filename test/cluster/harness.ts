@@ -1,6 +1,6 @@
 // A cluster of real processes on loopback, for tests and benchmarks. It is killed and removed at teardown.
 
-import { readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { millraceCommand } from '../../bench/programs.js'
 import { UsageError } from '../../src/base/errors.js'
@@ -12,7 +12,7 @@ import { ClusterStore } from '../../src/cluster/store.js'
 import type { Topology } from '../../src/cluster/topology.js'
 import { RespClient } from '../support/resp-client.js'
 import type { SmallDisk } from '../support/small-disk.js'
-import { tempDir } from '../support/temp-dir.js'
+import { removeDir, tempDir } from '../support/temp-dir.js'
 import type { Teardown } from '../support/temp-dir.js'
 import { NodeClient } from './client.js'
 import type { Argument } from './client.js'
@@ -148,7 +148,7 @@ export class ClusterNode extends LocalProcess {
   /** Kills it and deletes its data. */
   async wipe(): Promise<void> {
     await this.kill()
-    rmSync(this.dir, { recursive: true, force: true })
+    removeDir(this.dir)
   }
 
   /** Kills it, and makes its next start look like the first after a reboot. Its files keep their contents. */

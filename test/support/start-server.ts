@@ -2,10 +2,11 @@
 
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { removeDir } from './temp-dir.js'
 
 /** The built server; MILLRACE_MAIN names another build. */
 const MAIN = process.env.MILLRACE_MAIN ?? join(dirname(fileURLToPath(import.meta.url)), '../../dist/millrace.js')
@@ -65,7 +66,7 @@ export async function startServer(options: StartOptions = {}): Promise<RunningSe
       Number(/^RssAnon:\s+(\d+)/m.exec(readFileSync(`/proc/${child.pid}/status`, 'latin1'))![1]) * 1024,
     async stop() {
       await exit('SIGTERM')
-      if (options.dir === undefined) rmSync(dir, { recursive: true, force: true })
+      if (options.dir === undefined) removeDir(dir)
       return child.exitCode
     },
     kill9: () => exit('SIGKILL'),

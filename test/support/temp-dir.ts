@@ -12,6 +12,17 @@ export interface Teardown {
 /** A new empty folder that goes with the test `t`. */
 export function tempDir(t: Teardown, name = 'millrace'): string {
   const dir = mkdtempSync(join(tmpdir(), `${name}-`))
-  t.teardown(() => rmSync(dir, { recursive: true, force: true }))
+  t.teardown(() => removeDir(dir))
   return dir
+}
+
+/** A killed server's child may still make a file before it ends. The retries of rmSync do not list the folder again. */
+export function removeDir(dir: string): void {
+  for (let triesLeft = 10; ; triesLeft--) {
+    try {
+      return rmSync(dir, { recursive: true, force: true })
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ENOTEMPTY' || triesLeft === 0) throw error
+    }
+  }
 }
