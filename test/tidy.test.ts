@@ -69,6 +69,17 @@ t.test('no import cycle', async t => {
   t.same(cyclesIn(source, runtimeImportsOf), [])
 })
 
+/** The classes of these directories own one another, and name each other's types. */
+const WITH_TYPE_CYCLES = /^src\/(native|storage|types\/stream|keyspace|exec|sdk\/mailbox)\//
+
+t.test('no cycle of type imports either, outside the directories that are known to have one', async t => {
+  const files = source.filter(path => !WITH_TYPE_CYCLES.test(path))
+  t.same(
+    cyclesIn(files, path => importsOf(path).files.filter(file => !WITH_TYPE_CYCLES.test(file))),
+    [],
+  )
+})
+
 t.test('every source file is imported by another or is an entry', async t => {
   const entries = new Set(['src/millrace.ts', 'src/cli/main.ts', 'src/index.ts'])
   const imported = new Set([...source, ...filesIn('test', ['.ts'])].flatMap(path => importsOf(path).files))

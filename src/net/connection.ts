@@ -7,7 +7,7 @@
 
 import { constants } from 'node:os'
 import { isAllocationFailure } from '../base/allocation.js'
-import type { Traffic } from '../commands/table/server.js'
+import type { Traffic } from '../commands/table/session.js'
 import type { ClientHandler, ParserLimits, Transport } from '../exec/clients/transport.js'
 import { Watch, type Reactor, type SocketHandler } from '../native/reactor.js'
 import { tryReceive } from '../native/nonblocking-socket.js'

@@ -3,7 +3,6 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ReplyError } from '../base/errors.js'
-import type { CommandContext } from '../commands/table/context.js'
 import type {
   Address,
   FailoverRequest,
@@ -11,6 +10,7 @@ import type {
   RedisPosition,
   Replication,
   SyncRequest,
+  WaitCaller,
   WaitRequest,
 } from '../commands/table/replication.js'
 import type { ConfigValues } from '../config/config.js'
@@ -58,7 +58,7 @@ export class ReplicationManager implements Replication, DatasetObserver {
     this.#parts = { ...parts, stats: this.stats }
     this.#values = parts.config.values
     this.#replicas = new Replicas(this.#parts)
-    this.#waits = new Waits(this.#replicas)
+    this.#waits = new Waits(parts.executor.server, this.#replicas)
     this.#failover = new Failover(parts, this.#replicas, {
       promote: () => this.#changeRole(undefined),
       handOver: (target, settled) => {
@@ -226,7 +226,7 @@ export class ReplicationManager implements Replication, DatasetObserver {
     if (this.#failover.active) setImmediate(() => this.#failover.check())
   }
 
-  wait(ctx: CommandContext, request: WaitRequest): void {
+  wait(ctx: WaitCaller, request: WaitRequest): void {
     this.#waits.begin(ctx, request)
     this.#startTimer()
   }

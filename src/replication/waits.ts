@@ -1,22 +1,25 @@
 // Clients in WAIT and WAITAOF. Each waits for everything that the server had executed when it asked.
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import type { CommandContext, Wait } from '../commands/table/context.js'
-import type { WaitRequest } from '../commands/table/replication.js'
+import type { Wait } from '../commands/table/context.js'
+import type { WaitCaller, WaitRequest } from '../commands/table/replication.js'
+import type { Server } from '../commands/table/server.js'
 import type { ClientSession } from '../exec/clients/session.js'
 import type { Reply } from '../resp/reply.js'
 import type { Replicas } from './replicas.js'
 
 export class Waits {
+  readonly #server: Server
   readonly #replicas: Replicas
   readonly #waiting = new Map<ClientSession, { readonly wait: Wait; readonly synced: boolean; isMet(): boolean }>()
 
-  constructor(replicas: Replicas) {
+  constructor(server: Server, replicas: Replicas) {
+    this.#server = server
     this.#replicas = replicas
   }
 
-  begin(ctx: CommandContext, { local, replicas, timeoutMs }: WaitRequest): void {
-    const { server } = ctx
+  begin(ctx: WaitCaller, { local, replicas, timeoutMs }: WaitRequest): void {
+    const server = this.#server
     const { offsets } = this.#replicas
     const synced = local !== undefined
     // Under `always` no reply leaves before the sync.
@@ -31,7 +34,7 @@ export class Waits {
       reply.integer(count())
     }
     if (!ctx.mayBlock || isMet()) return answer(ctx.reply)
-    const wait: Wait = { keys: [], timeoutMs, kind: 'wait', serve: () => false, onTimeout: answer }
+    const wait = { keys: [], timeoutMs, kind: 'wait', serve: () => false, onTimeout: answer }
     ctx.block(wait)
     this.#waiting.set(ctx.session as ClientSession, { wait, synced, isMet })
     if (replicas > 0) this.#replicas.requestAcknowledgements(synced)

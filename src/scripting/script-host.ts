@@ -7,10 +7,9 @@
 import { createHash } from 'node:crypto'
 import { ReplyError } from '../base/errors.js'
 import type { Log } from '../base/log.js'
-import type { CommandContext } from '../commands/table/context.js'
 import { humanBytes } from '../commands/server/memory-figures.js'
 import { ScriptFlag } from '../commands/table/scripts.js'
-import type { Library, RunningScript, Scripts } from '../commands/table/scripts.js'
+import type { Library, RunningScript, ScriptCaller, Scripts } from '../commands/table/scripts.js'
 import type { Server } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
 import type { CommandTable, CommandEntry } from '../commands/table/table.js'
@@ -130,7 +129,7 @@ export class ScriptHost implements Scripts {
 
   // --- scripts
 
-  evaluate(ctx: CommandContext, keys: number, readOnly: boolean): void {
+  evaluate(ctx: ScriptCaller, keys: number, readOnly: boolean): void {
     const { request } = ctx
     const source = request.text(1)
     const script = this.#cache.bySource.get(source) ?? this.#compile(source, request.bytes(1), true)
@@ -138,7 +137,7 @@ export class ScriptHost implements Scripts {
     this.#start(ctx, script, keys, readOnly)
   }
 
-  evaluateSha(ctx: CommandContext, keys: number, readOnly: boolean): void {
+  evaluateSha(ctx: ScriptCaller, keys: number, readOnly: boolean): void {
     const script = this.#cache.byDigest.at(ctx.request.buffer, ctx.request.starts[1])
     if (script === undefined) throw new ReplyError(NO_SCRIPT)
     this.#cache.markUsed(script)
@@ -206,7 +205,7 @@ export class ScriptHost implements Scripts {
 
   // --- functions
 
-  call(ctx: CommandContext, keys: number | ReplyError, readOnly: boolean): void {
+  call(ctx: ScriptCaller, keys: number | ReplyError, readOnly: boolean): void {
     this.#adopt(ctx)
     const found = this.#libraries.find(ctx.request.text(1))
     if (found === undefined) throw new ReplyError('ERR Function not found')
@@ -214,33 +213,33 @@ export class ScriptHost implements Scripts {
     this.#start(ctx, found, keys, readOnly)
   }
 
-  loadLibrary(ctx: CommandContext, code: Buffer, replace: boolean): string {
+  loadLibrary(ctx: ScriptCaller, code: Buffer, replace: boolean): string {
     this.#libraries.adopt(ctx.keyspace.libraries, this.#open())
     return this.#libraries.load(code, replace, ctx.replaying)
   }
 
-  deleteLibrary(ctx: CommandContext, name: string): void {
+  deleteLibrary(ctx: ScriptCaller, name: string): void {
     this.#adopt(ctx)
     this.#libraries.delete(name)
   }
 
-  flushLibraries(ctx: CommandContext): void {
+  flushLibraries(ctx: ScriptCaller): void {
     this.#libraries.flush(ctx.keyspace.libraries)
     this.#state?.collect()
   }
 
-  restoreLibraries(ctx: CommandContext, codes: readonly Buffer[], policy: 'flush' | 'append' | 'replace'): void {
+  restoreLibraries(ctx: ScriptCaller, codes: readonly Buffer[], policy: 'flush' | 'append' | 'replace'): void {
     this.#libraries.adopt(ctx.keyspace.libraries, this.#open())
     this.#libraries.restore(codes, policy, ctx.replaying)
   }
 
-  libraries(ctx: CommandContext): readonly Library[] {
+  libraries(ctx: ScriptCaller): readonly Library[] {
     this.#adopt(ctx)
     return this.#libraries.all
   }
 
   /** Loads what the store holds, at the first need after a start. */
-  #adopt(ctx: CommandContext): void {
+  #adopt(ctx: ScriptCaller): void {
     const kept = ctx.keyspace.libraries
     if (!this.#libraries.isLoaded(kept)) this.#libraries.adopt(kept, this.#open())
   }
@@ -276,7 +275,7 @@ export class ScriptHost implements Scripts {
     return state
   }
 
-  #start(ctx: CommandContext, code: Code, keys: number, readOnly: boolean): void {
+  #start(ctx: ScriptCaller, code: Code, keys: number, readOnly: boolean): void {
     // Only where scripts may call everything: there is one interpreter.
     if (this.#run !== undefined) throw new ReplyError('ERR a script cannot run inside another')
     const { flags } = code
@@ -354,14 +353,14 @@ export class ScriptHost implements Scripts {
     return result
   }
 
-  #answer(ctx: CommandContext, bytes: number): void {
+  #answer(ctx: ScriptCaller, bytes: number): void {
     const { wire } = this.#state!
     if (bytes < BY_REFERENCE_BYTES) ctx.reply.wire(wire, 0, bytes)
     // Long bytes go by reference, and the wire is written again by the next script.
     else ctx.reply.wire(Buffer.from(wire.subarray(0, bytes)), 0, bytes)
   }
 
-  #fail(ctx: CommandContext, code: Code, { text, place, counted, returned }: LuaFailure): void {
+  #fail(ctx: ScriptCaller, code: Code, { text, place, counted, returned }: LuaFailure): void {
     const where = place === '' ? '' : `, on ${place}`
     const redirection = this.#parts.executor.server.cluster?.router.scriptRedirection(ctx.session, text)
     const message = redirection ?? (returned ? text : `${text} script: ${code.name}${where}.`)

@@ -17,7 +17,7 @@ import { CATEGORIES } from '../table/command-info.js'
 import type { CommandContext } from '../table/context.js'
 import { helpRow } from '../shared/help.js'
 import { innerRequest } from '../shared/inner-request.js'
-import type { Session } from '../table/server.js'
+import type { Session } from '../table/session.js'
 import { defineCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 

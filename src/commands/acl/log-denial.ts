@@ -5,7 +5,8 @@ import type { AclContext } from './acl-log.js'
 import { Denied } from './acl-selector.js'
 import type { Denial } from './acl-selector.js'
 import { clientLine } from '../connection/client-line.js'
-import type { Server, Session } from '../table/server.js'
+import type { Server } from '../table/server.js'
+import type { Session } from '../table/session.js'
 import type { CommandEntry } from '../table/table.js'
 
 /**

@@ -2,7 +2,7 @@
 
 import type { ConfigValues } from '../../config/config.js'
 import type { NodeView } from '../table/cluster.js'
-import type { Session } from '../table/server.js'
+import type { Session } from '../table/session.js'
 
 /** Empty for `unknown-endpoint`, which tells clients to keep the host that they already use. */
 export function endpointOf(values: ConfigValues, ip: string, hostname: string): string {

@@ -5,7 +5,7 @@ import type { Args } from '../table/args.js'
 import { clientTypeOf, typeOfSession } from './client-line.js'
 import type { ClientType } from './client-line.js'
 import type { CommandContext } from '../table/context.js'
-import type { Session } from '../table/server.js'
+import type { Session } from '../table/session.js'
 
 export interface KillFilter {
   /** CLIENT KILL <address>: an error when there is none, OK instead of a count. */

@@ -1,7 +1,8 @@
 // One line of CLIENT LIST, and the kinds of clients that CLIENT LIST and CLIENT KILL select by.
 
 import { redirectionOf } from './client-tracking.js'
-import type { Server, Session, TrackingState, Traffic } from '../table/server.js'
+import type { Server } from '../table/server.js'
+import type { Session, TrackingState, Traffic } from '../table/session.js'
 
 /** Redis reports the size of its fixed reply buffer here; ours has none, and tools only read the sum. */
 const REPLY_BUFFER_BYTES = 0

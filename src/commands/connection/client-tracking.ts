@@ -5,7 +5,7 @@ import { ReplyError, quoting, replyErrors } from '../../base/errors.js'
 import type { Args } from '../table/args.js'
 import { clientRow } from './client-row.js'
 import type { CommandContext } from '../table/context.js'
-import type { Session, TrackingOptions, TrackingState } from '../table/server.js'
+import type { Session, TrackingOptions, TrackingState } from '../table/session.js'
 import type { CommandSpec } from '../table/spec.js'
 
 interface Wish extends TrackingOptions {

@@ -7,7 +7,7 @@ import { requireEntries } from '../../base/working-memory.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { helpRow } from '../shared/help.js'
-import type { SubscriptionKind } from '../table/server.js'
+import type { SubscriptionKind } from '../table/session.js'
 import { defineCommand, Flag } from '../table/spec.js'
 import type { CommandSpec, KeySpec } from '../table/spec.js'
 

@@ -1,6 +1,6 @@
 // Which clients count as local for enable-debug-command and enable-protected-configs.
 
-import type { Session } from '../table/server.js'
+import type { Session } from '../table/session.js'
 
 /** A Unix socket, or a loopback address. */
 export function isLocal({ address }: Session): boolean {

@@ -2,7 +2,7 @@
 
 import type { Request } from '../../resp/request.js'
 import type { Catalog } from '../../types/stream/prefix/catalog.js'
-import type { Session } from './server.js'
+import type { Session } from './session.js'
 import type { CommandEntry } from './table.js'
 
 /** A client, with the commands that it has queued since MULTI. */

@@ -7,7 +7,8 @@ import type { Reply } from '../../resp/reply.js'
 import type { Request } from '../../resp/request.js'
 import type { Database, Keyspace } from '../../keyspace/keyspace.js'
 import type { LongReply } from '../shared/long-reply.js'
-import type { Server, Session } from './server.js'
+import type { Server } from './server.js'
+import type { Session, WaitTerms } from './session.js'
 import type { WriteSettings } from './settings.js'
 
 export interface CommandContext {
@@ -107,15 +108,7 @@ export interface Transaction {
 }
 
 /** A command that waits for keys. */
-export interface Wait {
-  /** A serve() that returns false may add keys at the end. */
-  readonly keys: readonly string[]
-  /** Milliseconds, 0 = for ever. */
-  readonly timeoutMs: number
-  /** 'stream' | 'list' | 'zset' … for CLIENT LIST and statistics. */
-  readonly kind: string
-  /** The consumer that waits, for XREADGROUP. */
-  readonly reader?: { readonly group: string; readonly consumer: string }
+export interface Wait extends WaitTerms {
   /** Waits of one pool compete for the same items of a key. It is `kind` when undefined. */
   readonly pool?: string
   /**

@@ -2,8 +2,7 @@
 
 import type { Reply } from '../../resp/reply.js'
 import type { Request } from '../../resp/request.js'
-import type { CommandContext } from './context.js'
-import type { Session } from './server.js'
+import type { Session, WaitTerms } from './session.js'
 
 export const MASTER_DOWN = "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
 export const UPSTREAM_COMMAND = 'XUPSTREAM'
@@ -50,6 +49,14 @@ export interface WaitRequest {
   readonly timeoutMs: number
 }
 
+/** What WAIT and WAITAOF need of the command's context. */
+export interface WaitCaller {
+  readonly reply: Reply
+  readonly session: Session
+  readonly mayBlock: boolean
+  block(wait: WaitTerms & { serve(): boolean; onTimeout(reply: Reply): void }): void
+}
+
 export interface FailoverRequest {
   target?: Address
   timeoutMs?: number
@@ -87,7 +94,7 @@ export interface Replication {
   sync(session: Session, request?: SyncRequest): void
   acknowledged(session: Session, offset: number, syncedOffset: number, round?: number): void
   /** Replies or blocks. */
-  wait(ctx: CommandContext, request: WaitRequest): void
+  wait(ctx: WaitCaller, request: WaitRequest): void
   failover(request: FailoverRequest | 'abort'): void
   /** Journal record `sequence` brought the data to this place in a Redis primary's stream. */
   reached(position: RedisPosition, sequence: number): void

@@ -1,8 +1,10 @@
-// The script host as commands see it; implemented by exec/script-host.
+// The script host as commands see it; implemented by scripting/script-host.ts.
 
 import type { ReplyError } from '../../base/errors.js'
+import type { Keyspace } from '../../keyspace/keyspace.js'
+import type { Reply } from '../../resp/reply.js'
 import type { Request } from '../../resp/request.js'
-import type { CommandContext } from './context.js'
+import type { Session } from './session.js'
 import type { CommandEntry } from './table.js'
 
 /** Flags of a script or function, as its first line or its registration names them. */
@@ -42,14 +44,23 @@ export interface RunningScript {
   readonly durationMs: number
 }
 
+/** What the script host needs of the command's context. */
+export interface ScriptCaller {
+  readonly request: Request
+  readonly reply: Reply
+  readonly session: Session
+  readonly keyspace: Keyspace
+  readonly replaying: boolean
+}
+
 export interface Scripts {
   /**
    * Runs the script that is argument 1 of the request, its keys and arguments from argument 3 on, and writes the reply.
    * @throws ReplyError
    */
-  evaluate(ctx: CommandContext, keys: number, readOnly: boolean): void
+  evaluate(ctx: ScriptCaller, keys: number, readOnly: boolean): void
   /** The same with the digest of a script that is known. */
-  evaluateSha(ctx: CommandContext, keys: number, readOnly: boolean): void
+  evaluateSha(ctx: ScriptCaller, keys: number, readOnly: boolean): void
   /** Compiles and keeps a script; returns its SHA-1 digest. */
   load(source: Buffer): string
   /** Whether a script with that digest (in any case) is kept. */
@@ -60,14 +71,14 @@ export interface Scripts {
   readonly memoryBytes: number
 
   /** Calls the function named by argument 1 of the request. */
-  call(ctx: CommandContext, keys: number | ReplyError, readOnly: boolean): void
+  call(ctx: ScriptCaller, keys: number | ReplyError, readOnly: boolean): void
   /** Loads a library (shebang line and code) and returns its name. Changes nothing when it throws. */
-  loadLibrary(ctx: CommandContext, code: Buffer, replace: boolean): string
-  deleteLibrary(ctx: CommandContext, name: string): void
-  flushLibraries(ctx: CommandContext): void
+  loadLibrary(ctx: ScriptCaller, code: Buffer, replace: boolean): string
+  deleteLibrary(ctx: ScriptCaller, name: string): void
+  flushLibraries(ctx: ScriptCaller): void
   /** Loads several at once, or none. */
-  restoreLibraries(ctx: CommandContext, codes: readonly Buffer[], policy: 'flush' | 'append' | 'replace'): void
-  libraries(ctx: CommandContext): readonly Library[]
+  restoreLibraries(ctx: ScriptCaller, codes: readonly Buffer[], policy: 'flush' | 'append' | 'replace'): void
+  libraries(ctx: ScriptCaller): readonly Library[]
 
   /**
    * Flags of a command that runs a script or function: those of its row without one that announces its own, as

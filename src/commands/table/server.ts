@@ -1,100 +1,16 @@
-// The server and its clients as commands see them. Implemented in exec/ and joined in server.ts.
+// The server as commands see it. Implemented in exec/ and joined in server.ts.
 
 import type { Clock } from '../../base/clock.js'
 import type { Config } from '../../config/config.js'
 import type { Keyspace } from '../../keyspace/keyspace.js'
-import type { AclUser } from '../acl/acl-user.js'
+import type { Reply } from '../../resp/reply.js'
 import type { AclUsers } from '../acl/acl-users.js'
 import type { Cluster } from './cluster.js'
-import type { Wait } from './context.js'
 import type { Replication } from './replication.js'
 import type { SlotMoves } from './slot-moves.js'
 import type { Scripts } from './scripts.js'
+import type { Session, SubscriptionKind, TrackingOptions } from './session.js'
 import type { CommandTable } from './table.js'
-
-/** Totals of one connection. */
-export interface Traffic {
-  inputBytes: number
-  outputBytes: number
-  reads: number
-  requests: number
-  /** Runs of requests that were parsed together. */
-  batches: number
-}
-
-/** One client connection, or an internal caller. */
-export interface Session {
-  readonly id: number
-  /** CLIENT SETNAME; '' when unset. latin1. */
-  name: string
-  libName: string
-  libVersion: string
-  /** 'ip:port' of the client and of our end; a path with ':0' for Unix sockets. */
-  readonly address: string
-  readonly localAddress: string
-  /** File descriptor of the socket, for CLIENT LIST. */
-  readonly fd?: number
-  readonly transport?: { readonly traffic?: Traffic }
-  /** Set while it waits for keys. */
-  readonly waiter?: { readonly database: number; readonly wait: Wait } | undefined
-  /** Set from MULTI to EXEC. */
-  readonly multi?: { readonly bytes: number } | undefined
-  /** A watched key has changed, so that EXEC would fail. */
-  readonly watchBroken?: boolean
-  /** Stands for a running script. */
-  readonly isScript?: boolean
-  /** In MONITOR. */
-  readonly monitoring?: boolean
-  /** In SYNC or PSYNC. */
-  readonly following?: boolean
-  /** Stands for the link to this server's primary. */
-  readonly isPrimary?: boolean
-  /** CLIENT TRACKING; undefined when it is off. */
-  readonly tracking?: TrackingState
-  protocol: 2 | 3
-  databaseIndex: number
-  /** Whose rules decide what it may do. */
-  account: AclUser
-  authenticated: boolean
-  readonly createdAtMs: number
-  lastInteractionMs: number
-  /** Full name of the last command, 'client|list'. */
-  lastCommand: string
-  noEvict: boolean
-  noTouch: boolean
-  /** READONLY. */
-  readsFromReplica?: boolean
-  readonly usesTls?: boolean
-  /** CLIENT REPLY. 'skip' silences the next command only. */
-  replyMode: 'on' | 'off' | 'skip-next' | 'skip'
-  readonly blocked: boolean
-  readonly inMulti: boolean
-  /** Number of commands queued, -1 outside MULTI. */
-  readonly multiCount: number
-  readonly watchCount: number
-  readonly subscriptions: number
-  readonly patternSubscriptions: number
-  readonly shardSubscriptions: number
-  /** Names it subscribed to. */
-  readonly subscribed: Readonly<Record<SubscriptionKind, ReadonlySet<string>>>
-  /** Subscribed to anything at all. */
-  readonly subscriber: boolean
-  /** Bytes waiting to be parsed, bytes waiting to be sent, and a fair guess of all memory of the client. */
-  readonly queryBufferBytes: number
-  readonly queryBufferFreeBytes: number
-  readonly outputBytes: number
-  readonly outputChunks: number
-  readonly memoryBytes: number
-  /** Above the hard limit of its output: it is closed when its command ends, so long replies may as well stop. */
-  readonly outputFull?: boolean
-  readonly closing: boolean
-  /** Ends the connection once what was written has left ('after-reply') or at once. */
-  close(when: 'now' | 'after-reply'): void
-  /** Back to the state of a new connection, for RESET. Does not touch the protocol reply itself. */
-  reset(): void
-  /** Ends its wait: as timed out, or with -UNBLOCKED. False when it was not blocked. */
-  unblock(how: 'timeout' | 'error'): boolean
-}
 
 export interface CommandStat {
   calls: number
@@ -247,8 +163,6 @@ export interface LatencyMonitor {
   percentile(command: string, percent: number): number | undefined
 }
 
-export type SubscriptionKind = 'channel' | 'pattern' | 'shard'
-
 /** Publish and subscribe. Names are latin1 strings. */
 export interface PubSub {
   /** Each writes its confirmation to the client. */
@@ -264,27 +178,6 @@ export interface PubSub {
   /** How many names have a subscriber. */
   count(kind: SubscriptionKind): number
   subscriberCount(kind: SubscriptionKind, name: string): number
-}
-
-export interface TrackingOptions {
-  /** Number of the client that is told in place of this one; 0 for none. */
-  readonly redirect: number
-  /** Told of every key with one of the prefixes, not of keys that it read. */
-  readonly broadcast: boolean
-  readonly optIn: boolean
-  readonly optOut: boolean
-  /** Not told of its own changes. */
-  readonly noLoop: boolean
-  readonly prefixes: readonly string[]
-}
-
-/** How a client tracks keys. */
-export interface TrackingState extends Omit<TrackingOptions, 'prefixes'> {
-  readonly prefixes: Set<string>
-  /** CLIENT CACHING was called, for the next command. */
-  caching: boolean
-  /** The client to be told is gone. */
-  broken: boolean
 }
 
 /** Client-side caching. */
@@ -363,7 +256,7 @@ export interface Server {
    * Begins work that ends later: the client waits (its next commands too) until the promise settles, then `done` or
    * `failed` writes the reply.
    */
-  later(session: Session, work: Promise<unknown>, done: (reply: import('../../resp/reply.js').Reply) => void): void
+  later(session: Session, work: Promise<unknown>, done: (reply: Reply) => void): void
   /** DEBUG RELOAD and LOADAOF: checkpoint (RELOAD only), close, reopen, replay. Resolves when the data is back. */
   reload(options: { checkpoint: boolean }): Promise<void>
   /**

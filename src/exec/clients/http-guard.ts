@@ -1,7 +1,8 @@
 // Closes connections that speak HTTP. A web page or a forged server-side request can reach the port, and the lines of
 // its body would run as inline commands.
 
-import type { Server, Session } from '../../commands/table/server.js'
+import type { Server } from '../../commands/table/server.js'
+import type { Session } from '../../commands/table/session.js'
 import type { Request } from '../../resp/request.js'
 
 const WARNING_INTERVAL_US = 60_000_000

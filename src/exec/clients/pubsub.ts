@@ -5,7 +5,8 @@
 // kept without a subscriber; (3) a name's subscribers get a message in the order in which they subscribed.
 
 import { globMatch } from '../../base/glob.js'
-import type { PubSub as PubSubCommands, SubscriptionKind } from '../../commands/table/server.js'
+import type { PubSub as PubSubCommands } from '../../commands/table/server.js'
+import type { SubscriptionKind } from '../../commands/table/session.js'
 import { ReplyWriter } from '../../resp/reply-writer.js'
 import type { ClientSession } from './session.js'
 

@@ -8,7 +8,7 @@
 import { replyErrors } from '../../base/errors.js'
 import type { CommandRenames } from '../../commands/table/renames.js'
 import type { AclUser } from '../../commands/acl/acl-user.js'
-import type { Session, TrackingState } from '../../commands/table/server.js'
+import type { Session, TrackingState } from '../../commands/table/session.js'
 import type { LargeRequest } from '../../resp/large-request.js'
 import type { Request } from '../../resp/request.js'
 import type { Keyspace } from '../../keyspace/keyspace.js'

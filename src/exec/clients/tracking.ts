@@ -9,12 +9,8 @@
 
 import type { Config } from '../../config/config.js'
 import { entriesFit, requireEntries } from '../../base/working-memory.js'
-import type {
-  Session,
-  Tracking as TrackingCommands,
-  TrackingOptions,
-  TrackingState,
-} from '../../commands/table/server.js'
+import type { Tracking as TrackingCommands } from '../../commands/table/server.js'
+import type { Session, TrackingOptions, TrackingState } from '../../commands/table/session.js'
 import { Flag } from '../../commands/table/spec.js'
 import { keysOf } from '../../commands/table/table.js'
 import type { CommandTable, CommandEntry } from '../../commands/table/table.js'

@@ -1,7 +1,7 @@
 // The seam between a connection (net/) and its client (exec/). Interfaces only: net/ implements Transport and calls a
 // ClientHandler; exec/ implements ClientHandler and holds a Transport.
 
-import type { Traffic } from '../../commands/table/server.js'
+import type { Traffic } from '../../commands/table/session.js'
 import type { Request } from '../../resp/request.js'
 
 /** What a connection tells its client. No method may throw except for broken invariants. */

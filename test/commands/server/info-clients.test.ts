@@ -1,6 +1,7 @@
 import t from 'tap'
 import { clientCounts } from '../../../src/commands/server/info-clients.js'
-import type { Server, Session } from '../../../src/commands/table/server.js'
+import type { Server } from '../../../src/commands/table/server.js'
+import type { Session } from '../../../src/commands/table/session.js'
 
 t.test('clients are counted, with the largest of their buffers', async t => {
   const session = (queryBufferBytes: number, outputBytes: number, lastInteractionMs = 0) =>

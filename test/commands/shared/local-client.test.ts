@@ -1,6 +1,6 @@
 import t from 'tap'
 import { isLocal } from '../../../src/commands/shared/local-client.js'
-import type { Session } from '../../../src/commands/table/server.js'
+import type { Session } from '../../../src/commands/table/session.js'
 
 t.test('loopback addresses and Unix sockets are local, all others are not', async t => {
   const local = (address: string) => isLocal({ address } as Session)
