@@ -73,6 +73,92 @@ t.test('a pause or a new value takes effect at once in a large database, and wri
   t.match(await f.read('ann COUNT 1'), /^h:\d+=a$/)
 })
 
+const CHECKED_CHANGES = [
+  { before: 'ORDERBY k', after: 'ORDERBY j', shown: { orderby: 'j' }, adoptsBusy: true },
+  { before: 'FAIRBY k', after: 'FAIRBY j', shown: { fairby: 'j' }, adoptsBusy: true },
+  { before: 'PRIORITYBY k', after: 'PRIORITYBY j', shown: { priorityby: 'j' }, adoptsBusy: true },
+  { before: 'FILTER k 1 a', after: 'FILTER j 1 b', shown: { filter: 'j' }, adoptsBusy: true },
+  {
+    before: 'FAIRBY k WEIGHT a 2',
+    after: 'WEIGHT a 3 WEIGHT b 4',
+    shown: { 'weighted-tenants': 2 },
+    adoptsBusy: false,
+  },
+  { before: 'DEADLETTER dead', after: 'DEADLETTER 5:dead', shown: { deadletter: '5:dead' }, adoptsBusy: false },
+]
+
+t.test(
+  'a new index field, weight or target shows at once, and is written only where entries need new routes',
+  async t => {
+    const f = await PrefixFixture.start(t)
+    await f.client.eval("for i = 1, 1000 do redis.call('SET', i, '') end", 0)
+    const packedWrites = t.capture(PackedRecord.prototype, 'willChange', PackedRecord.prototype.willChange)
+    for (const [i, { before, after, shown, adoptsBusy }] of CHECKED_CHANGES.entries()) {
+      const keys = [`${i}:idle`, `${i}:busy`]
+      await f.run(`XPREFIXSET ${i}: GROUP g ${before}; XADD ${i}:idle MAXLEN 0 1 k a; XADD ${i}:busy 1 k a j b`)
+      t.equal(await f.read('ann', `${i}:`), `${i}:busy=a`)
+      f.pass(1000)
+      packedWrites()
+      const number = f.profileNumber(keys[0])
+      await f.run(`XPREFIXSET ${i}: GROUP g ${after}`)
+      for (const key of keys) t.has(await f.config(`${key} GROUP g`), shown, key)
+      f.pass(0)
+      t.has(await f.fields(`XPREFIXGET ${i}: GROUP g`), { adopting: 0, streams: 2, pending: 1 })
+      t.equal(packedWrites().length > 0, adoptsBusy, after)
+      t.same(
+        keys.map(key => f.profileNumber(key) === number),
+        [true, !adoptsBusy],
+      )
+    }
+    await f.replay()
+    for (const [i, { shown }] of CHECKED_CHANGES.entries()) {
+      for (const key of [`${i}:idle`, `${i}:busy`]) t.has(await f.config(`${key} GROUP g`), shown, key)
+      await f.run(`XADD ${i}:idle 2 k z j b`)
+      t.equal(await f.read('ann', `${i}:`), `${i}:idle=z`)
+    }
+    assertPrefixesRight(f.server.keyspace)
+  },
+)
+
+for (const [form, packedMaxBytes] of Object.entries({ packed: 32_768, paged: 0 })) {
+  t.test(`${form}: a new ORDERBY or FILTER holds for streams that were left alone, and for the others`, async t => {
+    const f = await PrefixFixture.start(t, { packedMaxBytes })
+    await f.run('XPREFIXSET h: GROUP g ORDERBY k; XADD h:busy 1 k a j x; XREADPREFIX h: g c')
+    await f.run('XADD h:busy 2 k b j x; XADD h:new 1 k a j x; XADD h:new 2 k b j x; XPREFIXSET h: GROUP g ORDERBY j')
+    f.pass(0)
+    await f.replay()
+    t.same([await f.read(), await f.read()], ['h:new=a', ''])
+    await f.run('XPREFIXSET i: GROUP g FILTER k 1 a; XADD i:1 1 k b; XADD i:1 2 k b')
+    t.same(await f.totals('i:'), [1, 0, 0, 0])
+    await f.run('XPREFIXSET i: GROUP g FILTER k 1 b')
+    t.same(await f.totals('i:'), [1, 1, 2, 0])
+    t.equal(await f.read('ann', 'i:'), 'i:1=b,b')
+  })
+}
+
+t.test('a read without COUNT gets entries that are not indexed yet', async t => {
+  const f = await PrefixFixture.start(t)
+  for (const [i, option] of ['FAIRBY k', 'PRIORITYBY k', 'FILTER k 1 b'].entries()) {
+    await f.run(`XPREFIXSET ${i}: GROUP g ${option}; XADD ${i}:x 1 k b; XADD ${i}:x 2 k b`)
+    t.equal(await f.read('ann', `${i}:`), `${i}:x=b,b`, option)
+  }
+})
+
+t.test('repeated changes leave a bounded number of profiles, and the largest untouched', async t => {
+  const f = await PrefixFixture.start(t)
+  await f.run('XPREFIXSET h: GROUP g ORDERBY k; XADD h:a 1 k a; XADD h:b 1 k a; XREADPREFIX h: g c NOACK')
+  const number = f.profileNumber('h:a')
+  for (let i = 1; i <= 40; i++) {
+    await f.run(`XADD h:${i} 1 k a; XREADPREFIX h: g c; XPREFIXSET h: GROUP g ORDERBY k${i}; XACK h:${i} g 1`)
+    f.pass(0)
+    if (i === 10) t.equal(f.profileNumber('h:a'), number)
+  }
+  t.ok(f.server.keyspace.prefixes.profiles.size <= 18)
+  await f.replay()
+  for (const key of ['h:a', 'h:1', 'h:39']) t.has(await f.config(`${key} GROUP g`), { orderby: 'k40' }, key)
+  assertPrefixesRight(f.server.keyspace)
+})
+
 t.test('a stream that awaits adoption keeps its profile when another comes to equal it', async t => {
   const f = await PrefixFixture.start(t)
   await f.run('XPREFIXSET h: GROUP g MAXDELIVER 1 ORDERBY k')

@@ -3,6 +3,7 @@
 import type { Test } from 'tap'
 import type { ConfigValues } from '../../src/config/config.js'
 import { pairsOf } from '../../src/sdk/client/replies.js'
+import type { StreamValue } from '../../src/types/stream/stream-api.js'
 import { TimerFixture } from '../delivery/timer-fixture.js'
 
 export type ReadReply = [key: string, entries: [id: string, words: string[]][]][] | null
@@ -38,6 +39,10 @@ export class PrefixFixture extends TimerFixture {
   async totals(prefix = 'h:'): Promise<unknown[]> {
     const fields = await this.fields(`XPREFIXGET ${prefix} GROUP g`)
     return ['streams', 'ready-streams', 'lag', 'pending'].map(name => fields[name])
+  }
+
+  profileNumber(key: string): number {
+    return (this.server.keyspace.database(0).findEvenExpired(key)!.value as StreamValue).membership!.profile
   }
 
   isPacked(key: string): boolean {

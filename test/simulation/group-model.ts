@@ -25,6 +25,7 @@ export class GroupModel {
   backoff = 0
   /** 0 without ORDERBY. */
   lookAhead = 0
+  orderBy = 'k'
   readUpTo = 0
   isDiskFull = false
   /** By ID. */
@@ -54,9 +55,9 @@ export class GroupModel {
     return redriven || this.entries().includes(entry)
   }
 
-  setOrder(lookAhead: number): void {
-    const changes = lookAhead > 0 !== this.lookAhead > 0
-    this.lookAhead = lookAhead
+  setOrder(lookAhead: number, orderBy = this.orderBy): void {
+    const changes = lookAhead > 0 !== this.lookAhead > 0 || orderBy !== this.orderBy
+    Object.assign(this, { lookAhead, orderBy })
     if (changes) for (const one of this.pending) one.value = this.exists(one) ? this.#valueOf(one.entry) : undefined
   }
 
@@ -106,11 +107,13 @@ export class GroupModel {
 
   redrive(count: number): number {
     const letters = this.letters.splice(0, count)
-    for (const { entry } of letters) {
-      this.#add(entry, true)
-      this.count('redriven')
-    }
+    for (const { entry } of letters) this.takeBack(entry)
     return letters.length
+  }
+
+  takeBack(entry: Entry): void {
+    this.#add(entry, true)
+    this.count('redriven')
   }
 
   read(owner: string, count: number, nowMs: number): Entry[] {
@@ -154,7 +157,8 @@ export class GroupModel {
   }
 
   #valueOf({ words }: Entry): string | undefined {
-    return this.lookAhead > 0 && words[0] === 'k' ? words[1] : undefined
+    const at = words.findIndex((word, i) => i % 2 === 0 && word === this.orderBy)
+    return this.lookAhead > 0 && at >= 0 ? words[at + 1] : undefined
   }
 
   #hasTurn({ value, entry }: Pending): boolean {

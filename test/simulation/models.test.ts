@@ -29,11 +29,12 @@ t.test('delivery policies follow their model through crashes', async t => {
 })
 
 t.test('a prefix group follows its model through crashes', async t => {
-  const crashes = String(Math.ceil(CRASHES / 8))
+  const crashes = String(CRASHES)
   const { status, stdout, stderr } = simulate(['--prefix', '--crashes', crashes, '--seed', String(SEED)])
   if (!t.equal(status, 0, 'every entry comes when it should', { stderr })) return
   const counts = JSON.parse(stdout) as Record<string, number>
-  for (const event of ['timed-out', 'redelivered', 'dead-lettered', 'renamed']) t.ok(counts[event] > 0, event)
+  for (const event of ['timed-out', 'redelivered', 'dead-lettered', 'renamed', 'redriven', 'deleted when idle'])
+    t.ok(counts[event] > 0, event)
   t.equal(counts['drained on a full disk'], counts.crashes / 10, 'every seed drains its streams under a quota')
 })
 

@@ -10,6 +10,7 @@ import type { Model, ModelHost } from './model-host.js'
 
 const KEYS = ['h:0', 'h:1', 'h:2', 'h:3']
 const DRAIN_SECONDS_MAX = 60
+const IDLE_SECONDS = 2
 const READ_ALL = `local all = {}
 while true do
   local reply = redis.call('XREADPREFIX', 'h:', 'g', 'ann', 'COUNT', 1)
@@ -26,6 +27,8 @@ const setting = (value: number): string => (value === Infinity ? 'NONE' : String
 interface StreamModel {
   readonly entries: Entry[]
   group: GroupModel
+  /** Whole seconds for which it has had no entry and no pending entry. */
+  idleSeconds: number
 }
 
 export class PrefixModel implements Model {
@@ -34,8 +37,8 @@ export class PrefixModel implements Model {
   readonly #client: ModelClient
   readonly #streams = new Map<string, StreamModel>()
   /** By the key that they came from. */
-  readonly #letters = new Map<string, number>()
-  #policy = { ackWait: 1000, maxDeliver: Infinity, maxPending: Infinity, backoff: 0, lookAhead: 0 }
+  readonly #letters = new Map<string, Entry[]>(KEYS.map(key => [key, []]))
+  #policy = { ackWait: 1000, maxDeliver: Infinity, maxPending: Infinity, backoff: 0, lookAhead: 0, orderBy: 'k' }
   #rank = 0
 
   constructor(rng: Seeded, host: ModelHost) {
@@ -48,6 +51,7 @@ export class PrefixModel implements Model {
     await this.#add(KEYS[0])
     this.#policy.ackWait = this.#rng.pick([1000, 3000])
     await this.#configure()
+    await this.#client.expect(`XPREFIXSET h: IDLETTL ${IDLE_SECONDS * 1000}`, 'OK')
     // Letters of different streams have no defined order, so each has its own target, under the prefix.
     for (const key of KEYS) await this.#client.expect(`XPREFIXSET ${key} GROUP g DEADLETTER ${key}:dead`, 'OK')
   }
@@ -61,6 +65,9 @@ export class PrefixModel implements Model {
       [14, () => this.#finish(key)],
       [5, () => this.#passSecond()],
       [1, () => this.#configure()],
+      [1, () => this.#reorder()],
+      [1, () => this.#redrive()],
+      [4, () => this.#empty(key)],
       [1, () => this.#delete(key)],
       [2, () => this.#rename(key, other)],
       [1, () => this.#restart(key)],
@@ -75,7 +82,8 @@ export class PrefixModel implements Model {
       ['prefix', 'h:', 'groups', ['g']],
       ...KEYS.map(key => ['prefix', key, 'groups', ['g']]),
     ])
-    for (const key of KEYS) await this.#client.expect(`XLEN ${key}:dead`, this.#letters.get(key) ?? 0)
+    for (const key of KEYS) await this.#client.expect(`XLEN ${key}:dead`, this.#letters.get(key)!.length)
+    for (const key of KEYS) await this.#client.expect(`EXISTS ${key}`, Number(this.#streams.has(key)))
     for (const [key, { group }] of this.#streams) {
       const rows = group.pending.map(({ entry, owner, atMs, deliveries }) => {
         return [entry.id, owner, owner === '' ? -1 : this.#host.nowMs() - atMs, deliveries]
@@ -120,23 +128,48 @@ export class PrefixModel implements Model {
     const { ackWait } = this.#policy
     const [maxDeliver, maxPending] = [rng.pick([1, 2, 3, Infinity]), rng.pick([1, 1, 3, Infinity])]
     const [backoff, lookAhead] = [rng.pick([0, 1000, 2000]), rng.pick([0, 0, 100_000])]
-    this.#policy = { ackWait, maxDeliver, maxPending, backoff, lookAhead }
+    this.#policy = { ...this.#policy, maxDeliver, maxPending, backoff, lookAhead }
     for (const { group } of this.#streams.values()) {
       group.setOrder(lookAhead)
       Object.assign(group, this.#policy)
     }
     const retries = `ACKWAIT ${ackWait} MAXDELIVER ${setting(maxDeliver)} BACKOFF ${backoff} ${backoff}`
-    const flow = `MAXPENDING ${setting(maxPending)} ORDERBY ${lookAhead > 0 ? 'k' : 'NONE'}`
+    const flow = `MAXPENDING ${setting(maxPending)} ORDERBY ${lookAhead > 0 ? this.#policy.orderBy : 'NONE'}`
     // The timers give pending entries their new routes.
     return this.#client.expect(`XPREFIXSET h: GROUP g ${retries} ${flow}`, 'OK').then(() => this.#host.pass(0))
   }
 
+  /** Only streams with pending entries are adopted for this. */
+  async #reorder(): Promise<void> {
+    const { lookAhead } = this.#policy
+    if (lookAhead === 0) return
+    const orderBy = (this.#policy.orderBy = this.#policy.orderBy === 'k' ? 'j' : 'k')
+    for (const { group } of this.#streams.values()) group.setOrder(lookAhead, orderBy)
+    await this.#client.expect(`XPREFIXSET h: GROUP g ORDERBY ${orderBy}`, 'OK')
+    await this.#host.pass(0)
+    this.#host.note('reordered')
+  }
+
+  /** Creates it if necessary. The caller gives it something to do. */
+  #activeStream(key: string): StreamModel {
+    const entries: Entry[] = []
+    const stream = this.#streams.get(key) ?? { entries, group: this.#newGroup(entries), idleSeconds: 0 }
+    stream.idleSeconds = 0
+    this.#streams.set(key, stream)
+    return stream
+  }
+
   #add(key: string): Promise<void> {
     const rank = ++this.#rank
-    const words = ['k', this.#rng.pick(['a', 'b']), 'body', 'x'.repeat(this.#rng.pick([1, 1, 900]))]
-    const entries = this.#streams.get(key)?.entries ?? []
-    if (!this.#streams.has(key)) this.#streams.set(key, { entries, group: this.#newGroup(entries) })
-    entries.push({ id: `${rank}-0`, rank, words })
+    const words = [
+      'k',
+      this.#rng.pick(['a', 'b']),
+      'j',
+      this.#rng.pick(['a', 'b']),
+      'body',
+      'x'.repeat(this.#rng.pick([1, 1, 900])),
+    ]
+    this.#activeStream(key).entries.push({ id: `${rank}-0`, rank, words })
     return this.#client.expect(`XADD ${key} ${rank}-0 ${words.join(' ')}`, `${rank}-0`)
   }
 
@@ -166,6 +199,33 @@ export class PrefixModel implements Model {
     await this.#client.expect(`XNACK ${key} g ${mode} IDS 1 ${one.entry.id}`, 1)
   }
 
+  /** A letter stays while its entry is pending. */
+  async #redrive(): Promise<void> {
+    let moved = 0
+    for (const [key, letters] of this.#letters) {
+      for (const entry of letters.splice(0)) {
+        if (this.#streams.get(key)?.group.pending.some(one => one.entry === entry)) letters.push(entry)
+        else {
+          if (!this.#streams.has(key)) this.#host.note('redriven to a deleted stream')
+          this.#activeStream(key).group.takeBack(entry)
+          moved++
+        }
+      }
+    }
+    await this.#client.expect('XREDRIVEPREFIX h: g', moved)
+  }
+
+  /** Finishes and removes all its entries. */
+  async #empty(key: string): Promise<void> {
+    const stream = this.#streams.get(key)
+    if (stream === undefined || stream.group.unread.length > 0) return
+    for (const one of stream.group.pending) {
+      stream.group.remove(one)
+      await this.#client.expect(`XACK ${key} g ${one.entry.id}`, 1)
+    }
+    await this.#client.expect(`XTRIM ${key} MAXLEN 0`, stream.entries.splice(0).length)
+  }
+
   #delete(key: string): Promise<void> {
     return this.#client.expect(`DEL ${key}`, Number(this.#streams.delete(key)))
   }
@@ -184,7 +244,8 @@ export class PrefixModel implements Model {
   /** The group comes back, and has read nothing. */
   async #restart(key: string): Promise<void> {
     const stream = this.#streams.get(key)
-    if (stream === undefined) return
+    // The new group's counters may start the time of IDLETTL over, or not.
+    if (stream === undefined || stream.entries.length === 0) return
     stream.group = this.#newGroup(stream.entries)
     await this.#client.expect(`XGROUP DESTROY ${key} g`, 1)
   }
@@ -192,12 +253,25 @@ export class PrefixModel implements Model {
   async #passSecond(): Promise<void> {
     await this.#host.pass(999)
     await this.#host.pass(1)
-    for (const { group } of this.#streams.values()) group.expire(this.#host.nowMs())
+    for (const [key, stream] of this.#streams) {
+      const isIdle = stream.entries.length + stream.group.pending.length === 0
+      stream.group.expire(this.#host.nowMs())
+      if (isIdle) await this.#age(key, stream)
+    }
+  }
+
+  /** The server notices idleness at some time within the first second. */
+  async #age(key: string, stream: StreamModel): Promise<void> {
+    const exists = (await this.#client.call(`EXISTS ${key}`)) === 1
+    if (++stream.idleSeconds !== IDLE_SECONDS) assert.equal(exists, stream.idleSeconds < IDLE_SECONDS, `${key} exists`)
+    if (exists) return
+    this.#streams.delete(key)
+    this.#host.note('deleted when idle')
   }
 
   #collectLetters(): void {
     for (const [key, { group }] of this.#streams) {
-      this.#letters.set(key, (this.#letters.get(key) ?? 0) + group.letters.splice(0).length)
+      this.#letters.get(key)!.push(...group.letters.splice(0).map(({ entry }) => entry))
     }
   }
 }

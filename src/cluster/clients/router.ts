@@ -4,7 +4,7 @@
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { hashSlot, SLOT_COUNT } from '../../base/hash-slot.js'
 import { endpointOf, portFor } from '../../commands/cluster/endpoints.js'
-import { scopeChanged } from '../../commands/stream/prefix/adoption.js'
+import { scopeChanged } from '../../commands/stream/prefix/adoption-pass.js'
 import type { RoutedSession, Routing } from '../../commands/table/cluster.js'
 import { ScriptFlag } from '../../commands/table/scripts.js'
 import type { Session } from '../../commands/table/session.js'

@@ -3,6 +3,7 @@
 import { ReplyError } from '../../base/errors.js'
 import { fieldsOfOption, GROUP_OPTIONS, optionsIn } from '../../base/policy-options.js'
 import type { FieldValue, GroupOptions } from '../../base/policy-options.js'
+import { PAUSED_UNTIL } from '../../types/stream/delivery/group-delivery.js'
 import type { GroupDelivery } from '../../types/stream/delivery/group-delivery.js'
 import { LOOK_AHEAD_DEFAULT, needsIndex, optionsOf } from '../../types/stream/delivery/group-policy.js'
 import type { GroupPolicy } from '../../types/stream/delivery/group-policy.js'
@@ -17,7 +18,7 @@ import { COUNTERS, PolicyOutcome } from './delivery/policy-outcome.js'
 import { ownAfter } from './group-options.js'
 import type { GroupConfig } from './group-options.js'
 import { reindexPending } from './group-timer.js'
-import { profileOf } from './prefix/adoption.js'
+import { nextPolicyOf, profileOf } from './prefix/adoption.js'
 import { groupAt, policyGroup } from './stream-arguments.js'
 import { writeFields } from './stream-policy.js'
 
@@ -36,7 +37,7 @@ export function setGroupConfig(ctx: CommandContext, key: string, config: GroupCo
   if (deadLetter === key) throw new ReplyError('ERR DEADLETTER must name another stream')
   const defaults = profileOf(ctx, target.stream)?.groups.get(config.group)
   const policy: GroupPolicy = inherit(ownAfter(ownSettings(target.group.delivery?.policy), defaults, config), defaults)
-  const hadWeights = (target.group.delivery?.scheduler.weights.count ?? 0) > 0
+  const hadWeights = (target.group.delivery?.scheduler.weights.count() ?? 0) > 0
   const hadLimits = (target.group.delivery?.scheduler.limits.count ?? 0) > 0
   if (Object.keys(policy).length > 0 || target.group.delivery !== undefined || (pauseMs ?? 0) > 0) {
     // What lag has counted as done must stay so under another filter.
@@ -58,12 +59,13 @@ export function setGroupConfig(ctx: CommandContext, key: string, config: GroupCo
 }
 
 export function replyGroupConfig(ctx: CommandContext, key: string, name: string): void {
-  const { group } = groupAt(ctx, key, name)
+  const { stream, group } = groupAt(ctx, key, name)
   const { delivery } = group
+  const policy = nextPolicyOf(ctx, key, stream, group)
   const { scheduler, record } = delivery ?? {}
   const shown = {
-    ...shownOptions(delivery, ctx.nowMs),
-    deadLetter: letterTargetOf(ctx.db, key, delivery?.policy) ?? null,
+    ...shownOptions(delivery, policy, ctx.nowMs),
+    deadLetter: letterTargetOf(ctx.db, key, policy) ?? null,
   }
   const options = optionsIn(GROUP_OPTIONS).map(([option, spec]) => fieldsOfOption(spec, shown[option]))
   const refused = scheduler?.length(Queue.Dead) ?? 0
@@ -80,7 +82,7 @@ export function replyGroupConfig(ctx: CommandContext, key: string, name: string)
     [LAST_REFUSAL, refused === 0 ? undefined : record?.value(LAST_REFUSAL)],
     ...COUNTERS.map(counter => [counter, record?.counter(counter) ?? 0] as const),
     ...options.slice(LEADING_OPTIONS, MIDDLE_OPTIONS).flat(),
-    ['weighted-tenants', scheduler?.weights.count ?? 0],
+    ['weighted-tenants', scheduler?.weights.count(policy) ?? 0],
     ['tenants', shown.fairBy === null ? 0 : scheduler!.tenants.count],
     ['indexed', scheduler === undefined ? 0 : scheduler.backlog.count - scheduler.backlog.unroutedCount],
     ['unindexed', unindexed],
@@ -98,17 +100,17 @@ function unindexedCount({ policy, scheduler: { backlog } }: GroupDelivery): numb
   return backlog.unroutedCount + (needsIndex(policy) ? backlog.tailCount : 0)
 }
 
-function shownOptions(delivery: GroupDelivery | undefined, nowMs: number): GroupOptions {
-  const policy = delivery?.policy ?? {}
+function shownOptions(delivery: GroupDelivery | undefined, policy: GroupPolicy, nowMs: number): GroupOptions {
+  const pausedUntilMs = Math.max(delivery?.record.counter(PAUSED_UNTIL) ?? 0, policy.pausedUntil ?? 0)
   const weights: (readonly [string, number])[] = []
   let bytes = 0
-  for (const pair of delivery?.scheduler.weights.all() ?? []) {
+  for (const pair of delivery?.scheduler.weights.all(policy) ?? []) {
     if (weights.push(pair) === WEIGHTS_LISTED_MAX || (bytes += pair[0].length) >= WEIGHT_BYTES_LISTED_MAX) break
   }
   return {
     ...optionsOf(policy),
     lookAhead: policy.orderBy === undefined || needsIndex(policy) ? null : (policy.lookAhead ?? LOOK_AHEAD_DEFAULT),
     weights: weights.length === 0 ? null : Object.fromEntries(weights),
-    pauseMs: delivery?.pausedForMs(nowMs) || null,
+    pauseMs: Math.max(pausedUntilMs - nowMs, 0) || null,
   }
 }

@@ -16,6 +16,7 @@ import { advanceIndex, INDEXED_AT_ONCE } from './delivery/indexing.js'
 import { PolicyOutcome } from './delivery/policy-outcome.js'
 import { parseTenantOptions, takeName } from './group-options.js'
 import { reindexPending } from './group-timer.js'
+import { nextPolicyOf } from './prefix/adoption.js'
 import { groupAt, policyGroup } from './stream-arguments.js'
 import type { FoundGroup } from './stream-arguments.js'
 import { writeFields } from './stream-policy.js'
@@ -122,7 +123,8 @@ const get = defineCommand({
   parse: parseName,
   run(ctx, { key, group, value }) {
     const { nowMs } = ctx
-    const figures = survey(ctx, withTenants(groupAt(ctx, key, group)).group, tenantKey(value))
+    const found = withTenants(groupAt(ctx, key, group))
+    const figures = survey(ctx, found.group, tenantKey(value))
     const { inFlight, returning, undelivered, oldestId } = figures
     const { limits, weights } = figures.delivery.scheduler
     const own = limits.own(figures.key)
@@ -131,7 +133,7 @@ const get = defineCommand({
       rate: own?.rate ?? null,
       maxPending: own?.maxPending ?? null,
       maxBacklog: own?.maxBacklog ?? null,
-      weight: weights.setFor(figures.key) ?? null,
+      weight: weights.setFor(figures.key, nextPolicyOf(ctx, key, found.stream, found.group)) ?? null,
     }
     writeFields(ctx.reply, [
       ['backlog', inFlight + returning + undelivered],

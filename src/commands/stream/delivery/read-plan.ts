@@ -116,7 +116,9 @@ export class ReadPlan {
 
   /** What a read would deliver first. */
   static probe(ctx: CommandContext, group: StreamGroup, options: ReadOptions): ReadPlan {
-    return new ReadPlan(ctx, group, { ...options, count: 1 })
+    // A read that takes everything has left the index behind, where a smaller one would find nothing.
+    const takesAll = group.delivery!.isIndexed && bypassesIndex(ctx, group, options)
+    return new ReadPlan(ctx, group, takesAll ? options : { ...options, count: 1 })
   }
 
   get count(): number {

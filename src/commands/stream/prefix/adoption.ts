@@ -1,39 +1,47 @@
 // Brings streams in line with the prefix definitions. Only a primary decides to, and journals it as XPREFIXAPPLY.
 
-import { unlessCorrupt } from '../../../base/errors.js'
 import { ID_MIN } from '../../../base/stream-id.js'
 import type { Database, KeyEntry } from '../../../keyspace/keyspace.js'
 import { GROUP, SECTION } from '../../../types/stream/packed/layout.js'
 import { PACKED_LIMITS } from '../../../types/stream/packed/packed-stream.js'
+import type { GroupPolicy } from '../../../types/stream/delivery/group-policy.js'
 import { bindPaged } from '../../../types/stream/prefix/binding.js'
 import { enter, enterAlone, leave, recount } from '../../../types/stream/prefix/counting.js'
 import { letterOriginsOf } from '../../../types/stream/prefix/letter-origins.js'
 import type { LetterOrigins } from '../../../types/stream/prefix/letter-origins.js'
 import { membershipBytes, NO_PROFILE } from '../../../types/stream/prefix/membership.js'
 import type { Profile } from '../../../types/stream/prefix/membership.js'
-import type { Pass, PrefixSpace } from '../../../types/stream/prefix/prefix-space.js'
-import { INHERITED } from '../../../types/stream/prefix/resolve.js'
+import type { CountedProfile } from '../../../types/stream/prefix/prefix-space.js'
+import { inherit, INHERITED, ownSettings } from '../../../types/stream/prefix/resolve.js'
 import { PackedStream } from '../../../types/stream/stream-api.js'
-import type { Stream, StreamValue } from '../../../types/stream/stream-api.js'
+import type { Stream, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
-import type { Server } from '../../table/server.js'
 import { newOrigins, ORIGINS_EFFECT_BYTES, sourcesOfNewest, storeOrigins } from './letter-targets.js'
 
 export const APPLY_COMMAND = 'XPREFIXAPPLY'
-export const ADOPTED_COMMAND = 'XPREFIXADOPTED'
 
 const FRAMING_BYTES = 64
-/** Looking at a name costs far less than adopting a stream. */
-export const NAMES_PER_STREAM = 8
 
 /** The profile that a stream has now, which may be outdated. */
-export function profileOf(ctx: CommandContext, { membership }: StreamValue): Profile | undefined {
+export function profileOf(ctx: CommandContext, { membership }: StreamValue): CountedProfile | undefined {
   return membership && ctx.keyspace.prefixes.profiles.get(membership.profile)
 }
 
-interface Adoption {
+/** The settings under which the group's next delivery will be made, also if its stream has yet to be adopted. */
+export function nextPolicyOf(
+  { db }: CommandContext,
+  key: string,
+  stream: StreamValue,
+  group: StreamGroup,
+): GroupPolicy {
+  const policy = group.delivery?.policy
+  if (policy === undefined || db.prefixes?.awaitsPass(key) !== true) return policy ?? {}
+  return inherit(ownSettings(policy), db.prefixes.profileOf(key, letterOriginsOf(stream))?.groups.get(group.name))
+}
+
+export interface Adoption {
   readonly entry: KeyEntry
-  readonly profile: Profile | undefined
+  readonly profile: CountedProfile | undefined
   /** The groups to create. */
   readonly missing: readonly string[]
   /** Undefined if they stay. */
@@ -52,7 +60,7 @@ export function adoptStream(ctx: CommandContext, key: string, db = ctx.db, sourc
 }
 
 /** Undefined if there is nothing to do. @throws PageMiss, CorruptionError */
-function planAdoption(
+export function planAdoption(
   ctx: CommandContext,
   db: Database,
   key: string,
@@ -70,7 +78,7 @@ function planAdoption(
   const plan = planFor(newOrigins(space, key, stream, sources))
   // A replica has the same strays, and needs the effect even if it changes nothing.
   const isUnadopted = space.unadopted.has(key)
-  if (plan.origins === undefined && plan.missing.length === 0 && isBound(stream, plan.profile) && !isUnadopted) {
+  if (plan.origins === undefined && plan.missing.length === 0 && isBound(ctx, stream, plan.profile) && !isUnadopted) {
     return undefined
   }
   // What a producer adds is a job, whatever its fields.
@@ -79,7 +87,7 @@ function planAdoption(
   return found.length === 0 ? plan : planFor(newOrigins(space, key, stream, [...sources, ...found]))
 }
 
-function carryOut(ctx: CommandContext, db: Database, { entry, missing, origins }: Adoption): boolean {
+export function carryOut(ctx: CommandContext, db: Database, { entry, missing, origins }: Adoption): boolean {
   const key = entry.name
   const bytes = missing.reduce((sum, name) => sum + FRAMING_BYTES + name.length, FRAMING_BYTES + key.length)
   const originsBytes = origins === undefined ? 0 : ORIGINS_EFFECT_BYTES + key.length
@@ -95,9 +103,10 @@ function carryOut(ctx: CommandContext, db: Database, { entry, missing, origins }
   return true
 }
 
-function isBound(stream: StreamValue, profile: Profile | undefined): boolean {
+function isBound(ctx: CommandContext, stream: StreamValue, profile: CountedProfile | undefined): boolean {
   const { membership } = stream
-  if (profile !== undefined) return membership?.isCounted === true && membership.profile === profile.number
+  if (profile !== undefined)
+    return membership?.isCounted === true && profileOf(ctx, stream)?.content === profile.content
   if (membership !== undefined) return membership.profile === NO_PROFILE && stream instanceof PackedStream
   return stream.policy?.settings[INHERITED] === undefined
 }
@@ -151,93 +160,4 @@ function bindInPages(db: Database, key: string, stream: Stream, profile: Profile
 export function savePolicies(db: Database, entry: KeyEntry): StreamValue {
   const stream = entry.value as StreamValue
   return stream instanceof PackedStream && stream.policies?.save() === false ? (db.promote(entry) as Stream) : stream
-}
-
-/** Whether adoptSome() has work that it may do. */
-export function mayAdopt(server: Server, space: PrefixSpace): boolean {
-  return space.isAdopting && !space.isStalled && !(space.needsRoom && isExhausted(server))
-}
-
-function isExhausted({ durability }: Server): boolean {
-  return durability?.headroom?.exhausted === true
-}
-
-/**
- * Whether it waits while the disk reserve is used up. New options go through, since they may be what lets a backlog
- * drain. So does all else for a stream that has such a backlog.
- */
-function needsRoom({ entry, profile, missing }: Adoption): boolean {
-  const { membership } = entry.value as StreamValue
-  if (membership === undefined) return profile !== undefined
-  return missing.length > 0 && membership.marks.every(({ lag, pending }) => lag + pending === 0)
-}
-
-/** A step of the background work in the selected database, of about `max` streams. Reads block. */
-export function adoptSome(ctx: CommandContext, max: number): void {
-  const { db } = ctx
-  const space = db.prefixes!
-  let left = max
-  for (const key of space.unadopted) {
-    if (left === 0) return
-    if (!ifReadable(ctx, key, () => adoptStream(ctx, key))) continue
-    space.removeUnadopted(key)
-    left--
-  }
-  if (space.needsPass) continuePass(ctx, space, left)
-  else space.isStalled = space.unadopted.size > 0 && ctx.keyspace.scope !== undefined
-  db.prefixRegistry.dropUnused()
-}
-
-function continuePass(ctx: CommandContext, space: PrefixSpace, max: number): void {
-  const pass = (space.pass ??= { cursor: 0n, hasSkipped: false, lacksRoom: false, changed: [], hasLostTrack: false })
-  let names = max * NAMES_PER_STREAM
-  do {
-    const found = ctx.db.scanner.scanAll(pass.cursor, NAMES_PER_STREAM)
-    pass.cursor = found.cursor
-    names -= Math.max(found.entries.length, 1)
-    for (const { name, type } of found.entries) {
-      if (type !== 'stream' || !space.needsVisit(name)) continue
-      names -= NAMES_PER_STREAM
-      if (!ifReadable(ctx, name, () => visit(ctx, pass, name))) pass.hasSkipped = true
-    }
-  } while (pass.cursor !== 0n && names > 0)
-  // Corruption may have started it over.
-  if (pass.cursor !== 0n || space.pass !== pass) return
-  space.pass = undefined
-  const isCurrent = pass.changed.length === 0 && !pass.hasLostTrack
-  space.needsRoom = isCurrent && pass.lacksRoom
-  space.isStalled = isCurrent && !pass.lacksRoom && pass.hasSkipped && ctx.keyspace.scope !== undefined
-  if (pass.hasSkipped || pass.lacksRoom || !space.completePass(pass)) return
-  space.endPass(true)
-  ctx.sideEffect(ctx.db.index, [ADOPTED_COMMAND])
-}
-
-/** Returns as adoptStream(). */
-function visit(ctx: CommandContext, pass: Pass, key: string): boolean {
-  const adoption = planAdoption(ctx, ctx.db, key, [])
-  if (adoption === undefined) return true
-  if (!isExhausted(ctx.server) || !needsRoom(adoption)) return carryOut(ctx, ctx.db, adoption)
-  pass.lacksRoom = true
-  return true
-}
-
-/** A corrupt stream is adopted after its repair. */
-function ifReadable(ctx: CommandContext, key: string, adopt: () => boolean): boolean {
-  const packAndAdopt = (): boolean => {
-    if (ctx.db.mayChange(key) && !isExhausted(ctx.server)) ctx.db.pack(key)
-    return adopt()
-  }
-  return ctx.keyspace.rows.misses.suspended(() => unlessCorrupt(packAndAdopt, true))
-}
-
-/** Keys that could not be changed may be now: they are served and adopted again. */
-export function scopeChanged(ctx: CommandContext): void {
-  for (const [index, space] of ctx.keyspace.prefixes.spaces) {
-    space.isStalled = space.needsRoom = false
-    if (space.pass?.hasSkipped === true) space.pass = undefined
-    for (const queue of space.queues) {
-      queue.unpark()
-      ctx.wake(queue.waitKey, ctx.keyspace.database(index))
-    }
-  }
 }

@@ -20,9 +20,10 @@ import type { GroupConfig } from '../group-options.js'
 import { parseStreamConfig } from '../stream-config.js'
 import type { StreamConfig } from '../stream-config.js'
 import { writeFields } from '../stream-policy.js'
-import { adoptSome, mayAdopt } from './adoption.js'
+import { adoptSome, mayAdopt } from './adoption-pass.js'
 import { deleteDefinition, PREFIX_LIMITS, setGroupOptions, setStreamOptions } from './catalog-changes.js'
-import { ADOPTED_AT_ONCE, loadCatalog } from './prefix-effects.js'
+import { loadCatalog } from './prefix-effects.js'
+import { ADOPTED_AT_ONCE } from './retuning.js'
 
 const COMMON = { categories: ['stream'], keys: [], group: 'stream', since: '8.8.0' } as const
 

@@ -5,12 +5,11 @@ import type { Catalog } from '../../../types/stream/prefix/catalog.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
 import type { CommandSpec } from '../../table/spec.js'
-import { ADOPTED_COMMAND, APPLY_COMMAND, applyProfile } from './adoption.js'
-import { recheckSome } from './retuning.js'
+import { APPLY_COMMAND, applyProfile } from './adoption.js'
+import { ADOPTED_COMMAND, UPDATE_ARGUMENT } from './adoption-pass.js'
+import { recheckIfSmall } from './retuning.js'
 
 export const LOAD_COMMAND = 'XPREFIXLOAD'
-/** A database of up to so many keys is adopted, or checked again, before the command replies. */
-export const ADOPTED_AT_ONCE = 1000
 
 /** Replaces the definitions of the selected database, without journaling that. */
 export function loadCatalog(ctx: CommandContext, catalog: Catalog): void {
@@ -18,10 +17,7 @@ export function loadCatalog(ctx: CommandContext, catalog: Catalog): void {
   const space = db.prefixRegistry.spaceOf(db.index)
   const gone = space.setCatalog(catalog)
   if (db.size === 0) space.endPass(true)
-  if (db.size <= ADOPTED_AT_ONCE) {
-    space.recheck = undefined
-    recheckSome(ctx, Infinity)
-  }
+  recheckIfSmall(ctx)
   for (const { waitKey } of [...gone, ...space.queues]) ctx.wake(waitKey)
   db.prefixRegistry.dropUnused()
 }
@@ -55,12 +51,19 @@ const apply = defineCommand({
 const adopted = defineCommand({
   ...INTERNAL,
   name: ADOPTED_COMMAND.toLowerCase(),
-  arity: 1,
+  arity: -1,
   keys: [],
   summary: 'Notes that all streams of a database have the settings of their prefixes.',
-  parse: () => undefined,
-  run({ db }) {
+  parse(a) {
+    const updates = a.take(UPDATE_ARGUMENT)
+    a.end()
+    return updates
+  },
+  run(ctx, updates) {
+    const { db } = ctx
+    if (updates) db.prefixes?.updateAfterPass()
     db.prefixes?.endPass(false)
+    if (updates) recheckIfSmall(ctx)
     db.prefixRegistry.dropUnused()
   },
 })

@@ -14,8 +14,20 @@ import { Stream } from '../../../types/stream/stream-api.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { nextDueMs } from '../stream-schedule-due.js'
-import { NAMES_PER_STREAM, profileOf } from './adoption.js'
+import { profileOf } from './adoption.js'
 import { settleMember } from './settling.js'
+
+/** A database of up to so many keys is adopted, or checked again, before the command replies. */
+export const ADOPTED_AT_ONCE = 1000
+/** Looking at a name costs far less than looking at a stream. */
+export const NAMES_PER_STREAM = 8
+
+export function recheckIfSmall(ctx: CommandContext): void {
+  const space = ctx.db.prefixes
+  if (space === undefined || ctx.db.size > ADOPTED_AT_ONCE) return
+  space.recheck = undefined
+  recheckSome(ctx, Infinity)
+}
 
 /** A step of the pass in the selected database, of about `max` streams. Reads block. */
 export function recheckSome(ctx: CommandContext, max: number): void {

@@ -117,6 +117,15 @@ export class GroupDelivery implements PelObserver {
     this.record.wakeAt(nowMs)
   }
 
+  /** Whether configure() would change more than the settings, if only their values differ from the present ones. */
+  dependsOnChangeTo(policy: GroupPolicy): boolean {
+    const { policy: before, scheduler, record } = this
+    if (policy.weights !== before.weights && scheduler.weights.mayHaveCopies) return true
+    if (ROUTING_SETTINGS.every(name => policy[name] === before[name])) return false
+    const hasIndex = (record.value(INDEXED_TO) ?? scheduler.purges.from) !== undefined
+    return hasIndex || this.#group.pendingCount > 0 || scheduler.tenants.count > 0
+  }
+
   setLimits(own: OwnLimits, nowMs: number): void {
     const { limitsTenants: limitedTenants, scheduler } = this
     scheduler.limits.set(own)

@@ -53,26 +53,27 @@ export function differ(a: Scalars, b: Scalars): boolean {
 }
 
 /**
- * A new value of these rebuilds a stream's index, or changes which streams inherit. A stream of format version 7 may
- * have copies of the weights, which only a comparison with the former ones removes.
+ * A new value of these can outdate what a stream stores: its index, its copies of the weights in format version 7, or
+ * its role as a dead-letter stream. So a pass checks the streams before their profile takes the value.
  */
-const STRUCTURAL_SETTINGS: ReadonlySet<string> = new Set([...ROUTING_SETTINGS, 'deadLetter', 'weights'])
+const CHECKED_SETTINGS: ReadonlySet<string> = new Set([...ROUTING_SETTINGS, 'deadLetter', 'weights'])
 
-/** Whether two catalogs differ only in pauses, and in values that streams can take over without adoption. */
+/** Whether two catalogs differ only in pauses, and in values that every stream can take unchecked. */
 export function haveSameShape(a: Catalog, b: Catalog): boolean {
+  const textOf = ({ prefix, settings, groups }: Definition): string =>
+    JSON.stringify([prefix, shapeOf(settings, true), groups.map(group => [group.name, shapeOf(group.settings, true)])])
   const isKept = (before: Definition, i: number): boolean => {
     const after = b.definitions[i]
-    return before === after || shapeOf(before) === shapeOf(after)
+    return before === after || textOf(before) === textOf(after)
   }
   return a.stamp > 0 === b.stamp > 0 && a.definitions.length === b.definitions.length && a.definitions.every(isKept)
 }
 
-function shapeOf({ prefix, settings, groups }: Definition): string {
-  const namesOf = (all: Scalars): unknown[] =>
-    Object.entries(sorted(all))
-      .filter(([name]) => name !== 'pausedUntil')
-      .map(pair => (STRUCTURAL_SETTINGS.has(pair[0]) ? pair : pair[0]))
-  return JSON.stringify([prefix, namesOf(settings), groups.map(group => [group.name, namesOf(group.settings)])])
+/** The names of the settings, apart from a pause. */
+export function shapeOf(settings: Scalars, withCheckedValues: boolean): unknown[] {
+  return Object.entries(sorted(settings))
+    .filter(([name]) => name !== 'pausedUntil')
+    .map(pair => (withCheckedValues && CHECKED_SETTINGS.has(pair[0]) ? pair : pair[0]))
 }
 
 /** JSON. */

@@ -1,21 +1,26 @@
 // The prefixes of one database: its definitions, a ready queue for each group, and what adoption has yet to do.
 //
-// Invariant: a stream has the profile of its key and is counted, unless it is a stray or under a changed prefix.
+// Invariant: a stream is counted and has a profile with the content that its key gives, unless it is a stray or under a
+// changed prefix.
 
-import type { GroupPolicy } from '../delivery/group-policy.js'
 import type { TreeOwner } from '../policy/item-tree.js'
-import type { Scalars } from '../policy/policy-codec.js'
-import { decodeCatalog, EMPTY_CATALOG, encodeCatalog, encodeDefinition, haveSameShape, sorted } from './catalog.js'
+import { decodeCatalog, EMPTY_CATALOG, encodeCatalog, encodeDefinition, haveSameShape } from './catalog.js'
 import type { Catalog, Definition, GroupDefinition } from './catalog.js'
 import { closestTo, commonPrefix, hasOriginUnder, NO_ORIGINS } from './letter-origins.js'
 import type { Profile } from './membership.js'
+import { contentOf, updatedContent } from './profile-content.js'
+import type { ProfileContent } from './profile-content.js'
 import { queueKey, ReadyQueue } from './ready-queue.js'
 import type { StoredQueue } from './ready-queue.js'
-import { inherit, isLetterTarget, overlay } from './resolve.js'
+import { isLetterTarget } from './resolve.js'
 
 /** With more, a pass over all keys finds them. */
 const UNADOPTED_MAX = 1024
 const CHANGED_MAX = 64
+/**
+ * Each change that needs a pass can add a profile to a prefix. The streams of the smallest ones are adopted instead.
+ */
+const UPDATED_PROFILES_MAX = 16
 
 export interface SpaceOwner extends TreeOwner {
   /** Of all databases, by id. */
@@ -27,11 +32,13 @@ export interface SpaceOwner extends TreeOwner {
 }
 
 export interface CountedProfile extends Profile {
+  /** Several profiles may have the same. */
+  readonly content: string
+  /** The longest prefix of its streams. */
+  readonly prefix: string
   /** Counted streams that have it. */
   streams: number
 }
-
-type ProfileContent = [settings: Scalars, groups: [string, GroupPolicy][], queues: number[]]
 
 export type StoredSpace = [
   catalog: string,
@@ -93,8 +100,11 @@ export class PrefixSpace {
   #branches = new Map<Definition, Branch>()
   /** By wait key, in the order of the catalog. */
   #queues = new Map<string, ReadyQueue>()
-  /** By content. */
-  readonly #profiles = new Map<string, CountedProfile>()
+  /** By number. */
+  readonly #profiles = new Map<number, CountedProfile>()
+  /** What contentAfterPass() has found under the present catalog. */
+  readonly #contentsAfterPass = new Map<CountedProfile, string | undefined>()
+  readonly #queueIdOf = (prefix: string, group: string): number => this.queue(prefix, group)!.id
   #ownTargets: OwnTarget[] = []
   /** Prefixes whose streams may have an outdated profile. Replicas have the same, so they are forgotten all at once. */
   #changed: string[] = []
@@ -140,6 +150,11 @@ export class PrefixSpace {
 
   get isAdopting(): boolean {
     return this.needsPass || this.unadopted.size > 0
+  }
+
+  /** The pass is complete, but a stream that has moved to another database may still rely on a profile's old values. */
+  get awaitsOtherDatabases(): boolean {
+    return this.#unvisited.length === 0 && !this.hasUncounted && this.#owner.hasUncounted
   }
 
   isAdoptingUnder(prefix: string): boolean {
@@ -207,8 +222,7 @@ export class PrefixSpace {
   /** The streams that have adopted the prefix. */
   streamCount(prefix: string): number {
     let streams = 0
-    for (const [content, profile] of this.#profiles)
-      if (prefixOf(content).startsWith(prefix)) streams += profile.streams
+    for (const profile of this.#profiles.values()) if (profile.prefix.startsWith(prefix)) streams += profile.streams
     return streams
   }
 
@@ -233,7 +247,10 @@ export class PrefixSpace {
     const [previous, before, queues] = [this.#catalog, this.#definitions, [...this.queues]]
     this.#index(catalog)
     if (haveSameShape(previous, catalog)) {
-      this.#retune(previous)
+      const changed = previous.definitions.filter(
+        old => encodeDefinition(old) !== encodeDefinition(this.#definitions.get(old.prefix)!),
+      )
+      this.#updateProfiles(({ prefix }) => changed.some(old => prefix.startsWith(old.prefix)), true)
       return []
     }
     const hasTarget = (definition?: Definition): boolean =>
@@ -255,36 +272,41 @@ export class PrefixSpace {
     return gone
   }
 
+  /** The content that updateAfterPass() will give a profile; undefined if its streams have to be adopted. */
+  contentAfterPass(profile: CountedProfile): string | undefined {
+    if (this.#contentsAfterPass.has(profile)) return this.#contentsAfterPass.get(profile)
+    const larger = [...this.#profiles.values()].filter(
+      ({ prefix, streams }) => prefix === profile.prefix && streams >= profile.streams,
+    )
+    const content = larger.length > UPDATED_PROFILES_MAX ? undefined : this.#updatedContent(profile, false)
+    this.#contentsAfterPass.set(profile, content)
+    return content
+  }
+
   /**
-   * Replaces each profile that was current with what the present catalog makes of it, under the same number. Its
-   * streams thereby have the new values. Whether it was current follows from its content, so replicas agree.
+   * Gives the new values to the streams that a complete pass has left alone, because nothing that they store depends on
+   * the old ones. Returns whether there were any.
    */
-  #retune(previous: Catalog): void {
-    const changed = previous.definitions
-      .filter(old => encodeDefinition(old) !== encodeDefinition(this.#definitions.get(old.prefix)!))
-      .map(({ prefix }) => prefix)
-    for (const prefix of changed) this.#unchecked = withPrefix(this.#unchecked, prefix)
-    const updates = Array.from(this.#profiles).flatMap(([content, profile]) => {
-      const longest = prefixOf(content)
-      if (!changed.some(prefix => longest.startsWith(prefix))) return []
-      const chain = previous.definitions.filter(({ prefix }) => longest.startsWith(prefix))
-      const excluded = chain
-        .flatMap(one => one.groups.map(({ name }) => name))
-        .filter(name => !profile.groups.has(name))
-      const skipped = chain.findIndex((_, i) => this.#contentOf(chain.slice(i), excluded) === content)
-      if (skipped < 0) return []
-      const present = chain.slice(skipped).map(({ prefix }) => this.#definitions.get(prefix)!)
-      return [{ content, profile, next: this.#contentOf(present, excluded) }]
-    })
-    for (const { content } of updates) this.#profiles.delete(content)
-    for (const { profile, next } of updates) {
-      // An outdated profile may have this content. White space keeps it apart until its streams are adopted.
-      let spare = next
-      while (this.#profiles.has(spare)) spare += ' '
-      if (spare !== next) this.#profiles.set(spare, this.#profiles.get(next)!)
-      profile.isReplaced = true
-      this.#addProfile(profile.number, next).streams = profile.streams
+  updateAfterPass(): boolean {
+    this.#owner.markDirty()
+    return this.#updateProfiles(({ streams }) => streams > 0, false)
+  }
+
+  /** Replaces profiles under their numbers, so that their streams have the present values. False if none differs. */
+  #updateProfiles(isChosen: (profile: CountedProfile) => boolean, keepsCheckedValues: boolean): boolean {
+    let hasUpdated = false
+    for (const profile of [...this.#profiles.values()].filter(isChosen)) {
+      const content = this.#updatedContent(profile, keepsCheckedValues)
+      if (content === undefined || content === profile.content) continue
+      profile.isReplaced = hasUpdated = true
+      this.#addProfile(profile.number, content).streams = profile.streams
+      this.#unchecked = withPrefix(this.#unchecked, profile.prefix)
     }
+    return hasUpdated
+  }
+
+  #updatedContent({ content }: CountedProfile, keepsCheckedValues: boolean): string | undefined {
+    return updatedContent(content, this.#catalog.definitions, this.#queueIdOf, keepsCheckedValues)
   }
 
   endRecheck({ prefixes }: Recheck): void {
@@ -344,7 +366,7 @@ export class PrefixSpace {
     return [
       encodeCatalog(this.#catalog),
       Array.from(this.queues, queue => queue.stored()),
-      Array.from(this.#profiles, ([content, { number, streams }]) => [number, streams, content]),
+      Array.from(this.#profiles.values(), ({ number, streams, content }) => [number, streams, content]),
       this.#changed,
       [...this.unadopted],
       this.#hasLostTrack,
@@ -378,6 +400,7 @@ export class PrefixSpace {
     this.#definitions = new Map(definitions.map(definition => [definition.prefix, definition]))
     this.#lengths = [...new Set(definitions.map(({ prefix }) => prefix.length))].sort((a, b) => b - a)
     this.#branches = new Map()
+    this.#contentsAfterPass.clear()
     this.#ownTargets = definitions.flatMap(({ prefix, groups }) =>
       groups.flatMap(group => {
         const { deadLetter } = group.settings
@@ -425,49 +448,40 @@ export class PrefixSpace {
   }
 
   #resolve(chain: readonly Definition[], excluded: readonly string[]): CountedProfile {
-    const content = this.#contentOf(chain, excluded)
-    return this.#profiles.get(content) ?? this.#addProfile(this.#owner.newNumber(), content)
-  }
-
-  #contentOf(chain: readonly Definition[], excluded: readonly string[]): string {
-    const groups = new Map<string, GroupPolicy>()
-    const queues: number[] = []
-    for (const definition of chain) {
-      for (const { name, settings } of definition.groups.filter(group => !excluded.includes(group.name))) {
-        groups.set(name, overlay(groups.get(name), settings))
-        queues.push(this.queue(definition.prefix, name)!.id)
-      }
-    }
-    const inEffect = (defaults: Scalars): Scalars => sorted(inherit({}, defaults))
-    const settings = inEffect(Object.assign({}, ...chain.map(definition => definition.settings)) as Scalars)
-    const parts: ProfileContent = [settings, Array.from(groups, ([name, own]) => [name, inEffect(own)]), queues]
-    return JSON.stringify([...parts, chain.at(-1)!.prefix])
+    const content = contentOf(chain, excluded, this.#queueIdOf)
+    for (const profile of this.#profiles.values()) if (profile.content === content) return profile
+    return this.#addProfile(this.#owner.newNumber(), content)
   }
 
   #addProfile(number: number, content: string): CountedProfile {
-    const [settings, groups, queues] = JSON.parse(content) as ProfileContent
-    const profile = { number, settings, groups: new Map(groups), queues, streams: 0, isReplaced: false }
-    this.#profiles.set(content, profile)
+    const [settings, groups, queues, prefix] = JSON.parse(content) as ProfileContent
+    const profile = {
+      number,
+      settings,
+      groups: new Map(groups),
+      queues,
+      content,
+      prefix,
+      streams: 0,
+      isReplaced: false,
+    }
+    this.#profiles.set(number, profile)
     this.#owner.profiles.set(number, profile)
     return profile
   }
 
   #forgetProfiles(): void {
     this.#branches.clear()
+    this.#contentsAfterPass.clear()
     if (this.#owner.hasUncounted) return
-    for (const [content, { number, streams, queues }] of this.#profiles) {
+    for (const { number, streams, queues } of this.#profiles.values()) {
       // Streams that were lost to corruption are still counted.
       const isOutdated = !this.isAdopting && (this.isUnused || queues.some(id => !this.#owner.queues.has(id)))
       if (streams > 0 && !isOutdated) continue
-      this.#profiles.delete(content)
+      this.#profiles.delete(number)
       this.#owner.profiles.delete(number)
     }
   }
-}
-
-/** The longest prefix of a profile's streams. */
-function prefixOf(content: string): string {
-  return (JSON.parse(content) as [...ProfileContent, string])[3]
 }
 
 function overlap(a: string, b: string): boolean {

@@ -45,8 +45,13 @@ export class Weights {
     this.#own = record.tree(TREE.WEIGHTS)
   }
 
-  get count(): number {
-    return this.#hasTenants ? this.#own.count + this.#notOverridden().length : 0
+  count(policy: GroupPolicy = this.#record.settings): number {
+    return policy.fairBy === undefined ? 0 : this.#own.count + this.#notOverridden(policy).length
+  }
+
+  /** Whether its tree may have copies of the inherited weights, which reconfigured() removes. */
+  get mayHaveCopies(): boolean {
+    return this.#own.count > 0 && this.#record.value(OWN_WEIGHTS) === undefined
   }
 
   /** @param key of a tenant */
@@ -55,18 +60,18 @@ export class Weights {
   }
 
   /** As of(); undefined for the default. */
-  setFor(key: string): number | undefined {
-    return this.#ownOf(key) ?? inheritedWeights(this.#record.settings).get(key)?.[1]
+  setFor(key: string, policy: GroupPolicy = this.#record.settings): number | undefined {
+    return this.#ownOf(key) ?? inheritedWeights(policy).get(key)?.[1]
   }
 
-  *all(): Generator<Weight, undefined> {
-    if (!this.#hasTenants) return
+  *all(policy: GroupPolicy = this.#record.settings): Generator<Weight, undefined> {
+    if (policy.fairBy === undefined) return
     for (const { value } of this.#own.from()) {
       const reader = new ByteReader(value, 'a weight')
       const weight = reader.varint()
       yield [reader.sizedText(), weight]
     }
-    yield* this.#notOverridden()
+    yield* this.#notOverridden(policy)
   }
 
   /** @param value latin1 @param weight undefined returns to the inherited one */
@@ -87,15 +92,11 @@ export class Weights {
 
   /** Call after a change of the settings. */
   reconfigured(before: GroupPolicy): void {
-    if (this.#own.count === 0 || this.#record.value(OWN_WEIGHTS) !== undefined) return
+    if (!this.mayHaveCopies) return
     for (const [key, [, weight]] of inheritedWeights(before)) {
       if (this.#ownOf(key) === weight) this.#own.delete(keyOf(key))
     }
     if (this.#own.count > 0) this.#markOwn()
-  }
-
-  get #hasTenants(): boolean {
-    return 'fairBy' in this.#record.settings
   }
 
   #markOwn(): void {
@@ -107,8 +108,8 @@ export class Weights {
     return bytes && new ByteReader(bytes, 'a weight').varint()
   }
 
-  #notOverridden(): Weight[] {
-    const inherited = Array.from(inheritedWeights(this.#record.settings))
+  #notOverridden(policy: GroupPolicy): Weight[] {
+    const inherited = Array.from(inheritedWeights(policy))
     return inherited.filter(([key]) => this.#ownOf(key) === undefined).map(([, pair]) => pair)
   }
 }
