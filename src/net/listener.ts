@@ -83,6 +83,8 @@ export class Listener implements ConnectionHost {
   readonly #tlsClients = new Map<Connection, TlsClient>()
   readonly #places: Record<PortKind, TcpPlace>
   readonly #tcp: Record<PortKind, Server[]> = { plain: [], tls: [] }
+  /** Asking a socket takes a system call. */
+  readonly #ports = new WeakMap<Server, number>()
   #unix: Server | undefined
   #timer: NodeJS.Timeout | undefined
   #checkBuffer: Buffer | undefined
@@ -115,8 +117,7 @@ export class Listener implements ConnectionHost {
   }
 
   portOf(kind: PortKind): number {
-    const first = this.#tcp[kind][0]?.address()
-    return first ? (first as AddressInfo).port : 0
+    return this.#ports.get(this.#tcp[kind][0]) ?? 0
   }
 
   get connectionCount(): number {
@@ -233,6 +234,7 @@ export class Listener implements ConnectionHost {
       try {
         const server = await this.#listenOn(options, kind)
         this.#tcp[kind].push(server)
+        this.#ports.set(server, (server.address() as AddressInfo).port)
       } catch (error) {
         if (optional && isMissingAddress(error as NodeJS.ErrnoException)) continue
         throw listenFailure(`${host} port ${port}`, error)

@@ -260,7 +260,8 @@ export class ReplicationManager implements Replication, DatasetObserver {
   // --- roles
 
   get #status(): Status {
-    return { ...this.#parts, link: this.#link, replicas: this.#replicas, failoverState: this.#failover.state }
+    const { clock, config, dataset } = this.#parts
+    return { clock, config, dataset, link: this.#link, replicas: this.#replicas, failoverState: this.#failover.state }
   }
 
   #changeRole(primary: Address | undefined, handover?: Handover): void {

@@ -10,7 +10,7 @@ import type { Replicas } from './replicas.js'
 
 type Fields = Record<string, string | number>
 
-export interface Status extends ReplicationParts {
+export interface Status extends Pick<ReplicationParts, 'clock' | 'config' | 'dataset'> {
   readonly link: PrimaryLink | undefined
   readonly replicas: Replicas
   readonly failoverState: string

@@ -219,16 +219,14 @@ export class MillraceServer implements Server {
     return this.#executor.runner.watched.size
   }
 
-  infoFields(): Readonly<Record<string, string | number>> {
-    return {
-      ...this.scripts.infoFields(),
-      ...this.#memory.infoFields(),
-      ...this.#corruptionLog.infoFields(),
-      ...this.#dataset.integrity.infoFields(),
-      ...this.#dataset.scrub.infoFields(),
-      ...this.archiver?.infoFields(),
-      ...this.replication.stats,
+  infoFields(): ReadonlyMap<string, string | number> {
+    const { integrity, scrub } = this.#dataset
+    const fields = new Map<string, string | number>(Object.entries(this.replication.stats))
+    for (const part of [this.scripts, this.#memory, this.#corruptionLog, integrity, scrub, this.archiver]) {
+      const own = part?.infoFields()
+      for (const name in own) fields.set(name, own[name])
     }
+    return fields
   }
 
   loadingFields(): Readonly<Record<string, string | number>> {

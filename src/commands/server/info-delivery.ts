@@ -6,16 +6,19 @@ import type { Server } from '../table/server.js'
 
 const NAMES = ['timer-runs', 'timer-errors', 'backlog-refusals', ...STREAM_COUNTERS, ...COUNTERS]
 const FIELDS = NAMES.map(name => `delivery_${name.replaceAll('-', '_')}`)
+/** Copying it is cheaper than adding each field to a new object. */
+const NO_COUNTS: Readonly<Record<string, number>> = { ...Object.fromEntries(FIELDS.map(field => [field, 0])) }
 
-export function deliveryFields({ keyspace, timers, clock }: Server): Record<string, number> {
+export function deliveryFields({ keyspace, timers, clock }: Server): Record<string, number>[] {
   const index = keyspace.timers
-  const fields: Record<string, number> = {
+  const fields = {
     delivery_streams: index.streamCount + keyspace.prefixes.ownPolicies.streamCount,
     delivery_timers: index.timerCount,
     delivery_timer_lag_ms:
       timers?.mayRun === true && index.soonestMs > 0 ? Math.max(clock.nowMs() - index.soonestMs, 0) : 0,
     delivery_index_rebuilding: index.incomplete ? 1 : 0,
   }
-  for (let i = 0; i < NAMES.length; i++) fields[FIELDS[i]] = timers?.counters.get(NAMES[i]) ?? 0
-  return fields
+  const counts = { ...NO_COUNTS }
+  for (let i = 0; i < NAMES.length; i++) counts[FIELDS[i]] = timers?.counters.get(NAMES[i]) ?? 0
+  return [fields, counts]
 }

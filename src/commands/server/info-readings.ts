@@ -11,7 +11,7 @@ const samples = new WeakMap<Server, Map<Sampler<unknown>, { readonly atUs: numbe
 
 export class Readings {
   /** Values that other parts of the server give for single fields. */
-  readonly corrections: Readonly<Record<string, string | number>>
+  readonly corrections: ReadonlyMap<string, string | number>
   readonly #server: Server
   readonly #isBare: boolean
   #store: Record<string, number> | undefined = undefined
@@ -20,7 +20,7 @@ export class Readings {
   constructor(server: Server, isBare: boolean) {
     this.#server = server
     this.#isBare = isBare
-    this.corrections = server.infoFields?.() ?? {}
+    this.corrections = server.infoFields?.() ?? new Map()
   }
 
   get store(): Readonly<Record<string, number>> {

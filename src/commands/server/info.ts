@@ -119,15 +119,22 @@ interface Printed {
 /** Of each section, as it was last printed. Most lines stay the same, and making one costs more than comparing it. */
 const printed = new Map<string, Printed>()
 
-function printSection(section: string, parts: readonly Fields[], corrections: Readonly<Fields>): string {
+function printSection(
+  section: string,
+  parts: readonly Fields[],
+  corrections: ReadonlyMap<string, Fields[string]>,
+): string {
   let last = printed.get(section)
   if (last === undefined) printed.set(section, (last = { names: [], values: [], lines: [], text: '' }))
   const { names, values, lines } = last
   let at = 0
   let isSame = last.text !== ''
   for (const part of parts) {
-    for (const name in part) {
-      const value = corrections[name] ?? part[name]
+    // Taking the values at once spares a lookup by name for each.
+    const [partNames, partValues] = [Object.keys(part), Object.values(part)]
+    for (let i = 0; i < partNames.length; i++) {
+      const name = partNames[i]
+      const value = corrections.get(name) ?? partValues[i]
       if (name !== names[at] || value !== values[at]) {
         names[at] = name
         values[at] = value

@@ -25,13 +25,13 @@ export function sampleMemory(server: Server): NodeJS.MemoryUsage & Pick<MemoryFi
 
 export function memoryFigures(
   server: Server,
-  fields = server.infoFields?.() ?? {},
+  fields = server.infoFields?.(),
   { rss, heapUsed, heapTotal, external, breakdown } = sampleMemory(server),
 ): MemoryFigures {
-  const known = fields.used_memory
+  const known = fields?.get('used_memory')
   const used = typeof known === 'number' ? known : heapUsed + external
   const seen = peaks.get(server) ?? { peak: used, startup: used }
-  const peak = fields.used_memory_peak
+  const peak = fields?.get('used_memory_peak')
   seen.peak = Math.max(seen.peak, used, typeof peak === 'number' ? peak : 0)
   peaks.set(server, seen)
   const keys = server.keyspace.databases.reduce((sum, db) => sum + db.size, 0)
@@ -55,9 +55,10 @@ export function memoryFigures(
     'clients.normal.unshared': output,
     'cluster.links': 0,
     'aof.buffer': 0,
-    'lua.caches': Number(fields.used_memory_vm_eval ?? 0) + Number(fields.used_memory_scripts_eval ?? 0),
-    'functions.caches': Number(fields.used_memory_functions ?? 0),
-    'script.VMs': Number(fields.used_memory_vm_total ?? 0),
+    'lua.caches':
+      Number(fields?.get('used_memory_vm_eval') ?? 0) + Number(fields?.get('used_memory_scripts_eval') ?? 0),
+    'functions.caches': Number(fields?.get('used_memory_functions') ?? 0),
+    'script.VMs': Number(fields?.get('used_memory_vm_total') ?? 0),
     'overhead.db.hashtable.lut': 0,
     'overhead.db.hashtable.rehashing': 0,
     'overhead.total': used - dataset,

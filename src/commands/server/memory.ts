@@ -59,7 +59,7 @@ function doctorFigures(server: Server): DoctorFigures {
   const { used, stats } = memoryFigures(server)
   const { values } = server.config
   const store = server.durability.figures()
-  const fields = server.infoFields?.() ?? {}
+  const fields = server.infoFields?.()
   let clients = 0
   for (const session of server.sessions()) if (!session.closing) clients++
   return {
@@ -84,7 +84,7 @@ function doctorFigures(server: Server): DoctorFigures {
     retiredObjects: store.retiredObjects,
     fileBytes: store.fileBytes,
     reclaimableBytes: store.reclaimableBytes,
-    corruptRows: Number(fields.damaged_pieces ?? 0),
+    corruptRows: Number(fields?.get('damaged_pieces') ?? 0),
   }
 }
 

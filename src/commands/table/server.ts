@@ -275,7 +275,7 @@ export interface Server {
   /** `alert` is a sentence that anyone may see. */
   readonly archiver?: { readonly alert: string | undefined } | undefined
   /** INFO fields that other parts provide. They replace the command's own fields of the same name. */
-  infoFields?(): Readonly<Record<string, string | number>>
+  infoFields?(): ReadonlyMap<string, string | number>
   /** Fields of INFO persistence that are there while data are being loaded. */
   loadingFields?(): Readonly<Record<string, string | number>>
   readonly log?: { notice(message: string): void }

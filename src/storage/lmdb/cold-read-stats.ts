@@ -32,6 +32,6 @@ export class ColdReadStats {
 
   /** 0 before the first read. */
   quantileUs(quantile: number): number {
-    return Math.round(quantileOf(COLD_READ_BOUNDS_US, Array.from(this.buckets), quantile) ?? 0)
+    return Math.round(quantileOf(COLD_READ_BOUNDS_US, this.buckets, quantile) ?? 0)
   }
 }

@@ -49,7 +49,9 @@ t.test('versions, counters and storage are the present ones', async t => {
 
 t.test('other parts may correct single fields', async t => {
   const server = new FakeServer()
-  Object.assign(server.context.server, { infoFields: () => ({ pubsub_channels: 5, used_memory: 1024 }) })
+  Object.assign(server.context.server, {
+    infoFields: () => new Map(Object.entries({ pubsub_channels: 5, used_memory: 1024 })),
+  })
   t.match(server.ask('INFO'), /used_memory:1024\r\nused_memory_human:1.00K\r\n[^]*pubsub_channels:5\r\n/)
 })
 
