@@ -19,6 +19,7 @@ const INFINITE = /^([+-]?)inf(?:inity)?$/i
 
 export class LongDouble {
   static readonly zero = new LongDouble(false, 0n, 0)
+  static readonly max = new LongDouble(false, 2n ** BigInt(MANTISSA_BITS) - 1n, EXPONENT_LIMIT - MANTISSA_BITS)
 
   private constructor(
     readonly negative: boolean,
@@ -75,6 +76,17 @@ export class LongDouble {
     const exponent = Math.min(this.exponent, other.exponent)
     const sum = this.#scaled(exponent) + other.#scaled(exponent)
     return LongDouble.rounded(sum < 0n, sum < 0n ? -sum : sum, 1n, exponent)
+  }
+
+  negated(): LongDouble {
+    return new LongDouble(!this.negative, this.mantissa, this.exponent)
+  }
+
+  isBelow(other: LongDouble): boolean {
+    if (!this.isFinite) return this.negative && (other.isFinite || !other.negative)
+    if (!other.isFinite) return !other.negative
+    const exponent = Math.min(this.exponent, other.exponent)
+    return this.#scaled(exponent) < other.#scaled(exponent)
   }
 
   #scaled(exponent: number): bigint {

@@ -41,7 +41,7 @@ const persistence = {
   appendfilename: word('appendonly.aof', AOF, FIXED),
   appenddirname: word('appendonlydir', AOF, FIXED),
   dbfilename: word('dump.rdb', RDB, { protected: true }),
-  rdbcompression: flag(true, RDB),
+  rdbcompression: flag(true, RDB, { supportedPart: (word: string) => word.replace(/^(lzf|lz4|zstd)$/i, 'yes') }),
   rdbchecksum: flag(true, RDB, FIXED),
   'rdb-del-sync-files': flag(false, RDB),
   'rdb-save-incremental-fsync': flag(true, RDB),
@@ -60,7 +60,9 @@ const persistence = {
 
 const replication = {
   'repl-disable-tcp-nodelay': flag(false, 'The replication stream is batched by the server.'),
-  'repl-diskless-load': option(oneOf('disabled', 'on-empty-db', 'swapdb'), 'disabled', FULL_SYNC),
+  'repl-diskless-load': option(oneOf('disabled', 'on-empty-db', 'swapdb'), 'disabled', FULL_SYNC, {
+    supportedPart: word => word.replace(/^(flushdb|flush-before-load)$/i, 'disabled'),
+  }),
   'repl-diskless-sync': flag(true, FULL_SYNC),
   'repl-diskless-sync-delay': int(5, FULL_SYNC),
   'repl-diskless-sync-max-replicas': int(0, FULL_SYNC),

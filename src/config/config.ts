@@ -43,6 +43,7 @@ export interface ConfigChange {
 
 const REFUSED: Record<string, string> = {
   loadmodule: 'modules are not supported, and this one might enforce security; remove the line to run without it',
+  role: 'ACL roles are not supported; give each user the rules of the role as a selector',
   sentinel: 'sentinel mode is not supported',
 }
 

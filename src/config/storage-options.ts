@@ -173,6 +173,8 @@ export const cluster = {
   ),
   'cluster-replica-no-failover': option(yesNo(), false, 'The same as `replica-priority 0`.', {
     aliases: ['cluster-slave-no-failover'],
+    // Valkey's word for what always holds here: a replica without the data is never promoted.
+    supportedPart: word => word.replace(/^if-empty$/i, 'no'),
   }),
   'cluster-announce-ip': option(
     announcedHost,

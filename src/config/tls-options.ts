@@ -5,7 +5,7 @@ import { constants, createPrivateKey, X509Certificate } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { join, resolve } from 'node:path'
-import { createSecureContext, DEFAULT_CIPHERS } from 'node:tls'
+import { checkServerIdentity, createSecureContext, DEFAULT_CIPHERS } from 'node:tls'
 import type { ConnectionOptions, SecureContextOptions, SecureVersion, TlsOptions } from 'node:tls'
 import { UsageError } from '../base/errors.js'
 import { systemReason } from './config-file.js'
@@ -42,8 +42,8 @@ export function serverTlsOptions(values: ConfigValues): TlsOptions {
 }
 
 /**
- * For tls.connect to another server. As in Redis, its certificate must come from the configured CA, whatever host it
- * names. @throws UsageError
+ * For tls.connect to another server. As in Redis, its certificate must come from the configured CA, and the host that
+ * was dialled does not matter. @throws UsageError
  */
 export function outgoingTlsOptions(values: ConfigValues, host: string): ConnectionOptions {
   return validated({
@@ -52,8 +52,16 @@ export function outgoingTlsOptions(values: ConfigValues, host: string): Connecti
     ca: authorities(values, true),
     servername: isIP(host) === 0 ? host : undefined,
     rejectUnauthorized: true,
-    checkServerIdentity: () => undefined,
+    checkServerIdentity: peerCheck(values.tlsExpectedPeerName),
   })
+}
+
+/** @param names those of tls-expected-peer-name */
+export function peerCheck(names: readonly string[]): ConnectionOptions['checkServerIdentity'] {
+  return (_host, certificate) => {
+    if (names.length === 0 || names.some(name => checkServerIdentity(name, certificate) === undefined)) return undefined
+    return new Error('the certificate has none of the names of tls-expected-peer-name')
+  }
 }
 
 /** For the link to a primary; undefined when it is not encrypted. @throws UsageError */
@@ -83,7 +91,8 @@ function protocolOptions(values: ConfigValues): SecureContextOptions & { secureO
   const ciphers = (values.tlsCiphers === '' ? defaults : values.tlsCiphers.split(':')).filter(name => !isSuite(name))
   if (ciphers.length === 0) throw new UsageError('tls-ciphers: TLS 1.3 suites belong in tls-ciphersuites')
   const minVersion = VERSIONS.find(version => wanted.includes(version))![0]
-  return { minVersion, maxVersion: 'TLSv1.3', secureOptions, ciphers: [...suites, ...ciphers].join(':') }
+  const groups = values.tlsGroups === '' ? {} : { ecdhCurve: values.tlsGroups }
+  return { minVersion, maxVersion: 'TLSv1.3', secureOptions, ciphers: [...suites, ...ciphers].join(':'), ...groups }
 }
 
 function clientIdentity(values: ConfigValues): SecureContextOptions {

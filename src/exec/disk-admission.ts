@@ -9,7 +9,8 @@ import type { TransactionQueue } from './multi.js'
 
 /** These add a little data, and may draw on the reserve until it is overdrawn. */
 const CONSUMER_COMMANDS: ReadonlySet<string> = new Set(
-  'xgroup|create xgroup|createconsumer lmove blmove rpoplpush brpoplpush'.split(' '),
+  `xgroup|create xgroup|createconsumer lmove blmove rpoplpush brpoplpush lmovem blmovem zmove bzmove
+  zmovemember`.split(/\s+/),
 )
 /** Workers need these to start or to go on, so they refuse by themselves, and only what does not exist yet. */
 const SETUP_COMMANDS: ReadonlySet<string> = new Set(['xgroup|create', 'xgroup|createconsumer', 'xprefixset'])

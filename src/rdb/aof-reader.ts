@@ -6,9 +6,9 @@ import { readExactly } from './file-reader.js'
 import { PayloadError } from './payload-error.js'
 
 const WINDOW_BYTES = 256 * 1024
-const COMMAND_BYTES_MAX = 2 ** 31 - 1
-const ARGUMENTS_MAX = 2 ** 24
-const HEADER_BYTES_MAX = 13
+export const COMMAND_BYTES_MAX = 2 ** 31 - 1
+export const ARGUMENTS_MAX = 2 ** 24
+export const HEADER_BYTES_MAX = 13
 const ANNOTATION_BYTES_MAX = 1024
 const HASH = 35
 const LF = 10
@@ -39,7 +39,7 @@ export class AofReader {
       if (head[0] !== HASH) return this.#loadCommand()
       const end = head.indexOf(LF)
       if (end < 0 && head.length < ANNOTATION_BYTES_MAX) return false
-      if (end < 0) throw malformed()
+      if (end < 0) throw malformedCommand()
       this.#next += end + 1
     }
     return false
@@ -59,21 +59,21 @@ export class AofReader {
     for (let i = 0; i < count; i++) {
       const length = this.#header('$')
       if (length === undefined || (this.#next += length + 2) > this.#size) return false
-      if (this.#view(this.#next - 2, 2).latin1Slice() !== '\r\n') throw malformed()
+      if (this.#view(this.#next - 2, 2).latin1Slice() !== '\r\n') throw malformedCommand()
     }
     if (this.#next - this.offset > COMMAND_BYTES_MAX) throw new PayloadError('command of more than 2 GiB')
     this.#view(this.offset, this.#next - this.offset)
-    if (!this.#parse()) throw malformed()
+    if (!this.#parse()) throw malformedCommand()
     return true
   }
 
   /** Undefined when the file ends inside it. */
   #header(type: string): number | undefined {
     const text = this.#view(this.#next, HEADER_BYTES_MAX).latin1Slice()
-    if (text !== '' && text[0] !== type) throw malformed()
+    if (text !== '' && text[0] !== type) throw malformedCommand()
     if (text.length < HEADER_BYTES_MAX && /^.?\d*\r?$/.test(text)) return undefined
     const match = /^.(\d+)\r\n/.exec(text)
-    if (match === null) throw malformed()
+    if (match === null) throw malformedCommand()
     this.#next += match[0].length
     return Number(match[1])
   }
@@ -90,6 +90,6 @@ export class AofReader {
   }
 }
 
-function malformed(): PayloadError {
+export function malformedCommand(): PayloadError {
   return new PayloadError('expected a command in RESP')
 }

@@ -2,8 +2,8 @@
 //
 // type (1 byte), value, then a footer: RDB version (uint16) and the CRC-64 of everything before it, low bytes first.
 // Written is what Redis 7.0 reads, version 10, unless the value needs a later one (fields that expire: 12, Redis 7.4;
-// streams with idempotence: 13, 8.6, or with released entries: 14, 8.8); read is what Redis up to 8.8 and Valkey 9
-// write.
+// streams with idempotence: 13, 8.6, or with released entries: 14, 8.8). A later version is read as long as its type
+// is known, because neither Redis nor Valkey changes the layout of a type.
 
 import { ReplyError } from '../base/errors.js'
 import type { Rows } from '../storage/rows.js'
@@ -12,8 +12,8 @@ import { CRC64_BYTES, hasCrc64, isAbsentCrc64, putCrc64 } from './crc64.js'
 import { hashCodec } from './hash-rdb.js'
 import { listCodec } from './list-rdb.js'
 import { VERSION_DEPENDENT } from './listpack.js'
-import { PayloadError } from './payload-error.js'
-import { LOSSLESS, RDB_VERSION, REDIS_VERSION_MAX } from './rdb-dialect.js'
+import { PayloadError, UnsupportedTypeError } from './payload-error.js'
+import { LOSSLESS, RDB_VERSION } from './rdb-dialect.js'
 import type { BackLengths, Dialect } from './rdb-dialect.js'
 import { RdbReader } from './rdb-reader.js'
 import type { ReadLimits } from './rdb-reader.js'
@@ -26,8 +26,20 @@ import type { PackingLimits, ValueCodec } from './value-codec.js'
 import { zsetCodec } from './zset-rdb.js'
 
 const SHARED_TYPE_MAX = 21
+/** A higher number in a footer is noise. */
+const VERSION_MAX = 255
 const VERSION_BYTES = 2
 const FOOTER_BYTES = VERSION_BYTES + CRC64_BYTES
+
+/** Redis has used 33 for two types, so it has no name here. */
+const UNSUPPORTED: Readonly<Record<number, string>> = {
+  6: 'values of pre-release modules',
+  7: 'values of modules',
+  28: 'arrays',
+  34: 'sets with expiring members',
+  35: 'sets with expiring members',
+  [VALKEY_TYPES + 23]: 'path hashes',
+}
 
 const CODECS: readonly ValueCodec[] = [stringCodec, setCodec, hashCodec, listCodec, zsetCodec, streamCodec]
 const BY_TYPE = new Map<TypeName, ValueCodec>(CODECS.map(codec => [codec.type, codec]))
@@ -64,8 +76,21 @@ export function typeCode(byte: number, isValkey: boolean): number {
   return isValkey && byte > SHARED_TYPE_MAX ? VALKEY_TYPES + byte : byte
 }
 
-export function codecFor(code: number): ValueCodec | undefined {
-  return BY_CODE.get(code)
+/** As typeCode(), of an intact payload. */
+export function dumpTypeOf(payload: Buffer): number {
+  return typeCode(payload[0], versionOf(payload) >= RDB_VERSION.VALKEY)
+}
+
+/** @throws UnsupportedTypeError */
+export function codecFor(code: number): ValueCodec {
+  const codec = BY_CODE.get(code)
+  if (codec !== undefined) return codec
+  throw new UnsupportedTypeError(`${UNSUPPORTED[code] ?? `values of type ${code % VALKEY_TYPES}`} are not supported`)
+}
+
+/** Whether it came after Redis 8.8 or Valkey 9.1, whose versions are the newest that are written. */
+export function isLaterVersion(version: number): boolean {
+  return version > RDB_VERSION.RELEASED && version !== RDB_VERSION.VALKEY
 }
 
 export function versionOf(payload: Buffer): number {
@@ -87,11 +112,9 @@ export function unsealed(payload: Buffer): Buffer {
   return payload.subarray(0, payload.length - FOOTER_BYTES)
 }
 
-/** Whether the footer is of a version that is read here, and its checksum right or absent. */
+/** Whether the footer has a possible version, and a checksum that is right or absent. */
 export function isIntact(payload: Buffer): boolean {
-  if (payload.length < FOOTER_BYTES) return false
-  const version = versionOf(payload)
-  if (version > REDIS_VERSION_MAX && version !== RDB_VERSION.VALKEY) return false
+  if (payload.length < FOOTER_BYTES || versionOf(payload) > VERSION_MAX) return false
   const end = payload.length - CRC64_BYTES
   return lacksChecksum(payload) || hasCrc64(payload, end, end)
 }
@@ -106,10 +129,9 @@ export function lacksChecksum(payload: Buffer): boolean {
  */
 export function valueOf(payload: Buffer, rows: Rows, limits: ReadLimits, packing: PackingLimits): KeyValue {
   const reader = new RdbReader(unsealed(payload), limits)
-  const code = typeCode(reader.u8(), versionOf(payload) === RDB_VERSION.VALKEY)
-  const codec = codecFor(code)
-  if (codec === undefined) throw new PayloadError(`unknown type ${code}`)
-  const steps = codec.read(reader, code, rows, packing)
+  const code = dumpTypeOf(payload)
+  reader.u8()
+  const steps = codecFor(code).read(reader, code, rows, packing)
   let step = steps.next()
   while (step.done !== true) step = steps.next()
   const { value } = step

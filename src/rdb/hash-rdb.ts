@@ -2,9 +2,10 @@
 // field (4). With expiries, as Redis 7.4 has them: the first of them, then field by field, each behind its distance to
 // the first (24); read is the listpack with the times between, too (25). Valkey 9 (22) has times after values.
 // Zipmaps (9) and ziplists (13) are read as well, and so are the forms of Redis 7.4's release candidates, which lack
-// the first expiry (22, 23).
+// the first expiry (22, 23), and hashes with a template (29 to 32).
 
 import { HashValue } from '../types/hash/hash-value.js'
+import { readTemplateHash, TEMPLATE_TYPES } from './hash-templates.js'
 import { ziplistToListpack, zipmapToListpack } from './legacy-encodings.js'
 import { isBoundaryLength, ListpackReader, ListpackWriter } from './listpack.js'
 import { ownContent } from './own-content.js'
@@ -46,6 +47,7 @@ export const hashCodec: ValueCodec = {
     EARLY_EXPIRING_LISTPACK,
     EXPIRING,
     EXPIRING_LISTPACK,
+    ...TEMPLATE_TYPES,
   ],
 
   write(writer, value) {
@@ -78,6 +80,7 @@ export const hashCodec: ValueCodec = {
       else if (code === ZIPLIST) readListpack(ziplistToListpack(reader.string()), set)
       else if (code === ZIPMAP) readListpack(zipmapToListpack(reader.string()), set)
       else if (code === EXPIRING_LISTPACK || code === EARLY_EXPIRING_LISTPACK) readExpiringListpack(reader, code, set)
+      else if (TEMPLATE_TYPES.includes(code)) yield* readWithTemplate(reader, code, set)
       else yield* readFields(reader, code, set)
       if (hash.count === 0) throw new EmptyValueError('empty hash')
     } catch (error) {
@@ -151,6 +154,26 @@ function* readFields(reader: RdbReader, code: number, set: SetField): Steps {
     else set(field, value, distance === 0 ? 0 : soonestMs + distance - 1)
     reader.scatter()
     if (reader.shouldPause) yield
+  }
+}
+
+function* readWithTemplate(reader: RdbReader, code: number, set: SetField): Steps {
+  for (const [field, value] of readTemplateHash(reader, code).fields) {
+    set(field, ownContent(value))
+    reader.scatter()
+    if (reader.shouldPause) yield
+  }
+}
+
+/** Writes the hash with a template that follows in `reader` as one without. @throws PayloadError, ReplyError */
+export function writeTemplateHash(writer: RdbWriter, reader: RdbReader, code: number): void {
+  const { count, fields } = readTemplateHash(reader, code)
+  writer.type(HASH)
+  writer.length(count)
+  for (const [field, value] of fields) {
+    reader.spend(FIELD_BYTES)
+    writer.text(field)
+    writer.string(value)
   }
 }
 

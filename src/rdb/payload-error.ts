@@ -6,5 +6,8 @@ export class PayloadError extends Error {
   override readonly name = 'PayloadError'
 }
 
+/** The value has a type that Millrace lacks or does not know. */
+export class UnsupportedTypeError extends PayloadError {}
+
 /** A well-formed collection without elements. Redis skips such keys in a file. */
 export class EmptyValueError extends PayloadError {}

@@ -17,7 +17,6 @@ export interface Dialect {
 
 /** The first version with each feature. Valkey numbers its own from 80. */
 export const RDB_VERSION = { BASE: 10, ACTIVE_TIMES: 11, FIELD_EXPIRY: 12, IDEMPOTENCE: 13, RELEASED: 14, VALKEY: 80 }
-export const REDIS_VERSION_MAX = RDB_VERSION.RELEASED
 
 export function redisDialect(version: number): Dialect {
   return {
@@ -49,7 +48,7 @@ export const DIALECTS = {
 export type DialectName = keyof typeof DIALECTS
 
 /** Each value in the oldest form that holds its data. A consumer's active time is not worth a newer one. */
-export const LOSSLESS: Dialect = { ...redisDialect(REDIS_VERSION_MAX), activeTimes: false, shortBackLengths: undefined }
+export const LOSSLESS: Dialect = { ...DIALECTS['8.8'], activeTimes: false, shortBackLengths: undefined }
 
 export type BackLengths = Pick<Dialect, 'shortBackLengths' | 'marksBackLengths'>
 

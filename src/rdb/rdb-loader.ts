@@ -1,26 +1,34 @@
-// Loads an RDB file of Redis or Valkey into a keyspace, in steps between which a checkpoint may run.
+// Loads an RDB file of Redis or Valkey into a keyspace, in steps between which a checkpoint may run. The version
+// of a file only says what it may hold, so a later one loads as long as its types and records are known.
 
 import { SLOT_COUNT } from '../base/hash-slot.js'
 import { printable } from '../base/printable.js'
 import type { Database } from '../keyspace/keyspace.js'
+import type { Request } from '../resp/request.js'
 import type { Rows } from '../storage/rows.js'
 import { CRC64_BYTES, isAbsentCrc64 } from './crc64.js'
 import { codecFor, typeCode } from './dump-payload.js'
 import type { FileReader } from './file-reader.js'
+import { HashTemplates } from './hash-templates.js'
+import { readInlineCommand } from './inline-command.js'
 import { EmptyValueError, PayloadError } from './payload-error.js'
 import { withoutServerAlias } from './portable-library.js'
-import { RDB_VERSION, REDIS_VERSION_MAX } from './rdb-dialect.js'
-import { OPCODE } from './rdb-opcodes.js'
-import type { PackingLimits, Steps, ValueCodec } from './value-codec.js'
+import { RDB_VERSION } from './rdb-dialect.js'
+import { OPCODE, OPCODE_MIN } from './rdb-opcodes.js'
+import type { PackingLimits, Steps } from './value-codec.js'
 
 export const RDB_HEADER_BYTES = 9
 const CHECKSUM_VERSION = 5
 const MODULE = 7
-const UNSUPPORTED: Readonly<Record<number, string>> = { 6: 'values of pre-release modules', 28: 'arrays' }
 const MODULE_FIELD = { END: 0, SIGNED: 1, UNSIGNED: 2, FLOAT: 3, DOUBLE: 4, STRING: 5 } as const
 /** The approximate memory of an open key, without its name and contents. */
 const KEY_BYTES = 600
 const NAME_CHARS_MAX = 200
+const KEYS_PER_STEP = 1024
+/** How Valkey begins a file that it compressed as a whole. */
+const COMPRESSED_MAGIC = 'VCS'
+const COMPRESSED =
+  'the file is compressed with LZ4 or Zstandard; set "rdbcompression yes" in Valkey, and run SAVE or BGREWRITEAOF'
 
 export interface LoadTarget {
   readonly rows: Rows
@@ -30,6 +38,8 @@ export interface LoadTarget {
   readonly skipModules: boolean
   database(index: number): Database
   loadFunction(code: Buffer): void
+  /** Runs a command that stands between the keys. */
+  command(request: Request, db: Database): void
   /** Valkey was receiving these hash slots: the first and last of each range. */
   slotImport(name: string, bounds: number[]): void
   /** Something was left out; `what` is a plural noun. */
@@ -37,7 +47,7 @@ export interface LoadTarget {
 }
 
 export function isRdbHeader(bytes: Buffer): boolean {
-  return /^(REDIS|VALKEY)/.test(bytes.latin1Slice())
+  return /^(REDIS|VALKEY)/.test(bytes.latin1Slice()) || bytes.latin1Slice().startsWith(COMPRESSED_MAGIC)
 }
 
 /** A key or command name for a message. */
@@ -52,7 +62,12 @@ export class RdbLoader {
   isAofBase = false
   readonly #reader: FileReader
   readonly #target: LoadTarget
+  readonly #templates = new HashTemplates()
   #isValkey = false
+  /** A command may follow that needs a key whose time has come, so such keys are removed at the end. */
+  #mayHaveCommands = false
+  /** The databases that have such keys. */
+  readonly #withExpired = new Set<Database>()
   #db: Database
   #key: string | undefined
   /** Of the next key. */
@@ -63,6 +78,7 @@ export class RdbLoader {
     this.#reader = reader
     this.#target = target
     this.#db = target.database(0)
+    reader.templates = this.#templates
   }
 
   /** Where reading has got to, for messages. */
@@ -78,20 +94,19 @@ export class RdbLoader {
     for (let code = reader.u8(); code !== OPCODE.END; code = reader.u8()) {
       if (reader.shouldPause) yield
       reader.spend(KEY_BYTES)
-      if (code >= OPCODE.KEY_METADATA) {
+      if (code >= OPCODE_MIN) {
         this.#readRecord(code)
         continue
       }
       this.#key = reader.text()
       if (this.#hasMetadata) this.#requireSkip('module metadata records')
-      const type = typeCode(code, this.#isValkey)
-      const codec = codecFor(type)
-      if (codec === undefined) this.#skipValue(code)
-      else yield* this.#readValue(this.#key, codec, type)
+      if (code === MODULE) this.#skipModuleValue()
+      else yield* this.#readValue(this.#key, typeCode(code, this.#isValkey))
       this.#key = undefined
       this.#expireAtMs = 0
       this.#hasMetadata = false
     }
+    yield* this.#removeExpired()
     if (version < CHECKSUM_VERSION) return
     const actual = reader.checksum()
     const stored = reader.raw(CRC64_BYTES)
@@ -99,18 +114,23 @@ export class RdbLoader {
   }
 
   #readHeader(): number {
-    const [, magic, digits] = /^(REDIS|VALKEY)(\d+)$/.exec(this.#reader.raw(RDB_HEADER_BYTES).latin1Slice()) ?? []
+    const header = this.#reader.raw(RDB_HEADER_BYTES).latin1Slice()
+    if (header.startsWith(COMPRESSED_MAGIC)) throw new PayloadError(COMPRESSED)
+    const [, magic, digits] = /^(REDIS|VALKEY)(\d+)$/.exec(header) ?? []
     if (magic === undefined) throw new PayloadError('this is not an RDB file')
     const version = Number(digits)
     this.#isValkey = magic === 'VALKEY'
-    if (magic === 'VALKEY' ? version === RDB_VERSION.VALKEY : version >= 1 && version <= REDIS_VERSION_MAX)
-      return version
-    throw new PayloadError(`RDB version ${version} is not supported; the newest are those of Redis 8.8 and Valkey 9`)
+    if (version < (this.#isValkey ? RDB_VERSION.VALKEY : 1))
+      throw new PayloadError(`there is no RDB version ${version}`)
+    this.#mayHaveCommands = this.#isValkey && version > RDB_VERSION.VALKEY
+    return version
   }
 
   #readRecord(code: number): void {
     const reader = this.#reader
     if (this.#isValkey && code === OPCODE.SLOT_IMPORT) return this.#readSlotImport()
+    if (this.#isValkey && code === OPCODE.COMMAND) return this.#target.command(readInlineCommand(reader), this.#db)
+    if (!this.#isValkey && code === OPCODE.NO_EVICTION) return this.#target.skipped('exemptions from eviction')
     switch (code) {
       case OPCODE.DATABASE:
         this.#db = this.#target.database(reader.length())
@@ -138,6 +158,8 @@ export class RdbLoader {
         return this.#target.skipped('records of module state outside keys')
       case OPCODE.KEY_METADATA:
         return this.#skipMetadata()
+      case OPCODE.HASH_TEMPLATE:
+        return this.#templates.define(reader)
       default:
         throw new PayloadError(`record type ${code} is not supported`)
     }
@@ -152,7 +174,8 @@ export class RdbLoader {
     if (name === 'repl-stream-db' && /^\d{1,9}$/.test(value)) this.streamDatabase = Number(value)
   }
 
-  *#readValue(key: string, codec: ValueCodec, code: number): Steps {
+  *#readValue(key: string, code: number): Steps {
+    const codec = codecFor(code)
     const { rows, packing, nowMs } = this.#target
     const db = this.#db
     db.releaseCursors()
@@ -160,20 +183,33 @@ export class RdbLoader {
     this.#reader.spend(key.length)
     try {
       const value = yield* codec.read(this.#reader, code, rows, packing)
-      if (this.#expireAtMs === 0) db.put(key, value)
-      else if (this.#expireAtMs >= nowMs || this.isAofBase) db.setExpiry(db.put(key, value), this.#expireAtMs)
-      else {
+      const hasExpired = this.#expireAtMs !== 0 && this.#expireAtMs < nowMs && !this.isAofBase
+      if (hasExpired && !this.#mayHaveCommands) {
         value.drop()
-        this.#target.skipped('expired keys')
+        return this.#target.skipped('expired keys')
       }
+      const entry = db.put(key, value)
+      if (this.#expireAtMs !== 0) db.setExpiry(entry, this.#expireAtMs)
+      if (hasExpired) this.#withExpired.add(db)
     } catch (error) {
       if (!(error instanceof EmptyValueError)) throw error
       this.#target.skipped('empty keys')
     }
   }
 
-  #skipValue(code: number): void {
-    if (code !== MODULE) throw new PayloadError(`${UNSUPPORTED[code] ?? `values of type ${code}`} are not supported`)
+  *#removeExpired(): Steps {
+    for (const db of this.#withExpired) {
+      for (let count = 1; ; count++) {
+        const key = db.scanner.soonestToExpire()
+        if (key === undefined || key.expireAtMs >= this.#target.nowMs) break
+        db.remove(key.name)
+        this.#target.skipped('expired keys')
+        if (count % KEYS_PER_STEP === 0) yield
+      }
+    }
+  }
+
+  #skipModuleValue(): void {
     this.#requireSkip('module keys')
     this.#skipLengths(1)
     this.#skipModuleFields()

@@ -1,6 +1,16 @@
 // The records of an RDB file. After the nine-byte header, each opens with one of these or with the type of a value.
 
+/**
+ * Types are numbered upwards and the other records downwards. From here on, an unknown number is taken for a record.
+ */
+export const OPCODE_MIN = 0xe0
+
 export const OPCODE = {
+  /** Only in Redis' files. The next key is exempt from eviction. */
+  NO_EVICTION: 0xf1,
+  HASH_TEMPLATE: 0xf2,
+  /** Only in Valkey's files. */
+  COMMAND: 0xf2,
   KEY_METADATA: 0xf3,
   /** Only in Valkey's files. */
   SLOT_IMPORT: 0xf3,

@@ -27,8 +27,17 @@ export interface ReadLimits {
   readonly unpackedBytesMax: number
 }
 
+/** The field names of a hash template; see hash-templates.ts. */
+export interface Template {
+  readonly count: number
+  /** As strings of RDB, which keeps them off the heap. */
+  readonly names: Buffer
+}
+
 /** A view that it returns is valid until the next read. */
 export class RdbReader {
+  /** Those that a file has defined so far; a dump has none. */
+  templates: { get(number: number): Template } | undefined
   protected at = 0
   protected spent = 0
   protected appended = 0

@@ -15,7 +15,7 @@ export function fromSlotRecord(request: Request, keyspace: Keyspace): DatabaseCo
     return slotDeletions(keyspace, slotsBetween(numbersOf(request, 3, request.argc)))
   }
   if (!request.is(0, 'CLUSTER')) return undefined
-  if (keywordAt(request, 1) === 'SYNCSLOTS') return []
+  if (keywordAt(request, 1) === 'SYNCSLOTS' || keywordAt(request, 1) === 'SETSLOT') return []
   if (keywordAt(request, 1) !== 'FLUSHSLOT') return undefined
   const [slot] = numbersOf(request, 2, Math.min(3, request.argc))
   return slotDeletions(keyspace, slotsBetween([slot, slot]))

@@ -57,7 +57,13 @@ export class TlsControl {
     if (!this.#values.tlsCluster) return exchange(host, port, timeoutMs, request, lines)
     try {
       const options = { ...outgoingTlsOptions(this.#values, host), host, port }
-      return this.terminator.exchange({ options, timeoutMs, request, lines })
+      return this.terminator.exchange({
+        options,
+        peerNames: this.#values.tlsExpectedPeerName,
+        timeoutMs,
+        request,
+        lines,
+      })
     } catch (error) {
       this.#log.warning(`MIGRATE cannot use TLS: ${(error as Error).message}`)
       return { failed: 'connecting', reply: Buffer.alloc(0) }

@@ -118,3 +118,12 @@ t.test('an invalid rename stops startup', async t => {
     t.throws(() => commandTable().rename(parse(`rename-command ${words}`).renames), { name: 'UsageError', message })
   }
 })
+
+t.test('directives of Redis 8.10 and Valkey 9.2 start, unless ignoring them would lose data or access', async t => {
+  const { values, ignored } = parse(
+    'backupdirname b\nhash-min-template-entries 4\nrdbcompression lz4\nhotkeys-top-k 5\ntls-groups X25519',
+  )
+  t.same([values.tlsGroups, ignored.size], ['X25519', 4])
+  t.throws(() => parse('preload-file rdb:dump.rdb'), /millrace import/)
+  t.throws(() => parse('role readers +@read'), /roles are not supported/)
+})

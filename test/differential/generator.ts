@@ -104,6 +104,8 @@ export class Generator {
     if (spoilt[0] === 'XREAD' || spoilt[0] === 'XREADGROUP')
       return spoilt.map(argument => (argument === '+' ? '-' : argument))
     if (EXPIRING.test(String(spoilt[0]))) return spoilt.map(argument => (isSoon(argument) ? SECONDS_MIN : argument))
+    // With Valkey's REPLACE, a word too many is a syntax error.
+    if (spoilt[0] === 'MOVE') return spoilt.slice(0, 3)
     if (spoilt[0] === 'XADD') return spoilt.map(argument => (argument === '*' ? `${this.#top}-*` : argument))
     // WITHSCORE of ZRANK is of Redis 7.2: the reference allows no third argument.
     return !this.forRedis8 && /^Z(REV)?RANK$/i.test(String(spoilt[0])) ? spoilt.slice(0, 3) : spoilt

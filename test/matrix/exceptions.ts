@@ -30,6 +30,9 @@ export const UNSENT: ReadonlyMap<string, string> = new Map([
   ...['mbappend', 'mbrange', 'mbread', 'mbtrim', 'mbinfo'].map(
     name => [name, 'no row of the reference takes keys of two types; test/commands/mailbox proves it'] as const,
   ),
+  ...['zmove', 'bzmove', 'zmovemember'].map(
+    name => [name, 'no row of the reference moves between sorted sets; test/commands/moves proves it'] as const,
+  ),
   ['mbreplaced', 'internal: unknown to clients'],
   ['xnodelimits', 'internal: unknown to clients'],
   ['stage', 'internal: unknown to clients'],
@@ -52,6 +55,9 @@ export const LATER: ReadonlyMap<string, string> = new Map([
   ['delex', 'del'],
   ['delifeq', 'getdel'],
   ['digest', 'get'],
+  ['increx', 'incr'],
+  ['lmovem', 'lmove'],
+  ['blmovem', 'blmove'],
   ['xackdel', 'xack'],
   ['xdelex', 'xdel'],
   ['xnack', 'xclaim'],
@@ -126,7 +132,7 @@ export const CELLS: ReadonlyMap<string, { readonly why: string; readonly ours: R
     // What Redis says depends on whether another cell has met the key before.
     { why: 'Redis tells the size of a key whose time has come; here it is gone for everybody', ours: /any [$_]/ },
   ],
-  ...['blpop', 'brpop', 'blmove', 'brpoplpush', 'bzpopmin', 'bzpopmax', 'wait', 'waitaof'].map(
+  ...['blpop', 'brpop', 'blmove', 'blmovem', 'brpoplpush', 'bzpopmin', 'bzpopmax', 'wait', 'waitaof'].map(
     name =>
       [
         `script ${name}`,

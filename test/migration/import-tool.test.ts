@@ -80,7 +80,7 @@ t.test('bad input is located and leaves nothing behind', async t => {
     [{ 'a.rdb': good.subarray(0, 17) }, /offset 15, key "key" of database 0: the file is truncated/],
     [{ 'a.rdb': Buffer.from(good).fill(1, 16, 17) }, /offset 29: the checksum/],
     [{ 'a.rdb': '' }, /offset 0: the file is empty/],
-    [{ 'a.rdb': rdbFile('', 'REDIS0099') }, /version 99/],
+    [{ 'a.rdb': rdbFile('', 'REDIS0000') }, /no RDB version 0/],
     [{ 'a.rdb': rdbFile(MODULE_KEY) }, /key "json".*--skip-modules/],
     [{ 'a.rdb': rdbFile('\0\x01\x1b\0\0\x01\x1b\0') }, /key "\\x1b".*duplicate/],
     [{ 'a.rdb': rdbFile(`\xf5${text('nonsense')}`) }, /offset 19: .*metadata/],

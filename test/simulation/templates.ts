@@ -94,6 +94,7 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       SETEX $string $count $value; PSETEX $string $ms $int; MSET *$string,$value; MSETNX *$string,$int
       2x APPEND $string $value|$blob; 2x SETRANGE $string $offset $value; SETBIT $string $offset 0|1
       INCR $string; DECR $string; INCRBY $string $int; DECRBY $string $int; INCRBYFLOAT $string $score
+      INCREX $string |BYINT,$int|BYFLOAT,$score |UBOUND,$int |SATURATE |PERSIST|PX,$ms|PX,$ms,ENX
       GET $string; MGET $string $string; GETDEL $string; GETEX $string PERSIST|PX,$ms; STRLEN $string
       GETRANGE $string $int $offset; SUBSTR $string $int $int; MSET a $member b $member & LCS a b
       GETBIT $string $offset; BITCOUNT $string; BITPOS $string 0|1; BITOP AND|OR|XOR|DIFF|ONE $string $string $string
@@ -125,6 +126,7 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       LINSERT $list BEFORE|AFTER $member $value; LINDEX $list $int; LLEN $list; LPOS $list $member
       LRANGE $list 0|$int -1|$int; BLPOP $list $list 0; BRPOP $list 0; BLMPOP 0 1 $list $side
       BLMOVE $list $list $side $side 0; BRPOPLPUSH $list $list 0
+      LMOVEM $list $list $side $side COUNT|EXACTLY $count|$many OBO|BULK; BLMOVEM $list $list $side $side 0
       SORT $list ALPHA |STORE,$list; SORT_RO $list ALPHA LIMIT 0 $count`,
   },
   set: {
@@ -146,6 +148,8 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       GEORADIUS $zset 1 1 900|20000 km STORE|STOREDIST $zset; GEORADIUS_RO $zset 1 1 900 km
       GEORADIUSBYMEMBER $zset $member 9 km STOREDIST $zset; GEORADIUSBYMEMBER_RO $zset $member 9 km
       BZPOPMIN $zset 0; BZPOPMAX $zset $zset 0; BZMPOP 0 1 $zset MIN|MAX COUNT $count
+      ZMOVE $zset $zset MIN|MAX|BYSCORE,$score,+inf |COUNT,$many; BZMOVE $zset $zset MIN|MAX 0
+      ZMOVEMEMBER $zset $zset |NX|XX MEMBERS #$member
       2x ZREMRANGEBYRANK $zset $int $int; 2x ZREMRANGEBYSCORE $zset $score $score|+inf
       ZCARD $zset; ZCOUNT $zset $score +inf; ZSCORE $zset $member; ZMSCORE $zset *$member; ZSCAN $zset 0
       ZRANK $zset $member; ZREVRANK $zset $member; ZRANDMEMBER $zset $int; ZRANGESTORE $zset $zset $int $int
@@ -161,7 +165,8 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
 /** Part of every run. */
 export const KEYSPACE = `
   3x DEL $key; UNLINK $key $key; 5x COPY $key $peer ||DB,$db |REPLACE; 2x COPY $key $peer REPLACE & DEL $same
-  3x RENAME $key $peer; RENAMENX $key $peer; MOVE $key $db; 2x DUMP $key; 3x RESTORE $dumped 0|$ms $dump REPLACE
+  3x RENAME $key $peer; RENAMENX $key $peer; MOVE $key $db |REPLACE
+  2x DUMP $key; 3x RESTORE $dumped 0|$ms $dump REPLACE
   EXPIRE $key $count $when; PEXPIRE $key $ms; EXPIREAT $key $soonS; PEXPIREAT $key $soonMs; PERSIST $key
   TTL $key; PTTL $key; EXPIRETIME $key; PEXPIRETIME $key; EXISTS $key $key; TOUCH $key; TYPE $key
   OBJECT ENCODING|FREQ|IDLETIME|REFCOUNT $key; MEMORY USAGE $key; KEYS *; SCAN 0; RANDOMKEY; DBSIZE

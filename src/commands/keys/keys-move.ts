@@ -15,6 +15,7 @@ import { forbidInCluster } from '../cluster/restrictions.js'
 const SAME_OBJECTS = 'ERR source and destination objects are the same'
 export const DATABASE_OUT_OF_RANGE = 'ERR DB index is out of range'
 
+const EFFECT_FRAMING_BYTES = 64
 const NOT_AN_INT32 = 'ERR value is out of range, value must between -2147483648 and 2147483647'
 
 /** The next argument as a C int. */
@@ -86,32 +87,50 @@ const renamenx = defineCommand({
   },
 })
 
+/** REPLACE comes from Valkey 9.2. */
+function parseMove(args: Args): { key: string; database: number; replace: boolean } {
+  const replace = args.request.argc === 4 && args.request.is(3, 'REPLACE')
+  if (args.request.argc > 3 && !replace) throw new ReplyError(replyErrors.syntax)
+  return { key: args.key(), database: parseInt32(args), replace }
+}
+
 const move = defineCommand({
   name: 'move',
-  arity: 3,
+  arity: -3,
   flags: Flag.Write | Flag.Fast,
   categories: ['keyspace'],
   keys: keysAt(['RW', 'access', 'update'], 1),
   group: 'generic',
   since: '1.0.0',
-  summary: 'Moves a key to another database if it has no key of that name.',
+  summary: 'Moves a key to another database if that has no key of its name, or with REPLACE in any case.',
   complexity: 'O(1)',
-  parse: (args: Args) => ({ key: args.key(), database: parseInt32(args) }),
-  run(ctx, { key, database }) {
+  parse: parseMove,
+  run(ctx, { key, database, replace }) {
     forbidInCluster(ctx, 'MOVE')
     const from = ctx.db
     const to = databaseOf(ctx, database)
     if (from === to) throw new ReplyError(SAME_OBJECTS)
-    if (from.findToWrite(key) === undefined || to.findToWrite(key) !== undefined) return ctx.reply.integer(0)
+    if (from.findToWrite(key) === undefined) return ctx.reply.integer(0)
+    const replaced = to.findToWrite(key)
+    if (replaced !== undefined && !replace) return ctx.reply.integer(0)
+    const before = replaced?.type
+    if (replaced !== undefined) {
+      to.preloadRemoval(replaced)
+      ctx.reserveEffects(2 * (EFFECT_FRAMING_BYTES + key.length))
+    }
     const taken = from.detach(key)!
+    // As a deletion and a plain MOVE, which every release and every Redis replica can run.
+    if (to.remove(key) && !ctx.replaying) ctx.sideEffect(database, ['DEL', key])
     const entry = to.put(key, taken.value)
     entry.stamp = taken.stamp
     if (taken.expireAtMs !== 0) to.setExpiry(entry, taken.expireAtMs)
-    ctx.changed()
+    if (replace) ctx.effect('MOVE', key, database)
+    else ctx.changed()
     ctx.signalModified(key)
     ctx.signalModified(key, to)
     ctx.notify('g', 'move_from', key)
     ctx.notify('g', 'move_to', key, to)
+    notifyOverwrite(ctx, key, before, entry.type, to)
     ctx.reply.integer(1)
   },
 })

@@ -1,10 +1,11 @@
 // RESTORE: a key from the bytes of Redis' RDB format.
-// RESTORE is journaled with the payload it came with and an absolute expiry; a payload is looked at in full before the
-// keyspace changes, so that a bad one leaves no trace.
+// RESTORE is journaled with its payload, in a version that every release reads, and an absolute expiry. A payload is
+// looked at in full before the keyspace changes, so that a bad one leaves no trace.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import { isIntact, valueOf } from '../../rdb/dump-payload.js'
-import { PayloadError } from '../../rdb/payload-error.js'
+import { isIntact, isLaterVersion, valueOf, versionOf } from '../../rdb/dump-payload.js'
+import { journaledPayload } from '../../rdb/journaled-payload.js'
+import { PayloadError, UnsupportedTypeError } from '../../rdb/payload-error.js'
 import type { KeyValue } from '../../types/key-value.js'
 import type { Args } from '../table/args.js'
 import { notifyOverwrite } from '../shared/overwrite-events.js'
@@ -23,6 +24,7 @@ const NOT_INTACT = 'ERR DUMP payload version or checksum are wrong'
 const BAD_FORMAT = 'ERR Bad data format'
 
 const PAYLOAD_AT = 3
+const EFFECT_FRAMING_BYTES = 128
 const FREQUENCY_MAX = 255
 /** A payload may unpack to this many times the longest string that may be sent. */
 const UNPACKED_RATIO = 4
@@ -75,16 +77,21 @@ function expireAtMsOf(ttl: number | bigint, absolute: boolean, nowMs: number): n
   return Number(BigInt.asIntN(64, BigInt(ttl) + BigInt(nowMs)))
 }
 
-function restoredValue(ctx: CommandContext, payload: Buffer): KeyValue {
-  if (!isIntact(payload)) throw new ReplyError(NOT_INTACT)
+/** The value is made of the payload that is journaled, so that replay makes the same. */
+function restored(ctx: CommandContext, key: string, given: Buffer): { value: KeyValue; payload: Buffer } {
+  if (!isIntact(given)) throw new ReplyError(NOT_INTACT)
   const stringBytesMax = ctx.settings.protoMaxBulkLen
   const limits = { stringBytesMax, unpackedBytesMax: UNPACKED_RATIO * stringBytesMax }
   const packing = { integersMax: integersMax(ctx), listpack: listpackLimits(ctx), zset: zsetLimits(ctx) }
   try {
-    return valueOf(payload, ctx.keyspace.rows, limits, packing)
+    const payload = journaledPayload(given, limits)
+    if (payload !== given) ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length + payload.length)
+    return { value: valueOf(payload, ctx.keyspace.rows, limits, packing), payload }
   } catch (error) {
-    if (error instanceof PayloadError) throw new ReplyError(BAD_FORMAT)
-    throw error
+    if (!(error instanceof PayloadError)) throw error
+    // For the versions that Redis 8.8 reads, the reply is the same as its.
+    const saysWhy = error instanceof UnsupportedTypeError && isLaterVersion(versionOf(given))
+    throw new ReplyError(saysWhy ? `${BAD_FORMAT}: ${error.message}` : BAD_FORMAT)
   }
 }
 
@@ -102,8 +109,8 @@ export const restore = defineCommand({
   run(ctx, { key, ttl, replace, absolute, idleS, frequency }) {
     if (!replace && ctx.db.findToWrite(key) !== undefined) throw new ReplyError(BUSY_KEY)
     if (ttl instanceof ReplyError) throw ttl
-    const payload = ctx.request.bytes(PAYLOAD_AT)
-    const value = restoredValue(ctx, payload)
+    const given = ctx.request.bytes(PAYLOAD_AT)
+    const { value, payload } = restored(ctx, key, given)
     const before = ctx.db.findEvenExpired(key)?.type
     const removed = ctx.db.remove(key)
     const expireAtMs = expireAtMsOf(ttl, absolute, ctx.nowMs)
@@ -122,7 +129,7 @@ export const restore = defineCommand({
     const { frequencies } = ctx.keyspace
     if (frequencies === undefined) entry.accessMs = Math.max(0, ctx.nowMs - idleS * 1000)
     else if (frequency !== undefined) frequencies.set(entry, frequency, ctx.nowMs)
-    if (absolute) ctx.changed()
+    if (absolute && payload === given) ctx.changed()
     else ctx.effect('RESTORE', key, wholeMs(expireAtMs), payload, ...(replace ? ['REPLACE'] : []), 'ABSTTL')
     ctx.signalModified(key)
     ctx.notify('g', 'restore', key)

@@ -3,6 +3,7 @@
 import { listWaiters } from './list-blocking.js'
 import { listChangers } from './list-change.js'
 import { listMovers } from './list-move.js'
+import { listManyMovers } from './list-move-many.js'
 import { listPoppers } from './list-pop.js'
 import { listPushers } from './list-push.js'
 import { listReaders } from './list-read.js'
@@ -15,4 +16,5 @@ export const listCommands: readonly CommandSpec<never>[] = [
   ...listChangers,
   ...listMovers,
   ...listWaiters,
+  ...listManyMovers,
 ]

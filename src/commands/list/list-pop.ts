@@ -13,7 +13,7 @@ import type { CommandSpec } from '../table/spec.js'
 
 const MUST_BE_POSITIVE = 'ERR value is out of range, must be positive'
 const KEYS_NOT_POSITIVE = 'ERR numkeys should be greater than 0'
-const COUNT_NOT_POSITIVE = 'ERR count should be greater than 0'
+export const COUNT_NOT_POSITIVE = 'ERR count should be greater than 0'
 
 /** Takes the element at one end of a list that has one, and answers it. The caller journals. */
 export function popOne(ctx: CommandContext, key: string, list: ListValue, end: End): void {

@@ -3,6 +3,7 @@
 import { ReplyError } from '../../base/errors.js'
 import { globMatch } from '../../base/glob.js'
 import type { Reply } from '../../resp/reply.js'
+import { inWrittenVersion } from '../../rdb/journaled-payload.js'
 import { decodeLibraries, encodeLibraries } from '../../rdb/libraries-payload.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
@@ -263,8 +264,11 @@ const subcommands: readonly CommandSpec<never>[] = [
     tips: ALL_NODES,
     parse: parseRestore,
     run(ctx, { codes, policy }) {
+      const given = ctx.request.bytes(2)
+      const payload = inWrittenVersion(given)
       ctx.server.scripts.restoreLibraries(ctx, codes, policy)
-      ctx.changed()
+      if (payload === given) ctx.changed()
+      else ctx.effect('FUNCTION', 'RESTORE', payload, policy)
       ctx.reply.ok()
     },
   }),

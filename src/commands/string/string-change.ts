@@ -19,8 +19,8 @@ import {
 } from './string-store.js'
 import type { AnyString } from './string-store.js'
 
-const INT64_MAX = 0x7fffffffffffffffn
-const INT64_MIN = -0x8000000000000000n
+export const INT64_MAX = 0x7fffffffffffffffn
+export const INT64_MIN = -0x8000000000000000n
 
 const append = defineCommand({
   name: 'append',
@@ -107,7 +107,7 @@ export function addInt64(a: number | bigint, b: number | bigint): number | bigin
   return sum
 }
 
-function numberIn(value: AnyString): LongDouble | undefined {
+export function numberIn(value: AnyString): LongDouble | undefined {
   return value.length > NUMBER_CHARS_MAX ? undefined : LongDouble.parse(value.bytes().latin1Slice())
 }
 

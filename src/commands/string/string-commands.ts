@@ -8,12 +8,14 @@ import { lcs } from './lcs.js'
 import type { CommandSpec } from '../table/spec.js'
 import { stringChangers } from './string-change.js'
 import { stringGetters } from './string-get.js'
+import { increx } from './string-increx.js'
 import { stringSetters } from './string-set.js'
 
 export const stringCommands: readonly CommandSpec<never>[] = [
   ...stringSetters,
   ...stringGetters,
   ...stringChangers,
+  increx,
   ...bitmapCommands,
   ...bitfieldCommands,
   ...stringComparers,

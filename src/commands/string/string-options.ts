@@ -79,7 +79,7 @@ function takeCondition(args: Args, options: StringOptions): boolean {
   return true
 }
 
-function readTime(args: Args, at: number, word: ExpireWord): ExpireTime {
+export function readTime(args: Args, at: number, word: ExpireWord): ExpireTime {
   const end = args.at
   args.at = at
   const value = args.int64()

@@ -6,10 +6,14 @@ const COMMANDS = new Set(
   arscan arseek arset vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim
   client|capa client|import-source clusterscan cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations
   cluster|migrateslots cluster|migration cluster|slot-stats cluster|syncslots commandlog failover
-  georadius georadiusbymember geosearchstore hotkeys increx module|load module|loadex module|unload pfdebug pfselftest
-  psync replconf restore-asking script|show sentinel sflush trimslots`.split(/\s+/),
+  georadius georadiusbymember geosearchstore hotkeys module|load module|loadex module|unload pfdebug pfselftest
+  psync replconf restore-asking script|show sentinel sflush trimslots
+  backup himport sdiffcard sunioncard bitconvert bitgetintarray bitrangeintarray bitroarop bless saddex sexpire
+  sexpireat sexpiretime spersist spexpire spexpireat spexpiretime spttl sttl
+  acl|delrole acl|digest acl|getrole acl|roles acl|setrole config|info phcard phdel phdelprefix phexists phget phgetall
+  phlongest phmget phmset phprefixes phscan phset`.split(/\s+/),
 )
-const CATEGORIES = new Set('array bloom cms cuckoo json search tdigest timeseries topk'.split(' '))
+const CATEGORIES = new Set('array bloom cms cuckoo json pathhash search tdigest timeseries topk'.split(' '))
 /** By convention `module.command`. */
 const MODULE_COMMAND = /^\w+\.[\w.-]+$/
 

@@ -3,6 +3,7 @@
 
 import type { CommandMetadata } from './metadata.js'
 
+const AMOUNT = '[<COUNT count | EXACTLY exactly:integer> <OBO | BULK>]'
 const KEYS = 'key [key ...]'
 const CLIENT_TYPE = '<NORMAL | MASTER | REPLICA | PUBSUB>'
 const SCAN = 'cursor [MATCH pattern] [COUNT count]'
@@ -83,7 +84,7 @@ const SYNTAX: Readonly<Record<string, string>> = {
   expireat: `key unix-time-seconds ${EXPIRE_IF}`,
   pexpireat: `key unix-time-milliseconds ${EXPIRE_IF}`,
   'rename renamenx': 'key newkey',
-  move: 'key db',
+  move: 'key db [REPLACE]',
   copy: 'source destination [DB destination-db:integer] [REPLACE]',
   restore: 'key ttl:integer serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency:integer]',
   migrate:
@@ -110,6 +111,9 @@ const SYNTAX: Readonly<Record<string, string>> = {
   incrby: 'key increment:integer',
   decrby: 'key decrement:integer',
   incrbyfloat: 'key increment:double',
+  increx:
+    'key [BYFLOAT float:double | BYINT integer:integer] [LBOUND lowerbound] [UBOUND upperbound] [SATURATE] ' +
+    '[EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST] [ENX] [NX | XX]',
   lcs: 'key1 key2 [LEN] [IDX] [MINMATCHLEN min-match-len:integer] [WITHMATCHLEN]',
   setbit: 'key offset value:integer',
   getbit: 'key offset',
@@ -167,6 +171,8 @@ const SYNTAX: Readonly<Record<string, string>> = {
   linsert: 'key <BEFORE | AFTER> pivot element',
   lmove: 'source destination <LEFT | RIGHT> <LEFT | RIGHT>',
   blmove: 'source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout:double',
+  lmovem: `source destination <LEFT | RIGHT> <LEFT | RIGHT> ${AMOUNT}`,
+  blmovem: `source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout:double ${AMOUNT}`,
   rpoplpush: 'source destination',
   brpoplpush: 'source destination timeout:double',
   'blpop brpop bzpopmin bzpopmax': `${KEYS} timeout:double`,
@@ -188,6 +194,9 @@ const SYNTAX: Readonly<Record<string, string>> = {
   'zcount zremrangebyscore': 'key min:double max:double',
   'zlexcount zremrangebylex': 'key min max',
   'zpopmin zpopmax': 'key [count]',
+  zmove: 'source destination <MIN | MAX | BYSCORE score-min:double score-max:double> [COUNT count]',
+  bzmove: 'source destination <MIN | MAX> timeout:double [COUNT count]',
+  zmovemember: 'source destination [NX | XX] MEMBERS nummembers member [member ...]',
   zmpop: `numkeys ${KEYS} <MIN | MAX> [COUNT count]`,
   bzmpop: `timeout:double numkeys ${KEYS} <MIN | MAX> [COUNT count]`,
   'zunion zinter': `${WEIGHTED} [WITHSCORES]`,

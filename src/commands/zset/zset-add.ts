@@ -9,6 +9,7 @@ import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { createZset, zsetLimits, zsetToWrite } from './zset-store.js'
 
+export const NX_WITH_XX = 'ERR XX and NX options at the same time are not compatible'
 const NAN_RESULT = 'ERR resulting score is not a number (NaN)'
 
 export interface AddOptions {
@@ -60,7 +61,7 @@ function parseAdd(args: Args, isIncrement: boolean): AddOptions {
   }
   const { onlyNew, onlyOld, onlyUp, onlyDown, increment } = options
   if (args.remaining === 0 || args.remaining % 2 === 1) throw new ReplyError(replyErrors.syntax)
-  if (onlyNew && onlyOld) throw new ReplyError('ERR XX and NX options at the same time are not compatible')
+  if (onlyNew && onlyOld) throw new ReplyError(NX_WITH_XX)
   if ((onlyUp && onlyNew) || (onlyDown && onlyNew) || (onlyUp && onlyDown)) {
     throw new ReplyError('ERR GT, LT, and/or NX options at the same time are not compatible')
   }

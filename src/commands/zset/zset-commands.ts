@@ -6,6 +6,7 @@ import { geoReaders } from './geo-read.js'
 import { geoSearches } from './geo-search.js'
 import { zsetAdders } from './zset-add.js'
 import { zsetAlgebra } from './zset-algebra.js'
+import { zsetMovers } from './zset-move.js'
 import { zsetPops } from './zset-pop.js'
 import { zrandmember } from './zset-random.js'
 import { zsetRanges } from './zset-range.js'
@@ -21,6 +22,7 @@ export const zsetCommands: readonly CommandSpec<never>[] = [
   ...zsetRanges,
   ...zsetRemovers,
   ...zsetPops,
+  ...zsetMovers,
   ...zsetAlgebra,
   zrandmember,
 ]

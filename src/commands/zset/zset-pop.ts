@@ -14,11 +14,18 @@ import { replyMember, replyMembersHead } from './zset-range.js'
 import { removeRanks } from './zset-remove.js'
 import { zsetToWrite } from './zset-store.js'
 
-type End = 'min' | 'max'
+export type End = 'min' | 'max'
 
 const MUST_BE_POSITIVE = 'ERR value is out of range, must be positive'
 const MUST_HAVE_KEYS = 'ERR numkeys should be greater than 0'
-const MUST_HAVE_COUNT = 'ERR count should be greater than 0'
+export const MUST_HAVE_COUNT = 'ERR count should be greater than 0'
+
+/** MIN or MAX. @throws ReplyError */
+export function takeEnd(args: Args): End {
+  if (args.take('MIN')) return 'min'
+  if (args.take('MAX')) return 'max'
+  throw new ReplyError(replyErrors.syntax)
+}
 
 /** Visits up to `count` members from one end and removes them. */
 function take(
@@ -230,8 +237,7 @@ function parseMany(args: Args): ManyPop {
   if (keyCount >= args.remaining) throw new ReplyError(replyErrors.syntax)
   const keys: string[] = []
   while (keys.length < keyCount) keys.push(args.key())
-  const end = args.take('MIN') ? 'min' : args.take('MAX') ? 'max' : undefined
-  if (end === undefined) throw new ReplyError(replyErrors.syntax)
+  const end = takeEnd(args)
   let count: number | undefined
   while (args.remaining > 1 && count === undefined && args.take('COUNT')) {
     count = args.integer(MUST_HAVE_COUNT)

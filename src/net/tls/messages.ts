@@ -21,6 +21,8 @@ export interface NewClient {
 /** Sends `request` to another server and reads `lines` lines. */
 export interface ExchangeRequest {
   readonly options: ConnectionOptions
+  /** Those of tls-expected-peer-name. */
+  readonly peerNames: readonly string[]
   readonly timeoutMs: number
   readonly request: Uint8Array
   readonly lines: number

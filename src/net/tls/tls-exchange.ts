@@ -1,6 +1,7 @@
 // One request to another server over TLS, for MIGRATE. Runs on the TLS thread while the main thread waits.
 
 import { connect } from 'node:tls'
+import { peerCheck } from '../../config/tls-options.js'
 import type { Exchange } from '../../native/peer-exchange.js'
 import type { ExchangeChannel, ExchangeRequest } from './messages.js'
 
@@ -24,7 +25,7 @@ export function runExchange(job: ExchangeRequest & ExchangeChannel): void {
   }
   try {
     // A function cannot be posted to a thread; see outgoingTlsOptions.
-    const socket = connect({ ...job.options, checkServerIdentity: () => undefined }, () => {
+    const socket = connect({ ...job.options, checkServerIdentity: peerCheck(job.peerNames) }, () => {
       failed = 'writing'
       socket.write(job.request, error => {
         if (!error && failed === 'writing') failed = 'reading'

@@ -85,9 +85,9 @@ export class FileLoader {
   *load(file: SourceFile, options: LoadOptions): Generator<LoadStep, void, undefined> {
     try {
       if (file.size === 0 && !file.path.endsWith('.aof')) throw new PayloadError('the file is empty')
+      this.#skipsModules = options.skipModules === true
       const from = isRdbHeader(bytesAt(file, 0)) ? yield* this.#loadRdb(file, options) : 0
       if (options.isShard === true && from < file.size) throw new PayloadError('several files must all be RDB files')
-      this.#skipsModules = options.skipModules === true
       yield* this.#loadCommands(file, from, options.allowTruncated === true ? this.#completeEnd(file, from) : file.size)
     } catch (error) {
       if (!(error instanceof PayloadError || error instanceof ReplyError)) throw error
@@ -134,6 +134,10 @@ export class FileLoader {
         if (isShard && [...keyspace.libraries.codes.values()].some(loaded => loaded.equals(code))) return
         this.#run(0, requestOf(['FUNCTION', 'LOAD', code]).buffer)
       },
+      command: (request, db) => {
+        if (isShard) throw new PayloadError('the file holds commands of a full sync; save it again')
+        if (!request.is(0, 'MULTI') && !request.is(0, 'EXEC')) this.#applyInline(request, db)
+      },
       slotImport: (name, bounds) => {
         if (isShard) throw new PayloadError('the file was saved during a slot migration; save it again afterwards')
         this.#slotImports.set(name, slotsBetween(bounds))
@@ -156,8 +160,7 @@ export class FileLoader {
       running = true
       if (request.is(0, 'SELECT')) db = this.#database(request.argc === 2 ? Number(request.text(1)) : NaN)
       else if (request.is(0, inTransaction ? 'EXEC' : 'MULTI')) inTransaction = !inTransaction
-      else if (!IGNORED.some(name => request.is(0, name)) && !this.#skipModuleCommand(request, db))
-        this.#apply(request, db)
+      else this.#apply(request, db)
       running = false
       if (commands % STEP_COMMANDS !== 0 && reader.offset - stepFrom < STEP_BYTES) continue
       this.#executor.keyspace.lazyFreeSome(STEP_COMMANDS)
@@ -205,7 +208,18 @@ export class FileLoader {
     return true
   }
 
+  #applyInline(logged: Request, db: Database): void {
+    const request = this.#executor.table.renames?.translateLogged(logged) ?? logged
+    try {
+      this.#apply(request, db)
+    } catch (error) {
+      if (!(error instanceof PayloadError || error instanceof ReplyError)) throw error
+      throw new PayloadError(`command ${describeCommand(request)}: ${error.message}`)
+    }
+  }
+
   #apply(request: Request, db: Database): void {
+    if (IGNORED.some(name => request.is(0, name)) || this.#skipModuleCommand(request, db)) return
     const bytes = request.buffer.subarray(request.from, request.to)
     const isScript = SCRIPTS.some(name => request.is(0, name))
     if (!isScript && !(request.is(0, 'SCRIPT') && request.argc === 3 && request.is(1, 'LOAD'))) {

@@ -248,7 +248,10 @@ t.test('TLS', NEEDS_OPENSSL, async t => {
     t.match(await migrate(), /^-IOERR/)
     await set('tls-client-cert-file', '', 'tls-client-key-file', '', 'tls-ca-cert-file', 'stranger.crt')
     t.match(await migrate(), /^-IOERR/)
-    await set('tls-ca-cert-file', 'ca.crt')
+    await set('tls-ca-cert-file', 'ca.crt', 'tls-expected-peer-name', 'other.example')
+    t.match(await migrate(), /^-IOERR/)
+    t.match(await admin.text('CONFIG', 'SET', 'tls-groups', 'nonsense'), /^-ERR/)
+    await set('tls-expected-peer-name', 'other.example 127.0.0.1', 'tls-groups', 'X25519')
     t.same([await migrate(), await reply(there, 'GET n')], [OK, '$3\r\n500\r\n'])
 
     const script = open(there).text('EVAL', 'while true do end', 0)
