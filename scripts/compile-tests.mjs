@@ -1,13 +1,14 @@
 // Compiles the tests, and the sources that they import, once for a whole run. Under tsx each of five hundred processes,
 // and each checkpoint thread in them, would start a loader and ask it for every module: a third of the run's time.
 
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { build, transform } from 'esbuild'
 import { bundleSources } from './bundle-sources.mjs'
 import { bundleWithBytecode } from './bytecode.mjs'
 import { Stamp } from './install/stamp.mjs'
+import { REUSED_PROGRAM } from './reused-threads.mjs'
 
 const FOLDERS = ['bench', 'console', 'examples', 'scripts', 'src', 'test']
 const MAINS = ['src/millrace.ts', 'src/cli/main.ts']
@@ -40,13 +41,25 @@ export async function compileTests(root, folder) {
     readdirSync(join(root, name), { recursive: true }).map(path => join(root, name, path)),
   )
   await Promise.all(sources.filter(path => /\.(ts|mjs)$/.test(path)).map(compile))
-  await bundlePrograms([...programs], folder)
+  await reuseThreads(root, folder)
+  await bundlePrograms(
+    [...programs].filter(path => path !== join(folder, REUSED_PROGRAM)),
+    folder,
+  )
   const inSrc = sources.map(path => relative(root, path)).filter(path => /^src\/.*(?<!\.d)\.ts$/.test(path))
   const modules = inSrc.filter(path => !MAINS.includes(path) && !programs.has(moduleOf(path))).map(moduleOf)
   await bundleSources(modules, folder)
   await bundleTap(root, join(folder, 'node_modules/tap'))
   stamp.write()
   return moduleOf
+}
+
+async function reuseThreads(root, folder) {
+  const [starter, program] = ['src/runtime/worker-thread.js', REUSED_PROGRAM].map(path => join(folder, path))
+  const replacement = JSON.stringify(join(root, 'scripts/reused-threads.mjs'))
+  writeFileSync(starter, readFileSync(starter, 'utf8').replace('"node:worker_threads"', replacement))
+  await bundleWithBytecode(join(program, '../reused-program'), { entryPoints: [program], packages: 'external' })
+  copyFileSync(join(root, 'scripts/reused-thread-host.mjs'), program)
 }
 
 /** Every server starts some of them, and one file loads in a third of the time that hundreds take. */

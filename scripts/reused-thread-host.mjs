@@ -1,0 +1,21 @@
+// The thread's side of reused-threads.mjs. It lies in the place of the program, whose bundle is beside it.
+
+import { readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import os from 'node:os'
+import { Script } from 'node:vm'
+import threads from 'node:worker_threads'
+
+const require = createRequire(import.meta.url)
+const filename = require.resolve('./reused-program.js')
+const script = new Script(readFileSync(filename, 'latin1'), { filename, cachedData: readFileSync(`${filename}.v8`) })
+const program = script.runInThisContext()
+const { exit } = process
+// Every run lowers the thread's priority, and must do so from the same start.
+const priority = os.getPriority()
+
+threads.parentPort.on('message', run => {
+  const builtins = { 'node:worker_threads': { ...threads, ...run }, 'node:os': { ...os, getPriority: () => priority } }
+  process.exit = code => (code === 0 ? threads.parentPort.postMessage('ended') : exit(code))
+  program(name => builtins[name] ?? require(name), {}, import.meta.url)
+})
