@@ -1,5 +1,5 @@
 // Verifies the contents of one snapshot of a store: the server's records, and each key with its value, by the types'
-// own code. store-walk.ts runs it in steps, and store-check.ts at once.
+// own code. store-walk.ts drives it.
 
 import { CorruptionError } from '../base/errors.js'
 import { DatabaseMap } from '../keyspace/database-map.js'
@@ -38,21 +38,28 @@ export interface Finding {
   readonly record?: { readonly block: number; readonly index: number }
 }
 
+interface KeyCheckOptions {
+  /** Whether the values of flushed and unlinked keys are read too. */
+  readonly readsDropped: boolean
+  onFinding(finding: Finding): void
+  /** Called after each page that was read. */
+  onPage(): void
+}
+
 type Place = Pick<Finding, 'database' | 'key' | 'directoryKey' | 'record'>
 
 const NOWHERE: Place = { database: undefined, key: undefined, directoryKey: undefined }
 
 export class KeyCheck {
   readonly inspection: Inspection
-  /** Whether the values of flushed and unlinked keys are read too. */
-  readsDropped = true
+  readonly #readsDropped: boolean
   readonly #rows: ReadRows
   #databaseOf: (generation: number) => number | undefined = generation => generation
   #deadGenerations = new Set<number>()
   #place = NOWHERE
 
-  /** @param onPage called after each page that was read */
-  constructor(rows: ReadRows, onFinding: (finding: Finding) => void, onPage: () => void) {
+  constructor(rows: ReadRows, { readsDropped, onFinding, onPage }: KeyCheckOptions) {
+    this.#readsDropped = readsDropped
     this.#rows = rows
     this.inspection = new Inspection(
       (what, recoverable) => onFinding({ ...this.#place, what, recoverable }),
@@ -106,7 +113,7 @@ export class KeyCheck {
       if (row.quarantined && database !== undefined) inspection.found(QUARANTINED)
       inspection.beingDropped = this.#deadGenerations.has(generation)
       if (row.objectId === PACKED && !row.quarantined) inspection.found('the directory row names no object')
-      if (row.objectId !== PACKED && (this.readsDropped || !inspection.beingDropped)) this.#value(row)
+      if (row.objectId !== PACKED && (this.#readsDropped || !inspection.beingDropped)) this.#value(row)
     }, '; the key is lost')
     this.#place = NOWHERE
     this.#rows.cache.advance()
@@ -158,7 +165,7 @@ export class KeyCheck {
     const { generation, index } = keys
     const database = this.#databaseOf(generation)
     inspection.beingDropped = this.#deadGenerations.has(generation)
-    if (inspection.beingDropped && !this.readsDropped) return
+    if (inspection.beingDropped && !this.#readsDropped) return
     this.#place = { database, key: keys.name, directoryKey: undefined, record: { block: block.number, index } }
     if (database === undefined && !inspection.beingDropped)
       inspection.found(`it is of slot ${generation}, which no database has`)

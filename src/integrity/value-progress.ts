@@ -9,8 +9,8 @@ const SUMMARIES_PER_PAGE = 8
 const NONE: ReadonlySet<number> = new Set()
 
 export class ValueProgress implements Portion {
-  /** The last portion left nothing. */
-  isComplete = false
+  /** False while the last portion has left something. */
+  isComplete = true
   /** Block numbers by tree id. */
   readonly #unread = new Map<number, Set<number> | undefined>()
   #summaries = 0

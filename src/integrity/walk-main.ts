@@ -6,6 +6,8 @@ import { systemClock } from '../base/clock.js'
 import { CorruptionError } from '../base/errors.js'
 import { childMain } from '../runtime/child-process.js'
 import { UncachedEnvironment } from '../storage/lmdb/uncached-environment.js'
+import { findingText } from './finding-text.js'
+import type { Finding } from './key-check.js'
 import { StoreWalk } from './store-walk.js'
 import type { WalkHost } from './store-walk.js'
 import type { WalkEvent, WalkJob } from './walk-process.js'
@@ -22,10 +24,10 @@ const FINDING_CHARS_MAX = 1000
 
 class Walker implements WalkHost {
   environment: UncachedEnvironment
-  readonly isStatic: boolean
+  readonly #isLive: boolean
   readonly #job: WalkJob
   readonly #send: (event: WalkEvent) => void
-  readonly #walk = new StoreWalk(this)
+  readonly #walk: StoreWalk
   #bytes = 0
   #findings = 0
   #reportedMs = nowMs()
@@ -33,16 +35,18 @@ class Walker implements WalkHost {
   constructor(job: WalkJob, send: (event: WalkEvent) => void) {
     this.#job = job
     this.#send = send
-    this.isStatic = job.bytesPerSecond === undefined
+    this.#isLive = job.bytesPerSecond !== undefined
+    this.#walk = new StoreWalk(this, { isLive: this.#isLive })
     this.environment = this.#open()
   }
 
   #open(): UncachedEnvironment {
-    return UncachedEnvironment.open(this.#job.store, this.isStatic ? 'fast' : 'paced')
+    return UncachedEnvironment.open(this.#job.store, this.#isLive ? 'paced' : 'fast')
   }
 
-  found(what: string): void {
-    if (++this.#findings <= FINDINGS_MAX) this.#send({ finding: what.slice(0, FINDING_CHARS_MAX) })
+  found(finding: Finding): void {
+    if (finding.recoverable === true || ++this.#findings > FINDINGS_MAX) return
+    this.#send({ finding: findingText(finding).slice(0, FINDING_CHARS_MAX) })
   }
 
   read(bytes: number): void {
@@ -54,7 +58,7 @@ class Walker implements WalkHost {
     const rate = this.#job.bytesPerSecond ?? Infinity
     let [bytes, cpuUs, costSinceOpen, dueMs] = [0, cpuTimeUs(), 0, -Infinity]
     for (const _ of this.#walk.steps()) {
-      if (this.#findings >= (this.isStatic ? 1 : FINDINGS_MAX)) break
+      if (this.#findings >= (this.#isLive ? FINDINGS_MAX : 1)) break
       const cost = Math.max(this.#bytes - bytes, (cpuTimeUs() - cpuUs) * BYTES_PER_CPU_US)
       dueMs = Math.max(dueMs, nowMs() - BURST_SECONDS * 1000) + (1000 * cost) / rate
       if ((costSinceOpen += cost) >= Math.max(REOPEN_BYTES, this.environment.keepBytes)) {

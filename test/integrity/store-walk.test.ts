@@ -3,7 +3,9 @@
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import t from 'tap'
-import { StoreWalk } from '../../src/integrity/store-walk.js'
+import { findingText } from '../../src/integrity/finding-text.js'
+import type { Finding } from '../../src/integrity/key-check.js'
+import { checkStore, StoreWalk } from '../../src/integrity/store-walk.js'
 import { Environment } from '../../src/storage/lmdb/environment.js'
 import { TABLE_NAMES } from '../../src/storage/lmdb/table-name.js'
 import { Table } from '../../src/storage/row.js'
@@ -17,10 +19,10 @@ t.setTimeout(300_000)
 async function walk(dir: string, between?: () => Promise<unknown>) {
   const environment = new Environment(join(dir, 'store'), 'read')
   const result = { findings: [] as string[], steps: 0, bytes: 0 }
-  const found = (what: string) => void result.findings.push(what)
+  const found = (finding: Finding) => void (finding.recoverable || result.findings.push(findingText(finding)))
   const read = (bytes: number) => void (result.bytes += bytes)
   try {
-    for (const _ of new StoreWalk({ environment, isStatic: false, found, read }, 2).steps()) {
+    for (const _ of new StoreWalk({ environment, found, read }, { isLive: true, pagesPerStep: 2 }).steps()) {
       result.steps++
       await between?.()
     }
@@ -56,6 +58,11 @@ t.test('a key whose name changed places in the directory is found', async t => {
   await node.server.close()
   flipText(node.dir, 'b-second')
   t.match((await walk(node.dir)).findings[0], /out of order/)
+  const environment = new Environment(join(node.dir, 'store'), 'read')
+  const audit = checkStore(environment, () => undefined)
+  await environment.close()
+  t.not(audit.findings.length, 0)
+  t.equal(audit.keys, 3, 'an audit goes on to the keys behind it')
 })
 
 t.test('a large value takes many steps, which together read every page', async t => {

@@ -11,8 +11,8 @@ import { EMPTY_POSITION } from '../../storage/lmdb/store-position.js'
 import { checkJournal, latestPosition } from './journal-check.js'
 import type { JournalReport } from './journal-check.js'
 import { Progress } from './progress.js'
-import { checkStore } from '../../integrity/store-check.js'
-import type { StoreReport } from '../../integrity/store-check.js'
+import { checkStore } from '../../integrity/store-walk.js'
+import type { StoreReport } from '../../integrity/store-audit.js'
 
 export const STORE_FILE = 'data.mdb'
 

@@ -35,8 +35,8 @@ import { copyEvidence, copyOthers, copyStore, buildDirectory } from './directory
 import { LostEffects } from './lost-effects.js'
 import { BlockRepair } from './repair-blocks.js'
 import { RepairRows } from './repair-rows.js'
-import { checkStore } from '../../integrity/store-check.js'
-import type { StoreReport } from '../../integrity/store-check.js'
+import { checkStore } from '../../integrity/store-walk.js'
+import type { StoreReport } from '../../integrity/store-audit.js'
 
 /** Returns what was done, one sentence each. @throws UsageError when it cannot be done */
 export async function repairDirectory(from: string, to: string, output: ToolOutput, clock: Clock): Promise<string[]> {

@@ -1,5 +1,5 @@
 // The pages of a tree that can be read, in order; those that cannot, and what a corrupt block describes, are passed
-// over. For repair: store-check has told what is lost.
+// over. For a repair, whose check has reported what is lost.
 
 import { unlessCorrupt } from '../../base/errors.js'
 import type { Page } from '../pages/page.js'

@@ -1,5 +1,5 @@
-// The full check of one snapshot of a store: all that key-check.ts verifies, and that every record has exactly one
-// owner. It needs memory for every key, which store-walk.ts does not.
+// What only a walk over one snapshot can verify: that the counts agree, that names are unique, and that every record
+// has exactly one owner. It needs memory for every key.
 
 import { hashName } from '../keyspace/key-hash.js'
 import { StoredKeys } from '../keyspace/stored-keys.js'
@@ -8,12 +8,12 @@ import { DEAD_RUNS_ID } from '../storage/deltas/run-list.js'
 import { storedDeltas } from '../storage/deltas/stored-delta.js'
 import type { Environment } from '../storage/lmdb/environment.js'
 import { firstFreeId } from '../storage/lmdb/first-free-id.js'
+import { EMPTY_POSITION } from '../storage/lmdb/store-position.js'
 import type { StorePosition } from '../storage/lmdb/store-position.js'
 import { rowName } from '../storage/lmdb/table-name.js'
 import { BlockTable, readSummary } from '../storage/packed/block-table.js'
 import { ReadRows } from '../storage/read-rows.js'
 import { getU48, Table } from '../storage/row.js'
-import { KeyCheck } from './key-check.js'
 import type { Finding } from './key-check.js'
 
 const TREE_TABLES = [
@@ -34,90 +34,101 @@ export interface StoreReport {
   readonly pages: number
 }
 
-/** @param onPage called after each page that was read */
-export function checkStore(environment: Environment, onPage: () => void): StoreReport {
-  return new StoreCheck(environment, onPage).run()
-}
-
-class StoreCheck {
-  readonly #environment: Environment
-  readonly #check: KeyCheck
+export class StoreAudit {
   readonly #onPage: () => void
-  readonly #inspection: Inspection
   readonly #findings: Finding[] = []
   readonly #waste: string[] = []
-  /** Ascending. Not a Set, which holds at most 2^24 ids. */
+  /** These three ascend. They are not Sets, which hold at most 2^24 ids. */
+  readonly #blocks: number[] = []
   readonly #pendingDeletions: number[] = []
-  #keys = 0
+  #objects = new Float64Array()
+  #trees: Inspection['trees'] | undefined
+  #position = EMPTY_POSITION
+  #directoryKeys = 0
+  #packedKeys = 0
   #pages = 0
 
-  constructor(environment: Environment, onPage: () => void) {
-    this.#environment = environment
-    this.#onPage = () => {
-      this.#pages++
-      onPage()
-    }
-    this.#check = new KeyCheck(new ReadRows(environment), finding => void this.#findings.push(finding), this.#onPage)
-    this.#inspection = this.#check.inspection
+  /** @param onPage called after each page that was read */
+  constructor(
+    readonly environment: Environment,
+    onPage: () => void,
+  ) {
+    this.#onPage = onPage
   }
 
-  run(): StoreReport {
-    const inspection = this.#inspection
-    const position = this.#check.position()
-    this.#check.databases()
-    this.#check.librariesAndTimers()
-    inspection.attempt(() => {
-      for (const key of this.#environment.keys(Table.Directory)) {
-        this.#keys++
-        this.#check.key(key)
-      }
-    })
-    inspection.attempt(() => this.#blocks())
-    if (this.#findings.length === 0) inspection.attempt(() => this.#runs())
+  found(finding: Finding): void {
+    this.#findings.push(finding)
+  }
+
+  notePosition(position: StorePosition): void {
+    this.#position = position
+  }
+
+  noteKey(): void {
+    this.#directoryKeys++
+  }
+
+  notePage(): void {
+    this.#pages++
+    this.#onPage()
+  }
+
+  noteBlock(number: number, liveKeys: number): void {
+    this.#blocks.push(number)
+    this.#packedKeys += liveKeys
+    this.notePage()
+  }
+
+  /** The walk has ended. */
+  compare(inspection: Inspection): void {
+    if (this.#findings.length === 0) inspection.attempt(() => this.#runs(inspection))
     if (this.#findings.length === 0) this.#names()
-    const objects = new Float64Array(inspection.objects).sort()
-    inspection.attempt(() => this.#ownership(objects, position.nextId))
-    const owned = { has: (id: number) => has(objects, id) || has(this.#pendingDeletions, id) }
-    const trees = { has: (id: number) => inspection.trees.get(id) !== undefined || has(this.#pendingDeletions, id) }
-    const [keys, pages] = [this.#keys, this.#pages]
-    return { findings: this.#findings, waste: this.#waste, owned, trees, position, keys, pages }
+    this.#objects = new Float64Array(inspection.objects).sort()
+    this.#trees = inspection.trees
+    inspection.attempt(() => this.#ownership(inspection))
   }
 
-  #blocks(): void {
-    const environment = this.#environment
-    const { keys } = readSummary(environment)
-    const [keysBefore, findingsBefore] = [this.#keys, this.#findings.length]
-    const blocks: number[] = []
-    for (const { number, liveKeys } of this.#check.blocksFrom(0)) {
-      blocks.push(number)
-      this.#keys += liveKeys
-      this.#onPage()
+  report(): StoreReport {
+    const isDeleted = (id: number): boolean => has(this.#pendingDeletions, id)
+    return {
+      findings: this.#findings,
+      waste: this.#waste,
+      owned: { has: id => has(this.#objects, id) || isDeleted(id) },
+      trees: { has: id => this.#trees?.get(id) !== undefined || isDeleted(id) },
+      position: this.#position,
+      keys: this.#directoryKeys + this.#packedKeys,
+      pages: this.#pages,
     }
-    const live = this.#keys - keysBefore
-    if (this.#findings.length === findingsBefore && live !== keys) {
-      this.#inspection.found(`the blocks hold ${live} keys, and their summary counts ${keys}`)
+  }
+
+  /** The walk has met all blocks. @param areIntact none of them had a finding */
+  compareBlocks(inspection: Inspection, areIntact: boolean): void {
+    const { environment } = this
+    const { keys } = readSummary(environment)
+    if (areIntact && this.#packedKeys !== keys) {
+      inspection.found(`the blocks hold ${this.#packedKeys} keys, and their summary counts ${keys}`)
     }
     for (const table of [Table.Records, Table.KeyLists]) {
       for (const key of environment.keys(table)) {
-        if (key.length !== 4 || !has(blocks, key.readUInt32BE()))
+        if (key.length !== 4 || !has(this.#blocks, key.readUInt32BE()))
           this.#waste.push(`the ${rowName(table, key)}, of no block`)
       }
     }
   }
 
   /** A block is deleted once the block table has no live run in it. */
-  #runs(): void {
+  #runs(inspection: Inspection): void {
     const table = new BlockTable()
-    table.load(this.#environment)
-    for (const { key, isHeld } of storedDeltas(this.#environment, table)) {
-      if (!isHeld) this.#inspection.found(`the ${rowName(Table.Deltas, key)} names a run that no block counts as live`)
+    table.load(this.environment)
+    for (const { key, isHeld } of storedDeltas(this.environment, table)) {
+      if (!isHeld) inspection.found(`the ${rowName(Table.Deltas, key)} names a run that no block counts as live`)
     }
   }
 
   /** LMDB keeps the names in the directory table unique, but not those in blocks. */
   #names(): void {
-    if (this.#environment.countOf(Table.KeyLists) === 0) return
-    const keys = new StoredKeys(new ReadRows(this.#environment))
+    if (this.environment.countOf(Table.KeyLists) === 0) return
+    const keys = new StoredKeys(new ReadRows(this.environment))
     const hashes = Int32Array.from(Array.from(keys.all(), ({ name }) => hashName(name))).sort()
     const shared = new Set(hashes.filter((hash, i) => hash === hashes[i - 1]))
     const seen = new Set<string>()
@@ -131,14 +142,16 @@ class StoreCheck {
   }
 
   /** Every record of an object or a tree must belong to a value that was checked, or be pending deletion. */
-  #ownership(objects: Float64Array, nextId: number): void {
+  #ownership(inspection: Inspection): void {
+    const objects = this.#objects
+    const { nextId } = this.#position
     for (let i = 1; i < objects.length; i++) {
-      if (objects[i] === objects[i - 1]) this.#inspection.found(`object ${objects[i]} belongs to two keys`)
+      if (objects[i] === objects[i - 1]) inspection.found(`object ${objects[i]} belongs to two keys`)
     }
     const deleted = this.#pendingDeletions
-    for (const key of this.#environment.keys(Table.PendingDeletions)) deleted.push(getU48(key, 0))
+    for (const key of this.environment.keys(Table.PendingDeletions)) deleted.push(getU48(key, 0))
     const unallocated = new Set<number>()
-    for (const ids of [objects, this.#inspection.trees.keys(), deleted]) {
+    for (const ids of [objects, inspection.trees.keys(), deleted]) {
       for (const id of ids) if (id >= nextId) unallocated.add(id)
     }
     const known = (id: number) => has(objects, id) || has(deleted, id)
@@ -152,15 +165,15 @@ class StoreCheck {
       for (const [id, rows] of this.#rowsById(table)) {
         if (table === Table.Deltas && id === DEAD_RUNS_ID) continue
         if (id >= nextId) unallocated.add(id)
-        const size = this.#inspection.trees.get(id)
+        const size = inspection.trees.get(id)
         const more = rows - (size?.[what] ?? 0)
         if (more > 0 && !has(deleted, id)) this.#waste.push(`${more} ${what} of tree ${id}, which nothing refers to`)
       }
     }
     for (const id of Float64Array.from(unallocated).sort()) {
       const what = `id ${id} is in use before it was given out (the saved next id is ${nextId})`
-      if (id >= firstFreeId(this.#environment)) this.#inspection.found(what)
-      else this.#inspection.foundRecoverable(`${what}; starting a server and running SAVE corrects this`)
+      if (id >= firstFreeId(this.environment)) inspection.found(what)
+      else inspection.foundRecoverable(`${what}; starting a server and running SAVE corrects this`)
     }
   }
 
@@ -168,7 +181,7 @@ class StoreCheck {
   *#rowsById(table: Table): Iterable<readonly [id: number, rows: number]> {
     let id = -1
     let rows = 0
-    for (const key of this.#environment.keys(table)) {
+    for (const key of this.environment.keys(table)) {
       const next = getU48(key, 0)
       if (next !== id && rows > 0) yield [id, rows]
       rows = next === id ? rows + 1 : 1
