@@ -1,48 +1,56 @@
-// Writes a consumer group to a dump. The layout is in stream-rdb.ts.
+// Writes the parts of consumer groups to a dump. The layout is in stream-rdb.ts.
 
 import type { Count } from '../types/stream/count.js'
-import { filtered, PendingLists } from '../types/stream/groups/pending-lists.js'
-import type { CountedList } from '../types/stream/groups/pending-lists.js'
-import type { GroupConsumer, StreamGroup, StreamValue } from '../types/stream/stream-value.js'
+import { filtered } from '../types/stream/groups/pending-lists.js'
+import type { CountedList, PendingLists } from '../types/stream/groups/pending-lists.js'
+import type { GroupPart } from '../types/stream/stream-parts.js'
+import type { GroupConsumer, StreamGroup } from '../types/stream/stream-value.js'
 import { RDB_VERSION, RELEASED_OWNER } from './rdb-dialect.js'
 import type { RdbWriter } from './rdb-writer.js'
 
-export function writeGroups(writer: RdbWriter, stream: StreamValue, version: number): void {
-  const lists = new PendingLists(stream)
-  writer.length(stream.groupCount)
-  for (const group of stream.groupsToCopy()) {
-    writer.text(group.name)
-    writer.id(group.lastDeliveredId)
-    writer.length(unsigned((writer.key === undefined ? group.entriesRead : group.position) ?? -1))
-    const all = lists.all(group)
-    writer.length(all.count())
-    for (const pending of all.entries()) {
-      writer.rawId(pending.id)
-      writer.int64(pending.deliveredMs)
-      writer.length(unsigned(pending.deliveries))
-    }
-    writeConsumers(writer, group, version, lists)
-    if (version >= RDB_VERSION.RELEASED) writeIds(writer, lists.released(group))
+export function writeGroupPart(writer: RdbWriter, part: GroupPart, version: number): void {
+  if (part.kind === 'group') writeGroup(writer, part.state, part.lists, version)
+  else if (part.kind === 'consumer') {
+    if (part.state.name === RELEASED_OWNER && needsOwner(part.source, version)) return
+    writeConsumer(writer, part.state, part.lists.ownedBy(part.state), version)
+  } else if (part.kind === 'pending' && version >= RDB_VERSION.RELEASED) {
+    writeIds(writer, part.lists.released(part.source))
   }
 }
 
-function writeConsumers(writer: RdbWriter, group: StreamGroup, version: number, lists: PendingLists): void {
-  const write = (consumer: Pick<GroupConsumer, 'name' | 'seenMs' | 'activeMs'>, owned: CountedList): void => {
-    writer.text(consumer.name)
-    writer.int64(consumer.seenMs)
-    if (version >= RDB_VERSION.ACTIVE_TIMES) writer.int64(consumer.activeMs ?? -1)
-    writeIds(writer, owned)
+/** A version without released entries gives them to a consumer. */
+function needsOwner(group: StreamGroup, version: number): boolean {
+  return version < RDB_VERSION.RELEASED && group.releasedCount > 0
+}
+
+function writeGroup(writer: RdbWriter, group: StreamGroup, lists: PendingLists, version: number): void {
+  writer.text(group.name)
+  writer.id(group.lastDeliveredId)
+  writer.length(unsigned((writer.key === undefined ? group.entriesRead : group.position) ?? -1))
+  const all = lists.all(group)
+  writer.length(all.count())
+  for (const pending of all.entries()) {
+    writer.rawId(pending.id)
+    writer.int64(pending.deliveredMs)
+    writer.length(unsigned(pending.deliveries))
   }
-  const needsOwner = version < RDB_VERSION.RELEASED && group.releasedCount > 0
-  writer.length(group.consumerCount + Number(needsOwner && group.consumer(RELEASED_OWNER) === undefined))
-  if (needsOwner) {
-    writer.onLoss?.('the released state of pending entries')
-    const owned = filtered(lists.all(group).entries, ({ ownerName }) => ownerName === RELEASED_OWNER)
-    write({ name: RELEASED_OWNER, seenMs: 0, activeMs: undefined }, owned)
-  }
-  for (const consumer of group.consumersToCopy()) {
-    if (!needsOwner || consumer.name !== RELEASED_OWNER) write(consumer, lists.ownedBy(consumer))
-  }
+  if (!needsOwner(group, version)) return writer.length(group.consumerCount)
+  writer.length(group.consumerCount + Number(group.consumer(RELEASED_OWNER) === undefined))
+  writer.onLoss?.('the released state of pending entries')
+  const owned = filtered(all.entries, ({ ownerName }) => ownerName === RELEASED_OWNER)
+  writeConsumer(writer, { name: RELEASED_OWNER, seenMs: 0, activeMs: undefined }, owned, version)
+}
+
+function writeConsumer(
+  writer: RdbWriter,
+  consumer: Pick<GroupConsumer, 'name' | 'seenMs' | 'activeMs'>,
+  owned: CountedList,
+  version: number,
+): void {
+  writer.text(consumer.name)
+  writer.int64(consumer.seenMs)
+  if (version >= RDB_VERSION.ACTIVE_TIMES) writer.int64(consumer.activeMs ?? -1)
+  writeIds(writer, owned)
 }
 
 function writeIds(writer: RdbWriter, list: CountedList): void {

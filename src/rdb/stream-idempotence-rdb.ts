@@ -9,9 +9,11 @@
 
 import type { StreamId } from '../base/stream-id.js'
 import { digestOfId } from '../types/stream/idempotence.js'
+import type { IdempotentEntry } from '../types/stream/idempotence-window.js'
 import { DIGEST_BYTES } from '../types/stream/producer.js'
+import { addPart } from '../types/stream/stream-builder.js'
+import type { IdempotencePart } from '../types/stream/stream-parts.js'
 import type { Stream } from '../types/stream/stream.js'
-import type { StreamValue } from '../types/stream/stream-value.js'
 import { PayloadError } from './payload-error.js'
 import type { RdbReader } from './rdb-reader.js'
 import type { RdbWriter } from './rdb-writer.js'
@@ -30,13 +32,12 @@ const ENTRY_BYTES_MIN = 4
 const PRODUCER_BYTES = 400
 const ENTRY_BYTES = 220
 
-export function writeIdempotence(writer: RdbWriter, stream: StreamValue): void {
-  const idempotence = stream.usesIdempotence ? stream.idempotence : undefined
+export function writeIdempotence(writer: RdbWriter, idempotence: IdempotencePart | undefined): void {
   const { durationS, sizeMax, added, duplicates } = idempotence?.totals ?? NOTHING
   writer.length(durationS)
   writer.length(sizeMax)
   writer.length(idempotence?.producerCount ?? 0)
-  for (const producer of idempotence?.producersToCopy() ?? []) {
+  for (const producer of idempotence?.producers() ?? []) {
     writer.text(producer.name)
     writer.length(producer.size)
     for (const { digest, id } of producer.contents()) {
@@ -67,20 +68,25 @@ export function* readIdempotence(reader: RdbReader, stream: Stream): Steps {
     if (name === '' || stream.idempotence.hasProducer(name))
       throw new PayloadError('a producer without a name, or two of one name')
     reader.spend(PRODUCER_BYTES + name.length)
-    for (let entries = reader.count(ENTRY_BYTES_MIN); entries > 0; entries--) {
-      reader.spend(ENTRY_BYTES)
-      const word = reader.string()
-      if (word.length === 0) throw new PayloadError('an idempotent ID that is empty')
-      const digest = digestOf(word)
-      const id = reader.id()
-      stream.idempotence.add(name, digest, id, addedMsOf(id), limits)
-    }
+    addPart(stream, { kind: 'producer', name, entries: readEntries(reader), limits })
     if (reader.shouldPause) yield
   }
   const added = reader.length()
   const duplicates = reader.length()
   const untouched = limits.durationS === UNTOUCHED.durationS && limits.sizeMax === UNTOUCHED.sizeMax
-  if (producers > 0 || added > 0 || duplicates > 0 || !untouched) stream.idempotence.adopt(limits, added, duplicates)
+  if (untouched && producers === 0 && added === 0 && duplicates === 0) return
+  addPart(stream, { kind: 'idempotence', totals: { ...limits, added, duplicates } })
+}
+
+function* readEntries(reader: RdbReader): Generator<IdempotentEntry> {
+  for (let rest = reader.count(ENTRY_BYTES_MIN); rest > 0; rest--) {
+    reader.spend(ENTRY_BYTES)
+    const word = reader.string()
+    if (word.length === 0) throw new PayloadError('an idempotent ID that is empty')
+    const digest = digestOf(word)
+    const id = reader.id()
+    yield { digest, id, addedMs: addedMsOf(id) }
+  }
 }
 
 function digestOf(word: Buffer): string {

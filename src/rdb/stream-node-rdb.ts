@@ -6,18 +6,19 @@
 //   [number of fields, field, value, …] or [value, …], and the number of elements of the entry before this one.
 
 import { allocate } from '../base/allocation.js'
-import { ID_MAX, ID_MIN, parseId } from '../base/stream-id.js'
+import { CorruptionError } from '../base/errors.js'
+import { ID_MAX, ID_MIN, parseId, STREAM_ID_BYTES } from '../base/stream-id.js'
 import type { StreamId } from '../base/stream-id.js'
 import { NODE_INDEX, NODE_RESULT, unpackStreamNode } from '../native/rdb.js'
 import { WireCursor } from '../storage/pages/wire-cursor.js'
+import type { EncodedEntries } from '../types/stream/entries/entry-run.js'
 import { fieldNamesOfEntry } from '../types/stream/trim/listpack-size.js'
 import type { MacroNode } from '../types/stream/trim/node-rules.js'
-import type { Stream } from '../types/stream/stream.js'
-import type { StreamValue } from '../types/stream/stream-value.js'
-import { isBoundaryLength } from './listpack.js'
-import type { ListpackWriter } from './listpack.js'
+import type { StoredEntries, StreamValue } from '../types/stream/stream-value.js'
+import { isBoundaryLength, ListpackWriter } from './listpack.js'
 import { PayloadError } from './payload-error.js'
 import type { RdbReader } from './rdb-reader.js'
+import type { RdbWriter } from './rdb-writer.js'
 
 const SAME_FIELDS = 2
 const TWO_32 = 4294967296
@@ -30,21 +31,19 @@ const OUTPUT_BYTES_MAX = 2 ** 31
 /** Enough for a node of the default size. */
 const scratch = { output: Buffer.allocUnsafeSlow(64 * 1024) as Buffer, index: new Uint32Array(1024 * NODE_INDEX.WORDS) }
 
-/**
- * Appends the entries of a node whose first ID is `firstId`, which is above everything in the stream.
- * @throws PayloadError
- */
-export function readNode(reader: RdbReader, stream: Stream, firstId: StreamId, packed: Buffer): void {
+/** Unpacks a node in the addon. The result is valid until the next call. @throws PayloadError */
+export function readNode(reader: RdbReader, firstId: StreamId, packed: Buffer): StoredEntries {
   const { END, WORDS } = NODE_INDEX
   const { output, index } = unpack(reader, firstId, packed)
   const live = index[NODE_INDEX.LIVE]
   // The index has a record for the node, then one for each entry.
   const startOf = (entry: number): number => index[entry * WORDS + END]
   reader.spendAppended(startOf(live))
-  stream.adoptEntries({ bytes: output, count: live, startOf, idAt: entry => idAt(index, (entry + 1) * WORDS) })
+  const run: EncodedEntries = { bytes: output, count: live, startOf, idAt: entry => idAt(index, (entry + 1) * WORDS) }
   const masterFields = output.latin1Slice(0, index[END])
   const deleted = index[NODE_INDEX.DELETED]
-  stream.adoptNode({ firstId, lastId: idAt(index, 0), live, deleted, bytes: packed.length, masterFields })
+  const node = { firstId, lastId: idAt(index, 0), live, deleted, bytes: packed.length, masterFields }
+  return { runs: () => [run], nodes: () => [node], isOpen: true }
 }
 
 function unpack(reader: RdbReader, key: StreamId, packed: Buffer): typeof scratch {
@@ -68,27 +67,59 @@ function idAt(index: Uint32Array, at: number): StreamId {
   return { msHi: index[at], msLo: index[at + 1], seqHi: index[at + 2], seqLo: index[at + 3] }
 }
 
-/** Packs the live entries of `node`, whose IDs are `endId` at most. It has one at least. */
-export function writeNode(listpack: ListpackWriter, stream: StreamValue, node: MacroNode, endId: StreamId): Buffer {
-  const { firstId, live } = node
-  let master: Buffer | undefined = node.masterFields ? Buffer.from(node.masterFields, 'latin1') : undefined
+/** Writes the nodes that have a live entry. @throws CorruptionError */
+export function writeNodes(writer: RdbWriter, { runs, nodes }: StoredEntries): void {
+  let count = 0
+  for (const { live } of nodes()) if (live > 0) count++
+  writer.length(count)
+  const listpack = new ListpackWriter(writer)
+  const entries = new EntryQueue(runs())
+  for (const node of nodes()) {
+    if (node.live === 0) continue
+    writer.length(STREAM_ID_BYTES)
+    writer.rawId(node.firstId)
+    writer.string(packNode(listpack, node, entries))
+  }
+}
+
+/** Hands out entries one at a time, across runs. */
+class EntryQueue {
+  readonly #runs: Iterator<EncodedEntries>
+  #cursor!: WireCursor
+  #left = 0
+
+  constructor(runs: Iterable<EncodedEntries>) {
+    this.#runs = runs[Symbol.iterator]()
+  }
+
+  /** A cursor at the next entry. The caller moves it to the entry's end. */
+  next(): WireCursor {
+    if (this.#left === 0) {
+      const { done, value: run } = this.#runs.next()
+      if (done === true) throw new CorruptionError('the macro nodes of a stream count more entries than it has')
+      this.#cursor = new WireCursor(run.bytes, run.startOf(0))
+      this.#left = run.count
+    }
+    this.#left--
+    return this.#cursor
+  }
+}
+
+function packNode(listpack: ListpackWriter, { firstId, live, masterFields }: MacroNode, entries: EntryQueue): Buffer {
+  let master: Buffer | undefined
   listpack.clear()
   listpack.integer(live)
   listpack.integer(0)
-  if (master !== undefined) writeMaster(listpack, master)
-  for (const slice of stream.range(firstId, endId, live)) {
+  for (let i = 0; i < live; i++) {
+    const cursor = entries.next()
     if (master === undefined) {
-      master = Buffer.from(fieldNamesOfEntry(slice.bytes, slice.from), 'latin1')
+      master = Buffer.from(masterFields || fieldNamesOfEntry(cursor.bytes, cursor.at), 'latin1')
       writeMaster(listpack, master)
     }
-    const cursor = new WireCursor(slice.bytes, slice.from)
-    for (let i = 0; i < slice.entries; i++) {
-      cursor.header()
-      cursor.bulk()
-      const id = parseId(cursor.bytes, cursor.from, cursor.to)!
-      const pairs = cursor.header() / 2
-      writeEntry(listpack, firstId, id, cursor, pairs, master)
-    }
+    cursor.header()
+    cursor.bulk()
+    const id = parseId(cursor.bytes, cursor.from, cursor.to)!
+    writeEntry(listpack, firstId, id, cursor, cursor.header() / 2, master)
   }
   return listpack.done()
 }

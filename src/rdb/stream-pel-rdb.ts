@@ -5,8 +5,9 @@ import { compareIds, getId, STREAM_ID_BYTES } from '../base/stream-id.js'
 import type { StreamId } from '../base/stream-id.js'
 import { countOf } from '../types/stream/count.js'
 import type { Count } from '../types/stream/count.js'
-import type { ConsumerGroup } from '../types/stream/groups/group.js'
-import type { Located } from '../types/stream/pel/pending.js'
+import { addPart } from '../types/stream/stream-builder.js'
+import type { Claim } from '../types/stream/stream-builder.js'
+import type { StreamValue } from '../types/stream/stream-value.js'
 import { PayloadError } from './payload-error.js'
 import type { RdbReader } from './rdb-reader.js'
 import type { Steps } from './value-codec.js'
@@ -15,9 +16,6 @@ const PENDING_BYTES_MIN = STREAM_ID_BYTES + 8 + 1
 /** The approximate memory of one. */
 const PENDING_BYTES = 150
 const BUFFERED_MAX = 50_000
-
-/** Groups and consumers may be unloaded between steps, so they are looked up by name each time. */
-type GroupLookup = () => ConsumerGroup
 
 export interface PelBuilder {
   /** IDs ascend. */
@@ -28,9 +26,10 @@ export interface PelBuilder {
   finish(): void
 }
 
-export function* readPending(reader: RdbReader, group: GroupLookup): Steps<PelBuilder> {
+/** Groups and consumers may be unloaded between steps, so they are looked up by name each time. */
+export function* readPending(reader: RdbReader, stream: StreamValue, group: string): Steps<PelBuilder> {
   const count = reader.count(PENDING_BYTES_MIN)
-  const builder = count > BUFFERED_MAX ? new StoredPel(group) : new BufferedPel(group)
+  const builder = count > BUFFERED_MAX ? new StoredPel(stream, group) : new BufferedPel(stream, group)
   let before: StreamId | undefined
   for (let i = 0; i < count; i++) {
     const id = getId(reader.raw(STREAM_ID_BYTES), 0)
@@ -52,19 +51,17 @@ export function* readOwned(reader: RdbReader, builder: PelBuilder, owner: string
   }
 }
 
-interface BufferedEntry {
-  readonly id: StreamId
-  readonly deliveredMs: number
-  readonly deliveries: Count
-  owner: string | undefined
-}
+type BufferedEntry = Claim & { owner: string | undefined }
 
 /** Collects the entries in memory and writes each once. */
 class BufferedPel implements PelBuilder {
   readonly #entries: BufferedEntry[] = []
   readonly #released = new Set<BufferedEntry>()
 
-  constructor(readonly group: GroupLookup) {}
+  constructor(
+    readonly stream: StreamValue,
+    readonly group: string,
+  ) {}
 
   add(id: StreamId, deliveredMs: number, deliveries: Count): void {
     this.#entries.push({ id, deliveredMs, deliveries, owner: undefined })
@@ -79,11 +76,9 @@ class BufferedPel implements PelBuilder {
 
   finish(): void {
     if (!this.#entries.every(entry => this.#isAssigned(entry))) throw unassigned()
-    const group = this.group()
-    for (const { id, owner, deliveredMs, deliveries } of this.#entries) {
-      if (owner !== undefined) group.setPending(id, group.consumer(owner)!, deliveredMs, deliveries)
-    }
-    for (const { id, deliveries } of this.#released) group.release(id, deliveries)
+    const { stream, group } = this
+    addPart(stream, { kind: 'claims', group, claims: this.#entries.filter(({ owner }) => owner !== undefined) })
+    addPart(stream, { kind: 'claims', group, claims: this.#released })
   }
 
   #isAssigned(entry: BufferedEntry): boolean {
@@ -106,27 +101,31 @@ class BufferedPel implements PelBuilder {
 class StoredPel implements PelBuilder {
   readonly #placeholder = randomUUID()
 
-  constructor(readonly group: GroupLookup) {
-    group().ensureConsumer(this.#placeholder, 0)
+  constructor(
+    readonly stream: StreamValue,
+    readonly group: string,
+  ) {
+    addPart(stream, { kind: 'consumer', group, state: { name: this.#placeholder, seenMs: 0, activeMs: undefined } })
   }
 
   add(id: StreamId, deliveredMs: number, deliveries: Count): void {
-    const group = this.group()
-    group.setPending(id, group.consumer(this.#placeholder)!, deliveredMs, deliveries)
+    this.#claim({ id, owner: this.#placeholder, deliveredMs, deliveries, located: undefined })
   }
 
   assign(id: StreamId, owner: string | undefined): void {
-    const group = this.group()
-    const found: Located | undefined = group.locatePending(id)
-    if (found?.row.ownerName !== this.#placeholder) throw notAssignable()
-    if (owner === undefined) group.release(id, found.row.deliveries)
-    else group.setLocated(found, group.consumer(owner)!, found.row.deliveredMs, found.row.deliveries)
-    group.settlePending()
+    const located = this.stream.group(this.group)!.locatePending(id)
+    if (located?.row.ownerName !== this.#placeholder) throw notAssignable()
+    this.#claim({ id, owner, deliveredMs: located.row.deliveredMs, deliveries: located.row.deliveries, located })
   }
 
   finish(): void {
-    if (this.group().consumer(this.#placeholder)!.pendingCount > 0) throw unassigned()
-    this.group().deleteConsumer(this.#placeholder)
+    const group = this.stream.group(this.group)!
+    if (group.consumer(this.#placeholder)!.pendingCount > 0) throw unassigned()
+    group.deleteConsumer(this.#placeholder)
+  }
+
+  #claim(claim: Claim): void {
+    addPart(this.stream, { kind: 'claims', group: this.group, claims: [claim] })
   }
 }
 

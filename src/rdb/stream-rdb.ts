@@ -10,24 +10,24 @@
 //   with 27 released: number, IDs in the order in which they were released
 // from 26 on: idempotence (stream-idempotence-rdb.ts)
 
-import { compareIds, getId, ID_MAX, ID_MIN, previousId, STREAM_ID_BYTES } from '../base/stream-id.js'
+import { compareIds, getId, ID_MIN, STREAM_ID_BYTES } from '../base/stream-id.js'
 import type { StreamId } from '../base/stream-id.js'
 import { packedIfSmall } from '../types/key-value.js'
 import type { Count } from '../types/stream/count.js'
-import type { ConsumerGroup } from '../types/stream/groups/group.js'
-import type { MacroNode } from '../types/stream/trim/node-rules.js'
 import { entriesAddedUpTo } from '../types/stream/groups/read-progress.js'
+import { addPart } from '../types/stream/stream-builder.js'
+import { groupPartsOf, idempotencePartOf, partsOf } from '../types/stream/stream-parts.js'
+import type { IdempotencePart } from '../types/stream/stream-parts.js'
 import { Stream } from '../types/stream/stream.js'
 import type { StreamValue } from '../types/stream/stream-value.js'
-import { ListpackWriter } from './listpack.js'
 import { PayloadError } from './payload-error.js'
 import { RDB_VERSION } from './rdb-dialect.js'
 import type { Dialect } from './rdb-dialect.js'
 import type { RdbReader } from './rdb-reader.js'
 import type { RdbWriter } from './rdb-writer.js'
-import { unsigned, writeGroups } from './stream-group-rdb.js'
+import { unsigned, writeGroupPart } from './stream-group-rdb.js'
 import { readIdempotence, writeIdempotence } from './stream-idempotence-rdb.js'
-import { hasBoundaryElement, readNode, writeNode } from './stream-node-rdb.js'
+import { hasBoundaryElement, readNode, writeNodes } from './stream-node-rdb.js'
 import { readOwned, readPending, signed, timeOf } from './stream-pel-rdb.js'
 import type { Steps, ValueCodec } from './value-codec.js'
 
@@ -67,15 +67,7 @@ export const streamCodec: ValueCodec = {
     writer.type(CODE_BY_VERSION[version])
     writer.needsVersion(version)
     if (version > writer.dialect.version) writer.onLoss?.(NEEDS_REDIS_8_8)
-    writeNodes(writer, stream)
-    writer.length(stream.length)
-    writer.id(stream.lastId)
-    writer.id(stream.firstId)
-    writer.id(stream.maxDeletedId)
-    writer.length(unsigned(stream.entriesAdded))
-    writeGroups(writer, stream, version)
-    if (version >= RDB_VERSION.IDEMPOTENCE) writeIdempotence(writer, stream)
-    else if (stream.usesIdempotence) writer.onLoss?.('the idempotence state of streams')
+    writeParts(writer, stream, version)
     if (writer.onLoss === undefined || stream.policy === undefined) return
     writer.onLoss(POLICIES)
     for (const kind of entriesLeftOut(stream)) writer.onLoss(kind)
@@ -115,28 +107,31 @@ export function writeWithoutEntries(writer: RdbWriter, stream: StreamValue, with
   writer.length(0) // entries
   for (let i = 0; i < 3; i++) writer.id(ID_MIN) // last, first and greatest deleted
   writer.length(0) // entries ever added
-  if (withGroups) writeGroups(writer, stream, RDB_VERSION.RELEASED)
-  else writer.length(0)
-  writeIdempotence(writer, stream)
+  writer.length(withGroups ? stream.groupCount : 0)
+  for (const part of withGroups ? groupPartsOf(stream, { withoutPolicies: true }) : []) {
+    writeGroupPart(writer, part, RDB_VERSION.RELEASED)
+  }
+  writeIdempotence(writer, idempotencePartOf(stream))
 }
 
-function writeNodes(writer: RdbWriter, stream: StreamValue): void {
-  let nodes = 0
-  for (const node of stream.macroNodes()) if (node.live > 0) nodes++
-  writer.length(nodes)
-  const listpack = new ListpackWriter(writer)
-  const write = (node: MacroNode, endId: StreamId) => {
-    if (node.live === 0) return
-    writer.length(STREAM_ID_BYTES)
-    writer.rawId(node.firstId)
-    writer.string(writeNode(listpack, stream, node, endId))
+function writeParts(writer: RdbWriter, stream: StreamValue, version: number): void {
+  let idempotence: IdempotencePart | undefined
+  for (const part of partsOf(stream, { withoutPolicies: true })) {
+    if (part.kind === 'entries') writeNodes(writer, part.entries)
+    else if (part.kind === 'counters') {
+      const { length, lastId, firstId, maxDeletedId, entriesAdded, groupCount } = part.state
+      writer.length(length)
+      writer.id(lastId)
+      writer.id(firstId)
+      writer.id(maxDeletedId)
+      writer.length(unsigned(entriesAdded))
+      writer.length(groupCount)
+    } else if (part.kind === 'idempotence') idempotence = part
+    // The lists of pending entries leave out dropped references.
+    else if (part.kind !== 'dropped') writeGroupPart(writer, part, version)
   }
-  let before: MacroNode | undefined
-  for (const node of stream.macroNodes()) {
-    if (before !== undefined) write(before, previousId(node.firstId) ?? ID_MIN)
-    before = node
-  }
-  if (before !== undefined) write(before, ID_MAX)
+  if (version >= RDB_VERSION.IDEMPOTENCE) writeIdempotence(writer, idempotence)
+  else if (idempotence !== undefined) writer.onLoss?.('the idempotence state of streams')
 }
 
 function* readStream(reader: RdbReader, code: number, stream: Stream): Steps {
@@ -152,7 +147,7 @@ function* readStream(reader: RdbReader, code: number, stream: Stream): Steps {
     maxDeletedId = reader.id() // may exceed the last ID after an XSETID of Redis 7.0
     entriesAdded = signed(reader.wide())
   }
-  stream.setId(lastId, entriesAdded, maxDeletedId)
+  addPart(stream, { kind: 'counters', state: { lastId, entriesAdded, maxDeletedId } })
   for (let rest = reader.count(GROUP_BYTES_MIN); rest > 0; rest--) yield* readGroup(reader, code, stream)
   if (code >= LISTPACKS_4) yield* readIdempotence(reader, stream)
 }
@@ -168,7 +163,7 @@ function* readNodes(reader: RdbReader, stream: Stream): Steps {
     }
     before = firstId
     reader.spend(NODE_BYTES)
-    readNode(reader, stream, firstId, reader.string())
+    addPart(stream, { kind: 'entries', entries: readNode(reader, firstId, reader.string()) })
     if (reader.shouldPause) yield
   }
 }
@@ -176,14 +171,13 @@ function* readNodes(reader: RdbReader, stream: Stream): Steps {
 function* readGroup(reader: RdbReader, code: number, stream: Stream): Steps {
   const name = reader.text()
   const lastDeliveredId = reader.id()
-  const entriesRead = code === LISTPACKS ? entriesAddedUpTo(stream, lastDeliveredId) : signed(reader.wide())
+  const read = code === LISTPACKS ? entriesAddedUpTo(stream, lastDeliveredId) : signed(reader.wide())
   if (stream.group(name) !== undefined) throw new PayloadError('stream with two groups of one name')
   reader.spend(GROUP_BYTES + name.length)
-  stream.createGroup(name, lastDeliveredId, entriesRead === -1 ? undefined : entriesRead)
-  const group = (): ConsumerGroup => stream.group(name)!
-  const pending = yield* readPending(reader, group)
+  addPart(stream, { kind: 'group', state: { name, lastDeliveredId, entriesRead: read === -1 ? undefined : read } })
+  const pending = yield* readPending(reader, stream, name)
   for (let rest = reader.count(CONSUMER_BYTES_MIN); rest > 0; rest--) {
-    yield* readOwned(reader, pending, readConsumer(reader, code, group()))
+    yield* readOwned(reader, pending, readConsumer(reader, code, stream, name))
     if (reader.shouldPause) yield
   }
   if (code >= LISTPACKS_5) yield* readOwned(reader, pending, undefined)
@@ -192,14 +186,14 @@ function* readGroup(reader: RdbReader, code: number, stream: Stream): Steps {
 }
 
 /** Returns its name. */
-function readConsumer(reader: RdbReader, code: number, group: ConsumerGroup): string {
+function readConsumer(reader: RdbReader, code: number, stream: Stream, group: string): string {
   const name = reader.text()
   const seenMs = timeOf(reader.int64())
   const activeMs = code >= LISTPACKS_3 ? reader.int64() : seenMs
   reader.spend(CONSUMER_BYTES + name.length)
-  const { consumer, created } = group.ensureConsumer(name, seenMs)
-  if (!created) throw new PayloadError('group with two consumers of one name')
-  if (activeMs >= 0) consumer.setActive(timeOf(activeMs))
+  if (stream.group(group)!.consumer(name) !== undefined) throw new PayloadError('group with two consumers of one name')
+  const state = { name, seenMs, activeMs: activeMs < 0 ? undefined : timeOf(activeMs) }
+  addPart(stream, { kind: 'consumer', group, state })
   return name
 }
 

@@ -6,6 +6,7 @@ import { RdbReader } from '../../src/rdb/rdb-reader.js'
 import { RdbWriter } from '../../src/rdb/rdb-writer.js'
 import { readIdempotence, writeIdempotence } from '../../src/rdb/stream-idempotence-rdb.js'
 import { digestOfId } from '../../src/types/stream/idempotence.js'
+import { idempotencePartOf } from '../../src/types/stream/stream-parts.js'
 import { Stream } from '../../src/types/stream/stream.js'
 import { READ } from './rdb-fixture.js'
 
@@ -22,7 +23,7 @@ function read(bytes: Buffer): Stream {
 
 function written(stream: Stream): Buffer {
   const writer = new RdbWriter(1_000_000)
-  writeIdempotence(writer, stream)
+  writeIdempotence(writer, idempotencePartOf(stream))
   return writer.done()
 }
 

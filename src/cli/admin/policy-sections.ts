@@ -48,9 +48,10 @@ export function writePolicies(file: StreamFileWriter, stream: StreamValue, onSec
       onSection()
     }
   }
-  const groups = stream.groups().filter(group => group.delivery !== undefined)
   const lists = new PendingLists(stream)
-  for (const group of groups) write(SECTION.policyState, groupState(group, group.delivery!, lists))
+  for (const group of stream.groupsToCopy()) {
+    if (group.delivery !== undefined) write(SECTION.policyState, groupState(group, group.delivery, lists))
+  }
   write(
     SECTION.policyState,
     Object.entries(policy.state)
@@ -62,7 +63,7 @@ export function writePolicies(file: StreamFileWriter, stream: StreamValue, onSec
     .flat()
   if (options.length > 0) write(SECTION.streamOptions, [options])
   write(SECTION.policyState, scheduledEntries(policy))
-  write(SECTION.groupOptions, groups.filter(group => group.delivery!.hasPolicy).flatMap(groupOptions))
+  write(SECTION.groupOptions, groupOptions(stream))
 }
 
 export function readPolicySection(body: ByteReader): Buffer[][] {
@@ -132,10 +133,13 @@ function* groupState(group: StreamGroup, delivery: GroupDelivery, lists: Pending
   yield [...prefix, 'INDEXED', formatId(backlog.reach), ...ids.map(formatId)]
 }
 
-function groupOptions({ name, delivery }: StreamGroup): Arguments[] {
-  const options = Object.entries(optionsOf(delivery!.policy)).filter(([, value]) => value !== null)
-  const weights = Array.from(delivery!.scheduler.weights.all(), pair => ['GROUP', name, 'WEIGHT', ...pair])
-  // A prefix group may have a policy without options.
-  if (options.length === 0) return []
-  return [['GROUP', name, ...policyArguments(GROUP_OPTIONS, Object.fromEntries(options))], ...weights]
+function* groupOptions(stream: StreamValue): Generator<Arguments> {
+  for (const { name, delivery } of stream.groupsToCopy()) {
+    if (delivery?.hasPolicy !== true) continue
+    const options = Object.entries(optionsOf(delivery.policy)).filter(([, value]) => value !== null)
+    // A prefix group may have a policy without options.
+    if (options.length === 0) continue
+    yield ['GROUP', name, ...policyArguments(GROUP_OPTIONS, Object.fromEntries(options))]
+    for (const pair of delivery.scheduler.weights.all()) yield ['GROUP', name, 'WEIGHT', ...pair]
+  }
 }

@@ -6,7 +6,7 @@ import { dirname, join, resolve } from 'node:path'
 import { batches } from '../../base/batches.js'
 import { systemClock } from '../../base/clock.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
-import { compareIds, formatId, ID_MAX, ID_MIN } from '../../base/stream-id.js'
+import { compareIds, formatId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
 import { StoredKeys } from '../../keyspace/stored-keys.js'
@@ -16,9 +16,12 @@ import { placesIn, syncPath } from '../../storage/data-directory.js'
 import { Environment } from '../../storage/lmdb/environment.js'
 import { recoverJournal } from '../../storage/wal/recovery.js'
 import type { Effect } from '../../storage/wal/journal-record.js'
+import { bytesOfRun } from '../../types/stream/entries/entry-run.js'
+import type { EncodedEntries } from '../../types/stream/entries/entry-run.js'
 import { PendingLists } from '../../types/stream/groups/pending-lists.js'
 import type { Pending } from '../../types/stream/pel/pending.js'
 import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
+import { partsOf } from '../../types/stream/stream-parts.js'
 import { quoted } from '../../integrity/finding-text.js'
 import { STORE_FILE } from './directory-check.js'
 import { latestPosition, readFromCheckpoint } from './journal-check.js'
@@ -113,11 +116,9 @@ export function dumpStream(
     const { lastId, maxDeletedId, entriesAdded, length, groupCount } = stream
     const ids = [formatId(lastId), formatId(maxDeletedId)]
     file.texts(SECTION.stream, [name, db, key.expireAtMs, ...ids, entriesAdded, length, groupCount])
-    const dump = { file, lists: new PendingLists(stream), advance: () => rows.cache.advance() }
+    const dump = { file, advance: () => rows.cache.advance() }
     writeDeleted(dump, stream)
-    const entries = writeEntries(dump, stream, new Progress(output, systemClock, 'dumped % entries', length))
-    let pending = 0
-    for (const group of stream.groups()) pending += writeGroup(dump, group)
+    const { entries, pending } = writeParts(dump, stream, new Progress(output, systemClock, 'dumped % entries', length))
     writePolicies(file, stream, dump.advance)
     file.texts(SECTION.end, [entries, groupCount, pending])
     file.close()
@@ -131,15 +132,15 @@ export function dumpStream(
 
 interface Dump {
   readonly file: StreamFileWriter
-  readonly lists: PendingLists
   /** Lets the cache evict what has been read. */
   readonly advance: () => void
 }
 
 /** IDs that are pending but deleted. A loader adds them for a while, since only an entry can be made pending. */
-function writeDeleted({ file, lists, advance }: Dump, stream: StreamValue): void {
+function writeDeleted({ file, advance }: Dump, stream: StreamValue): void {
+  const lists = new PendingLists(stream)
   const deleted = new Map<string, StreamId>()
-  for (const group of stream.groups()) {
+  for (const group of stream.groupsToCopy()) {
     for (const { id } of lists.all(group).entries()) {
       if (!stream.has(id)) deleted.set(formatId(id), id)
       advance()
@@ -150,15 +151,41 @@ function writeDeleted({ file, lists, advance }: Dump, stream: StreamValue): void
   }
 }
 
+function writeParts(dump: Dump, stream: StreamValue, progress: Progress): { entries: number; pending: number } {
+  const written = { entries: 0, pending: 0 }
+  /** The place of each consumer's section in its group, by the consumer's number. */
+  const indexes = new Map<number, number>()
+  for (const part of partsOf(stream, { withoutPolicies: true })) {
+    if (part.kind === 'entries') written.entries = writeEntries(dump, part.entries.runs(), progress)
+    else if (part.kind === 'group') {
+      const { name, lastDeliveredId, position, entriesRead, consumerCount } = part.state
+      const pending = part.lists.all(part.state).count()
+      indexes.clear()
+      dump.file.texts(SECTION.group, [
+        name,
+        formatId(lastDeliveredId),
+        position ?? entriesRead ?? '',
+        consumerCount,
+        pending,
+      ])
+    } else if (part.kind === 'consumer') {
+      const { number, name, seenMs, activeMs = '' } = part.state
+      indexes.set(number, indexes.size)
+      dump.file.texts(SECTION.consumer, [name, seenMs, activeMs])
+    } else if (part.kind === 'pending')
+      written.pending += writePending(dump, inClaimOrder(part.source, part.lists), indexes)
+  }
+  return written
+}
+
 /** Returns their number. */
-function writeEntries({ file, advance }: Dump, stream: StreamValue, progress: Progress): number {
+function writeEntries({ file, advance }: Dump, all: Iterable<EncodedEntries>, progress: Progress): number {
   let total = 0
-  const all = stream.range(ID_MIN, ID_MAX, Infinity)
-  for (const slices of batches(all, { bytes: ENTRIES_BYTES, bytesOf: ({ from, to }) => to - from })) {
-    const count = slices.reduce((sum, { entries }) => sum + entries, 0)
+  for (const runs of batches(all, { bytes: ENTRIES_BYTES, bytesOf: run => bytesOfRun(run).length })) {
+    const count = runs.reduce((sum, run) => sum + run.count, 0)
     file.section(SECTION.entries, writer => {
       writer.varint(count)
-      writer.sized(Buffer.concat(slices.map(({ bytes, from, to }) => bytes.subarray(from, to))))
+      writer.sized(Buffer.concat(runs.map(bytesOfRun)))
     })
     total += count
     progress.step(count)
@@ -167,19 +194,13 @@ function writeEntries({ file, advance }: Dump, stream: StreamValue, progress: Pr
   return total
 }
 
-/** Returns the number of its pending entries. */
-function writeGroup({ file, lists, advance }: Dump, group: StreamGroup): number {
-  const consumers = group.consumers()
-  const entriesRead = group.position ?? group.entriesRead ?? ''
-  const count = lists.all(group).count()
-  file.texts(SECTION.group, [group.name, formatId(group.lastDeliveredId), entriesRead, consumers.length, count])
-  for (const { name, seenMs, activeMs = '' } of consumers) file.texts(SECTION.consumer, [name, seenMs, activeMs])
-  const indexes = new Map(consumers.map(({ number }, index) => [number, index]))
+/** Returns their number. */
+function writePending({ file, advance }: Dump, all: Iterable<Pending>, indexes: ReadonlyMap<number, number>): number {
   let written = 0
-  for (const batch of batches(inClaimOrder(group, lists), { items: PENDING_PER_SECTION })) {
+  for (const batch of batches(all, { items: PENDING_PER_SECTION })) {
     file.list(SECTION.pending, batch, (writer, { id, owner, deliveredMs, deliveries }) => {
       for (const text of [formatId(id), String(deliveredMs), String(deliveries)]) writer.sizedText(text)
-      writer.varint(owner === undefined ? consumers.length : indexes.get(owner.number)!)
+      writer.varint(owner === undefined ? indexes.size : indexes.get(owner.number)!)
     })
     written += batch.length
     advance()

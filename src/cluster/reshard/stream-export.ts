@@ -1,49 +1,53 @@
 // Encodes a stream as XIMPORT effects. See docs/format/resharding.md.
 
-import { formatId, ID_MAX, ID_MIN } from '../../base/stream-id.js'
+import { formatId } from '../../base/stream-id.js'
 import { IMPORT_COMMAND } from '../../commands/stream/stream-import.js'
+import { bytesOfRun } from '../../types/stream/entries/entry-run.js'
 import type { ItemTree } from '../../types/stream/policy/item-tree.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import { partsOf } from '../../types/stream/stream-parts.js'
-import type { PolicyPart, StatePart } from '../../types/stream/stream-parts.js'
+import type { PolicyPart, StoredPart } from '../../types/stream/stream-parts.js'
 import { batched } from './effect-batches.js'
 import type { Effect } from './effect-batches.js'
 
 /** @throws CorruptionError */
 export function* exportStream(key: string, stream: StreamValue): Generator<Effect> {
   yield [IMPORT_COMMAND, key, 'CREATE']
-  for (const { bytes, from, to } of stream.range(ID_MIN, ID_MAX, Infinity)) {
-    yield [IMPORT_COMMAND, key, 'ENTRIES', bytes.subarray(from, to)]
-  }
   for (const part of partsOf(stream)) for (const args of encode(part)) yield [IMPORT_COMMAND, key, ...args]
 }
 
-function encode(part: StatePart | PolicyPart): Iterable<Effect> {
+function* encode(part: StoredPart): Generator<Effect> {
   switch (part.kind) {
-    case 'counters':
-      return [['COUNTERS', formatId(part.lastId), part.entriesAdded, formatId(part.maxDeletedId)]]
+    case 'entries':
+      for (const run of part.entries.runs()) yield ['ENTRIES', bytesOfRun(run)]
+      return
+    case 'counters': {
+      const { lastId, entriesAdded, maxDeletedId } = part.state
+      return yield ['COUNTERS', formatId(lastId), entriesAdded, formatId(maxDeletedId)]
+    }
     case 'group': {
       const { name, lastDeliveredId, entriesRead = '', counters } = part.state
       const { position = '', nextConsumer, nextRelease } = counters
-      return [['GROUP', name, formatId(lastDeliveredId), entriesRead, position, nextConsumer, nextRelease]]
+      return yield ['GROUP', name, formatId(lastDeliveredId), entriesRead, position, nextConsumer, nextRelease]
     }
     case 'consumer': {
       const { number, name, seenMs, activeMs = '' } = part.state
-      return [['CONSUMER', part.group, number, name, seenMs, activeMs]]
+      return yield ['CONSUMER', part.group, number, name, seenMs, activeMs]
     }
     case 'pending':
-      return [['PENDING', part.group, part.records]]
+      for (const records of part.records) yield ['PENDING', part.group, records]
+      return
     case 'policy':
-      return encodePolicy(part)
+      return yield* encodePolicy(part)
     case 'dropped':
-      return [['DROPPED', formatId(part.first), formatId(part.last)]]
-    case 'producer': {
-      const entries = Array.from(part.entries, ({ digest, id, addedMs }) => [digest, formatId(id), addedMs])
-      return batched(['PRODUCER', part.name], entries)
-    }
+      return yield ['DROPPED', formatId(part.first), formatId(part.last)]
     case 'idempotence': {
+      for (const producer of part.producers()) {
+        const entries = Array.from(producer.contents(), ({ digest, id, addedMs }) => [digest, formatId(id), addedMs])
+        yield* batched(['PRODUCER', producer.name], entries)
+      }
       const { durationS, sizeMax, added, duplicates } = part.totals
-      return [['IDMP', durationS, sizeMax, added, duplicates]]
+      yield ['IDMP', durationS, sizeMax, added, duplicates]
     }
   }
 }

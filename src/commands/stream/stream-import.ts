@@ -11,7 +11,7 @@ import { decodePolicy, TREES_MAX } from '../../types/stream/policy/policy-codec.
 import type { PolicyRecord } from '../../types/stream/policy/policy-record.js'
 import { NO_PROFILE, uncounted } from '../../types/stream/prefix/membership.js'
 import { DIGEST_BYTES } from '../../types/stream/producer.js'
-import { addPart } from '../../types/stream/stream-parts.js'
+import { addPart } from '../../types/stream/stream-builder.js'
 import { packedStreamOf, Stream } from '../../types/stream/stream.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
@@ -78,7 +78,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     const stream = streamNeeded(ctx, key)
     const lastId = takeId(a)
     check(compareIds(lastId, stream.lastId) >= 0)
-    addPart(stream, { kind: 'counters', lastId, entriesAdded: a.int64(), maxDeletedId: takeId(a) })
+    addPart(stream, { kind: 'counters', state: { lastId, entriesAdded: a.int64(), maxDeletedId: takeId(a) } })
   },
 
   GROUP(ctx, key, a) {
@@ -102,7 +102,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     const { stream, group } = pagedGroup(ctx, key, a.text())
     const records = a.bytes()
     check(records.length % PEL_RECORD_BYTES === 0)
-    addPart(stream, { kind: 'pending', group: group.name, records })
+    addPart(stream, { kind: 'pending', group: group.name, records: [records] })
   },
 
   DROPPED(ctx, key, a) {

@@ -151,6 +151,16 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
     return fitsInMemory ? this.values() : this.#stored()
   }
 
+  /** The stored parts whose rows can be read, for a repair. They do not count as loaded. */
+  intact(): T[] {
+    const parts: T[] = []
+    for (const { key, value } of this.parent.rows.scan(Table.Parts, this.#prefix)) {
+      const part = unlessCorrupt(() => this.decode(key, value), undefined)
+      if (part !== undefined) parts.push(part)
+    }
+    return parts
+  }
+
   *#stored(): Generator<T> {
     let found = 0
     for (const { key, value } of this.parent.rows.scan(Table.Parts, this.#prefix)) {

@@ -215,13 +215,6 @@ export abstract class StreamRecord extends Row implements MetadataRow {
     if (source.policy !== undefined) this.createPolicy().copyFrom(source.policy)
   }
 
-  protected copyDropped(source: StreamRecord): void {
-    const dropped = source.dropped.encode()
-    if (dropped === undefined) return
-    this.markDirty()
-    this.#dropped = DroppedReferences.decode(dropped, `stream ${source.object.id}`)
-  }
-
   protected recordMemoryUsage(): number {
     const trees = this.entries.memoryUsage() + (this.nodes.closed?.bodyBytes ?? 0)
     return STREAM_BYTES + trees + (this.#idempotence?.memoryUsage() ?? 0) + (this.policy?.memoryUsage() ?? 0)

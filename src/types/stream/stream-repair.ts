@@ -1,36 +1,85 @@
-// Rebuilds a corrupt stream from what is still readable, for `millrace check --repair`.
+// Rebuilds a corrupt stream from the parts that are still readable, for `millrace check --repair`. Idempotent IDs are
+// not kept.
+//
+// A group's PEL and its consumers' trees fill each other's gaps. An entry that only a consumer's tree lists counts as
+// delivered once, long ago, so that the next XAUTOCLAIM takes it. An entry whose consumer is lost goes to
+// `lost-<number>`.
 
-import type { Entries } from './entries/entries.js'
-import { salvageGroup } from './groups/group-salvage.js'
-import type { Groups } from './groups/groups.js'
-import type { StreamRecord } from './stream-record.js'
+import { unlessCorrupt } from '../../base/errors.js'
+import { OrderedPages } from '../../storage/btree/ordered-pages.js'
+import { wholePages } from '../../storage/btree/whole-pages.js'
+import type { EncodedEntries } from './entries/entry-run.js'
+import type { Consumer } from './groups/consumer.js'
+import type { ConsumerGroup } from './groups/group.js'
+import { eachPelRecord, pelCodec, RELEASED } from './pel/pel-record.js'
+import { addPart } from './stream-builder.js'
+import type { Claim, Part } from './stream-builder.js'
+import { partsOf } from './stream-parts.js'
 import type { Stream } from './stream.js'
 import type { NodeLimits } from './trim/node-rules.js'
 
-/** What stream-node-max-entries and -bytes are unless they are set. */
-const NODE_LIMITS_DEFAULT: NodeLimits = { entriesMax: 100, bytesMax: 4096 }
+/** The defaults of stream-node-max-entries and -bytes. The source's own nodes may count entries that are lost. */
+const NODE_LIMITS: NodeLimits = { entriesMax: 100, bytesMax: 4096 }
 
-interface CorruptStream {
-  readonly record: StreamRecord
-  readonly entries: Pick<Entries, 'eachIntact'>
-  readonly groups: Pick<Groups, 'readable'>
-}
-
-/**
- * Readable groups keep all that is known of their pending entries; idempotent IDs are not kept.
- * @param step as for KeyValue.salvaged
- */
+/** @param intact the source's readable entries @param step as for KeyValue.salvaged */
 export function salvageStream(
-  { record, entries, groups }: CorruptStream,
-  target: Pick<Stream, 'append' | 'setId' | 'createGroup'>,
+  source: Stream,
+  intact: Iterable<EncodedEntries>,
+  target: Stream,
   step: () => void,
 ): void {
-  entries.eachIntact((id, pairs, bytes, from, to) => {
-    target.append(id, pairs, bytes, from, to, NODE_LIMITS_DEFAULT)
+  const add = (part: Part): void => {
+    addPart(target, part)
     step()
-  })
-  target.setId(record.lastId, record.entriesAdded, record.maxDeletedId)
-  for (const group of groups.readable()) {
-    salvageGroup(group, target.createGroup(group.name, group.lastDeliveredId, group.entriesRead), step)
+  }
+  const consumers = new Map<number, Consumer>()
+  for (const part of partsOf(source, { intactOnly: true })) {
+    if (part.kind === 'entries') for (const run of intact) add({ kind: 'appends', run, limits: NODE_LIMITS })
+    else if (part.kind === 'group') {
+      const { name, lastDeliveredId, entriesRead } = part.state
+      consumers.clear()
+      add({ kind: 'group', state: { name, lastDeliveredId, entriesRead } })
+    } else if (part.kind === 'consumer') {
+      const { number, name, seenMs, activeMs } = part.state
+      consumers.set(number, part.state as Consumer)
+      add({ kind: 'consumer', group: part.group, state: { name, seenMs, activeMs } })
+    } else if (part.kind === 'pending') {
+      const { group } = part
+      for (const claims of recorded(part.source as ConsumerGroup, consumers)) add({ kind: 'claims', group, claims })
+      for (const owned of ownedBy(consumers.values())) {
+        add({ kind: 'claims', group, claims: owned.filter(({ id }) => target.group(group)!.pending(id) === undefined) })
+      }
+    } else if (part.kind === 'policy') {
+      target.restorePolicy(part, step)
+      if (part.group !== undefined) target.group(part.group)!.delivery!.rebuild()
+    } else if (part.kind !== 'idempotence') add(part)
+  }
+}
+
+/** The entries of each readable page of the PEL. */
+function* recorded(
+  { rows, object, storedPelRoot }: ConsumerGroup,
+  consumers: Map<number, Consumer>,
+): Generator<Claim[]> {
+  const open = () => storedPelRoot && new OrderedPages(rows, object, pelCodec, () => undefined, storedPelRoot)
+  const tree = unlessCorrupt(open, undefined)
+  for (const page of tree === undefined ? [] : wholePages(tree)) {
+    const claims: Claim[] = []
+    eachPelRecord(page.encodeBody(), (id, number, deliveredMs, deliveries) => {
+      const owner = number === RELEASED ? undefined : (consumers.get(number)?.name ?? `lost-${number}`)
+      claims.push({ id, owner, deliveredMs, deliveries })
+    })
+    yield claims
+  }
+}
+
+/** The entries of each readable page of the consumers' trees. */
+function* ownedBy(consumers: Iterable<Consumer>): Generator<Claim[]> {
+  for (const consumer of consumers) {
+    const tree = consumer.pendingCount === 0 ? undefined : unlessCorrupt(() => consumer.owned(), undefined)
+    for (const page of tree === undefined ? [] : wholePages(tree)) {
+      const owner = consumer.name
+      yield Array.from({ length: page.count }, (_, i) => ({ id: page.keyAt(i), owner, deliveredMs: 0, deliveries: 1 }))
+    }
   }
 }

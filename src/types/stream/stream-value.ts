@@ -6,7 +6,7 @@ import type { Rows } from '../../storage/rows.js'
 import type { KeyValue } from '../key-value.js'
 import type { Count } from './count.js'
 import type { GroupDelivery } from './delivery/group-delivery.js'
-import type { WireSlice } from './entries/entry-run.js'
+import type { EncodedEntries, WireSlice } from './entries/entry-run.js'
 import type { DroppedReferences } from './groups/dropped-references.js'
 import type { GroupCounters, StreamCounters } from './groups/read-progress.js'
 import type { IdempotenceWindow } from './idempotence-window.js'
@@ -18,8 +18,18 @@ import type { StreamPolicy, StreamSettings } from './policy/stream-policy.js'
 import type { Membership } from './prefix/membership.js'
 import type { ReadStream } from './scheduler/backlog.js'
 import type { StreamCapacity } from './stream-capacity.js'
+import type { OpenNode } from './stream-metadata.js'
 import type { MacroNode, NodeLimits } from './trim/node-rules.js'
 import type { Trim } from './trim/trim.js'
+
+/** Entries with the macro nodes that count them, both ascending. The stream must not change while they are read. */
+export interface StoredEntries {
+  runs(): Iterable<EncodedEntries>
+  /** A closed node has no field names. */
+  nodes(): Iterable<OpenNode>
+  /** The last node takes more entries. */
+  readonly isOpen: boolean
+}
 
 export interface StreamValue extends KeyValue, StreamCounters {
   readonly rows: Rows
@@ -85,6 +95,9 @@ export interface StreamValue extends KeyValue, StreamCounters {
   macroNodes(): Iterable<MacroNode>
   /** What is kept for replay, and what for deliveries. */
   capacity(): StreamCapacity
+  entriesToCopy(): StoredEntries
+  /** Appends entries with their nodes. setId() counts them afterwards. */
+  restoreEntries(entries: StoredEntries): void
 
   group(name: string): StreamGroup | undefined
   /** Names ascending by bytes. */
@@ -93,12 +106,15 @@ export interface StreamValue extends KeyValue, StreamCounters {
   eachGroup(): Iterator<StreamGroup>
   /** As eachGroup(), loading each only when its turn comes. */
   eachGroupLazily(): Iterator<StreamGroup>
-  /** As groups(), but on read-only rows in stored order, and each is valid only until the next is taken. */
-  groupsToCopy(): Iterable<StreamGroup>
+  /**
+   * As groups(), but on read-only rows in stored order, and each is valid only until the next is taken.
+   * @param intactOnly the stored ones that are not corrupt
+   */
+  groupsToCopy(intactOnly?: boolean): Iterable<StreamGroup>
   /** The name must be new. @param entriesRead undefined when it is unknown */
   createGroup(name: string, lastDeliveredId: StreamId, entriesRead: Count | undefined): StreamGroup
-  /** False when there is no such group. @param bury gets what takes long to drop, as a stream that nobody knows */
-  destroyGroup(name: string, bury?: (rest: KeyValue) => void): boolean
+  /** False when there is no such group. @param freeLazily gets a large group, inside a stream without a key */
+  destroyGroup(name: string, freeLazily?: (rest: KeyValue) => void): boolean
 }
 
 /** Consumers that its methods take are its own. */
@@ -155,7 +171,7 @@ export interface StreamGroup {
   /** Visits each consumer, in no order, without keeping it loaded. `visit` must change nothing. */
   inspectConsumers(visit: (consumer: GroupConsumer) => void): void
   /** As StreamValue.groupsToCopy(). */
-  consumersToCopy(): Iterable<GroupConsumer>
+  consumersToCopy(intactOnly?: boolean): Iterable<GroupConsumer>
   /** The consumer, and whether it is new: then it was seen at `nowMs` and never active. */
   ensureConsumer(name: string, nowMs: number): { consumer: GroupConsumer; created: boolean }
   /** Drops its pending entries too; returns how many those were, undefined when there is no such consumer. */

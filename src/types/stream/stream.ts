@@ -4,7 +4,7 @@
 
 import { assert } from '../../base/assert.js'
 import { CorruptionError, unlessCorrupt } from '../../base/errors.js'
-import { compareIds, equalIds, ID_MIN } from '../../base/stream-id.js'
+import { compareIds, equalIds, ID_MAX, ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { Inspection } from '../../storage/btree/inspection.js'
 import { idKey, StoreObject, Table } from '../../storage/row.js'
@@ -28,7 +28,9 @@ import { copyToPages, copyToRecord, isSmall } from './packed/conversion.js'
 import { HEADER } from './packed/layout.js'
 import { checkPackedStream } from './packed/packed-check.js'
 import { PackedStream } from './packed/packed-stream.js'
-import type { StreamValue } from './stream-value.js'
+import type { PolicyRecord } from './policy/policy-record.js'
+import type { PolicyPart } from './stream-parts.js'
+import type { StoredEntries, StreamValue } from './stream-value.js'
 import { partialOf } from './trim/node-rules.js'
 import type { MacroNode, NodeLimits } from './trim/node-rules.js'
 import { capacityOf } from './stream-capacity.js'
@@ -142,24 +144,31 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     return this.nodes.all()
   }
 
-  /** Adds a macro node as the source of a copy has it. Its counts include the entries from adoptEntries(). */
-  adoptNode(node: OpenNode): void {
-    this.markDirty()
-    this.nodes.adopt(node)
-  }
-
-  /** The last node takes no more entries. */
-  closeNode(): void {
-    this.markDirty()
-    this.nodes.closeOpen()
-  }
-
   get openNode(): OpenNode | undefined {
     return this.nodes.open
   }
 
-  /** Appends entries without counting them: adoptNode() and setId() do that. */
-  adoptEntries(run: EncodedEntries): void {
+  entriesToCopy(): StoredEntries {
+    const { entries, nodes } = this
+    const runs = (): Iterable<EntryRun> => entries.range(ID_MIN, ID_MAX, Infinity)
+    return { runs, nodes: () => nodes.inFull(), isOpen: nodes.open !== undefined }
+  }
+
+  restoreEntries({ runs, nodes, isOpen }: StoredEntries): void {
+    for (const run of runs()) this.#addRun(run)
+    this.markDirty()
+    for (const node of nodes()) this.nodes.adopt(node)
+    if (!isOpen) this.nodes.closeOpen()
+  }
+
+  /** @param salvageStep as for PolicyRecord.copyFrom() */
+  restorePolicy({ group, policy }: PolicyPart, salvageStep?: () => void): PolicyRecord {
+    const copy = (group === undefined ? this : this.group(group)!).createPolicy()
+    copy.copyFrom(policy, salvageStep)
+    return copy
+  }
+
+  #addRun(run: EncodedEntries): void {
     const { bytes, count } = run
     for (let next = 0; next < count;) {
       // One entry opens a page if necessary, and those that fit after it are copied together.
@@ -361,8 +370,8 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     return this.#groups.values()
   }
 
-  groupsToCopy(): Iterable<ConsumerGroup> {
-    return this.#groups.toCopy()
+  groupsToCopy(intactOnly = false): Iterable<ConsumerGroup> {
+    return intactOnly ? this.#groups.intact() : this.#groups.toCopy()
   }
 
   /** See PartTable.lazily(). */
@@ -434,7 +443,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   }
 
   packed(): PackedStream | undefined {
-    return isSmall(this) ? copyToRecord(this, this.nodes.inFull(), newPacked(this.rows)) : undefined
+    return isSmall(this) ? copyToRecord(this, newPacked(this.rows)) : undefined
   }
 
   /** What is kept for replay, and what for deliveries: two budgets that grow apart. */
@@ -450,9 +459,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   salvaged(step: () => void): Stream {
     const target = Stream.create(this.rows)
-    salvageStream({ record: this, entries: this.entries, groups: this.#groups }, target, step)
-    target.copyDropped(this)
-    if (this.policy !== undefined) target.createPolicy().copyFrom(this.policy, step)
+    salvageStream(this, this.entries.intact(), target, step)
     return target
   }
 

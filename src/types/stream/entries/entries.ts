@@ -28,7 +28,6 @@ import { TreeRead } from '../../long-read.js'
 import type { LongRead } from '../../long-read.js'
 import { EntryFinder } from './entry-finder.js'
 import { EntryRun } from './entry-run.js'
-import type { VisitEntry } from './entry-run.js'
 import { FoundEntries, showEntries, showEntriesBackwards } from './entry-read.js'
 import type { VisitFound, VisitSlice } from './entry-read.js'
 import { copyPages } from '../tree-copy.js'
@@ -112,9 +111,9 @@ export class Entries {
     })
   }
 
-  /** Visits the entries of the pages that are not corrupt. */
-  eachIntact(visit: VisitEntry): void {
-    for (const page of wholePages(this.#tree)) if (page.count > 0) new EntryRun(page, 0, page.count).eachEntry(visit)
+  /** The entries of the pages that are not corrupt. */
+  *intact(): Generator<EntryRun> {
+    for (const page of wholePages(this.#tree)) if (page.count > 0) yield new EntryRun(page, 0, page.count)
   }
 
   /** The ID of the entry that has `rank` entries before it, which must exist. */

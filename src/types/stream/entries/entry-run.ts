@@ -30,7 +30,7 @@ export interface EncodedEntries {
 }
 
 /** An entry as StreamValue.append() takes it. */
-export type VisitEntry = (id: StreamId, pairs: number, fields: Buffer, from: number, to: number) => void
+type VisitEntry = (id: StreamId, pairs: number, fields: Buffer, from: number, to: number) => void
 
 const LINE_FEED = 10
 
@@ -40,6 +40,17 @@ export function fieldsOfEntry(bytes: Buffer, at: number): { pairs: number; field
   for (let lines = 0; lines < 3; countAt++) if (bytes[countAt] === LINE_FEED) lines++
   const cursor = new WireCursor(bytes, countAt)
   return { pairs: cursor.header() / 2, fieldsFrom: cursor.at }
+}
+
+export function eachEntry(run: EncodedEntries, visit: VisitEntry): void {
+  for (let i = 0; i < run.count; i++) {
+    const { pairs, fieldsFrom } = fieldsOfEntry(run.bytes, run.startOf(i))
+    visit(run.idAt(i), pairs, run.bytes, fieldsFrom, run.startOf(i + 1))
+  }
+}
+
+export function bytesOfRun(run: EncodedEntries): Buffer {
+  return run.bytes.subarray(run.startOf(0), run.startOf(run.count))
 }
 
 /** The ID of its first entry, as text. */
@@ -56,7 +67,7 @@ export function firstIdOf({ bytes, from, to }: WireSlice): StreamId {
 }
 
 /** A slice that knows its page: entries [index, index + entries). Page and index are void once the tree changed. */
-export class EntryRun implements WireSlice {
+export class EntryRun implements WireSlice, EncodedEntries {
   readonly bytes: Buffer
   readonly from: number
   readonly to: number
@@ -83,11 +94,16 @@ export class EntryRun implements WireSlice {
     for (let i = 0; i < this.entries; i++) yield new EntryRun(this.page, this.index + i, 1)
   }
 
-  eachEntry(visit: VisitEntry): void {
-    for (const { firstId, bytes, from, to } of this.singly()) {
-      const { pairs, fieldsFrom } = fieldsOfEntry(bytes, from)
-      visit(firstId, pairs, bytes, fieldsFrom, to)
-    }
+  get count(): number {
+    return this.entries
+  }
+
+  startOf(index: number): number {
+    return this.from + this.bytesOf(index)
+  }
+
+  idAt(index: number): StreamId {
+    return this.page.keyAt(this.index + index)
   }
 
   get firstId(): StreamId {

@@ -91,8 +91,8 @@ export class GroupContents implements ConsumerParent {
     return this.#nextConsumer
   }
 
-  consumersToCopy(): Iterable<Consumer> {
-    return this.#consumers.toCopy()
+  consumersToCopy(intactOnly: boolean): Iterable<Consumer> {
+    return intactOnly ? this.#consumers.intact() : this.#consumers.toCopy()
   }
 
   /** Does not scan the consumers, of which there may be very many. */

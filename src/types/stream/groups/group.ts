@@ -127,8 +127,9 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup {
     this.readPosition = counters.position
   }
 
-  consumersToCopy(): Iterable<Consumer> {
-    return this.held.consumersToCopy()
+  consumersToCopy(intactOnly = false): Iterable<Consumer> {
+    // Catching up would read a PEL that may be corrupt.
+    return (intactOnly ? this.contents : this.held).consumersToCopy(intactOnly)
   }
 
   addConsumer(number: number, name: string, seenMs: number): Consumer {

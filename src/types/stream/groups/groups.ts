@@ -3,7 +3,6 @@
 import { assert } from '../../../base/assert.js'
 import { unlessCorrupt } from '../../../base/errors.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { Table } from '../../../storage/row.js'
 import type { Count } from '../count.js'
 import { ConsumerGroup } from './group.js'
 import type { GroupStream } from './group-stream.js'
@@ -41,7 +40,7 @@ export class Groups extends PartTable<ConsumerGroup, GroupStream> {
     return chunks
   }
 
-  /** Drops about `max` of them, which nobody uses any more. The caller has touched the stream. */
+  /** Drops about `max` of them, which nobody uses any more. The caller has marked the stream dirty. */
   dropSome(max: number): void {
     let left = max
     for (const group of this.drain()) {
@@ -58,17 +57,6 @@ export class Groups extends PartTable<ConsumerGroup, GroupStream> {
   /** Drops all that are left; nobody uses them afterwards. @throws CorruptionError behind those that can be read */
   drop(): void {
     for (const group of this.drain()) group.drop()
-  }
-
-  /** Those whose rows can be read, for repair. */
-  readable(): ConsumerGroup[] {
-    const groups: ConsumerGroup[] = []
-    const { rows, object } = this.parent
-    for (const { key, value } of rows.scan(Table.Parts, ConsumerGroup.keyPrefix(object))) {
-      const group = unlessCorrupt(() => this.decode(key, value), undefined)
-      if (group !== undefined) groups.push(group)
-    }
-    return groups
   }
 
   create(name: string, lastDeliveredId: StreamId, entriesRead: Count | undefined): ConsumerGroup {

@@ -5,7 +5,6 @@ import { compareIds, ID_MAX, ID_MIN } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Pending } from '../pel/pending.js'
 import type { GroupConsumer, StreamGroup, StreamValue } from '../stream-value.js'
-import { Stream } from '../stream.js'
 
 type IdTest = (id: StreamId) => boolean
 
@@ -61,9 +60,9 @@ export function filtered<T>(source: () => Iterable<T>, keep: (entry: T) => boole
   return { count, entries }
 }
 
-function deferredDrops(stream: StreamValue): IdTest | undefined {
-  if (!(stream instanceof Stream) || stream.rows.readOnly !== true || stream.dropped.size === 0) return undefined
-  const { ranges, ids } = stream.dropped.since(0)
+function deferredDrops({ rows, dropped }: StreamValue): IdTest | undefined {
+  if (rows.readOnly !== true || dropped === undefined || dropped.size === 0) return undefined
+  const { ranges, ids } = dropped.since(0)
   const spans = [...ranges, ...ids.map(id => ({ first: id, last: id }))].sort((a, b) => compareIds(a.first, b.first))
   let highest = ID_MIN
   const reach = spans.map(({ last }) => (highest = compareIds(last, highest) > 0 ? last : highest))

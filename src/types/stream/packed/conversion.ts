@@ -2,7 +2,6 @@
 // of released entries.
 
 import { assert } from '../../../base/assert.js'
-import { ID_MIN } from '../../../base/stream-id.js'
 import { packedBytesMax } from '../../key-value.js'
 import type { ConsumerGroup } from '../groups/group.js'
 import type { IdempotenceWindow } from '../idempotence-window.js'
@@ -11,12 +10,10 @@ import { differ } from '../prefix/catalog.js'
 import { LETTERS_EXPECTED_FROM, LETTERS_FROM } from '../prefix/letter-origins.js'
 import { NO_PROFILE, uncounted } from '../prefix/membership.js'
 import { IDEMPOTENT_ENTRY } from '../producer.js'
-import type { OpenNode } from '../stream-metadata.js'
-import { addPart, partsOf } from '../stream-parts.js'
+import { addPart } from '../stream-builder.js'
+import { partsOf } from '../stream-parts.js'
 import type { Stream } from '../stream.js'
 import { CONSUMER, GROUP, HEADER, INDEX, NODE, PACKED_PRODUCER, WINDOW } from './layout.js'
-import { appendEntry, entryOffset, idAtRank } from './packed-entries.js'
-import { addNode, closeNode, isOpen, nodesOf } from './packed-nodes.js'
 import { PackedPolicies } from './packed-policies.js'
 import { PACKED_LIMITS, PACKED_SCHEDULE } from './packed-stream.js'
 import type { PackedStream } from './packed-stream.js'
@@ -26,18 +23,10 @@ const REPACKED_PRODUCERS_MAX = 32
 /** @param target new and empty */
 export function copyToPages(source: PackedStream, target: Stream): Stream {
   assert(target.length === 0 && target.groupCount === 0, 'a stream is promoted into an empty one')
-  const { record, length: count, membership } = source
-  const startOf = (rank: number): number => record.at + entryOffset(record, rank)
-  target.adoptEntries({ bytes: record.bytes, count, startOf, idAt: rank => idAtRank(record, rank) })
-  for (const node of nodesOf(record)) target.adoptNode(node)
-  if (!isOpen(record)) target.closeNode()
+  const { membership } = source
   for (const part of partsOf(source)) {
     if (part.kind !== 'policy') addPart(target, part)
-    else {
-      const policy = (part.group === undefined ? target : target.group(part.group)!).createPolicy()
-      policy.copyFrom(part.policy)
-      policy.share(source.policies!.base)
-    }
+    else target.restorePolicy(part).share(source.policies!.base)
   }
   if (membership !== undefined && (!source.hasOwnPolicy || membership.profile !== NO_PROFILE)) {
     target.setMembership(membership)
@@ -94,18 +83,8 @@ function hasSmallPolicies(stream: Stream, groups: readonly ConsumerGroup[]): boo
  * Undefined if its policies do not fit after all. The result has no timer yet.
  * @param source isSmall() @param target new and empty @throws PageMiss, CorruptionError
  */
-export function copyToRecord(
-  source: Stream,
-  nodes: Iterable<OpenNode>,
-  target: PackedStream,
-): PackedStream | undefined {
-  const { record } = target
-  assert(record.length === HEADER.BYTES, 'a stream is packed into an empty record')
-  for (const run of source.runsFrom(ID_MIN, source.length)) {
-    run.eachEntry((id, pairs, fields, from, to) => appendEntry(record, id, pairs, fields, from, to))
-  }
-  for (const node of nodes) addNode(record, node)
-  if (source.openNode === undefined) closeNode(record)
+export function copyToRecord(source: Stream, target: PackedStream): PackedStream | undefined {
+  assert(target.record.length === HEADER.BYTES, 'a stream is packed into an empty record')
   // The policies of a packed stream share one section, which is written last.
   for (const part of partsOf(source)) if (part.kind !== 'policy') addPart(target, part)
   if (source.policy === undefined) return target

@@ -15,13 +15,14 @@ import type { KeyValue } from '../../key-value.js'
 import { addCounts } from '../count.js'
 import type { Count } from '../count.js'
 import { needsIndex } from '../delivery/group-policy.js'
-import type { WireSlice } from '../entries/entry-run.js'
+import { eachEntry } from '../entries/entry-run.js'
+import type { EncodedEntries, WireSlice } from '../entries/entry-run.js'
 import type { StreamPolicy, StreamSettings } from '../policy/stream-policy.js'
 import { NO_PROFILE, uncounted } from '../prefix/membership.js'
 import type { Membership, Profile } from '../prefix/membership.js'
 import type { StreamCapacity } from '../stream-capacity.js'
 import { digestStream } from '../stream-digest.js'
-import type { StreamValue } from '../stream-value.js'
+import type { StoredEntries, StreamValue } from '../stream-value.js'
 import { partialOf } from '../trim/node-rules.js'
 import type { MacroNode, NodeLimits } from '../trim/node-rules.js'
 import type { Trim } from '../trim/trim.js'
@@ -56,7 +57,17 @@ import {
 import { PackedGroup } from './packed-group.js'
 import { PackedIdempotence } from './packed-idempotence.js'
 import { PackedPolicies } from './packed-policies.js'
-import { applyTrim, countAppended, countRemoved, dropNodesAbove, nodesOf, planTrim } from './packed-nodes.js'
+import {
+  addNode,
+  applyTrim,
+  closeNode,
+  countAppended,
+  countRemoved,
+  dropNodesAbove,
+  isOpen,
+  nodesOf,
+  planTrim,
+} from './packed-nodes.js'
 
 /**
  * Beyond these, searches and moves in one record would cost more than pages do. One command can make every entry
@@ -346,6 +357,26 @@ export class PackedStream implements StreamValue, GroupsParent {
     for (const { firstId, live, masterFields } of nodesOf(this.record)) {
       yield { firstId, live, masterFields: masterFields || undefined }
     }
+  }
+
+  entriesToCopy(): StoredEntries {
+    const { record, length: count } = this
+    const run = (): EncodedEntries => {
+      const { bytes, from } = sliceOf(record, 0, count)
+      const startOf = (rank: number): number => from + entryOffset(record, rank) - HEADER.BYTES
+      return { bytes, count, startOf, idAt: rank => idAtRank(record, rank) }
+    }
+    return { runs: () => (count === 0 ? [] : [run()]), nodes: () => nodesOf(record), isOpen: isOpen(record) }
+  }
+
+  restoreEntries(entries: StoredEntries): void {
+    const { record } = this
+    this.assertRoom()
+    for (const run of entries.runs()) {
+      eachEntry(run, (id, pairs, fields, from, to) => appendEntry(record, id, pairs, fields, from, to))
+    }
+    for (const node of entries.nodes()) addNode(record, node)
+    if (!entries.isOpen) closeNode(record)
   }
 
   capacity(): StreamCapacity {
