@@ -3,6 +3,7 @@
 
 import { resolve } from 'node:path'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { stopIfInvariantBroken } from '../base/assert.js'
 import { UsageError } from '../base/errors.js'
 import { printable } from '../base/printable.js'
 import type { ConfigValues } from '../config/config.js'
@@ -208,6 +209,7 @@ export class Archiver {
       if (isComplete) this.#shippedMs = startMs
       this.#shipError = undefined
     } catch (error) {
+      stopIfInvariantBroken(error)
       this.#shipError = (error as Error).message
     }
   }
@@ -311,6 +313,7 @@ export class Archiver {
     try {
       work()
     } catch (error) {
+      stopIfInvariantBroken(error)
       this.#localError = (error as Error).message
     }
   }

@@ -1,5 +1,6 @@
 // When base backups are taken and given up, and when the archive is pruned.
 
+import { stopIfInvariantBroken } from '../base/assert.js'
 import { BaseBackup } from './base-backup.js'
 import type { Place } from './jobs.js'
 import type { ArchiveParts } from './parts.js'
@@ -78,7 +79,10 @@ export class Bases {
         this.#prunedMs = -Infinity
         log.notice(`Archived a base backup of ${backup.bytes} bytes in timeline ${place.timeline}`)
       },
-      (error: Error) => this.running === backup && this.#failed(error.message),
+      (error: Error) => {
+        stopIfInvariantBroken(error)
+        if (this.running === backup) this.#failed(error.message)
+      },
     )
   }
 
@@ -108,6 +112,7 @@ export class Bases {
       await this.#writer.run('prune', { ...place, nowMs: clock.nowMs(), retentionMs, intervalMs })
       this.pruneError = undefined
     } catch (error) {
+      stopIfInvariantBroken(error)
       this.pruneError = `old files cannot be deleted: ${(error as Error).message}`
       this.#prunedMs = -Infinity
     }

@@ -1,6 +1,7 @@
 // The child process that does all reading and writing in the archive. A file system that hangs stops only this process,
 // where in the server it would take the threads that sync the journal.
 
+import { InvariantError } from '../base/assert.js'
 import { readStoreFile } from '../storage/lmdb/read-store-file.js'
 import { removeDrafts, writeDraft } from './draft.js'
 import { BLOCK_BYTES, blockChecksum, encodeHeader } from './file-format.js'
@@ -54,7 +55,8 @@ function receive(message: JobMessage): void {
   void perform(message, onProgress)
     .then(
       result => answer({ id, result }),
-      (error: Error) => answer({ id, error: error.message }),
+      (error: Error) =>
+        answer(error instanceof InvariantError ? { id, invariant: error.stack! } : { id, error: error.message }),
     )
     .finally(() => wanted.delete(id))
 }

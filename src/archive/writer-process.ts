@@ -2,6 +2,7 @@
 
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
+import { InvariantError } from '../base/assert.js'
 import type { Clock } from '../base/clock.js'
 import { childArguments } from '../runtime/child-process.js'
 import type { JobAnswer, JobMessage, Jobs } from './jobs.js'
@@ -75,6 +76,7 @@ export class WriterProcess {
 
   #receive(answer: JobAnswer): void {
     this.#heardUs = this.#clock.monotonicUs()
+    if ('invariant' in answer) throw new InvariantError(`in the archive's writer: ${answer.invariant}`)
     const pending = this.#pending.get(answer.id)
     if ('bytes' in answer) return pending?.onProgress?.(answer.bytes)
     this.#pending.delete(answer.id)

@@ -2,7 +2,7 @@
 // and no expiry, but wake blocked clients and reach WATCH, tracking, notifications and MONITOR.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { assert } from '../base/assert.js'
+import { assert, stopIfInvariantBroken } from '../base/assert.js'
 import { ReplyError } from '../base/errors.js'
 import { nextSlice } from '../base/task.js'
 import { STAGE_COMMAND, STAGED_COMMAND } from '../commands/server/staged.js'
@@ -164,6 +164,7 @@ export class Applier {
         do more = step()
         while (more && --this.#untilCheck > 0 && !runner.blocked.hasReady)
       } catch (error) {
+        stopIfInvariantBroken(error)
         failure = error as Error
         this.#closeAsDiverged()
       }

@@ -2,6 +2,7 @@
 // database changes and MULTI and EXEC around the effects of one record. Offsets count its bytes.
 
 import { randomBytes } from 'node:crypto'
+import { stopIfInvariantBroken } from '../base/assert.js'
 import { requestOf } from '../resp/request.js'
 import type { Request } from '../resp/request.js'
 import type { FeedListener } from './change-feed.js'
@@ -48,6 +49,7 @@ export class CommandStream implements FeedListener {
     try {
       for (const bytes of this.translator.translate(database, effect, nowMs)) this.add(database, bytes, isDeletion)
     } catch (error) {
+      stopIfInvariantBroken(error)
       this.failure ??= error as Error
     }
   }
@@ -105,6 +107,7 @@ export class CommandStream implements FeedListener {
     try {
       if (this.failure === undefined) this.spool.append(bytes)
     } catch (error) {
+      stopIfInvariantBroken(error)
       this.failure = error as Error
     }
   }

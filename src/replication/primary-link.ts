@@ -1,7 +1,7 @@
 // A replica's link to its primary: connects, synchronizes, acknowledges, and reconnects until it is stopped.
 
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
-import { assert } from '../base/assert.js'
+import { assert, stopIfInvariantBroken } from '../base/assert.js'
 import type { Address, RedisPosition } from '../commands/table/replication.js'
 import { NO_TRANSPORT } from '../exec/clients/no-transport.js'
 import { ClientSession } from '../exec/clients/session.js'
@@ -79,6 +79,7 @@ export class PrimaryLink {
     for (let retryMs = 0; !signal.aborted;) {
       const startUs = clock.monotonicUs()
       const error = await this.#connect().catch((reason: Error) => reason)
+      stopIfInvariantBroken(error)
       const isCostly = this.state === 'sync' || error instanceof DivergedError
       if (this.state === 'connected' && (!isCostly || secondsSince(clock, startUs) >= STABLE_SECONDS)) retryMs = 0
       retryMs = Math.min(Math.max(2 * retryMs, RETRY_MS_MIN), isCostly ? FULL_SYNC_RETRY_MS_MAX : RETRY_MS_MAX)

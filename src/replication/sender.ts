@@ -2,7 +2,7 @@
 // socket has taken everything before, so a slow replica costs disk space and no memory.
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { assert } from '../base/assert.js'
+import { assert, stopIfInvariantBroken } from '../base/assert.js'
 import { viewOf } from '../base/copy-bytes.js'
 import type { Handshake } from '../commands/table/replication.js'
 import type { ClientSession } from '../exec/clients/session.js'
@@ -84,6 +84,7 @@ export abstract class Sender {
       this.transferred = true
       this.flush()
     } catch (error) {
+      stopIfInvariantBroken(error)
       this.close(error as Error)
     }
   }
@@ -96,6 +97,7 @@ export abstract class Sender {
     try {
       while (chunks < CHUNKS_PER_TURN && transport.unsentBytes === 0 && this.sendSome()) chunks++
     } catch (error) {
+      stopIfInvariantBroken(error)
       this.close(error as Error)
     }
     if (chunks === CHUNKS_PER_TURN && this.#resumption === undefined) {

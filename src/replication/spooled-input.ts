@@ -1,6 +1,7 @@
 // Reads a connection ahead of its consumer into a queue on disk, of at most repl-backlog-size.
 
 import { setTimeout as sleep } from 'node:timers/promises'
+import { stopIfInvariantBroken } from '../base/assert.js'
 import type { LinkSocket } from './link-socket.js'
 import type { ReplicationParts } from './parts.js'
 import { Spool } from './spool.js'
@@ -35,6 +36,7 @@ export class SpooledInput {
           if (this.#failure === undefined) this.#spool.append(chunk)
         }
       } catch (error) {
+        stopIfInvariantBroken(error)
         this.#failure = error as Error
       }
       this.#wake?.()

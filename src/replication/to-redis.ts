@@ -33,8 +33,8 @@ const onlyWith =
   ({ dialect }) =>
     dialect[feature] ? undefined : []
 
-/** An effect that is neither here nor a policy effect or an outcome is sent unchanged. */
-const TRANSLATIONS = new Map<string, Translation>([
+/** An effect that is neither here nor a policy effect or an outcome is sent unchanged: see to-redis.test.ts. */
+export const TRANSLATIONS = new Map<string, Translation>([
   ['XNODELIMITS', () => []],
   [UPSTREAM_COMMAND, () => []],
   [IMPORT_COMMAND, ({ request }) => (request.is(2, 'POLICY') ? [] : needsFullSync())],

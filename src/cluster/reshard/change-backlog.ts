@@ -1,6 +1,6 @@
 // Collects the effects on the slots that are being moved, on disk, until the target can take them.
 
-import { assert } from '../../base/assert.js'
+import { assert, stopIfInvariantBroken } from '../../base/assert.js'
 import { hashSlotOfBytes } from '../../base/hash-slot.js'
 import { NODE_LIMITS_COMMAND } from '../../commands/stream/node-limits.js'
 import { keysOf } from '../../commands/table/table.js'
@@ -105,6 +105,7 @@ export class ChangeBacklog implements FeedTap {
       this.#frames.add(nowMs, effect.buffer)
       if (this.#frames.bytes >= CHUNK_BYTES) this.#flush()
     } catch (error) {
+      stopIfInvariantBroken(error)
       this.#onGap(error as Error)
     }
   }

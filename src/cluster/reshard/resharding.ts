@@ -2,6 +2,7 @@
 // shard's primary carries on after a crash. See docs/internals/resharding.md.
 
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { stopIfInvariantBroken } from '../../base/assert.js'
 import { CorruptionError } from '../../base/errors.js'
 import { hashSlot } from '../../base/hash-slot.js'
 import type { SlotMoves } from '../../commands/table/slot-moves.js'
@@ -118,6 +119,7 @@ export class Resharding implements SlotMoves, KeyScope {
       current.abort.signal.throwIfAborted()
       await step(current.writer)
     } catch (error) {
+      stopIfInvariantBroken(error)
       current.abort.abort(error)
       throw error
     }
@@ -167,6 +169,7 @@ export class Resharding implements SlotMoves, KeyScope {
         signal.throwIfAborted()
         await (plan.phase === 'copy' ? this.#send(signal) : this.#cleanUp(plan, signal))
       } catch (error) {
+        stopIfInvariantBroken(error)
         if (signal.aborted) break
         if (error instanceof CorruptionError) this.#parts.dataset.integrity.report(error.message)
         this.#progress = newProgress('retrying')

@@ -1,7 +1,7 @@
 // One attempt at a move, on the source's primary: copy a checkpoint, catch up, hold the slots, switch their owner.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { assert } from '../../base/assert.js'
+import { assert, stopIfInvariantBroken } from '../../base/assert.js'
 import { nextSlice, sliceFromNow } from '../../base/task.js'
 import { SLOT_MOVE_VERSION } from '../../commands/table/slot-moves.js'
 import { requestOf } from '../../resp/request.js'
@@ -78,6 +78,7 @@ export class SlotSender {
         if (await this.#handOver(backlog, holdMs)) return
       }
     } catch (error) {
+      stopIfInvariantBroken(error)
       throw this.#failure ?? error
     } finally {
       signal.removeEventListener('abort', abort)

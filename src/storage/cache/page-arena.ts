@@ -3,7 +3,7 @@
 // and in pauses that grow with their number (docs/internals/streams.md).
 //
 // Invariants: (1) no reply refers to a slab: a page moves out before it is read; (2) a changed block that is freed
-// while a checkpoint is encoded keeps its bytes until that is over, since the cut borrows them; (3) a page that
+// while a checkpoint is encoded keeps its bytes until that is over, since the snapshot borrows them; (3) a page that
 // becomes clean stays only while all slabs fit the cache: else a few pages would keep all the slabs of a burst.
 
 import { assert } from '../../base/assert.js'
@@ -97,7 +97,7 @@ export class PageArena {
     this.#lent ??= []
   }
 
-  /** The cut has copied or given up all that it borrowed. */
+  /** The checkpoint's snapshot has copied or given up all that it borrowed. */
   returned(): void {
     const lent = this.#lent ?? []
     this.#lent = undefined

@@ -52,7 +52,7 @@ export interface Page<K> {
   encodeBody(): Buffer
   /** Writes the body to `to` at `at`: for pages whose encodeBody() would be a copy made for one more copy. */
   putBody?(to: Buffer, at: number): void
-  /** Its row without a copy, for the checkpoint alone: good until the cut is encoded. */
+  /** Its row without a copy, for the checkpoint alone: good until its snapshot is encoded. */
   borrowImage?(kind: number): PageImage
   /** Where its bytes lie, unless they are its own. It makes them its own when its items are looked at, or by own(). */
   readonly arena?: PageArena | undefined

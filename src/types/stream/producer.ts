@@ -16,7 +16,7 @@ import { markUnloaded, Row, Table } from '../../storage/row.js'
 import type { StoreObject } from '../../storage/row.js'
 import type { Rows } from '../../storage/rows.js'
 import { getCount, putCount } from './count.js'
-import { numberedPartKey, PART, partNumberOf, partPrefix } from './part-key.js'
+import { numberedPartKey, PART, partNumberOf } from './part-key.js'
 import { checkVersion, joinSections, splitSections } from './row-sections.js'
 
 export const PRODUCER_VERSION = 1
@@ -63,11 +63,6 @@ export class Producer extends Row {
       producer.#put(digest, id, Number(getCount(entries, at + IDEMPOTENT_ENTRY.ADDED_MS)))
     }
     return producer
-  }
-
-  /** What the keys of all producers of a stream begin with. */
-  static keyPrefix(object: StoreObject): Buffer {
-    return partPrefix(object, PART.producer)
   }
 
   get table(): Table {

@@ -34,7 +34,9 @@ export class Producers extends PartTable<Producer> {
     return producer
   }
 
-  /** Deletes those without an entry from `addedMsMin` on. A corrupt one stays. The caller has touched the stream. */
+  /**
+   * Deletes those without an entry from `addedMsMin` on. A corrupt one stays. The caller has marked the stream dirty.
+   */
   expire(addedMsMin: number): void {
     this.open()
     while (this.#times.length > 0 && this.#times[0] < addedMsMin) {

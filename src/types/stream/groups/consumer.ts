@@ -1,4 +1,4 @@
-// A consumer of a group: the Row with its times and the tree of the IDs it owns in the group's PEL. Changed by: group.
+// A consumer of a group: the Row with its times and the tree of the IDs it owns in the group's PEL.
 // The group hands out each consumer number once, so the row's key never changes hands.
 //
 // Row in Table.Parts, key: group's object id, 'c', number in 4 bytes. Version 1; frozen: docs/format/stream.md.
@@ -21,7 +21,7 @@ import { isUnloaded, markUnloaded, Row, StoreObject, Table } from '../../../stor
 import type { Rows } from '../../../storage/rows.js'
 import { getCount, putCount } from '../count.js'
 import { ownedCodec } from '../pel/pel-record.js'
-import { numberedPartKey, PART, partNumberOf, partPrefix } from '../part-key.js'
+import { numberedPartKey, PART, partNumberOf } from '../part-key.js'
 import { checkVersion, copySection, joinSections, splitSections } from '../row-sections.js'
 import type { GroupConsumer } from '../stream-value.js'
 import { copyPages } from '../tree-copy.js'
@@ -87,11 +87,6 @@ export class Consumer extends Row implements GroupConsumer {
     consumer.#pendingStored = Number(getCount(value, CONSUMER.PENDING))
     consumer.#root = copySection(root)
     return consumer
-  }
-
-  /** What the keys of all consumers of a group begin with. */
-  static keyPrefix(object: StoreObject): Buffer {
-    return partPrefix(object, PART.consumer)
   }
 
   get table(): Table {

@@ -12,7 +12,7 @@ import { decodeGroupRow, GROUP } from './group-row.js'
 import { referencesMayCome } from './group-search.js'
 import type { GroupCounters } from './read-progress.js'
 import type { GroupStream } from './group-stream.js'
-import { PART, PART_PREFIX_BYTES, partPrefix } from '../part-key.js'
+import { PART_PREFIX_BYTES } from '../part-key.js'
 import type { StreamGroup } from '../stream-value.js'
 import { GROUP_BYTES } from './group-metadata.js'
 import { PendingGroup } from './pending-group.js'
@@ -44,11 +44,6 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup {
     if (value[GROUP.VERSION] > 1) group.readPosition = row.position
     if (row.policy !== undefined) group.createPolicy(row.policy)
     return group
-  }
-
-  /** What the keys of all groups of a stream begin with. */
-  static keyPrefix(stream: StoreObject): Buffer {
-    return partPrefix(stream, PART.group)
   }
 
   /** Drops the group with its consumers and its PEL; the stream forgets it and sees to its row. */
