@@ -1,20 +1,18 @@
 // HTTP requests to etcd's JSON gateway: endpoint rotation, TLS, login and time limits.
 
-import { readFileSync } from 'node:fs'
 import type { Agent, IncomingMessage } from 'node:http'
 import type * as Https from 'node:https'
 import { createRequire } from 'node:module'
 import { text } from 'node:stream/consumers'
 import { UsageError } from '../../base/errors.js'
+import { Certificates } from './certificates.js'
+import type { CertificateFiles } from './certificates.js'
 
-export interface EtcdOptions {
+export interface EtcdOptions extends CertificateFiles {
   /** Separated by commas. */
   readonly urls: string
   readonly user?: string
   readonly password?: string
-  readonly caCertFile?: string
-  readonly certFile?: string
-  readonly keyFile?: string
   /** For one request to one endpoint. */
   readonly timeoutMs?: number
 }
@@ -38,13 +36,16 @@ const FINAL_CODES: readonly (number | undefined)[] = [3, 5, 7, 9]
 const OVER_QUOTA = /database space exceeded/
 /** The token is out of date, or none was sent because authentication was off. */
 const NEEDS_LOGIN = /revision.* is old|invalid auth token|user name is empty/
-const CERTIFICATE_ALERT = /alert (bad certificate|certificate required|unknown ca)/
+const CERTIFICATE_ALERT = /alert (bad certificate|certificate (required|expired)|unknown ca)/
+const NO_GATEWAY = /^unexpected HTTP 404 /
+/** The gateway is itself a client of its member, and logs in there with the member's server certificate. */
+const GATEWAY_REFUSED = /^connection (closed|error)|remote error: tls:/
 const ERROR_LENGTH_MAX = 200
 
 export class Gateway {
   readonly #options: EtcdOptions
   readonly #urls: readonly URL[]
-  readonly #tls: Record<'ca' | 'cert' | 'key', Buffer | undefined>
+  readonly #certificates: Certificates | undefined
   readonly #agents = new Map<URL, Agent>()
   readonly #streams = new Set<IncomingMessage>()
   #current = 0
@@ -55,11 +56,10 @@ export class Gateway {
   constructor(options: EtcdOptions) {
     this.#options = options
     this.#urls = options.urls.split(',').map(parseUrl)
-    this.#tls = { ca: readPem(options.caCertFile), cert: readPem(options.certFile), key: readPem(options.keyFile) }
     if (!options.certFile !== !options.keyFile) throw new UsageError('An etcd client certificate needs its key file')
-    if ((this.#tls.ca ?? this.#tls.cert) !== undefined && this.#urls.some(url => url.protocol === 'http:')) {
-      throw new UsageError('etcd certificates need https:// URLs')
-    }
+    if (!options.caCertFile && !options.certFile) return
+    this.#certificates = new Certificates(options)
+    if (this.#urls.some(url => url.protocol === 'http:')) throw new UsageError('etcd certificates need https:// URLs')
   }
 
   /** Tries each endpoint once. A request that is not idempotent is repeated only if it cannot have been sent. */
@@ -74,8 +74,9 @@ export class Gateway {
         const isFinal = this.#closed || FINAL_CODES.includes(status) || OVER_QUOTA.test(message)
         if (!isFinal) this.#leave(url)
         if (isFinal || left === 0 || !(idempotent || syscall === 'connect')) {
-          const cause = CERTIFICATE_ALERT.test(message) ? 'it requires a client certificate that it trusts' : message
-          throw new EtcdError(`etcd at ${url.origin}: ${cause || code}`, status)
+          const unusable = status === undefined ? this.#certificates?.failure : undefined
+          const causes = [explained(url, message, status) || code, unusable].filter(Boolean)
+          throw new EtcdError(`etcd at ${url.origin}: ${causes.join('. ')}`, status)
         }
       }
     }
@@ -132,7 +133,7 @@ export class Gateway {
     // Loaded on first use, so that a single node does not pay for them. The bundle cannot use import().
     const http: typeof Https = createRequire(import.meta.url)(url.protocol === 'https:' ? 'node:https' : 'node:http')
     if (this.#closed) throw new Error('the client is closed')
-    if (!this.#agents.has(url)) this.#agents.set(url, new http.Agent({ keepAlive: true, ...this.#tls }))
+    if (!this.#agents.has(url)) this.#agents.set(url, newAgent(http, this.#certificates))
     // Without this header, a member that has lost its quorum stays silent instead of failing.
     const headers = { 'Grpc-Metadata-hasleader': 'true', ...(token ? { Authorization: token } : {}) }
     return new Promise((resolve, reject) => {
@@ -145,20 +146,29 @@ export class Gateway {
   }
 }
 
+function newAgent(http: typeof Https, certificates: Certificates | undefined): Agent {
+  // A resumed session would go on using the certificates that it began with.
+  const agent = new http.Agent({ keepAlive: true, maxCachedSessions: 0 })
+  if (certificates === undefined) return agent
+  const connect = agent.createConnection.bind(agent)
+  agent.createConnection = options => connect(Object.assign(options, { secureContext: certificates.current() }))
+  return agent
+}
+
+/** Adds the remedy where etcd's own words do not lead to it. */
+function explained(url: URL, message: string, status: number | undefined): string {
+  if (CERTIFICATE_ALERT.test(message)) return 'it requires a client certificate that it trusts and that has not expired'
+  if (NO_GATEWAY.test(message)) return `${message}. An etcd with a configuration file needs enable-grpc-gateway: true`
+  if (url.protocol !== 'https:' || status === undefined || !GATEWAY_REFUSED.test(message)) return message
+  return `${message}. With client-cert-auth, etcd's own certificate needs the extended key usage clientAuth`
+}
+
 function parseUrl(given: string): URL {
   const full = given.includes('://') ? given.trim() : `http://${given.trim()}`
   const url = URL.canParse(full) ? new URL(full) : undefined
   if (url !== undefined && /^https?:$/.test(url.protocol) && url.href === `${url.origin}/`) return url
   // The text is not repeated: it may hold a password.
   throw new UsageError('An etcd URL must be http://HOST:PORT or https://HOST:PORT, without credentials or a path')
-}
-
-function readPem(path: string | undefined): Buffer | undefined {
-  try {
-    return path ? readFileSync(path) : undefined
-  } catch (error) {
-    throw new UsageError(`Cannot read a TLS file for etcd: ${(error as Error).message}`)
-  }
 }
 
 interface Envelope {

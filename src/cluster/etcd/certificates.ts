@@ -1,0 +1,55 @@
+// The TLS files for etcd. They are renewed in place, so each new connection reads them again.
+
+import { readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import type * as Tls from 'node:tls'
+import { UsageError } from '../../base/errors.js'
+
+export interface CertificateFiles {
+  readonly caCertFile?: string
+  readonly certFile?: string
+  readonly keyFile?: string
+}
+
+export class Certificates {
+  /** Why the files could not be used at the last attempt. */
+  failure: string | undefined
+  readonly #files: CertificateFiles
+  #context: Tls.SecureContext
+
+  /** @throws UsageError */
+  constructor(files: CertificateFiles) {
+    this.#files = files
+    this.#context = load(files)
+  }
+
+  /** A renewal may be half done, so files that are missing or do not match leave the previous ones in use. */
+  current(): Tls.SecureContext {
+    try {
+      this.#context = load(this.#files)
+      this.failure = undefined
+    } catch (error) {
+      this.failure = (error as Error).message
+    }
+    return this.#context
+  }
+}
+
+function load({ caCertFile, certFile, keyFile }: CertificateFiles): Tls.SecureContext {
+  // Loaded on first use, so that a single node does not pay for it.
+  const tls: typeof Tls = createRequire(import.meta.url)('node:tls')
+  const [ca, cert, key] = [caCertFile, certFile, keyFile].map(readPem)
+  try {
+    return tls.createSecureContext({ ca, cert, key })
+  } catch (error) {
+    throw new UsageError(`Cannot use the client certificate and key for etcd: ${(error as Error).message}`)
+  }
+}
+
+function readPem(path: string | undefined): Buffer | undefined {
+  try {
+    return path ? readFileSync(path) : undefined
+  } catch (error) {
+    throw new UsageError(`Cannot read a TLS file for etcd: ${(error as Error).message}`)
+  }
+}
