@@ -21,6 +21,8 @@ export interface NodeRecord {
   readonly tlsPort: number
   /** Empty if none is announced. */
   readonly hostname: string
+  /** Where other nodes connect, if not to `host`. */
+  readonly linkHost?: string
   /** Changes whenever the node may have lost data that it had journaled. */
   readonly incarnation: string
   /** Counts registrations, to expose a data directory that was put back to an earlier state. */
@@ -115,9 +117,9 @@ const isObject = (value: unknown): value is Fields => typeof value === 'object' 
 const VALIDATORS = new Map<string, (record: Fields, id: string) => boolean>([
   [
     'nodes',
-    ({ id, host, hostname, incarnation, port, tlsPort, starts, features = [] }, name) =>
+    ({ id, host, hostname, linkHost = '', incarnation, port, tlsPort, starts, features = [] }, name) =>
       id === name &&
-      [host, hostname, incarnation].every(isText) &&
+      [host, hostname, linkHost, incarnation].every(isText) &&
       [port, tlsPort, starts].every(isCount) &&
       Array.isArray(features),
   ],

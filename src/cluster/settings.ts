@@ -9,7 +9,7 @@ import { tlsPath } from '../config/tls-options.js'
 import type { NodeRecord, ShardRecord } from './records.js'
 import type { StoreOptions } from './store.js'
 
-export type Announcement = Pick<NodeRecord, 'host' | 'port' | 'tlsPort' | 'hostname'>
+export type Announcement = Pick<NodeRecord, 'host' | 'port' | 'tlsPort' | 'hostname' | 'linkHost'>
 
 const NODE_TIMEOUT_MS_MIN = 100
 const LOOPBACK = /^(127\.|::1$|localhost$)/
@@ -53,6 +53,7 @@ export function announcement({ config: { values }, tcpPort, users }: Server): An
     port: values.clusterAnnouncePort || (isTlsOnly(values) ? 0 : tcpPort),
     tlsPort: values.clusterAnnounceTlsPort || values.tlsPort,
     hostname: values.clusterAnnounceHostname,
+    ...(values.clusterAnnounceLinkIp !== '' && { linkHost: values.clusterAnnounceLinkIp }),
   }
 }
 
@@ -61,7 +62,7 @@ export function linkAddress(values: ConfigValues, node: NodeRecord): Address {
   for (const [, announced, host, dialedPort] of values.clusterTestLinkMap.matchAll(/(?:^|,)([^,=]+)=([^,=]+):(\d+)/g)) {
     if (announced === `${node.host}:${port}`) return { host, port: Number(dialedPort) }
   }
-  return { host: node.host, port }
+  return { host: node.linkHost || node.host, port }
 }
 
 function isTlsOnly({ port, tlsPort }: ConfigValues): boolean {

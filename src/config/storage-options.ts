@@ -182,6 +182,12 @@ export const cluster = {
     'Address for clients and other nodes; empty derives it from `bind`.',
   ),
   'cluster-announce-hostname': option(announcedHost, '', 'Host name for clients.'),
+  'cluster-announce-link-ip': option(
+    announcedHost,
+    '',
+    'Address for other nodes, where `cluster-announce-ip` is a name that may be out of date in their DNS.',
+    STARTUP_ONLY,
+  ),
   'cluster-announce-port': option(integer(0, PORT_MAX), 0, 'Port for clients and other nodes; 0 uses `port`.'),
   'cluster-announce-tls-port': option(integer(0, PORT_MAX), 0, 'The same for TLS; 0 uses `tls-port`.'),
   'cluster-preferred-endpoint-type': option(

@@ -78,7 +78,9 @@ export class RelayLink implements LinkView {
   #connect(): Socket {
     const { node, config } = this.#parts
     const { masteruser, masterauth } = config.values
-    const { host, port } = node.linkAddress(node.topology.nodes.get(this.nodeId)!)
+    const peer = node.topology.nodes.get(this.nodeId)!
+    // The last address of a node that is offline may be another's by now, but its name is still its own.
+    const { host, port } = node.linkAddress(node.topology.isOnline(peer.id) ? peer : { ...peer, linkHost: undefined })
     const tls = replicationTlsOptions(config.values, host)
     const socket: Socket = tls === undefined ? connect({ host, port }) : connectTls({ host, port, ...tls })
     socket.setNoDelay().setEncoding('latin1')

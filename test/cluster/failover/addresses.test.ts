@@ -1,7 +1,8 @@
-// All nodes come back at other addresses, as when their containers are recreated.
+// Nodes at other addresses than before, as when their containers are recreated.
 
+import { createServer } from 'node:net'
 import t from 'tap'
-import { ClusterNode, needsEtcd, startCluster } from '../harness.js'
+import { ClusterNode, needsEtcd, startCluster, until } from '../harness.js'
 import { reservePort } from '../network.js'
 
 const KEYS = ['a', 'b']
@@ -40,4 +41,34 @@ t.test('a cluster keeps its data, members and slots when all nodes change addres
       await t.rejects(replica.call('XLEN', key), new RegExp(`^MOVED \\d+ ${primary.address}$`))
     }
   }
+})
+
+t.test('nodes dial the link address, and clients are sent to the announced one', needsEtcd, async t => {
+  const cluster = await startCluster(t, { replicas: 1, args: ['--cluster-announce-link-ip', '127.0.0.1'] })
+  // Nothing listens there, as at the address that a stale name gives.
+  const stale = '127.0.0.2'
+  for (const node of cluster.nodes) await node.call('CONFIG', 'SET', 'cluster-announce-ip', stale)
+  await until('both announce it', async () =>
+    [...(await cluster.topology()).nodes.values()].every(({ host }) => host === stale),
+  )
+  await cluster.healthy()
+  t.equal(await cluster.call('k', 'INCR', 'k'), 1)
+  const [primary, replica] = cluster.nodesOf(await cluster.shardOf('k'))
+  t.has(await replica.info(), { master_host: '127.0.0.1', master_link_status: 'up' })
+  await until('the replica redirects to the announced address', () =>
+    replica.call('INCR', 'k').catch((error: Error) => error.message.endsWith(` ${stale}:${primary.port}`)),
+  )
+
+  await replica.kill('SIGTERM')
+  await until('it is offline', async () => (await cluster.topology()).presence.size === 1)
+  let isDialed = false
+  const listener = createServer(socket => {
+    isDialed = true
+    socket.destroy()
+  }).listen(replica.port, stale)
+  t.teardown(() => void listener.close())
+  await t.resolves(
+    until(async () => (await primary.call('PUBLISH', 'channel', 'message'), isDialed)),
+    'messages for an offline node go to its name, since its address may be reused',
+  )
 })
