@@ -1,4 +1,4 @@
-# Alert rules for Millrace. MillraceDown expects the scrape job to be named "millrace".
+# Alert rules for Millrace. MillraceDown and MillraceAbsent expect the scrape job to be named "millrace".
 groups:
   - name: millrace-groups
     rules:
@@ -51,6 +51,13 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} does not answer.'
+      # A pod that cannot be scheduled leaves service discovery, and then has no `up` series.
+      - alert: MillraceAbsent
+        expr: absent(up{job="millrace"})
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: 'Prometheus finds no Millrace server to scrape.'
       - alert: MillraceWritesRefused
         expr: millrace_state{state=~"disk-full|write-fault"} == 1
         for: 1m

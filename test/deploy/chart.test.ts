@@ -4,6 +4,7 @@ import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { Cluster, Redis } from 'ioredis'
 import t from 'tap'
+import type { LocalProcess } from '../../src/cli/cluster/local-process.js'
 import { Gateway } from '../../src/cluster/etcd/gateway.js'
 import { ClusterStore } from '../../src/cluster/store.js'
 import { needsEtcd, startEtcd, until } from '../cluster/harness.js'
@@ -56,6 +57,7 @@ t.test(
         t.same(selected(matchLabels), [set])
       }
       t.equal(budget.maxUnavailable, 1)
+      t.ok(set.spec.minReadySeconds > 30, "an update outlasts CoreDNS's cache")
       t.has(release.named('Service', set.spec.serviceName).spec, { clusterIP: 'None', publishNotReadyAddresses: true })
     }
     for (const service of release.all('Service')) t.same(selected(service.spec.selector), sets)
@@ -117,7 +119,7 @@ async function guardedEtcd(t: Teardown) {
 }
 
 const skip = needsHelm.skip || needsEtcd.skip || NEEDS_OPENSSL.skip
-t.test('a cluster forms, and survives new addresses for all pods and the loss of a volume', { skip }, async t => {
+t.test('a cluster forms, and survives new addresses, stale names and the loss of a volume', { skip }, async t => {
   const [port, { store, etcd, secrets }] = await Promise.all([reservePort(2), guardedEtcd(t)])
   const cluster = { enabled: true, shards: 2, replicas: 1, etcd }
   const values = { auth, port, httpPort: port + 1, cluster }
@@ -140,18 +142,20 @@ t.test('a cluster forms, and survives new addresses for all pods and the loss of
   }
   const bySet = [pods.slice(0, 2), pods.slice(2)].map(set => set.map(({ dnsName }) => dnsName))
 
-  const [created, first] = await Promise.all([release.runJob(), startAll(11)])
+  const [created, first] = await Promise.all([release.runHook('post-install'), startAll(11)])
   t.equal(created.status, 0, created.output)
   t.same(await members(), bySet)
   t.same(await incrementAll(), [1, 1, 1, 1])
 
   await Promise.all(first.map(server => server.kill()))
-  // Three of the pods get an address that another has had.
+  // Three of the pods get an address that another has had, and every name still resolves to the old one.
+  release.isDnsStale = true
   const second = await startAll(12)
   t.same(await incrementAll(), [2, 2, 2, 2])
+  release.isDnsStale = false
 
   await second[0].kill('SIGTERM')
-  t.match(await release.runJob(), { status: 0 }, 'an upgrade runs the job again, and a pod may be down then')
+  t.match(await release.runHook('post-upgrade'), { status: 0 }, 'a pod may be down while an upgrade ends')
   rmSync(release.volumeOf(pods[0]), { recursive: true })
   await release.start(pods[0], '127.0.0.21')
   t.same(await incrementAll(), [3, 3, 3, 3])
@@ -160,4 +164,47 @@ t.test('a cluster forms, and survives new addresses for all pods and the loss of
   const notes = helm(['install', '--dry-run=client', 'jobs'], values)
   const command = /kubectl .* exec jobs-millrace-0-0 -- (.*)/.exec(notes)![1].split(' ')
   t.match(await release.exec(pods[0], command), { status: 0, output: pods[3].dnsName })
+})
+
+t.test('the hooks refuse an upgrade while a pod is down, and an install over lost volumes', { skip }, async t => {
+  const [port, { store, etcd, secrets }] = await Promise.all([reservePort(2), guardedEtcd(t)])
+  const cluster = { enabled: true, replicas: 1, etcd }
+  const release = new Release(t, { auth, port, httpPort: port + 1, cluster }, secrets)
+  const { pods } = release
+  const startAll = () => Promise.all(pods.map((pod, i) => release.start(pod, `127.0.0.${31 + i}`)))
+  const uninstall = async (servers: readonly LocalProcess[]): Promise<void> => {
+    await Promise.all(servers.map(server => server.kill('SIGTERM')))
+    for (const pod of pods) rmSync(release.volumeOf(pod), { recursive: true })
+  }
+
+  const first = await startAll()
+  t.match(await release.runHook('pre-upgrade'), { status: 0 }, 'there is no cluster to harm yet')
+  t.match(await release.runHook('post-install'), { status: 0 })
+  t.match(await release.runHook('pre-upgrade'), { status: 0, output: /Cluster ok/ })
+  await first[1].kill('SIGTERM')
+  await until('the primary goes on alone', async () =>
+    Array.from((await store.refresh()).shards.values()).every(({ inSync }) => Object.keys(inSync).length === 1),
+  )
+  t.match(await release.runHook('pre-upgrade', '--timeout=0'), {
+    status: 1,
+    output: new RegExp(`the cluster is degraded: ${pods[1].dnsName}:${port} replica not in sync`),
+  })
+  t.match(await release.runHook('post-install'), { status: 0, output: /Cluster degraded/ }, 'the volumes were kept')
+  t.equal(
+    new Release(t, { auth, cluster: { ...cluster, skipUpgradeCheck: true } }, secrets).hook('pre-upgrade'),
+    undefined,
+  )
+
+  await uninstall(first)
+  const second = await startAll()
+  t.match(await release.runHook('post-install', '--timeout=1'), {
+    status: 1,
+    output: /already exists, but does not serve .* under \/millrace\/queues\.jobs-millrace\/ in etcd/,
+  })
+  await uninstall(second)
+  await store.update(({ records }) => ({
+    write: Object.fromEntries(Array.from(records.keys(), key => [key, undefined])),
+  }))
+  await startAll()
+  t.match(await release.runHook('post-install'), { status: 0, output: /Cluster ok/ }, 'the advice works')
 })

@@ -1,7 +1,9 @@
 // The unit, the production configuration and the logrotate rule, moved below a temporary directory.
 
 import { execFileSync, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:net'
 import { userInfo } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
@@ -35,6 +37,25 @@ t.test("the unit's command serves with the production configuration, but not wit
   await client.call('AUTH', 'secret')
   t.equal(await client.call('XADD', 's', '1-0', 'f', 'v'), '1-0')
   t.ok(await until('it is ready', async () => (await fetch(`http://127.0.0.1:${spec.port + 1}/readyz`)).ok))
+})
+
+t.test('the unit waits for the network, and repeats a start that could not listen without a limit', async t => {
+  for (const line of [
+    /^Wants=network-online\.target$/m,
+    /^After=.*network-online\.target.* remote-fs\.target$/m,
+    /^StartLimitIntervalSec=0$[^]*^\[Service]$/m,
+    /^Restart=on-failure\nRestartSec=[1-9]/m,
+  ]) {
+    t.match(UNIT, line)
+  }
+  const spec = await service(t)
+  const withPassword = { ...spec, files: { ...spec.files, ...PASSWORD_FILE } }
+  const occupant = createServer().listen(spec.port, '127.0.0.1')
+  await once(occupant, 'listening')
+  const failed = await runContainer(withPassword)
+  await once(occupant.close(), 'close')
+  t.equal(failed.status, 1, 'on-failure needs a status other than 0')
+  await t.resolves(startContainer(t, withPassword))
 })
 
 t.test('logrotate starts a new log without a signal', needs('logrotate'), async t => {

@@ -14,6 +14,7 @@ import type { ContainerSpec } from './container.js'
 
 /** As parsed from YAML. */
 export type Manifest = Record<string, any>
+type Hook = 'post-install' | 'pre-upgrade' | 'post-upgrade'
 type Secrets = Readonly<Record<string, Readonly<Record<string, string>>>>
 
 export interface Pod {
@@ -32,20 +33,28 @@ export function helm(command: readonly string[], values: object): string {
   return execFileSync('helm', args, { input: JSON.stringify(values), encoding: 'utf8', stdio: 'pipe' })
 }
 
+function rendered(values: object, flags: readonly string[] = []): Manifest[] {
+  return parseAllDocuments(helm(['template', 'jobs', ...flags], values)).map(document => document.toJS())
+}
+
 export class Release {
   readonly pods: readonly Pod[]
   /** By DNS name. */
   readonly addresses: Record<string, string> = {}
+  /** While it is set, names keep their earlier addresses, as in a cache. */
+  isDnsStale = false
   readonly #t: Teardown
   readonly #dir: string
   readonly #manifests: readonly Manifest[]
   readonly #secrets: Secrets
+  readonly #values: object
 
   constructor(t: Teardown, values: object, secrets: Secrets) {
     this.#t = t
     this.#dir = tempDir(t)
     this.#secrets = secrets
-    this.#manifests = parseAllDocuments(helm(['template', 'jobs'], values)).map(document => document.toJS())
+    this.#values = values
+    this.#manifests = rendered(values)
     this.pods = this.all('StatefulSet').flatMap(set =>
       Array.from({ length: set.spec.replicas }, (_, i) => {
         const name = `${set.metadata.name}-${i}`
@@ -73,8 +82,8 @@ export class Release {
   /** @param address on loopback */
   start(pod: Pod, address: string): Promise<LocalProcess> {
     this.addresses[pod.dnsName] = address
-    this.#publishAddresses()
-    return startContainer(this.#t, { ...this.#containerOf(pod.name, pod.set.spec.template.spec), address })
+    if (!this.isDnsStale) this.#publishAddresses()
+    return startContainer(this.#t, { ...this.#containerOf(pod.name, pod.set.spec.template.spec, address), address })
   }
 
   /** Until all its probes succeed. */
@@ -88,8 +97,16 @@ export class Release {
     }
   }
 
-  runJob(): ReturnType<typeof runContainer> {
-    return runContainer(this.#containerOf('job', this.all('Job')[0].spec.template.spec))
+  /** The job that helm runs at that point, if any. */
+  hook(name: Hook): Manifest | undefined {
+    const manifests = name === 'post-install' ? this.#manifests : rendered(this.#values, ['--is-upgrade'])
+    return manifests.find(({ metadata }) => metadata.annotations?.['helm.sh/hook']?.split(',').includes(name))
+  }
+
+  /** @param flags override those of the job */
+  runHook(name: Hook, ...flags: string[]): ReturnType<typeof runContainer> {
+    const container = this.#containerOf('job', this.hook(name)!.spec.template.spec)
+    return runContainer({ ...container, args: [...container.args, ...flags] })
   }
 
   /** As `kubectl exec`. */
@@ -107,13 +124,14 @@ export class Release {
     renameSync(join(this.#dir, 'next.json'), join(this.#dir, 'addresses.json'))
   }
 
-  #containerOf(podName: string, { containers: [container], volumes }: Manifest): ContainerSpec {
+  #containerOf(podName: string, { containers: [container], volumes }: Manifest, address = ''): ContainerSpec {
+    const fields: Record<string, string> = { 'metadata.name': podName, 'status.podIP': address }
     const env: Record<string, string> = {
       NODE_OPTIONS: `--require "${RESOLVER}"`,
       POD_ADDRESSES: join(this.#dir, 'addresses.json'),
     }
     for (const { name, value, valueFrom: { secretKeyRef, fieldRef } = {} as Manifest } of container.env) {
-      if (fieldRef?.fieldPath === 'metadata.name') env[name] = podName
+      if (fieldRef !== undefined) env[name] = fields[fieldRef.fieldPath]
       else env[name] = value ?? this.#secrets[secretKeyRef.name][secretKeyRef.key]
     }
     const files: Record<string, string> = {}

@@ -52,6 +52,7 @@ t.test('a lag of two million is an alert in records, and none in bytes', NEEDS_P
       series('lag', 'b', 2e6),
       series('lag_bytes', 'c', 2e8),
       series('ack_age_seconds', 'd', 40),
+      { series: 'up{job="millrace"}', values: '1x10' },
     ],
     promql_expr_test: [
       {

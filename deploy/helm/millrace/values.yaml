@@ -22,7 +22,7 @@ memoryBudget: 1gb
 config: ''
 
 persistence:
-  # A full sync needs twice the data, plus repl-backlog-size.
+  # A full sync needs twice the data, plus repl-backlog-size. To raise it later, see docs/operations/deployment.md.
   size: 100Gi
   # Empty for the default class. Use local or block storage, not a network file system.
   storageClass: ''
@@ -43,6 +43,8 @@ cluster:
   # With `required`, a shard's pods never share a value of topologyKey. Use `preferred` only for trials.
   antiAffinity: required
   topologyKey: kubernetes.io/hostname
+  # An upgrade fails before it changes anything unless the cluster is ok. Skip that for an upgrade that is the repair.
+  skipUpgradeCheck: false
   etcd:
     endpoints: []
     user: ''

@@ -7,7 +7,8 @@ import { newShard } from '../../cluster/shard-changes.js'
 import type { Topology } from '../../cluster/topology.js'
 import { wholeNumber } from '../../sdk/client/tool-connection.js'
 import type { ClusterAdmin, Subcommand } from './admin.js'
-import { formatStatus, readStatus } from './status.js'
+import { formatStatus, readStatus, untilState } from './status.js'
+import type { ClusterStatus } from './status.js'
 
 export const REPLICAS_MAX = 15
 /** etcd allows 128 operations in a transaction, and one writes the slots. */
@@ -18,6 +19,7 @@ interface CreateFlags {
   readonly keepData?: boolean
   readonly wait?: boolean
   readonly ifMissing?: boolean
+  readonly requireServing?: boolean
 }
 
 export const createCommand: Subcommand = {
@@ -29,17 +31,31 @@ export const createCommand: Subcommand = {
       .option('--replicas <n>', 'replicas per shard', '2')
       .option('--keep-data', 'form one shard around the data of the first node')
       .option('--wait', 'wait for nodes that have not started yet, for at most --timeout')
-      .option('--if-missing', 'succeed without a change if the cluster exists'),
+      .option('--if-missing', 'succeed without a change if the cluster exists')
+      .option('--require-serving', 'with --if-missing, fail if that cluster is still down after --timeout'),
   async run(admin, command) {
-    const { replicas, keepData, wait, ifMissing } = command.opts<CreateFlags>()
+    const { replicas, keepData, wait, ifMissing, requireServing } = command.opts<CreateFlags>()
     const count = wholeNumber('--replicas', replicas, REPLICAS_MAX)
     const isDone = ({ shards }: Topology): boolean => ifMissing === true && shards.size > 0
     if (wait === true) await untilStarted(admin, command.args, isDone)
     const exists = ifMissing === true && isDone(await admin.store.refresh())
     if (!exists) await createCluster(admin, command.args, count, keepData)
-    admin.output.out(formatStatus(await readStatus(admin)))
+    const status = exists && requireServing === true ? await existingOnceServing(admin) : await readStatus(admin)
+    admin.output.out(formatStatus(status))
     return 0
   },
+}
+
+/** etcd's records outlive the data directories, and empty nodes cannot serve the shards that they describe. */
+function existingOnceServing(admin: ClusterAdmin): Promise<ClusterStatus> {
+  const { name } = admin.flags
+  return untilState(admin, ['ok', 'degraded']).catch((error: Error) => {
+    if (!(error instanceof UsageError)) throw error
+    throw new UsageError(
+      `a cluster named '${name}' already exists, but does not serve (${error.message}). If its data was deleted on ` +
+        `purpose, stop the nodes, and delete their data directories and the keys under /millrace/${name}/ in etcd`,
+    )
+  })
 }
 
 function untilStarted(

@@ -57,15 +57,54 @@ export interface ClusterStatus {
   readonly resharding?: ReshardingStatus
 }
 
+interface StatusFlags {
+  readonly json?: boolean
+  readonly wait?: boolean
+  readonly ifExists?: boolean
+}
+
 export const statusCommand: Subcommand = {
   name: 'status',
   summary: 'Shows shards, slots, roles and lag; exits with 2 if any slot takes no writes.',
-  configure: command => command.option('--json', 'the report as JSON'),
+  configure: command =>
+    command
+      .option('--json', 'the report as JSON')
+      .option('--wait', 'wait until the state is ok, and fail after --timeout')
+      .option('--if-exists', 'succeed without a report if the cluster has not been created'),
   async run(admin, command) {
-    const status = await readStatus(admin)
-    admin.output.out(command.opts().json === true ? `${JSON.stringify(status)}\n` : formatStatus(status))
+    const { json, wait, ifExists } = command.opts<StatusFlags>()
+    if (ifExists === true && isUncreated(await admin.store.refresh())) return 0
+    const status = wait === true ? await untilState(admin, ['ok']) : await readStatus(admin)
+    admin.output.out(json === true ? `${JSON.stringify(status)}\n` : formatStatus(status))
     return status.state === 'down' ? 2 : 0
   },
+}
+
+/** Nodes that object to an empty etcd show that it has lost a cluster. */
+function isUncreated({ shards, presence }: Topology): boolean {
+  return shards.size === 0 && [...presence.values()].every(({ conflict }) => conflict === undefined)
+}
+
+/** Resolves with the first report that has one of `states`. @throws UsageError after --timeout */
+export async function untilState(admin: ClusterAdmin, states: readonly Health[]): Promise<ClusterStatus> {
+  let status!: ClusterStatus
+  await admin.until(async () => {
+    status = await readStatus(admin)
+    return states.includes(status.state) ? undefined : printable(`the cluster is ${status.state}: ${causeOf(status)}`)
+  })
+  return status
+}
+
+/** One of the reasons why the state is not ok, from a shard that is down if there is one. */
+function causeOf({ etcd, shards, spares }: ClusterStatus): string {
+  const suspects = shards.find(({ state }) => state === 'down')?.nodes ?? shards.flatMap(({ nodes }) => nodes)
+  const node = suspects.find(one => !isWhole(one)) ?? spares.find(({ conflict }) => conflict)
+  if (node !== undefined) return formatNode(node).trim().replace(/ +/g, ' ')
+  return etcd === 'read-only' ? 'etcd takes no writes' : 'some slots have no shard'
+}
+
+function isWhole({ inSync, online, error }: NodeStatus): boolean {
+  return inSync && online && error === undefined
 }
 
 export async function readStatus(admin: ClusterAdmin): Promise<ClusterStatus> {
@@ -79,8 +118,7 @@ export async function readStatus(admin: ClusterAdmin): Promise<ClusterStatus> {
     const primary = all.find(({ id }) => id === shard.primary)!
     const replicas = all.filter(node => node !== primary && shard.nodes.includes(node.id))
     const nodes = [primary, ...replicas.map(node => ({ ...node, lag: lagOf(primary, node) }))]
-    const whole = nodes.every(({ inSync, online, error }) => inSync && online && error === undefined)
-    const state = primary.writable !== true ? 'down' : whole ? 'ok' : 'degraded'
+    const state = primary.writable !== true ? 'down' : nodes.every(isWhole) ? 'ok' : 'degraded'
     const slots = topology.rangesOf(shard.id).map(({ from, to }) => [from, to] as const)
     const advice = await corruptPrimaryAdvice(admin, topology, nodes)
     return { id: shard.id, state, epoch: shard.epoch, slots, nodes, advice }
@@ -90,8 +128,8 @@ export async function readStatus(admin: ClusterAdmin): Promise<ClusterStatus> {
   const served = shards.flatMap(({ state, slots }) => (state === 'down' ? [] : slots))
   const slotsServed = served.reduce((sum, [from, to]) => sum + to - from + 1, 0)
   const etcd = all.some(node => node.etcd === 'read-only') ? 'read-only' : 'up'
-  const isWhole = shards.every(shard => shard.state === 'ok') && etcd === 'up' && !all.some(node => node.conflict)
-  const state = slotsServed < SLOT_COUNT ? 'down' : isWhole ? 'ok' : 'degraded'
+  const isOk = shards.every(shard => shard.state === 'ok') && etcd === 'up' && !all.some(node => node.conflict)
+  const state = slotsServed < SLOT_COUNT ? 'down' : isOk ? 'ok' : 'degraded'
   const spares = all.filter(({ role }) => role === 'spare')
   return { state, slotsServed, etcd, shards, spares, resharding: await readResharding(admin, topology) }
 }

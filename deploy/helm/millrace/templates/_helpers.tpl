@@ -108,6 +108,15 @@ securityContext:
   capabilities: { drop: [ALL] }
 {{- end -}}
 
+{{- define "millrace.toolContainer" -}}
+{{ include "millrace.container" . }}
+env: {{- include "millrace.toolEnv" . | nindent 2 }}
+resources:
+  requests: { cpu: 100m, memory: 256Mi }
+  limits: { memory: 256Mi }
+volumeMounts: {{- include "millrace.commonMounts" . | nindent 2 }}
+{{- end -}}
+
 {{- define "millrace.commonVolumes" -}}
 - name: tmp
   emptyDir: {}

@@ -18,12 +18,16 @@ spec:
       restartPolicy: Never
       containers:
         - name: create
-          {{- include "millrace.container" . | nindent 10 }}
+          {{- include "millrace.toolContainer" . | nindent 10 }}
           args:
             - cluster
             - create
             - --wait
             - --if-missing
+            {{- if .Release.IsInstall }}
+            # etcd may still hold the records of an earlier release whose volumes are gone.
+            - --require-serving
+            {{- end }}
             - --timeout=240
             - --replicas={{ .Values.cluster.replicas }}
             {{- include "millrace.toolOptions" . | nindent 12 }}
@@ -33,10 +37,5 @@ spec:
             - {{ $set }}-{{ $pod }}.{{ include "millrace.domain" $ }}:{{ $.Values.port }}
             {{- end }}
             {{- end }}
-          env: {{- include "millrace.toolEnv" . | nindent 12 }}
-          resources:
-            requests: { cpu: 100m, memory: 256Mi }
-            limits: { memory: 256Mi }
-          volumeMounts: {{- include "millrace.commonMounts" . | nindent 12 }}
       volumes: {{- include "millrace.commonVolumes" . | nindent 8 }}
 {{- end }}

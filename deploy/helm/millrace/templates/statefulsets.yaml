@@ -12,6 +12,10 @@ spec:
   replicas: {{ ternary (add1 $cluster.replicas) 1 $cluster.enabled }}
   # After a shard has lost all its pods, the first is not ready until the others are back.
   podManagementPolicy: Parallel
+  {{- if $cluster.enabled }}
+  # An update hands over to pods that have just moved, and clients may get their old addresses from DNS for 30 s.
+  minReadySeconds: 35
+  {{- end }}
   selector:
     matchLabels:
       {{- include "millrace.selector" . | nindent 6 }}
@@ -50,6 +54,8 @@ spec:
             {{- if $cluster.enabled }}
             # The name outlives the pod's address, and lets a pod that lost its volume take its old place.
             - --cluster-announce-ip=$(POD_NAME).{{ include "millrace.domain" . }}
+            # Nodes that dialed the name would take a primary that has just moved for a dead one.
+            - --cluster-announce-link-ip=$(POD_IP)
             {{- end }}
           env:
             - name: POD_NAME
@@ -57,6 +63,8 @@ spec:
             - name: MILLRACE_DEFAULT_REQUIREPASS
               {{- include "millrace.password" . | nindent 14 }}
             {{- if $cluster.enabled }}
+            - name: POD_IP
+              valueFrom: { fieldRef: { fieldPath: status.podIP } }
             - name: MILLRACE_DEFAULT_MASTERAUTH
               {{- include "millrace.password" . | nindent 14 }}
             {{- if $cluster.etcd.user }}
