@@ -12,8 +12,10 @@ RUN cp package-lock.json /opt/millrace/lib/node_modules/millrace && npm ci --omi
 FROM ${BASE}
 COPY --from=build /opt/millrace /opt/millrace
 ENV PATH=/opt/millrace/bin:$PATH
-RUN install -d -o node -g node /data /archive
-USER node
+# A new named volume takes its owner from the directory that it covers.
+RUN install -d -o 1000 -g 1000 /data /archive /backup
+# Kubernetes' runAsNonRoot refuses a user that is given by name.
+USER 1000:1000
 WORKDIR /data
 VOLUME /data
 EXPOSE 6379

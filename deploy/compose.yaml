@@ -18,6 +18,7 @@ services:
       - archive:/archive
       # restore-stream puts the whole data set here, which a tmpfs would charge to mem_limit.
       - tmp:/tmp
+      - backup:/backup
     healthcheck:
       test: [CMD, node, -e, "fetch('http://127.0.0.1:8080/readyz').then(reply => process.exit(reply.ok ? 0 : 1))"]
       interval: 10s
@@ -42,3 +43,4 @@ volumes:
   data:
   archive:
   tmp:
+  backup:

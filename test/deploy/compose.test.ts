@@ -25,7 +25,7 @@ t.test('the service needs a password, keeps its data and passes its health check
   t.ok(existsSync(join(build.context, build.dockerfile)))
   t.match(
     volumes,
-    ['/data', '/archive', '/tmp'].map(target => ({ type: 'volume', target })),
+    ['/data', '/archive', '/tmp', '/backup'].map(target => ({ type: 'volume', target })),
   )
   t.match(
     ports,
