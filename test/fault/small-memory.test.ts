@@ -54,7 +54,15 @@ const bulk = (text: string) => `$${text.length}\r\n${text}\r\n`
 t.test('48 times the page cache is served from a process that could not hold it', async t => {
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
-  const args = ['--page-cache-bytes', String(CACHE_BYTES), '--checkpoint-dirty-bytes', '4mb']
+  // Only the budget bounds garbage. The default one is far above the limit.
+  const args = [
+    '--memory-budget',
+    '256mb',
+    '--page-cache-bytes',
+    String(CACHE_BYTES),
+    '--checkpoint-dirty-bytes',
+    '4mb',
+  ]
   const idle = await startServer({ args })
   const [idleData, idleAnonymous] = [memoryOf(idle.pid, 'VmData'), memoryOf(idle.pid, 'RssAnon')]
   await idle.stop()
@@ -66,7 +74,7 @@ t.test('48 times the page cache is served from a process that could not hold it'
   let server = await startServer(options)
   t.teardown(async () => {
     await server.kill9()
-    if (!t.passing()) console.error(server.output())
+    if (!t.passing()) throw new Error(`the server's last words: ${server.output().slice(-600).replaceAll('\n', ' | ')}`)
   })
   let client = await RespClient.connect(server.port)
   let peak = 0
