@@ -61,7 +61,7 @@ const DENIED =
   'only. To be let in from elsewhere, set a password for the default user (CONFIG SET requirepass, or the option ' +
   'requirepass at start), or, if nobody else can reach this port, turn protected mode off (CONFIG SET protected-mode ' +
   'no, or the option --protected-mode no at start).\r\n'
-/** So that a crowd at the door makes no turn long. */
+/** Keeps a burst of new connections from making one event-loop iteration long. */
 const ACCEPTS_PER_TURN = 16
 /** Handshakes beyond maxclients, so that those clients can be told why they are refused. */
 const EXTRA_HANDSHAKES = 16

@@ -37,9 +37,5 @@ export class SinkReply implements Reply {
     return 0
   }
   endArray(): void {}
-  deferMap(): number {
-    return 0
-  }
-  endMap(): void {}
   truncate(): void {}
 }

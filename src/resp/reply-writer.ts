@@ -120,13 +120,4 @@ export class ReplyWriter extends OutputChunks implements Reply {
   endArray(token: number, length: number): void {
     this.endDeferred(token, STAR, length)
   }
-
-  deferMap(): number {
-    return this.defer()
-  }
-
-  endMap(token: number, pairs: number): void {
-    if (this.protocol === 2) this.endDeferred(token, STAR, pairs * 2)
-    else this.endDeferred(token, PERCENT, pairs)
-  }
 }

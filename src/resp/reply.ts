@@ -46,9 +46,6 @@ export interface Reply {
   deferArray(): number
   /** Sets the length of the array begun by deferArray. */
   endArray(token: number, length: number): void
-  /** As deferArray, for a map: `pairs` at the end. */
-  deferMap(): number
-  endMap(token: number, pairs: number): void
   /** Bytes written since the start of the connection's present output; for undoing and limits. */
   readonly position: number
   /** Takes back everything written since `position`. Used when a command fails in mid-reply. */

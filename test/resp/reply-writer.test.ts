@@ -49,8 +49,6 @@ const FORMS: readonly [name: string, write: (reply: Reply) => void, resp2: strin
     '$37\r\n18446744073709551615-9007199254740993\r\n',
   ],
   ['deferred array', r => r.endArray(r.deferArray(), 0), '*0\r\n', '*0\r\n'],
-  ['deferred map', r => r.endMap(r.deferMap(), 4), '*8\r\n', '%4\r\n'],
-  ['deferred map of 5', r => r.endMap(r.deferMap(), 5), '*10\r\n', '%5\r\n'],
 ]
 
 t.test('every form is written as Redis writes it in RESP2 and RESP3', async t => {

@@ -210,11 +210,6 @@ export abstract class PageTree<K, P extends Page<K>> {
     return this.list.countBefore(body.block.index) + body.countBefore(node.index)
   }
 
-  /** Number of items with from <= key < to. Loads at most two pages. */
-  countBetween(from: K, to: K): number {
-    return this.codec.compare(from, to) < 0 ? this.rank(to) - this.rank(from) : 0
-  }
-
   /** The item at `rank` (0-based), or undefined past the end. Loads no page. */
   at(rank: number): Position<K, P> | undefined {
     if (rank < 0 || rank >= this.itemCount) return undefined

@@ -21,7 +21,7 @@ interface ScanErrors {
   unreadable(error: unknown): unknown
 }
 
-/** A second door to a table that has one: what comes through it is this object, again and again. */
+/** A second handle on an open table. It returns the same object for every row. */
 export class BorrowedRows {
   readonly #row: Writable = { key: NOTHING, keyFrom: 0, keyTo: 0, value: NOTHING, valueTo: 0 }
   readonly #table: Database<unknown, Buffer>

@@ -9,7 +9,7 @@
 import { assert } from '../../base/assert.js'
 import { copyBytes, copyIntoView } from '../../base/copy-bytes.js'
 import { CorruptionError } from '../../base/errors.js'
-import { compareIds, putId, type StreamId } from '../../base/stream-id.js'
+import { compareIds, type StreamId } from '../../base/stream-id.js'
 import type { PageArena, Slab } from '../cache/page-arena.js'
 import { slabBytes } from './slab-allocator.js'
 import { PAGE_KIND, type Page, type PageCodec } from './page.js'
@@ -147,11 +147,6 @@ export class WirePage implements Page<StreamId> {
   /** Where entry `index` ends in `bytes`. */
   endOf(index: number): number {
     return this.offsetOf(index + 1)
-  }
-
-  /** Writes the ID of entry `index` as 16 bytes. */
-  idBytesAt(index: number, target: Uint8Array, at: number): void {
-    putId(target, at, this.index().keyAt(index))
   }
 
   /** @throws CorruptionError when the page was read from disk and its bytes are no entries */

@@ -11,7 +11,7 @@ import { ItemPages } from '../../storage/btree/item-pages.js'
 import type { PageNode, Position } from '../../storage/btree/ordered-pages.js'
 import { PAGE_KIND } from '../../storage/pages/page.js'
 import { checkTree } from '../../storage/btree/tree-check.js'
-import { wholePages } from '../../storage/btree/whole-pages.js'
+import { intactPages } from '../../storage/btree/intact-pages.js'
 import type { StoreObject } from '../../storage/row.js'
 import type { Rows } from '../../storage/rows.js'
 import type { TreeParent, Trees } from '../collection-value.js'
@@ -228,7 +228,7 @@ export class FieldTree implements Fields, Trees {
 
   /** Visits the fields on pages that can be read. */
   eachWhole(visit: (field: string, value: Buffer) => void): void {
-    for (const page of wholePages(this.#pages)) {
+    for (const page of intactPages(this.#pages)) {
       for (let i = 0; i < page.count; i++) visit(fieldIn(page.keyAt(i)), page.valueAt(i))
     }
   }

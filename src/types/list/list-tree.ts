@@ -8,7 +8,7 @@ import type { Inspection } from '../../storage/btree/inspection.js'
 import { OrderedPages } from '../../storage/btree/ordered-pages.js'
 import type { PageNode, Position } from '../../storage/btree/ordered-pages.js'
 import { checkTree } from '../../storage/btree/tree-check.js'
-import { wholePages } from '../../storage/btree/whole-pages.js'
+import { intactPages } from '../../storage/btree/intact-pages.js'
 import type { StoreObject } from '../../storage/row.js'
 import type { Rows } from '../../storage/rows.js'
 import type { Trees } from '../collection-value.js'
@@ -55,8 +55,8 @@ export class ListTree implements ListContents {
   }
 
   /** The pages that can be read, in order. */
-  wholePages(): Iterable<ElementPage> {
-    return wholePages(this.#pages)
+  intactPages(): Iterable<ElementPage> {
+    return intactPages(this.#pages)
   }
 
   get count(): number {

@@ -141,7 +141,7 @@ export class ListValue extends CollectionValue<ListContents> {
     const contents = this.readableContents
     if (!(contents instanceof ListTree)) return undefined
     const twin = ListValue.create(this.rows)
-    for (const page of contents.wholePages()) {
+    for (const page of contents.intactPages()) {
       for (let i = 0; i < page.count; i++) twin.pushLast(page.at(i))
       step()
     }

@@ -7,7 +7,7 @@
 
 import { unlessCorrupt } from '../../base/errors.js'
 import { OrderedPages } from '../../storage/btree/ordered-pages.js'
-import { wholePages } from '../../storage/btree/whole-pages.js'
+import { intactPages } from '../../storage/btree/intact-pages.js'
 import type { EncodedEntries } from './entries/entry-run.js'
 import type { Consumer } from './groups/consumer.js'
 import type { ConsumerGroup } from './groups/group.js'
@@ -63,7 +63,7 @@ function* recorded(
 ): Generator<Claim[]> {
   const open = () => storedPelRoot && new OrderedPages(rows, object, pelCodec, () => undefined, storedPelRoot)
   const tree = unlessCorrupt(open, undefined)
-  for (const page of tree === undefined ? [] : wholePages(tree)) {
+  for (const page of tree === undefined ? [] : intactPages(tree)) {
     const claims: Claim[] = []
     eachPelRecord(page.encodeBody(), (id, number, deliveredMs, deliveries) => {
       const owner = number === RELEASED ? undefined : (consumers.get(number)?.name ?? `lost-${number}`)
@@ -77,7 +77,7 @@ function* recorded(
 function* ownedBy(consumers: Iterable<Consumer>): Generator<Claim[]> {
   for (const consumer of consumers) {
     const tree = consumer.pendingCount === 0 ? undefined : unlessCorrupt(() => consumer.owned(), undefined)
-    for (const page of tree === undefined ? [] : wholePages(tree)) {
+    for (const page of tree === undefined ? [] : intactPages(tree)) {
       const owner = consumer.name
       yield Array.from({ length: page.count }, (_, i) => ({ id: page.keyAt(i), owner, deliveredMs: 0, deliveries: 1 }))
     }

@@ -16,7 +16,7 @@ import { ItemPages } from '../../storage/btree/item-pages.js'
 import type { PageNode, Position } from '../../storage/btree/ordered-pages.js'
 import { PAGE_KIND } from '../../storage/pages/page.js'
 import { checkTree } from '../../storage/btree/tree-check.js'
-import { wholePages } from '../../storage/btree/whole-pages.js'
+import { intactPages } from '../../storage/btree/intact-pages.js'
 import type { StoreObject } from '../../storage/row.js'
 import type { Rows } from '../../storage/rows.js'
 import type { TreeParent, Trees } from '../collection-value.js'
@@ -128,7 +128,7 @@ export class ScoreTree implements ScoredMembers, Trees {
       const score = scoreFrom(content)
       if (this.#stale?.mayHave(score) !== true) visit(member, score)
     })
-    for (const page of wholePages(this.#byScore)) {
+    for (const page of intactPages(this.#byScore)) {
       for (let i = 0; i < page.count; i++) visit(memberAt(page, i), scoreAt(page, i))
     }
   }

@@ -257,8 +257,6 @@ class Bench<K, P extends Page<K>> {
     const last = present ? at : at - 1
     t.equal(this.#rankOf(tree.seekLast(key)), last >= 0 ? last : undefined, `seekLast ${n}`)
     t.equal(this.#rankOf(tree.find(key)), present ? at : undefined, `find ${n}`)
-    const other = this.random.below(this.nextN + 3)
-    t.equal(tree.countBetween(key, driver.key(other)), Math.max(0, this.#modelIndex(other) - at))
     const rank = this.random.below(model.length)
     if (model.length > 0) t.equal(this.#rankOf(tree.at(rank)), rank)
   }

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { CorruptionError } from '../../../src/base/errors.js'
-import { compareIdAt, formatId, idOf } from '../../../src/base/stream-id.js'
+import { formatId, idOf } from '../../../src/base/stream-id.js'
 import { WIRE_BODY_BYTES_MAX, wireCodec, WirePage } from '../../../src/storage/pages/wire-page.js'
 import { seeded } from '../../support/seeded.js'
 
@@ -112,14 +112,6 @@ t.test('an entry larger than a page takes about its own size', async t => {
   t.ok(page.bytes.length < page.used + 100)
   append(page, 2)
   t.same(numbersIn(reloaded(page)), [1, 2])
-})
-
-t.test('an ID is given as the bytes a record begins with', async t => {
-  const page = wireCodec.empty()
-  append(page, 1_700_000_000_000)
-  const target = Buffer.alloc(20)
-  page.idBytesAt(0, target, 4)
-  t.equal(compareIdAt(target, 4, idOf(1_700_000_000_000)), 0)
 })
 
 t.test('indexAtBytes gives the entries that fit', async t => {

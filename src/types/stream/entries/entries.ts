@@ -12,7 +12,7 @@ import type { Inspection } from '../../../storage/btree/inspection.js'
 import { OrderedPages, TREE_BYTES } from '../../../storage/btree/ordered-pages.js'
 import type { PageNode } from '../../../storage/btree/ordered-pages.js'
 import { checkTree } from '../../../storage/btree/tree-check.js'
-import { wholePages } from '../../../storage/btree/whole-pages.js'
+import { intactPages } from '../../../storage/btree/intact-pages.js'
 import {
   APPEND_HEAD_BYTES,
   appendBytesMax,
@@ -113,7 +113,7 @@ export class Entries {
 
   /** The entries of the pages that are not corrupt. */
   *intact(): Generator<EntryRun> {
-    for (const page of wholePages(this.#tree)) if (page.count > 0) yield new EntryRun(page, 0, page.count)
+    for (const page of intactPages(this.#tree)) if (page.count > 0) yield new EntryRun(page, 0, page.count)
   }
 
   /** The ID of the entry that has `rank` entries before it, which must exist. */

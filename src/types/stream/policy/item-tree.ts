@@ -5,7 +5,7 @@ import type { Inspection } from '../../../storage/btree/inspection.js'
 import { ItemPages } from '../../../storage/btree/item-pages.js'
 import type { PageNode, Position } from '../../../storage/btree/ordered-pages.js'
 import { checkTree } from '../../../storage/btree/tree-check.js'
-import { wholePages } from '../../../storage/btree/whole-pages.js'
+import { intactPages } from '../../../storage/btree/intact-pages.js'
 import { itemCodec } from '../../../storage/pages/item-page.js'
 import type { Content } from '../../../storage/pages/item-bytes.js'
 import type { ItemPage } from '../../../storage/pages/item-page.js'
@@ -169,7 +169,7 @@ export class ItemTree {
   /** As copyFrom(), skipping corrupt pages. @param step called between changes */
   salvageFrom(source: ItemTree, step: () => void): void {
     if (source.#pages === undefined) return
-    for (const page of wholePages(source.#pages)) {
+    for (const page of intactPages(source.#pages)) {
       for (let i = 0; i < page.count; i++) this.set(page.keyAt(i), page.valueAt(i))
       step()
     }

@@ -6,7 +6,7 @@ import type { Page } from '../pages/page.js'
 import type { PageNode } from './page-node.js'
 import type { PageTree } from './page-tree.js'
 
-export function* wholePages<K, P extends Page<K>>(tree: PageTree<K, P>): Generator<P> {
+export function* intactPages<K, P extends Page<K>>(tree: PageTree<K, P>): Generator<P> {
   for (const block of tree.blocks) {
     const nodes: readonly PageNode<K, P>[] = unlessCorrupt(() => tree.nodesOf(block), [])
     for (const node of nodes) {
