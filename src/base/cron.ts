@@ -10,6 +10,8 @@ const EXPRESSION_LENGTH_MAX = 256
 const EXPRESSION = /^[\w*?/,#@ -]+$/
 /** Only some versions of Node know offsets such as +02:00, and every node must be able to go on with a schedule. */
 const ZONE = /^[a-z][\w+/-]{0,63}$/i
+/** ICU knows further abbreviations, and takes BST for Bangladesh. */
+const ABBREVIATION = /^(?!utc|uct|gmt|[cemw]et|[ehm]st|prc|ro[ck])[a-z]{3}$/i
 const OFFSET = /GMT([+-])(\d\d):(\d\d)/
 const DAYS_IN_MONTH = [31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31]
 /** No zone changes its offset twice within this time, or by more. */
@@ -72,7 +74,8 @@ function hasDay({ starDOW, lastDayOfMonth, lastWeekday, month, day, nearestWeekd
 }
 
 function zoneOf(name: string): Zone {
-  if (!ZONE.test(name)) throw new CronError('invalid time zone: expected a name such as Europe/Berlin')
+  if (!ZONE.test(name) || ABBREVIATION.test(name))
+    throw new CronError('invalid time zone: expected a name such as Europe/Berlin')
   let zone = zones.get(name.toLowerCase())
   if (zone !== undefined) return zone
   let format: Intl.DateTimeFormat

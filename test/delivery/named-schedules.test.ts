@@ -162,6 +162,7 @@ t.test('bad arguments change nothing', async t => {
     'XSCHEDULE s NAME a EVERY 5': /wrong number/,
     'XSCHEDULE s NAME a CRON @daily TZ UTC': /wrong number/,
     'XSCHEDULE new NAME a CRON daily n 1': /invalid cron expression: expected 5 or 6 fields/,
+    'XSCHEDULE s NAME a CRON @daily TZ BST n 1': /expected a name such as Europe\/Berlin/,
     'XSCHEDULE s NAME a CRON @daily TZ Mars/Olympus n 1': /unknown time zone 'Mars\/Olympus'/,
     'XUNSCHEDULE s NAME': /wrong number/,
     [`XUNSCHEDULE s ${token} more`]: /wrong number/,

@@ -39,3 +39,9 @@ export function checkWhole(name: string, value: number, max: number): void {
   if (Number.isInteger(value) && value >= 1 && value <= max) return
   throw new UsageError(`${name} must be a whole number from 1 to ${max}, not ${String(value)}`)
 }
+
+/** A misspelt option would otherwise leave its default in effect. @throws UsageError */
+export function checkNames(options: object, known: readonly string[]): void {
+  const [unknown] = Object.entries(options).find(([name, value]) => value !== undefined && !known.includes(name)) ?? []
+  if (unknown !== undefined) throw new UsageError(`unknown option '${unknown}'; expected ${known.join(', ')}`)
+}

@@ -5,6 +5,7 @@ import { randomUUID } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
 import { hostname } from 'node:os'
 import { UsageError } from '../../base/errors.js'
+import type { Connection } from '../client/connection.js'
 import { asError, Events } from '../client/events.js'
 import type { RedisTarget } from '../client/redis-client.js'
 import { Bell, doubledMs, pause } from '../client/waiting.js'
@@ -46,6 +47,7 @@ interface Batch {
 }
 
 export const COUNT_MAX = 10_000
+export const REFRESH_MS = 2000
 /** Bounds the time that close() waits for a read. */
 const BLOCK_MS = 1000
 const CLOSE_MS = 5000
@@ -57,7 +59,7 @@ const REFRESH_MAX_MS = 3_600_000
 /** @throws UsageError */
 export function checkSource({ redis, key, prefix, group, consumer = '' }: SourceOptions): void {
   if (redis === undefined) throw new UsageError('redis is required')
-  if (key !== undefined && prefix !== undefined) throw new UsageError('expected either a key or a prefix')
+  if ((key === undefined) === (prefix === undefined)) throw new UsageError('expected either a key or a prefix')
   if ([key ?? prefix, group, consumer].some(name => typeof name !== 'string')) {
     throw new UsageError('the prefix or key, group and consumer must be strings')
   }
@@ -89,7 +91,7 @@ export class Reader extends Events<ReaderEvents> implements AsyncIterable<Entry>
    */
   constructor(options: SourceOptions, holdMs: number) {
     super()
-    const { redis, group, count = 16, refreshMs = 2000 } = options
+    const { redis, group, count = 16, refreshMs = REFRESH_MS } = options
     const { consumer = `${hostname()}-${process.pid}-${randomUUID().slice(0, 8)}` } = options
     checkSource(options)
     checkWhole('count', count, COUNT_MAX)
@@ -100,6 +102,11 @@ export class Reader extends Events<ReaderEvents> implements AsyncIterable<Entry>
     this.#count = count
     this.#holdMs = holdMs
     this.#origin = { commands: new RenewedConnection(redis), group, consumer, closed: this.#closed.signal }
+  }
+
+  /** The one on which entries are acknowledged. */
+  get connection(): Connection {
+    return this.#origin.commands.current
   }
 
   /** Waits for an entry. Undefined once the reader is stopped. Calls may overlap. */

@@ -5,7 +5,7 @@ import { Connection } from '../client/connection.js'
 import type { Argument } from '../client/connection.js'
 import type { RedisClient } from '../client/redis-client.js'
 import { pairsOf } from '../client/replies.js'
-import { idempotenceArguments } from './arguments.js'
+import { checkNames, idempotenceArguments } from './arguments.js'
 import type { Fields, Idempotence } from './arguments.js'
 import { withActiveTrace } from './tracing.js'
 
@@ -84,6 +84,7 @@ export async function setSchedule(
   if ([inMs, at, everyMs, cron].filter(value => value !== undefined).length !== 1) {
     throw new UsageError('expected one of inMs, at, everyMs and cron')
   }
+  checkNames(when, cron === undefined ? ['inMs', 'at', 'everyMs'] : ['cron', 'timeZone'])
   const rule = cron === undefined ? everyMs !== undefined && ['EVERY', everyMs] : ['CRON', cron, 'TZ', timeZone]
   // The trace of a repeat would never end.
   const words = Object.entries(rule ? fields : withActiveTrace(fields)).flat()

@@ -9,11 +9,11 @@ import { asError, Events } from '../client/events.js'
 import { HandlerTimeoutError } from '../client/handler-timeout.js'
 import { selectedDb } from '../client/open-client.js'
 import { TIMER_MAX_MS } from '../client/waiting.js'
-import { checkWhole } from './arguments.js'
+import { checkNames, checkWhole } from './arguments.js'
 import type { Entry } from './entry.js'
 import { statusOf } from './policies.js'
-import { getPrefixGroup } from './prefixes.js'
-import { checkSource, COUNT_MAX, Reader } from './reader.js'
+import { getPrefixGroup, listPrefixes } from './prefixes.js'
+import { checkSource, COUNT_MAX, Reader, REFRESH_MS } from './reader.js'
 import type { ReaderEvents, ReaderOptions, Source } from './reader.js'
 import { inTraceOf } from './tracing.js'
 
@@ -52,13 +52,16 @@ interface Job {
 
 /** The entry then outlasts one extension that fails. */
 const EXTENSIONS_PER_ACK_WAIT = 3
+const OPTIONS = 'redis key prefix group handler consumer concurrency timeoutMs extendMs count refreshMs'.split(' ')
 
 export class Worker extends Events<WorkerEvents> {
   readonly #reader: Reader
   readonly #options: HandlerOptions
   readonly #lanes: Promise<void>[]
   readonly #jobs = new Set<Job>()
-  readonly #extending: NodeJS.Timeout | undefined
+  #extendMs = Infinity
+  #extending: NodeJS.Timeout | undefined
+  #refreshing: NodeJS.Timeout | undefined
   /** Aborts the jobs that outlast the grace period of stop(). */
   readonly #stopped = new Error('the worker has stopped')
 
@@ -69,19 +72,24 @@ export class Worker extends Events<WorkerEvents> {
     this.#reader = new Reader({ ...options, count }, extendMs)
     this.#reader.on('error', error => this.emit('error', error))
     this.#lanes = Array.from({ length: concurrency }, () => this.#work())
-    if (extendMs < Infinity) this.#extending = setInterval(() => this.#jobs.forEach(this.#extend), extendMs)
+    this.#extendEvery(extendMs)
   }
 
   /** Rejects if the server cannot be reached, or the group is not defined with ACKWAIT. */
   static async start(options: WorkerOptions): Promise<Worker> {
     const { handler, concurrency = 16, extendMs = Infinity, timeoutMs = Infinity } = options
     if (typeof handler !== 'function') throw new UsageError('handler must be a function')
+    // A subclass may have further options.
+    if (this === Worker) checkNames(options, OPTIONS)
     checkWhole('concurrency', concurrency, COUNT_MAX)
     if (extendMs !== Infinity) checkWhole('extendMs', extendMs, TIMER_MAX_MS)
     if (timeoutMs !== Infinity) checkWhole('timeoutMs', timeoutMs, TIMER_MAX_MS)
     checkSource(options)
-    const usualMs = Math.min(Math.ceil((await ackWaitOf(options)) / EXTENSIONS_PER_ACK_WAIT), TIMER_MAX_MS)
-    return new this({ ...options, concurrency, extendMs: options.extendMs ?? usualMs })
+    const connection = Connection.open(options.redis, { db: selectedDb(options.redis) })
+    const usualMs = await usualExtendMs(connection, options).finally(() => connection.close())
+    const worker = new this({ ...options, concurrency, extendMs: options.extendMs ?? usualMs })
+    if (options.extendMs === undefined) worker.#followAckWait(options)
+    return worker
   }
 
   get consumer(): string {
@@ -97,8 +105,30 @@ export class Worker extends Events<WorkerEvents> {
     const timer = graceMs <= TIMER_MAX_MS ? setTimeout(giveUp, graceMs) : undefined
     await Promise.all([this.#reader.stop(), ...this.#lanes])
     clearTimeout(timer)
-    clearInterval(this.#extending)
+    clearTimeout(this.#refreshing)
+    this.#refreshing = undefined
+    this.#extendEvery(Infinity)
     await this.#reader.close()
+  }
+
+  #extendEvery(ms: number): void {
+    if (ms === this.#extendMs) return
+    this.#extendMs = ms
+    clearInterval(this.#extending)
+    if (ms === Infinity) return
+    this.#extending = setInterval(() => this.#jobs.forEach(this.#extend), ms)
+    this.#jobs.forEach(this.#extend)
+  }
+
+  #followAckWait(options: WorkerOptions): void {
+    const refresh = async (): Promise<void> => {
+      // The reader reports a server that cannot be reached, and a group that is gone.
+      const ms = await usualExtendMs(this.#reader.connection, options).catch(() => this.#extendMs)
+      if (this.#refreshing === undefined) return
+      this.#extendEvery(ms)
+      this.#refreshing.refresh()
+    }
+    this.#refreshing = setTimeout(() => void refresh(), options.refreshMs ?? REFRESH_MS)
   }
 
   async #work(): Promise<void> {
@@ -168,14 +198,29 @@ function abort(job: Job, reason: Error): void {
   job.controller.abort(reason)
 }
 
-async function ackWaitOf({ redis, key, prefix, group }: WorkerOptions): Promise<number> {
-  const connection = Connection.open(redis, { db: selectedDb(redis) })
-  const policyOf = async (): Promise<GroupOptions | null> =>
+/** @throws UsageError if the group has no ACKWAIT */
+async function usualExtendMs(connection: Connection, { key, prefix, group }: WorkerOptions): Promise<number> {
+  const ackWaitMs =
     key === undefined
-      ? getPrefixGroup(connection.client, prefix, group)
-      : statusOf(await connection.textWithKey<string[]>('XCFGGET', key, 'GROUP', group), GROUP_OPTIONS)
-  const policy = await policyOf().finally(() => connection.close())
-  if (policy === null) throw new UsageError(`the prefix '${prefix}' has no group '${group}'; see setPrefixGroup`)
-  if (policy.ackWaitMs !== null) return policy.ackWaitMs
+      ? await ackWaitOfPrefix(connection, prefix, group)
+      : statusOf<GroupOptions, GroupOptions>(
+          await connection.textWithKey<string[]>('XCFGGET', key, 'GROUP', group),
+          GROUP_OPTIONS,
+        ).ackWaitMs
+  if (ackWaitMs !== null) return Math.min(Math.ceil(ackWaitMs / EXTENSIONS_PER_ACK_WAIT), TIMER_MAX_MS)
   throw new UsageError(`the group '${group}' needs ackWaitMs, or the entries of a worker that dies would never return`)
+}
+
+/** Its own, or else that of the longest prefix that it inherits from. */
+async function ackWaitOfPrefix({ client }: Connection, prefix: string, group: string): Promise<number | null> {
+  const own = await getPrefixGroup(client, prefix, group)
+  if (own === null) throw new UsageError(`the prefix '${prefix}' has no group '${group}'; see setPrefixGroup`)
+  if (own.ackWaitMs !== null) return own.ackWaitMs
+  // A user without access to the list is told that ACKWAIT is missing.
+  const all = await listPrefixes(client).catch(() => [])
+  for (const outer of all.filter(one => one.prefix !== prefix && prefix.startsWith(one.prefix)).reverse()) {
+    const inherited = outer.groups.includes(group) ? await getPrefixGroup(client, outer.prefix, group) : null
+    if (inherited !== null && inherited.ackWaitMs !== null) return inherited.ackWaitMs
+  }
+  return null
 }

@@ -89,8 +89,29 @@ t.test('a lost entry is left to its new owner, and a stop gives back what outlas
   )
 })
 
+t.test('a worker follows a change of the ACKWAIT that its prefix inherits', async t => {
+  const { f, redis, start, pending } = await queue(t)
+  await f.run('XPREFIXSET app: GROUP g ACKWAIT 900000000; XPREFIXSET app:q GROUP g ACKWAIT NONE')
+  await delivery.add(redis, 'q', { n: 1 })
+  await start({ key: undefined, prefix: 'q', refreshMs: 10, handler: (_, signal) => once(signal, 'abort') })
+  await until('it runs', async () => (await pending()).length === 1)
+  await f.run('XPREFIXSET app: GROUP g ACKWAIT 30')
+  for (let i = 0; i < 3; i++) {
+    f.pass(29)
+    await until('it was extended', async () => (await pending())[0][2] === 0)
+  }
+  t.has(await delivery.getGroupPolicy(redis, 'q', 'g'), { timedOut: 0 })
+})
+
 t.test('mistakes are reported', async t => {
-  const { start } = await queue(t)
+  const { redis, start } = await queue(t)
+  for (const when of [
+    { cron: '@daily', tz: 'Asia/Tokyo' },
+    { everyMs: 1, timeZone: 'UTC' },
+  ]) {
+    await t.rejects(delivery.setSchedule(redis, 'q', 'a', when, { n: 1 }), /unknown option '(tz|timeZone)'/)
+  }
+  await t.rejects(start({ handler: () => undefined, concurency: 1 } as object), /unknown option 'concurency'/)
   const handler = () => undefined
   await t.rejects(start({ handler, group: 'other' }), /needs ackWaitMs/)
   await t.rejects(start({ handler, group: 'absent' }), /NOGROUP/)
