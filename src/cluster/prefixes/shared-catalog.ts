@@ -3,6 +3,7 @@
 // that has lost theirs. See docs/internals/shared-prefixes.md.
 
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { stopIfInvariantBroken } from '../../base/assert.js'
 import { ReplyError } from '../../base/errors.js'
 import { printable } from '../../base/printable.js'
 import { mayAdopt } from '../../commands/stream/prefix/adoption-pass.js'
@@ -139,6 +140,7 @@ export class SharedCatalog implements SharedPrefixes {
       }
       this.#failure = undefined
     } catch (error) {
+      stopIfInvariantBroken(error)
       const { message } = error as Error
       if (this.#closing.signal.aborted) throw error
       if (message !== this.#failure) log.warning(`The prefix definitions differ from etcd's: ${printable(message)}`)
