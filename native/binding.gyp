@@ -67,7 +67,11 @@
       ],
       "include_dirs": ["src", "/usr/include/luajit-2.1", "/usr/local/include/luajit-2.1"],
       "libraries": ["-lluajit-5.1"],
-      "cflags": ["-Wall", "-Wextra", "-Werror", "-O3", "-fno-plt", "-flto", "-fvisibility=hidden"],
+      "cflags": [
+        "-Wall", "-Wextra", "-Werror", "-O3", "-fno-plt", "-flto", "-fvisibility=hidden",
+        # arm64 gives the results of x86-64: a signed char, and a product that is rounded before it is added.
+        "-fsigned-char", "-ffp-contract=off"
+      ],
       # LuaJIT is shipped beside the addon. Detached threads may outlive the worker that loaded it, so it stays loaded.
       "ldflags": ["-flto=auto", "-Wl,-rpath,'$$ORIGIN'", "-Wl,-z,nodelete"],
       # A Node linked to a shared libuv keeps uv.h in the include directory of its prefix.

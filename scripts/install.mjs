@@ -8,23 +8,11 @@ import { join } from 'node:path'
 import { addonTarget, lmdbTarget } from './install/native.mjs'
 import { requireDependencies, restoreGlobalDestination, withBuildTools } from './install/npm-packages.mjs'
 import { programTarget } from './install/program.mjs'
-import { exitOnInstallError, InstallError, report, root } from './install/steps.mjs'
+import { buildTarget, exitOnInstallError, report, root } from './install/steps.mjs'
 import { requirePackages, TOOLCHAIN } from './install/system-packages.mjs'
 
 const exists = path => existsSync(join(root, path))
-
-/** A target has `tools` (devDependencies), `stamp()`, `build()` and, if its failure is tolerable, a `fallback` text. */
-async function buildTarget(target) {
-  const stamp = target.stamp()
-  stamp.clear()
-  try {
-    await target.build()
-    stamp.write()
-  } catch (error) {
-    if (target.fallback === undefined || !(error instanceof InstallError)) throw error
-    report(`${error.message}; ${target.fallback}`)
-  }
-}
+const canRunServer = () => process.platform === 'linux' && 'glibcVersionRuntime' in process.report.getReport().header
 
 /** TypeScript is compiled on one core, so it runs beside the native code. */
 async function buildTargets(targets) {
@@ -41,7 +29,7 @@ async function buildTargets(targets) {
 
 async function install() {
   const isClone = exists('src')
-  const buildsServer = process.platform === 'linux' && process.env.MILLRACE_LIBRARIES_ONLY !== '1'
+  const buildsServer = canRunServer() && process.env.MILLRACE_LIBRARIES_ONLY !== '1'
   const wanted = [...(buildsServer ? [addonTarget, lmdbTarget] : []), ...(isClone ? [programTarget] : [])]
   const targets = wanted.filter(target => !target.stamp().isCurrent)
   const tools = targets.flatMap(target => target.tools)
@@ -53,5 +41,5 @@ async function install() {
   if (targets.length > 0) report('the build is complete')
 }
 
-const isBuilt = exists('dist/millrace.js') && exists('native/build/Release/millrace.node')
+const isBuilt = exists('dist/millrace.js') && (exists('native/build/Release/millrace.node') || !canRunServer())
 if (!(isBuilt && process.argv.includes('--if-missing'))) await install().catch(exitOnInstallError)

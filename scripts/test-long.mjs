@@ -110,6 +110,7 @@ const PARTS = new Map([
   ['seeds', [['scripts/test.mjs', '--all', '--seeds', LONG_SEEDS], {}]],
   ['checker', [['--import', 'tsx', 'test/cluster/checker/run.ts', '--failovers', LONG_FAILOVERS]]],
   ['image', [['scripts/test.mjs', 'test/deploy/built-image.test.ts'], { BUILD_IMAGE: '1', TEST_TIMEOUT_S: '7200' }]],
+  ['arm64', [['test/arm64/run.mjs'], {}]],
   ['conformance', [suite()]],
   ['conformance-paged', [suite(), { PACKED_BOUND: '0' }]],
   ['conformance-mixed', [suite(), { PACKED_BOUND: String(SEED % 2000) }]],

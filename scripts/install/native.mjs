@@ -13,13 +13,16 @@ import { InstallError, root, runStep } from './steps.mjs'
 import { luaJitHeaders } from './system-packages.mjs'
 
 const ADDON = join(root, 'native/build/Release/millrace.node')
-const LUAJIT = 'libluajit-5.1.so.2'
+export const LUAJIT = 'libluajit-5.1.so.2'
 /** src/storage/lmdb/binding.ts loads it from here. */
 const LMDB = join(root, 'native/build/lmdb')
-const LMDB_INPUTS = ['scripts/install/native.mjs', 'scripts/install/lmdb-patches.mjs']
+export const ADDON_INPUTS = ['native/binding.gyp', 'native/src', 'scripts/install/native.mjs']
+export const LMDB_INPUTS = ['scripts/install/native.mjs', 'scripts/install/lmdb-patches.mjs']
+/** A newer compiler's warnings must not fail an installation. */
+export const WARNINGS = process.env.MILLRACE_WERROR ? {} : { CXXFLAGS: '-Wno-error' }
 
 /** @param variables for the environment; compiler and linker flags add to those of the user */
-function nodeGyp(title, directory, variables) {
+export function nodeGyp(title, directory, variables) {
   const gyp = join(packageDirectory('node-gyp'), 'bin/node-gyp.js')
   const args = [gyp, 'configure', 'build', `--directory=${directory}`, `--jobs=${availableParallelism()}`]
   const env = { ...process.env }
@@ -47,17 +50,43 @@ function licenseComment(header) {
 
 export const addonTarget = {
   tools: ['node-gyp'],
-  stamp: () => new Stamp(ADDON, ['native/binding.gyp', 'native/src', 'scripts/install/native.mjs']),
+  stamp: () => new Stamp(ADDON, ADDON_INPUTS),
   async build() {
     const copy = join(dirname(ADDON), LUAJIT)
     rmSync(copy, { force: true })
-    // A newer compiler's warnings must not fail an installation.
-    await nodeGyp('compiling the native addon', 'native', process.env.MILLRACE_WERROR ? {} : { CXXFLAGS: '-Wno-error' })
+    await nodeGyp('compiling the native addon', 'native', WARNINGS)
     const library = /libluajit\S* => (\/.*) \(/.exec(spawnSync('ldd', [ADDON], { encoding: 'utf8' }).stdout)?.[1]
     if (library === undefined) throw new InstallError(`ldd does not find ${LUAJIT}; run ldconfig and try again`)
     copyFileSync(library, copy)
     writeLicense('LuaJIT', ['luajit.h', 'lua.h'].map(licenseComment))
+    // The server would prefer a release's cross-compiled build for this processor.
+    rmSync(join(root, 'native/build', process.arch), { recursive: true, force: true })
   },
+}
+
+/** @param variables as for nodeGyp() */
+export async function buildLmdb(title, directory, variables = {}) {
+  const source = packageDirectory('lmdb')
+  const addonApi = dirname(createRequire(join(source, 'package.json')).resolve('node-addon-api'))
+  const read = (...path) => readFileSync(join(...path), 'utf8')
+  // Built in a copy, because package managers share the files in node_modules between projects.
+  rmSync(directory, { recursive: true, force: true })
+  for (const name of ['binding.gyp', 'src', 'dependencies']) {
+    cpSync(join(source, name), join(directory, name), { recursive: true })
+  }
+  cpSync(addonApi, join(directory, 'node_modules/node-addon-api'), { recursive: true })
+  try {
+    patchLmdb(directory)
+    await nodeGyp(title, directory, { ...variables, ENABLE_V8_FUNCTIONS: 'false', LDFLAGS: '-Wl,-z,nodelete' })
+  } finally {
+    for (const name of ['src', 'dependencies', 'node_modules']) rmSync(join(directory, name), { recursive: true })
+  }
+  writeFileSync(join(directory, 'version'), JSON.parse(read(source, 'package.json')).version)
+  const library = join(source, 'dependencies/lmdb/libraries/liblmdb')
+  writeLicense('LMDB', [read(library, 'COPYRIGHT'), read(library, 'LICENSE')])
+  writeLicense('LZ4', [read(source, 'dependencies/lz4/lib/LICENSE')])
+  writeLicense('lmdb-js', [read(source, 'LICENSE')])
+  writeLicense('node-addon-api', [read(addonApi, 'LICENSE.md')])
 }
 
 /** lmdb's prebuilt binary takes three times as long to write a page (docs/internals/durability.md). */
@@ -65,27 +94,5 @@ export const lmdbTarget = {
   tools: ['node-gyp'],
   fallback: "lmdb's prebuilt binary will be used, which makes checkpoints slower and worker.terminate() unsafe",
   stamp: () => new Stamp(join(LMDB, 'build/Release/lmdb.node'), LMDB_INPUTS, manifest.dependencies.lmdb),
-  async build() {
-    const source = packageDirectory('lmdb')
-    const addonApi = dirname(createRequire(join(source, 'package.json')).resolve('node-addon-api'))
-    const read = (...path) => readFileSync(join(...path), 'utf8')
-    // Built in a copy, because package managers share the files in node_modules between projects.
-    rmSync(LMDB, { recursive: true, force: true })
-    for (const name of ['binding.gyp', 'src', 'dependencies']) {
-      cpSync(join(source, name), join(LMDB, name), { recursive: true })
-    }
-    cpSync(addonApi, join(LMDB, 'node_modules/node-addon-api'), { recursive: true })
-    try {
-      patchLmdb(LMDB)
-      await nodeGyp('compiling LMDB', LMDB, { ENABLE_V8_FUNCTIONS: 'false', LDFLAGS: '-Wl,-z,nodelete' })
-    } finally {
-      for (const name of ['src', 'dependencies', 'node_modules']) rmSync(join(LMDB, name), { recursive: true })
-    }
-    writeFileSync(join(LMDB, 'version'), JSON.parse(read(source, 'package.json')).version)
-    const library = join(source, 'dependencies/lmdb/libraries/liblmdb')
-    writeLicense('LMDB', [read(library, 'COPYRIGHT'), read(library, 'LICENSE')])
-    writeLicense('LZ4', [read(source, 'dependencies/lz4/lib/LICENSE')])
-    writeLicense('lmdb-js', [read(source, 'LICENSE')])
-    writeLicense('node-addon-api', [read(addonApi, 'LICENSE.md')])
-  },
+  build: () => buildLmdb('compiling LMDB', LMDB),
 }

@@ -17,7 +17,7 @@ export function packageDirectory(name) {
   return fs.realpathSync(candidates.map(path => join(path, name)).find(fs.existsSync) ?? localPath(name))
 }
 
-function npmInstall(title, cwd, flags = []) {
+export function npmInstall(title, cwd, flags = []) {
   // The calling npm exports its own flags as environment variables.
   const inherited = /^npm_config_(global|location|prefix|omit|include|production|only|dry_run|package_lock_only)$/i
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !inherited.test(name)))

@@ -18,6 +18,11 @@ export const TOOLCHAIN = {
   python3: () => runs('python3'),
   'libluajit-5.1-dev': () => luaJitHeaders() !== undefined,
 }
+export const ARM64_TOOLCHAIN = {
+  'g++-aarch64-linux-gnu': () => runs('aarch64-linux-gnu-g++'),
+  'dpkg-dev': () => runs('dpkg-source'),
+}
+export const ARM64_EMULATOR = { 'qemu-user': () => runs('qemu-aarch64') }
 export const TEST_TOOLS = { 'redis-server': () => runs('redis-server') }
 /** Without one of these, the tests that need it are skipped. */
 export const OPTIONAL_TEST_TOOLS = {

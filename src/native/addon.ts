@@ -1,10 +1,11 @@
-// Loads native/build/Release/millrace.node, which the server requires. MILLRACE_ADDON=Debug loads the output of
-// `npm run build:debug` instead.
+// Loads millrace.node, which the server requires. MILLRACE_ADDON=Debug loads the output of `npm run build:debug`.
 
 import { existsSync } from 'node:fs'
 import { createRequire } from 'node:module'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { UsageError } from '../base/errors.js'
+import { NATIVE_BUILD } from './build-directory.js'
 import type { BusErrorAddon } from './bus-error.js'
 import type { FileCacheAddon } from './file-cache.js'
 import type { JournalVerifyAddon } from './journal-verify.js'
@@ -60,22 +61,32 @@ export interface Addon
   exchange(host: Buffer, port: number, timeoutMs: number, request: Buffer, lines: number): Buffer
 }
 
-function remedy(): string {
-  if (process.platform !== 'linux') return 'the server runs only on Linux'
+const CONTAINER =
+  '"docker build -t millrace . && docker run -p 127.0.0.1:6379:6379 -v millrace:/data ' +
+  '-e MILLRACE_DEFAULT_REQUIREPASS=secret millrace" in a clone'
+
+function hasGlibc(): boolean {
+  // The types of Node 20 call the report a string.
+  return 'glibcVersionRuntime' in (process.report.getReport() as unknown as { header: object }).header
+}
+
+function refusal(reason: string): string {
+  if (process.platform === 'win32') return `The server needs Linux. Use WSL 2, or run ${CONTAINER}.`
+  if (process.platform !== 'linux') return `The server needs Linux. Run ${CONTAINER}.`
+  if (!hasGlibc()) return `The server needs glibc, which Alpine lacks. Use node:24-bookworm-slim, or run ${CONTAINER}.`
   const script = fileURLToPath(new URL('../../scripts/install.mjs', import.meta.url))
-  return `run "${existsSync(script) ? `node ${script}` : 'npm install'}" to build it`
+  const command = existsSync(script) ? `node ${script}` : 'npm install'
+  return `The native addon cannot be loaded; run "${command}" to build it. (${reason})`
 }
 
 function load(): Addon {
-  // The same path from src/native/ and from dist/native/.
   const build = process.env.MILLRACE_ADDON === 'Debug' ? 'Debug' : 'Release'
-  const path = fileURLToPath(new URL(`../../native/build/${build}/millrace.node`, import.meta.url))
   try {
-    return createRequire(import.meta.url)(path) as Addon
+    return createRequire(import.meta.url)(join(NATIVE_BUILD, build, 'millrace.node')) as Addon
   } catch (error) {
     const reason = error instanceof Error ? error.message.split('\n')[0] : String(error)
     const fail = (): never => {
-      throw new UsageError(`The native addon cannot be loaded; ${remedy()}. (${reason})`)
+      throw new UsageError(refusal(reason))
     }
     return new Proxy({} as Addon, { get: () => fail })
   }

@@ -21,6 +21,17 @@ t.test('without the addon the server fails with one message, and clients work', 
   const refusal = { status: 1, stderr: /^millrace: The native addon cannot be loaded; run "npm install".*\n$/ }
   t.match(node('dist/millrace.js', '--port', '0'), refusal)
   t.match(node('dist/millrace.js', 'check', '.'), refusal)
+  const elsewhere = {
+    'Object.defineProperty(process, "platform", { value: "darwin" })': 'Linux. Run',
+    'Object.defineProperty(process, "platform", { value: "win32" })': 'Linux. Use WSL 2',
+    'process.report.getReport = () => ({ header: {} })': 'glibc, which Alpine lacks',
+  }
+  for (const [pretence, words] of Object.entries(elsewhere)) {
+    // xxhash picks its binary by the platform, so it is loaded first.
+    const preload = ['--require', '@node-rs/xxhash', '--import', `data:text/javascript,${pretence}`]
+    const stderr = new RegExp(`^millrace: The server needs ${words}.*docker run.*\n$`)
+    t.match(node(...preload, 'dist/millrace.js', '--port', '0'), { status: 1, stderr }, words)
+  }
   t.has(node('dist/millrace.js', 'worker', '--help'), { status: 0, stderr: '' })
   const program = `
     for (const name of ['queue', 'worker', 'mailbox']) await import('millrace/' + name)

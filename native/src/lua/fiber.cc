@@ -27,7 +27,9 @@ bool Fiber::Open(size_t stack_bytes, Body body, void* user) {
   if (mprotect(stack, stack_bytes, PROT_READ | PROT_WRITE) != 0) return false;
   body_ = body;
   user_ = user;
-#ifdef MILLRACE_OWN_SWITCH
+#if defined(MILLRACE_OWN_SWITCH) && defined(__aarch64__)
+  own_ = {reinterpret_cast<void*>(&Begin), stack + stack_bytes, nullptr};
+#elif defined(MILLRACE_OWN_SWITCH)
   // As after a call. The return address is zero, at which unwinders and profilers stop.
   own_ = {reinterpret_cast<void*>(&Begin), stack + stack_bytes - sizeof(void*), nullptr};
 #else

@@ -6,7 +6,7 @@
 
 // swapcontext asks the kernel for the signal mask each time, which costs more than a command; but AddressSanitizer
 // follows it, and every processor has it.
-#if defined(__x86_64__) && !defined(__SANITIZE_ADDRESS__)
+#if (defined(__x86_64__) || defined(__aarch64__)) && !defined(__SANITIZE_ADDRESS__)
 #define MILLRACE_OWN_SWITCH 1
 #else
 #include <ucontext.h>
@@ -65,6 +65,29 @@ class Fiber {
 #ifdef MILLRACE_OWN_SWITCH
 // Inline and by a jump, so that the processor's return address predictions stay right for the frames beneath.
 inline __attribute__((always_inline)) void Fiber::Switch(Context* from, Context* to) {
+#ifdef __aarch64__
+  register Context* x0 asm("x0") = from;
+  register Context* x1 asm("x1") = to;
+  // The link register is cleared, as Begin()'s return address. With branch target identification, a jump through x16
+  // may land on a function's entry or on `bti j`, which is written as the hint that older processors ignore.
+  asm volatile(
+      "adr x16, 1f\n"
+      "mov x17, sp\n"
+      "stp x16, x17, [%0]\n"
+      "str x29, [%0, 16]\n"
+      "ldp x16, x17, [%1]\n"
+      "ldr x29, [%1, 16]\n"
+      "mov sp, x17\n"
+      "mov x30, xzr\n"
+      "br x16\n"
+      "1: hint 36"
+      : "+r"(x0), "+r"(x1)
+      :
+      : "x2", "x3", "x4", "x5", "x6", "x7", "x8", "x9", "x10", "x11", "x12", "x13", "x14", "x15", "x16", "x17", "x18",
+        "x19", "x20", "x21", "x22", "x23", "x24", "x25", "x26", "x27", "x28", "x30", "v0", "v1", "v2", "v3", "v4", "v5",
+        "v6", "v7", "v8", "v9", "v10", "v11", "v12", "v13", "v14", "v15", "v16", "v17", "v18", "v19", "v20", "v21",
+        "v22", "v23", "v24", "v25", "v26", "v27", "v28", "v29", "v30", "v31", "cc", "memory");
+#else
   asm volatile(
       "leaq 1f(%%rip), %%rax\n"
       "movq %%rax, (%0)\n"
@@ -79,6 +102,7 @@ inline __attribute__((always_inline)) void Fiber::Switch(Context* from, Context*
       : "rax", "rbx", "rcx", "rdx", "r8", "r9", "r10", "r11", "r12", "r13", "r14", "r15", "xmm0", "xmm1", "xmm2",
         "xmm3", "xmm4", "xmm5", "xmm6", "xmm7", "xmm8", "xmm9", "xmm10", "xmm11", "xmm12", "xmm13", "xmm14", "xmm15",
         "cc", "memory");
+#endif
 }
 #else
 inline void Fiber::Switch(Context* from, Context* to) {

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <cstdio>
 
+#include "lua/lua_integers.h"
 #include "lua/lua_json.h"
 
 namespace millrace {
@@ -11,7 +12,7 @@ namespace {
 // Reads an optional integer argument into the setting and returns its value.
 int IntegerOption(lua_State* L, int argument, int* setting, int min, int max) {
   if (!lua_isnil(L, argument)) {
-    const lua_Integer value = luaL_checkinteger(L, argument);
+    const lua_Integer value = CheckInteger(L, argument);
     char text[64];
     snprintf(text, sizeof(text), "expected integer between %d and %d", min, max);
     luaL_argcheck(L, min <= value && value <= max, 1, text);

@@ -8,6 +8,8 @@
 
 // MessagePack as Redis' cmsgpack speaks it: numbers without a fraction are integers, tables whose keys are 1..n arrays.
 
+#include "lua/lua_integers.h"
+
 namespace millrace {
 namespace {
 
@@ -340,14 +342,14 @@ int Unpack(lua_State* L) {
 }
 
 int UnpackOne(lua_State* L) {
-  const int64_t offset = luaL_optinteger(L, 2, 0);
+  const int64_t offset = OptInteger(L, 2, 0);
   lua_settop(L, 1);
   return UnpackFrom(L, 1, offset);
 }
 
 int UnpackLimit(lua_State* L) {
-  const int64_t limit = luaL_checkinteger(L, 2);
-  const int64_t offset = luaL_optinteger(L, 3, 0);
+  const int64_t limit = CheckInteger(L, 2);
+  const int64_t offset = OptInteger(L, 3, 0);
   lua_settop(L, 1);
   return UnpackFrom(L, limit, offset);
 }

@@ -12,6 +12,7 @@
 #include <string_view>
 
 #include "lua/lua_host.h"
+#include "lua/lua_integers.h"
 
 namespace millrace {
 namespace {
@@ -95,26 +96,22 @@ void AddItem(lua_State* L, luaL_Buffer* out, char letter, char* spec, size_t len
   switch (letter) {
     case 'c':
       finish(plain);
-      written = snprintf(item, sizeof(item), spec, static_cast<int>(luaL_checknumber(L, argument)));
+      written = snprintf(item, sizeof(item), spec, ToInt32(luaL_checknumber(L, argument)));
       // The byte 0 ends what C has formatted.
       written = static_cast<int>(strlen(item));
       break;
     case 'd':
     case 'i':
       finish(whole);
-      written = snprintf(item, sizeof(item), spec, static_cast<long>(luaL_checknumber(L, argument)));
+      written = snprintf(item, sizeof(item), spec, CheckInteger(L, argument));
       break;
     case 'o':
     case 'u':
     case 'x':
-    case 'X': {
+    case 'X':
       finish(whole);
-      const lua_Number number = luaL_checknumber(L, argument);
-      const unsigned long bits =
-          number < 0 ? static_cast<unsigned long>(static_cast<long>(number)) : static_cast<unsigned long>(number);
-      written = snprintf(item, sizeof(item), spec, bits);
+      written = snprintf(item, sizeof(item), spec, ToUint64(luaL_checknumber(L, argument)));
       break;
-    }
     case 'e':
     case 'E':
     case 'f':
@@ -148,9 +145,9 @@ void AddItem(lua_State* L, luaL_Buffer* out, char letter, char* spec, size_t len
   luaL_addlstring(out, item, static_cast<size_t>(written));
 }
 
-// A position in a string, with negative ones counted from its end. Out of range, the cast gives the minimum on x86.
+// A position in a string, with negative ones counted from its end.
 int64_t Position(lua_Number number, size_t length) {
-  const int64_t position = std::fabs(number) < 0x1p63 ? static_cast<int64_t>(number) : INT64_MIN;
+  const int64_t position = ToInt64(number);
   return position < 0 ? position + static_cast<int64_t>(length) + 1 : position;
 }
 
@@ -188,14 +185,14 @@ int Random(lua_State* L) {
       lua_pushnumber(L, random);
       return 1;
     case 1: {
-      const int high = luaL_checkint(L, 1);
+      const int high = CheckInt(L, 1);
       luaL_argcheck(L, 1 <= high, 1, "interval is empty");
       lua_pushnumber(L, std::floor(random * high) + 1);
       return 1;
     }
     case 2: {
-      const int low = luaL_checkint(L, 1);
-      const int high = luaL_checkint(L, 2);
+      const int low = CheckInt(L, 1);
+      const int high = CheckInt(L, 2);
       luaL_argcheck(L, low <= high, 2, "interval is empty");
       lua_pushnumber(L, std::floor(random * (static_cast<lua_Number>(high) - low + 1)) + low);
       return 1;
@@ -206,7 +203,7 @@ int Random(lua_State* L) {
 }
 
 int RandomSeed(lua_State* L) {
-  SetRandom(HostOf(L), static_cast<uint32_t>(luaL_checkint(L, 1)));
+  SetRandom(HostOf(L), static_cast<uint32_t>(CheckInt(L, 1)));
   return 0;
 }
 
@@ -253,7 +250,7 @@ int Minimum(lua_State* L) {
 }
 
 int ToNumber(lua_State* L) {
-  const int base = luaL_optint(L, 2, 10);
+  const int base = OptInt(L, 2, 10);
   const int type = lua_type(L, 1);
   if (base == 10 && type != LUA_TSTRING) {
     luaL_checkany(L, 1);
@@ -288,15 +285,14 @@ int ToHex(lua_State* L) {
   constexpr char kLower[] = "0123456789abcdef";
   constexpr char kUpper[] = "0123456789ABCDEF";
   luaL_checknumber(L, 1);
-  int64_t digits = lua_isnone(L, 2) ? 8 : static_cast<int64_t>(luaL_checknumber(L, 2));
+  int64_t digits = lua_isnone(L, 2) ? 8 : CheckInteger(L, 2);
   // bit.tobit knows how numbers wrap around.
   lua_pushvalue(L, lua_upvalueindex(1));
   lua_pushvalue(L, 1);
   lua_call(L, 1, 1);
   uint32_t bits = static_cast<uint32_t>(static_cast<int32_t>(lua_tonumber(L, -1)));
   const char* hex = digits < 0 ? kUpper : kLower;
-  if (digits < 0) digits = -digits;
-  if (digits > 8) digits = 8;
+  digits = std::abs(std::clamp<int64_t>(digits, -8, 8));
   char text[8];
   for (int64_t i = digits - 1; i >= 0; i--) {
     text[i] = hex[bits & 15];

@@ -5,6 +5,7 @@
 #include <cstring>
 
 #include "lua/lua_host.h"
+#include "lua/lua_integers.h"
 #include "lua/lua_interrupt.h"
 #include "lua/lua_resp.h"
 #include "lua/lua_sandbox.h"
@@ -150,7 +151,7 @@ int Log(lua_State* L) {
   const int count = lua_gettop(L);
   if (count < 2) return RaiseText(L, "redis.log() requires two arguments or more.");
   if (lua_type(L, 1) != LUA_TNUMBER) return RaiseText(L, "First argument must be a number (log level).");
-  const int level = static_cast<int>(lua_tonumber(L, 1));
+  const int level = ToInt32(lua_tonumber(L, 1));
   if (level < 0 || level > 3) return RaiseText(L, "Invalid debug level.");
   luaL_Buffer text;
   luaL_buffinit(L, &text);
@@ -183,7 +184,7 @@ int SetProtocol(lua_State* L) {
 // Replication is not ours to choose: what a script changes is in the journal. The arguments are checked all the same.
 int SetReplication(lua_State* L) {
   if (lua_gettop(L) != 1) return RaiseText(L, "redis.set_repl() requires two arguments.");
-  const int flags = static_cast<int>(lua_tonumber(L, 1));
+  const int flags = ToInt32(lua_tonumber(L, 1));
   if ((flags & ~3) != 0) {
     return RaiseText(L, "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
   }

@@ -7,6 +7,7 @@
 #include <cstdlib>
 #include <cstring>
 
+#include "lua/lua_integers.h"
 #include "lua/lua_order.h"
 
 namespace millrace {
@@ -186,12 +187,6 @@ inline __attribute__((always_inline)) bool PushInPlace(lua_State* L, Cursor& cur
 
 bool Push(lua_State* L, Cursor& cursor) { return PushInPlace(L, cursor); }
 
-int64_t Whole(lua_Number number) {
-  // What the conversion of x86 gives for everything it cannot represent, NaN included.
-  if (!(number >= -9223372036854775808.0 && number < 9223372036854775808.0)) return INT64_MIN;
-  return static_cast<int64_t>(number);
-}
-
 void WireText(lua_State* L, LuaHost* host, const char* text) { WireBytes(L, host, text, strlen(text)); }
 
 void WireNull(lua_State* L, LuaHost* host) { WireText(L, host, host->client_protocol == 2 ? "$-1\r\n" : "_\r\n"); }
@@ -364,7 +359,7 @@ inline void WireValue(lua_State* L, LuaHost* host, int type) {
       WireBoolean(L, host, lua_toboolean(L, -1) != 0);
       break;
     case LUA_TNUMBER:
-      WireHeader(L, host, ':', Whole(lua_tonumber(L, -1)));
+      WireHeader(L, host, ':', ToInt64(lua_tonumber(L, -1)));
       break;
     case LUA_TTABLE:
       WireTable(L, host);

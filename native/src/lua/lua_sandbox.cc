@@ -5,10 +5,11 @@
 
 #include "lua/lua_cjson.h"
 #include "lua/lua_cmsgpack.h"
+#include "lua/lua_constructors.h"
 #include "lua/lua_host.h"
+#include "lua/lua_integers.h"
 #include "lua/lua_interrupt.h"
 #include "lua/lua_library.h"
-#include "lua/lua_constructors.h"
 #include "lua/lua_nesting.h"
 #include "lua/lua_redis_api.h"
 #include "lua/lua_source.h"
@@ -113,7 +114,7 @@ int TableInsert(lua_State* L) {
     return 0;
   }
   if (count != 3) return luaL_error(L, "wrong number of arguments to 'insert'");
-  const int position = luaL_checkint(L, 2);
+  const int position = CheckInt(L, 2);
   for (int i = position > end ? position : end; i > position; i--) {
     lua_rawgeti(L, 1, i - 1);
     lua_rawseti(L, 1, i);
@@ -182,7 +183,7 @@ int Load(lua_State* L) {
 // Pushes the function that getfenv or setfenv is about: the first argument, or the one at that level of the stack.
 void PushFunctionAt(lua_State* L) {
   if (lua_isfunction(L, 1)) return lua_pushvalue(L, 1);
-  const int level = lua_isnoneornil(L, 1) ? 1 : luaL_checkint(L, 1);
+  const int level = lua_isnoneornil(L, 1) ? 1 : CheckInt(L, 1);
   luaL_argcheck(L, level >= 0, 1, "level must be non-negative");
   lua_Debug where;
   if (level == 0 || lua_getstack(L, level, &where) == 0) {

@@ -2,11 +2,14 @@
 
 #include <cctype>
 #include <climits>
+#include <cmath>
 #include <cstdint>
 #include <cstring>
 
 // Binary records by a format: b B h H l L T i[n] I[n] c[n] s x f d, with < > = for the byte order and ![n] for the
 // alignment of what follows.
+
+#include "lua/lua_integers.h"
 
 namespace millrace {
 namespace {
@@ -100,13 +103,7 @@ void Control(lua_State* L, char option, const char** format, Layout* layout) {
 
 void AddInteger(lua_State* L, luaL_Buffer* buffer, bool little, int argument, size_t size) {
   const lua_Number number = luaL_checknumber(L, argument);
-  uint64_t value = 0;
-  // Conversions outside of their range are undefined in C++; here they give what x86 gives.
-  if (number < 0) {
-    value = number >= -9223372036854775808.0 ? static_cast<uint64_t>(static_cast<int64_t>(number)) : uint64_t{1} << 63;
-  } else if (number < 18446744073709551616.0) {
-    value = static_cast<uint64_t>(number);
-  }
+  uint64_t value = std::isnan(number) ? 0 : ToUint64(number);
   char bytes[kIntegerBytesMax];
   for (size_t i = 0; i < size; i++) {
     bytes[little ? i : size - 1 - i] = static_cast<char>(value & 0xff);
@@ -270,7 +267,7 @@ int Unpack(lua_State* L) {
   const char* format = luaL_checkstring(L, 1);
   size_t length = 0;
   const char* data = luaL_checklstring(L, 2, &length);
-  const int64_t start = luaL_optinteger(L, 3, 1);
+  const int64_t start = OptInteger(L, 3, 1);
   luaL_argcheck(L, start != 0, 3, "offset must be 1 or greater");
   luaL_argcheck(L, start > 0, 2, "data string too short");
   size_t position = static_cast<size_t>(start - 1);

@@ -4,6 +4,11 @@
 
 #if defined(__x86_64__)
 #include <wmmintrin.h>
+#define FOLD_TARGET __attribute__((target("pclmul")))
+#elif defined(__aarch64__)
+#include <arm_neon.h>
+#include <sys/auxv.h>
+#define FOLD_TARGET __attribute__((target("+crypto")))
 #endif
 
 namespace millrace {
@@ -42,9 +47,31 @@ uint64_t ByTable(uint64_t crc, const uint8_t* bytes, size_t length) {
   return crc;
 }
 
+// Fold() adds the carry-less products of the low halves and of the high halves.
 #if defined(__x86_64__)
+using Lane = __m128i;
+bool HasInstruction() { return __builtin_cpu_supports("pclmul") != 0; }
+Lane LaneOf(uint64_t low, uint64_t high) { return _mm_set_epi64x(high, low); }
+FOLD_TARGET Lane Fold(Lane a, Lane b) { return _mm_clmulepi64_si128(a, b, 0x00) ^ _mm_clmulepi64_si128(a, b, 0x11); }
+#elif defined(__aarch64__)
+using Lane = uint64x2_t;
+bool HasInstruction() { return (getauxval(AT_HWCAP) & HWCAP_PMULL) != 0; }
+Lane LaneOf(uint64_t low, uint64_t high) { return Lane{low, high}; }
+FOLD_TARGET Lane Fold(Lane a, Lane b) {
+  return vreinterpretq_u64_p128(vmull_p64(a[0], b[0])) ^ vreinterpretq_u64_p128(vmull_p64(a[1], b[1]));
+}
+#endif
+
+#ifdef FOLD_TARGET
 constexpr size_t kLanes = 4;
-constexpr size_t kBlockBytes = kLanes * sizeof(__m128i);
+constexpr size_t kBlockBytes = kLanes * sizeof(Lane);
+
+Lane TakeLane(const uint8_t*& bytes) {
+  Lane lane;
+  std::memcpy(&lane, bytes, sizeof(lane));
+  bytes += sizeof(lane);
+  return lane;
+}
 
 // Modulo the polynomial, reflected.
 constexpr uint64_t PowerOfX(size_t exponent) {
@@ -54,20 +81,16 @@ constexpr uint64_t PowerOfX(size_t exponent) {
 }
 
 // Folds each block into the next by carry-less multiplication, which leaves one block with the same checksum.
-__attribute__((target("pclmul"))) uint64_t ByFolding(uint64_t crc, const uint8_t* bytes, size_t blocks) {
+FOLD_TARGET uint64_t ByFolding(uint64_t crc, const uint8_t* bytes, size_t blocks) {
   // A product of reflected operands has one more factor x.
   constexpr uint64_t kLow = PowerOfX(8 * kBlockBytes + 63);
   constexpr uint64_t kHigh = PowerOfX(8 * kBlockBytes - 1);
-  const __m128i factors = _mm_set_epi64x(kHigh, kLow);
-  const auto* next = reinterpret_cast<const __m128i*>(bytes);
-  __m128i lanes[kLanes];
-  for (__m128i& lane : lanes) lane = _mm_loadu_si128(next++);
-  lanes[0] ^= _mm_set_epi64x(0, crc);
+  const Lane factors = LaneOf(kLow, kHigh);
+  Lane lanes[kLanes];
+  for (Lane& lane : lanes) lane = TakeLane(bytes);
+  lanes[0] ^= LaneOf(crc, 0);
   while (--blocks > 0) {
-    for (__m128i& lane : lanes) {
-      lane = _mm_clmulepi64_si128(lane, factors, 0x00) ^ _mm_clmulepi64_si128(lane, factors, 0x11);
-      lane ^= _mm_loadu_si128(next++);
-    }
+    for (Lane& lane : lanes) lane = Fold(lane, factors) ^ TakeLane(bytes);
   }
   return ByTable(0, reinterpret_cast<const uint8_t*>(lanes), kBlockBytes);
 }
@@ -76,8 +99,8 @@ __attribute__((target("pclmul"))) uint64_t ByFolding(uint64_t crc, const uint8_t
 }  // namespace
 
 uint64_t Crc64(uint64_t crc, const uint8_t* bytes, size_t length) {
-#if defined(__x86_64__)
-  static const bool has_instruction = __builtin_cpu_supports("pclmul") != 0;
+#ifdef FOLD_TARGET
+  static const bool has_instruction = HasInstruction();
   if (has_instruction && length >= 2 * kBlockBytes) {
     const size_t rest = length % kBlockBytes;
     return ByTable(ByFolding(crc, bytes, length / kBlockBytes), bytes + length - rest, rest);

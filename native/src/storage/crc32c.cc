@@ -5,6 +5,11 @@
 
 #if defined(__x86_64__)
 #include <nmmintrin.h>
+#define CRC_TARGET __attribute__((target("sse4.2")))
+#elif defined(__aarch64__)
+#include <arm_acle.h>
+#include <sys/auxv.h>
+#define CRC_TARGET __attribute__((target("+crc")))
 #endif
 
 namespace millrace {
@@ -46,7 +51,17 @@ uint32_t ByTable(uint32_t crc, const uint8_t* bytes, size_t length) {
 }
 
 #if defined(__x86_64__)
-// The instruction takes three cycles and can begin in each, so three stretches of this length go side by side.
+bool HasInstruction() { return __builtin_cpu_supports("sse4.2") != 0; }
+CRC_TARGET uint64_t AddWord(uint64_t crc, uint64_t word) { return _mm_crc32_u64(crc, word); }
+CRC_TARGET uint32_t AddByte(uint32_t crc, uint8_t byte) { return _mm_crc32_u8(crc, byte); }
+#elif defined(__aarch64__)
+bool HasInstruction() { return (getauxval(AT_HWCAP) & HWCAP_CRC32) != 0; }
+CRC_TARGET uint64_t AddWord(uint64_t crc, uint64_t word) { return __crc32cd(static_cast<uint32_t>(crc), word); }
+CRC_TARGET uint32_t AddByte(uint32_t crc, uint8_t byte) { return __crc32cb(crc, byte); }
+#endif
+
+#ifdef CRC_TARGET
+// The instruction takes up to three cycles and can begin in each, so three lanes of this length go side by side.
 constexpr size_t kLaneBytes = 256;
 
 // What kLaneBytes zeros make of a checksum. That is linear: the sum of what they make of each of its bytes.
@@ -77,22 +92,22 @@ uint64_t WordAt(const uint8_t* bytes) {
   return word;
 }
 
-__attribute__((target("sse4.2"))) uint32_t ByInstruction(uint32_t crc, const uint8_t* bytes, size_t length) {
+CRC_TARGET uint32_t ByInstruction(uint32_t crc, const uint8_t* bytes, size_t length) {
   uint64_t wide = crc;
   for (; length >= 3 * kLaneBytes; bytes += 3 * kLaneBytes, length -= 3 * kLaneBytes) {
     static const LaneShift shift;
     uint64_t second = 0;
     uint64_t third = 0;
     for (size_t at = 0; at < kLaneBytes; at += 8) {
-      wide = _mm_crc32_u64(wide, WordAt(bytes + at));
-      second = _mm_crc32_u64(second, WordAt(bytes + kLaneBytes + at));
-      third = _mm_crc32_u64(third, WordAt(bytes + 2 * kLaneBytes + at));
+      wide = AddWord(wide, WordAt(bytes + at));
+      second = AddWord(second, WordAt(bytes + kLaneBytes + at));
+      third = AddWord(third, WordAt(bytes + 2 * kLaneBytes + at));
     }
     wide = shift(shift(wide) ^ second) ^ third;
   }
-  for (; length >= 8; bytes += 8, length -= 8) wide = _mm_crc32_u64(wide, WordAt(bytes));
+  for (; length >= 8; bytes += 8, length -= 8) wide = AddWord(wide, WordAt(bytes));
   crc = static_cast<uint32_t>(wide);
-  while (length-- > 0) crc = _mm_crc32_u8(crc, *bytes++);
+  while (length-- > 0) crc = AddByte(crc, *bytes++);
   return crc;
 }
 #endif
@@ -100,8 +115,8 @@ __attribute__((target("sse4.2"))) uint32_t ByInstruction(uint32_t crc, const uin
 }  // namespace
 
 uint32_t Crc32c(uint32_t crc, const uint8_t* bytes, size_t length) {
-#if defined(__x86_64__)
-  static const bool has_instruction = __builtin_cpu_supports("sse4.2") != 0;
+#ifdef CRC_TARGET
+  static const bool has_instruction = HasInstruction();
   if (has_instruction) return ~ByInstruction(~crc, bytes, length);
 #endif
   return ~ByTable(~crc, bytes, length);

@@ -3,13 +3,13 @@
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads'
 import type * as Lmdb from 'lmdb'
 import { UsageError } from '../../base/errors.js'
+import { NATIVE_BUILD } from '../../native/build-directory.js'
 
 const load = createRequire(import.meta.url)
-const BUILD = fileURLToPath(new URL('../../../native/build/lmdb', import.meta.url))
+const BUILD = join(NATIVE_BUILD, 'lmdb')
 const BINARY = join(BUILD, 'build/Release/lmdb.node')
 /** Threads that share an environment must share one binary, so a thread follows its parent's choice. */
 const USES_BUILD = 'millrace:uses-optimized-lmdb'
