@@ -32,12 +32,12 @@ function route(name: string, title: string, body: (t: Test, clone: string, proje
 }
 
 /** Runs the executable without root, and checks that it uses the package's own LuaJIT and LMDB. */
-async function checkServer(t: Test, executable: string, node = process.execPath): Promise<void> {
+async function checkServer(t: Test, executable: string, node = process.execPath, cross = ''): Promise<void> {
   const cwd = tempDir(t)
   fs.chmodSync(cwd, 0o777)
   fs.symlinkSync(node, join(cwd, 'node'))
   // A Node in root's home directory is out of reach for other users.
-  const user = node.startsWith('/root/') ? {} : NOBODY
+  const user = node.startsWith('/root/') || cross !== '' ? {} : NOBODY
   const args = ['--port', '0', '--bind', '127.0.0.1']
   const server = spawn(executable, args, { cwd, env: { PATH: cwd }, stdio: ['ignore', 'pipe', 'inherit'], ...user })
   t.teardown(() => void server.kill('SIGKILL'))
@@ -52,7 +52,7 @@ async function checkServer(t: Test, executable: string, node = process.execPath)
   t.equal(await client.text('EVAL', "return redis.call('XLEN', 's')", '0'), ':1\r\n')
   t.equal(await client.text('SAVE'), '+OK\r\n')
   const maps = execFileSync('cat', [`/proc/${server.pid}/maps`], { encoding: 'utf8', ...user })
-  const build = join(dirname(fs.realpathSync(executable)), '../native/build')
+  const build = join(dirname(fs.realpathSync(executable)), '../native/build', cross)
   t.same([...new Set(maps.match(/\/.*(libluajit.*|lmdb[^/\n]*(\/node\..*)?\.node)$/gm))].sort(), [
     `${build}/Release/libluajit-5.1.so.2`,
     `${build}/lmdb/build/Release/lmdb.node`,
@@ -107,11 +107,30 @@ function installFromGit(t: Test, clone: string, project: string, flags: string):
   t.same(stdout.match(/(?<=millrace: compiling ).*/g)?.sort(), ['LMDB', 'TypeScript', 'the native addon'])
 }
 
+/** The stamps let the clone keep only what was built from the same sources. */
+function copyNativeBuild(clone: string): void {
+  const filter = (path: string): boolean => !/\/(obj\.target|\.deps|Debug)$/.test(path)
+  fs.cpSync(join(ROOT, 'native/build'), join(clone, 'native/build'), { recursive: true, filter })
+}
+
+route('release', 'the tarball of a release matches its checksum and runs on both architectures', async (t, clone) => {
+  copyNativeBuild(clone)
+  run(clone, ['npm', 'run', 'release'])
+  const [name] = run(join(clone, 'release'), ['sha256sum', '--check', 'SHA256SUMS']).stdout.split(': OK')
+  const install = (cpu: string): string => {
+    const project = tempDir(t)
+    fs.chmodSync(project, 0o755)
+    fs.writeFileSync(join(project, 'package.json'), '{}')
+    run(project, ['npm', 'install', '--ignore-scripts', `--cpu=${cpu}`, join(clone, 'release', name)], NO_COMPILER)
+    return join(project, 'node_modules/.bin/millrace')
+  }
+  await checkServer(t, install('x64'))
+  const { emulatedNode } = await import('../arm64/emulator.mjs')
+  await checkServer(t, install('arm64'), (await emulatedNode()).node, 'arm64')
+})
+
 route('tarball', 'the tarball of a fresh clone needs no compiler, script or root', async (t, clone, project) => {
-  // Its stamp lets the clone keep this build only if it is of the same sources. test:long compiles it anew.
-  const lmdb = ['lmdb', 'licenses'].map(name => `native/build/${name}`)
-  for (const path of ROUTES.includes('all') ? [] : lmdb)
-    fs.cpSync(join(ROOT, path), join(clone, path), { recursive: true })
+  if (!ROUTES.includes('all')) copyNativeBuild(clone)
   const tarball = join(clone, JSON.parse(run(clone, ['npm', 'pack', '--json']).stdout)[0].filename)
   t.equal(run(clone, ['git', 'status', '--short']).stdout, '')
   run(project, ['npm', 'install', '--ignore-scripts', tarball], NO_COMPILER)
