@@ -1,5 +1,5 @@
-// node test/arm64/run.mjs [kind or file …]: runs tests against the arm64 build under qemu-user. A file that starts the
-// built server stays on this processor, and only its servers are emulated. Any other is emulated as a whole.
+// node test/arm64/run.mjs [kind or file …]: tests the arm64 build under qemu-user. A file that starts the built server
+// stays on this processor, and only its servers are emulated. Any other is emulated as a whole.
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
