@@ -42,7 +42,8 @@ export class PackedKeys implements RecordOwner {
 
   /** @throws PageMiss, CorruptionError */
   open(entry: KeyEntry): PackedRecord {
-    const record = this.#store.open(this.#residentCell(entry.ref))
+    const wasResident = this.#records.has(entry.ref, Mark.Resident)
+    const record = this.#store.open(this.#residentCell(entry.ref), wasResident)
     if (this.#isVerifying) record.watch()
     record.owner = entry
     return record

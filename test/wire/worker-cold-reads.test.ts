@@ -8,6 +8,7 @@ import { splitInline } from '../../src/resp/inline-request.js'
 import { ColdReads } from '../../src/exec/scheduler/cold-reads.js'
 import { ScanThrottle } from '../../src/exec/scheduler/scan-throttle.js'
 import { CommandScheduler } from '../../src/exec/scheduler/command-scheduler.js'
+import { OpenKeys } from '../../src/keyspace/open-keys.js'
 import { emptyKernelCache } from '../support/cold-device.js'
 import { startInProcess } from '../support/in-process.js'
 import { encodeCommand } from '../support/resp-client.js'
@@ -209,13 +210,13 @@ for (const [name, commands] of [
   })
 }
 
-await t.test('a resumed pipeline lets others in when its time slice is over, and keeps its order', async t => {
+await t.test('a resumed pipeline lets others in when its turn is over, and keeps its order', async t => {
   const commands = INBOXES.flatMap(key => [`XLEN ${key}`, 'INCR turn'])
   await run(client, ['DEL turn'])
   await makeCold()
-  const property = Object.getOwnPropertyDescriptor(CommandScheduler.prototype, 'isForegroundOver')!
-  Object.defineProperty(CommandScheduler.prototype, 'isForegroundOver', { ...property, get: () => true })
-  t.teardown(() => void Object.defineProperty(CommandScheduler.prototype, 'isForegroundOver', property))
+  const property = Object.getOwnPropertyDescriptor(CommandScheduler.prototype, 'isTurnOver')!
+  Object.defineProperty(CommandScheduler.prototype, 'isTurnOver', { ...property, get: () => true })
+  t.teardown(() => void Object.defineProperty(CommandScheduler.prototype, 'isTurnOver', property))
   device.duringFetch = async () => undefined
   const replies = run(client, commands)
   const turns = new Set<string>()
@@ -230,6 +231,23 @@ await t.test('a resumed pipeline lets others in when its time slice is over, and
     times(50, () => 'INCR turn'),
   )
   t.equal(postpone.calls.length, 0, 'but not once its data are in memory')
+})
+
+await t.test('records that were read once are evicted before those that were used again', async t => {
+  const reads = INBOXES.map(key => `XRANGE ${key} - +`)
+  const repeated = reads.filter((_, i) => i % 5 === 0)
+  await makeCold()
+  device.duringFetch = async () => undefined
+  // A record counts as used when it is opened, so each command has to open its own.
+  t.intercept(OpenKeys.prototype, 'hasManyPacked', { get: () => true })
+  for (const read of [...reads, ...repeated]) await run(client, [read])
+  const { keyspace } = server
+  for (let i = repeated.length; i < reads.length; i++) keyspace.unloadPacked(1)
+  device.clear()
+  await run(client, repeated)
+  t.same(device.fetched, [])
+  await run(client, reads)
+  t.equal(device.fetched.length, reads.length - repeated.length)
 })
 
 await t.test('the survey of INFO capacity has the packed records fetched', async t => {
@@ -407,6 +425,7 @@ await t.test('readers that contend for a cold backlog take turns, also when the 
     'XCFGSET fair GROUP g FAIRBY tenant',
     ...times(4000, i => `XADD fair ${i + 1}-0 tenant ${Math.floor(i / 20)} f ${'x'.repeat(1000)}`),
   ])
+  while (!(await client.text('XCFGGET', 'fair', 'GROUP', 'g')).includes('unindexed\r\n:0\r')) await sleep(10)
   const readers = await Promise.all(Array.from({ length: 20 }, () => connect()))
   const leaver = await connect()
   await makeCold()

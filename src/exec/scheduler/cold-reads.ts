@@ -108,12 +108,12 @@ export class ColdReads {
   }
 
   /**
-   * Suspends the next command of a resumed pipeline whose time slice is over, so that others are served in between. A
+   * Suspends the next command of a resumed pipeline whose turn is over, so that others are served in between. A
    * pipeline whose data are in memory goes on: it would otherwise never get out of the queue of the cold ones.
    */
   yields(session: ClientSession, command: CommandEntry, request: Request): boolean {
     const { scheduler, keyspace } = this.#host
-    if (!scheduler.isForegroundOver || !command.isData || !keyspace.rows.misses.hasReadDirectly) return false
+    if (!scheduler.isTurnOver || !command.isData || !keyspace.rows.misses.hasReadDirectly) return false
     if (session.cold !== undefined || !this.mayRetry(session)) return false
     this.postpone(session, command, request)()
     return true

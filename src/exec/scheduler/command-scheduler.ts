@@ -12,6 +12,8 @@ import { ScanThrottle } from './scan-throttle.js'
 const FOREGROUND: SliceLimits = { minUs: 250, catchUp: { share: 1, maxUs: 1000 }, isForeground: true }
 /** Short for the sake of other clients, and still long beside the cost of an iteration. */
 const BACKGROUND: SliceLimits = { minUs: 50, isForeground: true }
+/** One pipeline's turn in a foreground slice. A client whose data is in memory waits for about two. */
+const TURN_US = 250
 const REST_MS = 1
 
 /** Works until isOver() says so, and adds itself again if there is more to do. */
@@ -26,8 +28,8 @@ export class CommandScheduler {
   readonly #foregroundTask: Task
   readonly #backgroundTask: Task
   readonly #throttled: (() => void)[] = []
-  /** Set during a foreground slice. */
-  #isForegroundOver: IsOver | undefined = undefined
+  /** When the turn of the running foreground work ends. */
+  #turnUntilUs: number | undefined = undefined
 
   /** @param afterSlice sends the replies that a slice has written */
   constructor(clock: Clock, afterSlice: () => void) {
@@ -35,12 +37,7 @@ export class CommandScheduler {
     this.#clock = clock
     this.#afterSlice = afterSlice
     this.#backgroundTask = new Task(clock, BACKGROUND, isOver => this.#runSlice(this.#background, isOver))
-    this.#foregroundTask = new Task(clock, FOREGROUND, isOver => {
-      this.#isForegroundOver = isOver
-      const delayMs = this.#runSlice(this.#foreground, isOver)
-      this.#isForegroundOver = undefined
-      return delayMs
-    })
+    this.#foregroundTask = new Task(clock, FOREGROUND, isOver => this.#runSlice(this.#foreground, isOver))
   }
 
   add(work: Work): void {
@@ -54,9 +51,9 @@ export class CommandScheduler {
     this.#foregroundTask.wake()
   }
 
-  /** A resumed pipeline has used up the slice, and its next command should wait for another. */
-  get isForegroundOver(): boolean {
-    return this.#isForegroundOver?.() === true
+  /** A resumed pipeline has used up its turn, and its next command should wait for another slice. */
+  get isTurnOver(): boolean {
+    return this.#turnUntilUs !== undefined && this.#clock.monotonicUs() >= this.#turnUntilUs
   }
 
   /** For a step of a client's scan, which runs when the throttle allows it. */
@@ -78,8 +75,11 @@ export class CommandScheduler {
 
   #runSlice(works: Work[], isOver: IsOver): number | undefined {
     let left = works.length
-    do works.shift()!(isOver)
-    while (--left > 0 && !isOver())
+    do {
+      if (works === this.#foreground) this.#turnUntilUs = this.#clock.monotonicUs() + TURN_US
+      works.shift()!(isOver)
+    } while (--left > 0 && !isOver())
+    this.#turnUntilUs = undefined
     this.#afterSlice()
     return works.length > 0 ? 0 : undefined
   }

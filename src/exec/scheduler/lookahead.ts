@@ -15,8 +15,8 @@ import type { ColdHost } from './cold-reads.js'
 import { coldKeys, preloadCall, readsValue } from './declared-keys.js'
 import type { Call } from './declared-keys.js'
 
-/** Commands of one client that are looked at before their turn. */
-const COMMANDS_MAX = 64
+/** Commands of one client that are looked at before their turn. More gain no speed, and delay others. */
+const COMMANDS_MAX = 32
 /** A paged value takes a fetch each for its metadata, its groups, an index block and its pages. */
 const FETCHES_MAX = 5
 

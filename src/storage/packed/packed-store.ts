@@ -162,10 +162,11 @@ export class PackedStore implements CellStore, SnapshotParts {
     return cell
   }
 
-  open(cell: Cell): PackedRecord {
+  /** @param isReuse false right after load(), so that records which are read once are evicted first */
+  open(cell: Cell, isReuse = true): PackedRecord {
     const record = new PackedRecord()
     this.#point(record, cell)
-    this.arena.chunkOf(cell).words[wordOf(cell) + Header.Sizes] |= REFERENCED
+    if (isReuse) this.arena.chunkOf(cell).words[wordOf(cell) + Header.Sizes] |= REFERENCED
     return record
   }
 
