@@ -16,6 +16,7 @@ const BOUNDED: Record<string, readonly string[]> = {
   'cli/admin/stream-load': ['progress', 'released', 'ids', 'rest'],
   'cluster/failover/election': ['intact'],
   'commands/keys/restore': ['replace'],
+  'commands/list/list-move-many': ['rangeAt', 'effect'],
   'commands/mailbox/mailbox': ['state'],
   'commands/mailbox/mailbox-append': ['numbers'],
   'commands/server/latency-graph': ['shown', 'columns'],
@@ -25,6 +26,7 @@ const BOUNDED: Record<string, readonly string[]> = {
   'commands/stream/stream-readgroup': ['claimed'],
   'commands/stream/stream-write': ['exactTrimOptions'],
   'commands/string/bit-values': ['bitsOf'],
+  'commands/zset/zset-move': ['effect'],
   'exec/command-runner': ['event'],
   'exec/staged-arguments': ['chunks'],
   'resp/output-chunks': ['parts'],
@@ -34,6 +36,7 @@ const BOUNDED: Record<string, readonly string[]> = {
   'storage/watched-environment': ['range'],
   'types/stream/policy/small-tree': ['inserted'],
   'types/stream/prefix/prefix-space': ['chain'],
+  'types/stream/prefix/profile-content': ['chain'],
 }
 
 t.test('no list of unbounded length is spread into a call', async t => {

@@ -198,7 +198,7 @@ t.test('defaults, names and errors are those of redis-server', { skip: findRedis
         !/^(page-cache|checkpoint|journal|maxmemory-evict-grouped|set-max-listpack|tls-|http-)/.test(name) &&
         !/^(heap-side|huge-pages|reply-stall|scan-share|string-row|stream-(capacity|exact|group|idmp))/.test(name) &&
         !/^(memory-budget|runtime-tuning|max-disk|disk-|scrub-|packed-|archive-|cold-read-)/.test(name) &&
-        !/^cluster-(etcd|name|min-in-sync|test)/.test(name) &&
+        !/^cluster-(etcd|announce-link|name|min-in-sync|test)/.test(name) &&
         !(name in NEWER_INERT) &&
         !/^((repl|reported)-redis-version|loglevel|unixsocketgroup|bind|dir|oom-score-adj|databases)$/.test(name),
     )

@@ -1,6 +1,6 @@
-// A process that the system gives less memory than its data take: 48 times the page cache of streams with pending
+// A process that the system gives less memory than its data take: 56 times the page cache of streams with pending
 // entries, hashes, sorted sets, lists and strings are written and read back, and resident memory stays within its
-// bound. SMALL_MEMORY_MIB of data (384).
+// bound. SMALL_MEMORY_MIB of data (448).
 
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
@@ -12,13 +12,16 @@ import { tempDir } from '../support/temp-dir.js'
 
 t.setTimeout(3_600_000)
 const MIB = 1 << 20
-const DATA_BYTES = Number(process.env.SMALL_MEMORY_MIB ?? 384) * MIB
+const DATA_BYTES = Number(process.env.SMALL_MEMORY_MIB ?? 448) * MIB
 const CACHE_BYTES = 8 * MIB
+const BUDGET_BYTES = 256 * MIB
 /**
- * What the process may have beyond that of a server without data: the cache, changes, the checkpoint's thread and what
- * the engine keeps of garbage. Less than the data.
+ * What the process may map beyond a server without data, which is less than the data. With the idle server it is twice
+ * the budget, as by default: the limit also counts the holes in malloc's heap, which are not resident.
  */
-const MORE_BYTES = 340 * MIB
+const MAPPED_BYTES = 420 * MIB
+// The copies that verify a checkpoint are outside the budget.
+delete process.env.MILLRACE_VERIFY_CHECKPOINTS
 const VALUE_BYTES = 4000
 /** Values in one key of each kind. */
 const PER_KEY = 500
@@ -51,13 +54,12 @@ const memoryOf = (pid: number, field: string) =>
 
 const bulk = (text: string) => `$${text.length}\r\n${text}\r\n`
 
-t.test('48 times the page cache is served from a process that could not hold it', async t => {
+t.test('56 times the page cache is served from a process that could not hold it', async t => {
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
-  // Only the budget bounds garbage. The default one is far above the limit.
   const args = [
     '--memory-budget',
-    '256mb',
+    String(BUDGET_BYTES),
     '--page-cache-bytes',
     String(CACHE_BYTES),
     '--checkpoint-dirty-bytes',
@@ -66,7 +68,7 @@ t.test('48 times the page cache is served from a process that could not hold it'
   const idle = await startServer({ args })
   const [idleData, idleAnonymous] = [memoryOf(idle.pid, 'VmData'), memoryOf(idle.pid, 'RssAnon')]
   await idle.stop()
-  const limit = `--data=${idleData + MORE_BYTES}`
+  const limit = `--data=${idleData + MAPPED_BYTES}`
   const limited = spawnSync('prlimit', [limit, 'true']).status === 0
   if (!limited) t.comment('prlimit cannot limit memory here: only measured')
   const dir = tempDir(t)
@@ -74,7 +76,8 @@ t.test('48 times the page cache is served from a process that could not hold it'
   let server = await startServer(options)
   t.teardown(async () => {
     await server.kill9()
-    if (!t.passing()) throw new Error(`the server's last words: ${server.output().slice(-600).replaceAll('\n', ' | ')}`)
+    if (!t.passing())
+      throw new Error(`the server's last words: ${server.output().slice(-6000).replaceAll('\n', ' | ')}`)
   })
   let client = await RespClient.connect(server.port)
   let peak = 0
@@ -118,5 +121,5 @@ t.test('48 times the page cache is served from a process that could not hold it'
   t.equal(await client.text('DBSIZE'), `:${KEYS * (KINDS.length - 1) + KEYS * PER_KEY}\r\n`)
   await verify(60)
   t.comment(`${DATA_BYTES / MIB} MiB of data; at most ${(peak / MIB).toFixed(0)} MiB more than a server without`)
-  t.ok(peak < MORE_BYTES, `${peak} bytes of anonymous memory beyond those of an idle server`)
+  t.ok(peak < BUDGET_BYTES, `${peak} bytes of anonymous memory beyond those of an idle server`)
 })

@@ -157,7 +157,7 @@ t.test('the worker cycle, reads and inspection leave a stream packed', async t =
 })
 
 t.test('no heap object stays per key, dirty or clean', async t => {
-  const KEYS = 4000
+  const KEYS = 10_000
   const node = await startNode(t, { checkpointReplayRecords: 0, checkpointInterval: 3600 })
   const fill = async (from: number): Promise<void> => {
     for (let at = from; at < from + KEYS; at += 1000) {
