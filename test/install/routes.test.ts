@@ -108,13 +108,14 @@ function installFromGit(t: Test, clone: string, project: string, flags: string):
 }
 
 /** The stamps let the clone keep only what was built from the same sources. */
-function copyNativeBuild(clone: string): void {
+function copyBuild(clone: string): void {
   const filter = (path: string): boolean => !/\/(obj\.target|\.deps|Debug)$/.test(path)
-  fs.cpSync(join(ROOT, 'native/build'), join(clone, 'native/build'), { recursive: true, filter })
+  for (const path of ['native/build', 'dist'])
+    fs.cpSync(join(ROOT, path), join(clone, path), { recursive: true, filter })
 }
 
 route('release', 'the tarball of a release matches its checksum and runs on both architectures', async (t, clone) => {
-  copyNativeBuild(clone)
+  copyBuild(clone)
   run(clone, ['npm', 'run', 'release'])
   const [name] = run(join(clone, 'release'), ['sha256sum', '--check', 'SHA256SUMS']).stdout.split(': OK')
   const install = (cpu: string): string => {
@@ -130,7 +131,7 @@ route('release', 'the tarball of a release matches its checksum and runs on both
 })
 
 route('tarball', 'the tarball of a fresh clone needs no compiler, script or root', async (t, clone, project) => {
-  if (!ROUTES.includes('all')) copyNativeBuild(clone)
+  if (!ROUTES.includes('all')) copyBuild(clone)
   const tarball = join(clone, JSON.parse(run(clone, ['npm', 'pack', '--json']).stdout)[0].filename)
   t.equal(run(clone, ['git', 'status', '--short']).stdout, '')
   run(project, ['npm', 'install', '--ignore-scripts', tarball], NO_COMPILER)
