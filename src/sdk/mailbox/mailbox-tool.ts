@@ -56,7 +56,7 @@ export async function runMailboxTool(argv: readonly string[], output: Output): P
   const options = optionsOf(argv)
   const client = await connectToolToAll(options.connection, `the server at ${options.connection.label} did not do it`)
   try {
-    output.out(`${printable(await act(client, options))}\n`)
+    output.out(`${printable(await act(client, options, output))}\n`)
     return 0
   } catch (error) {
     if (!(error instanceof MailboxError)) throw asUsage(error, options)
@@ -67,12 +67,14 @@ export async function runMailboxTool(argv: readonly string[], output: Output): P
   }
 }
 
-async function act(client: RedisClient, options: Options): Promise<string> {
+async function act(client: RedisClient, options: Options, output: Output): Promise<string> {
   const { shard, prefix, durability } = options
   const keys = new MailboxKeys(prefix)
   const registry = new RedisRegistry(client, { keys, clock: systemClock, durability })
   if (options.action === 'fence') {
     const epoch = await registry.fence(shard, options.epoch)
+    // Not refused: a shard whose keys were lost must be fenced too.
+    if (epoch === 1) output.err(`millrace mailbox: shard ${shard} had no epoch here; check --prefix and --db\n`)
     return `shard ${shard} is fenced; epoch ${epoch} waits for its next owner`
   }
   if (options.action === 'convert') {

@@ -147,6 +147,11 @@ async function tool(t: Test, client: Redis, port: number): Promise<void> {
   t.match(await run('fence', '--shard', '7'), {
     status: 0,
     out: 'shard 7 is fenced; epoch 4 waits for its next owner\n',
+    err: /^$/,
+  })
+  t.match(await run('fence', '--shard', '7', '--prefix', 'wrong:'), {
+    status: 0,
+    err: /shard 7 had no epoch here; check --prefix/,
   })
   t.match(await run('convert', '--shard', '7', '--to', 'packed-v2', '--dry-run'), { out: /would be converted/ })
   t.equal(await client.hget(WM, 'wm_layout'), 'packed-v1')
