@@ -68,7 +68,15 @@ const PATTERNS = [
 const FORMATS = ['%d', '%5.1f', '%s', '%q', '%x', '%-6s|', '%05d', '%g', '%c', '%%', '%i', '%10.3s', '%+d', '%e']
 
 export class ScriptGenerator {
-  constructor(private readonly rng: Seeded) {}
+  /** @param floorsBits for arm64, where LuaJIT truncates a fraction that `bit` rounds elsewhere */
+  constructor(
+    private readonly rng: Seeded,
+    private readonly floorsBits = false,
+  ) {}
+
+  #bits(number: string): string {
+    return `${this.floorsBits ? 'math.floor' : ''}(${number}) % 2^31`
+  }
 
   /** The lines of a script; those that may be left out are [prologue, -epilogue). */
   next(): string[] {
@@ -189,16 +197,16 @@ export class ScriptGenerator {
       () => `math.${rng.pick(['floor', 'ceil', 'abs'])}(${a})`,
       () => `math.${rng.pick(['max', 'min'])}(${a}, ${b})`,
       () => `math.fmod(${a}, ${rng.pick(['3', '7', '-2'])})`,
-      () => `bit.${rng.pick(['band', 'bor', 'bxor'])}((${a}) % 2^31, (${b}) % 2^31)`,
-      () => `bit.${rng.pick(['lshift', 'rshift', 'arshift', 'rol', 'ror'])}((${a}) % 2^31, ${rng.below(32)})`,
-      () => `bit.${rng.pick(['bnot', 'bswap', 'tobit'])}((${a}) % 2^31)`,
+      () => `bit.${rng.pick(['band', 'bor', 'bxor'])}(${this.#bits(a)}, ${this.#bits(b)})`,
+      () => `bit.${rng.pick(['lshift', 'rshift', 'arshift', 'rol', 'ror'])}(${this.#bits(a)}, ${rng.below(32)})`,
+      () => `bit.${rng.pick(['bnot', 'bswap', 'tobit'])}(${this.#bits(a)})`,
       () => `#(${s})`,
       () => `(tonumber(${s}) or ${a})`,
       () => `(string.byte(${s}, ${rng.between(-2, 3)}) or 0)`,
       () => `(string.find(${s}, ${this.#pattern()}) or -1)`,
       () => `(select("#", ${a}, ${s}))`,
       () => `(select(2, string.gsub(${s}, ${this.#pattern()}, "x")))`,
-      () => `(struct.unpack(">i4", struct.pack(">i4", (${a}) % 2^31)))`,
+      () => `(struct.unpack(">i4", struct.pack(">i4", ${this.#bits(a)})))`,
       () => `(cmsgpack.unpack(cmsgpack.pack(${a})))`,
     ])()
   }
@@ -224,7 +232,7 @@ export class ScriptGenerator {
       () => `cmsgpack.pack(${rng.pick([a, this.#array(depth - 1)])})`,
       () => `struct.pack("${rng.pick(['<I2', '<i4', 'b', 'B', '>d', '>f', 'h', 'L'])}", (${n}) % 100 + 128)`,
       () => `table.concat({${a}, ${b}, 5}, ",")`,
-      () => `bit.tohex((${n}) % 2^31, ${rng.between(-8, 8)})`,
+      () => `bit.tohex(${this.#bits(n)}, ${rng.between(-8, 8)})`,
       () => `tostring(${rng.pick([this.#truth(1), 'nil', a])})`,
       () => `tostring(math.floor((${n}) % 1e9))`,
     ])()

@@ -7,6 +7,7 @@ import { RespClient } from '../support/resp-client.js'
 import { seeded, Seeded } from '../support/seeded.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
+import { until } from '../support/until.js'
 
 const ROUNDS = Number(process.env.CRASH_ROUNDS ?? 3)
 const CLIENTS = 4
@@ -91,6 +92,9 @@ for (const appendfsync of ['everysec', 'always']) {
       if (round === ROUNDS) return await server.kill9()
       const clients = await Promise.all(keys.map(() => RespClient.connect(server.port)))
       const walks = clients.map((client, i) => walk(client, keys[i], new Seeded(rng.below(2 ** 30)), acknowledged[i]))
+      // A second step shows that the first was acknowledged, however slow the server is.
+      const steps = async () => Number(/\n(\d+)/.exec(await checker.text('GET', `${keys[0]}:n`))?.[1])
+      await until('two steps', async () => (await steps()) > acknowledged[0] + 1)
       await sleep(rng.between(200, 900))
       await server.kill9()
       const after = await Promise.all(walks)
