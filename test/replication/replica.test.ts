@@ -36,10 +36,13 @@ t.test('a full sync replaces the data, and ends the waits of the former primary'
 })
 
 t.test('ROLE, INFO and CLIENT LIST', async t => {
-  t.equal(await primary.say('WAIT 1 0', 'ROLE'), `1 master 4 127.0.0.1 ${replica.port} 4`)
-  t.equal(await replica.say('ROLE'), `slave 127.0.0.1 ${proxy.port} connected 4`)
+  // Writes from before the replica came may share a record. Later ones do not.
+  const offset = Number((await info(primary.client)).master_repl_offset) + 2
+  await primary.say('SET counted 1', 'DEL counted')
+  t.equal(await primary.say('WAIT 1 0', 'ROLE'), `1 master ${offset} 127.0.0.1 ${replica.port} ${offset}`)
+  t.equal(await replica.say('ROLE'), `slave 127.0.0.1 ${proxy.port} connected ${offset}`)
   const ours = await info(primary.client)
-  t.match(ours.slave0, `ip=127.0.0.1,port=${replica.port},state=online,offset=4,lag=`)
+  t.match(ours.slave0, `ip=127.0.0.1,port=${replica.port},state=online,offset=${offset},lag=`)
   t.has(await info(replica.client), { role: 'slave', master_replid: ours.master_replid, slave_priority: '100' })
   t.match(await replica.say('CLIENT LIST TYPE master'), / flags=M/)
   t.match(await replica.say(`SLAVEOF 127.0.0.1 ${proxy.port}`), /^OK Already connected/)
