@@ -3,7 +3,7 @@
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { Parser } from 'tap-parser'
 import { compileTests } from '../../scripts/compile-tests.mjs'
@@ -38,9 +38,23 @@ const env = { ...process.env, PATH: `${dirname(node)}:${process.env.PATH}`, NODE
 delete env.NODE_EXTRA_CA_CERTS
 const total = { passed: 0, failed: 0, skipped: 0 }
 
-async function run(file) {
+/** The emulator's memory grows with each store that a process has opened, so each version gets its own process. */
+function variantsOf(file) {
+  if (file !== 'test/formats/fixtures.test.ts') return [{}]
+  return readdirSync(join(root, 'test/formats'), { recursive: true })
+    .flatMap(name => /version-(\d+)\.tar\.br$/.exec(name)?.[1] ?? [])
+    .map(FORMAT_VERSION => ({ FORMAT_VERSION }))
+}
+
+async function run(file, variables) {
   const startsServer = /\/(start-server|wire-pair)\.js'/.test(readFileSync(join(root, file), 'utf8'))
-  const options = { cwd: root, env, stdio: ['ignore', 'pipe', 'inherit'], timeout: TIMEOUT_MS, killSignal: 'SIGKILL' }
+  const options = {
+    cwd: root,
+    env: { ...env, ...variables },
+    stdio: ['ignore', 'pipe', 'inherit'],
+    timeout: TIMEOUT_MS,
+    killSignal: 'SIGKILL',
+  }
   const child = spawn(startsServer ? process.execPath : node, [moduleOf(file)], options)
   const parser = new Parser()
   const counts = countCases(parser, file)
@@ -48,8 +62,9 @@ async function run(file) {
   child.stdout.on('data', chunk => (output += chunk)).pipe(parser)
   const [[status]] = await Promise.all([once(child, 'close'), once(parser, 'complete')])
   const failed = counts.failures.length || Number(status !== 0)
+  const name = [file, ...Object.entries(variables).map(pair => pair.join('='))].join(' ')
   console.log(
-    `${failed ? 'FAILED' : 'ok'} ${file}, ${startsServer ? 'servers' : 'all'} emulated: ${counts.passed} passed`,
+    `${failed ? 'FAILED' : 'ok'} ${name}, ${startsServer ? 'servers' : 'all'} emulated: ${counts.passed} passed`,
   )
   for (const skip of counts.skips) console.log(`    skipped: ${skip}`)
   if (failed) console.log(output.replace(/^ *ok \d.*\n/gm, '').replace(/^/gm, '    '))
@@ -59,6 +74,7 @@ async function run(file) {
 }
 
 const asked = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(KINDS)
-await inLanes(asked.flatMap(name => KINDS[name] ?? name).map(file => () => run(file)))
+const files = asked.flatMap(name => KINDS[name] ?? name)
+await inLanes(files.flatMap(file => variantsOf(file).map(variables => () => run(file, variables))))
 console.log(`${total.passed} passed, ${total.failed} failed, ${total.skipped} skipped`)
 process.exit(total.failed === 0 && total.passed > 0 ? 0 : 1)

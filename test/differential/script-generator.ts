@@ -68,14 +68,19 @@ const PATTERNS = [
 const FORMATS = ['%d', '%5.1f', '%s', '%q', '%x', '%-6s|', '%05d', '%g', '%c', '%%', '%i', '%10.3s', '%+d', '%e']
 
 export class ScriptGenerator {
-  /** @param floorsBits for arm64, where LuaJIT truncates a fraction that `bit` rounds elsewhere */
+  /** @param forArm64 avoids the documented differences of `bit` and `%` on that processor */
   constructor(
     private readonly rng: Seeded,
-    private readonly floorsBits = false,
+    private readonly forArm64 = false,
   ) {}
 
   #bits(number: string): string {
-    return `${this.floorsBits ? 'math.floor' : ''}(${number}) % 2^31`
+    return this.#modulo(`${this.forArm64 ? 'math.floor' : ''}(${number})`, '2^31')
+  }
+
+  #modulo(a: string, b: string | number): string {
+    if (!this.forArm64) return `(${a}) % ${b}`
+    return `(function(a, b) return a - math.floor(a / b) * b end)(${a}, ${b})`
   }
 
   /** The lines of a script; those that may be left out are [prologue, -epilogue). */
@@ -168,12 +173,12 @@ export class ScriptGenerator {
       `(struct.unpack(${s}, ${s}))`,
       `(cmsgpack.unpack(${s}))`,
       `string.format(${s}, ${n})`,
-      `string.char((${n}) % 300)`,
+      `string.char(${this.#modulo(n, 300)})`,
       `table.concat(${t}, ${n})`,
       `redis.call(${t})`,
       `redis.call()`,
       `redis.sha1hex()`,
-      `(select((${n}) % 5 - 2, 1, 2))`,
+      `(select(${this.#modulo(n, 5)} - 2, 1, 2))`,
       `bit.band(${s}, 1)`,
       `(unpack(${n}))`,
       `({})[nil]`,
@@ -193,7 +198,7 @@ export class ScriptGenerator {
     const s = this.#text(depth - 1)
     return rng.pick([
       () => `((${a}) ${rng.pick(['+', '-', '*'])} (${b}))`,
-      () => `((${a}) ${rng.pick(['/ 4', '% 7', '% -3', '/ -0.5'])})`,
+      () => `(${rng.pick([`(${a}) / 4`, this.#modulo(a, 7), this.#modulo(a, -3), `(${a}) / -0.5`])})`,
       () => `math.${rng.pick(['floor', 'ceil', 'abs'])}(${a})`,
       () => `math.${rng.pick(['max', 'min'])}(${a}, ${b})`,
       () => `math.fmod(${a}, ${rng.pick(['3', '7', '-2'])})`,
@@ -218,7 +223,7 @@ export class ScriptGenerator {
     const n = this.#number(depth - 1)
     return rng.pick([
       () => `((${a}) .. (${b}))`,
-      () => `((${a}) .. string.format("%.10g", (${n}) % 1e9))`,
+      () => `((${a}) .. string.format("%.10g", ${this.#modulo(n, 1e9)}))`,
       () => `string.rep(${a}, ${rng.between(-1, 4)})`,
       () => `string.sub(${a}, ${rng.between(-5, 5)}, ${rng.between(-5, 9)})`,
       () => `string.${rng.pick(['upper', 'lower', 'reverse'])}(${a})`,
@@ -230,11 +235,11 @@ export class ScriptGenerator {
       () => `redis.sha1hex(${a})`,
       () => `cjson.encode(${rng.pick([a, this.#array(depth - 1), `{k = ${a}}`])})`,
       () => `cmsgpack.pack(${rng.pick([a, this.#array(depth - 1)])})`,
-      () => `struct.pack("${rng.pick(['<I2', '<i4', 'b', 'B', '>d', '>f', 'h', 'L'])}", (${n}) % 100 + 128)`,
+      () => `struct.pack("${rng.pick(['<I2', '<i4', 'b', 'B', '>d', '>f', 'h', 'L'])}", ${this.#modulo(n, 100)} + 128)`,
       () => `table.concat({${a}, ${b}, 5}, ",")`,
       () => `bit.tohex(${this.#bits(n)}, ${rng.between(-8, 8)})`,
       () => `tostring(${rng.pick([this.#truth(1), 'nil', a])})`,
-      () => `tostring(math.floor((${n}) % 1e9))`,
+      () => `tostring(math.floor(${this.#modulo(n, 1e9)}))`,
     ])()
   }
 
@@ -291,7 +296,7 @@ export class ScriptGenerator {
     const { rng } = this
     const key = `"${rng.pick(KEYS)}"`
     // Quarters, which every version of Redis prints alike.
-    const [n, s] = [`(math.floor((${this.#number(1)}) % 4096) / 4 - 9)`, this.#text(1)]
+    const [n, s] = [`(math.floor(${this.#modulo(this.#number(1), 4096)}) / 4 - 9)`, this.#text(1)]
     return rng.pick([
       `"SET", ${key}, ${rng.chance(0.5) ? n : s}`,
       `"GET", ${key}`,
@@ -312,7 +317,7 @@ export class ScriptGenerator {
       `"STRLEN", ${key}`,
       `"ECHO", ${s}`,
       `"PING"`,
-      `"XADD", ${key}, "1-" .. math.floor((${n}) % 1000), "f", ${s}`,
+      `"XADD", ${key}, "1-" .. math.floor(${this.#modulo(n, 1000)}), "f", ${s}`,
       `"XRANGE", ${key}, "-", "+"`,
       `"GETRANGE", ${key}, ${rng.between(-3, 3)}, ${rng.between(-3, 9)}`,
       `"SETEX", ${key}, ${n}, ${s}`,

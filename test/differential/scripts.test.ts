@@ -60,12 +60,12 @@ for (const protocol of [2, 3] as const) {
     const [redis, ours] = [await RespClient.connect(reference.port), await RespClient.connect(server.port)]
     t.teardown(() => [redis, ours].forEach(client => client.close()))
     for (const client of [redis, ours]) await client.text('HELLO', protocol)
-    const floorsBits = /^os:.* arm64/m.test(await ours.text('INFO', 'server'))
+    const isArm64 = /^os:.* arm64/m.test(await ours.text('INFO', 'server'))
     const rng = seeded()
     t.comment(`SEED=${rng.seed}`)
     for (let i = 0; i < COUNT; i++) {
       const scriptSeed = rng.below(2 ** 31)
-      const lines = new ScriptGenerator(new Seeded(scriptSeed), floorsBits).next()
+      const lines = new ScriptGenerator(new Seeded(scriptSeed), isArm64).next()
       if ((await differ(redis, ours, lines)) === null) {
         t.pass(`script seed ${scriptSeed}`)
         continue

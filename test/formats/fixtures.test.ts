@@ -1,4 +1,5 @@
 // What each format version stored opens with all its data. The archives are written by generate.ts.
+// FORMAT_VERSION=n tests one version.
 
 import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -30,7 +31,10 @@ import { run, stateOf, streamOf } from './workload.js'
 const QUIET = { out: () => undefined, err: () => undefined }
 const FORMAT = `millrace data folder, version ${DATA_FORMAT_VERSION}\n`
 
-for (let version = 1; version <= DATA_FORMAT_VERSION; version++) {
+const { FORMAT_VERSION } = process.env
+const [FIRST, LAST] = [Number(FORMAT_VERSION ?? 1), Number(FORMAT_VERSION ?? DATA_FORMAT_VERSION)]
+
+for (let version = FIRST; version <= LAST; version++) {
   const root = tempDir(t)
   unpack(`version-${version}.tar.br`, root)
   const expected = JSON.parse(readFileSync(join(root, 'expected.json'), 'utf8'))
