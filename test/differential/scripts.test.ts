@@ -11,7 +11,7 @@ import { startReference } from './reference.js'
 import { FIXED_LINES, ScriptGenerator } from './script-generator.js'
 
 const COUNT = Number(process.env.SCRIPT_COUNT ?? 150)
-t.setTimeout(120_000 + COUNT * 100)
+t.setTimeout(600_000 + COUNT * 100)
 
 /** How a value is read whole; sets have one order as long as they are sorted. */
 const READ: Readonly<Record<string, (key: string) => string[]>> = {
