@@ -74,6 +74,7 @@ await Promise.all([deadLetter, ...names.map(name => PREFIX + name)].map(key => r
 await deletePrefix(redis, PREFIX, GROUP)
 redis.disconnect()
 endpoints.close()
+process.exit() // ioredis can leave the timer of slotsRefreshInterval running
 
 async function connect() {
   const node = new Redis(port, '127.0.0.1')

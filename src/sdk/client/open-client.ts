@@ -22,6 +22,9 @@ export const CLOSED = 'Connection is closed.'
 const RECONNECT_FIRST_MS = 20
 const RECONNECT_MAX_MS = 1000
 
+/** The `slotsRefreshInterval` of the clusters opened here, for their own duplicates. */
+const refreshIntervals = new WeakMap<Cluster, number>()
+
 type RequestQueue = { shift(): { command: { reject(error: Error): void } } | undefined }
 
 /** @throws UsageError when `target` names no server */
@@ -81,10 +84,25 @@ function openCluster(source: Cluster, { blockMs = 0, lazyConnect = false }: Open
     retryDelayOnFailover: 0,
     clusterNodeRetryStrategy: null,
     clusterRetryStrategy: reconnectMs,
+    slotsRefreshInterval: undefined,
   })
+  const refreshMs = source.options.slotsRefreshInterval ?? refreshIntervals.get(source)
+  if (refreshMs) refreshSlotsEvery(cluster, refreshMs)
   cluster.on('error', () => undefined)
   cluster.on('close', () => rejectUnsent(cluster))
   return cluster
+}
+
+/** ioredis' own timer outlives a disconnect that comes during a refresh, and then keeps the process alive. */
+function refreshSlotsEvery(cluster: Cluster, ms: number): void {
+  refreshIntervals.set(cluster, ms)
+  let timer: NodeJS.Timeout | undefined
+  const stop = (): void => clearInterval(timer)
+  cluster.on('disconnecting', stop).on('close', stop)
+  cluster.on('ready', () => {
+    stop()
+    timer = setInterval(() => cluster.refreshSlotsCache(), ms).unref()
+  })
 }
 
 function nodeOptions(given: Pick<RedisOptions, 'commandTimeout' | 'socketTimeout'>, blockMs: number) {

@@ -31,7 +31,11 @@ t.test('one queue over all shards', { ...needsEtcd, ...LONG }, async t => {
   const seeds = cluster.nodes.map(({ port }) => ({ host: '127.0.0.1', port }))
   const options = { keyPrefix: 'app:', maxRedirections: 1000, slotsRefreshInterval: 2000 }
   const redis = new Cluster(seeds, options).on('error', () => undefined)
-  t.teardown(() => redis.disconnect())
+  t.teardown(() => {
+    redis.disconnect()
+    // A refresh in progress sets the timer again, and this ends that chain.
+    redis.refreshSlotsCache = () => undefined
+  })
   await setPrefixGroup(redis, 'q:', 'g', { maxPending: 1, ackWaitMs: 1000 })
   const producer = new PartitionedProducer({ redis, prefix: 'q:', partitions: 16 })
   const handled = new Map(USERS.map(user => [user, new Set<number>()]))
