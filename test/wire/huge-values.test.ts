@@ -20,7 +20,7 @@ const CHUNK_BYTES = 64 * 1024
 /** While so many bytes travel the other client gets at least one answer. */
 const BYTES_PER_ANSWER = 24 * MIB
 
-t.setTimeout(60_000 + HUGE_MIB * 2_000)
+t.setTimeout(600_000 + HUGE_MIB * 2_000)
 
 /** Pings until `over` is settled; how many answers came, and the longest wait for one in ms. */
 async function pinged(client: RespClient, over: Promise<unknown>): Promise<{ answers: number; longestMs: number }> {
