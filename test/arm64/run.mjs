@@ -35,6 +35,7 @@ const { node, modules } = await prepare().catch(exitOnInstallError)
 const moduleOf = await compileTests(root, join(root, '.compiled'))
 // dist/millrace.js finds its Node in PATH.
 const env = { ...process.env, PATH: `${dirname(node)}:${process.env.PATH}`, NODE_PATH: modules, TAP_TIMEOUT: '0' }
+env.EMULATED = '1'
 delete env.NODE_EXTRA_CA_CERTS
 const total = { passed: 0, failed: 0, skipped: 0 }
 

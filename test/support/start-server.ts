@@ -39,6 +39,9 @@ export interface RunningServer {
   kill9(): Promise<void>
 }
 
+/** Options for an assertion on a server's resident memory. */
+export const MEASURES_MEMORY = { skip: process.env.EMULATED === '1' && "the emulator's memory would count too" }
+
 export async function startServer(options: StartOptions = {}): Promise<RunningServer> {
   const dir = options.dir ?? mkdtempSync(join(tmpdir(), 'millrace-data-'))
   const args = [MAIN, '--port', String(options.port ?? 0), '--dir', dir, ...(options.args ?? [])]

@@ -7,7 +7,7 @@ import type { Test } from 'tap'
 import { encodeCommand, RespClient } from '../support/resp-client.js'
 import { seeded } from '../support/seeded.js'
 import type { Seeded } from '../support/seeded.js'
-import { startServer } from '../support/start-server.js'
+import { MEASURES_MEMORY, startServer } from '../support/start-server.js'
 import type { RunningServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 
@@ -29,7 +29,7 @@ const DESCRIPTOR_BYTES = 16
  */
 const MEMORY_MAX = 150 * MIB + 7 * CACHE_MIB * MIB + DESCRIPTOR_BYTES * MEMBERS
 
-t.setTimeout(Math.max(300_000, MEMBERS))
+t.setTimeout(Math.max(1_800_000, MEMBERS))
 
 type Words = (string | number)[]
 
@@ -169,7 +169,11 @@ const start = (dir: string) =>
 
 function checkMemory(t: Test, server: RunningServer, when: string): void {
   const bytes = server.residentBytes()
-  t.ok(bytes < MEMORY_MAX, `${Math.round(bytes / MIB)} MiB resident ${when}, of ${Math.round(MEMORY_MAX / MIB)}`)
+  t.ok(
+    bytes < MEMORY_MAX,
+    `${Math.round(bytes / MIB)} MiB resident ${when}, of ${Math.round(MEMORY_MAX / MIB)}`,
+    MEASURES_MEMORY,
+  )
 }
 
 /** What lies in memory fits the cache once all is stored. */

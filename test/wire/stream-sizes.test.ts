@@ -5,7 +5,7 @@
 import { rmSync } from 'node:fs'
 import { Redis } from 'ioredis'
 import t from 'tap'
-import { startServer } from '../support/start-server.js'
+import { MEASURES_MEMORY, startServer } from '../support/start-server.js'
 
 const SIZE = Number(process.env.STREAM_SIZE ?? 1_500)
 const SMALL = Array.from({ length: 10 }, (_, i) => `2-${i}`)
@@ -17,7 +17,7 @@ const BEFORE_LAST = '18446744073709551615-18446744073709551614'
 const EVERY_BYTE = Buffer.from(Array.from({ length: 256 }, (_, i) => i))
 const LARGE = Buffer.alloc(300_000, 'x')
 
-t.setTimeout(Math.max(60_000, SIZE * 10))
+t.setTimeout(Math.max(600_000, SIZE * 10))
 
 type Words = (string | number | Buffer)[]
 
@@ -77,7 +77,7 @@ t.test('all of it is there after kill -9, with next to nothing in memory', async
     numbers.slice(0, SIZE / 2).map(i => ['XACK', 's', `g${i}`, ...SMALL]),
   )
   const bytes = server.residentBytes()
-  t.ok(bytes < MEMORY_MAX, `${bytes} bytes resident`)
+  t.ok(bytes < MEMORY_MAX, `${bytes} bytes resident`, MEASURES_MEMORY)
 
   redis.disconnect()
   await server.kill9()

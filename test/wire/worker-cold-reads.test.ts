@@ -3,6 +3,7 @@
 import { EventEmitter, once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
+import { systemClock } from '../../src/base/clock.js'
 import { Environment } from '../../src/storage/lmdb/environment.js'
 import { splitInline } from '../../src/resp/inline-request.js'
 import { ColdReads } from '../../src/exec/scheduler/cold-reads.js'
@@ -40,11 +41,15 @@ async function run(client: RespClient, commands: readonly string[]): Promise<str
   return replies
 }
 
-const { server, connect } = await startInProcess(t, tempDir(t), {
-  streamNodeMaxEntries: 10,
-  appendfsync: 'no',
-  enableDebugCommand: 'yes',
-})
+// A script that has taken long reads for itself, so time stands still during a command, however slow the machine is.
+let heldMs: number | undefined
+function nowMs(): number {
+  if (heldMs === undefined) queueMicrotask(() => (heldMs = undefined))
+  return (heldMs ??= Date.now())
+}
+const clock = Object.assign(Object.create(systemClock), { nowMs })
+const values = { streamNodeMaxEntries: 10, appendfsync: 'no', enableDebugCommand: 'yes' } as const
+const { server, connect } = await startInProcess(t, tempDir(t), values, undefined, { clock })
 const [client, reader, other] = [await connect(), await connect(), await connect()]
 await run(client, [
   ...times(7000, i => `XADD model ${i + 1}-0 f ${'x'.repeat(300)}`),
