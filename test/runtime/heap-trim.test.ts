@@ -68,6 +68,32 @@ t.test('so it does when a mapping lies behind the program break, and the heap gr
   return passInSlices(t, { ...process.env, LD_PRELOAD: wall })
 })
 
+t.test('passes beside a program that allocates do not make the address space grow', async t => {
+  const program = `
+    const { readFileSync } = await import('node:fs')
+    const { trimHeapEnds, trimHeapSome } = await import(${JSON.stringify(MODULE)})
+    const mapped = () => 1024 * /VmData:\\s+(\\d+)/.exec(readFileSync('/proc/self/status', 'latin1'))[1]
+    const collect = async () => { for (let i = 0; i < 2; i++) { gc(); await new Promise(r => setTimeout(r, 10)) } }
+    trimHeapEnds()
+    ${BLOCKS}
+    const sizes = []
+    for (let pass = 0; pass < 8; pass++) {
+      let buffers = []
+      for (let slices = 1; trimHeapSome(1e12, 0); slices++) {
+        if (slices % 20 === 0) buffers.push(Buffer.allocUnsafeSlow(600_000))
+        // These outlive the pass, so a heap that has grown cannot shrink again.
+        if (slices % 1000 === 0) blocks.push(Buffer.allocUnsafeSlow(600_000))
+      }
+      buffers = []
+      await collect()
+      sizes.push(mapped())
+    }
+    console.log(JSON.stringify(sizes))`
+  const args = ['--expose-gc', '--import', 'tsx', '--input-type=module', '-e', program]
+  const sizes = JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' }))
+  t.ok(sizes.at(-1) < sizes[0] + 40e6, `bytes mapped after each pass: ${sizes}`)
+})
+
 t.test('a pass of another thread is its own', async t => {
   const program = `
     const { Worker } = await import('node:worker_threads')

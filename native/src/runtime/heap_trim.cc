@@ -2,6 +2,7 @@
 
 #ifdef __GLIBC__
 #include <fcntl.h>
+#include <malloc.h>
 #include <sys/mman.h>
 #include <unistd.h>
 #endif
@@ -9,6 +10,7 @@
 #include <chrono>
 #include <cstdio>
 #include <cstdlib>
+#include <mutex>
 
 namespace millrace {
 
@@ -20,6 +22,8 @@ constexpr size_t kOverhead = 16;
 constexpr size_t kSizes[] = {(1 << 20) - kOverhead, (128 << 10) - kOverhead, (32 << 10) - kOverhead};
 constexpr size_t kLevels = sizeof(kSizes) / sizeof(kSizes[0]);
 constexpr size_t kPagesMax = 256;
+// Smaller requests fit into the free blocks that a pass leaves.
+constexpr int kPassMappedBytesMin = 32 << 10;
 
 // Releases the pages that lie wholly inside the block; the allocator writes to those at its ends. Returns their bytes.
 uint64_t ReleasePages(void* block, size_t size) {
@@ -47,10 +51,34 @@ long DataPages() {
   return pages;
 }
 
+// glibc has one mmap threshold for all threads.
+std::mutex threshold_mutex;
+int mapped_bytes_min = 0;
+int running_passes = 0;
+
+// Call with the mutex held. A process that has not chosen a threshold keeps glibc's adaptive one.
+bool ApplyThreshold() {
+  if (mapped_bytes_min == 0) return false;
+  return mallopt(M_MMAP_THRESHOLD, running_passes > 0 ? kPassMappedBytesMin : mapped_bytes_min) == 1;
+}
+
+void CountPass(int change) {
+  const std::lock_guard<std::mutex> lock(threshold_mutex);
+  running_passes += change;
+  ApplyThreshold();
+}
+
 }  // namespace
+
+bool SetHeapThresholds(int free_bytes_max, int mapped_bytes) {
+  const std::lock_guard<std::mutex> lock(threshold_mutex);
+  mapped_bytes_min = mapped_bytes;
+  return ApplyThreshold() && mallopt(M_TRIM_THRESHOLD, free_bytes_max) == 1;
+}
 
 HeapPass::~HeapPass() {
   for (void* block : blocks_) free(block);
+  if (active_) CountPass(-1);
 }
 
 bool HeapPass::Step(uint64_t bytes_max, uint64_t us_max) {
@@ -58,6 +86,7 @@ bool HeapPass::Step(uint64_t bytes_max, uint64_t us_max) {
   const auto until = steady_clock::now() + std::chrono::microseconds(us_max);
   if (!active_) {
     active_ = true;
+    CountPass(1);
     level_ = 0;
     released_ = 0;
   }
@@ -69,6 +98,7 @@ bool HeapPass::Step(uint64_t bytes_max, uint64_t us_max) {
       blocks_.pop_back();
     } else {
       active_ = false;
+      CountPass(-1);
       blocks_.shrink_to_fit();
       return false;
     }
@@ -82,7 +112,7 @@ bool HeapPass::TakeOne(uint64_t bytes_max) {
   const long pages = DataPages();
   if (released_ >= bytes_max || pages < 0) return false;
   void* block = malloc(size);
-  // The heap grew, so the block was not a free one. If another thread grew it, the next size picks up the rest.
+  // The process grew, so the block was not a free one. If another thread grew it, the next size picks up the rest.
   if (block == nullptr || DataPages() > pages) {
     free(block);
     return false;
@@ -95,6 +125,7 @@ bool HeapPass::TakeOne(uint64_t bytes_max) {
 #else
 
 // Other allocators are left alone.
+bool SetHeapThresholds(int, int) { return false; }
 HeapPass::~HeapPass() = default;
 bool HeapPass::Step(uint64_t, uint64_t) { return false; }
 bool HeapPass::TakeOne(uint64_t) { return false; }

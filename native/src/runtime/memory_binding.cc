@@ -21,16 +21,11 @@ napi_value TrimHeap(napi_env env, napi_callback_info) {
 }
 
 // trimHeapEnds(freeBytesMax, mappedBytesMin): 1 if the allocator accepted both thresholds
-napi_value TrimHeapEnds(napi_env env, [[maybe_unused]] napi_callback_info info) {
-#ifdef __GLIBC__
+napi_value TrimHeapEnds(napi_env env, napi_callback_info info) {
   Arguments<2> args(env, info);
   const int free_bytes = args.Int(0);
   const int mapped_bytes = args.Int(1);
-  if (!args.ok()) return Number(env, -EINVAL);
-  return Number(env, mallopt(M_MMAP_THRESHOLD, mapped_bytes) == 1 && mallopt(M_TRIM_THRESHOLD, free_bytes) == 1);
-#else
-  return Number(env, 0);
-#endif
+  return Number(env, args.ok() ? int{SetHeapThresholds(free_bytes, mapped_bytes)} : -EINVAL);
 }
 
 // trimHeapSome(bytesMax, usMax): 1 while there is more to do, 0 when the pass is over
