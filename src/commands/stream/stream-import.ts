@@ -3,9 +3,11 @@
 
 import { ReplyError } from '../../base/errors.js'
 import { compareIds, parseId } from '../../base/stream-id.js'
+import type { StreamId } from '../../base/stream-id.js'
 import { parseOne } from '../../resp/request-parser.js'
 import { Request } from '../../resp/request.js'
 import type { Count } from '../../types/stream/count.js'
+import type { EncodedEntries } from '../../types/stream/entries/entry-run.js'
 import { PEL_RECORD_BYTES, RELEASED } from '../../types/stream/pel/pel-record.js'
 import { decodePolicy, TREES_MAX } from '../../types/stream/policy/policy-codec.js'
 import type { PolicyRecord } from '../../types/stream/policy/policy-record.js'
@@ -37,6 +39,24 @@ const takeUint32 = (a: Args): number => takeInRange(a, 'a number', 0, UINT32_MAX
 const takeUnsigned = (a: Args): number => takeInRange(a, 'a number', 0, Number.MAX_SAFE_INTEGER)
 const takeOptionalCount = (a: Args): Count | undefined => (a.take('') ? undefined : a.int64())
 
+/** Checks that `bytes` are whole entries whose IDs ascend from above `lastId`. */
+function decodeEntries(bytes: Buffer, lastId: StreamId): EncodedEntries {
+  const starts = [0]
+  const ids: StreamId[] = []
+  const fields = new Request()
+  for (let at = 0; at < bytes.length; at = fields.to) {
+    const idFrom = bytes.indexOf(LINE_FEED, at + ENTRY_PREFIX.length) + 1
+    const fieldsFrom = bytes.indexOf(LINE_FEED, idFrom) + 1
+    const id = idFrom > at && fieldsFrom > idFrom ? parseId(bytes, idFrom, fieldsFrom - 2) : undefined
+    check(bytes.latin1Slice(at, Math.min(at + ENTRY_PREFIX.length, bytes.length)) === ENTRY_PREFIX)
+    check(id !== undefined && compareIds(id, ids.at(-1) ?? lastId) > 0)
+    check(parseOne(bytes, fieldsFrom, fields) > 0 && fields.argc % 2 === 0)
+    ids.push(id)
+    starts.push(fields.to)
+  }
+  return { bytes, count: ids.length, startOf: index => starts[index], idAt: index => ids[index] }
+}
+
 function takePolicy(ctx: CommandContext, key: string, a: Args): PolicyRecord {
   if (!a.take('GROUP')) return ensureStreamPolicy(ctx, key, streamNeeded(ctx, key))
   const { stream, group } = pagedGroup(ctx, key, a.text())
@@ -61,17 +81,8 @@ const PARTS: Readonly<Record<string, Part>> = {
   ENTRIES(ctx, key, a) {
     check(a.remaining === 1)
     const stream = streamNeeded(ctx, key)
-    const bytes = a.request.bytes(a.at)
-    const limits = nodeLimits(ctx)
-    const fields = new Request()
-    for (let at = 0; at < bytes.length; at = fields.to) {
-      const idFrom = bytes.indexOf(LINE_FEED, at + ENTRY_PREFIX.length) + 1
-      const fieldsFrom = bytes.indexOf(LINE_FEED, idFrom) + 1
-      const id = idFrom > at && fieldsFrom > idFrom ? parseId(bytes, idFrom, fieldsFrom - 2) : undefined
-      check(id !== undefined && compareIds(id, stream.lastId) > 0)
-      check(parseOne(bytes, fieldsFrom, fields) > 0 && fields.argc % 2 === 0)
-      stream.append(id, fields.argc / 2, bytes, fields.headerOf(0), fields.to, limits)
-    }
+    const run = decodeEntries(a.request.bytes(a.at), stream.lastId)
+    addPart(stream, { kind: 'appends', run, limits: nodeLimits(ctx) })
   },
 
   COUNTERS(ctx, key, a) {

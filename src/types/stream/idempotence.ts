@@ -162,17 +162,6 @@ export class Idempotence implements IdempotenceWindow {
     return this.#limits && { ...this.#limits, added: this.#added, duplicates: this.#duplicates }
   }
 
-  copyFrom(source: Idempotence): void {
-    if (source.#limits === undefined) return
-    this.#onChange()
-    this.#limits = { ...source.#limits }
-    this.#added = source.#added
-    this.#duplicates = source.#duplicates
-    for (const producer of source.#producers.values()) {
-      if (producer.size > 0) this.#create(producer.name, producer.lastMs).copyFrom(producer)
-    }
-  }
-
   /** The stream is being dropped or unloaded: its producers count no more. */
   release(): void {
     this.#producers.release()

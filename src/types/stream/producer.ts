@@ -150,11 +150,6 @@ export class Producer extends Row {
     return true
   }
 
-  copyFrom(source: Producer): void {
-    this.rows.markDirty(this)
-    for (const [digest, { id, addedMs }] of source.#entries) this.#put(digest, id, addedMs)
-  }
-
   memoryUsage(): number {
     return PRODUCER_BYTES + this.name.length + this.#entries.size * ENTRY_BYTES
   }

@@ -204,17 +204,6 @@ export abstract class StreamRecord extends Row implements MetadataRow {
     this.policy?.release()
   }
 
-  /** Fills this new record with a deep copy of `source`, except for `dropped`. */
-  protected copyRecord(source: StreamRecord): void {
-    this.topId.set(source.lastId)
-    this.maxDeleted = source.maxDeleted
-    this.addedCount = source.addedCount
-    this.entries.copyFrom(source.entries)
-    this.nodes.copyFrom(source.nodes)
-    if (source.#idempotence !== undefined) this.idempotence.copyFrom(source.#idempotence)
-    if (source.policy !== undefined) this.createPolicy().copyFrom(source.policy)
-  }
-
   protected recordMemoryUsage(): number {
     const trees = this.entries.memoryUsage() + (this.nodes.closed?.bodyBytes ?? 0)
     return STREAM_BYTES + trees + (this.#idempotence?.memoryUsage() ?? 0) + (this.policy?.memoryUsage() ?? 0)

@@ -29,6 +29,8 @@ import { HEADER } from './packed/layout.js'
 import { checkPackedStream } from './packed/packed-check.js'
 import { PackedStream } from './packed/packed-stream.js'
 import type { PolicyRecord } from './policy/policy-record.js'
+import { addPart } from './stream-builder.js'
+import { partsOf } from './stream-parts.js'
 import type { PolicyPart } from './stream-parts.js'
 import type { StoredEntries, StreamValue } from './stream-value.js'
 import { partialOf } from './trim/node-rules.js'
@@ -435,9 +437,10 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   copy(): Stream {
     const make = (): Stream => Stream.create(this.rows)
     return filledOrDropped(this.rows, make, copy => {
-      copy.copyRecord(this)
-      for (const group of this.groups()) {
-        group.copyTo(copy.createGroup(group.name, group.lastDeliveredId, group.entriesRead))
+      for (const part of partsOf(this)) {
+        if (part.kind === 'policy') copy.restorePolicy(part)
+        // Each group has removed its dropped references by the time that it is copied.
+        else if (part.kind !== 'dropped') addPart(copy, part)
       }
     })
   }

@@ -30,7 +30,6 @@ import { EntryFinder } from './entry-finder.js'
 import { EntryRun } from './entry-run.js'
 import { FoundEntries, showEntries, showEntriesBackwards } from './entry-read.js'
 import type { VisitFound, VisitSlice } from './entry-read.js'
-import { copyPages } from '../tree-copy.js'
 import { dropFirstItems } from '../tree-truncate.js'
 
 export { EntryRun } from './entry-run.js'
@@ -138,10 +137,6 @@ export class Entries {
       }
     }
     return tree.count
-  }
-
-  copyFrom(source: Entries): void {
-    copyPages(wireCodec, source.#tree, this.#tree)
   }
 
   /** Reads what append() will need for an entry of `bytes`, while a command can still be retried or refused. */

@@ -24,7 +24,6 @@ import { ownedCodec } from '../pel/pel-record.js'
 import { numberedPartKey, PART, partNumberOf } from '../part-key.js'
 import { checkVersion, copySection, joinSections, splitSections } from '../row-sections.js'
 import type { GroupConsumer } from '../stream-value.js'
-import { copyPages } from '../tree-copy.js'
 
 export const CONSUMER_VERSION = 1
 export const CONSUMER = { VERSION: 0, HAS_ACTIVE: 1, SEEN: 2, ACTIVE: 10, PENDING: 18, SECTIONS: 26 } as const
@@ -187,12 +186,6 @@ export class Consumer extends Row implements GroupConsumer {
   /** Before it is deleted: its group will no longer know the tree, whose emptied pages may still be stored. */
   dropEmptiedTree(): void {
     this.#owned?.clear()
-  }
-
-  /** Fills the tree, which is new, with the IDs of `source`. */
-  copyOwned(source: Consumer): void {
-    this.parent.rows.markDirty(this)
-    copyPages(ownedCodec, source.owned(), this.owned())
   }
 
   /** As KeyValue.check(), of what it owns; true when that is whole. */

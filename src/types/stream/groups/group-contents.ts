@@ -141,20 +141,6 @@ export class GroupContents implements ConsumerParent {
     return (this.#pel = pel)
   }
 
-  /** A deep copy of `source` into these, which are new. */
-  copyFrom(source: GroupContents): void {
-    this.onChange()
-    this.#nextConsumer = source.#nextConsumer
-    this.releases.count = source.releases.count
-    this.releases.next = source.releases.next
-    for (const consumer of source.consumers().all()) {
-      const copy = this.consumers().create(consumer.number, consumer.name, consumer.seenMs)
-      if (consumer.activeMs !== undefined) copy.setActive(consumer.activeMs)
-      if (consumer.pendingCount > 0) copy.copyOwned(consumer)
-    }
-    if (source.pendingCount > 0) this.pel().copyFrom(source.pel())
-  }
-
   unload(): void {
     this.#consumers.unload()
     this.#pel?.release()

@@ -150,14 +150,6 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup {
     return this.contents
   }
 
-  /** A deep copy of consumers and PEL into `target`, which is new. */
-  copyTo(target: ConsumerGroup): void {
-    target.rows.markDirty(target)
-    target.readPosition = this.readPosition
-    target.contents.copyFrom(this.held)
-    if (this.policy !== undefined) target.createPolicy().copyFrom(this.policy)
-  }
-
   memoryUsage(): number {
     return GROUP_BYTES + this.name.length + this.contents.memoryUsage() + (this.policy?.memoryUsage() ?? 0)
   }

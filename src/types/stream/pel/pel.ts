@@ -28,7 +28,6 @@ import type { Span, VisitPending } from './pel-read.js'
 import { Pending } from './pending.js'
 import type { Claimable, Located, PelObserver, Releases } from './pending.js'
 import { brokenPel, insertId, removeId, removeRunOf } from './pel-trees.js'
-import { copyPages } from '../tree-copy.js'
 import type { LongRead } from '../../long-read.js'
 
 type RecordTree = OrderedPages<StreamId, RecordPage>
@@ -86,11 +85,6 @@ export class Pel {
   clear(): void {
     this.#version++
     this.#tree.clear()
-  }
-
-  /** The same records in a new PEL, whose consumers have the same numbers and have been given their IDs. */
-  copyFrom(source: Pel): void {
-    copyPages(pelCodec, source.#tree, this.#tree)
   }
 
   *pageBodies(): Generator<Buffer> {

@@ -16,7 +16,6 @@ import { recordCodec } from '../../../storage/pages/record-page.js'
 import type { RecordPage } from '../../../storage/pages/record-page.js'
 import { checkTree } from '../../../storage/btree/tree-check.js'
 import type { MetadataRow } from '../metadata-row.js'
-import { copyPages } from '../tree-copy.js'
 import { dropFirstItems } from '../tree-truncate.js'
 
 /** Payload of a closed node's record; its key is the ID of the node's first entry. */
@@ -167,12 +166,6 @@ export class ClosedNodes {
     if (tree !== undefined && ofTree > 0) dropFirstItems(tree, ofTree)
     this.#metadata.markDirty()
     this.#latest.removeRange(0, count - ofTree)
-  }
-
-  /** Into nodes of which there are none yet. */
-  copyFrom(source: ClosedNodes): void {
-    if (source.#tree !== undefined) copyPages(codec, source.#tree, (this.#tree = this.#treeOf(undefined)))
-    if (source.#latest.count > 0) this.#latest.absorb(source.#latest)
   }
 
   /** As KeyValue.check(); true when they are whole. */

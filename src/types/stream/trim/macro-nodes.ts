@@ -112,11 +112,6 @@ export class MacroNodes {
     if (sum !== entries.count) inspection.found(`the macro nodes count ${sum} entries, and ${entries.count} are there`)
   }
 
-  copyFrom(source: MacroNodes): void {
-    this.open = source.open && new GrowingNode(source.open)
-    if (source.closed !== undefined) (this.closed = new ClosedNodes(this.#metadata)).copyFrom(source.closed)
-  }
-
   /** As Entries.prepareAppend(), for an entry of `bytes` at most. */
   prepareAppend(bytes: number, limits: NodeLimits): void {
     if (this.open === undefined) this.closed?.lastPage()

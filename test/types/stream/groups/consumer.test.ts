@@ -68,12 +68,3 @@ t.test('a count that is not that of its tree is refused, and so is another versi
   row[CONSUMER.VERSION] = 9
   t.throws(() => Consumer.decode(home, consumer.rowKey(), row), CorruptionError)
 })
-
-t.test('what one owns can be copied to another', async t => {
-  const { home, consumer } = setUp()
-  own(consumer, 1, 2, 3)
-  const copy = new Consumer(home, 8, 'bob', 0)
-  copy.copyOwned(consumer)
-  t.equal(copy.pendingCount, 3)
-  t.not(copy.treeId(), consumer.treeId())
-})

@@ -50,12 +50,6 @@ t.test('they are one list, wherever the tree ends and the latest begin', async t
       rows.flushAndEvict()
       nodes = new ClosedNodes(head, nodes.encodeRoot(), nodes.encodeLatest())
     },
-    () => {
-      const copy = new ClosedNodes(head)
-      copy.copyFrom(nodes)
-      add(nodes, [2 ** 31, 1])
-      nodes = copy
-    },
   ]
   for (let ms = 2; ms < 3000 && t.passing(); ms += 2) {
     if (model.length > 0 && random.chance(0.35)) random.pick(steps)()
