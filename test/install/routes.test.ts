@@ -52,12 +52,13 @@ async function checkServer(t: Test, executable: string, node = process.execPath,
   t.equal(await client.text('EVAL', "return redis.call('XLEN', 's')", '0'), ':1\r\n')
   t.equal(await client.text('SAVE'), '+OK\r\n')
   const maps = execFileSync('cat', [`/proc/${server.pid}/maps`], { encoding: 'utf8', ...user })
-  const build = join(dirname(fs.realpathSync(executable)), '../native/build', cross)
+  const installed = join(dirname(fs.realpathSync(executable)), '..')
+  const build = join(installed, 'native/build', cross)
   t.same([...new Set(maps.match(/\/.*(libluajit.*|lmdb[^/\n]*(\/node\..*)?\.node)$/gm))].sort(), [
     `${build}/Release/libluajit-5.1.so.2`,
     `${build}/lmdb/build/Release/lmdb.node`,
   ])
-  t.match(fs.readFileSync(join(build, '../../dist/console/licenses.txt'), 'utf8'), /^react-dom /m)
+  t.match(fs.readFileSync(join(installed, 'dist/console/licenses.txt'), 'utf8'), /^react-dom /m)
   client.close()
   server.kill()
   t.same(await once(server, 'exit'), [0, null])
