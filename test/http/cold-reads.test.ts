@@ -7,7 +7,9 @@ import { noise } from '../support/seeded.js'
 import { tempDir } from '../support/temp-dir.js'
 import { eventually, metric, startHttp } from './fixture.js'
 
-const KEYS = 40
+const COLD_READS = 20
+/** Far more than are needed: a mapped page keeps up to 2 MiB around it cached, and a quick read can count as cached. */
+const KEYS = 1000
 const VALUE_BYTES = 10_000
 
 t.test('cold reads are counted with their bytes and latency', { skip: whyNoCacheControl(t) }, async t => {
@@ -18,20 +20,32 @@ t.test('cold reads are counted with their bytes and latency', { skip: whyNoCache
   await Promise.all(keys.map((key, i) => filled.redis.set(key, bytes.subarray(i * VALUE_BYTES, (i + 1) * VALUE_BYTES))))
   await filled.server.stop()
 
+  dropCache(storeFile(dir))
   const { http, redis } = await startHttp(t, ['--scrub-interval', '0'], dir)
   await eventually(async () => (await http.get('/api/overview')).samples.length > 0)
+  const counters = async () => (await redis.info('storage')).match(/^cold_read.*/gm)!.join('\n')
+  let info = await counters()
+  const field = (name: string): number => Number(new RegExp(`^${name}:(\\d+)`, 'm').exec(info)![1])
+  const fetchedBefore = field('cold_reads_fetched')
+  let coldGets = 0
   for (const key of keys) {
+    const before = field('cold_read_bytes')
     dropCache(storeFile(dir))
     await redis.getBuffer(key)
+    info = await counters()
+    if (field('cold_read_bytes') - before >= VALUE_BYTES && ++coldGets === COLD_READS) break
   }
-  const info = await redis.info('storage')
-  const field = (name: string): number => Number(new RegExp(`^${name}:(\\d+)`, 'm').exec(info)![1])
-  const reads = field('cold_reads_fetched') + field('cold_reads_blocking')
-  // Some pages stay cached because the server has mapped them.
-  t.ok(reads >= KEYS / 2 && field('cold_read_bytes') >= (KEYS / 2) * VALUE_BYTES, 'reads and bytes', { info })
+  t.equal(coldGets, COLD_READS, 'a read adds the bytes of its value', { info })
+  t.ok(field('cold_reads_fetched') - fetchedBefore >= COLD_READS, 'and is counted', { info })
   t.ok(field('cold_read_p50_us') > 0 && field('cold_read_p99_us') >= field('cold_read_p50_us'), 'percentiles')
 
-  const scrape = await http.text('/metrics')
+  // Background work may read too, so the scrape must lie between two equal replies of INFO.
+  const scrape = await eventually(async () => {
+    info = await counters()
+    const text = await http.text('/metrics')
+    return info === (await counters()) && text
+  })
+  const reads = field('cold_reads_fetched') + field('cold_reads_blocking')
   const expected = {
     cold_reads_total: reads,
     cold_reads_blocking_total: field('cold_reads_blocking'),
