@@ -22,6 +22,8 @@ const START_LOOK_MS = 5
 const PAGE_CACHE = '64mb'
 /** Under everysec, Redis postpones a write by up to two seconds. */
 const LOG_FLUSH_MS = 2500
+/** Kvrocks 2.14 can hang on a SIGTERM that closely follows its start. */
+const KVROCKS_STOP_MS = 120_000
 const EXIT_NOTICE_MS = 500
 const LOG_TAIL_CHARS = 2000
 
@@ -216,7 +218,9 @@ export class Peer {
     if (!child || child.exitCode !== null || child.signalCode !== null) return
     const gone = once(child, 'exit')
     this.signal(signal)
+    const late = this.name === 'kvrocks' ? setTimeout(() => this.signal('SIGKILL'), KVROCKS_STOP_MS) : undefined
     await gone
+    clearTimeout(late)
   }
 
   /** kill -9, once acknowledged writes have reached the log. */
