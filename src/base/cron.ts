@@ -3,6 +3,7 @@
 
 import { createRequire } from 'node:module'
 import type { CronPattern } from 'croner'
+import { ambiguity, foreignSyntax } from './cron-dialects.js'
 
 export const UTC = 'UTC'
 const EXPRESSION_LENGTH_MAX = 256
@@ -46,19 +47,33 @@ export function nextCronMs(expression: string, zoneName: string, afterMs: number
   return nextMs
 }
 
-function parse(expression: string): { calendar: Calendar; isHourly: boolean } {
+/**
+ * Refuses a valid expression whose author may mean other times. Only new rules are checked: nextCronMs() must keep
+ * reading stored ones as it did when they were set. @throws CronError
+ */
+export function checkUnambiguous(expression: string): void {
+  const cause = ambiguity(expression, () => patternOf(expression))
+  if (cause !== undefined) throw new CronError(`ambiguous cron expression: ${cause}`)
+}
+
+function patternOf(expression: string): CronPattern {
   if (expression.length > EXPRESSION_LENGTH_MAX) {
     throw new CronError(`a cron expression has at most ${EXPRESSION_LENGTH_MAX} characters`)
   }
-  if (!EXPRESSION.test(expression)) throw new CronError('invalid cron expression: empty, or with an illegal character')
+  const invalid = (reason: string) => new CronError(`invalid cron expression: ${foreignSyntax(expression) ?? reason}`)
+  if (!EXPRESSION.test(expression)) throw invalid('empty, or with an illegal character')
   croner ??= createRequire(import.meta.url)('croner') as NonNullable<typeof croner>
-  let pattern: CronPattern
   try {
-    pattern = new croner.CronPattern(expression, undefined, OPTIONS)
+    return new croner.CronPattern(expression, undefined, OPTIONS)
   } catch (error) {
     const reason = (error as Error).message.replace(/^CronPattern: /, '')
-    throw new CronError(`invalid cron expression: ${/ parts/.test(reason) ? 'expected 5 or 6 fields' : reason}`)
+    if (reason.startsWith('From value is larger')) throw invalid('a range must ascend; write FRI-MON as FRI-SUN,MON')
+    throw invalid(/ parts/.test(reason) ? 'expected 5 or 6 fields' : reason)
   }
+}
+
+function parse(expression: string): { calendar: Calendar; isHourly: boolean } {
+  const pattern = patternOf(expression)
   if (!hasDay(pattern)) throw new CronError('the cron expression never matches: its months do not have its days')
   return {
     calendar: wallMs => new croner!.CronDate(new Date(wallMs), 0).increment(pattern, {}, false)?.getTime() ?? Infinity,

@@ -1,7 +1,7 @@
 // Cron expressions in time zones.
 
 import t from 'tap'
-import { CronError, nextCronMs } from '../../src/base/cron.js'
+import { checkUnambiguous, CronError, nextCronMs } from '../../src/base/cron.js'
 import { SEED, Seeded } from '../support/seeded.js'
 
 /** In UTC, without seconds. */
@@ -54,6 +54,54 @@ t.test('bad expressions and zones', async t => {
   }
   for (const zone of ['', 'Mars/Olympus', '+02:00', 'a b', 'a'.repeat(100)]) {
     t.throws(() => nextCronMs('@daily', zone, 0), { message: /time zone/ }, zone)
+  }
+})
+
+t.test('an expression of another dialect is refused with the cause', async t => {
+  const causes: [RegExp, string[]][] = [
+    [/EventBridge/, ['0 12 * * ? *', '0/15 * * * ? *', '0 18 ? * MON-FRI *', '0 8 1 * ? *', 'cron(0 12 * * ? *)']],
+    [/\? stands only/, ['? ? * * *', '0 0 ?/2 * *', '0 0 1 * ?,1']],
+    [/without a year/, ['0 0 12 * * ? *', '0 0 12 * * ? 2030', '0 12 * * ? 2030', '0 12 * * * 2030-2031']],
+    [/use names/, ['0 0 0 ? * 2-6', '0 0 0 ? * 6#3', '0 0 0 ? * 6L', '0 0 ? * 1', '0 0 0 ? * 7', '0 0 0 ? * MON,4']],
+    [/write \* for the day/, ['0 0 */1 * MON', '0 0 1-31 * MON', '0 0 1/1 * 1', '0 0 5,* * 1#2']],
+    [/write \* for the weekday/, ['0 0 1 * */1', '0 0 1 * 0-6', '0 0 L * 1-7', '0 0 30 2 sun-sat']],
+    [/a crontab needs both/, ['0 0 */2 * MON', '0 0 1-7 * */7', '0 0 /2 * MON']],
+    [/Spring needs both/, ['0 0 9 1-7 * MON', '0 0 0 13 * FRI']],
+    [/list their names/, ['0 0 * * 1/2', '0 0 * * fri/1', '0 0 0 * * */2']],
+    [/must ascend/, ['0 0 * * FRI-MON', '0 22-2 * * *', '0 0 1 NOV-FEB *']],
+    [/Jenkins/, ['H * * * *', 'H/15 * * * *', '0 H(0-7) * * *']],
+    [/last day/, ['0 0 0 L-3 * ?']],
+    [/write SAT/, ['0 0 0 ? * L']],
+    [/use EVERY/, ['@every 5m', 'rate(5 minutes)']],
+    [/option TZ/, ['CRON_TZ=Asia/Tokyo 0 6 * * *']],
+  ]
+  for (const [message, expressions] of causes) {
+    for (const text of expressions)
+      t.throws(() => nextCronMs(text, 'UTC', 0) && checkUnambiguous(text), { message }, text)
+  }
+})
+
+t.test('an expression that all its dialects read alike is accepted', async t => {
+  const firstTimes = {
+    '0 9 * * 1-5': '01-01T09:00',
+    '0 0 9 * * 1': '01-04T09:00',
+    '0 0 * * 7': '01-03T00:00',
+    '0 0 0 ? * 0': '01-03T00:00',
+    '0 0 0 ? * 1-7': '01-02T00:00',
+    '0 0 12 1/1 * ?': '01-01T12:00',
+    '0 15 10 ? * FRI#3': '01-15T10:15',
+    '0 15 10 ? * FRIL': '01-29T10:15',
+    '0 0 0 LW * ?': '01-29T00:00',
+    '0 0 */2 * *': '01-03T00:00',
+    '0 0 * * */2': '01-02T00:00',
+    '0 0 0 */1 * */1': '01-02T00:00',
+    '0 0 13 * FRI': '01-08T00:00',
+    '0 0 * * FRI-SUN,MON': '01-02T00:00',
+    '@weekly': '01-03T00:00',
+  }
+  for (const [expression, first] of Object.entries(firstTimes)) {
+    checkUnambiguous(expression)
+    t.equal(times(expression, 'UTC', '2027-01-01T00:00', 1), first, expression)
   }
 })
 

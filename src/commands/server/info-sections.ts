@@ -39,6 +39,7 @@ export function serverFields(server: Server): Fields {
     redis_mode: server.cluster === undefined ? 'standalone' : 'cluster',
     millrace_version: MILLRACE_VERSION,
     node_version: process.version,
+    tzdata_version: process.versions.tz ?? 'none',
     os: machine().system,
     arch_bits: 64,
     monotonic_clock: 'performance.now',

@@ -1,6 +1,6 @@
 // The names and rules of named schedules: reading them from arguments, and when a rule is next due.
 
-import { CronError, nextCronMs, UTC } from '../../base/cron.js'
+import { checkUnambiguous, CronError, nextCronMs, UTC } from '../../base/cron.js'
 import { ReplyError } from '../../base/errors.js'
 import { EVERY_MS_MAX, parseRule, ruleText } from '../../types/stream/policy/schedule.js'
 import type { Rule } from '../../types/stream/policy/schedule.js'
@@ -43,8 +43,21 @@ export function firstDueMs(rule: Rule, nowMs: number): number {
   try {
     return rule.cron === undefined ? nowMs + rule.everyMs : nextCronMs(rule.cron, rule.zone, nowMs)
   } catch (error) {
-    throw error instanceof CronError ? new ReplyError(`ERR ${error.message}`) : error
+    throw asReplyError(error)
   }
+}
+
+/** For a rule that a client sets, as opposed to a stored one that is restored or set again. @throws ReplyError */
+export function checkNewRule({ cron }: Rule): void {
+  try {
+    if (cron !== undefined) checkUnambiguous(cron)
+  } catch (error) {
+    throw asReplyError(error)
+  }
+}
+
+function asReplyError(error: unknown): unknown {
+  return error instanceof CronError ? new ReplyError(`ERR ${error.message}`) : error
 }
 
 /**

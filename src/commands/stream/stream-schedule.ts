@@ -26,7 +26,7 @@ import { inPages, policyStream, putStream, streamToWrite } from './stream-argume
 import { EFFECT_FRAMING_BYTES, ensureStreamPolicy, takeInRange } from './stream-policy.js'
 import { FULL_BATCH_BYTES } from './stream-schedule-due.js'
 import { findReceipt, newReceipt, storeReceipt, takeIdempotentId } from './stream-schedule-receipts.js'
-import { firstDueMs, takeName, takeRule } from './stream-schedule-rules.js'
+import { checkNewRule, firstDueMs, takeName, takeRule } from './stream-schedule-rules.js'
 
 /** A due entry is copied and journaled in one step, which blocks all clients. */
 const ENTRY_BYTES_MAX = 64 << 20
@@ -153,7 +153,9 @@ export const xschedule = defineCommand({
       return ctx.reply.latin1(tokenOf(known.token))
     }
     if (stream !== undefined && stream.idAt(ctx.nowMs) === undefined) throw new ReplyError(streamErrors.exhausted)
-    const item = { key: (rule && keptKey(stream?.policy, name!, rule)) ?? newKey(stream?.policy, dueMs), value }
+    const kept = rule && keptKey(stream?.policy, name!, rule)
+    if (rule !== undefined && kept === undefined) checkNewRule(rule)
+    const item = { key: kept ?? newKey(stream?.policy, dueMs), value }
     const isLarge = value.length > FULL_BATCH_BYTES
     const refusal = isLarge ? ctx.server.durability.keepRoomForMove?.(value.length) : undefined
     if (refusal !== undefined && !ctx.replaying) throw new ReplyError(refusal)
