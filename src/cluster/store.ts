@@ -26,7 +26,8 @@ export interface Change {
 
 const POLL_MS = 1000
 const REWATCH_MS = 250
-const CURRENT_MS = 2500
+/** For how long after it began a read counts as recent. */
+export const CURRENT_MS = 2500
 const PROBE_MS = 4000
 const PROBE_KEY = 'probe'
 

@@ -22,7 +22,7 @@ export class ClusterFrontend implements Cluster {
     this.#parts = parts
     this.router = new Router(parts)
     this.relay = new Relay(parts)
-    this.prefixes = new SharedCatalog(parts)
+    this.prefixes = new SharedCatalog(parts, this.router)
   }
 
   get myId(): string {
@@ -51,7 +51,7 @@ export class ClusterFrontend implements Cluster {
   }
 
   info(): Record<string, string | number> {
-    return this.#parts.node.info()
+    return { ...this.#parts.node.info(), cluster_prefixes_checked: Number(this.prefixes.areChecked) }
   }
 
   failover(force: boolean): Promise<unknown> {

@@ -5,6 +5,7 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { stopIfInvariantBroken } from '../../base/assert.js'
 import { ReplyError } from '../../base/errors.js'
+import { SLOT_COUNT } from '../../base/hash-slot.js'
 import { printable } from '../../base/printable.js'
 import { mayAdopt } from '../../commands/stream/prefix/adoption-pass.js'
 import { LOAD_COMMAND } from '../../commands/stream/prefix/prefix-effects.js'
@@ -17,8 +18,9 @@ import { requestOf } from '../../resp/request.js'
 import { EMPTY_CATALOG, encodeCatalog } from '../../types/stream/prefix/catalog.js'
 import type { Catalog } from '../../types/stream/prefix/catalog.js'
 import { PREFIXES_KEY } from '../records.js'
-import type { PeerParts } from '../reshard/parts.js'
+import type { PeerParts, ReshardParts } from '../reshard/parts.js'
 import { PeerLink } from '../reshard/peer-link.js'
+import { CURRENT_MS } from '../store.js'
 import type { Change } from '../store.js'
 import type { Topology } from '../topology.js'
 import { catalogIn, knowsPrefixes, RECORD_BYTES_MAX, recordOf, stampIn } from './record.js'
@@ -40,10 +42,25 @@ export class SharedCatalog implements SharedPrefixes {
   #settling: Promise<void> | undefined
   #retry: NodeJS.Timeout | undefined
   #failure: string | undefined
+  #wasPrimary = false
+  #releaseSlots: (() => void) | undefined
 
-  constructor(parts: PeerParts) {
+  constructor(parts: PeerParts, router: Pick<ReshardParts['router'], 'hold'>) {
     this.#parts = parts
-    parts.node.onChange(() => void this.settled().catch(() => undefined))
+    parts.node.onChange(() => {
+      const { role, topology } = parts.node
+      // A new primary may have missed changes of any age, so its clients and timers wait for the load.
+      if (role === 'primary' && !this.#wasPrimary && !this.#isSettled && !this.#isAheadOf(topology)) {
+        this.#releaseSlots ??= router.hold(Array.from({ length: SLOT_COUNT }).keys())
+      }
+      this.#wasPrimary = role === 'primary'
+      void this.settled().catch(() => undefined)
+    })
+  }
+
+  get areChecked(): boolean {
+    const { store, topology } = this.#parts.node
+    return store.isCurrent && topology === store.topology && this.#hasDefinitionsOf(topology)
   }
 
   stop(): void {
@@ -56,14 +73,17 @@ export class SharedCatalog implements SharedPrefixes {
     const committing = this.#changes.then(() => this.#commit(change))
     this.#changes = committing.catch(() => undefined)
     const changed = await committing
+    const checksEndMs = performance.now() + CURRENT_MS
     // Also without a change: the client that made it may not have its reply yet.
     const { topology } = node
     const others = [...topology.shards.values()].filter(({ primary }) => primary !== node.id)
     const known = others.filter(({ primary }) => topology.nodes.has(primary))
     const told = known.map(async ({ id, primary }) => {
       const hasRead = await new PeerLink(this.#parts, primary).refreshAndClose()
-      if (!hasRead && mustReachAll() && topology.rangesOf(id).length > 0)
-        await this.#sendTo(primary, catalogIn(topology)!)
+      if (hasRead || topology.rangesOf(id).length === 0) return
+      if (mustReachAll()) await this.#sendTo(primary, catalogIn(topology)!)
+      // Until its last read of etcd is too old, that primary may remove entries by the earlier definitions.
+      while (performance.now() < checksEndMs) await sleep(Math.max(checksEndMs - performance.now(), 1))
     })
     const settling = this.settled().catch((error: Error) => mustReachAll() && unreached(error))
     await Promise.all([settling, ...told])
@@ -114,9 +134,12 @@ export class SharedCatalog implements SharedPrefixes {
 
   get #isSettled(): boolean {
     const { node } = this.#parts
-    if (node.role !== 'primary' || this.#closing.signal.aborted) return true
+    return node.role !== 'primary' || this.#closing.signal.aborted || this.#hasDefinitionsOf(node.topology)
+  }
+
+  #hasDefinitionsOf(topology: Topology): boolean {
     const { stamp, definitions } = this.#local
-    return stamp === stampIn(node.topology) && (stamp > 0 || definitions.length === 0)
+    return stamp === stampIn(topology) && (stamp > 0 || definitions.length === 0)
   }
 
   /** A shard without slots has nothing to keep, and its nodes may come from another cluster. */
@@ -149,7 +172,13 @@ export class SharedCatalog implements SharedPrefixes {
       throw error
     } finally {
       this.#settling = undefined
+      this.#endHold()
     }
+  }
+
+  #endHold(): void {
+    this.#releaseSlots?.()
+    this.#releaseSlots = undefined
   }
 
   /** @param isLatest is asked again right before the change */
@@ -168,6 +197,7 @@ export class SharedCatalog implements SharedPrefixes {
       applier.end()
       return false
     })
+    if (isLoaded) this.#endHold()
     // Rejects if the shard is down, and not merely waiting for a replica or handing over.
     await node.confirmed()
     if (!isLoaded) await sleep(POLL_MS)

@@ -3,11 +3,12 @@
 import { idleExpiryMs, isIdle, markIdle } from '../../types/stream/policy/idle.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
+import { awaitsCheck, CHECK_POLL_MS } from './prefix/unchecked.js'
 import { EFFECT_FRAMING_BYTES } from './stream-policy.js'
 
 /** Before the timer's other work. Returns whether the stream is gone. */
 export function deleteIfIdle(ctx: CommandContext, key: string, stream: StreamValue): boolean {
-  if (!isIdle(stream) || (idleExpiryMs(stream) ?? Infinity) > ctx.nowMs) return false
+  if (!isIdle(stream) || (idleExpiryMs(stream) ?? Infinity) > ctx.nowMs || awaitsCheck(ctx, key)) return false
   ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
   ctx.db.preloadRemoval(ctx.db.findEvenExpired(key)!)
   ctx.db.remove(key)
@@ -25,5 +26,5 @@ export function noteIfIdle(ctx: CommandContext, key: string, stream: StreamValue
     markIdle(stream, ctx.nowMs)
     ctx.effect('XCFGRESTORE', key, 'IDLE', ctx.nowMs)
   }
-  return idleExpiryMs(stream) ?? Infinity
+  return Math.max(idleExpiryMs(stream) ?? Infinity, awaitsCheck(ctx, key) ? ctx.nowMs + CHECK_POLL_MS : 0)
 }

@@ -9,6 +9,7 @@ import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
 import { preloadDeletion } from '../../types/stream/preload.js'
 import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
+import { awaitsCheck, CHECK_POLL_MS } from './prefix/unchecked.js'
 import { noteRemoval } from './stream-arguments.js'
 import { addToCounter, EFFECT_FRAMING_BYTES } from './stream-policy.js'
 
@@ -24,6 +25,7 @@ export function runRetention(ctx: CommandContext, key: string, stream: StreamVal
   if (nowMs < policy.retentionPausedUntilMs) return policy.retentionPausedUntilMs
   const dueMs = policy.retentionPass === undefined ? exceedsLimitsAtMs(stream, policy.limits) : 0
   if (dueMs > nowMs) return Math.max(dueMs, nowMs + RETENTION_DELAY_MS)
+  if (awaitsCheck(ctx, key)) return nowMs + CHECK_POLL_MS
   const pass = (policy.retentionPass ??= { cursor: undefined, spared: 0, writes: policy.writes })
   const step = planRetention(stream, policy.limits, nowMs, pass.cursor)
   if (step.prefix + step.holes.length > 0) apply(ctx, key, stream, policy, step)

@@ -72,6 +72,8 @@ export interface MessageRelay {
 
 /** The prefix definitions that all shards have. */
 export interface SharedPrefixes {
+  /** This node has the definitions that it has just read in etcd, so no client has been told of later ones. */
+  readonly areChecked: boolean
   /**
    * Resolves with whether anything has changed. Rejects with ReplyError.
    * @param change is given the latest definitions, possibly more than once

@@ -14,6 +14,7 @@ import { Stream } from '../../../types/stream/stream-api.js'
 import type { Count, WireSlice } from '../../../types/stream/stream-api.js'
 import { adoptStream } from '../prefix/adoption.js'
 import { sourcesOf } from '../prefix/letter-targets.js'
+import { awaitsCheck } from '../prefix/unchecked.js'
 import { nodeLimits, pagedStream } from '../stream-arguments.js'
 import { backlogRefusal } from '../stream-policy.js'
 import { letterRefusal } from './disk-limits.js'
@@ -44,6 +45,7 @@ export function deadLetter(outcome: PolicyOutcome, failure: Failure, entry: Wire
   const { maxDeliver } = delivery.policy
   const key = letterTargetOf(outcome.ctx.db, target.key, delivery.policy)
   if (key === undefined && maxDeliver !== undefined) {
+    if (awaitsCheck(outcome.ctx, target.key)) return false
     outcome.ack(failure.id, 'discarded')
     return true
   }
