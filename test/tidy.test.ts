@@ -3,6 +3,7 @@
 import t from 'tap'
 import { commandsDocument } from '../scripts/documents/commands.js'
 import { configurationDocument } from '../scripts/documents/configuration.js'
+import { mailboxScriptDocument } from '../scripts/documents/mailbox-script.js'
 import { filesIn, textOf } from './support/sources.js'
 import { cyclesIn, importsOf, longFunctions, runtimeImportsOf } from './support/syntax.js'
 
@@ -146,4 +147,5 @@ t.test('each document has one title and no path of a machine', async t => {
 t.test('generated documents are what the sources say; npm run docs writes them anew', async t => {
   t.equal(textOf('docs/reference/commands.md'), commandsDocument())
   t.equal(textOf('docs/reference/configuration.md'), configurationDocument())
+  t.equal(textOf('docs/reference/materialize_batch.lua'), mailboxScriptDocument())
 })

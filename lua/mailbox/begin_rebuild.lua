@@ -17,12 +17,18 @@ local blob, fault = watermark(KEYS[1], ARGV[1])
 if not blob then return fault end
 local prefix = ARGV[2]
 need('HMGET', KEYS[2], '')
-local kept = redis.pcall('HMGET', KEYS[2], 'expired_gap_boundary', 'trim_watermark', 'highest_seq', 'rebuild_until')
+local kept = redis.pcall('HMGET', KEYS[2], 'expired_gap_boundary', 'trim_watermark', 'highest_seq', 'rebuild_until',
+  'retention_format_version')
 local function kept_offset(i) return kept[i] and offset_in(kept[i], prefix) or -1 end
 local gap, trim, highest = math.max(kept_offset(1), tonumber(ARGV[7])), kept_offset(2), kept_offset(3)
 local rebuild_until = ARGV[6] == '1' and 2 ^ 48 or math.max(highest, tonumber(kept[4] or -1) or -1)
 local keys = { KEYS[2], KEYS[3], KEYS[4], KEYS[6] }
 local format = ARGV[8] or '4'
+-- The back end that wrote a later format still needs it, and so does an owner that writes format 4 in this epoch.
+local stored = whole(kept[5]) or 0
+if stored > tonumber(format) or (stored == 4 and format == '5' and tonumber(prefix, 16) == tonumber(ARGV[1])) then
+  return redis.error_reply('MBXFORMAT another back end keeps this mailbox, in retention format ' .. kept[5])
+end
 if not KEYS[6] or format == '5' then
   local today = math.floor((tonumber(redis.call('TIME')[1]) + tonumber(ARGV[3])) / DAY_S)
   for day = today - SPAN_DAYS - 1, today + SPAN_DAYS do

@@ -5,7 +5,7 @@ import { ReplyError } from '../../base/errors.js'
 import { equalIds } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { preloadDeletion } from '../../types/stream/preload.js'
-import type { WireSlice } from '../../types/stream/stream-api.js'
+import type { StreamValue, WireSlice } from '../../types/stream/stream-api.js'
 import { nodeLimits, putStream, withRoom } from '../stream/stream-arguments.js'
 import { eventId, lastIdOf } from './mailbox-arguments.js'
 import { corrupt } from './mailbox-state.js'
@@ -69,7 +69,8 @@ export function replaceGroup(mailbox: Mailbox, offset: number, entries: readonly
   const stream = mailbox.stream!
   const below = lastIdOf(epoch, offset - 1)
   const count = stream.countAfter(below)
-  if (count > REWRITTEN_MAX.entries || (count * stream.entryBytes) / stream.length > REWRITTEN_MAX.bytes) {
+  // An earlier release estimated the bytes, so its journal may have a replacement beyond the limit.
+  if (!mailbox.ctx.replaying && isTooMuch(stream, stream.countAfter(lastIdOf(epoch, offset)))) {
     throw new ReplyError(`MBXCONFLICT offset ${offset} lies too far back to be replaced; rebuild the mailbox`)
   }
   const ids = stream.idsIn(eventId(epoch, offset), stream.lastId, count)
@@ -83,6 +84,13 @@ export function replaceGroup(mailbox: Mailbox, offset: number, entries: readonly
   stream.deleteAll(ids)
   stream.setId(below, undefined, below)
   addEntries(mailbox, [...entries, ...later])
+}
+
+/** Whether the last `count` entries are more than a replacement may rewrite. */
+function isTooMuch(stream: StreamValue, count: number): boolean {
+  if (count > REWRITTEN_MAX.entries) return true
+  const excessBytes = stream.entryBytes - REWRITTEN_MAX.bytes
+  return excessBytes > 0 && stream.countCovering(excessBytes) > stream.length - count
 }
 
 function entriesIn({ stream }: Mailbox, start: StreamId, end: StreamId): EventEntry[] {

@@ -124,11 +124,24 @@ function repeatGroup(mailbox: Mailbox, { offset, day, entries }: Group, storedDa
   if (day !== storedDay) {
     throw new ReplyError(`MBXCONFLICT ${mailbox.state.seqText(offset)} lives in another day than ${day}`)
   }
-  if (isStored(mailbox, offset, entries)) return 'replayed'
+  if (isStored(mailbox, offset, entries)) {
+    mendExpiry(mailbox)
+    return 'replayed'
+  }
   replaceGroup(mailbox, offset, entries)
   if (mailbox.hasExpiredDays) mailbox.removeOld()
   mailbox.save()
   return 'replaced'
+}
+
+/** A stream that was restored from a copy may have lost its expiry. */
+function mendExpiry(mailbox: Mailbox): void {
+  const { ctx } = mailbox
+  const { streamKey } = mailbox.place
+  const expireAtMs = mailbox.setExpiry()
+  if (expireAtMs === undefined) return
+  ctx.effect('PEXPIREAT', streamKey, expireAtMs)
+  ctx.signalModified(streamKey)
 }
 
 function checkSpan(mailbox: Mailbox, added: number): void {

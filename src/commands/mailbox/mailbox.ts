@@ -1,20 +1,21 @@
 // A mailbox while one command uses it: its state and its stream.
 //
-// Invariants, checked when it is opened: unless all its days have expired, the stream has the length that the state
-// says, and no ID above the highest offset. So an entry that another command adds or deletes is reported as corruption.
+// Invariants, checked when it is opened: the stream has no ID above the highest offset. Unless all its days have
+// expired, it also has the length that the state says, and reaches the last group of each day. So an entry that another
+// command adds or deletes, or a key from another time, is reported as corruption.
 // Entries of an expired day stay while an active day has earlier ones. They lie below the gap boundary, so no scan
 // returns them.
 
 import { assert } from '../../base/assert.js'
 import { ReplyError } from '../../base/errors.js'
-import { compareIds } from '../../base/stream-id.js'
+import { compareIds, ID_MIN } from '../../base/stream-id.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import type { HashValue } from '../../types/hash/hash-value.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import { createHash, hashAt, hashToWrite, listpackLimits } from '../hash/hash-store.js'
 import { noteRemoval, streamAt, streamToWrite } from '../stream/stream-arguments.js'
 import type { CommandContext } from '../table/context.js'
-import { eventId } from './mailbox-arguments.js'
+import { eventId, NO_OFFSET } from './mailbox-arguments.js'
 import type { Place } from './mailbox-arguments.js'
 import { corrupt, MailboxState } from './mailbox-state.js'
 import type { Day } from './mailbox-state.js'
@@ -34,11 +35,29 @@ export class Mailbox {
     public stream: StreamValue | undefined,
   ) {
     this.nowS = Math.floor(ctx.nowMs / 1000) + aheadS
-    if (state.days.length > 0 && !state.days.some(day => this.isActive(day))) return
+    this.#check()
+  }
+
+  #check(): void {
+    const { state, stream } = this
+    const { epoch } = this.place
+    const hasExpired = state.days.length > 0 && !state.days.some(day => this.isActive(day))
     const length = stream?.length ?? 0
-    if (length !== state.entries) throw corrupt(`the stream has ${length} entries instead of ${state.entries}`)
-    if (stream !== undefined && compareIds(stream.lastId, eventId(place.epoch, state.highest + 1)) >= 0) {
+    if (!hasExpired && length !== state.entries) {
+      throw corrupt(`the stream has ${length} entries instead of ${state.entries}`)
+    }
+    // The journal of an earlier release may have acknowledged writes that passed fewer checks.
+    const { replaying } = this.ctx
+    if (hasExpired && replaying) return
+    const lastId = stream?.lastId ?? ID_MIN
+    if (compareIds(lastId, eventId(epoch, state.highest + 1)) >= 0) {
       throw corrupt('the last ID of the stream lies above highest_seq')
+    }
+    if (hasExpired || replaying) return
+    let last = NO_OFFSET
+    for (const day of state.days) last = Math.max(last, day.last)
+    if (last !== NO_OFFSET && compareIds(lastId, eventId(epoch, last)) < 0) {
+      throw corrupt(`the stream ends before ${state.seqText(last)}`)
     }
   }
 
@@ -101,13 +120,20 @@ export class Mailbox {
     state.writeTo(this.#hash ?? createHash(ctx, stateKey), listpackLimits(ctx))
     ctx.signalModified(stateKey)
     ctx.signalModified(streamKey)
-    if (stream === undefined || state.days.length === 0) return
+    if (stream !== undefined && state.days.length > 0) this.setExpiry()
+  }
+
+  /** Has the stream expire with its last day. Returns that time in Unix ms, or undefined if it was set already. */
+  setExpiry(): number | undefined {
+    const { db } = this.ctx
     let lastS = 0
-    for (const { expiresAtS } of state.days) lastS = Math.max(lastS, expiresAtS)
-    assert(lastS > this.nowS, 'expired days are removed before a write')
-    const entry = ctx.db.findEvenExpired(streamKey)!
+    for (const { expiresAtS } of this.state.days) lastS = Math.max(lastS, expiresAtS)
+    assert(lastS > this.nowS, 'a mailbox that is written has an active day')
+    const entry = db.findEvenExpired(this.place.streamKey)!
     const expireAtMs = (lastS - this.aheadS) * 1000
-    if (entry.expireAtMs !== expireAtMs) ctx.db.setExpiry(entry, expireAtMs)
+    if (entry.expireAtMs === expireAtMs) return undefined
+    db.setExpiry(entry, expireAtMs)
+    return expireAtMs
   }
 }
 

@@ -75,7 +75,7 @@ export class Rebuilding extends MailboxError {
 /** Stored watermarks are damaged. */
 export class CorruptWatermark extends MailboxError {
   readonly code = 'CORRUPT_WATERMARK'
-  readonly next = 'fence the shard, restore wm:{shard} from a copy or raise E3 and replay the dispatch log'
+  readonly next = 'stop the owner, restore wm:{shard} from a copy, and take the shard over again'
 }
 
 /** The 192-field layout, which is read offline only. */
@@ -84,10 +84,10 @@ export class LegacyLayout extends MailboxError {
   readonly next = 'fence the shard and run: millrace mailbox convert --to packed-v1'
 }
 
-/** Retention data of a format other than 4. */
+/** A mailbox in a format or layout that this back end does not have. It may be intact. */
 export class UnknownFormat extends MailboxError {
   readonly code = 'UNKNOWN_FORMAT'
-  readonly next = 'migrate offline, or replay the dispatch log with rebuildUser()'
+  readonly next = 'keep the token and the mailbox; use the back end and the release that wrote it'
 }
 
 /** The same sequence already lives in another day bucket. */
@@ -105,7 +105,7 @@ export class FutureWindow extends MailboxError {
 /** The active days of a user would span more than 30 days. */
 export class DaySpan extends MailboxError {
   readonly code = 'DAY_SPAN'
-  readonly next = 'wait until the early days have expired, or truncate them'
+  readonly next = 'mend the clock of the producer, or wait until the early days have expired'
 }
 
 /** An event group that no backend can store as one: two days, a repeated ordinal, too many events, an odd value. */
@@ -166,7 +166,9 @@ export class NotDrained extends MailboxError {
 /** The dispatch log does not hold what comes behind the watermark. */
 export class LogLost extends MailboxError {
   readonly code = 'LOG_LOST'
-  readonly next = 'raise E3 (log recreated or truncated) and let the producers append again what was not materialized'
+  readonly next =
+    'if the owner got this, raise E3 and let the producers append again what was not materialized; ' +
+    'if a rebuild got it, leave the log as it is'
 }
 
 /** A record for users that a split has moved away. */

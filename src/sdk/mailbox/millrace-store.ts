@@ -98,7 +98,8 @@ export class MillraceMailboxStore implements MailboxStore {
       if (typedError(error, request) instanceof MailboxError) return undefined
       throw error
     }
-    if (reply === null) return { events: [], covered: afterSeq, watermark: undefined }
+    // The watermark has moved during the wait, and a cursor that stayed behind would expire with the log.
+    if (reply === null) return this.readLane({ ...request, wait: undefined })
     const [shardEpoch, watermark, covered, entries] = reply
     if (shardEpoch !== epoch) return undefined
     const events = entries.map(entry => eventOf(entry, request))

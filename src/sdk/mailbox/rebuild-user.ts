@@ -37,6 +37,7 @@ export interface RebuiltUser {
  * the start of the log expire.
  * @param dedupWindowMs that of the materializer
  * @throws LogLost when the epoch's log was recreated, or an intact mailbox holds events that the log does not;
+ * UnknownFormat, before any change, when another back end or a later release keeps the mailbox;
  * Rebuilding when other writes to the mailbox interrupted every attempt; Fenced
  */
 export async function rebuildUser(

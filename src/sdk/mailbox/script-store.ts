@@ -7,8 +7,7 @@ import type { RedisClient } from '../client/redis-client.js'
 import { checkedEvents, DAY_S, RETENTION_S_MAX } from './event-group.js'
 import type { EventGroup, MailboxEvent } from './event-group.js'
 import { runInBatches } from './fresh-batches.js'
-import { CorruptEntry, errorFromReply, ForeignEpoch, Malformed } from './mailbox-error.js'
-import type { MailboxError } from './mailbox-error.js'
+import { CorruptEntry, errorFromReply, ForeignEpoch, MailboxError, Malformed, UnknownFormat } from './mailbox-error.js'
 import { MailboxKeys } from './mailbox-keys.js'
 import { epochOf, formatSeq, logOffsetOf, mailboxSeq, seqAt } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
@@ -115,7 +114,7 @@ export abstract class ScriptStore implements MailboxStore {
       checkCursor(request.afterSeq, after)
       if (after.rebuildId !== before.rebuildId) return nothing
       const upTo = slice.complete ? request.upTo : (slice.events.at(-1)?.seq ?? request.afterSeq)
-      this.#checkMaxima({ ...request, upTo }, before.days, slice.events)
+      await this.#checkMaxima({ ...request, upTo }, before.days, slice.events)
       // A slice without one whole group is read again, larger.
       if (slice.complete || slice.events.length > 0) return pageOf(slice.events, request, slice.complete)
     }
@@ -143,7 +142,11 @@ export abstract class ScriptStore implements MailboxStore {
     return this.#rebuild(place, ownerEpoch, true, lost === undefined ? -1 : logOffsetOf(lost))
   }
 
-  #rebuild(place: MailboxPlace, ownerEpoch: number, needsFinish: boolean, lostOffset: number): Promise<Rebuild> {
+  async #rebuild(place: MailboxPlace, ownerEpoch: number, needsFinish: boolean, lostOffset: number): Promise<Rebuild> {
+    const days = await this.connection
+      .send<Buffer[]>('ZRANGE', this.#identityKeys(place)[1], -1, -1)
+      .catch(noneIfDamaged)
+    for (const day of days) await this.#checkLayout(place, Number(String(day)))
     const request = { place, ownerEpoch, layout: this.layout, aheadS: this.#aheadS(), needsFinish, lostOffset }
     return startRebuild(this.#scripts, this.keys, request)
   }
@@ -173,13 +176,33 @@ export abstract class ScriptStore implements MailboxStore {
   }
 
   /** The greatest group that each day proves must have been read: a bucket that vanished alone is damage. */
-  #checkMaxima(request: RangeRequest, days: readonly ActiveDay[], events: readonly ScannedEvent[]): void {
+  async #checkMaxima(
+    request: RangeRequest,
+    days: readonly ActiveDay[],
+    events: readonly ScannedEvent[],
+  ): Promise<void> {
     const found = new Set(events.map(event => event.seq))
     for (const { day, max } of days) {
       if (max > request.afterSeq && max <= request.upTo && !found.has(max)) {
+        await this.#checkLayout(request, day)
         throw new CorruptEntry(`${placeName(request)}: day ${day} proves ${formatSeq(max)}, which is gone`)
       }
     }
+  }
+
+  /** Both layouts have retention format 4, so only the place of the events tells them apart. @throws UnknownFormat */
+  async #checkLayout(place: MailboxPlace, day: number): Promise<void> {
+    const { shard, epoch, user } = place
+    const [members, entries] = await Promise.all([
+      this.connection.send<unknown[]>('ZRANGE', this.keys.bucket(shard, epoch, day, user), 0, 0).catch(noneIfDamaged),
+      this.connection
+        .send<unknown[]>('XRANGE', this.keys.stream(shard, epoch, user), '-', '+', 'COUNT', 1)
+        .catch(noneIfDamaged),
+    ])
+    const [own, other] = this.layout === 'stream' ? [entries, members] : [members, entries]
+    if (own.length > 0 || other.length === 0) return
+    const backEnd = this.layout === 'stream' ? 'redisMailbox' : 'streamsMailbox'
+    throw new UnknownFormat(`${placeName(place)}: the mailbox was written by ${backEnd}`)
   }
 
   #appendCall(group: EventGroup, epoch: number): MailboxCall {
@@ -241,6 +264,12 @@ export function checkedRetention(retentionS: number): number {
     throw new Malformed(`retention is 1 to ${RETENTION_S_MAX} seconds (${RETENTION_S_MAX / DAY_S} days)`)
   }
   return retentionS
+}
+
+/** A key of another type has no items. */
+function noneIfDamaged(error: unknown): never[] {
+  if (errorFromReply(error, '') instanceof MailboxError) return []
+  throw error
 }
 
 function epochDigits(epoch: number): string {

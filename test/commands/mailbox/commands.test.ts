@@ -108,6 +108,48 @@ inBothForms('what other commands do to the keys is reported, never passed over',
   }
 })
 
+async function copyOf({ client }: Node, key: string): Promise<() => Promise<unknown>> {
+  const dump = await client.command('DUMP', key)
+  const payload = Buffer.from(dump.subarray(dump.indexOf('\n') + 1, -2))
+  return () => client.text('RESTORE', key, 0, payload, 'REPLACE')
+}
+
+inBothForms('a key from an earlier copy is reported, also when the length is right', async (t, node) => {
+  await node.say(append(1), append(2))
+  const restoreStream = await copyOf(node, 'box')
+  await node.say(append(3), 'MBTRIM state box 1 BEFORE 2')
+  await restoreStream()
+  await setWatermark(node, 3)
+  const reads = ['MBRANGE state box 1 2 9', 'MBREAD state box wm registry 1 0 2', 'MBINFO state box 1']
+  for (const command of [...reads, 'MBTRIM state box 1', append(2), append(4)]) {
+    t.match(await node.say(command), /^-MBXCORRUPT the stream ends before /, command)
+  }
+  await node.say('DEL state box', append(1))
+  const restoreState = await copyOf(node, 'state')
+  await node.say(append(2, 'later', TODAY + 5))
+  await restoreState()
+  t.match(await node.say(`MBRANGE state box 1 1 9 ${LATER}`), /^-MBXCORRUPT /, 'a state whose days have all expired')
+})
+
+inBothForms('a replay gives the stream its expiry back, also in the journal', async (t, { say }) => {
+  await say(append(1, 'a', TODAY + 1), append(2), 'PERSIST box')
+  t.equal(await say(append(2), 'DEBUG LOADAOF', 'EXPIRETIME box'), `replayed OK ${(TODAY + 8) * DAY_S}`)
+})
+
+t.test('the limit of a replacement counts the bytes after the group', async t => {
+  const { say, client } = await startNode(t)
+  const group = (count: number, body: Buffer) => Array.from({ length: count }, (_, i) => [i, TODAY, body]).flat()
+  const put = (offset: number, count: number, bytes: number) =>
+    client.text('MBAPPEND', 2, 'state', 'box', 1, WEEK_S, 'GROUPS', offset, count, ...group(count, Buffer.alloc(bytes)))
+  await put(1, 1000, 1)
+  await say(append(2))
+  await put(3, 65, 1 << 20)
+  await say(append(4))
+  await put(5, 1000, 1)
+  t.match(await say(append(2, 'new')), /^-MBXCONFLICT .* too far back/)
+  t.equal(await say(append(4, 'new')), 'replaced')
+})
+
 inBothForms(`appends, replacements and trims over many stream nodes follow a model (SEED=${SEED})`, async (t, node) => {
   const random = new Seeded(SEED)
   const bodies = new Map<number, string>()
@@ -259,7 +301,9 @@ t.test('a Redis replica gets the same keys', { skip: REDIS7.skip }, async t => {
   const [primary, replica] = await Promise.all([startNode(t), startRedis(t, REDIS7)])
   await replica.client.text('REPLICAOF', '127.0.0.1', primary.port)
   await until('the link is up', async () => (await info(replica.client)).master_link_status === 'up')
-  await primary.say(...HISTORY, 'SET mark 1')
+  const [active, expiring] = [append(1, 'a', TODAY, 's3 b3'), append(2, 'b', TODAY - 5, 's3 b3')]
+  const expiredReplay = append(2, 'b', TODAY - 5, 's3 b3', `AHEAD ${3 * DAY_S}`)
+  await primary.say(...HISTORY, active, expiring, expiredReplay, 'PERSIST b3', active, 'SET mark 1')
   await until('it has caught up', async () => words(await replica.client.text('GET', 'mark')) === '1')
   t.notMatch(await replica.client.text('INFO', 'errorstats'), /errorstat_/)
   t.same(await differences(primary, replica), [])

@@ -17,6 +17,7 @@ import {
 } from '../../../src/sdk/mailbox/index.js'
 import { until } from '../../replication/harness.js'
 import { Seeded, SEED } from '../../support/seeded.js'
+import { textOf } from '../../support/sources.js'
 import { startServer } from '../../support/start-server.js'
 import { memoryBackend, serverBackend } from './contract/harness.js'
 import type { World } from './contract/harness.js'
@@ -145,6 +146,71 @@ for (const earlier of [streamsMailbox, redisMailbox]) {
     t.equal(await after.sync(), 'abcdef', 'the owner can go back')
   })
 }
+
+for (const [writer, other] of [
+  [millraceMailbox, streamsMailbox],
+  [millraceMailbox, redisMailbox],
+  [streamsMailbox, redisMailbox],
+  [redisMailbox, streamsMailbox],
+  [streamsMailbox, millraceMailbox],
+  [redisMailbox, millraceMailbox],
+]) {
+  t.test(`${other.name} does not rebuild a mailbox that ${writer.name} keeps`, async t => {
+    const { on } = services()
+    const [s, stranger] = [on(writer), on(other)]
+    for (const id of 'ab') await s.send(id)
+    const owner = await s.own()
+    const refusal = { code: 'UNKNOWN_FORMAT', next: /^keep the token and the mailbox/ }
+    if (other !== millraceMailbox) await t.rejects(stranger.sync(), refusal)
+    await t.rejects(rebuildUser(stranger, s.log, owner.ownership!, 'u'), refusal)
+    await t.rejects(stranger.store.beginRebuild({ shard: 0, user: 'u', epoch: 1 }, 1), refusal)
+    s.log.trimBefore(0, 2)
+    await t.rejects(rebuildUser(stranger, s.log, owner.ownership!, 'u'), { code: /UNKNOWN_FORMAT|LOG_LOST/ })
+    await s.send('c')
+    await drain(owner)
+    t.equal(await s.sync(), 'abc')
+  })
+}
+
+t.test('the advice for damaged watermarks loses no event', async t => {
+  const { on, keys } = services()
+  const s = on(millraceMailbox)
+  await s.send('a')
+  const owner = await s.own()
+  const copy = await redis.dumpBuffer(keys.watermarks(0))
+  await s.send('b')
+  await drain(owner)
+  await redis.hset(keys.watermarks(0), 'wm_blob', 'x')
+  await t.rejects(s.sync(), { code: 'CORRUPT_WATERMARK', next: /restore .* from a copy, and take the shard over/ })
+  await redis.restore(keys.watermarks(0), 0, copy, 'REPLACE')
+  await s.own()
+  t.equal(await s.sync(), 'ab')
+})
+
+t.test('a wait that times out moves the token to the watermark', async t => {
+  const { on, keys } = services()
+  const s = on(millraceMailbox)
+  await s.send('a')
+  const owner = await s.own()
+  const first = await s.reader.pull('u', await s.reader.begin('u', 0), 9)
+  await s.send('b', ['other'])
+  await drain(owner)
+  const { token } = await s.reader.pull('u', first.token, 9, { blockMs: 5, client: connect() })
+  s.log.trimBefore(0, 2)
+  await redis.del(keys.stream(0, 1, 'u'))
+  await rebuildUser(s, s.log, owner.ownership!, 'u')
+  t.equal(await s.sync('u', token), '')
+})
+
+t.test('the script that the reference names runs as it is', async t => {
+  const { on, keys } = services()
+  await on(millraceMailbox).own()
+  const [path] = /[\w/]+\.lua/.exec(textOf('docs/reference/mailbox-commands.md'))!
+  const shard = [keys.watermarks(0), keys.dispatches(0), keys.earlierDispatches(0)]
+  const group = [0, 1, 0, Math.floor(Date.now() / 1000 / DAY_S), 'hello']
+  const args = [keys.meta(0, 1, 'u'), keys.stream(0, 1, 'u'), 1, '', 7 * DAY_S, 0, 'id', ...group]
+  t.same(await redis.eval(textOf(path), 5, ...shard, ...args), ['appended'])
+})
 
 t.test('a pull is one command, and a batch of records one append', async t => {
   const s = services().on(millraceMailbox)
