@@ -31,12 +31,6 @@ export class Accounting {
     if (failed) stat.failedCalls++
   }
 
-  /** Takes back a call of an aborted script. Its time was spent, and stays. */
-  uncalled(command: CommandEntry): void {
-    this.#stats.commandsProcessed--
-    this.#stats.of(command.index, command.name).calls--
-  }
-
   /** Adds the time of a blocked command that was served. Its call was counted when it began. */
   served(session: ClientSession, command: WaitingCommand, us: number, failed: boolean, nowMs: number): void {
     const { command: row, request } = command

@@ -121,12 +121,14 @@ export class BlockedCommands {
     let served: Served = true
     let failed = false
     host.running = true
+    host.keyspace.lookups.begin()
     try {
       served = waiter.wait.serve(context, key)
     } catch (error) {
       if (error instanceof PageMiss) {
         served = 'later'
         session.reply.truncate(position)
+        host.keyspace.lookups.rollBack()
         host.wakeups.missed(waiter.database, key, error)
       } else {
         failed = true
@@ -135,6 +137,7 @@ export class BlockedCommands {
       }
     }
     host.keyspace.rows.misses.disarm()
+    host.keyspace.lookups.commit()
     context.settle(failed)
     host.running = false
     const us = clock.read() - startUs

@@ -149,9 +149,12 @@ export class CommandRunner implements ContextParts {
     this.bind(session, session.databaseIndex)
     context.mayBlock = true
     this.running = true
+    const { lookups } = this.keyspace
+    lookups.begin()
     this.cold.begin(session, command)
     const us = this.#call(command, session, request)
     this.keyspace.rows.misses.disarm()
+    lookups.commit()
     this.running = false
     if (this.waits.requested) this.waits.block(session, command, request, us)
     if (this.blocked.hasReady) this.waits.serveReady()

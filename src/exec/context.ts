@@ -181,6 +181,7 @@ export class ExecContext implements CommandContext {
   effect(...args: (EffectArgument | LargeArgument)[]): void {
     this.#explicitEffects++
     this.changed()
+    this.keyspace.rows.misses.disarm()
     this.keyspace.rows.misses.journaled()
     if (!this.replaying) this.#record(args)
   }
@@ -284,8 +285,9 @@ export class ExecContext implements CommandContext {
   notify(kind: string, event: string, key: string, db: Database = this.db, subkeys?: readonly string[]): void {
     const notifier = this.#parts.notifier
     if (notifier === undefined || (this.replaying && !this.live) || this.keyspace.hides(key)) return
-    // A script that ran again would publish it twice.
-    if (this.inGroup) this.keyspace.rows.misses.disarm()
+    // A command that ran again would publish the event twice.
+    this.keyspace.rows.misses.disarm()
+    this.keyspace.lookups.publish()
     notifier(kind, event, key, db.index, subkeys)
   }
 

@@ -99,7 +99,7 @@ export class Database {
     const entry = this.peek(key)
     if (entry === undefined) {
       this.#keyspace.misses++
-      this.#keyspace.hooks.onMissed?.(this, key)
+      if (this.#keyspace.hooks.onMissed !== undefined) this.#keyspace.lookups.missed(this, key)
       return undefined
     }
     this.#keyspace.hits++

@@ -22,6 +22,7 @@ import { TimerIndex } from '../types/stream/policy/timer-index.js'
 import { PrefixRegistry } from '../types/stream/prefix/prefix-registry.js'
 import { LazyFree } from './lazy-free.js'
 import { Libraries } from './libraries.js'
+import { LookupLog } from './lookup-log.js'
 import { Generation, GenerationContext } from './generation.js'
 
 export { PACKED_NAME_BYTES_MAX } from '../storage/packed/block-format.js'
@@ -70,6 +71,7 @@ export class Keyspace {
   /** Lookups of commands that read, for INFO. */
   hits = 0
   misses = 0
+  readonly lookups: LookupLog
 
   /** Where values are made: `HashValue.create(keyspace.rows)`. */
   readonly rows: Rows
@@ -94,6 +96,7 @@ export class Keyspace {
   constructor(options: { rows: Rows; databases: number; clock: Clock; indexesHashSlots?: boolean }) {
     this.#indexesHashSlots = options.indexesHashSlots === true
     this.rows = options.rows
+    this.lookups = new LookupLog(this, options.rows.misses)
     this.#context = new GenerationContext(options.rows, options.clock)
     this.directoryMemory = this.#context.memory
     this.cleaner = options.rows.packed && new BlockCleaner(this.#context, options.rows.packed)
@@ -200,6 +203,8 @@ export class Keyspace {
   }
 
   noteAccess(entry: KeyEntry): void {
+    if (this.frequencies === undefined && entry.stamp === this.#stampOfNow()) return
+    this.lookups.accessing(entry)
     if (this.frequencies === undefined) entry.stamp = this.#stampOfNow()
     else this.frequencies.count(entry, this.nowMs)
   }

@@ -175,13 +175,14 @@ export class ScriptCalls {
 
   #count(): void {
     if (this.#uncounted === undefined) return
-    this.#host.executor.runner.accounting.called(this.#uncounted, this.#state.commandUs, this.#hasFailed)
+    this.#host.retry.count(this.#uncounted, this.#state.commandUs, this.#hasFailed)
     this.#uncounted = undefined
   }
 
   #noteSlow(): number {
     const { accounting, context } = this.#host.executor.runner
     const command = this.#uncounted
+    this.#host.retry.forbid()
     if (command !== undefined)
       accounting.noteIfSlow(command, this.session, this.#request, this.#state.commandUs, context.nowMs)
     return 0

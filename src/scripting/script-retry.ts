@@ -3,6 +3,7 @@
 // Invariant: a run is aborted only while nobody could tell that it took place. PageMisses stays armed exactly that
 // long, so any change to the data ends it as well.
 
+import { assert } from '../base/assert.js'
 import type { Clock } from '../base/clock.js'
 import type { CommandEntry } from '../commands/table/table.js'
 import type { CommandRunner } from '../exec/command-runner.js'
@@ -23,9 +24,13 @@ export class ScriptRetry {
   miss: PageMiss | undefined = undefined
   readonly #runner: RetryRunner
   readonly #clock: Clock
-  /** The commands of this run, while it may be aborted. */
+  /** The commands of this run and their times, which are counted once the run can no longer be aborted. */
   readonly #called: CommandEntry[] = []
+  readonly #calledUs: number[] = []
+  #calls = 0
   #runs = 1
+  /** A command that reads registers the script's keys for invalidation messages. */
+  #isTracked = false
 
   constructor(runner: RetryRunner, clock: Clock) {
     this.#runner = runner
@@ -33,8 +38,9 @@ export class ScriptRetry {
   }
 
   begin(client: ClientSession): void {
+    this.#calls = 0
     this.#runs = (client.cold?.attempts ?? 0) + 1
-    if (this.#called.length > 0) this.#called.length = 0
+    this.#isTracked = client.tracking !== undefined
   }
 
   /** The script has done something that must not be repeated. */
@@ -45,34 +51,47 @@ export class ScriptRetry {
   /** As CommandRunner.callUntimed(), but undefined when the script must be aborted. */
   call(command: CommandEntry, session: ClientSession, request: Request): boolean | undefined {
     const runner = this.#runner
-    const { keyspace } = runner
-    const { misses } = keyspace.rows
-    if (misses.armed && (this.#called.length === COMMANDS_MAX || !(command.isData || HARMLESS.has(command.name))))
-      this.forbid()
-    if (!misses.armed) return runner.callUntimed(command, session, request) === true
-    const [hits, lookupMisses] = [keyspace.hits, keyspace.misses]
-    misses.kept = undefined
-    const outcome = runner.callUntimed(command, session, request)
-    if (!(outcome instanceof PageMiss)) {
-      // Its error is in the statistics.
-      if (outcome) this.forbid()
-      else this.#called.push(command)
-      return outcome
+    const { lookups, rows } = runner.keyspace
+    const { misses } = rows
+    if (misses.armed && this.#calls < COMMANDS_MAX && (command.isData || HARMLESS.has(command.name))) {
+      lookups.beginCall()
+      misses.kept = undefined
+      const outcome = runner.callUntimed(command, session, request)
+      if (!(outcome instanceof PageMiss)) {
+        // An error is in the statistics.
+        if (outcome || this.#isTracked) this.forbid()
+        return outcome
+      }
+      if (outcome.rows.length > 0 && this.#mayAbort) return void (this.miss = outcome)
+      lookups.rollBackCall()
     }
-    if (outcome.rows.length > 0 && this.#mayAbort) return void (this.miss = outcome)
-    keyspace.hits = hits
-    keyspace.misses = lookupMisses
+    // The command may show the statistics, or publish a message that belongs behind the held events.
     this.forbid()
+    this.#countHeld()
+    lookups.publish()
     return runner.callUntimed(command, session, request) === true
+  }
+
+  /** Counts a command that the script has called. */
+  count(command: CommandEntry, us: number, failed: boolean): void {
+    if (!this.#runner.keyspace.rows.misses.armed) return this.#runner.accounting.called(command, us, failed)
+    assert(!failed, 'a script is not aborted after an error')
+    this.#called[this.#calls] = command
+    this.#calledUs[this.#calls++] = us
   }
 
   /** After the run. @throws PageMiss if it was aborted */
   end(): void {
     const { miss } = this
-    if (miss === undefined) return
+    if (miss === undefined) return this.#countHeld()
     this.miss = undefined
-    for (const command of this.#called) this.#runner.accounting.uncalled(command)
+    this.#calls = 0
     throw miss
+  }
+
+  #countHeld(): void {
+    for (let i = 0; i < this.#calls; i++) this.#runner.accounting.called(this.#called[i], this.#calledUs[i], false)
+    this.#calls = 0
   }
 
   get #mayAbort(): boolean {

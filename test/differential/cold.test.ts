@@ -3,6 +3,7 @@
 // store, off the main thread. DIFF_COUNT as in differential.test.
 
 import t from 'tap'
+import { emptyKernelCache } from '../support/cold-device.js'
 import { startInProcess } from '../support/in-process.js'
 import { seeded, Seeded } from '../support/seeded.js'
 import { tempDir } from '../support/temp-dir.js'
@@ -19,10 +20,12 @@ t.test('replies out of cold data equal those out of memory', async t => {
   t.comment(`SEED=${rng.seed}`)
   const pair = await Pair.connect(warm.port, cold.port, 3)
   t.teardown(() => pair.close())
+  const device = emptyKernelCache(t)
   let over = false
   const checkpoints = (async () => {
     while (!over) {
       await cold.server.durability.checkpoint()
+      device.clear()
       await new Promise(resolve => setTimeout(resolve, 1))
     }
   })()
@@ -43,9 +46,6 @@ t.test('replies out of cold data equal those out of memory', async t => {
   }
   over = true
   await checkpoints
-  const { coldReadsFetched, coldReadsAtOnce } = cold.server.durability.figures()
-  t.ok(
-    coldReadsFetched + coldReadsAtOnce > 0,
-    `${coldReadsFetched} times fetched, ${coldReadsAtOnce} rows read at once`,
-  )
+  const { coldReadsFetched } = cold.server.durability.figures()
+  t.ok(coldReadsFetched > COUNT / 100, `reader threads have fetched ${coldReadsFetched} rows`)
 })

@@ -465,7 +465,7 @@ await t.test('a checkpoint between a fetch and its use causes no blocking read',
   t.same(device.blocking, [])
 })
 
-await t.test('a script that has caused a keyspace event does not run again', async t => {
+await t.test('a script that runs again publishes its keyspace events once', async t => {
   const listener = await connect()
   await run(listener, ['SUBSCRIBE __keyevent@0__:keymiss'])
   await run(client, ['HSET hash f world', 'CONFIG SET notify-keyspace-events Em'])

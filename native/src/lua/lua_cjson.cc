@@ -70,7 +70,7 @@ int New(lua_State* L) {
 
 }  // namespace
 
-void PushCjson(lua_State* L) {
+JsonConfig* PushCjson(lua_State* L) {
   constexpr luaL_Reg functions[] = {{"encode", EncodeJson},
                                     {"decode", DecodeJson},
                                     {"encode_sparse_array", SparseArray},
@@ -98,6 +98,7 @@ void PushCjson(lua_State* L) {
   lua_setfield(L, -2, "_NAME");
   lua_pushliteral(L, "2.1.0");
   lua_setfield(L, -2, "_VERSION");
+  return config;
 }
 
 }  // namespace millrace

@@ -2,9 +2,12 @@
 
 #include <lua.hpp>
 
+#include "lua/lua_json.h"
+
 namespace millrace {
 
 // Pushes the table of the library `cjson`.
-void PushCjson(lua_State* L);
+// Returns the settings of the new table, which live as long as its functions.
+JsonConfig* PushCjson(lua_State* L);
 
 }  // namespace millrace

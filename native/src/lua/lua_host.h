@@ -18,6 +18,7 @@
 #include "lua/fiber.h"
 #include "lua/lua_control_block.h"
 #include "lua/lua_intern_table.h"
+#include "lua/lua_json.h"
 #include "lua/lua_memory.h"
 #include "lua/lua_watchdog.h"
 #include "runtime/stopwatch.h"
@@ -63,9 +64,13 @@ struct LuaHost {
   int depth = 0;
   // State of math.random.
   uint64_t random = 0;
+  // The settings of the global cjson, which keeps them alive.
+  JsonConfig* json = nullptr;
   Watchdog watchdog;
   // Set by SCRIPT KILL and the like: the script ends with this text whatever it catches.
   const char* killed = nullptr;
+  // The script was killed in order to run again, see lua_shared_state.h.
+  bool is_aborted = false;
   InternTable intern_table;
 };
 

@@ -9,6 +9,7 @@
 #include "lua/lua_redis_api.h"
 #include "lua/lua_resp.h"
 #include "lua/lua_sandbox.h"
+#include "lua/lua_shared_state.h"
 
 namespace millrace {
 namespace {
@@ -236,12 +237,15 @@ bool PerformProtected(LuaHost* host) {
   lua_State* L = host->state;
   host->chunk_name = (host->control->flags & kFlagLibrary) != 0 ? "@user_function" : "@user_script";
   host->killed = nullptr;
+  host->is_aborted = false;
   host->depth = 1;
+  const SharedState before(host);
   host->watchdog.SetThreshold(host->control->threshold_ms);
   host->watchdog.Begin();
   lua_rawgeti(L, LUA_REGISTRYINDEX, host->perform_ref);
   const int status = lua_pcall(L, 0, 1, 0);
   host->watchdog.End();
+  if (host->is_aborted) before.Restore(host);
   if (host->deprecated) lua_gc(L, LUA_GCRESTART, 0);
   host->memory.limited = host->loading_library = false;
   const bool is_done = status == 0 && lua_toboolean(L, -1) != 0;

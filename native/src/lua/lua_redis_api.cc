@@ -77,7 +77,10 @@ inline __attribute__((always_inline)) bool PushAnswer(lua_State* L, LuaHost* hos
   host->stopwatch.Start();
   const bool is_answered = Ask(host, service, host->wire_used);
   control.command_us = host->stopwatch.ElapsedUs();
-  if (is_answered && control.message == kOpAbort) Kill(L, "Script aborted");
+  if (is_answered && control.message == kOpAbort) {
+    host->is_aborted = true;
+    Kill(L, "Script aborted");
+  }
   const Bytes reply = host->given.data != nullptr ? host->given : host->reply;
   if (!is_answered || control.number > reply.length || !PushReply(L, reply.data, control.number)) {
     RaiseText(L, "internal error while a script was running");

@@ -447,7 +447,7 @@ void OpenSandbox(lua_State* L) {
     Protect(L);
     lua_setfield(L, globals, api.global);
   }
-  PushCjson(L);
+  HostOf(L)->json = PushCjson(L);
   Protect(L);
   lua_setfield(L, globals, "cjson");
   PushCmsgpack(L);

@@ -152,6 +152,8 @@ function runMigrate(ctx: CommandContext, options: MigrateOptions): void {
   const before = [...login(options), requestOf(['SELECT', options.database]).buffer]
   const request = Buffer.concat([...before, ...leaving.map(({ command }) => command)])
   const { host, port, timeoutMs } = options
+  // A retry would send the keys twice.
+  ctx.keyspace.rows.misses.disarm()
   const { failed, reply } = ctx.server.exchange(host, port, timeoutMs, request, before.length + leaving.length)
   const lines = linesOf(reply)
   const heads = lines.slice(0, before.length)

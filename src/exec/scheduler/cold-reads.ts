@@ -1,7 +1,7 @@
 // Suspends a command that needs rows which are not in memory. Reader threads fetch them, a later slice loads them, and
 // the command runs again from its start, since it had changed nothing. Its client runs nothing else meanwhile.
 //
-// Invariants: (1) a retried command is admitted anew; (2) an aborted run counts in no statistic; (3) after RUNS_MAX
+// Invariants: (1) a retried command is admitted anew; (2) an aborted run leaves no trace; (3) after RUNS_MAX
 // runs the command reads with blocking, so that it ends; (4) its keys' open values are pinned while it waits, so that
 // each run gets further.
 
@@ -60,8 +60,6 @@ export class ColdReads {
   readonly #convoys = new Convoys()
   /** Commands that wait at present. */
   waiting = 0
-  #hits = 0
-  #misses = 0
 
   constructor(host: ColdHost) {
     this.#host = host
@@ -76,17 +74,13 @@ export class ColdReads {
   begin(session: ClientSession, command: CommandEntry): void {
     if (!this.mayRetry(session)) return
     const { cold } = session
-    const { keyspace } = this.#host
-    this.#hits = keyspace.hits
-    this.#misses = keyspace.misses
-    keyspace.rows.misses.arm(cold?.arrived, cold?.kept, mayScan(command))
+    this.#host.keyspace.rows.misses.arm(cold?.arrived, cold?.kept, mayScan(command))
   }
 
   /** Suspends a command that has missed, and takes back what this run has counted and replied. */
   missed(session: ClientSession, command: CommandEntry, request: Request, miss: PageMiss, position: number): void {
     const { keyspace } = this.#host
-    keyspace.hits = this.#hits
-    keyspace.misses = this.#misses
+    keyspace.lookups.rollBack()
     session.reply.truncate(position)
     const isScan = miss.isScan || session.cold?.isScan === true
     const lane = miss.rows.length === 0 ? 'background' : isScan ? 'scan' : 'foreground'

@@ -1,0 +1,113 @@
+// Records what the lookups of a command do while the command may still be aborted by a PageMiss, so that an aborted run
+// leaves no trace. Counters and access stamps are restored. A keymiss event cannot be taken back, so it is held.
+//
+// Invariant: the log is empty between commands.
+
+import { assert } from '../base/assert.js'
+import type { PageMisses } from '../storage/cache/page-misses.js'
+import type { Database } from './database.js'
+import type { KeyEntry } from './key-entry.js'
+
+/** Longer lists give their memory back when the run ends. */
+const KEPT_MAX = 1024
+
+export interface LookupCounts {
+  hits: number
+  misses: number
+  readonly hooks: { onMissed?(db: Database, key: string): void }
+}
+
+/** A state to which the log can return. */
+class Savepoint {
+  hits = 0
+  misses = 0
+  accesses = 0
+  events = 0
+}
+
+export class LookupLog {
+  readonly #counts: LookupCounts
+  readonly #pageMisses: PageMisses
+  readonly #run = new Savepoint()
+  readonly #call = new Savepoint()
+  #isOpen = false
+  /** The first #accesses entries had these stamps before. The arrays are reused, because most commands add one. */
+  readonly #entries: (KeyEntry | undefined)[] = []
+  readonly #stamps: number[] = []
+  #accesses = 0
+  readonly #events: { readonly db: Database; readonly key: string }[] = []
+
+  constructor(counts: LookupCounts, pageMisses: PageMisses) {
+    this.#counts = counts
+    this.#pageMisses = pageMisses
+  }
+
+  /** A run begins. It ends with commit(), also after rollBack(). */
+  begin(): void {
+    assert(this.#accesses === 0 && this.#events.length === 0, 'the log is empty between commands')
+    this.#isOpen = true
+    this.#save(this.#run)
+  }
+
+  /** A command inside the running script begins. */
+  beginCall(): void {
+    this.#save(this.#call)
+  }
+
+  /** Before the entry's stamp changes. */
+  accessing(entry: KeyEntry): void {
+    if (!this.#isOpen || !this.#pageMisses.armed) return
+    this.#entries[this.#accesses] = entry
+    this.#stamps[this.#accesses++] = entry.stamp
+  }
+
+  /** A command that reads has found no key, and the event is wanted. */
+  missed(db: Database, key: string): void {
+    this.#events.push({ db, key })
+    if (!this.#isOpen || !this.#pageMisses.armed) this.publish()
+  }
+
+  /** Publishes the held events. Call it before any other message of a run that can no longer be aborted. */
+  publish(): void {
+    if (this.#events.length === 0) return
+    for (const { db, key } of this.#events.splice(0)) this.#counts.hooks.onMissed?.(db, key)
+  }
+
+  rollBack(): void {
+    this.#restore(this.#run)
+  }
+
+  /** Undoes only the lookups since beginCall(). */
+  rollBackCall(): void {
+    this.#restore(this.#call)
+  }
+
+  /** The run has ended, and what is still in the log stands. */
+  commit(): void {
+    this.#isOpen = false
+    while (this.#accesses > 0) this.#entries[--this.#accesses] = undefined
+    if (this.#entries.length > KEPT_MAX) this.#entries.length = this.#stamps.length = 0
+    this.publish()
+  }
+
+  #save(point: Savepoint): void {
+    point.hits = this.#counts.hits
+    point.misses = this.#counts.misses
+    point.accesses = this.#accesses
+    point.events = this.#events.length
+  }
+
+  #restore(point: Savepoint): void {
+    assert(this.#isOpen, 'only a run that has begun is rolled back')
+    this.#counts.hits = point.hits
+    this.#counts.misses = point.misses
+    if (this.#events.length > point.events) this.#events.length = point.events
+    while (this.#accesses > point.accesses) {
+      const logged = this.#entries[--this.#accesses]!
+      this.#entries[this.#accesses] = undefined
+      // A packed key may have been closed between two commands of a script.
+      const entry = logged.isOpen ? logged : logged.generation.keys.find(logged.name)
+      if (entry !== undefined) entry.stamp = this.#stamps[this.#accesses]
+    }
+  }
+}
