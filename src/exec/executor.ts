@@ -248,6 +248,14 @@ export class Executor implements SessionHost, AdmissionState {
     session.waiter = session.postponed = session.cold = undefined
   }
 
+  serveIfWoken({ waiter }: ClientSession): void {
+    if (waiter !== undefined && !this.runner.running) this.runner.wakeups.flushFor(waiter)
+  }
+
+  get isPaused(): boolean {
+    return this.pause.mode !== undefined
+  }
+
   closed(session: ClientSession): void {
     this.stopWaiting(session)
     this.reset(session)

@@ -1,9 +1,10 @@
 // One client's socket: feeds the parser, hands each request to the handler, sends what the handler gives. Knows nothing
 // of commands. A handler that says 'stop' stops the parsing; what still arrives is kept up to
-// client-query-buffer-limit.
+// client-query-buffer-limit. Commands that were received are handled even if the client has closed or reset the socket.
 //
 // Invariants: (1) the handler's onClose is the last call it gets, and never comes from inside a call of its own; (2) no
-// error of the socket leaves this file; (3) the parser is fed before, never during, the handling of a request.
+// error of the socket leaves this file; (3) the parser is fed before, never during, the handling of a request; (4) the
+// handler's onInputEnd comes after the last complete command.
 
 import { constants } from 'node:os'
 import { isAllocationFailure } from '../base/allocation.js'
@@ -57,6 +58,7 @@ export class Connection implements Transport, SocketHandler, Sender {
   /** Second of the host in which something was last received or sent. */
   lastActiveSecond: number
   closed = false
+  isOutputLost = false
   readonly traffic: Traffic = { inputBytes: 0, outputBytes: 0, reads: 0, requests: 0, batches: 0 }
 
   readonly #host: ConnectionHost
@@ -75,6 +77,8 @@ export class Connection implements Transport, SocketHandler, Sender {
   #endsAfterSend = false
   #inputEnded = false
   #paused = false
+  /** The input is over its limit, so no more is read until the handler has caught up. */
+  #isFull = false
   /** What `traffic.requests` will be after the last command that peek() has given. */
   #peekedRequests = 0
 
@@ -118,7 +122,7 @@ export class Connection implements Transport, SocketHandler, Sender {
   }
 
   send(chunks: Buffer[]): void {
-    if (this.#slot < 0 || this.#endsAfterSend || chunks.length === 0) return
+    if (this.#slot < 0 || this.#endsAfterSend || this.isOutputLost || chunks.length === 0) return
     let bytes = 0
     for (let i = 0; i < chunks.length; i++) bytes += chunks[i].length
     this.#countOutput(bytes)
@@ -134,13 +138,14 @@ export class Connection implements Transport, SocketHandler, Sender {
   }
 
   #queue(chunks: Buffer[], bytes: number): void {
+    if (this.isOutputLost) return
     const waited = this.#output.bytes > 0
-    if (!this.#output.send(chunks, bytes)) return this.destroy()
+    if (!this.#output.send(chunks, bytes)) return this.abandonOutput()
     if (this.#output.bytes > 0 && !waited) this.#watch()
   }
 
   sendAtOnce(bytes: Buffer, view: DataView, from: number, to: number): number {
-    if (this.#slot < 0 || this.#endsAfterSend || this.#output.bytes > 0) return 0
+    if (this.#slot < 0 || this.#endsAfterSend || this.isOutputLost || this.#output.bytes > 0) return 0
     // send() meets the same error.
     const sent = post(this, bytes, view, from, to) ? to - from : Math.max(sendRange(this.fd, bytes, from, to), 0)
     this.#countOutput(sent)
@@ -160,6 +165,7 @@ export class Connection implements Transport, SocketHandler, Sender {
     if (!this.#stopped) return
     this.#stopped = false
     this.#parse()
+    if (this.#isFull) this.#checkInputLimit()
   }
 
   peek(aheadMax: number): Request | undefined {
@@ -179,6 +185,29 @@ export class Connection implements Transport, SocketHandler, Sender {
     process.nextTick(() => this.#gone())
   }
 
+  abandonOutput(): void {
+    if (this.#slot < 0 || this.isOutputLost) return
+    if (this.#ending) return this.destroy()
+    this.isOutputLost = true
+    this.#output.clear()
+    this.#watch()
+    setImmediate(() => this.#receiveRest())
+    this.#handler.onHangUp?.()
+  }
+
+  /**
+   * The kernel keeps what had arrived before the connection broke. The reactor would report only the error, so the rest
+   * is read here, a buffer in each iteration.
+   */
+  #receiveRest(): void {
+    if (this.#ending || this.#inputEnded || this.#isFull) return
+    const buffer = (restBuffer ??= Buffer.allocUnsafeSlow(REST_BYTES))
+    const length = tryReceive(this.fd, buffer)
+    if (length <= 0) return this.ended()
+    this.received(buffer, 0, length)
+    setImmediate(() => this.#receiveRest())
+  }
+
   endAfterSend(): void {
     this.#ending = true
     if (this.#slot < 0) return
@@ -196,7 +225,7 @@ export class Connection implements Transport, SocketHandler, Sender {
 
   #watch(): void {
     if (this.#slot < 0) return
-    const reads = !this.#paused && !this.#ending && !this.#inputEnded
+    const reads = !this.#paused && !this.#isFull && !this.#ending && !this.#inputEnded && !this.isOutputLost
     const writes = this.#output.bytes > 0
     this.#host.reactor.watch(this.#slot, (reads ? Watch.Read : Watch.None) | (writes ? Watch.Write : Watch.None))
   }
@@ -237,11 +266,21 @@ export class Connection implements Transport, SocketHandler, Sender {
     } catch (error) {
       return this.#noMemory(error)
     }
-    const buffered = this.#parser.bufferedBytes
-    if (buffered > this.#queryBytesMax) {
-      counters.queryLimitDisconnections++
-      this.destroy()
-    } else if (buffered > 0) this.#handler.onPartialInput?.()
+    if (this.#parser.bufferedBytes === 0) return
+    this.#checkInputLimit()
+    if (!this.#ending) this.#handler.onPartialInput?.()
+  }
+
+  #checkInputLimit(): void {
+    const isOver = this.#parser.bufferedBytes > this.#queryBytesMax
+    if (isOver && !(this.#stopped && this.#handler.waitsForServer?.() === true)) {
+      if (this.#slot !== GONE) this.#host.counters.queryLimitDisconnections++
+      return this.destroy()
+    }
+    if (isOver === this.#isFull) return
+    this.#isFull = isOver
+    this.#watch()
+    if (!isOver && this.isOutputLost) setImmediate(() => this.#receiveRest())
   }
 
   /** There is no memory for this client's input, so it alone is closed. */
@@ -285,11 +324,18 @@ export class Connection implements Transport, SocketHandler, Sender {
       this.#watch()
       this.#handler.onFault(parser.fault)
     }
+    if (this.#inputEnded) this.#endIfHandled()
   }
 
   ended(): void {
     this.#inputEnded = true
     if (this.#ending) return
+    this.#handler.onHangUp?.()
+    this.#endIfHandled()
+  }
+
+  #endIfHandled(): void {
+    if (this.#stopped || this.#parsing || this.#ending) return
     if (this.#handler.onInputEnd !== undefined) this.#handler.onInputEnd()
     else setImmediate(() => this.endAfterSend())
   }
@@ -297,12 +343,12 @@ export class Connection implements Transport, SocketHandler, Sender {
   broke(errno?: number): void {
     // The kernel has no room to watch another socket.
     if (errno === constants.errno.ENOSPC || errno === constants.errno.ENOMEM) this.#host.counters.rejectedConnections++
-    this.destroy()
+    this.abandonOutput()
   }
 
   writable(): void {
     const before = this.#output.bytes
-    if (!this.#output.flush()) return this.destroy()
+    if (!this.#output.flush()) return this.abandonOutput()
     const left = this.#output.bytes
     if (left === 0) {
       if (this.#endsAfterSend) return this.endAfterSend()
@@ -321,6 +367,9 @@ export class Connection implements Transport, SocketHandler, Sender {
 /** Slots of a connection that has not begun, and of one whose descriptor is closed. */
 const NO_SLOT = -1
 const GONE = -2
+
+const REST_BYTES = 64 * 1024
+let restBuffer: Buffer | undefined
 
 function ignore(): void {}
 

@@ -37,6 +37,7 @@ export class FakeTransport implements Transport {
   bufferedInputBytes = 0
   freeInputBytes = 0
   closed = false
+  isOutputLost = false
   sent = ''
   ended = false
   destroyed = false
@@ -51,6 +52,9 @@ export class FakeTransport implements Transport {
   }
   destroy(): void {
     this.destroyed = true
+  }
+  abandonOutput(): void {
+    this.isOutputLost = true
   }
   endAfterSend(): void {
     this.ended = true

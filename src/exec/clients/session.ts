@@ -3,7 +3,7 @@
 //
 // Invariants: (1) while `waiter`, `busy`, `postponed` or `closing` is set, no further command runs; the transport is
 // stopped, and resumed at the end of the tick in which the reason ends; (2) output is sent in the order in which it was
-// sealed.
+// sealed; (3) a client that hangs up loses no command before the first that waits for other clients.
 
 import { replyErrors } from '../../base/errors.js'
 import type { CommandRenames } from '../../commands/table/renames.js'
@@ -42,6 +42,10 @@ export interface SessionHost {
   reset(session: ClientSession): void
   /** The client ends: it waits for nothing any more. */
   stopWaiting(session: ClientSession): void
+  /** Serves a blocked client at once if its keys are ready, and only cold data hold its reply back. */
+  serveIfWoken?(session: ClientSession): void
+  /** CLIENT PAUSE or FAILOVER keeps commands back. */
+  readonly isPaused?: boolean
   /** The connection is gone. */
   closed(session: ClientSession): void
   /** What the client holds in memory may have changed. */
@@ -137,6 +141,9 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   #authenticated: boolean
   /** Its connection was given up: what was buffered is gone. */
   #ended = false
+  #hasHungUp = false
+  /** A pause that begins after the hang-up drops no command, because Redis would have run them all by then. */
+  #hungUpInPause = false
   #sealed: SealedOutput[] = []
   #sealedBytes = 0
   /** Messages that wait for the end of its own command. */
@@ -240,6 +247,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     else if (request.large === undefined && request.to - request.from <= UNCHECKED_REQUEST_BYTES)
       this.#host.execute(this, request)
     else this.#executeIfItFits(request)
+    if (this.#hasHungUp) this.#endIfBlocked()
     return this.halted ? 'stop' : 'go-on'
   }
 
@@ -288,12 +296,35 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     this.#host.noteMemory(this)
   }
 
+  onHangUp(): void {
+    if (!this.#hasHungUp) this.#hungUpInPause = this.#host.isPaused === true
+    this.#hasHungUp = true
+    if (this.transport.isOutputLost) {
+      // A replica's link would otherwise go on sending.
+      if (this.following) return this.close('now')
+      this.streaming?.drained()
+    } else if (this.waiter !== undefined) this.#host.serveIfWoken?.(this)
+    this.#endIfBlocked()
+  }
+
+  /** As in Redis, a wait for other clients ends with the input, and the commands behind it do not run. */
+  #endIfBlocked(): void {
+    const isPaused = this.postponed !== undefined && this.#hungUpInPause && this.#host.isPaused === true
+    if (this.waiter !== undefined || isPaused) this.onInputEnd()
+  }
+
   onInputEnd(): void {
-    this.close('after-reply')
+    this.close(this.transport.isOutputLost ? 'now' : 'after-reply')
+  }
+
+  waitsForServer(): boolean {
+    return this.waiter === undefined && !(this.postponed !== undefined && this.#host.isPaused === true)
   }
 
   mayIdle(): boolean {
-    return this.waiter !== undefined || this.subscriber || this.monitoring || this.following
+    return (
+      this.blocked || this.busy > 0 || this.cold !== undefined || this.subscriber || this.monitoring || this.following
+    )
   }
 
   /** Sends what is no reply: a message, a confirmation, a line of MONITOR. The bytes must never change afterwards. */
@@ -365,6 +396,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
       this.postponed = undefined
       if (isToBeStaged(request)) this.#host.executeLarge(this, request)
       else this.#host.execute(this, request)
+      if (this.#hasHungUp) this.#endIfBlocked()
       if (this.halted) return
     }
     this.transport.resume()

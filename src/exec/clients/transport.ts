@@ -17,9 +17,20 @@ export interface ClientHandler {
    */
   onFault(text: string): void
   /**
-   * The client will send nothing more, though it may still read. Redis ends such a client at once, after the replies to
-   * what it sent: close once they were handed over. Without this method the connection ends in the next turn.
+   * The client has closed its side, or the connection has broken. The commands that were received still follow. This
+   * may be called more than once, and from inside Transport.send().
    */
+  onHangUp?(): void
+  /**
+   * After onHangUp(), the last complete command has been handled: close once the replies were handed over. Without this
+   * method the connection ends in the next turn.
+   */
+  onInputEnd?(): void
+  /**
+   * True while parsing is stopped by the server's own work. Input beyond `queryBytesMax` then waits in the socket,
+   * instead of ending the connection.
+   */
+  waitsForServer?(): boolean
   onInputEnd?(): void
   /** Bytes came that are no whole command yet and are kept. */
   onPartialInput?(): void
@@ -63,6 +74,10 @@ export interface Transport {
   peek?(aheadMax: number): Request | undefined
   /** Ends at once; unsent output is lost. */
   destroy(): void
+  /** Discards all output from now on, as after a reset. What was received is still handled, and then the input ends. */
+  abandonOutput(): void
+  /** Nothing that is sent reaches the client any more. */
+  readonly isOutputLost: boolean
   /** Reads nothing more, sends what was handed over, then ends. */
   endAfterSend(): void
   /** Stops (or, with false, resumes) reading from the socket: back-pressure without bound for the peer. */

@@ -4,7 +4,7 @@
 // its last chunk, the client runs no command and messages to it wait.
 //
 // Invariants: (1) between two chunks, the session's own output holds nothing of the reply; (2) the reply releases its
-// pages after its last chunk, when its client closes, or when that has read nothing for too long.
+// pages after its last chunk, when its connection breaks, or when that has read nothing for too long.
 
 import { CorruptionError } from '../../base/errors.js'
 import type { LongReply } from '../../commands/shared/long-reply.js'
@@ -133,8 +133,11 @@ export class RunningReply {
       this.#writeSome(isOver)
     } catch (error) {
       // The reply's header has announced more than can be sent, so only closing the connection tells the client.
-      if (error instanceof CorruptionError) this.host.corrupt(error, this.session.lastCommand, this.request)
-      else this.host.panic(error, this.session.lastCommand)
+      if (error instanceof CorruptionError) {
+        this.host.corrupt(error, this.session.lastCommand, this.request)
+        return this.#abandon()
+      }
+      this.host.panic(error, this.session.lastCommand)
       this.session.close('now')
       this.end()
     }
@@ -143,6 +146,7 @@ export class RunningReply {
   #writeSome(isOver: () => boolean): void {
     const { session, reply } = this
     const { transport } = session
+    if (transport.isOutputLost) return this.#finish()
     for (let bytes = 0; bytes < TURN_BYTES && (bytes === 0 || !isOver());) {
       if (transport.unsentBytes >= UNSENT_BYTES_MAX) return
       const fetched = reply.fetch()
@@ -178,7 +182,12 @@ export class RunningReply {
   #stalled(): void {
     this.#deadline = undefined
     this.host.stalled(this.session)
-    this.session.close('now')
-    this.end()
+    this.#abandon()
+  }
+
+  /** The client gets no more output. Its connection ends after the commands that it has sent behind this one. */
+  #abandon(): void {
+    this.session.transport.abandonOutput()
+    this.#finish()
   }
 }

@@ -11,7 +11,8 @@ const readBuffer = Buffer.allocUnsafeSlow(64 * 1024)
 /** Takes over `plaintextFd`. */
 export function relay(client: TLSSocket, plaintextFd: number): void {
   // `onread` bypasses the stream's buffer, whose contents an error would discard.
-  const callback = (length: number): boolean => client.write(Buffer.from(readBuffer.subarray(0, length)))
+  const callback = (length: number): boolean =>
+    client.destroyed || client.write(Buffer.from(readBuffer.subarray(0, length)))
   const options = { fd: plaintextFd, allowHalfOpen: true, onread: { buffer: readBuffer, callback } }
   const server = new Socket(options)
   server.on('drain', () => client.resume())
@@ -27,7 +28,17 @@ export function relay(client: TLSSocket, plaintextFd: number): void {
   })
   client.on('drain', () => server.resume())
   client.on('end', () => server.end())
-  client.on('close', () => server.destroy())
+  client.on('close', () => {
+    if (server.destroyed) return
+    // The commands that have arrived still run, so they are passed on, and their replies are discarded.
+    client.removeAllListeners('data')
+    while (!server.writableEnded && client.readableLength > 0) {
+      const rest = client.read() as Buffer | null
+      if (rest === null) break
+      server.write(rest)
+    }
+    server.resume().destroySoon()
+  })
 }
 
 /** Drops input once the server has closed its end. A failed stream write would also lose the last, unread reply. */
