@@ -6,8 +6,9 @@ namespace millrace {
 namespace {
 
 napi_value Init(napi_env env, napi_value exports) {
-  for (Exporter* exporter : {ExportCodecs, ExportFileCache, ExportFiles, ExportJournal, ExportLibm, ExportLua,
-                             ExportMemory, ExportRdb, ExportReactor, ExportRowFile, ExportSockets, ExportThreads}) {
+  for (Exporter* exporter : {ExportCodecs, ExportFileCache, ExportFiles, ExportJournal, ExportLibm, ExportLmdbPages,
+                             ExportLua, ExportMemory, ExportRdb, ExportReactor, ExportRowFile, ExportSockets,
+                             ExportThreads}) {
     if (!exporter(env, exports)) return nullptr;
   }
   return exports;

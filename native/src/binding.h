@@ -134,7 +134,7 @@ inline bool Export(napi_env env, napi_value exports, std::initializer_list<Named
 
 // Each *_binding.cc defines one of these, which calls Export().
 using Exporter = bool(napi_env env, napi_value exports);
-Exporter ExportCodecs, ExportFileCache, ExportFiles, ExportJournal, ExportLibm, ExportLua, ExportMemory, ExportRdb,
-    ExportReactor, ExportRowFile, ExportSockets, ExportThreads;
+Exporter ExportCodecs, ExportFileCache, ExportFiles, ExportJournal, ExportLibm, ExportLmdbPages, ExportLua,
+    ExportMemory, ExportRdb, ExportReactor, ExportRowFile, ExportSockets, ExportThreads;
 
 }  // namespace millrace

@@ -1,13 +1,12 @@
 // Patches that let lmdb's binding survive the termination of its thread. From that moment Node-API calls fail and no
-// `finally` block runs, which the binding does not expect. Others let LMDB survive a map that cannot grow. The file
-// format is untouched.
+// `finally` block runs, which the binding does not expect. Others let LMDB survive a map that cannot grow.
 
-import { readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { InstallError } from './steps.mjs'
+import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import { MDB, PAGE_HEADERS, PAGE_PATCHES } from './lmdb-page-patches.mjs'
+import { InstallError, root } from './steps.mjs'
 
 const ADDON_API = 'node_modules/node-addon-api/napi-inl.h'
-const MDB = 'dependencies/lmdb/libraries/liblmdb/mdb.c'
 const UNWRAP = /(napi_unwrap\(.*\));/g
 
 /** File, pattern and replacement. */
@@ -59,7 +58,8 @@ const PATCHES = [
 
 /** @param directory a copy of the lmdb package */
 export function patchLmdb(directory) {
-  for (const [file, pattern, replacement] of PATCHES) {
+  for (const header of PAGE_HEADERS) copyFileSync(join(root, header), join(directory, dirname(MDB), basename(header)))
+  for (const [file, pattern, replacement] of [...PATCHES, ...PAGE_PATCHES]) {
     const text = readFileSync(join(directory, file), 'utf8')
     const patched = text.replace(pattern, replacement)
     if (patched === text) throw new InstallError(`lmdb's ${file} cannot be patched at ${pattern}`)

@@ -6,6 +6,7 @@ import { copyFileSync, cpSync, existsSync, mkdirSync, readFileSync, rmSync, writ
 import { createRequire } from 'node:module'
 import { availableParallelism } from 'node:os'
 import { dirname, join } from 'node:path'
+import { PAGE_HEADERS } from './lmdb-page-patches.mjs'
 import { patchLmdb } from './lmdb-patches.mjs'
 import { manifest, packageDirectory } from './npm-packages.mjs'
 import { Stamp } from './stamp.mjs'
@@ -17,7 +18,10 @@ export const LUAJIT = 'libluajit-5.1.so.2'
 /** src/storage/lmdb/binding.ts loads it from here. */
 const LMDB = join(root, 'native/build/lmdb')
 export const ADDON_INPUTS = ['native/binding.gyp', 'native/src', 'scripts/install/native.mjs']
-export const LMDB_INPUTS = ['scripts/install/native.mjs', 'scripts/install/lmdb-patches.mjs']
+export const LMDB_INPUTS = [
+  ...['native', 'lmdb-patches', 'lmdb-page-patches'].map(name => `scripts/install/${name}.mjs`),
+  ...PAGE_HEADERS,
+]
 /** A newer compiler's warnings must not fail an installation. */
 export const WARNINGS = process.env.MILLRACE_WERROR ? {} : { CXXFLAGS: '-Wno-error' }
 
@@ -89,10 +93,9 @@ export async function buildLmdb(title, directory, variables = {}) {
   writeLicense('node-addon-api', [read(addonApi, 'LICENSE.md')])
 }
 
-/** lmdb's prebuilt binary takes three times as long to write a page (docs/internals/durability.md). */
+/** lmdb's prebuilt binary neither seals pages nor verifies them (docs/internals/durability.md). */
 export const lmdbTarget = {
   tools: ['node-gyp'],
-  fallback: "lmdb's prebuilt binary will be used, which makes checkpoints slower and worker.terminate() unsafe",
   stamp: () => new Stamp(join(LMDB, 'build/Release/lmdb.node'), LMDB_INPUTS, manifest.dependencies.lmdb),
   build: () => buildLmdb('compiling LMDB', LMDB),
 }

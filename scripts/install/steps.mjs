@@ -52,15 +52,10 @@ export function exitOnInstallError(error) {
   process.exit(1)
 }
 
-/** A target has `tools` (devDependencies), `stamp()`, `build()` and, if its failure is tolerable, a `fallback` text. */
+/** A target has `tools` (devDependencies), `stamp()` and `build()`. */
 export async function buildTarget(target) {
   const stamp = target.stamp()
   stamp.clear()
-  try {
-    await target.build()
-    stamp.write()
-  } catch (error) {
-    if (target.fallback === undefined || !(error instanceof InstallError)) throw error
-    report(`${error.message}; ${target.fallback}`)
-  }
+  await target.build()
+  stamp.write()
 }

@@ -104,7 +104,7 @@ export class StoreWalk {
     return this.#audit === undefined && (this.#pages >= this.#stepEndPages || this.#stepHasFinding)
   }
 
-  /** Follows LMDB's own tree, whose pages and keys have no checksums. */
+  /** Follows LMDB's own tree, which verifies each of its pages. */
   #listing(table: Table): Step {
     let last: Buffer | undefined
     let count = 0

@@ -10,6 +10,7 @@ import type { BusErrorAddon } from './bus-error.js'
 import type { FileCacheAddon } from './file-cache.js'
 import type { JournalVerifyAddon } from './journal-verify.js'
 import type { LibmAddon } from './libm.js'
+import type { LmdbPageAddon } from './lmdb-page.js'
 import type { LuaAddon } from './lua.js'
 import type { MappedFileAddon } from './mapped-file.js'
 import type { PageItemsAddon } from './page-items.js'
@@ -25,6 +26,7 @@ export interface Addon
     FileCacheAddon,
     JournalVerifyAddon,
     LibmAddon,
+    LmdbPageAddon,
     LuaAddon,
     MappedFileAddon,
     PageItemsAddon,

@@ -30,6 +30,8 @@ export const RowStatus = {
   NoMemory: -6,
 } as const
 export const RowFlag = { Compressed: 1, Checksummed: 2, Part: 4 } as const
+/** The bits of a query's flags from this one on are the number of its table, which the checksum covers. */
+export const ROW_TABLE_SHIFT = 8
 
 /** A table as of one transaction, which the caller keeps open until its reads are done. */
 export interface Tree {
@@ -43,7 +45,7 @@ export interface Tree {
 export interface RowQuery {
   readonly tree: Tree
   readonly key: Buffer
-  /** A sum of RowFlag. */
+  /** A sum of RowFlag, and the table. */
   readonly flags: number
   /** With RowFlag.Part, the first of as many bytes as the target holds. */
   readonly from: number

@@ -217,6 +217,7 @@ export class Dataset {
         onSnapshot,
         onRelieved,
         onCorruption,
+        isCorrupt: () => this.integrity.corruption !== undefined,
         extraRows,
         swap,
       },

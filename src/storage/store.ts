@@ -51,6 +51,7 @@ import { ObjectIds } from './checkpoint/object-ids.js'
 import { ReplicationBacklog } from './wal/replication-backlog.js'
 import { StoreSnapshot } from './lmdb/store-snapshot.js'
 import { JournalSink } from './wal/journal-sink.js'
+import { blockKey } from './packed/block-format.js'
 import { readSummary } from './packed/block-table.js'
 import { PackedStore } from './packed/packed-store.js'
 import { WatchedEnvironment } from './watched-environment.js'
@@ -63,6 +64,8 @@ export interface StoreOptions extends CheckpointEvents {
   readonly clock: Clock
   readonly fsync: FsyncPolicy
   readonly cacheBytesMax: number
+  /** Whether corruption has been found. New blocks then keep away from corrupt pages, which costs reads. */
+  readonly isCorrupt?: () => boolean
   /** See DataDirectory. */
   readonly swap?: boolean
   /** File operations of the journal, for tests that let them fail. */
@@ -144,6 +147,9 @@ export class Store implements Rows {
     this.#views = new ReadViews(this.reader, this.#records)
     const readRecord = (stored: StoredRun): Buffer => this.readRecord(stored)
     const packed = (this.packed = new PackedStore({ cache, misses, environment, readRecord }))
+    packed.table.canStore = block =>
+      options.isCorrupt?.() !== true ||
+      ![Table.Records, Table.KeyLists].some(table => environment.isBehindCorruptPage(table, blockKey(block)))
     const refreshReaders = (): void => {
       environment.refresh()
       this.reader.refresh()

@@ -70,7 +70,7 @@ t.test('the image', { skip }, async t => {
     t.match(readFileSync(`/proc/${pid}/status`, 'utf8'), /^Uid:(\t1000){4}$[^]*^CapEff:\t0+$/m)
     const maps = readFileSync(`/proc/${pid}/maps`, 'utf8')
     t.match(maps, /millrace\/native\/.*libluajit/)
-    t.match(maps, /millrace\/native\/.*lmdb\.node/, "the project's build of LMDB, not the fallback")
+    t.match(maps, /millrace\/native\/.*lmdb\.node/, "the project's build of LMDB")
     await client.call('XGROUP', 'CREATE', 'jobs', 'g', 0, 'MKSTREAM')
     t.equal(await client.call('EVAL', "return redis.call('XADD', 'jobs', '1-0', 'f', 'v')", 1, 'jobs'), '1-0')
     await client.call('XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', 'jobs', '>')

@@ -155,7 +155,7 @@ t.test('a replaced file keeps its mode and the link to it', async t => {
   t.same([fs.readFileSync(file, 'utf8'), fs.statSync(file).mode & 0o777], ['new', 0o600])
 })
 
-/** Fails a write at the file size limit, and prints the length of lmdb's description and the binary in use. */
+/** Fails a write at the file size limit, and prints the length of lmdb's description. */
 const FAILING_WRITE = `
   const db = require('lmdb').open({ path: process.argv[1], encoding: 'binary', overlappingSync: false })
   require('./native/build/Release/millrace.node').boundLmdbErrors()
@@ -165,13 +165,10 @@ const FAILING_WRITE = `
   try {
     db.transactionSync(() => { for (let i = 0; i < 50; i++) db.putSync(i, Buffer.alloc(1e6)) })
   } catch ({ message }) {
-    const binary = Object.keys(require.cache).find(p => /lmdb.*\\.node$/.test(p))
-    console.log(message.length - message.indexOf('Attempting'), binary)
+    console.log(message.length - message.indexOf('Attempting'))
   }`
 
 t.test("lmdb's write error stays within its 100-byte buffer", async t => {
   const build = `LMDB_PREBUILD=${process.cwd()}/native/build/lmdb`
-  t.match(run('env', build, process.execPath, '-e', FAILING_WRITE, tempDir(t)).stdout, /^99 /)
-  const prebuilt = run('env', 'PREBUILDS_ONLY=1', process.execPath, '-e', FAILING_WRITE, tempDir(t))
-  t.match(prebuilt.stdout, /^99 .*@lmdb/)
+  t.match(run('env', build, process.execPath, '-e', FAILING_WRITE, tempDir(t)).stdout, /^99\n/)
 })

@@ -95,10 +95,11 @@ t.test('until it is closed, a disabled store fails every read, and not as corrup
   const trigger = join(tempDir(t), 'trigger')
   const script = `
     import { writeFileSync } from 'node:fs'
-    import { Environment, sealValue } from './dist/storage/lmdb/environment.js'
+    import { Environment } from './dist/storage/lmdb/environment.js'
+    import { sealValue } from './dist/storage/lmdb/row-checksum.js'
     const environment = new Environment(process.argv[1])
     const [key, value] = [Buffer.from('key'), Buffer.alloc(9)]
-    sealValue(value)
+    sealValue(1, key, value)
     environment.tables[1].putSync(key, value)
     const reads = [
       () => environment.read(1, key),

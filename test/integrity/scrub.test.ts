@@ -45,11 +45,11 @@ t.test('a reader reports what it meets, and a repaired store is found to be soun
   t.match(await scrubbed(node), { data_corrupt: '0', scrub_passes: '1' })
 })
 
-t.test('a page that crashes LMDB is a finding, and the server goes on', async t => {
+t.test('a corrupt page of LMDB is a finding, and the server goes on', async t => {
   const node = await startNode(t, { scrubInterval: 0 })
   await node.say('SET the-only-key 1', 'SAVE')
   breakLeaf(node.dir, 'the-only-key')
-  t.match(await scrubbed(node), { data_corrupt: '1', data_corruption: /its reader ended with SIG/ })
+  t.match(await scrubbed(node), { data_corrupt: '1', data_corruption: /cannot be read \(MDB_CORRUPTED/ })
   t.equal(await node.say('PING'), 'PONG')
 })
 

@@ -52,17 +52,16 @@ t.test('a changed or missing record of any table is found', async t => {
   }
 })
 
-t.test('a key whose name changed places in the directory is found', async t => {
+t.test('a changed name in the directory is found, also if it stays in order', async t => {
   const node = await startNode(t, { packedMaxBytes: 0 })
-  await node.say('MSET b-first 1 b-second 2 b-third 3')
+  await node.say('MSET a-first 1 d-second 2 x-third 3')
   await node.server.close()
-  flipText(node.dir, 'b-second')
-  t.match((await walk(node.dir)).findings[0], /out of order/)
+  flipText(node.dir, 'd-second')
+  t.match((await walk(node.dir)).findings[0], /Table directory cannot be read/)
   const environment = new Environment(join(node.dir, 'store'), 'read')
   const audit = checkStore(environment, () => undefined)
   await environment.close()
-  t.not(audit.findings.length, 0)
-  t.equal(audit.keys, 3, 'an audit goes on to the keys behind it')
+  t.match(audit.findings[0].what, /Table directory cannot be read/)
 })
 
 t.test('a large value takes many steps, which together read every page', async t => {

@@ -5,7 +5,7 @@ import type { CheckpointSink } from '../../src/storage/checkpoint/checkpoint.js'
 import type { BatchMessage, WriterReply } from '../../src/storage/checkpoint/checkpoint-writer.js'
 import { BATCH_BYTES, readBatch } from '../../src/storage/checkpoint/write-batch.js'
 import type { Batch } from '../../src/storage/checkpoint/write-batch.js'
-import { sealValue } from '../../src/storage/lmdb/environment.js'
+import { sealValue } from '../../src/storage/lmdb/row-checksum.js'
 import type { Environment } from '../../src/storage/lmdb/environment.js'
 import { RunIndex } from '../../src/storage/deltas/run-index.js'
 import { Table } from '../../src/storage/row.js'
@@ -84,7 +84,7 @@ export class SteppedStorage implements CheckpointSink {
         readBatch(batch, (table, key, value) => {
           if (table === Table.Deltas) return runs.write(key, value)
           if (value === undefined) return void tables[table].removeSync(key)
-          sealValue(value)
+          sealValue(table, key, value)
           tables[table].putSync(key, value)
         })
       }

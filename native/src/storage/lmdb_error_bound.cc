@@ -124,8 +124,7 @@ int Redirect(const dl_phdr_info& library, int table_tag, int size_tag) {
 }
 
 int Visit(dl_phdr_info* library, size_t, void* redirected) {
-  const char* path = library->dlpi_name;
-  if (std::strstr(path, "/lmdb.node") != nullptr || std::strstr(path, "/@lmdb/lmdb-") != nullptr) {
+  if (std::strstr(library->dlpi_name, "/lmdb.node") != nullptr) {
     *static_cast<int*>(redirected) +=
         Redirect(*library, DT_JMPREL, DT_PLTRELSZ) + Redirect(*library, DT_RELA, DT_RELASZ);
   }

@@ -14,7 +14,7 @@
 
 #include "check.h"
 #include "storage/crc32c.h"
-#include "storage/lz4_decode.h"
+#include "storage/lmdb_page.h"
 
 namespace millrace {
 namespace {
@@ -23,31 +23,12 @@ static_assert(sizeof(size_t) == 8 && __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, 
 
 constexpr size_t kScratchBytes = 128 * 1024;
 constexpr unsigned kDepthMax = 32;
-constexpr uint64_t kMetaPages = 2;
 constexpr uint64_t kPagesMax = uint64_t{1} << 40;
 constexpr size_t kChecksumBytes = 4;
 
-// A page: number (8), transaction (8), padding (2), flags (2), bytes of node offsets (2), free space (2), the offsets.
-constexpr size_t kPageFlagsAt = 18;
-constexpr size_t kOffsetBytesAt = 20;
-constexpr size_t kPageHeaderBytes = 24;
-constexpr unsigned kBranchPage = 1;
-constexpr unsigned kLeafPage = 2;
-// A node: value length (4) and flags (2), which in a branch are the child's number; key length (2), key, value.
-constexpr size_t kNodeHeaderBytes = 8;
-// A node with this flag has, in place of its value: first page (8), transaction (8), number of pages (8).
-constexpr unsigned kLargeValue = 1;
-constexpr size_t kLargeValueBytes = 24;
 // A value that begins with this byte or a higher one is compressed: 254 and a length of 3 bytes, or 255 and one of 7.
 constexpr uint8_t kCompressedMark = 250;
 constexpr uint64_t kCompressionRatioMax = 255;
-
-template <typename T>
-T Load(const uint8_t* at) {
-  T value;
-  std::memcpy(&value, at, sizeof(T));
-  return value;
-}
 
 struct Node {
   std::string_view key;
@@ -59,61 +40,54 @@ struct Node {
   uint64_t Child() const { return value_bytes | uint64_t{flags} << 32; }
 };
 
+// A page that LmdbIsTreePage() has accepted.
 struct TreePage {
   const uint8_t* bytes;
   size_t length;
 
-  unsigned Kind() const { return Load<uint16_t>(bytes + kPageFlagsAt) & 0xff; }
-  size_t Count() const { return Load<uint16_t>(bytes + kOffsetBytesAt) / 2; }
+  bool IsBranch() const { return (LmdbU16(bytes + kPageFlagsAt) & kBranchPage) != 0; }
+  size_t Count() const { return LmdbU16(bytes + kOffsetBytesAt) / 2; }
 
-  bool IsValid(uint64_t number) const {
-    return Load<uint64_t>(bytes) == number && (Kind() == kBranchPage || Kind() == kLeafPage) && Count() > 0 &&
-           kPageHeaderBytes + 2 * Count() <= length;
-  }
-
-  bool NodeAt(size_t index, Node* node) const {
-    const size_t at = kPageHeaderBytes + Load<uint16_t>(bytes + kPageHeaderBytes + 2 * index);
-    if (at + kNodeHeaderBytes > length) return false;
-    const size_t key_bytes = Load<uint16_t>(bytes + at + 6);
-    *node = {{reinterpret_cast<const char*>(bytes + at + kNodeHeaderBytes), key_bytes},
-             Load<uint32_t>(bytes + at),
-             Load<uint16_t>(bytes + at + 4),
-             at + kNodeHeaderBytes + key_bytes};
-    return node->value_at <= length;
+  Node NodeAt(size_t index) const {
+    const uint8_t* const node = LmdbNodeAt(bytes, index);
+    const size_t key_bytes = LmdbU16(node + 6);
+    return {{reinterpret_cast<const char*>(node + kNodeHeaderBytes), key_bytes},
+            LmdbU32(node),
+            LmdbU16(node + 4),
+            static_cast<size_t>(node - bytes) + kNodeHeaderBytes + key_bytes};
   }
 
   // The last node whose key is not above `key`, or else the first.
-  bool Search(std::string_view key, Node* node) const {
+  Node Search(std::string_view key) const {
     size_t low = 0;
     for (size_t high = Count(); high - low > 1;) {
       const size_t middle = (low + high) / 2;
-      if (!NodeAt(middle, node)) return false;
-      (node->key <= key ? low : high) = middle;
+      (NodeAt(middle).key <= key ? low : high) = middle;
     }
-    return NodeAt(low, node);
+    return NodeAt(low);
   }
 
-  // Locates the value of one of this leaf's nodes, given the leaf's page number. False if the node is corrupt.
-  bool ExtentOf(const Node& node, uint64_t number, Extent* extent) const {
-    if (node.flags == 0) {
-      *extent = {number * length + node.value_at, node.value_bytes};
-      return node.value_at + node.value_bytes <= length;
-    }
-    if (node.flags != kLargeValue || node.value_at + kLargeValueBytes > length) return false;
-    const auto first = Load<uint64_t>(bytes + node.value_at);
-    const auto pages = Load<uint64_t>(bytes + node.value_at + 16);
-    *extent = {first * length + kPageHeaderBytes, node.value_bytes};
-    return first >= kMetaPages && first < kPagesMax && pages < kPagesMax &&
-           kPageHeaderBytes + node.value_bytes <= pages * length;
+  // Locates the value of one of this leaf's nodes, given the leaf's page number.
+  Extent ExtentOf(const Node& node, uint64_t number) const {
+    if (node.flags != kLargeValue) return {number * length + node.value_at, node.value_bytes};
+    return {LmdbU64(bytes + node.value_at) * length + kPageHeaderBytes, node.value_bytes};
   }
 };
+
+// As placeChecksum() in src/storage/lmdb/row-checksum.ts.
+uint32_t PlaceChecksum(const RowQuery& query) {
+  const uint32_t table = query.flags >> kRowTableShift;
+  return Crc32c(0, reinterpret_cast<const uint8_t*>(query.key.data()), query.key.size()) ^ (table + 1) * 0x9e3779b1u;
+}
 
 int64_t Verified(const RowQuery& query, int64_t result) {
   const auto bytes = static_cast<size_t>(result);
   if (result < 0 || bytes > query.capacity || (query.flags & kRowChecksummed) == 0) return result;
   if (bytes < kChecksumBytes) return kRowBadChecksum;
   const size_t end = bytes - kChecksumBytes;
-  return Load<uint32_t>(query.target + end) == Crc32c(0, query.target, end) ? result : kRowBadChecksum;
+  const uint32_t place = LmdbU32(query.target + end) ^ Crc32c(0, query.target, end);
+  // The checksum of a row from before format 12 covers only its value.
+  return place == 0 || place == PlaceChecksum(query) ? result : kRowBadChecksum;
 }
 
 }  // namespace
@@ -173,9 +147,8 @@ int64_t RowFile::ReadTreePage(uint64_t transaction, uint64_t number, Mode mode, 
   uint8_t* const bytes = scratch.Room(page_bytes_);
   if (bytes == nullptr) return kRowNoMemory;
   if (const int64_t status = ReadAt(number * page_bytes_, page_bytes_, bytes, mode); status < 0) return status;
-  const TreePage read = {bytes, page_bytes_};
-  if (!read.IsValid(number)) return kRowBadTree;
-  if (slots != nullptr && read.Kind() == kBranchPage) {
+  if (!LmdbIsTreePage(bytes, page_bytes_, number, kPagesMax, false)) return kRowBadTree;
+  if (slots != nullptr && TreePage{bytes, page_bytes_}.IsBranch()) {
     std::memcpy(slots + slot * page_bytes_, bytes, page_bytes_);
     tags_[slot] = {transaction, number};
   }
@@ -190,17 +163,14 @@ int64_t RowFile::Locate(RowQuery& query, Mode mode, Scratch& scratch, const uint
     if (const int64_t status = ReadTreePage(query.transaction, number, mode, scratch, &page.bytes); status < 0) {
       return status;
     }
-    Node node;
-    if (!page.Search(query.key, &node)) return kRowBadTree;
-    if (page.Kind() == kBranchPage) {
+    const Node node = page.Search(query.key);
+    if (page.IsBranch()) {
       number = node.Child();
       continue;
     }
     if (node.key != query.key) return kRowMissing;
-    Extent extent;
-    if (!page.ExtentOf(node, number, &extent)) return kRowBadTree;
-    query.extent = extent;
-    if (node.flags == 0) *value = page.bytes + node.value_at;
+    query.extent = page.ExtentOf(node, number);
+    if (node.flags != kLargeValue) *value = page.bytes + node.value_at;
     return 0;
   }
   return kRowBadTree;
@@ -234,21 +204,21 @@ int64_t RowFile::Read(RowQuery& query, Mode mode, Scratch& scratch) {
       if (copy == nullptr) return kRowNoMemory;
       stored = static_cast<uint8_t*>(std::memcpy(copy, stored, bytes));
     }
-    return Verified(query, Decompress(stored, query));
+    const ByteSpan dictionary = {reinterpret_cast<const uint8_t*>(dictionary_.data()), dictionary_.size()};
+    return Verified(query, DecompressRow({stored, bytes}, dictionary, query.target, query.capacity));
   }
   if (stored != query.target && bytes > 0 && bytes <= query.capacity) std::memcpy(query.target, stored, bytes);
   return Verified(query, static_cast<int64_t>(bytes));
 }
 
-int64_t RowFile::Decompress(const uint8_t* stored, const RowQuery& query) const {
-  const size_t header = stored[0] == 254 ? 4 : 8;
-  if (stored[0] < 254 || query.extent.bytes < header) return kRowBadChecksum;
+int64_t DecompressRow(ByteSpan stored, ByteSpan dictionary, uint8_t* target, size_t capacity) {
+  const size_t header = stored.length > 0 && stored.data[0] == 254 ? 4 : 8;
+  if (stored.length < header || stored.data[0] < 254) return kRowBadChecksum;
   uint64_t length = 0;
-  for (size_t i = header == 4 ? 1 : 4; i < header; i++) length = length << 8 | stored[i];
-  if (length > query.extent.bytes * kCompressionRatioMax) return kRowBadChecksum;
-  if (length > query.capacity) return static_cast<int64_t>(length);
-  const ByteSpan dictionary = {reinterpret_cast<const uint8_t*>(dictionary_.data()), dictionary_.size()};
-  const bool is_decoded = Lz4Decode({stored + header, query.extent.bytes - header}, dictionary, query.target, length);
+  for (size_t i = header == 4 ? 1 : 4; i < header; i++) length = length << 8 | stored.data[i];
+  if (length > stored.length * kCompressionRatioMax) return kRowBadChecksum;
+  if (length > capacity) return static_cast<int64_t>(length);
+  const bool is_decoded = Lz4Decode({stored.data + header, stored.length - header}, dictionary, target, length);
   return is_decoded ? static_cast<int64_t>(length) : kRowBadChecksum;
 }
 
@@ -268,14 +238,13 @@ void RowFile::ReadTreeAhead(uint64_t root, unsigned depth, bool has_large_values
   Scratch scratch;
   TreePage page = {nullptr, page_bytes_};
   if (ReadTreePage(0, root, Mode::kWorker, scratch, &page.bytes) < 0) return;
-  Node node;
-  Extent extent;
-  for (size_t i = 0; i < page.Count() && page.NodeAt(i, &node); i++) {
-    if (page.Kind() == kBranchPage) Advise(node.Child() * page_bytes_, page_bytes_);
-    else if (node.flags != 0 && page.ExtentOf(node, root, &extent)) Advise(extent.offset, extent.bytes);
+  for (size_t i = 0; i < page.Count(); i++) {
+    const Node node = page.NodeAt(i);
+    if (page.IsBranch()) Advise(node.Child() * page_bytes_, page_bytes_);
+    else if (node.flags == kLargeValue) Advise(page.ExtentOf(node, root).offset, node.value_bytes);
   }
-  for (size_t i = 0; page.Kind() == kBranchPage && i < page.Count() && page.NodeAt(i, &node); i++) {
-    ReadTreeAhead(node.Child(), depth - 1, has_large_values, stop);
+  for (size_t i = 0; page.IsBranch() && i < page.Count(); i++) {
+    ReadTreeAhead(page.NodeAt(i).Child(), depth - 1, has_large_values, stop);
   }
 }
 

@@ -11,6 +11,8 @@
 #include <string>
 #include <string_view>
 
+#include "storage/lz4_decode.h"
+
 namespace millrace {
 
 // src/native/row-file.ts repeats these numbers and the flags.
@@ -26,11 +28,16 @@ enum RowStatus : int64_t {
 enum RowFlag : uint32_t {
   // The value may be compressed.
   kRowCompressed = 1,
-  // The value ends with the CRC-32C of the rest, which is verified.
+  // The value ends with a checksum, which is verified.
   kRowChecksummed = 2,
   // Only the bytes from `from` on are wanted, as many as the target holds.
   kRowPart = 4,
 };
+// The bits of a query's flags from this one on are the number of its table, which the checksum covers.
+constexpr unsigned kRowTableShift = 8;
+
+// Decodes a value that lmdb has compressed. Returns kRowBadChecksum or the length, which may exceed `capacity`.
+int64_t DecompressRow(ByteSpan stored, ByteSpan dictionary, uint8_t* target, size_t capacity);
 
 // Where a value lies in the file. The offset is 0 while that is unknown.
 struct Extent {
@@ -102,7 +109,6 @@ class RowFile {
   int64_t ReadTreePage(uint64_t transaction, uint64_t number, Mode mode, Scratch& scratch, const uint8_t** page);
   // Sets the query's extent, and `value` too if the value lies in its leaf.
   int64_t Locate(RowQuery& query, Mode mode, Scratch& scratch, const uint8_t** value);
-  int64_t Decompress(const uint8_t* stored, const RowQuery& query) const;
   void Advise(uint64_t offset, uint64_t bytes) const;
 
   const pthread_t owner_ = pthread_self();

@@ -2,6 +2,7 @@
 // not.
 
 import { systemClock } from '../../base/clock.js'
+import { CorruptionError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
 import { findingText } from '../../integrity/finding-text.js'
 import { checkDirectory } from './directory-check.js'
@@ -17,10 +18,16 @@ export const checkTool: ToolRun = async (argv, output) => {
     .option('--repair <new folder>', 'saves what is whole into a new folder; the damaged one stays as it is')
   if (!parsed(command, argv)) return 0
   const options = command.opts<{ json?: boolean; repair?: string }>()
-  const report = await checkDirectory(command.args[0], output, systemClock)
-  if (options.json === true) output.out(`${JSON.stringify(asJson(report))}\n`)
-  else printReport(report, output)
-  if (options.repair === undefined) return isWhole(report) ? 0 : STATUS_CORRUPT
+  try {
+    const report = await checkDirectory(command.args[0], output, systemClock)
+    if (options.json === true) output.out(`${JSON.stringify(asJson(report))}\n`)
+    else printReport(report, output)
+    if (options.repair === undefined) return isWhole(report) ? 0 : STATUS_CORRUPT
+  } catch (error) {
+    // A repair reads the file without LMDB, so it may save a store that LMDB cannot open.
+    if (options.repair === undefined || !(error instanceof CorruptionError)) throw error
+    output.err(`${error.message}\n`)
+  }
   const { repairDirectory } = await import('./repair.js')
   for (const what of await repairDirectory(command.args[0], options.repair, output, systemClock))
     output.out(`${what}\n`)

@@ -1,5 +1,5 @@
-// `millrace compact`: rewrites the store of a stopped server without its free pages. The copy is synced and compared
-// with the original before one rename puts it in place, so a crash leaves the old file or the new one.
+// `millrace compact`: rewrites the store of a stopped server without its free pages, in today's format. The copy is
+// synced and compared with the original before one rename puts it in place, so a crash leaves the old file or the new.
 
 import { existsSync, fsyncSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,7 +8,7 @@ import { copyPermissions, makeDirectory, renameDurably, withFile } from '../../b
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
 import { crc32c } from '../../native/crc32c.js'
-import { COMPACTION_NAME, DataDirectory, placesIn } from '../../storage/data-directory.js'
+import { COMPACTION_NAME, DataDirectory, placesIn, upgradeFormat } from '../../storage/data-directory.js'
 import { ReserveFile } from '../../storage/disk/reserve-file.js'
 import { volumeOf } from '../../storage/disk/volume.js'
 import { Environment } from '../../storage/lmdb/environment.js'
@@ -16,7 +16,7 @@ import { reclaimSome } from '../../storage/lmdb/pending-deletions.js'
 import { DATA_FILE, READERS_FILE } from '../../storage/lmdb/store-files.js'
 import { Table } from '../../storage/row.js'
 import { storeFailureText } from '../../storage/system-error.js'
-import { copyStore } from './directory-copy.js'
+import { rewriteStore } from './store-rewrite.js'
 import { parsed, toolCommand } from './tool-arguments.js'
 
 const ROWS_PER_TRANSACTION = 5000
@@ -31,7 +31,7 @@ export const compactTool: ToolRun = async (argv, output) => {
   const folder = new DataDirectory(path)
   try {
     const bytesBefore = folder.fileBytes
-    if (existsSync(join(folder.store, DATA_FILE))) await compact(folder.store, output)
+    if (existsSync(join(folder.store, DATA_FILE))) await compact(folder, output)
     const bytesAfter = folder.fileBytes
     if (command.opts().json === true) output.out(`${JSON.stringify({ folder: path, bytesBefore, bytesAfter })}\n`)
     else output.out(`${path}: the store had ${bytesBefore} bytes and now has ${bytesAfter}\n`)
@@ -41,13 +41,13 @@ export const compactTool: ToolRun = async (argv, output) => {
   return 0
 }
 
-async function compact(store: string, output: ToolOutput): Promise<void> {
+async function compact({ path, store }: DataDirectory, output: ToolOutput): Promise<void> {
   const draft = join(store, COMPACTION_NAME)
   const reserve = new ReserveFile(store)
   const reserved = reserve.bytes
   reserve.resize(0)
   try {
-    const needed = await deleteDroppedRows(store)
+    const needed = await deleteDroppedRows(path, store)
     const { freeBytes } = volumeOf(store)
     if (needed > freeBytes) {
       throw new UsageError(
@@ -57,7 +57,7 @@ async function compact(store: string, output: ToolOutput): Promise<void> {
     }
     makeDirectory(draft)
     const digest = await digestOf(store)
-    await copyStore(store, draft, output, systemClock)
+    await rewriteStore(store, draft, output, systemClock)
     if ((await digestOf(draft)) !== digest) throw new CorruptionError('The compacted copy differs and was discarded.')
     install(draft, store)
   } catch (error) {
@@ -68,9 +68,11 @@ async function compact(store: string, output: ToolOutput): Promise<void> {
 }
 
 /** Finishes the deletions that a server does in the background. Returns the bytes still in use. */
-async function deleteDroppedRows(store: string): Promise<number> {
+async function deleteDroppedRows(path: string, store: string): Promise<number> {
   const environment = new Environment(store)
   try {
+    // Earlier releases can read neither the pages that are written here nor the copy.
+    upgradeFormat(path)
     while (environment.countOf(Table.PendingDeletions) > 0) {
       environment.root.transactionSync(() => reclaimSome(environment, ROWS_PER_TRANSACTION))
       environment.refresh()

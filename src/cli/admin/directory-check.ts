@@ -3,14 +3,21 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Clock } from '../../base/clock.js'
+import { withFile } from '../../base/durable-file.js'
+import { CorruptionError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
 import { placesIn } from '../../storage/data-directory.js'
+import type { Environment } from '../../storage/lmdb/environment.js'
+import { readFreeList } from '../../storage/lmdb/free-list.js'
+import { intactMetas } from '../../storage/lmdb/meta-pages.js'
+import { PageFile } from '../../storage/lmdb/page-file.js'
 import { UncachedEnvironment } from '../../storage/lmdb/uncached-environment.js'
 import { Table } from '../../storage/row.js'
 import { EMPTY_POSITION } from '../../storage/lmdb/store-position.js'
 import { checkJournal, latestPosition } from './journal-check.js'
 import type { JournalReport } from './journal-check.js'
 import { Progress } from './progress.js'
+import type { Finding } from '../../integrity/key-check.js'
 import { checkStore } from '../../integrity/store-walk.js'
 import type { StoreReport } from '../../integrity/store-audit.js'
 
@@ -44,7 +51,8 @@ export async function checkDirectory(folder: string, output: ToolOutput, clock: 
   const environment = UncachedEnvironment.open(places.store)
   try {
     const progress = new Progress(output, clock, 'checked % pages', environment.countOf(Table.Pages))
-    const store = checkStore(environment, () => progress.step())
+    const walked = checkStore(environment, () => progress.step())
+    const store = { ...walked, findings: [...walked.findings, ...checkFreeList(environment, places.store)] }
     const lost = store.findings.some(({ what }) => what.includes('of table meta'))
     const journal = lost
       ? { findings: [], notes: ['The journal was not read: its place is unknown.'], records: 0, segments: 0 }
@@ -52,5 +60,23 @@ export async function checkDirectory(folder: string, output: ToolOutput, clock: 
     return { folder, inUse, store, journal }
   } finally {
     await environment.close()
+  }
+}
+
+function checkFreeList(environment: Environment, store: string): Finding[] {
+  const path = join(store, STORE_FILE)
+  // The transaction keeps a server from reusing the pages of this checkpoint and of all later ones.
+  const transaction = environment.beginRead()
+  try {
+    withFile(path, 'r', fd => {
+      const [{ pageBytes, pageCount, freeList }] = intactMetas(path, fd)
+      readFreeList(new PageFile(fd, pageBytes, pageCount), freeList)
+    })
+    return []
+  } catch (error) {
+    if (!(error instanceof CorruptionError)) throw error
+    return [{ database: undefined, key: undefined, directoryKey: undefined, what: error.message }]
+  } finally {
+    transaction.done()
   }
 }

@@ -143,7 +143,7 @@ async function copyInto(draft: string, places: DirectoryPaths, output: ToolOutpu
 }
 
 /** A snapshot of the store's file in `from`. */
-export async function copyStore(from: string, to: string, output: ToolOutput, clock: Clock): Promise<void> {
+async function copyStore(from: string, to: string, output: ToolOutput, clock: Clock): Promise<void> {
   const file = join(from, STORE_FILE)
   if (!existsSync(file)) return
   const copied = join(to, STORE_FILE)

@@ -4,7 +4,6 @@
 
 import { assert } from '../../base/assert.js'
 import { unlessCorrupt } from '../../base/errors.js'
-import { sealValue, VALUE_CRC_BYTES } from '../../storage/lmdb/environment.js'
 import type { Environment } from '../../storage/lmdb/environment.js'
 import { PageArena } from '../../storage/cache/page-arena.js'
 import { ClockCache } from '../../storage/cache/page-cache.js'
@@ -15,6 +14,7 @@ import type { Row, StoreObject } from '../../storage/row.js'
 import { PageMisses } from '../../storage/cache/page-misses.js'
 import type { BorrowedRow, Rows, RowsView } from '../../storage/rows.js'
 import { firstFreeId } from '../../storage/lmdb/first-free-id.js'
+import { sealValue, VALUE_CRC_BYTES } from '../../storage/lmdb/row-checksum.js'
 import { encodePosition, POSITION_KEY } from '../../storage/lmdb/store-position.js'
 import type { StorePosition } from '../../storage/lmdb/store-position.js'
 
@@ -117,7 +117,7 @@ export class RepairRows implements Rows {
     const put = (table: Table, key: Buffer, value: Buffer | undefined): void => {
       if (table === Table.Deltas) runs.write(key, value)
       else if (value === undefined) tables[table].removeSync(key)
-      else tables[table].putSync(key, sealed(value))
+      else tables[table].putSync(key, sealed(table, key, value))
     }
     this.#environment.root.transactionSync(() => {
       for (const row of rows) {
@@ -138,9 +138,9 @@ export class RepairRows implements Rows {
   }
 }
 
-function sealed(value: Buffer): Buffer {
+function sealed(table: Table, key: Buffer, value: Buffer): Buffer {
   const bytes = Buffer.alloc(value.length + VALUE_CRC_BYTES)
   value.copy(bytes)
-  sealValue(bytes)
+  sealValue(table, key, bytes)
   return bytes
 }

@@ -4,7 +4,7 @@
 //
 // The journal is copied up to its first corrupt record, without the effects that lost-effects.ts rejects.
 
-import { mkdirSync } from 'node:fs'
+import { existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Clock } from '../../base/clock.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
@@ -16,6 +16,8 @@ import { parseOne } from '../../resp/request-parser.js'
 import { Request } from '../../resp/request.js'
 import { placesIn, syncPath, upgradeFormat } from '../../storage/data-directory.js'
 import { Environment } from '../../storage/lmdb/environment.js'
+import { DATA_FILE } from '../../storage/lmdb/store-files.js'
+import { TABLE_NAMES } from '../../storage/lmdb/table-name.js'
 import { RecordBuffer } from '../../storage/wal/journal-record.js'
 import type { JournalRecord } from '../../storage/wal/journal-record.js'
 import { encodeSegmentHeader, SEGMENT, segmentName, systemFiles } from '../../storage/wal/journal-segment.js'
@@ -31,10 +33,12 @@ import { TimerIndex } from '../../types/stream/policy/timer-index.js'
 import { PrefixRegistry } from '../../types/stream/prefix/prefix-registry.js'
 import { typeByCode } from '../../types/types.js'
 import { findingText, quoted } from '../../integrity/finding-text.js'
-import { copyEvidence, copyOthers, copyStore, buildDirectory } from './directory-copy.js'
+import { copyEvidence, copyOthers, buildDirectory } from './directory-copy.js'
 import { LostEffects } from './lost-effects.js'
 import { BlockRepair } from './repair-blocks.js'
 import { RepairRows } from './repair-rows.js'
+import { rewriteStore } from './store-rewrite.js'
+import type { RewriteReport } from './store-rewrite.js'
 import { checkStore } from '../../integrity/store-walk.js'
 import type { StoreReport } from '../../integrity/store-audit.js'
 
@@ -47,12 +51,14 @@ export async function repairDirectory(from: string, to: string, output: ToolOutp
     const [store, journal] = [join(draft, 'store'), join(draft, 'journal')]
     mkdirSync(store)
     mkdirSync(journal)
-    await copyStore(places.store, store, output, clock)
+    const hasStore = existsSync(join(places.store, DATA_FILE))
+    const copied = hasStore ? await rewriteStore(places.store, store, output, clock) : undefined
     copyOthers(places.path, draft)
     copyEvidence(readEvidence(places.path), draft, 'repair')
     upgradeFormat(draft)
     const environment = new Environment(store)
     try {
+      if (copied !== undefined) done.push(...lossesOf(copied, environment))
       const report = checkStore(environment, () => undefined)
       const lost = report.findings.find(({ what }) => / of table meta /.test(what) || what.startsWith('meta row'))
       if (lost !== undefined) {
@@ -71,6 +77,22 @@ export async function repairDirectory(from: string, to: string, output: ToolOutp
     syncPath(join(store, 'data.mdb'))
   })
   return done
+}
+
+/** What corrupt pages have cost, one sentence each. @throws UsageError if the server's own rows are among that */
+function lossesOf({ lostRows, unknownLeaves }: RewriteReport, copy: Environment): string[] {
+  if (lostRows === undefined ? copy.countOf(Table.Server) === 0 : lostRows[Table.Server] > 0) {
+    throw new UsageError('Rows of table meta are lost: without them nothing can be saved. Restore a backup.')
+  }
+  if (lostRows === undefined) {
+    const unknown =
+      unknownLeaves > 0 ? [`${unknownLeaves} pages belong to no known table, and their keys are lost`] : []
+    return ['the list of tables was rebuilt from their pages', ...unknown]
+  }
+  return lostRows.flatMap((rows, table) => {
+    const consequence = table === Table.Directory ? ': their keys are lost, and their names unknown' : ''
+    return rows === 0 ? [] : `table ${TABLE_NAMES[table]}: ${rows} rows lay in corrupt pages${consequence}`
+  })
 }
 
 class Repair {

@@ -12,9 +12,11 @@ import { lowerThisThread } from '../../runtime/thread-priority.js'
 import { RunIndex } from '../deltas/run-index.js'
 import { volumeOf } from '../disk/volume.js'
 import { lmdb } from '../lmdb/binding.js'
-import { Environment, sealValue } from '../lmdb/environment.js'
+import { Environment } from '../lmdb/environment.js'
+import { unlessPageIsCorrupt } from '../lmdb/lmdb-errors.js'
 import { reclaimSome } from '../lmdb/pending-deletions.js'
 import type { Reclaimed } from '../lmdb/pending-deletions.js'
+import { sealValue } from '../lmdb/row-checksum.js'
 import { POSITION_KEY } from '../lmdb/store-position.js'
 import { Table } from '../row.js'
 import { BATCH_BYTES, readBatch, unshared } from './write-batch.js'
@@ -59,6 +61,16 @@ const KEPT_BYTES = 32 * 1024 * 1024
 const SLICE_US = 1_000_000
 
 const RECLAIM_ROWS_AHEAD = 500
+
+/** A row of these tables is reached only through another row, so nothing reads one whose removal was given up. */
+const REFERENCED_TABLES: ReadonlySet<Table> = new Set([
+  Table.Metadata,
+  Table.Blocks,
+  Table.Pages,
+  Table.Records,
+  Table.KeyLists,
+  Table.Deltas,
+])
 
 const NOTHING: Reclaimed = { rows: 0, ids: 0 }
 
@@ -180,17 +192,20 @@ class Writer {
     if (this.#bytesWritten > this.#bytesMax) throw new Error(MAP_FULL)
     const { tables } = this.#environment
     readBatch(unshared(batch, this.#own), (table, key, value) => {
+      if (value === undefined) return this.#remove(table, key, runs)
       if (table === Table.Deltas) return runs.write(key, value)
-      if (value === undefined) {
-        tables[table].removeSync(key)
-        return
-      }
-      sealValue(value)
+      sealValue(table, key, value)
       if (table === Table.Pages) this.#pages.put(key, value)
       else tables[table].putSync(key, value)
     })
     if (batch.bytes.byteLength === BATCH_BYTES) this.#data.batches.postMessage(batch.bytes)
     Atomics.add(this.#data.counters, 1, 1)
+  }
+
+  #remove(table: Table, key: Buffer, runs: RunIndex): void {
+    const rows = this.#environment.tables[table]
+    if (!REFERENCED_TABLES.has(table)) rows.removeSync(key)
+    else unlessPageIsCorrupt(() => (table === Table.Deltas ? runs.write(key, undefined) : rows.removeSync(key)))
   }
 
   close(): Promise<void> {

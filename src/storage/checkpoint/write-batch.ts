@@ -11,7 +11,7 @@
 //      4     4  value bytes, room for the checksum included
 //      8     .  key, then value
 
-import { VALUE_CRC_BYTES } from '../lmdb/environment.js'
+import { VALUE_CRC_BYTES } from '../lmdb/row-checksum.js'
 import { BorrowedImage } from '../row.js'
 import type { RowImage, Table } from '../row.js'
 

@@ -4,9 +4,10 @@
 // Invariant: every run in a block is in the list of its page, in a list of dead runs, or dead in the block table.
 
 import { assert } from '../../base/assert.js'
-import { crc32c } from '../../native/crc32c.js'
-import { firstAfter, sealValue, VALUE_CRC_BYTES } from '../lmdb/environment.js'
+import { firstAfter } from '../lmdb/environment.js'
 import type { Environment } from '../lmdb/environment.js'
+import { unlessPageIsCorrupt } from '../lmdb/lmdb-errors.js'
+import { isShortRowIntact, sealValue, VALUE_CRC_BYTES } from '../lmdb/row-checksum.js'
 import { bytesFilling } from '../packed/block-builder.js'
 import { numberedKey, Table } from '../row.js'
 import { DEAD_RUNS_ID, DEAD_RUNS_PREFIX, listsDeadRuns, RUN, runBytesAt } from './run-list.js'
@@ -35,8 +36,9 @@ export class RunIndex {
   /** @param edit undefined deletes the row */
   write(key: Buffer, edit: Buffer | undefined): void {
     if (edit === undefined) {
-      if (!listsDeadRuns(key)) this.#markDead(this.#listOf(key), 0)
+      const list = listsDeadRuns(key) ? NO_RUNS : this.#listOf(key)
       this.#table.removeSync(key)
+      this.#markDead(list, 0)
     } else if (edit.readInt32BE(RUN_EDIT.OFFSET) === MOVED) this.#move(key, edit)
     else this.#append(key, edit)
   }
@@ -46,11 +48,14 @@ export class RunIndex {
     assert(this.#deadBytes % RUN.BYTES === 0, 'a list of dead runs holds whole runs')
     const row = this.#dead.subarray(0, this.#deadBytes + VALUE_CRC_BYTES)
     this.#deadBytes = 0
-    if (this.#lastDeadNumber === undefined) {
-      const [last] = this.#table.getKeys({ start: firstAfter(DEAD_RUNS_PREFIX), reverse: true, limit: 1 })
-      this.#lastDeadNumber = last?.readUInt32BE(DEAD_RUNS_PREFIX.length) ?? 0
-    }
-    this.#put(numberedKey(DEAD_RUNS_ID, ++this.#lastDeadNumber), row)
+    // Without their list, dead runs stay in their blocks until the cleaner moves them.
+    unlessPageIsCorrupt(() => {
+      if (this.#lastDeadNumber === undefined) {
+        const [last] = this.#table.getKeys({ start: firstAfter(DEAD_RUNS_PREFIX), reverse: true, limit: 1 })
+        this.#lastDeadNumber = last?.readUInt32BE(DEAD_RUNS_PREFIX.length) ?? 0
+      }
+      this.#put(numberedKey(DEAD_RUNS_ID, ++this.#lastDeadNumber), row)
+    })
   }
 
   #append(key: Buffer, edit: Buffer): void {
@@ -85,10 +90,10 @@ export class RunIndex {
   #listOf(key: Buffer): Buffer {
     const row = this.#table.getBinaryFast(key)
     const bytes = (row?.length ?? 0) - VALUE_CRC_BYTES
-    if (row === undefined || bytes % RUN.BYTES !== 0) return NO_RUNS
+    if (row === undefined || bytes < 0 || bytes % RUN.BYTES !== 0) return NO_RUNS
     const list = Buffer.allocUnsafe(bytes)
     for (let i = 0; i < bytes; i++) list[i] = row[i]
-    return row.readUInt32LE(bytes) === crc32c(list, 0, bytes) ? list : NO_RUNS
+    return isShortRowIntact(Table.Deltas, key, 0, key.length, row, bytes) ? list : NO_RUNS
   }
 
   #markDead(runs: Buffer, from: number, to = runs.length): void {
@@ -99,7 +104,7 @@ export class RunIndex {
   }
 
   #put(key: Buffer, row: Buffer): void {
-    sealValue(row)
+    sealValue(Table.Deltas, key, row)
     this.#table.putSync(key, row)
   }
 }

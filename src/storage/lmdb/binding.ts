@@ -1,9 +1,9 @@
-// Loads the lmdb package on first use, with the optimized binary that the build makes if that works on this machine.
+// Loads the lmdb package on first use, with the project's own build of LMDB. Only that build renews the seals of the
+// pages that it changes, so a program that embeds the server and uses lmdb too shares neither module nor binary.
 
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads'
 import type * as Lmdb from 'lmdb'
 import { UsageError } from '../../base/errors.js'
 import { NATIVE_BUILD } from '../../native/build-directory.js'
@@ -11,15 +11,14 @@ import { NATIVE_BUILD } from '../../native/build-directory.js'
 const load = createRequire(import.meta.url)
 const BUILD = join(NATIVE_BUILD, 'lmdb')
 const BINARY = join(BUILD, 'build/Release/lmdb.node')
-/** Threads that share an environment must share one binary, so a thread follows its parent's choice. */
-const USES_BUILD = 'millrace:uses-optimized-lmdb'
 
 let loaded: typeof Lmdb | undefined
 
-/** @throws UsageError if the package is missing or has no binary for this machine */
+/** @throws UsageError if the package or the build is missing */
 export function lmdb(): typeof Lmdb {
   try {
-    return (loaded ??= loadPackage())
+    // The binary has one set of buffers for each thread, so all copies of this module share one copy of the package.
+    return (loaded ??= (load(BINARY) as { millracePackage?: typeof Lmdb }).millracePackage ??= loadPackage())
   } catch (error) {
     const reason = (error as Error).message.split('\n')[0]
     throw new UsageError(`The lmdb package cannot be loaded; run "npm install". (${reason})`, { cause: error })
@@ -34,27 +33,29 @@ export function compressionDictionary(): Buffer {
 
 function loadPackage(): typeof Lmdb {
   const entry = load.resolve('lmdb')
-  const { env } = process
-  // An embedding program may have loaded the package, or chosen a binary, before.
-  const isUndecided = load.cache[entry] === undefined && env.LMDB_PREBUILD === undefined && !env.PREBUILDS_ONLY
-  const usesBuild = isUndecided && getEnvironmentData(USES_BUILD) !== false && isBuildUsable(entry)
-  if (usesBuild) env.LMDB_PREBUILD = BUILD
+  const { version } = load(join(entry, '../../package.json')) as { version: string }
+  const built = readFileSync(join(BUILD, 'version'), 'utf8')
+  if (built !== version) throw new Error(`version ${version} is installed, and the server was built for ${built}`)
+  const restore = [
+    replace(load.cache, entry, undefined),
+    replace(process.env, 'LMDB_PREBUILD', BUILD),
+    replace(process.env, 'PREBUILDS_ONLY', undefined),
+    // Copies of the package share their state through these.
+    replace(globalThis, '__lmdb_envs__', undefined),
+    replace(globalThis, '__lmdb_read_callback', undefined),
+  ]
   try {
-    const exports = load(entry) as typeof Lmdb
-    setEnvironmentData(USES_BUILD, usesBuild || BINARY in load.cache)
-    return exports
+    return load(entry) as typeof Lmdb
   } finally {
-    if (usesBuild) delete env.LMDB_PREBUILD
+    for (const undo of restore) undo()
   }
 }
 
-function isBuildUsable(entry: string): boolean {
-  try {
-    const { version } = load(join(entry, '../../package.json')) as { version: string }
-    if (readFileSync(join(BUILD, 'version'), 'utf8') !== version) return false
-    load(BINARY)
-    return true
-  } catch {
-    return false
-  }
+/** Sets or deletes a property, and returns what undoes that. */
+function replace(holder: object, name: string, value: unknown): () => void {
+  const before: unknown = Reflect.get(holder, name)
+  const set = (to: unknown): void =>
+    void (to === undefined ? Reflect.deleteProperty(holder, name) : Reflect.set(holder, name, to))
+  set(value)
+  return () => set(before)
 }

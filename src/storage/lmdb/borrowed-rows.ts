@@ -5,11 +5,11 @@
 // Invariant: a row is good until the next one is asked for, or anything else is read.
 
 import type { Database, RootDatabase } from 'lmdb'
-import { jsCrc32c } from '../../native/crc32c.js'
+import type { Table } from '../row.js'
 import type { BorrowedRow } from '../rows.js'
+import { isShortRowIntact, VALUE_CRC_BYTES } from './row-checksum.js'
+import { TABLE_NAMES } from './table-name.js'
 
-/** The checksum behind a value. */
-const CRC_BYTES = 4
 const NOTHING = Buffer.alloc(0)
 
 type Writable = { -readonly [F in keyof BorrowedRow]: BorrowedRow[F] }
@@ -25,10 +25,12 @@ interface ScanErrors {
 export class BorrowedRows {
   readonly #row: Writable = { key: NOTHING, keyFrom: 0, keyTo: 0, value: NOTHING, valueTo: 0 }
   readonly #table: Database<unknown, Buffer>
+  readonly #number: Table
 
-  constructor(root: RootDatabase<Buffer, Buffer>, name: string) {
+  constructor(root: RootDatabase<Buffer, Buffer>, table: Table) {
     const row = this.#row
-    this.#table = root.openDB<unknown, Buffer>(name, {
+    this.#number = table
+    this.#table = root.openDB<unknown, Buffer>(TABLE_NAMES[table], {
       keyEncoder: {
         writeKey: (key: Buffer, target: Buffer, at: number) => {
           target.set(key, at)
@@ -55,17 +57,19 @@ export class BorrowedRows {
   /** The rows from `start` on (undefined: from the first) to before `end`. */
   scan(start: Buffer | undefined, end: Buffer | undefined, errors: ScanErrors): Iterable<BorrowedRow> {
     const range = this.#table.getRange({ start, end })
-    return { [Symbol.iterator]: () => new RowIterator(range[Symbol.iterator](), this.#row, errors) }
+    return { [Symbol.iterator]: () => new RowIterator(this.#number, range[Symbol.iterator](), this.#row, errors) }
   }
 }
 
 /** Not a generator: resuming one for each row is a noticeable part of startup. */
 class RowIterator implements Iterator<BorrowedRow, undefined> {
+  readonly #table: Table
   readonly #cursor: Iterator<unknown>
   readonly #result: { readonly done: false; readonly value: Writable }
   readonly #errors: ScanErrors
 
-  constructor(cursor: Iterator<unknown>, row: Writable, errors: ScanErrors) {
+  constructor(table: Table, cursor: Iterator<unknown>, row: Writable, errors: ScanErrors) {
+    this.#table = table
     this.#cursor = cursor
     this.#result = { done: false, value: row }
     this.#errors = errors
@@ -79,8 +83,9 @@ class RowIterator implements Iterator<BorrowedRow, undefined> {
       throw this.#errors.unreadable(error)
     }
     const row = this.#result.value
-    row.valueTo -= CRC_BYTES
-    if (row.valueTo >= 0 && isSound(row.value, row.valueTo)) return this.#result
+    const length = (row.valueTo -= VALUE_CRC_BYTES)
+    if (length >= 0 && isShortRowIntact(this.#table, row.key, row.keyFrom, row.keyTo, row.value, length))
+      return this.#result
     const key = Buffer.from(row.key.subarray(row.keyFrom, row.keyTo))
     this.return()
     throw this.#errors.unsound(key)
@@ -90,10 +95,4 @@ class RowIterator implements Iterator<BorrowedRow, undefined> {
     this.#cursor.return?.()
     return { done: true, value: undefined }
   }
-}
-
-/** The values are short: a call of the addon costs more than the sum. */
-function isSound(value: Buffer, length: number): boolean {
-  const crc = value[length] | (value[length + 1] << 8) | (value[length + 2] << 16) | (value[length + 3] << 24)
-  return crc >>> 0 === jsCrc32c(value, 0, length)
 }

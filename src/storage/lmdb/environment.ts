@@ -8,7 +8,6 @@ import { FILE_MODE } from '../../base/durable-file.js'
 import { CorruptionError, StoreError } from '../../base/errors.js'
 import { addon } from '../../native/addon.js'
 import { guardMapped, restorePages, unguardMapped } from '../../native/bus-error.js'
-import { crc32c } from '../../native/crc32c.js'
 import { lmdb } from './binding.js'
 import { BorrowedRows } from './borrowed-rows.js'
 import { LMDB_PAGE_BYTES, Table } from '../row.js'
@@ -16,6 +15,8 @@ import type { BorrowedRow } from '../rows.js'
 import { isCorruption, isDisabled, readError } from './lmdb-errors.js'
 import { canGrowMap } from './map-size.js'
 import { corruptStore } from './meta-pages.js'
+import { META_PAGES } from './page-file.js'
+import { Proof, proofOf, VALUE_CRC_BYTES } from './row-checksum.js'
 import { commitStoreFiles, DATA_FILE, prepareStoreFiles, READERS_MAX } from './store-files.js'
 import { rowName, TABLE_NAMES } from './table-name.js'
 
@@ -48,11 +49,6 @@ interface RootStats extends TreeStats {
 const NOTHING = Buffer.alloc(0)
 /** No row has it. */
 const PROBE_KEY = Buffer.of(255)
-/** LMDB keeps its two roots there. */
-const META_PAGES = 2
-
-/** Bytes of checksum behind every value. */
-export const VALUE_CRC_BYTES = 4
 
 export type ReadTransaction = Transaction
 
@@ -217,6 +213,16 @@ export class Environment {
     }
   }
 
+  /** Whether the pages that lead to the place of a row are corrupt, so that the row cannot be written. */
+  isBehindCorruptPage(table: Table, key: Buffer): boolean {
+    try {
+      this.tables[table].doesExist(key)
+      return false
+    } catch (error) {
+      return isCorruption(error)
+    }
+  }
+
   /** Whether a failed write has ended all access until the store is reopened. No read transaction may be held. */
   isDisabled(): boolean {
     this.refresh()
@@ -274,7 +280,7 @@ export class Environment {
   /** As Rows.scanBorrowed(). @throws CorruptionError */
   scanBorrowed(table: Table, prefix: Buffer): Iterable<BorrowedRow> {
     this.#checkTransaction()
-    const rows = (this.#borrowed[table] ??= new BorrowedRows(this.root, TABLE_NAMES[table]))
+    const rows = (this.#borrowed[table] ??= new BorrowedRows(this.root, table))
     const start = prefix.length > 0 ? prefix : undefined
     return rows.scan(start, firstAfter(prefix), {
       unsound: key => unsound(table, key),
@@ -380,9 +386,7 @@ function pagesOf(stats: TreeStats): number {
 function checkedValue(table: Table, key: Buffer, value: Buffer): Buffer {
   const length = value.length - VALUE_CRC_BYTES
   // The records of a shared block are verified one by one, so that a bad byte costs one key.
-  if (length < 0 || (table !== Table.Records && value.readUInt32LE(length) !== crc32c(value, 0, length))) {
-    throw unsound(table, key)
-  }
+  if (length < 0 || (table !== Table.Records && proofOf(table, key, value) === Proof.Nothing)) throw unsound(table, key)
   return value.subarray(0, length)
 }
 
@@ -392,12 +396,6 @@ export function unreadable(table: Table, key: Buffer): CorruptionError {
 
 export function unsound(table: Table, key: Buffer): CorruptionError {
   return new CorruptionError(`The checksum of ${rowName(table, key)} does not hold: the store is damaged there.`)
-}
-
-/** Fills in the checksum in the last bytes of a value. */
-export function sealValue(value: Buffer): void {
-  const length = value.length - VALUE_CRC_BYTES
-  value.writeUInt32LE(crc32c(value, 0, length), length)
 }
 
 /** The first key after all those that begin with `prefix`; undefined when there is none. */

@@ -5,9 +5,10 @@ import { isAllocationFailure } from '../../base/allocation.js'
 import { CorruptionError, StoreError } from '../../base/errors.js'
 
 const MDB_PANIC = -30795
+const MDB_CORRUPTED = -30796
 const CORRUPTION_CODES: ReadonlySet<unknown> = new Set([
   -30797, // MDB_PAGE_NOTFOUND
-  -30796, // MDB_CORRUPTED
+  MDB_CORRUPTED,
   -30793, // MDB_INVALID
   -30787, // MDB_CURSOR_FULL: branch pages form a cycle
   -30784, // MDB_INCOMPATIBLE: a table's record has wrong flags
@@ -20,6 +21,20 @@ const CORRUPTION_CODES: ReadonlySet<unknown> = new Set([
 export function isCorruption(error: unknown): boolean {
   if (!(error instanceof Error) || isAllocationFailure(error)) return false
   return CORRUPTION_CODES.has(codeOf(error)) || error instanceof RangeError || error.message.startsWith('Invalid key')
+}
+
+/**
+ * Runs a step of a write transaction that only frees space, such as the removal of a row that nothing refers to. If the
+ * step meets a corrupt page it is given up, and the transaction goes on. Returns whether the step was done.
+ */
+export function unlessPageIsCorrupt(step: () => unknown): boolean {
+  try {
+    step()
+    return true
+  } catch (error) {
+    if (codeOf(error) === MDB_CORRUPTED) return false
+    throw error
+  }
 }
 
 /**

@@ -7,7 +7,7 @@ import type { Environment } from './environment.js'
 import { TABLE_NAMES } from './table-name.js'
 
 /** A value that begins with this byte or a higher one is taken for a compressed one. */
-const COMPRESSED_MARK = 250
+export const COMPRESSED_MARK = 250
 /** Values of one LMDB page up to this many save space only by whole pages. Others are always compressed. */
 const PAGES_MAX = 4
 /** Failures in a row before pages are skipped, and how many are skipped between two further attempts. */

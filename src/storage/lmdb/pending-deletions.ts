@@ -1,9 +1,11 @@
 // Deletes the rows that dropped objects have left in the store. A row of Table.PendingDeletions names an id. The rows
 // under that id are deleted a bounded number at a time, and that row last, so the work survives a restart.
+// Rows in or behind a corrupt page stay until a repair, so that a deletion never stops the checkpoints.
 
 import { RunIndex } from '../deltas/run-index.js'
 import { firstAfter } from './environment.js'
 import type { Environment } from './environment.js'
+import { unlessPageIsCorrupt } from './lmdb-errors.js'
 import { Table } from '../row.js'
 
 /** The value of a row of Table.PendingDeletions. On disk, so frozen. */
@@ -43,10 +45,11 @@ export function reclaimSome(environment: Environment, rowsMax: number): Reclaime
 
 function deleteUnder(environment: Environment, runs: RunIndex, table: Table, prefix: Buffer, rowsMax: number): number {
   if (rowsMax <= 0) return 0
-  const keys = Array.from(environment.tables[table].getKeys({ start: prefix, end: firstAfter(prefix), limit: rowsMax }))
-  for (const key of keys) {
-    if (table === Table.Deltas) runs.write(key, undefined)
-    else environment.tables[table].removeSync(key)
-  }
-  return keys.length
+  const rows = environment.tables[table]
+  const keys: Buffer[] = []
+  unlessPageIsCorrupt(() => {
+    for (const key of rows.getKeys({ start: prefix, end: firstAfter(prefix), limit: rowsMax })) keys.push(key)
+  })
+  const remove = (key: Buffer): unknown => (table === Table.Deltas ? runs.write(key, undefined) : rows.removeSync(key))
+  return keys.filter(key => unlessPageIsCorrupt(() => remove(key))).length
 }

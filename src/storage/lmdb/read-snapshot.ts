@@ -6,10 +6,9 @@ import { CorruptionError } from '../../base/errors.js'
 import type { Tree } from '../../native/row-file.js'
 import type { Table } from '../row.js'
 import type { Environment, ReadTransaction } from './environment.js'
+import { TREE } from './page-file.js'
 import { TABLE_NAMES } from './table-name.js'
 
-/** LMDB's record of a table. */
-const TREE = { DEPTH: 6, LARGE_VALUE_PAGES: 24, ROOT: 40, BYTES: 48 } as const
 const NO_ROOT = -1n
 
 export class ReadSnapshot {

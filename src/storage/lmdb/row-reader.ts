@@ -7,17 +7,18 @@
 import { allocationFailure, isAllocationFailure } from '../../base/allocation.js'
 import type { Clock } from '../../base/clock.js'
 import { CorruptionError, StoreError } from '../../base/errors.js'
-import { RowFlag, RowStatus } from '../../native/row-file.js'
+import { ROW_TABLE_SHIFT, RowFlag, RowStatus } from '../../native/row-file.js'
 import type { RowFile, RowQuery, Tree } from '../../native/row-file.js'
 import { nameOf } from '../cache/page-misses.js'
 import type { RowRef } from '../cache/page-misses.js'
 import { Table } from '../row.js'
 import { ColdReadStats } from './cold-read-stats.js'
-import { unreadable, unsound, VALUE_CRC_BYTES } from './environment.js'
+import { unreadable, unsound } from './environment.js'
 import type { Environment } from './environment.js'
 import { FetchedRows } from './fetched-rows.js'
 import type { Fetch, FetchBudget } from './fetched-rows.js'
 import { ReadSnapshot } from './read-snapshot.js'
+import { VALUE_CRC_BYTES } from './row-checksum.js'
 import { rowName } from './table-name.js'
 
 /** The slowest source that a read may use. Where that does not have the row, a fetch is begun instead. */
@@ -291,7 +292,8 @@ function storedBytesOf({ from, bytes }: RowRef): number {
 /** The records of a shared block are verified one by one, so that a bad byte costs one key. */
 function queryOf({ table, key, from }: RowRef, tree: Tree): RowQuery {
   if (table === Table.Records) return { tree, key, flags: from === undefined ? 0 : RowFlag.Part, from: from ?? 0 }
-  return { tree, key, flags: RowFlag.Checksummed | (table === Table.Pages ? RowFlag.Compressed : 0), from: 0 }
+  const flags = RowFlag.Checksummed | (table === Table.Pages ? RowFlag.Compressed : 0) | (table << ROW_TABLE_SHIFT)
+  return { tree, key, flags, from: 0 }
 }
 
 function failureOf(status: number, table: Table, key: Buffer): Error {

@@ -83,6 +83,8 @@ export class BlockTable {
   liveWeight = 0
   /** See Summary. A change is stored with the next checkpoint, and causes none. */
   converted = false
+  /** Whether a checkpoint could store a block under this free number. A corrupt page of the store may prevent that. */
+  canStore: (block: number) => boolean = () => true
   readonly #groups: BlockGroup[] = []
   #serial = 0
   #storedSerial = 0
@@ -90,6 +92,8 @@ export class BlockTable {
   #firstFree = 1
   /** Numbers of the blocks that are being built. */
   readonly #allocated = new Set<number>()
+  /** Free numbers for which canStore() has failed. */
+  readonly #unusable = new Set<number>()
   /** What the next checkpoint must write. Entries go when it is committed. */
   readonly #changedGroups = new Set<number>()
   readonly #vacated = new Set<number>()
@@ -141,7 +145,7 @@ export class BlockTable {
 
   /** A free number, until add() or remove() is called with it. */
   allocate(): number {
-    while (this.has(this.#firstFree) || this.#allocated.has(this.#firstFree)) this.#firstFree++
+    while (!this.#isAvailable(this.#firstFree)) this.#firstFree++
     this.#allocated.add(this.#firstFree)
     return this.#firstFree
   }
@@ -235,6 +239,14 @@ export class BlockTable {
     this.#storedSerial = this.#serial
     this.#changedGroups.clear()
     this.#vacated.clear()
+  }
+
+  #isAvailable(block: number): boolean {
+    if (this.has(block) || this.#allocated.has(block) || this.#unusable.has(block)) return false
+    // No number beyond the last group is skipped, because the groups have no gaps.
+    if (block >>> GROUP_BITS >= this.#groups.length || this.canStore(block)) return true
+    this.#unusable.add(block)
+    return false
   }
 
   #count(block: number, sign: number): void {

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { VALUE_CRC_BYTES } from '../../../src/storage/lmdb/environment.js'
+import { VALUE_CRC_BYTES } from '../../../src/storage/lmdb/row-checksum.js'
 import { BATCH_BYTES, BatchBuilder, readBatch, unshared } from '../../../src/storage/checkpoint/write-batch.js'
 import { encodePageRow, PageImage } from '../../../src/storage/pages/page-row.js'
 import { BorrowedImage, Table } from '../../../src/storage/row.js'

@@ -1,10 +1,11 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { CorruptionError } from '../../../src/base/errors.js'
-import { Environment, sealValue, VALUE_CRC_BYTES } from '../../../src/storage/lmdb/environment.js'
+import { Environment } from '../../../src/storage/lmdb/environment.js'
 import { Table } from '../../../src/storage/row.js'
 import type { BorrowedRow } from '../../../src/storage/rows.js'
 import { temporaryFolder } from '../wal/journal-fixture.js'
+import { putRow, sealed } from '../../support/stored-row.js'
 
 const ROWS = 500
 /** Empty ones, short ones, and some that lie on pages of their own. */
@@ -12,17 +13,10 @@ const bytesOf = (i: number) => (i % 100 === 7 ? 9000 + i : i % 40)
 const keyOf = (i: number) => Buffer.from(`a${String(i).padStart(3, '0')}`)
 const valueOf = (i: number) => Buffer.alloc(bytesOf(i), `${i} `)
 
-function sealed(content: Buffer): Buffer {
-  const value = Buffer.concat([content, Buffer.alloc(VALUE_CRC_BYTES)])
-  sealValue(value)
-  return value
-}
-
 function filled(t: Test): Environment {
   const environment = new Environment(temporaryFolder(t))
-  const heads = environment.tables[Table.Metadata]
-  for (let i = 0; i < ROWS; i++) heads.putSync(keyOf(i), sealed(valueOf(i)))
-  for (const other of ['Z', 'b']) heads.putSync(Buffer.from(other), sealed(Buffer.from('other')))
+  for (let i = 0; i < ROWS; i++) putRow(environment, Table.Metadata, keyOf(i), valueOf(i))
+  for (const other of ['Z', 'b']) putRow(environment, Table.Metadata, Buffer.from(other), Buffer.from('other'))
   return environment
 }
 
@@ -47,7 +41,7 @@ t.test('the table is read and written through its other door as before', async t
   const environment = filled(t)
   Array.from(environment.scanBorrowed(Table.Metadata, Buffer.from('a')))
   t.same(environment.read(Table.Metadata, keyOf(7)), valueOf(7))
-  environment.tables[Table.Metadata].putSync(keyOf(7), sealed(Buffer.from('new')))
+  putRow(environment, Table.Metadata, keyOf(7), Buffer.from('new'))
   environment.refresh()
   t.same(environment.read(Table.Metadata, keyOf(7))?.toString(), 'new')
   const [, again] = Array.from(environment.scanBorrowed(Table.Metadata, keyOf(7)), copyOf)
@@ -61,7 +55,7 @@ t.test('a row whose checksum does not hold, or that has none, is named', async t
   const environment = filled(t)
   const heads = environment.tables[Table.Metadata]
   const look = () => Array.from(environment.scanBorrowed(Table.Metadata, Buffer.from('a')))
-  const damaged = sealed(valueOf(9))
+  const damaged = sealed(Table.Metadata, keyOf(9), valueOf(9))
   damaged[3] ^= 1
   heads.putSync(keyOf(9), damaged)
   environment.refresh()
@@ -72,7 +66,7 @@ t.test('a row whose checksum does not hold, or that has none, is named', async t
     environment.refresh()
     t.throws(look, CorruptionError)
   }
-  heads.putSync(keyOf(9), sealed(valueOf(9)))
+  putRow(environment, Table.Metadata, keyOf(9), valueOf(9))
   environment.refresh()
   t.equal(look().length, ROWS)
   await environment.close()

@@ -3,21 +3,16 @@ import { join } from 'node:path'
 import t from 'tap'
 import { allocationFailure } from '../../../src/base/allocation.js'
 import { CorruptionError } from '../../../src/base/errors.js'
-import { Environment, firstAfter, sealValue, VALUE_CRC_BYTES } from '../../../src/storage/lmdb/environment.js'
+import { Environment, firstAfter } from '../../../src/storage/lmdb/environment.js'
 import { readError } from '../../../src/storage/lmdb/lmdb-errors.js'
 import { Table } from '../../../src/storage/row.js'
 import { temporaryFolder } from '../wal/journal-fixture.js'
-
-function sealed(text: string): Buffer {
-  const value = Buffer.concat([Buffer.from(text), Buffer.alloc(VALUE_CRC_BYTES)])
-  sealValue(value)
-  return value
-}
+import { putOldRow, putRow, sealed } from '../../support/stored-row.js'
 
 t.test('a sealed value is read without its checksum; its table alone has it', async t => {
   const environment = new Environment(temporaryFolder(t))
   const key = Buffer.from([0, 1, 255])
-  environment.tables[Table.Metadata].putSync(key, sealed('value'))
+  putRow(environment, Table.Metadata, key, 'value')
   t.same(environment.read(Table.Metadata, key), Buffer.from('value'))
   t.equal(environment.read(Table.Parts, key), undefined)
   t.equal(environment.countOf(Table.Metadata), 1)
@@ -28,7 +23,7 @@ t.test('a sealed value is read without its checksum; its table alone has it', as
 t.test('a value with one bit turned, or cut short, is refused and its row named', async t => {
   const environment = new Environment(temporaryFolder(t))
   const key = Buffer.from('abc')
-  const value = sealed('value')
+  const value = sealed(Table.Pages, key, 'value')
   const named = { name: 'CorruptionError', message: /row 616263 of table pages/ }
   for (let at = 0; at < value.length; at++) {
     const flipped = Buffer.from(value)
@@ -42,11 +37,30 @@ t.test('a value with one bit turned, or cut short, is refused and its row named'
   await environment.close()
 })
 
+t.test('a row under another key or in another table is refused, unless it predates format 12', async t => {
+  const environment = new Environment(temporaryFolder(t))
+  const [key, other] = [Buffer.from('b'), Buffer.from('c')]
+  const value = sealed(Table.Metadata, key, 'value')
+  for (const [table, place] of [
+    [Table.Metadata, other],
+    [Table.Parts, key],
+  ] as const) {
+    environment.tables[table].putSync(place, value)
+    t.throws(() => environment.read(table, place), CorruptionError)
+    t.throws(() => Array.from(environment.scan(table, place)), CorruptionError)
+    t.throws(() => Array.from(environment.scanBorrowed(table, place)), CorruptionError)
+  }
+  putOldRow(environment, Table.Blocks, key, 'old')
+  t.equal(String(environment.read(Table.Blocks, key)), 'old')
+  t.equal(Array.from(environment.scanBorrowed(Table.Blocks, key)).length, 1)
+  await environment.close()
+})
+
 t.test('a scan gives the keys with a prefix, in the order of their bytes, and stops where they end', async t => {
   const environment = new Environment(temporaryFolder(t))
   const names = ['\xff\xff', 'b', 'ab', 'a\xff\xff', 'a\xff', 'aa', 'a', '\xff', '\xff\x00']
   for (const name of names) {
-    environment.tables[Table.Parts].putSync(Buffer.from(name, 'latin1'), sealed(`of ${name}`))
+    putRow(environment, Table.Parts, Buffer.from(name, 'latin1'), `of ${name}`)
   }
   const under = (prefix: string) =>
     Array.from(environment.scan(Table.Parts, Buffer.from(prefix, 'latin1')), ({ key }) => key.toString('latin1'))
@@ -69,14 +83,14 @@ t.test('the first key behind a prefix', async t => {
 t.test('a full map grows, in the middle of a transaction and under a reader', async t => {
   const mapBytes = 1 << 20
   const environment = new Environment(temporaryFolder(t), 'both', mapBytes)
-  const { tables, root } = environment
+  const { root } = environment
   const key = (i: number) => Buffer.from(`row${i}`)
   const text = 'x'.repeat(3000)
-  root.transactionSync(() => tables[Table.Metadata].putSync(key(0), sealed('first')))
+  root.transactionSync(() => putRow(environment, Table.Metadata, key(0), 'first'))
   const before = environment.beginRead()
   for (let round = 0; round < 3; round++) {
     root.transactionSync(() => {
-      for (let i = 1; i <= 1000; i++) tables[Table.Metadata].putSync(key(round * 1000 + i), sealed(text + i))
+      for (let i = 1; i <= 1000; i++) putRow(environment, Table.Metadata, key(round * 1000 + i), text + i)
     })
   }
   environment.refresh()
@@ -94,8 +108,8 @@ t.test('a full map grows, in the middle of a transaction and under a reader', as
 t.test('a scan gives keys and values that stay', async t => {
   const environment = new Environment(temporaryFolder(t))
   const names = Array.from({ length: 300 }, (_, i) => `a${String(i).padStart(3, '0')}`)
-  for (const name of names) environment.tables[Table.Metadata].putSync(Buffer.from(name), sealed(`value of ${name}`))
-  environment.tables[Table.Metadata].putSync(Buffer.from('b'), sealed('other'))
+  for (const name of names) putRow(environment, Table.Metadata, Buffer.from(name), `value of ${name}`)
+  putRow(environment, Table.Metadata, Buffer.from('b'), 'other')
   const rows = Array.from(environment.scan(Table.Metadata, Buffer.from('a')))
   t.same(
     rows.map(({ key }) => key.toString()),
@@ -119,7 +133,7 @@ t.test("pages that were packed with and without lmdb's dictionary are read alike
   const text = '{"name":"value","type":"text"}'.repeat(500)
   for (const use of ['both', 'write'] as const) {
     const environment = new Environment(folder, use)
-    environment.tables[Table.Pages].putSync(Buffer.from(use), sealed(text))
+    putRow(environment, Table.Pages, Buffer.from(use), text)
     await environment.close()
   }
   const environment = new Environment(folder, 'read')
@@ -136,7 +150,7 @@ t.test('a corrupt LMDB page is corruption for lookups and scans, and leaves othe
   const key = (i: number) => Buffer.from(`row${String(i).padStart(4, '0')}`)
   const writer = new Environment(folder)
   writer.root.transactionSync(() => {
-    for (let i = 0; i < 1000; i++) writer.tables[Table.Metadata].putSync(key(i), sealed(`value ${i};`))
+    for (let i = 0; i < 1000; i++) putRow(writer, Table.Metadata, key(i), `value ${i};`)
   })
   await writer.close()
   const bytes = readFileSync(join(folder, 'data.mdb'))

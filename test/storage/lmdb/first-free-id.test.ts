@@ -7,12 +7,13 @@ import { systemClock } from '../../../src/base/clock.js'
 import { isUsable, isWhole } from '../../../src/cli/admin/check.js'
 import { checkDirectory } from '../../../src/cli/admin/directory-check.js'
 import { repairDirectory } from '../../../src/cli/admin/repair.js'
-import { Environment, sealValue, VALUE_CRC_BYTES } from '../../../src/storage/lmdb/environment.js'
+import { Environment } from '../../../src/storage/lmdb/environment.js'
 import { decodePosition, POSITION, POSITION_KEY } from '../../../src/storage/lmdb/store-position.js'
 import { putU48, Table } from '../../../src/storage/row.js'
 import { joinSections } from '../../../src/types/stream/row-sections.js'
 import { startInProcess } from '../../support/in-process.js'
 import { tempDir } from '../../support/temp-dir.js'
+import { putRow } from '../../support/stored-row.js'
 
 const VERSION_1_BYTES = 22
 const SILENT = { out: () => undefined, err: () => undefined }
@@ -31,9 +32,7 @@ async function run(t: Test, dir: string, ...commands: string[]): Promise<string[
 async function rewrite(dir: string, table: Table, prefix: Buffer, change: (value: Buffer) => Buffer): Promise<void> {
   const environment = new Environment(join(dir, 'store'))
   const [{ key, value }] = environment.scan(table, prefix)
-  const sealed = Buffer.concat([change(value), Buffer.alloc(VALUE_CRC_BYTES)])
-  sealValue(sealed)
-  environment.tables[table].putSync(key, sealed)
+  putRow(environment, table, key, change(value))
   await environment.close()
 }
 

@@ -1,5 +1,6 @@
 import t from 'tap'
-import { Environment, sealValue, VALUE_CRC_BYTES } from '../../../src/storage/lmdb/environment.js'
+import { Environment } from '../../../src/storage/lmdb/environment.js'
+import { sealValue, VALUE_CRC_BYTES } from '../../../src/storage/lmdb/row-checksum.js'
 import { PageWriter } from '../../../src/storage/lmdb/page-writer.js'
 import { bodyBytesFilling, encodePageRow } from '../../../src/storage/pages/page-row.js'
 import { idKey, Table } from '../../../src/storage/row.js'
@@ -21,7 +22,7 @@ t.test('compression pauses for random pages and resumes for others, and all read
       for (let i = 0; i < PAGES; i++) {
         const value = make()
         const key = idKey(values.push(value))
-        sealValue(value)
+        sealValue(Table.Pages, key, value)
         writer.put(key, value)
         if (value.equals(stored.getBinary(key)!)) plain++
       }

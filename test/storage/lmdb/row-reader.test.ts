@@ -7,7 +7,8 @@ import { CorruptionError } from '../../../src/base/errors.js'
 import { NativeRowFile, RowStatus } from '../../../src/native/row-file.js'
 import type { RowRef } from '../../../src/storage/cache/page-misses.js'
 import { compressionDictionary } from '../../../src/storage/lmdb/binding.js'
-import { Environment, sealValue } from '../../../src/storage/lmdb/environment.js'
+import { Environment } from '../../../src/storage/lmdb/environment.js'
+import { sealValue } from '../../../src/storage/lmdb/row-checksum.js'
 import { NOT_CACHED, RowReader, Source } from '../../../src/storage/lmdb/row-reader.js'
 import { Table } from '../../../src/storage/row.js'
 import { emptyKernelCache } from '../../support/cold-device.js'
@@ -53,7 +54,7 @@ function setUp(t: Test, cacheBytes = 64 << 20) {
     environment.root.transactionSync(() =>
       values.forEach((value, i) => {
         const sealed = Buffer.concat([value, Buffer.alloc(4)])
-        sealValue(sealed)
+        sealValue(table, keyOf(i), sealed)
         environment.tables[table].putSync(keyOf(i), sealed)
       }),
     )

@@ -1,0 +1,146 @@
+// What the project's build of LMDB calls to seal each page that it writes, and to verify each page before it trusts it.
+// scripts/install/lmdb-patches.mjs includes this file in mdb.c, after LMDB's own types.
+//
+// A corrupt page is MDB_CORRUPTED for the call that meets it. The transaction goes on if that call has changed nothing.
+#pragma once
+
+#include "lmdb_page.h"
+
+_Static_assert(PAGEHDRSZ == kPageHeaderBytes && offsetof(MDB_page, mp_pad) == kPageSealAt, "the layout of a page");
+_Static_assert(PAGEHDRSZ + offsetof(MDB_meta, mm_dbs[MAIN_DBI].md_pad) == kMetaSealAt &&
+                   PAGEHDRSZ + offsetof(MDB_meta, mm_txnid) + sizeof(txnid_t) == kMetaTreesEnd,
+               "the layout of a meta page");
+
+// --- Writing
+
+// A transaction that creates a table seals nothing. It may come before the upgrade of the directory's format, and an
+// earlier release would change its pages without renewing their seals.
+static bool millrace_seals(const MDB_txn* txn) {
+  for (MDB_dbi dbi = CORE_DBS; dbi < txn->mt_numdbs; dbi++) {
+    if (txn->mt_dbflags[dbi] & DB_NEW) return false;
+  }
+  return true;
+}
+
+// The page has its final bytes.
+static void millrace_seal_page(const MDB_env* env, MDB_page* page, bool seals) {
+  const uint8_t* const bytes = (const uint8_t*)page;
+  if (!seals || (IS_OVERFLOW(page) && !(page->mp_flags & kFreeListPage))) {
+    page->mp_flags &= ~kSealedPage;
+    return;
+  }
+  page->mp_flags |= kSealedPage;
+  page->mp_pad = IS_OVERFLOW(page) ? LmdbLargeValueSeal(bytes, env->me_psize, page->mp_pages)
+                                   : LmdbTreeSeal(bytes, env->me_psize, UINT64_MAX);
+}
+
+static void millrace_seal_meta(MDB_meta* meta, bool seals) {
+  meta->mm_dbs[MAIN_DBI].md_pad = seals ? LmdbMetaSeal((const uint8_t*)meta->mm_dbs) : 0;
+}
+
+static void millrace_mark_free_list(const MDB_cursor* cursor, MDB_page* page) {
+  if (cursor->mc_dbi == FREE_DBI) page->mp_flags |= kFreeListPage;
+}
+
+// Writes the second meta page of a compacted copy again, once the copy's root is known. LMDB predicts the root from the
+// number of free pages, which is wrong if a page has leaked. `page` is an aligned buffer.
+static int millrace_finish_copy(const MDB_env* env, HANDLE fd, MDB_page* page, const MDB_meta* predicted, pgno_t root) {
+  MDB_meta* const meta = METADATA(page);
+  memset(page, 0, env->me_psize);
+  page->mp_pgno = 1;
+  page->mp_flags = P_META;
+  *meta = *predicted;
+  meta->mm_last_pg = meta->mm_dbs[MAIN_DBI].md_root = root;
+  millrace_seal_meta(meta, predicted->mm_dbs[MAIN_DBI].md_pad != 0);
+  const ssize_t written = pwrite(fd, page, env->me_psize, env->me_psize);
+  return written == (ssize_t)env->me_psize ? MDB_SUCCESS : written < 0 ? errno : EIO;
+}
+
+// --- Reading
+
+// Whether the transaction holds the page in memory, where the file cannot have changed it.
+static bool millrace_is_dirty(const MDB_txn* txn, const MDB_page* page, pgno_t number) {
+  if (txn->mt_flags & MDB_TXN_RDONLY) return false;
+  const MDB_ID2L dirty = txn->mt_u.dirty_list;
+  if (dirty[0].mid == 0 || !IS_DIRTY_NW(txn, page)) return false;
+  const unsigned at = mdb_mid2l_search(dirty, number);
+  return at <= dirty[0].mid && dirty[at].mptr == page;
+}
+
+// Gets a branch or a leaf. `level` is 0 for the root. A copy's cursor has no table until it has reached a leaf.
+static int millrace_tree_page(MDB_cursor* cursor, pgno_t number, unsigned level, MDB_page** found) {
+  const MDB_txn* const txn = cursor->mc_txn;
+  MDB_page* page;
+  if (number < NUM_METAS || number >= txn->mt_next_pgno) return MDB_CORRUPTED;
+  const int rc = MDB_PAGE_GET(cursor, number, 1, &page);
+  if (rc != MDB_SUCCESS) return rc;
+  if (millrace_is_dirty(txn, page, number)) {
+    if (IS_OVERFLOW(page)) return MDB_CORRUPTED;
+  } else {
+    const uint8_t* const bytes = (const uint8_t*)page;
+    const bool in_free_list = cursor->mc_db == &txn->mt_dbs[FREE_DBI];
+    if (!LmdbIsTreePage(bytes, txn->mt_env->me_psize, number, txn->mt_next_pgno, in_free_list)) return MDB_CORRUPTED;
+    if (cursor->mc_db != NULL && IS_LEAF(page) != (level + 1 == cursor->mc_db->md_depth)) return MDB_CORRUPTED;
+    // LMDB would change such a page in place. Only a page that this transaction has spilled may have its number.
+    const bool is_recent = LmdbIsSealed(bytes) ? IS_DIRTY_NW(txn, page) : IS_MUTABLE(txn, page);
+    if (is_recent && !(txn->mt_flags & MDB_TXN_RDONLY)) return MDB_CORRUPTED;
+  }
+  *found = page;
+  return MDB_SUCCESS;
+}
+
+// Whether the header of a large value agrees with the leaf. If not, either may be wrong, so the value's pages are
+// neither overwritten nor freed.
+static bool millrace_is_large_value(const MDB_txn* txn, const MDB_page* page, const MDB_ovpage* named) {
+  if (page->mp_pgno != named->op_pgno || !IS_OVERFLOW(page) || page->mp_pages != named->op_pages) return false;
+  if (!IS_MUTABLE(txn, page) || millrace_is_dirty(txn, page, named->op_pgno)) return true;
+  return page->mp_txnid == txn->mt_txnid && named->op_txnid == txn->mt_txnid;
+}
+
+// `named` and `page` are null for a value that lies in its leaf. Only the records of the free list have no checksum.
+static int millrace_check_value(const MDB_cursor* cursor, const MDB_val* value, const MDB_ovpage* named,
+                                const MDB_page* page) {
+  const MDB_txn* const txn = cursor->mc_txn;
+  if (cursor->mc_dbi != FREE_DBI) return MDB_SUCCESS;
+  const MDB_page* const leaf = cursor->mc_pg[cursor->mc_top];
+  if (page == NULL ? millrace_is_dirty(txn, leaf, leaf->mp_pgno) : millrace_is_dirty(txn, page, named->op_pgno)) {
+    return MDB_SUCCESS;
+  }
+  const bool is_intact = LmdbIsFreeRecord(value->mv_data, value->mv_size, (const uint8_t*)page, txn->mt_env->me_psize,
+                                          page == NULL ? 0 : named->op_pages, txn->mt_next_pgno);
+  return is_intact ? MDB_SUCCESS : MDB_CORRUPTED;
+}
+
+// Verifies the path from a branch's child down to the first leaf under it. `level` is that of the child.
+static int millrace_check_first_leaf(MDB_cursor* cursor, MDB_page* branch, unsigned child, unsigned level) {
+  for (MDB_page* page = branch; IS_BRANCH(page); child = 0, level++) {
+    if (level >= CURSOR_STACK) return MDB_CORRUPTED;
+    const int rc = millrace_tree_page(cursor, NODEPGNO(NODEPTR(page, child)), level, &page);
+    if (rc != MDB_SUCCESS) return rc;
+  }
+  return MDB_SUCCESS;
+}
+
+// Verifies the neighbours that LMDB reads after it has removed the cursor's row: to rebalance the tree, or to move the
+// cursor to the next leaf. An error at that point would end the transaction.
+static int millrace_check_removal(MDB_cursor* cursor) {
+  const MDB_env* const env = cursor->mc_txn->mt_env;
+  MDB_page* const leaf = cursor->mc_pg[cursor->mc_top];
+  const unsigned index = cursor->mc_ki[cursor->mc_top];
+  const MDB_node* const node = NODEPTR(leaf, index);
+  const size_t value_bytes = (node->mn_flags & F_BIGDATA) ? sizeof(MDB_ovpage) : NODEDSZ(node);
+  const size_t removed = EVEN(NODESIZE + NODEKSZ(node) + value_bytes) + sizeof(indx_t);
+  const size_t room = env->me_psize - PAGEHDRSZ;
+  const bool is_underfull = 1000 * (room - SIZELEFT(leaf) - removed) / room < FILL_THRESHOLD;
+  bool reads_neighbours = is_underfull || index + 1 == NUMKEYS(leaf);
+  for (unsigned level = cursor->mc_top; reads_neighbours && level > 0; level--) {
+    MDB_page* const parent = cursor->mc_pg[level - 1];
+    const unsigned own = cursor->mc_ki[level - 1], count = NUMKEYS(parent);
+    for (unsigned child = own > 0 ? own - 1 : 0; child <= own + 1 && child < count; child++) {
+      const int rc = millrace_check_first_leaf(cursor, parent, child, level);
+      if (rc != MDB_SUCCESS) return rc;
+    }
+    reads_neighbours = count <= 2 || own + 1 == count;
+  }
+  return MDB_SUCCESS;
+}

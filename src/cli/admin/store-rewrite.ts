@@ -1,0 +1,80 @@
+// Writes the readable rows of a store into a new one, which has no free pages, and today's checksums and seals.
+
+import { statSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Clock } from '../../base/clock.js'
+import { syncPath, withFile } from '../../base/durable-file.js'
+import { CorruptionError, UsageError } from '../../base/errors.js'
+import type { ToolOutput } from '../../base/tool.js'
+import { Environment } from '../../storage/lmdb/environment.js'
+import { PageWriter } from '../../storage/lmdb/page-writer.js'
+import { Proof, sealValue } from '../../storage/lmdb/row-checksum.js'
+import { Salvage } from '../../storage/lmdb/salvage.js'
+import type { SalvagedRow } from '../../storage/lmdb/salvage.js'
+import { DATA_FILE } from '../../storage/lmdb/store-files.js'
+import { TABLE_NAMES } from '../../storage/lmdb/table-name.js'
+import { Table } from '../../storage/row.js'
+import { storeFailureText } from '../../storage/system-error.js'
+import { Progress } from './progress.js'
+
+/** LMDB keeps a transaction's pages in memory. */
+const BYTES_PER_TRANSACTION = 32 << 20
+const NODE_BYTES = 32
+
+export interface RewriteReport {
+  /** By table, the rows that lay in corrupt pages. Undefined if LMDB's counts are lost too. */
+  readonly lostRows: readonly number[] | undefined
+  /** As Salvage.unknownLeaves. */
+  readonly unknownLeaves: number
+}
+
+/**
+ * A row whose checksum fails is copied as it is, so that a repair can tell which key it belongs to.
+ * @param from the store of a stopped server
+ * @param to an empty directory
+ * @throws CorruptionError if nothing can be read; UsageError if the copy cannot be written
+ */
+export async function rewriteStore(from: string, to: string, output: ToolOutput, clock: Clock): Promise<RewriteReport> {
+  const path = join(from, DATA_FILE)
+  const progress = new Progress(output, clock, 'copied % bytes', statSync(path).size)
+  const environment = new Environment(to, 'both', undefined, { noSync: true })
+  try {
+    const { rowCounts, unknownLeaves } = withFile(path, 'r', fd => {
+      const salvage = new Salvage(path, fd)
+      writeRows(environment, salvage.rows(), progress)
+      return salvage
+    })
+    environment.refresh()
+    syncPath(join(to, DATA_FILE))
+    syncPath(to)
+    const lostRows =
+      rowCounts && TABLE_NAMES.map((_, table) => Math.max(rowCounts[table] - environment.countOf(table), 0))
+    return { lostRows, unknownLeaves }
+  } catch (error) {
+    if (error instanceof CorruptionError) throw error
+    throw new UsageError(`The file ${path} cannot be copied: ${storeFailureText(error, to)}.`, { cause: error })
+  } finally {
+    await environment.close()
+  }
+}
+
+function writeRows(environment: Environment, rows: Iterator<SalvagedRow>, progress: Progress): void {
+  const pages = new PageWriter(environment)
+  const write = ({ table, key, value, proof, isStray }: SalvagedRow): void => {
+    if (isStray && environment.tables[table].doesExist(key)) return
+    if (proof === Proof.Value) sealValue(table, key, value)
+    if (table === Table.Pages) pages.put(key, value)
+    else environment.tables[table].putSync(key, value)
+  }
+  let next = rows.next()
+  while (next.done !== true) {
+    environment.root.transactionSync(() => {
+      for (let bytes = 0; next.done !== true && bytes < BYTES_PER_TRANSACTION; next = rows.next()) {
+        write(next.value)
+        const rowBytes = NODE_BYTES + next.value.value.length
+        bytes += rowBytes
+        progress.step(rowBytes)
+      }
+    })
+  }
+}

@@ -1,0 +1,12 @@
+// The checks of LMDB's pages that LMDB itself and the server's reader use. See native/src/storage/lmdb_page.h.
+
+export interface LmdbPageAddon {
+  /** 1 if `page` is an intact branch or leaf with that number, in a file of `pageCount` pages. */
+  isLmdbTreePage(page: Buffer, number: number, pageCount: number, inFreeList: 0 | 1): number
+  /** 1 if a record of the free list is intact. `ownPages` is empty for a record that lies in its leaf. */
+  isLmdbFreeRecord(record: Buffer, ownPages: Buffer, pageBytes: number, pageCount: number): number
+  /** The seal that a meta page should have. */
+  lmdbMetaSeal(meta: Buffer): number
+  /** The length of the decoded row, which `target` holds only if it fits; negative if the bytes are corrupt. */
+  decompressRow(stored: Buffer, dictionary: Buffer, target: Buffer): number
+}

@@ -1,0 +1,158 @@
+// Reads the pages of data.mdb without LMDB, for tools that must get past corrupt ones. Offsets are those of lmdb 3 on
+// 64-bit little-endian systems, as in native/src/storage/lmdb_page.h.
+
+import { fstatSync, readSync } from 'node:fs'
+import { hasCode } from '../../base/durable-file.js'
+import { addon } from '../../native/addon.js'
+
+export const PAGE = { NUMBER: 0, TXN: 8, FLAGS: 18, OFFSET_BYTES: 20, NODES_START: 22, PAGES: 20, BODY: 24 } as const
+export const PAGE_FLAG = { BRANCH: 1, LEAF: 2, OVERFLOW: 4, META: 8, KIND: 0xff, SEALED: 0x100 } as const
+/** LMDB's record of a tree. In a meta page, SPARE is the page size in the first record and the seal in the second. */
+export const TREE = { SPARE: 0, FLAGS: 4, DEPTH: 6, LARGE_VALUE_PAGES: 24, ROWS: 32, ROOT: 40, BYTES: 48 } as const
+export const META_PAGES = 2
+export const NO_PAGE = -1
+
+const NODE = { VALUE_BYTES: 0, FLAGS: 4, KEY_BYTES: 6, KEY: 8 } as const
+const NODE_FLAG = { LARGE_VALUE: 1, TABLE_RECORD: 2 } as const
+const LARGE_VALUE = { FIRST_PAGE: 0, PAGES: 16, BYTES: 24 } as const
+
+export interface TreeRecord {
+  readonly root: number
+  readonly depth: number
+  readonly rows: number
+}
+
+export interface LeafNode {
+  readonly key: Buffer
+  readonly isTableRecord: boolean
+  readonly valueBytes: number
+  /** The value, or for a large value what says where it lies. */
+  readonly contents: Buffer
+  readonly isLarge: boolean
+}
+
+export function integerAt(bytes: Buffer, at: number): number {
+  return Number(bytes.readBigInt64LE(at))
+}
+
+export function treeRecordAt(bytes: Buffer, at: number): TreeRecord {
+  const [root, rows] = [integerAt(bytes, at + TREE.ROOT), integerAt(bytes, at + TREE.ROWS)]
+  return { root, rows, depth: bytes.readUInt16LE(at + TREE.DEPTH) }
+}
+
+export function hasFlag(page: Buffer, flag: number): boolean {
+  return (page.readUInt16LE(PAGE.FLAGS) & flag) !== 0
+}
+
+/** Of an intact branch. The first key means nothing. */
+export function childrenOf(page: Buffer): { key: Buffer; number: number }[] {
+  return listedOffsets(page).map(at => ({
+    key: page.subarray(at + NODE.KEY, at + NODE.KEY + page.readUInt16LE(at + NODE.KEY_BYTES)),
+    number: page.readUIntLE(at, 6),
+  }))
+}
+
+/** The nodes that a leaf lists, in its order. Of a corrupt leaf, those that lie within it. */
+export function nodesOf(page: Buffer): LeafNode[] {
+  return listedOffsets(page).flatMap(at => nodeAt(page, at) ?? [])
+}
+
+/**
+ * What may be the nodes of a corrupt leaf, in no order. A leaf says twice where its nodes are: it lists their offsets,
+ * and they follow each other up to its end. A corrupt page often keeps one of the two.
+ */
+export function likelyNodesOf(page: Buffer): LeafNode[] {
+  const chained: LeafNode[] = []
+  let at = PAGE.BODY + page.readUInt16LE(PAGE.NODES_START)
+  for (let node = nodeAt(page, at); node !== undefined; node = nodeAt(page, at)) {
+    chained.push(node)
+    at += (NODE.KEY + node.key.length + node.contents.length + 1) & ~1
+  }
+  return at === page.length && chained.length > 0 ? chained : nodesOf(page)
+}
+
+function listedOffsets(page: Buffer): number[] {
+  const length = Math.min(page.readUInt16LE(PAGE.OFFSET_BYTES), page.length - PAGE.BODY) >> 1
+  return Array.from({ length }, (_, i) => PAGE.BODY + page.readUInt16LE(PAGE.BODY + 2 * i))
+}
+
+/** Undefined if no node can lie there. */
+function nodeAt(page: Buffer, at: number): LeafNode | undefined {
+  if (at + NODE.KEY > page.length) return undefined
+  const flags = page.readUInt16LE(at + NODE.FLAGS)
+  const valueBytes = page.readUInt32LE(at + NODE.VALUE_BYTES)
+  const valueAt = at + NODE.KEY + page.readUInt16LE(at + NODE.KEY_BYTES)
+  const isLarge = (flags & NODE_FLAG.LARGE_VALUE) !== 0
+  const end = valueAt + (isLarge ? LARGE_VALUE.BYTES : valueBytes)
+  if (valueAt === at + NODE.KEY || end > page.length) return undefined
+  const [key, contents] = [page.subarray(at + NODE.KEY, valueAt), page.subarray(valueAt, end)]
+  return { key, contents, valueBytes, isLarge, isTableRecord: flags === NODE_FLAG.TABLE_RECORD }
+}
+
+export class PageFile {
+  readonly pageCount: number
+  readonly #fd: number
+
+  /** The caller keeps the descriptor open. @param pageCount pages up to the last one in use, if that is known */
+  constructor(
+    fd: number,
+    readonly pageBytes: number,
+    pageCount?: number,
+  ) {
+    this.#fd = fd
+    this.pageCount = pageCount ?? Math.floor(fstatSync(fd).size / pageBytes)
+  }
+
+  /** Undefined for a page that is not in the file, or that the device does not give. */
+  page(number: number): Buffer | undefined {
+    return this.#read(number, 0, this.pageBytes)
+  }
+
+  isTreePage(page: Buffer, number: number, inFreeList = false): boolean {
+    return addon.isLmdbTreePage(page, number, this.pageCount, inFreeList ? 1 : 0) === 1
+  }
+
+  /** As it is stored. Undefined as for page(). */
+  valueOf({ isLarge, contents, valueBytes }: LeafNode): Buffer | undefined {
+    return isLarge ? this.#read(integerAt(contents, LARGE_VALUE.FIRST_PAGE), PAGE.BODY, valueBytes) : contents
+  }
+
+  /** All pages of a large value, with their header. Undefined as for page(). */
+  pagesOf({ contents }: LeafNode): Buffer | undefined {
+    const bytes = integerAt(contents, LARGE_VALUE.PAGES) * this.pageBytes
+    return this.#read(integerAt(contents, LARGE_VALUE.FIRST_PAGE), 0, bytes)
+  }
+
+  #read(number: number, from: number, length: number): Buffer | undefined {
+    const position = number * this.pageBytes + from
+    if (number < META_PAGES || position + length > this.pageCount * this.pageBytes) return undefined
+    const bytes = Buffer.allocUnsafe(length)
+    try {
+      for (let done = 0, count = 0; done < length; done += count) {
+        count = readSync(this.#fd, bytes, done, Math.min(length - done, 1 << 30), position + done)
+        if (count === 0) return undefined
+      }
+      return bytes
+    } catch (error) {
+      if (hasCode(error, 'EIO')) return undefined
+      throw error
+    }
+  }
+}
+
+/** A set of page numbers, with one bit for each page of a file. */
+export class PageSet {
+  readonly #bits: Uint8Array
+
+  constructor(pageCount: number) {
+    this.#bits = new Uint8Array(Math.ceil(pageCount / 8))
+  }
+
+  has(number: number): boolean {
+    return (this.#bits[Math.floor(number / 8)] & (1 << (number % 8))) !== 0
+  }
+
+  add(number: number): void {
+    this.#bits[Math.floor(number / 8)] |= 1 << (number % 8)
+  }
+}

@@ -1,0 +1,192 @@
+// Finds every readable row in the file of a stopped server, whichever pages are corrupt. It follows each table's tree
+// as far as that is intact. The leaves under a lost branch are then found among the pages that are not free, and the
+// checksums of their rows tell their table.
+//
+// Invariant: no row comes from a free page, where it could be an older version or a deleted row.
+
+import { unlessCorrupt } from '../../base/errors.js'
+import { addon } from '../../native/addon.js'
+import { Table } from '../row.js'
+import { compressionDictionary } from './binding.js'
+import { readFreeList } from './free-list.js'
+import { intactMetas } from './meta-pages.js'
+import { childrenOf, hasFlag, integerAt, likelyNodesOf, META_PAGES, NO_PAGE, nodesOf } from './page-file.js'
+import { PAGE, PAGE_FLAG, PageFile, PageSet, treeRecordAt } from './page-file.js'
+import type { LeafNode, TreeRecord } from './page-file.js'
+import { COMPRESSED_MARK } from './page-writer.js'
+import { Proof, proofOf } from './row-checksum.js'
+import { TABLE_NAMES } from './table-name.js'
+
+export interface SalvagedRow {
+  readonly table: Table
+  readonly key: Buffer
+  /** Decompressed, with its checksum. Empty if it cannot be read. */
+  readonly value: Buffer
+  readonly proof: Proof
+  /** The row was found outside its tree, so an earlier row with its key takes precedence. */
+  readonly isStray: boolean
+}
+
+/** A page, and what its parent says of it. */
+interface Subtree {
+  readonly number: number
+  /** 1 for a leaf. */
+  readonly height: number
+  /** The keys lie in [low, high). */
+  readonly low?: Buffer | undefined
+  readonly high?: Buffer | undefined
+  /** The parent has a seal, so the number is right. */
+  readonly isCertain: boolean
+}
+
+const TABLES: readonly Table[] = TABLE_NAMES.map((_, table) => table)
+const NO_VALUE = Buffer.alloc(0)
+
+export class Salvage {
+  /** By table, how many rows LMDB has counted. Undefined if the list of tables is lost. */
+  readonly rowCounts: readonly number[] | undefined
+  /** Leaves in use whose table could not be told. It is final once rows() has ended. */
+  unknownLeaves = 0
+  readonly #file: PageFile
+  readonly #dictionary = compressionDictionary()
+  /** Undefined for a table that an earlier format lacks. */
+  readonly #trees: readonly (TreeRecord | undefined)[] | undefined
+  /** Undefined if the free list is lost. */
+  readonly #unused: PageSet | undefined
+  readonly #visited: PageSet
+  /** The tables that have leaves which their tree does not reach. */
+  readonly #incomplete = new Set<Table>()
+
+  /** @throws CorruptionError if neither meta page is intact */
+  constructor(path: string, fd: number) {
+    const [meta, other] = intactMetas(path, fd)
+    const whole = new PageFile(fd, meta.pageBytes)
+    // A lost meta page may be the newer one.
+    const newer = other === undefined ? tableListAfter(whole, meta.transaction) : undefined
+    const file = (this.#file = newer === undefined ? new PageFile(fd, meta.pageBytes, meta.pageCount) : whole)
+    this.#unused = newer === undefined ? unlessCorrupt(() => readFreeList(file, meta.freeList), undefined) : undefined
+    this.#visited = new PageSet(file.pageCount)
+    const root = newer ?? meta.tableList.root
+    this.#trees = root === NO_PAGE ? [] : treesIn(file, root)
+    this.rowCounts = this.#trees && TABLES.map(table => this.#trees![table]?.rows ?? 0)
+  }
+
+  /** The rows of intact leaves come whatever their checksums say, and those of other leaves only with a proof. */
+  *rows(): Generator<SalvagedRow> {
+    for (const table of TABLES) {
+      const tree = this.#trees?.[table]
+      if (this.#trees === undefined) this.#incomplete.add(table)
+      if (tree === undefined || tree.root === NO_PAGE) continue
+      yield* this.#walk(table, { number: tree.root, height: tree.depth, isCertain: false })
+    }
+    if (this.#incomplete.size > 0 && this.#unused !== undefined) yield* this.#strayRows(this.#unused)
+  }
+
+  *#walk(table: Table, subtree: Subtree): Generator<SalvagedRow> {
+    const { number, height, low, high, isCertain } = subtree
+    const page = this.#visited.has(number) || this.#unused?.has(number) ? undefined : this.#file.page(number)
+    if (page === undefined || !this.#file.isTreePage(page, number)) {
+      if (height > 1 || !isCertain) this.#incomplete.add(table)
+      if (height === 1 && page !== undefined) yield* this.#provenRows(table, page)
+      return
+    }
+    const nodes = hasFlag(page, PAGE_FLAG.LEAF) ? nodesOf(page) : undefined
+    if (nodes === undefined ? height <= 1 : height !== 1 || !isWithin(nodes, low, high)) {
+      return void this.#incomplete.add(table)
+    }
+    this.#visited.add(number)
+    for (const node of nodes ?? []) yield this.#rowOf(table, node, false)
+    const children = nodes === undefined ? childrenOf(page) : []
+    for (const [i, child] of children.entries()) {
+      const range = { low: i === 0 ? low : child.key, high: children.at(i + 1)?.key ?? high }
+      const isSealed = hasFlag(page, PAGE_FLAG.SEALED)
+      yield* this.#walk(table, { number: child.number, height: height - 1, ...range, isCertain: isSealed })
+    }
+  }
+
+  /** A checksum that covers only the value leaves the key in doubt, so such a key must be in order. */
+  *#provenRows(table: Table, page: Buffer): Generator<SalvagedRow> {
+    const keys = nodesOf(page).map(({ key }) => key.latin1Slice())
+    const misplaced = new Set(keys.filter((key, i) => keys[i - 1] >= key || key >= keys[i + 1]))
+    for (const node of likelyNodesOf(page)) {
+      const row = this.#rowOf(table, node, true)
+      const isInOrder = !misplaced.has(node.key.latin1Slice())
+      if (row.proof === Proof.ValueAndPlace || (row.proof === Proof.Value && isInOrder)) yield row
+    }
+  }
+
+  /** The newest leaves come first, in case LMDB has lost track of an old one. */
+  *#strayRows(unused: PageSet): Generator<SalvagedRow> {
+    const file = this.#file
+    const leaves: { number: number; transaction: number }[] = []
+    for (let number = META_PAGES; number < file.pageCount; number++) {
+      const page = unused.has(number) || this.#visited.has(number) ? undefined : file.page(number)
+      if (page === undefined || integerAt(page, PAGE.NUMBER) !== number) continue
+      if (hasFlag(page, PAGE_FLAG.OVERFLOW)) number += Math.max(page.readUInt32LE(PAGE.PAGES), 1) - 1
+      else if (isLeaf(file, page, number) && !nodesOf(page)[0].isTableRecord) {
+        leaves.push({ number, transaction: integerAt(page, PAGE.TXN) })
+      }
+    }
+    for (const { number } of leaves.sort((a, b) => b.transaction - a.transaction)) {
+      const nodes = nodesOf(file.page(number)!)
+      const table = this.#tableOf(nodes)
+      if (table === undefined) this.unknownLeaves++
+      else if (this.#incomplete.has(table)) for (const node of nodes) yield this.#rowOf(table, node, true)
+    }
+  }
+
+  /** A leaf whose checksums all predate format 12 has a known table only if no other table lacks leaves. */
+  #tableOf(nodes: readonly LeafNode[]): Table | undefined {
+    for (const node of nodes) {
+      const table = TABLES.find(one => this.#rowOf(one, node, true).proof === Proof.ValueAndPlace)
+      if (table !== undefined) return table
+    }
+    return this.#incomplete.size === 1 ? Array.from(this.#incomplete)[0] : undefined
+  }
+
+  #rowOf(table: Table, node: LeafNode, isStray: boolean): SalvagedRow {
+    const stored = this.#file.valueOf(node) ?? NO_VALUE
+    const value = table === Table.Pages && stored[0] >= COMPRESSED_MARK ? this.#decompressed(stored) : stored
+    return { table, key: node.key, value, proof: proofOf(table, node.key, value), isStray }
+  }
+
+  #decompressed(stored: Buffer): Buffer {
+    const length = addon.decompressRow(stored, this.#dictionary, NO_VALUE)
+    if (length <= 0) return NO_VALUE
+    const value = Buffer.allocUnsafe(length)
+    return addon.decompressRow(stored, this.#dictionary, value) === length ? value : NO_VALUE
+  }
+}
+
+function isLeaf(file: PageFile, page: Buffer, number: number): boolean {
+  return hasFlag(page, PAGE_FLAG.LEAF) && file.isTreePage(page, number)
+}
+
+function isWithin(nodes: readonly LeafNode[], low: Buffer | undefined, high: Buffer | undefined): boolean {
+  return (
+    (low === undefined || nodes[0].key.compare(low) >= 0) && (high === undefined || nodes.at(-1)!.key.compare(high) < 0)
+  )
+}
+
+/** The records of all tables fit in one leaf. Undefined if that page is not such a leaf. */
+function treesIn(file: PageFile, number: number): (TreeRecord | undefined)[] | undefined {
+  const page = file.page(number)
+  const nodes = page !== undefined && isLeaf(file, page, number) ? nodesOf(page) : []
+  const tables = nodes.map(({ key }) => TABLE_NAMES.findIndex(name => key.latin1Slice() === `${name}\0`))
+  if (nodes.length === 0 || tables.includes(-1) || !nodes.every(node => node.isTableRecord)) return undefined
+  return TABLES.map(table =>
+    tables.includes(table) ? treeRecordAt(nodes[tables.indexOf(table)].contents, 0) : undefined,
+  )
+}
+
+/** The page of the newest list of tables, if that is newer than `transaction`. */
+function tableListAfter(file: PageFile, transaction: number): number | undefined {
+  let found: number | undefined
+  for (let number = META_PAGES, newest = transaction; number < file.pageCount; number++) {
+    const page = file.page(number)
+    if (page === undefined || integerAt(page, PAGE.TXN) <= newest || treesIn(file, number) === undefined) continue
+    newest = integerAt(page, PAGE.TXN)
+    found = number
+  }
+  return found
+}
