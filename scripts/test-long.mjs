@@ -1,6 +1,7 @@
 // npm run test:long [-- part, file or folder …]: the long forms, with a new seed unless SEED is set. A path runs its
 // test files with the large counts; without arguments every part runs, which takes hours. A variable in the
-// environment overrides its count. Ends with 'N passed, N failed, N skipped' over everything.
+// environment overrides its count. Ends with 'N passed, N failed, N skipped' over everything. `tests:K/N` and
+// `seeds:K/N` run the Kth of N shares of those parts.
 
 import { spawn } from 'node:child_process'
 import { randomInt } from 'node:crypto'
@@ -134,6 +135,10 @@ async function part(name, args, sizes = LONG) {
 }
 
 const asked = process.argv.length > 2 ? process.argv.slice(2) : [...PARTS.keys()]
+for (const name of asked) {
+  const [, whole, share] = /^(tests|seeds):(\d+\/\d+)$/.exec(name) ?? []
+  if (whole !== undefined) PARTS.set(name, PARTS.get(whole).with(0, [...PARTS.get(whole)[0], '--part', share]))
+}
 const paths = asked.filter(name => !PARTS.has(name))
 const unknown = paths.find(path => !existsSync(resolve(root, path)))
 if (unknown !== undefined) {

@@ -1,6 +1,6 @@
-// npm test [-- [--slow | --all] [--redis8] [--seeds N] file-or-folder …]: builds the server and runs the test files,
-// each in a process of its own. Ends with the number of test cases: 'N passed, N failed, N skipped'. Named files run
-// from source, so that failures point at their lines; other runs use precompiled modules.
+// npm test [-- [--slow | --all] [--redis8] [--seeds N] [--part K/N] file-or-folder …]: builds the server and runs the
+// test files, each in a process of its own. Ends with the number of test cases: 'N passed, N failed, N skipped'. Named
+// files run from source, so that failures point at their lines; other runs use precompiled modules.
 // See docs/internals/testing.md.
 
 import { spawn, spawnSync } from 'node:child_process'
@@ -31,7 +31,7 @@ function refuse(message) {
 function commandLine() {
   try {
     const flag = { type: 'boolean' }
-    const options = { slow: flag, all: flag, redis8: flag, seeds: { type: 'string' } }
+    const options = { slow: flag, all: flag, redis8: flag, seeds: { type: 'string' }, part: { type: 'string' } }
     return parseArgs({ allowPositionals: true, options })
   } catch (error) {
     return refuse(error.message)
@@ -51,16 +51,26 @@ function selectedFiles({ positionals, values: { slow, all } }) {
     })
 }
 
+/** Every Nth file from the Kth on, so that N machines share a run. */
+function partOf(files, part = '1/1') {
+  const [number, count] = /^([1-9]\d*)\/([1-9]\d*)$/.exec(part)?.slice(1).map(Number) ?? []
+  if (!(number <= count)) refuse('--part takes K/N, with K from 1 to N')
+  return files.filter((_, i) => i % count === number - 1)
+}
+
 /** The runs that the command line asks for: a file, the name it is reported under, and its own variables. */
 function plan(asked) {
-  const { redis8, seeds } = asked.values
+  const { redis8, seeds, part } = asked.values
   if (redis8 && !process.env.REDIS8_SERVER) refuse('--redis8 needs REDIS8_SERVER, the path of a redis-server 8.8')
   if (seeds !== undefined && !/^[1-9]\d{0,3}$/.test(seeds)) refuse('--seeds takes a count from 1 to 9999')
   const files = selectedFiles(asked).filter(file => !redis8 || usesRedis8(root, file))
   const peers = process.env.VALKEY_SERVER ? 'redis8,valkey' : 'redis8'
   const variables = redis8 ? { SDK_DEPLOYMENTS: process.env.SDK_DEPLOYMENTS ?? peers } : {}
-  if (seeds === undefined) return files.map(file => ({ file, name: file, variables }))
-  const randomized = files.filter(file => isRandomized(root, file))
+  if (seeds === undefined) return partOf(files, part).map(file => ({ file, name: file, variables }))
+  const randomized = partOf(
+    files.filter(file => isRandomized(root, file)),
+    part,
+  )
   const first = Number(process.env.SEED || randomInt(2 ** 32))
   // Far apart, because a test may count upwards from its seed.
   return Array.from({ length: Number(seeds) }, (_, i) => String((first + i * 1_000_003) % 2 ** 32)).flatMap(SEED =>
