@@ -4,16 +4,28 @@ local function digits(number)
   return string.format('%.0f', number)
 end
 
--- Microseconds of Unix time that come after `last`, the storage's clock: they neither repeat nor step back.
-local function timeAfter(last)
+-- A batch takes a microsecond for each message, so the storage's clock may be a little ahead without any step.
+local STEP_US = 100000
+
+-- Microseconds of Unix time that come after `last`, the storage's clock: they neither repeat nor step back. While the
+-- server's clock is behind `last`, the field `behind` is added to it, so that leases and delays go on.
+local function timeAfter(meta, last, behindText)
+  local behind = tonumber(behindText) or 0
   local time = redis.call('TIME')
-  return math.max(tonumber(time[1]) * 1000000 + tonumber(time[2]), tonumber(last) + 1)
+  local now, least = tonumber(time[1]) * 1000000 + tonumber(time[2]), tonumber(last) + 1
+  if now >= least - STEP_US then
+    if behind > 0 then redis.pcall('HSET', meta, 'behind', '0') end
+    return math.max(now, least)
+  end
+  if now + behind >= least - STEP_US then return math.max(now + behind, least) end
+  redis.pcall('HSET', meta, 'behind', digits(least - now))
+  return least
 end
 
 -- nil: the storage was destroyed, and a script must not bring a part of it back.
 local function readClock(meta)
   local last = redis.call('HGET', meta, 'clock')
-  return last and timeAfter(last) or nil
+  return last and timeAfter(meta, last, redis.call('HGET', meta, 'behind')) or nil
 end
 
 -- A script that stores or hands out times calls this with the last of them.

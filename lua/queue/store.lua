@@ -5,7 +5,7 @@
 -- include _guards.lua
 -- include _clock.lua
 local producer = 'p:' .. ARGV[2]
-local meta = redis.call('HMGET', KEYS[1], 'clock', producer)
+local meta = redis.call('HMGET', KEYS[1], 'clock', producer, 'behind')
 if not meta[1] then return redis.error_reply(GONE) end
 local before = meta[2]
 if before then
@@ -13,7 +13,7 @@ if before then
   if sequence == ARGV[3] then return { first, at } end
 end
 local count = #ARGV - 3
-local now = timeAfter(meta[1])
+local now = timeAfter(KEYS[1], meta[1], meta[3])
 mustAllow('HSET', KEYS[1])
 mustAllow('HSET', KEYS[2], 'hash')
 mustAllow('ZADD', KEYS[4], 'zset')

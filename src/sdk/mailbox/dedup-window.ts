@@ -29,6 +29,7 @@ export class DedupWindow {
 
   /** Records up to `logOffset` were there at `nowMs`. */
   note(logOffset: number, nowMs: number): void {
+    this.#followClock(nowMs)
     const last = this.#marks.at(-1)
     if (last && nowMs - last.seenMs < this.windowMs / MARKS_PER_WINDOW) return
     this.#marks.push({ logOffset, seenMs: nowMs })
@@ -36,9 +37,17 @@ export class DedupWindow {
 
   /** The greatest offset that was there a window ago; undefined when none is known to be. */
   olderThan(nowMs: number): number | undefined {
+    this.#followClock(nowMs)
     const firstYoung = this.#marks.findIndex(({ seenMs }) => nowMs - seenMs < this.windowMs)
     const old = firstYoung < 0 ? this.#marks : this.#marks.slice(0, firstYoung)
     this.#marks = [...old.slice(-1), ...this.#marks.slice(old.length)]
     return old.at(-1)?.logOffset
+  }
+
+  /** After a step back, what was seen later than now counts as seen now. */
+  #followClock(nowMs: number): void {
+    const last = this.#marks.at(-1)
+    if (last === undefined || last.seenMs <= nowMs) return
+    this.#marks = [...this.#marks.filter(({ seenMs }) => seenMs <= nowMs), { logOffset: last.logOffset, seenMs: nowMs }]
   }
 }

@@ -23,6 +23,9 @@ import type { MessageState } from './queue-errors.js'
 import { QueueMissingError, StorageFailure } from './queue-errors.js'
 import { NEVER } from './expiration.js'
 
+/** A batch takes a microsecond for each message, so a storage's clock may be a little ahead without any step. */
+const STEP_US = 100_000
+
 interface MemoryStorage {
   readonly messages: Map<number, StoredMessage>
   readonly queues: Map<string, MemoryQueue>
@@ -31,6 +34,8 @@ interface MemoryStorage {
   policy: ExpirationPolicy
   lastUid: number
   clockUs: number
+  /** What is added to a clock that has stepped back, so that leases and delays go on. */
+  behindUs: number
 }
 
 /** The "server" of the memory backend. */
@@ -54,6 +59,7 @@ export class MemoryBackend implements QueueBackend {
       policy: NEVER,
       lastUid: 0,
       clockUs: 0,
+      behindUs: 0,
     })
     return true
   }
@@ -238,7 +244,10 @@ export class MemoryBackend implements QueueBackend {
   }
 
   #tick(at: MemoryStorage): number {
-    at.clockUs = Math.max(this.hub.clock.nowUs(), at.clockUs + 1)
+    const [nowUs, leastUs] = [this.hub.clock.nowUs(), at.clockUs + 1]
+    if (nowUs >= leastUs - STEP_US) at.behindUs = 0
+    else if (nowUs + at.behindUs < leastUs - STEP_US) at.behindUs = leastUs - nowUs
+    at.clockUs = Math.max(nowUs + at.behindUs, leastUs)
     return at.clockUs
   }
 

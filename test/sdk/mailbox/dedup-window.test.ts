@@ -28,3 +28,11 @@ t.test('a window of nothing forgets at once', async t => {
   window.note(2, 5)
   t.equal(window.olderThan(5), 2)
 })
+
+t.test('a step back delays the window by no more than its length', async t => {
+  const window = new DedupWindow(1000)
+  window.note(1, 3_600_000)
+  window.note(2, 0)
+  window.note(3, 500)
+  t.same([window.olderThan(999), window.olderThan(1000), window.olderThan(1500)], [undefined, 1, 3])
+})

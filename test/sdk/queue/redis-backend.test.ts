@@ -13,6 +13,7 @@ import type { Deployment } from '../../support/deployments.js'
 import { startRedisServer } from '../../support/redis-server.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
+import { until } from '../../support/until.js'
 import { eventually, queueContract } from './contract.js'
 
 async function contractOn(t: Test, deployment: Deployment): Promise<void> {
@@ -49,6 +50,19 @@ async function onRedis(t: Test) {
 }
 
 await onEachDeployment(t, 'the contract', contractOn)
+
+t.test("a lease ends although the server's clock has stepped back", async t => {
+  const { redis, backend, storage } = await storageOnRedis(t)
+  const queue = await storage.declareQueue('q', { leaseMs: 200 })
+  await storage.publish('a')
+  await backend.enqueue('s', [{ queue: 'q', from: 0, to: 1, accepted: (await backend.read('s', 0, 1)).messages }])
+  await redis.hincrby('{mq:s}:meta', 'clock', 3_600_000_000)
+  t.equal((await queue.fetch(1)).length, 1)
+  await until(async () => (await queue.fetch(1)).length === 1)
+  await redis.hset('{mq:s}:meta', 'clock', 1)
+  await storage.publish('b')
+  t.equal(await redis.hget('{mq:s}:meta', 'behind'), '0', 'the difference goes once the clock has caught up')
+})
 
 t.test('the keys are those of the layout, all in one slot', async t => {
   const { redis, backend, storage, queue } = await onRedis(t)
