@@ -220,6 +220,7 @@ export class Applier {
       throw error
     } finally {
       context.settlePrefixes()
+      if (keyspace.timers.written.length > 0) keyspace.timers.noteTime(context.nowMs)
     }
     if (this.#reply.failure !== undefined) throw new ReplyError(this.#reply.failure)
     if ((command.flags & Flag.Internal) !== 0) return

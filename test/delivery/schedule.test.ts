@@ -6,7 +6,7 @@ import { START_MS, TimerFixture } from './timer-fixture.js'
 
 t.test('an entry is added once, when due, in order of time and then of scheduling', async t => {
   const f = await TimerFixture.start(t)
-  await f.run(`XSCHEDULE s IN 200 n c; XSCHEDULE s IN 100 n a; XSCHEDULE s AT ${START_MS + 100} n b m x`)
+  await f.run(`XSCHEDULE s AT ${START_MS + 200} n c; XSCHEDULE s IN 100 n a; XSCHEDULE s AT ${START_MS + 100} n b m x`)
   t.has(await f.config('s'), { scheduled: 3, 'next-due': START_MS + 100 })
   f.pass(99)
   await f.replay()

@@ -3,6 +3,8 @@
 
 import assert from 'node:assert/strict'
 import type { Seeded } from '../support/seeded.js'
+import { Ages, stepPending, waitAfter } from './clock-rule.js'
+import type { ClockStep } from './clock-rule.js'
 import { GroupModel } from './group-model.js'
 import type { Entry, Pending } from './group-model.js'
 import { ModelClient, pickWeighted } from './model-host.js'
@@ -14,6 +16,10 @@ const replyOf = (entries: readonly Entry[]): unknown[] => entries.map(({ id, wor
 
 interface Scheduled {
   dueMs: number
+  /** How long before that its wait began; undefined for AT. */
+  waitMs: number | undefined
+  /** The token that XSCHEDULE returned, if the entry has moved since. */
+  firstToken?: string | undefined
   readonly sequence: number
   readonly words: string[]
   readonly name?: string
@@ -28,6 +34,7 @@ export class DeliveryModel implements Model {
   readonly #client: ModelClient
   readonly #groups: GroupModel[]
   readonly #counters = { 'scheduled-added': 0, trimmed: 0, 'dropped-unfinished': 0 }
+  readonly #ages = new Ages()
   #limits = { length: Infinity, ageMs: Infinity, bytes: Infinity, any: false }
   #maxBacklog = Infinity
   #entries: Entry[] = []
@@ -75,6 +82,22 @@ export class DeliveryModel implements Model {
     await pickWeighted(rng, actions)()
   }
 
+  async clockStepped(step: ClockStep): Promise<void> {
+    for (const { pending } of this.#groups) for (const one of pending) stepPending(step, one)
+    this.#ages.step(step, this.#last, this.#limits.ageMs < Infinity)
+    for (const one of this.#scheduled) {
+      if (one.everyMs === undefined) one.firstToken ??= tokenOf(one)
+      if (one.waitMs !== undefined) [one.dueMs, one.waitMs] = waitAfter(step, one.dueMs, one.waitMs)
+    }
+    const rows = this.#addable.map(one => [tokenOf(one), one.dueMs, one.words])
+    await this.#client.expect('XSCHEDULED jobs COUNT 10000', rows)
+    // A repeat that has begun again would be due together with timeouts.
+    for (const one of this.#scheduled.filter(({ dueMs }) => dueMs % 1000 === 0)) {
+      this.#scheduled.splice(this.#scheduled.indexOf(one), 1)
+      await this.#client.expect(`XUNSCHEDULE jobs NAME ${one.name}`, 1)
+    }
+  }
+
   async verify(): Promise<void> {
     await this.#client.expect('XRANGE jobs - +', replyOf(this.#entries))
     await this.#client.expectFields('XCFGGET jobs', { ...this.#counters, scheduled: this.#scheduled.length })
@@ -99,6 +122,11 @@ export class DeliveryModel implements Model {
 
   /** On a full disk, workers that succeed get every entry, scheduled ones included, and retention frees them all. */
   async drain(): Promise<void> {
+    // A step back may have left an entry of AT a year away.
+    for (const one of this.#scheduled.filter(({ waitMs }) => waitMs === undefined)) {
+      this.#scheduled.splice(this.#scheduled.indexOf(one), 1)
+      await this.#client.expect(`XUNSCHEDULE jobs ${tokenOf(one)}`, 1)
+    }
     await this.#host.fillDisk()
     this.#isDiskFull = true
     for (const group of this.#groups) group.isDiskFull = true
@@ -173,12 +201,13 @@ export class DeliveryModel implements Model {
     return [rng.chance(0.9) ? 'k' : 'other', rng.pick(['a', 'a', 'ab', 'c', 'long'.repeat(20)]), 'body', body]
   }
 
-  get #isFull(): boolean {
-    return this.#groups.some(group => group.unread.length + group.pending.length >= this.#maxBacklog)
+  /** @param due scheduled entries that go first */
+  #isFull(due = 0): boolean {
+    return this.#groups.some(group => group.unread.length + group.pending.length + due >= this.#maxBacklog)
   }
 
   #append(words: string[]): string {
-    const ms = this.#host.nowMs()
+    const ms = Math.max(this.#host.nowMs(), this.#last.ms)
     this.#last = { ms, sequence: ms === this.#last.ms ? this.#last.sequence + 1 : 0, rank: this.#last.rank + 1 }
     const id = `${ms}-${this.#last.sequence}`
     this.#entries.push({ id, rank: this.#last.rank, words })
@@ -187,8 +216,9 @@ export class DeliveryModel implements Model {
 
   #add(): Promise<void> {
     const words = this.#words()
-    if (this.#isFull) this.#host.note('backlog')
-    return this.#client.expect(`XADD jobs * ${words.join(' ')}`, this.#isFull ? 'BACKLOG' : this.#append(words))
+    const isFull = this.#isFull(this.#scheduled.filter(({ dueMs }) => dueMs <= this.#host.nowMs()).length)
+    if (isFull) this.#host.note('backlog')
+    return this.#client.expect(`XADD jobs * ${words.join(' ')}`, isFull ? 'BACKLOG' : this.#append(words))
   }
 
   /** Repeats wait while the disk is full. */
@@ -200,9 +230,13 @@ export class DeliveryModel implements Model {
 
   #schedule(): Promise<void> {
     const [words, delayMs] = [this.#words(), 300 + 1000 * this.#rng.below(4)]
-    const one = { dueMs: this.#host.nowMs() + delayMs, sequence: ++this.#sequence, words }
+    const [dueMs, isAt] = [this.#host.nowMs() + delayMs, this.#rng.chance(0.2)]
+    const one = { dueMs, waitMs: isAt ? undefined : delayMs, sequence: ++this.#sequence, words }
     this.#scheduled.push(one)
-    return this.#client.expect(`XSCHEDULE jobs IN ${delayMs} ${words.join(' ')}`, tokenOf(one))
+    return this.#client.expect(
+      `XSCHEDULE jobs ${isAt ? `AT ${dueMs}` : `IN ${delayMs}`} ${words.join(' ')}`,
+      tokenOf(one),
+    )
   }
 
   /** @param everyMs only at the point of a second at which schedules are due */
@@ -212,7 +246,7 @@ export class DeliveryModel implements Model {
     const old = this.#scheduled.find(one => one.name === name)
     if (old !== undefined && everyMs === undefined) this.#host.note('debounced')
     const isKept = everyMs !== undefined && old?.everyMs === everyMs
-    const time = isKept ? old : { dueMs: this.#host.nowMs() + delayMs, sequence: ++this.#sequence }
+    const time = isKept ? old : { dueMs: this.#host.nowMs() + delayMs, waitMs: delayMs, sequence: ++this.#sequence }
     const one = { ...time, words, name, everyMs }
     this.#scheduled = [...this.#scheduled.filter(other => other !== old), one]
     const when = `${everyMs === undefined ? 'IN' : 'EVERY'} ${delayMs}`
@@ -221,19 +255,21 @@ export class DeliveryModel implements Model {
 
   async #unschedule(): Promise<void> {
     for (const one of this.#scheduled.splice(this.#rng.below(3), 1)) {
-      const which = one.name !== undefined && this.#rng.chance(0.5) ? `NAME ${one.name}` : tokenOf(one)
+      const which =
+        one.name !== undefined && this.#rng.chance(0.5) ? `NAME ${one.name}` : (one.firstToken ?? tokenOf(one))
       for (const reply of [1, 0]) await this.#client.expect(`XUNSCHEDULE jobs ${which}`, reply)
     }
   }
 
   #addDue(nowMs: number): void {
     for (const one of this.#addable) {
-      if (one.dueMs > nowMs || this.#isFull) return
+      if (one.dueMs > nowMs || this.#isFull()) return
       this.#append(one.words)
       this.#count('scheduled-added')
       if (one.everyMs === undefined) this.#scheduled.splice(this.#scheduled.indexOf(one), 1)
       else {
         while (one.dueMs <= nowMs) one.dueMs += one.everyMs
+        one.waitMs = one.everyMs
         this.#host.note('repeated')
       }
     }
@@ -264,7 +300,7 @@ export class DeliveryModel implements Model {
     const delayMs = mode === 'FATAL' ? undefined : rng.pick([undefined, undefined, 0, 1000, 1001])
     if (mode === 'SILENT') one.deliveries = Math.max(one.deliveries - 1, 0)
     group.count('nacked')
-    group.fail(one, mode === 'FATAL' ? 'fatal' : 'nack', nowMs + (delayMs ?? group.backoff))
+    group.fail(one, mode === 'FATAL' ? 'fatal' : 'nack', nowMs, delayMs ?? group.backoff)
     await this.#client.expect(
       `XNACK jobs ${group.name} ${mode} IDS 1 ${id}${delayMs === undefined ? '' : ` DELAY ${delayMs}`}`,
       1,
@@ -280,6 +316,7 @@ export class DeliveryModel implements Model {
     await host.pass(300)
     this.#trim()
     await host.pass(399)
+    this.#trim()
     await host.pass(1)
     for (const group of this.#groups) group.expire(host.nowMs())
   }
@@ -288,10 +325,14 @@ export class DeliveryModel implements Model {
     const { length, ageMs, bytes, any } = this.#limits
     const sizeOf = ({ id, words }: Entry): number =>
       [id, ...words].reduce((sum, word) => sum + `$${word.length}\r\n${word}\r\n`.length, '*2\r\n*4\r\n'.length)
+    const nowMs = this.#host.nowMs()
+    if (this.#entries.length > 0) this.#ages.advance(nowMs, ageMs, parseInt(this.#entries[0].id), this.#last)
     this.#entries = this.#entries.filter((entry, i, all) => {
       const bytesFromHere = all.slice(i).reduce((sum, later) => sum + sizeOf(later), 0)
       const isWithin =
-        all.length - i <= length && bytesFromHere <= bytes && this.#host.nowMs() - parseInt(entry.id) <= ageMs
+        all.length - i <= length &&
+        bytesFromHere <= bytes &&
+        this.#ages.ageOf(entry.rank, parseInt(entry.id), nowMs) <= ageMs
       const isNeeded = this.#groups.some(group => group.needs(entry))
       if (isWithin || (isNeeded && !any)) return true
       this.#count('trimmed')

@@ -28,6 +28,8 @@ class Task {
 export class EventLoop {
   /** Moves only between commands, so that both servers run a command at the same time. */
   wallMs = START_MS
+  /** What advance() has let pass. */
+  elapsedMs = 0
   #nowUs = 0
   readonly #tasks = new Set<Task>()
 
@@ -61,7 +63,7 @@ export class EventLoop {
   reset(): void {
     this.#tasks.clear()
     this.wallMs = START_MS
-    this.#nowUs = 0
+    this.#nowUs = this.elapsedMs = 0
   }
 
   /** @param readingUs how far each reading advances it: the more, the less work fits into a time slice */
@@ -76,6 +78,7 @@ export class EventLoop {
 
   advance(ms: number): void {
     this.wallMs += ms
+    this.elapsedMs += ms
     this.#nowUs += ms * 1000
   }
 

@@ -2,6 +2,8 @@
 // allowed, and that nothing which had to come first was passed over. It shares no code with the server.
 
 import assert from 'node:assert/strict'
+import { stepPending, waitAfter } from './clock-rule.js'
+import type { ClockStep } from './clock-rule.js'
 import { Buckets, Shares } from './fair-limits.js'
 import type { Certainty, Queue, Rate } from './fair-limits.js'
 
@@ -28,6 +30,7 @@ export interface Options {
 /** Of XTENANT SET. */
 export interface OwnLimits {
   pausedUntilMs?: number
+  pausedForMs?: number
   rate?: Buckets
   maxPending?: number
 }
@@ -40,6 +43,8 @@ export interface Item {
   deliveries: number
   /** When it was delivered, or when its retry is due. */
   atMs: number
+  /** How long before that a retry began to wait. */
+  waitMs?: number
   isRedriven?: boolean
   /** It was deleted in flight, and then options changed: its fields may be unknown. */
   isAnonymous?: boolean
@@ -55,6 +60,7 @@ export class FairGroup {
   readonly weights = new Map<string, number>()
   readonly limits = new Map<string, OwnLimits>()
   pausedUntilMs = 0
+  pausedForMs = 0
   /** The disk is full, and the index has only a window of the backlog. */
   seesWindow = false
   readonly pending = new Map<Job, Item>()
@@ -187,9 +193,9 @@ export class FairGroup {
     if (item.state !== 'flight' || (by === 'retention' && this.#laneOf(job) === undefined)) this.pending.delete(job)
   }
 
-  fail(item: Item, isFatal: boolean, delayMs = this.options.BACKOFF?.[0] ?? 0): void {
+  fail(item: Item, isFatal: boolean, delayMs = this.options.BACKOFF?.[0] ?? 0, lateMs = 0): void {
     if (this.#exists(item) && !isFatal && !this.#isExhausted(item.deliveries)) {
-      Object.assign(item, { state: 'retry', owner: '', atMs: this.host.nowMs() + delayMs })
+      Object.assign(item, { state: 'retry', owner: '', atMs: this.host.nowMs() + delayMs - lateMs, waitMs: delayMs })
       if (!this.#accepts(item.job)) this.pending.delete(item.job)
       return
     }
@@ -203,7 +209,7 @@ export class FairGroup {
     const { ACKWAIT = Infinity } = this.options
     for (const item of this.inFlight) {
       const lateMs = this.host.nowMs() - item.atMs - ACKWAIT
-      if (lateMs >= 0) this.fail(item, false, (this.options.BACKOFF?.[0] ?? 0) - lateMs)
+      if (lateMs >= 0) this.fail(item, false, undefined, lateMs)
     }
   }
 
@@ -222,6 +228,19 @@ export class FairGroup {
     // Each letter may take the head of a lane from another tenant for a moment.
     if (this.options.ORDERBY !== undefined) this.#shares.reset()
     return before - this.letters.length
+  }
+
+  clockStepped(step: ClockStep): void {
+    const isBack = step.toMs < step.fromMs
+    for (const item of this.pending.values()) stepPending(step, item)
+    ;[this.pausedUntilMs, this.pausedForMs] = waitAfter(step, this.pausedUntilMs, this.pausedForMs)
+    for (const own of this.limits.values()) {
+      const isPaused = (own.pausedUntilMs ?? 0) > step.fromMs
+      ;[own.pausedUntilMs, own.pausedForMs] = isPaused ? waitAfter(step, own.pausedUntilMs!, own.pausedForMs!) : [0, 0]
+      if (isBack) own.rate?.restart(step.toMs)
+    }
+    if (isBack) for (const buckets of [this.#rate, this.#ratePer]) buckets.restart(step.toMs)
+    this.#shares.reset()
   }
 
   rows(): PendingRow[] {

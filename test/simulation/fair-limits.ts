@@ -14,7 +14,7 @@ export class Buckets {
 
   constructor(
     readonly rate: Rate | undefined,
-    readonly sinceMs: number,
+    private sinceMs: number,
   ) {}
 
   hasToken(name: string, nowMs: number, certainty: Certainty): boolean {
@@ -31,6 +31,12 @@ export class Buckets {
   /** The name has had another rate. */
   forget(name: string, nowMs: number): void {
     this.#levels.set(name, { surely: 0, possibly: this.rate?.[0] ?? 0, atMs: nowMs })
+  }
+
+  /** After a step back, each bucket refills from now on, and may have been filled. */
+  restart(nowMs: number): void {
+    this.#levels.clear()
+    this.sinceMs = nowMs
   }
 
   #refilled(name: string, nowMs: number, [count, periodMs]: Rate): Record<Certainty, number> {

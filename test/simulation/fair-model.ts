@@ -3,6 +3,7 @@
 
 import assert from 'node:assert/strict'
 import type { Seeded } from '../support/seeded.js'
+import type { ClockStep } from './clock-rule.js'
 import { FairGroup } from './fair-group.js'
 import type { Item, Job, Options, OwnLimits, PendingRow } from './fair-group.js'
 import { Buckets } from './fair-limits.js'
@@ -88,6 +89,10 @@ export class FairModel implements Model {
     for (const each of this.#groups) each.watchShares()
   }
 
+  async clockStepped(step: ClockStep): Promise<void> {
+    for (const group of this.#groups) group.clockStepped(step)
+  }
+
   async verify(): Promise<void> {
     await this.#client.expect('XRANGE jobs - +', [...this.#jobs].map(entryOf))
     await this.#checkLag()
@@ -161,7 +166,8 @@ export class FairModel implements Model {
 
   #pause(group: FairGroup): Promise<void> {
     const ms = this.#rng.pick([0, 1000, 1001, 2000])
-    group.pausedUntilMs = this.#host.nowMs() + ms
+    group.pausedUntilMs = ms === 0 ? 0 : this.#host.nowMs() + ms
+    group.pausedForMs = ms
     return this.#client.expect(`XCFGSET jobs GROUP ${group.name} PAUSE ${ms === 0 ? 'NONE' : ms}`, 'OK')
   }
 
@@ -175,7 +181,7 @@ export class FairModel implements Model {
     const [ms, maxPending] = [rng.pick([0, 1000, 2001]), rng.pick([1, 2, 5, undefined])]
     const rate = rng.pick([[2, 1000] as const, [9, 2000] as const, undefined])
     await pickWeighted<() => Promise<void>>(rng, [
-      [1, () => set({ pausedUntilMs: nowMs + ms }, `PAUSE ${ms}`)],
+      [1, () => set({ pausedUntilMs: nowMs + ms, pausedForMs: ms }, `PAUSE ${ms}`)],
       [1, () => set({ maxPending }, `MAXPENDING ${maxPending ?? 'NONE'}`)],
       [1, () => set({ rate: rate && new Buckets(rate, nowMs) }, `RATE ${rate?.join(' ') ?? 'NONE'}`)],
       [1, async () => group.purge(tenant, (await this.#client.call(`XTENANT PURGE ${who}`)) as number)],

@@ -14,6 +14,8 @@ export interface Pending {
   deliveries: number
   /** When it was delivered, or when its retry is due. */
   atMs: number
+  /** How long before that a retry began to wait. */
+  waitMs?: number
   value: string | undefined
   readonly redriven: boolean
 }
@@ -85,9 +87,9 @@ export class GroupModel {
     this.note(counter)
   }
 
-  fail(one: Pending, reason: string, dueMs: number): void {
+  fail(one: Pending, reason: string, nowMs: number, waitMs: number): void {
     if (this.exists(one) && reason !== 'fatal' && one.deliveries < this.maxDeliver) {
-      Object.assign(one, { state: 'retry', owner: '', atMs: dueMs })
+      Object.assign(one, { state: 'retry', owner: '', atMs: nowMs + waitMs, waitMs })
       return
     }
     this.remove(one)
@@ -101,7 +103,7 @@ export class GroupModel {
   expire(nowMs: number): void {
     for (const one of this.pending.filter(({ state, atMs }) => state === 'flight' && atMs + this.ackWait <= nowMs)) {
       this.count('timed-out')
-      this.fail(one, 'timeout', nowMs + this.backoff)
+      this.fail(one, 'timeout', nowMs, this.backoff)
     }
   }
 
@@ -145,7 +147,7 @@ export class GroupModel {
       if (isBusy) this.note('blocked by order')
       else deliver(one)
     }
-    for (const one of ended) this.fail(one, 'max-deliveries', 0)
+    for (const one of ended) this.fail(one, 'max-deliveries', 0, 0)
     return batch.length === 0 && ended.length > 0 ? this.read(owner, count, nowMs) : batch
   }
 

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import RedisParser from 'redis-parser'
 import type { Seeded } from '../support/seeded.js'
+import type { ClockStep } from './clock-rule.js'
 import { SCRIPTS } from './templates.js'
 import type { Command } from './workload.js'
 
@@ -20,6 +21,8 @@ export interface ModelHost {
 export interface Model {
   start(): Promise<void>
   step(): Promise<void>
+  /** The wall clock was set, and the servers have corrected their deadlines. */
+  clockStepped(step: ClockStep): Promise<void>
   verify(): Promise<void>
   /** Fills the disk and empties the queues. */
   drain(): Promise<void>

@@ -21,7 +21,14 @@ t.test('delivery policies follow their model through crashes', async t => {
   const { status, stdout, stderr } = simulate(['--model', '--crashes', crashes, '--seed', String(SEED)])
   if (!t.equal(status, 0, 'every reply is the predicted one', { stderr })) return
   const counts = JSON.parse(stdout) as Record<string, number>
-  const groups = ['timed-out', 'redelivered', 'dead-lettered', 'blocked by order']
+  const groups = [
+    'clock set forward',
+    'clock set back',
+    'timed-out',
+    'redelivered',
+    'dead-lettered',
+    'blocked by order',
+  ]
   for (const event of [...groups, 'scheduled-added', 'repeated', 'debounced', 'trimmed']) {
     t.ok(counts[event] > 0, event)
   }

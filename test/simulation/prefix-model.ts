@@ -3,6 +3,8 @@
 
 import assert from 'node:assert/strict'
 import type { Seeded } from '../support/seeded.js'
+import { stepPending } from './clock-rule.js'
+import type { ClockStep } from './clock-rule.js'
 import { GroupModel } from './group-model.js'
 import type { Entry } from './group-model.js'
 import { ModelClient, pickWeighted } from './model-host.js'
@@ -74,6 +76,14 @@ export class PrefixModel implements Model {
     ]
     await pickWeighted(rng, actions)()
     this.#collectLetters()
+  }
+
+  async clockStepped(step: ClockStep): Promise<void> {
+    for (const stream of this.#streams.values()) {
+      // No step is shorter than IDLETTL.
+      stream.idleSeconds = 0
+      for (const one of stream.group.pending) stepPending(step, one)
+    }
   }
 
   async verify(): Promise<void> {
@@ -195,7 +205,7 @@ export class PrefixModel implements Model {
     }
     const mode = rng.pick(['FAIL', 'FAIL', 'FATAL'])
     group.count('nacked')
-    group.fail(one, mode === 'FATAL' ? 'fatal' : 'nack', this.#host.nowMs() + group.backoff)
+    group.fail(one, mode === 'FATAL' ? 'fatal' : 'nack', this.#host.nowMs(), group.backoff)
     await this.#client.expect(`XNACK ${key} g ${mode} IDS 1 ${one.entry.id}`, 1)
   }
 

@@ -1,5 +1,5 @@
 // The crash simulation's command line:
-// npm run simulate -- [--crashes N] [--seed N] [--trace] [--no-verify] [--unload] [--bound BYTES]
+// npm run simulate -- [--crashes N] [--seed N] [--trace] [--no-verify] [--unload] [--bound BYTES] [--steady-clock]
 //                     [--model | --fair | --prefix | --read-errors]
 // Runs consecutive seeds, each on an empty directory, and prints counts of what happened as JSON.
 
@@ -14,6 +14,7 @@ import { FairModel } from './fair-model.js'
 import { PrefixModel } from './prefix-model.js'
 import { ReadErrorSimulation } from './read-errors.js'
 import { Simulation } from './simulation.js'
+import { WallClock } from './wall-clock.js'
 import type { Command } from './workload.js'
 
 const CRASHES_PER_SEED = 10
@@ -33,6 +34,7 @@ const { values } = parseArgs({
     fair: { type: 'boolean' },
     prefix: { type: 'boolean' },
     'read-errors': { type: 'boolean' },
+    'steady-clock': { type: 'boolean' },
     bound: { type: 'string' },
     trace: { type: 'boolean' },
     'always-verify': { type: 'boolean' },
@@ -68,6 +70,7 @@ process.on('exit', code => {
     (values.fair === true ? ' --fair' : '') +
     (values.prefix === true ? ' --prefix' : '') +
     (values['read-errors'] === true ? ' --read-errors' : '') +
+    (values['steady-clock'] === true ? ' --steady-clock' : '') +
     (values.bound === undefined ? '' : ` --bound ${values.bound}`)
   if (code === 1)
     writeSync(2, `Repeat with: npm run simulate -- --seed ${seed} --crashes ${CRASHES_PER_SEED} --trace${mode}\n`)
@@ -75,6 +78,7 @@ process.on('exit', code => {
 
 const loop = new EventLoop()
 loop.install()
+WallClock.install(loop)
 for (; counts.crashes < crashes; seed++) {
   const dir = join(root, String(seed))
   loop.reset()
@@ -86,6 +90,7 @@ for (; counts.crashes < crashes; seed++) {
     loop,
     verifyShare: values['no-verify'] === true ? 0 : values['always-verify'] === true ? 1 : 0.75,
     unload: values.unload === true,
+    stepsClock: values['steady-clock'] !== true,
     model: MODELS.find(([name]) => values[name] === true)?.[1],
     bound: values.bound === undefined ? undefined : Number(values.bound),
     note,

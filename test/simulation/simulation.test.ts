@@ -42,7 +42,8 @@ t.test('a server that crashes again and again stays equal to one that never does
   const phases = ['idle', 'encoding', 'encoded', 'committed']
   const overlaps = phases.flatMap(phase => [`request while ${phase}`, `crash while ${phase}`])
   const packing = ['cleaning while idle', 'cleaning while encoding', 'conversion']
-  for (const event of [...overlaps, ...packing, 'checkpoint failure', 'eviction', 'unloading', 'cold read'])
+  const steps = ['clock set forward', 'clock set back']
+  for (const event of [...overlaps, ...packing, ...steps, 'checkpoint failure', 'eviction', 'unloading', 'cold read'])
     t.ok(counts[event] > 0, event)
 })
 
@@ -59,7 +60,15 @@ for (const { fix, seeds, row, finding } of [
   { fix: 'tree-id', seeds: [28, 180], row: '(Stream|Consumer(Group)?)', finding: /in use before it was given out/ },
   { fix: 'producer-release', seeds: [18, 47], row: 'Producer', finding: /has lost its idempotent IDs/ },
 ]) {
-  const [verified, unverified] = seeds.map(seed => ['--crashes', '5000', '--bound', '0', '--seed', String(seed)])
+  const [verified, unverified] = seeds.map(seed => [
+    '--crashes',
+    '5000',
+    '--bound',
+    '0',
+    '--steady-clock',
+    '--seed',
+    String(seed),
+  ])
   const skip = process.env.LONG === undefined && 'runs in test:long'
   t.test(
     `with the ${fix} fix reverted, the verifying mode fails`,

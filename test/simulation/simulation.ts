@@ -16,6 +16,7 @@ import { Client, Instance, isWakeupPending } from './instance.js'
 import type { Model, ModelHost } from './model-host.js'
 import { assertSameReplies, forReference, splitReplies } from './replies.js'
 import { assertSameState } from './state.js'
+import { WallClock } from './wall-clock.js'
 import { Workload } from './workload.js'
 import type { Command } from './workload.js'
 
@@ -28,6 +29,8 @@ export interface SimulationOptions {
   readonly verifyShare: number
   /** Checkpoints and unloads all values between any two requests. */
   readonly unload: boolean
+  /** Sets the wall clock forward and back now and then. */
+  readonly stepsClock: boolean
   /** Takes the commands from this model, which checks their replies. */
   readonly model?: new (rng: Seeded, host: ModelHost) => Model
   /** The subject's packed-max-bytes; drawn anew now and then if undefined. */
@@ -54,6 +57,8 @@ export class Simulation {
   readonly #rng: Seeded
   /** Apart, so that the number of reads does not change the commands of a seed. */
   readonly #deviceRng: Seeded
+  readonly #clockRng: Seeded
+  readonly #wallClock: WallClock
   readonly #workload: Workload
   #subject!: Instance
   #reference!: Instance
@@ -73,6 +78,8 @@ export class Simulation {
     // The generator's first numbers are alike for neighbouring seeds.
     this.#rng = new Seeded(Math.imul(options.seed, 0x85ebca6b))
     this.#deviceRng = new Seeded(Math.imul(options.seed, 0x9e3779b1))
+    this.#clockRng = new Seeded(Math.imul(options.seed, 0xc2b2ae35))
+    this.#wallClock = new WallClock(this.#loop, this.#clockRng)
     const world = { nowMs: () => this.#loop.wallMs, port: () => this.#reference.server.tcpPort }
     this.#workload = new Workload(this.#rng, world)
   }
@@ -87,6 +94,7 @@ export class Simulation {
     for (let i = 0; i < 4 && model === undefined; i++) await this.#exchange(this.#workload.fill())
     while (this.#crashes < this.#options.crashes) {
       for (let left = rng.below(rng.pick([5, 20, 60])); left > 0; left--) {
+        if (this.#options.stepsClock && this.#clockRng.chance(0.03)) await this.#stepClock(model)
         if (model !== undefined) {
           await model.step()
           continue
@@ -101,6 +109,8 @@ export class Simulation {
       }
       await this.#crash()
       await this.#start()
+      this.#wallClock.restarted(this.#subject.server, this.#reference.server)
+      await loop.turn()
       if (model !== undefined && (rng.chance(0.5) || this.#crashes === this.#options.crashes)) await model.verify()
       // Not always: comparing loads every value, and commands must meet unloaded ones too.
       if (rng.chance(0.15) || this.#crashes === this.#options.crashes) await this.#compare()
@@ -127,6 +137,19 @@ export class Simulation {
     })
     await model.start()
     return model
+  }
+
+  async #stepClock(model: Model | undefined): Promise<void> {
+    if (this.#waiting.length > 0) return
+    // A step back would revive what only one server's expire cycle has removed.
+    if (model === undefined) await this.#exchange([['PING'], ...this.#keyLookups(), ...this.#hashLookups()], false)
+    await this.#disturb()
+    const step = this.#wallClock.step([this.#subject.server, this.#reference.server])
+    this.#options.note(step.toMs > step.fromMs ? 'clock set forward' : 'clock set back', [
+      [`${step.toMs - step.fromMs}`],
+    ])
+    await this.#loop.turn()
+    await model?.clockStepped(step)
   }
 
   /** Both servers get a quota of one byte, and then a key that overdraws their reserves. */
@@ -418,6 +441,21 @@ export class Simulation {
   async #compare(): Promise<void> {
     await this.#exchange([['FUNCTION', 'LIST', 'WITHCODE'], ...this.#hashLookups()], false)
     assertSameState(this.#subject.server, this.#reference.server)
+  }
+
+  /** Of all keys, also those that have expired. */
+  #keyLookups(): Command[] {
+    return [this.#subject, this.#reference].flatMap(({ server }) =>
+      server.keyspace.databases.flatMap(db => {
+        const names = db.scanner.scanAll(0n, 1e6).entries.map(({ name }) => name)
+        return names.length === 0
+          ? []
+          : [
+              ['SELECT', String(db.index)],
+              ['EXISTS', ...names],
+            ]
+      }),
+    )
   }
 
   /** Looking a key up removes what has expired of it. */

@@ -12,12 +12,13 @@ import { parseOne } from '../../resp/request-parser.js'
 import { Request } from '../../resp/request.js'
 import type { ByteReader } from '../../storage/pages/byte-reader.js'
 import { wordsOf } from '../../types/stream/delivery/entry-fields.js'
-import { PAUSED_UNTIL } from '../../types/stream/delivery/group-delivery.js'
+import { PAUSED_FOR, PAUSED_UNTIL } from '../../types/stream/delivery/group-delivery.js'
 import type { GroupDelivery } from '../../types/stream/delivery/group-delivery.js'
 import { optionsOf } from '../../types/stream/delivery/group-policy.js'
 import { PendingLists } from '../../types/stream/groups/pending-lists.js'
+import { AGE_MARKS, ageMarkArguments, ageMarksOf } from '../../types/stream/policy/aging.js'
 import { IDLE_ACTIVITY, IDLE_SINCE } from '../../types/stream/policy/idle.js'
-import { decodeScheduled, ruleText, tokenOf } from '../../types/stream/policy/schedule.js'
+import { decodeScheduled, ruleText, tokenOf, waitArguments } from '../../types/stream/policy/schedule.js'
 import { HAS_INDEXED_GROUPS } from '../../types/stream/policy/stream-policy.js'
 import { ScheduleReceipts } from '../../types/stream/policy/schedule-receipts.js'
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
@@ -55,9 +56,11 @@ export function writePolicies(file: StreamFileWriter, stream: StreamValue, onSec
   write(
     SECTION.policyState,
     Object.entries(policy.state)
-      .filter(([name]) => !DERIVED_STATE.includes(name))
+      .filter(([name]) => !DERIVED_STATE.includes(name) && name !== AGE_MARKS)
       .map(([name, value]) => ['COUNTER', name, value]),
   )
+  const marks = ageMarksOf(policy)
+  if (marks.length > 0) write(SECTION.policyState, [ageMarkArguments(marks)])
   const options = Object.entries(policy.settings)
     .filter(([name]) => name !== INHERITED)
     .flat()
@@ -96,13 +99,17 @@ function bytesOf(args: readonly Buffer[]): number {
   return args.reduce((bytes, arg) => bytes + arg.length, 0)
 }
 
+function optional(value: number | undefined): number[] {
+  return value === undefined ? [] : [value]
+}
+
 function* scheduledEntries(policy: StreamPolicy): Generator<Arguments> {
   const words = new Request()
   for (const { key, value } of policy.schedule.from()) {
-    const { name, rule, fields } = decodeScheduled(value)
+    const { wait, name, rule, fields } = decodeScheduled(value)
     parseOne(fields, 0, words)
     const start = name === undefined ? ['SCHEDULED', tokenOf(key)] : ['NAMED', tokenOf(key), name, ruleText(rule)]
-    yield [...start, ...Array.from({ length: words.argc }, (_, i) => words.bytes(i))]
+    yield [...waitArguments(wait), ...start, ...Array.from({ length: words.argc }, (_, i) => words.bytes(i))]
   }
   for (const receipt of new ScheduleReceipts(policy).all()) yield receiptArguments(receipt)
 }
@@ -111,18 +118,21 @@ function* groupState(group: StreamGroup, delivery: GroupDelivery, lists: Pending
   const prefix = ['GROUP', group.name]
   const { record } = delivery
   for (const name of COUNTERS) if (record.counter(name) > 0) yield [...prefix, 'COUNTER', name, record.counter(name)]
-  if (record.counter(PAUSED_UNTIL) > 0) yield [...prefix, 'PAUSED-UNTIL', record.counter(PAUSED_UNTIL)]
+  const [untilMs, pauseMs] = [record.counter(PAUSED_UNTIL), record.counter(PAUSED_FOR)]
+  if (untilMs > 0) yield [...prefix, 'PAUSED-UNTIL', untilMs, ...optional(pauseMs || undefined)]
   for (const origin of originsOf(delivery)) yield [...prefix, 'ORIGIN', origin]
   for (const { id } of lists.all(group).entries()) {
     const payload = delivery.payloadOf(id)
     if (payload !== undefined) yield [...prefix, 'REDRIVEN', formatId(id), ...wordsOf(payload)]
     const hold = delivery.scheduler.holdOf(id)
     if (hold === undefined) continue
-    yield [...prefix, 'HELD', formatId(id), QUEUE_NAMES[hold.queue], hold.dueMs, hold.consumer, hold.reason]
+    const { queue, dueMs, consumer, reason, waitMs } = hold
+    yield [...prefix, 'HELD', formatId(id), QUEUE_NAMES[queue], dueMs, consumer, reason, ...optional(waitMs)]
   }
   const { backlog, limits, purges } = delivery.scheduler
-  for (const { value, pausedUntil = 0, rate, maxPending = 0, maxBacklog = 0 } of limits.all()) {
-    yield [...prefix, 'LIMITS', value, pausedUntil, rate?.count ?? 0, rate?.periodMs ?? 0, maxPending, maxBacklog]
+  for (const { value, pausedUntil = 0, pausedFor, rate, maxPending = 0, maxBacklog = 0 } of limits.all()) {
+    const numbers = [pausedUntil, rate?.count ?? 0, rate?.periodMs ?? 0, maxPending, maxBacklog]
+    yield [...prefix, 'LIMITS', value, ...numbers, ...optional(pausedFor)]
   }
   for (const { key, lastId } of purges.all()) yield [...prefix, 'PURGED', key, formatId(lastId)]
   if (backlog.indexedTo === undefined) return

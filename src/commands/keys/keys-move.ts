@@ -1,7 +1,7 @@
 // RENAME, RENAMENX, COPY and MOVE: a value under another name or in another database. The expiry goes with it.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import type { Database } from '../../keyspace/keyspace.js'
+import type { Database, KeyEntry } from '../../keyspace/keyspace.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import { letterTargetOf } from '../../types/stream/prefix/resolve.js'
 import { requireKeyAccess } from '../acl/implied-access.js'
@@ -39,6 +39,7 @@ function rename(ctx: CommandContext, from: string, to: string): void {
   const before = ctx.db.peek(to)?.type
   const taken = ctx.db.detach(from)!
   const entry = ctx.db.put(to, taken.value)
+  noteArrival(ctx, ctx.db, entry)
   entry.stamp = taken.stamp
   if (taken.expireAtMs !== 0) ctx.db.setExpiry(entry, taken.expireAtMs)
   ctx.changed()
@@ -122,6 +123,7 @@ const move = defineCommand({
     // As a deletion and a plain MOVE, which every release and every Redis replica can run.
     if (to.remove(key) && !ctx.replaying) ctx.sideEffect(database, ['DEL', key])
     const entry = to.put(key, taken.value)
+    noteArrival(ctx, to, entry)
     entry.stamp = taken.stamp
     if (taken.expireAtMs !== 0) to.setExpiry(entry, taken.expireAtMs)
     if (replace) ctx.effect('MOVE', key, database)
@@ -178,6 +180,7 @@ const copy = defineCommand({
     if (before !== undefined && !replace) return ctx.reply.integer(0)
     if (source.type === 'stream') requireDeadLetterAccess(ctx, to, source.value as StreamValue)
     const entry = target.put(to, source.value.copy())
+    noteArrival(ctx, target, entry)
     if (source.expireAtMs !== 0) target.setExpiry(entry, source.expireAtMs)
     ctx.changed()
     ctx.signalModified(to, target)
@@ -189,3 +192,8 @@ const copy = defineCommand({
 })
 
 export const moveCommands: readonly CommandSpec<never>[] = [renameRow, renamenx, move, copy]
+
+/** The pass that follows a step of the clock may be beyond the new key. */
+function noteArrival(ctx: CommandContext, db: Database, { type, name }: KeyEntry): void {
+  if (type === 'stream' && !ctx.replaying) ctx.server.timers?.steps.noteArrival(db.generationNumber, name)
+}

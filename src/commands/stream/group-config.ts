@@ -44,7 +44,7 @@ export function setGroupConfig(ctx: CommandContext, key: string, config: GroupCo
     if (target.group.delivery?.policy.filter !== undefined) advanceIndex(ctx, target, STEP_ENTRIES)
     PolicyOutcome.record(ctx, target, outcome => {
       outcome.configure(policy)
-      if (pauseMs !== undefined) outcome.pauseUntil(pauseMs ? ctx.nowMs + pauseMs : 0)
+      if (pauseMs !== undefined) outcome.pauseUntil(pauseMs ? ctx.nowMs + pauseMs : 0, pauseMs ?? 0)
       for (const [value, weight] of config.weights) outcome.setWeight(value, weight)
       if (hadWeights && policy.fairBy === undefined) outcome.setWeight(null, null)
       if (hadLimits && policy.fairBy === undefined) outcome.setLimits(null)

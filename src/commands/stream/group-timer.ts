@@ -7,9 +7,11 @@ import type { StreamId } from '../../base/stream-id.js'
 import { Queue } from '../../types/stream/scheduler/hold.js'
 import { REINDEX_FROM } from '../../types/stream/delivery/group-delivery.js'
 import { backoffMs } from '../../types/stream/delivery/group-policy.js'
+import { SKEW_MS } from '../../types/stream/policy/clock-steps.js'
 import { DEAD_LETTER_RETRY_MS } from '../../types/stream/prefix/readiness.js'
 import type { StreamGroup, Pending, StreamValue } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
+import { restartDeliveries, retimeInUse } from './clock/retiming.js'
 import { deadLetter, lettersWaitForDisk } from './delivery/dead-letters.js'
 import { releaseTrimmedBatch } from './delivery/deleted-entries.js'
 import { failuresThatFit, SPACE_POLL_MS } from './delivery/disk-limits.js'
@@ -25,6 +27,7 @@ export function runGroupTimer(ctx: CommandContext, key: string, stream: StreamVa
   const delivery = group.delivery!
   const { scheduler } = delivery
   const target = { key, stream, group }
+  if (!retimeInUse(ctx, target)) return ctx.nowMs
   PolicyOutcome.record(ctx, target, reindexPending)
   PolicyOutcome.record(ctx, target, outcome => releaseTrimmedBatch(outcome, delivery.trimmedFrom))
   const timeoutsDueMs = expireDeliveries(ctx, target)
@@ -43,7 +46,7 @@ export function runGroupTimer(ctx: CommandContext, key: string, stream: StreamVa
 /** Before a read, which should not wait for the timer to release entries. */
 export function catchUpWithTimer(ctx: CommandContext, target: KeyedGroup): void {
   const delivery = target.group.delivery!
-  expireDeliveries(ctx, target)
+  if (retimeInUse(ctx, target)) expireDeliveries(ctx, target)
   if (delivery.consumerScan?.waitsForRoom === true) delivery.record.wakeAt(ctx.nowMs)
 }
 
@@ -114,6 +117,12 @@ function expireDeliveries(ctx: CommandContext, target: KeyedGroup): number {
   })
   const [next] = group.oldestUnheld(ackWait === Infinity ? -1 : Infinity)
   if (next === undefined) return (delivery.timeoutsDueMs = Infinity)
+  if (next.deliveredMs > nowMs + SKEW_MS) {
+    // The clock was set back before the group had a policy.
+    const ahead = batchOf(target, group.oldestUnheld(Infinity))
+    PolicyOutcome.record(ctx, target, outcome => restartDeliveries(outcome, ahead))
+    return (delivery.timeoutsDueMs = 0)
+  }
   const isOverdue = next.owner === undefined || next.deliveredMs <= overdueMs
   return (delivery.timeoutsDueMs = isOverdue ? 0 : Math.max(failedMs(next), nowMs + 1))
 }

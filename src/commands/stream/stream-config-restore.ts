@@ -6,9 +6,11 @@ import type { StreamId } from '../../base/stream-id.js'
 import { Queue } from '../../types/stream/scheduler/hold.js'
 import { encodeWords } from '../../types/stream/delivery/entry-fields.js'
 import { reachOf } from '../../types/stream/groups/unread.js'
+import { setAgeMarks } from '../../types/stream/policy/aging.js'
 import { markIdle } from '../../types/stream/policy/idle.js'
 import { findNamed, moveScheduled, putScheduled } from '../../types/stream/policy/named-schedules.js'
 import { decodeScheduled, encodeScheduled, scheduleKey, sequenceOf } from '../../types/stream/policy/schedule.js'
+import type { ScheduledWait } from '../../types/stream/policy/schedule.js'
 import { ScheduleReceipts } from '../../types/stream/policy/schedule-receipts.js'
 import { TIME_MS_MAX } from '../../types/stream/policy/timer-index.js'
 import { INDEXED_TO, UNROUTED_FROM } from '../../types/stream/scheduler/backlog.js'
@@ -80,16 +82,41 @@ function parseStreamState(a: Args): Restore {
     const count = takeInRange(a, 'FORGET', 1, FORGET_BATCH)
     return (ctx, key) => receiptsOf(ctx, key).forgetFirst(count)
   }
-  if (a.take('REPEAT')) return parseRepeat(a)
+  if (a.take('AGES')) return parseAgeMarks(a)
+  if (a.take('REPEAT')) return parseMove(a, false)
+  if (a.take('RETIME')) return parseMove(a, true)
+  const wait = a.take('WAIT')
+    ? { ms: takeWaitMs(a), firstDueMs: takeInRange(a, 'the time', 0, TIME_MS_MAX) }
+    : undefined
   const isNamed = a.take('NAMED')
   if (!isNamed && !a.take('SCHEDULED')) throw new ReplyError(replyErrors.syntax)
-  return parseScheduled(a, isNamed)
+  return parseScheduled(a, isNamed, wait)
 }
 
-function parseScheduled(a: Args, isNamed: boolean): Restore {
+function takeWaitMs(a: Args): number {
+  return takeInRange(a, 'the wait', 0, TIME_MS_MAX)
+}
+
+/** As the last argument, which earlier releases do not write. */
+function takeOptionalWaitMs(a: Args): number | undefined {
+  return a.remaining > 0 ? takeWaitMs(a) : undefined
+}
+
+function parseAgeMarks(a: Args): Restore {
+  const marks = Array.from({ length: takeInRange(a, 'AGES', 0, 2) }, () => ({
+    id: takeId(a),
+    atMs: takeInRange(a, 'the time', 0, TIME_MS_MAX),
+  }))
+  return (ctx, key) => {
+    const policy = streamToWrite(ctx, key)?.policy ?? ensureStreamPolicy(ctx, key, streamNeeded(ctx, key))
+    setAgeMarks(policy, marks)
+  }
+}
+
+function parseScheduled(a: Args, isNamed: boolean, wait: ScheduledWait | undefined): Restore {
   const token = takeToken(a)
   const [name, rule] = isNamed ? [takeName(a), takeStoredRule(a)] : []
-  const value = encodeScheduled({ name, rule, fields: takeScheduledFields(a, 'xcfgrestore', isNamed) })
+  const value = encodeScheduled({ wait, name, rule, fields: takeScheduledFields(a, 'xcfgrestore', isNamed) })
   return (ctx, key) => {
     // Replay must not depend on the zones that this server knows.
     if (rule !== undefined && !ctx.replaying) firstDueMs(rule, ctx.nowMs)
@@ -99,20 +126,24 @@ function parseScheduled(a: Args, isNamed: boolean): Restore {
       throw new ReplyError('ERR the token is in use')
     }
     putScheduled(ensureStreamPolicy(ctx, key, stream), { key: token, value })
+    // On a replica this stands for XSCHEDULE.
+    if (ctx.replaying && wait !== undefined && !isNamed) ctx.notify('t', 'xschedule', key)
   }
 }
 
-function parseRepeat(a: Args): Restore {
+/** @param isRetimed a step of the clock moves the entry, and not its rule */
+function parseMove(a: Args, isRetimed: boolean): Restore {
   const token = takeToken(a)
   const next = scheduleKey(takeInRange(a, 'the next time', 0, TIME_MS_MAX), sequenceOf(token))
+  const waitMs = isRetimed ? takeWaitMs(a) : undefined
   return (ctx, key) => {
     const policy = streamToWrite(ctx, key)?.policy
     const value = policy?.schedule.get(token)
-    if (value === undefined || decodeScheduled(value).rule === undefined) {
-      throw new ReplyError('ERR the token is not that of a repeating entry')
+    if (value === undefined || (!isRetimed && decodeScheduled(value).rule === undefined)) {
+      throw new ReplyError(`ERR the token is not that of a ${isRetimed ? 'scheduled' : 'repeating'} entry`)
     }
     if (policy!.schedule.has(next)) throw new ReplyError('ERR the token is in use')
-    moveScheduled(policy!, { key: token, value }, next)
+    moveScheduled(policy!, { key: token, value }, next, { waitMs })
   }
 }
 
@@ -130,7 +161,8 @@ function parseGroupChunk(a: Args): GroupRestore {
   if (a.take('PURGED')) return parsePurged(a)
   if (a.take('PAUSED-UNTIL')) {
     const untilMs = takeInRange(a, 'the end of the pause', 0, TIME_MS_MAX)
-    return outcome => outcome.pauseUntil(untilMs)
+    const waitMs = takeOptionalWaitMs(a) ?? 0
+    return outcome => outcome.pauseUntil(untilMs, waitMs)
   }
   if (a.take('ORIGIN')) {
     const origin = a.text()
@@ -151,7 +183,7 @@ function parseHeld(a: Args): GroupRestore {
   const queue = Object.values(Queue).find(number => a.take(QUEUE_NAMES[number]))
   if (queue === undefined) throw new ReplyError(`ERR the queue must be one of RETRY, NEW, DEAD`)
   const dueMs = takeInRange(a, 'the due time', 0, queue === Queue.Retry ? TIME_MS_MAX : 0)
-  const hold = { queue, dueMs, consumer: a.text(), reason: a.text() }
+  const hold = { queue, dueMs, consumer: a.text(), reason: a.text(), waitMs: takeOptionalWaitMs(a) }
   return outcome => outcome.hold(id, pendingToRestore(outcome, id).deliveries, hold, '')
 }
 
@@ -163,7 +195,8 @@ function parseLimits(a: Args): GroupRestore {
   const next = (): number | undefined => takePolicyNumber(a, 'a limit', 0) || undefined
   const [count, periodMs, maxPending, maxBacklog] = [next(), next(), next(), next()]
   const rate = count === undefined || periodMs === undefined ? undefined : { count, periodMs }
-  return outcome => outcome.setLimits({ value, pausedUntil, rate, maxPending, maxBacklog })
+  const pausedFor = takeOptionalWaitMs(a) || undefined
+  return outcome => outcome.setLimits({ value, pausedUntil, pausedFor, rate, maxPending, maxBacklog })
 }
 
 function parsePurged(a: Args): GroupRestore {
@@ -229,13 +262,18 @@ export const xcfgrestore = defineCommand({
   summary: 'Sets a counter or other state of a policy, for tools that rebuild streams.',
   complexity: 'O(log N)',
   syntax:
-    'key [GROUP group] <COUNTER name count | SCHEDULED token field value [field value ...] | ORIGIN name | ' +
-    'INDEXED last-id [unread-id [unread-id ...]] | PAUSED-UNTIL until-ms:integer | ' +
+    'key [GROUP group] [WAIT wait-ms:integer first-due-ms:integer] ' +
+    '<COUNTER name count | SCHEDULED token field value [field value ...] | ORIGIN name | ' +
+    'INDEXED last-id [unread-id [unread-id ...]] | PAUSED-UNTIL until-ms:integer [paused-ms:integer] | ' +
+    'RETIME token due-ms:integer left-ms:integer | ' +
+    'AGES marks:integer [marked-id marked-ms:integer [marked-id marked-ms:integer ...]] | ' +
     'NAMED token name rule field value [field value ...] | REPEAT token next-ms:integer | ' +
-    'LIMITS tenant paused-until-ms:integer rate:integer period-ms:integer in-flight:integer backlog:integer | ' +
+    'LIMITS tenant paused-until-ms:integer rate:integer period-ms:integer in-flight:integer backlog:integer ' +
+    '[tenant-paused-ms:integer] | ' +
     'PURGED tenant-key last-purged-id | ' +
     'RECEIPT digest token expiry-ms:integer | FORGET receipts:integer | IDLE since-ms:integer | ' +
-    'HELD id <RETRY | NEW | DEAD> unix-time-milliseconds consumer reason | REDRIVEN id field value [field value ...]>',
+    'HELD id <RETRY | NEW | DEAD> unix-time-milliseconds consumer reason [delay-ms:integer] | ' +
+    'REDRIVEN id field value [field value ...]>',
   parse(a) {
     const options = { key: a.key(), restore: a.take('GROUP') ? parseGroupState(a) : parseStreamState(a) }
     a.end()

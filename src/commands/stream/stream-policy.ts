@@ -1,11 +1,12 @@
 // What commands share about policies: their records, their counters and the MAXBACKLOG check.
 
-import { ReplyError } from '../../base/errors.js'
+import { ReplyError, unlessCorrupt } from '../../base/errors.js'
 import type { FieldValue } from '../../base/policy-options.js'
 import type { Reply } from '../../resp/reply.js'
 import type { Request } from '../../resp/request.js'
 import type { PackedPolicies } from '../../types/stream/packed/packed-policies.js'
 import type { PolicyRecord } from '../../types/stream/policy/policy-record.js'
+import { dueMsOf, scheduleKey } from '../../types/stream/policy/schedule.js'
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
 import { enterAlone } from '../../types/stream/prefix/counting.js'
 import { PackedStream } from '../../types/stream/stream-api.js'
@@ -74,18 +75,28 @@ export function backlogRoom(stream: StreamValue, wanted: number): number {
   return Math.min(policy.backlogHeadroom, wanted)
 }
 
-/** The error reply for adding an entry to a stream that is at MAXBACKLOG. @throws PageMiss */
-export function backlogRefusal(stream: StreamValue): string | undefined {
-  if (backlogRoom(stream, 1) > 0) return undefined
+/** The scheduled entries that wait for room under MAXBACKLOG. On a full disk they may not be able to use it. */
+function dueCount({ nowMs, server }: CommandContext, stream: StreamValue): number {
+  if (stream.limits?.maxbacklog === undefined || server.durability.headroom?.full === true) return 0
+  const { schedule } = stream.policy!
+  if (schedule.count === 0) return 0
+  return unlessCorrupt(() => (dueMsOf(schedule.first()!.key) > nowMs ? 0 : schedule.rank(scheduleKey(nowMs + 1, 0))), 0)
+}
+
+/** The error reply for adding an entry to a stream that is at MAXBACKLOG. Due entries go first. @throws PageMiss */
+export function backlogRefusal(ctx: CommandContext, stream: StreamValue): string | undefined {
+  const due = dueCount(ctx, stream)
+  if (backlogRoom(stream, due + 1) > due) return undefined
   const { name = '', backlog } = slowestGroup(stream)
   const limit = stream.policy?.limits.maxbacklog
   const shown = name.slice(0, QUOTED_NAME_MAX)
+  if (backlog < limit!) return `BACKLOG scheduled entries are due, and take the room that MAXBACKLOG ${limit} leaves`
   return `BACKLOG group '${shown}' has ${backlog} unread or pending entries; MAXBACKLOG is ${limit}`
 }
 
 /** Before XADD changes a stream with a policy. @throws ReplyError, PageMiss */
 export function checkBacklog(ctx: CommandContext, stream: StreamValue): void {
-  const refusal = ctx.replaying ? undefined : backlogRefusal(stream)
+  const refusal = ctx.replaying ? undefined : backlogRefusal(ctx, stream)
   if (refusal === undefined) return
   ctx.server.timers?.count('backlog-refusals', 1)
   throw new ReplyError(refusal)

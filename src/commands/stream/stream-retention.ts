@@ -9,6 +9,7 @@ import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
 import { preloadDeletion } from '../../types/stream/preload.js'
 import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
+import { advanceAging } from './clock/stream-aging.js'
 import { awaitsCheck, CHECK_POLL_MS } from './prefix/unchecked.js'
 import { noteRemoval } from './stream-arguments.js'
 import { addToCounter, EFFECT_FRAMING_BYTES } from './stream-policy.js'
@@ -20,14 +21,20 @@ const ID_ARGUMENT_BYTES = STREAM_ID_TEXT_BYTES_MAX + '$41\r\n\r\n'.length
 
 /** Runs one step. Returns when to run again, in Unix ms. */
 export function runRetention(ctx: CommandContext, key: string, stream: StreamValue, policy: StreamPolicy): number {
-  const { nowMs } = ctx
   if (!hasRetention(policy.limits) || stream.length === 0) return Infinity
+  const { maxage } = policy.limits
+  const marksMs = maxage === undefined ? Infinity : advanceAging(ctx, key, stream, maxage)
+  return Math.min(marksMs, trimSome(ctx, key, stream, policy))
+}
+
+function trimSome(ctx: CommandContext, key: string, stream: StreamValue, policy: StreamPolicy): number {
+  const { nowMs } = ctx
   if (nowMs < policy.retentionPausedUntilMs) return policy.retentionPausedUntilMs
   const dueMs = policy.retentionPass === undefined ? exceedsLimitsAtMs(stream, policy.limits) : 0
   if (dueMs > nowMs) return Math.max(dueMs, nowMs + RETENTION_DELAY_MS)
   if (awaitsCheck(ctx, key)) return nowMs + CHECK_POLL_MS
   const pass = (policy.retentionPass ??= { cursor: undefined, spared: 0, writes: policy.writes })
-  const step = planRetention(stream, policy.limits, nowMs, pass.cursor)
+  const step = planRetention(stream, policy.limits, { nowMs, steps: ctx.server.timers!.steps }, pass.cursor)
   if (step.prefix + step.holes.length > 0) apply(ctx, key, stream, policy, step)
   pass.cursor = step.cursor
   pass.spared += step.spared

@@ -148,6 +148,6 @@ function advance(ctx: CommandContext, key: string, policy: StreamPolicy, due: Du
     removeScheduled(policy, item, isFirst)
     return ['XUNSCHEDULE', key, tokenOf(item.key)]
   }
-  moveScheduled(policy, item, next, isFirst)
+  moveScheduled(policy, item, next, { isFirst })
   return ['XCFGRESTORE', key, 'REPEAT', tokenOf(item.key), String(dueMsOf(next))]
 }

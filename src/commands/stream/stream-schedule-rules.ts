@@ -9,6 +9,10 @@ import { takeInRange } from './stream-policy.js'
 
 const NAME_BYTES_MAX = 512
 const RULE_BYTES_MAX = 1024
+/** A clock may be set back by so much without any time of a cron rule being added twice. */
+const CRON_SKEW_MS = 60_000
+/** Nor is a single time added twice if it is so near. */
+const CRON_NEAR_MS = 3 * 3_600_000
 
 /** @throws ReplyError */
 export function takeName(a: Args): Buffer {
@@ -72,4 +76,12 @@ export function repeatMs(rule: Rule, dueMs: number, nowMs: number): number {
     if (error instanceof CronError) return Infinity
     throw error
   }
+}
+
+/** The time to which a cron rule that is due at `dueMs` returns, if a later clock has computed that; else undefined. */
+export function trueCronMs(rule: Rule, dueMs: number, nowMs: number): number | undefined {
+  const nextMs = repeatMs(rule, dueMs, nowMs)
+  if (nextMs >= dueMs) return undefined
+  const mayHaveAddedToMs = Math.max(nowMs + CRON_SKEW_MS, nextMs <= nowMs + CRON_NEAR_MS ? nextMs : 0)
+  return repeatMs(rule, dueMs, mayHaveAddedToMs) < dueMs ? nextMs : undefined
 }

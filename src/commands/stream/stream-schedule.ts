@@ -3,7 +3,9 @@
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
 import { PACKED_SCHEDULE } from '../../types/stream/packed/packed-stream.js'
-import { findNamed, putScheduled, removeScheduled } from '../../types/stream/policy/named-schedules.js'
+import { SKEW_MS } from '../../types/stream/policy/clock-steps.js'
+import type { Item } from '../../types/stream/policy/item-tree.js'
+import { findByToken, findNamed, putScheduled, removeScheduled } from '../../types/stream/policy/named-schedules.js'
 import {
   decodeScheduled,
   dueMsOf,
@@ -14,6 +16,7 @@ import {
   scheduleValue,
   SEQUENCE_MAX,
   tokenOf,
+  waitArguments,
 } from '../../types/stream/policy/schedule.js'
 import type { Rule, Scheduled } from '../../types/stream/policy/schedule.js'
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
@@ -26,7 +29,7 @@ import { inPages, policyStream, putStream, streamToWrite } from './stream-argume
 import { EFFECT_FRAMING_BYTES, ensureStreamPolicy, takeInRange } from './stream-policy.js'
 import { FULL_BATCH_BYTES } from './stream-schedule-due.js'
 import { findReceipt, newReceipt, storeReceipt, takeIdempotentId } from './stream-schedule-receipts.js'
-import { checkNewRule, firstDueMs, takeName, takeRule } from './stream-schedule-rules.js'
+import { checkNewRule, firstDueMs, takeName, takeRule, trueCronMs } from './stream-schedule-rules.js'
 
 /** A due entry is copied and journaled in one step, which blocks all clients. */
 const ENTRY_BYTES_MAX = 64 << 20
@@ -110,11 +113,16 @@ function dueMsFor(ctx: CommandContext, { rule, time }: ScheduleOptions): number 
   return dueMs
 }
 
-/** The key of the entry that already has this name and rule, and a next time. */
-function keptKey(policy: StreamPolicy | undefined, name: Buffer, rule: Rule): Buffer | undefined {
+/** The entry that already has this name and rule, and a next time. */
+function sameRule(policy: StreamPolicy | undefined, name: Buffer, rule: Rule): Item | undefined {
   const old = policy && findNamed(policy, name)
   if (old === undefined || dueMsOf(old.key) === TIME_MS_MAX) return undefined
-  return ruleText(decodeScheduled(old.value).rule) === ruleText(rule) ? old.key : undefined
+  return ruleText(decodeScheduled(old.value).rule) === ruleText(rule) ? old : undefined
+}
+
+/** Whether only a clock that was ahead can have given the rule this time. @param firstMs of a new entry */
+function isTooFar(rule: Rule, dueMs: number, firstMs: number, nowMs: number): boolean {
+  return dueMs > firstMs + SKEW_MS && (rule.cron === undefined || trueCronMs(rule, dueMs, nowMs) !== undefined)
 }
 
 /** @throws ReplyError */
@@ -141,11 +149,12 @@ export const xschedule = defineCommand({
   run(ctx, options) {
     const { key, digest, name, rule, fieldsAt } = options
     const dueMs = dueMsFor(ctx, options)
-    const value = encodeScheduled(options)
+    let wait = options.time?.relative === true ? { ms: options.time.ms, firstDueMs: dueMs } : undefined
+    let value = encodeScheduled({ wait, name, rule, fields: options.fields })
     // Receipts exist only in pages.
     const bytes = digest === undefined ? value.length : Infinity
     const stream = streamToSchedule(ctx, key, bytes)
-    if ((digest ?? name) !== undefined) ctx.reserveEffects(2 * EFFECT_FRAMING_BYTES + key.length)
+    if ((digest ?? name ?? wait) !== undefined) ctx.reserveEffects(2 * EFFECT_FRAMING_BYTES + key.length)
     const known = digest && findReceipt(ctx, stream as Stream | undefined, digest)
     if (known !== undefined) {
       // As a write, the reply waits for the sync and the replicas that the first one may still be waiting for.
@@ -153,9 +162,12 @@ export const xschedule = defineCommand({
       return ctx.reply.latin1(tokenOf(known.token))
     }
     if (stream !== undefined && stream.idAt(ctx.nowMs) === undefined) throw new ReplyError(streamErrors.exhausted)
-    const kept = rule && keptKey(stream?.policy, name!, rule)
-    if (rule !== undefined && kept === undefined) checkNewRule(rule)
-    const item = { key: kept ?? newKey(stream?.policy, dueMs), value }
+    const old = rule && sameRule(stream?.policy, name!, rule)
+    if (rule !== undefined && old === undefined) checkNewRule(rule)
+    const kept = old && !isTooFar(rule!, dueMsOf(old.key), dueMs, ctx.nowMs) ? old : undefined
+    wait ??= kept && decodeScheduled(kept.value).wait
+    if (kept !== undefined && wait !== undefined) value = encodeScheduled({ wait, name, rule, fields: options.fields })
+    const item = { key: kept?.key ?? newKey(stream?.policy, dueMs), value }
     const isLarge = value.length > FULL_BATCH_BYTES
     const refusal = isLarge ? ctx.server.durability.keepRoomForMove?.(value.length) : undefined
     if (refusal !== undefined && !ctx.replaying) throw new ReplyError(refusal)
@@ -165,8 +177,10 @@ export const xschedule = defineCommand({
     const token = tokenOf(item.key)
     const fields = ctx.request.encoded(fieldsAt)
     ctx.reply.latin1(token)
-    if (name === undefined) ctx.effect(ctx.request.encoded(0, 2), 'AT', String(dueMs), fields)
-    else ctx.effect('XCFGRESTORE', key, 'NAMED', token, name, ruleText(rule), fields)
+    if (name !== undefined)
+      ctx.effect('XCFGRESTORE', key, ...waitArguments(wait), 'NAMED', token, name, ruleText(rule), fields)
+    else if (wait !== undefined) ctx.effect('XCFGRESTORE', key, ...waitArguments(wait), 'SCHEDULED', token, fields)
+    else ctx.effect(ctx.request.encoded(0, 2), 'AT', String(dueMs), fields)
     if (digest !== undefined) storeReceipt(ctx, key, policy, newReceipt(ctx, target as Stream, digest, item.key))
     ctx.signalModified(key)
     ctx.notify('t', 'xschedule', key)
@@ -190,8 +204,7 @@ export const xunschedule = defineCommand({
   },
   run(ctx, { key, byName, which }) {
     const policy = streamToWrite(ctx, key)?.policy
-    const value = byName ? undefined : policy?.schedule.get(which)
-    const item = byName ? policy && findNamed(policy, which) : value && { key: which, value }
+    const item = policy && (byName ? findNamed : findByToken)(policy, which)
     if (item === undefined) return ctx.reply.integer(0)
     removeScheduled(policy!, item)
     ctx.reply.integer(1)

@@ -59,6 +59,7 @@ function limitsAfter(before: OwnLimits, changes: Partial<TenantOptions>, nowMs: 
   return {
     value: before.value,
     pausedUntil: pauseMs === undefined ? before.pausedUntil : pauseMs ? nowMs + pauseMs : undefined,
+    pausedFor: pauseMs === undefined ? before.pausedFor : (pauseMs ?? undefined),
     rate: rate ?? undefined,
     maxPending: maxPending ?? undefined,
     maxBacklog: maxBacklog ?? undefined,

@@ -1,8 +1,9 @@
 // Finds the policy whose timer is due, and runs its background work.
 
 import type { Timer } from '../../types/stream/policy/timer-index.js'
-import type { Stream } from '../../types/stream/stream-api.js'
+import type { Stream, StreamValue } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
+import { retimeAll, retimeStream } from './clock/retiming.js'
 import { wakeIndexedGroups } from './delivery/indexing.js'
 import { runGroupTimer } from './group-timer.js'
 import { adoptStream } from './prefix/adoption.js'
@@ -28,7 +29,14 @@ export function runTimer(ctx: CommandContext, key: string, timer: Timer): number
   }
   const entry = ctx.db.peek(key)
   if (entry?.objectId !== timer.streamId) return undefined
-  if (timer.streamId === 0) return runPackedTimer(ctx, entry, timer)
+  const needsRetiming = ctx.server.timers!.steps.isPending
+  if (timer.streamId === 0) {
+    if (needsRetiming && entry.type === 'stream' && (entry.value as StreamValue).isMember) {
+      ctx.noteMember(key)
+      retimeAll(ctx, key, entry.value as StreamValue)
+    }
+    return runPackedTimer(ctx, entry, timer)
+  }
   const stream = entry.value as Stream
   if (stream.isMember) ctx.noteMember(key)
   if (timer.groupId !== 0) {
@@ -37,7 +45,9 @@ export function runTimer(ctx: CommandContext, key: string, timer: Timer): number
     return group.policy.fire(timer.dueMs, ctx.nowMs, () => runGroupTimer(ctx, key, stream, group))
   }
   const { policy } = stream
-  if (policy === undefined || deleteIfIdle(ctx, key, stream)) return undefined
+  if (policy === undefined) return undefined
+  if (needsRetiming && !retimeStream(ctx, key, stream)) return policy.fire(timer.dueMs, ctx.nowMs, () => ctx.nowMs)
+  if (deleteIfIdle(ctx, key, stream)) return undefined
   return policy.fire(timer.dueMs, ctx.nowMs, () => {
     const scheduleMs = addDueEntries(ctx, key, stream, policy)
     const retentionMs = runRetention(ctx, key, stream, policy)

@@ -4,6 +4,7 @@ import type { Clock } from '../../base/clock.js'
 import type { Config } from '../../config/config.js'
 import type { Keyspace } from '../../keyspace/keyspace.js'
 import type { Reply } from '../../resp/reply.js'
+import type { ClockSteps } from '../../types/stream/policy/clock-steps.js'
 import type { AclUsers } from '../acl/acl-users.js'
 import type { Cluster } from './cluster.js'
 import type { Replication } from './replication.js'
@@ -84,6 +85,8 @@ export interface WorkerTime {
 /** The background work of stream policies. */
 export interface PolicyTimers {
   readonly workerTime: WorkerTime
+  /** As of the running command. */
+  readonly steps: ClockSteps
   /** False while timers are suspended. */
   readonly mayRun: boolean
   /** For INFO delivery. */

@@ -30,7 +30,8 @@ export class Pause {
       this.#untilMs = untilMs
     } else {
       if (mode === 'all') this.mode = 'all'
-      this.#untilMs = Math.max(this.#untilMs, untilMs)
+      // The wall clock may have stepped since the running pause began.
+      this.#untilMs = Math.max(nowMs + Math.ceil(this.#deadlines.leftMs(this.#end)), untilMs)
     }
     if (this.#end !== undefined) this.#deadlines.cancel(this.#end)
     this.#end = this.#deadlines.add(Math.max(this.#untilMs - nowMs, 0), () => this.end())

@@ -35,6 +35,10 @@ export class Deadlines {
     return deadline
   }
 
+  leftMs({ atMs }: Deadline): number {
+    return Math.max(atMs - this.#nowMs(), 0)
+  }
+
   cancel(deadline: Deadline): void {
     if (deadline.cancelled) return
     deadline.cancelled = true

@@ -9,9 +9,11 @@ import type { IsOver, SliceLimits } from '../../base/task.js'
 import { adoptSome, mayAdopt } from '../../commands/stream/prefix/adoption-pass.js'
 import { recheckSome } from '../../commands/stream/prefix/retuning.js'
 import { runTimer } from '../../commands/stream/stream-timer.js'
+import type { CommandContext } from '../../commands/table/context.js'
 import type { PolicyTimers } from '../../commands/table/server.js'
 import type { Database, Keyspace } from '../../keyspace/keyspace.js'
 import { nameOf, PageMiss } from '../../storage/cache/page-misses.js'
+import { ClockSteps } from '../../types/stream/policy/clock-steps.js'
 import type { Timer } from '../../types/stream/policy/timer-index.js'
 import { NO_TRANSPORT } from '../clients/no-transport.js'
 import { ClientSession } from '../clients/session.js'
@@ -20,6 +22,7 @@ import type { Executor } from '../executor.js'
 import { fetchMissed, Pins, RUNS_MAX } from '../scheduler/cold-reads.js'
 import { BusyTimers, timerName } from './busy-timers.js'
 import { rebuildTimerIndex } from './index-rebuild.js'
+import { RetimingPass } from './retiming-pass.js'
 import { ServiceTime } from './service-time.js'
 import type { Service } from './service-time.js'
 
@@ -33,6 +36,7 @@ const BATCH = 32
 /** Timers that fell due within this time do not queue behind a backlog of older ones. */
 const RECENT_MS = 250
 const ADOPTED_PER_STEP = 32
+const RETIMED_PER_STEP = 8
 const COLD_RUNS_MAX = 64
 const CACHED_GENERATIONS_MAX = 4096
 
@@ -62,6 +66,8 @@ export class TimerDriver implements PolicyTimers {
   readonly counters: Map<string, number>
   readonly workerTime = new ServiceTime()
   readonly #host: TimerHost
+  readonly #steps = new ClockSteps()
+  #retiming: RetimingPass | undefined
   /** Stands for no client, so that CLIENT TRACKING NOLOOP hides a timer's changes from nobody. */
   readonly #session: ClientSession
   readonly #cold = new Map<string, ColdRun>()
@@ -91,7 +97,8 @@ export class TimerDriver implements PolicyTimers {
   start(): void {
     this.#started = true
     const { timers } = this.#follow()
-    this.#wakeAt(timers.soonestMs)
+    this.#readClock()
+    this.#wakeAt(this.#steps.isPending ? 0 : timers.soonestMs)
   }
 
   stop(): void {
@@ -107,9 +114,30 @@ export class TimerDriver implements PolicyTimers {
   runDue(isOver: IsOver = () => false): void {
     const { clock } = this.#host
     this.#forgetRuns()
+    this.#readClock()
     const [nowMs, service] = [clock.nowMs(), this.mayRun ? 'serving' : 'suspended'] as const
     this.workerTime.jumpTo(nowMs, clock.monotonicUs() / 1000, service, this.manual ? Infinity : nowMs)
     if (this.mayRun) this.#run(isOver, false)
+  }
+
+  get steps(): ClockSteps {
+    this.#watchClock()
+    return this.#steps
+  }
+
+  /** Looks for a step, by the readings that commands use. */
+  #watchClock(): void {
+    const { runner, server } = this.#host.executor
+    this.#follow()
+    if (runner.clock.nowMs === 0) return
+    this.#steps.observe(runner.clock.nowMs, runner.clock.lastUs / 1000)
+    if (server.replication.isReplica) this.#steps.forget()
+    else this.#retiming!.check(runner.clock.nowMs)
+  }
+
+  #readClock(): void {
+    this.#host.executor.runner.clock.beginTick()
+    this.#watchClock()
   }
 
   get mayRun(): boolean {
@@ -127,6 +155,10 @@ export class TimerDriver implements PolicyTimers {
     if (keyspace === this.#keyspace) return keyspace
     this.#keyspace = keyspace
     this.#rebuild = undefined
+    this.#retiming = new RetimingPass(this.#steps, keyspace, {
+      databaseOf: generation => this.#databaseOf(keyspace, generation),
+      run: (db, work) => this.#retime(keyspace, db, work),
+    })
     this.#forgetRuns()
     this.#databases.clear()
     keyspace.timers.onSooner = () => this.#wakeAt(keyspace.timers.soonestMs)
@@ -166,6 +198,7 @@ export class TimerDriver implements PolicyTimers {
     const { clock } = this.#host
     const keyspace = this.#follow()
     this.#wakeMs = -Infinity
+    this.#readClock()
     let nextMs = this.#hasScan(keyspace) ? 0 : keyspace.timers.soonestMs
     if (this.manual || !this.mayRun) {
       this.#forgetRuns()
@@ -191,7 +224,7 @@ export class TimerDriver implements PolicyTimers {
     const { runner } = this.#host.executor
     const keyspace = this.#follow()
     // A tick that is under way may have read the clock before the timer was due.
-    runner.clock.beginTick()
+    this.#readClock()
     do {
       const timer = this.#ready.shift()
       if (timer !== undefined) {
@@ -206,7 +239,21 @@ export class TimerDriver implements PolicyTimers {
 
   /** Whether a pass over the keys has work. */
   #hasScan(keyspace: Keyspace): boolean {
+    if (this.#retiming!.hasWork(this.#host.executor.runner.clock.nowMs)) return true
     return keyspace.timers.incomplete || this.#adopting(keyspace) !== undefined
+  }
+
+  #retime(keyspace: Keyspace, db: Database, work: (ctx: CommandContext) => void): void {
+    const { runner } = this.#host.executor
+    runner.background(() => {
+      this.#bind(keyspace, db)
+      try {
+        work(runner.context)
+      } catch (error) {
+        runner.context.abandonRecord()
+        runner.failures.stop(error, 'the correction of deadlines')
+      }
+    })
   }
 
   /** Databases take turns, since the definitions of one may never stop changing. */
@@ -237,6 +284,9 @@ export class TimerDriver implements PolicyTimers {
     const { runner } = this.#host.executor
     this.#host.enforceBudget()
     if (keyspace.timers.incomplete) runner.background(() => this.#rebuildSome(keyspace))
+    for (let i = 0; i < RETIMED_PER_STEP && this.#retiming!.hasWork(runner.clock.nowMs); i++) {
+      this.#retiming!.step(runner.clock.nowMs)
+    }
     const adopting = this.#adopting(keyspace)
     if (adopting !== undefined) runner.background(() => this.#adoptSome(keyspace, adopting))
     const { nowMs } = runner.clock
@@ -280,6 +330,7 @@ export class TimerDriver implements PolicyTimers {
     const name = timerName(timer)
     const cold = this.#cold.get(name)
     let found: { db: Database; key: string } | undefined
+    keyspace.timers.noteTime(context.nowMs)
     if (mayFetch && (cold?.misses ?? 0) < RUNS_MAX) misses.arm(cold?.arrived)
     try {
       found = this.#locate(keyspace, timer)

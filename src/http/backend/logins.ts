@@ -15,6 +15,7 @@ interface Login {
   readonly user: AclUser
   /** As the ACL keeps it. The session ends when the user loses this password. */
   readonly passwordHash: string
+  /** On the monotonic clock. */
   readonly expiresAtMs: number
 }
 
@@ -47,7 +48,7 @@ export class Logins {
     if (login === undefined) return undefined
     const { user, passwordHash, expiresAtMs } = login
     const isAccepted = user.enabled && (user.nopass || user.passwords.includes(passwordHash))
-    if (isAccepted && users.get(user.name) === user && clock.nowMs() < expiresAtMs) return user
+    if (isAccepted && users.get(user.name) === user && clock.monotonicUs() / 1000 < expiresAtMs) return user
     this.logOut(peer)
     return undefined
   }
@@ -62,7 +63,7 @@ export class Logins {
     else if (all.length >= SESSIONS_MAX) this.#sessions.delete(all[0][0])
     const token = randomBytes(32).toString('hex')
     const passwordHash = createHash('sha256').update(password, 'latin1').digest('hex')
-    this.#sessions.set(token, { user, passwordHash, expiresAtMs: this.#server.clock.nowMs() + SESSION_MS })
+    this.#sessions.set(token, { user, passwordHash, expiresAtMs: this.#server.clock.monotonicUs() / 1000 + SESSION_MS })
     return token
   }
 

@@ -12,6 +12,10 @@ export class ByteReader {
     readonly what: string,
   ) {}
 
+  get isAtEnd(): boolean {
+    return this.#at === this.bytes.length
+  }
+
   u8(): number {
     return this.bytes[this.#take(1)]
   }

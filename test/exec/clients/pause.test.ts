@@ -49,3 +49,13 @@ t.test('an end before its time is the only one', async t => {
   advance(1000)
   t.equal(ends(), 1)
 })
+
+t.test('a step of the clock between two pauses makes neither longer', async t => {
+  const { pause, advance } = setUp(t)
+  pause.begin(3_600_100, 'write', 3_600_000)
+  pause.begin(50, 'write', 0)
+  advance(99)
+  t.equal(pause.mode, 'write')
+  advance(1)
+  t.equal(pause.mode, undefined)
+})

@@ -89,7 +89,7 @@ function append(outcome: PolicyOutcome, key: string, failure: Failure, entry: Wi
   if (existing !== undefined && !adoptStream(ctx, key, ctx.db, sources)) {
     throw new ReplyError('TRYAGAIN the DEADLETTER stream cannot be changed at present')
   }
-  const refusal = (existing && backlogRefusal(existing)) ?? letterRefusal(ctx, existing, entry.bytesOf(1))
+  const refusal = (existing && backlogRefusal(ctx, existing)) ?? letterRefusal(ctx, existing, entry.bytesOf(1))
   if (refusal !== undefined) throw new ReplyError(refusal)
   const id = existing === undefined ? idOf(Math.max(ctx.nowMs, 1)) : existing.idAt(ctx.nowMs)
   if (id === undefined) throw new ReplyError(streamErrors.exhausted)

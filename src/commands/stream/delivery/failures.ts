@@ -29,22 +29,27 @@ export function fail(outcome: PolicyOutcome, failure: Failure, failedMs: number,
   const { delivery } = group
   const entry = group.entry(id)
   if (entry === undefined) return outcome.ack(id, 'deleted')
-  const retryAt = (dueMs: number): void => {
+  const retry = (sinceMs: number, waitMs: number): void => {
     const route = delivery?.routeFor(entry, true) ?? ''
-    outcome.hold(id, deliveries, { queue: Queue.Retry, dueMs, consumer: '', reason: '' }, route)
+    outcome.hold(
+      id,
+      deliveries,
+      { queue: Queue.Retry, dueMs: sinceMs + waitMs, waitMs, consumer: '', reason: '' },
+      route,
+    )
   }
   if (reason === 'fatal' || delivery?.isExhausted(deliveries) === true) {
     const { ctx, target } = outcome
     const discards = reason !== 'fatal' && delivery!.policy.deadLetter === undefined
     // The read that finds the retry due decides again, by the definitions of that time.
-    if (discards && awaitsCheck(ctx, target.key)) return retryAt(ctx.nowMs + CHECK_POLL_MS)
+    if (discards && awaitsCheck(ctx, target.key)) return retry(ctx.nowMs, CHECK_POLL_MS)
     if (deadLetter(outcome, failure, entry)) return
     // It leaves its lane, so that a target that refuses does not stall the source.
     outcome.hold(id, deliveries, { queue: Queue.Dead, dueMs: 0, consumer, reason }, '')
     return outcome.count('dead-letter-failures')
   }
   if (delivery?.router.accepts(entry) === false) return outcome.ack(id, 'filtered')
-  retryAt(failedMs + (delayMs ?? backoffMs(delivery?.policy ?? {}, id, Number(deliveries), failedMs)))
+  retry(failedMs, delayMs ?? backoffMs(delivery?.policy ?? {}, id, Number(deliveries), failedMs))
 }
 
 /** Takes over an entry that was released before the policy was set, or that a tool has loaded. */

@@ -4,7 +4,7 @@
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { getId, putId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { PAUSED_UNTIL, TRIMMED_FROM } from '../../../types/stream/delivery/group-delivery.js'
+import { PAUSED_FOR, PAUSED_UNTIL, TRIMMED_FROM } from '../../../types/stream/delivery/group-delivery.js'
 import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
 import type { GroupPolicy } from '../../../types/stream/delivery/group-policy.js'
 import { HAS_INDEXED_GROUPS } from '../../../types/stream/policy/stream-policy.js'
@@ -35,7 +35,8 @@ export type Change =
   | readonly [kind: 'ack', id: Buffer]
   | readonly [kind: 'count', name: string, delta: number]
   | readonly [kind: 'value', name: string, text: string | null]
-  | readonly [kind: 'pause', untilMs: number]
+  | readonly [kind: 'pause', untilMs: number, waitMs?: number]
+  | readonly [kind: 'restart', id: Buffer, deliveredMs: number]
   | readonly [kind: 'weight', value: string | null, weight: number | null]
   | readonly [kind: 'limits', limits: Buffer | null]
   | readonly [kind: 'purge', tenant: string, firstAndLastId: Buffer]
@@ -96,7 +97,10 @@ function applyTo(delivery: GroupDelivery, group: StreamGroup, change: Change, no
       if (change[1] === TRIMMED_FROM || change[1] === UNROUTED_FROM) record.wakeAt(nowMs)
       return record.setValue(change[1], change[2] ?? undefined)
     case 'pause':
+      record.count(PAUSED_FOR, (change[2] ?? 0) - record.counter(PAUSED_FOR))
       return record.setCounter(PAUSED_UNTIL, change[1])
+    case 'restart':
+      return restartDelivery(group, getId(change[1], 0), change[2])
     case 'weight':
       if (change[1] === null) return scheduler.weights.clear()
       return scheduler.weights.set(change[1], change[2] ?? undefined)
@@ -129,6 +133,11 @@ function applyTo(delivery: GroupDelivery, group: StreamGroup, change: Change, no
     default:
       throw new ReplyError(replyErrors.syntax)
   }
+}
+
+function restartDelivery(group: StreamGroup, id: StreamId, deliveredMs: number): void {
+  const found = group.locatePending(id)
+  if (found?.row.owner !== undefined) group.setLocated(found, found.row.owner, deliveredMs, found.row.deliveries)
 }
 
 export function encodeIds(ids: readonly StreamId[]): Buffer {

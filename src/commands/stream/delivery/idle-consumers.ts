@@ -1,6 +1,7 @@
 // CONSUMERTTL: scans a group's consumers in bounded steps, and removes the idle ones.
 
 import { ID_MAX, ID_MIN } from '../../../base/stream-id.js'
+import { SKEW_MS, STEP_MS } from '../../../types/stream/policy/clock-steps.js'
 import type { GroupConsumer } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { failuresThatFit, SPACE_POLL_MS } from './disk-limits.js'
@@ -29,8 +30,9 @@ export function expireConsumers(ctx: CommandContext, target: KeyedGroup): number
   }
   // Empty polls are not journaled, and nobody can poll a replica or a server that is down.
   const acquiredAtMs = ctx.keyspace.scope?.acquiredAtMs ?? 0
-  const servingSinceMs = Math.max(server.startedAtMs, server.replication.promotedAtMs, acquiredAtMs)
-  const { workerTime } = server.timers!
+  const { workerTime, steps } = server.timers!
+  const starts = [server.startedAtMs, server.replication.promotedAtMs, acquiredAtMs, steps.lastStepMs]
+  const servingSinceMs = Math.max(0, ...starts.filter(ms => ms <= nowMs + STEP_MS))
   const overdueMs = workerTime.overdueUpTo(consumerTtl, nowMs)
   const scan = (delivery.consumerScan ??= { numbers: group.consumerNumbers(), at: 0, oldestSeenMs: nowMs })
   scan.waitsForRoom = false
@@ -39,7 +41,9 @@ export function expireConsumers(ctx: CommandContext, target: KeyedGroup): number
     const number = scan.numbers[scan.at]
     const found = group.peekConsumer(number)
     if (found === undefined) continue
-    const seenMs = Math.max(found.seenMs, servingSinceMs)
+    const isAhead = found.seenMs > nowMs + SKEW_MS
+    if (isAhead) group.consumer(found.name)?.setSeen(nowMs)
+    const seenMs = Math.max(isAhead ? nowMs : found.seenMs, servingSinceMs)
     if (seenMs > overdueMs) {
       scan.oldestSeenMs = Math.min(scan.oldestSeenMs, seenMs)
       continue

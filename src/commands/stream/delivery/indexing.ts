@@ -13,6 +13,7 @@ import { Queue } from '../../../types/stream/scheduler/hold.js'
 import { Stream } from '../../../types/stream/stream-api.js'
 import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
+import { retimeInUse } from '../clock/retiming.js'
 import { schedulingGroups } from './deleted-entries.js'
 import { lookAheadMax, SPACE_POLL_MS } from './disk-limits.js'
 import type { KeyedGroup, RoutedEntry } from './group-changes.js'
@@ -32,7 +33,7 @@ const CUT_ENTRIES = 200_000
 /** Takes one step of each kind, of at most `max` entries. */
 export function advanceIndex(ctx: CommandContext, target: KeyedGroup, max: number): void {
   const delivery = target.group.delivery!
-  if (!delivery.isIndexed || delivery.reindexFrom !== undefined) return
+  if (!delivery.isIndexed || delivery.reindexFrom !== undefined || !retimeInUse(ctx, target)) return
   const { backlog } = delivery.scheduler
   PolicyOutcome.record(ctx, target, outcome => {
     const { count, indexedTo } = backlog

@@ -116,8 +116,14 @@ export class PolicyOutcome {
     this.#add(['value', name, text ?? null], 2 * (text?.length ?? 0))
   }
 
-  pauseUntil(unixMs: number): void {
-    this.#add(['pause', unixMs], 0)
+  /** @param waitMs how long before its end the pause began; 0 if that is unknown */
+  pauseUntil(unixMs: number, waitMs: number): void {
+    this.#add(['pause', unixMs, waitMs], 0)
+  }
+
+  /** Gives an entry in flight another delivery time. */
+  restart(id: StreamId, deliveredMs: number): void {
+    this.#add(['restart', encodeIds([id]), deliveredMs], 0)
   }
 
   /** @param value null for all tenants @param weight null for the default */
@@ -172,6 +178,11 @@ export class PolicyOutcome {
   /** Counts deliveries against RATE. */
   charge(deliveries: number): void {
     if (deliveries > 0 && this.delivery.policy.rate !== undefined) this.#add(['charge', deliveries], 0)
+  }
+
+  /** Applies the time to the bucket of RATE. */
+  refreshRate(): void {
+    if (this.delivery.policy.rate !== undefined) this.#add(['charge', 0], 0)
   }
 
   /** Applies the time and the present limits to tenants. */

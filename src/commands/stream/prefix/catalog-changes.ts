@@ -36,7 +36,11 @@ export function setGroupOptions(catalog: Catalog, prefix: string, config: GroupC
   const settingsIn = (one: Definition): GroupPolicy => one.groups.find(group => group.name === name)?.settings ?? {}
   const outer = catalog.definitions.filter(one => one !== present && prefix.startsWith(one.prefix)).map(settingsIn)
   const settings = groupSettings(settingsIn(present), inherit({}, outer.reduce(overlay, {})), config, nowMs)
-  const groups = [...present.groups.filter(group => group.name !== name), { name, settings }]
+  const { pauseMs = present.groups.find(group => group.name === name)?.pausedFor } = config.changes
+  const groups = [
+    ...present.groups.filter(group => group.name !== name),
+    { name, settings, pausedFor: pauseMs || undefined },
+  ]
   return withDefinition(catalog, { ...present, groups: groups.sort((a, b) => (a.name < b.name ? -1 : 1)) })
 }
 

@@ -16,6 +16,7 @@ export function loadCatalog(ctx: CommandContext, catalog: Catalog): void {
   const { db } = ctx
   const space = db.prefixRegistry.spaceOf(db.index)
   const gone = space.setCatalog(catalog)
+  if ([...space.queues].some(({ pausedUntilMs }) => pausedUntilMs > 0)) ctx.keyspace.timers.noteTime(ctx.nowMs)
   if (db.size === 0) space.endPass(true)
   recheckIfSmall(ctx)
   for (const { waitKey } of [...gone, ...space.queues]) ctx.wake(waitKey)

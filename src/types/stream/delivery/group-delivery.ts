@@ -31,8 +31,9 @@ export const REINDEX_FROM = 'reindex-from'
 export const TRIMMED_FROM = 'trimmed-from'
 export const REFRESH_FROM = 'refresh-from'
 export const PAUSED_UNTIL = 'paused-until'
+export const PAUSED_FOR = 'paused-for'
 const RATE_USED = 'rate-used'
-const RATE_USED_AT = 'rate-used-at'
+export const RATE_USED_AT = 'rate-used-at'
 
 /** tail() counts up to so many entries. */
 const TAIL_MAX = 512
@@ -59,6 +60,8 @@ export class GroupDelivery implements PelObserver {
   consumersDueMs = 0
   deadLettersDueMs = 0
   consumerScan: ConsumerScan | undefined
+  /** Unix ms until which it delivers nothing, because its deadlines still lack a step of the clock. */
+  heldUntilMs = 0
   readonly #group: PolicyGroup
   /** The settings that those times were found under. */
   #policy: GroupPolicy | undefined
@@ -76,9 +79,13 @@ export class GroupDelivery implements PelObserver {
   get policy(): GroupPolicy {
     const { settings } = this.record
     if (settings === this.#policy) return settings
-    this.timeoutsDueMs = this.consumersDueMs = this.deadLettersDueMs = 0
-    this.consumerScan = undefined
+    this.forgetDueTimes()
     return (this.#policy = settings)
+  }
+
+  forgetDueTimes(): void {
+    this.timeoutsDueMs = this.consumersDueMs = this.deadLettersDueMs = this.heldUntilMs = 0
+    this.consumerScan = undefined
   }
 
   /** False when only counters and entries that are still held remain. */
@@ -220,7 +227,8 @@ export class GroupDelivery implements PelObserver {
   /** @param exceptUntilMs leaves out an inherited pause that ends by then */
   pausedForMs(nowMs: number, exceptUntilMs = 0): number {
     const { pausedUntil = 0 } = this.policy
-    return Math.max(this.record.counter(PAUSED_UNTIL), pausedUntil > exceptUntilMs ? pausedUntil : 0, nowMs) - nowMs
+    const ownMs = Math.max(this.record.counter(PAUSED_UNTIL), this.heldUntilMs)
+    return Math.max(ownMs, pausedUntil > exceptUntilMs ? pausedUntil : 0, nowMs) - nowMs
   }
 
   /** How many deliveries PAUSE and RATE allow now. */

@@ -13,6 +13,7 @@ import { packedBound } from '../../key-value.js'
 import { GroupDelivery, PAUSED_UNTIL, REFRESH_FROM, REINDEX_FROM, TRIMMED_FROM } from '../delivery/group-delivery.js'
 import type { PolicyGroup } from '../delivery/group-delivery.js'
 import { needsIndex } from '../delivery/group-policy.js'
+import { AGE_MARKS } from '../policy/aging.js'
 import { OwnPolicy } from '../policy/own-policies.js'
 import type { Scalars } from '../policy/policy-codec.js'
 import { PolicyRecord } from '../policy/policy-record.js'
@@ -48,7 +49,7 @@ const NO_TIMER = { streamId: 0, groupId: 0, groupName: '' }
 const NO_SETTINGS: Scalars = {}
 const NO_AGREED: readonly Scalars[] = []
 const NOTHING = Buffer.alloc(0)
-const BUSY_VALUES = [REINDEX_FROM, TRIMMED_FROM, HOLDS_LETTERS, INDEXED_TO, REFRESH_FROM]
+const BUSY_VALUES = [REINDEX_FROM, TRIMMED_FROM, HOLDS_LETTERS, INDEXED_TO, REFRESH_FROM, AGE_MARKS]
 
 interface PoliciesParent {
   readonly rows: Rows

@@ -167,6 +167,10 @@ export class PolicyRecord {
     return this.#trees
   }
 
+  get hasTimer(): boolean {
+    return this.#dueMs !== Infinity
+  }
+
   /** Has the handler run at `unixMs` or earlier. Call it wherever a change is applied, so that replay does too. */
   wakeAt(unixMs: number): void {
     if (this.#isPacked) return

@@ -5,6 +5,8 @@ import type { StreamId } from '../../../base/stream-id.js'
 import { isUnread, reachOf, skipUnread } from '../groups/unread.js'
 import { eachAmong } from '../id-order.js'
 import type { StreamGroup, StreamValue } from '../stream-value.js'
+import { ageMarksOf, marksDueMs, timeOf } from './aging.js'
+import type { ClockSteps } from './clock-steps.js'
 import { expiryOf } from './stream-policy.js'
 import type { StreamSettings } from './stream-policy.js'
 
@@ -40,17 +42,22 @@ export function hasRetention({ maxage, maxlen, maxbytes }: StreamSettings): bool
 /** The Unix ms from which some entry is beyond a limit, unless the stream is written to. Opens no group. */
 export function exceedsLimitsAtMs(stream: StreamValue, { maxage, maxlen, maxbytes }: StreamSettings): number {
   if (stream.length > (maxlen ?? Infinity) || stream.entryBytes > (maxbytes ?? Infinity)) return 0
-  return maxage === undefined ? Infinity : expiryOf(stream.firstId, maxage)
+  return maxage === undefined ? Infinity : Math.min(expiryOf(stream.firstId, maxage), ageMarksDueMs(stream, maxage))
+}
+
+/** As marksDueMs(), without opening the policy of a quiet stream. */
+export function ageMarksDueMs(stream: StreamValue, maxAgeMs: number | undefined): number {
+  return maxAgeMs === undefined || stream.isQuiet ? Infinity : marksDueMs(stream.policy!, stream.firstId, maxAgeMs)
 }
 
 /** @param cursor that of the previous step @throws PageMiss */
 export function planRetention(
   stream: StreamValue,
   limits: StreamSettings,
-  nowMs: number,
+  { nowMs, steps }: { readonly nowMs: number; readonly steps: ClockSteps },
   cursor?: StreamId,
 ): RetentionStep {
-  const excess = excessEntries(stream, limits, nowMs)
+  const excess = excessEntries(stream, limits, steps.before(limits.maxage ?? Infinity, nowMs))
   const { read, finished } = groupProgress(stream)
   const eligible = limits.drop === 'any' ? stream.length : read
   const end = Math.min(excess, eligible)
@@ -80,18 +87,24 @@ export function planRetention(
     }
   }
   if (!step.more && limits.maxage !== undefined && end < eligible) {
-    step.nextExpiryMs = expiryOf(stream.idAtRank(end), limits.maxage)
+    step.nextExpiryMs = steps.after(limits.maxage, timeOf(stream.idAtRank(end))) + 1
   }
   return step
 }
 
-/** How many entries at the front are beyond a limit. */
-function excessEntries(stream: StreamValue, { maxage, maxlen, maxbytes, drop }: StreamSettings, nowMs: number): number {
+/** How many entries at the front are beyond a limit. @param keptMs the earliest time that MAXAGE keeps */
+function excessEntries(
+  stream: StreamValue,
+  { maxage, maxlen, maxbytes, drop }: StreamSettings,
+  keptMs: number,
+): number {
+  const agedTo = maxage === undefined ? undefined : ageMarksOf(stream.policy!).findLast(({ atMs }) => atMs < keptMs)?.id
   // A work queue keeps its entries before its first group is created, and while that group is being replaced.
   const awaitsGroup = maxlen === 0 && drop !== 'any' && stream.groupCount === 0
   return Math.max(
     maxlen === undefined || awaitsGroup ? 0 : stream.length - maxlen,
-    maxage === undefined || maxage >= nowMs ? 0 : stream.rank(idOf(nowMs - maxage)),
+    keptMs <= 0 ? 0 : stream.rank(idOf(keptMs)),
+    agedTo === undefined ? 0 : stream.length - stream.countAfter(agedTo),
     maxbytes === undefined ? 0 : stream.countCovering(stream.entryBytes - maxbytes),
   )
 }

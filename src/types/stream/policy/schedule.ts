@@ -11,6 +11,8 @@ const TOKEN = /^(\d{1,15})-(\d{1,15})$/
 const RULE = /^(?:EVERY ([1-9]\d*)|CRON (\S+) (.+))$/
 /** The value of a named entry. That of another begins with the `*` of its fields. */
 const NAMED = { MARK: 0x4e, NAME_BYTES: 1, RULE_BYTES: 3, NAME: 5 } as const
+/** Precedes either value for an entry that waits for a duration. */
+const WAIT = { MARK: 0x57, MS: 1, FIRST_DUE_MS: 7, BYTES: 13 } as const
 
 export const SEQUENCE_MAX = 2 ** 48 - 1
 export const EVERY_MS_MAX = 10 ** 13
@@ -20,7 +22,16 @@ export type Rule =
   | { readonly everyMs: number; readonly cron?: undefined; readonly zone?: undefined }
   | { readonly cron: string; readonly zone: string; readonly everyMs?: undefined }
 
+/** Of an entry that was scheduled with IN, or that a step of the clock has moved. */
+export interface ScheduledWait {
+  /** How long before its due time the wait began. */
+  readonly ms: number
+  /** The time in the token that it first had. */
+  readonly firstDueMs: number
+}
+
 export interface Scheduled {
+  readonly wait?: ScheduledWait | undefined
   readonly name: Buffer | undefined
   readonly rule: Rule | undefined
   /** A RESP array. */
@@ -74,7 +85,21 @@ export function parseRule(text: string): Rule | undefined {
   return Number(everyMs) <= EVERY_MS_MAX ? { everyMs: Number(everyMs) } : undefined
 }
 
-export function encodeScheduled({ name, rule, fields }: Scheduled): Buffer {
+/** What precedes SCHEDULED or NAMED in XCFGRESTORE. */
+export function waitArguments(wait: ScheduledWait | undefined): (string | number)[] {
+  return wait === undefined ? [] : ['WAIT', wait.ms, wait.firstDueMs]
+}
+
+export function encodeScheduled({ wait, name, rule, fields }: Scheduled): Buffer {
+  if (wait !== undefined) {
+    const inner = encodeScheduled({ name, rule, fields })
+    const value = Buffer.allocUnsafe(WAIT.BYTES + inner.length)
+    value[0] = WAIT.MARK
+    putU48(value, WAIT.MS, wait.ms)
+    putU48(value, WAIT.FIRST_DUE_MS, wait.firstDueMs)
+    value.set(inner, WAIT.BYTES)
+    return value
+  }
   if (name === undefined) return fields
   const text = ruleText(rule)
   const header = Buffer.alloc(NAMED.NAME, NAMED.MARK)
@@ -85,6 +110,13 @@ export function encodeScheduled({ name, rule, fields }: Scheduled): Buffer {
 
 /** Gives views of `value`. @throws CorruptionError */
 export function decodeScheduled(value: Buffer): Scheduled {
+  if (value[0] !== WAIT.MARK) return decodeEntry(value)
+  if (value.length <= WAIT.BYTES) throw new CorruptionError('the wait of a scheduled entry is malformed')
+  const { name, rule, fields } = decodeEntry(value.subarray(WAIT.BYTES))
+  return { wait: { ms: getU48(value, WAIT.MS), firstDueMs: getU48(value, WAIT.FIRST_DUE_MS) }, name, rule, fields }
+}
+
+function decodeEntry(value: Buffer): Scheduled {
   if (value[0] !== NAMED.MARK) return { name: undefined, rule: undefined, fields: value }
   if (value.length > NAMED.NAME) {
     const ruleAt = NAMED.NAME + value.readUInt16BE(NAMED.NAME_BYTES)

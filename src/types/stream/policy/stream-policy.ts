@@ -4,6 +4,7 @@
 import type { StreamId } from '../../../base/stream-id.js'
 import { decodeMembership, encodeMembership } from '../prefix/membership.js'
 import type { Membership } from '../prefix/membership.js'
+import { marksDueMs } from './aging.js'
 import type { ItemTree, TreeOwner } from './item-tree.js'
 import type { Scalars } from './policy-codec.js'
 import { PolicyRecord } from './policy-record.js'
@@ -108,6 +109,11 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
     return this.tree(3)
   }
 
+  /** The keys in `schedule` of the entries that a step of the clock has moved, by the token that they first had. */
+  get movedTokens(): ItemTree {
+    return this.tree(4)
+  }
+
   /** The stream is about to change, or one of its groups. @param group its name, if it has a policy */
   noteWrite(group?: string): void {
     if (group !== undefined) {
@@ -137,7 +143,8 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
     // `scheduleBlocked` does not survive unloading.
     if (maxbacklog !== undefined && this.schedule.count > 0) return soonMs
     if (maxage === undefined || length === 0) return Infinity
-    return cachedFirstId === undefined ? soonMs : Math.max(expiryOf(cachedFirstId, maxage), soonMs)
+    if (cachedFirstId === undefined) return soonMs
+    return Math.max(Math.min(expiryOf(cachedFirstId, maxage), marksDueMs(this, cachedFirstId, maxage)), soonMs)
   }
 
   override drop(): void {

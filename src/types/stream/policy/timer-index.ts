@@ -12,8 +12,10 @@ import { ItemTree } from './item-tree.js'
 
 const RECORD_KEY = Buffer.from('timers')
 const WHAT = 'the timer index'
-const VERSION = 1
-const FIXED_BYTES = 2
+const VERSION = 2
+const LATEST_MS_AT = 2
+/** Version 1 ends before the latest time. */
+const FIXED_BYTES = 8
 const RECORD_BYTES = 256
 const TIMER = { DUE_MS: 0, STREAM: 6, GROUP: 12, BYTES: 18 } as const
 const GENERATION_BYTES = 4
@@ -69,6 +71,7 @@ export class TimerIndex extends Row {
   /** How often it was emptied. */
   resets = 0
   #incomplete = false
+  #latestMs = 0
   #timers = new ItemTree(this)
   #locations = new ItemTree(this)
 
@@ -102,8 +105,10 @@ export class TimerIndex extends Row {
   #read(): boolean {
     const bytes = this.rows.read(Table.Server, RECORD_KEY)
     if (bytes === undefined) return false
-    checkVersion(bytes, FIXED_BYTES, VERSION, WHAT)
-    const [timers, locations] = splitSections(bytes, FIXED_BYTES, 2, WHAT)
+    const [version, fixedBytes] = bytes[0] === 1 ? [1, LATEST_MS_AT] : [VERSION, FIXED_BYTES]
+    checkVersion(bytes, fixedBytes, version, WHAT)
+    const [timers, locations] = splitSections(bytes, fixedBytes, 2, WHAT)
+    this.#latestMs = version === 1 ? 0 : getU48(bytes, LATEST_MS_AT)
     this.#incomplete = bytes[1] === 1
     this.#timers = new ItemTree(this, timers)
     this.#locations = new ItemTree(this, locations)
@@ -117,6 +122,26 @@ export class TimerIndex extends Row {
 
   get streamCount(): number {
     return this.#locations.count
+  }
+
+  /** The latest Unix ms at which a deadline may have been set. A clock that shows less has stepped back. */
+  get latestMs(): number {
+    return this.#latestMs
+  }
+
+  /** A deadline may have been set at `nowMs`. */
+  noteTime(nowMs: number): void {
+    if (nowMs > this.#latestMs) this.#setLatest(nowMs)
+  }
+
+  /** No deadline begins after `nowMs` any more. */
+  resetTime(nowMs: number): void {
+    if (nowMs < this.#latestMs) this.#setLatest(nowMs)
+  }
+
+  #setLatest(unixMs: number): void {
+    this.markDirty()
+    this.#latestMs = Math.min(unixMs, TIME_MS_MAX)
   }
 
   /** Timers are missing until every stream has registered again. */
@@ -195,6 +220,7 @@ export class TimerIndex extends Row {
   /** Empties `written`. True when one of those streams has FSYNC ALWAYS. */
   settleWrites(nowMs: number): boolean {
     let needsSync = false
+    if (this.written.length > 0) this.noteTime(nowMs)
     while (this.written.length > 0) if (this.written.pop()!.afterWrite(nowMs)) needsSync = true
     return needsSync
   }
@@ -238,7 +264,9 @@ export class TimerIndex extends Row {
   }
 
   encodeRow(): Buffer {
-    const fixed = Buffer.of(VERSION, this.#incomplete ? 1 : 0)
+    const fixed = Buffer.alloc(FIXED_BYTES)
+    fixed.set([VERSION, this.#incomplete ? 1 : 0])
+    putU48(fixed, LATEST_MS_AT, this.#latestMs)
     return joinSections(fixed, [this.#timers.encodeRoot(), this.#locations.encodeRoot()])
   }
 

@@ -9,6 +9,8 @@ import type { Scalars } from '../policy/policy-codec.js'
 export interface GroupDefinition {
   readonly name: string
   readonly settings: GroupPolicy
+  /** How long before its end the pause began; undefined if that is unknown. */
+  readonly pausedFor?: number | undefined
 }
 
 export interface Definition {
@@ -37,7 +39,11 @@ export function encodeDefinition(definition: Definition): string {
   let text = encodings.get(definition)
   if (text === undefined) {
     const { prefix, settings } = definition
-    const groups = definition.groups.map(group => ({ name: group.name, settings: sorted(group.settings) }))
+    const groups = definition.groups.map(one => ({
+      name: one.name,
+      settings: sorted(one.settings),
+      pausedFor: one.pausedFor,
+    }))
     encodings.set(definition, (text = JSON.stringify({ prefix, settings: sorted(settings), groups })))
   }
   return text
@@ -93,7 +99,8 @@ export function decodeCatalog(text: string): Catalog {
 }
 
 function isDefinition({ prefix, settings, groups }: Definition): boolean {
-  const isGroup = (group: GroupDefinition): boolean => typeof group.name === 'string' && isScalars(group.settings)
+  const isGroup = (group: GroupDefinition): boolean =>
+    typeof group.name === 'string' && isScalars(group.settings) && Number.isSafeInteger(group.pausedFor ?? 0)
   return typeof prefix === 'string' && isScalars(settings) && groups.every(isGroup)
 }
 

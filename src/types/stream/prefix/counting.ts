@@ -84,6 +84,7 @@ export function recount(
   const registry = db.prefixRegistry
   const profile = membership?.isCounted === true ? profileInEffect(registry, stream) : undefined
   if (membership === undefined || profile === undefined) return true
+  db.timers.noteTime(at.nowMs)
   let { marks, timer, timerMs } = membership
   let isWhole = true
   for (let i = 0; i < marks.length; i++) {

@@ -7,7 +7,7 @@ import type { GroupPolicy } from '../delivery/group-policy.js'
 import type { PackedGroup } from '../packed/packed-group.js'
 import type { PackedStream } from '../packed/packed-stream.js'
 import { idleDueMs } from '../policy/idle.js'
-import { exceedsLimitsAtMs, hasRetention } from '../policy/retention.js'
+import { ageMarksDueMs, exceedsLimitsAtMs, hasRetention } from '../policy/retention.js'
 import { dueMsOf } from '../policy/schedule.js'
 import { RETENTION_DELAY_MS } from '../policy/stream-policy.js'
 import type { StreamSettings } from '../policy/stream-policy.js'
@@ -109,8 +109,9 @@ function indexDueMs({ scheduler, record }: GroupDelivery, nowMs: number): number
 
 function retentionDueMs(stream: PackedStream, limits: StreamSettings, nowMs: number): number {
   if (!hasRetention(limits) || stream.length === 0) return Infinity
-  if (limits.drop !== 'any' && stream.groups().some(group => needsAll(stream, group))) return Infinity
-  return Math.max(exceedsLimitsAtMs(stream, limits), nowMs + RETENTION_DELAY_MS)
+  const sparesAll = limits.drop !== 'any' && stream.groups().some(group => needsAll(stream, group))
+  const dueMs = sparesAll ? ageMarksDueMs(stream, limits.maxage) : exceedsLimitsAtMs(stream, limits)
+  return Math.max(dueMs, nowMs + RETENTION_DELAY_MS)
 }
 
 /** Whether every entry is unread or pending. */

@@ -138,7 +138,9 @@ export class ReadyQueue {
     const due = ticketsOf(this.#waiting, 0, max, ticket => ticket.dueMs <= nowMs)
     const unparked = ticketsOf(this.#waiting, PARKED, max, ticket => ticket.number <= this.#unparkedTo)
     if (due.length + unparked.length === 0) return ready
-    return [...unparked, ...due, ...ready].sort((a, b) => a.sinceMs - b.sinceMs).slice(0, max)
+    // A time in the future is from before a step of the clock.
+    const placeOf = ({ sinceMs }: Ticket): number => (sinceMs > nowMs ? 0 : sinceMs)
+    return [...unparked, ...due, ...ready].sort((a, b) => placeOf(a) - placeOf(b)).slice(0, max)
   }
 
   readyCount(nowMs: number): number {

@@ -11,6 +11,8 @@ export interface Hold {
   readonly queue: Queue
   /** Unix ms; 0 unless it is a retry. */
   readonly dueMs: number
+  /** How long before that the wait of a retry began; undefined if that is unknown. */
+  readonly waitMs?: number | undefined
   /** The last owner and why it failed, for a dead letter. */
   readonly consumer: string
   readonly reason: string
@@ -18,17 +20,19 @@ export interface Hold {
 
 export const HOLD_NEW: Hold = { queue: Queue.New, dueMs: 0, consumer: '', reason: '' }
 
-export function encodeHold({ queue, dueMs, consumer, reason }: Hold): Buffer {
+export function encodeHold({ queue, dueMs, waitMs, consumer, reason }: Hold): Buffer {
   const writer = new ByteWriter(32)
   writer.u8(queue)
   writer.u48(dueMs)
   writer.sizedText(consumer)
   writer.sizedText(reason)
+  if (waitMs !== undefined) writer.varint(waitMs)
   return writer.done()
 }
 
 /** @throws CorruptionError */
 export function decodeHold(bytes: Buffer): Hold {
   const reader = new ByteReader(bytes, 'the state of a held entry')
-  return { queue: reader.u8() as Queue, dueMs: reader.u48(), consumer: reader.sizedText(), reason: reader.sizedText() }
+  const [queue, dueMs, consumer, reason] = [reader.u8() as Queue, reader.u48(), reader.sizedText(), reader.sizedText()]
+  return { queue, dueMs, consumer, reason, waitMs: reader.isAtEnd ? undefined : reader.varint() }
 }

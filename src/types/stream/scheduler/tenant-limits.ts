@@ -23,12 +23,15 @@ export interface Limits {
 export interface OwnLimits extends Limits {
   /** The tenant, as latin1. */
   readonly value: string
+  /** How long before its end the pause began; undefined if that is unknown. */
+  readonly pausedFor?: number | undefined
 }
 
-export function encodeLimits({ value, pausedUntil, rate, maxPending, maxBacklog }: OwnLimits): Buffer {
-  const writer = new ByteWriter(48 + value.length)
+export function encodeLimits({ value, pausedUntil, pausedFor, rate, maxPending, maxBacklog }: OwnLimits): Buffer {
+  const writer = new ByteWriter(56 + value.length)
   writer.sizedText(value)
   for (const number of [pausedUntil, rate?.count, rate?.periodMs, maxPending, maxBacklog]) writer.varint(number ?? 0)
+  if (pausedUntil !== undefined && pausedFor !== undefined) writer.varint(pausedFor)
   return writer.done()
 }
 
@@ -38,7 +41,14 @@ export function decodeLimits(bytes: Buffer): OwnLimits {
   const next = (): number | undefined => reader.varint() || undefined
   const [value, pausedUntil, count, periodMs] = [reader.sizedText(), next(), next(), next()]
   const rate = count === undefined || periodMs === undefined ? undefined : { count, periodMs }
-  return { value, pausedUntil, rate, maxPending: next(), maxBacklog: next() }
+  return {
+    value,
+    pausedUntil,
+    rate,
+    maxPending: next(),
+    maxBacklog: next(),
+    pausedFor: reader.isAtEnd ? undefined : next(),
+  }
 }
 
 export class TenantLimits {
@@ -74,8 +84,9 @@ export class TenantLimits {
     }
   }
 
-  *all(): Generator<OwnLimits, undefined> {
-    if (this.count > 0) for (const { value } of this.#tree.from()) yield decodeLimits(value)
+  /** @param from a tenant key */
+  *all(from = ''): Generator<OwnLimits, undefined> {
+    if (this.count > 0) for (const { value } of this.#tree.from(Buffer.from(from, 'latin1'))) yield decodeLimits(value)
   }
 
   set(own: OwnLimits): void {

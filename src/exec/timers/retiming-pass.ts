@@ -1,0 +1,130 @@
+// Visits every stream with a policy after a step of the clock, so that its deadlines are corrected. While the clock
+// behaves there is no pass. See docs/internals/timers.md.
+
+import { ReplyError, unlessCorrupt } from '../../base/errors.js'
+import { visitKey, visitPrefixes } from '../../commands/stream/clock/retiming-visits.js'
+import type { CommandContext } from '../../commands/table/context.js'
+import type { Database, Keyspace } from '../../keyspace/keyspace.js'
+import { SKEW_MS } from '../../types/stream/policy/clock-steps.js'
+import type { ClockSteps } from '../../types/stream/policy/clock-steps.js'
+
+const KEYS_PER_STEP = 16
+/** For keys that cannot be changed at present. */
+const RETRY_MS = 1000
+
+export interface PassHost {
+  /** The database that has a generation now. */
+  databaseOf(generation: number): Database | undefined
+  /** Runs `work` between commands, as one journal record. */
+  run(db: Database, work: (ctx: CommandContext) => void): void
+}
+
+/** Yields after each bounded step; true asks for a rest. */
+type Steps = Generator<boolean, void, undefined>
+
+export class RetimingPass {
+  readonly #steps: ClockSteps
+  readonly #keyspace: Keyspace
+  readonly #host: PassHost
+  #pass: Steps | undefined
+  /** When the pass began: the count of steps, and the latest time that deadlines were set at. */
+  #began = { count: 0, latestMs: 0 }
+  #restedAtMs: number | undefined
+
+  constructor(steps: ClockSteps, keyspace: Keyspace, host: PassHost) {
+    this.#steps = steps
+    this.#keyspace = keyspace
+    this.#host = host
+  }
+
+  /** Finds out whether a pass is needed. One after a step back also ends once the clock has caught up. */
+  check(nowMs: number): void {
+    const steps = this.#steps
+    const isBehind = nowMs + SKEW_MS < this.#keyspace.timers.latestMs
+    if (steps.count !== this.#began.count || (isBehind && !steps.isBehind)) this.#pass = this.#restedAtMs = undefined
+    steps.isBehind = isBehind
+    if (steps.isPending || this.#pass === undefined) return
+    this.#pass = this.#restedAtMs = undefined
+    steps.settle()
+  }
+
+  hasWork(nowMs: number): boolean {
+    return this.#steps.isPending && (this.#restedAtMs === undefined || Math.abs(nowMs - this.#restedAtMs) >= RETRY_MS)
+  }
+
+  step(nowMs: number): void {
+    const [steps, { timers }] = [this.#steps, this.#keyspace]
+    if (this.#pass === undefined) {
+      this.#began = { count: steps.count, latestMs: timers.latestMs }
+      steps.cursors.clear()
+      steps.missed = []
+      this.#pass = this.#visitAll()
+    }
+    const { done, value: rests } = this.#pass.next()
+    this.#restedAtMs = rests === true ? nowMs : undefined
+    if (done !== true) return
+    this.#pass = undefined
+    // A slot move may have brought deadlines from a clock that is ahead.
+    const hasLater = timers.latestMs > Math.max(this.#began.latestMs, nowMs + SKEW_MS)
+    if (hasLater || steps.count !== this.#began.count) return
+    timers.resetTime(nowMs)
+    steps.settle()
+  }
+
+  *#visitAll(): Steps {
+    const steps = this.#steps
+    const databases = (): Database[] => [...this.#keyspace.allDatabases()]
+    const defined = (): Database[] => databases().filter(db => db.prefixes !== undefined)
+    while (!defined().every(db => this.#attempt(db, visitPrefixes))) yield true
+    steps.hasPrefixesChecked = true
+    for (const generation of databases().flatMap(db => (db.size > 0 ? [db.generationNumber] : []))) {
+      yield* this.#visitDatabase(generation)
+    }
+    while (steps.missed.length > 0) {
+      for (const { generation, key } of steps.missed.splice(0)) yield* this.#visit(generation, key)
+      if (steps.missed.length > 0) yield true
+    }
+  }
+
+  *#visitDatabase(generation: number): Steps {
+    let cursor = 0n
+    do {
+      const db = this.#host.databaseOf(generation)
+      if (db === undefined) return
+      const mayBePacked = (name: string): boolean => db.hasOwnPolicies || db.prefixes?.covers(name) === true
+      if (this.#keyspace.timers.streamCount === 0 && !db.hasOwnPolicies && db.prefixes === undefined) return
+      const found = db.scanner.scanAll(cursor, KEYS_PER_STEP)
+      const keys = found.entries.filter(
+        ({ name, type, isPacked }) => type === 'stream' && (!isPacked || mayBePacked(name)),
+      )
+      cursor = found.cursor
+      for (const key of keys.map(({ name }) => name)) yield* this.#visit(generation, key)
+      yield false
+    } while (cursor !== 0n)
+  }
+
+  *#visit(generation: number, key: string): Steps {
+    for (let isDone = false; !isDone; yield false) {
+      const db = this.#host.databaseOf(generation)
+      if (db === undefined) return
+      const visit = (ctx: CommandContext): void => void (isDone = unlessCorrupt(() => visitKey(ctx, key), true))
+      if (db.mayChange(key) && this.#attempt(db, visit)) continue
+      if (db.info(key) !== undefined) this.#steps.missed.push({ generation, key })
+      return
+    }
+  }
+
+  /** False when the journal has no room. */
+  #attempt(db: Database, work: (ctx: CommandContext) => void): boolean {
+    let hasRun = false
+    this.#host.run(db, ctx => {
+      try {
+        work(ctx)
+        hasRun = true
+      } catch (error) {
+        if (!(error instanceof ReplyError)) throw error
+      }
+    })
+    return hasRun
+  }
+}

@@ -1,0 +1,138 @@
+// The steps of the wall clock, and what they make of a deadline. Deadlines are stored as Unix times, so a step has to
+// move those that stand for a duration. Each correction here gives the same result when it is applied again.
+// See docs/internals/timers.md.
+
+import { TIME_MS_MAX } from './timer-index.js'
+import type { StreamLocation } from './timer-index.js'
+
+/** Readings of one clock, and of the clocks of a healthy cluster, differ by less. */
+export const SKEW_MS = 100
+/** A smaller difference between the wall clock and the monotonic one is not taken for a step. */
+export const STEP_MS = 1000
+const SKIPS_MAX = 64
+
+/** The Unix ms that a step forward has left out. */
+interface Skip {
+  readonly fromMs: number
+  toMs: number
+}
+
+/** A wait that ends at the Unix ms `dueMs`, and began `waitMs` before. */
+export interface Deadline {
+  readonly dueMs: number
+  readonly waitMs: number
+}
+
+export class ClockSteps {
+  /** Steps in either direction so far. */
+  count = 0
+  /** Unix ms right after the last step. */
+  lastStepMs = 0
+  /** Stored deadlines may begin in the future. */
+  isBehind = false
+  /** The pauses of prefixes have been corrected since the last step. */
+  hasPrefixesChecked = true
+  /** Where the correction of each large tree continues; null once it has ended. */
+  readonly cursors = new Map<string, unknown>()
+  /** Streams that the pass over the keys may have missed. */
+  missed: StreamLocation[] = []
+  /** Ascending. */
+  #skips: Skip[] = []
+  /** The skips that stored deadlines may still lack. */
+  #pending: Skip[] = []
+  #offsetMs: number | undefined
+
+  /** Takes simultaneous readings of both clocks. */
+  observe(nowMs: number, monotonicMs: number): void {
+    const offsetMs = nowMs - monotonicMs
+    const stepMs = offsetMs - (this.#offsetMs ?? offsetMs)
+    this.#offsetMs = offsetMs
+    if (Math.abs(stepMs) >= STEP_MS) this.#stepped(nowMs, Math.round(stepMs))
+  }
+
+  #stepped(nowMs: number, stepMs: number): void {
+    this.count++
+    this.lastStepMs = nowMs
+    this.hasPrefixesChecked = false
+    this.cursors.clear()
+    if (stepMs > 0) {
+      const skip = { fromMs: nowMs - stepMs, toMs: nowMs }
+      this.#skips = [...this.#skips.slice(1 - SKIPS_MAX), skip]
+      this.#pending = [...this.#pending.slice(1 - SKIPS_MAX), skip]
+      return
+    }
+    for (const skip of this.#skips) skip.toMs = Math.min(skip.toMs, nowMs)
+    const remains = ({ fromMs, toMs }: Skip): boolean => toMs - fromMs > SKEW_MS
+    this.#skips = this.#skips.filter(remains)
+    this.#pending = this.#pending.filter(remains)
+  }
+
+  /** Stored deadlines may end too soon. */
+  get isAhead(): boolean {
+    return this.#pending.length > 0
+  }
+
+  get isPending(): boolean {
+    return this.isBehind || this.isAhead
+  }
+
+  /** No stored deadline needs a correction any more. */
+  settle(): void {
+    this.isBehind = false
+    this.#pending = []
+    this.missed = []
+    this.cursors.clear()
+  }
+
+  /** For a server whose deadlines were set by another clock. */
+  forget(): void {
+    this.settle()
+    this.#skips = []
+  }
+
+  /** A key has got a stream from another key. */
+  noteArrival(generation: number, key: string): void {
+    if (this.isPending) this.missed.push({ generation, key })
+  }
+
+  /** Undefined if the deadline stays. */
+  corrected(dueMs: number, waitMs: number, nowMs: number): Deadline | undefined {
+    if (dueMs - waitMs > nowMs + SKEW_MS) return { dueMs: nowMs + waitMs, waitMs }
+    const before = dueMs
+    for (const { fromMs, toMs } of this.#pending) {
+      if (dueMs - waitMs > fromMs + SKEW_MS || dueMs <= fromMs) continue
+      waitMs = dueMs - fromMs
+      dueMs = Math.min(toMs + waitMs, TIME_MS_MAX)
+    }
+    return dueMs === before ? undefined : { dueMs, waitMs }
+  }
+
+  /** When a timeout that began at `sinceMs` starts again; undefined if no step has come in between. */
+  restarted(sinceMs: number, nowMs: number): number | undefined {
+    if (sinceMs > nowMs + SKEW_MS) return nowMs
+    const skip = this.#pending.at(-1)
+    return skip !== undefined && sinceMs <= skip.fromMs + SKEW_MS ? skip.toMs : undefined
+  }
+
+  /** Whether a deadline has passed only by a step that it may still lack. */
+  hasSkipped(dueMs: number, nowMs: number): boolean {
+    return this.isAhead && dueMs > this.#pending[0].fromMs && dueMs <= nowMs
+  }
+
+  /** What the wall clock showed `durationMs` ago. */
+  before(durationMs: number, nowMs: number): number {
+    return this.#skips.reduceRight(
+      (ms, { fromMs, toMs }) => (ms < toMs ? ms - (toMs - fromMs) : ms),
+      nowMs - durationMs,
+    )
+  }
+
+  /** What the wall clock shows `durationMs` after `sinceMs`, if it is not set again. */
+  after(durationMs: number, sinceMs: number): number {
+    let dueMs = sinceMs + durationMs
+    for (const { fromMs, toMs } of this.#skips) {
+      if (sinceMs < toMs && dueMs >= fromMs) dueMs += toMs - Math.max(fromMs, sinceMs)
+    }
+    return dueMs
+  }
+}

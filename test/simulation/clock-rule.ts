@@ -1,0 +1,56 @@
+// The rule of docs/operations/clock.md, for the models. It shares no code with the server.
+
+/** The wall clock has jumped between two Unix times. */
+export interface ClockStep {
+  readonly fromMs: number
+  readonly toMs: number
+}
+
+/** The end of a wait after the step, and how long before that it counts as begun. */
+export function waitAfter({ fromMs, toMs }: ClockStep, dueMs: number, waitMs: number): [dueMs: number, waitMs: number] {
+  if (toMs < fromMs) return [Math.min(dueMs, toMs + waitMs), waitMs]
+  return dueMs > fromMs ? [dueMs + toMs - fromMs, dueMs - fromMs] : [dueMs, waitMs]
+}
+
+/** Applies the step to a delivery, whose time is its start, or to a retry, whose time is its end. */
+export function stepPending(step: ClockStep, one: { state: string; atMs: number; waitMs?: number }): void {
+  if (one.state === 'flight') one.atMs = step.toMs > step.fromMs ? step.toMs : Math.min(one.atMs, step.toMs)
+  else if (one.state === 'retry') [one.atMs, one.waitMs] = waitAfter(step, one.atMs, one.waitMs ?? 0)
+}
+
+/** MAXAGE: IDs tell the age, without the times that steps have skipped. IDs in the future age by marks. */
+export class Ages {
+  #skips: { fromMs: number; toMs: number }[] = []
+  #marks: { rank: number; idMs: number; atMs: number }[] = []
+
+  /** @param last the stream's last entry */
+  step({ fromMs, toMs }: ClockStep, last: { rank: number; ms: number }, hasMaxAge: boolean): void {
+    if (toMs > fromMs) return void this.#skips.push({ fromMs, toMs })
+    this.#skips = this.#skips.flatMap(skip => (skip.fromMs < toMs ? { ...skip, toMs: Math.min(skip.toMs, toMs) } : []))
+    const [latest, past] = [this.#marks.at(-1), this.#marks.filter(({ atMs }) => atMs <= toMs)]
+    if (hasMaxAge && last.ms > toMs && last.ms <= fromMs && latest?.idMs !== last.ms) {
+      this.#marks = [...past.slice(-1), { rank: last.rank, idMs: last.ms, atMs: toMs }]
+    } else if (past.length < this.#marks.length) this.#marks = [...past, { ...latest!, atMs: toMs }]
+  }
+
+  /** Before retention looks at a stream with entries. */
+  advance(nowMs: number, maxAgeMs: number, firstMs: number, last: { rank: number; ms: number }): void {
+    const latest = this.#marks.at(-1)
+    if (latest === undefined || this.#since(latest.atMs, nowMs) <= maxAgeMs) return
+    if (this.#since(latest.idMs, nowMs) > maxAgeMs || firstMs > latest.idMs) this.#marks = []
+    else if (last.ms === latest.idMs && last.rank > latest.rank) {
+      this.#marks = [latest, { rank: last.rank, idMs: last.ms, atMs: nowMs }]
+    }
+  }
+
+  /** At least. */
+  ageOf(rank: number, idMs: number, nowMs: number): number {
+    const times = [idMs, ...this.#marks.filter(mark => mark.rank >= rank).map(({ atMs }) => atMs)]
+    return this.#since(Math.min(...times), nowMs)
+  }
+
+  #since(sinceMs: number, nowMs: number): number {
+    const later = this.#skips.filter(({ toMs }) => toMs > sinceMs)
+    return later.reduce((ms, { fromMs, toMs }) => ms - (toMs - Math.max(fromMs, sinceMs)), nowMs - sinceMs)
+  }
+}
