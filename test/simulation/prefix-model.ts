@@ -256,6 +256,8 @@ export class PrefixModel implements Model {
     const stream = this.#streams.get(key)
     // The new group's counters may start the time of IDLETTL over, or not.
     if (stream === undefined || stream.entries.length === 0) return
+    // The model has no entry that is both redriven and unread, which a read passes over.
+    if ([...this.#letters.values()].flat().some(entry => stream.entries.includes(entry))) return
     stream.group = this.#newGroup(stream.entries)
     await this.#client.expect(`XGROUP DESTROY ${key} g`, 1)
   }
