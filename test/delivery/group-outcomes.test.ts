@@ -32,6 +32,7 @@ for (const [name, binary] of [
     await read('zoe COUNT 3')
     t.same(await call('XEXTEND s g zoe IDS 2 1 4'), [1, 0])
     t.equal(await call('XNACK s g SILENT IDS 3 2 3 4 OWNER zoe'), 2)
+    t.equal(await call('XNACK s g FAIL IDS 1 1 REASON why'), 1)
     await call('XSCHEDULE s IDMP p 1 IN 99999 k z')
     await caughtUp('owned')
     t.equal(await replica.text('EVAL', SCRIPT, 0), await primary.text('EVAL', SCRIPT, 0))

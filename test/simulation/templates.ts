@@ -37,11 +37,14 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       4x XGROUP DESTROY $stream g2 & XGROUP CREATE $same g2 0 & XGROUP CREATECONSUMER $same g2 c0 & $firstDelivery
       XGROUP SETID $stream $group 0|$id|$; 3x XADD $stream * f $value
       8x XREADGROUP GROUP $group $consumer COUNT $count|$many |||NOACK|BLOCK,0|CLAIM,$idle STREAMS $stream >
+      2x XREADGROUP GROUP $group $consumer COUNT $count|$many WITHDELIVERY STREAMS $stream >
       XREADGROUP GROUP $group $consumer COUNT $count STREAMS $stream 0|$id
       XREADGROUP GROUP $group $consumer COUNT $count STREAMS $stream $stream > >
       3x XACK $stream $group *$id; 2x XACKDEL $stream $group $policy IDS #$id; XTRIM $stream $trim $policy
       2x XNACK $stream $group SILENT|FAIL|FATAL IDS #$id ||FORCE|RETRYCOUNT,$count
-      XNACK $stream $group SILENT|FAIL|FATAL IDS #$id OWNER $consumer; 2x XEXTEND $stream $group $consumer IDS #$id
+      XNACK $stream $group SILENT|FAIL|FATAL IDS #$id OWNER $consumer
+      2x XEXTEND $stream $group $consumer IDS #$id |DELIVERY,1
+      XNACK $stream $group SILENT|FAIL|FATAL IDS #$id |DELIVERY,1 REASON $member
       3x XCLAIM $stream $group $consumer $idle *$id ||IDLE,$idle|RETRYCOUNT,$count|LASTID,$id |FORCE |JUSTID
       3x XAUTOCLAIM $stream $group $consumer $idle 0|$id COUNT $count|$many |JUSTID
       3x XCFGSET $stream GROUP $group $delivery DEADLETTER dead; XCFGGET $stream GROUP $group
@@ -68,7 +71,7 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       XPREFIXSET $stream GROUP $group $routing|RATE,$many,$ms|RATE,NONE|PAUSE,$idle|FAIRBY,f,WEIGHT,$member,$count
       XPREFIXSET $prefix IDLETTL $ms|NONE; XREDRIVEPREFIX $prefix $group |COUNT,$count
       XPREFIXDEL $prefix |GROUP,$group; XPREFIXLIST; 8x XADD $stream * f $member; 2x DEL $stream
-      12x XREADPREFIX $stream $group $consumer COUNT $count|$many ||||NOACK|BLOCK,0`,
+      12x XREADPREFIX $stream $group $consumer COUNT $count|$many ||||NOACK|BLOCK,0|WITHDELIVERY`,
   },
   // Days pass through AHEAD. Other commands reach these keys too, which a mailbox must report and survive.
   mailbox: {

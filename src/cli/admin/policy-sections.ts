@@ -99,7 +99,7 @@ function bytesOf(args: readonly Buffer[]): number {
   return args.reduce((bytes, arg) => bytes + arg.length, 0)
 }
 
-function optional(value: number | undefined): number[] {
+function optional<T>(value: T | undefined): T[] {
   return value === undefined ? [] : [value]
 }
 
@@ -124,10 +124,12 @@ function* groupState(group: StreamGroup, delivery: GroupDelivery, lists: Pending
   for (const { id } of lists.all(group).entries()) {
     const payload = delivery.payloadOf(id)
     if (payload !== undefined) yield [...prefix, 'REDRIVEN', formatId(id), ...wordsOf(payload)]
+    const mark = delivery.scheduler.marks.of(id)
+    if (mark !== undefined) yield [...prefix, 'UNANSWERED', formatId(id), mark]
     const hold = delivery.scheduler.holdOf(id)
     if (hold === undefined) continue
-    const { queue, dueMs, consumer, reason, waitMs } = hold
-    yield [...prefix, 'HELD', formatId(id), QUEUE_NAMES[queue], dueMs, consumer, reason, ...optional(waitMs)]
+    const { queue, dueMs, consumer, reason, waitMs, error } = hold
+    yield [...prefix, 'HELD', formatId(id), QUEUE_NAMES[queue], dueMs, consumer, reason, ...optional(waitMs ?? error)]
   }
   const { backlog, limits, purges } = delivery.scheduler
   for (const { value, pausedUntil = 0, pausedFor, rate, maxPending = 0, maxBacklog = 0 } of limits.all()) {

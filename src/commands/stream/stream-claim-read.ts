@@ -4,14 +4,13 @@
 
 import type { Reply } from '../../resp/reply.js'
 import { oneMore } from '../../types/stream/count.js'
+import { STORED_HEAD_BYTES } from '../../types/stream/delivery/entry-fields.js'
 import type { Claimable, GroupConsumer, StreamGroup, StreamValue, WireSlice } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 import type { ClaimOutcome } from './stream-outcomes.js'
 import type { ReadBudget } from './stream-read-budget.js'
 import type { StreamReply } from './stream-read.js'
 
-/** '*2', CR, LF: the head of a stored entry, in whose place the head of four elements is written. */
-const STORED_HEAD_BYTES = 4
 /** ':0' and CR, LF, twice: the least that the two numbers behind an entry take. */
 export const DELIVERY_BYTES = 8
 /** How soon a wait looks again for entries whose delivery nobody told it of. */

@@ -14,14 +14,17 @@ import type { ScheduledWait } from '../../types/stream/policy/schedule.js'
 import { ScheduleReceipts } from '../../types/stream/policy/schedule-receipts.js'
 import { TIME_MS_MAX } from '../../types/stream/policy/timer-index.js'
 import { INDEXED_TO, UNROUTED_FROM } from '../../types/stream/scheduler/backlog.js'
+import { unansweredMark } from '../../types/stream/scheduler/marks.js'
 import { isValueKey } from '../../types/stream/scheduler/route.js'
 import { hasOwnSettings } from '../../types/stream/prefix/resolve.js'
+import type { Mark } from '../../types/stream/scheduler/marks.js'
 import type { Pending, StreamGroup } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { addOrigin } from './delivery/dead-letters.js'
 import type { PagedGroup } from './delivery/group-changes.js'
+import { errorText } from './delivery/letter-header.js'
 import { COUNTERS, PolicyOutcome } from './delivery/policy-outcome.js'
 import { takeName as takeTenant, takePolicyNumber } from './group-options.js'
 import { pagedGroup, streamToWrite, takeId } from './stream-arguments.js'
@@ -156,6 +159,7 @@ function parseGroupState(a: Args): Restore {
 function parseGroupChunk(a: Args): GroupRestore {
   if (a.take('HELD')) return parseHeld(a)
   if (a.take('REDRIVEN')) return parseRedriven(a)
+  if (a.take('UNANSWERED')) return restoreMark(takeId(a), unansweredMark(a.int64()))
   if (a.take('INDEXED')) return parseIndexed(a)
   if (a.take('LIMITS')) return parseLimits(a)
   if (a.take('PURGED')) return parsePurged(a)
@@ -183,8 +187,21 @@ function parseHeld(a: Args): GroupRestore {
   const queue = Object.values(Queue).find(number => a.take(QUEUE_NAMES[number]))
   if (queue === undefined) throw new ReplyError(`ERR the queue must be one of RETRY, NEW, DEAD`)
   const dueMs = takeInRange(a, 'the due time', 0, queue === Queue.Retry ? TIME_MS_MAX : 0)
-  const hold = { queue, dueMs, consumer: a.text(), reason: a.text(), waitMs: takeOptionalWaitMs(a) }
+  const [consumer, reason] = [a.text(), a.text()]
+  const error = queue === Queue.Dead && a.remaining > 0 ? errorText(a.bytes()) : undefined
+  const hold = {
+    queue,
+    dueMs,
+    consumer,
+    reason,
+    error,
+    waitMs: queue === Queue.Dead ? undefined : takeOptionalWaitMs(a),
+  }
   return outcome => outcome.hold(id, pendingToRestore(outcome, id).deliveries, hold, '')
+}
+
+function restoreMark(id: StreamId, mark: Mark): GroupRestore {
+  return outcome => outcome.mark(pendingToRestore(outcome, id).id, mark)
 }
 
 /** Each number is 0 for no limit. */
@@ -272,7 +289,8 @@ export const xcfgrestore = defineCommand({
     '[tenant-paused-ms:integer] | ' +
     'PURGED tenant-key last-purged-id | ' +
     'RECEIPT digest token expiry-ms:integer | FORGET receipts:integer | IDLE since-ms:integer | ' +
-    'HELD id <RETRY | NEW | DEAD> unix-time-milliseconds consumer reason [delay-ms:integer] | ' +
+    'HELD id <RETRY | NEW | DEAD> unix-time-milliseconds consumer reason [delay-ms:integer | error] | ' +
+    'UNANSWERED unanswered-id delivery:integer | ' +
     'REDRIVEN id field value [field value ...]>',
   parse(a) {
     const options = { key: a.key(), restore: a.take('GROUP') ? parseGroupState(a) : parseStreamState(a) }

@@ -4,9 +4,11 @@ import { ReplyError } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { preloadPending } from '../../types/stream/preload.js'
+import type { Count } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { takeDeliveryNumber } from './delivery/failures.js'
 import { groupOf, streamToWrite, withRoom } from './stream-arguments.js'
 import { ClaimOutcome } from './stream-outcomes.js'
 import { openGroup } from './stream-preload.js'
@@ -19,18 +21,21 @@ interface Extend {
   readonly group: string
   readonly consumer: string
   readonly ids: readonly StreamId[]
+  /** Only deliveries with this number are meant. */
+  readonly number: Count | undefined
 }
 
 function parseExtend(a: Args): Extend {
   const names = { key: a.key(), group: a.text(), consumer: a.text() }
   if (!a.take('IDS')) throw new ReplyError(streamErrors.nackIdsMissing)
   const block = takeIdBlock(a, IDS_ERRORS)
+  const number = a.remaining > 1 && a.take('DELIVERY') ? takeDeliveryNumber(a) : undefined
   if (a.remaining > 0) throw new ReplyError(IDS_ERRORS.mismatch)
-  return { ...names, ids: idsOfBlock(a, block) }
+  return { ...names, number, ids: idsOfBlock(a, block) }
 }
 
 function runExtend(ctx: CommandContext, extend: Extend): void {
-  const { key, ids } = extend
+  const { key, ids, number } = extend
   const { nowMs, reply } = ctx
   const { group } = groupOf(withRoom(ctx, key, streamToWrite(ctx, key), extend.consumer.length), key, extend.group)
   const consumer = group.consumer(extend.consumer)
@@ -40,6 +45,7 @@ function runExtend(ctx: CommandContext, extend: Extend): void {
   const extended = ids.map(id => {
     const found = consumer && group.locatePending(id)
     if (consumer === undefined || found?.row.owner?.name !== consumer.name) return false
+    if (number !== undefined && found.row.deliveries !== number) return false
     group.setLocated(found, consumer, nowMs, found.row.deliveries)
     outcome.assigned(id, found.row.deliveries)
     return true
@@ -60,7 +66,7 @@ export const xextend = defineCommand<Extend>({
   since: '8.8.0',
   summary: 'Restarts the idle time of the pending entries that a consumer owns, and tells which those are.',
   complexity: 'O(log N) per ID',
-  syntax: 'key group consumer IDS numids id [id ...]',
+  syntax: 'key group consumer IDS numids id [id ...] [DELIVERY number:integer]',
   parse: parseExtend,
   preload(db, { key, group, consumer, ids }) {
     const found = openGroup(db, key, group)?.group

@@ -1,5 +1,5 @@
 // XNACK: pending entries are given back to the group, for anybody to claim at once.
-// Journaled as it came, unless a policy, DELAY or OWNER applies.
+// Journaled as it came, unless a policy applies or it has an option that Redis lacks.
 
 import { ReplyError } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
@@ -7,11 +7,12 @@ import { formatId, STREAM_ID_TEXT_BYTES_MAX } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { addCounts, COUNT_MAX } from '../../types/stream/count.js'
 import type { Count, StreamGroup } from '../../types/stream/stream-api.js'
-import { preloadEntries, preloadPending } from '../../types/stream/preload.js'
+import { preloadEntries, preloadMarks, preloadPending } from '../../types/stream/preload.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
-import { nackWithPolicy } from './delivery/failures.js'
+import { nackWithPolicy, takeDeliveryNumber } from './delivery/failures.js'
+import { errorText } from './delivery/letter-header.js'
 import { takePolicyNumber } from './group-options.js'
 import { tryParse, unwrap, groupOf, groupToWrite, policyGroup, withRoom } from './stream-arguments.js'
 import { EFFECT_FRAMING_BYTES } from './stream-policy.js'
@@ -35,6 +36,10 @@ interface Nack {
   readonly force: boolean
   readonly delayMs: number | undefined
   readonly owner: string | undefined
+  /** Only deliveries with this number are meant. */
+  readonly number: Count | undefined
+  /** REASON, as latin1. */
+  readonly error: string | undefined
 }
 
 interface NackOptions {
@@ -51,6 +56,8 @@ function parseNack(a: Args): Nack {
   let force = false
   let delayMs: number | undefined
   let owner: string | undefined
+  let number: Count | undefined
+  let error: string | undefined
   while (a.remaining > 0) {
     if (a.remaining > 1 && a.take('IDS')) {
       block = takeIdBlock(a, IDS_ERRORS, IDS_MAX)
@@ -64,13 +71,18 @@ function parseNack(a: Args): Nack {
       if (mode === 'fatal') throw new ReplyError('ERR DELAY contradicts FATAL, which allows no retry')
     } else if (a.remaining > 1 && a.take('OWNER')) {
       owner = a.text()
+    } else if (a.remaining > 1 && a.take('DELIVERY')) {
+      number = takeDeliveryNumber(a)
+    } else if (a.remaining > 1 && a.take('REASON')) {
+      error = errorText(a.bytes())
     } else {
       throw new ReplyError(streamErrors.nackUnknown(a.text()))
     }
   }
   if (block === undefined) throw new ReplyError(streamErrors.nackIdsMissing)
   if (force && owner !== undefined) throw new ReplyError('ERR OWNER contradicts FORCE, which needs no owner')
-  return { mode, ids: idsOfBlock(a, block), deliveries, force, delayMs, owner }
+  if (force && number !== undefined) throw new ReplyError('ERR DELIVERY contradicts FORCE, which needs no delivery')
+  return { mode, ids: idsOfBlock(a, block), deliveries, force, delayMs, owner, number, error }
 }
 
 function takeMode(a: Args): Mode {
@@ -90,19 +102,25 @@ function deliveriesAfter({ mode, deliveries }: Nack, before: Count | undefined):
 
 function preloadNack({ stream, group }: FoundGroup, { ids, force }: Nack): void {
   preloadPending(group, ids)
+  preloadMarks(group, ids)
   if (force) preloadEntries(stream, ids)
 }
 
-/** Each once, since the consumer no longer owns an entry when it is named again. */
-function ownedAmong(group: StreamGroup, ids: readonly StreamId[], owner: string): StreamId[] {
-  const owned = ids.filter(id => group.pending(id)?.owner?.name === owner)
+/** The IDs that OWNER and DELIVERY leave. Each comes once, since its delivery has ended when it is named again. */
+function inFlightAmong(group: StreamGroup, { ids, owner, number }: Nack): StreamId[] {
+  const owned = ids.filter(id => {
+    const row = group.pending(id)
+    if (row?.owner === undefined) return false
+    return (owner === undefined || row.owner.name === owner) && (number === undefined || row.deliveries === number)
+  })
   return Array.from(new Map(owned.map(id => [formatId(id), id])).values())
 }
 
 /** In a form that Redis accepts. */
-function journalOwned(ctx: CommandContext, { key, group }: NackOptions, { mode, ids, deliveries }: Nack): void {
-  const count = deliveries === undefined ? [] : ['RETRYCOUNT', deliveries]
-  ctx.effect('XNACK', key, group, mode.toUpperCase(), 'IDS', ids.length, ids.map(formatId), count)
+function journalPlainly(ctx: CommandContext, { key, group }: NackOptions, nack: Nack): void {
+  const { mode, ids, deliveries, force } = nack
+  const options = [...(deliveries === undefined ? [] : ['RETRYCOUNT', deliveries]), ...(force ? ['FORCE'] : [])]
+  ctx.effect('XNACK', key, group, mode.toUpperCase(), 'IDS', ids.length, ids.map(formatId), options)
 }
 
 function runNack(ctx: CommandContext, options: NackOptions): void {
@@ -111,17 +129,22 @@ function runNack(ctx: CommandContext, options: NackOptions): void {
   const asked = unwrap(options.nack)
   const { stream, group } = asked.force ? groupOf(withRoom(ctx, key, found.stream, 0), key, options.group) : found
   preloadNack({ stream, group }, asked)
-  const { owner } = asked
-  const nack = owner === undefined ? asked : { ...asked, ids: ownedAmong(group, asked.ids, owner) }
+  const nack = (asked.owner ?? asked.number) === undefined ? asked : { ...asked, ids: inFlightAmong(group, asked) }
   if (nack.ids.length === 0) return ctx.reply.integer(0)
   if (nack.delayMs !== undefined || (!ctx.replaying && group.delivery?.hasPolicy === true)) {
-    const fatal = nack.mode === 'fatal'
+    const [fatal, isRefunded] = [nack.mode === 'fatal', nack.mode === 'silent']
     // A dead letter shows the true count.
     const counted: Nack = fatal ? { ...nack, mode: 'fail' } : nack
-    const request = { ...nack, fatal, deliveriesAfter: (before?: Count) => deliveriesAfter(counted, before) }
+    const request = {
+      ...nack,
+      fatal,
+      isRefunded,
+      deliveriesAfter: (before?: Count) => deliveriesAfter(counted, before),
+    }
     return ctx.reply.integer(nackWithPolicy(ctx, { key, ...policyGroup(ctx, key, options.group) }, request))
   }
-  if (owner !== undefined) {
+  const isRewritten = nack !== asked || nack.error !== undefined
+  if (isRewritten) {
     ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length + group.name.length + nack.ids.length * ID_ARGUMENT_BYTES)
   }
   let released = 0
@@ -133,8 +156,8 @@ function runNack(ctx: CommandContext, options: NackOptions): void {
   }
   ctx.reply.integer(released)
   if (released === 0) return
-  if (owner === undefined) ctx.changed(released)
-  else journalOwned(ctx, options, nack)
+  if (isRewritten) journalPlainly(ctx, options, nack)
+  else ctx.changed(released)
   ctx.wake(key)
 }
 
@@ -149,7 +172,8 @@ export const xnack = defineCommand<NackOptions>({
   summary: 'Gives pending entries back to their group, for the next consumer that claims some.',
   complexity: 'O(log N) per ID',
   syntax:
-    'key group <SILENT | FAIL | FATAL> IDS numids id [id ...] [RETRYCOUNT count] [FORCE] [DELAY ms] [OWNER consumer]',
+    'key group <SILENT | FAIL | FATAL> IDS numids id [id ...] [RETRYCOUNT count] [FORCE] [DELAY ms] [OWNER consumer]' +
+    ' [DELIVERY number:integer] [REASON text]',
   parse: a => ({ key: a.key(), group: a.text(), nack: tryParse(a, parseNack) }),
   preload(db, options) {
     const found = openGroup(db, options.key, options.group)

@@ -29,6 +29,8 @@ export interface ReadOptions {
   /** Milliseconds to wait, 0 = for ever, BLOCK_NOT = not at all. */
   blockMs: number
   noAck: boolean
+  /** WITHDELIVERY: each entry has its delivery's number and flags. */
+  withDelivery: boolean
   /** CLAIM: pending entries idle so long are taken over first. */
   claimIdleMs: number | undefined
   /** MAXCOUNT: entries of all streams together at most. */
@@ -47,6 +49,7 @@ export function defaultReadOptions(group: string, consumer: string): ReadOptions
     count: COUNT_ALL,
     blockMs: BLOCK_NOT,
     noAck: false,
+    withDelivery: false,
     claimIdleMs: undefined,
     countMax: undefined,
     sizeMax: undefined,
@@ -83,6 +86,8 @@ export function parseRead(a: Args, grouped: boolean): ReadOptions {
     } else if (a.take('NOACK')) {
       if (!grouped) throw new ReplyError(streamErrors.noAckInRead)
       options.noAck = true
+    } else if (grouped && a.take('WITHDELIVERY')) {
+      options.withDelivery = true
     } else {
       break
     }

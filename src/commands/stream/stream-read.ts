@@ -38,7 +38,7 @@ export const xlen = defineCommand<string>({
 })
 
 /** Ranks of entries, [from, to). */
-interface RankRange {
+export interface RankRange {
   readonly from: number
   readonly to: number
 }
@@ -214,8 +214,9 @@ export class LongEntriesReply implements StreamReply {
     readonly key: string,
     stream: Stream,
     readonly range: RankRange,
+    replyOf = entriesReply,
   ) {
-    this.rest = entriesReply(stream, range)
+    this.rest = replyOf(stream, range)
   }
 
   get count(): number {
@@ -301,10 +302,11 @@ export function longRead(
   stream: StreamValue,
   after: StreamId,
   count: number,
+  replyOf = entriesReply,
 ): LongEntriesReply | undefined {
   if (!mayBeLong(ctx, stream, count)) return undefined
   const range = rangeOf(stream, nextId(after)!, ID_MAX, count, false)
-  return isLong(stream, range) ? new LongEntriesReply(key, stream, range) : undefined
+  return isLong(stream, range) ? new LongEntriesReply(key, stream, range, replyOf) : undefined
 }
 
 /** Waits for the first of its streams that gets an entry, and answers with that one. */

@@ -26,6 +26,7 @@ import {
   skipsPolicy,
 } from './delivery/policy-read.js'
 import { hasDelivery } from './delivery/policy-outcome.js'
+import { longNumberedReply, NumberedReply } from './numbered-reply.js'
 import { listIds, pagedGroup, streamAt, streamIfAny, withRoom } from './stream-arguments.js'
 import { claim, claimable, DELIVERY_BYTES, DeliveriesReply, hasClaimable, nextClaimMs } from './stream-claim-read.js'
 import { ClaimOutcome, deliverInBatches, journalDelivery, reserveOutcomes } from './stream-outcomes.js'
@@ -43,6 +44,9 @@ function parseReadGroup(a: Args): ReadOptions {
   for (let i = 0; i < options.ids.length; i++) {
     // Redis keeps '>' as the highest ID, so that one spelled out means the same.
     if (equalIds(options.ids[i], ID_MAX)) options.ids[i] = ID_NEW
+  }
+  if (options.withDelivery && (options.claimIdleMs !== undefined || options.ids.some(id => id !== ID_NEW))) {
+    throw new ReplyError("ERR WITHDELIVERY needs the ID '>' for every stream, and does not go with CLAIM")
   }
   return options
 }
@@ -148,8 +152,10 @@ function take(
   } else if (group.hasNew()) {
     const max = Math.min(options.count, newEntriesMax(ctx, group, options))
     if (max === 0) return undefined
-    const count = budget === undefined ? max : upcoming(group, max, budget)
-    const long = budget === undefined ? longRead(ctx, key, target.stream, group.lastDeliveredId, max) : undefined
+    const count = budget === undefined ? max : upcoming(group, max, budget, options.withDelivery ? DELIVERY_BYTES : 0)
+    const longReply = options.withDelivery ? longNumberedReply : undefined
+    const long =
+      budget === undefined ? longRead(ctx, key, target.stream, group.lastDeliveredId, max, longReply) : undefined
     const entries = long === undefined ? deliver(ctx, options, target, consumer, count) : undefined
     if (long !== undefined) deliverInBatches(group, consumer, long.count, ctx.nowMs, options.noAck)
     if (!options.noAck) consumer.setActive(ctx.nowMs)
@@ -166,11 +172,12 @@ function deliver(
   consumer: GroupConsumer,
   max: number,
 ): EntriesReply {
-  return new EntriesReply(target.key, target.group.deliver(consumer, max, ctx.nowMs, options.noAck))
+  const slices = target.group.deliver(consumer, max, ctx.nowMs, options.noAck)
+  return options.withDelivery ? new NumberedReply(target.key, slices) : new EntriesReply(target.key, slices)
 }
 
 /** How many of the next `max` entries may be delivered. */
-function upcoming(group: StreamGroup, max: number, budget: ReadBudget, extraBytes = 0): number {
+function upcoming(group: StreamGroup, max: number, budget: ReadBudget, extraBytes: number): number {
   let entries = 0
   for (const slice of budget.fitting(group.upcoming(max), extraBytes)) entries += slice.entries
   return entries
@@ -398,6 +405,9 @@ export const xreadgroup = defineCommand<ReadOptions>({
   since: '5.0.0',
   summary: 'New or pending entries of one or more streams for a consumer of a group; can wait for new ones.',
   complexity: 'O(log N) per stream, then a copy of the bytes of the entries and a record per entry',
+  syntax:
+    'GROUP group consumer [COUNT count] [MAXCOUNT maxcount:integer] [MAXSIZE maxsize:integer] [BLOCK milliseconds] ' +
+    '[CLAIM min-idle-time:integer] [NOACK] [WITHDELIVERY] STREAMS key [key ...] id [id ...]',
   parse: parseReadGroup,
   preload(db, options, nowMs) {
     for (const [i, key] of options.keys.entries()) {

@@ -239,8 +239,6 @@ const SYNTAX: Readonly<Record<string, string>> = {
   xrange: 'key start end [COUNT count]',
   xrevrange: 'key end start [COUNT count]',
   xread: `${READ_OPTIONS} STREAMS ${KEYS} id [id ...]`,
-  xreadgroup:
-    `GROUP group consumer ${READ_OPTIONS} [CLAIM min-idle-time:integer] [NOACK] ` + `STREAMS ${KEYS} id [id ...]`,
   xsetid: 'key last-id [ENTRIESADDED entries-added:integer] [MAXDELETEDID max-deleted-id]',
   xtrim: `key ${TRIM} ${REFERENCES}`,
 

@@ -1,7 +1,7 @@
 // Dead letters: what a worker gave up, with where it came from and why, and the way back.
 //
 // A dead letter is an entry with the fields dead.stream, dead.id, dead.group, dead.consumer, dead.deliveries,
-// dead.reason, dead.job, and then the fields of the entry it was.
+// dead.reason, dead.job, perhaps the dead.error of an XNACK, and then the fields of the entry it was.
 
 import { UsageError } from '../../base/errors.js'
 import { Connection } from '../client/connection.js'
@@ -31,6 +31,7 @@ type StoredLetter = [id: Buffer, words: Buffer[]]
 const PREFIX = 'dead.'
 /** The seven `dead.` fields. A payload may have fields of such names too. */
 const HEADER_WORDS = 14
+const REASON_AT = 11
 const SLICE = 100
 
 /** From the oldest on; `after` is a dead letter's id. */
@@ -64,7 +65,7 @@ export async function requeueDeadLetter(
   const gone = (): UsageError => new UsageError(`the dead letter ${letter.id} is no longer in '${key}'`)
   const [stored] = await connection.send<StoredLetter[]>('XRANGE', key, letter.id, letter.id)
   if (stored === undefined) throw gone()
-  const words = withEdits(stored[1].slice(HEADER_WORDS), { ...letter.fields, [VERSION_FIELD]: version })
+  const words = withEdits(payloadOf(stored[1]), { ...letter.fields, [VERSION_FIELD]: version })
   try {
     const id = await WORKER_SCRIPTS.run(connection, 'requeue', [key, letter.stream], [letter.id, ...words])
     if (id === null) throw gone()
@@ -87,9 +88,16 @@ function withEdits(payload: readonly Buffer[], fields: JobFields): (string | Buf
   ].flat()
 }
 
+/** The words of the entry that the letter was made from. */
+function payloadOf(words: readonly Buffer[]): Buffer[] {
+  const rest = words.slice(HEADER_WORDS)
+  const isNacked = ['nack', 'fatal'].includes(String(words[REASON_AT]))
+  return isNacked && rest.length > 2 && String(rest[0]) === `${PREFIX}error` ? rest.slice(2) : rest
+}
+
 function letterOf(connection: Connection, id: string, words: readonly Buffer[]): DeadLetter {
   const own = fieldsOfWords(words.slice(0, HEADER_WORDS))
-  const fields = fieldsOfWords(words.slice(HEADER_WORDS))
+  const fields = fieldsOfWords(payloadOf(words))
   const at = (name: string): string => own[PREFIX + name] ?? ''
   return {
     id,

@@ -18,7 +18,7 @@ import { awaitsCheck } from '../prefix/unchecked.js'
 import { nodeLimits, pagedStream } from '../stream-arguments.js'
 import { backlogRefusal } from '../stream-policy.js'
 import { letterRefusal } from './disk-limits.js'
-import { HEADER, headersOf, takeHeader } from './letter-header.js'
+import { errorWords, HEADER, headersOf, originalWords, takeHeader } from './letter-header.js'
 import type { LetterHeader } from './letter-header.js'
 import type { PolicyOutcome } from './policy-outcome.js'
 import { checkDeadLetterSlot } from '../../cluster/restrictions.js'
@@ -34,6 +34,10 @@ export interface Failure {
   readonly deliveries: Count
   readonly consumer: string
   readonly reason: string
+  /** The REASON of an XNACK. */
+  readonly error?: string | undefined
+  /** The delivery does not count as an attempt. */
+  readonly isRefunded?: boolean
 }
 
 /**
@@ -89,7 +93,8 @@ function append(outcome: PolicyOutcome, key: string, failure: Failure, entry: Wi
   if (existing !== undefined && !adoptStream(ctx, key, ctx.db, sources)) {
     throw new ReplyError('TRYAGAIN the DEADLETTER stream cannot be changed at present')
   }
-  const refusal = (existing && backlogRefusal(ctx, existing)) ?? letterRefusal(ctx, existing, entry.bytesOf(1))
+  const storedBytes = entry.bytesOf(1) + (failure.error?.length ?? 0)
+  const refusal = (existing && backlogRefusal(ctx, existing)) ?? letterRefusal(ctx, existing, storedBytes)
   if (refusal !== undefined) throw new ReplyError(refusal)
   const id = existing === undefined ? idOf(Math.max(ctx.nowMs, 1)) : existing.idAt(ctx.nowMs)
   if (id === undefined) throw new ReplyError(streamErrors.exhausted)
@@ -101,7 +106,8 @@ function append(outcome: PolicyOutcome, key: string, failure: Failure, entry: Wi
   const { consumer, deliveries, reason } = failure
   const origin = formatId(failure.id)
   const values = [target.key, origin, target.group.name, consumer, deliveries, reason, jobId(origin, entry)]
-  const words: BulkValue[] = [...HEADER.flatMap((name, i) => [name, values[i]]), ...wordsOf(entry)]
+  const header = HEADER.flatMap((name, i) => [name, values[i]])
+  const words: BulkValue[] = [...header, ...errorWords(reason, failure.error, entry), ...wordsOf(entry)]
   const fields = encodeWords(words)
   outcome.reserve(key.length + fields.length)
   const stream = existing ?? Stream.create(ctx.keyspace.rows)
@@ -132,6 +138,6 @@ export function originalOf(letter: WireSlice, isWanted: (header: LetterHeader) =
   const header = takeHeader(words)
   if (header === undefined || !isWanted(header)) return undefined
   const id = parseId(header.id, 0, header.id.length)
-  const payload = Array.from(words)
+  const payload = originalWords(header, words)
   return id === undefined || isZeroId(id) || payload.length === 0 ? undefined : { id, entry: encodeWords(payload, id) }
 }

@@ -1,11 +1,14 @@
 // What becomes of a delivery that failed: a retry after the backoff, or a dead letter.
 
+import { ReplyError } from '../../../base/errors.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { COUNT_MAX } from '../../../types/stream/count.js'
 import { Queue } from '../../../types/stream/scheduler/hold.js'
+import { unansweredMark } from '../../../types/stream/scheduler/marks.js'
 import { backoffMs } from '../../../types/stream/delivery/group-policy.js'
 import { PackedStream } from '../../../types/stream/stream-api.js'
 import type { Count, Pending, StreamGroup } from '../../../types/stream/stream-api.js'
+import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { awaitsCheck, CHECK_POLL_MS } from '../prefix/unchecked.js'
 import { deadLetter } from './dead-letters.js'
@@ -17,13 +20,22 @@ import type { KeyedGroup } from './policy-outcome.js'
 /** The values of `dead.reason`. */
 export type Reason = 'timeout' | 'nack' | 'fatal' | 'consumer-expired' | 'max-deliveries'
 
+const BAD_NUMBER = 'ERR DELIVERY must be a positive integer'
+
+/** The value of the option DELIVERY. @throws ReplyError */
+export function takeDeliveryNumber(a: Args): Count {
+  const number = a.int64(BAD_NUMBER)
+  if (number < 1) throw new ReplyError(BAD_NUMBER)
+  return number
+}
+
 export function failureOf({ id, deliveries, ownerName }: Pending, reason: Reason): Failure {
   return { id, deliveries, consumer: ownerName, reason }
 }
 
 /** @param delayMs replaces the backoff */
 export function fail(outcome: PolicyOutcome, failure: Failure, failedMs: number, delayMs?: number): void {
-  const { id, deliveries, consumer, reason } = failure
+  const { id, deliveries, consumer, reason, error } = failure
   const { group } = outcome.target
   // XNACK DELAY also works on a group that never had a policy.
   const { delivery } = group
@@ -37,6 +49,7 @@ export function fail(outcome: PolicyOutcome, failure: Failure, failedMs: number,
       { queue: Queue.Retry, dueMs: sinceMs + waitMs, waitMs, consumer: '', reason: '' },
       route,
     )
+    markAnswer(outcome, failure)
   }
   if (reason === 'fatal' || delivery?.isExhausted(deliveries) === true) {
     const { ctx, target } = outcome
@@ -45,11 +58,17 @@ export function fail(outcome: PolicyOutcome, failure: Failure, failedMs: number,
     if (discards && awaitsCheck(ctx, target.key)) return retry(ctx.nowMs, CHECK_POLL_MS)
     if (deadLetter(outcome, failure, entry)) return
     // It leaves its lane, so that a target that refuses does not stall the source.
-    outcome.hold(id, deliveries, { queue: Queue.Dead, dueMs: 0, consumer, reason }, '')
+    outcome.hold(id, deliveries, { queue: Queue.Dead, dueMs: 0, consumer, reason, error }, '')
     return outcome.count('dead-letter-failures')
   }
   if (delivery?.router.accepts(entry) === false) return outcome.ack(id, 'filtered')
   retry(failedMs, delayMs ?? backoffMs(delivery?.policy ?? {}, id, Number(deliveries), failedMs))
+}
+
+/** Lets the retry know whether the latest delivery that counts got an answer from its worker. */
+function markAnswer(outcome: PolicyOutcome, { id, deliveries, reason, isRefunded }: Failure): void {
+  if (reason === 'timeout' || reason === 'consumer-expired') outcome.mark(id, unansweredMark(deliveries))
+  else if (isRefunded !== true && outcome.delivery.scheduler.marks.of(id) !== undefined) outcome.mark(id, undefined)
 }
 
 /** Takes over an entry that was released before the policy was set, or that a tool has loaded. */
@@ -64,6 +83,8 @@ export interface PolicyNack {
   readonly ids: readonly StreamId[]
   readonly fatal: boolean
   readonly force: boolean
+  readonly isRefunded: boolean
+  readonly error: string | undefined
   readonly delayMs: number | undefined
   deliveriesAfter(before: Count | undefined): Count
 }
@@ -71,6 +92,7 @@ export interface PolicyNack {
 /** XNACK under a policy or with DELAY. Returns how many entries it released. */
 export function nackWithPolicy(ctx: CommandContext, target: KeyedGroup, nack: PolicyNack): number {
   const { stream, group } = target
+  const { error, isRefunded } = nack
   requireNackRoom(ctx, () =>
     nack.ids.map(id => group.pending(id)).filter(row => nack.force || row?.owner !== undefined),
   )
@@ -83,7 +105,8 @@ export function nackWithPolicy(ctx: CommandContext, target: KeyedGroup, nack: Po
       if (queue === Queue.Dead || (queue === Queue.New && !nack.fatal)) continue
       const deliveries = nack.deliveriesAfter(row?.deliveries)
       const reason = nack.fatal ? 'fatal' : 'nack'
-      fail(outcome, { id, deliveries, consumer: row?.ownerName ?? '', reason }, ctx.nowMs, nack.delayMs)
+      const failure = { id, deliveries, consumer: row?.ownerName ?? '', reason, error, isRefunded }
+      fail(outcome, failure, ctx.nowMs, nack.delayMs)
       outcome.count('nacked')
       released++
     }

@@ -10,6 +10,7 @@ import type { GroupPolicy } from '../../../types/stream/delivery/group-policy.js
 import { HAS_INDEXED_GROUPS } from '../../../types/stream/policy/stream-policy.js'
 import { UNROUTED_FROM } from '../../../types/stream/scheduler/backlog.js'
 import { decodeHold, Queue } from '../../../types/stream/scheduler/hold.js'
+import type { Mark } from '../../../types/stream/scheduler/marks.js'
 import type { Route, RoutedEntry } from '../../../types/stream/scheduler/route.js'
 import { decodeLimits } from '../../../types/stream/scheduler/tenant-limits.js'
 import type { ConsumerGroup, Count, Stream, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
@@ -32,6 +33,7 @@ export type Change =
   | readonly [kind: 'hold', id: Buffer, deliveries: Count, hold: Buffer, route: Buffer | null]
   | readonly [kind: 'lane', id: Buffer, route: Buffer | null]
   | readonly [kind: 'payload', id: Buffer, entry: Buffer]
+  | readonly [kind: 'mark', id: Buffer, mark: Mark | null]
   | readonly [kind: 'ack', id: Buffer]
   | readonly [kind: 'count', name: string, delta: number]
   | readonly [kind: 'value', name: string, text: string | null]
@@ -88,6 +90,8 @@ function applyTo(delivery: GroupDelivery, group: StreamGroup, change: Change, no
     }
     case 'payload':
       return scheduler.setPayload(getId(change[1], 0), change[2])
+    case 'mark':
+      return scheduler.marks.set(getId(change[1], 0), change[2] ?? undefined)
     case 'ack':
       if (!group.ack(getId(change[1], 0))) scheduler.remove(getId(change[1], 0))
       return

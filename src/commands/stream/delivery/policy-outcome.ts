@@ -10,6 +10,7 @@ import type { GroupDelivery } from '../../../types/stream/delivery/group-deliver
 import type { GroupPolicy } from '../../../types/stream/delivery/group-policy.js'
 import { encodeHold } from '../../../types/stream/scheduler/hold.js'
 import type { Hold } from '../../../types/stream/scheduler/hold.js'
+import type { Mark } from '../../../types/stream/scheduler/marks.js'
 import type { Purge } from '../../../types/stream/scheduler/purges.js'
 import type { Route } from '../../../types/stream/scheduler/route.js'
 import { encodeLimits } from '../../../types/stream/scheduler/tenant-limits.js'
@@ -105,6 +106,11 @@ export class PolicyOutcome {
 
   setPayload(id: StreamId, entry: Buffer): void {
     this.#add(['payload', encodeIds([id]), entry], entry.length)
+  }
+
+  /** @param id of a pending entry */
+  mark(id: StreamId, mark: Mark | undefined): void {
+    this.#add(['mark', encodeIds([id]), mark ?? null], 0)
   }
 
   ack(id: StreamId, counter?: Counter): void {

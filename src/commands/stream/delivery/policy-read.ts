@@ -11,6 +11,7 @@ import type { StreamId } from '../../../base/stream-id.js'
 import type { GroupConsumer, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { catchUpWithTimer, reindexPending } from '../group-timer.js'
+import { attemptsOf, NumberedReply } from '../numbered-reply.js'
 import { DeliveriesReply } from '../stream-claim-read.js'
 import { ClaimOutcome, deliverInBatches, journalDelivery } from '../stream-outcomes.js'
 import type { ReadBudget } from '../stream-read-budget.js'
@@ -66,6 +67,7 @@ export function preloadHeld(stream: StreamValue, group: StreamGroup, options: Re
   preloadPending(group, ids, group.consumer(options.consumer))
   preloadEntries(stream, ids)
   group.rows.misses.gather(ids.length, i => void scheduler.holdOf(ids[i]))
+  if (options.withDelivery) group.rows.misses.gather(ids.length, i => void scheduler.marks.of(ids[i]))
 }
 
 /**
@@ -150,8 +152,10 @@ export function readWithPolicy(
   for (let cleanups = 0; cleanups < CLEANUPS_MAX;) {
     const plan = (cleanups === 0 ? target.plan : undefined) ?? new ReadPlan(ctx, target.group, options, budget)
     if (plan.isEmpty) break
+    // The reply needs the marks, which a read with NOACK removes.
+    const reply = plan.count > 0 ? replyOf(target, plan, options, ctx.nowMs) : undefined
     carryOut(ctx, options, target, consumer, plan)
-    if (plan.count > 0) return replyOf(target.key, plan, options, ctx.nowMs)
+    if (reply !== undefined) return reply
     cleanups += plan.cleanups
   }
   return undefined
@@ -207,12 +211,13 @@ function carryOut(
   failExhausted(ctx, target, plan.exhausted)
 }
 
-function replyOf(key: string, { deliveries }: ReadPlan, options: ReadOptions, nowMs: number): StreamReply {
-  if (options.claimIdleMs === undefined)
-    return new EntriesReply(
-      key,
-      deliveries.map(({ entry }) => entry),
-    )
+function replyOf({ key, group }: KeyedGroup, plan: ReadPlan, options: ReadOptions, nowMs: number): StreamReply {
+  const { deliveries } = plan
+  if (options.claimIdleMs === undefined) {
+    const slices = deliveries.map(({ entry }) => entry)
+    if (!options.withDelivery) return new EntriesReply(key, slices)
+    return new NumberedReply(key, slices, attemptsOf(group.delivery!, deliveries))
+  }
   const retries = deliveries.flatMap(({ row, entry, isRetry }) => (isRetry ? [{ row: row!, entry }] : []))
   const others = deliveries.flatMap(({ entry, isRetry }) => (isRetry ? [] : [entry]))
   return new DeliveriesReply(key, retries, others, nowMs)

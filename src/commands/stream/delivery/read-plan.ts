@@ -233,9 +233,10 @@ export class ReadPlan {
 
   /** Adds it if the reply takes one more entry. A last attempt shares it with no other. */
   #admit(planned: Planned): boolean {
-    const { count, claimIdleMs, noAck } = this.#options
+    const { count, claimIdleMs, noAck, withDelivery } = this.#options
     const isLast = !noAck && this.#delivery.isLastAttempt(planned.row?.deliveries ?? 0)
-    const bytes = planned.entry.to - planned.entry.from + (claimIdleMs === undefined ? 0 : DELIVERY_BYTES)
+    const bytes =
+      planned.entry.to - planned.entry.from + (claimIdleMs !== undefined || withDelivery ? DELIVERY_BYTES : 0)
     const admitted = !(isLast && this.count > 0) && this.#budget?.takes(bytes) !== false
     this.#closed = !admitted || isLast || this.count + 1 >= count
     if (admitted) this.deliveries.push(planned)

@@ -24,6 +24,7 @@ function parseRead(a: Args): PrefixRead {
     if (a.remaining > 1 && a.take('COUNT')) options.count = takeCount(a) || COUNT_ALL
     else if (a.remaining > 1 && a.take('BLOCK')) options.blockMs = takeTimeoutMs(a)
     else if (a.take('NOACK')) options.noAck = true
+    else if (a.take('WITHDELIVERY')) options.withDelivery = true
     else throw new ReplyError(replyErrors.syntax)
   }
   return { prefix, options }
@@ -92,7 +93,7 @@ export const xreadprefix = defineCommand<PrefixRead>({
   since: '8.8.0',
   summary: 'New entries and retries of all streams under a prefix, for a consumer of its group; can wait for some.',
   complexity: 'O(N) in the entries returned, however many streams are idle',
-  syntax: 'prefix group consumer [COUNT count] [BLOCK milliseconds] [NOACK]',
+  syntax: 'prefix group consumer [COUNT count] [BLOCK milliseconds] [NOACK] [WITHDELIVERY]',
   parse: parseRead,
   run(ctx, read) {
     const { prefix, options } = read

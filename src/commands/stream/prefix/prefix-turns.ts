@@ -14,6 +14,8 @@ import { newEntriesMax, requireConsumerRoom, SPACE_POLL_MS } from '../delivery/d
 import { needsPlan, nextPollMs, prepareTargets, readWithPolicy } from '../delivery/policy-read.js'
 import type { KeyedGroup } from '../delivery/policy-outcome.js'
 import { hasPendingAhead, ReadPlan } from '../delivery/read-plan.js'
+import { NumberedReply } from '../numbered-reply.js'
+import type { Attempt } from '../numbered-reply.js'
 import { withRoom } from '../stream-arguments.js'
 import { journalDelivery, reserveOutcomes } from '../stream-outcomes.js'
 import { preloadRead } from '../stream-preload.js'
@@ -40,6 +42,7 @@ export class PrefixTurns {
   /** Its count is that of the present turn. */
   readonly #options: ReadOptions
   readonly #replies = new Map<string, readonly WireSlice[]>()
+  #attempts: Map<WireSlice, Attempt> | undefined
   #entriesLeft: number
   #bytesLeft = BYTES_MAX
   #idleTurnsLeft = IDLE_TURNS_MAX
@@ -60,7 +63,10 @@ export class PrefixTurns {
     if (this.#replies.size === 0 && this.#failure !== undefined) throw this.#failure
     if (this.#replies.size === 0) return false
     const replies: EntriesReply[] = []
-    this.#replies.forEach((slices, key) => replies.push(new EntriesReply(key, slices)))
+    const { withDelivery } = this.#options
+    this.#replies.forEach((slices, key) => {
+      replies.push(withDelivery ? new NumberedReply(key, slices, this.#attempts) : new EntriesReply(key, slices))
+    })
     writeStreamReplies(ctx, replies)
     return true
   }
@@ -202,6 +208,9 @@ export class PrefixTurns {
     if (created) ctx.effect('XGROUP', 'CREATECONSUMER', key, group.name, options.consumer)
     const reply = readWithPolicy(ctx, options, prepared, consumer, undefined) as EntriesReply | undefined
     if (reply === undefined) return NOTHING
+    if (reply instanceof NumberedReply) {
+      for (const [slice, attempt] of reply.attempts) (this.#attempts ??= new Map()).set(slice, attempt)
+    }
     // Entries that were disposed of on the way may have hidden a last attempt.
     const deliveries = options.noAck ? undefined : group.pending(reply.slices[0].firstId)?.deliveries
     if (deliveries !== undefined && group.delivery!.isExhausted(deliveries)) this.#idleTurnsLeft = 0

@@ -3,6 +3,7 @@
 import { bulkBytesMax, putBulk } from '../../../base/bulk.js'
 import type { BulkValue } from '../../../base/bulk.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { WireCursor } from '../../../storage/pages/wire-cursor.js'
 import { ENTRY_HEADER_BYTES_MAX, putEntryHeader } from '../../../storage/pages/wire-entry.js'
 import { firstIdOf } from '../entries/entry-run.js'
 import type { WireSlice } from '../entries/entry-run.js'
@@ -10,6 +11,8 @@ import type { WireSlice } from '../entries/entry-run.js'
 const CR = 13
 const LF = 10
 const ZERO = 48
+/** '*2', CR, LF: the head of a stored entry, which replies with longer entries replace. */
+export const STORED_HEAD_BYTES = 4
 /** The outer array, the ID's length, the ID and the array of fields. */
 const HEADER_LINES = 4
 
@@ -23,6 +26,14 @@ export function* wordsOf({ bytes, from, to }: WireSlice): Generator<Buffer, unde
     yield bytes.subarray(at + 2, at + 2 + length)
     at += length + 4
   }
+}
+
+/** Where the entry that begins at `from` ends. */
+export function endOfEntry(bytes: Buffer, from: number): number {
+  const cursor = new WireCursor(bytes, from + STORED_HEAD_BYTES)
+  cursor.bulk()
+  for (let strings = cursor.header(); strings > 0; strings--) cursor.bulk()
+  return cursor.at
 }
 
 /** The last value of a field, which is the one that clients keep when they build a map. */

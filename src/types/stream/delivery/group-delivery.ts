@@ -312,7 +312,7 @@ export class GroupDelivery implements PelObserver {
   }
 
   get tracksOwned(): boolean {
-    return this.scheduler.hasRoutes || this.scheduler.hasPayloads
+    return this.scheduler.hasRoutes || this.scheduler.hasPayloads || this.scheduler.marks.count > 0
   }
 
   onDelivered(deliveredMs: number): void {

@@ -16,17 +16,20 @@ export interface Hold {
   /** The last owner and why it failed, for a dead letter. */
   readonly consumer: string
   readonly reason: string
+  /** The REASON of the XNACK that made the dead letter. */
+  readonly error?: string | undefined
 }
 
 export const HOLD_NEW: Hold = { queue: Queue.New, dueMs: 0, consumer: '', reason: '' }
 
-export function encodeHold({ queue, dueMs, waitMs, consumer, reason }: Hold): Buffer {
+export function encodeHold({ queue, dueMs, waitMs, consumer, reason, error }: Hold): Buffer {
   const writer = new ByteWriter(32)
   writer.u8(queue)
   writer.u48(dueMs)
   writer.sizedText(consumer)
   writer.sizedText(reason)
-  if (waitMs !== undefined) writer.varint(waitMs)
+  if (queue !== Queue.Dead && waitMs !== undefined) writer.varint(waitMs)
+  if (queue === Queue.Dead && error !== undefined) writer.sizedText(error)
   return writer.done()
 }
 
@@ -34,5 +37,6 @@ export function encodeHold({ queue, dueMs, waitMs, consumer, reason }: Hold): Bu
 export function decodeHold(bytes: Buffer): Hold {
   const reader = new ByteReader(bytes, 'the state of a held entry')
   const [queue, dueMs, consumer, reason] = [reader.u8() as Queue, reader.u48(), reader.sizedText(), reader.sizedText()]
-  return { queue, dueMs, consumer, reason, waitMs: reader.isAtEnd ? undefined : reader.varint() }
+  const waitMs = reader.isAtEnd || queue === Queue.Dead ? undefined : reader.varint()
+  return { queue, dueMs, consumer, reason, waitMs, error: reader.isAtEnd ? undefined : reader.sizedText() }
 }

@@ -17,6 +17,7 @@ export const TREE = {
   WEIGHTS: 13,
   LIMITS: 14,
   PURGES: 15,
+  MARKS: 16,
 } as const
 export const NUMBER_BYTES = 6
 

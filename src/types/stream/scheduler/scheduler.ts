@@ -17,6 +17,7 @@ import type { Reader } from './backlog.js'
 import { decodeHold, encodeHold, Queue } from './hold.js'
 import type { Hold } from './hold.js'
 import { keyOf, NUMBER_BYTES, numberKey, TREE } from './keys.js'
+import { Marks } from './marks.js'
 import { Purges } from './purges.js'
 import { laneOf, subQueueOf, tenantOf } from './route.js'
 import type { Route } from './route.js'
@@ -46,6 +47,7 @@ export class Scheduler {
   readonly weights: Weights
   readonly limits: TenantLimits
   readonly purges: Purges
+  readonly marks: Marks
   readonly subQueues: SubQueues
   readonly #record: PolicyRecord
   readonly #holds: ItemTree
@@ -64,6 +66,7 @@ export class Scheduler {
     this.weights = new Weights(record)
     this.limits = new TenantLimits(record)
     this.purges = new Purges(record)
+    this.marks = new Marks(record)
     this.tenants = new Tenants(record, this.weights, this.limits)
   }
 
@@ -185,6 +188,7 @@ export class Scheduler {
   remove(id: StreamId): void {
     this.set(id, undefined, '')
     if (this.hasPayloads) this.#payloads.delete(keyOf('', id))
+    this.marks.set(id, undefined)
   }
 
   /** For an entry that is new to the backlog, or unrouted in it. */
@@ -214,7 +218,7 @@ export class Scheduler {
     this.tenants.clear(kept.tenants)
   }
 
-  /** Forgets what can be rebuilt from the PEL and the stream. That leaves payloads, weights, limits and purges. */
+  /** Forgets what can be rebuilt from the PEL and the stream: all but payloads, marks, weights, limits and purges. */
   clear(): void {
     this.outdateRoutes({ lanes: false, tenants: false })
     this.backlog.clear()

@@ -1,0 +1,74 @@
+// The option WITHDELIVERY of group reads: each entry is followed by the number of its delivery and by flags.
+
+import type { Reply } from '../../resp/reply.js'
+import { oneMore } from '../../types/stream/count.js'
+import type { GroupDelivery } from '../../types/stream/delivery/group-delivery.js'
+import { endOfEntry, STORED_HEAD_BYTES } from '../../types/stream/delivery/entry-fields.js'
+import type { Count, Pending, Stream, WireSlice } from '../../types/stream/stream-api.js'
+import { ReadReply } from '../shared/long-reply.js'
+import type { LongReply } from '../shared/long-reply.js'
+import { EntriesReply } from './stream-read.js'
+import type { RankRange } from './stream-read.js'
+
+const LAST_ATTEMPT = 1
+const AFTER_UNANSWERED = 2
+
+export interface Attempt {
+  readonly number: Count
+  readonly flags: number
+}
+
+/** By the slices of single entries. An entry that is missing here has its first attempt, without flags. */
+export type Attempts = ReadonlyMap<WireSlice, Attempt>
+
+const FIRST: Attempt = { number: 1, flags: 0 }
+const NO_ATTEMPTS: Attempts = new Map()
+
+/** Before the entries are delivered. @param planned `row` is undefined for an entry that is not pending yet */
+export function attemptsOf(
+  delivery: GroupDelivery,
+  planned: readonly { readonly entry: WireSlice; readonly row: Pending | undefined }[],
+): Attempts {
+  const attempts = new Map<WireSlice, Attempt>()
+  const isFirstLast = delivery.isLastAttempt(0)
+  for (const { entry, row } of planned) {
+    if (row === undefined && !isFirstLast) continue
+    const before = row?.deliveries ?? 0
+    const wasUnanswered = row !== undefined && delivery.scheduler.marks.wasUnanswered(row.id, before)
+    const flags = (delivery.isLastAttempt(before) ? LAST_ATTEMPT : 0) | (wasUnanswered ? AFTER_UNANSWERED : 0)
+    attempts.set(entry, { number: oneMore(before), flags })
+  }
+  return attempts
+}
+
+export class NumberedReply extends EntriesReply {
+  constructor(
+    key: string,
+    slices: readonly WireSlice[],
+    readonly attempts = NO_ATTEMPTS,
+  ) {
+    super(key, slices)
+  }
+
+  override write(reply: Reply): void {
+    reply.array(this.count)
+    for (const slice of this.slices) writeNumbered(reply, slice.bytes, slice.from, slice.to, this.attempts.get(slice))
+  }
+}
+
+/** As entriesReply(), for first attempts. */
+export function longNumberedReply(stream: Stream, { from, to }: RankRange): LongReply {
+  return new ReadReply(stream.longRead(from, to, false), reply => (bytes, at, end) => {
+    writeNumbered(reply, bytes, at, end)
+  })
+}
+
+function writeNumbered(reply: Reply, bytes: Buffer, from: number, to: number, { number, flags } = FIRST): void {
+  for (let at = from, end; at < to; at = end) {
+    end = endOfEntry(bytes, at)
+    reply.array(4)
+    reply.wire(bytes, at + STORED_HEAD_BYTES, end)
+    reply.integer(number)
+    reply.integer(flags)
+  }
+}
