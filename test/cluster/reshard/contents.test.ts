@@ -189,6 +189,7 @@ t.test('slot moves', { skip: needsEtcd.skip || NEEDS_OPENSSL.skip }, async t => 
     const read = async () => String(await source.run('XREADGROUP GROUP g c STREAMS {b}s >'))
     t.equal(await read(), '{b}s,1-0,k,a')
     nowMs += 5000
+    elapsedUs += 5_000_000
     source.server.timers.runDue()
     t.equal(await read(), `{b}s,2-0,k,b,${nowMs}-0,k,later`)
   })
