@@ -221,7 +221,9 @@ t.test('trees of many batches are corrected whole, and nothing in them comes ear
 t.test('a pass finds streams that are renamed under it, and starts again after a restart', async t => {
   for (const restarts of [false, true]) {
     const f = await PrefixFixture.start(t)
-    await f.repeat(200, 'XSCHEDULE a# IN 5000 t a')
+    // Without a timer, only the pass over the keys finds them.
+    await f.repeat(200, 'XGROUP CREATE a# g 0 MKSTREAM; XADD a# 1 t a; XCFGSET a# GROUP g PAUSE 5000')
+    f.pass(0)
     f.clock.step(-HOUR)
     for (let i = 0; i < 12; i++) f.server.timers.runDue(() => true)
     t.ok(f.server.timers.steps.isPending)
@@ -229,10 +231,19 @@ t.test('a pass finds streams that are renamed under it, and starts again after a
     if (restarts) await restartWithClock(f, 0, true)
     f.pass(0)
     f.pass(5000)
-    const sum = "local n = 0 for i = 1, 200 do n = n + redis.call('XLEN', 'b' .. i) end return n"
-    t.equal(await f.client.eval(sum, 0), 200)
+    const replies = await Promise.all(Array.from({ length: 200 }, (_, i) => f.config(`b${i + 1} GROUP g`)))
+    t.equal(replies.filter(({ pause }) => pause === null).length, 200)
     t.notOk(f.server.timers.steps.isPending)
   }
+})
+
+t.test('a schedule with a short period does not wait for the pass over all keys', async t => {
+  const f = await PrefixFixture.start(t)
+  await f.repeat(500, 'XSCHEDULE a# IN 500000 t a')
+  await f.run('XSCHEDULE q NAME n EVERY 300 t a')
+  f.clock.step(-HOUR)
+  f.server.timers.runDue(() => true)
+  t.has(await f.config('q'), { 'next-due': START_MS - HOUR + 300 })
 })
 
 t.test('a steady clock starts no pass, also after a restart', async t => {

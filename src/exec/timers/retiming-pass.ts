@@ -9,6 +9,8 @@ import { SKEW_MS } from '../../types/stream/policy/clock-steps.js'
 import type { ClockSteps } from '../../types/stream/policy/clock-steps.js'
 
 const KEYS_PER_STEP = 16
+/** So many streams whose timers were next are visited first, since their periods may be shorter than the pass. */
+const URGENT_MAX = 1024
 /** For keys that cannot be changed at present. */
 const RETRY_MS = 1000
 
@@ -77,12 +79,22 @@ export class RetimingPass {
     const defined = (): Database[] => databases().filter(db => db.prefixes !== undefined)
     while (!defined().every(db => this.#attempt(db, visitPrefixes))) yield true
     steps.hasPrefixesChecked = true
+    if (steps.isBehind) yield* this.#visitUrgent()
     for (const generation of databases().flatMap(db => (db.size > 0 ? [db.generationNumber] : []))) {
       yield* this.#visitDatabase(generation)
     }
     while (steps.missed.length > 0) {
       for (const { generation, key } of steps.missed.splice(0)) yield* this.#visit(generation, key)
       if (steps.missed.length > 0) yield true
+    }
+  }
+
+  *#visitUrgent(): Steps {
+    const { timers } = this.#keyspace
+    const next = timers.due(Infinity, URGENT_MAX, Math.max(timers.latestMs - SKEW_MS, 1)).timers
+    for (const timer of next) {
+      const location = timers.locationOf(timer)
+      if (location !== undefined) yield* this.#visit(location.generation, location.key)
     }
   }
 
