@@ -54,3 +54,14 @@ t.test('CONSUMERTTL looks at each consumer a fixed number of times, and spares t
   t.hasStrict(await f.config('s GROUP g'), { 'consumers-expired': 2999 })
   t.match(await f.run('XINFO CONSUMERS s g'), [['name', 'pod-2500']])
 })
+
+t.test('after its policy is cleared, a group that one read names twice is served twice, as in Redis', async t => {
+  const f = await TimerFixture.start(t)
+  await f.run('XGROUP CREATE s g 0 MKSTREAM; XCFGSET s GROUP g ACKWAIT 1000; XADD s 1-0 k v; XADD s 2-0 k v')
+  await f.run('XADD s 3-0 k v; XREADGROUP GROUP g c COUNT 1 STREAMS s >; XNACK s g FAIL IDS 1 1-0; XACK s g 1-0')
+  await f.run('XCFGSET s GROUP g ACKWAIT NONE')
+  t.same(await f.run('XREADGROUP GROUP g c COUNT 1 STREAMS s s > >'), [
+    ['s', [['2-0', ['k', 'v']]]],
+    ['s', [['3-0', ['k', 'v']]]],
+  ])
+})

@@ -33,7 +33,7 @@ export function takeTurns<T extends ReadTarget>(
   const distinct = targets.filter(target => {
     const { group, id } = target
     if (id !== ID_NEW) return true
-    const plan = hasDelivery(target) ? ReadPlan.probe(ctx, target.group, options) : undefined
+    const plan = isGoverned(group) ? ReadPlan.probe(ctx, target.group, options) : undefined
     if (plan !== undefined && groups.has(group)) return false
     groups.add(group)
     if (plan?.isLastAttempt === true) last.add(target)
@@ -57,6 +57,11 @@ export function takeTurns<T extends ReadTarget>(
     if (last.size > 1) outcome.setValue(TURN, String(latest + 1))
   })
   return distinct.filter(one => one === next || one.id !== ID_NEW)
+}
+
+/** A group that has only the remains of a cleared policy reads as any other, whatever form its stream has. */
+function isGoverned({ delivery }: StreamGroup): boolean {
+  return delivery !== undefined && (delivery.hasPolicy || delivery.isIndexed || delivery.scheduler.heldCount > 0)
 }
 
 function hasPlainWork(ctx: CommandContext, group: StreamGroup, options: ReadOptions): boolean {
