@@ -69,6 +69,9 @@ export interface PolicyOption {
   readonly needs?: keyof GroupOptions
 }
 
+/** One XTENANT PURGE removes up to so many retries, so a smaller reply means that none is left. */
+export const PURGED_RETRIES_MAX = 10_000
+
 export type OptionTable<Options> = { readonly [Name in keyof Options]: PolicyOption }
 
 function option(keyword: string, kind: OptionKind, label: string, summary: string): PolicyOption {

@@ -18,10 +18,12 @@ import { COUNTERS, PolicyOutcome } from './delivery/policy-outcome.js'
 import { ownAfter } from './group-options.js'
 import type { GroupConfig } from './group-options.js'
 import { reindexPending } from './group-timer.js'
+import { absentPolicyOf, createForPause } from './prefix/absent-streams.js'
 import { nextPolicyOf, profileOf } from './prefix/adoption.js'
 import { groupAt, policyGroup } from './stream-arguments.js'
 import { writeFields } from './stream-policy.js'
 
+const OWN_TARGET = 'ERR DEADLETTER must name another stream'
 const WEIGHTS_LISTED_MAX = 1000
 const WEIGHT_BYTES_LISTED_MAX = 256 << 10
 /** Clients may know fields by their position, so XCFGGET lists the options in three runs, with counters between. */
@@ -33,8 +35,15 @@ export function setGroupConfig(ctx: CommandContext, key: string, config: GroupCo
   const { deadLetter = null, pauseMs } = config.changes
   // Whoever chooses the target can read the stream's entries there.
   if (deadLetter !== null) requireKeyAccess(ctx, 'XCFGSET', key, 'R')
+  const absent = pauseMs === undefined ? undefined : absentPolicyOf(ctx, key, config.group)
+  if (absent !== undefined) {
+    // Options that are refused must not leave a stream behind.
+    if (deadLetter === key) throw new ReplyError(OWN_TARGET)
+    ownAfter({}, absent, config)
+    createForPause(ctx, key, config.group)
+  }
   const target = { key, ...policyGroup(ctx, key, config.group) }
-  if (deadLetter === key) throw new ReplyError('ERR DEADLETTER must name another stream')
+  if (deadLetter === key) throw new ReplyError(OWN_TARGET)
   const defaults = profileOf(ctx, target.stream)?.groups.get(config.group)
   const policy: GroupPolicy = inherit(ownAfter(ownSettings(target.group.delivery?.policy), defaults, config), defaults)
   const hadWeights = (target.group.delivery?.scheduler.weights.count() ?? 0) > 0

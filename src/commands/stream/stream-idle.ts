@@ -4,11 +4,13 @@ import { idleExpiryMs, isIdle, markIdle } from '../../types/stream/policy/idle.j
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 import { awaitsCheck, CHECK_POLL_MS } from './prefix/unchecked.js'
+import { heldUntilMs } from './stream-idle-holds.js'
 import { EFFECT_FRAMING_BYTES } from './stream-policy.js'
 
 /** Before the timer's other work. Returns whether the stream is gone. */
 export function deleteIfIdle(ctx: CommandContext, key: string, stream: StreamValue): boolean {
   if (!isIdle(stream) || (idleExpiryMs(stream) ?? Infinity) > ctx.nowMs || awaitsCheck(ctx, key)) return false
+  if (heldUntilMs(ctx, key, stream) > 0) return false
   ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
   ctx.db.preloadRemoval(ctx.db.findEvenExpired(key)!)
   ctx.db.remove(key)
@@ -26,5 +28,7 @@ export function noteIfIdle(ctx: CommandContext, key: string, stream: StreamValue
     markIdle(stream, ctx.nowMs)
     ctx.effect('XCFGRESTORE', key, 'IDLE', ctx.nowMs)
   }
-  return Math.max(idleExpiryMs(stream) ?? Infinity, awaitsCheck(ctx, key) ? ctx.nowMs + CHECK_POLL_MS : 0)
+  const expiryMs = idleExpiryMs(stream) ?? Infinity
+  if (expiryMs > ctx.nowMs) return expiryMs
+  return Math.max(expiryMs, heldUntilMs(ctx, key, stream), awaitsCheck(ctx, key) ? ctx.nowMs + CHECK_POLL_MS : 0)
 }

@@ -3,6 +3,7 @@
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { fieldsOfOption, optionsIn, TENANT_OPTIONS } from '../../base/policy-options.js'
 import type { GroupLimit, TenantOptions } from '../../base/policy-options.js'
+import type { StreamId } from '../../base/stream-id.js'
 import { Allowance } from '../../types/stream/scheduler/allowance.js'
 import { tenantKey } from '../../types/stream/scheduler/route.js'
 import type { OwnLimits } from '../../types/stream/scheduler/tenant-limits.js'
@@ -14,14 +15,18 @@ import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { advanceIndex, INDEXED_AT_ONCE } from './delivery/indexing.js'
 import { PolicyOutcome } from './delivery/policy-outcome.js'
+import { RETRIES_LISTED, retriesToPurge } from './delivery/tenant-retries.js'
 import { parseTenantOptions, takeName } from './group-options.js'
 import { reindexPending } from './group-timer.js'
+import { absentPolicyOf, createForPause } from './prefix/absent-streams.js'
 import { nextPolicyOf } from './prefix/adoption.js'
 import { groupAt, policyGroup } from './stream-arguments.js'
 import type { FoundGroup } from './stream-arguments.js'
 import { writeFields } from './stream-policy.js'
 
 const COMMON = { categories: ['stream'], group: 'stream', since: '8.8.0' } as const
+
+const NEEDS_FAIRBY = 'ERR XTENANT needs a group with FAIRBY'
 
 interface TenantName {
   readonly key: string
@@ -35,18 +40,26 @@ function parseName(a: Args): TenantName {
 
 /** @throws ReplyError */
 function withTenants(found: FoundGroup): FoundGroup {
-  if (found.group.delivery?.policy.fairBy === undefined) throw new ReplyError('ERR XTENANT needs a group with FAIRBY')
+  if (found.group.delivery?.policy.fairBy === undefined) throw new ReplyError(NEEDS_FAIRBY)
   return found
 }
 
+/** Whether a prefix has the group for a key without a stream. @throws ReplyError */
+function isAbsent(ctx: CommandContext, key: string, group: string): boolean {
+  const policy = absentPolicyOf(ctx, key, group)
+  if (policy !== undefined && policy.fairBy === undefined) throw new ReplyError(NEEDS_FAIRBY)
+  return policy !== undefined
+}
+
 /** @throws PageMiss between the steps of a long one */
-function survey(ctx: CommandContext, group: StreamGroup, key: string): TenantSurvey {
+function survey(ctx: CommandContext, group: StreamGroup, key: string, listedMax = 0): TenantSurvey {
   const { misses } = ctx.keyspace.rows
   // The commands of a transaction or script would share what is kept.
   if (!ctx.mayBlock) misses.disarm()
   const kept = misses.armed ? misses.kept : undefined
-  const isResumed = kept instanceof TenantSurvey && kept.delivery === group.delivery
-  const figures = isResumed ? kept : new TenantSurvey(group, key)
+  const isResumed =
+    kept instanceof TenantSurvey && kept.delivery === group.delivery && kept.field === kept.delivery.policy.fairBy
+  const figures = isResumed ? kept : new TenantSurvey(group, key, listedMax)
   if (misses.armed) misses.kept = figures
   // Blocking reads, since a command that has missed too many pages may no longer yield.
   while (misses.suspended(() => figures.step())) misses.rest()
@@ -83,6 +96,7 @@ const set = defineCommand({
     return { ...name, changes: parseTenantOptions(a) }
   },
   run(ctx, { key, group, value, changes: { weight, ...changes } }) {
+    if (changes.pauseMs !== undefined && isAbsent(ctx, key, group)) createForPause(ctx, key, group)
     const target = { key, ...withTenants(policyGroup(ctx, key, group)) }
     const { limits, tenants } = target.group.delivery!.scheduler
     const before = limits.own(tenantKey(value)) ?? { value }
@@ -149,23 +163,37 @@ const get = defineCommand({
 const purge = defineCommand({
   ...COMMON,
   name: 'xtenant|purge',
-  arity: 5,
+  arity: -5,
   flags: Flag.Write,
   keys: keysAt(['RW', 'update'], 2),
-  summary: 'Counts the undelivered entries of one tenant as done for a group, and replies with their number.',
+  summary: "Counts a tenant's undelivered entries, and optionally its retries, as done. Replies with their number.",
   complexity: 'As XTENANT GET; beyond a few thousand, the entries leave the index in the background',
-  syntax: 'key group tenant',
-  parse: parseName,
-  run(ctx, { key, group, value }) {
+  syntax: 'key group tenant [RETRIES]',
+  parse(a) {
+    const options = { ...parseName(a), withRetries: a.take('RETRIES') }
+    a.end()
+    return options
+  },
+  run(ctx, { key, group, value, withRetries }) {
+    if (isAbsent(ctx, key, group)) return ctx.reply.integer(0)
     const target = { key, ...withTenants(policyGroup(ctx, key, group)) }
-    const { undelivered, firstUndeliveredId } = survey(ctx, target.group, tenantKey(value))
-    if (firstUndeliveredId === undefined) return ctx.reply.integer(0)
+    let figures: TenantSurvey
+    let retries: StreamId[] | undefined
+    do {
+      figures = survey(ctx, target.group, tenantKey(value), withRetries ? RETRIES_LISTED : 0)
+      retries = withRetries ? retriesToPurge(figures) : []
+    } while (retries === undefined)
+    const { undelivered, firstUndeliveredId } = figures
+    if (firstUndeliveredId === undefined && retries.length === 0) return ctx.reply.integer(0)
     const purged = { key: tenantKey(value), lastId: target.stream.lastId }
-    PolicyOutcome.record(ctx, target, outcome => outcome.purge(purged, firstUndeliveredId))
+    PolicyOutcome.record(ctx, target, outcome => {
+      if (firstUndeliveredId !== undefined) outcome.purge(purged, firstUndeliveredId)
+      for (const id of retries) outcome.ack(id)
+    })
     ctx.signalModified(key)
     ctx.notify('t', 'xtenant-purge', key)
     advanceIndex(ctx, target, INDEXED_AT_ONCE)
-    ctx.reply.integer(undelivered)
+    ctx.reply.integer(undelivered + retries.length)
   },
 })
 
@@ -175,7 +203,7 @@ const help = helpRow(
   ['stream'],
   [
     ['GET <key> <group> <tenant>', 'The unfinished entries and the limits of the tenant.'],
-    ['PURGE <key> <group> <tenant>', 'Counts its undelivered entries as done.'],
+    ['PURGE <key> <group> <tenant> [RETRIES]', 'Counts its undelivered entries, and optionally its retries, as done.'],
     [
       'SET <key> <group> <tenant> [PAUSE <ms>] [RATE <n> <ms>] [MAXPENDING <n>] [MAXBACKLOG <n>] [WEIGHT <n>]',
       'Gives it limits of its own. NONE clears one.',

@@ -20,6 +20,8 @@ export { PrefixReader } from './reader.js'
 export type { ReaderEvents, ReaderOptions } from './reader.js'
 export { PrefixWorker, Worker } from './worker.js'
 export type { PrefixWorkerOptions, WorkerEvents, WorkerEvents as PrefixWorkerEvents, WorkerOptions } from './worker.js'
+export { deleteLetters, redrive } from './letters.js'
+export type { PrefixRedriveOptions, RedriveOptions } from './letters.js'
 export * from './prefixes.js'
 export * from './schedules.js'
 export * from './tenants.js'
@@ -87,16 +89,6 @@ export async function extend(
   const connection = Connection.borrow(redis)
   const reply = await connection.textWithKey<number[]>('XEXTEND', key, group, consumer, 'IDS', list.length, list)
   return reply.map(flag => flag === 1)
-}
-
-/** Resolves with the number of dead letters that went back to the group. */
-export async function redrive(
-  redis: RedisClient,
-  key: string,
-  group: string,
-  { count }: { count?: number } = {},
-): Promise<number> {
-  return Connection.borrow(redis).textWithKey('XREDRIVE', key, group, count === undefined ? [] : ['COUNT', count])
 }
 
 /** Whether XADD failed because the stream or the tenant is at its limit of unfinished entries. */

@@ -7,6 +7,9 @@ import { Connection } from '../client/connection.js'
 import type { Argument } from '../client/connection.js'
 import type { RedisClient } from '../client/redis-client.js'
 import { pairsOf } from '../client/replies.js'
+import { checkNames } from './arguments.js'
+import { selectionArguments } from './letters.js'
+import type { PrefixRedriveOptions } from './letters.js'
 import { inCamelCase, statusOf } from './policies.js'
 import type { GroupPolicy, StreamPolicy } from './policies.js'
 import { findPrimaries, refuseClusterNode } from './primaries.js'
@@ -107,13 +110,17 @@ export async function redrivePrefix(
   redis: RedisClient,
   prefix: string,
   group: string,
-  { count }: { count?: number } = {},
+  options: PrefixRedriveOptions = {},
 ): Promise<number> {
+  checkNames(options, ['count', 'ids', 'tenant'])
+  const { count } = options
+  const selection = selectionArguments(options)
+  if (selection === undefined) return 0
   const connection = Connection.borrow(redis)
   let moved = 0
   for (const node of await primariesOf(connection)) {
     const limit = count === undefined ? [] : ['COUNT', count - moved]
-    moved += await node.text<number>('XREDRIVEPREFIX', connection.keyPrefix + prefix, group, limit)
+    moved += await node.text<number>('XREDRIVEPREFIX', connection.keyPrefix + prefix, group, limit, selection)
     if (moved === count) break
   }
   return moved

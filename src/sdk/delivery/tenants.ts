@@ -1,9 +1,11 @@
 // Typed calls of XTENANT and XTENANTS, for groups with `fairBy`.
 
-import { policyArguments, TENANT_OPTIONS } from '../../base/policy-options.js'
+import { UsageError } from '../../base/errors.js'
+import { policyArguments, PURGED_RETRIES_MAX, TENANT_OPTIONS } from '../../base/policy-options.js'
 import { Connection } from '../client/connection.js'
 import type { RedisClient } from '../client/redis-client.js'
 import { pairsOf } from '../client/replies.js'
+import { checkNames } from './arguments.js'
 import { inCamelCase, statusOf } from './policies.js'
 import type { Tenant, TenantLimits, TenantStatus } from './policies.js'
 
@@ -36,7 +38,25 @@ export async function getTenant(redis: RedisClient, key: string, group: string, 
   return statusOf<TenantLimits, TenantStatus>(reply, TENANT_OPTIONS)
 }
 
-/** Its undelivered entries count as done for the group. Resolves with their number. */
-export async function purgeTenant(redis: RedisClient, key: string, group: string, tenant: string): Promise<number> {
-  return Connection.borrow(redis).textWithSubcommand('XTENANT', 'PURGE', key, group, tenant)
+/**
+ * Its undelivered entries count as done for the group. With `retries`, so do those that wait to be delivered again.
+ * Resolves with their number.
+ */
+export async function purgeTenant(
+  redis: RedisClient,
+  key: string,
+  group: string,
+  tenant: string,
+  options: { retries?: boolean } = {},
+): Promise<number> {
+  checkNames(options, ['retries'])
+  const { retries = false } = options
+  if (typeof retries !== 'boolean') throw new UsageError('retries must be true or false')
+  const connection = Connection.borrow(redis)
+  const words = retries ? ['RETRIES'] : []
+  for (let total = 0; ;) {
+    const purged = await connection.textWithSubcommand<number>('XTENANT', 'PURGE', key, group, tenant, words)
+    total += purged
+    if (!retries || purged < PURGED_RETRIES_MAX) return total
+  }
 }

@@ -12,6 +12,7 @@ import {
   PartitionedProducer,
   PrefixReader,
   PrefixWorker,
+  redrive,
   redrivePrefix,
   setPrefixGroup,
   Worker,
@@ -78,14 +79,17 @@ t.test('one queue over all shards', { ...needsEtcd, ...LONG }, async t => {
     t.has(await getPrefixGroup(redis, 'q:', 'g'), { streams, maxPending: 1 })
   })
   await t.test('dead letters are redriven on all shards', async t => {
-    await setPrefixGroup(redis, 'r:', 'g', { deadLetter: 'r-dead' })
+    await setPrefixGroup(redis, 'r:', 'g', { deadLetter: 'r-dead', fairBy: 'key' })
     const keys = USERS.slice(0, 12).map(user => `r:${user}`)
     for (const key of keys) {
       const id = await add(redis, key, { key })
       await redis.xreadgroup('GROUP', 'g', 'c', 'STREAMS', key, '>')
       await nack(redis, key, 'g', [id], { mode: 'fatal' })
     }
-    t.same([await redrivePrefix(redis, 'r:', 'g'), await redrivePrefix(redis, 'r:', 'g')], [keys.length, 0])
+    await redis.del(keys[0])
+    t.equal(await redrive(redis, keys[0], 'g', { tenant: keys[0] }), 1, 'by the key of a stream that is gone')
+    t.equal(await redrivePrefix(redis, 'r:', 'g', { tenant: keys[1] }), 1)
+    t.same([await redrivePrefix(redis, 'r:', 'g'), await redrivePrefix(redis, 'r:', 'g')], [keys.length - 2, 0])
     for (const key of keys)
       t.match(String(await redis.xreadgroup('GROUP', 'g', 'c', 'STREAMS', key, '>')), `key,${key}`)
   })

@@ -6,49 +6,45 @@ import { formatId, ID_MAX, ID_MIN, nextId, STREAM_ID_BYTES } from '../../../base
 import type { StreamId } from '../../../base/stream-id.js'
 import { HOLD_NEW } from '../../../types/stream/scheduler/hold.js'
 import { sliceOfEntry, wordsOf } from '../../../types/stream/delivery/entry-fields.js'
+import type { GroupPolicy } from '../../../types/stream/delivery/group-policy.js'
+import { Router } from '../../../types/stream/scheduler/route.js'
 import type { Stream, StreamGroup, WireSlice } from '../../../types/stream/stream-api.js'
-import { letterTargetOf } from '../../../types/stream/prefix/resolve.js'
-import { requireKeyAccess } from '../../acl/implied-access.js'
-import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
-import { pagedGroup, pagedStream } from '../stream-arguments.js'
-import { originalOf, originsOf } from './dead-letters.js'
+import { createMember, STREAM_BYTES } from '../prefix/absent-streams.js'
+import { inPages, pagedStream, streamToWrite } from '../stream-arguments.js'
+import { originalOf } from './dead-letters.js'
 import type { Original } from './dead-letters.js'
-import { HeldEntries } from './deleted-entries.js'
 import { movesThatFit } from './disk-limits.js'
+import { lettersOfGroup, prepareDeletion } from './group-letters.js'
+import type { GroupLetters } from './group-letters.js'
+import { countRedriven } from './letter-count.js'
 import { takeHeader } from './letter-header.js'
-import type { LetterHeader } from './letter-header.js'
 import { LetterIndex, originHash } from './letter-index.js'
+import { isSelected, takeSelection, TENANT_NEEDS_FAIRBY } from './letter-selection.js'
+import type { LetterSelection } from './letter-selection.js'
 import { PolicyOutcome } from './policy-outcome.js'
-import type { KeyedGroup } from './policy-outcome.js'
-import { checkDeadLetterSlot } from '../../cluster/restrictions.js'
 
 /** One call stops after so many bytes of letters. */
 export const BYTES_MAX = 16 << 20
 const STEP_BYTES = 256 << 10
-const BAD_COUNT = 'ERR COUNT must be a positive integer'
 
 interface RedriveOptions {
   readonly key: string
   readonly group: string
-  readonly count: number
+  readonly selection: LetterSelection
 }
 
 export interface Letter extends Original {
   readonly letterId: StreamId
 }
 
-/** The optional last arguments of a redrive. @throws ReplyError */
-export function takeRedriveCount(a: Args): number {
-  const count = a.take('COUNT') ? a.integer(BAD_COUNT) : Infinity
-  if (count < 1) throw new ReplyError(BAD_COUNT)
-  a.end()
-  return count
-}
-
-/** A letter stays while its ID is in use in the group, or FILTER excludes it. */
-export function takesBack(group: StreamGroup, { id, entry }: Original): boolean {
+/**
+ * A letter stays while its ID is in use in the group, or FILTER excludes it.
+ * @param group undefined while its stream is absent; only then does `policy` apply
+ */
+export function takesBack(group: StreamGroup | undefined, policy: GroupPolicy, { id, entry }: Original): boolean {
+  if (group === undefined) return policy.filter === undefined || new Router(policy).accepts(sliceOfEntry(entry))
   const { delivery } = group
   if (group.pending(id) !== undefined || delivery?.scheduler.backlog.has(id) === true) return false
   return delivery?.router.accepts(sliceOfEntry(entry)) !== false
@@ -62,20 +58,22 @@ class LetterSearch {
   readonly #index: LetterIndex
   /** The candidates up to `#after`. */
   readonly #indexed: Iterator<StreamId, undefined> | undefined
+  readonly #count: number
   #after = ID_MIN
   #bytes = 0
 
   /** @param origin undefined if the letters may have several */
-  constructor(
-    source: Stream,
-    origin: number | undefined,
-    private readonly count: number,
-  ) {
+  constructor(source: Stream, origin: number | undefined, { count, ids, letterIds }: LetterSelection) {
     this.sourceId = source.object.id
+    this.#count = Math.min(count, ids?.size ?? Infinity)
     this.#index = LetterIndex.of(source)
-    if (origin === undefined) return
-    this.#indexed = this.#index.lettersOf(source, origin)
-    this.#after = this.#index.lastId
+    if (letterIds !== undefined) {
+      this.#indexed = letterIds.values()
+      this.#after = ID_MAX
+    } else if (origin !== undefined) {
+      this.#indexed = this.#index.lettersOf(source, origin)
+      this.#after = this.#index.lastId
+    }
   }
 
   /** False once the search is complete. */
@@ -105,22 +103,17 @@ class LetterSearch {
     if (original === undefined || this.found.has(formatId(original.id))) return true
     this.found.set(formatId(original.id), letter.firstId)
     this.#bytes += letter.bytesOf(1)
-    return this.found.size < this.count && this.#bytes < BYTES_MAX
+    return this.found.size < this.#count && this.#bytes < BYTES_MAX
   }
 }
 
 /** @throws PageMiss between the steps of a long search */
-function findLetters(ctx: CommandContext, { key, group }: KeyedGroup, source: Stream, count: number): Letter[] {
-  // A former name that is in use belongs to another stream, as after COPY.
-  const formerKeys = originsOf(group.delivery!).filter(name => ctx.db.peek(name) === undefined)
-  const keys = [key, ...formerKeys].map(name => Buffer.from(name, 'latin1'))
-  const groupName = Buffer.from(group.name, 'latin1')
-  const origin = keys.length === 1 ? originHash(keys[0], groupName) : undefined
-  const isOwn = (header: LetterHeader): boolean =>
-    groupName.equals(header.group) && keys.some(name => name.equals(header.stream))
+function findLetters(ctx: CommandContext, letters: GroupLetters, source: Stream, selection: LetterSelection): Letter[] {
+  const { group, policy, origin, isOwn } = letters
   const read = (letter: WireSlice | undefined): Original | undefined => {
     const original = letter && originalOf(letter, isOwn)
-    return original !== undefined && takesBack(group, original) ? original : undefined
+    const isTaken = original && isSelected(selection, policy, original) && takesBack(group, policy, original)
+    return isTaken ? original : undefined
   }
   const { misses } = ctx.keyspace.rows
   // The commands of a transaction or script would share what is kept.
@@ -128,19 +121,21 @@ function findLetters(ctx: CommandContext, { key, group }: KeyedGroup, source: St
   for (let kept = misses.armed ? misses.kept : undefined; ; kept = undefined) {
     const isResumed = kept instanceof LetterSearch && kept.sourceId === source.object.id
     // Blocking reads, since a command that has missed too many pages may no longer yield.
-    const search = isResumed ? (kept as LetterSearch) : misses.suspended(() => new LetterSearch(source, origin, count))
+    const search = isResumed
+      ? (kept as LetterSearch)
+      : misses.suspended(() => new LetterSearch(source, origin, selection))
     if (misses.armed) misses.kept = search
     while (misses.suspended(() => search.step(source, read))) misses.rest()
     // Other clients may have taken letters meanwhile. A reply of 0 must still mean that none is left.
-    const letters = misses.suspended(() =>
+    const found = misses.suspended(() =>
       Array.from(search.found).flatMap(([id, letterId]) => {
         const original = read(source.get(letterId))
         return original !== undefined && formatId(original.id) === id ? [{ ...original, letterId }] : []
       }),
     )
-    if (letters.length === 0 && search.found.size > 0) continue
+    if (found.length === 0 && search.found.size > 0) continue
     misses.disarm()
-    return letters
+    return found
   }
 }
 
@@ -158,43 +153,49 @@ export function redrivenBytes(key: string, group: string, { entry }: Original): 
   return entry.length + 512 + Math.ceil((key.length + group.length) / 256)
 }
 
-/** @param target in pages @param letters ascending @throws ReplyError before any change */
-export function moveLetters(
+/**
+ * Returns how many letters it has moved. It creates the stream `key` if that is absent.
+ * @param found ascending, all in the stream `sourceKey` @throws ReplyError before any change
+ */
+export function returnLetters(
   ctx: CommandContext,
-  target: KeyedGroup,
-  source: { readonly key: string; readonly stream: Stream },
-  letters: readonly Letter[],
-): void {
-  const held = HeldEntries.of(ctx, source.key, source.stream)
-  const bytes = letters.reduce((sum, letter) => sum + 2 * redrivenBytes(target.key, target.group.name, letter), 0)
-  PolicyOutcome.record(ctx, target, outcome => {
-    outcome.reserve(bytes + source.key.length)
+  { key, group: name, sourceKey }: { readonly key: string; readonly group: string; readonly sourceKey: string },
+  found: readonly Letter[],
+): number {
+  if (streamToWrite(ctx, key) === undefined) createMember(ctx, key, name)
+  const stream = inPages(ctx, key, streamToWrite(ctx, key)!)
+  const group = stream.group(name)
+  if (group?.delivery === undefined) return 0
+  const letters = found.filter(letter => takesBack(group, group.delivery!.policy, letter))
+  if (letters.length === 0) return 0
+  const ids = letters.map(({ letterId }) => letterId)
+  const remove = prepareDeletion(ctx, sourceKey, pagedStream(ctx, sourceKey)!, ids)
+  const bytes = letters.reduce((sum, letter) => sum + 2 * redrivenBytes(key, name, letter), 0)
+  PolicyOutcome.record(ctx, { key, stream, group }, outcome => {
+    outcome.reserve(bytes + sourceKey.length)
     for (const { id, entry } of letters) {
       outcome.hold(id, 0, HOLD_NEW, outcome.delivery.routeFor(sliceOfEntry(entry), true))
       outcome.setPayload(id, entry)
-      outcome.count('redriven')
     }
+    countRedriven(outcome, letters.length)
   })
-  const ids = letters.map(({ letterId }) => letterId)
-  source.stream.deleteAll(ids)
-  ctx.effect('XDEL', source.key, ids.map(formatId))
-  ctx.signalModified(source.key)
-  ctx.notify('t', 'xdel', source.key)
-  held?.releaseDeleted(ids)
+  remove()
+  return letters.length
 }
 
-function runRedrive(ctx: CommandContext, { key, group, count }: RedriveOptions): void {
-  const target = { key, ...pagedGroup(ctx, key, group) }
-  const sourceKey = letterTargetOf(ctx.db, key, target.group.delivery?.policy)
-  if (sourceKey === undefined) throw new ReplyError('ERR the group has no DEADLETTER stream')
-  checkDeadLetterSlot(ctx, key, sourceKey)
-  requireKeyAccess(ctx, 'XREDRIVE', sourceKey, 'RW')
+function runRedrive(ctx: CommandContext, { key, group, selection }: RedriveOptions): void {
+  const own = lettersOfGroup(ctx, 'XREDRIVE', key, group)
+  const { sourceKey } = own
+  if (selection.tenant !== undefined && own.policy.fairBy === undefined) throw new ReplyError(TENANT_NEEDS_FAIRBY)
   const source = pagedStream(ctx, sourceKey)
-  const found = source === undefined ? [] : findLetters(ctx, target, source, count)
-  if (source === undefined || found.length === 0) return ctx.reply.integer(0)
-  const letters = lettersThatFit(ctx, found, letter => redrivenBytes(key, group, letter))
-  moveLetters(ctx, target, { key: sourceKey, stream: source }, letters)
-  ctx.reply.integer(letters.length)
+  const found = source === undefined ? [] : findLetters(ctx, own, source, selection)
+  if (found.length === 0) return ctx.reply.integer(0)
+  const streamBytes = own.group === undefined ? STREAM_BYTES + key.length : 0
+  const bytesOf = (letter: Letter): number =>
+    redrivenBytes(key, group, letter) + (letter === found[0] ? streamBytes : 0)
+  const letters = lettersThatFit(ctx, found, bytesOf)
+  if (own.group === undefined) ctx.reserveEffects(letters.reduce((sum, letter) => sum + 2 * bytesOf(letter), 0))
+  ctx.reply.integer(returnLetters(ctx, { key, group, sourceKey }, letters))
 }
 
 export const xredrive = defineCommand<RedriveOptions>({
@@ -207,7 +208,9 @@ export const xredrive = defineCommand<RedriveOptions>({
   since: '8.8.0',
   summary: 'Returns the dead letters of a group to that group, and replies with their number.',
   complexity: 'O(N) in the letters read; those of other streams and groups are mostly read only once',
-  syntax: 'key group [COUNT count]',
-  parse: a => ({ key: a.key(), group: a.text(), count: takeRedriveCount(a) }),
+  syntax:
+    'key group [COUNT count] [TENANT tenant] [IDS numids:integer id [id ...]] ' +
+    '[LETTERS numletters:integer letter-id [letter-id ...]]',
+  parse: a => ({ key: a.key(), group: a.text(), selection: takeSelection(a, true) }),
   run: runRedrive,
 })

@@ -5,34 +5,23 @@ import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
 import { hashSlot } from '../../../base/hash-slot.js'
 import { formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { sliceOfEntry } from '../../../types/stream/delivery/entry-fields.js'
-import type { GroupPolicy } from '../../../types/stream/delivery/group-policy.js'
 import type { Catalog } from '../../../types/stream/prefix/catalog.js'
 import { letterOriginsOf } from '../../../types/stream/prefix/letter-origins.js'
 import type { ReadyQueue } from '../../../types/stream/prefix/ready-queue.js'
-import { Router } from '../../../types/stream/scheduler/route.js'
 import type { StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
 import { requireKeyAccess, requirePrefixAccess } from '../../acl/implied-access.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag } from '../../table/spec.js'
 import { originalOf } from '../delivery/dead-letters.js'
-import type { Original } from '../delivery/dead-letters.js'
-import {
-  BYTES_MAX,
-  lettersThatFit,
-  moveLetters,
-  redrivenBytes,
-  takeRedriveCount,
-  takesBack,
-} from '../delivery/redrive.js'
+import { isSelected, takeSelection, TENANT_NEEDS_FAIRBY } from '../delivery/letter-selection.js'
+import type { LetterSelection } from '../delivery/letter-selection.js'
+import { BYTES_MAX, lettersThatFit, redrivenBytes, returnLetters, takesBack } from '../delivery/redrive.js'
 import type { Letter } from '../delivery/redrive.js'
-import { inPages, pagedStream, putStream, streamToWrite } from '../stream-arguments.js'
-import { adoptStream } from './adoption.js'
+import { STREAM_BYTES } from './absent-streams.js'
 import { queueNeeded, takeName } from './prefix-commands.js'
 
-/** Each is moved to pages, which takes time and about so many bytes. */
+/** Each is moved to pages, which takes time. */
 const STREAMS_MAX = 1000
-const STREAM_BYTES = 2048
 /** The letters and key names that one step looks at. A letter counts once more for each BYTES_PER_ITEM. */
 const STEP_ITEMS = 1024
 const BYTES_PER_ITEM = 1024
@@ -44,7 +33,7 @@ interface PrefixLetter extends Letter {
 }
 
 /** The DEADLETTER settings of a prefix group's streams. In a cluster, some stand for a family of keys. */
-interface Targets {
+export interface Targets {
   readonly keys: readonly string[]
   readonly families: readonly string[]
 }
@@ -60,7 +49,11 @@ class Walk {
   /** Letters and names that it has had no use for. */
   passed = 0
 
-  constructor(readonly targets: Targets) {
+  /** @param purpose only a search with the same one may continue the walk */
+  constructor(
+    targets: Targets,
+    readonly purpose: string,
+  ) {
     this.sources = targets.keys.toReversed()
     this.keyCursor = targets.families.length > 0 ? 0n : undefined
   }
@@ -69,7 +62,7 @@ class Walk {
 /** Where the last call stopped, if starting over would repeat much. Repeated calls then take linear time. */
 const walks = new WeakMap<ReadyQueue, Walk>()
 
-function targetsOf({ definitions, stamp }: Catalog, { prefix, group }: ReadyQueue): Targets {
+export function targetsOf({ definitions, stamp }: Catalog, { prefix, group }: ReadyQueue): Targets {
   const named = definitions.flatMap(one => {
     const deadLetter = one.groups.find(({ name }) => name === group)?.settings.deadLetter
     return deadLetter === undefined ? [] : [{ prefix: one.prefix, deadLetter }]
@@ -80,16 +73,23 @@ function targetsOf({ definitions, stamp }: Catalog, { prefix, group }: ReadyQueu
   return { keys: [...all].filter(name => !families.includes(name)), families }
 }
 
+/** Whether a definition that applies to some stream of the prefix group has FAIRBY. */
+function hasTenants({ definitions }: Catalog, { prefix, group }: ReadyQueue): boolean {
+  return definitions
+    .filter(one => prefix.startsWith(one.prefix) || one.prefix.startsWith(prefix))
+    .some(({ groups }) => groups.some(({ name, settings }) => name === group && settings.fairBy !== undefined))
+}
+
 /** Undefined unless it is a stream that this server may change. */
 function streamOf({ db }: CommandContext, key: string): StreamValue | undefined {
   const entry = db.mayChange(key) ? db.peek(key) : undefined
   return entry?.type === 'stream' && !entry.quarantined ? (entry.value as StreamValue) : undefined
 }
 
-/** Undefined unless the entry is a letter that a stream of the prefix group can take back now. */
+/** Undefined unless the entry is a selected letter that a stream of the prefix group can take back now. */
 function readLetter(
   ctx: CommandContext,
-  queue: ReadyQueue,
+  { queue, selection }: PrefixSearch,
   sourceKey: string,
   slice: WireSlice,
 ): PrefixLetter | undefined {
@@ -105,13 +105,10 @@ function readLetter(
     if (stream === undefined && ctx.db.peek(key) !== undefined) return false
     const policy = ctx.db.prefixes!.profileOf(key, stream && letterOriginsOf(stream))?.groups.get(queue.group)
     const group = stream?.group(queue.group)
-    return policy !== undefined && (group === undefined ? passesFilter(policy, original) : takesBack(group, original))
+    if (policy === undefined) return false
+    return isSelected(selection, group?.delivery?.policy ?? policy, original) && takesBack(group, policy, original)
   }, false)
   return isTaken ? { ...original, letterId: slice.firstId, key, sourceKey } : undefined
-}
-
-function passesFilter(policy: GroupPolicy, { entry }: Original): boolean {
-  return policy.filter === undefined || new Router(policy).accepts(sliceOfEntry(entry))
 }
 
 /** The search of one call, which the command keeps while it yields to other clients. */
@@ -127,12 +124,13 @@ class PrefixSearch {
   constructor(
     readonly queue: ReadyQueue,
     private readonly targets: Targets,
-    private readonly count: number,
+    readonly selection: LetterSelection,
   ) {
     const last = walks.get(queue)
     walks.delete(queue)
-    this.#isFromStart = JSON.stringify(last?.targets) !== JSON.stringify(targets)
-    this.walk = this.#isFromStart ? new Walk(targets) : last!
+    const purpose = JSON.stringify([targets, selection.tenant, [...(selection.ids ?? [])]])
+    this.#isFromStart = last?.purpose !== purpose
+    this.walk = this.#isFromStart ? new Walk(targets, purpose) : last!
   }
 
   /** False once it is complete. It finds nothing only after a whole walk. */
@@ -143,7 +141,7 @@ class PrefixSearch {
         if (!this.#readLetters(ctx, walk.sources.at(-1)!)) return false
       } else if (walk.keyCursor !== undefined) this.#findSources(ctx, walk.keyCursor)
       else {
-        this.walk = new Walk(this.targets)
+        this.walk = new Walk(this.targets, walk.purpose)
         if (this.#isFromStart || this.found.size > 0) return false
         this.#isFromStart = true
       }
@@ -170,7 +168,7 @@ class PrefixSearch {
         if (this.#work >= STEP_ITEMS) return true
         this.#work += 1 + slice.bytesOf(1) / BYTES_PER_ITEM
         walk.afterId = slice.firstId
-        const letter = readLetter(ctx, this.queue, sourceKey, slice)
+        const letter = readLetter(ctx, this, sourceKey, slice)
         if (letter === undefined || this.found.has(nameOf(letter))) walk.passed++
         else if (!this.#add(letter)) return false
       }
@@ -184,7 +182,7 @@ class PrefixSearch {
     this.found.set(nameOf(letter), { sourceKey: letter.sourceKey, letterId: letter.letterId })
     this.#keys.add(letter.key)
     this.#bytes += redrivenBytes(letter.key, this.queue.group, letter) + letter.key.length
-    return this.found.size < this.count && this.#bytes < BYTES_MAX && this.#keys.size < STREAMS_MAX
+    return this.found.size < this.selection.count && this.#bytes < BYTES_MAX && this.#keys.size < STREAMS_MAX
   }
 }
 
@@ -193,12 +191,18 @@ function nameOf({ id, key }: PrefixLetter): string {
 }
 
 /** @throws PageMiss between the steps of a long search */
-function findLetters(ctx: CommandContext, queue: ReadyQueue, targets: Targets, count: number): PrefixLetter[] {
+function findLetters(
+  ctx: CommandContext,
+  queue: ReadyQueue,
+  targets: Targets,
+  selection: LetterSelection,
+): PrefixLetter[] {
   const { misses } = ctx.keyspace.rows
   // The commands of a transaction or script would share what is kept.
   if (!ctx.mayBlock) misses.disarm()
   for (let kept = misses.armed ? misses.kept : undefined; ; kept = undefined) {
-    const search = kept instanceof PrefixSearch && kept.queue === queue ? kept : new PrefixSearch(queue, targets, count)
+    const search =
+      kept instanceof PrefixSearch && kept.queue === queue ? kept : new PrefixSearch(queue, targets, selection)
     if (misses.armed) misses.kept = search
     // Blocking reads, since a command that has missed too many pages may no longer yield.
     while (misses.suspended(() => search.step(ctx))) misses.rest()
@@ -207,7 +211,7 @@ function findLetters(ctx: CommandContext, queue: ReadyQueue, targets: Targets, c
     const letters = misses.suspended(() =>
       Array.from(search.found).flatMap(([name, { sourceKey, letterId }]) => {
         const slice = streamOf(ctx, sourceKey)?.get(letterId)
-        const letter = slice && readLetter(ctx, queue, sourceKey, slice)
+        const letter = slice && readLetter(ctx, search, sourceKey, slice)
         return letter !== undefined && nameOf(letter) === name ? [letter] : []
       }),
     )
@@ -227,25 +231,6 @@ function byStream(letters: readonly PrefixLetter[]): Iterable<PrefixLetter[]> {
   return batches.values()
 }
 
-/** Returns how many it has moved. @param letters of one stream, in one dead-letter stream */
-function returnLetters(ctx: CommandContext, name: string, letters: readonly PrefixLetter[]): number {
-  const { key, sourceKey } = letters[0]
-  // IDLETTL deletes a stream whose last entry has become a letter.
-  if (streamToWrite(ctx, key) === undefined) {
-    putStream(ctx, key, name.length).createGroup(name, ID_MIN, undefined)
-    ctx.effect('XGROUP', 'CREATE', key, name, 0, 'MKSTREAM')
-    ctx.signalModified(key)
-    ctx.notify('t', 'xgroup-create', key)
-    adoptStream(ctx, key)
-  }
-  const stream = inPages(ctx, key, streamToWrite(ctx, key)!)
-  const group = stream.group(name)
-  const taken = group?.delivery === undefined ? [] : letters.filter(letter => takesBack(group, letter))
-  if (taken.length === 0) return 0
-  moveLetters(ctx, { key, stream, group: group! }, { key: sourceKey, stream: pagedStream(ctx, sourceKey)! }, taken)
-  return taken.length
-}
-
 export const xredriveprefix = defineCommand({
   name: 'xredriveprefix',
   arity: -3,
@@ -258,16 +243,18 @@ export const xredriveprefix = defineCommand({
   since: '8.8.0',
   summary: 'Returns the dead letters of a prefix group to their streams, and replies with their number.',
   complexity: 'O(N) in the letters, over all calls; in a cluster also in the keys',
-  syntax: 'prefix group [COUNT count]',
-  parse: a => ({ prefix: takeName(a, 'prefix'), group: takeName(a, 'group'), count: takeRedriveCount(a) }),
-  run(ctx, { prefix, group, count }) {
+  syntax: 'prefix group [COUNT count] [TENANT tenant] [IDS numids:integer id [id ...]]',
+  parse: a => ({ prefix: takeName(a, 'prefix'), group: takeName(a, 'group'), selection: takeSelection(a, false) }),
+  run(ctx, { prefix, group, selection }) {
     const queue = queueNeeded(ctx, prefix, group)
-    const targets = targetsOf(ctx.db.prefixes!.catalog, queue)
+    const { catalog } = ctx.db.prefixes!
+    const targets = targetsOf(catalog, queue)
     if (targets.keys.length + targets.families.length === 0)
       throw new ReplyError('ERR the group has no DEADLETTER stream')
     for (const key of targets.keys) requireKeyAccess(ctx, 'XREDRIVEPREFIX', key, 'RW')
     for (const target of targets.families) requirePrefixAccess(ctx, 'XREDRIVEPREFIX', familyOf(target)!, 'RW')
-    const found = findLetters(ctx, queue, targets, count)
+    if (selection.tenant !== undefined && !hasTenants(catalog, queue)) throw new ReplyError(TENANT_NEEDS_FAIRBY)
+    const found = findLetters(ctx, queue, targets, selection)
     if (found.length === 0) return ctx.reply.integer(0)
     const firsts = new Map(found.toReversed().map(letter => [letter.key, letter]))
     const bytesOf = (letter: PrefixLetter): number =>
@@ -276,7 +263,7 @@ export const xredriveprefix = defineCommand({
     const letters = lettersThatFit(ctx, found, bytesOf)
     ctx.reserveEffects(letters.reduce((sum, letter) => sum + 2 * bytesOf(letter), 0))
     let moved = 0
-    for (const batch of byStream(letters)) moved += returnLetters(ctx, group, batch)
+    for (const batch of byStream(letters)) moved += returnLetters(ctx, { ...batch[0], group }, batch)
     ctx.reply.integer(moved)
   },
 })

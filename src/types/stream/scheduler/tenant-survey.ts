@@ -27,7 +27,11 @@ export class TenantSurvey {
   /** The first that is unfinished, and the first that is undelivered. */
   oldestId: StreamId | undefined
   firstUndeliveredId: StreamId | undefined
+  /** The first of the returning entries, up to `listedMax`. */
+  readonly returningIds: StreamId[] = []
   readonly delivery: GroupDelivery
+  /** The FAIRBY field when the survey began. */
+  readonly field: string | undefined
   readonly #steps: Steps
   #held = 0
   #work = 0
@@ -36,8 +40,10 @@ export class TenantSurvey {
   constructor(
     private readonly group: StreamGroup,
     readonly key: string,
+    private readonly listedMax = 0,
   ) {
     this.delivery = group.delivery!
+    this.field = this.delivery.policy.fairBy
     this.#steps = this.#count()
   }
 
@@ -126,8 +132,9 @@ export class TenantSurvey {
     if (hold === undefined) this.inFlight++
     else {
       this.#held++
-      if (!scheduler.isSetAside(id)) this.returning++
-      else if (scheduler.purges.covers(this.key, id)) return
+      if (!scheduler.isSetAside(id)) {
+        if (this.returning++ < this.listedMax) this.returningIds.push(id)
+      } else if (scheduler.purges.covers(this.key, id)) return
       else {
         this.undelivered++
         this.#noteUndelivered(id)
