@@ -36,6 +36,7 @@ t.test('FSYNC ALWAYS holds back the replies to writes of its stream, and no othe
     'XCLAIM s g d 0 1',
     'XEXTEND s g d IDS 1 1',
     'XNACK s g FAIL IDS 1 2',
+    'XCANCEL s g IDS 1 1',
     'XACK s g 1',
     'XACK s g 2',
     'XSCHEDULE s IN 5 n 1',

@@ -123,6 +123,17 @@ t.test('scheduled entries with idempotent IDs, which are forgotten', async t => 
   t.match(await f.run('XSCHEDULE s IDMP p 0-0 IN 0 n 1'), /^1800000002000-/)
 })
 
+t.test('an overdrawn reserve takes a window of cancellations, and the queue still drains', async t => {
+  const queue = await FullQueue.fill(t, 'ACKWAIT 500')
+  await queue.overfill('overdrawn')
+  const ids = (await queue.f.client.xrange('s', '-', '+', 'COUNT', 258)).slice(1).map(([id]) => id)
+  const cancel = (some: string[]) => queue.f.run(`XCANCEL s g IDS ${some.length} ${some.join(' ')}`)
+  await t.rejects(cancel(ids), /MISCONF/)
+  t.same(await cancel(ids.slice(1)), Array(256).fill(1))
+  queue.count -= 256
+  await queue.drains()
+})
+
 t.test('an owner extends and fails its deliveries on an overdrawn reserve', async t => {
   const queue = await FullQueue.fill(t, 'ACKWAIT 500')
   await queue.overfill('overdrawn')

@@ -33,7 +33,7 @@ const CASES = `msetnx|mset [k# v]; mget|exists|touch [k#]; bitop OR bits [k#]; d
   rpush one 1; sort|sort_ro one [GET k#*]; xadd s 1 [f# v]; xgroup create s g 0; xgroup create empty g 0 MKSTREAM
   xreadgroup GROUP g c STREAMS [s] [>]; xreadgroup GROUP g c CLAIM 1 STREAMS [empty] [>]; xread STREAMS [k#] [0]
   xclaim s g d 0 [#-0] JUSTID; xextend s g d IDS N [#-0]; xnack s g FAIL IDS N [#-0] OWNER d
-  xnack s g FAIL IDS N [#-0]; xack s g [#-0]; xackdel s g IDS N [#-0]
+  xstatus s g IDS N [#-0]; xcancel s g IDS N [#-0]; xnack s g FAIL IDS N [#-0]; xack s g [#-0]; xackdel s g IDS N [#-0]
   xschedule later IN 0 [f# v]; xcfgrestore later SCHEDULED 1-9 [f# v]
   xdelex s IDS N [#-0]; xdel s [#-0]; migrate 127.0.0.1 PORT  0 1 KEYS [k#]
   command getkeys migrate h 1  0 1 KEYS [k#]; command getkeysandflags migrate h 1  0 1 KEYS [k#]

@@ -62,6 +62,8 @@ export const LATER: ReadonlyMap<string, string> = new Map([
   ['xdelex', 'xdel'],
   ['xnack', 'xclaim'],
   ['xextend', 'xclaim'],
+  ['xcancel', 'xack'],
+  ['xstatus', 'xlen'],
   ['xschedule', 'xadd'],
   ['xunschedule', 'xdel'],
   ['xcfgrestore', 'xsetid'],

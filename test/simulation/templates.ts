@@ -45,6 +45,7 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       XNACK $stream $group SILENT|FAIL|FATAL IDS #$id OWNER $consumer
       2x XEXTEND $stream $group $consumer IDS #$id |DELIVERY,1
       XNACK $stream $group SILENT|FAIL|FATAL IDS #$id |DELIVERY,1 REASON $member
+      3x XCANCEL $stream $group IDS #$id; XSTATUS $stream $group IDS #$id
       3x XCLAIM $stream $group $consumer $idle *$id ||IDLE,$idle|RETRYCOUNT,$count|LASTID,$id |FORCE |JUSTID
       3x XAUTOCLAIM $stream $group $consumer $idle 0|$id COUNT $count|$many |JUSTID
       3x XCFGSET $stream GROUP $group $delivery DEADLETTER dead; XCFGGET $stream GROUP $group

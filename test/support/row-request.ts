@@ -61,6 +61,8 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
   mbreplaced: '2 K K 1 86400 GROUPS 1 1 0 0 body',
   xunschedule: 'K 1-1',
   xextend: 'K g c IDS 1 1-1',
+  xcancel: 'K g IDS 1 1-1',
+  xstatus: 'K g IDS 1 1-1',
   xtenants: 'K g',
   'xtenant|set': 'K g a PAUSE 1',
   'xtenant|get': 'K g a',

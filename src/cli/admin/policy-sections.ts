@@ -24,6 +24,7 @@ import { ScheduleReceipts } from '../../types/stream/policy/schedule-receipts.js
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
 import { LETTERS_EXPECTED_FROM, LETTERS_FROM } from '../../types/stream/prefix/letter-origins.js'
 import { INHERITED } from '../../types/stream/prefix/resolve.js'
+import { CANCELLED } from '../../types/stream/scheduler/marks.js'
 import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import { SECTION } from './stream-file.js'
 import type { SectionKind, StreamFileWriter } from './stream-file.js'
@@ -125,18 +126,20 @@ function* groupState(group: StreamGroup, delivery: GroupDelivery, lists: Pending
     const payload = delivery.payloadOf(id)
     if (payload !== undefined) yield [...prefix, 'REDRIVEN', formatId(id), ...wordsOf(payload)]
     const mark = delivery.scheduler.marks.of(id)
-    if (mark !== undefined) yield [...prefix, 'UNANSWERED', formatId(id), mark]
+    if (mark === CANCELLED) yield [...prefix, 'CANCELLED', formatId(id)]
+    else if (mark !== undefined) yield [...prefix, 'UNANSWERED', formatId(id), mark]
     const hold = delivery.scheduler.holdOf(id)
     if (hold === undefined) continue
     const { queue, dueMs, consumer, reason, waitMs, error } = hold
     yield [...prefix, 'HELD', formatId(id), QUEUE_NAMES[queue], dueMs, consumer, reason, ...optional(waitMs ?? error)]
   }
-  const { backlog, limits, purges } = delivery.scheduler
+  const { backlog, limits, purges, skips } = delivery.scheduler
   for (const { value, pausedUntil = 0, pausedFor, rate, maxPending = 0, maxBacklog = 0 } of limits.all()) {
     const numbers = [pausedUntil, rate?.count ?? 0, rate?.periodMs ?? 0, maxPending, maxBacklog]
     yield [...prefix, 'LIMITS', value, ...numbers, ...optional(pausedFor)]
   }
   for (const { key, lastId } of purges.all()) yield [...prefix, 'PURGED', key, formatId(lastId)]
+  for (const id of skips.ahead()) yield [...prefix, 'SKIPPED', formatId(id)]
   if (backlog.indexedTo === undefined) return
   let ids = backlog.idsFrom(backlog.floor, IDS_PER_COMMAND)
   for (; ids.length === IDS_PER_COMMAND; ids = backlog.idsFrom(nextId(ids.at(-1)!) ?? ID_MAX, IDS_PER_COMMAND)) {

@@ -22,6 +22,9 @@ export interface Attempt {
 export type Attempts = ReadonlyMap<WireSlice, Attempt>
 
 const FIRST: Attempt = { number: 1, flags: 0 }
+/** FIRST in RESP, and the digit in the head of an entry that has it. */
+const FIRST_TAIL = Buffer.from(':1\r\n:0\r\n')
+const FOUR = 52
 const NO_ATTEMPTS: Attempts = new Map()
 
 /** Before the entries are delivered. @param planned `row` is undefined for an entry that is not pending yet */
@@ -52,7 +55,10 @@ export class NumberedReply extends EntriesReply {
 
   override write(reply: Reply): void {
     reply.array(this.count)
-    for (const slice of this.slices) writeNumbered(reply, slice.bytes, slice.from, slice.to, this.attempts.get(slice))
+    for (const slice of this.slices) {
+      if (slice.entries > 1) writeFirstAttempts(reply, slice)
+      else writeNumbered(reply, slice.bytes, slice.from, slice.to, this.attempts.get(slice))
+    }
   }
 }
 
@@ -61,6 +67,22 @@ export function longNumberedReply(stream: Stream, { from, to }: RankRange): Long
   return new ReadReply(stream.longRead(from, to, false), reply => (bytes, at, end) => {
     writeNumbered(reply, bytes, at, end)
   })
+}
+
+/** As writeNumbered(), for the run of new entries that most reads return. It spreads them out within one copy. */
+function writeFirstAttempts(reply: Reply, { bytes, from, to, entries }: WireSlice): void {
+  const spread = Buffer.allocUnsafe(to - from + entries * FIRST_TAIL.length)
+  let source = entries * FIRST_TAIL.length
+  bytes.copy(spread, source, from, to)
+  for (let at = 0; source < spread.length;) {
+    const end = endOfEntry(spread, source)
+    spread.copyWithin(at, source, end)
+    spread[at + 1] = FOUR
+    at += end - source
+    source = end
+    for (let i = 0; i < FIRST_TAIL.length; i++) spread[at++] = FIRST_TAIL[i]
+  }
+  reply.wire(spread, 0, spread.length)
 }
 
 function writeNumbered(reply: Reply, bytes: Buffer, from: number, to: number, { number, flags } = FIRST): void {

@@ -5,6 +5,7 @@ import { xredrive } from './delivery/redrive.js'
 import { xprefixdel, xprefixget, xprefixlist, xprefixset } from './prefix/prefix-commands.js'
 import { xreadprefix } from './prefix/prefix-read.js'
 import { xredriveprefix } from './prefix/prefix-redrive.js'
+import { xcancel, xstatus } from './stream-cancel.js'
 import { xautoclaim, xclaim } from './stream-claim.js'
 import { xcfgget, xcfgset } from './stream-config.js'
 import { xcfgrestore } from './stream-config-restore.js'
@@ -28,6 +29,7 @@ export const streamCommands: readonly CommandSpec<never>[] = [
   xackdel,
   xadd,
   xautoclaim,
+  xcancel,
   xcfgget,
   xcfgrestore,
   xcfgset,
@@ -55,6 +57,7 @@ export const streamCommands: readonly CommandSpec<never>[] = [
   xschedule,
   xscheduled,
   xsetid,
+  xstatus,
   xtenant,
   xtenants,
   xtrim,

@@ -14,7 +14,7 @@ import type { ScheduledWait } from '../../types/stream/policy/schedule.js'
 import { ScheduleReceipts } from '../../types/stream/policy/schedule-receipts.js'
 import { TIME_MS_MAX } from '../../types/stream/policy/timer-index.js'
 import { INDEXED_TO, UNROUTED_FROM } from '../../types/stream/scheduler/backlog.js'
-import { unansweredMark } from '../../types/stream/scheduler/marks.js'
+import { CANCELLED, unansweredMark } from '../../types/stream/scheduler/marks.js'
 import { isValueKey } from '../../types/stream/scheduler/route.js'
 import { hasOwnSettings } from '../../types/stream/prefix/resolve.js'
 import type { Mark } from '../../types/stream/scheduler/marks.js'
@@ -160,6 +160,8 @@ function parseGroupChunk(a: Args): GroupRestore {
   if (a.take('HELD')) return parseHeld(a)
   if (a.take('REDRIVEN')) return parseRedriven(a)
   if (a.take('UNANSWERED')) return restoreMark(takeId(a), unansweredMark(a.int64()))
+  if (a.take('CANCELLED')) return restoreMark(takeId(a), CANCELLED)
+  if (a.take('SKIPPED')) return restoreSkip(takeId(a))
   if (a.take('INDEXED')) return parseIndexed(a)
   if (a.take('LIMITS')) return parseLimits(a)
   if (a.take('PURGED')) return parsePurged(a)
@@ -202,6 +204,16 @@ function parseHeld(a: Args): GroupRestore {
 
 function restoreMark(id: StreamId, mark: Mark): GroupRestore {
   return outcome => outcome.mark(pendingToRestore(outcome, id).id, mark)
+}
+
+function restoreSkip(id: StreamId): GroupRestore {
+  return outcome => {
+    const { stream, group } = outcome.target
+    if (compareIds(id, reachOf(group)) <= 0 || !stream.has(id)) {
+      throw new ReplyError('ERR the ID must be that of an entry that the group has not reached')
+    }
+    outcome.skip(id)
+  }
 }
 
 /** Each number is 0 for no limit. */
@@ -290,7 +302,7 @@ export const xcfgrestore = defineCommand({
     'PURGED tenant-key last-purged-id | ' +
     'RECEIPT digest token expiry-ms:integer | FORGET receipts:integer | IDLE since-ms:integer | ' +
     'HELD id <RETRY | NEW | DEAD> unix-time-milliseconds consumer reason [delay-ms:integer | error] | ' +
-    'UNANSWERED unanswered-id delivery:integer | ' +
+    'UNANSWERED unanswered-id delivery:integer | CANCELLED cancelled-id | SKIPPED skipped-id | ' +
     'REDRIVEN id field value [field value ...]>',
   parse(a) {
     const options = { key: a.key(), restore: a.take('GROUP') ? parseGroupState(a) : parseStreamState(a) }

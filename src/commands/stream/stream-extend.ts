@@ -3,7 +3,7 @@
 import { ReplyError } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
 import type { StreamId } from '../../base/stream-id.js'
-import { preloadPending } from '../../types/stream/preload.js'
+import { preloadMarks, preloadPending } from '../../types/stream/preload.js'
 import type { Count } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
@@ -15,6 +15,7 @@ import { openGroup } from './stream-preload.js'
 import { idsOfBlock, takeIdBlock } from './stream-reference-policy.js'
 
 const IDS_ERRORS = { notPositive: streamErrors.nackIdsNotPositive, mismatch: streamErrors.nackIdsMismatch }
+const Answer = { Cancelled: -1, Lost: 0, Extended: 1 } as const
 
 interface Extend {
   readonly key: string
@@ -40,20 +41,23 @@ function runExtend(ctx: CommandContext, extend: Extend): void {
   const { group } = groupOf(withRoom(ctx, key, streamToWrite(ctx, key), extend.consumer.length), key, extend.group)
   const consumer = group.consumer(extend.consumer)
   if (consumer !== undefined) preloadPending(group, ids, consumer)
+  preloadMarks(group, ids)
   const outcome = new ClaimOutcome(ctx, key, extend, ids.length)
   consumer?.setSeen(nowMs)
-  const extended = ids.map(id => {
+  const marks = group.delivery?.scheduler.marks
+  const answers = ids.map(id => {
     const found = consumer && group.locatePending(id)
-    if (consumer === undefined || found?.row.owner?.name !== consumer.name) return false
-    if (number !== undefined && found.row.deliveries !== number) return false
+    if (consumer === undefined || found?.row.owner?.name !== consumer.name) return Answer.Lost
+    if (number !== undefined && found.row.deliveries !== number) return Answer.Lost
+    if (marks?.isCancelled(id) === true) return number === undefined ? Answer.Lost : Answer.Cancelled
     group.setLocated(found, consumer, nowMs, found.row.deliveries)
     outcome.assigned(id, found.row.deliveries)
-    return true
+    return Answer.Extended
   })
   group.settlePending()
   if (outcome.journal(nowMs, true)) consumer?.setActive(nowMs)
-  reply.array(extended.length)
-  for (const isExtended of extended) reply.integer(isExtended ? 1 : 0)
+  reply.array(answers.length)
+  for (const answer of answers) reply.integer(answer)
 }
 
 export const xextend = defineCommand<Extend>({

@@ -13,6 +13,8 @@ import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { nackWithPolicy, takeDeliveryNumber } from './delivery/failures.js'
 import { errorText } from './delivery/letter-header.js'
+import { PolicyOutcome } from './delivery/policy-outcome.js'
+import type { KeyedGroup } from './delivery/policy-outcome.js'
 import { takePolicyNumber } from './group-options.js'
 import { tryParse, unwrap, groupOf, groupToWrite, policyGroup, withRoom } from './stream-arguments.js'
 import { EFFECT_FRAMING_BYTES } from './stream-policy.js'
@@ -113,14 +115,26 @@ function inFlightAmong(group: StreamGroup, { ids, owner, number }: Nack): Stream
     if (row?.owner === undefined) return false
     return (owner === undefined || row.owner.name === owner) && (number === undefined || row.deliveries === number)
   })
-  return Array.from(new Map(owned.map(id => [formatId(id), id])).values())
+  return distinct(owned)
+}
+
+function distinct(ids: readonly StreamId[]): StreamId[] {
+  return Array.from(new Map(ids.map(id => [formatId(id), id])).values())
+}
+
+/** `asked` itself, or a copy without the IDs that it must leave alone. */
+function narrowed(group: StreamGroup, asked: Nack): Nack {
+  if ((asked.owner ?? asked.number) !== undefined) return { ...asked, ids: inFlightAmong(group, asked) }
+  const skips = asked.force ? group.delivery?.scheduler.skips : undefined
+  if (skips === undefined || skips.count === 0) return asked
+  return { ...asked, ids: asked.ids.filter(id => !skips.has(id) || group.pending(id) !== undefined) }
 }
 
 /** In a form that Redis accepts. */
-function journalPlainly(ctx: CommandContext, { key, group }: NackOptions, nack: Nack): void {
+function journalPlainly(ctx: CommandContext, { key, group }: KeyedGroup, nack: Nack): void {
   const { mode, ids, deliveries, force } = nack
   const options = [...(deliveries === undefined ? [] : ['RETRYCOUNT', deliveries]), ...(force ? ['FORCE'] : [])]
-  ctx.effect('XNACK', key, group, mode.toUpperCase(), 'IDS', ids.length, ids.map(formatId), options)
+  ctx.effect('XNACK', key, group.name, mode.toUpperCase(), 'IDS', ids.length, ids.map(formatId), options)
 }
 
 function runNack(ctx: CommandContext, options: NackOptions): void {
@@ -129,7 +143,7 @@ function runNack(ctx: CommandContext, options: NackOptions): void {
   const asked = unwrap(options.nack)
   const { stream, group } = asked.force ? groupOf(withRoom(ctx, key, found.stream, 0), key, options.group) : found
   preloadNack({ stream, group }, asked)
-  const nack = (asked.owner ?? asked.number) === undefined ? asked : { ...asked, ids: inFlightAmong(group, asked) }
+  const nack = narrowed(group, asked)
   if (nack.ids.length === 0) return ctx.reply.integer(0)
   if (nack.delayMs !== undefined || (!ctx.replaying && group.delivery?.hasPolicy === true)) {
     const [fatal, isRefunded] = [nack.mode === 'fatal', nack.mode === 'silent']
@@ -143,7 +157,18 @@ function runNack(ctx: CommandContext, options: NackOptions): void {
     }
     return ctx.reply.integer(nackWithPolicy(ctx, { key, ...policyGroup(ctx, key, options.group) }, request))
   }
-  const isRewritten = nack !== asked || nack.error !== undefined
+  const marks = group.delivery?.scheduler.marks
+  const isCancelled = (id: StreamId): boolean => marks?.isCancelled(id) === true
+  const cancelled = marks === undefined ? [] : distinct(nack.ids.filter(isCancelled))
+  const others = cancelled.length === 0 ? nack : { ...nack, ids: nack.ids.filter(id => !isCancelled(id)) }
+  const target = { key, stream, group }
+  if (cancelled.length > 0) PolicyOutcome.record(ctx, target, outcome => cancelled.forEach(id => outcome.ack(id)))
+  ctx.reply.integer(cancelled.length + release(ctx, target, others, others !== asked || nack.error !== undefined))
+}
+
+/** As in Redis. Returns how many entries it released. @param isRewritten the request cannot be journaled as it came */
+function release(ctx: CommandContext, target: KeyedGroup, nack: Nack, isRewritten: boolean): number {
+  const { key, stream, group } = target
   if (isRewritten) {
     ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length + group.name.length + nack.ids.length * ID_ARGUMENT_BYTES)
   }
@@ -154,11 +179,11 @@ function runNack(ctx: CommandContext, options: NackOptions): void {
     group.release(id, deliveriesAfter(nack, row?.deliveries))
     released++
   }
-  ctx.reply.integer(released)
-  if (released === 0) return
-  if (isRewritten) journalPlainly(ctx, options, nack)
+  if (released === 0) return 0
+  if (isRewritten) journalPlainly(ctx, target, nack)
   else ctx.changed(released)
   ctx.wake(key)
+  return released
 }
 
 export const xnack = defineCommand<NackOptions>({

@@ -217,7 +217,7 @@ function historyOf(
 ): Pending[] {
   const rows: Pending[] = []
   for (const row of target.group.pendingRange(nextId(target.id)!, ID_MAX, consumer)) {
-    if (target.group.delivery?.isExhausted(row.deliveries) === true) {
+    if (target.group.delivery?.isSpent(row) === true) {
       exhausted.push(row)
       continue
     }

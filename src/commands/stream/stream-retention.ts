@@ -10,6 +10,7 @@ import { preloadDeletion } from '../../types/stream/preload.js'
 import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 import { advanceAging } from './clock/stream-aging.js'
+import { HeldEntries } from './delivery/deleted-entries.js'
 import { awaitsCheck, CHECK_POLL_MS } from './prefix/unchecked.js'
 import { noteRemoval } from './stream-arguments.js'
 import { addToCounter, EFFECT_FRAMING_BYTES } from './stream-policy.js'
@@ -62,6 +63,7 @@ function apply(ctx: CommandContext, key: string, stream: StreamValue, policy: St
   const effectBytes = (ids: number): number => EFFECT_FRAMING_BYTES + key.length + ids * ID_ARGUMENT_BYTES
   const ackBytes = pending.reduce((bytes, { group, ids }) => bytes + group.name.length + effectBytes(ids.length), 0)
   ctx.reserveEffects(3 * effectBytes(0) + effectBytes(holes.length) + ackBytes)
+  const held = unfinished > 0 ? HeldEntries.of(ctx, key, stream) : undefined
   if (holes.length > 0) preloadDeletion(stream, holes, 'keep')
   if (prefix > 0) {
     // Reads the page that the trim cuts.
@@ -82,4 +84,5 @@ function apply(ctx: CommandContext, key: string, stream: StreamValue, policy: St
   addToCounter(ctx, key, policy, 'dropped-unfinished', unfinished)
   ctx.signalModified(key)
   ctx.notify('t', 'xtrim', key)
+  held?.releaseSkipped()
 }

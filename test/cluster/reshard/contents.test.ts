@@ -181,9 +181,13 @@ t.test('slot moves', { skip: needsEtcd.skip || NEEDS_OPENSSL.skip }, async t => 
       'XNACK {b}s g FATAL IDS 1 1',
       'XNACK {b}s g FAIL IDS 1 2 DELAY 5000',
       'XREDRIVE {b}s g',
+      'XGROUP CREATE {b}s h 0',
+      'XREADGROUP GROUP h c COUNT 1 STREAMS {b}s >',
+      'XCANCEL {b}s h IDS 2 1 3',
     )
     const { sent, received } = await move()
     t.same(received, sent)
+    t.equal(String(await source.run('XSTATUS {b}s h IDS 3 1 2 3')), 'cancelled,waiting,cancelled')
     t.equal(await source.run('XSCHEDULE {b}s IDMP p 1 IN 0 k again'), `${nowMs + 5000}-1`)
     for (const key of ['s', 'packed']) t.equal(await source.run(`XUNSCHEDULE {b}${key} NAME a`), 1)
     const read = async () => String(await source.run('XREADGROUP GROUP g c STREAMS {b}s >'))

@@ -35,12 +35,18 @@ export class ClaimRules {
    * @param setsCount the claim has RETRYCOUNT
    */
   admits(id: StreamId, row: Pending | undefined, setsCount: boolean): boolean {
+    const { marks, skips } = this.delivery.scheduler
     if (row === undefined) {
+      if (skips.has(id)) return false
       if (this.delivery.policy.orderBy !== undefined || this.delivery.isIndexed) this.#forced.push(id)
       return true
     }
     if (!this.delivery.mayClaim(row, this.ctx.nowMs)) return false
-    if (this.justId || setsCount || !this.delivery.isExhausted(row.deliveries)) return this.#isAllowed(row)
+    const renews = this.justId && row.owner?.number === this.consumer.number
+    const ends = marks.isCancelled(id)
+      ? !renews
+      : !this.justId && !setsCount && this.delivery.isExhausted(row.deliveries)
+    if (!ends) return this.#isAllowed(row)
     this.#exhausted.push(row)
     return false
   }

@@ -24,7 +24,7 @@ export class HeldEntries {
     this.#firstId = stream.firstId
   }
 
-  /** Before a command deletes entries. Undefined when no group holds or indexes any. @throws PageMiss */
+  /** Before a command deletes entries. Undefined when no group holds, indexes or skips any. @throws PageMiss */
   static of(ctx: CommandContext, key: string, stream: StreamValue | undefined): HeldEntries | undefined {
     if (stream === undefined || stream.isQuiet || stream.policy === undefined || ctx.replaying) return undefined
     // A corrupt group must not keep anybody from deleting.
@@ -41,6 +41,7 @@ export class HeldEntries {
       for (const id of ids) {
         if (delivery.scheduler.holdOf(id) !== undefined && target.group.entry(id) === undefined)
           outcome.ack(id, 'deleted')
+        if (delivery.scheduler.skips.count > 0 && !target.stream.has(id)) outcome.unskip(id)
       }
       outcome.drop(ids.filter(id => delivery.scheduler.backlog.has(id) && !target.stream.has(id)))
       raiseLowWaterMark(outcome)
@@ -52,7 +53,13 @@ export class HeldEntries {
     this.#eachGroup(outcome => {
       const earlier = outcome.delivery.trimmedFrom
       releaseTrimmedBatch(outcome, earlier && compareIds(earlier, this.#firstId) < 0 ? earlier : this.#firstId)
+      outcome.dropStaleSkips()
     })
+  }
+
+  /** After retention, which has released the held entries itself. */
+  releaseSkipped(): void {
+    this.#eachGroup(outcome => outcome.dropStaleSkips())
   }
 
   #eachGroup(work: (outcome: PolicyOutcome) => void): void {
@@ -69,14 +76,14 @@ export class HeldEntries {
   }
 }
 
-/** The groups that hold entries or are indexed. The stream must have a policy. @throws PageMiss */
+/** The groups that hold, index or skip entries. The stream must have a policy. @throws PageMiss */
 export function schedulingGroups(stream: StreamValue): StreamGroup[] {
   const policy = stream.policy!
   policy.holdingGroups ??= new Set(stream.groups().flatMap(group => (group.policy === undefined ? [] : group.name)))
   const groups: StreamGroup[] = []
   for (const name of policy.holdingGroups) {
     const group = stream.group(name)
-    if (group?.delivery !== undefined && (group.delivery.scheduler.heldCount > 0 || group.delivery.isIndexed))
+    if (group?.delivery !== undefined && (group.delivery.scheduler.heldCount > 0 || group.delivery.hasOwnLag))
       groups.push(group)
     else policy.holdingGroups.delete(name)
   }

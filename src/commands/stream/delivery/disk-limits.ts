@@ -87,6 +87,14 @@ export function requireNackRoom(ctx: CommandContext, rows: () => (Pending | unde
   }
 }
 
+/** Before XCANCEL stores the IDs of `skipped` entries that the group has not reached. @throws ReplyError */
+export function requireSkipRoom(ctx: CommandContext, group: StreamGroup, skipped: () => number): void {
+  const added = headroomOf(ctx).overdrawn ? skipped() : 0
+  if (added > 0 && added + (group.delivery?.scheduler.skips.count ?? 0) > WINDOW) {
+    throw refusal(`a group can remember only ${WINDOW} cancelled entries that it has not read; delete them instead`)
+  }
+}
+
 /**
  * The first of `rows`, which the server is about to fail, that there is room to hold. The others stay with their
  * owners, which takes no space: an exhausted disk stores a retry only when readers are ready for it.

@@ -39,6 +39,7 @@ export function fail(outcome: PolicyOutcome, failure: Failure, failedMs: number,
   const { group } = outcome.target
   // XNACK DELAY also works on a group that never had a policy.
   const { delivery } = group
+  if (delivery?.scheduler.marks.isCancelled(id) === true) return outcome.ack(id)
   const entry = group.entry(id)
   if (entry === undefined) return outcome.ack(id, 'deleted')
   const retry = (sinceMs: number, waitMs: number): void => {
@@ -114,7 +115,7 @@ export function nackWithPolicy(ctx: CommandContext, target: KeyedGroup, nack: Po
   })
 }
 
-/** Ends the entries that a claim or a read would have delivered more often than MAXDELIVER allows. */
+/** Ends the entries that a claim or a read would have delivered after XCANCEL, or beyond MAXDELIVER. */
 export function failExhausted(ctx: CommandContext, target: KeyedGroup, rows: readonly Pending[]): void {
   if (rows.length === 0) return
   PolicyOutcome.record(ctx, target, outcome => {

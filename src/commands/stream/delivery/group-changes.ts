@@ -34,6 +34,8 @@ export type Change =
   | readonly [kind: 'lane', id: Buffer, route: Buffer | null]
   | readonly [kind: 'payload', id: Buffer, entry: Buffer]
   | readonly [kind: 'mark', id: Buffer, mark: Mark | null]
+  | readonly [kind: 'skip' | 'unskip', id: Buffer]
+  | readonly [kind: 'skipped']
   | readonly [kind: 'ack', id: Buffer]
   | readonly [kind: 'count', name: string, delta: number]
   | readonly [kind: 'value', name: string, text: string | null]
@@ -90,8 +92,6 @@ function applyTo(delivery: GroupDelivery, group: StreamGroup, change: Change, no
     }
     case 'payload':
       return scheduler.setPayload(getId(change[1], 0), change[2])
-    case 'mark':
-      return scheduler.marks.set(getId(change[1], 0), change[2] ?? undefined)
     case 'ack':
       if (!group.ack(getId(change[1], 0))) scheduler.remove(getId(change[1], 0))
       return
@@ -134,6 +134,21 @@ function applyTo(delivery: GroupDelivery, group: StreamGroup, change: Change, no
       return
     case 'pass':
       return group.passTo(getId(change[1], 0), change[2] ?? undefined)
+    default:
+      return applyToMarksAndSkips(delivery, change)
+  }
+}
+
+function applyToMarksAndSkips({ scheduler: { marks, skips } }: GroupDelivery, change: Change): void {
+  switch (change[0]) {
+    case 'mark':
+      return marks.set(getId(change[1], 0), change[2] ?? undefined)
+    case 'skip':
+      return skips.add(getId(change[1], 0))
+    case 'unskip':
+      return skips.delete(getId(change[1], 0))
+    case 'skipped':
+      return skips.dropStale()
     default:
       throw new ReplyError(replyErrors.syntax)
   }

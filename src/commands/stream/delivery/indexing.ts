@@ -113,11 +113,13 @@ function indexTail(outcome: PolicyOutcome, max: number): void {
   const count = Math.min(max, Math.ceil((BATCH_BYTES * stream.length) / stream.entryBytes))
   const take = (id: StreamId, bytes: Buffer, from: number, to: number): boolean => {
     // After XGROUP SETID, an entry that is still pending keeps its owner, its count and its place.
-    if (compareIds(id, lastPendingId) > 0 || group.pending(id) === undefined) {
+    if (compareIds(id, lastPendingId) <= 0 && group.pending(id) !== undefined) {
+      if (delivery.isShadowed(id, stream.get(id)!)) return false
+    } else if (!scheduler.skips.has(id)) {
       const route = router.routeIfAccepted(bytes, from, to)
       if (route === undefined) filtered++
       else entries.push({ id, route })
-    } else if (delivery.isShadowed(id, stream.get(id)!)) return false
+    }
     lastId = id
     return true
   }
@@ -125,6 +127,7 @@ function indexTail(outcome: PolicyOutcome, max: number): void {
   preloadRoutes(target, entries)
   outcome.setValue(INDEXED_TO, formatId(lastId))
   outcome.addUnread(entries)
+  outcome.dropStaleSkips()
   outcome.count('filtered', filtered)
 }
 

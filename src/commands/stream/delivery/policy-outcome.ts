@@ -113,6 +113,21 @@ export class PolicyOutcome {
     this.#add(['mark', encodeIds([id]), mark ?? null], 0)
   }
 
+  /** Has the group pass over an entry of the stream that it has not reached. */
+  skip(id: StreamId): void {
+    this.#add(['skip', encodeIds([id])], 0)
+  }
+
+  /** After the entry was deleted. */
+  unskip(id: StreamId): void {
+    if (this.delivery.scheduler.skips.has(id)) this.#add(['unskip', encodeIds([id])], 0)
+  }
+
+  /** After the group has moved on, or entries were trimmed. */
+  dropStaleSkips(): void {
+    if (this.delivery.scheduler.skips.staleCount > 0) this.#add(['skipped'], 0)
+  }
+
   ack(id: StreamId, counter?: Counter): void {
     this.#add(['ack', encodeIds([id])], 0)
     if (counter !== undefined) this.count(counter)

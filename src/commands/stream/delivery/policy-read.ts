@@ -44,7 +44,10 @@ export function needsPlan(group: StreamGroup, options: ReadOptions, nowMs: numbe
   const { policy, scheduler } = delivery
   if (policy.orderBy !== undefined || policy.maxDeliver === 1 || scheduler.hasRoutes) return true
   if (delivery.isIndexed || delivery.tokensLeft(nowMs) < Infinity) return true
-  if (options.claimIdleMs !== undefined || hasPendingAhead(group)) return delivery.hasPolicy || scheduler.heldCount > 0
+  if (scheduler.skips.isAmongNext(options.count)) return true
+  if (options.claimIdleMs !== undefined || hasPendingAhead(group)) {
+    return delivery.hasPolicy || scheduler.heldCount + scheduler.marks.count > 0
+  }
   if (scheduler.heldCount > 0 && (scheduler.length(Queue.New) > 0 || scheduler.hasDueRetry(nowMs))) return true
   return !options.noAck && delivery.pendingRoom < options.count
 }
@@ -56,9 +59,10 @@ export function skipsPolicy({ stream, group, id }: ReadTarget, options: ReadOpti
   return policy.maxPending === undefined || policy.maxPending - group.pendingCount >= options.count
 }
 
-/** Fetches the pages of the held entries that are due. */
+/** Fetches the pages of the held entries that are due, and of the next cancelled entry. */
 export function preloadHeld(stream: StreamValue, group: StreamGroup, options: ReadOptions, nowMs: number): void {
   const { scheduler } = group.delivery!
+  scheduler.skips.isAmongNext(options.count)
   if (scheduler.heldCount === 0) return
   const ids: StreamId[] = []
   for (const queue of [Queue.Due, Queue.Retry, Queue.New]) {
@@ -203,6 +207,7 @@ function carryOut(
     for (const id of plan.deleted) outcome.ack(id, 'deleted')
     for (const id of plan.purged) outcome.ack(id)
     outcome.drop(plan.dropped)
+    if (plan.advance > 0) outcome.dropStaleSkips()
     outcome.charge(plan.count)
     if (plan.usesIndex) raiseLowWaterMark(outcome)
     outcome.count('redelivered', plan.deliveries.filter(({ isRetry }) => isRetry).length)

@@ -187,7 +187,7 @@ export class ReadPlan {
   }
 
   #addPending(row: Pending, entry: WireSlice, isRetry: boolean): boolean {
-    if (!this.#delivery.isExhausted(row.deliveries)) return this.#admit({ id: row.id, entry, row, isRetry, route: '' })
+    if (!this.#delivery.isSpent(row)) return this.#admit({ id: row.id, entry, row, isRetry, route: '' })
     this.exhausted.push(row)
     return false
   }
@@ -205,8 +205,9 @@ export class ReadPlan {
       // After XGROUP SETID, an entry that is still pending keeps its owner, its count and its place.
       if (isRewound && this.#group.pending(id) !== undefined) {
         if (this.#delivery.isShadowed(id, entry)) return
-      } else if (route === undefined) this.filtered++
-      else if (lane !== '' && (taken.has(lane) || scheduler.isBusy(lane))) {
+      } else if (route === undefined || scheduler.skips.has(id)) {
+        if (!scheduler.skips.has(id)) this.filtered++
+      } else if (lane !== '' && (taken.has(lane) || scheduler.isBusy(lane))) {
         // On a full disk, only a read that has nothing yet spends space on reaching other values.
         if (this.blocked.length >= lookAhead || (blockedMax < Infinity && this.count > 0)) return
         this.blocked.push({ id, route })

@@ -59,9 +59,9 @@ export function takeTurns<T extends ReadTarget>(
   return distinct.filter(one => one === next || one.id !== ID_NEW)
 }
 
-/** A group that has only the remains of a cleared policy reads as any other, whatever form its stream has. */
+/** A group that has only the remains of a cleared policy reads like any other, whatever form its stream has. */
 function isGoverned({ delivery }: StreamGroup): boolean {
-  return delivery !== undefined && (delivery.hasPolicy || delivery.isIndexed || delivery.scheduler.heldCount > 0)
+  return delivery !== undefined && (delivery.hasPolicy || delivery.hasOwnLag || delivery.scheduler.heldCount > 0)
 }
 
 function hasPlainWork(ctx: CommandContext, group: StreamGroup, options: ReadOptions): boolean {

@@ -142,11 +142,13 @@ export class GroupDelivery implements PelObserver {
     this.record.wakeAt(nowMs)
   }
 
-  /** After XGROUP SETID: all entries after the new ID are unread. */
+  /** After XGROUP SETID: all entries after the new ID are unread, except the cancelled ones that it had not reached. */
   rewind(): void {
     this.scheduler.purges.clear()
-    if (this.record.value(INDEXED_TO) === undefined) return
-    this.scheduler.backlog.clear()
+    const hasIndex = this.record.value(INDEXED_TO) !== undefined
+    if (hasIndex) this.scheduler.backlog.clear()
+    this.scheduler.skips.dropStale()
+    if (!hasIndex) return
     this.#reroute({ lanes: true, tenants: true })
     this.record.wakeAt(0)
   }
@@ -193,12 +195,17 @@ export class GroupDelivery implements PelObserver {
   /** What an entry keeps of its route when it is delivered. */
   readonly routeInFlight = (route: Route): Route => (this.limitsTenants ? route : laneOf(route))
 
-  /** The entries of an indexed group that are yet to be delivered for the first time. */
+  /** The entries that are yet to be delivered for the first time. */
   lag(): number {
-    const { backlog } = this.scheduler
+    const { backlog, skips } = this.scheduler
     const { tailCount } = backlog
     const accepted = this.policy.filter === undefined || tailCount === 0 ? undefined : this.tail()?.accepted
-    return backlog.count - backlog.staleCount + (accepted ?? tailCount)
+    return backlog.count - backlog.staleCount + Math.max((accepted ?? tailCount) - skips.aheadCount, 0)
+  }
+
+  /** Whether lag() may differ from the number of entries after the last delivered ID. */
+  get hasOwnLag(): boolean {
+    return this.isIndexed || this.scheduler.skips.count > 0
   }
 
   /** The entries that are not indexed yet; undefined while they are many. @throws PageMiss */
@@ -296,6 +303,11 @@ export class GroupDelivery implements PelObserver {
   /** Whether an entry that was delivered so often may not be delivered again. */
   isExhausted(deliveries: Count): boolean {
     return deliveries >= (this.policy.maxDeliver ?? Infinity)
+  }
+
+  /** Whether the pending entry may not be delivered again. */
+  isSpent({ id, deliveries }: Pending): boolean {
+    return this.isExhausted(deliveries) || this.scheduler.marks.isCancelled(id)
   }
 
   /** Whether the next delivery of such an entry is its last, which shares its reply with no other. */

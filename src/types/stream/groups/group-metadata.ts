@@ -185,12 +185,12 @@ export abstract class GroupMetadata extends Row {
   }
 
   estimatedLag(): Count | undefined {
-    if (this.policyDelivery?.isIndexed === true) return this.lag()
+    if (this.policyDelivery?.hasOwnLag === true) return this.lag()
     return lagOf(this.stream, this.deliveredId, this.readCount)
   }
 
   lag(): number {
-    return this.policyDelivery?.isIndexed === true
+    return this.policyDelivery?.hasOwnLag === true
       ? this.policyDelivery.lag()
       : this.stream.countAfter(this.deliveredId)
   }

@@ -103,12 +103,12 @@ export class PackedGroup extends PackedPel implements StreamGroup {
   catchUp(): void {}
 
   estimatedLag(): Count | undefined {
-    if (this.isIndexed) return this.lag()
+    if (this.#hasOwnLag) return this.lag()
     return lagOf(this.#stream, this.lastDeliveredId, this.entriesRead)
   }
 
   lag(): number {
-    return this.isIndexed ? this.delivery!.lag() : this.#stream.length - this.#deliveredRank
+    return this.#hasOwnLag ? this.delivery!.lag() : this.#stream.length - this.#deliveredRank
   }
 
   hasNew(): boolean {
@@ -203,6 +203,11 @@ export class PackedGroup extends PackedPel implements StreamGroup {
 
   get isIndexed(): boolean {
     return this.#stream.policies?.isIndexed(this.name, this) === true
+  }
+
+  /** As GroupDelivery.hasOwnLag, mostly without opening that. */
+  get #hasOwnLag(): boolean {
+    return this.isIndexed || this.#stream.policies?.observer(this.name, this)?.hasOwnLag === true
   }
 
   get #deliveredRank(): number {

@@ -18,6 +18,7 @@ export const TREE = {
   LIMITS: 14,
   PURGES: 15,
   MARKS: 16,
+  SKIPS: 17,
 } as const
 export const NUMBER_BYTES = 6
 

@@ -7,8 +7,11 @@ import type { ItemTree } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
 import { keyOf, TREE } from './keys.js'
 
-/** Stored: the number of a delivery that its worker never answered, in decimal. */
+/** Stored: CANCELLED, or in decimal the number of a delivery that its worker never answered. */
 export type Mark = string
+
+/** XCANCEL came while the entry was in flight, so this delivery is its last. */
+export const CANCELLED: Mark = 'C'
 
 export function unansweredMark(deliveries: Count): Mark {
   return String(deliveries)
@@ -32,6 +35,10 @@ export class Marks {
   /** Whether the entry's delivery with this number ended without an answer from its worker. */
   wasUnanswered(id: StreamId, deliveries: Count): boolean {
     return this.of(id) === unansweredMark(deliveries)
+  }
+
+  isCancelled(id: StreamId): boolean {
+    return this.of(id) === CANCELLED
   }
 
   set(id: StreamId, mark: Mark | undefined): void {

@@ -23,6 +23,7 @@ import { laneOf, subQueueOf, tenantOf } from './route.js'
 import type { Route } from './route.js'
 import { Routes } from './routes.js'
 import type { KeptParts } from './routes.js'
+import { Skips } from './skips.js'
 import { SubQueues } from './sub-queues.js'
 import { TenantLimits } from './tenant-limits.js'
 import { Tenants } from './tenants.js'
@@ -48,6 +49,7 @@ export class Scheduler {
   readonly limits: TenantLimits
   readonly purges: Purges
   readonly marks: Marks
+  readonly skips: Skips
   readonly subQueues: SubQueues
   readonly #record: PolicyRecord
   readonly #holds: ItemTree
@@ -67,6 +69,7 @@ export class Scheduler {
     this.limits = new TenantLimits(record)
     this.purges = new Purges(record)
     this.marks = new Marks(record)
+    this.skips = new Skips(record, reader, this.backlog)
     this.tenants = new Tenants(record, this.weights, this.limits)
   }
 
@@ -179,6 +182,17 @@ export class Scheduler {
     if (laneOf(route) !== '') this.#lanes.preload(laneOf(route), LaneSection.Waiting, id)
   }
 
+  /** Reads most of what remove() or a skip will need. */
+  preloadRemoval(id: StreamId): void {
+    const state = this.#stateOf(id)
+    const [lane, subQueue, section] = [laneOf(state.route), subQueueOf(state.route), sectionOf(state)]
+    if (state.hold !== undefined) this.isQueued(id, state.hold)
+    if (lane !== '') this.#lanes.preload(lane, laneSectionOf(state), id)
+    if (subQueue !== '') this.tenants.get(tenantOf(subQueue))
+    if (subQueue !== '' && section !== undefined) this.subQueues.preload(subQueue, section, id)
+    this.skips.preload(id)
+  }
+
   /** The entry is pending from now on, with this hold and route. */
   set(id: StreamId, hold: Hold | undefined, route: Route): void {
     this.#change(id, this.#takeState(id), { hold, isUnread: false, route })
@@ -218,7 +232,7 @@ export class Scheduler {
     this.tenants.clear(kept.tenants)
   }
 
-  /** Forgets what can be rebuilt from the PEL and the stream: all but payloads, marks, weights, limits and purges. */
+  /** Forgets what the PEL and the stream can rebuild: all but payloads, marks, skips, weights, limits and purges. */
   clear(): void {
     this.outdateRoutes({ lanes: false, tenants: false })
     this.backlog.clear()
