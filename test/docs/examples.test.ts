@@ -51,7 +51,9 @@ t.test('the fair delivery example runs', async t => {
 
 t.test('the examples on the delivery page run', async t => {
   t.notMatch(redisCli(`DEL jobs\n${blocksOf('docs/guides/delivery.md', '')[0]}`), '(error)')
-  t.equal((await runProgramOf('docs/guides/delivery-library.md', [String(server.port)])).stdout, 'true 5\n')
+  const outputOf = async (index: number) =>
+    (await runProgramOf('docs/guides/delivery-library.md', [String(server.port)], index)).stdout
+  t.same([await outputOf(0), await outputOf(1)], ['6\n', 'true 5\n'])
 })
 
 t.test('the server accepts every command on the streams page', async t => {

@@ -33,6 +33,7 @@ export class Connection {
   readonly #answering: AnsweringNodes | undefined
   readonly #prefix: ClientOptions['keyPrefix']
   #isClosed = false
+  #requestsInTick = 0
 
   private constructor(client: Redis | Cluster, isOwned: boolean, prefix = client.options.keyPrefix) {
     this.#prefix = prefix
@@ -122,20 +123,35 @@ export class Connection {
 
   /** As `textWithKey`, for a key as the server named it, in bytes and with the `keyPrefix` already in front. */
   async textWithStoredKey<Reply = unknown>(name: CommandName, key: Buffer, ...args: Arguments): Promise<Reply> {
-    const command = new Command(name, [key, ...args] as Argument[])
-    command.getSlot = () => hashSlotOfBytes(key, 0, key.length)
-    return asText(await this.#dispatch(command)) as Reply
+    return asText(await this.sendAround(name, [], key, ...args)) as Reply
   }
 
-  /** Requests that `sendAll` makes synchronously share one socket write. In a cluster they may span slots. */
+  /** As `send`, for a stored key, as `textWithStoredKey` takes it, that follows the arguments `before`. */
+  sendAround<Reply = unknown>(
+    name: CommandName,
+    before: readonly Argument[],
+    key: Buffer,
+    ...args: Arguments
+  ): Promise<Reply> {
+    const command = new Command(name, [before, key, ...args] as Argument[])
+    command.getSlot = () => hashSlotOfBytes(key, 0, key.length)
+    return this.#dispatch(command) as Promise<Reply>
+  }
+
+  /** Requests that `sendAll` makes synchronously share one write to each socket. */
   pipelined<Result>(sendAll: () => Result): Result {
-    const { stream } = this.#client as Partial<Redis>
-    stream?.cork()
+    const uncork = this.#cork()
     try {
       return sendAll()
     } finally {
-      stream?.uncork()
+      uncork()
     }
+  }
+
+  /** Call before a request. The first of a tick is written at once, and the others together when the tick ends. */
+  shareWrite(): void {
+    if (++this.#requestsInTick === 2) process.nextTick(this.#cork())
+    else if (this.#requestsInTick === 1) process.nextTick(() => (this.#requestsInTick = 0))
   }
 
   /** One connection for each known primary, for commands without keys. */
@@ -159,6 +175,14 @@ export class Connection {
     if (!this.#isOwned || this.#isClosed) return
     this.#isClosed = true
     closeClient(this.#client)
+  }
+
+  /** @returns what writes the requests that were held back */
+  #cork(): () => void {
+    const nodes = this.isCluster ? (this.#client as Cluster).nodes('master') : [this.#client]
+    const sockets = nodes.map(node => (node as Partial<Redis>).stream)
+    for (const socket of sockets) socket?.cork()
+    return () => sockets.forEach(socket => socket?.uncork())
   }
 
   #command(name: string, args: Arguments): Command {

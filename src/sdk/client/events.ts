@@ -16,6 +16,10 @@ export class Events<Map extends { error: Error }> {
     return () => void set.delete(listener)
   }
 
+  protected hasListener(name: keyof Map): boolean {
+    return (this.#listeners[name]?.size ?? 0) > 0
+  }
+
   protected emit<Name extends keyof Map>(name: Name, event: Map[Name]): void {
     for (const listener of this.#listeners[name] ?? []) {
       callGuarded(

@@ -14,6 +14,8 @@ export interface OpenOptions {
   readonly lazyConnect?: boolean
   /** The database, in place of the target's `db` option. */
   readonly db?: number
+  /** A cluster skips its ready check, which asks a random node and so may wait for one that hangs. */
+  readonly skipsClusterCheck?: boolean
 }
 
 /** The text that ioredis itself uses. */
@@ -66,13 +68,22 @@ function openRedis(source: Redis, { blockMs = 0, lazyConnect = false, db = sourc
   // Failures reach the caller with the request they ended. The search for a sentinel never counts as a retry.
   redis.on('error', error => {
     if (/^All sentinels are unreachable.*Last error/.test(error.message)) rejectUnsent(redis)
+    if (!isRefusedSelect(error)) return
+    // ioredis would go on, in database 0.
+    rejectUnsent(redis, error)
+    redis.disconnect(true)
   })
   // ioredis fails them only when the server stays away; when it is back at once their promises are never settled.
   redis.on('close', () => rejectAll(redis.commandQueue))
   return redis
 }
 
-function openCluster(source: Cluster, { blockMs = 0, lazyConnect = false }: OpenOptions): Cluster {
+/** A cluster has no other database to mistake for the wanted one. */
+function isRefusedSelect(error: Error & { command?: { name: string } }): boolean {
+  return error.command?.name === 'select' && !error.message.includes('cluster mode')
+}
+
+function openCluster(source: Cluster, { blockMs = 0, lazyConnect = false, skipsClusterCheck }: OpenOptions): Cluster {
   const { redisOptions = {} } = source.options
   const cluster = source.duplicate([], {
     redisOptions: { ...redisOptions, ...nodeOptions(redisOptions, blockMs) },
@@ -80,6 +91,7 @@ function openCluster(source: Cluster, { blockMs = 0, lazyConnect = false }: Open
     enableOfflineQueue: true,
     enableAutoPipelining: false,
     scaleReads: 'master',
+    ...(skipsClusterCheck && { enableReadyCheck: false }),
     // Any other value resends a request whose connection broke.
     retryDelayOnFailover: 0,
     clusterNodeRetryStrategy: null,
@@ -128,10 +140,11 @@ function reconnectMs(attempt: number): number {
 }
 
 /** ioredis has no public call for this, and a request that was merely rejected would still be sent later. */
-function rejectUnsent(client: Redis | Cluster): void {
-  rejectAll((client as unknown as { offlineQueue: RequestQueue }).offlineQueue)
+function rejectUnsent(client: Redis | Cluster, error?: Error): void {
+  rejectAll((client as unknown as { offlineQueue: RequestQueue }).offlineQueue, error)
 }
 
-function rejectAll(queue: RequestQueue): void {
-  for (let item = queue.shift(); item !== undefined; item = queue.shift()) item.command.reject(new Error(CLOSED))
+function rejectAll(queue: RequestQueue, error?: Error): void {
+  for (let item = queue.shift(); item !== undefined; item = queue.shift())
+    item.command.reject(error ?? new Error(CLOSED))
 }

@@ -18,6 +18,18 @@ export function pause(ms: number, signal?: AbortSignal, held = true): Promise<vo
   })
 }
 
+/** Whether `work` settles within `ms`; never rejects. */
+export function waitAtMost(work: Promise<unknown>, ms: number): Promise<boolean> {
+  return new Promise(resolve => {
+    const timer = ms > TIMER_MAX_MS ? undefined : setTimeout(resolve, ms, false)
+    const settled = (): void => {
+      clearTimeout(timer)
+      resolve(true)
+    }
+    work.then(settled, settled)
+  })
+}
+
 /** A bell with a memory: a ring nobody waits for lets the next wait return at once. */
 export class Bell {
   #rung = false

@@ -10,34 +10,48 @@ export interface Idempotence {
   id: string
 }
 
-export type Failure = { mode?: 'fail' | 'silent'; delayMs?: number } | { mode: 'fatal'; delayMs?: never }
+export type Failure = ({ mode?: 'fail' | 'silent'; delayMs?: number } | { mode: 'fatal'; delayMs?: never }) & {
+  /** Becomes the field `dead.error` if this failure makes a dead letter. */
+  reason?: string
+}
 
 export type NackOptions = Failure & {
   /** Skips the entries that this consumer does not own. */
   owner?: string
 }
 
+/** In characters. The server cuts a reason to as many bytes. */
+export const REASON_MAX = 1024
+
 /** @throws UsageError */
 export function idempotenceArguments(idempotence: Idempotence | undefined): string[] {
   const words = idempotence === undefined ? [] : ['IDMP', idempotence.producer, idempotence.id]
   // ioredis sends undefined as an empty string, which would make different requests look like resends.
   if (words.some(word => word === undefined || word === null)) throw new UsageError('expected a producer and an id')
+  if (words.some(word => String(word).startsWith('[object ') && typeof word === 'object')) {
+    throw new UsageError('the producer and the id must be strings')
+  }
   return words
 }
 
 /** Those of XNACK after the group. */
 export function nackArguments(
   ids: readonly string[],
-  { mode = 'fail', delayMs, owner }: NackOptions,
+  { mode = 'fail', delayMs, owner, reason }: NackOptions,
 ): (string | number)[] {
   const delay = delayMs === undefined ? [] : ['DELAY', Math.ceil(delayMs)]
-  return [mode, 'IDS', ids.length, ...ids, ...delay, ...(owner === undefined ? [] : ['OWNER', owner])]
+  const owned = owner === undefined ? [] : ['OWNER', owner]
+  return [mode, 'IDS', ids.length, ...ids, ...delay, ...owned, ...reasonArguments(reason)]
 }
 
-/** @throws UsageError unless `value` is a whole number from 1 to `max` */
-export function checkWhole(name: string, value: number, max: number): void {
-  if (Number.isInteger(value) && value >= 1 && value <= max) return
-  throw new UsageError(`${name} must be a whole number from 1 to ${max}, not ${String(value)}`)
+export function reasonArguments(reason: string | undefined): string[] {
+  return reason === undefined ? [] : ['REASON', String(reason).slice(0, REASON_MAX)]
+}
+
+/** @throws UsageError unless `value` is a whole number from `min` to `max` */
+export function checkWhole(name: string, value: number, max: number, min = 1): void {
+  if (Number.isInteger(value) && value >= min && value <= max) return
+  throw new UsageError(`${name} must be a whole number from ${min} to ${max}, not ${String(value)}`)
 }
 
 /** A misspelt option would otherwise leave its default in effect. @throws UsageError */

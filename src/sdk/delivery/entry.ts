@@ -1,83 +1,152 @@
-// One delivery to a consumer, with the calls that end or extend it.
+// One delivery to a consumer: the library's record of it, and the Entry that the application sees.
 
-import { pairsOf } from '../client/replies.js'
-import { doubledMs, pause } from '../client/waiting.js'
-import { nackArguments } from './arguments.js'
 import type { Failure } from './arguments.js'
-import type { RenewedConnection } from './primaries.js'
+import type { AnyPayload, JsonName, TextFields } from './payload.js'
 
-/** Together about 10 s, which outlasts a failover. */
-const ATTEMPTS = 15
-const RETRY_FIRST_MS = 20
-const RETRY_MAX_MS = 1000
-const PASSING = /^(CLUSTERDOWN|TRYAGAIN|UNCONFIRMED|NOREPLICAS|LOADING|MASTERDOWN|READONLY|BUSY) /
+/** The flags of WITHDELIVERY. */
+const LAST_ATTEMPT = 1
+const FOLLOWS_TIMEOUT = 2
 
-export interface EntryOrigin {
-  readonly commands: RenewedConnection
-  readonly group: string
-  readonly consumer: string
-  /** Aborts when `commands` is closed. */
-  readonly closed: AbortSignal
-}
-
-/** Whether the same request may succeed later. */
-export function isPassing(error: Error): boolean {
-  return error.name !== 'ReplyError' || PASSING.test(error.message)
-}
-
-export class Entry {
+export interface Stream {
+  /** As the server names it, with the client's `keyPrefix`. */
+  readonly key: Buffer
+  /** `key` in Latin-1, which differs for all keys. */
+  readonly identity: string
   /** Without the client's `keyPrefix`. */
-  readonly stream: string
-  /** Decoded as UTF-8. */
-  readonly fields: Record<string, string>
-  readonly #origin: EntryOrigin
-  readonly #key: Buffer
-  #isAnswered = false
+  readonly name: string
+}
 
-  /** @param rawFields names and values in turn, as stored */
+/** The requests that end or extend a delivery. */
+export interface Answering {
+  succeed(delivery: Delivery, result: unknown): Promise<void>
+  fail(delivery: Delivery, failure: Failure): Promise<void>
+  isOwned(delivery: Delivery): Promise<boolean>
+}
+
+export class Delivery {
+  isAnswered = false
+  /** Why the consumer no longer has the delivery. */
+  revoked: 'lost' | 'cancelled' | undefined
+  /** Differs for all entries of all streams. */
+  readonly identity: string
+  readonly #answering: Answering
+  readonly #flags: number
+  #entry: Entry | undefined
+
+  /**
+   * @param number the delivery count, or 0 from a server without WITHDELIVERY
+   * @param receivedMs by the monotonic clock
+   */
   constructor(
-    origin: EntryOrigin,
-    key: Buffer,
+    answering: Answering,
+    readonly stream: Stream,
     readonly id: string,
     readonly rawFields: readonly Buffer[],
+    readonly number: number,
+    flags: number,
+    readonly receivedMs: number,
   ) {
-    this.#origin = origin
-    this.#key = key
-    this.stream = key.subarray(Buffer.byteLength(origin.commands.current.keyPrefix)).toString()
-    this.fields = Object.fromEntries(pairsOf(rawFields.map(String)))
+    this.#answering = answering
+    this.#flags = flags
+    this.identity = `${id} ${stream.identity}`
+  }
+
+  get entry(): Entry {
+    return (this.#entry ??= new Entry(this.#answering, this))
+  }
+
+  get isLast(): boolean {
+    return (this.#flags & LAST_ATTEMPT) !== 0
+  }
+
+  /** A crash of the process could make the entry a dead letter. */
+  get mayBeLast(): boolean {
+    return this.isLast || this.number === 0
+  }
+
+  /** A last attempt after a timeout: the entry may have crashed a process, or have been beside an entry that did. */
+  get mustRunAlone(): boolean {
+    return this.isLast && (this.#flags & FOLLOWS_TIMEOUT) !== 0
+  }
+
+  /** Decodes only the value of that field. `name` is ASCII. */
+  field(name: string): string | undefined {
+    const words = this.rawFields
+    for (let i = words.length - 2; i >= 0; i -= 2) {
+      if (words[i].length === name.length && words[i].toString('latin1') === name) return words[i + 1].toString()
+    }
+    return undefined
+  }
+}
+
+export class Entry<Payload = AnyPayload> {
+  /** An own property, so that a copy of an entry has the fields too. */
+  static readonly #lazyFields: PropertyDescriptor & ThisType<Entry> = {
+    enumerable: true,
+    configurable: true,
+    get() {
+      return (this.#fields ??= decode(this.rawFields))
+    },
+    set(fields: Record<string, string>) {
+      this.#fields = fields
+    },
+  }
+
+  /** Without the client's `keyPrefix`. */
+  readonly stream: string
+  readonly id: string
+  /** Names and values in turn, as stored. */
+  readonly rawFields: readonly Buffer[]
+  /** Counts from 1. It is 0 if the server is of a release that does not report attempts. */
+  readonly attempt: number
+  /** A failure of this attempt is final, because of `maxDeliver`. */
+  readonly isLastAttempt: boolean
+  /** Decoded as UTF-8. */
+  declare readonly fields: TextFields<Payload>
+  readonly #answering: Answering
+  readonly #delivery: Delivery
+  #fields: Record<string, string> | undefined
+
+  constructor(answering: Answering, delivery: Delivery) {
+    this.#answering = answering
+    this.#delivery = delivery
+    this.stream = delivery.stream.name
+    this.id = delivery.id
+    this.rawFields = delivery.rawFields
+    this.attempt = delivery.number
+    this.isLastAttempt = delivery.isLast
+    Object.defineProperty(this, 'fields', Entry.#lazyFields)
   }
 
   /** ack() or nack() has been called. */
   get isAnswered(): boolean {
-    return this.#isAnswered
+    return this.#delivery.isAnswered
   }
 
-  async ack(): Promise<void> {
-    this.#isAnswered = true
-    await this.#send('XACK', [this.id])
+  /** The object, array, number or boolean in a field. Undefined if the field is absent, and null if it is empty. */
+  json<Name extends JsonName<Payload>>(name: Name): Payload[Name & keyof Payload] {
+    const fields = this.fields as Record<string, string>
+    return Object.hasOwn(fields, name) ? JSON.parse(fields[name] || 'null') : (undefined as never)
   }
 
-  /** Does nothing if the entry has timed out or passed to another consumer. */
+  /** @param result what `request` resolves with, if the entry is a request */
+  async ack(result?: unknown): Promise<void> {
+    await this.#answering.succeed(this.#delivery, result)
+  }
+
+  /** Does nothing if this delivery has ended, for example by a timeout. */
   async nack(failure: Failure = {}): Promise<void> {
-    this.#isAnswered = true
-    // Sent once: a repeat could fail the next delivery to this consumer. ACKWAIT makes up for one that is lost.
-    await this.#send('XNACK', nackArguments([this.id], { ...failure, owner: this.#origin.consumer }), 1)
+    await this.#answering.fail(this.#delivery, failure)
   }
 
-  /** Restarts ACKWAIT. False if this consumer no longer owns the entry. */
-  async extend(): Promise<boolean> {
-    return (await this.#send<number[]>('XEXTEND', [this.#origin.consumer, 'IDS', 1, this.id]))[0] === 1
+  /** Restarts ACKWAIT. False if this delivery has ended or was cancelled. */
+  extend(): Promise<boolean> {
+    return this.#answering.isOwned(this.#delivery)
   }
+}
 
-  async #send<Reply>(name: Uppercase<string>, args: (string | number)[], attempts = ATTEMPTS): Promise<Reply> {
-    const { commands, group, closed } = this.#origin
-    for (let attempt = 1; ; attempt++) {
-      try {
-        return await commands.request(connection => connection.textWithStoredKey<Reply>(name, this.#key, group, args))
-      } catch (error) {
-        if (attempt === attempts || closed.aborted || !isPassing(error as Error)) throw error
-      }
-      await pause(doubledMs(attempt, RETRY_FIRST_MS, RETRY_MAX_MS), closed)
-    }
-  }
+function decode(words: readonly Buffer[]): Record<string, string> {
+  const pairs: [string, string][] = []
+  for (let i = 0; i < words.length; i += 2) pairs.push([words[i].toString(), words[i + 1].toString()])
+  return Object.fromEntries(pairs)
 }

@@ -1,5 +1,6 @@
 // millrace/delivery: a worker, and typed calls of the policy commands. See docs/guides/delivery-library.md.
 
+import { UsageError } from '../../base/errors.js'
 import { GROUP_OPTIONS, policyArguments } from '../../base/policy-options.js'
 import type { GroupOptions } from '../../base/policy-options.js'
 import { Connection } from '../client/connection.js'
@@ -14,12 +15,18 @@ export type { Failure, Fields, Idempotence, NackOptions }
 export type { TenantLimits, TenantStatus } from './policies.js'
 export { PartitionedProducer, partitionOf } from './partitions.js'
 export type { ProducerOptions } from './partitions.js'
-export { add } from './producer.js'
+export type { AnyPayload, TextFields } from './payload.js'
+export { add, addMany, AddManyError } from './producer.js'
+export { cancel, request } from './requests.js'
+export type { RequestOptions } from './requests.js'
+export { CancelledError, JobFailedError, RequestTimeoutError } from './errors.js'
 export type { Entry, Entry as PrefixEntry } from './entry.js'
 export { PrefixReader } from './reader.js'
-export type { ReaderEvents, ReaderOptions } from './reader.js'
+export type { ReaderEvents } from './reader.js'
+export type { ReaderOptions } from './reads.js'
 export { PrefixWorker, Worker } from './worker.js'
-export type { PrefixWorkerOptions, WorkerEvents, WorkerEvents as PrefixWorkerEvents, WorkerOptions } from './worker.js'
+export type { BatchLimits, BatchWorkerOptions, PrefixWorkerOptions, WorkerOptions } from './worker-options.js'
+export type { WorkerEvents, WorkerEvents as PrefixWorkerEvents } from './worker-options.js'
 export { deleteLetters, redrive } from './letters.js'
 export type { PrefixRedriveOptions, RedriveOptions } from './letters.js'
 export * from './prefixes.js'
@@ -52,6 +59,23 @@ export async function setGroupPolicy(
   const prefixed =
     typeof deadLetter === 'string' ? { ...policy, deadLetter: connection.keyPrefix + deadLetter } : policy
   await connection.textWithKey('XCFGSET', key, 'GROUP', group, policyArguments(GROUP_OPTIONS, prefixed))
+}
+
+/** Creates the stream and the group if they are missing, and sets the policy. A new group begins at the first entry. */
+export async function ensureGroup(
+  redis: RedisClient,
+  key: string,
+  group: string,
+  policy: Partial<GroupPolicy> = {},
+): Promise<void> {
+  if (typeof key !== 'string' || typeof group !== 'string') throw new UsageError('the key and group must be strings')
+  const hasOptions = policyArguments(GROUP_OPTIONS, policy).length > 0
+  try {
+    await Connection.borrow(redis).textWithSubcommand('XGROUP', 'CREATE', key, group, 0, 'MKSTREAM')
+  } catch (error) {
+    if (!(error as Error).message.startsWith('BUSYGROUP ')) throw error
+  }
+  if (hasOptions) await setGroupPolicy(redis, key, group, policy)
 }
 
 export async function getGroupPolicy(redis: RedisClient, key: string, group: string): Promise<GroupStatus> {

@@ -5,7 +5,7 @@ import { UsageError } from '../../base/errors.js'
 import { Connection } from '../client/connection.js'
 import type { RedisClient } from '../client/redis-client.js'
 import { checkWhole } from './arguments.js'
-import type { Fields, Idempotence } from './arguments.js'
+import type { Idempotence } from './arguments.js'
 import { add } from './producer.js'
 
 const PARTITIONS_MAX = 2 ** 32
@@ -25,7 +25,7 @@ export function partitionOf(key: string | Buffer, partitions: number): number {
   return createHash('sha256').update(key).digest().readUInt32BE(0) % partitions
 }
 
-export class PartitionedProducer {
+export class PartitionedProducer<Payload extends object = object> {
   readonly #connection: Connection
   readonly #prefix: string
   readonly #partitions: number
@@ -45,7 +45,7 @@ export class PartitionedProducer {
   }
 
   /** With `idempotence`, a resend resolves with the first ID and adds nothing. */
-  async add(key: string | Buffer, fields: Fields, idempotence?: Idempotence): Promise<{ stream: string; id: string }> {
+  async add(key: string | Buffer, fields: Payload, idempotence?: Idempotence): Promise<{ stream: string; id: string }> {
     const stream = this.streamOf(key)
     return { stream, id: await add(this.#connection.client, stream, fields, idempotence) }
   }

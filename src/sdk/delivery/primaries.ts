@@ -21,7 +21,7 @@ export class RenewedConnection {
 
   /** @throws UsageError */
   constructor(target: RedisTarget, blockMs = 0) {
-    const options = { blockMs, db: selectedDb(target) }
+    const options = { blockMs, db: selectedDb(target), skipsClusterCheck: true }
     this.#open = () => Connection.open(target, options)
     this.#timeoutMs = blockMs + PATIENCE_MS
     this.#connection = this.#open()
@@ -58,11 +58,22 @@ export async function refuseClusterNode(connection: Connection): Promise<void> {
   throw new UsageError('the server is a node of a cluster; pass an ioredis Cluster, which reaches all shards')
 }
 
+/** Waits for a cluster client as a request does. The request then goes to a random node, whose answer is not needed. */
+function connected(connection: Connection): Promise<void> {
+  const cluster = connection.client as Cluster
+  return new Promise((resolve, reject) => {
+    cluster.once('ready', resolve)
+    void connection
+      .send('HELLO')
+      .then(() => resolve(), reject)
+      .finally(() => cluster.off('ready', resolve))
+  })
+}
+
 /** Asks a node for the slot map. The result has the primaries that own slots, by address. */
 export async function findPrimaries(connection: Connection): Promise<Map<string, Redis>> {
   const cluster = connection.client as Cluster
-  // It waits for the client to connect, as other requests do.
-  if (cluster.status !== 'ready') await connection.send('PING')
+  if (cluster.status !== 'ready') await connected(connection)
   await new Promise<void>((resolve, reject) => cluster.refreshSlotsCache(error => (error ? reject(error) : resolve())))
   return new Map(cluster.nodes('master').map(node => [`${node.options.host}:${node.options.port}`, node]))
 }

@@ -1,15 +1,70 @@
-// Adds an entry, with the trace that is active.
+// Adds entries, with the trace that is active.
 
 import { UsageError } from '../../base/errors.js'
 import { Connection } from '../client/connection.js'
+import type { Argument } from '../client/connection.js'
+import { asError } from '../client/events.js'
 import type { RedisClient } from '../client/redis-client.js'
 import { idempotenceArguments } from './arguments.js'
 import type { Fields, Idempotence } from './arguments.js'
+import { fieldWords } from './payload.js'
 import { withActiveTrace } from './tracing.js'
 
+/** How many entries addMany sends before it waits for their replies. */
+const WINDOW = 1000
+
+/** The message is that of the first failure. */
+export class AddManyError extends Error {
+  override readonly name = 'AddManyError'
+
+  /** @param ids for each entry its ID, or undefined if the server has not confirmed the entry */
+  constructor(
+    readonly ids: (string | undefined)[],
+    cause: Error,
+  ) {
+    super(cause.message, { cause })
+  }
+}
+
 /** Resolves with its ID. With `idempotence`, a resend resolves with the first ID and adds nothing. */
-export async function add(redis: RedisClient, key: string, fields: Fields, idempotence?: Idempotence): Promise<string> {
-  const words = Object.entries(withActiveTrace(fields)).flat()
-  if (words.length === 0) throw new UsageError('an entry needs at least one field')
-  return Connection.borrow(redis).text<string>('XADD', key, idempotenceArguments(idempotence), '*', words)
+export async function add<Payload extends object = Fields>(
+  redis: RedisClient,
+  key: string,
+  fields: Payload,
+  idempotence?: Idempotence,
+): Promise<string> {
+  return send(Connection.borrow(redis), key, addArguments(fields, idempotence))
+}
+
+/** Resolves with the IDs. The entries are added in order, but not atomically. @throws AddManyError */
+export async function addMany<Payload extends object = Fields>(
+  redis: RedisClient,
+  key: string,
+  entries: readonly Payload[],
+  idempotenceOf?: (fields: Payload, index: number) => Idempotence,
+): Promise<string[]> {
+  if (!Array.isArray(entries)) throw new UsageError('expected an array of entries')
+  if (idempotenceOf !== undefined && typeof idempotenceOf !== 'function') {
+    throw new UsageError('expected a function that returns { producer, id } as the last argument')
+  }
+  const connection = Connection.borrow(redis)
+  const commands = Array.from(entries, (fields, i) => addArguments(fields, idempotenceOf?.(fields, i)))
+  const ids = commands.map((): string | undefined => undefined)
+  for (let from = 0; from < commands.length; from += WINDOW) {
+    const sent = commands.slice(from, from + WINDOW).map(async (args, i) => {
+      ids[from + i] = await send(connection, key, args)
+    })
+    const failure = (await Promise.allSettled(sent)).find(result => result.status === 'rejected')
+    if (failure !== undefined) throw new AddManyError(ids, asError(failure.reason))
+  }
+  return ids as string[]
+}
+
+function addArguments(fields: object, idempotence: Idempotence | undefined): Argument[] {
+  return [...idempotenceArguments(idempotence), '*', ...withActiveTrace(fieldWords(fields))]
+}
+
+function send(connection: Connection, key: string, args: Argument[]): Promise<string> {
+  connection.shareWrite()
+  return connection.text<string>('XADD', key, args)
 }

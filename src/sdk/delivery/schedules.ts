@@ -7,6 +7,7 @@ import type { RedisClient } from '../client/redis-client.js'
 import { pairsOf } from '../client/replies.js'
 import { checkNames, idempotenceArguments } from './arguments.js'
 import type { Fields, Idempotence } from './arguments.js'
+import { fieldWords } from './payload.js'
 import { withActiveTrace } from './tracing.js'
 
 /** A delay, or a time as a Date or in Unix ms. */
@@ -40,15 +41,15 @@ function dueArguments({ inMs, at }: AnyTime): Argument[] {
 }
 
 /** Resolves with the token that cancels the entry; for a resend with the same `idempotence`, with the first token. */
-export async function schedule(
+export async function schedule<Payload extends object = Fields>(
   redis: RedisClient,
   key: string,
   due: DueTime,
-  fields: Fields,
+  fields: Payload,
   idempotence?: Idempotence,
 ): Promise<string> {
   const once = idempotenceArguments(idempotence)
-  const words = Object.entries(withActiveTrace(fields)).flat()
+  const words = withActiveTrace(fieldWords(fields))
   return Connection.borrow(redis).textWithKey('XSCHEDULE', key, once, dueArguments(due), words)
 }
 
@@ -73,12 +74,12 @@ export async function* listScheduled(redis: RedisClient, key: string): AsyncGene
 }
 
 /** Replaces the schedule of that name; the same `Repeat` keeps its next time. Resolves with that, in Unix ms. */
-export async function setSchedule(
+export async function setSchedule<Payload extends object = Fields>(
   redis: RedisClient,
   key: string,
   name: string,
   when: DueTime | Repeat,
-  fields: Fields,
+  fields: Payload,
 ): Promise<number> {
   const { inMs, at, everyMs, cron, timeZone = 'UTC' } = when as AnyTime
   if ([inMs, at, everyMs, cron].filter(value => value !== undefined).length !== 1) {
@@ -87,7 +88,7 @@ export async function setSchedule(
   checkNames(when, cron === undefined ? ['inMs', 'at', 'everyMs'] : ['cron', 'timeZone'])
   const rule = cron === undefined ? everyMs !== undefined && ['EVERY', everyMs] : ['CRON', cron, 'TZ', timeZone]
   // The trace of a repeat would never end.
-  const words = Object.entries(rule ? fields : withActiveTrace(fields)).flat()
+  const words = rule ? fieldWords(fields) : withActiveTrace(fieldWords(fields))
   const time = rule || dueArguments(when)
   const token = await Connection.borrow(redis).textWithKey<string>('XSCHEDULE', key, 'NAME', name, time, words)
   return Number.parseInt(token)

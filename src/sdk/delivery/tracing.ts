@@ -3,9 +3,10 @@
 // All copies of that package share one global object, and a copy ignores it if an older one has made it. So importing
 // the package here would lose the traces of every application whose version is older than ours.
 
-import type { Fields } from './arguments.js'
+import type { Argument } from '../client/connection.js'
 
 type Carrier = Record<string, string>
+type Traced = { field(name: string): string | undefined }
 
 /** The parts of a ContextManager and a TextMapPropagator that are used. */
 interface Registered {
@@ -20,6 +21,7 @@ interface Registered {
 }
 
 const REGISTERED = Symbol.for('opentelemetry.js.api.1')
+const NOTHING: Registered = {}
 const FIELDS = ['traceparent', 'tracestate']
 const ACCESS = {
   keys: (carrier: Carrier): string[] => Object.keys(carrier),
@@ -28,26 +30,50 @@ const ACCESS = {
 }
 
 function registered(): Registered {
-  return (globalThis as { [REGISTERED]?: Registered })[REGISTERED] ?? {}
+  return (globalThis as { [REGISTERED]?: Registered })[REGISTERED] ?? NOTHING
 }
 
-function traceFields(fields: Carrier): Carrier {
-  return Object.fromEntries(FIELDS.filter(name => name in fields).map(name => [name, fields[name]]))
+/** A Context of that package. The root context cannot be had without importing it. */
+class PlainContext {
+  constructor(private readonly values: ReadonlyMap<symbol, unknown>) {}
+
+  getValue(key: symbol): unknown {
+    return this.values.get(key)
+  }
+
+  setValue(key: symbol, value: unknown): PlainContext {
+    return new PlainContext(new Map(this.values).set(key, value))
+  }
+
+  deleteValue(key: symbol): PlainContext {
+    return new PlainContext(new Map([...this.values].filter(([other]) => other !== key)))
+  }
 }
 
-/** Followed by the active trace, unless they have one or are empty. */
-export function withActiveTrace(fields: Fields): Fields {
+const EMPTY = new PlainContext(new Map())
+
+/** Names and values in turn, followed by the active trace unless they have one. */
+export function withActiveTrace(words: Argument[]): Argument[] {
   const { context, propagation } = registered()
-  if (context === undefined || propagation === undefined) return fields
-  if (Object.keys(fields).length === 0 || 'traceparent' in fields) return fields
+  if (context === undefined || propagation === undefined) return words
+  if (words.some((word, i) => i % 2 === 0 && word === 'traceparent')) return words
   const carrier: Carrier = {}
   propagation.inject(context.active(), carrier, ACCESS)
-  return { ...fields, ...traceFields(carrier) }
+  return [...words, ...FIELDS.filter(name => name in carrier).flatMap(name => [name, carrier[name]])]
 }
 
-/** Runs `work` in the trace that the fields name, if any. */
-export function inTraceOf<Result>(fields: Carrier, work: () => Result): Result {
+/** Runs `work` in no trace, and so the timers and promises that it makes. */
+export function untraced<Result>(work: () => Result): Result {
+  const { context } = registered()
+  return context === undefined ? work() : context.with(EMPTY, work)
+}
+
+/** Runs `work` in the trace that the entry names, or else in none. */
+export function inTraceOf<Result>(entry: Traced | undefined, work: () => Result): Result {
   const { context, propagation } = registered()
-  if (context === undefined || propagation === undefined || !('traceparent' in fields)) return work()
-  return context.with(propagation.extract(context.active(), traceFields(fields), ACCESS), work)
+  if (context === undefined || propagation === undefined || entry?.field('traceparent') === undefined) {
+    return untraced(work)
+  }
+  const fields = FIELDS.map(name => [name, entry.field(name)]).filter(([, value]) => value !== undefined)
+  return context.with(propagation.extract(EMPTY, Object.fromEntries(fields), ACCESS), work)
 }

@@ -14,11 +14,13 @@ import {
   PrefixWorker,
   redrive,
   redrivePrefix,
+  request,
   setPrefixGroup,
   Worker,
 } from '../../../src/sdk/delivery/index.js'
 import type { PrefixEntry } from '../../../src/sdk/delivery/index.js'
 import { runProgramOf } from '../../support/document-program.js'
+import { documentedRights } from '../../support/restricted-client.js'
 import { ROOT } from '../../support/sources.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
 import type { ClusterNode } from '../harness.js'
@@ -110,6 +112,32 @@ t.test('one queue over all shards', { ...needsEtcd, ...LONG }, async t => {
     t.match(stdout, /2 dead letters in hooks-dead-\w+:\{hooks-\w+:shop-0\}\nshop-0 is back and got its 2 events/)
     const guide = await runProgramOf('docs/guides/prefix-groups-cluster.md', [String(added.port)])
     t.equal(guide.stdout, 'created\npaid\nshipped\n')
+  })
+  await t.test('with the rights in the guide, a worker starts while a shard hangs, and answers requests', async t => {
+    const rights = documentedRights('docs/guides/delivery-library.md').filter(right => right.startsWith('+'))
+    for (const node of [first, second, added])
+      await node.call('ACL', 'SETUSER', 'w', 'on', '>pw', '~app:ask:*', ...rights)
+    await setPrefixGroup(redis, 'ask:', 'g', { ackWaitMs: 3_600_000 })
+    const client = new Cluster(seeds, {
+      ...options,
+      lazyConnect: true,
+      redisOptions: { username: 'w', password: 'pw' },
+    })
+    const answer = ({ fields }: PrefixEntry): string => fields.user
+    added.pause()
+    const starting = Worker.start({
+      redis: client,
+      prefix: 'ask:',
+      group: 'g',
+      handler: answer,
+      startTimeoutMs: 120_000,
+    })
+    const limited = await starting.finally(() => added.resume())
+    const errors: string[] = []
+    limited.on('error', ({ message }) => errors.push(message))
+    t.teardown(() => limited.stop())
+    t.same(await Promise.all(USERS.map(user => request(redis, `ask:${user}`, 'g', { user }))), USERS)
+    t.notMatch(errors.join(), 'NOPERM')
   })
   const promoted = async (node: ClusterNode): Promise<void> => {
     await setTimeouts([node], 300)

@@ -5,29 +5,11 @@ import { once } from 'node:events'
 import { context, propagation, ROOT_CONTEXT } from '@opentelemetry/api'
 import type { Context, ContextManager } from '@opentelemetry/api'
 import t from 'tap'
-import type { Test } from 'tap'
 import * as delivery from '../../../src/sdk/delivery/index.js'
-import type { Entry, WorkerOptions } from '../../../src/sdk/delivery/index.js'
-import { START_MS, TimerFixture } from '../../delivery/timer-fixture.js'
+import type { Entry } from '../../../src/sdk/delivery/index.js'
+import { START_MS } from '../../delivery/timer-fixture.js'
 import { until } from '../../replication/harness.js'
-
-const ACK_WAIT_MS = 60_000
-type Pending = [id: string, owner: string, idleMs: number, deliveries: number]
-
-/** The stream is `app:q` on the server. */
-async function queue(t: Test) {
-  const f = await TimerFixture.start(t)
-  await f.run(`XPREFIXSET app:q GROUP g ACKWAIT ${ACK_WAIT_MS} MAXDELIVER 2 DEADLETTER dead`)
-  await f.run('XGROUP CREATE app:q other 0 MKSTREAM')
-  const redis = f.client.duplicate({ keyPrefix: 'app:', retryStrategy: () => 10 })
-  t.teardown(() => redis.disconnect())
-  const start = async (options: Partial<WorkerOptions>) => {
-    const worker = await delivery.Worker.start({ redis, key: 'q', group: 'g', ...options } as WorkerOptions)
-    t.teardown(() => worker.stop({ graceMs: 0 }))
-    return worker
-  }
-  return { f, redis, start, pending: () => f.run('XPENDING app:q g - + 10') as Promise<Pending[]> }
-}
+import { ACK_WAIT_MS, queue } from './queue.js'
 
 for (const source of [{ key: 'q' }, { key: undefined, prefix: 'q' }]) {
   t.test(`${JSON.stringify(source)}: long jobs are extended, also during a stop, and none waits for them`, async t => {
@@ -118,6 +100,11 @@ t.test('mistakes are reported', async t => {
   await t.rejects(start({ handler, prefix: 'q' }), /either a key or a prefix/)
   await t.rejects(start({ handler, extendMs: 0 }), /extendMs must be/)
   await t.rejects(start({ handler, timeoutMs: NaN }), /timeoutMs must be/)
+  await t.rejects(start({ handler, prefetch: -1 }), /prefetch must be/)
+  await t.rejects(start({ handler, startTimeoutMs: '5' } as object), /startTimeoutMs must be/)
+  await t.rejects(start({ handler, batch: 10 } as object), /batch must be/)
+  await t.rejects(start({ handler, batch: { size: 0 } } as object), /batch.size must be/)
+  await t.rejects(start({ handler, batch: { size: 2, wait: 1 } } as object), /unknown option 'wait'/)
 })
 
 t.test('a trace goes from the producer to the handler', async t => {
@@ -147,12 +134,11 @@ t.test('a trace goes from the producer to the handler', async t => {
   })
   f.pass(1)
   const parents: Record<string, unknown> = {}
-  await start({
-    async handler({ fields }) {
-      await redis.ping()
-      parents[fields.n] = fields.baggage ?? context.active().getValue(PARENT) ?? null
-    },
-  })
+  const handler = async ({ fields }: Entry): Promise<void> => {
+    await redis.ping()
+    parents[fields.n] = fields.baggage ?? context.active().getValue(PARENT) ?? null
+  }
+  await context.with(ROOT_CONTEXT.setValue(PARENT, 'startup'), () => start({ handler, concurrency: 1 }))
   await until('all are handled', async () => Object.keys(parents).length === 5)
   t.strictSame(parents, { added: 'outer', own: 'own', later: 'outer', debounced: 'outer', repeated: null })
 })

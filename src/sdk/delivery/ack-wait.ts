@@ -1,0 +1,88 @@
+// Finds the ACKWAIT of a worker's group, at its start and while it runs.
+
+import { UsageError } from '../../base/errors.js'
+import { GROUP_OPTIONS } from '../../base/policy-options.js'
+import type { GroupOptions } from '../../base/policy-options.js'
+import { Connection } from '../client/connection.js'
+import { pairsOf } from '../client/replies.js'
+import { doubledMs, pause, waitAtMost } from '../client/waiting.js'
+import { isPassing } from './errors.js'
+import { statusOf } from './policies.js'
+import { findPrimaries, refuseClusterNode, RenewedConnection } from './primaries.js'
+import type { SourceOptions } from './reads.js'
+
+const UNDEFINED = /^(NOGROUP |ERR no such prefix)/
+const RETRY_FIRST_MS = 50
+const RETRY_MAX_MS = 1000
+
+/** As findAckWait, on a connection of its own. With `timeoutMs`, it tries again while the server is away. */
+export async function awaitAckWait(source: SourceOptions, timeoutMs = 0): Promise<number> {
+  const connection = new RenewedConnection(source.redis)
+  const ended = new AbortController()
+  let failure = new Error(`the server did not answer within ${timeoutMs} ms`)
+  const keepTrying = async (): Promise<number> => {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await connection.request(current => findAckWait(current, source))
+      } catch (error) {
+        if (timeoutMs === 0 || ended.signal.aborted || !isPassing(error as Error)) throw error
+        failure = error as Error
+      }
+      await pause(doubledMs(attempt, RETRY_FIRST_MS, RETRY_MAX_MS), ended.signal)
+    }
+  }
+  try {
+    const found = keepTrying()
+    if (timeoutMs > 0 && !(await waitAtMost(found, timeoutMs))) throw failure
+    return await found
+  } finally {
+    ended.abort()
+    connection.close()
+  }
+}
+
+/** @throws UsageError if the group has no ACKWAIT */
+export async function findAckWait(connection: Connection, { key, prefix, group }: SourceOptions): Promise<number> {
+  const ackWaitMs =
+    key === undefined
+      ? await ofPrefix(connection, prefix, group)
+      : ackWaitIn(await connection.textWithKey<string[]>('XCFGGET', key, 'GROUP', group))
+  if (ackWaitMs !== null) return ackWaitMs
+  throw new UsageError(`the group '${group}' needs ackWaitMs, or the entries of a worker that dies would never return`)
+}
+
+/** All primaries have the definitions, so the first answer counts, and a shard that is down does not matter. */
+async function ofPrefix(connection: Connection, prefix: string, group: string): Promise<number | null> {
+  if (!connection.isCluster) await refuseClusterNode(connection)
+  const nodes = connection.isCluster
+    ? Array.from((await findPrimaries(connection)).values(), node => Connection.borrow(node))
+    : [connection]
+  try {
+    return await Promise.any(nodes.map(node => ofPrefixAt(node, connection.keyPrefix + prefix, group)))
+  } catch (error) {
+    const errors = (error as AggregateError).errors as Error[]
+    if (!errors.some(({ message }) => UNDEFINED.test(message)))
+      throw errors.find(one => !isPassing(one)) ?? errors[0] ?? error
+    throw new UsageError(`the prefix '${prefix}' has no group '${group}'; see setPrefixGroup`)
+  }
+}
+
+/** The prefix's own, or else that of the longest prefix that it inherits from. */
+async function ofPrefixAt(node: Connection, prefix: string, group: string): Promise<number | null> {
+  const ask = async (name: string) => ackWaitIn(await node.text<string[]>('XPREFIXGET', name, 'GROUP', group))
+  const own = await ask(prefix)
+  if (own !== null) return own
+  // A user without access to the list is told that ACKWAIT is missing.
+  const all = await node.text<unknown[][]>('XPREFIXLIST').catch(() => [])
+  for (const fields of all.reverse()) {
+    const outer = Object.fromEntries(pairsOf(fields)) as { prefix: string; groups: string[] }
+    if (outer.prefix === prefix || !prefix.startsWith(outer.prefix) || !outer.groups.includes(group)) continue
+    const inherited = await ask(outer.prefix)
+    if (inherited !== null) return inherited
+  }
+  return null
+}
+
+function ackWaitIn(reply: readonly string[]): number | null {
+  return statusOf<GroupOptions, GroupOptions>(reply, GROUP_OPTIONS).ackWaitMs
+}

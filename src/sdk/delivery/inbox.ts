@@ -1,0 +1,171 @@
+// Waits for the outcomes of a client's requests. One connection blocks on a list, where workers announce outcomes. That
+// list is only a shortcut: a poll of the jobs' status finds every outcome too, and the jobs that ended without one.
+
+import type { EventEmitter } from 'node:events'
+import type { Connection } from '../client/connection.js'
+import { CLOSED } from '../client/open-client.js'
+import { pause, waitAtMost } from '../client/waiting.js'
+import { CancelledError, isPassing, JobFailedError } from './errors.js'
+import { RenewedConnection } from './primaries.js'
+import { decodeOutcome, newKey } from './results.js'
+import { untraced } from './tracing.js'
+
+export interface Waiter {
+  /** Without the client's `keyPrefix`. */
+  readonly stream: string
+  readonly group: string
+  /** Undefined until the job is added. */
+  id?: string
+  /** The previous poll has found that the job ended without an outcome. */
+  hasEnded?: boolean
+  readonly resolve: (value: unknown) => void
+  readonly reject: (error: Error) => void
+}
+
+type Waiting = [key: string, waiter: Waiter]
+
+const POLL_MS = 500
+const POLL_IDS_MAX = 1000
+/** Also how long the connection stays open without a request. */
+const BLOCK_MS = 1000
+const WAKES_MAX = 1000
+
+const inboxes = new WeakMap<Connection, Inbox>()
+
+export class Inbox {
+  readonly list: string
+  /** The application's client, for all that does not block. */
+  readonly #commands: Connection
+  readonly #blocking: RenewedConnection
+  /** By the key of the outcome. */
+  readonly #waiters = new Map<string, Waiter>()
+  readonly #closed = new AbortController()
+  #usedMs = performance.now()
+
+  private constructor(commands: Connection, stream: string) {
+    this.list = newKey(commands.keyPrefix + stream, 'replies')
+    this.#commands = commands
+    this.#blocking = new RenewedConnection(commands.client, BLOCK_MS)
+    this.#client.on('end', this.#close)
+    void this.#listen()
+    void this.#poll()
+  }
+
+  /** @param stream names the list if the client has no open inbox */
+  static of(commands: Connection, stream: string): Inbox {
+    let inbox = inboxes.get(commands)
+    if (inbox === undefined) inboxes.set(commands, (inbox = untraced(() => new Inbox(commands, stream))))
+    return inbox
+  }
+
+  add(key: string, waiter: Waiter): void {
+    this.#waiters.set(key, waiter)
+  }
+
+  delete(key: string): void {
+    this.#waiters.delete(key)
+    this.#usedMs = performance.now()
+  }
+
+  get #client(): EventEmitter {
+    return this.#commands.client as unknown as EventEmitter
+  }
+
+  readonly #close = (): void => {
+    inboxes.delete(this.#commands)
+    this.#client.off('end', this.#close)
+    this.#closed.abort()
+    this.#blocking.close()
+    for (const { reject } of this.#waiters.values()) reject(new Error(CLOSED))
+  }
+
+  async #listen(): Promise<void> {
+    const list = Buffer.from(this.list)
+    const pop = async (connection: Connection): Promise<void> => {
+      const first = await connection.textWithStoredKey<string[] | null>('BLPOP', list, BLOCK_MS / 1000)
+      if (first === null) return
+      void this.#collect(first[1])
+      if (this.#waiters.size <= 1) return
+      const more = await connection.textWithStoredKey<string[] | null>('LPOP', list, WAKES_MAX)
+      for (const key of more ?? []) void this.#collect(key)
+    }
+    const { signal } = this.#closed
+    while (!signal.aborted) await this.#blocking.request(pop).catch(() => pause(POLL_MS, signal))
+  }
+
+  async #poll(): Promise<void> {
+    const { signal } = this.#closed
+    /** A shard that does not answer gets no further polls meanwhile, and does not hold up the others. */
+    const checking = new Set<string>()
+    for (await pause(POLL_MS, signal); !signal.aborted; await pause(POLL_MS, signal)) {
+      if (this.#waiters.size === 0 && performance.now() - this.#usedMs > BLOCK_MS) return this.#close()
+      const checks = [...this.#byGroup()].map(async ([name, all]) => {
+        if (checking.has(name)) return
+        checking.add(name)
+        for (let at = 0; at < all.length; at += POLL_IDS_MAX) await this.#check(all.slice(at, at + POLL_IDS_MAX))
+        checking.delete(name)
+      })
+      await waitAtMost(Promise.all(checks), POLL_MS)
+    }
+  }
+
+  #byGroup(): Map<string, Waiting[]> {
+    const groups = new Map<string, Waiting[]>()
+    for (const [key, waiter] of this.#waiters) {
+      if (waiter.id === undefined) continue
+      const name = JSON.stringify([waiter.stream, waiter.group])
+      if (!groups.has(name)) groups.set(name, [])
+      groups.get(name)!.push([key, waiter])
+    }
+    return groups
+  }
+
+  /** For the requests to one group. Never rejects. */
+  async #check(all: readonly Waiting[]): Promise<void> {
+    const [[, { stream, group }]] = all
+    const ids = all.map(([, { id }]) => id!)
+    let why = 'the job has ended without a result; it may be a dead letter'
+    const states = await this.#commands
+      .textWithKey<string[]>('XSTATUS', stream, group, 'IDS', ids.length, ids)
+      .catch((error: Error) => {
+        if (isPassing(error)) return []
+        // A server of an earlier release has no XSTATUS, and a user may lack the right.
+        if (!error.message.startsWith('NOGROUP ')) return ids.map(() => 'unknown')
+        why = error.message
+        return ids.map(() => 'ended')
+      })
+    const settle = async (state: string, i: number): Promise<void> => {
+      const [key, waiter] = all[i]
+      const { hasEnded } = waiter
+      waiter.hasEnded = false
+      if (state === 'waiting' || state === 'running' || (await this.#collect(key)) !== 'absent') return
+      if (state === 'cancelled') waiter.reject(new CancelledError())
+      // cancel() stores its outcome after the job has ended, so the first poll that sees the end may be too early.
+      if (state === 'ended' && hasEnded) waiter.reject(new JobFailedError(why))
+      waiter.hasEnded = state === 'ended'
+    }
+    await Promise.all(states.map(settle))
+  }
+
+  /** Settles the request if its outcome is stored. Never rejects. */
+  async #collect(key: string): Promise<'absent' | undefined> {
+    const waiter = this.#waiters.get(key)
+    if (waiter === undefined) return undefined
+    const name = Buffer.from(key)
+    try {
+      this.#commands.shareWrite()
+      const text = await this.#commands.textWithStoredKey<string | null>('GET', name)
+      if (text === null) return 'absent'
+      const { value, error, cancelled } = decodeOutcome(text)
+      // The key expires if the deletion fails.
+      this.#commands.shareWrite()
+      this.#commands.textWithStoredKey('DEL', name).catch(() => undefined)
+      if (cancelled) waiter.reject(new CancelledError())
+      else if (error !== undefined && error !== null) waiter.reject(new JobFailedError(String(error)))
+      else waiter.resolve(value)
+    } catch (error) {
+      if (!isPassing(error as Error)) waiter.reject(error as Error)
+    }
+    return undefined
+  }
+}

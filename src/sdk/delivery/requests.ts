@@ -1,0 +1,89 @@
+// Adds a job and waits for its result, and cancels a job.
+
+import { UsageError } from '../../base/errors.js'
+import { Connection } from '../client/connection.js'
+import type { RedisClient } from '../client/redis-client.js'
+import { pairsOf } from '../client/replies.js'
+import { TIMER_MAX_MS } from '../client/waiting.js'
+import { checkNames, checkWhole } from './arguments.js'
+import { RequestTimeoutError } from './errors.js'
+import { Inbox } from './inbox.js'
+import type { Waiter } from './inbox.js'
+import { fieldWords } from './payload.js'
+import { addressOf, encodeOutcome, newKey, requestFields, storeOutcome, wakeRequester } from './results.js'
+import { withActiveTrace } from './tracing.js'
+
+export interface RequestOptions {
+  /** How long to wait for the result (60,000), or Infinity. The job is not cancelled after that. */
+  readonly timeoutMs?: number
+  /** Gets the job's ID, which cancel() takes. */
+  readonly onAdded?: (id: string) => void
+}
+
+const TIMEOUT_MS = 60_000
+/** An outcome lasts as long as its requester may wait, within these bounds. */
+const TTL_MIN_MS = 10_000
+const TTL_MAX_MS = 86_400_000
+
+/**
+ * Resolves with what the handler of `group` returns, passed through JSON.
+ * @throws JobFailedError, CancelledError, RequestTimeoutError, or the error of XADD
+ */
+export async function request<Result = unknown, Payload extends object = object>(
+  redis: RedisClient,
+  key: string,
+  group: string,
+  fields: Payload,
+  options: RequestOptions = {},
+): Promise<Result> {
+  const { timeoutMs = TIMEOUT_MS, onAdded = () => undefined } = options
+  checkStrings({ key, group })
+  checkNames(options, ['timeoutMs', 'onAdded'])
+  if (timeoutMs !== Infinity) checkWhole('timeoutMs', timeoutMs, TIMER_MAX_MS)
+  if (typeof onAdded !== 'function') throw new UsageError('onAdded must be a function')
+  const words = withActiveTrace(fieldWords(fields))
+  const connection = Connection.borrow(redis)
+  const inbox = Inbox.of(connection, key)
+  const ttlMs = Math.min(Math.max(timeoutMs, TTL_MIN_MS), TTL_MAX_MS)
+  const address = { key: newKey(connection.keyPrefix + key, 'reply'), list: inbox.list, ttlMs }
+  let timer: NodeJS.Timeout | undefined
+  try {
+    return (await new Promise<unknown>((resolve, reject) => {
+      const waiter: Waiter = { stream: key, group, resolve, reject }
+      inbox.add(address.key, waiter)
+      if (timeoutMs < Infinity) timer = setTimeout(() => reject(new RequestTimeoutError(timeoutMs)), timeoutMs)
+      connection.shareWrite()
+      const added = connection.text<string>('XADD', key, '*', words, requestFields(group, address))
+      added.then(id => onAdded((waiter.id = id))).catch(reject)
+    })) as Result
+  } finally {
+    clearTimeout(timer)
+    inbox.delete(address.key)
+  }
+}
+
+/** A waiting job never runs in this group, and a running one is aborted. False if the group has finished with it. */
+export async function cancel(redis: RedisClient, key: string, group: string, id: string): Promise<boolean> {
+  checkStrings({ key, group, id })
+  const connection = Connection.borrow(redis)
+  // The entry is read first, because retention may delete it once it is cancelled.
+  const [found, [state]] = await Promise.all([
+    connection.textWithKey<[string, string[]][]>('XRANGE', key, id, id, 'COUNT', 1).catch(() => []),
+    connection.textWithKey<number[]>('XCANCEL', key, group, 'IDS', 1, id),
+  ])
+  if (state === 0) return false
+  const fields = new Map(pairsOf(found[0]?.[1] ?? []))
+  const address = addressOf({ field: name => fields.get(name) }, connection.keyPrefix + key, group)
+  if (address === undefined) return true
+  // If this fails, the requester's poll finds that the job has ended.
+  await storeOutcome(connection, address, encodeOutcome({ cancelled: true }))
+    .then(() => wakeRequester(connection, address))
+    .catch(() => undefined)
+  return true
+}
+
+function checkStrings(values: Record<string, unknown>): void {
+  for (const [name, value] of Object.entries(values)) {
+    if (typeof value !== 'string') throw new UsageError(`${name} must be a string`)
+  }
+}

@@ -1,0 +1,80 @@
+// The fields that make an entry a request, and the keys that carry its outcome. Programs in other languages rely on
+// both: see docs/guides/delivery-library.md.
+
+import { randomBytes } from 'node:crypto'
+import type { Connection } from '../client/connection.js'
+import { asError } from '../client/events.js'
+import { toJson } from './payload.js'
+
+export interface ReplyAddress {
+  /** The string that gets the outcome, and the list that gets the name of that string. Both have the `keyPrefix`. */
+  readonly key: string
+  readonly list: string
+  readonly ttlMs: number
+}
+
+export interface Outcome {
+  readonly value?: unknown
+  readonly error?: string
+  readonly cancelled?: true
+}
+
+const KEY_SUFFIX = /^:reply:[0-9a-f]{32}$/
+const LIST_SUFFIX = /:replies:[0-9a-f]{32}$/
+
+/** The names begin with the stream's, so that one ACL pattern covers all. */
+export function newKey(stream: string, kind: 'reply' | 'replies'): string {
+  return `${stream}:${kind}:${randomBytes(16).toString('hex')}`
+}
+
+export function requestFields(group: string, { key, list, ttlMs }: ReplyAddress): string[] {
+  return ['reply.group', group, 'reply.key', key, 'reply.list', list, 'reply.ttl', String(ttlMs)]
+}
+
+/**
+ * Undefined unless the entry is a request to this group of this stream. The names are checked, so that a producer
+ * cannot make a worker overwrite other keys.
+ */
+export function addressOf(
+  entry: { field(name: string): string | undefined },
+  streamKey: Buffer | string,
+  group: string,
+): ReplyAddress | undefined {
+  if (entry.field('reply.group') !== group) return undefined
+  const [key = '', list = '', ttl = ''] = ['reply.key', 'reply.list', 'reply.ttl'].map(name => entry.field(name))
+  const stream = String(streamKey)
+  const isValid = key.startsWith(stream) && KEY_SUFFIX.test(key.slice(stream.length)) && LIST_SUFFIX.test(list)
+  return isValid && /^[1-9]\d{0,11}$/.test(ttl) ? { key, list, ttlMs: Number(ttl) } : undefined
+}
+
+/** An outcome that JSON cannot hold becomes an error. */
+export function encodeOutcome(outcome: Outcome): string {
+  try {
+    return toJson(outcome)
+  } catch (error) {
+    return toJson({ error: `the result cannot be stored as JSON: ${asError(error).message}` })
+  }
+}
+
+export function decodeOutcome(text: string): Outcome {
+  try {
+    const outcome: unknown = JSON.parse(text)
+    if (typeof outcome === 'object' && outcome !== null && !Array.isArray(outcome)) return outcome
+  } catch {
+    // The error below covers text that is not JSON.
+  }
+  return { error: 'the stored result is not a JSON object' }
+}
+
+export async function storeOutcome(connection: Connection, { key, ttlMs }: ReplyAddress, json: string): Promise<void> {
+  await connection.textWithStoredKey('SET', Buffer.from(key), json, 'PX', ttlMs)
+}
+
+/** Tells the requester that the stored outcome is final. */
+export async function wakeRequester(connection: Connection, { key, list, ttlMs }: ReplyAddress): Promise<void> {
+  const name = Buffer.from(list)
+  await Promise.all([
+    connection.textWithStoredKey('RPUSH', name, key),
+    connection.textWithStoredKey('PEXPIRE', name, ttlMs),
+  ])
+}

@@ -1,0 +1,18 @@
+// Events whose errors become process warnings while nobody listens for them.
+
+import { Events } from '../client/events.js'
+
+const WARNING_GAP_MS = 10_000
+
+export class WarningEvents<Map extends { error: Error }> extends Events<Map> {
+  #warnedMs = -Infinity
+
+  protected override emit<Name extends keyof Map>(name: Name, event: Map[Name]): void {
+    if (name !== 'error' || this.hasListener(name)) return super.emit(name, event)
+    if (performance.now() - this.#warnedMs < WARNING_GAP_MS) return
+    this.#warnedMs = performance.now()
+    // The message may quote a key, whose control characters must not reach a terminal.
+    const message = (event as Error).message.replace(/\p{Cc}/gu, '?')
+    process.emitWarning(`millrace/delivery: ${message}`, { detail: "Listen for 'error' to get every error." })
+  }
+}

@@ -1,0 +1,82 @@
+// The options and events of a Worker.
+
+import { UsageError } from '../../base/errors.js'
+import { TIMER_MAX_MS } from '../client/waiting.js'
+import { checkNames, checkWhole } from './arguments.js'
+import type { Entry } from './entry.js'
+import type { AnyPayload } from './payload.js'
+import type { ReaderEvents } from './reader.js'
+import { checkSource, COUNT_MAX } from './reads.js'
+import type { ReaderOptions, SourceOptions } from './reads.js'
+
+interface RunOptions {
+  /** Handlers that run at once (16). */
+  readonly concurrency?: number
+  /** The most entries to fetch ahead of quick handlers (1,000). 0 for none. */
+  readonly prefetch?: number
+  /** How often running entries are extended: by default each second, or a third of ACKWAIT. Infinity for never. */
+  readonly extendMs?: number
+  /** After so long a handler counts as failed, and another takes its place. No limit by default. */
+  readonly timeoutMs?: number
+  /** How long start() keeps trying while the server cannot be reached. By default it tries once. */
+  readonly startTimeoutMs?: number
+}
+
+interface HandlerOptions<Payload> extends RunOptions {
+  /**
+   * The entry is acknowledged when it returns and nacked when it throws, unless it has done either itself. Once
+   * `signal` is aborted, its result is ignored.
+   */
+  readonly handler: (entry: Entry<Payload>, signal: AbortSignal) => unknown
+  readonly batch?: undefined
+}
+
+export interface BatchLimits {
+  readonly size: number
+  /** How long the first entry of a batch waits for more (0). */
+  readonly waitMs?: number
+}
+
+interface BatchHandlerOptions<Payload> extends RunOptions {
+  /** It may return an array with the result of each entry, in which an Error fails that entry. */
+  readonly handler: (entries: Entry<Payload>[], signal: AbortSignal) => unknown
+  readonly batch: BatchLimits
+}
+
+export type WorkerOptions<Payload = AnyPayload> = SourceOptions & HandlerOptions<Payload>
+export type BatchWorkerOptions<Payload = AnyPayload> = SourceOptions & BatchHandlerOptions<Payload>
+export type AnyWorkerOptions = WorkerOptions | BatchWorkerOptions
+
+export interface PrefixWorkerOptions<Payload = AnyPayload> extends ReaderOptions, HandlerOptions<Payload> {}
+
+export interface WorkerEvents<Payload = AnyPayload> extends ReaderEvents {
+  /** The handler threw, or ran out of time. */
+  failed: { entry: Entry<Payload>; error: Error }
+  /** An entry has failed in this worker on its last attempt or with `mode: 'fatal'`, and gets no retry. */
+  dead: { entry: Entry<Payload>; error: Error }
+  /** An entry has timed out or was delivered again while its handler ran. */
+  lost: { entry: Entry<Payload> }
+}
+
+export const CONCURRENCY = 16
+export const PREFETCH = 1000
+export const OPTION_NAMES = `redis key prefix group handler consumer concurrency batch prefetch timeoutMs extendMs count
+  refreshMs startTimeoutMs`.split(/\s+/)
+
+/** @throws UsageError */
+export function checkWorkerOptions(options: AnyWorkerOptions): void {
+  const { handler, batch, concurrency = CONCURRENCY, prefetch = PREFETCH } = options
+  const { extendMs = Infinity, timeoutMs = Infinity, startTimeoutMs = Infinity } = options
+  if (typeof handler !== 'function') throw new UsageError('handler must be a function')
+  checkWhole('concurrency', concurrency, COUNT_MAX)
+  checkWhole('prefetch', prefetch, COUNT_MAX, 0)
+  if (extendMs !== Infinity) checkWhole('extendMs', extendMs, TIMER_MAX_MS)
+  if (timeoutMs !== Infinity) checkWhole('timeoutMs', timeoutMs, TIMER_MAX_MS)
+  if (startTimeoutMs !== Infinity) checkWhole('startTimeoutMs', startTimeoutMs, TIMER_MAX_MS, 0)
+  checkSource(options)
+  if (batch === undefined) return
+  if (typeof batch !== 'object' || batch === null) throw new UsageError('batch must be { size, waitMs }')
+  checkNames(batch, ['size', 'waitMs'])
+  checkWhole('batch.size', batch.size, COUNT_MAX)
+  checkWhole('batch.waitMs', batch.waitMs ?? 0, TIMER_MAX_MS, 0)
+}
