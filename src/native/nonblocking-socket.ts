@@ -15,7 +15,7 @@ export function tuneSocket(fd: number, keepAliveS: number): void {
   addon.tuneSocket(fd, keepAliveS)
 }
 
-/** '1.2.3.4:5' or '[::1]:5', of one end of a TCP connection; '?:0' on failure, as after a reset. */
+/** '1.2.3.4:5' or '[::1]:5', of one end of a TCP connection, also after a reset; '?:0' on failure. */
 export function socketAddress(fd: number, end: 'peer' | 'own'): string {
   return addon.socketAddress(fd, end === 'peer' ? 1 : 0)
 }

@@ -1,5 +1,6 @@
 // A client sends commands and ends its connection while the server has yet to get to them.
 
+import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { setImmediate as turn } from 'node:timers/promises'
 import t from 'tap'
@@ -174,6 +175,17 @@ await t.test('CLIENT PAUSE drops the commands of a client that hangs up during i
   await admin.command('CLIENT', 'UNPAUSE')
   t.equal(String(await answered), ':1\r\n:2\r\n')
   await gone()
+})
+
+await t.test('protected mode lets in a local client that has reset its connection before it was accepted', async t => {
+  const { admin } = await start(t)
+  await admin.command('CONFIG', 'SET', 'protected-mode', 'yes')
+  // The server shares this thread, so it accepts nothing until the client has exited.
+  const client = `const socket = require('node:net').connect(${admin.socket.remotePort}, '127.0.0.1', () =>
+    socket.write('INCR n\\r\\n', () => socket.resetAndDestroy()))`
+  execFileSync(process.execPath, ['-e', client], { env: {} })
+  await until(async () => (await admin.text('EXISTS', 'n')) === ':1\r\n')
+  t.match(await admin.text('INFO', 'stats'), /^rejected_connections:0\r$/m)
 })
 
 await t.test('a Unix socket loses no command', async t => {

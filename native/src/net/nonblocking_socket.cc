@@ -51,7 +51,11 @@ std::string SocketAddress(int fd, bool of_peer) {
   } address = {};
   socklen_t length = sizeof(address);
   char ip[INET6_ADDRSTRLEN] = {};
-  if ((of_peer ? getpeername : getsockname)(fd, &address.any, &length) != 0) return "?:0";
+  if ((of_peer ? getpeername : getsockname)(fd, &address.any, &length) != 0) {
+    // After a reset only SO_PEERNAME still tells the peer. That option needs the exact length of the address.
+    if (!of_peer || getsockname(fd, &address.any, &length) != 0) return "?:0";
+    if (getsockopt(fd, SOL_SOCKET, SO_PEERNAME, &address.any, &length) != 0) return "?:0";
+  }
   if (address.any.sa_family == AF_INET) {
     inet_ntop(AF_INET, &address.v4.sin_addr, ip, sizeof(ip));
     return std::string(ip) + ":" + std::to_string(ntohs(address.v4.sin_port));
