@@ -84,6 +84,8 @@ export class PrefixModel implements Model {
       stream.idleSeconds = 0
       for (const one of stream.group.pending) stepPending(step, one)
     }
+    // The step may make the timer due that notices an idle stream, but a restart would set that timer anew.
+    if ([...this.#streams.values()].some(({ entries }) => entries.length === 0)) await this.#host.pass(0)
   }
 
   async verify(): Promise<void> {
