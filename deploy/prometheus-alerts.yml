@@ -15,11 +15,11 @@ groups:
         annotations:
           summary: 'Group {{ $labels.group }} of {{ $labels.stream }} is {{ $value | humanizeDuration }} behind.'
       - alert: MillraceDeadLetters
-        expr: millrace_group_dead_letters_waiting > 0 unless on (job, instance) millrace_info{role="replica"}
+        expr: (millrace_group_dead_letters_waiting > 0 or millrace_prefix_dead_letters_waiting > 0) unless on (job, instance) millrace_info{role="replica"}
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: 'Group {{ $labels.group }} of {{ $labels.stream }} has {{ $value }} dead letters.'
+          summary: 'Group {{ $labels.group }} of {{ $labels.stream }}{{ $labels.prefix }} has {{ $value }} dead letters.'
       - alert: MillracePrefixStuck
         expr: millrace_prefix_stuck == 1
         for: 5m

@@ -3,7 +3,7 @@
 
 import { useEffect, useLayoutEffect, useRef } from 'react'
 import type { ReactNode } from 'react'
-import type { Action, StreamRef } from '../../src/http/api.js'
+import type { Action, PrefixRef, StreamRef } from '../../src/http/api.js'
 import { refreshAll } from '../lib/query.js'
 import { route } from '../lib/route.js'
 import { Store, useStore } from '../lib/store.js'
@@ -59,7 +59,7 @@ export function Dialog({ title, busy, children }: { title: string; busy?: boolea
 
 interface ConfirmProps {
   readonly title: string
-  readonly target: StreamRef & { readonly group?: string }
+  readonly target: (StreamRef | PrefixRef) & { readonly group?: string }
   readonly verb: string
   readonly destructive?: boolean
   /** Resolves to the message that reports the result. */
@@ -78,7 +78,7 @@ export function Confirm({ title, target, verb, destructive, run, children }: Con
     <Dialog title={title} busy={busy}>
       <form className="stack" onSubmit={onSubmit}>
         <p className="muted">
-          <Name value={target.stream} />
+          <Name value={'prefix' in target ? target.prefix : target.stream} />
           {target.group !== undefined && (
             <>
               {' '}
@@ -106,19 +106,23 @@ interface ActionButtonProps {
   readonly action: Action
   readonly on: { readonly allowed: readonly Action[] }
   readonly label: string
+  /** For screen readers, where several buttons have the same label. */
+  readonly name?: string
   readonly dialog: ReactNode
   readonly primary?: boolean
   /** Why the action makes no sense at the moment. */
   readonly unavailable?: string | false
 }
 
-export function ActionButton({ action, on, label, dialog, primary, unavailable }: ActionButtonProps): ReactNode {
+export function ActionButton(props: ActionButtonProps): ReactNode {
+  const { action, on, label, name, dialog, primary, unavailable } = props
   const obstacle = on.allowed.includes(action) ? unavailable || undefined : 'You are not permitted to do this here'
   return (
     <button
       className={primary && !obstacle ? 'primary' : undefined}
       disabled={obstacle !== undefined}
       title={obstacle}
+      aria-label={name}
       onClick={() => openDialog(dialog)}
     >
       {label}

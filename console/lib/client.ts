@@ -1,6 +1,14 @@
 // Typed requests to the server's JSON API.
 
-import type { ApiFailure, GetRoutes, GroupRef, Page, PostRoutes, StreamRef } from '../../src/http/api.js'
+import type {
+  ApiFailure,
+  GetRoutes,
+  GroupRef,
+  Page,
+  PostRoutes,
+  PrefixGroupRef,
+  StreamRef,
+} from '../../src/http/api.js'
 import { queryString } from './route.js'
 import { Store } from './store.js'
 
@@ -68,3 +76,4 @@ export async function fillPage<T>(
 
 export const streamRef = ({ db, stream }: StreamRef): StreamRef => ({ db, stream })
 export const groupRef = ({ db, stream, group }: GroupRef): GroupRef => ({ db, stream, group })
+export const prefixGroupRef = ({ db, prefix, group }: PrefixGroupRef): PrefixGroupRef => ({ db, prefix, group })

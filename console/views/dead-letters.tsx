@@ -1,16 +1,18 @@
-// A group's dead letters and why each one failed.
+// The dead letters of a group or a prefix group, and why each one failed.
 
 import type { ReactNode } from 'react'
-import type { DeadLetter, GroupDetail } from '../../src/http/api.js'
+import type { Action, DeadLetter, GroupDetail, PrefixQueueDetail } from '../../src/http/api.js'
+import { ActionButton } from '../components/dialog.js'
 import { Card, Name } from '../components/layout.js'
 import { EntryId, FieldPreview } from '../components/payload.js'
 import { Empty } from '../components/status.js'
 import { PagedTable } from '../components/table.js'
 import type { Column } from '../components/table.js'
-import { fillPage, get, groupRef } from '../lib/client.js'
+import { fillPage, get, groupRef, prefixGroupRef } from '../lib/client.js'
 import { count } from '../lib/format.js'
 import { ONCE, useQuery } from '../lib/query.js'
 import { groupHref, streamHref, useRoute } from '../lib/route.js'
+import { PurgeLetterDialog, RedriveLetterDialog } from './letter-actions.js'
 
 const REASONS = new Map([
   ['timeout', 'Timed out'],
@@ -19,6 +21,105 @@ const REASONS = new Map([
   ['consumer-expired', 'Consumer expired'],
   ['max-deliveries', 'Out of attempts'],
 ])
+
+const POLL_MS = 5000
+
+interface Owner {
+  readonly db: number
+  readonly group: string
+  readonly allowed: readonly Action[]
+}
+
+function Reason({ letter: { reason, consumer } }: { letter: DeadLetter }): ReactNode {
+  return (
+    <>
+      <bdi>{REASONS.get(reason) ?? reason}</bdi>
+      <small>
+        <bdi>{consumer}</bdi>
+      </small>
+    </>
+  )
+}
+
+function Contents({ letter }: { letter: DeadLetter }): ReactNode {
+  return (
+    <>
+      {letter.error !== null && (
+        <pre className="letter-error" tabIndex={0}>
+          {letter.error}
+        </pre>
+      )}
+      <FieldPreview entry={letter} />
+    </>
+  )
+}
+
+function Actions({ owner, letter }: { owner: Owner; letter: DeadLetter }): ReactNode {
+  const target = { db: owner.db, stream: letter.stream, group: owner.group }
+  const mayPurgeTenant = owner.allowed.includes('purge-tenant')
+  return (
+    <div className="row letter-actions">
+      <ActionButton
+        action="redrive"
+        on={owner}
+        label="Redrive"
+        name={`Redrive letter ${letter.id}`}
+        dialog={<RedriveLetterDialog target={target} letter={letter} />}
+      />
+      <ActionButton
+        action="delete-letter"
+        on={owner}
+        label="Purge"
+        name={`Purge letter ${letter.id}`}
+        dialog={<PurgeLetterDialog target={target} letter={letter} mayPurgeTenant={mayPurgeTenant} />}
+      />
+    </div>
+  )
+}
+
+function columnsOf(owner: Owner, origin: Column<DeadLetter>): Column<DeadLetter>[] {
+  return [
+    {
+      label: 'Letter',
+      kind: 'compact',
+      cell: row => <EntryId id={row.id} stream={{ db: owner.db, stream: row.storedIn }} />,
+    },
+    { label: 'Reason', kind: 'name', cell: row => <Reason letter={row} /> },
+    origin,
+    { label: 'Deliveries', kind: 'number', cell: row => count(row.deliveries) },
+    { label: 'Error and fields', kind: 'payload', cell: row => <Contents letter={row} /> },
+    { label: 'Actions', kind: 'compact', cell: row => <Actions owner={owner} letter={row} /> },
+  ]
+}
+
+export function PrefixLetters({ queue }: { queue: PrefixQueueDetail }): ReactNode {
+  const { cursor } = useRoute().params
+  const target = prefixGroupRef(queue)
+  const hasLetters = queue.deadLetters > 0
+  const query = useQuery(
+    [target, cursor, hasLetters],
+    signal => fillPage(cursor, signal, paging => get('/api/prefix-letters', { ...target, ...paging })),
+    hasLetters ? POLL_MS : ONCE,
+  )
+  const columns = columnsOf(queue, {
+    label: 'Stream / original ID',
+    kind: 'name',
+    cell: row => (
+      <>
+        <Name value={row.stream} />
+        <small>
+          <code>{row.originalId}</code>
+        </small>
+      </>
+    ),
+  })
+  const empty = <Empty title="No dead letters">Entries appear here after their last attempt fails.</Empty>
+  return (
+    <Card title="Dead letters">
+      <PagedTable query={query} columns={columns} rowKey={row => `${row.id} ${row.storedIn}`} empty={empty} />
+    </Card>
+  )
+}
 
 export function DeadLetters({ group }: { group: GroupDetail }): ReactNode {
   const { cursor } = useRoute().params
@@ -29,26 +130,9 @@ export function DeadLetters({ group }: { group: GroupDetail }): ReactNode {
   const query = useQuery(
     [cursor, hasLetters],
     signal => fillPage(cursor, signal, paging => get('/api/dead-letters', { ...groupRef(group), ...paging })),
-    hasLetters ? 5000 : ONCE,
+    hasLetters ? POLL_MS : ONCE,
   )
-  const columns: Column<DeadLetter>[] = [
-    { label: 'Letter', kind: 'compact', cell: row => <EntryId id={row.id} stream={target} /> },
-    {
-      label: 'Reason',
-      kind: 'name',
-      cell: row => (
-        <>
-          <bdi>{REASONS.get(row.reason) ?? row.reason}</bdi>
-          <small>
-            <bdi>{row.consumer}</bdi>
-          </small>
-        </>
-      ),
-    },
-    { label: 'Original ID', kind: 'number', cell: row => <code>{row.originalId}</code> },
-    { label: 'Deliveries', kind: 'number', cell: row => count(row.deliveries) },
-    { label: 'Fields', kind: 'payload', cell: row => <FieldPreview entry={row} /> },
-  ]
+  const columns = columnsOf(group, { label: 'Original ID', kind: 'number', cell: row => <code>{row.originalId}</code> })
   const empty = (
     <Empty title="No dead letters">
       {target ? (

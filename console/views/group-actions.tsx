@@ -1,4 +1,4 @@
-// The dialogs that acknowledge, release, redrive and rewind a group's entries, and that pause and resume it.
+// The dialogs that acknowledge, release and rewind a group's entries, and that pause and resume it.
 
 import type { ReactNode } from 'react'
 import type { GroupDetail } from '../../src/http/api.js'
@@ -6,16 +6,7 @@ import { Confirm } from '../components/dialog.js'
 import { Field } from '../components/form.js'
 import type { FormValues } from '../components/form.js'
 import { get, groupRef, post } from '../lib/client.js'
-import {
-  entryCount,
-  exactDuration,
-  localTime,
-  parseCount,
-  parseDuration,
-  parsePosition,
-  plural,
-  timeOfId,
-} from '../lib/format.js'
+import { entryCount, exactDuration, localTime, parseDuration, parsePosition, timeOfId } from '../lib/format.js'
 
 const REWIND_DEFAULT_MS = 300_000
 
@@ -77,36 +68,6 @@ export function ReleaseDialog({ group, ids, onDone }: Selection): ReactNode {
         </p>
       )}
       <pre>{ids.join(', ')}</pre>
-    </Confirm>
-  )
-}
-
-export function RedriveDialog({ group }: { group: GroupDetail }): ReactNode {
-  const run = async (values: FormValues): Promise<string> => {
-    // One call may move fewer than requested. The fixed total ends the loop even if the letters keep failing.
-    const wanted = parseCount(values.count)
-    let moved = 0
-    while (moved < wanted) {
-      const { count } = await post('/api/redrive', { ...groupRef(group), count: wanted - moved })
-      if (count === 0) break
-      moved += count
-    }
-    return `Sent ${plural(moved, 'dead letter')} back to the group.`
-  }
-  return (
-    <Confirm title="Redrive dead letters" target={group} verb="Redrive" run={run}>
-      <p>
-        Dead letters return to this group, oldest first, with a fresh delivery count. Fix the cause first, or they will
-        fail again.
-      </p>
-      <Field
-        label="Number of letters"
-        name="count"
-        type="number"
-        min={1}
-        defaultValue={group.deadLetters || 100}
-        required
-      />
     </Confirm>
   )
 }

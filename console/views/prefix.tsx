@@ -1,17 +1,24 @@
-// One prefix: a group of it as one queue, with its worst streams, and its options.
+// One prefix: a group of it as one queue, with its worst streams and dead letters, and its options.
 
 import type { ReactNode } from 'react'
 import { GROUP_OPTIONS, STREAM_OPTIONS } from '../../src/base/policy-options.js'
 import type { PrefixDetail, PrefixQueueDetail, PrefixRef } from '../../src/http/api.js'
+import { ActionButton } from '../components/dialog.js'
 import { GroupTable, SEVERITIES, SeverityBadge } from '../components/group-table.js'
 import { Card, Heading, Name, Stat } from '../components/layout.js'
-import { Empty, Loaded, Notice } from '../components/status.js'
+import { Badge, Empty, Loaded, Notice } from '../components/status.js'
 import { capitalize, count, duration, plural } from '../lib/format.js'
 import { policyRows } from '../lib/policy-options.js'
 import { useGet } from '../lib/query.js'
 import { href, prefixHref } from '../lib/route.js'
+import { PrefixLetters } from './dead-letters.js'
+import { RedriveDialog } from './letter-actions.js'
 import { OptionList } from './policy.js'
+import { PausePrefixDialog, ResumePrefixDialog } from './prefix-actions.js'
 import { ShardNotice } from './prefixes.js'
+
+/** An enclosing or a nested prefix may name the dead-letter stream. */
+const keepsLetters = (queue: PrefixQueueDetail): boolean => queue.policy.deadLetter !== null || queue.deadLetters > 0
 
 function Figures({ queue }: { queue: PrefixQueueDetail }): ReactNode {
   const { lag, pending, readyStreams, waitingStreams, idleMs, blockedReaders } = queue
@@ -28,6 +35,7 @@ function Figures({ queue }: { queue: PrefixQueueDetail }): ReactNode {
         value={duration(queue.oldestMs)}
         note={`${plural(queue.stuckStreams, 'stream')} stuck`}
       />
+      <Stat label="Dead letters" value={count(queue.deadLetters)} note="waiting for a redrive" />
       <Stat
         label="Last read"
         value={idleMs === null ? 'None' : blockedReaders > 0 ? 'Now' : `${duration(idleMs)} ago`}
@@ -48,7 +56,11 @@ function Queue({ queue }: { queue: PrefixQueueDetail }): ReactNode {
           ))}
         </Notice>
       )}
+      {queue.policy.pauseMs !== null && (
+        <Notice tone="neutral" title={`Paused for another ${duration(queue.policy.pauseMs)}`} />
+      )}
       <Figures queue={queue} />
+      {keepsLetters(queue) && <PrefixLetters queue={queue} />}
       <Card title="Worst streams">
         {queue.worst.length > 0 ? (
           <GroupTable groups={queue.worst} />
@@ -98,6 +110,33 @@ function Details({ detail }: { detail: PrefixDetail }): ReactNode {
   )
 }
 
+function Actions({ queue }: { queue: PrefixQueueDetail }): ReactNode {
+  return (
+    <>
+      {queue.allowed.length === 0 && <Badge tone="neutral">Read-only</Badge>}
+      {queue.policy.pauseMs === null ? (
+        <ActionButton action="pause-prefix" on={queue} label="Pause" dialog={<PausePrefixDialog queue={queue} />} />
+      ) : (
+        <ActionButton
+          action="pause-prefix"
+          on={queue}
+          label="Resume"
+          dialog={<ResumePrefixDialog queue={queue} />}
+          primary
+        />
+      )}
+      <ActionButton
+        action="redrive-prefix"
+        on={queue}
+        label="Redrive"
+        dialog={<RedriveDialog group={queue} />}
+        primary={queue.deadLetters > 0}
+        unavailable={!keepsLetters(queue) && 'This group has no dead-letter stream'}
+      />
+    </>
+  )
+}
+
 export function PrefixView(props: { target: PrefixRef & { group?: string }; clustered: boolean }): ReactNode {
   const { target } = props
   const query = useGet('/api/prefix', target)
@@ -112,7 +151,9 @@ export function PrefixView(props: { target: PrefixRef & { group?: string }; clus
           </>
         }
         badge={queue && <SeverityBadge severity={queue.severity} />}
-      />
+      >
+        {queue && <Actions queue={queue} />}
+      </Heading>
       {props.clustered && <ShardNotice />}
       <Loaded query={query}>{detail => <Details detail={detail} />}</Loaded>
     </>

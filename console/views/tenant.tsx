@@ -1,7 +1,7 @@
 // One tenant of a group, found by its name, and the dialogs that pause, resume and purge it.
 
 import type { ReactNode } from 'react'
-import { TENANT_OPTIONS } from '../../src/base/policy-options.js'
+import { PURGED_RETRIES_MAX, TENANT_OPTIONS } from '../../src/base/policy-options.js'
 import type { GroupDetail, TenantDetail, TenantRef } from '../../src/http/api.js'
 import { ActionButton, Confirm } from '../components/dialog.js'
 import { Field, useSubmit } from '../components/form.js'
@@ -50,14 +50,27 @@ function ResumeDialog({ target }: { target: TenantRef }): ReactNode {
   )
 }
 
+/** Resolves with the number of entries. */
+export async function purgeTenant(target: TenantRef, retries: boolean): Promise<number> {
+  for (let total = 0; ;) {
+    const { count: purged } = await post('/api/tenant-purge', { ...target, retries })
+    total += purged
+    if (!retries || purged < PURGED_RETRIES_MAX) return total
+  }
+}
+
 function PurgeDialog({ target }: { target: TenantRef }): ReactNode {
-  const run = async (): Promise<string> => `Purged ${entryCount((await post('/api/tenant-purge', target)).count)}.`
+  const run = async ({ retries }: FormValues): Promise<string> =>
+    `Purged ${entryCount(await purgeTenant(target, retries !== undefined))}.`
   return (
     <Confirm title="Purge the tenant" target={target} verb="Purge" run={run} destructive>
       <p>
         Every entry of <Name value={target.tenant} /> that this group has not delivered yet counts as done, and no
-        worker will get it. Entries in flight and retries stay, and so do later entries.
+        worker will get it. Entries in flight stay, and so do later entries.
       </p>
+      <label>
+        <input type="checkbox" name="retries" /> Also purge the entries that wait for a retry
+      </label>
     </Confirm>
   )
 }

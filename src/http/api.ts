@@ -151,7 +151,19 @@ export interface Paging {
 }
 
 export type Action =
-  'add' | 'ack' | 'release' | 'redrive' | 'rewind' | 'trim' | 'policy' | 'limit-tenant' | 'purge-tenant'
+  | 'add'
+  | 'ack'
+  | 'release'
+  | 'redrive'
+  | 'rewind'
+  | 'trim'
+  | 'policy'
+  | 'limit-tenant'
+  | 'purge-tenant'
+  | 'delete-letter'
+  | PrefixAction
+
+export type PrefixAction = 'redrive-prefix' | 'pause-prefix'
 
 export type StreamPolicy = Readonly<StreamOptions>
 /** Its strings, and the keys of `weights`, are Names. */
@@ -199,9 +211,12 @@ export interface PrefixRef {
   readonly prefix: Name
 }
 
-/** A prefix group as one queue, on this node. What comes from single streams may be a few seconds old. */
-export interface PrefixQueue extends PrefixRef {
+export interface PrefixGroupRef extends PrefixRef {
   readonly group: Name
+}
+
+/** A prefix group as one queue, on this node. What comes from single streams may be a few seconds old. */
+export interface PrefixQueue extends PrefixGroupRef {
   readonly severity: Severity
   readonly reasons: readonly string[]
   readonly streams: number
@@ -214,6 +229,8 @@ export interface PrefixQueue extends PrefixRef {
   readonly waitingStreams: number
   readonly warningStreams: number
   readonly stuckStreams: number
+  /** In the dead-letter streams that its definitions name, whether or not their own streams exist. */
+  readonly deadLetters: number
   /** Of the oldest unread entry or open delivery in any stream. */
   readonly oldestMs: number | null
   /** How long the next stream has waited for a reader. */
@@ -238,6 +255,8 @@ export interface PrefixQueueDetail extends PrefixQueue {
   readonly policy: GroupPolicy
   /** Up to 50 streams with unfinished work. */
   readonly worst: readonly GroupHealth[]
+  /** For the prefix group, and for each of its streams. */
+  readonly allowed: readonly Action[]
 }
 
 export interface PrefixDetail extends PrefixRef {
@@ -318,10 +337,17 @@ export interface ScheduledEntry extends Fields {
 
 /** `id` is the letter's own, and `fields` are those of the original entry. */
 export interface DeadLetter extends Entry {
+  /** The stream that has the letter, and the one that gets the entry back. */
+  readonly storedIn: Name
+  readonly stream: Name
   readonly originalId: EntryId
   readonly consumer: Name
   readonly deliveries: number
   readonly reason: string
+  /** The worker's own words, from `dead.error`. */
+  readonly error: string | null
+  /** Null without FAIRBY, and for an entry without a tenant that can be named. */
+  readonly tenant: Name | null
 }
 
 export interface ClusterNode {
@@ -408,6 +434,8 @@ export interface GetRoutes {
   '/api/pending': Route<GroupRef & Paging & { consumer?: Name; trimmedOnly?: boolean }, Page<PendingEntry>>
   /** Oldest first. Empty without a DEADLETTER policy. */
   '/api/dead-letters': Route<GroupRef & Paging, Page<DeadLetter>>
+  /** By dead-letter stream, and in each oldest first. */
+  '/api/prefix-letters': Route<PrefixGroupRef & Paging, Page<DeadLetter>>
 }
 
 /** A body has at most 1 MiB, and a list at most 1,000 items. */
@@ -420,8 +448,13 @@ export interface PostRoutes {
   '/api/ack': Route<GroupRef & { ids: readonly EntryId[] }, { count: number }>
   /** XNACK SILENT: the entries lose their owner, and the attempt is refunded. */
   '/api/release': Route<GroupRef & { ids: readonly EntryId[] }, { count: number }>
-  /** One XREDRIVE, which moves up to 16 MiB. */
-  '/api/redrive': Route<GroupRef & { count?: number }, { count: number }>
+  /** One XREDRIVE, which moves up to 16 MiB. `letters` are the letters' own IDs. */
+  '/api/redrive': Route<GroupRef & { count?: number; tenant?: Name; letters?: readonly EntryId[] }, { count: number }>
+  '/api/delete-letters': Route<GroupRef & { letters: readonly EntryId[] }, { count: number }>
+  /** One XREDRIVEPREFIX, on this node. */
+  '/api/prefix-redrive': Route<PrefixGroupRef & { count?: number; tenant?: Name }, { count: number }>
+  /** Null ends the pause. In a cluster it applies to all shards. */
+  '/api/prefix-pause': Route<PrefixGroupRef & { pauseMs: number | null }, Empty>
   /** The group next reads the entries added at or after `toMs`. A move forward is refused. */
   '/api/rewind': Route<GroupRef & { toMs: number }, { lastDeliveredId: EntryId }>
   /** Takes either `maxLen` or `minId` (an ID or Unix ms). `ackedOnly` spares what a group has not finished. */
@@ -430,6 +463,6 @@ export interface PostRoutes {
   '/api/stream-policy': Route<StreamRef & { policy: Partial<StreamPolicy> }, Empty>
   '/api/group-policy': Route<GroupRef & { policy: Partial<GroupPolicy> }, Empty>
   '/api/tenant-limits': Route<TenantRef & { limits: Partial<TenantOptions> }, Empty>
-  /** Its undelivered entries count as done for the group. */
-  '/api/tenant-purge': Route<TenantRef, { count: number }>
+  /** Its undelivered entries count as done for the group; with `retries`, so do up to 10,000 that wait for a retry. */
+  '/api/tenant-purge': Route<TenantRef & { retries?: boolean }, { count: number }>
 }

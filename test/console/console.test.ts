@@ -303,6 +303,53 @@ t.test('the console', { skip: CHROMIUM === undefined && 'chromium is not on PATH
     await sees(t, alert('Not found'))
   })
 
+  await t.test('the letters of a prefix show their errors as text, and are redriven or purged one by one', async t => {
+    const error = '<b>HTTP 500</b> from the customer'
+    await redis.call('XPREFIXSET', 'w:', 'GROUP', 'workers', 'FAIRBY', 'who', 'DEADLETTER', 'w-dead')
+    for (let n = 0; n < 3; n++) {
+      const header = {
+        stream: `w:${n}`,
+        id: idAt(n),
+        group: 'workers',
+        consumer: 'ann',
+        deliveries: 3,
+        reason: 'nack',
+        job: n,
+        error,
+      }
+      const words = Object.entries(header).flatMap(([name, value]) => [`dead.${name}`, value])
+      await redis.xadd('w-dead', idAt(10 + n), ...words, 'who', 'acme')
+    }
+    await redis.xadd('w:1', idAt(5), 'who', 'acme')
+    await open('prefix', { prefix: 'w:' })
+    await sees(t, '3 dead letters are waiting')
+    await sees(t, firstRow(error))
+    t.same([await page.locator('b').count(), await page.getByText('dead.error').count()], [0, 0])
+    await button(`Redrive letter ${idAt(10)}`).click()
+    await confirm('Redrive')
+    t.same(await readIds('w:0', 10), [idAt(0)])
+    await button(`Purge letter ${idAt(11)}`).click()
+    await dialog.getByRole('checkbox').check()
+    await confirm('Purge')
+    await sees(t, 'Purged 1 dead letter and 1 entry.')
+
+    await button('Pause').click()
+    await dialog.getByLabel('Only the stream').fill('w:absent')
+    await confirm('Pause')
+    t.equal((await getGroupPolicy(redis, 'w:absent', 'workers')).limitedBy, 'pause')
+    await button('Pause').click()
+    await confirm('Pause')
+    await button('Redrive').click()
+    await confirm('Redrive')
+    await sees(t, 'No dead letters')
+    t.equal(await read('w:2', 10), null)
+    await button('Resume').click()
+    await confirm('Resume')
+    t.same(await readIds('w:2', 10), [idAt(2)])
+    await redis.call('XPREFIXDEL', 'w:')
+    await redis.del('w:0', 'w:1', 'w:2', 'w:absent', 'w-dead')
+  })
+
   await t.test('markup in names and payloads stays text', async t => {
     const markup = (role: string) => `<img src=x onerror=alert(1)><b>${role}</b>"&amp;#?/%2F+`
     const [stream, group, consumer, field, value] = ['stream', 'group', 'consumer', 'field', 'value'].map(markup)

@@ -44,6 +44,22 @@ t.test('a primary and its replica report their shard', needsEtcd, async t => {
     t.has(queue, { backlog: 1, worst: [{ stream: 'jobs' }] }, "a prefix has the streams of the node's shard")
   }
 
+  const client = new Redis(first.address, { retryStrategy: null })
+  await client.call('XPREFIXSET', 'h:', 'GROUP', 'g', 'DEADLETTER', 'dead')
+  for (const [i, key] of ['h:1', 'h:2'].entries()) {
+    await client.xadd(key, '1-0', 'n', '1')
+    await client.xreadgroup('GROUP', 'g', 'c', 'STREAMS', key, '>')
+    await client.call('XNACK', key, 'g', 'FATAL', 'IDS', 1, '1-0')
+    await client.del(key)
+    const series = 'prefix_dead_letters_waiting{db="0",prefix="h:",group="g"}'
+    for (const http of [primary, replica])
+      await eventually(async () => metric(await http.text('/metrics'), series) === i + 1)
+  }
+  client.disconnect()
+  const { items } = await primary.get('/api/prefix-letters', { db: 0, prefix: 'h:', group: 'g' })
+  t.has(items, [{ storedIn: 'dead:{h:1}' }, { storedIn: 'dead:{h:2}' }], 'the letters of a family of streams')
+  t.same(await primary.post('/api/redrive', { db: 0, stream: 'h:2', group: 'g', letters: [items[1].id] }), { count: 1 })
+
   await Promise.all([second.kill(), first.wipe(), cluster.etcd.members[0].kill()])
   await first.start()
   t.equal(await eventually(() => primary.reaches('joining')), 503, 'without etcd')

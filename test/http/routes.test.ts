@@ -219,6 +219,8 @@ t.test('every route needs a login, its command and its key', async t => {
   const values = { ...group, prefix: 'p:', id: '1-0', ids: ['1-0'], toMs: 1, fields: [{ name: 'a', value: 'b' }] }
   const extras: Record<string, object> = {
     '/api/trim': { maxLen: 0 },
+    '/api/delete-letters': { letters: ['1-0'] },
+    '/api/prefix-pause': { pauseMs: 1 },
     '/api/tenant': { tenant: 'a' },
     '/api/tenant-limits': { tenant: 'a', limits: { pauseMs: 1 } },
     '/api/tenant-purge': { tenant: 'a' },

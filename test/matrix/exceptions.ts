@@ -20,7 +20,7 @@ export const UNSENT: ReadonlyMap<string, string> = new Map([
   ['xdelivered', 'internal: unknown to clients'],
   ['xgroupstate', 'internal: unknown to clients'],
   ['xredrive', 'no row of the reference has both its flags and its errors; test/delivery proves it'],
-  ...['xtenant', 'xtenant|set', 'xtenant|get', 'xtenant|purge', 'xtenant|help'].map(
+  ...['xdelletters', 'xtenant', 'xtenant|set', 'xtenant|get', 'xtenant|purge', 'xtenant|help'].map(
     name => [name, 'the reference has no such command; test/delivery proves it'] as const,
   ),
   ...['xprefixset', 'xprefixget', 'xprefixdel', 'xprefixlist', 'xreadprefix', 'xredriveprefix'].map(

@@ -55,21 +55,20 @@ for (const packedMaxBytes of [32_768, 0]) {
   t.test(`a stream stays while only it knows where its letters are, ${form}`, async t => {
     const f = await start(t, packedMaxBytes)
     await f.run('XGROUP CREATE alone g 0 MKSTREAM; XCFGSET alone MAXLEN 0 IDLETTL 1000')
-    for (const key of ['h:1', 'alone', 'h:old']) {
+    for (const key of ['h:1', 'alone']) {
       await f.run(`XADD ${key} 1 who a; XREADGROUP GROUP g ann STREAMS ${key} >`)
-      if (key !== 'h:old') await f.run(`XCFGSET ${key} GROUP g DEADLETTER of-${key}`)
+      await f.run(`XCFGSET ${key} GROUP g DEADLETTER of-${key}`)
       await f.run(`XNACK ${key} g FATAL IDS 1 1`)
     }
-    await f.run('RENAME h:old h:new')
     await existsAfter(f, 3)
     await f.replay()
     await unloadEverything(f.server)
     await existsAfter(f, 3)
-    t.equal(await f.run('EXISTS h:1 alone h:new'), 3)
-    t.same([await f.run('XREDRIVE h:1 g'), await f.run('XREDRIVE h:new g')], [1, 1])
-    await f.run('XACK h:1 g 1; XACK h:new g 1; XTRIM of-alone MAXLEN 0')
+    t.equal(await f.run('EXISTS h:1 alone'), 2)
+    t.equal(await f.run('XREDRIVE h:1 g'), 1)
+    await f.run('XACK h:1 g 1; XTRIM of-alone MAXLEN 0')
     await existsAfter(f, 3)
-    t.equal(await f.run('EXISTS h:1 alone h:new'), 0)
+    t.equal(await f.run('EXISTS h:1 alone'), 0)
   })
 }
 

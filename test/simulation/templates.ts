@@ -50,6 +50,7 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       3x XAUTOCLAIM $stream $group $consumer $idle 0|$id COUNT $count|$many |JUSTID
       3x XCFGSET $stream GROUP $group $delivery DEADLETTER dead; XCFGGET $stream GROUP $group
       XNACK $stream $group SILENT|FAIL IDS #$id DELAY $idle; XREDRIVE $stream $group |COUNT,$count
+      XDELLETTERS $stream $group LETTERS #$id; XREDRIVE $stream $group IDS #$id
       XPENDING $stream $group; 3x XPENDING $stream $group |IDLE,$idle - + $many |$consumer
       XINFO GROUPS $stream; XINFO CONSUMERS $stream $group; XINFO STREAM $stream FULL`,
   },
@@ -60,7 +61,8 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       3x XCFGSET $stream GROUP $group $routing; 4x XCFGSET $stream GROUP $group $fairness
       XCFGSET $stream GROUP $group FAIRBY f $tenantLimit; 2x XTENANTS $stream $group |BY,SIZE|BY,AGE |COUNT,$count
       8x XREADGROUP GROUP g0 $consumer COUNT $count STREAMS $stream >; XCFGSET $stream MAXLEN 0|$many|NONE
-      3x XTENANT SET $stream g0 $member $ownLimit; XTENANT GET $stream g0 $member; XTENANT PURGE $stream g0 $member
+      3x XTENANT SET $stream g0 $member $ownLimit; XTENANT GET $stream g0 $member
+      XTENANT PURGE $stream g0 $member |RETRIES
       XCFGSET $stream GROUP $group MAXBACKLOGPER $many|NONE; XDEL $stream *$id`,
   },
   // A read names one stream as its prefix, since the order of turns need not survive a crash.
@@ -71,6 +73,7 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       2x XPREFIXSET $prefix MAXLEN,0|MAXLEN,$count|MAXAGE,3000|MAXBACKLOG,$many|MAXLEN,NONE |DROP,ANY|FSYNC,ALWAYS
       XPREFIXSET $stream GROUP $group $routing|RATE,$many,$ms|RATE,NONE|PAUSE,$idle|FAIRBY,f,WEIGHT,$member,$count
       XPREFIXSET $prefix IDLETTL $ms|NONE; XREDRIVEPREFIX $prefix $group |COUNT,$count
+      XCFGSET $stream GROUP $group PAUSE $idle; XREDRIVE $stream $group
       XPREFIXDEL $prefix |GROUP,$group; XPREFIXLIST; 8x XADD $stream * f $member; 2x DEL $stream
       12x XREADPREFIX $stream $group $consumer COUNT $count|$many ||||NOACK|BLOCK,0|WITHDELIVERY`,
   },

@@ -1,6 +1,7 @@
 // The rows of all stream commands.
 
 import type { CommandSpec } from '../table/spec.js'
+import { xdelletters } from './delivery/delete-letters.js'
 import { xredrive } from './delivery/redrive.js'
 import { xprefixdel, xprefixget, xprefixlist, xprefixset } from './prefix/prefix-commands.js'
 import { xreadprefix } from './prefix/prefix-read.js'
@@ -36,6 +37,7 @@ export const streamCommands: readonly CommandSpec<never>[] = [
   xclaim,
   xdel,
   xdelex,
+  xdelletters,
   xextend,
   xgroup,
   xidmprecord,

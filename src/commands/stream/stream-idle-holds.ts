@@ -4,55 +4,41 @@
 import { unlessCorrupt } from '../../base/errors.js'
 import { PAUSED_UNTIL } from '../../types/stream/delivery/group-delivery.js'
 import type { GroupDelivery } from '../../types/stream/delivery/group-delivery.js'
+import type { GroupPolicy } from '../../types/stream/delivery/group-policy.js'
 import { inherit, letterTargetOf } from '../../types/stream/prefix/resolve.js'
 import { PackedStream } from '../../types/stream/stream-api.js'
-import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
+import type { StreamValue } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
-import { originsOf } from './delivery/dead-letters.js'
 import { waitingLetters } from './delivery/letter-count.js'
 import { profileOf } from './prefix/adoption.js'
 
-const POLL_MS = 1000
-/** Nothing tells a stream that its letters were deleted, so it looks again after IDLETTL, within these bounds. */
-const LETTERS_POLL_MS_MAX = 3_600_000
-
-/** Unix ms at which to ask again; 0 if nothing keeps the stream now. Reads block. */
-export function heldUntilMs(ctx: CommandContext, key: string, stream: StreamValue): number {
-  if (stream instanceof PackedStream && stream.policies?.isEmpty === true) return 0
-  return ctx.keyspace.rows.misses.suspended(() => {
-    for (const group of stream.groups()) {
-      const pauseMs = group.delivery === undefined ? 0 : endOfSomePause(ctx, group.delivery)
-      if (pauseMs > 0) return pauseMs
-      if (hasOwnLetters(ctx, key, stream, group)) {
-        return ctx.nowMs + Math.min(Math.max(stream.limits!.idlettl!, POLL_MS), LETTERS_POLL_MS_MAX)
-      }
-    }
-    return 0
-  })
+/** Reads block. */
+export function isHeld(ctx: CommandContext, key: string, stream: StreamValue): boolean {
+  if (stream instanceof PackedStream && stream.policies?.isEmpty === true) return false
+  const inherited = profileOf(ctx, stream)?.groups
+  return ctx.keyspace.rows.misses.suspended(() =>
+    stream.groups().some(({ name, delivery }) => {
+      return (
+        delivery !== undefined && (hasPause(ctx, delivery) || hasOwnLetters(ctx, key, delivery, inherited?.get(name)))
+      )
+    }),
+  )
 }
 
 /** The pause of a prefix is not the stream's, and also holds for a new stream. */
-function endOfSomePause({ nowMs, server }: CommandContext, { record, scheduler }: GroupDelivery): number {
+function hasPause({ nowMs, server }: CommandContext, { record, scheduler }: GroupDelivery): boolean {
   // After a step of the clock, a pause that seems to have ended may be about to be corrected.
-  const endOf = (untilMs = 0): number =>
-    untilMs > nowMs ? untilMs : server.timers!.steps.hasSkipped(untilMs, nowMs) ? nowMs + POLL_MS : 0
-  let endMs = endOf(record.counter(PAUSED_UNTIL))
-  for (const { pausedUntil } of scheduler.limits.all()) if ((endMs ||= endOf(pausedUntil)) > 0) break
-  return endMs
+  const lasts = (untilMs = 0): boolean => untilMs > nowMs || server.timers!.steps.hasSkipped(untilMs, nowMs)
+  if (lasts(record.counter(PAUSED_UNTIL))) return true
+  for (const { pausedUntil } of scheduler.limits.all()) if (lasts(pausedUntil)) return true
+  return false
 }
 
-/** Whether letters wait that a prefix group would not find from the key alone. */
-function hasOwnLetters(ctx: CommandContext, key: string, stream: StreamValue, group: StreamGroup): boolean {
-  const { db } = ctx
-  const { delivery } = group
-  const target = waitingLetters(delivery) === 0 ? undefined : letterTargetOf(db, key, delivery!.policy)
-  if (target === undefined) return false
-  const inherited = letterTargetOf(db, key, inherit({}, profileOf(ctx, stream)?.groups.get(group.name)))
-  // A former name that is in use belongs to another stream, as after COPY.
-  if (target === inherited && originsOf(delivery!).every(origin => db.peek(origin) !== undefined)) return false
+/** Whether letters wait in a stream that the group's prefix, if it has one, does not name. */
+function hasOwnLetters({ db }: CommandContext, key: string, delivery: GroupDelivery, defaults?: GroupPolicy): boolean {
+  const target = waitingLetters(delivery) === 0 ? undefined : letterTargetOf(db, key, delivery.policy)
+  if (target === undefined || target === letterTargetOf(db, key, inherit({}, defaults))) return false
   const entry = db.peek(target)
-  return (
-    entry?.type === 'stream' &&
-    (entry.quarantined || unlessCorrupt(() => (entry.value as StreamValue).length > 0, true))
-  )
+  if (entry?.type !== 'stream') return false
+  return entry.quarantined || unlessCorrupt(() => (entry.value as StreamValue).length > 0, true)
 }

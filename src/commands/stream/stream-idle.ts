@@ -4,13 +4,16 @@ import { idleExpiryMs, isIdle, markIdle } from '../../types/stream/policy/idle.j
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 import { awaitsCheck, CHECK_POLL_MS } from './prefix/unchecked.js'
-import { heldUntilMs } from './stream-idle-holds.js'
+import { isHeld } from './stream-idle-holds.js'
 import { EFFECT_FRAMING_BYTES } from './stream-policy.js'
+
+/** A stream that is kept beyond its IDLETTL is looked at again no sooner than this. */
+const HELD_MS_MIN = 1000
 
 /** Before the timer's other work. Returns whether the stream is gone. */
 export function deleteIfIdle(ctx: CommandContext, key: string, stream: StreamValue): boolean {
   if (!isIdle(stream) || (idleExpiryMs(stream) ?? Infinity) > ctx.nowMs || awaitsCheck(ctx, key)) return false
-  if (heldUntilMs(ctx, key, stream) > 0) return false
+  if (isHeld(ctx, key, stream)) return false
   ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
   ctx.db.preloadRemoval(ctx.db.findEvenExpired(key)!)
   ctx.db.remove(key)
@@ -23,12 +26,17 @@ export function deleteIfIdle(ctx: CommandContext, key: string, stream: StreamVal
 /** After the timer's other work. Returns when to run again, in Unix ms. */
 export function noteIfIdle(ctx: CommandContext, key: string, stream: StreamValue): number {
   if (!isIdle(stream)) return Infinity
-  if (idleExpiryMs(stream) === undefined) {
-    ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
-    markIdle(stream, ctx.nowMs)
-    ctx.effect('XCFGRESTORE', key, 'IDLE', ctx.nowMs)
+  const expiryMs = idleExpiryMs(stream)
+  if (expiryMs === undefined) mark(ctx, key, stream, ctx.nowMs)
+  else if (expiryMs <= ctx.nowMs && isHeld(ctx, key, stream)) {
+    // Nothing tells a stream that its letters were trimmed, so IDLETTL starts again.
+    mark(ctx, key, stream, ctx.nowMs + Math.max(HELD_MS_MIN - stream.limits!.idlettl!, 0))
   }
-  const expiryMs = idleExpiryMs(stream) ?? Infinity
-  if (expiryMs > ctx.nowMs) return expiryMs
-  return Math.max(expiryMs, heldUntilMs(ctx, key, stream), awaitsCheck(ctx, key) ? ctx.nowMs + CHECK_POLL_MS : 0)
+  return Math.max(idleExpiryMs(stream) ?? Infinity, awaitsCheck(ctx, key) ? ctx.nowMs + CHECK_POLL_MS : 0)
+}
+
+function mark(ctx: CommandContext, key: string, stream: StreamValue, sinceMs: number): void {
+  ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
+  markIdle(stream, sinceMs)
+  ctx.effect('XCFGRESTORE', key, 'IDLE', sinceMs)
 }

@@ -2,7 +2,7 @@
 
 import { GROUP_OPTIONS, STREAM_OPTIONS, TENANT_OPTIONS } from '../../base/policy-options.js'
 import { compareIds, formatId, ID_MIN, idOf, previousId } from '../../base/stream-id.js'
-import type { Action, NewField } from '../api.js'
+import type { Action, Name, NewField, PrefixAction } from '../api.js'
 import { openGroup } from '../health/observation.js'
 import { HttpError } from '../http-error.js'
 import { fromName } from '../names.js'
@@ -11,9 +11,13 @@ import type { Handlers, RequestContext } from './context.js'
 import type { Command, HttpClient } from './http-client.js'
 import { changeArguments } from './policies.js'
 
-export function allowedActions({ server, client }: RequestContext, key: string, group = ''): Action[] {
+function permitted<A extends Action>({ server, client }: RequestContext, examples: Record<A, Command>): A[] {
   if (server.replication.isReplica && server.config.values.replicaReadOnly) return []
-  const examples: Record<Action, Command> = {
+  return (Object.keys(examples) as A[]).filter(action => client.may(examples[action]))
+}
+
+export function allowedActions(ctx: RequestContext, key: string, group = ''): Action[] {
+  return permitted<Exclude<Action, PrefixAction>>(ctx, {
     add: ['XADD', key, '*', '', ''],
     ack: ['XACK', key, group, 0],
     release: ['XNACK', key, group, 'SILENT', 'IDS', 1, 0],
@@ -23,8 +27,25 @@ export function allowedActions({ server, client }: RequestContext, key: string, 
     policy: ['XCFGSET', key],
     'limit-tenant': ['XTENANT', 'SET', key, group, '', 'PAUSE', 1],
     'purge-tenant': ['XTENANT', 'PURGE', key, group, ''],
-  }
-  return (Object.keys(examples) as Action[]).filter(action => client.may(examples[action]))
+    'delete-letter': ['XDELLETTERS', key, group, 'LETTERS', 1, 0],
+  })
+}
+
+export function allowedUnderPrefix(ctx: RequestContext, prefix: string, group: string): Action[] {
+  const own = permitted<PrefixAction>(ctx, {
+    'redrive-prefix': ['XREDRIVEPREFIX', prefix, group],
+    'pause-prefix': ['XPREFIXSET', prefix, 'GROUP', group, 'PAUSE', 1],
+  })
+  return [...allowedActions(ctx, prefix, group), ...own]
+}
+
+function selectionOf(input: { count?: number; tenant?: Name; letters?: readonly string[] }): (string | number)[] {
+  const { count, tenant, letters } = input
+  return [
+    ...(count === undefined ? [] : ['COUNT', count]),
+    ...(tenant === undefined ? [] : ['TENANT', fromName(tenant)]),
+    ...(letters === undefined ? [] : ['LETTERS', letters.length, ...letters]),
+  ]
 }
 
 async function counting(client: HttpClient, db: number, command: Command): Promise<{ count: number }> {
@@ -49,8 +70,19 @@ export const actionHandlers = {
     counting(client, db, ['XACK', fromName(stream), fromName(group), ...ids]),
   '/api/release': ({ client }, { db, stream, group, ids }) =>
     counting(client, db, ['XNACK', fromName(stream), fromName(group), 'SILENT', 'IDS', ids.length, ...ids]),
-  '/api/redrive': ({ client }, { db, stream, group, count }) =>
-    counting(client, db, ['XREDRIVE', fromName(stream), fromName(group), ...(count ? ['COUNT', count] : [])]),
+  '/api/redrive': ({ client }, { db, stream, group, ...selection }) =>
+    counting(client, db, ['XREDRIVE', fromName(stream), fromName(group), ...selectionOf(selection)]),
+  '/api/delete-letters': ({ client }, { db, stream, group, letters }) =>
+    counting(client, db, ['XDELLETTERS', fromName(stream), fromName(group), ...selectionOf({ letters })]),
+  '/api/prefix-redrive': ({ client }, { db, prefix, group, ...selection }) =>
+    counting(client, db, ['XREDRIVEPREFIX', fromName(prefix), fromName(group), ...selectionOf(selection)]),
+  async '/api/prefix-pause'({ client }, { db, prefix, group, pauseMs }) {
+    const names = [fromName(prefix), 'GROUP', fromName(group)]
+    // XPREFIXSET would define a group that does not exist.
+    await client.run(db, ['XPREFIXGET', ...names])
+    await client.run(db, ['XPREFIXSET', ...names, ...changeArguments(GROUP_OPTIONS, { pauseMs })])
+    return {}
+  },
   async '/api/rewind'(ctx, { db, stream, group, toMs }) {
     const [key, name, target] = [fromName(stream), fromName(group), previousId(idOf(toMs)) ?? ID_MIN]
     const command: Command = ['XGROUP', 'SETID', key, name, formatId(target)]
@@ -84,6 +116,11 @@ export const actionHandlers = {
     await client.run(db, ['XTENANT', 'SET', ...names, ...changeArguments(TENANT_OPTIONS, limits)])
     return {}
   },
-  '/api/tenant-purge': ({ client }, { db, stream, group, tenant }) =>
-    counting(client, db, ['XTENANT', 'PURGE', ...[stream, group, tenant].map(fromName)]),
+  '/api/tenant-purge': ({ client }, { db, stream, group, tenant, retries }) =>
+    counting(client, db, [
+      'XTENANT',
+      'PURGE',
+      ...[stream, group, tenant].map(fromName),
+      ...(retries ? ['RETRIES'] : []),
+    ]),
 } satisfies Partial<Handlers>

@@ -14,6 +14,7 @@ import type { Handlers, RequestContext } from './context.js'
 import { entryHandlers } from './entry-routes.js'
 import { HttpClient } from './http-client.js'
 import type { ClientHost } from './http-client.js'
+import { letterHandlers } from './letter-routes.js'
 import { Logins } from './logins.js'
 import { prefixHandlers } from './prefix-routes.js'
 import { Sampler } from './sampler.js'
@@ -25,6 +26,7 @@ const HANDLERS: Handlers = {
   ...streamHandlers,
   ...prefixHandlers,
   ...entryHandlers,
+  ...letterHandlers,
   ...actionHandlers,
 }
 

@@ -1,115 +1,17 @@
-// The routes that page through entries: stored, scheduled, pending and dead.
+// The routes that page through entries: stored, scheduled and pending.
 
-import { formatId, ID_MAX, ID_MIN, nextId, parseId, previousId } from '../../base/stream-id.js'
-import type { StreamId } from '../../base/stream-id.js'
-import { originsOf } from '../../commands/stream/delivery/dead-letters.js'
-import { firstIdText } from '../../types/stream/entries/entry-run.js'
-import type { WireSlice } from '../../types/stream/entries/entry-run.js'
+import { formatId, ID_MAX, previousId } from '../../base/stream-id.js'
 import type { Item } from '../../types/stream/policy/item-tree.js'
 import { findNamed } from '../../types/stream/policy/named-schedules.js'
 import { decodeScheduled, dueMsOf, keyAfter, keyOfToken, tokenOf } from '../../types/stream/policy/schedule.js'
-import type { StreamValue } from '../../types/stream/stream-api.js'
-import { letterTargetOf } from '../../types/stream/prefix/resolve.js'
-import type { DeadLetter, Name, Page, Paging, ScheduledEntry } from '../api.js'
+import type { Name, ScheduledEntry } from '../api.js'
 import { openGroup } from '../health/observation.js'
 import { stepwise } from '../health/stream-reader.js'
-import type { Task } from '../health/stream-reader.js'
-import { HttpError } from '../http-error.js'
 import { bytesToName, fromName, toName } from '../names.js'
-import { notFound, PAGE_ITEMS, readStream } from './context.js'
+import { notFound, readStream } from './context.js'
 import type { Handlers } from './context.js'
+import { entryFrom, entryUpTo, fieldsOf, idAfter, idFrom, invalid, paginate, visitEntry } from './paging.js'
 import { FieldReader, IN_FULL, IN_LIST } from './payloads.js'
-
-/** A page ends early at any of these. */
-const VISITS_MAX = 5000
-const READ_BYTES_MAX = 16 << 20
-const REPLY_BYTES_MAX = 512 * 1024
-const LETTER_HEADER_FIELDS = 7
-
-interface Visit<T> {
-  readonly cursor: string
-  readonly readBytes: number
-  /** Undefined if it is filtered out. */
-  readonly item: T | undefined
-}
-
-/** @param visit reads the item after a cursor, or the first one */
-function* paginate<T extends object>(
-  paging: Paging,
-  visit: (cursor: string | undefined) => Visit<T> | undefined,
-): Task<Page<T>> {
-  const items: T[] = []
-  let { cursor } = paging
-  let [readBytes, replyBytes] = [0, 0]
-  for (let visits = 0; visits < VISITS_MAX && readBytes < READ_BYTES_MAX && replyBytes < REPLY_BYTES_MAX; visits++) {
-    const found = visit(cursor)
-    if (found === undefined) return { items, next: null }
-    if (found.item !== undefined) {
-      if (items.length === (paging.count ?? PAGE_ITEMS)) break
-      items.push(found.item)
-      replyBytes += JSON.stringify(found.item).length
-    }
-    cursor = found.cursor
-    readBytes += found.readBytes
-    yield
-  }
-  return { items, next: cursor ?? null }
-}
-
-function invalid(text: string): never {
-  throw new HttpError('bad-request', `'${text}' is not a valid ID.`)
-}
-
-function idFrom(text: string, missingSequence: 0 | 'max' = 0): StreamId {
-  return parseId(Buffer.from(text), 0, text.length, missingSequence) ?? invalid(text)
-}
-
-function idAfter(cursor: string | undefined, first: StreamId = ID_MIN): StreamId | undefined {
-  return cursor === undefined ? first : nextId(idFrom(cursor))
-}
-
-function entryFrom(stream: StreamValue, start: StreamId | undefined): WireSlice | undefined {
-  const [first] = start === undefined ? [] : stream.range(start, ID_MAX, 1)
-  return first
-}
-
-function entryUpTo(stream: StreamValue, end: StreamId | undefined): WireSlice | undefined {
-  const [entry] = end === undefined ? [] : stream.rangeReverse(ID_MIN, end, 1)
-  return entry
-}
-
-/** The fields are the entry's second array, after its ID. */
-function fieldsOf({ bytes, from }: WireSlice): FieldReader {
-  return new FieldReader(bytes, bytes.indexOf('*', from + 1))
-}
-
-function visitEntry<T>(
-  entry: WireSlice | undefined,
-  read: (id: string, fields: FieldReader) => T | undefined,
-): Visit<T> | undefined {
-  if (entry === undefined) return undefined
-  const cursor = firstIdText(entry)
-  return { cursor, readBytes: entry.bytesOf(1), item: read(cursor, fieldsOf(entry)) }
-}
-
-/** Undefined unless it is a letter of this group. */
-function letterOf(id: string, fields: FieldReader, origins: readonly Name[], group: Name): DeadLetter | undefined {
-  if (fields.remaining < LETTER_HEADER_FIELDS) return undefined
-  const header = new Map(
-    Array.from({ length: LETTER_HEADER_FIELDS }, () => fields.next().map(bytesToName) as [Name, Name]),
-  )
-  const text = (name: string): string => header.get(`dead.${name}`) ?? ''
-  if (header.get('dead.group') !== group || !origins.includes(text('stream'))) return undefined
-  const deliveries = Number(text('deliveries')) || 0
-  return {
-    id,
-    originalId: text('id'),
-    consumer: text('consumer'),
-    deliveries,
-    reason: text('reason'),
-    ...fields.rest(IN_LIST),
-  }
-}
 
 function scheduledEntryOf({ key, value }: Item): ScheduledEntry {
   const { name, rule, fields } = decodeScheduled(value)
@@ -203,28 +105,5 @@ export const entryHandlers = {
         return { cursor: item.id, readBytes: entry?.bytesOf(1) ?? 0, item: isShown ? item : undefined }
       })
     })
-  },
-
-  async '/api/dead-letters'(ctx, input) {
-    const { client, reader } = ctx
-    const [db, key, name] = [input.db, fromName(input.stream), fromName(input.group)]
-    client.require(db, ['XCFGGET', key, 'GROUP', name])
-    const { target, formerKeys } = await readStream(ctx, db, key, function* (stream) {
-      const { delivery } = (yield* openGroup(stream, name)) ?? notFound('group')
-      // As for XREDRIVE, a former name that is in use belongs to another stream.
-      const isFree = (former: string): boolean => reader.keyspace.database(db).info(former) === undefined
-      const target = letterTargetOf(reader.keyspace.database(db), key, delivery?.policy)
-      return { target, formerKeys: delivery ? originsOf(delivery).filter(isFree) : [] }
-    })
-    const empty = { items: [], next: null }
-    if (target === undefined) return empty
-    client.require(db, ['XRANGE', target, '-', '+'])
-    const origins = [key, ...formerKeys].map(origin => toName(origin))
-    const read = (id: string, fields: FieldReader): DeadLetter | undefined =>
-      letterOf(id, fields, origins, toName(name))
-    const task = reader.open(db, target, 'keep', stream =>
-      paginate(input, cursor => visitEntry(entryFrom(stream, idAfter(cursor)), read)),
-    )
-    return (await reader.run(task)) ?? empty
   },
 } satisfies Partial<Handlers>

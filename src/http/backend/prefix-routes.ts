@@ -13,6 +13,7 @@ import type { Task } from '../health/stream-reader.js'
 import type { Suspect } from '../health/survey.js'
 import type { PrefixSeries } from '../messages.js'
 import { fromName, NAME_BYTES_MAX, toName } from '../names.js'
+import { allowedUnderPrefix } from './actions.js'
 import { notFound, PAGE_ITEMS, stuckMsOf } from './context.js'
 import type { Handlers, RequestContext } from './context.js'
 import type { Command } from './http-client.js'
@@ -45,6 +46,7 @@ function healthOf(ctx: RequestContext, tracker: GroupTracker, db: number, queue:
     waitingStreams: unlessCorrupt(() => queue.waitingCount(nowMs), 0),
     warningStreams: trouble?.streams[1] ?? 0,
     stuckStreams: trouble?.streams[2] ?? 0,
+    deadLetters: tracker.letters[db].lettersOf(queue),
     oldestMs: lag + pending > 0 ? (trouble?.oldestMs ?? 0) : null,
     oldestReadyMs: unlessCorrupt(() => queue.oldestReadyMs(nowMs), undefined) ?? null,
     idleMs: readMs === 0 ? null : Math.max(nowMs - readMs, 0),
@@ -173,7 +175,8 @@ export const prefixHandlers = {
       (function* () {
         const found = space.queue(prefix, name) ?? notFound('group')
         const health = healthOf(ctx, tracker, db, found)
-        return { ...health, policy: options.policy, worst: yield* worstStreams(ctx, tracker, found) }
+        const allowed = allowedUnderPrefix(ctx, prefix, name)
+        return { ...health, policy: options.policy, allowed, worst: yield* worstStreams(ctx, tracker, found) }
       })(),
     )
     return { ...detail, nowMs: reader.nowMs(), queue }

@@ -12,6 +12,7 @@ import type { ReadyQueue } from '../../types/stream/prefix/ready-queue.js'
 import { displayOrder, worstFirst } from './diagnosis.js'
 import type { Diagnosis } from './diagnosis.js'
 import { HealthIndex } from './health-index.js'
+import { LetterCensus } from './letter-census.js'
 import { NO_QUEUE } from './lines.js'
 import { Pools } from './pools.js'
 import { isSameStream } from './stream-reader.js'
@@ -35,6 +36,8 @@ export class GroupTracker {
   /** An estimate of the groups that the index lacks. */
   unindexed = 0
   readonly pools: Pools
+  /** By database. */
+  readonly letters: readonly LetterCensus[]
   readonly keyspace: Keyspace
   readonly visitor: StreamVisitor
   readonly #index = new HealthIndex(HTTP_GROUPS_MAX)
@@ -56,7 +59,8 @@ export class GroupTracker {
     this.#stuckSeconds = values.httpStuckSeconds
     this.keyspace = reader.keyspace
     this.pools = new Pools(reader)
-    this.visitor = new StreamVisitor(reader, values, this.#index, this.pools)
+    this.letters = this.keyspace.databases.map(db => new LetterCensus(reader, db))
+    this.visitor = new StreamVisitor(reader, values, this.#index, this.pools, this.letters)
   }
 
   /** Forgets what a flush, a swap or a new setting has made void. Returns whether there was any. */
@@ -113,6 +117,10 @@ export class GroupTracker {
 
   *takeCensus(): Task<void> {
     for (const db of this.keyspace.databases) yield* this.#census(db)
+  }
+
+  *countLetters(): Task<void> {
+    for (const census of this.letters) yield* census.update()
   }
 
   /** Reads the streams that may be in trouble though nobody has used them. */

@@ -23,6 +23,7 @@ const SCHEDULES: readonly Schedule[] = [
   { task: tracker => tracker.takeCensus(), busyShare: 0.4, idleShare: 0.5, delayMs: 500 },
   { task: tracker => tracker.readDue(), busyShare: 0.15, idleShare: 0.5, delayMs: 500 },
   { task: tracker => tracker.takeSurvey(), busyShare: 0.02, idleShare: 0.05, delayMs: 1000 },
+  { task: tracker => tracker.countLetters(), busyShare: 0.05, idleShare: 0.25, delayMs: 1000 },
   { task: tracker => tracker.readLarge(), busyShare: 0.02, idleShare: 0.1, delayMs: 2000 },
   { task: tracker => tracker.refill(), busyShare: 0.01, idleShare: 0.1, delayMs: 2000 },
   { task: tracker => tracker.refreshIndexed(), busyShare: 0.005, idleShare: 0.02, delayMs: 5000 },
@@ -141,6 +142,7 @@ function* catchUp(tracker: GroupTracker): Task<void> {
   yield* tracker.readLarge()
   yield* tracker.refill()
   yield* tracker.takeSurvey()
+  yield* tracker.countLetters()
 }
 
 /** Returns the steps taken. */

@@ -3,6 +3,7 @@
 import { unlessCorrupt } from '../../base/errors.js'
 import type { GroupLimit } from '../../base/policy-options.js'
 import { formatId, ID_MAX, ID_MIN, previousId } from '../../base/stream-id.js'
+import { waitingLetters } from '../../commands/stream/delivery/letter-count.js'
 import { PACKED } from '../../keyspace/key-entry.js'
 import { Queue } from '../../types/stream/scheduler/hold.js'
 import { ConsumerGroup, PackedStream } from '../../types/stream/stream-api.js'
@@ -95,7 +96,7 @@ export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup
   const firstSeenMs = idMs <= atMs && waitingSinceMs < (deliveredMs ?? atMs) ? waitingSinceMs : atMs
   const readMs = lastReadMs(reader, at, group, atMs)
   const deadLettered = record?.counter('dead-lettered') ?? 0
-  const letters = deadLettered - (record?.counter('redriven') ?? 0)
+  const letters = waitingLetters(delivery)
   return {
     db,
     key,

@@ -15,7 +15,7 @@ export function describeQueue(
   ackWaitMs: number,
   seesReaders: boolean,
 ): PrefixQueue {
-  const { oldestReadyMs, idleMs, stuckStreams, warningStreams } = queue
+  const { oldestReadyMs, idleMs, stuckStreams, warningStreams, deadLetters } = queue
   const isBehind = (oldestReadyMs ?? 0) >= stuckMs
   const idleMaxMs = Math.max(stuckMs, queue.pending > 0 ? ackWaitMs : 0)
   const findings: [applies: boolean, severity: Severity, reason: () => string][] = [
@@ -23,6 +23,7 @@ export function describeQueue(
     [isBehind && (idleMs ?? 0) >= idleMaxMs, 'stuck', () => `no worker has read for ${duration(idleMs!)}`],
     [stuckStreams > 0, 'warning', () => `${counted(stuckStreams, 'stream is', 'streams are')} stuck`],
     [isBehind, 'warning', () => `the next stream has waited ${duration(oldestReadyMs!)} for its turn`],
+    [deadLetters > 0, 'warning', () => `${counted(deadLetters, 'dead letter is', 'dead letters are')} waiting`],
     [warningStreams > 0, 'warning', () => `${counted(warningStreams, 'stream has', 'streams have')} a warning`],
   ]
   const found = findings.filter(([applies]) => applies)

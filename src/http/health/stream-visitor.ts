@@ -16,6 +16,7 @@ import { NAME_BYTES_MAX } from '../names.js'
 import { diagnose, worstFirst } from './diagnosis.js'
 import type { Diagnosis } from './diagnosis.js'
 import type { HealthIndex } from './health-index.js'
+import type { LetterCensus } from './letter-census.js'
 import { Word } from './lines.js'
 import { observe, openGroup } from './observation.js'
 import type { OpenStream } from './observation.js'
@@ -31,12 +32,21 @@ export class StreamVisitor {
   readonly #values: ConfigValues
   readonly #index: HealthIndex
   readonly #pools: Pools
+  readonly #letters: readonly LetterCensus[]
 
-  constructor(reader: StreamReader, values: ConfigValues, index: HealthIndex, pools: Pools) {
+  /** @param letters by database */
+  constructor(
+    reader: StreamReader,
+    values: ConfigValues,
+    index: HealthIndex,
+    pools: Pools,
+    letters: readonly LetterCensus[],
+  ) {
     this.#reader = reader
     this.#values = values
     this.#index = index
     this.#pools = pools
+    this.#letters = letters
   }
 
   isRanked(key: string): boolean {
@@ -51,6 +61,7 @@ export class StreamVisitor {
     const { records, expiries } = db.generation.directory
     const statsTable = db.generation.startStatsTable()
     const key = records.name(ref)
+    this.#letters[db.index].noteUse(key)
     if (!this.#reader.shows(key, expiries.get(ref))) return this.#pass(db, ref, key, State.Hidden, 0)
     const isRanked = this.isRanked(key)
     if (!isRanked && db.prefixes?.covers(key) !== true) return this.#pass(db, ref, key, State.Current, 0)

@@ -99,5 +99,6 @@ export const PREFIX_METRICS: readonly (readonly [
   ['prefix_ready_age_seconds', 'Wait of the next stream for a reader.', queue => (queue.oldestReadyMs ?? 0) / 1000],
   ['prefix_idle_seconds', 'Time since a worker last read.', queue => queue.idleMs && queue.idleMs / 1000],
   ['prefix_blocked_readers', 'Workers that wait for an entry.', queue => queue.blockedReaders],
+  ['prefix_dead_letters_waiting', 'Dead letters of all streams, also of deleted ones.', queue => queue.deadLetters],
   ['prefix_stuck', '1 if streams are ready and no worker reads.', queue => Number(queue.severity === 'stuck')],
 ]

@@ -29,6 +29,7 @@ const id = { ...text, pattern: '^\\d{1,20}(-\\d{1,20})?$' }
 const stream = { db: whole, stream: name }
 const group = { ...stream, group: name }
 const tenant = { ...group, tenant: name }
+const prefixGroup = { db: whole, prefix: name, group: name }
 const paging = { cursor: id, count: integer(1, 200) }
 
 const OPTION_SCHEMAS: Record<OptionKind, Schema> = {
@@ -73,6 +74,7 @@ export const GET_SCHEMAS: Record<keyof GetRoutes, Schema> = {
   '/api/tenant': object(tenant),
   '/api/pending': object(group, { ...paging, consumer: name, trimmedOnly: flag }),
   '/api/dead-letters': object(group, paging),
+  '/api/prefix-letters': object(prefixGroup, { ...paging, cursor: { ...text, maxLength: 4 * NAME_BYTES_MAX + 64 } }),
 }
 
 export const POST_SCHEMAS: Record<keyof PostRoutes, Schema> = {
@@ -84,13 +86,16 @@ export const POST_SCHEMAS: Record<keyof PostRoutes, Schema> = {
   ),
   '/api/ack': object({ ...group, ids: list(id) }),
   '/api/release': object({ ...group, ids: list(id) }),
-  '/api/redrive': object(group, { count: integer(1) }),
+  '/api/redrive': object(group, { count: integer(1), tenant: name, letters: list(id) }),
+  '/api/delete-letters': object({ ...group, letters: list(id) }),
+  '/api/prefix-redrive': object(prefixGroup, { count: integer(1), tenant: name }),
+  '/api/prefix-pause': object({ ...prefixGroup, pauseMs: { ...whole, nullable: true } }),
   '/api/rewind': object({ ...group, toMs: whole }),
   '/api/trim': object(stream, { maxLen: whole, minId: id, ackedOnly: flag }),
   '/api/stream-policy': object({ ...stream, policy: policy(STREAM_OPTIONS) }),
   '/api/group-policy': object({ ...group, policy: policy(GROUP_OPTIONS) }),
   '/api/tenant-limits': object({ ...tenant, limits: policy(TENANT_OPTIONS) }),
-  '/api/tenant-purge': object(tenant),
+  '/api/tenant-purge': object(tenant, { retries: flag }),
 }
 
 /**

@@ -1,0 +1,101 @@
+// The dialogs that redrive and purge dead letters.
+
+import type { ReactNode } from 'react'
+import type { DeadLetter, GroupDetail, GroupRef, PrefixQueueDetail } from '../../src/http/api.js'
+import { Confirm } from '../components/dialog.js'
+import { Field } from '../components/form.js'
+import type { FormValues } from '../components/form.js'
+import { Name } from '../components/layout.js'
+import { groupRef, post, prefixGroupRef } from '../lib/client.js'
+import { entryCount, parseCount, plural } from '../lib/format.js'
+import { purgeTenant } from './tenant.js'
+
+/** One call may move fewer than requested. The fixed total ends the loop even if the letters keep failing. */
+async function redriveUpTo(wanted: number, send: (count: number) => Promise<{ count: number }>): Promise<string> {
+  let moved = 0
+  while (moved < wanted) {
+    const { count } = await send(wanted - moved)
+    if (count === 0) break
+    moved += count
+  }
+  return `Sent ${plural(moved, 'dead letter')} back to the group.`
+}
+
+export function RedriveDialog({ group }: { group: GroupDetail | PrefixQueueDetail }): ReactNode {
+  const run = (values: FormValues): Promise<string> => {
+    const tenant = values.tenant || undefined
+    return redriveUpTo(parseCount(values.count), count =>
+      'prefix' in group
+        ? post('/api/prefix-redrive', { ...prefixGroupRef(group), count, tenant })
+        : post('/api/redrive', { ...groupRef(group), count, tenant }),
+    )
+  }
+  return (
+    <Confirm title="Redrive dead letters" target={group} verb="Redrive" run={run}>
+      <p>
+        Dead letters return to this group, oldest first, with a fresh delivery count. Fix the cause first, or they will
+        fail again.
+      </p>
+      <Field
+        label="Number of letters"
+        name="count"
+        type="number"
+        min={1}
+        defaultValue={group.deadLetters || 100}
+        required
+      />
+      {typeof group.policy?.fairBy === 'string' && (
+        <Field label="Only of the tenant" hint="Leave it empty for all tenants" name="tenant" />
+      )}
+    </Confirm>
+  )
+}
+
+interface LetterProps {
+  /** The group that the letter comes from. */
+  readonly target: GroupRef
+  readonly letter: DeadLetter
+}
+
+export function RedriveLetterDialog({ target, letter }: LetterProps): ReactNode {
+  const run = async (): Promise<string> => {
+    const { count } = await post('/api/redrive', { ...target, letters: [letter.id] })
+    if (count > 0) return 'Sent the dead letter back to the group.'
+    throw new Error(
+      'Nothing was sent back. The letter is gone or in another dead-letter stream, its ID is in use in the group, ' +
+        'or the filter excludes it.',
+    )
+  }
+  return (
+    <Confirm title="Redrive the dead letter" target={target} verb="Redrive" run={run}>
+      <p>
+        The entry <code>{letter.originalId}</code> returns to this group with a fresh delivery count. The other letters
+        stay.
+      </p>
+    </Confirm>
+  )
+}
+
+export function PurgeLetterDialog(props: LetterProps & { mayPurgeTenant: boolean }): ReactNode {
+  const { target, letter, mayPurgeTenant } = props
+  const { tenant } = letter
+  const run = async (values: FormValues): Promise<string> => {
+    const { count } = await post('/api/delete-letters', { ...target, letters: [letter.id] })
+    const letters = plural(count, 'dead letter')
+    if (tenant === null || values.withTenant === undefined) return `Purged ${letters}.`
+    return `Purged ${letters} and ${entryCount(await purgeTenant({ ...target, tenant }, true))}.`
+  }
+  return (
+    <Confirm title="Purge the dead letter" target={target} verb="Purge" run={run} destructive>
+      <p>
+        The letter of the entry <code>{letter.originalId}</code> is deleted, and can no longer be redriven.
+      </p>
+      {tenant !== null && mayPurgeTenant && (
+        <label>
+          <input type="checkbox" name="withTenant" /> Also purge the undelivered entries and retries of the tenant{' '}
+          <Name value={tenant} />
+        </label>
+      )}
+    </Confirm>
+  )
+}
