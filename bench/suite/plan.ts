@@ -55,6 +55,9 @@ const MAILBOX_SECONDS = {
 }
 const QUEUE_SECONDS: Record<QueueMode, number> = { batched: 26, each: 36, work: 60, single: 70 }
 const LIBRARY_SECONDS = {
+  'worker-1': 40,
+  'worker-16': 40,
+  'worker-256': 40,
   'mailbox-materialize': 45,
   'mailbox-materialize-streams': 40,
   ...Object.fromEntries(Object.entries(QUEUE_SECONDS).map(([mode, seconds]) => [`queue-${mode}`, seconds])),

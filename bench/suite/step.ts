@@ -25,6 +25,8 @@ const QUEUE_MESSAGES = 20_000
 /** The modes with one caller take twenty times as long per message. */
 const QUEUE_SHARES: Record<QueueMode, number> = { batched: 1, each: 1, work: 0.15, single: 0.15 }
 const QUEUE_PREFIX = 'queue-'
+/** The concurrency follows it. */
+const WORKER_PREFIX = 'worker-'
 const ROW_ROUNDS = 5
 /** At these fractions of a row's size, each turn is still a whole number of read batches. */
 const ROW_SIZE_STEPS = 50
@@ -57,6 +59,14 @@ async function compareQueueLibrary(): Promise<Figures[]> {
   const of = await alternate(scale < 1 ? 1 : 3, peer => measureQueueLibrary(peer, mode, count, warmUp * share))
   const ours = { perS: of('millrace', 'perS'), cpuUs: of('millrace', 'serverUs') }
   return [{ ...ours, peerPerS: of('redis', 'perS'), peerCpuUs: of('redis', 'serverUs') }]
+}
+
+async function compareWorkers(): Promise<Figures[]> {
+  const { measureWorker } = await import('./workers.js')
+  const measure = (peer: Peer): Promise<Figures> => measureWorker(peer, Number(name.slice(WORKER_PREFIX.length)), scale)
+  const { perS, cpuUs } = await Peer.millrace().use(measure)
+  const peer = await onServer(measure)
+  return [{ perS, cpuUs, peerPerS: peer.perS, peerCpuUs: peer.cpuUs }]
 }
 
 async function unbatchedMailbox(): Promise<Figures[]> {
@@ -95,7 +105,7 @@ const SECTIONS: Record<Section, () => Promise<Figures[]>> = {
     return [await onServer(peer => restartFigures(peer, Math.ceil(RESTART_ENTRIES * scale)))]
   },
   mailbox: name === 'buckets' || name === 'stream' ? unbatchedMailbox : mailboxService,
-  libraries: name.startsWith(QUEUE_PREFIX) ? compareQueueLibrary : compareRow,
+  libraries: name.startsWith(QUEUE_PREFIX) ? compareQueueLibrary : name.startsWith(WORKER_PREFIX) ? compareWorkers : compareRow,
   commands: compareRow,
 }
 

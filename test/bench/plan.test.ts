@@ -37,7 +37,7 @@ t.test('RabbitMQ runs durable and retries only', async t => {
 
 t.test('comparisons name existing cases, and fall back on Valkey', async t => {
   for (const { name, server } of plan([millrace, valkey, kvrocks], { minutes: 10, only: ['commands', 'libraries'] })) {
-    t.ok(name.startsWith('queue-') || rows.some(row => row.name === name), name)
+    t.ok(/^(queue|worker)-/.test(name) || rows.some(row => row.name === name), name)
     t.equal(server, valkey)
   }
   t.throws(() => plan(all, { minutes: 10, only: ['queue', 'typo'] }), /--only typo: .* choose from workloads, queue/)
