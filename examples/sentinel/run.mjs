@@ -1,6 +1,6 @@
 // Failover under Redis Sentinel: node examples/sentinel/run.mjs [JOBS]
 // Starts a primary, two replicas and three sentinels on loopback, and kills the primary halfway through the jobs while
-// ioredis workers go on. Exits with status 0 when every job is done and the old primary has rejoined as a replica.
+// the workers go on. Exits with status 0 when every job is done and the old primary has rejoined as a replica.
 // Needs redis-server on the PATH, or its path in REDIS_SERVER.
 
 import { spawn } from 'node:child_process'
@@ -12,6 +12,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { Redis } from 'ioredis'
+import { ensureGroup, Worker } from 'millrace/delivery'
 
 const JOBS = Number(process.argv[2] ?? 10_000)
 const BATCH = Math.min(1000, Math.ceil(JOBS / 10))
@@ -49,10 +50,10 @@ for (const port of sentinels) await until(async () => /slaves=2,sentinels=3/.tes
 console.log(`primary ${servers[0]}, replicas ${servers.slice(1).join(' ')}, sentinels ${sentinels.join(' ')}`)
 
 const redis = viaSentinel()
-await redis.xgroup('CREATE', 'jobs', 'workers', '0', 'MKSTREAM')
+await ensureGroup(redis, 'jobs', 'workers', { ackWaitMs: 2000 })
 // The stream must remember a whole batch, for as long as it may be repeated.
 await redis.call('XCFGSET', 'jobs', 'IDMP-MAXSIZE', BATCH, 'IDMP-DURATION', 3600)
-for (const name of ['ann', 'bob', 'cat']) void work(name)
+for (const name of ['ann', 'bob', 'cat']) await work(name)
 
 let killed
 for (let first = 0; first < JOBS; first += BATCH) {
@@ -87,22 +88,11 @@ function add(from, to) {
   })
 }
 
-/** A failover can lose a reply or an acknowledgement, so workers claim idle jobs and their work is idempotent. */
-async function work(name) {
-  const worker = viaSentinel()
-  for (;;) {
-    try {
-      const [, claimed] = await worker.xautoclaim('jobs', 'workers', name, 2000, '0')
-      const read = await worker.xreadgroup('GROUP', 'workers', name, 'COUNT', 50, 'BLOCK', 500, 'STREAMS', 'jobs', '>')
-      const transaction = worker.multi()
-      for (const [id, [, job]] of [...claimed, ...(read?.[0][1] ?? [])])
-        transaction.sadd('done', job).xack('jobs', 'workers', id)
-      await transaction.exec()
-    } catch (error) {
-      console.log(`${name} retries: ${error.message}`)
-      await sleep(500)
-    }
-  }
+/** A failover can lose an acknowledgement, so a job may come again and its work is idempotent. */
+async function work(consumer) {
+  const handler = ({ fields }) => redis.sadd('done', fields.job)
+  const worker = await Worker.start({ redis, key: 'jobs', group: 'workers', consumer, handler })
+  worker.on('error', error => console.log(`${consumer} retries: ${error.message}`))
 }
 
 function viaSentinel() {

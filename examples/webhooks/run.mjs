@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Cluster, Redis } from 'ioredis'
-import { deletePrefix, getGroupPolicy, PrefixWorker, redrive, setPrefixGroup } from 'millrace/delivery'
+import { deletePrefix, getGroupPolicy, redrive, setPrefixGroup, Worker } from 'millrace/delivery'
 import { startEndpoints } from './endpoints.mjs'
 
 const [port, endpointCount = 200, eventCount = 5] = process.argv.slice(2).map(Number)
@@ -45,7 +45,7 @@ async function post({ stream, id, fields }) {
 
 let failures = 0
 const workers = await Promise.all(
-  [1, 2].map(() => PrefixWorker.start({ redis, prefix: PREFIX, group: GROUP, handler: post })),
+  [1, 2].map(() => Worker.start({ redis, prefix: PREFIX, group: GROUP, handler: post })),
 )
 for (const worker of workers) {
   worker.on('failed', () => failures++)

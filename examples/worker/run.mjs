@@ -6,6 +6,7 @@ import { spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Redis } from 'ioredis'
+import { addMany, ensureGroup } from 'millrace/delivery'
 
 const port = Number(process.argv[2])
 const jobs = Number(process.argv[3] ?? 100_000)
@@ -15,7 +16,7 @@ const redis = new Redis(port, '127.0.0.1')
 redis.on('error', error => console.error(`reconnecting: ${error.message}`))
 
 await redis.del('jobs')
-await redis.xgroup('CREATE', 'jobs', 'workers', '0', 'MKSTREAM')
+await ensureGroup(redis, 'jobs', 'workers', { ackWaitMs: 2000 })
 const script = fileURLToPath(new URL('worker.mjs', import.meta.url))
 const workers = WORKERS.map(name => spawn(process.execPath, [script, port, name], { stdio: 'inherit' }))
 process.on('exit', () => workers.forEach(worker => worker.kill('SIGKILL'))) // should anything fail
@@ -24,14 +25,13 @@ while ((await consumerInfo('ann')) === undefined) await sleep(10) // until it re
 let annLives = true
 for (let first = 0; first < jobs; first += BATCH) {
   const added = Math.min(jobs, first + BATCH)
-  const pipeline = redis.pipeline()
-  for (let job = first; job < added; job++) pipeline.xadd('jobs', '*', 'job', job)
+  const batch = Array.from({ length: added - first }, (_, i) => ({ job: first + i }))
   // Stopped first: what ann holds while jobs are added, or is given now, stays unacknowledged.
   const inTheMiddle = annLives && added >= jobs / 2
   // After a server restart ann may still be reconnecting.
   while (inTheMiddle && (await consumerInfo('ann')).idle > 100) await sleep(10)
   if (inTheMiddle) workers[0].kill('SIGSTOP')
-  await pipeline.exec()
+  await addMany(redis, 'jobs', batch)
   if (inTheMiddle) annLives = !(await killIfItHolds(added))
 }
 if (annLives) throw new Error('ann held no job whenever it was looked at: nothing to recover')

@@ -16,23 +16,15 @@ function redisCli(input: string): string {
     .replace(/^\(\d+\.\d+s\)\n/gm, '') // redis-cli reports the duration of a slow command
 }
 
-t.test('the worker in the README gets past a poison message, also on a second run', async t => {
-  const failures = Array<string>(3).fill('failed {poison')
+t.test('the worker in the README does one job and gives up on the other, also on a second run', async t => {
+  const attempts = [1, 2, 3].map(attempt => `sending to bob, attempt ${attempt}`)
   for (let run = 0; run < 2; run++) {
     const { stdout } = await runProgramOf('README.md', [String(server.port)])
-    // After a stall, a good job may be delivered twice.
-    const lines = stdout.trim().split('\n')
-    t.same(new Set(lines), new Set(['finished resize', 'failed {poison', 'finished upload', 'dead letter {poison']))
-    t.same(
-      lines.filter(line => line.startsWith('failed')),
-      failures,
-    )
+    const lines = ['sending to ann@example.com, attempt 1', ...attempts, 'gave up on bob: no such address']
+    t.same(stdout.trim().split('\n'), lines)
   }
-  t.equal(redisCli('XREDRIVE demo workers\n'), '(integer) 1\n')
-})
-
-t.test('the library worker in the README handles its job and stops', async t => {
-  t.equal((await runProgramOf('README.md', [String(server.port)], 1)).stdout, 'sending to ann@example.com\n')
+  t.match(redisCli('XRANGE emails:dead - +\n'), /"dead.error"\s+\d+\) "no such address"/)
+  t.equal(redisCli('XREDRIVE emails senders\n'), '(integer) 2\n')
 })
 
 t.test('the first queue retries its second job, and gets it back from the dead letters', async t => {

@@ -1,4 +1,4 @@
-// The README's worker example, unchanged, while the server is killed during checkpoints. WORKER_JOBS jobs (10,000).
+// The worker example, unchanged, while the server is killed during checkpoints. WORKER_JOBS jobs (10,000).
 
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'

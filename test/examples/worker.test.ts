@@ -1,4 +1,4 @@
-// The example that README shows: four workers, one killed in the middle, every job done exactly once. WORKER_JOBS jobs
+// The worker example: four workers, one killed in the middle, every job done exactly once. WORKER_JOBS jobs
 // (5,000).
 
 import { execFile } from 'node:child_process'
