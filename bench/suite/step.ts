@@ -105,7 +105,11 @@ const SECTIONS: Record<Section, () => Promise<Figures[]>> = {
     return [await onServer(peer => restartFigures(peer, Math.ceil(RESTART_ENTRIES * scale)))]
   },
   mailbox: name === 'buckets' || name === 'stream' ? unbatchedMailbox : mailboxService,
-  libraries: name.startsWith(QUEUE_PREFIX) ? compareQueueLibrary : name.startsWith(WORKER_PREFIX) ? compareWorkers : compareRow,
+  libraries: name.startsWith(QUEUE_PREFIX)
+    ? compareQueueLibrary
+    : name.startsWith(WORKER_PREFIX)
+      ? compareWorkers
+      : compareRow,
   commands: compareRow,
 }
 

@@ -29,7 +29,12 @@ async function openDelivery({ host, port }: Peer): Promise<Library> {
   await setStreamPolicy(redis, 'q', { maxLen: 0 })
   return {
     jobs: 400_000,
-    add: bodies => addMany(redis, 'q', bodies.map(b => ({ b }))),
+    add: bodies =>
+      addMany(
+        redis,
+        'q',
+        bodies.map(b => ({ b })),
+      ),
     async start(concurrency, handler) {
       const worker = await Worker.start({ redis, key: 'q', group: 'g', concurrency, handler })
       return async () => {
@@ -59,7 +64,7 @@ function openBullMq({ host, port }: Peer): Library {
 export async function measureWorker(peer: Peer, concurrency: number, scale: number): Promise<Figures> {
   const library = peer.name === 'millrace' ? await openDelivery(peer) : openBullMq(peer)
   const count = Math.ceil(library.jobs * scale)
-  for (let added = 0; added < count; ) {
+  for (let added = 0; added < count;) {
     await library.add(Array.from({ length: Math.min(BULK_JOBS, count - added) }, () => payload(added++, JOB_BYTES)))
   }
   const state = { done: 0 }

@@ -76,22 +76,29 @@ await until(async () => (await isInSync(killed)) && (await admin.get(killed).sca
 console.log(`${killed} is back as a replica and has all results`)
 process.exit(0)
 
-/** Repeats a batch until a replica has it. IDMP keeps the repeats from adding a job twice. */
-function add(from, to) {
+/** Repeats some writes until a replica has them, because a failover loses the others. */
+function replicate(write) {
   return until(async () => {
     const connection = redis.stream
     const pipeline = redis.pipeline()
-    for (let job = from; job < to; job++) pipeline.xadd('jobs', 'IDMP', 'producer', job, '*', 'job', job)
+    write(pipeline)
     const replies = await pipeline.wait(1, 1000).exec()
     // WAIT on a new primary says nothing about what the old one acknowledged.
     return redis.stream === connection && replies.every(([error]) => error === null) && replies.at(-1)[1] >= 1
   })
 }
 
+/** IDMP keeps the repeats from adding a job twice. */
+function add(from, to) {
+  return replicate(pipeline => {
+    for (let job = from; job < to; job++) pipeline.xadd('jobs', 'IDMP', 'producer', job, '*', 'job', job)
+  })
+}
+
 /** A failover can lose an acknowledgement, so a job may come again and its work is idempotent. */
 async function work(consumer) {
-  const handler = ({ fields }) => redis.sadd('done', fields.job)
-  const worker = await Worker.start({ redis, key: 'jobs', group: 'workers', consumer, handler })
+  const handler = entries => replicate(pipeline => entries.forEach(({ fields }) => pipeline.sadd('done', fields.job)))
+  const worker = await Worker.start({ redis, key: 'jobs', group: 'workers', consumer, batch: { size: 50 }, handler })
   worker.on('error', error => console.log(`${consumer} retries: ${error.message}`))
 }
 
