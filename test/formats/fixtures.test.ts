@@ -25,6 +25,7 @@ import { policiesOf, POLICY_DELAY_MS, POLICY_KEYS } from './policy-workload.js'
 import { PREFIX_DELAY_MS, PREFIX_READY_STREAMS, PREFIXES } from './prefix-workload.js'
 import { NAMED_DELAY_MS, NAMED_KEYS, namedSchedulesOf } from './named-workload.js'
 import { OWN_DELAY_MS, OWN_KEYS, ownPoliciesOf } from './own-workload.js'
+import { ATTEMPT_WAIT_MS } from './attempt-workload.js'
 import { TENANT_PAUSE_MS } from './tenant-workload.js'
 import { run, stateOf, streamOf } from './workload.js'
 
@@ -156,6 +157,29 @@ for (let version = FIRST; version <= LAST; version++) {
         [await f.info('streams'), await f.info('timed_out'), await f.info('scheduled_added')],
         [count, count, count],
       )
+    })
+  }
+
+  if (version >= 12) {
+    t.test(`version ${version}: timeouts, cancellations and the lengths of waits are kept`, async t => {
+      const f = new TimerFixture(t, {}, {})
+      f.dir = copyOf(t, 'attempts')
+      // A wait without its length would last a year with this clock.
+      f.clock.step(expected.nowMs - 365 * 24 * 3_600_000 - f.clock.nowMs())
+      t.equal(await checkTool([f.dir], QUIET), 0)
+      await f.open()
+      f.pass(0)
+      const read = async (key: string) => {
+        const reply = await f.run(`XREADGROUP GROUP g c WITHDELIVERY STREAMS ${key} >`)
+        return (reply as [string, unknown[][]][])[0][1].map(entry => entry.slice(1).join())
+      }
+      for (const key of ['stored', 'journaled']) {
+        t.match(String(await f.run(`XRANGE ${key}:dead - +`)), /dead\.error,refused,n,2$/)
+        t.same(await f.run(`XEXTEND ${key} g c IDS 1 3-0 DELIVERY 1`), [-1])
+        t.same(await read(key), ['n,1,2,2', 'n,6,1,0'])
+      }
+      f.pass(ATTEMPT_WAIT_MS + 1000)
+      for (const key of ['stored', 'journaled']) t.same(await read(key), ['n,4,2,0', 'n,7,1,0'])
     })
   }
 

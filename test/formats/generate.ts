@@ -9,6 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Redis } from 'ioredis'
 import { startServer } from '../support/start-server.js'
 import { pack } from './archive.js'
+import { writeAttempts } from './attempt-workload.js'
 import { deltaValuesOf, writeDeltas } from './delta-workload.js'
 import { scheduleOnce, writeFair } from './fair-workload.js'
 import { namedSchedulesOf, writeNamedSchedules } from './named-workload.js'
@@ -92,6 +93,12 @@ await session('tenants', async client => {
   await writeTenants(client, 'stored')
   await client.save()
   await writeTenants(client, 'journaled')
+})
+
+await session('attempts', async client => {
+  await writeAttempts(client, 'stored')
+  await client.save()
+  await writeAttempts(client, 'journaled')
 })
 
 await session('own', async client => {
