@@ -264,20 +264,26 @@ export class PrefixModel implements Model {
     await this.#client.expect(`XGROUP DESTROY ${key} g`, 1)
   }
 
+  /**
+   * A server notices idleness at some time within the first second, which depends on the stream's form. So time goes on
+   * while a stream may be either there or gone.
+   */
   async #passSecond(): Promise<void> {
-    await this.#host.pass(999)
-    await this.#host.pass(1)
-    for (const [key, stream] of this.#streams) {
-      const isIdle = stream.entries.length + stream.group.pending.length === 0
-      stream.group.expire(this.#host.nowMs())
-      if (isIdle) await this.#age(key, stream)
-    }
+    do {
+      await this.#host.pass(999)
+      await this.#host.pass(1)
+      for (const [key, stream] of this.#streams) {
+        const isIdle = stream.entries.length + stream.group.pending.length === 0
+        stream.group.expire(this.#host.nowMs())
+        if (isIdle && ++stream.idleSeconds !== IDLE_SECONDS) await this.#checkIdle(key, stream)
+      }
+      this.#collectLetters()
+    } while ([...this.#streams.values()].some(({ idleSeconds }) => idleSeconds === IDLE_SECONDS))
   }
 
-  /** The server notices idleness at some time within the first second. */
-  async #age(key: string, stream: StreamModel): Promise<void> {
+  async #checkIdle(key: string, { idleSeconds }: StreamModel): Promise<void> {
     const exists = (await this.#client.call(`EXISTS ${key}`)) === 1
-    if (++stream.idleSeconds !== IDLE_SECONDS) assert.equal(exists, stream.idleSeconds < IDLE_SECONDS, `${key} exists`)
+    assert.equal(exists, idleSeconds < IDLE_SECONDS, `${key} exists`)
     if (exists) return
     this.#streams.delete(key)
     this.#host.note('deleted when idle')
