@@ -65,3 +65,23 @@ t.test('after its policy is cleared, a group that one read names twice is served
     ['s', [['3-0', ['k', 'v']]]],
   ])
 })
+
+t.test('tenants take their turns in the same order in both forms of a stream, however it was indexed', async t => {
+  const orders = []
+  for (const packedMaxBytes of [0, 32_768]) {
+    const f = await TimerFixture.start(t, { packedMaxBytes })
+    const add = (from: number, to: number) =>
+      f.run(
+        Array.from({ length: to - from }, (_, i) => `XADD s ${from + i} f ${(from + i) % 7} p ${(from + i) % 3}`).join(
+          '; ',
+        ),
+      )
+    await add(1, 7)
+    await f.run('XGROUP CREATE s g 0; XCFGSET s GROUP g PRIORITYBY p')
+    await add(7, 257)
+    await f.run('XCFGSET s GROUP g FAIRBY f')
+    orders.push(await f.run('XREADGROUP GROUP g c COUNT 7 STREAMS s >'))
+    await f.replay()
+  }
+  t.same(orders[1], orders[0])
+})

@@ -14,7 +14,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { HeldEntries } from './delivery/deleted-entries.js'
-import { indexAdded } from './delivery/indexing.js'
+import { indexAdded, mayNeedIndexing } from './delivery/indexing.js'
 import { checkTenantBacklogs, mayLimitTenants } from './delivery/tenant-backlog.js'
 import {
   tryParse,
@@ -173,7 +173,7 @@ function runAdd(ctx: CommandContext, options: AddOptions): void {
   journalAdd(ctx, options, id)
   ctx.signalModified(key)
   ctx.notify('t', 'xadd', key)
-  if (stream?.object !== undefined && stream.policy?.hasIndexedGroups === true) indexAdded(ctx, key, stream)
+  if (stream !== undefined && mayNeedIndexing(stream)) indexAdded(ctx, key, stream)
 }
 
 function runAddWith(ctx: CommandContext, options: AddOptions): void {
@@ -202,7 +202,7 @@ function runAddWith(ctx: CommandContext, options: AddOptions): void {
     ctx.notify('t', 'xtrim', key)
     held?.releaseTrimmed()
   }
-  if (stream.object !== undefined && stream.policy?.hasIndexedGroups === true) indexAdded(ctx, key, stream)
+  if (mayNeedIndexing(stream)) indexAdded(ctx, key, stream)
 }
 
 function journalTrimmedAdd(ctx: CommandContext, options: AddOptions, id: StreamId, trimmed: TrimOutcome): void {

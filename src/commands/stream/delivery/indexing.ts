@@ -64,6 +64,11 @@ export function nextAdvanceMs(ctx: CommandContext, group: StreamGroup): number {
   return Math.min(dueMs, ctx.nowMs + (indexRoom(ctx, delivery) > 0 ? 0 : SPACE_POLL_MS))
 }
 
+/** The length is asked first, which spares most packed streams the opening of their policy. */
+export function mayNeedIndexing(stream: StreamValue): boolean {
+  return stream.length >= GATHERED_ENTRIES && stream.policy?.hasIndexedGroups === true
+}
+
 /** As the last change of an XADD to a stream with indexed groups. */
 export function indexAdded(ctx: CommandContext, key: string, stream: StreamValue): void {
   if (ctx.replaying || Number(stream.entriesAdded) % GATHERED_ENTRIES !== 0) return
