@@ -50,8 +50,16 @@ export function isThenable(value: unknown): value is PromiseLike<unknown> {
 export function asError(thrown: unknown): Error {
   try {
     if (thrown instanceof Error && typeof thrown.message === 'string') return thrown
-    return new Error(String(thrown), { cause: thrown })
+    return new Error(textOf(thrown), { cause: thrown })
   } catch {
     return new Error('a value that cannot be converted to a string was thrown', { cause: thrown })
   }
+}
+
+/** Some libraries throw plain objects, whose string form says nothing. */
+function textOf(thrown: unknown): string {
+  const text = String(thrown)
+  if (typeof thrown !== 'object' || thrown === null || !text.startsWith('[object ')) return text
+  const { message } = thrown as { message?: unknown }
+  return typeof message === 'string' && message !== '' ? message : JSON.stringify(thrown)
 }

@@ -9,7 +9,7 @@ import { doubledMs, pause } from '../client/waiting.js'
 import { nackArguments, REASON_MAX, reasonArguments } from './arguments.js'
 import type { Failure } from './arguments.js'
 import type { Answering, Delivery, Stream } from './entry.js'
-import { isPassing, isRefusal } from './errors.js'
+import { isPassing, isRefusal, reasonOf } from './errors.js'
 import { RenewedConnection } from './primaries.js'
 import { addressOf, encodeOutcome, storeOutcome, wakeRequester } from './results.js'
 import type { Outcome, ReplyAddress } from './results.js'
@@ -96,6 +96,18 @@ export class Answers implements Answering {
     await Promise.all(this.commands.current.pipelined(() => byStreamAndNumber(deliveries).map(send)))
   }
 
+  /**
+   * For a delivery that is in doubt. If the server still has it in flight, it succeeds or goes back without counting
+   * an attempt, because a timeout could make a dead letter of a sound job.
+   */
+  settleDoubt(delivery: Delivery, isDone: boolean, result: unknown): Promise<void> {
+    const settle = async (): Promise<void> => {
+      const [state] = await this.#repeat(() => this.extend([delivery]))
+      if (state === 1) await (isDone ? this.succeed(delivery, result) : this.giveBack([delivery]))
+    }
+    return this.#track(settle())
+  }
+
   async isOwned(delivery: Delivery): Promise<boolean> {
     return delivery.revoked === undefined && (await this.#repeat(() => this.extend([delivery])))[0] === 1
   }
@@ -150,7 +162,7 @@ export class Answers implements Answering {
   async #failForGood(delivery: Delivery, failure: Failure, error: Error): Promise<void> {
     const address = this.#addressOf(delivery)
     const isStored =
-      address !== undefined && (await this.#store(address, { error: error.message.slice(0, REASON_MAX) }))
+      address !== undefined && (await this.#store(address, { error: reasonOf(error).slice(0, REASON_MAX) }))
     if ((await this.#nack([delivery], failure)) === 0 || delivery.revoked !== undefined) return
     this.#listener.dead?.(delivery, error)
     if (isStored) await this.#wake(address)

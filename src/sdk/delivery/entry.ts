@@ -1,7 +1,7 @@
 // One delivery to a consumer: the library's record of it, and the Entry that the application sees.
 
 import type { Failure } from './arguments.js'
-import type { AnyPayload, JsonName, TextFields } from './payload.js'
+import type { AnyPayload, JsonName, JsonValue, TextFields } from './payload.js'
 
 /** The flags of WITHDELIVERY. */
 const LAST_ATTEMPT = 1
@@ -27,6 +27,8 @@ export class Delivery {
   isAnswered = false
   /** Why the consumer no longer has the delivery. */
   revoked: 'lost' | 'cancelled' | undefined
+  /** It counts as lost only because its extensions got no answer. A paused server has not timed it out. */
+  isInDoubt = false
   /** Differs for all entries of all streams. */
   readonly identity: string
   readonly #answering: Answering
@@ -124,7 +126,7 @@ export class Entry<Payload = AnyPayload> {
   }
 
   /** The object, array, number or boolean in a field. Undefined if the field is absent, and null if it is empty. */
-  json<Name extends JsonName<Payload>>(name: Name): Payload[Name & keyof Payload] {
+  json<Name extends JsonName<Payload>>(name: Name): JsonValue<Payload, Name> {
     const fields = this.fields as Record<string, string>
     return Object.hasOwn(fields, name) ? JSON.parse(fields[name] || 'null') : (undefined as never)
   }

@@ -1,6 +1,7 @@
 // The errors with which a job or a request ends, and which errors of the server may pass.
 
 import { UsageError } from '../../base/errors.js'
+import { asError } from '../client/events.js'
 
 const PASSING = /^(CLUSTERDOWN|TRYAGAIN|UNCONFIRMED|NOREPLICAS|LOADING|MASTERDOWN|READONLY|BUSY) /
 
@@ -22,6 +23,12 @@ export class RequestTimeoutError extends Error {
   constructor(readonly timeoutMs: number) {
     super(`the request timed out after ${timeoutMs} ms`)
   }
+}
+
+/** Never empty: Node.js reports a host that refuses on all its addresses by an AggregateError without a message. */
+export function reasonOf(error: Error): string {
+  const first: unknown = error instanceof AggregateError ? error.errors?.[0] : undefined
+  return error.message || (first !== undefined && asError(first).message) || String(error.name)
 }
 
 /** Whether the same request may succeed later. */

@@ -60,7 +60,9 @@ export class Leases {
     for (const delivery of this.runs.held()) {
       const lease = this.#leaseOf(delivery)
       const isUnanswered = lease.overdueTicks !== undefined && ++lease.overdueTicks * this.#tickMs >= ANSWER_MS
-      if (isUnanswered && nowMs - lease.renewedMs > this.#ackWaitMs) this.runs.revoke(delivery, 'lost')
+      const hasExpired = isUnanswered && nowMs - lease.renewedMs > this.#ackWaitMs
+      // Without a number, the server cannot say later whether this very delivery has lasted.
+      if (hasExpired && !delivery.isInDoubt) this.runs.revoke(delivery, 'lost', delivery.number > 0)
       else if (!lease.isExtending && (isTime || lease.overdueTicks !== undefined)) due.push(delivery)
     }
     this.answers.commands.current.pipelined(() => {

@@ -19,10 +19,15 @@ export type TextFields<Payload> = {
 }
 
 /** The names of the fields that are stored as JSON. */
-export type JsonName<Payload> = string &
-  {
-    [Name in keyof Payload]-?: Payload[Name] extends string | ArrayBufferView | Date | undefined ? never : Name
-  }[keyof Payload]
+export type JsonName<Payload> = Payload extends unknown
+  ? string &
+      {
+        [Name in keyof Payload]-?: Payload[Name] extends string | ArrayBufferView | Date | undefined ? never : Name
+      }[keyof Payload]
+  : never
+
+/** The type of a field, in those members of a union that have the field. */
+export type JsonValue<Payload, Name> = Payload extends unknown ? Payload[Name & keyof Payload] : never
 
 /** Names and values in turn. @throws UsageError */
 export function fieldWords(fields: object): Argument[] {

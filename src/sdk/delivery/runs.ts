@@ -4,7 +4,7 @@ import { asError, isThenable } from '../client/events.js'
 import { HandlerTimeoutError } from '../client/handler-timeout.js'
 import type { Answers } from './answers.js'
 import type { Delivery } from './entry.js'
-import { CancelledError } from './errors.js'
+import { CancelledError, reasonOf } from './errors.js'
 import type { Pace } from './pace.js'
 import { inTraceOf } from './tracing.js'
 import { CONCURRENCY } from './worker-options.js'
@@ -91,7 +91,8 @@ export class Runs {
 
   /** The deliveries that must not time out. */
   *held(): Generator<Delivery> {
-    for (const run of this.#runs) yield* run.deliveries.filter(one => !one.isAnswered && one.revoked === undefined)
+    const isHeld = (one: Delivery): boolean => !one.isAnswered && (one.revoked === undefined || one.isInDoubt)
+    for (const run of this.#runs) yield* run.deliveries.filter(isHeld)
   }
 
   /** Starts the handler, or adds the delivery to a batch. There must be room. */
@@ -157,7 +158,8 @@ export class Runs {
   }
 
   /** Aborts the handler once all its entries are revoked. The slot stays taken until the handler has ended. */
-  revoke(delivery: Delivery, why: 'lost' | 'cancelled'): void {
+  revoke(delivery: Delivery, why: 'lost' | 'cancelled', isInDoubt = false): void {
+    delivery.isInDoubt = isInDoubt
     const run = this.#byEntry.get(delivery.identity)
     if (run === undefined || run.state === 'ended' || delivery.isAnswered || delivery.revoked !== undefined) return
     delivery.revoked = why
@@ -245,13 +247,14 @@ export class Runs {
     if (delivery.revoked === 'lost') {
       // Without extensions, a job that outlasts ACKWAIT ends only by a late acknowledgement. A handler without a
       // signal has surely done the whole job.
-      const isDone = hasRun && error === undefined && !this.#usesSignal && this.#options.extendMs === Infinity
-      if (!isDone) return undefined
+      const isDone = hasRun && error === undefined && !this.#usesSignal
+      if (delivery.isInDoubt && !delivery.isAnswered) return this.#answers.settleDoubt(delivery, isDone, result)
+      if (!isDone || this.#options.extendMs !== Infinity) return undefined
     }
     if (error !== undefined && error !== STOPPED) this.#listener.failed(delivery, error)
     if (delivery.isAnswered) return undefined
     if (error === undefined) return this.#answers.succeedLater(delivery, result)
-    return this.#answers.fail(delivery, { reason: error.message || String(error.name) }, error)
+    return this.#answers.fail(delivery, { reason: reasonOf(error) }, error)
   }
 
   #forget(run: Run, { identity }: Delivery): void {

@@ -47,6 +47,8 @@ export class Worker<Payload = AnyPayload> extends WarningEvents<WorkerEvents<Pay
   /** Rejects if the server cannot be reached, or the group is not defined with ACKWAIT. */
   static start<Payload = AnyPayload>(options: BatchWorkerOptions<Payload>): Promise<Worker<Payload>>
   static start<Payload = AnyPayload>(options: WorkerOptions<Payload>): Promise<Worker<Payload>>
+  // `Parameters` and `ReturnType` read the last signature, and would make a type parameter `unknown`.
+  static start(options: WorkerOptions): Promise<Worker>
   static start(options: AnyWorkerOptions): Promise<Worker> {
     // Timers and connections would otherwise stay in the caller's trace for the life of the worker.
     return untraced(async () => {
@@ -95,6 +97,7 @@ export class Worker<Payload = AnyPayload> extends WarningEvents<WorkerEvents<Pay
 export class PrefixWorker<Payload = AnyPayload> extends Worker<Payload> {
   static override start<Payload = AnyPayload>(options: BatchWorkerOptions<Payload>): Promise<PrefixWorker<Payload>>
   static override start<Payload = AnyPayload>(options: WorkerOptions<Payload>): Promise<PrefixWorker<Payload>>
+  static override start(options: WorkerOptions): Promise<PrefixWorker>
   static override start(options: AnyWorkerOptions): Promise<PrefixWorker> {
     return super.start({ ...options, extendMs: options.extendMs ?? Infinity } as WorkerOptions)
   }

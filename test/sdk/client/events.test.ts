@@ -37,6 +37,8 @@ t.test('a listener that throws is told as an error and stops nobody', async t =>
 
 t.test('whatever was thrown becomes an error', async t => {
   t.equal(asError('text').message, 'text')
+  t.equal(asError({ code: 5, message: 'plain' }).message, 'plain')
+  t.equal(asError({ code: 5 }).message, '{"code":5}')
   const error = new Error('itself')
   t.equal(asError(error), error)
 })

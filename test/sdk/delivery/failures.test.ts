@@ -137,6 +137,38 @@ t.test('while the server hangs, handlers are aborted after ACKWAIT and a stop en
   await f.run('CLIENT KILL TYPE normal')
 })
 
+t.test('a pause of the server that outlasts ACKWAIT costs no attempt', async t => {
+  const { f, redis, start, pending, letters } = await queue(t, 'MAXDELIVER 1')
+  await f.run('XCFGSET app:q GROUP g ACKWAIT 300')
+  await f.run('XCFGSET app:q GROUP other ACKWAIT 300')
+  const [{ runs, handler }, finishes] = [manualJobs(), [] as (() => void)[]]
+  const withoutSignal = () => new Promise<void>(finish => finishes.push(finish))
+  const lost = new Set<number>()
+  const workers = [await start({ handler }), await start({ group: 'other', handler: withoutSignal })]
+  workers.forEach((worker, i) => worker.on('lost', () => lost.add(i)))
+  await add(redis, 'q', { n: 1 })
+  await until('both run', () => runs.length === 1 && finishes.length === 1)
+  await f.run('CLIENT PAUSE 600000 WRITE')
+  await until('both have given up', () => lost.size === 2)
+  finishes[0]()
+  await f.run('CLIENT UNPAUSE')
+  await until('the aborted job runs again', () => runs.length === 2)
+  runs[1].finish()
+  await until('the finished job is acknowledged', async () => (await f.client.xpending('app:q', 'other'))[0] === 0)
+  await until('the other job is too', async () => (await pending()).length === 0)
+  t.same([runs[1].entry.attempt, finishes.length, await letters()], [1, 1, []])
+})
+
+t.test('an error without a message still gives a reason', async t => {
+  const { redis, start, letters } = await queue(t, 'MAXDELIVER 1')
+  const errors = [new TypeError(), new AggregateError([new Error('refused')]), { message: 'plain' }]
+  await start({ handler: ({ fields }) => Promise.reject(errors[Number(fields.n)]) })
+  for (const [n, message] of ['TypeError', 'refused', 'plain'].entries()) {
+    await t.rejects(request(redis, 'q', 'g', { n }), { message })
+    t.equal((await letters())[n]['dead.error'], message)
+  }
+})
+
 t.test('a start can wait for a server that is away', async t => {
   const { f, redis, start } = await queue(t)
   const link = await relay(t, f.server.tcpPort)

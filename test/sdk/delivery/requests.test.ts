@@ -38,6 +38,16 @@ t.test('a producer and a handler share a type, and every producing call stores o
   t.strictSame(seen, Array(6).fill(mail))
 })
 
+t.test('a payload may be a union, and the options that Worker.start takes have untyped fields', async t => {
+  type Job = { kind: 'sum'; terms: number[] } | { kind: 'echo'; text: string }
+  const { redis, start } = await queue(t)
+  const run = (entry: Entry<Job>) => (entry.fields.kind === 'echo' ? entry.fields.text : entry.json('terms').length)
+  const handler: Parameters<typeof delivery.Worker.start>[0]['handler'] = entry =>
+    entry.fields.kind && run(entry as unknown as Entry<Job>)
+  await start({ handler })
+  t.equal(await request<number, Job>(redis, 'q', 'g', { kind: 'sum', terms: [1, 2] }), 2)
+})
+
 t.test('a value is stored as text, or refused', async t => {
   const { redis } = await queue(t)
   const values = [[1, { a: 2 }], Object.create(null), new Uint8Array([104, 105]), new URL('a:b'), true, 5n, null]
