@@ -130,7 +130,8 @@ export class Client {
   #parse(): void {
     while (!this.#stopped) {
       const request = this.#parser.next()
-      if (request === undefined) return
+      // A real connection ends here once a long reply has been given up.
+      if (request === undefined) return this.#transport.isOutputLost ? this.session.onInputEnd() : undefined
       this.#stopped = this.session.onRequest(request) === 'stop'
     }
   }

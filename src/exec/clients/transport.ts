@@ -31,7 +31,6 @@ export interface ClientHandler {
    * instead of ending the connection.
    */
   waitsForServer?(): boolean
-  onInputEnd?(): void
   /** Bytes came that are no whole command yet and are kept. */
   onPartialInput?(): void
   /** Some of the output left; `unsentBytes` has become smaller. For streaming replies and output limits. */

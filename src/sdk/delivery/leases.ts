@@ -11,7 +11,6 @@ const EXTENSIONS_PER_ACK_WAIT = 3
 const TICK_MAX_MS = 1000
 /** A pause of this process is no reason to give up: the server gets so long to say whether the lease has ended. */
 const ANSWER_MS = 500
-const CANCELLED = -1
 
 interface Lease {
   /** By the monotonic clock. The server's ACKWAIT runs from about then. */
@@ -91,7 +90,7 @@ export class Leases {
       if (replies === undefined) return
       lease.renewedMs = sentMs
       lease.overdueTicks = undefined
-      if (replies[i] !== 1) this.runs.revoke(alike[i], replies[i] === CANCELLED ? 'cancelled' : 'lost')
+      this.runs.extended(alike[i], replies[i])
     })
   }
 }

@@ -2,6 +2,8 @@
 
 import { asError, isThenable } from '../client/events.js'
 import { HandlerTimeoutError } from '../client/handler-timeout.js'
+import { waitAtMost } from '../client/waiting.js'
+import { byStreamAndNumber } from './answers.js'
 import type { Answers } from './answers.js'
 import type { Delivery } from './entry.js'
 import { CancelledError, reasonOf } from './errors.js'
@@ -34,6 +36,11 @@ type Handler = (entries: unknown, signal?: AbortSignal) => unknown
 const ONE_PARAMETER = /^[\w$\s]*(=>|\(\s*([\w$]*|\{[\w$\s,:{}]*\})\s*\))/
 /** Aborts the runs that outlast the grace period of a stop. */
 const STOPPED = new Error('the worker has stopped')
+/** A batch that has taken longer to fill asks the server, before it starts, whether its entries are still wanted. */
+const UNCONFIRMED_MS = 50
+const CONFIRM_MS_MAX = 1000
+/** What XEXTEND answers for a cancelled entry. */
+const CANCELLED = -1
 
 /** A signal costs more than all the rest of a quick job, so none is made for a handler that cannot receive it. */
 export function mayUseSignal(handler: (...args: never[]) => unknown): boolean {
@@ -119,7 +126,23 @@ export class Runs {
     if (run === undefined) return
     this.#gathering = undefined
     clearTimeout(run.timer)
-    this.start(run, performance.now())
+    const start = (): void => this.start(run, performance.now())
+    if (run.isAborted || performance.now() - run.deliveries[0].receivedMs < UNCONFIRMED_MS) return start()
+    void waitAtMost(this.#confirm(run), CONFIRM_MS_MAX).then(start)
+  }
+
+  /** Revokes the entries that were cancelled or lost while their batch filled. */
+  async #confirm({ deliveries }: Run): Promise<void> {
+    const confirm = async (alike: Delivery[]): Promise<void> => {
+      const replies = await this.#answers.extend(alike).catch(this.#answers.report)
+      replies?.forEach((reply, i) => this.extended(alike[i], reply))
+    }
+    await Promise.all(byStreamAndNumber(deliveries.filter(one => one.revoked === undefined)).map(confirm))
+  }
+
+  /** Takes the reply of XEXTEND for one delivery. */
+  extended(delivery: Delivery, reply: number): void {
+    if (reply !== 1) this.revoke(delivery, reply === CANCELLED ? 'cancelled' : 'lost')
   }
 
   start(run: Run, nowMs: number): void {

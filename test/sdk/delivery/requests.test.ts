@@ -1,6 +1,7 @@
 // Producing with millrace/delivery: payloads, many entries at once, requests and their cancellation.
 
 import { Redis } from 'ioredis'
+import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import * as delivery from '../../../src/sdk/delivery/index.js'
 import { add, addMany, cancel, CancelledError, JobFailedError, request } from '../../../src/sdk/delivery/index.js'
@@ -201,4 +202,18 @@ t.test('a cancelled job is aborted or never runs, and its request is rejected', 
   t.same([names(), await letters(), await cancel(redis, 'q', 'g', runs[1].entry.id)], [['running', 'next'], [], false])
   t.match(String(await f.run('XREADGROUP GROUP other c STREAMS app:q >')), /running.*waiting.*next/)
   await worker.stop()
+})
+
+t.test('a job that is cancelled while its batch fills never runs, also before the next extension', async t => {
+  const { redis, startBatches, pending } = await queue(t)
+  const batches: string[][] = []
+  const handler = (entries: Entry[]) => void batches.push(entries.map(({ fields }) => fields.n))
+  await startBatches({ handler, batch: { size: 3, waitMs: 60_000 }, extendMs: 50_000 })
+  const id = await add(redis, 'q', { n: 'cancelled' })
+  await until('it is delivered', async () => (await pending()).length === 1)
+  await sleep(200)
+  t.equal(await cancel(redis, 'q', 'g', id), true)
+  for (const n of ['a', 'b']) await add(redis, 'q', { n })
+  await until('all three have ended', async () => batches.length > 0 && (await pending()).length === 0)
+  t.same(batches, [['a', 'b']])
 })
