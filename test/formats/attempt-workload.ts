@@ -6,7 +6,7 @@ import { run } from './workload.js'
 
 export const ATTEMPT_WAIT_MS = 3_600_000
 
-/** Entry 1 has timed out, 2 is a letter with a reason, 3 is cancelled in flight, 4 is delayed, 5 is cancelled unread. */
+/** Entry 1 timed out, 2 is a letter with a reason, 3 is cancelled in flight, 4 is delayed, 5 is cancelled unread. */
 export async function writeAttempts(client: Redis, key: string): Promise<void> {
   await run(
     client,
