@@ -1,4 +1,4 @@
-// Verifies a store in a child process: LMDB trusts its own pages, so a corrupt one can crash whoever reads it.
+// Verifies a store in a child process, because a page that is corrupt or unreadable can crash whoever reads it.
 
 import { StringDecoder } from 'node:string_decoder'
 import { ChildFailure, childOutput } from '../runtime/child-process.js'

@@ -25,13 +25,17 @@ export function flipText(dir: string, text: string): () => void {
   return () => places.forEach(at => overwrite(dir, at, Buffer.of(bytes[at])))
 }
 
-/** Makes the first value of the LMDB leaf that holds `text` reach beyond the end of the file. */
-export function breakLeaf(dir: string, text: string): void {
+/**
+ * Makes the first value of the LMDB leaf that holds `text` reach beyond the end of the file.
+ * @param isSealed false removes the leaf's seal, as if a release before format 12 had written it
+ */
+export function breakLeaf(dir: string, text: string, isSealed = true): void {
   const bytes = readFileSync(storeFile(dir))
   for (let at = -1; (at = bytes.indexOf(text, at + 1)) >= 0;) {
     const page = at - (at % PAGE_BYTES)
     const node = page + 24 + bytes.readUInt16LE(page + 24)
     overwrite(dir, node, Buffer.of(0, 0, 0, 1))
+    if (!isSealed) overwrite(dir, page + 19, Buffer.of(bytes[page + 19] & ~1))
   }
 }
 

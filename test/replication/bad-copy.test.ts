@@ -1,9 +1,11 @@
 // A full sync whose copy is corrupt: the replica keeps its data, and the primary believes only its own scrub.
 
+import type { ChildProcess } from 'node:child_process'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { walkInChild } from '../../src/integrity/walk-process.js'
+import { WalkCrash, walkInChild } from '../../src/integrity/walk-process.js'
 import { breakLeaf, flipText, markedStream, storage } from '../integrity/corrupt-store.js'
 import { caughtUp, info, startNode, until } from './harness.js'
 import type { Node } from './harness.js'
@@ -30,14 +32,30 @@ t.test('a corrupt page of the primary does not replace the data, and the primary
   t.equal(await replica.say('XLEN q', 'EXISTS stored'), '601 0')
 })
 
-t.test('a copy that crashes LMDB does not crash the replica', async t => {
-  const [primary, replica] = [await startNode(t, NO_SCRUB), await startNode(t, NO_SCRUB)]
-  await primary.say(`SET key ${'the-only-value'.repeat(100)}`, 'SAVE')
-  breakLeaf(primary.dir, 'the-only-value')
-  t.match(await refusal(replica, primary), /copy is corrupt and was discarded: .* ended with SIG/)
-  await replica.say('REPLICAOF NO ONE')
-  await until('the copy is gone', () => !existsSync(join(replica.dir, 'store/incoming')))
-  t.equal(await replica.say('MGET stored journaled'), '1 2')
+for (const isSealed of [true, false]) {
+  t.test(`a copy with a broken leaf ${isSealed ? 'with' : 'without'} a seal does not crash the replica`, async t => {
+    const [primary, replica] = [await startNode(t, NO_SCRUB), await startNode(t, NO_SCRUB)]
+    await primary.say(`SET key ${'the-only-value'.repeat(100)}`, 'SAVE')
+    breakLeaf(primary.dir, 'the-only-value', isSealed)
+    t.match(await refusal(replica, primary), /copy is corrupt and was discarded: Table records .*MDB_CORRUPTED/)
+    await replica.say('REPLICAOF NO ONE')
+    await until('the copy is gone', () => !existsSync(join(replica.dir, 'store/incoming')))
+    t.equal(await replica.say('MGET stored journaled'), '1 2')
+  })
+}
+
+t.test('a check that crashes on a page that the device cannot read is a finding', async t => {
+  const node = await startNode(t, NO_SCRUB)
+  await markedStream(node, 'q')
+  let child!: ChildProcess
+  const onChild = (message: unknown) => void (child = (message as { process: ChildProcess }).process)
+  subscribe('child_process', onChild)
+  t.teardown(() => unsubscribe('child_process', onChild))
+  const job = { store: join(node.dir, 'store'), bytesPerSecond: 1 }
+  const options = { log: node.server.log, signal: new AbortController().signal }
+  const error = await walkInChild(job, options, () => child.kill('SIGBUS')).catch(error => error)
+  t.type(error, WalkCrash)
+  t.match(error.message, /ended with SIGBUS/)
 })
 
 t.test('a report of a bad copy makes a sound primary scrub, and nothing more', async t => {
