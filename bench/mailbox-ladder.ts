@@ -43,7 +43,9 @@ function parseOptions(): Options {
     .option('--p99 <ms>', 'the latency that a server must keep', positive, P99_MS)
     .addOption(sectionsOption(SERVERS))
     .addOption(
-      new Option('--layout <name>', "Millrace's layout when unbatched").choices(['stream', 'buckets']).default('stream'),
+      new Option('--layout <name>', "Millrace's layout when unbatched")
+        .choices(['stream', 'buckets'])
+        .default('stream'),
     )
     .option('--each-second', 'also print the latency and the costs of each second')
   const options = command.parse().opts<Options>()

@@ -6,6 +6,7 @@ import type { Denial } from '../commands/acl/acl-selector.js'
 import { describeDenial } from '../commands/shared/denial-text.js'
 import type { Wait } from '../commands/table/context.js'
 import type { Server } from '../commands/table/server.js'
+import type { Gauges } from '../commands/table/session.js'
 import { Flag } from '../commands/table/spec.js'
 import type { CommandEntry } from '../commands/table/table.js'
 import type { ServerStats } from '../metrics/stats.js'
@@ -77,8 +78,11 @@ export class BlockedCommands {
   }
 
   serveReady(): void {
-    this.#host.blocked.serveReady((waiter, key) => this.#serve(waiter, key))
+    this.#host.blocked.serveReady((waiter, key) => this.#serve(waiter, key), this.#gaugesOf)
   }
+
+  readonly #gaugesOf = ({ wait, database }: Waiter<ClientSession>): Gauges =>
+    wait.threshold!.gaugesIn(this.#host.keyspace.database(database))
 
   /** False when the client was not blocked. */
   unblock(session: ClientSession, how: 'timeout' | 'error', error = UNBLOCKED): boolean {

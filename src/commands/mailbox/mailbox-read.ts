@@ -1,16 +1,19 @@
 // MBRANGE and MBREAD: the events of a mailbox after an offset, in whole groups. MBREAD stops at the watermark of the
 // user's lane, and can wait for it to pass an event. Both only read, so a replica can answer them.
 
-import { ReplyError } from '../../base/errors.js'
+import { CorruptionError, ReplyError } from '../../base/errors.js'
+import type { Database } from '../../keyspace/keyspace.js'
 import type { Reply } from '../../resp/reply.js'
+import type { HashValue } from '../../types/hash/hash-value.js'
+import { hashAt } from '../hash/hash-store.js'
 import { COUNT_ALL } from '../stream/stream-arguments.js'
 import { BLOCK_NOT, takeTimeoutMs } from '../stream/stream-read-options.js'
 import { rangeOf, replyRange } from '../stream/stream-read.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext, Wait } from '../table/context.js'
+import type { Gauges, Threshold } from '../table/session.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
-import { LANES, laneWatermark } from './lane-watermark.js'
-import type { LaneWatermark } from './lane-watermark.js'
+import { LANES, Watermarks } from './lane-watermark.js'
 import {
   COMMON,
   eventId,
@@ -111,35 +114,66 @@ export const mbrange = defineCommand<Scan & { readonly upTo: number }>({
   },
 })
 
+/** The lowest watermark that gives a reader something to tell, when it has had all up to `covered`. */
+function awaitedOffset({ state, stream, nowS }: Mailbox, { place, after }: Scan, covered: number): number {
+  if (state.isRebuilding || after < Math.max(state.gapAt(nowS), state.trim)) return covered + 1
+  if (stream === undefined || state.highest <= covered) return Infinity
+  const rank = stream.rank(eventId(place.epoch, covered + 1))
+  return rank < stream.length ? offsetOf(stream.idAtRank(rank)) : Infinity
+}
+
+/** Every record changes the shard's watermarks, and a reader needs only the change that passes its next event. */
+class LaneThreshold implements Threshold {
+  readonly key: string
+  /** A lane in an epoch. */
+  readonly gauge: number
+  level = Infinity
+
+  constructor({ watermarksKey, place, lane }: Read) {
+    this.key = watermarksKey
+    this.gauge = place.epoch * LANES + lane
+  }
+
+  /** Another epoch, or watermarks that cannot be read, end every wait. */
+  gaugesIn(db: Database): Gauges {
+    try {
+      const entry = db.findEvenExpired(this.key)
+      const marks = new Watermarks(entry?.type === 'hash' ? (entry.value as HashValue) : undefined)
+      return gauge => (Math.floor(gauge / LANES) === marks.epoch ? marks.offsetOf(gauge % LANES) : Infinity)
+    } catch (error) {
+      if (error instanceof ReplyError || error instanceof CorruptionError) return () => Infinity
+      throw error
+    }
+  }
+}
+
 /** One MBREAD, from its first try until it is answered. */
 class LaneRead implements Wait {
   readonly kind = 'stream'
-  /**
-   * Every record changes the shard's watermarks, so a reader waits on them only while its mailbox has an event above
-   * its lane's. A new epoch changes the registry.
-   */
-  readonly keys: string[]
+  readonly keys: readonly string[]
+  readonly threshold: LaneThreshold
   readonly timeoutMs: number
 
   constructor(readonly read: Read) {
-    this.keys = [read.place.stateKey, read.place.streamKey, read.registryKey]
+    this.keys = [read.place.stateKey, read.place.streamKey, read.watermarksKey, read.registryKey]
+    this.threshold = new LaneThreshold(read)
     this.timeoutMs = read.blockMs
   }
 
   /** False, and nothing written, if it may wait and has nothing to tell. */
   answer(ctx: CommandContext, mayWait: boolean): boolean {
     const { read } = this
-    const { place, after, watermarksKey } = read
-    const watermark = laneWatermark(ctx, watermarksKey, read.lane)
-    if (watermark.epoch !== place.epoch || (watermark.offset <= after && !mayWait)) {
-      return this.#write(ctx, watermark, undefined, { covered: after, events: 0 })
+    const { place, after } = read
+    const marks = new Watermarks(hashAt(ctx, read.watermarksKey))
+    const watermark = marks.offsetOf(read.lane)
+    if (marks.epoch !== place.epoch || (watermark <= after && !mayWait)) {
+      return this.#write(ctx, marks, undefined, { covered: after, events: 0 })
     }
     preloadMailbox(ctx.db, place)
     const mailbox = Mailbox.toRead(ctx, place, read.aheadS)
-    const page = pageOf(mailbox, read, watermark.offset)
-    if (!mayWait || page.events > 0 || page.covered < watermark.offset)
-      return this.#write(ctx, watermark, mailbox, page)
-    if (mailbox.state.highest > page.covered && !this.keys.includes(watermarksKey)) this.keys.push(watermarksKey)
+    const page = pageOf(mailbox, read, watermark)
+    if (!mayWait || page.events > 0 || page.covered < watermark) return this.#write(ctx, marks, mailbox, page)
+    this.threshold.level = awaitedOffset(mailbox, read, page.covered)
     return false
   }
 
@@ -151,10 +185,10 @@ class LaneRead implements Wait {
     reply.nullArray()
   }
 
-  #write(ctx: CommandContext, watermark: LaneWatermark, mailbox: Mailbox | undefined, page: Page): true {
+  #write(ctx: CommandContext, marks: Watermarks, mailbox: Mailbox | undefined, page: Page): true {
     ctx.reply.array(4)
-    ctx.reply.integer(watermark.epoch)
-    ctx.reply.integer(watermark.offset)
+    ctx.reply.integer(marks.epoch)
+    ctx.reply.integer(marks.offsetOf(this.read.lane))
     writePage(ctx, mailbox, this.read, page)
     return true
   }

@@ -1,10 +1,10 @@
 // A client as commands see it. Implemented by exec/clients/session.ts.
 
+import type { Database } from '../../keyspace/keyspace.js'
 import type { AclUser } from '../acl/acl-user.js'
 
 /** What a blocked client waits for. */
 export interface WaitTerms {
-  /** A serve() that returns false may add keys at the end. */
   readonly keys: readonly string[]
   /** Milliseconds, 0 = for ever. */
   readonly timeoutMs: number
@@ -12,6 +12,21 @@ export interface WaitTerms {
   readonly kind: string
   /** The consumer that waits, for XREADGROUP. */
   readonly reader?: { readonly group: string; readonly consumer: string }
+  /** Read when the wait begins, and after every serve() that returned false. */
+  readonly threshold?: Threshold
+}
+
+/** The present value of each gauge of a key. Infinity serves every waiter of that gauge. */
+export type Gauges = (gauge: number) => number
+
+/** For a key that changes often and has many waiters: a change serves a waiter only if its gauge reaches its level. */
+export interface Threshold {
+  /** One of the wait's keys, and always the same. */
+  readonly key: string
+  readonly gauge: number
+  readonly level: number
+  /** Runs between commands, once for all waiters of the key. Must not throw or change anything. */
+  gaugesIn(db: Database): Gauges
 }
 
 export type SubscriptionKind = 'channel' | 'pattern' | 'shard'

@@ -1,15 +1,18 @@
 // Clients that wait for keys: one queue per key and database, first come first served. A command that touches a key
 // makes it ready; when the command (transaction, script) is over, the queues of ready keys are served, again and again
 // until nothing becomes ready any more, since serving one client may wake another. A wait may also ask to be served at
-// a certain time, by itself: what it waits for comes with time, not with a command.
+// a certain time, by itself: what it waits for comes with time, not with a command. A wait with a threshold is passed
+// over until its key has reached that.
 //
 // Invariants: a waiter stands in the queue of each of its keys or in none; a client has at most one waiter.
 
 import { assert } from '../../base/assert.js'
 import type { Wait } from '../../commands/table/context.js'
+import type { Gauges } from '../../commands/table/session.js'
 import type { CommandEntry } from '../../commands/table/table.js'
 import type { Request } from '../../resp/request.js'
 import type { Deadline, Deadlines } from '../scheduler/deadlines.js'
+import { Thresholds } from './thresholds.js'
 
 /** The command that waits, for statistics and the slow log when it was served. */
 export interface WaitingCommand {
@@ -32,8 +35,6 @@ export class Waiter<S> {
   waiting = true
   /** How many queues had been served when it began to wait. */
   turn = 0
-  /** It stands in the queues of so many of its first keys. */
-  queuedKeys = 0
   constructor(
     readonly session: S,
     readonly wait: Wait,
@@ -52,6 +53,8 @@ class Queue<S> {
   readonly waiters = new Set<Waiter<S>>()
   /** How many of them each pool has. */
   readonly #pools = new Map<string, number>()
+  /** Of the waiters that have one for this key. */
+  thresholds: Thresholds<Waiter<S>> | undefined = undefined
 
   add(waiter: Waiter<S>): void {
     if (this.waiters.has(waiter)) return
@@ -61,10 +64,18 @@ class Queue<S> {
 
   delete(waiter: Waiter<S>): boolean {
     if (!this.waiters.delete(waiter)) return false
+    this.thresholds?.delete(waiter)
     const left = this.#pools.get(waiter.pool)! - 1
     if (left === 0) this.#pools.delete(waiter.pool)
     else this.#pools.set(waiter.pool, left)
     return true
+  }
+
+  /** The waiters that a change of the key may serve. One waiter without a threshold has them all asked. */
+  candidates(gaugesOf: GaugesOf<S> | undefined): Iterable<Waiter<S>> {
+    if (gaugesOf === undefined || this.thresholds?.size !== this.waiters.size) return this.waiters
+    const [first] = this.waiters
+    return this.thresholds.reached(gaugesOf(first))
   }
 
   firstOf(pool: string): Waiter<S> | undefined {
@@ -81,6 +92,9 @@ class Queue<S> {
 
 /** 'later' stops serving the key's queue; whoever returns it makes the key ready again. */
 export type Served = boolean | 'later'
+
+/** Reads the key of a waiter's threshold. */
+type GaugesOf<S> = (waiter: Waiter<S>) => Gauges
 
 const POSTPONED_MS = 50
 
@@ -137,15 +151,13 @@ export class BlockedClients<S> {
     this.#arm(waiter)
   }
 
-  /** Puts the waiter in the queues of those of its keys that are new. */
   #enqueue(waiter: Waiter<S>): void {
     let queues = this.#queues.get(waiter.database)
     if (queues === undefined) {
       queues = new Map()
       this.#queues.set(waiter.database, queues)
     }
-    for (const { keys } = waiter.wait; waiter.queuedKeys < keys.length; waiter.queuedKeys++) {
-      const key = keys[waiter.queuedKeys]
+    for (const key of waiter.wait.keys) {
       let queue = queues.get(key)
       if (queue === undefined) {
         queue = new Queue()
@@ -154,6 +166,16 @@ export class BlockedClients<S> {
       }
       queue.add(waiter)
     }
+    this.#noteThreshold(waiter)
+  }
+
+  #noteThreshold(waiter: Waiter<S>): void {
+    const { threshold } = waiter.wait
+    if (threshold === undefined || !waiter.waiting) return
+    const queue = this.#queues.get(waiter.database)?.get(threshold.key)
+    assert(queue !== undefined, 'a threshold is on a key of its wait')
+    queue.thresholds ??= new Thresholds()
+    queue.thresholds.set(waiter, threshold.gauge, threshold.level)
   }
 
   /** The time has come for `waiter`, which serveReady() will serve. */
@@ -206,8 +228,9 @@ export class BlockedClients<S> {
   /**
    * Serves the queues of all ready keys until none is ready.
    * @param serve tries one waiter and says whether it was served; may touch keys
+   * @param gaugesOf without it, thresholds hold nobody back
    */
-  serveReady(serve: (waiter: Waiter<S>, key: string) => Served): void {
+  serveReady(serve: (waiter: Waiter<S>, key: string) => Served, gaugesOf?: GaugesOf<S>): void {
     while (this.hasReady) {
       for (const waiter of this.#due.splice(0)) this.#serveDue(waiter, serve)
       const ready = this.#ready
@@ -215,15 +238,20 @@ export class BlockedClients<S> {
       for (const { database, key } of ready) {
         const queue = this.#queues.get(database)?.get(key)
         if (queue === undefined) continue
-        this.#serveQueue(queue, key, serve)
+        this.#serveQueue(queue, queue.candidates(gaugesOf), key, serve)
       }
     }
   }
 
-  #serveQueue(queue: Queue<S>, key: string, serve: (waiter: Waiter<S>, key: string) => Served): void {
+  #serveQueue(
+    queue: Queue<S>,
+    candidates: Iterable<Waiter<S>>,
+    key: string,
+    serve: (waiter: Waiter<S>, key: string) => Served,
+  ): void {
     const turn = ++this.#turn
     let emptyPools: Set<string> | undefined
-    for (const waiter of queue.waiters) {
+    for (const waiter of candidates) {
       // Who was served may have come back to the queue, and waits for the next turn then.
       if (waiter.turn >= turn) return
       if (emptyPools?.has(waiter.pool) === true) continue
@@ -235,7 +263,7 @@ export class BlockedClients<S> {
         this.remove(waiter)
         continue
       }
-      if (waiter.waiting && waiter.queuedKeys < waiter.wait.keys.length) this.#enqueue(waiter)
+      this.#noteThreshold(waiter)
       this.#arm(waiter)
       // Where all of a kind are one pool, the others stay behind a postponed one, so that they keep their order.
       if (waiter.wait.exclusive !== true || (waiter.postponed && waiter.wait.pool !== undefined)) continue
@@ -248,6 +276,7 @@ export class BlockedClients<S> {
       if (!waiter.waiting) return
       if (serve(waiter, key) === true) this.remove(waiter)
     }
+    this.#noteThreshold(waiter)
     this.#arm(waiter)
   }
 

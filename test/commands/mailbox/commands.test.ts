@@ -2,6 +2,7 @@
 
 import t from 'tap'
 import type { Test } from 'tap'
+import { Mailbox } from '../../../src/commands/mailbox/mailbox.js'
 import { JournalSink } from '../../../src/storage/wal/journal-sink.js'
 import { archived, askAt, moment } from '../../archive/support.js'
 import { differences, REDIS7, startRedis } from '../../migration/peers.js'
@@ -248,6 +249,47 @@ t.test('MBREAD waits until the watermark passes an event', async t => {
   await setWatermark(node, 4)
   t.equal(await reply, `1 4 4 ${event(3)}`)
   t.match(await clients(node), { blocked_clients: '0', total_blocking_keys: '0' })
+})
+
+inBothForms('an advance of the watermark runs only the reads that it serves', async (t, node) => {
+  await setWatermark(node, 0)
+  const offsets = [15, 12, 17, 11, 13, 16, 14, 18]
+  const replies: Promise<string>[] = []
+  for (const [n, offset] of offsets.entries()) {
+    await node.say(append(offset, 'e', TODAY, `s${n} b${n}`), append(99, 'e', TODAY, `s${n} b${n}`))
+    const reader = await node.connect()
+    replies.push(reader.text('MBREAD', `s${n}`, `b${n}`, 'wm', 'registry', 1, n % 2, 0, 'BLOCK', 0).then(words))
+  }
+  await until('they wait', async () => Number((await clients(node)).blocked_clients) === offsets.length)
+  const idle = await blockedRead(node, 0)
+  const reads = t.capture(Mailbox, 'toRead', Mailbox.toRead)
+  const runAt = async (even: number, odd: number) => {
+    await setWatermark(node, 0, 1, [even, odd, ...Array<number>(62).fill(50 + even + odd)])
+    return reads()
+      .map(({ args }) => args[1].stateKey)
+      .sort()
+      .join(' ')
+  }
+  t.same(
+    [await runAt(10, 10), await runAt(12, 10), await runAt(14, 12), await runAt(14, 15), await runAt(18, 18)],
+    ['', '', 's1 s3 s4 s6', '', 's0 s2 s5 s7'],
+  )
+  t.same(
+    (await Promise.all(replies)).map(reply => reply.split(' ').slice(3).join(' ')),
+    offsets.map(offset => event(offset, 'e')),
+  )
+  await node.say('HSET wm wm_blob damaged')
+  t.match(await idle.reply, /^-MBXWATERMARK/)
+})
+
+t.test('a wait for events that are gone ends when the watermark passes its position', async t => {
+  const node = await startNode(t)
+  await setWatermark(node, 0)
+  await node.say(append(5), append(9))
+  const { reply } = await blockedRead(node, 2)
+  await node.say('MBTRIM state box 1 BEFORE 6')
+  await setWatermark(node, 3)
+  t.match(await reply, /^-MBXEXPIRED 5 /)
 })
 
 t.test('a wait ends with a new epoch, a timeout or the loss of access, and never begins in a transaction', async t => {
