@@ -203,6 +203,8 @@ export class CommandRunner implements ContextParts {
     this.accounting.called(command, us, failed)
     // A blocked command is logged when it is served, with its whole time.
     if (!this.waits.requested) this.accounting.noteIfSlow(command, session, request, us, this.context.nowMs)
+    // INFO counts slow commands.
+    if (command.isHandshake && us >= this.accounting.slowUs) this.tick.noteActivity()
     return us
   }
 
@@ -248,6 +250,7 @@ export class CommandRunner implements ContextParts {
     if (this.dead) return
     this.beginTick()
     this.tick.interruptRun()
+    this.tick.noteActivity()
     this.context.nowMs = this.clock.nowMs
     this.keyspace.nowMs = this.context.nowMs
     this.keyspace.expiryHeld = this.#pause.mode !== undefined || this.server.replication.holdsExpiry

@@ -37,6 +37,7 @@ export interface ContextParts {
   /** Keyspace notifications; undefined while notify-keyspace-events is empty. */
   notifier: Notifier | undefined
   readonly streams: ReplyStreams
+  readonly tick: { readonly activity: number }
   /** Takes the running command's wait. */
   park(wait: Wait): void
   /** An effect that must precede the next one; usually undefined. Settings can change inside a transaction. */
@@ -86,6 +87,10 @@ export class ExecContext implements CommandContext {
     this.keyspace = parts.keyspace
     this.transaction = transaction
     this.db = parts.keyspace.database(0)
+  }
+
+  get activity(): number | undefined {
+    return this.#depth === 0 ? this.#parts.tick.activity : undefined
   }
 
   /** Before a command. `this.request` and the like are set by the caller. */

@@ -166,6 +166,7 @@ export class Executor implements SessionHost, AdmissionState {
 
   #admit(session: ClientSession, request: Request): void {
     const command = this.table.lookup(request)
+    if (command?.isHandshake !== true) this.tick.noteActivity()
     if (command !== undefined && this.admission.admitsAtOnce(session, command, request))
       this.#run(session, command, request)
     else this.#admitChecked(session, command, request)
@@ -257,6 +258,7 @@ export class Executor implements SessionHost, AdmissionState {
   }
 
   closed(session: ClientSession): void {
+    this.tick.noteActivity()
     this.stopWaiting(session)
     this.reset(session)
     this.#clientMemory.forget(session)
@@ -268,6 +270,7 @@ export class Executor implements SessionHost, AdmissionState {
   }
 
   countError(text: string): void {
+    this.tick.noteActivity()
     this.#stats.countError(text)
   }
 

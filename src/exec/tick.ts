@@ -43,6 +43,13 @@ export class Tick {
   /** Numbers a synchronous run of clients' data commands, in which nothing else happens. 0 outside of one. */
   stableRun = 0
   #runs = 0
+  /**
+   * Rises with whatever can change the server or tell a client of a change: each request other than a quick
+   * handshake, each error reply and disconnection, all work that needs a tick outside a request, and their commits.
+   */
+  activity = 0
+  /** There was activity since the last flush. */
+  #isActive = false
 
   /** @param beforeOutput called at the end of each tick, while output can still be added */
   constructor(
@@ -78,9 +85,15 @@ export class Tick {
 
   /** Makes sure that the tick ends, even if nobody waits for a reply. */
   schedule(): void {
+    if (!this.#isReading) this.noteActivity()
     if (this.#scheduled) return
     this.#scheduled = true
     if (!this.#isReading && this.#immediate === undefined) this.#immediate = setImmediate(this.#run)
+  }
+
+  noteActivity(): void {
+    this.activity++
+    this.#isActive = true
   }
 
   turnBegins(): void {
@@ -146,7 +159,10 @@ export class Tick {
       sessions = sessions.filter(session => !syncing.has(session))
     }
     let outputs: Output[] | undefined
+    const wasActive = this.#isActive
+    this.#isActive = false
     this.#commit(fault => {
+      if (wasActive) this.activity++
       this.gate?.journaled()
       if (held !== undefined) this.#releaseAfterSync(held, fault)
       outputs ??= sealAll(sessions, fault === undefined)
@@ -162,7 +178,10 @@ export class Tick {
   }
 
   #releaseAfterSync(outputs: readonly Output[], fault: string | undefined): void {
-    const release = (): void => outputs.forEach(({ session, sealed }) => session.release(sealed))
+    const release = (): void => {
+      this.activity++
+      for (const { session, sealed } of outputs) session.release(sealed)
+    }
     const disconnect = (): void => outputs.forEach(({ session }) => session.close('now'))
     if (fault === undefined) this.#synced().then(release, disconnect)
     else disconnect()

@@ -218,6 +218,19 @@ export class MemoryControl {
       used_memory_peak_time: Math.floor(this.#peak.atMs / 1000),
       total_eviction_exceeded_time: guard.exceededTotalMs,
       current_eviction_exceeded_time: guard.exceededNowMs,
+      // A bare INFO may reuse an older breakdown, but these are not measurements.
+      ...this.#budgetFields(),
+    }
+  }
+
+  #budgetFields(): Record<string, number> {
+    const { plan, forcedCollections } = this.budget
+    return {
+      memory_budget: this.#host.config.values.memoryBudget,
+      memory_budget_effective: plan.totalBytes,
+      memory_budget_data_limit: plan.dataBytes,
+      memory_budget_forced_collections: forcedCollections,
+      open_keys: this.#host.executor().keyspace.openKeys,
     }
   }
 
@@ -225,13 +238,8 @@ export class MemoryControl {
     const host = this.#host
     const { cache, packed } = host.store()
     const { keyspace } = host.executor()
-    const { plan, forcedCollections } = this.budget
     return {
-      memory_budget: host.config.values.memoryBudget,
-      memory_budget_effective: plan.totalBytes,
-      memory_budget_data_limit: plan.dataBytes,
-      memory_budget_forced_collections: forcedCollections,
-      open_keys: keyspace.openKeys,
+      ...this.#budgetFields(),
       ...this.#breakdown.fields({
         arrayBuffers,
         directory: keyspace.directoryBytes,

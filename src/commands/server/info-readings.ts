@@ -12,14 +12,20 @@ const samples = new WeakMap<Server, Map<Sampler<unknown>, { readonly atUs: numbe
 export class Readings {
   /** Values that other parts of the server give for single fields. */
   readonly corrections: ReadonlyMap<string, string | number>
+  /** When the oldest of these readings is too old for a bare INFO, on the monotonic clock. */
+  validUntilUs: number
   readonly #server: Server
   readonly #isBare: boolean
+  /** The time of all samples taken now, so that they expire together. */
+  readonly #nowUs: number
   #store: Record<string, number> | undefined = undefined
 
   /** @param isBare it names no section, as the INFO that clients send whenever they connect */
   constructor(server: Server, isBare: boolean) {
     this.#server = server
     this.#isBare = isBare
+    this.#nowUs = server.clock.monotonicUs()
+    this.validUntilUs = this.#nowUs + SAMPLE_US
     this.corrections = server.infoFields?.() ?? new Map()
   }
 
@@ -31,8 +37,11 @@ export class Readings {
   sampled<T>(sample: Sampler<T>): T {
     const server = this.#server
     const known = samples.get(server) ?? new Map()
-    const [last, nowUs] = [known.get(sample), server.clock.monotonicUs()]
-    if (this.#isBare && last !== undefined && nowUs - last.atUs < SAMPLE_US) return last.value as T
+    const [last, nowUs] = [known.get(sample), this.#nowUs]
+    if (this.#isBare && last !== undefined && nowUs - last.atUs < SAMPLE_US) {
+      this.validUntilUs = Math.min(this.validUntilUs, last.atUs + SAMPLE_US)
+      return last.value as T
+    }
     const value = sample(server)
     samples.set(server, known.set(sample, { atUs: nowUs, value }))
     return value

@@ -1,5 +1,5 @@
 // The sections of INFO: Redis' field names, in its order, with what is true here. Fields of things that do not exist
-// here (forks, defragmentation) keep the value that tools take for "none".
+// here (forks, defragmentation) keep the value that tools take for "none". A function is a live value (info.ts).
 
 import { readFileSync } from 'node:fs'
 import { arch, release, totalmem, type as systemName } from 'node:os'
@@ -8,9 +8,8 @@ import { clientCounts } from './info-clients.js'
 import { humanBytes, memoryFigures, sampleMemory } from './memory-figures.js'
 import { systemdSocket } from '../../config/supervision.js'
 import type { Readings } from './info-readings.js'
+import type { Fields } from './info-text.js'
 import type { CommandStat, Server } from '../table/server.js'
-
-export type Fields = Record<string, string | number>
 
 const DAY_S = 86400
 /** The unit of processor times in /proc. */
@@ -30,7 +29,7 @@ function machine(): NonNullable<typeof knownMachine> {
 
 export function serverFields(server: Server): Fields {
   const { clock, config } = server
-  const uptimeS = Math.floor((clock.nowMs() - server.startedAtMs) / 1000)
+  const uptimeS = (): number => Math.floor((clock.nowMs() - server.startedAtMs) / 1000)
   return {
     redis_version: config.values.reportedRedisVersion,
     redis_git_sha1: '00000000',
@@ -50,12 +49,12 @@ export function serverFields(server: Server): Fields {
     process_supervised: systemdSocket(server.config.values) === undefined ? 'no' : 'systemd',
     run_id: server.runId,
     tcp_port: server.tcpPort,
-    server_time_usec: clock.nowUs(),
+    server_time_usec: () => clock.nowUs(),
     uptime_in_seconds: uptimeS,
-    uptime_in_days: Math.floor(uptimeS / DAY_S),
+    uptime_in_days: () => Math.floor(uptimeS() / DAY_S),
     hz: config.values.hz,
     configured_hz: config.values.hz,
-    lru_clock: Math.floor(clock.nowMs() / 1000) & LRU_CLOCK_MASK,
+    lru_clock: () => Math.floor(clock.nowMs() / 1000) & LRU_CLOCK_MASK,
     executable: process.argv[1] ?? process.execPath,
     config_file: config.file ?? '',
     io_threads_active: 0,
@@ -268,26 +267,28 @@ export function capacityFields({ memory }: Server, readings: Readings): Fields {
 
 /** One thread serves all clients. */
 export function threadsFields(server: Server): Fields {
-  const { netReads, netWrites } = server.stats
-  return { io_thread_0: `clients=${Array.from(server.sessions()).length},reads=${netReads},writes=${netWrites}` }
+  const { stats } = server
+  return {
+    io_thread_0: () => `clients=${[...server.sessions()].length},reads=${stats.netReads},writes=${stats.netWrites}`,
+  }
 }
 
 export function statsFields(server: Server, readings: Readings): Fields[] {
   const { stats } = server
   const { rates } = stats
   const fields = {
-    total_connections_received: stats.connectionsReceived,
-    total_commands_processed: stats.commandsProcessed,
+    total_connections_received: () => stats.connectionsReceived,
+    total_commands_processed: () => stats.commandsProcessed,
     instantaneous_ops_per_sec: Math.round(rates.perSecond('commands')),
-    total_net_input_bytes: stats.netInputBytes,
-    total_net_output_bytes: stats.netOutputBytes,
+    total_net_input_bytes: () => stats.netInputBytes,
+    total_net_output_bytes: () => stats.netOutputBytes,
     total_net_repl_input_bytes: 0,
     total_net_repl_output_bytes: 0,
     instantaneous_input_kbps: (rates.perSecond('inputBytes') / 1024).toFixed(2),
     instantaneous_output_kbps: (rates.perSecond('outputBytes') / 1024).toFixed(2),
     instantaneous_input_repl_kbps: '0.00',
     instantaneous_output_repl_kbps: '0.00',
-    rejected_connections: stats.rejectedConnections,
+    rejected_connections: () => stats.rejectedConnections,
     sync_full: 0,
     sync_partial_ok: 0,
     sync_partial_err: 0,
@@ -324,8 +325,8 @@ export function statsFields(server: Server, readings: Readings): Fields[] {
     unexpected_error_replies: stats.unexpectedErrorReplies,
     total_error_replies: stats.totalErrorReplies,
     dump_payload_sanitizations: 0,
-    total_reads_processed: stats.netReads,
-    total_writes_processed: stats.netWrites,
+    total_reads_processed: () => stats.netReads,
+    total_writes_processed: () => stats.netWrites,
     io_threaded_reads_processed: 0,
     io_threaded_writes_processed: 0,
     io_threaded_total_prefetch_batches: 0,
@@ -351,10 +352,10 @@ function workFields({ stats }: Server): Fields {
     instantaneous_eventloop_duration_usec:
       cycleRate === 0 ? 0 : Math.round(stats.rates.perSecond('loopUs') / cycleRate),
     eventloop_cycles_with_clients_processing: 0,
-    total_client_processing_events: stats.netReads,
-    avg_pipeline_length_sum: stats.netRequests,
-    avg_pipeline_length_cnt: stats.netBatches,
-    avg_pipeline_length: (stats.netRequests / Math.max(stats.netBatches, 1)).toFixed(2),
+    total_client_processing_events: () => stats.netReads,
+    avg_pipeline_length_sum: () => stats.netRequests,
+    avg_pipeline_length_cnt: () => stats.netBatches,
+    avg_pipeline_length: () => (stats.netRequests / Math.max(stats.netBatches, 1)).toFixed(2),
     slowlog_commands_count: sum('slowCalls'),
     slowlog_commands_time_ms_max: (slowestUs / 1000).toFixed(2),
     slowlog_commands_time_ms_sum: (sum('slowUsec') / 1000).toFixed(2),

@@ -1,4 +1,8 @@
 // INFO: chooses sections, prints their fields, and the sections whose fields depend on what was called.
+//
+// Clients send a bare INFO whenever they connect, so its text is reused while the server only greets clients
+// (Tick.activity), and for no longer than its measurements are valid. Live values and live sections are always read.
+// A field must be live if a new connection or a handshake command changes it.
 
 import type { Args } from '../table/args.js'
 import { deliveryFields } from './info-delivery.js'
@@ -15,7 +19,8 @@ import {
   storageFields,
   threadsFields,
 } from './info-sections.js'
-import type { Fields } from './info-sections.js'
+import { SectionPrinter, textOf } from './info-text.js'
+import type { Fields, Piece } from './info-text.js'
 import type { CommandStat, Server } from '../table/server.js'
 import { defineCommand, Flag } from '../table/spec.js'
 
@@ -23,6 +28,8 @@ interface Section {
   readonly name: string
   /** It is printed without being asked for. */
   readonly usual: boolean
+  /** Whether the whole section is read for every reply. It must then need neither readings nor corrections. */
+  isLive?(server: Server): boolean
   /** In parts, because joining large objects costs more than printing them. */
   fields(server: Server, readings: Readings): Fields | Fields[]
 }
@@ -30,7 +37,7 @@ interface Section {
 /** In the order in which they are printed. */
 const SECTIONS: readonly Section[] = [
   { name: 'Server', usual: true, fields: serverFields },
-  { name: 'Clients', usual: true, fields: clientsFields },
+  { name: 'Clients', usual: true, isLive: () => true, fields: clientsFields },
   { name: 'Memory', usual: true, fields: memoryFields },
   { name: 'Persistence', usual: true, fields: persistenceFields },
   { name: 'Storage', usual: true, fields: storageFields },
@@ -38,7 +45,7 @@ const SECTIONS: readonly Section[] = [
   { name: 'Delivery', usual: true, fields: deliveryFields },
   { name: 'Threads', usual: true, fields: threadsFields },
   { name: 'Stats', usual: true, fields: statsFields },
-  { name: 'Replication', usual: true, fields: replicationFields },
+  { name: 'Replication', usual: true, isLive: hasPeers, fields: replicationFields },
   { name: 'CPU', usual: true, fields: (_, readings) => readings.sampled(cpuFields) },
   { name: 'Modules', usual: true, fields: () => ({}) },
   { name: 'Commandstats', usual: false, fields: commandFields },
@@ -47,6 +54,11 @@ const SECTIONS: readonly Section[] = [
   { name: 'Cluster', usual: true, fields: ({ cluster }) => ({ cluster_enabled: Number(cluster !== undefined) }) },
   { name: 'Keyspace', usual: true, fields: keyspaceFields },
 ]
+
+/** A client can learn the state of a link from the server at its other end. */
+function hasPeers({ replication, cluster }: Server): boolean {
+  return replication.isReplica || cluster !== undefined || (replication.replicaLags?.().length ?? 0) > 0
+}
 
 function commandFields({ stats }: Server): Fields {
   const fields: Fields = {}
@@ -95,58 +107,40 @@ function keyspaceFields({ keyspace }: Server): Fields {
   return fields
 }
 
+const PRINTERS = SECTIONS.map(({ name }) => new SectionPrinter(name, name === 'Storage' ? snakeCase : undefined))
+
 /** The text of INFO for section names in lower case; none means the usual ones. */
 export function infoText(server: Server, asked: readonly string[]): string {
+  return textOf(infoPieces(server, asked, new Readings(server, asked.length === 0)))
+}
+
+/** The last bare INFO of each server. */
+const kept = new WeakMap<Server, { readonly activity: number; readonly untilUs: number; readonly pieces: Piece[] }>()
+
+function bareText(server: Server, activity: number): string {
+  const last = kept.get(server)
+  if (last?.activity === activity && server.clock.monotonicUs() < last.untilUs) return textOf(last.pieces)
+  const readings = new Readings(server, true)
+  const pieces = infoPieces(server, [], readings)
+  kept.set(server, { activity, untilUs: readings.validUntilUs, pieces })
+  return textOf(pieces)
+}
+
+function infoPieces(server: Server, asked: readonly string[], readings: Readings): Piece[] {
   const all = asked.includes('all') || asked.includes('everything')
   const usual = asked.length === 0 || asked.includes('default')
-  const readings = new Readings(server, asked.length === 0)
-  const texts: string[] = []
-  for (const section of SECTIONS) {
-    if (!all && !(usual && section.usual) && !asked.includes(section.name.toLowerCase())) continue
-    const parts = section.fields(server, readings)
-    texts.push(printSection(section.name, Array.isArray(parts) ? parts : [parts], readings.corrections))
-  }
-  return texts.join('\r\n')
-}
-
-interface Printed {
-  readonly names: string[]
-  readonly values: Fields[string][]
-  readonly lines: string[]
-  text: string
-}
-
-/** Of each section, as it was last printed. Most lines stay the same, and making one costs more than comparing it. */
-const printed = new Map<string, Printed>()
-
-function printSection(
-  section: string,
-  parts: readonly Fields[],
-  corrections: ReadonlyMap<string, Fields[string]>,
-): string {
-  let last = printed.get(section)
-  if (last === undefined) printed.set(section, (last = { names: [], values: [], lines: [], text: '' }))
-  const { names, values, lines } = last
-  let at = 0
-  let isSame = last.text !== ''
-  for (const part of parts) {
-    // Taking the values at once spares a lookup by name for each.
-    const [partNames, partValues] = [Object.keys(part), Object.values(part)]
-    for (let i = 0; i < partNames.length; i++) {
-      const name = partNames[i]
-      const value = corrections.get(name) ?? partValues[i]
-      if (name !== names[at] || value !== values[at]) {
-        names[at] = name
-        values[at] = value
-        lines[at] = `${section === 'Storage' ? snakeCase(name) : name}:${value}\r\n`
-        isSame = false
-      }
-      at++
+  const pieces: Piece[] = []
+  SECTIONS.forEach((section, i) => {
+    if (!all && !(usual && section.usual) && !asked.includes(section.name.toLowerCase())) return
+    if (pieces.length > 0) pieces.push('\r\n')
+    const parts = (): Fields[] => {
+      const fields = section.fields(server, readings)
+      return Array.isArray(fields) ? fields : [fields]
     }
-  }
-  if (isSame && at === lines.length) return last.text
-  names.length = values.length = lines.length = at
-  return (last.text = `# ${section}\r\n${lines.join('')}`)
+    if (section.isLive?.(server)) pieces.push(() => textOf(PRINTERS[i].print(parts())))
+    else pieces.push(...PRINTERS[i].print(parts(), readings.corrections))
+  })
+  return pieces
 }
 
 /** The store names its figures in camel case. */
@@ -168,5 +162,8 @@ export const infoCommand = defineCommand({
   parse(args: Args) {
     return args.texts().map(name => name.toLowerCase())
   },
-  run: ({ reply, server }, names) => reply.verbatim('txt', infoText(server, names)),
+  run({ reply, server, activity }, names) {
+    const mayReuse = names.length === 0 && activity !== undefined
+    reply.verbatim('txt', mayReuse ? bareText(server, activity) : infoText(server, names))
+  },
 })

@@ -28,6 +28,8 @@ export interface CommandContext {
   settings: WriteSettings
   /** False inside MULTI and scripts and at replay: then a command that would wait answers as if its time were up. */
   readonly mayBlock: boolean
+  /** Tick.activity. Undefined inside MULTI and scripts, whose commands it does not count one by one. */
+  readonly activity?: number | undefined
 
   /**
    * Something changed (Redis' `dirty`). When the command ends and it named no effect of its own, its request is

@@ -35,6 +35,8 @@ export class CommandEntry {
   readonly runsCommands: boolean
   /** A command for clients that works on keys, and changes nothing else about the server or its session. */
   readonly isData: boolean
+  /** Clients send it when they connect, and it changes nothing but their session. */
+  readonly isHandshake: boolean
   /** A container's subcommands. */
   readonly children: NameIndex<CommandEntry> | undefined
   // Specs have many shapes, so reading these from the spec is a megamorphic load.
@@ -58,6 +60,7 @@ export class CommandEntry {
     this.runsCommands = spec.name === 'exec' || (spec.group === 'scripting' && spec.keys.length > 0)
     this.isData =
       spec.keys.length > 0 && !OTHER_GROUPS.has(spec.group) && (spec.flags & (Flag.Internal | Flag.Admin)) === 0
+    this.isHandshake = HANDSHAKE.has(spec.name)
     this.children = spec.subcommands === undefined ? undefined : new NameIndex()
   }
 
@@ -73,6 +76,7 @@ export class CommandEntry {
 }
 
 const OTHER_GROUPS: ReadonlySet<string> = new Set(['pubsub', 'transactions', 'connection', 'server', 'cluster'])
+const HANDSHAKE = new Set(['hello', 'auth', 'select', 'client|setname', 'client|setinfo', 'ping', 'info'])
 const UNQUEUED = new Set(['multi', 'exec', 'discard', 'watch', 'quit', 'reset'])
 const WHILE_SUBSCRIBED = new Set([
   'ping',
