@@ -121,7 +121,7 @@ export class ClusterAgent implements LocalNode {
       identity,
       guard,
       gate: this.#gate,
-      objected: () => void setImmediate(this.#step),
+      reassess: () => void setImmediate(this.#step),
       heardFromPrimary: () => void (this.#hasServed = true),
       filesReplaced: () => this.#saveIdentity(() => identity.filesReplaced()),
     })

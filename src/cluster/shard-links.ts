@@ -16,8 +16,8 @@ export interface ShardLinkParts {
   readonly identity: Identity
   readonly guard: EvidenceGuard
   readonly gate: HeldReplies
-  /** The guard may have a reason to halt the shard. */
-  objected(): void
+  /** There may be a reason to halt the shard, or to call an election. */
+  reassess(): void
   heardFromPrimary(): void
   filesReplaced(): void
 }
@@ -58,7 +58,7 @@ export class ShardLinks implements ShardHooks {
     const claim = parseClaim(claimed)
     const objection = claim && guard.objection(id, claim, shard)
     if (objection !== undefined) {
-      this.#parts.objected()
+      this.#parts.reassess()
       throw new ReplyError(`CONFLICT ${objection}`)
     }
     role.set.connected(id, incarnation, open())
@@ -75,6 +75,10 @@ export class ShardLinks implements ShardHooks {
     this.#parts.heardFromPrimary()
     if (gate.role instanceof ReplicaRole) gate.role.confirm(sequence)
     gate.afterCommit()
+  }
+
+  refused(): void {
+    this.#parts.reassess()
   }
 
   dataReplaced(): void {

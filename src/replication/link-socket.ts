@@ -8,11 +8,15 @@ import type { LinkParts } from './parts.js'
 const LINE_BYTES_MAX = 4096
 const LINE_FEED = 10
 
+/** The other end has closed the connection in order. */
+export class ClosedError extends Error {}
+
 /** One read at a time. Each rejects once the connection has ended, and its result is valid until the next. */
 export class LinkSocket {
   readonly socket: Socket
   /** When something last arrived, on the monotonic clock. */
   receivedUs: number
+  hasReceived = false
   readonly #parts: LinkParts
   readonly #chunks: AsyncIterator<Buffer>
   readonly #abort = new AbortController()
@@ -96,8 +100,9 @@ export class LinkSocket {
     this.#waitingSinceUs = clock.monotonicUs()
     const { done, value } = await this.#chunks.next().finally(() => (this.#waitingSinceUs = undefined))
     this.signal.throwIfAborted()
-    if (done === true) throw new Error('the primary closed the connection')
+    if (done === true) throw new ClosedError('the primary closed the connection')
     this.#unread = value
+    this.hasReceived = true
     this.receivedUs = clock.monotonicUs()
     stats.total_net_repl_input_bytes += value.length
   }

@@ -13,6 +13,7 @@ import type { LinkSocket } from './link-socket.js'
 import { secondsSince } from './parts.js'
 import type { LinkParts } from './parts.js'
 import type { Receiver } from './receiver.js'
+import { RefusalDetector } from './refusal-detector.js'
 import type { Round, ShardHooks } from './shard-hooks.js'
 import { BadCopyError } from './verify-copy.js'
 
@@ -57,6 +58,7 @@ export class PrimaryLink {
 
   readonly #parts: PrimaryLinkParts
   readonly #stopping = new AbortController()
+  readonly #refusals = new RefusalDetector()
   #handover: Handover | undefined
   #session: ClientSession | undefined
   #applier: Applier | undefined
@@ -69,6 +71,11 @@ export class PrimaryLink {
     this.#parts = parts
     this.address = address
     this.#handover = handover
+  }
+
+  /** The link was up, and the primary has since refused a connection. */
+  get isRefused(): boolean {
+    return this.#refusals.isRefused
   }
 
   /** Resolves after stop() or a halt, when nothing of the link is running. */
@@ -135,6 +142,7 @@ export class PrimaryLink {
     const reply = await socket.call(this.#handover === undefined ? psync : [...psync, 'FAILOVER'])
     if (!reply.startsWith('+')) throw new Error(`the primary answered: ${reply}`)
     this.#settleHandover()
+    this.#refusals.accepted()
     this.#wantsFullSync = false
     this.state = 'sync'
     this.transfer = { totalBytes: -1, readBytes: 0 }
@@ -229,6 +237,7 @@ export class PrimaryLink {
     const reason = error.message || String((error as NodeJS.ErrnoException).code)
     if (this.state === 'connected') this.lostUs = clock.monotonicUs()
     this.state = 'connect'
+    this.#refusals.failed(error, this.socket?.hasReceived === true)
     this.socket?.close(reason)
     this.#session?.onClose()
     this.#applier?.staged.release()
@@ -240,6 +249,7 @@ export class PrimaryLink {
     if (message !== this.lastError) log.warning(`Replication from ${this.#name} ${outcome}: ${message}`)
     this.lastError = message
     this.#settleHandover(reason)
+    if (this.isRefused) this.#parts.shard?.refused()
   }
 
   #settleHandover(failure?: string): void {

@@ -16,6 +16,8 @@ export interface ShardHooks {
   answering(sequence: number, round: Round): void
   /** On a replica: the whole in-sync set has the records up to `sequence`. */
   confirmedUpTo(sequence: number): void
+  /** On a replica: its link was up, and the primary now refuses connections. */
+  refused(): void
   /** A full sync has replaced the data files. */
   dataReplaced(): void
 }

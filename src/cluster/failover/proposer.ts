@@ -30,7 +30,7 @@ export class Proposer {
   get report(): ElectionReport | undefined {
     const { id, shard, topology, role } = this.#host.node
     if (shard?.inSync[id] === undefined) return undefined
-    const suspects = this.#host.role().suspectedMs >= 0
+    const suspects = this.#host.role().suspectedMs >= 0 || this.#seesCrash(shard)
     const isAsked = role === 'replica' && reportsOf(topology, shard).some(report => report.suspects)
     return suspects || isAsked ? { ...this.#host.standing(), epoch: shard.epoch, suspects } : undefined
   }
@@ -54,13 +54,24 @@ export class Proposer {
     this.#isCommitting = false
   }
 
+  /**
+   * A crash leaves the primary's presence behind until its lease expires. A primary that shuts down in order hands over
+   * if it can, and deletes its presence, before it closes its links.
+   */
+  #seesCrash(shard: ShardRecord): boolean {
+    return this.#host.role().isRefused === true && this.#host.node.topology.isOnline(shard.primary)
+  }
+
   #election(shard: ShardRecord): ShardRecord | undefined {
     const { values, node } = this.#host
     const { suspectedMs } = this.#host.role()
-    if (suspectedMs < 0) return undefined
+    if (suspectedMs < 0 && !this.#seesCrash(shard)) return undefined
+    // The view has this node's report, so it was read after the suspicion arose.
     const reports = reportsOf(node.topology, shard)
     if (!reports.some(({ id, suspects }) => id === node.id && suspects)) return undefined
-    if (suspectedMs < nodeTimeoutMs(values) * patience(shard, reports)) return undefined
+    const waitMs = nodeTimeoutMs(values) * patience(shard, reports)
+    // A refusal that the other members do not share may come from a firewall, so it counts only as silence.
+    if (waitMs > 0 && suspectedMs < waitMs) return undefined
     return elect(shard, reports, minInSync(values, shard))
   }
 }

@@ -1,5 +1,5 @@
-// A replica during one epoch: watches the link for silence, and lets reads show only confirmed records. Its tickets
-// are journal sequence numbers.
+// A replica during one epoch: watches the link for silence and refusals, and lets reads show only confirmed records.
+// Its tickets are journal sequence numbers.
 
 import type { ConfigValues } from '../../config/config.js'
 import type { LinkSocket } from '../../replication/link-socket.js'
@@ -44,6 +44,10 @@ export class ReplicaRole implements Role {
 
   get suspectedMs(): number {
     return this.#silentMs - nodeTimeoutMs(this.#values)
+  }
+
+  get isRefused(): boolean {
+    return this.#replication.link?.isRefused === true
   }
 
   get hasUnconfirmed(): boolean {

@@ -13,8 +13,10 @@ export interface Role {
   readonly writeRefusal: string | undefined
   /** Replaces replies that cannot be confirmed, if their commands are known to have changed no data. */
   readonly abortError?: string
-  /** For how long the node has been calling for an election; negative if it is not. */
+  /** For how long the node has been without a primary, beyond what it tolerates; negative until then. */
   readonly suspectedMs: number
+  /** The node has followed its primary in this epoch, and is now refused by it. */
+  readonly isRefused?: boolean
   /** The journal has records that some member of the in-sync set may lack. */
   readonly hasUnconfirmed: boolean
   /** Replies with tickets up to this one may leave. */
