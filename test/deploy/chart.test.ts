@@ -10,6 +10,7 @@ import { ClusterStore } from '../../src/cluster/store.js'
 import { needsEtcd, startEtcd, until } from '../cluster/harness.js'
 import { reservePort } from '../cluster/network.js'
 import { makeCertificates, NEEDS_OPENSSL } from '../net/tls/fixture.js'
+import { textOf } from '../support/sources.js'
 import { tempDir } from '../support/temp-dir.js'
 import type { Teardown } from '../support/temp-dir.js'
 import { needs } from './container.js'
@@ -207,4 +208,45 @@ t.test('the hooks refuse an upgrade while a pod is down, and an install over los
   }))
   await startAll()
   t.match(await release.runHook('post-install'), { status: 0, output: /Cluster ok/ }, 'the advice works')
+})
+
+t.test("a password that is changed in the manual's order stalls no update", { skip }, async t => {
+  const [port, { urls }] = await Promise.all([reservePort(2), startEtcd(t)])
+  const [login, next] = [{ password }, 'the next one']
+  const cluster = { enabled: true, replicas: 1, etcd: { endpoints: [urls] } }
+  const release = new Release(t, { auth, port, httpPort: port + 1, cluster }, { login })
+  const { pods } = release
+  const hostOf = (i: number): string => `127.0.0.${41 + i}`
+  const call = (i: number, secret: string, name: string, ...args: string[]): Promise<unknown> => {
+    const client = new Redis({ host: hostOf(i), port, password: secret, retryStrategy: null })
+    client.on('error', () => undefined)
+    return client.call(name, ...args).finally(() => client.disconnect())
+  }
+  const restart = async (i: number): Promise<void> => {
+    await servers[i].kill('SIGTERM')
+    await release.start(pods[i], hostOf(i))
+    await release.ready(pods[i])
+  }
+  const servers = await Promise.all(pods.map((pod, i) => release.start(pod, hostOf(i))))
+  t.match(await release.runHook('post-install'), { status: 0 })
+  t.equal(await call(0, password, 'INCR', 'n'), 1)
+
+  const steps = textOf('docs/operations/deployment.md').match(/(?<=redis-cli -h "\$node" ).*(?=; done)/g)!
+  for (const step of steps) {
+    const [name, ...args] = step.split(' ').map(word => word.replaceAll('"', '').replace('$NEW', next))
+    for (const i of pods.keys()) t.equal(await call(i, password, name, ...args), 'OK')
+  }
+  login.password = next
+  t.match(await release.runHook('pre-upgrade'), { status: 0, output: /Cluster ok/ })
+  await restart(1)
+  await until('the updated pod is the primary', async () => {
+    await call(1, next, 'CLUSTER', 'FAILOVER').catch(() => undefined)
+    return String(await call(1, next, 'INFO', 'replication')).includes('role:master')
+  })
+  await until('the earlier pod follows it', async () =>
+    String(await call(0, password, 'INFO', 'replication')).includes('master_link_status:up'),
+  )
+  await restart(0)
+  t.equal(await call(1, next, 'INCR', 'n'), 2)
+  for (const i of pods.keys()) await t.rejects(call(i, next, 'AUTH', password), /WRONGPASS/)
 })

@@ -12,7 +12,7 @@ import { MAIN } from '../../bench/programs.js'
 import { NodeClient } from '../cluster/client.js'
 import { until } from '../cluster/harness.js'
 import { reservePort } from '../cluster/network.js'
-import { textOf } from '../support/sources.js'
+import { filesIn, ROOT, textOf } from '../support/sources.js'
 import { tempDir } from '../support/temp-dir.js'
 import { needs, relocated, runContainer, startContainer } from './container.js'
 
@@ -72,6 +72,39 @@ t.test('logrotate starts a new log without a signal', needs('logrotate'), async 
   t.notMatch(log('log.1'), /SIGTERM/)
   t.match(log('log'), /Received SIGTERM/)
 })
+
+/** The system calls that these names and groups stand for. */
+function systemCalls(words: readonly string[]): string[] {
+  return words.flatMap(word => {
+    if (!word.startsWith('@')) return word
+    const listing = execFileSync('systemd-analyze', ['syscall-filter', word], { encoding: 'utf8' })
+    return systemCalls(listing.match(/(?<=^ +)[@\w-]+$/gm) ?? [])
+  })
+}
+
+t.test(
+  'the filter allows the system calls of the addon',
+  { skip: needs('systemd-analyze').skip || needs('nm').skip },
+  async t => {
+    const addon = join(ROOT, 'native/build/Release/millrace.node')
+    const imports = execFileSync('nm', ['--dynamic', '--undefined-only', addon], { encoding: 'utf8' })
+    const wrappers = imports.match(/\b(?!syscall@)\w+(?=@GLIBC_)/g)!.map(name => name.replace(/^posix_|(?<=v)64v/, ''))
+    const direct = filesIn('native/src', ['.cc']).flatMap(file => textOf(file).match(/(?<=\bSYS_)\w+/g) ?? [])
+    const known = new Set(systemCalls(['@known']))
+    const used = [...wrappers, ...direct].map(name => (known.has(name) ? name : name.replace(/64$/, '')))
+    t.same(
+      ['fallocate', 'mincore', 'preadv2', 'sched_setattr'].filter(name => !used.includes(name)),
+      [],
+      'they are found',
+    )
+    const allowed = new Set(systemCalls(/^SystemCallFilter=(.*)/m.exec(UNIT)![1].split(' ')))
+    t.same(
+      used.filter(name => known.has(name) && !allowed.has(name)),
+      [],
+    )
+    t.match(UNIT, /^SystemCallErrorNumber=EPERM$/m)
+  },
+)
 
 t.test('systemd accepts the unit', needs('systemd-analyze'), async t => {
   const unit = join(tempDir(t), 'millrace.service')
