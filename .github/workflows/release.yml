@@ -13,6 +13,7 @@ jobs:
 
   tarball:
     runs-on: ubuntu-24.04
+    timeout-minutes: 45
     # This sets the oldest glibc that the tarball runs on, and the Node that its bytecode fits.
     container: node:24-bookworm
     steps:
@@ -25,28 +26,64 @@ jobs:
           name: release
           path: release/
 
+  # Each architecture has a runner of its own, because Node can crash or hang under emulation.
   image:
     needs: [ci, tarball]
-    runs-on: ubuntu-24.04
+    strategy:
+      matrix:
+        include:
+          - { arch: amd64, runner: ubuntu-24.04 }
+          - { arch: arm64, runner: ubuntu-24.04-arm }
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 30
     permissions:
       contents: read
       packages: write
+    env:
+      ARCH: ${{ matrix.arch }}
     steps:
       - uses: actions/checkout@v4
-      - uses: docker/setup-qemu-action@v3
-      - uses: docker/setup-buildx-action@v3
+      - run: docker build --tag millrace .
+      - run: docker run --detach --name millrace --publish 127.0.0.1:6379:6379 --env MILLRACE_DEFAULT_REQUIREPASS=secret millrace
+      - name: Check that the image answers PING
+        timeout-minutes: 2
+        run: |
+          answers() (
+            exec 3<>/dev/tcp/127.0.0.1/6379 && printf 'AUTH secret\r\nPING\r\nQUIT\r\n' >&3 && grep -q '^+PONG' <&3
+          )
+          until answers; do sleep 1; done
+      - if: failure()
+        run: docker logs millrace
       - uses: docker/login-action@v3
         with:
           registry: ghcr.io
           username: ${{ github.actor }}
           password: ${{ github.token }}
-      - run: >-
-          docker buildx build --platform linux/amd64,linux/arm64 --push
-          --tag "ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}" .
+      - run: |
+          image="ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}-$ARCH"
+          docker tag millrace "$image"
+          docker push "$image"
 
-  publish:
+  manifest:
     needs: image
     runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    permissions:
+      packages: write
+    steps:
+      - uses: docker/login-action@v3
+        with:
+          registry: ghcr.io
+          username: ${{ github.actor }}
+          password: ${{ github.token }}
+      - run: |
+          image="ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}"
+          docker buildx imagetools create --tag "$image" "$image-amd64" "$image-arm64"
+
+  publish:
+    needs: [ci, tarball]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
     permissions:
       contents: write
     steps:
