@@ -14,6 +14,7 @@ import { secondsSince } from './parts.js'
 import type { LinkParts } from './parts.js'
 import type { Receiver } from './receiver.js'
 import { RefusalDetector } from './refusal-detector.js'
+import type { Refusal } from './refusal-detector.js'
 import type { Round, ShardHooks } from './shard-hooks.js'
 import { BadCopyError } from './verify-copy.js'
 
@@ -73,9 +74,9 @@ export class PrimaryLink {
     this.#handover = handover
   }
 
-  /** The link was up, and the primary has since refused a connection. */
-  get isRefused(): boolean {
-    return this.#refusals.isRefused
+  /** How the primary has turned the link down since it was last up. */
+  get refusal(): Refusal | undefined {
+    return this.#refusals.refusal
   }
 
   /** Resolves after stop() or a halt, when nothing of the link is running. */
@@ -249,7 +250,7 @@ export class PrimaryLink {
     if (message !== this.lastError) log.warning(`Replication from ${this.#name} ${outcome}: ${message}`)
     this.lastError = message
     this.#settleHandover(reason)
-    if (this.isRefused) this.#parts.shard?.refused()
+    if (this.refusal !== undefined) this.#parts.shard?.refused()
   }
 
   #settleHandover(failure?: string): void {

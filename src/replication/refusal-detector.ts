@@ -2,24 +2,30 @@
 
 import { ClosedError } from './link-socket.js'
 
+/** 'dropped': connections end before their first byte, as at a proxy in front of a dead primary. */
+export type Refusal = 'refused' | 'dropped'
+
 const RESET_CODES: readonly (string | undefined)[] = ['ECONNRESET', 'EPIPE']
 
 export class RefusalDetector {
-  /** The primary has accepted the link before, and has refused it since. */
-  isRefused = false
+  /** Set only if the primary has accepted the link before, and until it does so again. */
+  refusal: Refusal | undefined
   #wasAccepted = false
   #wasDropped = false
 
   accepted(): void {
     this.#wasAccepted = true
-    this.isRefused = this.#wasDropped = false
+    this.#wasDropped = false
+    this.refusal = undefined
   }
 
   /** @param hasReceived whether any byte arrived on the connection that failed */
   failed(error: NodeJS.ErrnoException, hasReceived: boolean): void {
-    // A proxy in front of a dead primary accepts each connection and drops it. One drop may be only a reset.
+    if (!this.#wasAccepted) return
     const isDropped = !hasReceived && (error instanceof ClosedError || RESET_CODES.includes(error.code))
-    if (error.code === 'ECONNREFUSED' || (isDropped && this.#wasDropped)) this.isRefused = this.#wasAccepted
+    if (error.code === 'ECONNREFUSED') this.refusal = 'refused'
+    // A single drop may be only a reset.
+    else if (isDropped && this.#wasDropped) this.refusal ??= 'dropped'
     this.#wasDropped = isDropped
   }
 }

@@ -10,6 +10,8 @@ import type { Availability, Role } from './role.js'
 const NOT_CONFIRMED = "CLUSTERDOWN This replica's data is not confirmed by its primary"
 /** A primary that is preparing a full sync sends one keep-alive a second. */
 const RECONNECT_MS_MIN = 2000
+/** A proxy drops connections for reasons of its own too, so that must last for this part of the timeout. */
+const DROPPED_SHARE = 1 / 10
 /** After a rebuild that did not help, the replica follows its primary for a time that doubles. */
 const REBUILD_PAUSE_MS_MIN = 10_000
 const REBUILD_PAUSE_MS_MAX = 3_600_000
@@ -47,7 +49,9 @@ export class ReplicaRole implements Role {
   }
 
   get isRefused(): boolean {
-    return this.#replication.link?.isRefused === true
+    const refusal = this.#replication.link?.refusal
+    if (refusal === 'dropped') return this.#silentMs >= nodeTimeoutMs(this.#values) * DROPPED_SHARE
+    return refusal === 'refused'
   }
 
   get hasUnconfirmed(): boolean {

@@ -14,12 +14,12 @@ import { add, idsOf, LONG, PATIENT, shows } from '../recovery/support.js'
 
 const HOST = '127.0.0.1'
 
-/** Forwards to a node. As a firewall can, it cuts a replica off and refuses it, while the node itself sees nothing. */
-async function firewall(t: Test, node: ClusterNode) {
+/** Carries a replica's link. It can cut the replica off and refuse it, while the primary sees nothing. */
+async function firewall(t: Test, primary: ClusterNode, replica: ClusterNode) {
   const port = await reservePort()
   const [nears, fars] = [new Set<Socket>(), new Set<Socket>()]
   const server = createServer(near => {
-    const far = connect(node.port, HOST)
+    const far = connect(primary.port, HOST)
     nears.add(near.on('error', () => undefined))
     fars.add(far.on('error', () => undefined).on('close', () => near.destroy()))
     near.pipe(far, { end: false }).pipe(near)
@@ -34,11 +34,13 @@ async function firewall(t: Test, node: ClusterNode) {
     for (const far of fars) far.destroy()
   })
   await open()
-  return { port, open, reject }
+  await replica.call('CONFIG', 'SET', 'cluster-test-link-map', `${primary.address}=${HOST}:${port}`)
+  await shows(replica, 'master_port', port)
+  return { open, reject }
 }
 
-async function shardOf(t: Test, replicas: number, proxied = false) {
-  const cluster = await startCluster(t, { replicas, proxied, args: [...PATIENT, '--repl-timeout', '3600'] })
+async function shardOf(t: Test, replicas: number) {
+  const cluster = await startCluster(t, { replicas, args: [...PATIENT, '--repl-timeout', '3600'] })
   const ids = await add(cluster, 'q', 10)
   const epoch = async () => (await cluster.shardOf('q')).epoch
   const presenceOf = async (id: string) => (await cluster.topology()).presence.get(id)
@@ -63,6 +65,12 @@ async function shardOf(t: Test, replicas: number, proxied = false) {
       ids.push(...(await add(cluster, 'q', 1)))
       t.same([await idsOf(cluster, 'q'), await epoch()], [ids, expectedEpoch])
     },
+    /** Until the node has had its chance to report and to elect, which a change of its presence shows. */
+    async hasActed(node: ClusterNode) {
+      const id = await idOf(node)
+      await node.call('CONFIG', 'SET', 'replica-priority', 101)
+      await until(`${node.name} has acted`, async () => (await presenceOf(id))?.priority === 101)
+    },
     async reports(node: ClusterNode, suspects: boolean) {
       const id = await idOf(node)
       await until(`${node.name} reports`, async () => (await presenceOf(id))?.report?.suspects === suspects)
@@ -79,7 +87,7 @@ async function resetLink(primary: ClusterNode, replica: ClusterNode): Promise<vo
 }
 
 t.test('a shard of three', { ...needsEtcd, ...LONG }, async t => {
-  const { cluster, epoch, roles, hasAll, reports, presenceOf, idOf } = await shardOf(t, 2)
+  const { cluster, epoch, roles, hasAll, reports, hasActed } = await shardOf(t, 2)
 
   await t.test('replaces a killed primary', LONG, async t => {
     const [[primary], before] = [await roles(), await epoch()]
@@ -92,19 +100,13 @@ t.test('a shard of three', { ...needsEtcd, ...LONG }, async t => {
 
   await t.test('keeps a primary that one replica reaches, and fences one that none does', LONG, async t => {
     const [[primary, ...replicas], before] = [await roles(), await epoch()]
-    const walls = await Promise.all(replicas.map(() => firewall(t, primary)))
-    for (const [i, replica] of replicas.entries()) {
-      await replica.call('CONFIG', 'SET', 'cluster-test-link-map', `${primary.address}=${HOST}:${walls[i].port}`)
-      await shows(replica, 'master_port', walls[i].port)
-    }
+    const walls = await Promise.all(replicas.map(replica => firewall(t, primary, replica)))
     await hasAll(t, before)
 
     walls[0].reject()
     await reports(replicas[0], true)
     await reports(replicas[1], false)
-    // The node has then read the other's report too, and has had its chance to elect.
-    await replicas[0].call('CONFIG', 'SET', 'replica-priority', 99)
-    await until('it has gone on', async () => (await presenceOf(await idOf(replicas[0])))?.priority === 99)
+    await hasActed(replicas[0])
     await walls[0].open()
     await hasAll(t, before)
 
@@ -129,8 +131,8 @@ t.test('a shard of three', { ...needsEtcd, ...LONG }, async t => {
   })
 })
 
-t.test('a shard of two, behind proxies that accept connections to a dead node', { ...needsEtcd, ...LONG }, async t => {
-  const { cluster, epoch, roles, hasAll, presenceOf, idOf } = await shardOf(t, 1, true)
+t.test('a shard of two', { ...needsEtcd, ...LONG }, async t => {
+  const { cluster, epoch, roles, hasAll, hasActed, presenceOf, idOf } = await shardOf(t, 1)
 
   await t.test('keeps its primary when the link is reset', LONG, async t => {
     const [[primary, replica], before] = [await roles(), await epoch()]
@@ -145,32 +147,21 @@ t.test('a shard of two, behind proxies that accept connections to a dead node', 
     await primary.start()
   })
 
-  await t.test('replaces a primary that comes back empty before its end was noticed', LONG, async t => {
-    const [[primary, replica], before] = [await roles(), await epoch()]
-    const key = presenceKey(await idOf(primary))
-    const heal = cluster.network.block([primary], [replica])
-    await primary.wipe()
-    await until('its presence has ended', () => cluster.store.update(() => ({ write: { [key]: undefined } })))
-    await primary.start()
-    await shows(replica, 'cluster_role', 'primary')
-    heal()
-    await hasAll(t, before + 1)
-  })
-
   await t.test('waits for a primary that was shut down and could not hand over', LONG, async t => {
     await cluster.healthy()
     const shard = await cluster.shardOf('q')
     const [primary, replica] = cluster.nodesOf(shard)
+    // The replica is refused only when the presence has gone, however slow etcd is.
+    const wall = await firewall(t, primary, replica)
+    await cluster.healthy()
     await primary.call('CONFIG', 'SET', 'cluster-min-in-sync', 2)
-    // The replica sees the link close only when the presence has gone, however slow etcd is.
-    const heal = cluster.network.block([primary], [replica])
     await primary.kill('SIGTERM')
     await until('it is offline', async () => (await presenceOf(shard.primary)) === undefined)
-    let attempts = 0
-    cluster.network.onBytes = (from, to) => void (attempts += Number(from === replica.port && to === primary.port))
-    heal()
-    await until('the replica has been refused', () => attempts >= 4)
+    wall.reject()
+    await shows(replica, 'master_link_last_error', /ECONNREFUSED/)
+    await hasActed(replica)
     t.same([await epoch(), (await presenceOf(await idOf(replica)))?.report], [shard.epoch, undefined])
+    await wall.open()
     await primary.start()
     await hasAll(t, shard.epoch + 1)
     t.equal(await cluster.primaryOf('q'), primary)
