@@ -24,8 +24,8 @@ end
 
 -- nil: the storage was destroyed, and a script must not bring a part of it back.
 local function readClock(meta)
-  local last = redis.call('HGET', meta, 'clock')
-  return last and timeAfter(meta, last, redis.call('HGET', meta, 'behind')) or nil
+  local fields = redis.call('HMGET', meta, 'clock', 'behind')
+  return fields[1] and timeAfter(meta, fields[1], fields[2]) or nil
 end
 
 -- A script that stores or hands out times calls this with the last of them.

@@ -1,7 +1,5 @@
 -- Leases of a queue: what is consumed for longer than leaseMs is idle again, where it stood by its time of enqueuing.
-local function leaseUs(queues, queue)
-  local settings = redis.call('HGET', queues, queue)
-  if not settings then return nil end
+local function leaseUs(settings)
   return tonumber(string.match(settings, '"leaseMs":(%d+)')) * 1000
 end
 

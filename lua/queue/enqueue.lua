@@ -6,6 +6,7 @@
 -- include ../client/_checks.lua
 -- include _guards.lua
 -- include _clock.lua
+-- include _appending.lua
 if redis.call('HEXISTS', KEYS[2], ARGV[1]) == 0 then return { -1, '0' } end
 local mark = redis.call('HGET', KEYS[3], ARGV[1]) or '0'
 if mark ~= ARGV[2] then return { 0, mark } end
@@ -20,22 +21,13 @@ if count > 0 then
   if not now then return redis.error_reply(GONE) end
   mustAllow('HSET', KEYS[1])
   mustAllow('HSET', KEYS[3])
-  mustAllow('HSET', KEYS[4], 'hash')
-  mustAllow('ZADD', KEYS[6], 'zset')
-  local first = redis.call('INCRBY', KEYS[5], count) - count + 1
-  writeClock(KEYS[1], now + count - 1)
-  local records, times = {}, {}
+  local heads, bodies = {}, {}
   for i = 1, count do
     local at = 3 * i + 3
-    local uid, score = digits(first + i - 1), digits(now + i - 1)
-    records[2 * i - 1] = uid
-    records[2 * i] = ARGV[at + 1] .. ' ' .. ARGV[at] .. ' ' .. score .. '\n' .. ARGV[at + 2]
-    times[2 * i - 1] = score
-    times[2 * i] = uid
+    heads[i], bodies[i] = ARGV[at + 1] .. ' ' .. ARGV[at], ARGV[at + 2]
   end
-  callInChunks('HSET', KEYS[4], records)
-  callInChunks('ZADD', KEYS[6], times)
-  notify(ARGV[4], digits(count))
+  append(KEYS[4], KEYS[5], KEYS[6], ARGV[4], now, heads, bodies)
+  writeClock(KEYS[1], now + count - 1)
 end
 redis.call('HSET', KEYS[3], ARGV[1], ARGV[3])
 return { 1, ARGV[3] }

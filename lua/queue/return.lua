@@ -5,10 +5,10 @@
 -- include _guards.lua
 -- include _clock.lua
 -- include _leases.lua
-local lease = leaseUs(KEYS[2], ARGV[1])
-if not lease then return redis.error_reply('MQNOQUEUE ' .. ARGV[1]) end
+local settings = redis.call('HGET', KEYS[2], ARGV[1])
+if not settings then return redis.error_reply('MQNOQUEUE ' .. ARGV[1]) end
 local now = readClock(KEYS[1])
 if not now then return redis.error_reply(GONE) end
-local returned = returnExpired(KEYS[4], KEYS[5], KEYS[3], KEYS[6], now - lease, tonumber(ARGV[2]))
+local returned = returnExpired(KEYS[4], KEYS[5], KEYS[3], KEYS[6], now - leaseUs(settings), tonumber(ARGV[2]))
 if returned > 0 then notify(ARGV[3], digits(returned)) end
 return returned

@@ -1,19 +1,22 @@
 #!lua flags=allow-oom
--- Ends or extends deliveries. KEYS meta, queues, msgs, idle, consuming, confirmed, dropped, deliveries. ARGV step
--- ('confirm', 'drop', 'release', 'extend'), queue, channel, then uid and receipt of each. A receipt is its time, or
--- 'time deliveryCount delayMs counted' (see Receipt in queue-backend.ts). Answers {time, what was found of each …}:
--- 'done', or why not. A message that is not being consumed under this very receipt is left alone.
+-- Ends or extends deliveries, and may then fetch. KEYS meta, queues, msgs, idle, consuming, confirmed, dropped,
+-- deliveries. ARGV step ('confirm', 'drop', 'release', 'extend'), queue, channel, how many to fetch, then uid and
+-- receipt of each. A receipt is its time, or 'time deliveryCount delayMs counted' (see Receipt in queue-backend.ts).
+-- Answers {{time, what was found of each}, the answer of the fetch}. What was found is 'done', or why not: a message
+-- that is not being consumed under this very receipt is left alone. A fetch that fails has no answer.
 -- include ../client/_checks.lua
 -- include _guards.lua
 -- include _clock.lua
 -- include _leases.lua
-if redis.call('HEXISTS', KEYS[2], ARGV[2]) == 0 then return redis.error_reply('MQNOQUEUE ' .. ARGV[2]) end
+-- include _fetching.lua
+local settings = redis.call('HGET', KEYS[2], ARGV[2])
+if not settings then return redis.error_reply('MQNOQUEUE ' .. ARGV[2]) end
 local now = readClock(KEYS[1])
 if not now then return redis.error_reply(GONE) end
 local step = ARGV[1]
 local at = digits(now)
 local asked = {}
-for i = 4, #ARGV, 2 do asked[#asked + 1] = ARGV[i] end
+for i = 5, #ARGV, 2 do asked[#asked + 1] = ARGV[i] end
 local scores = redis.call('ZMSCORE', KEYS[5], unpack(asked))
 
 local function stateOf(uid)
@@ -40,7 +43,7 @@ local target = KEYS[({ release = 4, extend = 5, confirm = 6, drop = 7 })[step]]
 local left = ({ release = 'idle', extend = 'redelivered', confirm = 'confirmed', drop = 'dropped' })[step]
 local answer, uids, times, counts, seen = { at }, {}, {}, {}, {}
 for i, uid in ipairs(asked) do
-  local time, count, delayMs, counted = parseReceipt(ARGV[3 + 2 * i])
+  local time, count, delayMs, counted = parseReceipt(ARGV[4 + 2 * i])
   if not scores[i] then
     answer[i + 1] = stateOf(uid)
   elseif tonumber(scores[i]) ~= time and not isSameDelivery(uid, time, count) then
@@ -62,13 +65,20 @@ for i, uid in ipairs(asked) do
     times[#times + 1] = uid
   end
 end
-if #uids == 0 then return answer end
-mustAllow('ZADD', target, 'zset')
-if step ~= 'extend' then mustAllow('ZREM', KEYS[5]) end
-if #counts > 0 then mustAllow('HSET', KEYS[8]) end
-writeClock(KEYS[1], now)
-if step ~= 'extend' then callInChunks('ZREM', KEYS[5], uids) end
-callInChunks('ZADD', target, times)
-callInChunks('HSET', KEYS[8], counts)
-if step == 'release' then notify(ARGV[3], digits(#uids)) end
-return answer
+local isFetching = ARGV[4] ~= '0'
+if #uids > 0 then
+  mustAllow('ZADD', target, 'zset')
+  if step ~= 'extend' then mustAllow('ZREM', KEYS[5]) end
+  if #counts > 0 then mustAllow('HSET', KEYS[8]) end
+  writeClock(KEYS[1], isFetching and now + 1 or now)
+  if step ~= 'extend' then callInChunks('ZREM', KEYS[5], uids) end
+  callInChunks('ZADD', target, times)
+  callInChunks('HSET', KEYS[8], counts)
+  if step == 'release' then notify(ARGV[3], digits(#uids)) end
+end
+if not isFetching then return { answer } end
+-- The caller must learn what was settled, even if the fetch fails.
+local ok, fetched = pcall(function()
+  return fetch(#uids == 0 and KEYS[1] or nil, KEYS[3], KEYS[4], KEYS[5], KEYS[8], leaseUs(settings), now + 1, ARGV[4])
+end)
+return { answer, ok and fetched or nil }

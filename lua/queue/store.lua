@@ -1,9 +1,14 @@
--- Stores messages under the next uids. KEYS meta, msgs, counter, bytime. ARGV channel, producer, sequence, bodies ….
--- Answers {first uid, its time}; each further message lies a microsecond later. A producer's last sequence is kept with
--- its answer: asked again after a lost reply, it is answered again and nothing is stored twice.
+-- Stores messages under the next uids, and enqueues them in each routed queue whose watermark is just below them.
+-- KEYS meta, msgs, counter, bytime; with routes also queues, watermark, and msgs, counter and idle of each queue.
+-- ARGV channel, producer, sequence, number of routes; queue, channel and verdicts of each route; bodies. The verdicts
+-- have a 1 or a 0 for each body, or are empty for a queue that accepts all.
+-- Answers {first uid, its time, then 1 or 0 for moved and the watermark or '' of each route}; each further message lies
+-- a microsecond later. A producer's last sequence is kept with its first uid and time: asked again after a lost reply,
+-- the script answers those two and changes nothing.
 -- include ../client/_checks.lua
 -- include _guards.lua
 -- include _clock.lua
+-- include _appending.lua
 local producer = 'p:' .. ARGV[2]
 local meta = redis.call('HMGET', KEYS[1], 'clock', producer, 'behind')
 if not meta[1] then return redis.error_reply(GONE) end
@@ -12,24 +17,55 @@ if before then
   local sequence, first, at = string.match(before, '^(%d+) (%d+) (%d+)$')
   if sequence == ARGV[3] then return { first, at } end
 end
-local count = #ARGV - 3
+local routes = tonumber(ARGV[4])
+local beforeBodies = 4 + 3 * routes
+local count = #ARGV - beforeBodies
 local now = timeAfter(KEYS[1], meta[1], meta[3])
 mustAllow('HSET', KEYS[1])
 mustAllow('HSET', KEYS[2], 'hash')
 mustAllow('ZADD', KEYS[4], 'zset')
 local last = redis.call('INCRBY', KEYS[3], count)
-local first = last - count + 1
 local records, times = {}, {}
 for i = 1, count do
-  local uid, at = digits(first + i - 1), digits(now + i - 1)
-  records[2 * i - 1] = uid
-  records[2 * i] = at .. '\n' .. ARGV[3 + i]
-  times[2 * i - 1] = at
-  times[2 * i] = uid
+  local uid, at = digits(last - count + i), digits(now + i - 1)
+  records[2 * i - 1], records[2 * i] = uid, at .. '\n' .. ARGV[beforeBodies + i]
+  times[2 * i - 1], times[2 * i] = at, uid
 end
 callInChunks('HSET', KEYS[2], records)
 callInChunks('ZADD', KEYS[4], times)
-local answered = ARGV[3] .. ' ' .. digits(first) .. ' ' .. digits(now)
-redis.call('HSET', KEYS[1], 'clock', digits(now + count - 1), producer, answered)
-notify(ARGV[1], digits(last))
-return { digits(first), digits(now) }
+local answer, lastUid = { digits(last - count + 1), digits(now) }, digits(last)
+-- Each route gets `count` times of its own, after those of the storage.
+local clock = digits(now + count * (routes + 1) - 1)
+redis.call('HSET', KEYS[1], 'clock', clock, producer, ARGV[3] .. ' ' .. answer[1] .. ' ' .. answer[2])
+
+-- Returns the queue's watermark, and whether it has moved.
+local function enqueue(route)
+  local queue, channel, verdicts = unpack(ARGV, 2 + 3 * route, 4 + 3 * route)
+  local mark = redis.call('HGET', KEYS[6], queue)
+  if tonumber(mark) ~= last - count then return mark, false end
+  local heads, bodies = {}, {}
+  for i = 1, count do
+    if string.sub(verdicts, i, i) ~= '0' then
+      heads[#heads + 1] = times[2 * i - 1] .. ' ' .. times[2 * i]
+      bodies[#heads] = ARGV[beforeBodies + i]
+    end
+  end
+  mustAllow('HSET', KEYS[6])
+  if #heads > 0 then
+    local msgs, counter, idle = unpack(KEYS, 4 + 3 * route, 6 + 3 * route)
+    append(msgs, counter, idle, channel, now + count * route, heads, bodies)
+  end
+  redis.call('HSET', KEYS[6], queue, lastUid)
+  return lastUid, true
+end
+
+local served = 0
+for route = 1, routes do
+  -- A queue that fails must not fail the store. Distribution meets the same error later, and reports it.
+  local ok, mark, moved = pcall(enqueue, route)
+  answer[2 * route + 1], answer[2 * route + 2] = moved and 1 or 0, ok and mark or ''
+  if moved then served = served + 1 end
+end
+-- Distributors have nothing to do when every queue is served.
+if served == 0 or redis.pcall('HLEN', KEYS[5]) ~= served then notify(ARGV[1], lastUid) end
+return answer

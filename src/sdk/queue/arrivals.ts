@@ -1,57 +1,72 @@
-// Tells those who wait at a queue that messages came.
+// Lets the consumers of a queue handle wait for messages.
 //
-// One subscription serves all waits of a handle and outlives the last of them for a while: a consumer that is faster
-// than its producers waits for every message, and would pay for a subscription each time.
+// A subscription begins when a consumer has found the queue empty, and serves all waits of the handle. It ends when the
+// consumers are busy, so that the server stops notifying them.
+// Invariant: a consumer sleeps only if the subscription was active before its empty fetch was sent, and nothing has
+// been heard since. So a message that arrives just as the consumer turns idle is either fetched or heard.
 
-import type { Bell } from '../client/waiting.js'
+import { Bell } from '../client/waiting.js'
 
 type Unsubscribe = () => Promise<void>
 
+/** A subscription ends this long after the last wait. */
 const KEPT_MS = 10_000
+/** It also ends after this many notifications without a wait. Subscribing again costs about as much as they did. */
+export const UNNEEDED_MAX = 16
 
 export class Arrivals {
-  readonly #bells = new Set<Bell>()
-  #subscription: Promise<Unsubscribe> | undefined
+  readonly #bell = new Bell()
+  #version = 0
+  #subscribing: Promise<void> | undefined
+  /** Defined while the subscription is active. */
+  #unsubscribe: Unsubscribe | undefined
   #timer: NodeJS.Timeout | undefined
-  #lives = false
+  #sleepers = 0
+  #unneeded = 0
 
   /** @param subscribe begins to call `wake` for whatever arrives */
   constructor(private readonly subscribe: (wake: () => void) => Promise<Unsubscribe>) {}
 
-  /** Whether what arrives from now on rings at once: a look at the queue after `listen` misses nothing. */
-  get lives(): boolean {
-    return this.#lives
+  /** Changes with every notification and every new subscription. Read it before a fetch, for `wait`. */
+  get version(): number {
+    return this.#version
   }
 
-  /** Rings `bell` for whatever arrives once this has resolved. @returns what ends that. @throws as `subscribe` does */
-  async listen(bell: Bell): Promise<() => void> {
-    clearTimeout(this.#timer)
-    this.#bells.add(bell)
-    try {
-      this.#subscription ??= this.subscribe(() => this.#ring())
-      await this.#subscription
-      this.#lives = true
-    } catch (error) {
-      this.#subscription = undefined
-      this.#bells.delete(bell)
-      throw error
+  /**
+   * After an empty fetch: resolves when another fetch may find something, after `ms`, or at `signal`.
+   * @throws as `subscribe` does
+   */
+  async wait(versionAtFetch: number, ms: number, signal?: AbortSignal): Promise<void> {
+    if (signal?.aborted) return
+    this.#unneeded = 0
+    if (this.#unsubscribe === undefined) {
+      return (this.#subscribing ??= this.#begin().finally(() => (this.#subscribing = undefined)))
     }
-    return () => {
-      this.#bells.delete(bell)
-      if (this.#bells.size > 0) return
-      clearTimeout(this.#timer)
-      this.#timer = setTimeout(() => this.#end(), KEPT_MS).unref()
-    }
+    if (versionAtFetch !== this.#version) return
+    this.#sleepers++
+    await this.#bell.wait(ms, signal)
+    // Otherwise a notification has reset the count.
+    if (versionAtFetch === this.#version) this.#sleepers--
+    this.#timer?.refresh()
   }
 
-  #ring(): void {
-    for (const bell of this.#bells) bell.ring()
+  async #begin(): Promise<void> {
+    this.#unsubscribe = await this.subscribe(() => this.#hear())
+    this.#version++
+    this.#timer = setTimeout(() => (this.#sleepers > 0 ? this.#timer?.refresh() : this.#end()), KEPT_MS).unref()
+  }
+
+  #hear(): void {
+    this.#version++
+    if (this.#sleepers > 0) {
+      this.#sleepers = 0
+      this.#bell.ring()
+    } else if (++this.#unneeded >= UNNEEDED_MAX) this.#end()
   }
 
   #end(): void {
-    const subscription = this.#subscription
-    this.#subscription = undefined
-    this.#lives = false
-    void subscription?.then(unsubscribe => unsubscribe()).catch(() => undefined)
+    clearTimeout(this.#timer)
+    void this.#unsubscribe?.().catch(() => undefined)
+    this.#timer = this.#unsubscribe = undefined
   }
 }

@@ -47,6 +47,11 @@ export class Delivery {
     await (delivery.ended ? delivery.#lastRequest : delivery.extend())
   }
 
+  /** @internal Resolves when the requests that were asked for until now have ended. */
+  static async idle(delivery: Delivery): Promise<void> {
+    await delivery.#lastRequest?.catch(() => undefined)
+  }
+
   /** @internal */
   static abort(delivery: Delivery, reason: Error): void {
     delivery.#aborter ??= new AbortController()

@@ -2,17 +2,28 @@
 //
 // It goes in rounds. A round takes one bounded slice for every queue and sends all of them in one round trip, so a
 // queue far behind costs the others nothing but its slice. Messages that this process published itself come from
-// memory.
-// Invariants: (1) a queue's watermark moves only inside the enqueue script, from where this process believes it to be;
-// a process that was overtaken learns the watermark and goes on from there; (2) a filter that throws or hangs
-// holds only its own queue; (3) what this process remembers or is notified of is a hint that the backend verifies.
+// memory. If the filter allows, they need no round at all: the script that stores them enqueues them too (routes.ts).
+// Invariants: (1) a queue's watermark moves only inside the script that enqueues, and only from the uid just before
+// its messages; a process that was overtaken learns the watermark and goes on from there; (2) a filter that throws or
+// hangs holds only its own queue; (3) what this process remembers or is notified of is a hint that the backend
+// verifies; (4) rounds, refreshes and the results of routes take turns, so a queue's messages are reported in order.
 
+import { UsageError } from '../../base/errors.js'
 import { asError, callGuarded } from '../client/events.js'
 import { Bell, doubledMs, pause } from '../client/waiting.js'
-import { copyMessage } from './message-record.js'
+import { copyMessage, storedMessages } from './message-record.js'
 import { MessageWindow } from './message-window.js'
 import { checkAtLeast, checkChoice } from './option-checks.js'
-import type { EnqueueBatch, EnqueueResult, QueueBackend, StoredMessage, Wake } from './queue-backend.js'
+import type {
+  EnqueueBatch,
+  EnqueueResult,
+  QueueBackend,
+  Route,
+  StoredMessage,
+  StoreResult,
+  Wake,
+} from './queue-backend.js'
+import { routesMax, routesOf } from './routes.js'
 import { filterSlice } from './slice-filter.js'
 import type { FilterOptions } from './slice-filter.js'
 
@@ -53,6 +64,7 @@ interface QueueProgress {
   restUntilMs: number
 }
 
+const SLICE_MESSAGES = 256
 const FAILURE_FIRST_MS = 50
 const FAILURE_MAX_MS = 2000
 const OVERTAKEN_FIRST_MS = 2
@@ -66,6 +78,12 @@ export class Distribution {
   readonly #running: Promise<void>
   #needsRefresh = true
   #lastUid = 0
+  /** The uids in (from, through] are the latest that this process has stored, with no other between them. */
+  #own = { from: 0, through: 0 }
+  #backendRoutes = true
+  /** The store with routes that is under way, and the end of the steps that take turns. Neither rejects. */
+  #storing: Promise<unknown> | undefined
+  #lastTurn: Promise<unknown> = Promise.resolve()
 
   constructor(
     private readonly host: DistributionHost,
@@ -75,15 +93,71 @@ export class Distribution {
     checkAtLeast(1, { sliceMessages, filterTimeoutMs })
     checkAtLeast(0, { pollMs, upkeepMs })
     checkChoice('onFilterError', options.onFilterError, ['retry', 'skip'])
+    if (options.filter !== undefined && options.bodyFilter !== undefined) {
+      throw new UsageError('a distribution takes either filter or bodyFilter')
+    }
     options.signal?.addEventListener('abort', () => this.#stopping.abort(), { once: true })
     if (options.signal?.aborted) this.#stopping.abort()
     this.#running = this.#run()
   }
 
-  /** Ends after the round under way; resolves when it has ended. */
+  /** Ends after the requests under way; resolves when it has ended. */
   async stop(): Promise<void> {
     this.#stopping.abort()
     await this.#running
+    await this.#storing
+    await this.#lastTurn
+  }
+
+  /** @internal Whether `store` can enqueue. A `filter` is given the uid and the time, which only the store assigns. */
+  get canRoute(): boolean {
+    return this.options.filter === undefined && this.#backendRoutes && !this.#stopping.signal.aborted
+  }
+
+  /** @internal Stores bodies with `send`, and has them enqueued in the same step where possible. One call at a time. */
+  async store(bodies: readonly Buffer[], send: (routes: Route[]) => Promise<StoreResult>): Promise<StoreResult> {
+    const { sliceMessages = SLICE_MESSAGES, bodyFilter } = this.options
+    const most = bodies.length > sliceMessages ? 0 : routesMax(bodies)
+    const healthy = [...this.#queues].filter(([, { errors }]) => errors === 0).slice(0, most)
+    // A queue that is one store behind would stay so for as long as this process publishes without a pause.
+    const { from, through } = this.#own
+    const isJustBehind = (mark: number): boolean => mark >= from && mark < through && through - mark <= sliceMessages
+    if (healthy.some(([, { watermark }]) => isJustBehind(watermark))) {
+      await this.#inTurn(() => this.#round(this.#stopping.signal))
+    }
+    const queues = this.canRoute ? healthy.map(([queue]) => queue) : []
+    const routes = routesOf(queues, bodies, bodyFilter)
+    const storing = send(routes).then(stored => {
+      this.#stored(storedMessages(bodies, stored), routes, stored.enqueued)
+      return stored
+    })
+    this.#storing = storing.catch(() => undefined)
+    return storing
+  }
+
+  #stored(messages: readonly StoredMessage[], routes: readonly Route[], results: StoreResult['enqueued']): void {
+    const [from, through] = [messages[0].uid - 1, messages[messages.length - 1].uid]
+    this.#own = { from: this.#own.through === from ? this.#own.from : from, through }
+    if (routes.length > 0 && results === undefined) this.#backendRoutes = false
+    if (routes.length === 0 || results === undefined) return this.offer(messages)
+    const copies = messages.map(copyMessage)
+    void this.#inTurn(() => {
+      routes.forEach(({ queue, verdicts }, i) => {
+        const [progress, result] = [this.#queues.get(queue), results[i]]
+        if (result === undefined) return
+        // A round or a refresh that ended in the meantime may know a later watermark.
+        if (progress !== undefined) progress.watermark = Math.max(progress.watermark, result.watermark)
+        if (result.moved) this.#report(queue, verdicts === undefined ? copies : copies.filter((_, at) => verdicts[at]))
+      })
+      if ([...this.#queues.values()].some(({ watermark }) => watermark < through)) this.offer(copies)
+      else this.#lastUid = Math.max(this.#lastUid, through)
+    })
+  }
+
+  #inTurn<T>(step: () => T | Promise<T>): Promise<T> {
+    const result = this.#lastTurn.then(step)
+    this.#lastTurn = result.catch(() => undefined)
+    return result
   }
 
   /** Messages that this process has just stored. */
@@ -120,9 +194,9 @@ export class Distribution {
         }
         if (this.#needsRefresh || this.host.nowMs() >= pollDueMs) {
           pollDueMs = this.host.nowMs() + Number(pollMs)
-          await this.#refresh()
+          await this.#inTurn(() => this.#refresh())
         }
-        const moved = await this.#round(signal)
+        const moved = await this.#inTurn(() => this.#round(signal))
         failures = 0
         if (moved) continue
         const woken = await this.#bell.wait(this.#waitMs(Math.min(pollMs, upkeepMs)), signal)
@@ -189,7 +263,7 @@ export class Distribution {
 
   /** Does not wait for an asynchronous filter: its batch joins a later round. */
   async #startSlice(queue: string, progress: QueueProgress): Promise<void> {
-    const { sliceMessages = 256 } = this.options
+    const { sliceMessages = SLICE_MESSAGES } = this.options
     const from = progress.watermark
     const { messages, through } = await this.#messagesAfter(from, Math.floor(sliceMessages))
     if (through <= from) return this.wake({ kind: 'queues' })
@@ -252,14 +326,17 @@ export class Distribution {
       return false
     }
     progress.overtaken = progress.errors = 0
-    if (batch.accepted.length > 0) {
-      this.host.enqueued(batch.queue, batch.accepted.length)
-      callGuarded(
-        () => this.options.onEnqueued?.(batch.queue, batch.accepted.map(copyMessage)),
-        error => this.host.failed(error),
-      )
-    }
+    this.#report(batch.queue, batch.accepted)
     return true
+  }
+
+  #report(queue: string, enqueued: readonly StoredMessage[]): void {
+    if (enqueued.length === 0) return
+    this.host.enqueued(queue, enqueued.length)
+    callGuarded(
+      () => this.options.onEnqueued?.(queue, enqueued.map(copyMessage)),
+      error => this.host.failed(error),
+    )
   }
 
   #forgetDistributed(): void {

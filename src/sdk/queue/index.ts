@@ -15,6 +15,7 @@ export { MessageStateError, QueueMissingError, StorageFailure } from './queue-er
 export type { ConsumeOptions, FetchOptions } from './queue.js'
 export { MessageQueue } from './queue.js'
 export { RedisBackend } from './redis-backend.js'
+export type { BodyFilter } from './routes.js'
 export type { MessageFilter } from './slice-filter.js'
 export type { QueueOptions, StorageEvents, StorageOptions } from './storage.js'
 export { destroyStorage, listStorages, MessageStorage } from './storage.js'

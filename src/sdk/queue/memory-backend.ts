@@ -14,9 +14,11 @@ import type {
   QueueInfo,
   QueueSettings,
   Receipt,
+  Route,
   SettleStep,
   StorageExpiry,
   StoredMessage,
+  StoreResult,
   Wake,
 } from './queue-backend.js'
 import type { MessageState } from './queue-errors.js'
@@ -46,7 +48,7 @@ export class MemoryHub {
 
 export class MemoryBackend implements QueueBackend {
   readonly kind = 'memory'
-  readonly #listening: (() => void)[] = []
+  readonly #listening = new Set<() => void>()
   constructor(private readonly hub: MemoryHub = new MemoryHub()) {}
 
   async declareStorage(storage: string): Promise<boolean> {
@@ -80,21 +82,35 @@ export class MemoryBackend implements QueueBackend {
     this.#at('setPolicy', storage).policy = policy
   }
 
-  async store(storage: string, producer: string, sequence: number, bodies: readonly Buffer[]) {
+  async store(
+    storage: string,
+    producer: string,
+    sequence: number,
+    bodies: readonly Buffer[],
+    routes: readonly Route[] = [],
+  ): Promise<StoreResult> {
     const at = this.#at('store', storage)
     const before = at.producers.get(producer)
-    if (before?.sequence === sequence) return before
+    if (before?.sequence === sequence) return { ...before, enqueued: routes.map(() => undefined) }
     const publishedUs = this.#tick(at)
     const firstUid = at.lastUid + 1
-    bodies.forEach((body, i) => {
-      const uid = ++at.lastUid
-      at.messages.set(uid, { uid, publishedUs: publishedUs + i, body: Buffer.from(body) })
-    })
+    const messages = bodies.map((body, i) => ({
+      uid: firstUid + i,
+      publishedUs: publishedUs + i,
+      body: Buffer.from(body),
+    }))
+    for (const message of messages) at.messages.set(message.uid, message)
+    at.lastUid += bodies.length
     at.clockUs += bodies.length - 1
     const answer = { sequence, firstUid, publishedUs }
     at.producers.set(producer, answer)
-    this.#tell(at, { kind: 'stored', lastUid: at.lastUid })
-    return answer
+    const enqueued = routes.map(({ queue, verdicts }) => {
+      const accepted = messages.filter((_, i) => verdicts?.[i] ?? true)
+      return this.#enqueue(at, { queue, from: firstUid - 1, to: at.lastUid, accepted })
+    })
+    const served = enqueued.filter(result => result?.moved).length
+    if (served === 0 || served !== at.queues.size) this.#tell(at, { kind: 'stored', lastUid: at.lastUid })
+    return { ...answer, enqueued }
   }
 
   async forgetProducer(storage: string, producer: string): Promise<void> {
@@ -147,22 +163,25 @@ export class MemoryBackend implements QueueBackend {
 
   async enqueue(storage: string, batches: readonly EnqueueBatch[]): Promise<(EnqueueResult | undefined)[]> {
     const at = this.#at('enqueue', storage)
-    const isCurrent = ({ uid, publishedUs }: StoredMessage): boolean =>
-      (at.messages.get(uid)?.publishedUs ?? publishedUs) === publishedUs
-    return batches.map(({ queue, from, to, accepted, offered = [] }) => {
-      const target = at.queues.get(queue)
-      if (target === undefined) return undefined
-      const moved = target.watermark === from && to <= at.lastUid && offered.every(isCurrent)
-      if (moved) {
-        target.enqueue(accepted, to, () => this.#tick(at))
-        if (accepted.length > 0) this.#tell(at, { kind: 'enqueued', queue })
-      }
-      return { moved, watermark: target.watermark }
-    })
+    return batches.map(batch => this.#enqueue(at, batch))
   }
 
-  async fetch(storage: string, queue: string, count: number) {
+  #enqueue(at: MemoryStorage, { queue, from, to, accepted, offered = [] }: EnqueueBatch): EnqueueResult | undefined {
+    const isCurrent = ({ uid, publishedUs }: StoredMessage): boolean =>
+      (at.messages.get(uid)?.publishedUs ?? publishedUs) === publishedUs
+    const target = at.queues.get(queue)
+    if (target === undefined) return undefined
+    const moved = target.watermark === from && to <= at.lastUid && offered.every(isCurrent)
+    if (moved) {
+      target.enqueue(accepted, to, () => this.#tick(at))
+      if (accepted.length > 0) this.#tell(at, { kind: 'enqueued', queue })
+    }
+    return { moved, watermark: target.watermark }
+  }
+
+  async fetch(storage: string, queue: string, count: number, confirms: readonly Receipt[] = []) {
     const { at, target } = this.#queueAt('fetch', storage, queue)
+    const confirmed = confirms.length > 0 ? target.settle('confirm', confirms, this.#tick(at)) : undefined
     const nowUs = this.#tick(at)
     const returned = target.returnExpired(nowUs, Infinity)
     return {
@@ -170,6 +189,7 @@ export class MemoryBackend implements QueueBackend {
       returned,
       leaseMs: target.settings.leaseMs,
       dueInMs: target.dueInMs(nowUs),
+      ...(confirmed && { confirmed }),
     }
   }
 
@@ -221,8 +241,11 @@ export class MemoryBackend implements QueueBackend {
     const { listeners } = this.#at('subscribe', storage)
     const listener = { queue, wake }
     listeners.add(listener)
-    const end = (): void => void listeners.delete(listener)
-    this.#listening.push(end)
+    const end = (): void => {
+      listeners.delete(listener)
+      this.#listening.delete(end)
+    }
+    this.#listening.add(end)
     return async () => end()
   }
 

@@ -4,6 +4,8 @@
 //   storage  `<published>\n<body>`                              queue  `<published> <storage uid> <enqueued>\n<body>`
 //   times in microseconds of Unix time
 
+import type { StoredMessage, StoreResult } from './queue-backend.js'
+
 const NEWLINE = 10
 
 export interface StoredRecord {
@@ -26,6 +28,10 @@ export function storedRecord(what: string, bytes: Buffer): StoredRecord {
 export function queuedRecord(what: string, bytes: Buffer): QueuedRecord {
   const { numbers, body } = split(what, bytes, 3)
   return { publishedUs: numbers[0], storageUid: numbers[1], enqueuedUs: numbers[2], body }
+}
+
+export function storedMessages(bodies: readonly Buffer[], { firstUid, publishedUs }: StoreResult): StoredMessage[] {
+  return bodies.map((body, i) => ({ uid: firstUid + i, publishedUs: publishedUs + i, body }))
 }
 
 /** The application never shares a body with the library, so it may change the ones it gets. */

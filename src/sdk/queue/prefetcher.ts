@@ -3,20 +3,25 @@
 // Invariants: (1) a delivery is handed out with nearly its whole lease ahead; (2) a stalled loop keeps nothing from
 // other consumers for longer than a third of the lease; (3) what was never handed out does not count as delivered.
 
-import { Bell, TIMER_MAX_MS } from '../client/waiting.js'
+import { TIMER_MAX_MS } from '../client/waiting.js'
+import type { Arrivals } from './arrivals.js'
 import { Delivery } from './delivery.js'
+import type { SettleOutcome } from './queue-backend.js'
 
 export interface FetchedBatch {
   readonly deliveries: Delivery[]
   readonly leaseMs: number
   /** Until the first delayed message is due; Infinity when there is none. */
   readonly dueInMs: number
+  /** Arrivals.version when the fetch was sent. */
+  readonly version: number
+  /** For each confirm that the fetch carried. */
+  readonly confirmed: SettleOutcome[] | undefined
 }
 
 export interface MessageSource {
-  fetch(count: number): Promise<FetchedBatch>
-  /** Rings `bell` when messages arrive. @returns what ends that */
-  listen(bell: Bell): Promise<() => void>
+  readonly arrivals: Arrivals
+  fetch(count: () => number): Promise<FetchedBatch>
   nowMs(): number
 }
 
@@ -30,8 +35,6 @@ export function heartbeatMs(leaseMs: number): number {
 export class Prefetcher {
   /** The queue's lease at the last fetch. */
   leaseMs = Infinity
-  readonly #bell = new Bell()
-  #endListening: (() => void) | undefined
   #ahead: Delivery[] = []
   #fetchedAtMs = 0
   #timer: NodeJS.Timeout | undefined
@@ -43,9 +46,13 @@ export class Prefetcher {
     private readonly signal: AbortSignal | undefined,
   ) {}
 
+  /** Whether the next delivery needs a fetch. */
+  get isEmpty(): boolean {
+    return this.#ahead.length === 0
+  }
+
   /** The next delivery, or undefined once the signal is aborted. @param count how many to fetch when none is held */
   async next(count: () => number): Promise<Delivery | undefined> {
-    this.#endListening ??= await this.source.listen(this.#bell)
     if (this.#ahead.length > 0 && this.source.nowMs() - this.#fetchedAtMs > this.leaseMs * FRESH_SHARE) {
       this.#releaseAhead()
     }
@@ -54,7 +61,6 @@ export class Prefetcher {
   }
 
   async close(): Promise<void> {
-    this.#endListening?.()
     this.#releaseAhead()
     await this.#releasing
   }
@@ -63,12 +69,12 @@ export class Prefetcher {
     clearTimeout(this.#timer)
     // Released messages are back in their places first, which keeps the order.
     await this.#releasing
-    const { deliveries, leaseMs, dueInMs } = await this.source.fetch(count())
+    const { deliveries, leaseMs, dueInMs, version } = await this.source.fetch(count)
     this.#ahead = deliveries
     this.#fetchedAtMs = this.source.nowMs()
     this.leaseMs = leaseMs
     if (deliveries.length > 1) this.#timer = setTimeout(() => this.#releaseAhead(), heartbeatMs(leaseMs)).unref()
-    if (deliveries.length === 0) await this.#bell.wait(Math.min(this.pollMs, dueInMs), this.signal)
+    if (deliveries.length === 0) await this.source.arrivals.wait(version, Math.min(this.pollMs, dueInMs), this.signal)
   }
 
   #releaseAhead(): void {

@@ -5,6 +5,7 @@
 
 import { GroupCommit } from '../client/group-commit.js'
 import { doubledMs, pause } from '../client/waiting.js'
+import { storedMessages } from './message-record.js'
 import type { QueueBackend, StoredMessage } from './queue-backend.js'
 import { StorageFailure } from './queue-errors.js'
 
@@ -14,7 +15,7 @@ const RETRY_FIRST_MS = 20
 const RETRY_MAX_MS = 500
 
 export interface PublisherOptions {
-  readonly backend: QueueBackend
+  readonly backend: Pick<QueueBackend, 'store'>
   readonly storage: string
   /** Name of this producer, unique among all of the storage. */
   readonly producer: string
@@ -55,8 +56,7 @@ export class Publisher {
     let uncertain = false
     for (let attempt = 1; ; attempt++) {
       try {
-        const { firstUid, publishedUs } = await backend.store(storage, producer, sequence, bodies)
-        return bodies.map((body, i) => ({ uid: firstUid + i, publishedUs: publishedUs + i, body }))
+        return storedMessages(bodies, await backend.store(storage, producer, sequence, bodies))
       } catch (error) {
         onFailure(error as Error)
         if (!(error instanceof StorageFailure)) throw error

@@ -57,6 +57,20 @@ export interface EnqueueResult {
   readonly watermark: number
 }
 
+/** A queue that takes messages as they are stored. */
+export interface Route {
+  readonly queue: string
+  /** Whether it accepts each body; it accepts all when this is left out. */
+  readonly verdicts?: readonly boolean[]
+}
+
+export interface StoreResult {
+  readonly firstUid: number
+  readonly publishedUs: number
+  /** For each route; undefined where nothing is known. Left out by a backend that ignores routes. */
+  readonly enqueued?: readonly (EnqueueResult | undefined)[]
+}
+
 export type SettleStep = 'confirm' | 'drop' | 'release' | 'extend'
 
 export interface Receipt {
@@ -91,6 +105,8 @@ export interface FetchResult {
   readonly leaseMs?: number
   /** When nothing was due: the time until the first delayed message is. */
   readonly dueInMs?: number
+  /** For each confirm that the fetch carried. Left out by a backend that ignores them. */
+  readonly confirmed?: SettleOutcome[]
 }
 
 /** `done` carries the new receipt of an extended lease; undefined: refused because of `found`. */
@@ -135,13 +151,15 @@ export interface QueueBackend {
   /**
    * Stores bodies under consecutive uids and times, a microsecond apart. Repeating the last `sequence` of a producer
    * answers what it answered the first time and stores nothing, so that a lost reply may be asked for again.
+   * In the same step, it enqueues them in each of `routes` whose watermark is just below them. No route makes it fail.
    */
   store(
     storage: string,
     producer: string,
     sequence: number,
     bodies: readonly Buffer[],
-  ): Promise<{ firstUid: number; publishedUs: number }>
+    routes?: readonly Route[],
+  ): Promise<StoreResult>
   /** Forgets what `store` keeps of a producer. */
   forgetProducer(storage: string, producer: string): Promise<void>
   /** Messages with uids in (after, through], `through` at most after + limit unless expired ones are skipped. */
@@ -155,8 +173,11 @@ export interface QueueBackend {
   listQueues(storage: string): Promise<QueueInfo[]>
   /** In one round trip; each batch is atomic by itself. A queue that is gone answers undefined. */
   enqueue(storage: string, batches: readonly EnqueueBatch[]): Promise<(EnqueueResult | undefined)[]>
-  /** Oldest first. Leases that have passed are ended before. */
-  fetch(storage: string, queue: string, count: number): Promise<FetchResult>
+  /**
+   * Oldest first. Before that it settles `confirms`, and ends leases that have passed. When it throws, the confirms
+   * have failed or are uncertain.
+   */
+  fetch(storage: string, queue: string, count: number, confirms?: readonly Receipt[]): Promise<FetchResult>
   settle(storage: string, queue: string, step: SettleStep, receipts: readonly Receipt[]): Promise<SettleOutcome[]>
   /** Ends up to `limit` leases that have passed. @returns how many */
   returnExpired(storage: string, queue: string, limit: number): Promise<number>

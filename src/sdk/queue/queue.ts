@@ -5,9 +5,9 @@
 
 import { UsageError } from '../../base/errors.js'
 import { GroupCommit } from '../client/group-commit.js'
-import { Bell } from '../client/waiting.js'
 import { Arrivals } from './arrivals.js'
 import { Delivery } from './delivery.js'
+import type { Settle } from './delivery.js'
 import { checkAtLeast, checkChoice } from './option-checks.js'
 import { Prefetcher } from './prefetcher.js'
 import type { FetchedBatch, MessageSource } from './prefetcher.js'
@@ -23,6 +23,7 @@ import type { MessageState, Refusal } from './queue-errors.js'
 import { MessageStateError } from './queue-errors.js'
 import { WorkLoop } from './work-loop.js'
 import type { MessageHandler, WorkOptions } from './work-loop.js'
+import { WorkRequests } from './work-requests.js'
 
 export interface FetchOptions {
   /** How long to wait for a first message when there is none (0: not at all). */
@@ -61,6 +62,7 @@ const PREFETCH = 16
 
 export class MessageQueue {
   readonly #groups: Record<SettleStep, GroupCommit<Receipt, SettleOutcome>>
+  readonly #settleInGroup: Settle = (step, receipt) => this.#groups[step].add(receipt)
   readonly #arrivals: Arrivals
 
   constructor(
@@ -77,7 +79,7 @@ export class MessageQueue {
       release: group('release'),
       extend: group('extend'),
     }
-    this.#arrivals = new Arrivals(wake => host.backend.subscribe(host.storage, name, wake))
+    this.#arrivals = new Arrivals(wake => host.request(() => host.backend.subscribe(host.storage, name, wake)))
   }
 
   /**
@@ -90,23 +92,12 @@ export class MessageQueue {
     }
     if (Number.isNaN(Number(waitMs))) throw new UsageError(`waitMs must be a number, not ${waitMs}`)
     signal?.throwIfAborted()
-    // Where nobody waits yet, most fetches find something and need no subscription.
-    if (waitMs <= 0 || !this.#arrivals.lives) {
-      const { deliveries: found } = await this.#fetch(count)
-      if (found.length > 0 || waitMs <= 0) return found
-    }
-    const bell = new Bell()
-    const endListening = await this.#listen(bell)
-    try {
-      const untilMs = this.host.nowMs() + waitMs
-      for (;;) {
-        const { deliveries, dueInMs } = await this.#fetch(count)
-        const leftMs = untilMs - this.host.nowMs()
-        if (deliveries.length > 0 || leftMs <= 0 || signal?.aborted) return deliveries
-        await bell.wait(Math.min(POLL_MS, leftMs, dueInMs), signal)
-      }
-    } finally {
-      endListening()
+    const untilMs = this.host.nowMs() + Number(waitMs)
+    for (;;) {
+      const { deliveries, dueInMs, version } = await this.#fetch(count)
+      const leftMs = waitMs > 0 ? untilMs - this.host.nowMs() : 0
+      if (deliveries.length > 0 || leftMs <= 0 || signal?.aborted) return deliveries
+      await this.#arrivals.wait(version, Math.min(POLL_MS, leftMs, dueInMs), signal)
     }
   }
 
@@ -146,7 +137,7 @@ export class MessageQueue {
    * @throws StorageFailure; the loop may be begun again
    */
   async *consume(options: ConsumeOptions = {}): AsyncGenerator<Delivery, void, undefined> {
-    const prefetcher = this.#prefetcher(options)
+    const prefetcher = this.#prefetcher(options, count => this.#fetch(count()))
     try {
       for (;;) {
         const delivery = await prefetcher.next(() => options.prefetch ?? PREFETCH)
@@ -165,54 +156,62 @@ export class MessageQueue {
    * @throws QueueMissingError or a permanent StorageFailure, after the running handlers have ended
    */
   async work(handler: MessageHandler, options: WorkOptions = {}): Promise<void> {
-    await new WorkLoop(this.#prefetcher(options), handler, options, {
+    const settle: Settle = (step, receipt) =>
+      step === 'confirm' ? requests.confirm(receipt) : this.#settleInGroup(step, receipt)
+    const requests: WorkRequests = new WorkRequests(
+      {
+        confirm: receipts => this.#settle('confirm', receipts),
+        fetch: (count, confirms) => this.#fetch(count, settle, confirms),
+      },
+      SETTLE_MAX,
+    )
+    const prefetcher = this.#prefetcher(options, count => requests.fetch(count))
+    await new WorkLoop(prefetcher, handler, options, {
       handlerFailed: (delivery, error) => this.host.handlerFailed(this.name, delivery, error),
       exhausted: delivery => this.host.exhausted(this.name, delivery),
       callbackFailed: error => this.host.callbackFailed(error),
     }).run()
   }
 
-  #prefetcher({ prefetch, pollMs = POLL_MS, signal }: ConsumeOptions): Prefetcher {
+  #prefetcher({ prefetch, pollMs = POLL_MS, signal }: ConsumeOptions, fetch: MessageSource['fetch']): Prefetcher {
     checkAtLeast(1, { prefetch })
     checkAtLeast(0, { pollMs })
-    const source: MessageSource = {
-      fetch: count => this.#fetch(Math.min(Math.ceil(count), FETCH_MAX)),
-      listen: bell => this.#listen(bell),
-      nowMs: () => this.host.nowMs(),
-    }
-    return new Prefetcher(source, pollMs, signal)
+    return new Prefetcher({ arrivals: this.#arrivals, fetch, nowMs: () => this.host.nowMs() }, pollMs, signal)
   }
 
-  async #fetch(count: number): Promise<FetchedBatch> {
+  /** @param settle how the deliveries are settled. @param confirms are settled first, in the same request */
+  async #fetch(wanted: number, settle = this.#settleInGroup, confirms: readonly Receipt[] = []): Promise<FetchedBatch> {
     const { backend, storage } = this.host
-    const result = await this.host.request(() => backend.fetch(storage, this.name, count))
-    const { messages, corrupt = [], returned, leaseMs = this.leaseMs, dueInMs = Infinity } = result
+    const count = Math.min(Math.ceil(wanted), FETCH_MAX)
+    const { version } = this.#arrivals
+    const result = await this.host.request(() => backend.fetch(storage, this.name, count, confirms))
+    const { messages, corrupt = [], returned, leaseMs = this.leaseMs, dueInMs = Infinity, confirmed } = result
+    if (confirmed !== undefined) this.#reportSettled('confirm', confirms, confirmed)
     this.host.fetched(this.name, messages.length, returned)
-    if (corrupt.length > 0) {
-      for (const { error } of corrupt) this.host.corrupt(error)
-      // If the drop fails, the lease brings them back for another attempt.
-      const dropped = await this.#settle('drop', corrupt).catch(() => undefined)
-      if (dropped !== undefined && messages.length === 0) return this.#fetch(count)
-    }
-    const deliveries = messages.map(
-      message => new Delivery(message, (step, receipt) => this.#groups[step].add(receipt)),
-    )
-    return { deliveries, leaseMs, dueInMs }
+    const deliveries = messages.map(message => new Delivery(message, settle))
+    const batch = { deliveries, leaseMs, dueInMs, version, confirmed }
+    if (corrupt.length === 0) return batch
+    for (const { error } of corrupt) this.host.corrupt(error)
+    // If the drop fails, the lease brings them back for another attempt.
+    const dropped = await this.#settle('drop', corrupt).catch(() => undefined)
+    if (dropped === undefined || messages.length > 0) return batch
+    // A failure of the next fetch must not hide the outcome of the confirms, so their loop asks for that fetch itself.
+    return confirms.length > 0 ? { ...batch, dueInMs: 0 } : this.#fetch(count, settle)
   }
 
   async #settle(step: SettleStep, receipts: readonly Receipt[]): Promise<SettleOutcome[]> {
     const { backend, storage } = this.host
     const outcomes = await this.host.request(() => backend.settle(storage, this.name, step, receipts))
+    this.#reportSettled(step, receipts, outcomes)
+    return outcomes
+  }
+
+  #reportSettled(step: SettleStep, receipts: readonly Receipt[], outcomes: readonly SettleOutcome[]): void {
     const refusals = outcomes.flatMap((outcome, i) =>
       outcome.done ? [] : [{ uid: receipts[i].uid, found: outcome.found }],
     )
     this.host.settled(this.name, step, outcomes.length - refusals.length)
     if (refusals.length > 0) this.host.refused(this.name, step, refusals)
-    return outcomes
-  }
-
-  #listen(bell: Bell): Promise<() => void> {
-    return this.host.request(() => this.#arrivals.listen(bell))
   }
 }
 

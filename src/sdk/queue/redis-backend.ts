@@ -27,10 +27,12 @@ import type {
   QueueSettings,
   ReadResult,
   Receipt,
+  Route,
   SettleOutcome,
   SettleStep,
   StorageExpiry,
   StoredMessage,
+  StoreResult,
   Wake,
 } from './queue-backend.js'
 import type { FoundState, MessageState } from './queue-errors.js'
@@ -54,9 +56,9 @@ type QueueScript =
   | 'settle'
   | 'store'
 
+type FetchAnswer = [time: Buffer, returned: number, leaseMs: number, dueInMs: number, ...(Buffer | null)[]]
+
 const SCRIPTS = LuaScripts.from<QueueScript>(new URL('../../../lua/queue/', import.meta.url))
-/** Leases that one fetch ends at most; the rest waits for the next one or for the sweep. */
-const RETURNED_PER_FETCH = 100
 const RECORDS_PER_CALL = 1000
 
 export class RedisBackend implements QueueBackend {
@@ -109,11 +111,38 @@ export class RedisBackend implements QueueBackend {
     await this.#run('setPolicy', 'policy', [storageKeys(storage).meta], [policyText(policy)])
   }
 
-  async store(storage: string, producer: string, sequence: number, bodies: readonly Buffer[]) {
-    const { meta, msgs, counter, byTime, channel } = storageKeys(storage)
-    const args = [this.#channel(channel), producer, sequence, ...bodies]
-    const answer = (await this.#run('store', 'store', [meta, msgs, counter, byTime], args)) as Buffer[]
-    return { firstUid: Number(answer[0]), publishedUs: Number(answer[1]) }
+  async store(
+    storage: string,
+    producer: string,
+    sequence: number,
+    bodies: readonly Buffer[],
+    routes: readonly Route[] = [],
+  ): Promise<StoreResult> {
+    const [firstUid, publishedUs, ...marks] = await this.#store(storage, producer, sequence, bodies, routes).catch(
+      (error: unknown) => {
+        // A server can refuse a whole script for one queue's keys: by ACL, in quarantine, or while their slot moves.
+        if (routes.length === 0 || !(error instanceof StorageFailure) || error.uncertain) throw error
+        return this.#store(storage, producer, sequence, bodies, [])
+      },
+    )
+    const enqueued = routes.map((_, i) => {
+      const mark = String(marks[2 * i + 1] ?? '')
+      return /^\d+$/.test(mark) ? { moved: marks[2 * i] === 1, watermark: Number(mark) } : undefined
+    })
+    return { firstUid: Number(firstUid), publishedUs: Number(publishedUs), ...(routes.length > 0 && { enqueued }) }
+  }
+
+  #store(storage: string, producer: string, sequence: number, bodies: readonly Buffer[], routes: readonly Route[]) {
+    const { meta, msgs, counter, byTime, queues, watermark, channel } = storageKeys(storage)
+    const keys = [meta, msgs, counter, byTime]
+    const args: ScriptArgument[] = [this.#channel(channel), producer, sequence, routes.length]
+    if (routes.length > 0) keys.push(queues, watermark)
+    for (const { queue, verdicts = [] } of routes) {
+      const own = queueKeys(storage, queue)
+      keys.push(own.msgs, own.counter, own.idle)
+      args.push(queue, this.#channel(own.channel), verdicts.map(Number).join(''))
+    }
+    return this.#run('store', 'store', keys, args.concat(bodies)) as Promise<(Buffer | number)[]>
   }
 
   async forgetProducer(storage: string, producer: string): Promise<void> {
@@ -206,37 +235,31 @@ export class RedisBackend implements QueueBackend {
     })
   }
 
-  async fetch(storage: string, queue: string, count: number): Promise<FetchResult> {
-    const { meta, queues } = storageKeys(storage)
+  async fetch(storage: string, queue: string, count: number, confirms: readonly Receipt[] = []): Promise<FetchResult> {
     const { msgs, idle, consuming, deliveries } = queueKeys(storage, queue)
-    const keys = [meta, queues, msgs, idle, consuming, deliveries]
-    const answer = await this.#run('fetch', 'fetch', keys, [queue, count, RETURNED_PER_FETCH])
-    const [time, returned, leaseMs, dueInMs, ...rest] = answer as [Buffer, number, number, number, ...(Buffer | null)[]]
-    const messages: DeliveredMessage[] = []
-    const corrupt: (CorruptRecord & Receipt)[] = []
-    for (let i = 0; i < rest.length; i += 3) {
-      const record = rest[i + 1]
-      if (record === null) continue
-      try {
-        messages.push(delivered(msgs, Number(rest[i]), Number(time), record, (Number(rest[i + 2]) || 0) + 1))
-      } catch (error) {
-        corrupt.push({ uid: Number(rest[i]), receiptUs: Number(time), error: error as Error })
-      }
+    if (confirms.length === 0) {
+      const { meta, queues } = storageKeys(storage)
+      const keys = [meta, queues, msgs, idle, consuming, deliveries]
+      return fetchResult(msgs, (await this.#run('fetch', 'fetch', keys, [queue, count])) as FetchAnswer)
     }
-    return { messages, corrupt, returned, leaseMs, dueInMs: dueInMs < 0 ? undefined : dueInMs }
+    const [settled, fetched] = await this.#settle(storage, queue, 'confirm', confirms, count)
+    const confirmed = settleOutcomes(settled)
+    // The fetch has failed. The caller tries again at once, and then gets the error.
+    if (fetched === undefined) return { messages: [], returned: 0, dueInMs: 0, confirmed }
+    return { ...fetchResult(msgs, fetched), confirmed }
   }
 
   async settle(storage: string, queue: string, step: SettleStep, receipts: readonly Receipt[]) {
+    return settleOutcomes((await this.#settle(storage, queue, step, receipts, 0))[0])
+  }
+
+  #settle(storage: string, queue: string, step: SettleStep, receipts: readonly Receipt[], fetchCount: number) {
     const { meta, queues } = storageKeys(storage)
     const { msgs, idle, consuming, confirmed, dropped, deliveries, channel } = queueKeys(storage, queue)
-    const args: ScriptArgument[] = [step, queue, this.#channel(channel)]
+    const args: ScriptArgument[] = [step, queue, this.#channel(channel), fetchCount]
     for (const receipt of receipts) args.push(receipt.uid, receiptText(receipt))
     const keys = [meta, queues, msgs, idle, consuming, confirmed, dropped, deliveries]
-    const [time, ...found] = (await this.#run('settle', 'settle', keys, args)) as Buffer[]
-    return found.map((bytes): SettleOutcome => {
-      const text = bytes.toString()
-      return text === 'done' ? { done: true, receiptUs: Number(time) } : { done: false, found: text as FoundState }
-    })
+    return this.#run('settle', 'settle', keys, args) as Promise<[Buffer[], FetchAnswer?]>
   }
 
   async returnExpired(storage: string, queue: string, limit: number): Promise<number> {
@@ -350,6 +373,30 @@ function ownKeys(storage: string, queue: string): string[] {
 
 function policyWords(policy: Exclude<ExpirationPolicy, { kind: 'never' }>): ScriptArgument[] {
   return policy.kind === 'after' ? ['after', Math.round(policy.seconds * 1e6)] : ['last', policy.count]
+}
+
+/** @param key of the queue's bodies */
+function fetchResult(key: string, [time, returned, leaseMs, dueInMs, ...rest]: FetchAnswer): FetchResult {
+  const receiptUs = Number(time)
+  const messages: DeliveredMessage[] = []
+  const corrupt: (CorruptRecord & Receipt)[] = []
+  for (let i = 0; i < rest.length; i += 3) {
+    const record = rest[i + 1]
+    if (record === null) continue
+    try {
+      messages.push(delivered(key, Number(rest[i]), receiptUs, record, (Number(rest[i + 2]) || 0) + 1))
+    } catch (error) {
+      corrupt.push({ uid: Number(rest[i]), receiptUs, error: error as Error })
+    }
+  }
+  return { messages, corrupt, returned, leaseMs, dueInMs: dueInMs < 0 ? undefined : dueInMs }
+}
+
+function settleOutcomes([time, ...found]: Buffer[]): SettleOutcome[] {
+  return found.map(bytes => {
+    const text = bytes.toString()
+    return text === 'done' ? { done: true, receiptUs: Number(time) } : { done: false, found: text as FoundState }
+  })
 }
 
 function delivered(

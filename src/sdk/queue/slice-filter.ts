@@ -4,12 +4,18 @@ import { asError, isThenable } from '../client/events.js'
 import { withTimeout } from '../client/handler-timeout.js'
 import { copyMessage } from './message-record.js'
 import type { StoredMessage } from './queue-backend.js'
+import type { BodyFilter } from './routes.js'
 
 export type MessageFilter = (message: StoredMessage, queue: string) => boolean | Promise<boolean>
 
 export interface FilterOptions {
   /** Whether a queue receives a message; any truthy result accepts. All do when left out. */
   readonly filter?: (...args: Parameters<MessageFilter>) => unknown
+  /**
+   * In place of `filter`, for a decision that is synchronous and depends only on the body and the queue. It may be
+   * called before the message is stored, which saves a round trip when this process publishes.
+   */
+  readonly bodyFilter?: BodyFilter
   /** A filter that takes longer for one message has failed (60,000). */
   readonly filterTimeoutMs?: number
   /** After a failure the queue waits at that message ('retry', the default), or goes on without it ('skip'). */
@@ -26,15 +32,16 @@ export interface SliceListener {
 export async function filterSlice(
   queue: string,
   messages: readonly StoredMessage[],
-  { filter, filterTimeoutMs = 60_000, onFilterError }: FilterOptions,
+  { filter, bodyFilter, filterTimeoutMs = 60_000, onFilterError }: FilterOptions,
   listener: SliceListener,
 ): Promise<void> {
-  if (filter === undefined) return listener.done(messages)
+  if (filter === undefined && bodyFilter === undefined) return listener.done(messages)
   const accepted: StoredMessage[] = []
   for (const message of messages) {
     if (listener.signal.aborted) return
     try {
-      const answer = filter(copyMessage(message), queue)
+      const copy = copyMessage(message)
+      const answer = bodyFilter === undefined ? filter!(copy, queue) : bodyFilter(copy.body, queue)
       if (isThenable(answer) ? await withTimeout(answer, filterTimeoutMs, false) : answer) accepted.push(message)
     } catch (error) {
       listener.failed(copyMessage(message), asError(error))

@@ -15,9 +15,10 @@ import type { DistributionHost, DistributionOptions } from './distribution.js'
 import { Distribution } from './distribution.js'
 import type { ExpirationPolicy } from './expiration.js'
 import { checkPolicy } from './expiration.js'
+import { storedMessages } from './message-record.js'
 import { checkChoice } from './option-checks.js'
 import { Publisher } from './publisher.js'
-import type { QueueBackend, QueueInfo, QueueSettings, StoredMessage } from './queue-backend.js'
+import type { QueueBackend, QueueInfo, QueueSettings, Route, StoredMessage, StoreResult } from './queue-backend.js'
 import type { Refusal } from './queue-errors.js'
 import { isTransient, QueueMissingError, StorageFailure } from './queue-errors.js'
 import { checkName } from './queue-keys.js'
@@ -85,7 +86,7 @@ export class MessageStorage extends Events<StorageEvents> {
     this.#clock = options.clock ?? systemClock
     this.#metrics = new Metrics(QUEUE_METRICS, { storage: name })
     this.#publisher = new Publisher({
-      backend,
+      backend: { store: (_storage, producer, sequence, bodies) => this.#store(producer, sequence, bodies) },
       storage: name,
       producer: this.#producer,
       retryMs: options.publishRetryMs ?? PUBLISH_RETRY_MS,
@@ -125,8 +126,16 @@ export class MessageStorage extends Events<StorageEvents> {
     this.#open()
     const message = await this.#publisher.publish(body)
     this.#metrics.add('millrace_queue_published_total')
-    for (const distribution of this.#distributions) distribution.offer([message])
     return message
+  }
+
+  /** One attempt to store a batch. A distribution of this process enqueues it in the same step, if it can. */
+  async #store(producer: string, sequence: number, bodies: readonly Buffer[]): Promise<StoreResult> {
+    const send = (routes?: readonly Route[]) => this.#backend.store(this.name, producer, sequence, bodies, routes)
+    const router = [...this.#distributions].find(({ canRoute }) => canRoute)
+    const stored = await (router?.store(bodies, send) ?? send())
+    for (const other of this.#distributions) if (other !== router) other.offer(storedMessages(bodies, stored))
+    return stored
   }
 
   /** Stored messages from `after` on, oldest first, to the last one there is; for replay and inspection. */

@@ -3,7 +3,7 @@
 
 import type { Cluster, Redis } from 'ioredis'
 import { closeClient } from '../client/open-client.js'
-import { pause } from '../client/waiting.js'
+import { waitAtMost } from '../client/waiting.js'
 
 type Hear = (text: string) => void
 
@@ -11,7 +11,7 @@ const SUBSCRIBE_MS = 1000
 
 export class WakeChannels {
   #redis: Redis | Cluster | undefined
-  readonly #listeners = new Map<string, Set<Hear>>()
+  readonly #channels = new Map<string, { readonly listeners: Set<Hear>; readonly subscribed: Promise<unknown> }>()
   constructor(private readonly connect: () => Redis | Cluster) {}
 
   /**
@@ -20,21 +20,24 @@ export class WakeChannels {
    */
   async listen(channel: string, hear: Hear): Promise<() => Promise<void>> {
     const redis = this.#connection()
-    let set = this.#listeners.get(channel)
-    if (set === undefined) this.#listeners.set(channel, (set = new Set()))
-    set.add(hear)
-    if (set.size === 1)
-      await Promise.race([redis.subscribe(channel).catch(() => undefined), pause(SUBSCRIBE_MS, undefined, false)])
+    let entry = this.#channels.get(channel)
+    if (entry === undefined) {
+      const subscribed = waitAtMost(redis.subscribe(channel), SUBSCRIBE_MS)
+      this.#channels.set(channel, (entry = { listeners: new Set(), subscribed }))
+    }
+    const { listeners, subscribed } = entry
+    listeners.add(hear)
+    await subscribed
     return async () => {
-      set.delete(hear)
-      if (set.size > 0 || this.#listeners.get(channel) !== set) return
-      this.#listeners.delete(channel)
+      listeners.delete(hear)
+      if (listeners.size > 0 || this.#channels.get(channel) !== entry) return
+      this.#channels.delete(channel)
       if (redis.status === 'ready') await redis.unsubscribe(channel).catch(() => undefined)
     }
   }
 
   close(): void {
-    this.#listeners.clear()
+    this.#channels.clear()
     if (this.#redis !== undefined) closeClient(this.#redis)
   }
 
@@ -42,13 +45,13 @@ export class WakeChannels {
     if (this.#redis !== undefined) return this.#redis
     const redis = (this.#redis = this.connect())
     redis.on('message', (channel: string, text: string) => {
-      for (const hear of this.#listeners.get(channel) ?? []) hear(text)
+      for (const hear of this.#channels.get(channel)?.listeners ?? []) hear(text)
     })
     // What was published while the connection was away is not repeated: everybody looks once. A subscription that the
     // break cut off is not known to ioredis, so all are made again.
     redis.on('ready', () => {
-      for (const [channel, set] of this.#listeners) {
-        const look = (): void => set.forEach(hear => hear(''))
+      for (const [channel, { listeners }] of this.#channels) {
+        const look = (): void => listeners.forEach(hear => hear(''))
         redis.subscribe(channel).then(look, look)
       }
     })

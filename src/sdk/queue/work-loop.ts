@@ -40,8 +40,10 @@ const defaultBackoffMs = (deliveryCount: number): number => doubledMs(deliveryCo
 const retryMs = (attempt: number): number => doubledMs(attempt, 20, 1000)
 
 export class WorkLoop {
-  /** Each occupies a handler slot until it is settled. */
+  /** Deliveries from the start of their handler until they are settled. */
   readonly #running = new Set<Delivery>()
+  /** Those of them whose handler has ended, and whose confirm reaches the server no later than the next fetch. */
+  readonly #confirming = new Set<Delivery>()
   readonly #extending = new Set<Delivery>()
   #onSlotFreed: (() => void) | undefined
   #heartbeat: NodeJS.Timeout | undefined
@@ -63,7 +65,7 @@ export class WorkLoop {
 
   async run(): Promise<void> {
     const { concurrency = 1, prefetch, signal } = this.options
-    const count = (): number => prefetch ?? concurrency - this.#running.size
+    const count = (): number => prefetch ?? Math.max(concurrency - this.#occupiedSlots(), 1)
     try {
       while (!signal?.aborted) {
         const delivery = await this.#retrying(async attempt => {
@@ -73,13 +75,18 @@ export class WorkLoop {
         if (delivery === undefined) break
         this.#scheduleHeartbeat()
         void this.#process(delivery)
-        if (this.#running.size >= concurrency) await this.#slotFreed()
+        while (this.#occupiedSlots() >= concurrency) await this.#slotFreed()
       }
     } finally {
       await this.prefetcher.close()
       while (this.#running.size > 0) await this.#slotFreed()
       clearInterval(this.#heartbeat)
     }
+  }
+
+  /** A slot gets its next delivery only once the server has settled the last, so only a fetch may anticipate that. */
+  #occupiedSlots(): number {
+    return this.#running.size - (this.prefetcher.isEmpty ? this.#confirming.size : 0)
   }
 
   #slotFreed(): Promise<void> {
@@ -92,7 +99,21 @@ export class WorkLoop {
     // A refusal or a permanent failure was reported as an event, and the lease decides.
     if (!delivery.ended) await this.#retrying(settle).catch(() => undefined)
     this.#running.delete(delivery)
+    this.#confirming.delete(delivery)
     this.#onSlotFreed?.()
+  }
+
+  async #confirm(delivery: Delivery): Promise<void> {
+    // A confirm waits for an extension that is under way, and a fetch would overtake it meanwhile.
+    await Delivery.idle(delivery)
+    this.#confirming.add(delivery)
+    this.#onSlotFreed?.()
+    try {
+      await delivery.confirm()
+    } catch (error) {
+      this.#confirming.delete(delivery)
+      throw error
+    }
   }
 
   /** @returns the request that settles the delivery */
@@ -103,7 +124,7 @@ export class WorkLoop {
     if (delivery.deliveryCount > maxDeliveries) return giveUp
     try {
       await withTimeout(handler(delivery), handlerTimeoutMs)
-      return () => delivery.confirm()
+      return () => this.#confirm(delivery)
     } catch (thrown) {
       const error = asError(thrown)
       if (error instanceof HandlerTimeoutError) Delivery.abort(delivery, error)

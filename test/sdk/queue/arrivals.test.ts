@@ -1,7 +1,8 @@
 import t from 'tap'
 import { setImmediate as turn } from 'node:timers/promises'
-import { Bell } from '../../../src/sdk/client/waiting.js'
-import { Arrivals } from '../../../src/sdk/queue/arrivals.js'
+import { Arrivals, UNNEEDED_MAX } from '../../../src/sdk/queue/arrivals.js'
+
+const LONG_MS = 600_000
 
 /** A channel that notes its subscriptions. */
 class Channel {
@@ -16,61 +17,71 @@ class Channel {
     this.wake = wake
     return async () => void this.ended++
   })
+
+  /** As after a fetch that has just found nothing. */
+  wait(ms = LONG_MS, signal?: AbortSignal): Promise<void> {
+    return this.arrivals.wait(this.arrivals.version, ms, signal)
+  }
 }
 
-t.test('waits that follow one another share a subscription', async t => {
+t.test('waits share a subscription, and a notification wakes each of them', async t => {
   const channel = new Channel()
-  t.equal(channel.arrivals.lives, false)
-  for (let i = 0; i < 3; i++) {
-    const bell = new Bell()
-    const end = await channel.arrivals.listen(bell)
-    t.equal(channel.arrivals.lives, true)
-    setImmediate(() => channel.wake())
-    t.equal(await bell.wait(60_000), true)
-    end()
+  await Promise.all([channel.wait(), channel.wait()])
+  for (let i = 0; i < 2 * UNNEEDED_MAX; i++) {
+    let woken = 0
+    const waits = [channel.wait(), channel.wait()].map(wait => wait.then(() => woken++))
+    await turn()
+    t.equal(woken, 0)
+    channel.wake()
+    await Promise.all(waits)
   }
-  t.equal(channel.begun, 1)
-  t.equal(channel.ended, 0)
+  t.same([channel.begun, channel.ended], [1, 0])
 })
 
-t.test('waits at the same time share it too, and each is rung', async t => {
+t.test('a fetch that was sent before the subscription or a notification is repeated at once', async t => {
   const channel = new Channel()
-  const bells = [new Bell(), new Bell()]
-  const ends = await Promise.all(bells.map(bell => channel.arrivals.listen(bell)))
-  t.equal(channel.begun, 1)
-  channel.wake()
-  t.same(await Promise.all(bells.map(bell => bell.wait(60_000))), [true, true])
-  ends[0]()
-  channel.wake()
-  t.equal(await bells[1].wait(60_000), true)
-  t.equal(await bells[0].wait(1), false, 'who no longer listens hears nothing')
+  for (const event of [() => channel.wait(), () => channel.wake()]) {
+    const { version } = channel.arrivals
+    await event()
+    await t.resolves(channel.arrivals.wait(version, LONG_MS))
+  }
 })
 
 t.test('a subscription that fails is told, and tried again by the next wait', async t => {
   const channel = new Channel()
   channel.fault = new Error('the server is away')
-  await t.rejects(channel.arrivals.listen(new Bell()), { message: 'the server is away' })
-  t.equal(channel.arrivals.lives, false)
+  await t.rejects(channel.wait(), { message: 'the server is away' })
   channel.fault = undefined
-  await channel.arrivals.listen(new Bell())
+  await channel.wait()
   t.equal(channel.begun, 2)
-  t.equal(channel.arrivals.lives, true)
 })
 
-t.test('it ends some time after the last wait, and the next one begins anew', async t => {
-  const timers = t.capture(globalThis, 'setTimeout', ((run: () => void) => {
-    fire = run
-    return { unref: () => undefined }
-  }) as unknown as typeof setTimeout)
-  let fire: () => void = () => undefined
+t.test('notifications that nobody waits for end the subscription', async t => {
   const channel = new Channel()
-  const end = await channel.arrivals.listen(new Bell())
-  t.equal(timers().length, 0)
-  end()
-  fire()
-  await turn()
+  await channel.wait()
+  await channel.wait(1)
+  for (let i = 1; i < UNNEEDED_MAX; i++) channel.wake()
+  t.equal(channel.ended, 0)
+  channel.wake()
   t.equal(channel.ended, 1)
-  t.equal(channel.arrivals.lives, false)
-  await channel.arrivals.listen(new Bell())
+  await channel.wait()
+  t.equal(channel.begun, 2)
+})
+
+t.test('it ends some time after the last wait, but not during a wait', async t => {
+  const fires: (() => void)[] = []
+  const timer = { unref: () => timer, refresh: () => timer }
+  t.capture(globalThis, 'setTimeout', ((run: () => void) => (fires.push(run), timer)) as unknown as typeof setTimeout)
+  const channel = new Channel()
+  await channel.wait()
+  const stop = new AbortController()
+  const waiting = channel.wait(LONG_MS, stop.signal)
+  fires[0]()
+  t.equal(channel.ended, 0)
+  stop.abort()
+  await waiting
+  fires[0]()
+  t.equal(channel.ended, 1)
+  await channel.wait()
   t.equal(channel.begun, 2)
 })

@@ -9,6 +9,7 @@ import { distributionCases } from './contract-distribution.js'
 import { expiryCases } from './contract-expiry.js'
 import { isolationCases } from './contract-isolation.js'
 import { leaseCases } from './contract-leases.js'
+import { roundTripCases } from './contract-round-trips.js'
 import { workCases } from './contract-work.js'
 import { until } from '../../support/until.js'
 
@@ -36,6 +37,7 @@ export async function queueContract(t: Test, place: Place): Promise<number> {
     ...expiryCases,
     ...workCases,
     ...isolationCases,
+    ...roundTripCases,
   }
   let number = 0
   for (const [title, run] of Object.entries(cases)) {

@@ -9,6 +9,7 @@ import { queueKeys, storageKeys } from '../../../src/sdk/queue/queue-keys.js'
 import { CLIENT_VARIANTS, onEachDeployment } from '../../support/deployments.js'
 import type { Deployment } from '../../support/deployments.js'
 import { textOf } from '../../support/sources.js'
+import { distributing } from './contract-round-trips.js'
 import { reaches, startWork } from './contract-work.js'
 import { eventually, texts } from './contract.js'
 
@@ -57,6 +58,12 @@ async function enqueue({ backend, storage }: Opened, from: number, count: number
   await backend.enqueue(storage.name, [{ queue: 'q', from, to: through, accepted: messages }])
 }
 
+async function callsOf(deployment: Deployment, command: string): Promise<number> {
+  const texts = await deployment.onEveryNode('INFO', 'commandstats')
+  const calls = String(texts).matchAll(new RegExp(`cmdstat_${command}:calls=(\\d+)`, 'g'))
+  return [...calls].reduce((sum, [, count]) => sum + Number(count), 0)
+}
+
 const SNAPSHOT = `
   local reads = { hash = { 'HGETALL' }, zset = { 'ZRANGE', 0, -1, 'WITHSCORES' }, string = { 'GET' } }
   local values = {}
@@ -74,6 +81,7 @@ const STEPS: Record<string, (at: Opened, held: Delivery[]) => Promise<unknown>> 
   publish: at => at.storage.publish('x'),
   enqueue: at => enqueue(at, 6, 1),
   fetch: at => at.queue.fetch(),
+  confirmAndFetch: (at, held) => at.backend.fetch('whole', 'q', 1, [held[4]]),
   confirm: (_, held) => held[0].confirm(),
   drop: (_, held) => held[1].drop(),
   release: (_, held) => held[2].release(),
@@ -93,7 +101,7 @@ async function runDamaged(at: Opened, admin: Redis, damage: () => Promise<unknow
   await at.storage.declareQueue('q', { leaseMs: 600_000 })
   await at.storage.publishMany([...'1234567'])
   await enqueue(at, 0, 6)
-  const held = await at.queue.fetch(4)
+  const held = await at.queue.fetch(5)
   await damage()
   const snapshot = async (): Promise<string> => JSON.stringify(await admin.eval(SNAPSHOT, KEYS.length, ...KEYS))
   const codes = new Set<string>()
@@ -143,6 +151,63 @@ const CASES: Record<string, (t: Test, deployment: Deployment) => Promise<void>> 
     await storage.publish('a')
     await storage.distribute({ upkeepMs: 1 })
     t.same(texts(await queue.fetch(1, { waitMs: 60_000 })), ['a'])
+  },
+  'a message takes two script calls, and nobody is notified': async (t, deployment) => {
+    const [producer, consumer] = [await open(t, deployment.client(), 'two'), await open(t, deployment.client(), 'two')]
+    await distributing(producer.storage, producer.queue)
+    await consumer.queue.fetch()
+    // Nothing else shows when the distribution has answered the notification of the first message.
+    await eventually('the producer is quiet', async () => {
+      await deployment.onEveryNode('CONFIG', 'RESETSTAT')
+      await producer.storage.publish('first')
+      return (await callsOf(deployment, 'evalsha')) === 1
+    })
+    await deployment.onEveryNode('CONFIG', 'RESETSTAT')
+    const before = (await consumer.queue.counts()).idle
+    const stop = new AbortController()
+    let left = 20
+    const handler = async (): Promise<unknown> => (left-- > 0 ? producer.storage.publish('next') : stop.abort())
+    await consumer.queue.work(handler, { signal: stop.signal })
+    // Besides the 20 messages: the counts, the first fetch, and the last confirm.
+    t.same([await callsOf(deployment, 'evalsha'), await callsOf(deployment, 'subscribe')], [2 * 20 + 3, 0])
+    t.equal(await callsOf(deployment, 'publish'), 20, "only the queue's channel is told, for idle consumers")
+    t.match(await consumer.queue.counts(), { confirmed: 22, consuming: 0, idle: before - 1 })
+  },
+  'a queue that cannot take a message fails no publish': async (t, deployment) => {
+    const admin = deployment.client()
+    const damages = {
+      type: () => admin.set('{mq:type}:q:bad:idle', 'x'),
+      counter: () => admin.set('{mq:counter}:q:bad:counter', 'x'),
+      rights: () => deployment.onEveryNode('ACL', 'SETUSER', 'rights', 'resetkeys', '~*}:[mq][esu]*', '~*:q:q:*'),
+    }
+    for (const [name, damage] of Object.entries(damages)) {
+      const { storage, queue } = await open(t, await user(deployment, name, ['~*', '&*', '+@all']), name)
+      const bad = await storage.declareQueue('bad')
+      await distributing(storage, queue)
+      await reaches(bad, 'total', 1)
+      await damage()
+      const failed = new Promise(resolve => storage.on('failure', resolve))
+      for (const body of 'ab') await storage.publish(body)
+      t.match(await failed, { operation: 'enqueue' }, name)
+      await reaches(queue, 'idle', 2)
+      const marks = (await storage.queues()).map(({ watermark }) => watermark)
+      t.same([texts(await queue.fetch(9)), marks, await admin.hlen(`{mq:${name}}:q:bad:msgs`)], [['a', 'b'], [1, 3], 1])
+    }
+  },
+  'a confirm and the fetch that carries it fail separately': async (t, deployment) => {
+    const client = deployment.client()
+    const opened = await open(t, client, 'halves')
+    const { storage, queue } = opened
+    const { confirmed, idle } = queueKeys('halves', 'q')
+    await storage.publishMany(['a', 'b'])
+    await enqueue(opened, 0, 2)
+    const failures: string[] = []
+    storage.on('failure', ({ operation }) => failures.push(operation))
+    const work = queue.work(({ uid }) =>
+      uid === 1 ? client.set(confirmed, 'x') : Promise.all([client.del(confirmed), client.set(idle, 'x')]),
+    )
+    await t.rejects(work, /WRONGTYPE/)
+    t.same([failures, await client.zrange(confirmed, '0', '-1')], [['settle', 'fetch'], ['2']])
   },
   'notifications of a namesake cause no endless reading': async (t, deployment) => {
     const client = deployment.client()
