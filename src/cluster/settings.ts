@@ -28,7 +28,7 @@ export function storeOptions(values: ConfigValues): StoreOptions {
   const file = (path: string): string => path && tlsPath(values, path)
   const utf8 = (text: string): string => Buffer.from(text, 'latin1').toString()
   return {
-    urls: values.clusterEtcd,
+    urls: utf8(values.clusterEtcd),
     name: values.clusterName,
     user: utf8(values.clusterEtcdUser),
     password: utf8(values.clusterEtcdPassword),

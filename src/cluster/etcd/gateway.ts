@@ -1,15 +1,19 @@
 // HTTP requests to etcd's JSON gateway: endpoint rotation, TLS, login and time limits.
 
+import { closeSync, openSync } from 'node:fs'
 import type { Agent, IncomingMessage } from 'node:http'
 import type * as Https from 'node:https'
 import { createRequire } from 'node:module'
+import { connect as connectSocket } from 'node:net'
+import type { Socket } from 'node:net'
+import { basename, dirname } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { UsageError } from '../../base/errors.js'
 import { Certificates } from './certificates.js'
 import type { CertificateFiles } from './certificates.js'
 
 export interface EtcdOptions extends CertificateFiles {
-  /** Separated by commas. */
+  /** Separated by commas; or `unix:PATH` for one socket. */
   readonly urls: string
   readonly user?: string
   readonly password?: string
@@ -41,10 +45,14 @@ const NO_GATEWAY = /^unexpected HTTP 404 /
 /** The gateway is itself a client of its member, and logs in there with the member's server certificate. */
 const GATEWAY_REFUSED = /^connection (closed|error)|remote error: tls:/
 const ERROR_LENGTH_MAX = 200
+const SOCKET_URL = /^unix:(?:\/\/)?(.+)$/s
+/** The room in the address of a Unix socket. */
+const SOCKET_PATH_BYTES_MAX = 107
 
 export class Gateway {
   readonly #options: EtcdOptions
   readonly #urls: readonly URL[]
+  readonly #socketPath: string | undefined
   readonly #certificates: Certificates | undefined
   readonly #agents = new Map<URL, Agent>()
   readonly #streams = new Set<IncomingMessage>()
@@ -55,7 +63,8 @@ export class Gateway {
   /** @throws UsageError */
   constructor(options: EtcdOptions) {
     this.#options = options
-    this.#urls = options.urls.split(',').map(parseUrl)
+    this.#socketPath = SOCKET_URL.exec(options.urls)?.[1]
+    this.#urls = this.#socketPath === undefined ? options.urls.split(',').map(parseUrl) : [new URL('http://localhost')]
     if (!options.certFile !== !options.keyFile) throw new UsageError('An etcd client certificate needs its key file')
     if (!options.caCertFile && !options.certFile) return
     this.#certificates = new Certificates(options)
@@ -76,7 +85,7 @@ export class Gateway {
         if (isFinal || left === 0 || !(idempotent || syscall === 'connect')) {
           const unusable = status === undefined ? this.#certificates?.failure : undefined
           const causes = [explained(url, message, status) || code, unusable].filter(Boolean)
-          throw new EtcdError(`etcd at ${url.origin}: ${causes.join('. ')}`, status)
+          throw new EtcdError(`etcd at ${this.#socketPath ?? url.origin}: ${causes.join('. ')}`, status)
         }
       }
     }
@@ -133,7 +142,7 @@ export class Gateway {
     // Loaded on first use, so that a single node does not pay for them. The bundle cannot use import().
     const http: typeof Https = createRequire(import.meta.url)(url.protocol === 'https:' ? 'node:https' : 'node:http')
     if (this.#closed) throw new Error('the client is closed')
-    if (!this.#agents.has(url)) this.#agents.set(url, newAgent(http, this.#certificates))
+    if (!this.#agents.has(url)) this.#agents.set(url, newAgent(http, this.#certificates, this.#socketPath))
     // Without this header, a member that has lost its quorum stays silent instead of failing.
     const headers = { 'Grpc-Metadata-hasleader': 'true', ...(token ? { Authorization: token } : {}) }
     return new Promise((resolve, reject) => {
@@ -146,13 +155,21 @@ export class Gateway {
   }
 }
 
-function newAgent(http: typeof Https, certificates: Certificates | undefined): Agent {
+function newAgent(http: typeof Https, certificates: Certificates | undefined, socketPath: string | undefined): Agent {
   // A resumed session would go on using the certificates that it began with.
   const agent = new http.Agent({ keepAlive: true, maxCachedSessions: 0 })
+  if (socketPath !== undefined) agent.createConnection = () => connectTo(socketPath)
   if (certificates === undefined) return agent
   const connect = agent.createConnection.bind(agent)
   agent.createConnection = options => connect(Object.assign(options, { secureContext: certificates.current() }))
   return agent
+}
+
+/** A path that is too long for a socket's address is reached through a descriptor of its directory. */
+function connectTo(path: string): Socket {
+  if (Buffer.byteLength(path) <= SOCKET_PATH_BYTES_MAX) return connectSocket({ path })
+  const fd = openSync(dirname(path), 'r')
+  return connectSocket({ path: `/proc/self/fd/${fd}/${basename(path)}` }).once('close', () => closeSync(fd))
 }
 
 /** Adds the remedy where etcd's own words do not lead to it. */
@@ -168,7 +185,9 @@ function parseUrl(given: string): URL {
   const url = URL.canParse(full) ? new URL(full) : undefined
   if (url !== undefined && /^https?:$/.test(url.protocol) && url.href === `${url.origin}/`) return url
   // The text is not repeated: it may hold a password.
-  throw new UsageError('An etcd URL must be http://HOST:PORT or https://HOST:PORT, without credentials or a path')
+  throw new UsageError(
+    'An etcd URL must be http://HOST:PORT or https://HOST:PORT, without credentials or a path, or unix:PATH',
+  )
 }
 
 interface Envelope {
