@@ -5,6 +5,7 @@ import type { ReactNode } from 'react'
 import type { SessionInfo } from '../src/http/api.js'
 import { DialogHost } from './components/dialog.js'
 import { useSubmit } from './components/form.js'
+import { ShardTroubles } from './components/host-shards.js'
 import { Name } from './components/layout.js'
 import { showShortcuts, useShortcuts } from './components/shortcuts.js'
 import { Badge, Empty, Loaded } from './components/status.js'
@@ -40,12 +41,14 @@ interface FrameProps {
 function viewOf({ view, params }: Route, session: SessionInfo): ReactNode {
   const { stream, prefix, group, id } = params
   const db = Number(params.db ?? 0)
-  if (view === '') return <OverviewView />
+  if (view === '') return <OverviewView hostShards={session.hostShards?.length} />
   if (view === 'cluster') return <ClusterView />
   if (view === 'streams') return <StreamsView db={db} databases={session.clusterEnabled ? 1 : session.databases} />
-  if (view === 'prefixes') return <PrefixesView clustered={session.clusterEnabled} />
+  // A host adds up the figures of its shards.
+  const isOneShard = session.clusterEnabled && session.hostShards === undefined
+  if (view === 'prefixes') return <PrefixesView clustered={isOneShard} />
   if (view === 'prefix' && prefix !== undefined)
-    return <PrefixView target={{ db, prefix, group }} clustered={session.clusterEnabled} />
+    return <PrefixView target={{ db, prefix, group }} clustered={isOneShard} />
   if (stream !== undefined) {
     if (view === 'stream') return <StreamView target={{ db, stream }} />
     if (view === 'group' && group !== undefined) return <GroupView target={{ db, stream, group }} />
@@ -123,6 +126,7 @@ function Frame(props: FrameProps): ReactNode {
     <>
       <TopBar {...props} />
       <main key={page} ref={main} tabIndex={-1}>
+        {props.session.hostShards && <ShardTroubles />}
         {viewOf(route, props.session)}
       </main>
       <DialogHost />

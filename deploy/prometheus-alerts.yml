@@ -3,19 +3,19 @@ groups:
   - name: millrace-groups
     rules:
       - alert: MillraceGroupStuck
-        expr: millrace_group_stuck == 1 unless on (job, instance) millrace_info{role="replica"}
+        expr: millrace_group_stuck == 1 unless on (job, instance, shard) millrace_info{role="replica"}
         for: 5m
         labels: { severity: critical }
         annotations:
           summary: 'Group {{ $labels.group }} of {{ $labels.stream }} makes no progress.'
       - alert: MillraceGroupBehind
-        expr: millrace_group_oldest_unread_age_seconds > 600 unless on (job, instance) millrace_info{role="replica"}
+        expr: millrace_group_oldest_unread_age_seconds > 600 unless on (job, instance, shard) millrace_info{role="replica"}
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: 'Group {{ $labels.group }} of {{ $labels.stream }} is {{ $value | humanizeDuration }} behind.'
       - alert: MillraceDeadLetters
-        expr: (millrace_group_dead_letters_waiting > 0 or millrace_prefix_dead_letters_waiting > 0) unless on (job, instance) millrace_info{role="replica"}
+        expr: (millrace_group_dead_letters_waiting > 0 or millrace_prefix_dead_letters_waiting > 0) unless on (job, instance, shard) millrace_info{role="replica"}
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -27,7 +27,7 @@ groups:
         annotations:
           summary: 'No worker reads group {{ $labels.group }} of prefix {{ $labels.prefix }}.'
       - alert: MillracePrefixBehind
-        expr: millrace_prefix_ready_age_seconds > 600 unless on (job, instance) millrace_info{role="replica"}
+        expr: millrace_prefix_ready_age_seconds > 600 unless on (job, instance, shard) millrace_info{role="replica"}
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -58,6 +58,17 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: 'Prometheus finds no Millrace server to scrape.'
+      - alert: MillraceShardDown
+        expr: millrace_host_shard_up == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'Shard {{ $labels.shard }} of {{ $labels.instance }} does not answer.'
+      - alert: MillraceShardRestarting
+        expr: increase(millrace_host_shard_restarts_total[15m]) > 2
+        labels: { severity: warning }
+        annotations:
+          summary: 'Shard {{ $labels.shard }} of {{ $labels.instance }} keeps restarting.'
       - alert: MillraceWritesRefused
         expr: millrace_state{state=~"disk-full|write-fault"} == 1
         for: 1m

@@ -5,13 +5,14 @@ import type { Overview } from '../../src/http/api.js'
 import { Chart } from '../components/chart.js'
 import type { ChartSpec } from '../components/chart.js'
 import { GroupTable, SEVERITIES } from '../components/group-table.js'
+import { ShardChoice } from '../components/host-shards.js'
 import { Card, Heading } from '../components/layout.js'
 import { QueueTable } from '../components/queue-table.js'
 import { Badge, Loaded, Notice, WriteRefusal } from '../components/status.js'
 import { ApiError, get } from '../lib/client.js'
 import { bytes, capitalize, compact, duration, latency, plural } from '../lib/format.js'
 import { useGet, useQuery } from '../lib/query.js'
-import { href } from '../lib/route.js'
+import { href, useRoute } from '../lib/route.js'
 
 const SAMPLES_MAX = 600
 const QUEUES_MAX = 5
@@ -62,8 +63,8 @@ const COLD_LATENCY: ChartSpec = {
 }
 const COLD_BYTES: ChartSpec = { title: 'Cold data read', format: bytes, series: [['coldReadBytes', 'records']] }
 
-async function loadOverview(_signal: AbortSignal, previous?: Overview): Promise<Overview> {
-  const latest = await get('/api/overview', { sinceMs: previous?.samples.at(-1)?.atMs })
+async function loadOverview(shard: number | undefined, previous?: Overview): Promise<Overview> {
+  const latest = await get('/api/overview', { sinceMs: previous?.samples.at(-1)?.atMs, shard })
   // The server's clock may have stepped back.
   const kept =
     previous?.samples.filter(({ atMs }) => atMs <= latest.nowMs && atMs > latest.nowMs - SAMPLES_MAX * 1000) ?? []
@@ -147,18 +148,24 @@ function Ranking(): ReactNode {
   )
 }
 
-export function OverviewView(): ReactNode {
-  const query = useQuery('overview', loadOverview, 1000)
+/** On a host, the plots are those of one shard, and the tables cover all shards. */
+export function OverviewView({ hostShards }: { hostShards?: number }): ReactNode {
+  const { params } = useRoute()
+  const shard = hostShards === undefined ? undefined : Number(params.shard ?? 0)
+  const query = useQuery<Overview>(['overview', shard], (_signal, previous) => loadOverview(shard, previous), 1000)
   const { data, error } = query
   return (
     <>
       <Heading title="Overview">
+        {hostShards !== undefined && <ShardChoice shards={hostShards} chosen={shard!} />}
         {data && (
           <span className="muted">
             {capitalize(data.role)} · up {duration(data.uptimeMs)} · {plural(data.clients, 'client')}
           </span>
         )}
-        {data?.health.state === 'ready' && !data.writeRefusal && !error && <Badge tone="ok">Server ready</Badge>}
+        {data?.health.state === 'ready' && !data.writeRefusal && !error && (
+          <Badge tone="ok">{shard === undefined ? 'Server' : 'Shard'} ready</Badge>
+        )}
       </Heading>
       <WriteRefusal reply={data?.writeRefusal} />
       {data?.health.alerts?.map(alert => (

@@ -34,10 +34,12 @@ export interface SessionInfo {
   readonly version: string
   readonly databases: number
   readonly clusterEnabled: boolean
+  /** Only from `millrace cluster host`: the health of each of its shards. */
+  readonly hostShards?: readonly Health[]
 }
 
 export type ServerState =
-  'ready' | 'recovering' | 'syncing' | 'joining' | 'disk-full' | 'write-fault' | 'busy' | 'stopping'
+  'ready' | 'recovering' | 'syncing' | 'joining' | 'disk-full' | 'write-fault' | 'busy' | 'stopping' | 'down'
 
 export interface Health {
   readonly state: ServerState
@@ -407,8 +409,8 @@ type Empty = Record<never, never>
 
 export interface GetRoutes {
   '/api/session': Route<Empty, SessionInfo>
-  /** Needs INFO. `sinceMs` leaves out the samples up to that time. */
-  '/api/overview': Route<{ sinceMs?: number }, Overview>
+  /** Needs INFO. `sinceMs` leaves out the samples up to that time. `shard` chooses one of a host's shards. */
+  '/api/overview': Route<{ sinceMs?: number; shard?: number }, Overview>
   '/api/cluster': Route<Empty, ClusterView>
   /** Covers all databases. */
   '/api/groups': Route<{ count?: number }, GroupRanking>

@@ -1,20 +1,35 @@
 // Starts the HTTP thread, answers its calls, and replaces it if it fails. Nothing that goes wrong here ends the server.
+// A shard of a host has no such thread: it answers the calls that its supervisor passes on.
 
 import type { TlsOptions } from 'node:tls'
 import type { Worker } from 'node:worker_threads'
 import { CorruptionError, ReplyError, UsageError } from '../base/errors.js'
 import type { Log } from '../base/log.js'
+import type { ConfigValues } from '../config/config.js'
 import { parseBindAddress } from '../net/bind-address.js'
 import { startWorker } from '../runtime/worker-thread.js'
-import type { ApiFailure } from './api.js'
-import { Backend } from './backend/backend.js'
-import type { ClientHost } from './backend/http-client.js'
+import type { ApiFailure, Health } from './api.js'
 import { addressOf } from './backend/logins.js'
 import { HttpError } from './http-error.js'
-import type { Call, FromWorker, ListenSettings, ToWorker } from './messages.js'
+import type { Call, FromWorker, ListenSettings, Port, ToWorker } from './messages.js'
 
-export interface HttpHost extends ClientHost {
+export type HttpLink = Port<FromWorker, ToWorker>
+
+export interface HttpBackend {
+  health(): Health
+  /** @throws HttpError */
+  handle(call: Call): Promise<unknown>
+  /** Called once a second. */
+  sample(): void
+  stop(): void
+}
+
+export interface HttpHost {
+  readonly values: ConfigValues
   readonly log: Log
+  /** Brings the calls, in place of a thread that listens. */
+  readonly link?: HttpLink
+  openBackend(): HttpBackend
   /** A new object whenever the certificates have changed. */
   tlsOptions(): TlsOptions | undefined
 }
@@ -24,7 +39,7 @@ const RESTART_TICKS = 3
 
 export class HttpService {
   readonly #host: HttpHost
-  #backend: Backend | undefined
+  #backend: HttpBackend | undefined
   #worker: Worker | undefined
   #settings: ListenSettings | undefined
   #timer: NodeJS.Timeout | undefined
@@ -37,12 +52,15 @@ export class HttpService {
 
   /** Does nothing without http-port. @throws UsageError */
   async start(): Promise<void> {
-    const { httpPort: port, httpBind, httpTls } = this.#host.executor.server.config.values
+    const { httpPort: port, httpBind, httpTls } = this.#host.values
+    const { link } = this.#host
     if (port === 0 || this.#closed) return
-    this.#backend = new Backend(this.#host, this.#host.log)
-    await this.#spawn()
+    this.#backend = this.#host.openBackend()
+    if (link === undefined) await this.#spawn()
+    else this.#serve(link)
     if (this.#closed) return
     this.#timer = setInterval(() => this.#guarded(() => this.#tick()), TICK_MS).unref()
+    if (link !== undefined) return
     const address = addressOf({ ip: parseBindAddress(httpBind[0]).host, port })
     this.#host.log.notice(`The console and metrics are at ${httpTls ? 'https' : 'http'}://${address}/`)
   }
@@ -73,44 +91,55 @@ export class HttpService {
         reject(new UsageError(reason))
       })
       worker.on('message', (message: FromWorker) => {
-        if (message.kind === 'call') void this.#answer(worker, message)
-        else if (message.kind === 'probe') this.#sendHealth()
-        else if (message.kind === 'listening') resolve()
+        if (message.kind === 'listening') resolve()
         else if (message.kind === 'log') log.warning(message.message)
-        else {
+        else if (message.kind === 'listen-failed') {
           reason = message.message
           void worker.terminate()
         }
       })
-      this.#sendHealth()
+      this.#serve(worker)
       this.#listen()
     })
   }
 
+  #serve(link: HttpLink): void {
+    link.on('message', message => {
+      if (message.kind === 'call') void this.#answer(link, message)
+      else if (message.kind === 'probe') this.#sendHealth()
+    })
+    this.#sendHealth()
+  }
+
   #listen(): void {
-    const { httpPort, httpBind, httpAllowedHosts } = this.#host.executor.server.config.values
+    const { httpPort, httpBind, httpAllowedHosts } = this.#host.values
     this.#settings = { port: httpPort, bind: httpBind, allowedHosts: httpAllowedHosts, tls: this.#host.tlsOptions() }
     post(this.#worker, { kind: 'listen', settings: this.#settings })
   }
 
   #tick(): void {
-    // The exit handler logs a failed restart.
-    if (this.#worker === undefined && ++this.#ticksDown % RESTART_TICKS === 0) this.#spawn().catch(() => undefined)
-    if (this.#settings?.tls !== this.#host.tlsOptions()) this.#listen()
+    if (this.#host.link === undefined) this.#maintainThread()
     this.#sendHealth()
     this.#backend!.sample()
   }
 
-  #sendHealth(): void {
-    if (this.#worker === undefined) return
-    this.#guarded(() => post(this.#worker, { kind: 'health', health: this.#backend!.health() }))
+  #maintainThread(): void {
+    // The exit handler logs a failed restart.
+    if (this.#worker === undefined && ++this.#ticksDown % RESTART_TICKS === 0) this.#spawn().catch(() => undefined)
+    if (this.#settings?.tls !== this.#host.tlsOptions()) this.#listen()
   }
 
-  async #answer(worker: Worker, call: Call): Promise<void> {
+  #sendHealth(): void {
+    const link = this.#host.link ?? this.#worker
+    if (link === undefined || this.#backend === undefined) return
+    this.#guarded(() => post(link, { kind: 'health', health: this.#backend!.health() }))
+  }
+
+  async #answer(link: HttpLink, call: Call): Promise<void> {
     try {
-      post(worker, { kind: 'result', id: call.id, output: await this.#backend!.handle(call) })
+      post(link, { kind: 'result', id: call.id, output: await this.#backend!.handle(call) })
     } catch (error) {
-      post(worker, { kind: 'result', id: call.id, failure: this.#report(error) })
+      post(link, { kind: 'result', id: call.id, failure: this.#report(error) })
     }
   }
 
@@ -132,6 +161,6 @@ export class HttpService {
   }
 }
 
-function post(worker: Worker | undefined, message: ToWorker): void {
-  worker?.postMessage(message)
+function post(link: HttpLink | undefined, message: ToWorker): void {
+  link?.postMessage(message)
 }

@@ -1,4 +1,4 @@
-// What the HTTP thread and the main thread send each other.
+// What the HTTP thread and the main thread send each other. A host's supervisor and its shards exchange the same.
 
 import type { TlsOptions } from 'node:tls'
 import type {
@@ -85,9 +85,14 @@ export interface MetricsSnapshot {
   readonly prefixes: PrefixSeries | undefined
 }
 
+/** By shard. A shard that did not answer has no snapshot. */
+export interface HostMetrics {
+  readonly shards: readonly { readonly snapshot: MetricsSnapshot | undefined; readonly restarts: number }[]
+}
+
 export interface Calls extends GetRoutes, Omit<PostRoutes, '/api/login'> {
   '/api/login': { input: PostRoutes['/api/login']['input']; output: { token: string; session: SessionInfo } }
-  '/metrics': { input: { stream?: readonly Name[] }; output: MetricsSnapshot }
+  '/metrics': { input: { stream?: readonly Name[] }; output: MetricsSnapshot | HostMetrics }
 }
 
 export type Input<Route extends keyof Calls> = Calls[Route]['input']
@@ -115,7 +120,13 @@ export type ToWorker =
   | { readonly kind: 'health'; readonly health: Health }
   | { readonly kind: 'listen'; readonly settings: ListenSettings }
 
-/** Monotonic, and the same in all threads. */
+/** One end of a link between threads or processes. */
+export interface Port<Received, Sent> {
+  postMessage(message: Sent): void
+  on(event: 'message', listener: (message: Received) => void): unknown
+}
+
+/** Monotonic, and the same in all threads and processes. */
 export function sharedClockMs(): number {
   return Number(process.hrtime.bigint() / 1_000_000n)
 }

@@ -7,7 +7,9 @@ import { ClientSession } from '../exec/clients/session.js'
 import type { SessionRegistry } from '../exec/clients/session-registry.js'
 import type { Transport } from '../exec/clients/transport.js'
 import type { Executor } from '../exec/executor.js'
+import { Backend } from '../http/backend/backend.js'
 import { HttpService } from '../http/http-service.js'
+import type { HttpLink } from '../http/http-service.js'
 import type { ServerStats } from '../metrics/stats.js'
 import { Listener } from '../net/listener.js'
 import { connectionPolicy, listenOptions } from './endpoints.js'
@@ -24,7 +26,7 @@ export class Network {
   readonly #executor: Executor
   readonly #sessions: SessionRegistry
 
-  constructor(server: NetworkServer, executor: Executor, sessions: SessionRegistry) {
+  constructor(server: NetworkServer, executor: Executor, sessions: SessionRegistry, link: HttpLink | undefined) {
     this.#server = server
     this.#executor = executor
     this.#sessions = sessions
@@ -38,7 +40,8 @@ export class Network {
     )
     this.ports = new PortBindings(config.values, this.listener)
     const accept = (transport: Transport): ClientSession => this.accept(transport)
-    this.http = new HttpService({ log, executor, accept, tlsOptions: () => tls.httpOptions })
+    const openBackend = (): Backend => new Backend({ executor, accept }, log)
+    this.http = new HttpService({ values: config.values, log, link, openBackend, tlsOptions: () => tls.httpOptions })
   }
 
   /** @param certificateNames undefined without TLS */

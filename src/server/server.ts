@@ -20,6 +20,7 @@ import type { Durability, PubSub, Server } from '../commands/table/server.js'
 import { CorruptionLog } from '../exec/corruption-log.js'
 import { Executor } from '../exec/executor.js'
 import type { TimerDriver } from '../exec/timers/timer-driver.js'
+import type { HttpLink } from '../http/http-service.js'
 import { Latency } from '../metrics/latency.js'
 import { followConfig } from './live-config.js'
 import { LoopDelay } from '../metrics/loop-delay.js'
@@ -51,6 +52,8 @@ export interface ServerOptions extends StoreOverrides {
   readonly clock?: Clock
   /** memory-budget applies to the measured memory of the whole process, not only to the server's estimates. */
   readonly measuresProcess?: boolean
+  /** Brings the requests of http-port, on which another process listens. */
+  readonly httpLink?: HttpLink
   /** Called when clients can connect. Loading begins when its result has settled. */
   readonly onListening?: (server: MillraceServer) => void | Promise<void>
   /** An orderly shutdown has begun. */
@@ -186,7 +189,7 @@ export class MillraceServer implements Server {
       took: this.#took,
     })
     this.timers = this.#autonomous.timers
-    this.#network = new Network(this, this.#executor, this.#sessions)
+    this.#network = new Network(this, this.#executor, this.#sessions, options.httpLink)
     this.#followConfig()
     this.#shutdown = this.#newShutdown(options)
     this.#outputLimits.watch(this.#sessions, () => this.clock.nowMs())

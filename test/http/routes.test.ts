@@ -193,7 +193,7 @@ t.test('promtool accepts the metrics, the rules and the queries of the dashboard
   writeFileSync(queries, JSON.stringify({ groups: [{ name: 'dashboard', rules }] }))
   check(['rules', alerts, queries])
   const exported = new Set(scrape.match(/millrace_\w+/g))
-  const used = (readFileSync(alerts, 'utf8') + dashboard).match(/millrace_(?!cluster_)\w+/g)!
+  const used = (readFileSync(alerts, 'utf8') + dashboard).match(/millrace_(?!cluster_|host_)\w+/g)!
   t.same(
     used.filter(name => !exported.has(name)),
     [],

@@ -1,22 +1,17 @@
-// Decides which ACL user a request runs as, and keeps the sessions of logged-in browsers.
+// Decides which ACL user a request runs as.
 
-import { createHash, randomBytes } from 'node:crypto'
+import { createHash } from 'node:crypto'
 import type { AclUser } from '../../commands/acl/acl-user.js'
 import type { Server } from '../../commands/table/server.js'
 import { isLoopback } from '../../net/bind-address.js'
 import { HttpError } from '../http-error.js'
 import type { Peer } from '../messages.js'
-
-const SESSION_MS = 12 * 3_600_000
-const SESSIONS_MAX = 4096
-const SESSIONS_PER_USER_MAX = 64
+import { Sessions } from './sessions.js'
 
 interface Login {
   readonly user: AclUser
   /** As the ACL keeps it. The session ends when the user loses this password. */
   readonly passwordHash: string
-  /** On the monotonic clock. */
-  readonly expiresAtMs: number
 }
 
 export function addressOf({ ip, port }: Peer): string {
@@ -24,12 +19,12 @@ export function addressOf({ ip, port }: Peer): string {
 }
 
 export class Logins {
-  /** By token, oldest first. */
-  readonly #sessions = new Map<string, Login>()
+  readonly #sessions: Sessions<Login>
   readonly #server: Server
 
   constructor(server: Server) {
     this.#server = server
+    this.#sessions = new Sessions(server.clock)
   }
 
   /** @throws HttpError */
@@ -41,14 +36,14 @@ export class Logins {
 
   /** A session that has ended does not fall back to the default user. @throws HttpError for a wrong password */
   identify(peer: Peer): AclUser | undefined {
-    const { users, clock } = this.#server
+    const { users } = this.#server
     if (peer.basic !== undefined) return this.#verify(peer, peer.basic.user, peer.basic.password)
     if (peer.token === undefined) return users.passwordRequired ? undefined : users.default
     const login = this.#sessions.get(peer.token)
     if (login === undefined) return undefined
-    const { user, passwordHash, expiresAtMs } = login
+    const { user, passwordHash } = login
     const isAccepted = user.enabled && (user.nopass || user.passwords.includes(passwordHash))
-    if (isAccepted && users.get(user.name) === user && clock.monotonicUs() / 1000 < expiresAtMs) return user
+    if (isAccepted && users.get(user.name) === user) return user
     this.logOut(peer)
     return undefined
   }
@@ -57,18 +52,12 @@ export class Logins {
   logIn(peer: Peer, name: string, password: string): string {
     const user = this.#verify(peer, name, password)
     this.logOut(peer)
-    const all = [...this.#sessions]
-    const own = all.filter(([, login]) => login.user === user)
-    if (own.length >= SESSIONS_PER_USER_MAX) this.#sessions.delete(own[0][0])
-    else if (all.length >= SESSIONS_MAX) this.#sessions.delete(all[0][0])
-    const token = randomBytes(32).toString('hex')
     const passwordHash = createHash('sha256').update(password, 'latin1').digest('hex')
-    this.#sessions.set(token, { user, passwordHash, expiresAtMs: this.#server.clock.monotonicUs() / 1000 + SESSION_MS })
-    return token
+    return this.#sessions.add({ user, passwordHash })
   }
 
   logOut({ token }: Peer): void {
-    if (token !== undefined) this.#sessions.delete(token)
+    this.#sessions.delete(token)
   }
 
   #verify(peer: Peer, name: string, password: string): AclUser {

@@ -1,10 +1,9 @@
 // The HTTP thread's link to the main thread, which may be too busy to answer.
 
-import type { MessagePort } from 'node:worker_threads'
-import type { Health } from '../api.js'
+import type { ApiFailure, Health } from '../api.js'
 import { HttpError } from '../http-error.js'
 import { CALL_TIMEOUT_MS, sharedClockMs } from '../messages.js'
-import type { Calls, FromWorker, Output, Peer, ToWorker } from '../messages.js'
+import type { Calls, FromWorker, Output, Peer, Port, ToWorker } from '../messages.js'
 
 /** Calls on the main thread at a time. Others wait here, where they cost no memory for results. */
 const RUNNING_MAX = 8
@@ -15,7 +14,7 @@ const PROBE_TIMEOUT_MS = 500
 const BUSY: Health = { state: 'busy', message: 'The server is busy and does not answer.' }
 
 export class MainThread {
-  readonly #port: MessagePort
+  readonly #port: Port<ToWorker, FromWorker>
   /** A call stays after its timeout, so that messages cannot pile up for a blocked thread. */
   readonly #running = new Map<number, (result: Extract<ToWorker, { kind: 'result' }>) => void>()
   readonly #waiting = new Set<() => void>()
@@ -24,7 +23,7 @@ export class MainThread {
   #probe: Promise<Health> | undefined
   #endProbe: ((health: Health) => void) | undefined
 
-  constructor(port: MessagePort) {
+  constructor(port: Port<ToWorker, FromWorker>) {
     this.#port = port
     port.on('message', (message: ToWorker) => {
       if (message.kind === 'health') {
@@ -44,6 +43,13 @@ export class MainThread {
     this.#port.postMessage(message)
   }
 
+  /** Fails all calls, once the other end is gone. */
+  abort(failure: ApiFailure): void {
+    for (const start of this.#waiting) start()
+    for (const [id, end] of this.#running) end({ kind: 'result', id, failure })
+    this.#running.clear()
+  }
+
   health(): Promise<Health> {
     return (this.#probe ??= new Promise(resolve => {
       const timer = setTimeout(() => resolve(this.#health.state === 'ready' ? BUSY : this.#health), PROBE_TIMEOUT_MS)
@@ -55,14 +61,22 @@ export class MainThread {
     }))
   }
 
-  call<Route extends keyof Calls>(route: Route, peer: Peer, input: unknown): Promise<Output<Route>> {
+  call<Route extends keyof Calls>(
+    route: Route,
+    peer: Peer,
+    input: unknown,
+    deadlineMs: number = sharedClockMs() + CALL_TIMEOUT_MS,
+  ): Promise<Output<Route>> {
     return new Promise((resolve, reject) => {
       if (this.#waiting.size >= WAITING_MAX) throw new HttpError('unavailable', 'Too many requests are waiting.')
-      const [id, deadlineMs] = [++this.#lastId, sharedClockMs() + CALL_TIMEOUT_MS]
-      const timer = setTimeout(() => {
-        this.#waiting.delete(start)
-        reject(new HttpError('unavailable', BUSY.message))
-      }, CALL_TIMEOUT_MS + GRACE_MS)
+      const id = ++this.#lastId
+      const timer = setTimeout(
+        () => {
+          this.#waiting.delete(start)
+          reject(new HttpError('unavailable', BUSY.message))
+        },
+        Math.max(deadlineMs - sharedClockMs(), 0) + GRACE_MS,
+      )
       const start = (): void => {
         this.#waiting.delete(start)
         this.#running.set(id, ({ output, failure }) => {

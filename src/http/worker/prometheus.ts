@@ -8,6 +8,7 @@ import { LATENCY_BOUNDS_US } from '../messages.js'
 import type {
   CommandFigures,
   GroupSeries,
+  HostMetrics,
   MetricsSnapshot,
   PrefixSeries,
   ReplicaFigures,
@@ -33,7 +34,20 @@ interface Series {
  * whose values contain its separators, as stream names may.
  */
 class Scrape {
-  readonly registry = new Registry()
+  /** On a host: the number of the shard whose series are being added. */
+  shard: number | undefined
+  readonly #registry = new Registry()
+  /** By the name of their metric. */
+  readonly #series = new Map<string, Series[]>()
+
+  /** The label for the id of a cluster's shard. On a host, `shard` is taken. */
+  shardId(id: string): Labels {
+    return this.shard === undefined ? { shard: id } : { shard_id: id }
+  }
+
+  text(): Promise<string> {
+    return this.#registry.metrics()
+  }
 
   add(
     suffix: string,
@@ -42,7 +56,12 @@ class Scrape {
     type: string = suffix.endsWith('_total') ? 'counter' : 'gauge',
   ): void {
     const name = `millrace_${suffix}`
-    this.registry.registerMetric({ name, get: async () => ({ name, help, type, values }) } as unknown as Metric)
+    const { shard } = this
+    const all = this.#series.get(name) ?? []
+    for (const one of values) all.push(shard === undefined ? one : { ...one, labels: { shard, ...one.labels } })
+    if (this.#series.has(name)) return
+    this.#series.set(name, all)
+    this.#registry.registerMetric({ name, get: async () => ({ name, help, type, values: all }) } as unknown as Metric)
   }
 
   one(name: string, help: string, value: number | boolean, labels: Labels = {}): void {
@@ -66,8 +85,23 @@ class Scrape {
   }
 }
 
-export function renderMetrics({ health, server, series, prefixes }: MetricsSnapshot): Promise<string> {
+export function renderMetrics(metrics: MetricsSnapshot | HostMetrics): Promise<string> {
   const scrape = new Scrape()
+  if ('shards' in metrics) addHost(scrape, metrics)
+  else addSnapshot(scrape, metrics)
+  return scrape.text()
+}
+
+function addHost(scrape: Scrape, { shards }: HostMetrics): void {
+  for (const [shard, { snapshot, restarts }] of shards.entries()) {
+    scrape.shard = shard
+    scrape.one('host_shard_up', '1 if the shard answered this scrape.', snapshot !== undefined)
+    scrape.one('host_shard_restarts_total', "Times that the shard's process has ended.", restarts)
+    if (snapshot !== undefined) addSnapshot(scrape, snapshot)
+  }
+}
+
+function addSnapshot(scrape: Scrape, { health, server, series, prefixes }: MetricsSnapshot): void {
   scrape.per(STATES, state => ({ state }))('state', '1 for the current state.', state => state === health.state)
   if (server !== undefined) {
     addServer(scrape, server)
@@ -77,7 +111,6 @@ export function renderMetrics({ health, server, series, prefixes }: MetricsSnaps
   }
   if (series !== undefined) addGroups(scrape, series)
   if (prefixes !== undefined) addPrefixes(scrape, prefixes)
-  return scrape.registry.metrics()
 }
 
 function addServer(scrape: Scrape, { fields, databases, replicas, cluster }: ServerFigures): void {
@@ -160,13 +193,13 @@ function addCluster(scrape: Scrape, view: ClusterView): void {
   )
   scrape.one('cluster_shards', 'Shards in the cluster.', shards.length)
   const own = shards.filter(({ nodes }) => nodes.some(node => node.self))
-  const perShard = scrape.per(own, ({ id }) => ({ shard: id }))
+  const perShard = scrape.per(own, ({ id }) => scrape.shardId(id))
   perShard('cluster_shard_epoch', 'Rises with each change of primary.', shard => shard.epoch)
   perShard('cluster_shard_slots', 'Slots of the shard.', ({ slots }) =>
     slots.reduce((sum, [first, last]) => sum + last - first + 1, 0),
   )
   const nodes = own.flatMap(shard => shard.nodes.map(node => ({ ...node, shard: shard.id })))
-  const perNode = scrape.per(nodes, ({ shard, id, address }) => ({ shard, node: id, address }))
+  const perNode = scrape.per(nodes, ({ shard, id, address }) => ({ ...scrape.shardId(shard), node: id, address }))
   perNode('cluster_node_primary', "1 for the shard's primary.", node => node.role === 'primary')
   perNode('cluster_node_online', '1 while the node is online.', node => node.online)
   perNode('cluster_node_in_sync', '1 for a member of the in-sync set.', node => node.inSync)

@@ -58,12 +58,12 @@ export const METRICS_SCHEMA: Schema = object({}, { stream: list(name, 16) })
 
 export const GET_SCHEMAS: Record<keyof GetRoutes, Schema> = {
   '/api/session': object(),
-  '/api/overview': object({}, { sinceMs: { type: 'number' } }),
+  '/api/overview': object({}, { sinceMs: { type: 'number' }, shard: whole }),
   '/api/cluster': object(),
   '/api/groups': object({}, { count: integer(1, 1000) }),
   '/api/prefixes': object({}, { count: integer(1, 1000) }),
   '/api/prefix': object({ db: whole, prefix: name }, { group: name }),
-  '/api/streams': object({ db: whole }, { ...paging, cursor: { ...text, pattern: '^\\d{1,10}$' }, search: name }),
+  '/api/streams': object({ db: whole }, { ...paging, cursor: { ...text, pattern: '^\\d{1,12}$' }, search: name }),
   '/api/stream': object(stream),
   '/api/entries': object(stream, { ...paging, order: { enum: ['asc', 'desc'] }, from: id }),
   '/api/entry': object({ ...stream, id }),

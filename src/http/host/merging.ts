@@ -1,0 +1,126 @@
+// Combines the answers of a host's shards into the answer that one server with all their streams would give.
+
+import type { ClusterView, GroupHealth, GroupRanking, PrefixDetail, PrefixList, PrefixQueue } from '../api.js'
+import { SEVERITIES } from '../health/diagnosis.js'
+import { worstQueueFirst } from '../health/queue-diagnosis.js'
+
+export interface Answer<T> {
+  readonly shard: number
+  readonly output: T
+}
+
+const WORST_STREAMS_MAX = 50
+
+const known = (values: readonly (number | null)[]): number[] => values.filter(value => value !== null)
+const waitedMs = (group: GroupHealth): number => Math.max(group.oldestUnreadMs ?? 0, group.oldestPendingMs ?? 0)
+
+function worstGroupFirst(a: GroupHealth, b: GroupHealth): number {
+  const levels = SEVERITIES.indexOf(b.severity) - SEVERITIES.indexOf(a.severity)
+  return levels || waitedMs(b) - waitedMs(a) || b.lag + b.pending - a.lag - a.pending
+}
+
+/** Healthy groups go by name, so that the list stays the same from one request to the next. */
+function displayOrder(a: GroupHealth, b: GroupHealth): number {
+  const byTrouble = a.severity === 'ok' && b.severity === 'ok' ? 0 : worstGroupFirst(a, b)
+  return byTrouble || ((a.stream === b.stream ? a.group < b.group : a.stream < b.stream) ? -1 : 1)
+}
+
+export function mergeRankings(answers: readonly Answer<GroupRanking>[], count: number): GroupRanking {
+  const rankings = answers.map(({ output }) => output)
+  const groups = rankings.flatMap(ranking => ranking.groups).sort(displayOrder)
+  return {
+    nowMs: rankings[0].nowMs,
+    groups: groups.slice(0, count),
+    truncated: groups.length > count || rankings.some(({ truncated }) => truncated),
+    scanning: rankings.some(({ scanning }) => scanning),
+  }
+}
+
+/** The severity and its reasons are those of the worst shard. */
+function mergeQueue(parts: readonly Answer<PrefixQueue>[]): PrefixQueue {
+  const [worst] = parts.toSorted((a, b) => worstQueueFirst(a.output, b.output))
+  const all = <Field extends keyof PrefixQueue>(field: Field): PrefixQueue[Field][] =>
+    parts.map(({ output }) => output[field])
+  const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0)
+  const most = (values: readonly (number | null)[]): number | null =>
+    known(values)
+      .sort((a, b) => b - a)
+      .at(0) ?? null
+  const least = (values: readonly (number | null)[]): number | null =>
+    known(values)
+      .sort((a, b) => a - b)
+      .at(0) ?? null
+  return {
+    ...worst.output,
+    reasons: worst.output.reasons.map(reason => `${reason} on shard ${worst.shard}`),
+    streams: sum(all('streams')),
+    backlog: sum(all('backlog')),
+    lag: sum(all('lag')),
+    pending: sum(all('pending')),
+    readyStreams: sum(all('readyStreams')),
+    waitingStreams: sum(all('waitingStreams')),
+    warningStreams: sum(all('warningStreams')),
+    stuckStreams: sum(all('stuckStreams')),
+    deadLetters: sum(all('deadLetters')),
+    blockedReaders: sum(all('blockedReaders')),
+    oldestMs: most(all('oldestMs')),
+    oldestReadyMs: most(all('oldestReadyMs')),
+    idleMs: least(all('idleMs')),
+  }
+}
+
+export function mergePrefixLists(answers: readonly Answer<PrefixList>[], count: number): PrefixList {
+  const byQueue = new Map<string, Answer<PrefixQueue>[]>()
+  for (const { shard, output } of answers) {
+    for (const queue of output.queues) {
+      const key = JSON.stringify([queue.prefix, queue.group])
+      byQueue.set(key, [...(byQueue.get(key) ?? []), { shard, output: queue }])
+    }
+  }
+  const queues = Array.from(byQueue.values(), mergeQueue).sort(worstQueueFirst)
+  // All shards have the same definitions.
+  const { nowMs, plain } = answers[0].output
+  return {
+    nowMs,
+    queues: queues.slice(0, count),
+    plain: plain.slice(0, count),
+    truncated: Math.max(queues.length, plain.length) > count || answers.some(({ output }) => output.truncated),
+    scanning: answers.some(({ output }) => output.scanning),
+  }
+}
+
+export function mergePrefixDetails(answers: readonly Answer<PrefixDetail>[]): PrefixDetail {
+  const details = answers.map(({ output }) => output)
+  const [first] = details
+  const parts = answers.flatMap(({ shard, output: { queue } }) => (queue === null ? [] : [{ shard, output: queue }]))
+  const worst = parts.flatMap(({ output }) => output.worst).sort(worstGroupFirst)
+  return {
+    ...first,
+    streams: details.reduce((sum, { streams }) => sum + streams, 0),
+    adopting: details.some(({ adopting }) => adopting),
+    scanning: details.some(({ scanning }) => scanning),
+    queue: first.queue && { ...first.queue, ...mergeQueue(parts), worst: worst.slice(0, WORST_STREAMS_MAX) },
+  }
+}
+
+/** Each shard knows the whole cluster, but only its own troubles and the lag of its own replicas. */
+export function mergeClusterViews(answers: readonly Answer<ClusterView>[]): ClusterView {
+  const views = answers.map(({ output }) => output)
+  const reports = views.flatMap(({ shards }) => shards.flatMap(({ nodes }) => nodes))
+  const own = new Set(reports.filter(({ self }) => self).map(({ id }) => id))
+  const lags = new Map(reports.filter(({ lag }) => lag !== null).map(({ id, lag }) => [id, lag]))
+  const { shards } = views.find(view => view.shards.length > 0) ?? views[0]
+  return {
+    enabled: true,
+    ok: views.every(({ ok }) => ok),
+    etcdConnected: views.every(({ etcdConnected }) => etcdConnected),
+    etcdWritable: views.every(({ etcdWritable }) => etcdWritable),
+    conflict: views.find(({ conflict }) => conflict !== undefined)?.conflict,
+    keysOutsideSlots: views.reduce((sum, { keysOutsideSlots = 0 }) => sum + keysOutsideSlots, 0),
+    writeRefusal: views.find(({ writeRefusal }) => writeRefusal !== null)?.writeRefusal ?? null,
+    shards: shards.map(shard => ({
+      ...shard,
+      nodes: shard.nodes.map(node => ({ ...node, self: own.has(node.id), lag: lags.get(node.id) ?? null })),
+    })),
+  }
+}

@@ -1,0 +1,143 @@
+// Which of a host's shards answer a request: the one that has its stream, all at once, or one after the other.
+
+import { hashSlot } from '../../base/hash-slot.js'
+import type { Name, Page, Paging } from '../api.js'
+import { HttpError } from '../http-error.js'
+import { sharedClockMs } from '../messages.js'
+import type { Call, Calls, HostMetrics, Input, MetricsSnapshot, Output } from '../messages.js'
+import { fromName } from '../names.js'
+import { mergeClusterViews, mergePrefixDetails, mergePrefixLists, mergeRankings } from './merging.js'
+import type { Answer } from './merging.js'
+import type { Caller, ShardLink } from './shard-link.js'
+
+/** Well within the 10 s that Prometheus allows a scrape by default, so that a hung shard does not cost the others. */
+const GATHER_MS = 4000
+const PAGE_ITEMS = 50
+/** The most that a shard lists. */
+const PREFIXES_MAX = 1000
+/** A cursor is that of one shard, followed by that shard's number in this many digits. */
+const INDEX_DIGITS = 2
+
+type Shards = readonly ShardLink[]
+type Handlers = {
+  [Route in keyof Calls]?: (shards: Shards, caller: Caller, input: Input<Route>) => Promise<Output<Route>>
+}
+
+const isAbsent = (error: unknown): boolean => ['unavailable', 'internal'].includes((error as HttpError).code)
+
+/** Leaves out the shards that are down or busy. Resolves with at least one answer. @throws HttpError */
+export async function gather<Route extends keyof Calls>(
+  shards: Shards,
+  route: Route,
+  { peer, deadlineMs }: Caller,
+  input: Input<Route>,
+): Promise<Answer<Output<Route>>[]> {
+  const caller = { peer, deadlineMs: Math.min(deadlineMs, sharedClockMs() + GATHER_MS) }
+  const results = await Promise.allSettled(
+    shards.map(async shard => ({ shard: shard.index, output: await shard.call(route, caller, input) })),
+  )
+  const errors = results.flatMap(result => (result.status === 'rejected' ? [result.reason] : []))
+  const failure = errors.find(error => !isAbsent(error)) ?? (errors.length === shards.length ? errors[0] : undefined)
+  if (failure !== undefined) throw failure
+  return results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []))
+}
+
+/** Those with slots. Without any, all are asked, and give their own errors. */
+function serving(shards: Shards): Shards {
+  const found = shards.filter(({ place }) => place.ranges.length > 0)
+  return found.length > 0 ? found : shards
+}
+
+/** If the key is on another host, any shard says so. */
+function ownerOf(shards: Shards, key: Name): ShardLink {
+  const slot = hashSlot(fromName(key))
+  const owners = shards.filter(shard => shard.owns(slot))
+  return preferred(owners.length > 0 ? owners : shards)
+}
+
+function preferred(shards: Shards): ShardLink {
+  return shards.find(({ isUp, place }) => isUp && place.isPrimary) ?? shards.find(({ isUp }) => isUp) ?? shards[0]
+}
+
+/** One page of a list that runs through `shards` in their order. */
+async function pageOf<T>(
+  shards: Shards,
+  { cursor, count = PAGE_ITEMS }: Paging,
+  load: (shard: ShardLink, paging: Paging) => Promise<Page<T>>,
+): Promise<Page<T>> {
+  const cursorAt = ({ index }: ShardLink, inner = ''): string => inner + String(index).padStart(INDEX_DIGITS, '0')
+  const first = cursor === undefined ? 0 : shards.findIndex(shard => cursor.endsWith(cursorAt(shard)))
+  if (first < 0) throw new HttpError('bad-request', 'The cursor is not valid.')
+  const items: T[] = []
+  let absent = 0
+  for (const [i, shard] of shards.slice(first).entries()) {
+    if (items.length >= count) return { items, next: cursorAt(shard) }
+    const paging = { cursor: (i === 0 && cursor?.slice(0, -INDEX_DIGITS)) || undefined, count: count - items.length }
+    const page = await load(shard, paging).catch((error: unknown): Page<T> => {
+      if (!isAbsent(error) || ++absent === shards.length) throw error
+      return { items: [], next: null }
+    })
+    for (const item of page.items) items.push(item)
+    if (page.next !== null) return { items, next: cursorAt(shard, page.next) }
+  }
+  return { items, next: null }
+}
+
+const HANDLERS: Handlers = {
+  async '/metrics'(shards, caller, input): Promise<HostMetrics> {
+    const answers = await gather(shards, '/metrics', caller, input)
+    const snapshotOf = (index: number) =>
+      answers.find(({ shard }) => shard === index)?.output as MetricsSnapshot | undefined
+    return { shards: shards.map(({ index, restarts }) => ({ snapshot: snapshotOf(index), restarts })) }
+  },
+
+  async '/api/overview'(shards, caller, { shard = 0, sinceMs }) {
+    if (shard >= shards.length) throw new HttpError('not-found', `There is no shard ${shard}.`)
+    return shards[shard].call('/api/overview', caller, { sinceMs })
+  },
+
+  '/api/cluster': async (shards, caller, input) =>
+    mergeClusterViews(await gather(shards, '/api/cluster', caller, input)),
+
+  '/api/groups': async (shards, caller, { count = PAGE_ITEMS }) =>
+    mergeRankings(await gather(serving(shards), '/api/groups', caller, { count }), count),
+
+  /** A total needs the figures of every shard, also of those on which that queue is not among the worst. */
+  '/api/prefixes': async (shards, caller, { count = PAGE_ITEMS }) =>
+    mergePrefixLists(await gather(serving(shards), '/api/prefixes', caller, { count: PREFIXES_MAX }), count),
+
+  '/api/prefix': async (shards, caller, input) =>
+    mergePrefixDetails(await gather(serving(shards), '/api/prefix', caller, input)),
+
+  '/api/streams'(shards, caller, input) {
+    // An exact match comes first.
+    const first = ownerOf(serving(shards), input.search ?? '')
+    const order = [first, ...serving(shards).filter(shard => shard !== first)]
+    return pageOf(order, input, (shard, paging) => shard.call('/api/streams', caller, { ...input, ...paging }))
+  },
+
+  '/api/prefix-letters': (shards, caller, input) =>
+    pageOf(serving(shards), input, (shard, paging) =>
+      shard.call('/api/prefix-letters', caller, { ...input, ...paging }),
+    ),
+
+  async '/api/prefix-redrive'(shards, caller, input) {
+    const primaries = serving(shards).filter(({ place }) => place.isPrimary)
+    let count = 0
+    for (const shard of primaries.length > 0 ? primaries : [preferred(shards)]) {
+      const left = input.count === undefined ? undefined : input.count - count
+      if ((left ?? 1) > 0) count += (await shard.call('/api/prefix-redrive', caller, { ...input, count: left })).count
+    }
+    return { count }
+  },
+
+  '/api/prefix-pause': (shards, caller, input) => preferred(serving(shards)).call('/api/prefix-pause', caller, input),
+}
+
+/** Every route without a handler here is about one stream. Rejects with HttpError. */
+export async function routeToShards(shards: Shards, call: Call): Promise<unknown> {
+  const { route, input } = call
+  const handler = HANDLERS[route]
+  if (handler !== undefined) return handler(shards, call, input as never)
+  return ownerOf(shards, (input as { stream: Name }).stream).call(route, call, input as never)
+}
