@@ -24,6 +24,7 @@ const BENCHMARKS: readonly [name: string, summary: string, file?: string][] = [
   ['prefix', 'memory with millions of streams under one prefix'],
   ['replication', 'full sync, catch-up and the cost of a replica'],
   ['cluster', 'failover time, XADD with three copies, and the cost of a node'],
+  ['host', 'one shard against several on the cores of this machine'],
   ['import', 'importing and exporting an RDB file'],
   ['http', 'response times of the console and metrics, and their cost to a queue'],
   ['trouble', 'how long a stuck group among 1,000,000 streams takes to be ranked'],

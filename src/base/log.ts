@@ -67,7 +67,7 @@ export function createLog(
 }
 
 /** Drops what cannot be written (a full disk, a closed pipe), and waits for a pipe that is merely full. */
-function fileDestination(path: string | undefined): LogDestination {
+export function fileDestination(path: string | undefined): LogDestination {
   const descriptor = path === undefined ? () => 1 : followedFile(resolve(path))
   let midLine = false
   return {

@@ -2,7 +2,6 @@
 // The command line: reads the configuration, starts one server, tells when it is ready, and ends it at a signal.
 // What the operator must know goes to standard error as one sentence, with exit status 1.
 
-import { unlinkSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { systemClock } from '../base/clock.js'
 import { askedFor, readCommandLine, USAGE } from '../config/command-line.js'
@@ -24,6 +23,9 @@ import { launchDaemon, receiveFromLauncher, reportToLauncher } from './daemon.js
 import { systemdNotifier } from './systemd.js'
 import { ignoreInspectorSignal } from './inspector-signal.js'
 import { refuseNestedDirectory } from './nested-directory.js'
+import { removePidFile, writePidFile } from './pid-file.js'
+import { connectToSupervisor } from './supervisor-channel.js'
+import type { SupervisorChannel } from './supervisor-channel.js'
 import { TOOLS, toolsUsage } from './tools.js'
 
 const UNREADABLE =
@@ -63,18 +65,19 @@ async function main(): Promise<void> {
   }
   // A full disk or closed pipe behind these must not end the server.
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined)
-  const inherited = receiveFromLauncher()
+  const supervisor = await connectToSupervisor()
+  const inherited = supervisor?.commandLine ?? receiveFromLauncher()
   const commandLine = inherited ?? withEnvironmentDefaults(readCommandLine(argv), process.env)
   const config = Config.fromParsed(commandLine)
   refuseNestedDirectory(commandLine, config.values.dir)
   const detaches = config.values.daemonize && inherited === undefined && systemdSocket(config.values) === undefined
-  const ready = detaches ? await launchDaemon(commandLine) : await serve(config)
+  const ready = detaches ? await launchDaemon(commandLine) : await serve(config, supervisor)
   process.stdout.write(ready)
   reportToLauncher({ ready })
 }
 
 /** Resolves to the ready line. */
-async function serve(config: Config): Promise<string> {
+async function serve(config: Config, supervisor: SupervisorChannel | undefined): Promise<string> {
   const { values } = config
   makeOutputDirectories(values)
   const log = createLog(values.loglevel, values.logfile === '' ? undefined : values.logfile)
@@ -90,8 +93,10 @@ async function serve(config: Config): Promise<string> {
       config,
       log,
       measuresProcess: true,
+      httpLink: supervisor?.httpLink,
       onListening: listening => {
-        if (values.pidfile !== '') writePidFile(values.pidfile, log)
+        supervisor?.attach(listening)
+        writePidFile(values.pidfile, log)
         log.notice(`Listening on ${listening.place}; loading the data`)
         notify('STATUS=Loading the data')
         endAtSignals(listening, log)
@@ -130,22 +135,8 @@ function endAtSignals(server: MillraceServer, log: Log): void {
   process.on('SIGHUP', () => undefined)
 }
 
-function writePidFile(path: string, log: Log): void {
-  try {
-    writeFileSync(path, `${process.pid}\n`)
-  } catch (error) {
-    log.warning(`Failed to write the PID file ${path}: ${String(error)}`)
-  }
-}
-
 function leave(code: number, pidFile: string): void {
-  if (pidFile !== '') {
-    try {
-      unlinkSync(pidFile)
-    } catch {
-      // Somebody else removed it, or it could not be written.
-    }
-  }
+  removePidFile(pidFile)
   process.exit(code)
 }
 

@@ -122,8 +122,8 @@ export const TOOLS: ReadonlyMap<string, Tool> = new Map<string, Tool>([
   [
     'cluster',
     {
-      takes: 'create|status|add|remove|rebalance|failover|import|dev [--etcd <url>] [host:port...]',
-      summary: 'Forms, inspects and changes a cluster, or runs one on this machine.',
+      takes: 'create|status|add|remove|rebalance|failover|import|host|dev [--etcd <url>] [host:port...]',
+      summary: 'Forms, inspects and changes a cluster, or runs one on the cores of this machine.',
       load: async () => (await import('./cluster/cluster-tool.js')).clusterTool,
     },
   ],

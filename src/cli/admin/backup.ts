@@ -1,9 +1,12 @@
 // `millrace backup` and `millrace restore`: a consistent copy of a data directory, and back. Backing up asks nothing of
 // a running server and does not stop it; restoring verifies the copy first and makes a new directory.
+// The directory of `millrace cluster host` is copied with all its shards.
 
+import { join } from 'node:path'
 import { systemClock } from '../../base/clock.js'
 import { UsageError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
+import { isHostDirectory, shardsOf } from '../cluster/host/directory.js'
 import { addPointOptions, findPoint, isArchiveRestore } from './archive-point.js'
 import type { PointFlags } from './archive-point.js'
 import { restorePoint } from './archive-restore.js'
@@ -11,6 +14,7 @@ import { isUsable, isWhole, STATUS_CORRUPT } from './check.js'
 import { checkDirectory } from './directory-check.js'
 import { copyDirectory, buildDirectory } from './directory-copy.js'
 import type { CopyReport } from './directory-copy.js'
+import { backUpHost, restoreHost } from './host-copy.js'
 import { parsed, toolCommand } from './tool-arguments.js'
 
 interface Options {
@@ -20,21 +24,27 @@ interface Options {
 
 export const backupTool: ToolRun = async (argv, output) => {
   const command = toolCommand('backup', 'Copies a data folder consistently; a server may be using it.', output)
-    .argument('<folder>', 'the data folder')
+    .argument('<folder>', "the data folder, or the --dir of 'cluster host'")
     .argument('<target>', 'where the copy goes: a new folder')
     .option('--check', 'verifies the whole copy afterwards')
     .option('--json', 'the report as JSON')
   if (!parsed(command, argv)) return 0
   const [folder, target] = command.args
   const { check, json } = command.opts<Options>()
-  const report = await copyDirectory(folder, target, output, systemClock)
-  const whole = check === true ? isWhole(await checkDirectory(target, output, systemClock)) : undefined
-  if (json === true) output.out(`${JSON.stringify({ folder, target, ...report, whole })}\n`)
-  else {
-    output.out(`${target}: ${report.storeBytes} bytes of the store, ${report.records} journal records behind it`)
-    output.out(slotsText(report))
-    output.out(whole === undefined ? '\n' : whole ? '; verified\n' : '; damaged, see: millrace check\n')
+  const isHost = isHostDirectory(folder)
+  const reports = isHost
+    ? await backUpHost(folder, target, output)
+    : [await copyDirectory(folder, target, output, systemClock)]
+  const copies: (CopyReport & { whole?: boolean })[] = []
+  for (const [i, path] of dataDirectoriesIn(target).entries()) {
+    const whole = check === true ? isWhole(await checkDirectory(path, output, systemClock)) : undefined
+    copies.push({ ...reports[i], whole })
+    const verdict = whole === undefined ? '' : whole ? '; verified' : '; damaged, see: millrace check'
+    if (json !== true) output.out(`${reportText(path, reports[i])}${verdict}\n`)
   }
+  const whole = check && copies.every(copy => copy.whole)
+  if (json === true)
+    output.out(`${JSON.stringify({ folder, target, ...(isHost ? { shards: copies, whole } : copies[0]) })}\n`)
   return whole === false ? STATUS_CORRUPT : 0
 }
 
@@ -46,21 +56,30 @@ export const restoreTool: ToolRun = async (argv, output) => {
   if (!parsed(addPointOptions(command), argv)) return 0
   const [backup, folder] = command.args
   const flags = command.opts<Options & PointFlags>()
+  const isHost = isHostDirectory(backup)
   if (isArchiveRestore(backup, flags)) {
+    if (isHost)
+      throw new UsageError(`${backup} is a host's folder or a backup, which holds one moment. Name an archive.`)
     const plans = await findPoint(backup, flags, output)
     const restored = await buildDirectory(folder, draft => restorePoint(plans, draft, flags, output))
     output.out(`${folder}: ${restored}\n`)
     return 0
   }
-  if (flags.check === true) await refuseCorrupt(backup, output)
-  const report = await copyDirectory(backup, folder, output, systemClock)
-  const { storeBytes, records } = report
-  output.out(`${folder}: ${storeBytes} bytes of the store, ${records} journal records behind it${slotsText(report)}\n`)
+  if (flags.check === true) for (const path of dataDirectoriesIn(backup)) await refuseCorrupt(path, output)
+  const reports = isHost
+    ? await restoreHost(backup, folder, output)
+    : [await copyDirectory(backup, folder, output, systemClock)]
+  for (const [i, path] of dataDirectoriesIn(folder).entries()) output.out(`${reportText(path, reports[i])}\n`)
   return 0
 }
 
-function slotsText({ slots }: CopyReport): string {
-  return slots === undefined ? '' : `; slots ${slots || 'none'}`
+function dataDirectoriesIn(folder: string): string[] {
+  return isHostDirectory(folder) ? shardsOf(folder).map(name => join(folder, name)) : [folder]
+}
+
+function reportText(path: string, { storeBytes, records, slots }: CopyReport): string {
+  const ofCluster = slots === undefined ? '' : `; slots ${slots || 'none'}`
+  return `${path}: ${storeBytes} bytes of the store, ${records} journal records behind it${ofCluster}`
 }
 
 async function refuseCorrupt(backup: string, output: ToolOutput): Promise<void> {

@@ -39,6 +39,13 @@ export const addCommand: Subcommand = {
   },
 }
 
+/** Makes each of these empty nodes a shard of its own, without slots. */
+export async function addShards(admin: ClusterAdmin, addresses: readonly string[]): Promise<void> {
+  const nodes = await admin.emptySpares(addresses)
+  for (const node of nodes) await join(admin, [node], undefined)
+  await untilInSync(admin, nodes)
+}
+
 /** A third node raises the default `cluster-min-in-sync` to 2, so it waits until the shard has two copies. */
 async function addReplicas(admin: ClusterAdmin, nodes: readonly NodeRecord[], shardId: string): Promise<void> {
   for (const node of nodes) {

@@ -27,11 +27,14 @@ const SUBCOMMANDS: readonly Subcommand[] = [
   importCommand,
 ]
 
+const HOST_SUMMARY = 'Runs a shard for each core of this machine, in production.'
+
 export const clusterTool: ToolRun = async ([name, ...argv], output) => {
   if (name === 'dev') return devTool(argv, output)
+  if (name === 'host') return (await import('./host/host-tool.js')).hostTool(argv, output)
   const subcommand = SUBCOMMANDS.find(one => one.name === name)
   if (subcommand !== undefined) return run(subcommand, argv, output)
-  const all = [...SUBCOMMANDS, { name: 'dev', summary: DEV_SUMMARY }]
+  const all = [...SUBCOMMANDS, { name: 'host', summary: HOST_SUMMARY }, { name: 'dev', summary: DEV_SUMMARY }]
   if (!['--help', '-h', 'help'].includes(name)) {
     throw new UsageError(`cluster: expected ${all.map(one => one.name).join('|')}. See: millrace cluster --help`)
   }

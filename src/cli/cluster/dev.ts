@@ -1,18 +1,20 @@
 // `millrace cluster dev`: runs etcd and a cluster on loopback until it is interrupted.
 
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
-import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { UsageError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
+import { readCommandLine } from '../../config/command-line.js'
+import { withEnvironmentDefaults } from '../../config/environment.js'
 import { wholeNumber } from '../../sdk/client/tool-connection.js'
 import { DirectoryLock } from '../../storage/lock.js'
 import { parsed, toolCommand } from '../admin/tool-arguments.js'
 import { ClusterAdmin } from './admin.js'
 import { createCluster, REPLICAS_MAX, untilServing } from './create.js'
-import { ETCD_READY, etcdArguments, findOnPath, LocalProcess, LOOPBACK, NODE_READY } from './local-process.js'
+import { ETCD_READY, etcdArguments, findOnPath, listenFault, LOOPBACK } from './local-process.js'
 import { formatStatus, readStatus } from './status.js'
+import { stopCluster, supervisedNode, SupervisedProcess } from './supervisor.js'
 
 export const DEV_SUMMARY = 'Runs etcd and a cluster on this machine, until Ctrl-C.'
 
@@ -20,7 +22,7 @@ const NODES_MAX = 64
 const FIRST_PORT = 7000
 const PORT_MAX = 65_535
 /** Long enough for a replica to take over. */
-const RESTART_SECONDS = 10
+const BACKOFF = { firstMs: 10_000, maxMs: 10_000 }
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
 interface Plan {
@@ -55,15 +57,16 @@ export const devTool: ToolRun = async (argv, output) => {
     throw new UsageError(`cluster dev: the cluster in ${flags.dir} is already running`)
   if (existing.length > 0) output.err(`Restarting the ${nodes} nodes in ${flags.dir}, in their existing layout\n`)
   const dir = resolve(flags.dir ?? mkdtempSync(join(tmpdir(), 'millrace-cluster-')))
-  const cluster = new DevCluster({ etcdProgram, dir, port, nodes, replicas, directives: command.args }, output)
+  let cluster: DevCluster | undefined
   const interrupted = new Promise(done => SIGNALS.forEach(signal => process.on(signal, done)))
   try {
+    cluster = new DevCluster({ etcdProgram, dir, port, nodes, replicas, directives: command.args }, output)
     await Promise.race([interrupted, cluster.start().then(() => interrupted)])
     return 0
   } catch (error) {
     throw new UsageError(`cluster dev: ${(error as Error).message}`)
   } finally {
-    await cluster.stop(flags.dir === undefined ? 'SIGKILL' : 'SIGTERM')
+    await cluster?.stop(flags.dir === undefined ? 'SIGKILL' : 'SIGTERM')
     if (flags.dir === undefined) rmSync(dir, { recursive: true, force: true })
   }
 }
@@ -78,10 +81,7 @@ function existingNodes(dir: string | undefined): string[] {
 async function findPorts(wanted: number, count: number): Promise<number> {
   let first = wanted || FIRST_PORT
   for (let port = first; port < first + count; port++) {
-    const error = await new Promise<Error | undefined>(done => {
-      const probe = createServer().on('error', done)
-      probe.listen(port, LOOPBACK, () => probe.close(done))
-    })
+    const error = await listenFault(LOOPBACK, port)
     if (error === undefined) continue
     if (wanted !== 0 || port + count > PORT_MAX) throw new UsageError(`cluster dev: ${error.message}`)
     first = port + 1
@@ -90,10 +90,9 @@ async function findPorts(wanted: number, count: number): Promise<number> {
 }
 
 class DevCluster {
-  readonly #etcd: LocalProcess
-  readonly #nodes: LocalProcess[] = []
+  readonly #etcd: SupervisedProcess
+  readonly #nodes: SupervisedProcess[] = []
   readonly #admin: ClusterAdmin
-  readonly #restarts = new Map<LocalProcess, NodeJS.Timeout>()
 
   constructor(
     readonly plan: Plan,
@@ -101,33 +100,39 @@ class DevCluster {
   ) {
     const { etcdProgram, dir, port, nodes, directives } = plan
     const url = `http://${LOOPBACK}:${port + nodes}`
+    const supervision = { backoff: BACKOFF, report: (message: string) => output.err(`${message}\n`) }
     const etcdCommand = [etcdProgram, ...etcdArguments(join(dir, 'etcd'), url, [port + nodes + 1], 0)]
-    this.#etcd = new LocalProcess('etcd', etcdCommand, ETCD_READY)
+    this.#etcd = new SupervisedProcess('etcd', etcdCommand, ETCD_READY, supervision)
     const pass = directives.find((_, i) => directives[i - 1] === '--requirepass')
-    this.#admin = new ClusterAdmin({ etcd: url, pass }, output)
     for (let i = 0; i < nodes; i++) {
       const home = join(dir, `node${i}`)
-      mkdirSync(home, { recursive: true })
-      const command = [
-        [process.execPath, ...process.execArgv, process.argv[1]],
-        ['--bind', LOOPBACK, '--port', String(port + i), '--dir', home, '--logfile', `${home}.log`],
+      const place = ['--bind', LOOPBACK, '--port', String(port + i), '--dir', home]
+      const words = [
+        [...place, '--logfile', `${home}.log`],
         ['--cluster-enabled', 'yes', '--cluster-etcd', url, '--memory-budget', '256mb', '--shutdown-timeout', '0'],
         pass === undefined ? [] : ['--masterauth', pass],
         directives,
       ]
-      this.#nodes.push(new LocalProcess(`${LOOPBACK}:${port + i}`, command.flat(), NODE_READY))
+      const commandLine = withEnvironmentDefaults(
+        readCommandLine(words.flat(), () => ''),
+        process.env,
+      )
+      mkdirSync(home, { recursive: true })
+      this.#nodes.push(
+        supervisedNode(`${LOOPBACK}:${port + i}`, { place, commandLine: () => commandLine }, supervision),
+      )
     }
+    this.#admin = new ClusterAdmin({ etcd: url, pass }, output)
   }
 
   async start(): Promise<void> {
     const admin = this.#admin
-    await this.#etcd.start()
+    await this.#etcd.supervise()
     const exists = (await admin.store.refresh()).shards.size > 0
-    await Promise.all(this.#nodes.map(node => node.start()))
+    await Promise.all(this.#nodes.map(node => node.supervise()))
     const addresses = this.#nodes.map(({ name }) => name)
     await (exists ? untilServing(admin) : createCluster(admin, addresses, this.plan.replicas))
     const all = [...this.#nodes, this.#etcd]
-    for (const child of all) child.onCrash = status => this.#restartLater(child, `${child.name} exited with ${status}`)
     const lines = [
       formatStatus(await readStatus(admin)),
       `Data and logs: ${this.plan.dir}`,
@@ -141,23 +146,6 @@ class DevCluster {
 
   async stop(signal: NodeJS.Signals): Promise<void> {
     this.#admin.close()
-    this.#etcd.onCrash = () => undefined
-    await Promise.all(this.#nodes.map(node => this.#stop(node, signal)))
-    await this.#stop(this.#etcd, 'SIGKILL')
-  }
-
-  #stop(child: LocalProcess, signal: NodeJS.Signals): Promise<void> {
-    clearTimeout(this.#restarts.get(child))
-    return child.kill(signal)
-  }
-
-  #restartLater(child: LocalProcess, reason: string): void {
-    this.output.err(`${reason}; restarting it in ${RESTART_SECONDS} s\n`)
-    const restart = (): Promise<void> =>
-      child.start().then(
-        () => this.output.err(`${child.name} is running again, process id ${child.pid}\n`),
-        (error: Error) => this.output.err(`${error.message}\n`),
-      )
-    this.#restarts.set(child, setTimeout(restart, RESTART_SECONDS * 1000))
+    await stopCluster(this.#nodes, this.#etcd, signal)
   }
 }

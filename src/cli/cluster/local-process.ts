@@ -1,9 +1,11 @@
 // The child processes of a cluster on this machine: how etcd and nodes are started, watched and stopped.
 
 import { spawn } from 'node:child_process'
-import type { ChildProcess } from 'node:child_process'
+import type { ChildProcess, Serializable, StdioOptions } from 'node:child_process'
 import { existsSync } from 'node:fs'
+import { createServer } from 'node:net'
 import { delimiter, join } from 'node:path'
+import { createInterface } from 'node:readline'
 import { UsageError } from '../../base/errors.js'
 
 export const LOOPBACK = '127.0.0.1'
@@ -12,15 +14,44 @@ export const ETCD_READY = /ready to serve client requests/
 
 const LOG_CHARS_MAX = 200_000
 const LOG_LINES_IN_ERROR = 5
+/**
+ * etcd refuses to start if a variable and a flag give the same setting. The others hold this process' own settings
+ * and passwords, or would let a child tell systemd that the service is ready.
+ */
+const NOT_INHERITED = /^(ETCD_|MILLRACE_DEFAULT_|MILLRACE_(ETCD_)?PASS$|NOTIFY_SOCKET$)/
+
+export interface ProcessOptions {
+  readonly cwd?: string
+  readonly env?: Readonly<Record<string, string>>
+  /** Keeps the terminal's signals from the child. */
+  readonly detached?: boolean
+  /** Gets each line of its output. */
+  readonly onLine?: (line: string) => void
+  /** Opens a channel for messages. `first` is sent at each start. */
+  readonly channel?: { first(): Serializable; receive(message: never): void }
+}
 
 export function findOnPath(name: string): string | undefined {
   const dirs = (process.env.PATH ?? '').split(delimiter).filter(dir => dir !== '')
   return dirs.map(dir => join(dir, name)).find(path => existsSync(path))
 }
 
-/** For the member at `index` of `peerPorts`. */
-export function etcdArguments(dir: string, clientUrl: string, peerPorts: readonly number[], index: number): string[] {
-  const peerUrls = peerPorts.map(port => `http://${LOOPBACK}:${port}`)
+/** Why nothing can listen there; undefined if the port is free. */
+export function listenFault(host: string, port: number): Promise<Error | undefined> {
+  return new Promise(done => {
+    const probe = createServer().on('error', done)
+    probe.listen({ host, port, ipv6Only: true }, () => probe.close(done))
+  })
+}
+
+/** For the member at `index` of `peers`, which are URLs or ports on loopback. */
+export function etcdArguments(
+  dir: string,
+  clientUrl: string,
+  peers: readonly (number | string)[],
+  index: number,
+): string[] {
+  const peerUrls = peers.map(peer => (typeof peer === 'number' ? `http://${LOOPBACK}:${peer}` : peer))
   return Object.entries({
     name: `member${index}`,
     'data-dir': dir,
@@ -38,6 +69,8 @@ export class LocalProcess {
   log = ''
   /** Called when it ends after it was ready, other than by kill(). */
   onCrash: (status: string) => void = () => undefined
+  /** The exit status or signal with which it last ended. */
+  ending: number | NodeJS.Signals | undefined
   #child: ChildProcess | undefined
   #closed: Promise<void> = Promise.resolve()
   #expectsExit = false
@@ -46,11 +79,17 @@ export class LocalProcess {
     readonly name: string,
     readonly command: readonly string[],
     readonly ready: RegExp,
+    readonly processOptions: ProcessOptions = {},
   ) {}
 
   /** Undefined while it is not running. */
   get pid(): number | undefined {
     return this.#child?.pid
+  }
+
+  /** Resolves when it is not running. */
+  get closed(): Promise<void> {
+    return this.#closed
   }
 
   /** Resolves when it is ready. @throws UsageError with its last output if it exits first */
@@ -59,10 +98,12 @@ export class LocalProcess {
     // setpriv makes the kernel end the child even if this process gets SIGKILL.
     const setpriv = findOnPath('setpriv')
     const [program, ...args] = setpriv === undefined ? this.command : [setpriv, '--pdeathsig', 'KILL', ...this.command]
-    // etcd refuses to start if a variable and a flag give the same setting.
-    const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('ETCD_')))
-    env.ETCD_UNSUPPORTED_ARCH = process.arch
-    const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], env })
+    const { cwd, detached, onLine, channel } = this.processOptions
+    const inherited = Object.entries(process.env).filter(([name]) => !NOT_INHERITED.test(name))
+    const env = { ...Object.fromEntries(inherited), ETCD_UNSUPPORTED_ARCH: process.arch, ...this.processOptions.env }
+    const stdio: StdioOptions = channel === undefined ? ['ignore', 'pipe', 'pipe'] : ['ignore', 'pipe', 'pipe', 'ipc']
+    this.ending = undefined
+    const child = spawn(program, args, { stdio, env, cwd, detached, serialization: 'advanced' })
     this.#child = child
     this.#expectsExit = false
     this.#closed = new Promise(resolve => child.once('close', () => resolve()))
@@ -74,15 +115,27 @@ export class LocalProcess {
         startup = undefined
         resolve()
       }
-      for (const stream of [child.stdout, child.stderr]) stream.setEncoding('utf8').on('data', append)
       child.on('error', error => append(error.message))
       child.once('close', (code, signal) => {
         this.#child = undefined
+        this.ending = code ?? signal!
         const lines = startup?.trim().split('\n').slice(-LOG_LINES_IN_ERROR)
         if (lines !== undefined) reject(new UsageError(`${this.name} did not start:\n${lines.join('\n')}`))
-        else if (!this.#expectsExit) this.onCrash(String(code ?? signal))
+        else if (!this.#expectsExit) this.onCrash(String(this.ending))
       })
+      for (const stream of [child.stdout!, child.stderr!]) {
+        stream.setEncoding('utf8').on('data', append)
+        if (onLine !== undefined) createInterface(stream).on('line', onLine)
+      }
+      if (channel === undefined) return
+      child.on('message', message => channel.receive(message as never))
+      this.send(channel.first())
     })
+  }
+
+  /** The message is lost if the process is not running, or is ending. */
+  send(message: Serializable): void {
+    if (this.#child?.connected === true) this.#child.send(message, () => undefined)
   }
 
   /** Resolves when it has exited. */

@@ -46,13 +46,18 @@ export const recoverCommand: Subcommand = {
     if (plan.risks.length > 0 && force !== true) {
       throw new UsageError('nothing was changed. Resolve what MAY LOSE WRITES, or add --force to accept the loss')
     }
-    await commit(admin, topology, plan)
-    await finish(admin, plan).catch((error: Error) => {
-      throw new UsageError(`${error.message}. The records are written; see: millrace cluster status`)
-    })
+    await carryOut(admin, topology, plan)
     admin.output.out(formatStatus(await readStatus(admin)))
     return 0
   },
+}
+
+/** Resolves once the shards serve. @param basis the records that the plan was made from */
+export async function carryOut(admin: ClusterAdmin, basis: Topology, plan: RecoveryPlan): Promise<void> {
+  await commit(admin, basis, plan)
+  await finish(admin, plan).catch((error: Error) => {
+    throw new UsageError(`${error.message}. The records are written; see: millrace cluster status`)
+  })
 }
 
 /** The named nodes must answer. Of the others, a spare is used only if it is named. */

@@ -30,6 +30,8 @@ export interface ReshardingStatus {
   readonly error?: string
 }
 
+export class MovesCancelled extends UsageError {}
+
 type Choice = (topology: Topology) => Move[]
 
 export function countSlots(moves: readonly Move[]): number {
@@ -131,5 +133,5 @@ export async function untilMade(admin: ClusterAdmin, moves: readonly Move[]): Pr
     admin.output.err(`${formatResharding(status)}\n`)
   }
   const left = moves.filter(({ slots, target }) => admin.store.topology.shardOfSlot(slots[0][0])?.id !== target)
-  if (left.length > 0) throw new UsageError(`the moves were cancelled with ${countSlots(left)} slots left`)
+  if (left.length > 0) throw new MovesCancelled(`the moves were cancelled with ${countSlots(left)} slots left`)
 }

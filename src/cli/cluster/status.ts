@@ -81,7 +81,7 @@ export const statusCommand: Subcommand = {
 }
 
 /** Nodes that object to an empty etcd show that it has lost a cluster. */
-function isUncreated({ shards, presence }: Topology): boolean {
+export function isUncreated({ shards, presence }: Topology): boolean {
   return shards.size === 0 && [...presence.values()].every(({ conflict }) => conflict === undefined)
 }
 

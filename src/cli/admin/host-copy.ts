@@ -1,0 +1,59 @@
+// Copies all shards of `millrace cluster host`, one after the other. etcd is left out, because a host writes etcd's
+// records anew from what its shards know.
+
+import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import { systemClock } from '../../base/clock.js'
+import { UsageError } from '../../base/errors.js'
+import type { ToolOutput } from '../../base/tool.js'
+import { compareVersions, readEvidence } from '../../cluster/evidence/shard-evidence.js'
+import { slotsIn } from '../../cluster/reshard/plan.js'
+import { readHostRecord, shardsOf, writeHostRecord } from '../cluster/host/directory.js'
+import { buildDirectory, copyDirectory, copyOthers } from './directory-copy.js'
+import type { CopyReport } from './directory-copy.js'
+
+const MOVING = 'Slots are moving between the shards, and no backup was made. Try again after the rebalance.'
+
+/** A slot that moved from a shard not yet copied to one already copied would be in neither copy. @throws UsageError */
+export async function backUpHost(from: string, to: string, output: ToolOutput): Promise<CopyReport[]> {
+  const before = settledSlots(from)
+  return copyHost(from, to, output, () => {
+    if (!isDeepStrictEqual(settledSlots(from), before)) throw new UsageError(MOVING)
+  })
+}
+
+/** @throws UsageError */
+export function restoreHost(from: string, to: string, output: ToolOutput): Promise<CopyReport[]> {
+  return copyHost(from, to, output, () => undefined)
+}
+
+async function copyHost(from: string, to: string, output: ToolOutput, afterShard: () => void): Promise<CopyReport[]> {
+  const [record, names] = [readHostRecord(from), shardsOf(from)]
+  if (names.length === 0) throw new UsageError(`The host in ${from} has not started its shards yet.`)
+  return buildDirectory(to, async draft => {
+    const reports: CopyReport[] = []
+    for (const name of names) {
+      reports.push(await copyDirectory(join(from, name), join(draft, name), output, systemClock))
+      afterShard()
+    }
+    copyOthers(from, draft)
+    writeHostRecord(draft, record)
+    return reports
+  })
+}
+
+/** The slots of each shard's data. @throws UsageError if one shard has given up a slot that the next has yet to take */
+function settledSlots(dir: string): number[][] {
+  const all = shardsOf(dir).map(name => readEvidence(join(dir, name)))
+  const slots = all.map(evidence => slotsIn(evidence?.held?.slots ?? []))
+  const known = all.filter(evidence => evidence !== undefined)
+  const { ranges = [] } =
+    known
+      .map(({ map }) => map)
+      .sort(compareVersions)
+      .at(-1) ?? {}
+  const own = ranges.filter(range => known.some(({ shard, held }) => held !== undefined && shard.id === range.shard))
+  const held = new Set(slots.flat())
+  if (slotsIn(own.map(({ from, to }) => [from, to])).some(slot => !held.has(slot))) throw new UsageError(MOVING)
+  return slots
+}

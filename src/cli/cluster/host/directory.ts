@@ -1,0 +1,93 @@
+// The directory of `millrace cluster host`. See docs/format/host.md.
+
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { writeFileAtomically } from '../../../base/durable-file.js'
+import { UsageError } from '../../../base/errors.js'
+import { FORMAT_NAME } from '../../../storage/data-directory.js'
+import { LOCK_NAME } from '../../../storage/lock.js'
+
+export const SHARDS_MAX = 64
+const HOST_FILE = 'host.json'
+const VERSION = 1
+const SHARD_NAME = /^shard-(0|[1-9]\d?)$/
+/** What may be in a directory that is taken as new: the beginnings of a first start, and what mkfs makes. */
+const NOBODYS: ReadonlySet<string> = new Set([LOCK_NAME, `${HOST_FILE}.new`, 'lost+found'])
+
+export interface HostRecord {
+  /** The shards that have been started, and whose directories must therefore exist. */
+  readonly shards: number
+  /** The shards over which the slots were last spread. While it is less than `shards`, a rebalance is unfinished. */
+  readonly balanced: number
+}
+
+export const shardName = (index: number): string => `shard-${index}`
+
+export function isHostDirectory(dir: string): boolean {
+  return existsSync(join(dir, HOST_FILE))
+}
+
+/** The numbers of the shards that have a data directory, ascending. */
+export function presentShards(dir: string): number[] {
+  const names = existsSync(dir) ? readdirSync(dir) : []
+  const present = names.filter(name => SHARD_NAME.test(name) && existsSync(join(dir, name, FORMAT_NAME)))
+  return present.map(name => Number(SHARD_NAME.exec(name)![1])).sort((a, b) => a - b)
+}
+
+/** Without the file, the record describes the data directories that an operator has put there. @throws UsageError */
+export function readHostRecord(dir: string): HostRecord {
+  if (!isHostDirectory(dir)) {
+    const shards = (presentShards(dir).at(-1) ?? -1) + 1
+    return { shards, balanced: shards }
+  }
+  const path = join(dir, HOST_FILE)
+  try {
+    const { version, shards, balanced } = JSON.parse(readFileSync(path, 'utf8'))
+    if (version !== VERSION) throw new Error(`it is not of version ${VERSION}`)
+    const isCount = (value: number): boolean => Number.isInteger(value) && value >= 0 && value <= SHARDS_MAX
+    if (!isCount(shards) || !isCount(balanced)) throw new Error('a field is malformed')
+    return { shards, balanced }
+  } catch (error) {
+    throw new UsageError(`Cannot use ${path}: ${(error as Error).message}.`)
+  }
+}
+
+/** @throws the system's error */
+export function writeHostRecord(dir: string, { shards, balanced }: HostRecord): void {
+  writeFileAtomically(join(dir, HOST_FILE), Buffer.from(`${JSON.stringify({ version: VERSION, shards, balanced })}\n`))
+}
+
+/** The names of the data directories in a host's directory. @throws UsageError */
+export function shardsOf(dir: string): string[] {
+  return Array.from({ length: readHostRecord(dir).shards }, (_, index) => shardName(index))
+}
+
+/** Call before anything is written. @throws UsageError unless `dir` is a host's, or can become one */
+export function refuseForeign(dir: string, isCompanion: (name: string) => boolean): void {
+  if (!existsSync(dir)) return
+  if (!statSync(dir).isDirectory()) throw new UsageError(`${dir} is not a directory`)
+  if (existsSync(join(dir, FORMAT_NAME))) {
+    throw new UsageError(
+      `${dir} is the data directory of a single server. To spread its data over shards, stop that server, move the ` +
+        `directory to NEW/${shardName(0)}, and use --dir NEW`,
+    )
+  }
+  if (isHostDirectory(dir)) return
+  const foreign = readdirSync(dir).find(name => !NOBODYS.has(name) && !SHARD_NAME.test(name) && !isCompanion(name))
+  if (foreign === undefined) return
+  throw new UsageError(
+    `${dir} is not empty, and has no ${HOST_FILE} (it holds "${foreign}"). Choose a new or empty one`,
+  )
+}
+
+/** An empty node in a shard's place would put the real directory out of date, should it return. @throws UsageError */
+export function refuseMissing(dir: string, shards: number): void {
+  const present = presentShards(dir)
+  for (let index = 0; index < Math.min(shards, readHostRecord(dir).shards); index++) {
+    if (present.includes(index)) continue
+    throw new UsageError(
+      `the data of ${join(dir, shardName(index))} is missing. Mount its disk, or restore it from a backup. ` +
+        'To start that shard empty, add --replace-missing yes',
+    )
+  }
+}

@@ -1,0 +1,193 @@
+// The supervisor of `millrace cluster host`: starts etcd and the shards, serves HTTP for them, and stops them.
+// It takes no part in data commands.
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import { systemClock } from '../../../base/clock.js'
+import { UsageError } from '../../../base/errors.js'
+import type { Log, LogDestination } from '../../../base/log.js'
+import { printable } from '../../../base/printable.js'
+import { memoryLimit } from '../../../base/process-limits.js'
+import { MILLRACE_VERSION } from '../../../base/version.js'
+import { MIB } from '../../../config/option.js'
+import { HostBackend } from '../../../http/host/host-backend.js'
+import { ShardLink } from '../../../http/host/shard-link.js'
+import { HttpService } from '../../../http/http-service.js'
+import { publicAddress } from '../../../server/endpoints.js'
+import { TlsControl } from '../../../server/tls-control.js'
+import type { ToNode } from '../../supervisor-channel.js'
+import { systemdNotifier } from '../../systemd.js'
+import { NODE_READY } from '../local-process.js'
+import { stopCluster, supervisedNode } from '../supervisor.js'
+import type { SupervisedProcess, Supervision } from '../supervisor.js'
+import { shardName } from './directory.js'
+import { HostAdmin } from './host-admin.js'
+import { HostLayout } from './layout.js'
+import { etcdHomeOf, OwnEtcd } from './own-etcd.js'
+import type { HostSettings } from './settings.js'
+
+const BACKOFF = { firstMs: 250, maxMs: 30_000 }
+const RETRY_MS = 1000
+const PROGRESS_PAUSE_US = 10_000_000
+
+export interface HostParts {
+  readonly settings: HostSettings
+  readonly log: Log
+  /** Of `log`. It also takes what the shards print. */
+  readonly logDestination: LogDestination
+  /** Undefined if the configuration names an etcd. */
+  readonly etcdProgram: string | undefined
+}
+
+export class Host {
+  readonly #settings: HostSettings
+  readonly #log: Log
+  readonly #notify: (message: string) => void
+  readonly #admin: HostAdmin
+  readonly #layout: HostLayout
+  readonly #etcd: OwnEtcd | undefined
+  readonly #shards: SupervisedProcess[] = []
+  readonly #backend: HostBackend
+  readonly #tls: TlsControl
+  readonly #http: HttpService
+  readonly #stopping = new AbortController()
+  #progressUs = -Infinity
+
+  /** Call with the host's directory locked. @throws UsageError */
+  constructor({ settings, log, logDestination, etcdProgram }: HostParts) {
+    const { values } = settings
+    this.#settings = settings
+    this.#log = log
+    this.#notify = systemdNotifier(values, log)
+    this.#admin = new HostAdmin(settings, {
+      out: text => log.notice(text.trimEnd()),
+      err: text => this.#progress(text),
+    })
+    this.#layout = new HostLayout(settings, this.#admin, log)
+    const supervision: Supervision = { backoff: BACKOFF, report: message => log.warning(message) }
+    this.#etcd = etcdProgram === undefined ? undefined : new OwnEtcd(etcdProgram, values.dir, log, supervision)
+    const links = Array.from({ length: settings.shards }, (_, i) => new ShardLink(i, message => this.#send(i, message)))
+    for (const link of links) this.#shards.push(this.#newShard(link, logDestination, supervision))
+    this.#backend = new HostBackend(links, systemClock)
+    this.#tls = new TlsControl({ ...values, tlsPort: 0 }, log)
+    const tlsOptions = () => this.#tls.httpOptions
+    this.#http = new HttpService({ values, log, openBackend: () => this.#backend, tlsOptions })
+  }
+
+  /**
+   * Resolves with the ready line. A mistake in the configuration ends the start. Other failures end it only on a new
+   * host: one with data keeps trying, while those of its shards serve that can.
+   */
+  async start(): Promise<string> {
+    const { values, shards, firstPorts } = this.#settings
+    const { isNew } = this.#layout
+    this.#describe()
+    await this.#http.start()
+    this.#tls.start()
+    await this.#startEtcd()
+    const read = () => this.#admin.store.refresh()
+    this.#layout.checkStart(await (isNew && this.#etcd === undefined ? read() : this.#repeat(read)))
+    this.#notify('STATUS=Loading the data')
+    const givesUp = (): boolean => isNew || this.#shards.every(shard => shard.refusesToStart)
+    await Promise.all(
+      this.#shards.map(async (shard, index) => {
+        await shard.supervise(givesUp)
+        await this.#admin.checkLogin(this.#admin.addresses[index], isNew)
+      }),
+    )
+    await this.#repeat(() => this.#layout.form())
+    await this.#backend.started()
+    this.#stopping.signal.throwIfAborted()
+    const ports =
+      shards === 1 ? '1 shard' : `${shards} shards on ports ${firstPorts[0]} to ${firstPorts[0] + shards - 1}`
+    const place = publicAddress(values, firstPorts[0])
+    this.#log.notice(`Ready to accept connections on ${place}`)
+    this.#notify('STATUS=Ready to accept connections\nREADY=1')
+    return `millrace ${MILLRACE_VERSION} ready on ${place}: ${ports}, appendfsync ${values.appendfsync}\n`
+  }
+
+  /** Call after start(). Resolves when new shards have their slots. */
+  async grow(): Promise<void> {
+    await this.#repeat(() => this.#layout.grow())
+    this.#admin.close()
+    this.#notify('STATUS=Ready to accept connections')
+    for (const index of this.#shards.keys()) {
+      this.#send(index, { kind: 'configure', settings: this.#settings.dataLimitsOf(index, this.#layout.record) })
+    }
+  }
+
+  /** Resolves with whether every shard that was up has stopped in order. A later call may escalate the signal. */
+  async stop(signal: NodeJS.Signals): Promise<boolean> {
+    this.#stopping.abort()
+    this.#notify('STOPPING=1')
+    this.#admin.close()
+    this.#tls.stop()
+    this.#http.stop()
+    const failed = await stopCluster(this.#shards, this.#etcd, signal)
+    for (const { name, ending } of failed) this.#log.warning(`${name} did not stop in order: it exited with ${ending}`)
+    await this.#http.close()
+    return failed.length === 0
+  }
+
+  #newShard(link: ShardLink, logDestination: LogDestination, supervision: Supervision): SupervisedProcess {
+    const settings = this.#settings
+    const { index } = link
+    const name = shardName(index)
+    const setup = {
+      place: ['--dir', settings.dirOf(index)],
+      commandLine: () => settings.commandLineOf(index, this.#layout.record),
+      onHttpMessage: link.receive.bind(link),
+    }
+    // Only the host's own ready line may be taken for the host being ready.
+    const onLine = (line: string): void => {
+      if (!NODE_READY.test(line)) logDestination.write(`${name}: ${line}\n`)
+    }
+    return supervisedNode(name, setup, { ...supervision, onLine, onExit: () => link.closed() })
+  }
+
+  #send(index: number, message: ToNode): void {
+    this.#shards[index].send(message)
+  }
+
+  #describe(): void {
+    const { shards, shardBudgetBytes, store } = this.#settings
+    const budgetMib = Math.floor(shardBudgetBytes / MIB)
+    this.#log.notice(`Shards: ${shards}, each with a memory-budget of ${budgetMib} MiB. etcd: ${store.urls}`)
+    if (shards * shardBudgetBytes <= memoryLimit()) return
+    this.#log.warning(
+      `The shards' budgets add up to more than the ${Math.floor(memoryLimit() / MIB)} MiB of memory here`,
+    )
+  }
+
+  async #startEtcd(): Promise<void> {
+    await this.#etcd?.supervise().catch(({ message }: Error) => {
+      const home = etcdHomeOf(this.#settings.values.dir)
+      throw new UsageError(`${message}\nIf etcd's data is corrupt, delete ${home}. The shards know all that it holds.`)
+    })
+  }
+
+  /** Until `step` succeeds or the host stops. Each new reason is logged. */
+  async #repeat<T>(step: () => Promise<T>): Promise<T> {
+    const { signal } = this.#stopping
+    for (let logged: string | undefined; ; await sleep(RETRY_MS, undefined, { signal })) {
+      try {
+        signal.throwIfAborted()
+        return await step()
+      } catch (error) {
+        if (signal.aborted) throw error
+        const { message } = error as Error
+        if (message !== logged) this.#log.warning(`Waiting: ${message}`)
+        this.#notify(`STATUS=${printable(message)}`)
+        logged = message
+      }
+    }
+  }
+
+  #progress(text: string): void {
+    const line = text.trimEnd()
+    const nowUs = systemClock.monotonicUs()
+    this.#notify(`STATUS=${printable(line)}`)
+    if (nowUs - this.#progressUs < PROGRESS_PAUSE_US) return
+    this.#progressUs = nowUs
+    this.#log.notice(line)
+  }
+}

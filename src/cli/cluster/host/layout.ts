@@ -1,0 +1,180 @@
+// Brings etcd's records in line with a host's shards: forms the cluster, rebuilds its records, and adds shards.
+//
+// Every step begins by reading etcd and the shards, so a start goes on from wherever a crash left an earlier one.
+// Once the cluster has a node of another host, its layout is the operator's, and nothing here changes it.
+
+import { UsageError } from '../../../base/errors.js'
+import type { Log } from '../../../base/log.js'
+import { compareVersions, readEvidence } from '../../../cluster/evidence/shard-evidence.js'
+import type { ShardEvidence } from '../../../cluster/evidence/shard-evidence.js'
+import { Identity } from '../../../cluster/failover/identity.js'
+import { balancingMoves } from '../../../cluster/reshard/planner.js'
+import type { Topology } from '../../../cluster/topology.js'
+import { addShards } from '../add.js'
+import { createCluster } from '../create.js'
+import { carryOut } from '../recover.js'
+import { formatPlan, planRecovery } from '../recovery-plan.js'
+import type { Copy } from '../recovery-shards.js'
+import { makeMoves, MovesCancelled } from '../slot-moves.js'
+import { isUncreated } from '../status.js'
+import { presentShards, readHostRecord, shardName, writeHostRecord } from './directory.js'
+import type { HostRecord } from './directory.js'
+import type { HostAdmin } from './host-admin.js'
+import { etcdHomeOf } from './own-etcd.js'
+import type { HostSettings } from './settings.js'
+
+/** Methods reject with UsageError or EtcdError. */
+export class HostLayout {
+  record: HostRecord
+  /** No shard has been part of a cluster yet. */
+  readonly isNew: boolean
+  readonly #settings: HostSettings
+  readonly #admin: HostAdmin
+  readonly #log: Log
+  /** By the number of the shard, as it was before the shards started. */
+  readonly #evidence = new Map<number, ShardEvidence | undefined>()
+
+  /** Call with the host's directory locked. */
+  constructor(settings: HostSettings, admin: HostAdmin, log: Log) {
+    this.#settings = settings
+    this.#admin = admin
+    this.#log = log
+    const { dir } = settings.values
+    this.record = readHostRecord(dir)
+    for (const index of presentShards(dir)) this.#evidence.set(index, readEvidence(settings.dirOf(index)))
+    this.isNew = [...this.#evidence.values()].every(evidence => evidence === undefined)
+  }
+
+  /** Call before the shards start. @throws UsageError if they must not */
+  checkStart(topology: Topology): void {
+    const { shards, hasOwnEtcd, values } = this.#settings
+    const known = [...this.#evidence.values()].filter(evidence => evidence !== undefined)
+    const isRelated = ({ shard, map }: ShardEvidence): boolean =>
+      topology.shards.has(shard.id) || map.ranges.some(range => topology.shards.has(range.shard))
+    if (topology.shards.size > 0 && known.length > 0 && !known.some(isRelated)) {
+      const advice = hasOwnEtcd ? `Delete ${etcdHomeOf(values.dir)}` : 'Choose another cluster-name'
+      throw new UsageError(
+        `etcd has a cluster named '${values.clusterName}', but these shards are of another. ${advice}`,
+      )
+    }
+    const newest = known
+      .map(({ map }) => map)
+      .sort(compareVersions)
+      .at(-1)
+    const extra = [...this.#evidence.keys()].filter(index => index >= shards)
+    const members = extra.filter(index => {
+      if (topology.shardOfNode(new Identity(this.#settings.dirOf(index)).id) !== undefined) return true
+      const evidence = this.#evidence.get(index)
+      const isUnlisted = topology.shards.size === 0 || evidence?.copy !== undefined
+      return isUnlisted && newest?.ranges.some(({ shard }) => shard === evidence?.shard.id)
+    })
+    const needed = Math.max((members.at(-1) ?? -1) + 1, hasOwnEtcd ? topology.shards.size : 0)
+    if (needed > shards) {
+      throw new UsageError(
+        `this host has ${needed} shards, and --shards ${shards} would leave keys behind. To shrink it, start it with ` +
+          `--shards ${needed}, and first remove the last shards with: millrace cluster remove --shard HOST:PORT`,
+      )
+    }
+    for (const index of extra) this.#log.notice(`${this.#settings.dirOf(index)} is no longer used, and can be deleted`)
+  }
+
+  /** Call once all shards run. Resolves when they serve, or have registered in a cluster with other hosts. */
+  async form(): Promise<void> {
+    const admin = this.#admin
+    const { shards, hasOwnEtcd } = this.#settings
+    this.#save({ shards })
+    const copies = await admin.copies()
+    const topology = await admin.store.refresh()
+    if (this.#hasOtherHosts(topology)) {
+      if (hasOwnEtcd) throw new UsageError(`etcd lists nodes that are not shards of this host. ${this.#recoverAdvice}`)
+      this.#log.notice("The cluster has nodes of other hosts, so use 'millrace cluster' to change its layout")
+      return
+    }
+    if (copies.some(({ conflict, evidence }) => (conflict ?? evidence?.copy) !== undefined)) {
+      await this.#recover(topology, copies)
+    } else if (topology.shards.size === 0) await this.#create(topology, copies)
+    await admin.until(current => this.#obstacle(current, copies))
+  }
+
+  /** Call after form(). Gives the shards that are new their slots, while the host serves. */
+  async grow(): Promise<void> {
+    const admin = this.#admin
+    const { shards } = this.#settings
+    const copies = await admin.copies()
+    const topology = await admin.topology()
+    if (this.#hasOtherHosts(topology)) return this.#save({ balanced: shards })
+    const spares = copies.filter(({ node }) => topology.shardOfNode(node.id) === undefined)
+    this.#save({ balanced: Math.min(this.record.balanced, shards - spares.length) })
+    if (this.record.balanced === shards) return
+    if (spares.length > 0)
+      await addShards(
+        admin,
+        spares.map(({ address }) => address),
+      )
+    try {
+      await makeMoves(admin, current => balancingMoves(current))
+      if (this.record.balanced > 0) this.#log.notice(`The slots are spread over ${shards} shards`)
+    } catch (error) {
+      if (!(error instanceof MovesCancelled)) throw error
+      this.#log.warning(`The rebalance is over: ${error.message}`)
+    }
+    this.#save({ balanced: shards })
+  }
+
+  #hasOtherHosts({ shards }: Topology): boolean {
+    return [...shards.values()].some(({ nodes }) => nodes.some(id => !this.#admin.isOwn(id)))
+  }
+
+  /** The first shard may have the data of a single server. It then gets all slots, and grow() spreads them. */
+  async #create(topology: Topology, [first]: readonly Copy[]): Promise<void> {
+    const admin = this.#admin
+    if (!isUncreated(topology)) throw new UsageError(`etcd has lost a cluster of other hosts. ${this.#recoverAdvice}`)
+    const libraries = Number((await admin.fields(first.address, ['INFO', 'memory'])).number_of_libraries)
+    const hasData = first.keys.length + (first.prefixes ?? 0) + libraries > 0
+    await createCluster(admin, hasData ? [first.address] : admin.addresses, 0, hasData)
+    this.#save({ balanced: hasData ? 1 : admin.addresses.length })
+  }
+
+  /** As `millrace cluster recover --yes`, if this host's shards are all that there is to ask. */
+  async #recover(topology: Topology, copies: readonly Copy[]): Promise<void> {
+    const [reason = 'a shard was restored'] = copies.flatMap(({ conflict }) => conflict ?? [])
+    if (copies.some(({ evidence }) => (evidence?.shard.nodes.length ?? 0) > 1)) {
+      throw new UsageError(`${reason}, and replicas may know more. ${this.#recoverAdvice}`)
+    }
+    // A restored shard takes the place of the one node that it was copied from, whatever address that had.
+    const heirs = copies.map(copy =>
+      copy.evidence?.copy ? { ...copy, evidence: { ...copy.evidence, nodes: [] } } : copy,
+    )
+    const plan = planRecovery(topology, heirs)
+    if (plan.risks.length > 0) {
+      throw new UsageError(
+        `${reason}, and a recovery may lose writes: ${plan.risks.join('; ')}. ${this.#recoverAdvice}`,
+      )
+    }
+    if (plan.writes.length === 0) return
+    this.#log.notice(`Writing etcd's records anew, because ${reason}:\n${formatPlan(plan).trimEnd()}`)
+    await carryOut(this.#admin, topology, plan)
+  }
+
+  async #obstacle(topology: Topology, copies: readonly Copy[]): Promise<string | undefined> {
+    for (const [index, { node, address }] of copies.entries()) {
+      if (topology.shardOfNode(node.id)?.primary !== node.id) continue
+      const info = await this.#admin.fields(address, ['CLUSTER', 'INFO'])
+      if (info.cluster_state === 'ok' && info.cluster_writable === '1') continue
+      return `${shardName(index)} does not serve yet${info.cluster_last_error ? `: ${info.cluster_last_error}` : ''}`
+    }
+    return undefined
+  }
+
+  get #recoverAdvice(): string {
+    const { urls } = this.#settings.store
+    return `See the plan of: millrace cluster recover --etcd ${urls} ${this.#admin.addresses.join(' ')}`
+  }
+
+  #save(change: Partial<HostRecord>): void {
+    const record = { ...this.record, ...change }
+    if (record.shards === this.record.shards && record.balanced === this.record.balanced) return
+    writeHostRecord(this.#settings.values.dir, record)
+    this.record = record
+  }
+}

@@ -1,0 +1,60 @@
+// The etcd of a host that was not given one. Whoever can write to etcd controls the cluster, so this one has no TCP
+// port: it listens on sockets in a directory that only the host's user can enter.
+
+import { chmodSync, existsSync, rmSync, symlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import { makeDirectory, writeFileAtomically } from '../../../base/durable-file.js'
+import type { Log } from '../../../base/log.js'
+import { ETCD_READY, etcdArguments } from '../local-process.js'
+import { SupervisedProcess } from '../supervisor.js'
+import type { Supervision } from '../supervisor.js'
+
+const HOME = 'etcd'
+const DATA = 'data'
+const STARTED = 'started'
+/** etcd 3.4 takes only socket names of this form, in its working directory. */
+const [CLIENT_SOCKET, PEER_SOCKET] = ['client:0', 'peer:0']
+/** A lone member would otherwise wait up to a second to elect itself. */
+const QUICK_ELECTION = ['--heartbeat-interval=50', '--election-timeout=250']
+const ERROR_LINE = / [EC] \| |"level":"(error|panic|fatal)"|^panic: /
+
+export const etcdHomeOf = (dir: string): string => join(dir, HOME)
+export const etcdSocketOf = (dir: string): string => join(dir, 'etcd.sock')
+
+export class OwnEtcd extends SupervisedProcess {
+  readonly #dir: string
+
+  constructor(program: string, dir: string, log: Log, supervision: Supervision) {
+    const flags = etcdArguments(DATA, `unix://${CLIENT_SOCKET}`, [`unix://${PEER_SOCKET}`], 0)
+    super('etcd', [program, ...flags, ...QUICK_ELECTION], ETCD_READY, {
+      ...supervision,
+      cwd: etcdHomeOf(dir),
+      prepare: () => prepare(dir),
+      onLine: line => log[ERROR_LINE.test(line) ? 'warning' : 'verbose'](`etcd: ${line}`),
+    })
+    this.#dir = dir
+  }
+
+  override async start(): Promise<void> {
+    await super.start()
+    const path = join(etcdHomeOf(this.#dir), STARTED)
+    try {
+      if (!existsSync(path)) writeFileAtomically(path, Buffer.alloc(0))
+    } catch (error) {
+      await this.kill()
+      throw error
+    }
+  }
+}
+
+function prepare(dir: string): void {
+  const home = etcdHomeOf(dir)
+  makeDirectory(home)
+  chmodSync(home, 0o700)
+  // An etcd that was interrupted while it made its data may never elect itself. It has no records yet.
+  if (!existsSync(join(home, STARTED))) rmSync(join(home, DATA), { recursive: true, force: true })
+  // etcd does not replace the sockets that a killed etcd has left.
+  for (const path of [join(home, CLIENT_SOCKET), join(home, PEER_SOCKET), etcdSocketOf(dir)])
+    rmSync(path, { force: true })
+  symlinkSync(join(HOME, CLIENT_SOCKET), etcdSocketOf(dir))
+}

@@ -1,0 +1,20 @@
+// The file that `pidfile` names. Without that directive, the path is empty and nothing happens.
+
+import { unlinkSync, writeFileSync } from 'node:fs'
+import type { Log } from '../base/log.js'
+
+export function writePidFile(path: string, log: Log): void {
+  try {
+    if (path !== '') writeFileSync(path, `${process.pid}\n`)
+  } catch (error) {
+    log.warning(`Failed to write the PID file ${path}: ${String(error)}`)
+  }
+}
+
+export function removePidFile(path: string): void {
+  try {
+    if (path !== '') unlinkSync(path)
+  } catch {
+    // Somebody else removed it, or it could not be written.
+  }
+}
