@@ -34,8 +34,9 @@ t.test(
     await host.write(client)
     await host.stop()
     const [pidfile, logfile] = ['m.pid', 'm.log'].map(name => join(host.dir, name))
-    const daemon = `--daemonize yes --pidfile ${pidfile} --logfile ${logfile} --http-tls yes --http-port ${host.httpPort}`
-    await host.start(2, [...args, ...daemon.split(' ')], /Running in the background/)
+    const daemon = `--daemonize yes --pidfile ${pidfile} --logfile ${logfile}`
+    const http = `--http-tls yes --http-port ${host.httpPort}`
+    await host.start(2, [...args, ...`${daemon} ${http}`.split(' ')], /Running in the background/)
     const pid = Number(readFileSync(pidfile, 'latin1'))
     t.teardown(() => void (isRunning(pid) && process.kill(pid, 'SIGKILL')))
     await host.balanced(2)
