@@ -3,7 +3,6 @@
 import { randomInt } from 'node:crypto'
 import { DAY_S, dayOf, MailboxKeys } from '../src/sdk/mailbox/index.js'
 import { encodeLane } from '../src/sdk/mailbox/lane.js'
-import { MailboxScripts } from '../src/sdk/mailbox/mailbox-scripts.js'
 import type { Dataset } from './beyond-ram-datasets.js'
 import { SHARDS } from './mailbox-load.js'
 import { Client } from './suite/client.js'
@@ -47,7 +46,7 @@ async function fill(context: Context, usersPerShard: number): Promise<unknown> {
 
 export function mailboxes(bytes: number): Dataset {
   const users = Math.ceil(bytes / STORED_EVENTS / STORED_BYTES / SHARDS)
-  const owners = new Map<Client, { readonly shard: number; readonly script: string; watermark: number }>()
+  const owners = new Map<Client, { readonly shard: number; watermark: number }>()
   const read = async (client: Client): Promise<number> => {
     const [, , , events] = await pull(client, randomInt(SHARDS), randomInt(users), -1, STORED_EVENTS)
     check('the events of a pull', events.length, STORED_EVENTS)
@@ -57,19 +56,18 @@ export function mailboxes(bytes: number): Dataset {
   const materialize = async (client: Client): Promise<number> => {
     if (!owners.has(client)) {
       const shard = nextShard++
-      const script = await client.call<string>('SCRIPT', 'LOAD', MailboxScripts.text('materialize_batch'))
-      owners.set(client, { shard, script, watermark: (await pull(client, shard, 0, -1, 1))[1] })
+      owners.set(client, { shard, watermark: (await pull(client, shard, 0, -1, 1))[1] })
     }
     const owner = owners.get(client)!
-    const { shard, script, watermark } = owner
+    const { shard, watermark } = owner
     const recipients = Array.from({ length: BATCH }, () => randomInt(users))
     const names = [keys.watermarks(shard), keys.dispatches(shard), keys.earlierDispatches(shard)]
-    names.push(...recipients.flatMap(user => keysOf(shard, user)))
+    names.push(...keys.dispatchPeriods(shard), ...recipients.flatMap(user => keysOf(shard, user)))
     const records = recipients.flatMap((user, i) => {
       const offset = watermark + 1 + i
       return [`dispatch-${offset}`, offset, 1, 0, dayOf(Date.now()), payload(user, MESSAGE_BYTES)]
     })
-    await client.call('EVALSHA', script, names.length, ...names, EPOCH, watermark, RETENTION_S, 0, ...records)
+    await client.call('MBMATERIALIZE', names.length, ...names, EPOCH, watermark, RETENTION_S, 'RECORDS', ...records)
     owner.watermark += BATCH
     const pulls = await Promise.all(recipients.map((user, i) => pull(client, shard, user, watermark + i, 1)))
     for (const [, , , events] of pulls) check('the events of a pull', events.length, 1)

@@ -1,6 +1,7 @@
 -- Generated from lua/mailbox by npm run docs.
--- The hot path on Millrace: records of one shard with one recipient each, which each expect the one before. They are
--- deduplicated, written by one MBAPPEND, and passed by the watermark of all lanes, in one step.
+-- What MBMATERIALIZE does, for a server that lacks that command or a user who may not call it: records of one shard
+-- with one recipient each, which each expect the one before, are deduplicated, written by one MBAPPEND, and passed by
+-- the watermark of all lanes. New dispatch ids go into the sorted set.
 -- KEYS 1 wm, 2 dispatches, 3 dispatches of earlier logs, then mbmeta and the stream of each record
 -- ARGV 1 epoch, 2 expected_previous of the first record, 3 retention, 4 seconds the clock is ahead; then for each
 -- record its dispatch_id and its group as MBAPPEND takes it
@@ -112,6 +113,34 @@ local function lowest_lane(blob)
   end
   return lowest, floor, equal
 end
+-- The dispatch ids that MBMATERIALIZE keeps: two hashes of id and offset, one for each period, and a small hash that
+-- describes them (docs/format/mailbox.md). Their names begin with `dispatches`, the key of the shard's sorted set.
+-- Answers nil for a shard that has none.
+local function periods_of(dispatches)
+  local key = dispatches .. ':periods'
+  local fields = redis.call('HMGET', key, 'current', 'previous_end', 'forgotten')
+  if not fields[1] then return nil end
+  local other = fields[1] == '1' and '0' or '1'
+  return {
+    key = key, other = other,
+    current = dispatches .. (other == '0' and ':1' or ':0'), previous = dispatches .. ':' .. other,
+    previous_end = tonumber(fields[2]) or EMPTY, forgotten = tonumber(fields[3]) or EMPTY,
+  }
+end
+
+-- Whether a stored offset counts. Ids above the lowest W were added before the watermarks were restored from a copy.
+local function is_known(periods, offset, lowest)
+  return offset ~= nil and offset > periods.forgotten and offset <= lowest
+end
+
+-- The offset of the record that has had this id, or nil.
+local function period_offset(periods, id, lowest)
+  if not periods then return nil end
+  for _, key in ipairs({ periods.current, periods.previous }) do
+    local offset = tonumber(redis.call('HGET', key, id))
+    if is_known(periods, offset, lowest) then return offset end
+  end
+end
 
 local KEYS, ARGV = KEYS, ARGV
 local blob, layout = watermark(KEYS[1], ARGV[1])
@@ -129,6 +158,7 @@ for i = 1, count do
 end
 local stored = redis.call('ZMSCORE', KEYS[2], unpack(ids))
 local earlier = redis.call('EXISTS', KEYS[3]) == 1 and redis.call('ZMSCORE', KEYS[3], unpack(ids)) or {}
+local periods = periods_of(KEYS[2])
 
 -- First, what each record comes to if no mailbox refuses one. `fresh` lists those that have to be written.
 local outcomes, fresh, claimed = {}, {}, {}
@@ -139,7 +169,7 @@ for i = 1, count do
   elseif not equal then outcomes[i] = 'diverged'
   elseif reached ~= expected then outcomes[i] = 'gap'
   else
-    local seen = claimed[ids[i]] or (stored[i] and tonumber(stored[i]))
+    local seen = claimed[ids[i]] or period_offset(periods, ids[i], w) or (stored[i] and tonumber(stored[i]))
     if (seen and seen ~= offset) or (not seen and earlier[i]) then outcomes[i] = 'duplicate'
     else outcomes[i], fresh[#fresh + 1], claimed[ids[i]] = 'gap', i, offset end
     reached = offset

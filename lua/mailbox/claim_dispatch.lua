@@ -3,13 +3,15 @@
 -- Answers 'fresh', 'replay' (the same record again) or 'duplicate'.
 -- include _watermark.lua
 -- include _lanes.lua
+-- include _periods.lua
 
 local blob, layout = watermark(KEYS[1], ARGV[1])
 if not blob then return layout end
 local ws, fault = lanes(blob)
 if not ws then return fault end
 if redis.call('ZSCORE', KEYS[3], ARGV[3]) then return 'duplicate' end
-local seen = redis.call('ZSCORE', KEYS[2], ARGV[3])
+local seen = period_offset(periods_of(KEYS[2]), ARGV[3], math.min(unpack(ws)))
+  or redis.call('ZSCORE', KEYS[2], ARGV[3])
 if not seen then
   redis.call('ZADD', KEYS[2], ARGV[2], ARGV[3])
   return 'fresh'

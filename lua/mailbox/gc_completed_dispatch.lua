@@ -1,16 +1,30 @@
 -- Forgets dispatches that are materialized in every lane.
 -- KEYS 1 wm, 2 dispatches   ARGV 1 epoch, 2 up_to: the greatest offset that has left the window of deduplication
--- Answers how many were forgotten: those at or below both up_to and the lowest W, never above.
+-- Forgets those at or below both up_to and the lowest W, never above. Answers how many it deleted: the ids of a period
+-- are deleted together, once all of them are forgotten.
 -- include _watermark.lua
 -- include _lanes.lua
+-- include _periods.lua
 
 local blob, layout = watermark(KEYS[1], ARGV[1])
 if not blob then return layout end
 local ws, fault = lanes(blob)
 if not ws then return fault end
-local lowest = tonumber(ARGV[2])
-for i = 1, LANES do
-  if ws[i] < lowest then lowest = ws[i] end
+local limit, highest = math.min(tonumber(ARGV[2]), unpack(ws)), math.max(unpack(ws))
+if limit == EMPTY then return 0 end
+local periods = periods_of(KEYS[2])
+local deleted = redis.call('ZREMRANGEBYSCORE', KEYS[2], '-inf', string.format('%d', limit))
+if not periods or limit <= periods.forgotten then return deleted end
+
+if limit >= highest then
+  deleted = deleted + redis.call('HLEN', periods.previous) + redis.call('HLEN', periods.current)
+  redis.call('DEL', periods.previous, periods.current, periods.key)
+  return deleted
 end
-if lowest == EMPTY then return 0 end
-return redis.call('ZREMRANGEBYSCORE', KEYS[2], '-inf', string.format('%d', lowest))
+if limit >= periods.previous_end then
+  deleted = deleted + redis.call('HLEN', periods.previous)
+  redis.call('DEL', periods.previous)
+  redis.call('HSET', periods.key, 'current', periods.other, 'previous_end', string.format('%d', highest))
+end
+redis.call('HSET', periods.key, 'forgotten', string.format('%d', limit))
+return deleted

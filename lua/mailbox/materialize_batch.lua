@@ -1,5 +1,6 @@
--- The hot path on Millrace: records of one shard with one recipient each, which each expect the one before. They are
--- deduplicated, written by one MBAPPEND, and passed by the watermark of all lanes, in one step.
+-- What MBMATERIALIZE does, for a server that lacks that command or a user who may not call it: records of one shard
+-- with one recipient each, which each expect the one before, are deduplicated, written by one MBAPPEND, and passed by
+-- the watermark of all lanes. New dispatch ids go into the sorted set.
 -- KEYS 1 wm, 2 dispatches, 3 dispatches of earlier logs, then mbmeta and the stream of each record
 -- ARGV 1 epoch, 2 expected_previous of the first record, 3 retention, 4 seconds the clock is ahead; then for each
 -- record its dispatch_id and its group as MBAPPEND takes it
@@ -8,6 +9,7 @@
 -- include _need.lua
 -- include _watermark.lua
 -- include _lowest_lane.lua
+-- include _periods.lua
 
 local KEYS, ARGV = KEYS, ARGV
 local blob, layout = watermark(KEYS[1], ARGV[1])
@@ -25,6 +27,7 @@ for i = 1, count do
 end
 local stored = redis.call('ZMSCORE', KEYS[2], unpack(ids))
 local earlier = redis.call('EXISTS', KEYS[3]) == 1 and redis.call('ZMSCORE', KEYS[3], unpack(ids)) or {}
+local periods = periods_of(KEYS[2])
 
 -- First, what each record comes to if no mailbox refuses one. `fresh` lists those that have to be written.
 local outcomes, fresh, claimed = {}, {}, {}
@@ -35,7 +38,7 @@ for i = 1, count do
   elseif not equal then outcomes[i] = 'diverged'
   elseif reached ~= expected then outcomes[i] = 'gap'
   else
-    local seen = claimed[ids[i]] or (stored[i] and tonumber(stored[i]))
+    local seen = claimed[ids[i]] or period_offset(periods, ids[i], w) or (stored[i] and tonumber(stored[i]))
     if (seen and seen ~= offset) or (not seen and earlier[i]) then outcomes[i] = 'duplicate'
     else outcomes[i], fresh[#fresh + 1], claimed[ids[i]] = 'gap', i, offset end
     reached = offset

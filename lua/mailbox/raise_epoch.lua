@@ -3,12 +3,14 @@
 -- KEYS 1 registry, 2 boundaries, 3 splits, 4 wm, 5 dispatches, 6 dispatches of earlier logs
 -- ARGV 1 'take' or 'raise' or 'fence', 2 owner, 3 kind (E1 to E4), 4 time in ms, 5 the epoch the caller thinks is
 -- current or '', 6 an epoch known from elsewhere or '', 7 seconds an earlier log's dispatches are remembered,
--- 8 split_at (a log offset) or '', 9 the words of the split boundary, 10 1 for a new log (E3, E4)
+-- 8 split_at (a log offset) or '', 9 the words of the split boundary, 10 1 for a new log (E3, E4),
+-- 11 1 if the owner's back end reads the periods of dispatch ids
 -- Answers {epoch, start}.
 -- include ../client/_checks.lua
 -- include _need.lua
 -- include _watermark.lua
 -- include _lanes.lua
+-- include _periods.lua
 
 local mode, owner, kind = ARGV[1], ARGV[2], ARGV[3]
 local registered = redis.call('HMGET', KEYS[1], 'epoch', 'waiting', 'start')
@@ -25,21 +27,50 @@ local current = math.max(tonumber(registered[1]) or 0, tonumber(stored or '') or
 if ARGV[5] ~= '' and tonumber(ARGV[5]) ~= current then
   return redis.error_reply('MBXFENCED epoch ' .. ARGV[5] .. ' is not the current one, which is ' .. current)
 end
+local lowest, highest = EMPTY, EMPTY
+if blob then lowest, highest = math.min(unpack(ws)), math.max(unpack(ws)) end
+local isNewLog = ARGV[10] == '1'
+
+local function move_to_sorted_set(periods, key)
+  local cursor = '0'
+  repeat
+    local page = redis.call('HSCAN', key, cursor, 'COUNT', 1000)
+    local found, words = page[2], {}
+    for i = 1, #found, 2 do
+      if is_known(periods, tonumber(found[i + 1]), lowest) then
+        words[#words + 1], words[#words + 2] = found[i + 1], found[i]
+      end
+    end
+    if #words > 0 then redis.call('ZADD', KEYS[5], unpack(words)) end
+    cursor = page[1]
+  until cursor == '0'
+end
+
+-- Offsets in the periods mean nothing in a new log, and the other back ends read only the sorted set. The move changes
+-- no answer, so it may stay half done.
+local function settle_periods()
+  local periods = periods_of(KEYS[5])
+  if not periods then return end
+  if isNewLog or absent or (mode == 'take' and ARGV[11] ~= '1') then
+    move_to_sorted_set(periods, periods.previous)
+    move_to_sorted_set(periods, periods.current)
+    redis.call('DEL', periods.previous, periods.current, periods.key)
+  elseif blob and periods.forgotten > lowest then
+    -- The watermarks were restored from a copy, and the records above them are materialized again.
+    redis.call('HSET', periods.key, 'forgotten', string.format('%d', lowest))
+  end
+end
+
 local isWaiting = registered[2] == '1' and tonumber(registered[1]) == current
 if isWaiting and mode ~= 'raise' then
-  if mode == 'take' then redis.call('HSET', KEYS[1], 'owner', owner, 'waiting', '0') end
+  if mode == 'take' then
+    settle_periods()
+    redis.call('HSET', KEYS[1], 'owner', owner, 'waiting', '0')
+  end
   return { current, registered[3] }
 end
 if current >= 65535 then return redis.error_reply('MBXOVERFLOW the shard has used all its epochs') end
 
-local lowest, highest = EMPTY, EMPTY
-if blob then
-  lowest = ws[1]
-  for i = 1, LANES do
-    if ws[i] < lowest then lowest = ws[i] end
-    if ws[i] > highest then highest = ws[i] end
-  end
-end
 if ARGV[8] ~= '' and lowest < tonumber(ARGV[8]) - 1 then
   return redis.error_reply('MBXNOTDRAINED the lowest watermark is ' .. lowest .. ', the split at ' .. ARGV[8])
 end
@@ -51,7 +82,7 @@ if ARGV[8] ~= '' and blob then
   end
 end
 
-local raised, isNewLog = current + 1, ARGV[10] == '1'
+local raised = current + 1
 need_type(KEYS[2], 'hash')
 need_type(KEYS[5], 'zset')
 need('ZREMRANGEBYSCORE', KEYS[5], '0', '0')
@@ -68,6 +99,7 @@ if isNewLog then
   need('EXPIRE', KEYS[6], '1')
   need('DEL', KEYS[5])
 end
+settle_periods()
 local start = string.format('%04x%012x', raised, (isNewLog and EMPTY or lowest) + 1)
 local ended = highest ~= EMPTY and string.format('%04x%012x', current, highest) or ''
 local epoch = string.format('%d', raised)

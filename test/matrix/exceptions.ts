@@ -27,7 +27,7 @@ export const UNSENT: ReadonlyMap<string, string> = new Map([
     name => [name, 'no row of the reference takes a prefix in place of keys; test/prefix proves it'] as const,
   ),
   ...['xprefixapply', 'xprefixadopted', 'xprefixload'].map(name => [name, 'internal: unknown to clients'] as const),
-  ...['mbappend', 'mbrange', 'mbread', 'mbtrim', 'mbinfo'].map(
+  ...['mbappend', 'mbmaterialize', 'mbrange', 'mbread', 'mbtrim', 'mbinfo'].map(
     name => [name, 'no row of the reference takes keys of two types; test/commands/mailbox proves it'] as const,
   ),
   ...['zmove', 'bzmove', 'zmovemember'].map(

@@ -9,7 +9,7 @@ import { TRANSLATIONS } from '../../src/replication/to-redis.js'
 const HANDLED_APART = 'xcfgrestore xschedule xunschedule xclaimed xgroupstate xprefixapply'
 /** Their requests never reach the translation: they name other effects, or frame a long argument in the journal. */
 const NOT_EFFECTS = `delifeq hexpire hpexpire hexpireat hgetex xextend xreadprefix xredrive xredriveprefix xtenant
-  xcancel xdelletters xreadgroup lmovem blmovem increx zmove zmovemember bzmove stage staged`
+  xcancel xdelletters xreadgroup lmovem blmovem increx zmove zmovemember bzmove mbmaterialize stage staged`
 
 t.test('each write command that Redis 7.0 lacks is translated, or is known not to be an effect', async t => {
   const known = new Set(`${HANDLED_APART} ${NOT_EFFECTS}`.split(/\s+/))

@@ -10,6 +10,10 @@ export interface Family {
   readonly commands: string
 }
 
+const MATERIALIZE =
+  'MBMATERIALIZE 8 marks zset0 zset1 periods ids0 ids1 $mailbox 1 -1 259200 $ahead ' +
+  'RECORDS $member $logOffset 1 0 $day $value'
+
 export const FAMILIES: Readonly<Record<string, Family>> = {
   stream: {
     fill: `EVAL $xaddMany 1 $stream $many $value & XGROUP CREATE $same $group 0`,
@@ -86,6 +90,7 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       2x MBAPPEND 4 $mailbox $mailbox 1 259200 |STOP $ahead GROUPS $logOffset 1 0 $day a $logOffset 1 0 $day c
       3x MBRANGE $mailbox 1 -1|$logOffset 1000000 |COUNT,$count $ahead; MBINFO $mailbox 1 $ahead
       2x MBTRIM $mailbox 1 |BEFORE,$logOffset $ahead; DEL $mailbox
+      HSET marks wm_layout packed-v2 wm_epoch 1 wm_blob ${'\0'.repeat(19)} & ${MATERIALIZE}
       HSET marks wm_layout packed-v2 wm_epoch 1 wm_blob $lanes & MBREAD $mailbox marks registry 1 0 $logOffset $ahead`,
   },
   crowd: {

@@ -59,6 +59,7 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
   pfmerge: 'K K',
   xschedule: 'K IN 100000000 f v',
   mbappend: '2 K K 1 86400 GROUPS 1 1 0 0 body',
+  mbmaterialize: '8 K K K K K K K K 1 -1 86400 RECORDS id 1 1 0 0 body',
   mbreplaced: '2 K K 1 86400 GROUPS 1 1 0 0 body',
   xunschedule: 'K 1-1',
   xextend: 'K g c IDS 1 1-1',

@@ -1,6 +1,7 @@
 // The watermarks of a shard, in `packed-v1` or `packed-v2` (docs/format/mailbox.md). The mailbox library's scripts keep
 // the same hash, and this module refuses what lua/mailbox/_watermark.lua refuses.
 
+import { assert } from '../../base/assert.js'
 import { ReplyError } from '../../base/errors.js'
 import type { ReadableHash } from '../../types/hash/unexpired-hash.js'
 import { NO_OFFSET } from './mailbox-arguments.js'
@@ -8,12 +9,15 @@ import { numberAt, textOf } from './mailbox-state.js'
 
 export const LANES = 64
 const LANE = { PRESENCE: 0, W: 1, FLOOR: 7, RECOMPUTED: 13, BYTES: 19 } as const
+const OFFSET_BYTES = 6
 const EPOCH = /^[1-9]\d{0,4}$/
+const record = Buffer.alloc(LANE.BYTES)
 
 export class Watermarks {
   readonly epoch: number
   /** One for each lane, or one for all lanes. */
   readonly #offsets: number[] = []
+  readonly #blob: string
 
   /** @throws ReplyError MBXNOTOPEN, MBXWATERMARK */
   constructor(hash: ReadableHash | undefined) {
@@ -28,12 +32,38 @@ export class Watermarks {
       throw corrupt(`wm_blob of ${layout} has another length`)
     }
     this.epoch = Number(epoch)
+    this.#blob = blob
     for (let at = 0; at < blob.length; at += LANE.BYTES) this.#offsets.push(offsetAt(blob, at))
   }
 
   /** NO_OFFSET for an empty lane. */
   offsetOf(lane: number): number {
     return this.#offsets[this.#offsets.length === 1 ? 0 : lane]
+  }
+
+  get lowest(): number {
+    return this.#offsets.reduce((lowest, offset) => Math.min(lowest, offset))
+  }
+
+  /** Whether all lanes have the same watermark and floor. */
+  get isUniform(): boolean {
+    const blob = this.#blob
+    // Each record equals the next exactly if the blob equals itself shifted by a record.
+    return blob.length === LANE.BYTES || blob.endsWith(blob.slice(0, -LANE.BYTES))
+  }
+
+  /** The fields that change when uniform lanes pass the records from offset `first` to `last`. */
+  fieldsAfter(first: number, last: number): [field: string, value: string][] {
+    assert(this.isUniform && first > this.offsetOf(0), 'all lanes advance from one watermark')
+    const floor = this.offsetOf(0) === NO_OFFSET ? first : numberAt(this.#blob, LANE.FLOOR)
+    record[LANE.PRESENCE] = 1
+    record.writeUIntBE(last, LANE.W, OFFSET_BYTES)
+    record.writeUIntBE(floor, LANE.FLOOR, OFFSET_BYTES)
+    record.writeUIntBE(last, LANE.RECOMPUTED, OFFSET_BYTES)
+    return [
+      ['wm_layout', 'packed-v2'],
+      ['wm_blob', record.latin1Slice()],
+    ]
   }
 }
 

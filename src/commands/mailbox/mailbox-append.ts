@@ -3,10 +3,11 @@
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { Database } from '../../keyspace/keyspace.js'
+import type { Reply } from '../../resp/reply.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag } from '../table/spec.js'
-import type { CommandSpec } from '../table/spec.js'
+import type { CommandSpec, KeySpec } from '../table/spec.js'
 import { addEntries, dayOfGroup, isStored, replaceGroup } from './group-entries.js'
 import type { EventEntry } from './group-entries.js'
 import { COMMON, DAY_S, eventId, OFFSET_MAX, takeAhead, takeBetween, takeEpoch } from './mailbox-arguments.js'
@@ -27,12 +28,15 @@ const RETENTION_S_MAX = (SPAN_DAYS_MAX + 1) * DAY_S
 /** As for XADD. */
 const BODY_BYTES_MAX = 1 << 30
 /** An effect without its keys and its group. */
-const EFFECT_FRAMING_BYTES = 160
+export const EFFECT_FRAMING_BYTES = 160
 const NO_ARGUMENTS = [] as const
+export const COUNTED_KEYS: KeySpec[] = [
+  { flags: ['RW', 'update'], begin: { index: 1 }, find: { keyNumIndex: 0, firstKey: 1, step: 1 } },
+]
 
 type Outcome = 'appended' | 'replayed' | 'replaced' | 'expired' | 'trimmed'
 
-interface Group extends Place {
+export interface Group extends Place {
   readonly offset: number
   readonly day: number
   readonly entries: readonly EventEntry[]
@@ -41,30 +45,43 @@ interface Group extends Place {
   readonly to: number
 }
 
-export interface Append {
+export interface Groups {
   readonly retentionS: number
-  readonly stopsAtRefusal: boolean
   readonly aheadS: number
   readonly groups: readonly Group[]
 }
 
-export function parseAppend(a: Args): Append {
-  const keyCount = takeBetween(a, 'numkeys', 2, 2 * GROUPS_MAX)
-  if (keyCount % 2 === 1) throw new ReplyError('ERR numkeys must be even: each group has a state and a stream')
+export interface Append extends Groups {
+  readonly stopsAtRefusal: boolean
+}
+
+/** `numkeys` and its keys: an even number of `leading` ones, and then a state and a stream for each group. */
+export function takeKeys(a: Args, leading: number): string[] {
+  const count = takeBetween(a, 'numkeys', leading + 2, leading + 2 * GROUPS_MAX)
+  if (count % 2 === 1) throw new ReplyError('ERR numkeys must be even: each group has a state and a stream')
   const keys: string[] = []
-  while (keys.length < keyCount) keys.push(a.key())
+  while (keys.length < count) keys.push(a.key())
+  return keys
+}
+
+export function takeRetention(a: Args): number {
+  return takeBetween(a, 'retention', 1, RETENTION_S_MAX)
+}
+
+export function parseAppend(a: Args): Append {
+  const keys = takeKeys(a, 0)
   const epoch = takeEpoch(a)
-  const retentionS = takeBetween(a, 'retention', 1, RETENTION_S_MAX)
+  const retentionS = takeRetention(a)
   const stopsAtRefusal = a.take('STOP')
   const aheadS = takeAhead(a)
   if (!a.take('GROUPS')) throw new ReplyError(replyErrors.syntax)
   const groups: Group[] = []
-  for (let i = 0; i < keyCount; i += 2) groups.push(parseGroup(a, keys[i], keys[i + 1], epoch))
+  for (let i = 0; i < keys.length; i += 2) groups.push(parseGroup(a, keys[i], keys[i + 1], epoch))
   a.end()
   return { retentionS, stopsAtRefusal, aheadS, groups }
 }
 
-function parseGroup(a: Args, stateKey: string, streamKey: string, epoch: number): Group {
+export function parseGroup(a: Args, stateKey: string, streamKey: string, epoch: number): Group {
   const { request, at: from } = a
   const offset = takeBetween(a, 'offset', 0, OFFSET_MAX)
   const count = takeBetween(a, 'numevents', 1, EVENTS_MAX)
@@ -87,7 +104,7 @@ function parseGroup(a: Args, stateKey: string, streamKey: string, epoch: number)
 }
 
 /** @throws ReplyError before any change, when the mailbox refuses the group */
-function appendGroup(ctx: CommandContext, { retentionS, aheadS }: Append, group: Group): Outcome {
+function appendGroup(ctx: CommandContext, { retentionS, aheadS }: Groups, group: Group): Outcome {
   const { offset, day: number, entries } = group
   const mailbox = Mailbox.toWrite(ctx, group, aheadS)
   const { state, nowS } = mailbox
@@ -150,43 +167,49 @@ function checkSpan(mailbox: Mailbox, added: number): void {
   if (high - low > SPAN_DAYS_MAX) throw new ReplyError(`MBXSPAN the active days would be ${low} to ${high}`)
 }
 
-function preload(db: Database, { groups }: Append): void {
+export function preloadGroups(db: Database, { groups }: Groups): void {
   db.generation.rows.misses.gather(2 * groups.length, i => {
     const group = groups[i >> 1]
     db.findEvenExpired(i % 2 === 0 ? group.stateKey : group.streamKey)?.value.preload?.()
   })
 }
 
-function runAppend(ctx: CommandContext, append: Append): void {
-  const { retentionS, aheadS, groups } = append
-  // The keys that a script declares are in memory before it runs.
-  if (!ctx.session.isScript) preload(ctx.db, append)
-  ctx.reserveEffects(groups.length * EFFECT_FRAMING_BYTES)
-  const ahead = aheadS === 0 ? NO_ARGUMENTS : ['AHEAD', aheadS]
-  const outcomes: (Outcome | ReplyError)[] = []
-  for (const group of groups) {
-    const outcome = outcomeOf(ctx, append, group)
-    outcomes.push(outcome)
-    if (outcome instanceof ReplyError && append.stopsAtRefusal) break
-    if (outcome !== 'appended' && outcome !== 'replaced' && outcome !== 'expired') continue
-    const name = outcome === 'replaced' ? REPLACE_COMMAND : APPEND_COMMAND
-    const { stateKey, streamKey, epoch, from, to } = group
-    ctx.effect(name, 2, stateKey, streamKey, epoch, retentionS, ahead, 'GROUPS', ctx.request.encoded(from, to))
-  }
-  ctx.reply.array(outcomes.length)
-  for (const outcome of outcomes) {
-    if (outcome instanceof ReplyError) ctx.reply.error(outcome.message)
-    else ctx.reply.latin1(outcome)
-  }
-}
-
-function outcomeOf(ctx: CommandContext, append: Append, group: Group): Outcome | ReplyError {
+/** Journals the group if it has changed its mailbox. Returns a refusal instead of throwing it. */
+export function writeGroup(ctx: CommandContext, batch: Groups, group: Group): Outcome | ReplyError {
+  let outcome: Outcome
   try {
-    return appendGroup(ctx, append, group)
+    outcome = appendGroup(ctx, batch, group)
   } catch (error) {
     if (error instanceof ReplyError) return error
     throw error
   }
+  if (outcome === 'replayed' || outcome === 'trimmed') return outcome
+  const name = outcome === 'replaced' ? REPLACE_COMMAND : APPEND_COMMAND
+  const { stateKey, streamKey, epoch, from, to } = group
+  const ahead = batch.aheadS === 0 ? NO_ARGUMENTS : ['AHEAD', batch.aheadS]
+  ctx.effect(name, 2, stateKey, streamKey, epoch, batch.retentionS, ahead, 'GROUPS', ctx.request.encoded(from, to))
+  return outcome
+}
+
+export function writeOutcomes(reply: Reply, outcomes: readonly (string | ReplyError)[]): void {
+  reply.array(outcomes.length)
+  for (const outcome of outcomes) {
+    if (typeof outcome === 'string') reply.latin1(outcome)
+    else reply.error(outcome.message)
+  }
+}
+
+function runAppend(ctx: CommandContext, append: Append): void {
+  // The keys that a script declares are in memory before it runs.
+  if (!ctx.session.isScript) preloadGroups(ctx.db, append)
+  ctx.reserveEffects(append.groups.length * EFFECT_FRAMING_BYTES)
+  const outcomes: (Outcome | ReplyError)[] = []
+  for (const group of append.groups) {
+    const outcome = writeGroup(ctx, append, group)
+    outcomes.push(outcome)
+    if (outcome instanceof ReplyError && append.stopsAtRefusal) break
+  }
+  writeOutcomes(ctx.reply, outcomes)
 }
 
 function appendCommand(name: string, flags: number): CommandSpec<never> {
@@ -195,14 +218,14 @@ function appendCommand(name: string, flags: number): CommandSpec<never> {
     name: name.toLowerCase(),
     arity: -12,
     flags: Flag.Write | Flag.DenyOom | Flag.MovableKeys | flags,
-    keys: [{ flags: ['RW', 'update'], begin: { index: 1 }, find: { keyNumIndex: 0, firstKey: 1, step: 1 } }],
+    keys: COUNTED_KEYS,
     summary: 'Writes event groups into mailboxes, each once, and answers for each group what became of it.',
     complexity: 'O(1) for each new event; O(N) in the later events to replace a group',
     syntax:
       'numkeys state:0 stream:0 [state:0 stream:0 ...] epoch:integer retention:integer [STOP] [AHEAD seconds] ' +
       'GROUPS offset numevents ordinal:integer day:integer body [argument ...]',
     parse: parseAppend,
-    preload,
+    preload: preloadGroups,
     run: runAppend,
   })
 }

@@ -2,7 +2,16 @@
 
 import type { CommandSpec } from '../table/spec.js'
 import { mbappend, mbreplaced } from './mailbox-append.js'
+import { mbmaterialize } from './mailbox-materialize.js'
 import { mbrange, mbread } from './mailbox-read.js'
 import { mbinfo, mbtrim } from './mailbox-retention.js'
 
-export const mailboxCommands: readonly CommandSpec<never>[] = [mbappend, mbinfo, mbrange, mbread, mbreplaced, mbtrim]
+export const mailboxCommands: readonly CommandSpec<never>[] = [
+  mbappend,
+  mbinfo,
+  mbmaterialize,
+  mbrange,
+  mbread,
+  mbreplaced,
+  mbtrim,
+]

@@ -1,4 +1,4 @@
-// Turns event groups into calls of the two scripts that write with MBAPPEND.
+// Turns event groups into calls of the two scripts that write with MBAPPEND, or of MBMATERIALIZE.
 
 import type { ScriptArgument } from '../client/lua-scripts.js'
 import { encodeBody } from './event-body.js'
@@ -84,8 +84,12 @@ export function appendBatches(groups: readonly EventGroup[], ownerEpoch: number,
   return batcher.batches
 }
 
-/** @throws BadGroup, ForeignEpoch */
-export function freshBatches(records: readonly FreshRecord[], { keys, retentionS, aheadS }: BatchSettings): Batch[] {
+/**
+ * @param asCommand whether the keys and arguments are those of MBMATERIALIZE instead of its script
+ * @throws BadGroup, ForeignEpoch
+ */
+export function freshBatches(records: readonly FreshRecord[], settings: BatchSettings, asCommand: boolean): Batch[] {
+  const { keys, retentionS, aheadS } = settings
   const batcher = new Batcher(keys)
   let previous: FreshRecord | undefined
   for (const record of records) {
@@ -96,11 +100,14 @@ export function freshBatches(records: readonly FreshRecord[], { keys, retentionS
       previous?.group.shard === shard &&
       previous.epoch === epoch &&
       logOffsetOf(previous.group.seq) === expectedPrevious
-    const begin = (): OpenCall => ({
-      script: 'materialize_batch',
-      keys: [keys.watermarks(shard), keys.dispatches(shard), keys.earlierDispatches(shard)],
-      args: [epoch, expectedPrevious ?? '', retentionS, aheadS],
-    })
+    const begin = (): OpenCall => {
+      const shardKeys = [keys.watermarks(shard), keys.dispatches(shard), keys.earlierDispatches(shard)]
+      if (asCommand) shardKeys.push(...keys.dispatchPeriods(shard))
+      const args = asCommand
+        ? [epoch, expectedPrevious ?? -1, retentionS, 'AHEAD', aheadS, 'RECORDS']
+        : [epoch, expectedPrevious ?? '', retentionS, aheadS]
+      return { script: 'materialize_batch', keys: shardKeys, args }
+    }
     batcher.add(group, follows, begin, dispatchId)
     previous = record
   }

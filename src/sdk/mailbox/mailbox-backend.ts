@@ -51,7 +51,8 @@ export function memoryMailbox(options: MemoryMailboxOptions): Mailbox<MemoryMail
 /** One stream per user and epoch, kept by the server's mailbox commands; on Millrace only. */
 export function millraceMailbox(client: RedisClient, options: ServerMailboxOptions): Mailbox {
   const keys = new MailboxKeys(options.keyPrefix)
-  return { ...serverParts(client, keys, options), store: new MillraceMailboxStore(client, { ...options, keys }) }
+  const store = new MillraceMailboxStore(client, { ...options, keys })
+  return { ...serverParts(client, keys, options, true), store }
 }
 
 /** Day buckets in sorted sets; on redis-server 7 and on Millrace. */
@@ -66,10 +67,10 @@ export function streamsMailbox(client: RedisClient, options: ServerMailboxOption
   return { ...serverParts(client, keys, options), store: new StreamsMailboxStore(client, { ...options, keys }) }
 }
 
-function serverParts(client: RedisClient, keys: MailboxKeys, options: ServerMailboxOptions) {
+function serverParts(client: RedisClient, keys: MailboxKeys, options: ServerMailboxOptions, readsPeriods = false) {
   const { clock, durability, earlierDispatchesS } = options
   return {
-    registry: new RedisRegistry(client, { keys, clock, durability, earlierDispatchesS }),
+    registry: new RedisRegistry(client, { keys, clock, durability, earlierDispatchesS, readsPeriods }),
     watermarks: new RedisWatermarks(client, keys),
   }
 }

@@ -177,7 +177,7 @@ export class Materializer {
     }
   }
 
-  /** Forgets dispatches that have left the window of deduplication. Answers how many. */
+  /** Forgets dispatches that have left the window of deduplication. Answers how many it has deleted. */
   async collect(): Promise<number> {
     this.#sinceCollection = 0
     const upTo = this.#window.olderThan(this.#options.clock.nowMs())

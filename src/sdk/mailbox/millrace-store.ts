@@ -1,4 +1,4 @@
-// Mailboxes that the server implements: MBAPPEND, MBRANGE, MBREAD and MBTRIM, on Millrace only.
+// Mailboxes that the server implements with its mailbox commands, on Millrace only.
 //
 // A mailbox that another back end wrote stays in its layout, and is read through that back end. So a shard moves over
 // at a new epoch, and cursors in earlier epochs read on.
@@ -39,6 +39,9 @@ import type { Entry } from './streams-store.js'
 type ReadReply = [epoch: number, watermark: number, covered: number, entries: Entry[]] | null
 type RetentionReply = [gap: number, trim: number, highest: number, days: number[]]
 
+/** An earlier server lacks MBMATERIALIZE, and the rights of a user may date from before it. */
+const UNAVAILABLE = /^(ERR unknown command|NOPERM)/
+
 export class MillraceMailboxStore implements MailboxStore {
   readonly #connection: Connection
   readonly #scripts: MailboxScripts
@@ -46,6 +49,7 @@ export class MillraceMailboxStore implements MailboxStore {
   readonly #options: StoreOptions
   readonly #streams: MailboxStore
   readonly #buckets: MailboxStore
+  #hasMaterialize = true
 
   constructor(client: RedisClient, options: StoreOptions) {
     checkedRetention(options.retentionS)
@@ -68,7 +72,14 @@ export class MillraceMailboxStore implements MailboxStore {
   }
 
   async materializeFresh(records: readonly FreshRecord[]): Promise<(FreshOutcome | MailboxError)[]> {
-    return this.#run(freshBatches(records, this.#settings), 'mailbox')
+    if (this.#hasMaterialize) {
+      const batches = freshBatches(records, this.#settings, true)
+      const replies = await Promise.all(this.#connection.pipelined(() => batches.map(one => this.#materialize(one))))
+      const isUnavailable = replies.some(reply => reply instanceof Error && UNAVAILABLE.test(reply.message))
+      if (!isUnavailable) return outcomesOfBatches(batches, replies, 'mailbox')
+      this.#hasMaterialize = false
+    }
+    return this.#run(freshBatches(records, this.#settings, false), 'mailbox')
   }
 
   async rangeScan(request: RangeRequest): Promise<RangePage> {
@@ -162,14 +173,16 @@ export class MillraceMailboxStore implements MailboxStore {
   async #run<Outcome extends string>(batches: readonly Batch[], place: string): Promise<(Outcome | MailboxError)[]> {
     if (batches.length === 0) return []
     const calls = batches.map(({ call }) => call)
-    const replies = await this.#scripts.runAll(calls, place)
-    return outcomesOf(
-      replies.flatMap((reply, i) =>
-        Array.isArray(reply)
-          ? reply.map(outcome => errorFromReply(outcome, place))
-          : Array<unknown>(batches[i].groups).fill(reply),
-      ),
-    )
+    return outcomesOfBatches(batches, await this.#scripts.runAll(calls, place), place)
+  }
+
+  /** Resolves with the reply or the error. */
+  #materialize({ call: { keys, args } }: Batch): Promise<unknown> {
+    const connection = this.#connection
+    const [first, ...others] = keys.map(key => connection.keyPrefix + String(key))
+    return connection
+      .sendAround('MBMATERIALIZE', [keys.length], Buffer.from(first), others, args)
+      .catch((error: unknown) => errorFromReply(error, 'mailbox'))
   }
 
   /** The store of a mailbox in retention format 4. Throws `error` again unless that is about the format. */
@@ -178,6 +191,21 @@ export class MillraceMailboxStore implements MailboxStore {
     const hasStream = (await this.#connection.send<number>('EXISTS', this.#keysOf(place)[1])) === 1
     return hasStream ? this.#streams : this.#buckets
   }
+}
+
+/** An error in place of a batch's reply stands for each of its groups. */
+function outcomesOfBatches<Outcome extends string>(
+  batches: readonly Batch[],
+  replies: readonly unknown[],
+  place: string,
+): (Outcome | MailboxError)[] {
+  return outcomesOf(
+    replies.flatMap((reply, i) =>
+      Array.isArray(reply)
+        ? reply.map(outcome => errorFromReply(outcome, place))
+        : Array<unknown>(batches[i].groups).fill(reply),
+    ),
+  )
 }
 
 function typedError(error: unknown, place: MailboxPlace): unknown {

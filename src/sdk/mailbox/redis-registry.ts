@@ -26,6 +26,8 @@ export interface RegistryOptions {
   readonly durability?: 'confirmed' | 'trusted'
   /** How long dispatches of an earlier log are remembered after E3 and E4; 7 days. */
   readonly earlierDispatchesS?: number
+  /** Whether the owner's store reads the dispatch ids of MBMATERIALIZE. If not, a takeover moves them to where it does. */
+  readonly readsPeriods?: boolean
 }
 
 interface Raise {
@@ -132,6 +134,7 @@ export class RedisRegistry implements ShardRegistry {
           split ? Number(split.splitAt & 0xffffffffffffn) : '',
           split ? formatSplit(split) : '',
           kind === 'E3' || kind === 'E4' ? 1 : 0,
+          this.#options.readsPeriods === true ? 1 : 0,
         ],
       },
       placeOf(shard),

@@ -23,6 +23,16 @@ const event = (offset: number, body = `e${offset}`, day = TODAY) => `${idOf(offs
 const append = (offset: number, body = `e${offset}`, day = TODAY, keys = 'state box', options = '') =>
   `MBAPPEND 2 ${keys} 1 ${WEEK_S} ${options} GROUPS ${offset} 1 0 ${day} ${body}`
 
+const SHARD = 'wm claims earlier periods ids0 ids1'
+
+/** @param records each an offset and a dispatch id, for the mailbox `s<id> b<id>` */
+function materialize(previous: number, records: string, epoch = 1): string {
+  const pairs = records.split(', ').map(record => record.split(' '))
+  const keys = pairs.map(([, id]) => `s${id} b${id}`).join(' ')
+  const words = pairs.map(([offset, id]) => `${id} ${offset} 1 0 ${TODAY} e${offset}`).join(' ')
+  return `MBMATERIALIZE ${6 + 2 * pairs.length} ${SHARD} ${keys} ${epoch} ${previous} ${WEEK_S} RECORDS ${words}`
+}
+
 /** All lanes at one offset, unless `lanes` gives others. */
 async function setWatermark({ client }: Node, offset: number, epoch = 1, lanes?: number[]): Promise<void> {
   const records = (lanes ?? [offset]).map(w => {
@@ -196,6 +206,11 @@ t.test('bad arguments are refused, and nothing is written', async t => {
     [`${head} 1 1 0 0${TODAY} a`, /not an integer/],
     [`MBAPPEND 4 state box s2 b2 1 ${WEEK_S} GROUPS 1 1 0 ${TODAY} a 2 1 -1 ${TODAY} b`, /ordinal must be between/],
     [append(1, 'a', TODAY, 'same same'), /different keys/],
+    [materialize(-2, '1 a'), /previous must be between/],
+    [materialize(0, '1 a').replace('ids1', 'sa'), /named twice/],
+    [materialize(0, '1 a').replace('RECORDS', 'GROUPS'), /syntax error/],
+    [materialize(0, '1 a').replace(' 8 ', ' 6 '), /numkeys must be between 8 and 2054/],
+    [materialize(0, '1 a'), /MBXNOTOPEN/],
     ['MBRANGE same same 1 -1 9', /different keys/],
     ['MBRANGE state box 1 -2 9', /after must be between/],
     ['MBRANGE state box 1 -1 9 COUNT 10001', /COUNT must be between/],
@@ -223,6 +238,31 @@ t.test('a mailbox grows out of its packed form, and a long page is whole', async
   t.equal(await say(append(100, 'short'), append(600)), 'replaced appended')
   const expected = Array.from({ length: 601 }, (_, n) => event(n, { 100: 'short', 600: 'e600' }[n] ?? body))
   t.ok(words(await client.text('MBRANGE', 'state', 'box', 1, -1, 999, 'COUNT', 1000)) === `999 ${expected.join(' ')}`)
+})
+
+inBothForms('MBMATERIALIZE passes each record once, in the journal and on a replica too', async (t, node) => {
+  const { say } = node
+  const replica = await startNode(t)
+  await replica.follow(node)
+  await setWatermark(node, 0, 2)
+  t.match(await say(materialize(0, '1 a'), materialize(0, '1 a', 3)), /^-MBXFENCED .* -MBXNOTOPEN /)
+  await setWatermark(node, 0)
+  await say('ZADD claims 0 claimed 5 begun', 'ZADD earlier 9 old', 'SET sx text', 'SET ids1 text')
+  t.match(await say(materialize(0, '1 a'), 'EXISTS sa', 'DEL ids1'), /^-WRONGTYPE .* 0 1$/)
+  t.equal(
+    await say(materialize(0, '1 a, 2 a, 3 claimed, 4 old, 5 begun')),
+    'appended duplicate duplicate duplicate appended',
+  )
+  t.match(await say(materialize(4, '5 begun, 6 a, 7 b, 8 x, 9 c')), /^past duplicate appended -WRONGTYPE .* gap$/)
+  t.equal(await say(materialize(8, '9 c'), 'MBREAD sb bb wm registry 1 63 -1'), `gap 1 7 7 ${event(7)}`)
+  t.equal(await say('HMGET ids0 a b x c', 'EXISTS sc'), '1 7 nil nil 0')
+  await setWatermark(node, 0, 1, [8, ...Array<number>(63).fill(7)])
+  t.equal(await say(materialize(7, '8 c')), 'diverged')
+  await setWatermark(node, 0, 1, Array<number>(64).fill(7))
+  t.equal(await say(materialize(7, '8 c'), 'HSTRLEN wm wm_blob'), 'appended 19')
+  await caughtUp(node.client, replica.client)
+  const digest = await say('DEBUG DIGEST')
+  t.same([await replica.say('DEBUG DIGEST'), await say('DEBUG LOADAOF', 'DEBUG DIGEST')], [digest, `OK ${digest}`])
 })
 
 t.test('MBREAD gives nothing above the watermark of its lane', async t => {
@@ -345,6 +385,8 @@ t.test('a Redis replica gets the same keys', { skip: REDIS7.skip }, async t => {
   await until('the link is up', async () => (await info(replica.client)).master_link_status === 'up')
   const [active, expiring] = [append(1, 'a', TODAY, 's3 b3'), append(2, 'b', TODAY - 5, 's3 b3')]
   const expiredReplay = append(2, 'b', TODAY - 5, 's3 b3', `AHEAD ${3 * DAY_S}`)
+  await setWatermark(primary, 0)
+  await primary.say(materialize(0, '1 a, 2 b, 3 a'))
   await primary.say(...HISTORY, active, expiring, expiredReplay, 'PERSIST b3', active, 'SET mark 1')
   await until('it has caught up', async () => words(await replica.client.text('GET', 'mark')) === '1')
   t.notMatch(await replica.client.text('INFO', 'errorstats'), /errorstat_/)
@@ -366,10 +408,12 @@ inBothForms('cold mailboxes are fetched off the main thread, a batch at once', a
   const users = Array.from({ length: 20 }, (_, n) => `s${n} b${n}`)
   const batch = (offset: number) =>
     `MBAPPEND 40 ${users.join(' ')} 1 ${WEEK_S} GROUPS${` ${offset} 1 0 ${TODAY} e${offset}`.repeat(20)}`
-  await node.say(batch(1))
+  await setWatermark(node, 0)
+  await node.say(batch(1), materialize(0, '1 a, 2 b'))
   const device = emptyKernelCache(t)
   for (const [command, expected, inFlight] of [
     [batch(2), users.map(() => 'appended').join(' '), 20],
+    [materialize(2, '3 a, 4 3, 5 4'), 'duplicate appended appended', 4],
     ['MBRANGE s7 b7 1 -1 9', `9 ${event(1)} ${event(2)}`, 2],
   ] as const) {
     await unloadEverything(node.server)

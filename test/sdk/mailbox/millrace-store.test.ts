@@ -212,7 +212,7 @@ t.test('the script that the reference names runs as it is', async t => {
   t.same(await redis.eval(textOf(path), 5, ...shard, ...args), ['appended'])
 })
 
-t.test('a pull is one command, and a batch of records one append', async t => {
+t.test('a pull is one command, and so is a batch of records', async t => {
   const s = services().on(millraceMailbox)
   const owner = await s.own()
   const token = await s.reader.begin('u', 0)
@@ -223,7 +223,7 @@ t.test('a pull is one command, and a batch of records one append', async t => {
     const stats = (await redis.info('commandstats')).matchAll(/cmdstat_(\w+):calls=(\d+)/g)
     return Object.fromEntries(Array.from(stats, ([, name, count]) => [name, Number(count)]))
   }
-  t.match(await calls(() => owner.step()), { evalsha: 1, mbappend: 1, xadd: undefined })
+  t.same(await calls(() => owner.step()), { mbmaterialize: 1 })
   t.same(await calls(async () => t.equal((await s.reader.pull('u', token, 9)).events.length, 4)), { mbread: 1 })
 })
 

@@ -1,0 +1,65 @@
+// The dispatch ids that a shard knows (docs/format/mailbox.md). MBMATERIALIZE adds ids to the hash of the current
+// period, and the library's scripts delete a period as a whole, so no index by offset is needed. The two sorted sets
+// have the ids that scripts have claimed, and those of earlier logs. lua/mailbox/_periods.lua has the same rules.
+
+import type { HashValue } from '../../types/hash/hash-value.js'
+import type { ZsetValue } from '../../types/zset/zset-value.js'
+import { hashToWrite } from '../hash/hash-store.js'
+import type { CommandContext } from '../table/context.js'
+import { zsetToWrite } from '../zset/zset-store.js'
+import { NO_OFFSET } from './mailbox-arguments.js'
+import { textOf } from './mailbox-state.js'
+import { setShardFields } from './shard-fields.js'
+
+export interface DispatchKeys {
+  readonly claims: string
+  readonly earlier: string
+  readonly periods: string
+  readonly ids: readonly [string, string]
+}
+
+export class DispatchIds {
+  readonly #ctx: CommandContext
+  readonly #keys: DispatchKeys
+  readonly #claims: ZsetValue | undefined
+  readonly #earlier: ZsetValue | undefined
+  readonly #hashes: readonly (HashValue | undefined)[]
+  readonly #hasPeriods: boolean
+  /** The index of the hash that takes new ids. */
+  readonly #current: number
+  /** Ids at or below this offset have left the window, although their period is still there. */
+  readonly #forgotten: number
+  readonly #watermark: number
+
+  /** @param watermark ids above it do not count: they were added before the watermarks were restored from a copy */
+  constructor(ctx: CommandContext, keys: DispatchKeys, watermark: number) {
+    const periods = hashToWrite(ctx, keys.periods)
+    this.#ctx = ctx
+    this.#keys = keys
+    this.#claims = zsetToWrite(ctx, keys.claims)
+    this.#earlier = zsetToWrite(ctx, keys.earlier)
+    this.#hashes = [hashToWrite(ctx, keys.ids[0]), hashToWrite(ctx, keys.ids[1])]
+    this.#hasPeriods = periods !== undefined
+    this.#current = periods !== undefined && textOf(periods, 'current') === '1' ? 1 : 0
+    this.#forgotten = Number((periods && textOf(periods, 'forgotten')) ?? NO_OFFSET)
+    this.#watermark = watermark
+  }
+
+  /** Whether a record at another offset has had this id. @throws PageMiss, CorruptionError */
+  isDuplicate(id: string, offset: number): boolean {
+    // The hashes come first, so that the page which add() changes has been read.
+    for (const hash of this.#hashes) {
+      const seen = Number(hash && textOf(hash, id))
+      if (seen > this.#forgotten && seen <= this.#watermark) return true
+    }
+    const claimed = this.#claims?.scoreOf(id)
+    return claimed === undefined ? this.#earlier?.scoreOf(id) !== undefined : claimed !== offset
+  }
+
+  /** @param offsets of each id, in decimal */
+  add(offsets: ReadonlyMap<string, string>): void {
+    if (offsets.size === 0) return
+    if (!this.#hasPeriods) setShardFields(this.#ctx, this.#keys.periods, [['current', '0']])
+    setShardFields(this.#ctx, this.#keys.ids[this.#current], offsets)
+  }
+}

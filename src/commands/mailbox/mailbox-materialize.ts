@@ -1,0 +1,127 @@
+// MBMATERIALIZE: the step of a shard's owner for records with one recipient each. It checks the fence, drops duplicates,
+// appends the groups and advances all lanes. It is journaled as MBAPPEND and HSET, and so has no rules for replay.
+//
+// Invariant: the watermark passes only records that are whole, and moves after their groups and ids are written.
+
+import { ReplyError, replyErrors } from '../../base/errors.js'
+import { hashToWrite } from '../hash/hash-store.js'
+import type { Args } from '../table/args.js'
+import type { CommandContext } from '../table/context.js'
+import { defineCommand, Flag } from '../table/spec.js'
+import { DispatchIds } from './dispatch-ids.js'
+import type { DispatchKeys } from './dispatch-ids.js'
+import { Watermarks } from './lane-watermark.js'
+import {
+  COUNTED_KEYS,
+  EFFECT_FRAMING_BYTES,
+  parseGroup,
+  preloadGroups,
+  takeKeys,
+  takeRetention,
+  writeGroup,
+  writeOutcomes,
+} from './mailbox-append.js'
+import type { Group, Groups } from './mailbox-append.js'
+import { COMMON, NO_OFFSET, OFFSET_MAX, takeAhead, takeBetween, takeEpoch } from './mailbox-arguments.js'
+import { setShardFields } from './shard-fields.js'
+
+const SHARD_KEYS = 6
+/** The number of fields in the layout that only `millrace mailbox convert` reads. */
+const LEGACY_FIELDS = 192
+
+interface Batch extends Groups {
+  readonly watermarksKey: string
+  readonly dispatchKeys: DispatchKeys
+  readonly epoch: number
+  /** The watermark that the first record expects. Each later record expects the offset of the one before. */
+  readonly previous: number
+  /** One for each group. */
+  readonly dispatchIds: readonly string[]
+}
+
+function parse(a: Args): Batch {
+  const keys = takeKeys(a, SHARD_KEYS)
+  for (let i = 0; i < SHARD_KEYS; i++) {
+    if (keys.includes(keys[i], i + 1)) throw new ReplyError('MBXMALFORMED a key of the shard is named twice')
+  }
+  const epoch = takeEpoch(a)
+  const previous = takeBetween(a, 'previous', NO_OFFSET, OFFSET_MAX)
+  const retentionS = takeRetention(a)
+  const aheadS = takeAhead(a)
+  if (!a.take('RECORDS')) throw new ReplyError(replyErrors.syntax)
+  const dispatchIds: string[] = []
+  const groups: Group[] = []
+  for (let i = SHARD_KEYS; i < keys.length; i += 2) {
+    dispatchIds.push(a.text())
+    groups.push(parseGroup(a, keys[i], keys[i + 1], epoch))
+  }
+  a.end()
+  const dispatchKeys = { claims: keys[1], earlier: keys[2], periods: keys[3], ids: [keys[4], keys[5]] } as const
+  return { watermarksKey: keys[0], dispatchKeys, epoch, previous, retentionS, aheadS, dispatchIds, groups }
+}
+
+/** @throws ReplyError unless the shard is in the owner's epoch */
+function fencedWatermarks(ctx: CommandContext, { watermarksKey, epoch }: Batch): Watermarks {
+  const hash = hashToWrite(ctx, watermarksKey)
+  if (hash?.count === LEGACY_FIELDS) throw new ReplyError('MBXLEGACY the watermarks are in the layout of 192 fields')
+  const marks = new Watermarks(hash)
+  if (marks.epoch > epoch) throw new ReplyError(`MBXFENCED epoch ${epoch} is over, the shard is in ${marks.epoch}`)
+  if (marks.epoch < epoch) throw new ReplyError(`MBXNOTOPEN epoch ${epoch} is not open, the shard is in ${marks.epoch}`)
+  return marks
+}
+
+function run(ctx: CommandContext, batch: Batch): void {
+  const { groups, dispatchIds } = batch
+  preloadGroups(ctx.db, batch)
+  const marks = fencedWatermarks(ctx, batch)
+  const { lowest, isUniform } = marks
+  const known = new DispatchIds(ctx, batch.dispatchKeys, lowest)
+  const isKnown: boolean[] = []
+  ctx.keyspace.rows.misses.readFirst(groups.length, i => {
+    isKnown[i] = known.isDuplicate(dispatchIds[i], groups[i].offset)
+  })
+  ctx.reserveEffects(2 * (groups.length + 1) * EFFECT_FRAMING_BYTES)
+
+  const added = new Map<string, string>()
+  const outcomes: (string | ReplyError)[] = []
+  let [reached, first, isStopped] = [lowest, NO_OFFSET, false]
+  for (let i = 0; i < groups.length; i++) {
+    const group = groups[i]
+    const id = dispatchIds[i]
+    if (isStopped) outcomes.push('gap')
+    else if (reached >= group.offset) outcomes.push('past')
+    else if (!isUniform) outcomes.push('diverged')
+    else if (reached !== (i === 0 ? batch.previous : groups[i - 1].offset)) outcomes.push('gap')
+    else {
+      // A write that corrupt data interrupt must quarantine its mailbox, and not the keys of the whole shard.
+      const outcome =
+        isKnown[i] || added.has(id) ? 'duplicate' : ctx.db.fenced(group.streamKey, () => writeGroup(ctx, batch, group))
+      outcomes.push(outcome)
+      isStopped = outcome instanceof ReplyError
+      if (isStopped) continue
+      if (outcome !== 'duplicate') added.set(id, String(group.offset))
+      if (first === NO_OFFSET) first = group.offset
+      reached = group.offset
+    }
+  }
+  known.add(added)
+  if (reached !== lowest) setShardFields(ctx, batch.watermarksKey, marks.fieldsAfter(first, reached))
+  writeOutcomes(ctx.reply, outcomes)
+}
+
+export const mbmaterialize = defineCommand<Batch>({
+  ...COMMON,
+  name: 'mbmaterialize',
+  arity: -20,
+  flags: Flag.Write | Flag.DenyOom | Flag.MovableKeys,
+  keys: COUNTED_KEYS,
+  summary: "Writes a shard's next log records into mailboxes, each dispatch once, and advances its watermarks.",
+  complexity: 'O(log N) in the known dispatch ids for each record',
+  syntax:
+    'numkeys watermarks:0 claims:0 earlier:0 periods:0 ids0:0 ids1:0 state:0 stream:0 [state:0 stream:0 ...] ' +
+    'epoch:integer previous:integer retention:integer [AHEAD seconds] ' +
+    'RECORDS dispatch-id offset numevents ordinal:integer day:integer body [argument ...]',
+  parse,
+  preload: preloadGroups,
+  run,
+})
