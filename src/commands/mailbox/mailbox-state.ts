@@ -1,6 +1,8 @@
 // The hash beside a mailbox's stream: its days and boundaries, in retention format 5 (docs/format/mailbox.md).
 
+import { assert } from '../../base/assert.js'
 import { ReplyError } from '../../base/errors.js'
+import { BorrowedBytes, owned } from '../../types/compact-record.js'
 import type { HashValue, ListpackLimits } from '../../types/hash/hash-value.js'
 import type { ReadableHash } from '../../types/hash/unexpired-hash.js'
 import { NO_OFFSET } from './mailbox-arguments.js'
@@ -25,6 +27,8 @@ const DAYS_BYTES_MAX = DAYS.DAYS + (SPAN_DAYS_MAX + 1) * DAY.BYTES
 const SEQ_DIGITS = 16
 const EPOCH_DIGITS = 4
 const HEX = Buffer.from('0123456789abcdef')
+/** A field is encoded here, and copied by the hash that takes it. */
+const scratch = Buffer.alloc(DAYS_BYTES_MAX)
 
 export interface Day {
   /** Days since 1970. */
@@ -62,11 +66,13 @@ export class MailboxState {
     if (hash === undefined) return
     if (textOf(hash, FIELD.format) !== FORMAT) throw new ReplyError(`MBXFORMAT ${FIELD.format} is not ${FORMAT}`)
     this.highest = this.#readOffset(hash, FIELD.highest)
+    const days = textOf(hash, FIELD.days)
+    if (days !== undefined) this.#readDays(days)
+    // Most states have no further field, and each lookup of a missing one passes all the others.
+    if (hash.count === 3 && days !== undefined && this.highest !== NO_OFFSET) return
     this.gap = this.#storedGap = this.#readOffset(hash, FIELD.gap)
     this.trim = this.#storedTrim = this.#readOffset(hash, FIELD.trim)
     this.isRebuilding = this.highest < Number(textOf(hash, FIELD.rebuildUntil) ?? NO_OFFSET)
-    const days = textOf(hash, FIELD.days)
-    if (days !== undefined) this.#readDays(days)
   }
 
   day(number: number): Day | undefined {
@@ -92,14 +98,13 @@ export class MailboxState {
 
   /** The `mailbox_seq` in 16 hex digits. */
   seqText(offset: number): string {
-    return this.#seqBytes(offset).latin1Slice()
+    return owned<string>(this.#seqBytes(offset))
   }
 
-  #seqBytes(offset: number): Buffer {
-    const bytes = Buffer.allocUnsafe(SEQ_DIGITS)
-    const halves = [this.epoch * 2 ** 16 + Math.floor(offset / 2 ** 32), offset >>> 0]
-    for (let i = 0; i < SEQ_DIGITS; i++) bytes[i] = HEX[(halves[i >> 3] >>> (28 - 4 * (i & 7))) & 15]
-    return bytes
+  #seqBytes(offset: number): BorrowedBytes {
+    const high = this.epoch * 2 ** 16 + Math.floor(offset / 2 ** 32)
+    for (let i = 0; i < SEQ_DIGITS; i++) scratch[i] = HEX[((i < 8 ? high : offset) >>> (28 - 4 * (i & 7))) & 15]
+    return new BorrowedBytes(scratch, 0, SEQ_DIGITS)
   }
 
   #readOffset(hash: ReadableHash, field: string): number {
@@ -129,19 +134,23 @@ export class MailboxState {
     }
   }
 
-  #encodeDays(): Buffer {
-    const bytes = Buffer.allocUnsafe(DAYS.DAYS + this.days.length * DAY.BYTES)
-    bytes.writeUIntBE(this.entries, DAYS.ENTRIES, NUMBER_BYTES)
+  #encodeDays(): BorrowedBytes {
+    assert(this.days.length <= SPAN_DAYS_MAX + 1, 'the days of a mailbox lie within its span')
+    putNumber(this.entries, DAYS.ENTRIES)
     let at: number = DAYS.DAYS
     for (const { number, expiresAtS, first, last } of this.days) {
-      bytes.writeUIntBE(number, at + DAY.NUMBER, NUMBER_BYTES)
-      bytes.writeUIntBE(expiresAtS, at + DAY.EXPIRES_AT, NUMBER_BYTES)
-      bytes.writeUIntBE(first, at + DAY.FIRST, NUMBER_BYTES)
-      bytes.writeUIntBE(last, at + DAY.LAST, NUMBER_BYTES)
+      putNumber(number, at + DAY.NUMBER)
+      putNumber(expiresAtS, at + DAY.EXPIRES_AT)
+      putNumber(first, at + DAY.FIRST)
+      putNumber(last, at + DAY.LAST)
       at += DAY.BYTES
     }
-    return bytes
+    return new BorrowedBytes(scratch, 0, at)
   }
+}
+
+function putNumber(value: number, at: number): void {
+  scratch.writeUIntBE(value, at, NUMBER_BYTES)
 }
 
 /** As latin1. No field that is read this way is long, so a long one is cut. */

@@ -9,6 +9,7 @@ import type { Cluster, Redis } from 'ioredis'
 import { UsageError } from '../../base/errors.js'
 import { hashSlotOfBytes } from '../../base/hash-slot.js'
 import { AnsweringNodes } from './answering-nodes.js'
+import { encodeAsciiRequest } from './ascii-request.js'
 import { ClusterOrder } from './cluster-order.js'
 import { closeClient, CLOSED, openClient } from './open-client.js'
 import type { OpenOptions } from './open-client.js'
@@ -101,6 +102,17 @@ export class Connection {
   sendWithKeys<Reply = unknown>(name: CommandName, keys: readonly string[], ...args: Arguments): Promise<Reply> {
     const command = new Command(name, [keys.map(key => this.keyPrefix + key), ...args] as Argument[])
     command.getSlot = () => this.#command('EXISTS', [keys[0]]).getSlot()
+    return this.#dispatch(command) as Promise<Reply>
+  }
+
+  /** As `sendWithKeys`, for a command with many arguments that begins with the number of its keys. */
+  sendWithCountedKeys<Reply = unknown>(name: CommandName, keys: readonly string[], ...args: Arguments): Promise<Reply> {
+    const command = new Command(name, [keys.length, keys.map(key => this.keyPrefix + key), ...args] as Argument[])
+    command.getSlot = () => this.#command('EXISTS', [keys[0]]).getSlot()
+    // The constructor has turned numbers into strings.
+    command.toWritable = socket =>
+      encodeAsciiRequest([command.name, ...(command.args as (string | Buffer)[])]) ??
+      Command.prototype.toWritable.call(command, socket)
     return this.#dispatch(command) as Promise<Reply>
   }
 

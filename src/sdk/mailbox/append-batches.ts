@@ -15,7 +15,7 @@ import type { FreshRecord } from './mailbox-store.js'
 const BATCH_MAX = { groups: 128, bytes: 256 * 1024, words: 4000 }
 
 export interface Batch {
-  readonly call: MailboxCall
+  readonly call: OpenCall
   groups: number
 }
 
@@ -31,7 +31,7 @@ interface OpenCall extends MailboxCall {
 }
 
 class Batcher {
-  readonly batches: (Batch & { readonly call: OpenCall })[] = []
+  readonly batches: Batch[] = []
   #bytes = 0
 
   constructor(readonly keys: MailboxKeys) {}
@@ -90,25 +90,24 @@ export function appendBatches(groups: readonly EventGroup[], ownerEpoch: number,
  */
 export function freshBatches(records: readonly FreshRecord[], settings: BatchSettings, asCommand: boolean): Batch[] {
   const { keys, retentionS, aheadS } = settings
+  const begin = ({ group: { shard }, epoch, expectedPrevious }: FreshRecord): OpenCall => {
+    const shardKeys = [keys.watermarks(shard), keys.dispatches(shard), keys.earlierDispatches(shard)]
+    if (asCommand) shardKeys.push(...keys.dispatchPeriods(shard))
+    const args = asCommand
+      ? [epoch, expectedPrevious ?? -1, retentionS, 'AHEAD', aheadS, 'RECORDS']
+      : [epoch, expectedPrevious ?? '', retentionS, aheadS]
+    return { script: 'materialize_batch', keys: shardKeys, args }
+  }
   const batcher = new Batcher(keys)
   let previous: FreshRecord | undefined
   for (const record of records) {
     const { group, epoch, expectedPrevious, dispatchId } = record
-    const { shard } = group
     if (epochOf(group.seq) !== epoch) throw new ForeignEpoch(`${placeName(group)}: the record is not of epoch ${epoch}`)
     const follows =
-      previous?.group.shard === shard &&
+      previous?.group.shard === group.shard &&
       previous.epoch === epoch &&
       logOffsetOf(previous.group.seq) === expectedPrevious
-    const begin = (): OpenCall => {
-      const shardKeys = [keys.watermarks(shard), keys.dispatches(shard), keys.earlierDispatches(shard)]
-      if (asCommand) shardKeys.push(...keys.dispatchPeriods(shard))
-      const args = asCommand
-        ? [epoch, expectedPrevious ?? -1, retentionS, 'AHEAD', aheadS, 'RECORDS']
-        : [epoch, expectedPrevious ?? '', retentionS, aheadS]
-      return { script: 'materialize_batch', keys: shardKeys, args }
-    }
-    batcher.add(group, follows, begin, dispatchId)
+    batcher.add(group, follows, () => begin(record), dispatchId)
     previous = record
   }
   return batcher.batches

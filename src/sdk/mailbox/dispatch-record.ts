@@ -39,7 +39,8 @@ export interface DispatchRecord extends Dispatch {
 
 export function groupOf(record: DispatchRecord, recipient: Recipient, shard: number, seq: MailboxSeq): EventGroup {
   const createdAtMs = record.committedAtMs
-  return { shard, user: recipient.user, seq, events: recipient.events.map(event => ({ ...event, createdAtMs })) }
+  const events = recipient.events.map(({ ordinal, messageId, payload }) => ({ ordinal, messageId, payload, createdAtMs }))
+  return { shard, user: recipient.user, seq, events }
 }
 
 /** @throws BadGroup when no mailbox could take it: a producer learns it before the log does */

@@ -178,10 +178,8 @@ export class MillraceMailboxStore implements MailboxStore {
 
   /** Resolves with the reply or the error. */
   #materialize({ call: { keys, args } }: Batch): Promise<unknown> {
-    const connection = this.#connection
-    const [first, ...others] = keys.map(key => connection.keyPrefix + String(key))
-    return connection
-      .sendAround('MBMATERIALIZE', [keys.length], Buffer.from(first), others, args)
+    return this.#connection
+      .sendWithCountedKeys('MBMATERIALIZE', keys, args)
       .catch((error: unknown) => errorFromReply(error, 'mailbox'))
   }
 

@@ -324,16 +324,21 @@ export class Entries {
     let from: StreamId | undefined = start
     let rest = max
     while (rest > 0 && from !== undefined && compareIds(from, end) <= 0) {
-      const position = this.#tree.seek(from, rest, end)
-      if (position === undefined) return
-      const page = this.#tree.page(position.node, rest, end)
-      let entries = Math.min(rest, page.count - position.index)
-      if (compareIds(page.keyAt(position.index + entries - 1), end) > 0) {
-        // `end` < ID_MAX here: no ID is above that.
-        entries = page.lowerBound(nextId(end) ?? ID_MAX) - position.index
-        if (entries === 0) return
+      let page = this.tailFrom(from)
+      let index = page?.lowerBound(from) ?? 0
+      if (page === undefined) {
+        const position = this.#tree.seek(from, rest, end)
+        if (position === undefined) return
+        page = this.#tree.page(position.node, rest, end)
+        index = position.index
       }
-      const run = new EntryRun(page, position.index, entries)
+      let entries = Math.min(rest, page.count - index)
+      if (entries > 0 && compareIds(page.keyAt(index + entries - 1), end) > 0) {
+        // `end` < ID_MAX here: no ID is above that.
+        entries = page.lowerBound(nextId(end) ?? ID_MAX) - index
+      }
+      if (entries === 0) return
+      const run = new EntryRun(page, index, entries)
       rest -= entries
       from = nextId(run.lastId)
       yield run
