@@ -1,5 +1,5 @@
-// MBMATERIALIZE: the step of a shard's owner for records with one recipient each. It checks the fence, drops duplicates,
-// appends the groups and advances all lanes. It is journaled as MBAPPEND and HSET, and so has no rules for replay.
+// MBMATERIALIZE: the step of a shard's owner for records with one recipient each. It checks the fence, drops
+// duplicates, appends the groups and advances all lanes. The journal has MBAPPEND and HSET in its place.
 //
 // Invariant: the watermark passes only records that are whole, and moves after their groups and ids are written.
 

@@ -1,5 +1,5 @@
-// Encodes a request with many short arguments. Once one of them is a Buffer, ioredis makes several native calls for each
-// argument, which is the largest cost of a mailbox shard's owner.
+// Encodes a request with many short arguments. If any of them is a Buffer, ioredis makes several native calls for each
+// argument, which would be the largest cost of a mailbox shard's owner.
 
 import { putHeader, putLineEnd } from '../../base/decimal.js'
 

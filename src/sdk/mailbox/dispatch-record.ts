@@ -39,7 +39,12 @@ export interface DispatchRecord extends Dispatch {
 
 export function groupOf(record: DispatchRecord, recipient: Recipient, shard: number, seq: MailboxSeq): EventGroup {
   const createdAtMs = record.committedAtMs
-  const events = recipient.events.map(({ ordinal, messageId, payload }) => ({ ordinal, messageId, payload, createdAtMs }))
+  const events = recipient.events.map(({ ordinal, messageId, payload }) => ({
+    ordinal,
+    messageId,
+    payload,
+    createdAtMs,
+  }))
   return { shard, user: recipient.user, seq, events }
 }
 

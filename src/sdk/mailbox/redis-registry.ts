@@ -26,7 +26,7 @@ export interface RegistryOptions {
   readonly durability?: 'confirmed' | 'trusted'
   /** How long dispatches of an earlier log are remembered after E3 and E4; 7 days. */
   readonly earlierDispatchesS?: number
-  /** Whether the owner's store reads the dispatch ids of MBMATERIALIZE. If not, a takeover moves them to where it does. */
+  /** Whether the store reads the periods of dispatch ids. If not, a takeover moves their ids to the sorted set. */
   readonly readsPeriods?: boolean
 }
 
