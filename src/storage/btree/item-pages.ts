@@ -8,6 +8,7 @@ import { changeBytesMax, ITEM_CHANGE, putChange } from '../pages/item-changes.js
 import type { ItemPage } from '../pages/item-page.js'
 import { addPrefix, mayHavePrefix, skipOf } from '../pages/key-filter.js'
 import type { KeyFilter } from '../pages/key-filter.js'
+import { bodyBytesFilling } from '../pages/page-row.js'
 import { OrderedPages } from './ordered-pages.js'
 import type { DeltaRun } from './page-delta.js'
 import type { PageNode } from './page-node.js'
@@ -16,6 +17,8 @@ type Node = PageNode<Buffer, ItemPage>
 
 /** What lacks() leaves room for. A longer value makes its insert read the page. */
 const USUAL_VALUE_BYTES = 128
+/** A removal that lets a page fit one LMDB page instead of two rewrites it, because a delta would free nothing. */
+const HALF_BYTES = bodyBytesFilling(1)
 
 export class ItemPages extends OrderedPages<Buffer, ItemPage> {
   /** True when the node's page is not in memory, is known not to have `key`, and need not be read to insert it. */
@@ -91,7 +94,8 @@ export class ItemPages extends OrderedPages<Buffer, ItemPage> {
       const key = page.keyAt(index)
       const bytes = changeBytesMax(key, '')
       const oldBytes = page.bytesAt(index)
-      if (this.canAmend(node, bytes, -oldBytes)) {
+      const halves = node.bodyBytes > HALF_BYTES && node.bodyBytes - oldBytes <= HALF_BYTES
+      if (!halves && this.canAmend(node, bytes, -oldBytes)) {
         record(this.willAmend(node, bytes), ITEM_CHANGE.REMOVE, key, '')
         node.resident?.removeRange(index, index + 1)
         return this.amended(node, -1, -oldBytes)
