@@ -43,6 +43,9 @@ const DISK: ChartSpec = {
   series: [
     ['diskBytes', 'used'],
     ['journalBytes', 'journal'],
+    ['storeLiveBytes', 'live'],
+    ['storeFreeBytes', 'free pages'],
+    ['storeReturnedBytes', 'returned'],
   ],
 }
 const COLD_READS: ChartSpec = {

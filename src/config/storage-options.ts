@@ -55,6 +55,11 @@ export const durability = {
     0,
     'Disk space kept for consuming and deleting. 0 chooses it from the size of the disk or quota.',
   ),
+  'return-free-space': option(
+    yesNo(),
+    true,
+    'Whether the space of deleted data [goes back](../operations/disk-space.md#giving-space-back) to the file system.',
+  ),
   'scrub-interval': option(
     integer(0, INT32_MAX),
     3600,

@@ -62,6 +62,10 @@ export interface Sample {
   readonly memoryBytes: number
   readonly diskBytes: number
   readonly journalBytes: number
+  /** The store's file: pages in use, free pages that take disk space, and those returned to the file system. */
+  readonly storeLiveBytes: number
+  readonly storeFreeBytes: number
+  readonly storeReturnedBytes: number
   /** Records read from the device a second, those of them that held up the command thread, and their bytes. */
   readonly coldReads: number
   readonly blockingColdReads: number

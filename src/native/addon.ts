@@ -43,6 +43,8 @@ export interface Addon
   probeFileMap(fd: number, bytes: number): number
   fragmentBytes(path: Buffer): number
   reserveRoom(fd: number, offset: number, bytes: number): number
+  punchHole(fd: number, offset: number, bytes: number): number
+  seekData(fd: number, offset: number): number
   sendBuffers(fd: number, buffers: readonly Uint8Array[]): number
   sendRange(fd: number, bytes: Uint8Array, from: number, to: number): number
   sendEach(bytes: Uint8Array, sends: Int32Array, count: number): number

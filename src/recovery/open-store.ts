@@ -39,6 +39,7 @@ export function openStore(
   store.triggers.dirtyBytes = dirtyBytesMax
   store.triggers.journalBytes = values.journalMaxBytes
   store.triggers.replayRecords = values.checkpointReplayRecords
+  store.spaceReturn.configure(values.returnFreeSpace)
   store.disk.configure(values.maxDiskBytes, values.diskReserveBytes)
   return store
 }

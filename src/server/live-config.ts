@@ -65,6 +65,7 @@ function followStoreConfig({ config, store }: ConfiguredParts): void {
   for (const name of ['max-disk-bytes', 'disk-reserve-bytes'] as const) {
     config.onChange(name, () => store().disk.configure(config.values.maxDiskBytes, config.values.diskReserveBytes))
   }
+  config.onChange('return-free-space', isEnabled => store().spaceReturn.configure(isEnabled))
   config.onChange('appendfsync', policy => (store().fsync = policy))
   config.onChange('checkpoint-interval', seconds => (store().triggers.intervalMs = seconds * 1000))
   config.onChange('checkpoint-replay-records', records => (store().triggers.replayRecords = records))

@@ -33,6 +33,8 @@ export interface Rows {
   withdraw(row: Row): boolean
   /** Stream entries were removed, `discardedBytes` of them from dirty pages. It affects when checkpoints start. */
   noteRemoval?(bytes: number, discardedBytes: number): void
+  /** The pages of a tree have lost `bytes`. It affects how soon disk space is returned. */
+  noteFreed?(bytes: number): void
   /**
    * Reads a row as of the last committed checkpoint. Only right for rows that are not dirty in memory: the caller keeps
    * dirty rows resident. The bytes are the caller's own. Undefined when there is none.

@@ -22,6 +22,7 @@ import type { Checkpoints, CheckpointSink } from './checkpoint/checkpoint.js'
 import { DataDirectory, syncPath, upgradeFormat } from './data-directory.js'
 import { DirtyRows } from './checkpoint/dirty-rows.js'
 import { DiskSpace } from './disk/disk-space.js'
+import type { SpaceReturn } from './disk/space-return.js'
 import { trackedWriter } from './disk/tracked-writer.js'
 import type { Environment } from './lmdb/environment.js'
 import { firstFreeId } from './lmdb/first-free-id.js'
@@ -90,6 +91,7 @@ export class Store implements Rows {
   readonly reader: RowReader
   readonly sink: JournalSink
   readonly disk: DiskSpace
+  readonly spaceReturn: SpaceReturn
   readonly backlog: ReplicationBacklog
   readonly triggers: CheckpointTriggers
 
@@ -164,6 +166,7 @@ export class Store implements Rows {
         ...options,
         writer,
         disk,
+        environment,
         pageBytes,
         sink,
         cache,
@@ -177,6 +180,7 @@ export class Store implements Rows {
     )
     this.#checkpoints = this.#coordinator.checkpoints
     this.triggers = this.#coordinator.triggers
+    this.spaceReturn = this.#coordinator.spaceReturn
   }
 
   /** As replaying(), in one go. Returns the number of records. */
@@ -319,6 +323,10 @@ export class Store implements Rows {
     this.#dirty.discardedBytes += discardedBytes
   }
 
+  noteFreed(bytes: number): void {
+    this.#dirty.freedBytes += bytes
+  }
+
   withdraw(row: Row): boolean {
     // It stands in for markDirty(): the command is changing something and must not be retried.
     this.misses.changing(row.owner)
@@ -371,6 +379,7 @@ export class Store implements Rows {
     this.misses.changing(object)
     assert(object.droppedEpoch === 0, 'an object is dropped once')
     object.droppedEpoch = this.#dirty.epoch
+    this.#dirty.freedBytes = Infinity
     // An id has one deletion marker, and only a tree's marker deletes pages.
     if (!treeIds.includes(object.id)) this.#ids.retire(object.id, DeletionKind.Object)
     for (const id of treeIds) this.#ids.retire(id, DeletionKind.Tree)
@@ -459,7 +468,7 @@ export class Store implements Rows {
     if (this.#coordinator.position.history === undefined) this.newId()
     await this.#checkpoints.request()
     if (this.closed) throw new Error('the store is closed')
-    return new StoreSnapshot(this.#environment, this.#dir.store)
+    return new StoreSnapshot(this.#environment, this.#dir.store, this.disk.figures().storeReturnedBytes)
   }
 
   /** No checkpoint starts until the returned function is called, once. */
@@ -531,6 +540,7 @@ export class Store implements Rows {
       lastCheckpointSeconds: this.#checkpoints.lastSeconds,
       lastCheckpointOk: this.#checkpoints.lastOk ? 1 : 0,
       ...this.disk.figures(),
+      ...this.spaceReturn.figures(),
     }
   }
 

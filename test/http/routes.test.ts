@@ -210,6 +210,8 @@ t.test('counters and plots follow the commands', async t => {
     return (await http.get('/api/overview')).samples.find(({ adds, latencyP99Us }) => adds > 0 && latencyP99Us! > 0)
   })
   t.ok(sample.memoryBytes > 0 && sample.diskBytes > 0)
+  t.equal(sample.storeLiveBytes + sample.journalBytes, sample.diskBytes)
+  t.ok(sample.storeFreeBytes >= 0 && sample.storeReturnedBytes === 0)
 })
 
 t.test('every route needs a login, its command and its key', async t => {

@@ -43,6 +43,8 @@ t.test('a server that crashes again and again stays equal to one that never does
   const overlaps = phases.flatMap(phase => [`request while ${phase}`, `crash while ${phase}`])
   const packing = ['cleaning while idle', 'cleaning while encoding', 'conversion']
   const steps = ['clock set forward', 'clock set back']
+  const holes = ['holes while idle', 'holes while encoding', 'holes beside a reader', 'crash while returning space']
+  for (const event of holes) t.ok(counts[event] > 0, event)
   for (const event of [...overlaps, ...packing, ...steps, 'checkpoint failure', 'eviction', 'unloading', 'cold read'])
     t.ok(counts[event] > 0, event)
 })

@@ -12,6 +12,7 @@ import type { StreamValue } from '../../src/types/stream/stream-api.js'
 import { randomBound } from '../support/packed-bound.js'
 import { Seeded } from '../support/seeded.js'
 import type { EventLoop } from './event-loop.js'
+import { HolePunching } from './hole-punching.js'
 import { Client, Instance, isWakeupPending } from './instance.js'
 import type { Model, ModelHost } from './model-host.js'
 import { assertSameReplies, forReference, splitReplies } from './replies.js'
@@ -58,6 +59,7 @@ export class Simulation {
   /** Apart, so that the number of reads does not change the commands of a seed. */
   readonly #deviceRng: Seeded
   readonly #clockRng: Seeded
+  readonly #holes: HolePunching
   readonly #wallClock: WallClock
   readonly #workload: Workload
   #subject!: Instance
@@ -79,6 +81,7 @@ export class Simulation {
     this.#rng = new Seeded(Math.imul(options.seed, 0x85ebca6b))
     this.#deviceRng = new Seeded(Math.imul(options.seed, 0x9e3779b1))
     this.#clockRng = new Seeded(Math.imul(options.seed, 0xc2b2ae35))
+    this.#holes = new HolePunching(new Seeded(Math.imul(options.seed, 0x27d4eb2f)), options.note)
     this.#wallClock = new WallClock(this.#loop, this.#clockRng)
     const world = { nowMs: () => this.#loop.wallMs, port: () => this.#reference.server.tcpPort }
     this.#workload = new Workload(this.#rng, world)
@@ -115,6 +118,8 @@ export class Simulation {
       // Not always: comparing loads every value, and commands must meet unloaded ones too.
       if (rng.chance(0.15) || this.#crashes === this.#options.crashes) await this.#compare()
     }
+    // A drain runs on a reserve of a few pages, which a long reader would use up.
+    this.#holes.stop(this.#subject.storage)
     await model?.drain()
     await loop.settle(Promise.all([this.#subject.close(), this.#reference.close()]))
   }
@@ -185,6 +190,7 @@ export class Simulation {
     const cachedShare = this.#deviceRng.pick([0, 0, 0.5, 0.95])
     this.#subject.device.isCached = () => this.#deviceRng.chance(cachedShare)
     this.#cleaning = undefined
+    this.#holes.restarted()
     this.#packed.blockBytes = rng.pick([1300, 4000, this.#packed.blockBytes])
     // These limits change what later commands do, so the reference takes them over.
     const limits = Object.entries(values).filter(([name]) => name.startsWith('stream'))
@@ -239,6 +245,7 @@ export class Simulation {
   async #disturb(): Promise<void> {
     const [rng, rates] = [this.#rng, this.#rates]
     const { storage } = this.#subject
+    this.#holes.disturb(storage)
     if (rng.chance(rates.clean)) this.#cleanSome()
     if (this.#options.bound === undefined && rng.chance(0.05)) this.#repack()
     if (this.#options.unload) await this.#unloadEverything()
@@ -421,6 +428,7 @@ export class Simulation {
   /** The files as they are now are what kill -9 leaves. The old server then runs on, only to be compared. */
   async #crash(): Promise<void> {
     this.#options.note(`crash while ${this.#subject.storage.phase}`)
+    if (this.#holes.isInPass) this.#options.note('crash while returning space')
     const before = this.#dir
     this.#crashes++
     cpSync(before, this.#dir, { recursive: true, filter: path => !path.endsWith('/store/reserve') })
@@ -431,6 +439,7 @@ export class Simulation {
       this.#finish(exchange)
     }
     await this.#compare()
+    this.#holes.stop(this.#subject.storage)
     await this.#loop.settle(this.#subject.close())
     rmSync(before, { recursive: true })
     const { store, journal } = await this.#loop.settle(checkDirectory(this.#dir, SILENT, this.#loop.clock(0)))

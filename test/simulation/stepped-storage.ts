@@ -7,6 +7,8 @@ import { BATCH_BYTES, readBatch } from '../../src/storage/checkpoint/write-batch
 import type { Batch } from '../../src/storage/checkpoint/write-batch.js'
 import { sealValue } from '../../src/storage/lmdb/row-checksum.js'
 import type { Environment } from '../../src/storage/lmdb/environment.js'
+import { PageReturner } from '../../src/storage/lmdb/page-returner.js'
+import type { ReturnReply, ReturnRequest } from '../../src/storage/lmdb/page-returner.js'
 import { RunIndex } from '../../src/storage/deltas/run-index.js'
 import { Table } from '../../src/storage/row.js'
 import { reclaimSome } from '../../src/storage/lmdb/pending-deletions.js'
@@ -20,14 +22,16 @@ const spares: SharedArrayBuffer[] = []
 
 export class SteppedStorage implements CheckpointSink {
   phase: Phase = 'idle'
-  readonly #environment: Environment
+  readonly environment: Environment
+  readonly returner: PageReturner
   #batches: Batch[] = []
   #sliceAllowed = false
   #reclaimed = NOTHING
   #finish: ((reply: WriterReply) => void) | undefined
 
   constructor(environment: Environment) {
-    this.#environment = environment
+    this.environment = environment
+    this.returner = new PageReturner(environment)
   }
 
   /** Lets the checkpoint encode one slice, commit, or learn of its commit. */
@@ -71,15 +75,23 @@ export class SteppedStorage implements CheckpointSink {
     else if (next === 'abort') this.fail()
   }
 
+  async returnSome(request: ReturnRequest | undefined): Promise<ReturnReply> {
+    if (request !== undefined) return this.returner.step(request, () => true)
+    this.returner.stop()
+    return { isDone: true, returnedBytes: 0 }
+  }
+
   async close(): Promise<void> {
+    this.returner.stop()
     if (this.phase === 'committed') this.#end(undefined)
     else this.fail()
   }
 
   #commit(reclaimRowsMax: number): void {
-    const { root, tables } = this.#environment
+    const { root, tables } = this.environment
+    this.returner.beforeWrite()
     root.transactionSync(() => {
-      const runs = new RunIndex(this.#environment)
+      const runs = new RunIndex(this.environment)
       for (const batch of this.#batches) {
         readBatch(batch, (table, key, value) => {
           if (table === Table.Deltas) return runs.write(key, value)
@@ -89,7 +101,7 @@ export class SteppedStorage implements CheckpointSink {
         })
       }
       runs.finish()
-      this.#reclaimed = reclaimSome(this.#environment, reclaimRowsMax)
+      this.#reclaimed = reclaimSome(this.environment, reclaimRowsMax)
     })
     this.phase = 'committed'
   }

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { judge } from '../../src/storage/disk/space-policy.js'
+import { allowingForHoles, judge } from '../../src/storage/disk/space-policy.js'
 
 const MIB = 1 << 20
 
@@ -20,4 +20,18 @@ t.test('when writes that add data are accepted', async t => {
   t.notOk(accepts(0, 99), 'the journal needs space outside the file')
   t.ok(accepts(-50, 70, { isSoft: true }), 'but a quota may be below the size of the file')
   t.notOk(accepts(20, 0, { flushBytes: 20 * MIB }), 'FLUSHALL must fit')
+})
+
+t.test('free pages count only if the disk has room for all holes', async t => {
+  const limit = (roomMib: number) => ({ roomBytes: roomMib * MIB, reserveBytes: 10 * MIB })
+  /** For a file of 100 MiB with 30 MiB of free pages that have blocks. */
+  const availableMib = (roomMib: number, holeMib: number) => {
+    const store = { fileBytes: 100 * MIB, freeBytes: (30 + holeMib) * MIB }
+    const view = allowingForHoles(limit(roomMib), store, holeMib * MIB, false)
+    return judge(view.limit, view.store, false).availableBytes / MIB
+  }
+  t.equal(availableMib(10, 0), 27.5)
+  t.equal(availableMib(60, 50), 77.5, 'returning pages costs nothing while nobody takes their blocks')
+  t.equal(availableMib(20, 50), 7.5)
+  t.equal(availableMib(10, 50), 0, 'holes are no room')
 })

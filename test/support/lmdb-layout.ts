@@ -24,7 +24,7 @@ export const newerMeta = (file: Buffer) =>
   file.readBigInt64LE(152) > file.readBigInt64LE(PAGE_BYTES + 152) ? 0 : PAGE_BYTES
 
 /** The pages in use, each tree's in the order of its keys. */
-export function pagesOf(file: Buffer): Page[] {
+export function pagesOf(file: Buffer, meta = newerMeta(file)): Page[] {
   const pages: Page[] = []
   const numberAt = (at: number) => Number(file.readBigInt64LE(at))
   const walk = (tree: string, number: number): void => {
@@ -48,9 +48,21 @@ export function pagesOf(file: Buffer): Page[] {
       else if (tree === 'tables') walk(node.key.toString('latin1', 0, node.key.length - 1), numberAt(node.valueAt + 40))
     }
   }
-  walk('free', numberAt(newerMeta(file) + 88))
-  walk('tables', numberAt(newerMeta(file) + 136))
+  walk('free', numberAt(meta + 88))
+  walk('tables', numberAt(meta + 136))
   return pages
+}
+
+/** The bytes of all pages that a meta page reaches, by their offset. */
+export function reachableBytes(file: Buffer, meta = newerMeta(file)): Map<number, Buffer> {
+  const lengthOf = ({ at, kind }: Page) => (kind === 'large' ? file.readUInt32LE(at + 20) : 1) * PAGE_BYTES
+  return new Map(pagesOf(file, meta).map(page => [page.at, file.subarray(page.at, page.at + lengthOf(page))]))
+}
+
+/** The numbers of those pages of reachableBytes() that `file` no longer has. */
+export function changedPages(file: Buffer, reachable: ReadonlyMap<number, Buffer>): number[] {
+  const changed = Array.from(reachable).filter(([at, bytes]) => !bytes.equals(file.subarray(at, at + bytes.length)))
+  return changed.map(([at]) => at / PAGE_BYTES)
 }
 
 export const isSealed = (file: Buffer, { at }: Page) => (file.readUInt16LE(at + 18) & SEALED) !== 0

@@ -1,4 +1,4 @@
-// Bindings that lock and map files, and that survive the faults of a mapped one.
+// Bindings that lock and map files, that punch holes in them, and that survive the faults of a mapped one.
 
 #include <sys/mman.h>
 
@@ -31,6 +31,22 @@ napi_value Probe(napi_env env, napi_callback_info info) {
   const int fd = args.Int(0);
   const size_t bytes = args.Size(1);
   return Number(env, args.ok() && bytes > 0 ? ProbeFileMap(fd, bytes) : -EINVAL);
+}
+
+// punchHole(fd, offset, bytes)
+napi_value Punch(napi_env env, napi_callback_info info) {
+  Arguments<3> args(env, info);
+  const int fd = args.Int(0);
+  const size_t offset = args.Size(1), bytes = args.Size(2);
+  return Number(env, args.ok() ? PunchHole(fd, offset, bytes) : -EINVAL);
+}
+
+// seekData(fd, offset)
+napi_value Seek(napi_env env, napi_callback_info info) {
+  Arguments<2> args(env, info);
+  const int fd = args.Int(0);
+  const size_t offset = args.Size(1);
+  return Number(env, args.ok() ? SeekData(fd, offset) : -EINVAL);
 }
 
 // mapFile(fd, bytes): a private mapping as a Buffer, or undefined unless all of it could be read into memory
@@ -82,7 +98,7 @@ bool ExportFiles(napi_env env, napi_value exports) {
                  {"installBusErrorHandler", InstallHandler}, {"guardMapped", Guard},
                  {"unguardMapped", Run<UnguardMapped>}, {"readFaults", Count<ReadFaults>},
                  {"restorePages", Count<RestorePages>}, {"makeBusErrorFatal", Run<MakeBusErrorFatal>},
-                 {"boundLmdbErrors", Count<BoundLmdbErrors>}});
+                 {"boundLmdbErrors", Count<BoundLmdbErrors>}, {"punchHole", Punch}, {"seekData", Seek}});
 }
 
 }  // namespace millrace

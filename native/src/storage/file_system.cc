@@ -1,7 +1,9 @@
 #include "storage/file_system.h"
 
+#include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/vfs.h>
+#include <unistd.h>
 
 #include <cerrno>
 
@@ -18,6 +20,18 @@ int ProbeFileMap(int fd, size_t bytes) {
   if (map == MAP_FAILED) return -errno;
   munmap(map, bytes);
   return 0;
+}
+
+int PunchHole(int fd, int64_t offset, int64_t bytes) {
+  while (fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset, bytes) != 0) {
+    if (errno != EINTR) return -errno;
+  }
+  return 0;
+}
+
+int64_t SeekData(int fd, int64_t offset) {
+  const off_t found = lseek(fd, offset, SEEK_DATA);
+  return found < 0 ? -errno : found;
 }
 
 }  // namespace millrace

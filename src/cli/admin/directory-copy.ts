@@ -32,6 +32,7 @@ import { formatSpans } from '../../cluster/reshard/plan.js'
 import { FORMAT_NAME, isRedisFile, makePrivate, placesIn } from '../../storage/data-directory.js'
 import type { DirectoryPaths } from '../../storage/data-directory.js'
 import { UncachedEnvironment } from '../../storage/lmdb/uncached-environment.js'
+import { allocatedBytes } from '../../storage/disk/holes.js'
 import { dropFile } from '../../storage/disk/uncached-file.js'
 import { listSegments } from '../../storage/wal/journal-segment.js'
 import { LOCK_NAME } from '../../storage/lock.js'
@@ -148,7 +149,7 @@ async function copyStore(from: string, to: string, output: ToolOutput, clock: Cl
   if (!existsSync(file)) return
   const copied = join(to, STORE_FILE)
   const environment = UncachedEnvironment.open(from)
-  const progress = new Progress(output, clock, 'copied % bytes', statSync(file).size)
+  const progress = new Progress(output, clock, 'copied % bytes', allocatedBytes(statSync(file)))
   const timer = setInterval(() => progress.update(statSync(copied, { throwIfNoEntry: false })?.size ?? 0), 200)
   try {
     // Compact: the free pages of the file are left out. LMDB writes the copy with direct I/O.

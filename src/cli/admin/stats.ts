@@ -7,6 +7,7 @@ import type { ToolOutput, ToolRun } from '../../base/tool.js'
 import { StoredKeys } from '../../keyspace/stored-keys.js'
 import type { StoredKey } from '../../keyspace/stored-keys.js'
 import { placesIn } from '../../storage/data-directory.js'
+import { unallocatedBytes } from '../../storage/disk/holes.js'
 import { Environment } from '../../storage/lmdb/environment.js'
 import { listSegments } from '../../storage/wal/journal-segment.js'
 import { TABLE_NAMES } from '../../storage/lmdb/table-name.js'
@@ -38,6 +39,8 @@ export interface DirectoryStats {
   readonly fileBytes: number
   /** Of the file: free pages, which the next checkpoints use. */
   readonly reclaimableBytes: number
+  /** Of those: holes, whose blocks the file system has back. */
+  readonly returnedBytes: number
   readonly journalBytes: number
   readonly journalSegments: number
 }
@@ -65,13 +68,15 @@ export async function statsOf(folder: string, top: number): Promise<DirectorySta
   const journal = { journalBytes: sizes.reduce((sum, size) => sum + size, 0), journalSegments: segments.length }
   const rest = { folder, inUse: places.inUse, ...journal }
   if (!existsSync(join(places.store, STORE_FILE))) {
-    return { ...rest, keys: {}, streams: [], tables: {}, fileBytes: 0, reclaimableBytes: 0 }
+    return { ...rest, keys: {}, streams: [], tables: {}, fileBytes: 0, reclaimableBytes: 0, returnedBytes: 0 }
   }
   const environment = new Environment(places.store, 'read')
   try {
     const { fileBytes, freeBytes, tables } = environment.space()
     const named = Object.fromEntries(tables.map((table, i) => [TABLE_NAMES[i], table]))
-    return { ...rest, ...countKeys(environment, top), tables: named, fileBytes, reclaimableBytes: freeBytes }
+    const returnedBytes = Math.min(unallocatedBytes(statSync(join(places.store, STORE_FILE))), freeBytes)
+    const space = { fileBytes, reclaimableBytes: freeBytes, returnedBytes }
+    return { ...rest, ...countKeys(environment, top), tables: named, ...space }
   } finally {
     await environment.close()
   }
@@ -124,5 +129,6 @@ function print(stats: DirectoryStats, output: ToolOutput): void {
     output.out(`table ${name}: ${rows} rows, ${bytes} bytes\n`)
   }
   output.out(`store: ${stats.fileBytes} bytes, of which ${stats.reclaimableBytes} are free to be used again\n`)
+  if (stats.returnedBytes > 0) output.out(`holes: ${stats.returnedBytes} of the free bytes take no disk space\n`)
   output.out(`journal: ${stats.journalBytes} bytes in ${stats.journalSegments} segments\n`)
 }

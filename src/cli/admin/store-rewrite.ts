@@ -6,6 +6,7 @@ import type { Clock } from '../../base/clock.js'
 import { syncPath, withFile } from '../../base/durable-file.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
+import { allocatedBytes } from '../../storage/disk/holes.js'
 import { Environment } from '../../storage/lmdb/environment.js'
 import { PageWriter } from '../../storage/lmdb/page-writer.js'
 import { Proof, sealValue } from '../../storage/lmdb/row-checksum.js'
@@ -36,7 +37,7 @@ export interface RewriteReport {
  */
 export async function rewriteStore(from: string, to: string, output: ToolOutput, clock: Clock): Promise<RewriteReport> {
   const path = join(from, DATA_FILE)
-  const progress = new Progress(output, clock, 'copied % bytes', statSync(path).size)
+  const progress = new Progress(output, clock, 'copied % bytes', allocatedBytes(statSync(path)))
   const environment = new Environment(to, 'both', undefined, { noSync: true })
   try {
     const { rowCounts, unknownLeaves } = withFile(path, 'r', fd => {

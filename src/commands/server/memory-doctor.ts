@@ -27,6 +27,8 @@ export interface DoctorFigures {
   readonly retiredObjects: number
   readonly fileBytes: number
   readonly reclaimableBytes: number
+  /** Of those, the ones that take no disk space. */
+  readonly returnedBytes?: number
   readonly corruptRows: number
 }
 
@@ -109,10 +111,10 @@ const FINDINGS: readonly Finding[] = [
     says: f => `${f.retiredObjects} dropped objects are still being deleted in the background.`,
   },
   {
-    when: f => f.reclaimableBytes > WORTH_BYTES && f.reclaimableBytes > f.fileBytes / 2,
+    when: f => f.reclaimableBytes - (f.returnedBytes ?? 0) > Math.max(WORTH_BYTES, f.fileBytes / 2),
     says: f =>
       `${share(f.reclaimableBytes, f.fileBytes)} of the store's file (${humanBytes(f.reclaimableBytes)}) are free ` +
-      "pages, which the next checkpoints use; 'millrace backup' writes a file without them.",
+      "pages, which the next checkpoints use; 'return-free-space' gives those that stay idle back to the file system.",
   },
 ]
 

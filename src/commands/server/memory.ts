@@ -84,6 +84,7 @@ function doctorFigures(server: Server): DoctorFigures {
     retiredObjects: store.retiredObjects,
     fileBytes: store.fileBytes,
     reclaimableBytes: store.reclaimableBytes,
+    returnedBytes: store.storeReturnedBytes,
     corruptRows: Number(fields?.get('damaged_pieces') ?? 0),
   }
 }

@@ -270,6 +270,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     body.setSizes(node.index, count, bodyBytes)
     block.bodyBytes += bytesDelta
     this.itemBytes += bytesDelta
+    if (bytesDelta < 0) this.rows.noteFreed?.(-bytesDelta)
   }
 
   #account(node: PageNode<K, P>, page: P): void {
@@ -382,6 +383,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     block.bodyBytes -= node.bodyBytes
     this.itemCount -= node.count
     this.itemBytes -= node.bodyBytes
+    this.rows.noteFreed?.(node.bodyBytes)
     this.nodeCount--
     body.remove(node.index)
     this.list.countChanged(block.index)

@@ -1,6 +1,7 @@
 // Decides when a checkpoint starts, and keeps the journal, the cache and the stored position in step with it.
 
 import type { Clock } from '../../base/clock.js'
+import { CorruptionError, StoreError } from '../../base/errors.js'
 import type { Log } from '../../base/log.js'
 import { Backlog } from './backlog.js'
 import type { BacklogHost } from './backlog.js'
@@ -12,10 +13,14 @@ import type { DirtyRows } from './dirty-rows.js'
 import type { PageArena } from '../cache/page-arena.js'
 import type { ClockCache } from '../cache/page-cache.js'
 import type { DiskSpace } from '../disk/disk-space.js'
+import { SpaceReturn } from '../disk/space-return.js'
+import type { SpaceReturnHost } from '../disk/space-return.js'
+import type { Environment } from '../lmdb/environment.js'
 import type { PackedStore } from '../packed/packed-store.js'
 import { Table } from '../row.js'
 import { encodePosition, POSITION_KEY } from '../lmdb/store-position.js'
 import type { StorePosition } from '../lmdb/store-position.js'
+import { isSpaceFailure } from '../system-error.js'
 import type { JournalSink } from '../wal/journal-sink.js'
 import type { ObjectIds } from './object-ids.js'
 import type { ReplayPoint } from '../wal/recovery.js'
@@ -45,6 +50,10 @@ export interface CoordinatorParts extends CheckpointEvents {
   readonly clock: Clock
   readonly writer: CheckpointSink
   readonly disk: DiskSpace
+  readonly environment: Environment
+  /** As StoreOptions has them. */
+  readonly isCorrupt?: () => boolean
+  readonly bulkLoad?: boolean | undefined
   /** Of the store's file. */
   readonly pageBytes: number
   readonly sink: JournalSink
@@ -91,6 +100,7 @@ export class CheckpointCoordinator {
   readonly backlog: Backlog
   readonly memory: DirtyMemory
   readonly throttle: WriteThrottle
+  readonly spaceReturn: SpaceReturn
   /** As the argument of Store.checkMemory. */
   overflow = 0
   /** As Store.checkpointOverdue. */
@@ -120,6 +130,7 @@ export class CheckpointCoordinator {
     this.checkpoints = new Checkpoints(this.#checkpointHost(), parts.dirty, parts.writer, parts.clock, parts.log)
     this.backlog = new Backlog(this.#backlogHost(), parts.onRelieved ?? (() => undefined))
     this.memory = new DirtyMemory(parts.dirty, parts.ids, parts.pageBytes, parts.packed)
+    this.spaceReturn = new SpaceReturn(this.#spaceReturnHost())
     this.throttle = new WriteThrottle({
       clock: parts.clock,
       poll: () => {
@@ -263,6 +274,7 @@ export class CheckpointCoordinator {
     this.throttle.update(false)
     clearInterval(this.#timer)
     clearTimeout(this.#diskTimer)
+    this.spaceReturn.close()
     this.checkpoints.close()
     await this.#parts.writer.close()
   }
@@ -316,6 +328,40 @@ export class CheckpointCoordinator {
         return checkpoints.failure
       },
     }
+  }
+
+  #spaceReturnHost(): SpaceReturnHost {
+    const { log, disk, packed, writer, isCorrupt, bulkLoad } = this.#parts
+    const { checkpoints } = this
+    // A bulk load does not sync its commits, so the device may still need the pages of any earlier one.
+    const isSound = (): boolean =>
+      bulkLoad !== true && isCorrupt?.() !== true && (checkpoints.lastOk || isSpaceFailure(checkpoints.failure))
+    return { log, disk, packed, writer, isSound, recommit: () => this.#recommit() }
+  }
+
+  async #recommit(): Promise<boolean> {
+    const { checkpoints } = this
+    if (checkpoints.running || !checkpoints.lastOk) return false
+    let value: Buffer | undefined
+    try {
+      value = this.#parts.environment.read(Table.Server, POSITION_KEY)
+    } catch (error) {
+      if (!(error instanceof CorruptionError || error instanceof StoreError)) throw error
+    }
+    if (value === undefined || !(await checkpoints.recommit({ table: Table.Server, key: POSITION_KEY, value }))) {
+      return false
+    }
+    if (!this.#closed) this.#parts.refreshReaders()
+    return true
+  }
+
+  /** Whether a deletion should bring the next checkpoint forward. Call once a second. */
+  #pollSpaceReturn(): boolean {
+    const { sink, dirty } = this.#parts
+    const journalBytes = sink.journal.bytes
+    const pendingBytes = this.#changes.bytes + Math.max(journalBytes - this.#snapshotBytes, 0)
+    const { ageMs, running } = this.checkpoints
+    return this.spaceReturn.poll({ ageMs, journalBytes, pendingBytes, freedBytes: dirty.freedBytes }) && !running
   }
 
   /** Whether so much has changed that a checkpoint should start before its time. */
@@ -376,9 +422,10 @@ export class CheckpointCoordinator {
     const { intervalMs } = this.triggers
     const overdue = intervalMs > 0 && checkpoints.ageMs >= intervalMs
     const isQuiet = this.#isQuietAfterBurst()
+    const freesSpace = this.#pollSpaceReturn()
     if (!checkpoints.lastOk || !this.#hasChanges()) return
     // After a long replay a checkpoint can be due without any journal commit.
-    if (!overdue && !isQuiet && !this.#isDue()) return
+    if (!overdue && !isQuiet && !freesSpace && !this.#isDue()) return
     checkpoints.want()
     checkpoints.startIfWanted()
   }
@@ -429,6 +476,10 @@ export class CheckpointCoordinator {
     this.#parts.ids.committed()
     this.#position = this.#snapshotPosition
     this.#committedCommands = this.#snapshotCommands
+    const { bytes, rows } = this.checkpoints.sent
+    const treeBytes = this.#parts.disk.treeBytes.reduce((sum, one) => sum + one, 0)
+    // LMDB copies each leaf that it changes.
+    this.spaceReturn.checkpointed(bytes + Math.min(rows * this.#parts.pageBytes, treeBytes))
     if (journal === undefined) return
     const before = journal.bytes
     journal.checkpointed(this.#position.sequence)

@@ -5,6 +5,7 @@ import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_thread
 import type { MessagePort } from 'node:worker_threads'
 import { assert } from '../../base/assert.js'
 import { startWorker } from '../../runtime/worker-thread.js'
+import type { ReturnReply, ReturnRequest } from '../lmdb/page-returner.js'
 import type { BatchMessage, WriterCommand, WriterData, WriterReply } from './checkpoint-writer.js'
 import type { Batch } from './write-batch.js'
 
@@ -21,7 +22,9 @@ export class CheckpointThread {
   #counters = new Int32Array(new SharedArrayBuffer(8))
   #batchesSent = 0
   #run = 0
+  #isClosing = false
   #finish: ((reply: WriterReply) => void) | undefined
+  #finishReturn: ((reply: ReturnReply) => void) | undefined
 
   /** @param dir of the LMDB environment, which must be open in this process already */
   constructor(dir: string, bulkLoad = false) {
@@ -42,6 +45,18 @@ export class CheckpointThread {
     this.#worker.ref()
     this.#worker.postMessage({ kind: 'run', run: this.#run } satisfies WriterCommand)
     return new Promise(resolve => (this.#finish = resolve))
+  }
+
+  /**
+   * Takes one step of returning free pages, after the transaction that is open; without a request it ends the pass.
+   * Never rejects. One at a time.
+   */
+  returnSome(request: ReturnRequest | undefined): Promise<ReturnReply> {
+    assert(this.#finishReturn === undefined, 'pages are returned one step at a time')
+    this.#worker ??= this.#start()
+    this.#worker.ref()
+    this.#worker.postMessage({ kind: 'return', request } satisfies WriterCommand)
+    return new Promise(resolve => (this.#finishReturn = resolve))
   }
 
   /** True when the writer is so far behind that the next batch should wait. */
@@ -69,6 +84,7 @@ export class CheckpointThread {
   async close(): Promise<void> {
     const worker = this.#worker
     if (worker === undefined) return
+    this.#isClosing = true
     if (this.#finish !== undefined) {
       const finish = this.#finish
       const over = new Promise<void>(resolve => {
@@ -84,6 +100,7 @@ export class CheckpointThread {
     const ended = new Promise<void>(resolve => worker.once('exit', () => resolve()))
     worker.postMessage({ kind: 'close' } satisfies WriterCommand)
     await ended
+    this.#isClosing = false
   }
 
   #start(): Worker {
@@ -94,7 +111,9 @@ export class CheckpointThread {
     port1.unref()
     const data: WriterData = { dir: this.#dir, batches: port2, counters: this.#counters }
     const worker = startWriter(data)
-    worker.on('message', (reply: WriterReply) => this.#over(reply))
+    worker.on('message', (reply: WriterReply | ReturnReply) =>
+      'run' in reply ? this.#over(reply) : this.#returned(reply),
+    )
     worker.on('error', error => this.#died(worker, error.message))
     worker.on('exit', code => this.#died(worker, `its thread ended with status ${code}`))
     worker.unref()
@@ -107,13 +126,25 @@ export class CheckpointThread {
     this.#batches?.close()
     this.#batches = undefined
     this.#over({ run: this.#run, failure: reason, reclaimed: { rows: 0, ids: 0 } })
+    this.#returned({ isDone: true, returnedBytes: 0 })
+  }
+
+  #returned(reply: ReturnReply): void {
+    const finish = this.#finishReturn
+    this.#finishReturn = undefined
+    this.#unrefIfIdle()
+    finish?.(reply)
+  }
+
+  #unrefIfIdle(): void {
+    if (this.#finish === undefined && this.#finishReturn === undefined && !this.#isClosing) this.#worker?.unref()
   }
 
   #over(reply: WriterReply): void {
     const finish = this.#finish
     if (finish === undefined || reply.run !== this.#run) return
     this.#finish = undefined
-    this.#worker?.unref()
+    this.#unrefIfIdle()
     // The writer skips the batches that it has not reached, so they count as written.
     this.#batchesSent = Atomics.load(this.#counters, 1)
     finish(reply)

@@ -1,11 +1,13 @@
 // The checkpoint thread: writes batches of rows to LMDB, in one transaction for each checkpoint, and deletes the rows
-// of dropped objects.
+// of dropped objects. Between two transactions it returns free pages to the file system.
 //
 // An LMDB write transaction must stay on one thread, so this one sleeps on a shared counter and receives its batches
 // synchronously. It skips the messages of an aborted transaction by their number.
 
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'
+import { systemClock } from '../../base/clock.js'
+import { sliceFromNow } from '../../base/task.js'
 import { makeBusErrorFatal, readFaults, restorePages } from '../../native/bus-error.js'
 import { trimHeapSome } from '../../runtime/heap-trim.js'
 import { lowerThisThread } from '../../runtime/thread-priority.js'
@@ -14,6 +16,8 @@ import { volumeOf } from '../disk/volume.js'
 import { lmdb } from '../lmdb/binding.js'
 import { Environment } from '../lmdb/environment.js'
 import { unlessPageIsCorrupt } from '../lmdb/lmdb-errors.js'
+import { PageReturner } from '../lmdb/page-returner.js'
+import type { ReturnReply, ReturnRequest } from '../lmdb/page-returner.js'
 import { reclaimSome } from '../lmdb/pending-deletions.js'
 import type { Reclaimed } from '../lmdb/pending-deletions.js'
 import { sealValue } from '../lmdb/row-checksum.js'
@@ -32,7 +36,10 @@ export interface WriterData {
   readonly counters: Int32Array
 }
 
-export type WriterCommand = { readonly kind: 'run'; readonly run: number } | { readonly kind: 'close' }
+export type WriterCommand =
+  | { readonly kind: 'run'; readonly run: number }
+  | { readonly kind: 'return'; readonly request: ReturnRequest | undefined }
+  | { readonly kind: 'close' }
 
 export interface BatchMessage {
   readonly run: number
@@ -60,6 +67,9 @@ const KEPT_BYTES = 32 * 1024 * 1024
 
 const SLICE_US = 1_000_000
 
+/** A checkpoint that begins during a step of returning pages waits for its end. */
+const RETURN_STEP_US = 20_000
+
 const RECLAIM_ROWS_AHEAD = 500
 
 /** A row of these tables is reached only through another row, so nothing reads one whose removal was given up. */
@@ -77,6 +87,7 @@ const NOTHING: Reclaimed = { rows: 0, ids: 0 }
 class Writer {
   readonly #environment: Environment
   readonly #pages: PageWriter
+  readonly #returner: PageReturner
   readonly #data: WriterData
   /** Of the rows of the run. */
   #bytesWritten = 0
@@ -91,6 +102,7 @@ class Writer {
     this.#data = data
     this.#environment = new Environment(data.dir, 'write')
     this.#pages = new PageWriter(this.#environment)
+    this.#returner = new PageReturner(this.#environment)
     makeBusErrorFatal()
   }
 
@@ -105,6 +117,7 @@ class Writer {
       // A killed tool leaves its read transaction behind, which keeps every page freed since from being reused.
       this.#environment.root.readerCheck()
       this.#prepareSpace()
+      this.#returner.beforeWrite()
       this.#environment.root.transactionSync(() => {
         const last = this.#drain(run)
         aborted = last.next === 'abort'
@@ -126,6 +139,15 @@ class Writer {
     return { run, failure: undefined, reclaimed: { rows: reclaimed.rows, ids } }
   }
 
+  /** Without a request it ends the pass. */
+  returnSome(request: ReturnRequest | undefined): ReturnReply {
+    if (request !== undefined && this.#fatalFailure === undefined) {
+      return this.#returner.step(request, sliceFromNow(systemClock, RETURN_STEP_US))
+    }
+    this.#returner.stop()
+    return { isDone: true, returnedBytes: 0 }
+  }
+
   #prepareSpace(): void {
     const environment = this.#environment
     const { fileBytes, freeBytes } = environment.space()
@@ -145,6 +167,7 @@ class Writer {
     const meta = environment.tables[Table.Server]
     const faults = readFaults()
     try {
+      this.#returner.beforeWrite()
       this.#unreportedIds += environment.root.transactionSync(() => {
         const position = meta.getBinary(POSITION_KEY)
         if (position !== undefined) meta.putSync(POSITION_KEY, position)
@@ -209,6 +232,7 @@ class Writer {
   }
 
   close(): Promise<void> {
+    this.#returner.stop()
     return this.#environment.close()
   }
 }
@@ -219,5 +243,6 @@ parentPort?.on('message', (command: WriterCommand) => {
   if (command.kind === 'run') {
     parentPort?.postMessage(writer.run(command.run))
     writer.giveMemoryBack()
-  } else void writer.close().then(() => process.exit(0))
+  } else if (command.kind === 'return') parentPort?.postMessage(writer.returnSome(command.request))
+  else void writer.close().then(() => process.exit(0))
 })

@@ -17,6 +17,7 @@ import { RunImage } from '../deltas/run-row.js'
 import type { PutRow } from '../packed/block-table.js'
 import type { PackedStore } from '../packed/packed-store.js'
 import { BatchBuilder } from './write-batch.js'
+import type { Batch } from './write-batch.js'
 import { LMDB_PAGE_BYTES, Table } from '../row.js'
 import type { Row, RowImage } from '../row.js'
 
@@ -33,6 +34,8 @@ const SETTLED_RECORDS_PER_CHECK = 1000
 /** Rows of dropped objects that one checkpoint deletes. */
 const RECLAIM_ROWS_PER_RUN = 2000
 const RECLAIM_PAUSE_MS = 100
+/** After a transaction that has deleted all the rows that it may. */
+const RECLAIM_BUSY_PAUSE_MS = 10
 const RETRY_MS = 5000
 
 /** One row outside the dirty list: the position, and pending deletions. */
@@ -74,7 +77,10 @@ export interface CheckpointHost {
 }
 
 /** Where checkpoints are sent: the writer thread, or a simulated writer that is paused and failed at will. */
-export type CheckpointSink = Pick<CheckpointThread, 'warmUp' | 'begin' | 'isBehind' | 'spareMemory' | 'send' | 'close'>
+export type CheckpointSink = Pick<
+  CheckpointThread,
+  'warmUp' | 'begin' | 'isBehind' | 'spareMemory' | 'send' | 'returnSome' | 'close'
+>
 
 const enum State {
   Idle,
@@ -82,7 +88,7 @@ const enum State {
   Writing,
   /** The rows of a committed snapshot are being marked clean. */
   Cleaning,
-  /** A transaction without a snapshot is deleting the rows of dropped objects. */
+  /** A transaction without a snapshot is deleting the rows of dropped objects, or releasing freed pages. */
   Reclaiming,
 }
 
@@ -120,6 +126,7 @@ export class Checkpoints {
   #extras: ExtraRow[] = []
   /** Bytes of keys and values that the running checkpoint has sent. */
   #sentBytes = 0
+  #sentRows = 0
   /** The part of those bytes that is in shared blocks. */
   #sharedBytes = 0
   #wanted = false
@@ -130,6 +137,7 @@ export class Checkpoints {
   #startedUs = 0
   #retryTimer: NodeJS.Timeout | undefined
   #reclaimTimer: NodeJS.Timeout | undefined
+  #reclaimPauseMs = RECLAIM_PAUSE_MS
   #closed = false
 
   constructor(host: CheckpointHost, dirty: DirtyRows, thread: CheckpointSink, clock: Clock, log: Log) {
@@ -166,6 +174,11 @@ export class Checkpoints {
   /** Bytes of rows that the running checkpoint still holds back from eviction. */
   get bytesHeld(): number {
     return (this.#snapshot?.bytes ?? 0) + (this.#host.packed?.snapshotBytes ?? 0)
+  }
+
+  /** What the running checkpoint has sent, or else the last one. */
+  get sent(): { readonly bytes: number; readonly rows: number } {
+    return { bytes: this.#sentBytes, rows: this.#sentRows }
   }
 
   /** Resolves when everything executed until now is in a committed checkpoint. Rejects with the reason of a failure. */
@@ -205,6 +218,16 @@ export class Checkpoints {
     else this.#settle(undefined)
   }
 
+  /**
+   * Commits a row as the store already has it. LMDB keeps the pages of the previous commit, so only another commit
+   * releases those that the last one has freed. Resolves with false if it fails, or if a transaction is running.
+   */
+  async recommit({ table, key, value }: ExtraRow): Promise<boolean> {
+    if (this.running || this.#closed) return false
+    this.#batch.add(table, key, value)
+    return this.#reclaim(this.#batch.take())
+  }
+
   /** Gives up a running checkpoint (its rows are in the journal) and starts no other. */
   close(): void {
     this.#closed = true
@@ -224,7 +247,7 @@ export class Checkpoints {
     this.#startedUs = this.#clock.monotonicUs()
     this.#snapshot = this.#dirty.takeSnapshot()
     this.#packedSteps = this.#host.packed?.takeSnapshot().encoding(this.#putShared)
-    this.#sentBytes = this.#sharedBytes = 0
+    this.#sentBytes = this.#sentRows = this.#sharedBytes = 0
     void this.#thread.begin().then(reply => this.#onWritten(reply))
     this.#extras = [...this.#host.onSnapshot()]
     this.#host.took('checkpoint-cut', this.#clock.monotonicUs() - this.#startedUs)
@@ -286,6 +309,7 @@ export class Checkpoints {
     if (this.#batch.isFullFor(key.length, value?.length ?? 0)) this.#thread.send(this.#batch.take(), 'more')
     this.#batch.add(table, key, value)
     this.#sentBytes += key.length + (value?.length ?? 0)
+    this.#sentRows++
   }
 
   #onWritten(reply: WriterReply): void {
@@ -298,7 +322,7 @@ export class Checkpoints {
     this.#lastUs = this.#clock.monotonicUs()
     this.lastSeconds = (this.#lastUs - this.#startedUs) / 1e6
     this.#host.onCommitted()
-    this.#host.onReclaimed(reply.reclaimed)
+    this.#noteReclaimed(reply.reclaimed)
     this.#settle(undefined)
     this.#cleaner.runNow()
   }
@@ -332,7 +356,7 @@ export class Checkpoints {
     this.cleaned = this.completed
     this.#transition([State.Cleaning, State.Reclaiming], State.Idle)
     if (this.#host.pendingDeletionIds() > 0) {
-      this.#reclaimTimer ??= setTimeout(() => this.#reclaim(), RECLAIM_PAUSE_MS).unref()
+      this.#reclaimTimer ??= setTimeout(() => this.#reclaimLater(), this.#reclaimPauseMs).unref()
     }
     if (this.#nextWaiters.length > 0) this.#wanted = true
     setImmediate(() => this.startIfWanted())
@@ -345,16 +369,29 @@ export class Checkpoints {
     return this.#snapshot?.cleanSome(CLEAN_ROWS_PER_CHECK) === true || hasPacked
   }
 
-  #reclaim(): void {
+  #reclaimLater(): void {
     this.#reclaimTimer = undefined
-    if (this.running || this.#closed) return
+    if (!this.running && !this.#closed) void this.#reclaim(undefined)
+  }
+
+  /** Resolves with whether the transaction was committed. */
+  #reclaim(batch: Batch | undefined): Promise<boolean> {
     this.#transition([State.Idle], State.Reclaiming)
-    void this.#thread.begin().then(reply => {
-      if (reply.failure !== undefined) return this.#failed(reply.failure, reply.isFatal)
-      this.#host.onReclaimed(reply.reclaimed)
-      this.#cleaner.runNow()
+    const committed = this.#thread.begin().then(reply => {
+      if (reply.failure !== undefined) this.#failed(reply.failure, reply.isFatal)
+      else {
+        this.#noteReclaimed(reply.reclaimed)
+        this.#cleaner.runNow()
+      }
+      return reply.failure === undefined
     })
-    this.#thread.send(undefined, 'commit', RECLAIM_ROWS_PER_RUN)
+    this.#thread.send(batch, 'commit', RECLAIM_ROWS_PER_RUN)
+    return committed
+  }
+
+  #noteReclaimed(reclaimed: Reclaimed): void {
+    this.#reclaimPauseMs = reclaimed.rows >= RECLAIM_ROWS_PER_RUN ? RECLAIM_BUSY_PAUSE_MS : RECLAIM_PAUSE_MS
+    this.#host.onReclaimed(reclaimed)
   }
 
   #wantNow(): void {

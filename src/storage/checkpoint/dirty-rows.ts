@@ -34,6 +34,8 @@ export class DirtyRows {
   removedBytes = 0
   /** Those of them that were on dirty pages, and that the next checkpoint no longer has to write. */
   discardedBytes = 0
+  /** What paged values of any type have lost in this epoch. Infinity after a drop, whose size is not known. */
+  freedBytes = 0
   #list = new LongList<Row>()
   /** The snapshot whose rows are not all encoded yet. */
   #encoding: CheckpointSnapshot | undefined
@@ -90,7 +92,7 @@ export class DirtyRows {
     const snapshot = new CheckpointSnapshot(this.epoch, this.#list, this.bytes)
     this.epoch++
     this.#list = new LongList()
-    this.bytes = this.removedBytes = this.discardedBytes = 0
+    this.bytes = this.removedBytes = this.discardedBytes = this.freedBytes = 0
     this.#encoding = snapshot
     return snapshot
   }

@@ -36,6 +36,10 @@ export class DiskReserve {
     return this.#file.bytes
   }
 
+  canPunchHoles(): boolean {
+    return this.#file.canPunchHoles()
+  }
+
   /** Brings the file as close to `targetBytes` as the disk allows. */
   hold(targetBytes: number): void {
     this.#targetBytes = targetBytes
@@ -50,13 +54,19 @@ export class DiskReserve {
     this.peakBytes = Math.max(this.peakBytes, this.bytes)
   }
 
-  /** Before an LMDB transaction: on a nearly full disk, moves blocks to the end of the store's file. */
-  lendToStore(neededBytes: number, shareMax: number): void {
+  /**
+   * Before an LMDB transaction: on a nearly full disk, moves blocks to the end of the store's file. LMDB fills holes
+   * first, and nothing tells which, so the blocks for those stay with the file system until the transaction ends.
+   */
+  lendToStore(neededBytes: number, shareMax: number, holeBytes: number): void {
     this.#lent = true
     const { freeBytes } = volumeOf(this.#dir)
+    const wanted = wholeSteps(Math.min(neededBytes - freeBytes / 2, this.bytes * shareMax))
+    if (freeBytes > 2 * this.#targetBytes || wanted <= 0) return
+    const forHoles = Math.min(wanted, wholeSteps(holeBytes))
+    this.#file.resize(this.bytes - forHoles)
     const { bytes } = this
-    const loan = wholeSteps(Math.min(neededBytes - freeBytes / 2, bytes * shareMax))
-    if (freeBytes > 2 * this.#targetBytes || loan <= 0) return
+    const loan = wanted - forHoles
     const path = join(this.#dir, DATA_FILE)
     const end = fileBytes(path)
     const step = wholeSteps(loan / TRANSFER_STEPS) + STEP_BYTES

@@ -8,9 +8,11 @@ import { DATA_FILE } from '../lmdb/store-files.js'
 import { Table } from '../row.js'
 import { isSpaceFailure, MAP_FULL } from '../system-error.js'
 import { DiskReserve } from './disk-reserve.js'
-import { clamp, defaultReserve, hardAllowance, headroomOf, judge, softAllowance } from './space-policy.js'
+import { SPARSE_BYTES_MIN, unallocatedBytes } from './holes.js'
+import { allowingForHoles, clamp, defaultReserve, hardAllowance, headroomOf, judge } from './space-policy.js'
+import { softAllowance, withoutHoles } from './space-policy.js'
 import type { Allowance, Headroom, Limit, StoreUsage, Verdict } from './space-policy.js'
-import { fileBytes, volumeOf } from './volume.js'
+import { volumeOf } from './volume.js'
 
 const MIB = 1 << 20
 /** With less free space than this many reserves, the whole reserve is held in the reserve file. */
@@ -27,6 +29,8 @@ const MARKER_BYTES = 48
 const TRANSACTION_BYTES = 128 * 1024
 /** A retry gets a larger loan and more free pages; later ones keep the usual interval. */
 const QUICK_RETRIES = 2
+/** Of the reserve: the free pages that keep their blocks on a nearly full disk, for the checkpoints of consumers. */
+const URGENT_KEEP_SHARE = 1 / 8
 
 const DISK_FULL = 'The disk is full: no space left on device (ENOSPC) beyond the reserve'
 const DOES_NOT_FIT =
@@ -44,6 +48,12 @@ interface NamedLimit extends Limit {
   readonly reason: string
 }
 
+/** A limit, and the store as it counts under that limit. */
+interface View {
+  readonly limit: NamedLimit
+  readonly store: StoreUsage
+}
+
 export class DiskSpace {
   readonly reserve: DiskReserve
   /** Why writes that add data are refused, as an error reply. */
@@ -55,6 +65,12 @@ export class DiskSpace {
   writing = false
   /** Space.treeBytes as of the last commit. */
   treeBytes: readonly number[] = []
+  /** Transactions that were committed since the start. */
+  commits = 0
+  /** Whether free pages are returned to the file system when `urgentKeepBytes` asks for it. */
+  returnsSpace = false
+  /** Set while the disk is so full that free pages count only once they are returned: how many of them may stay. */
+  urgentKeepBytes: number | undefined = undefined
 
   readonly #parts: DiskSpaceParts
   readonly #sameVolume: boolean
@@ -62,6 +78,10 @@ export class DiskSpace {
   #configuredReserve = 0
   /** As of the last commit. */
   #store: StoreUsage = { fileBytes: 0, freeBytes: 0 }
+  /** As unallocatedBytes() of the store's file. A transaction's writes count only when it has ended. */
+  #unallocatedBytes = 0
+  /** The checkpoint thread is punching holes, whose blocks the file system may not count as free yet. */
+  #isReturning = false
   /** What a checkpoint needs to delete every key. */
   #flushBytes = 0
   /** Pages freed by the last commit cannot be used by the next. */
@@ -80,6 +100,7 @@ export class DiskSpace {
   #moveBytesMax = Infinity
   /** The largest move that room is kept for. */
   #keptMoveBytes = 0
+  #reserveFileBytes = 0
   #figures = { diskFreeBytes: 0, diskAvailableBytes: 0, diskReserveBytes: 0 }
 
   constructor(parts: DiskSpaceParts) {
@@ -95,7 +116,7 @@ export class DiskSpace {
     this.#quotaBytes = quotaBytes
     this.#configuredReserve = reserveBytes
     this.#usedBytesWhenFull = this.#usedBytes + 2 * this.#journalBytes
-    this.measure()
+    this.#measure()
   }
 
   /** Why a write that adds `bytes` is refused; undefined when it fits. Makes no system call. */
@@ -121,7 +142,7 @@ export class DiskSpace {
     // The limit of a move is half of the unused space, which must also take the entry itself.
     if (this.#journalBytes + MOVE_COPIES * bytes > this.#moveBytesMax) return DOES_NOT_FIT
     this.#keptMoveBytes = bytes
-    this.measure()
+    this.#measure()
     return undefined
   }
 
@@ -156,22 +177,38 @@ export class DiskSpace {
     const estimate = isUnknown ? Infinity : 2 * this.#latestCost + TRANSACTION_BYTES
     // The journal keeps a part: a small one for deletions, a larger one while producers are writing.
     const share = this.fault === undefined ? 1 / 3 : 3 / 4
-    ignoringSystemErrors(() => this.reserve.lendToStore(estimate - this.#reusableBytes / 4, share))
+    const holeBytes = this.#holeBytes
+    const neededBytes = estimate - (holeBytes === 0 ? this.#reusableBytes / 4 : 0)
+    ignoringSystemErrors(() => this.reserve.lendToStore(neededBytes, share, holeBytes))
   }
 
   transactionEnded(failure: string | undefined): void {
     this.writing = false
     this.#failures = failure === undefined ? 0 : this.#failures + 1
+    if (failure === undefined) this.commits++
     this.#writeFailure = isSpaceFailure(failure) ? failure : undefined
     // After any other failure it is not known which transaction the device has.
     const isKnown = failure === undefined || this.#writeFailure !== undefined
     if (isKnown) this.#readStoreUsage()
     ignoringSystemErrors(() => this.reserve.takeBack(isKnown ? this.#store.fileBytes : Infinity))
-    this.measure()
+    this.#measure()
   }
 
-  /** Asks the file system and updates the state. */
+  returnStarted(): void {
+    this.#isReturning = true
+  }
+
+  returnEnded(): void {
+    this.#isReturning = false
+    this.#measure()
+  }
+
+  /** Asks the file system and updates the state, unless a step of returning space will do so in a moment. */
   measure(): void {
+    if (!this.#isReturning || this.writing) this.#measure()
+  }
+
+  #measure(): void {
     const journal = this.#parts.sink.opened
     if (journal === undefined) return
     this.#journalBytes = journal.bytes
@@ -186,16 +223,34 @@ export class DiskSpace {
       ...this.#figures,
       diskReserveFileBytes: this.reserve.bytes,
       maxDiskBytes: this.#quotaBytes,
+      storeLiveBytes: this.#usedBytes,
+      storeFreeBytes: this.#store.freeBytes - this.#returnedBytes,
+      storeReturnedBytes: this.#returnedBytes,
     }
   }
 
-  /** Free pages in the store's file, as of the last commit. */
+  /** `freeBytes` are the free pages that have blocks. */
+  get usage(): { readonly usedBytes: number; readonly freeBytes: number; readonly reserveFileBytes: number } {
+    const freeBytes = this.#store.freeBytes - this.#returnedBytes
+    return { usedBytes: this.#usedBytes, freeBytes, reserveFileBytes: this.#reserveFileBytes }
+  }
+
+  /** Free pages in the store's file, holes included, as of the last commit. */
   get reclaimableBytes(): number {
     return this.#store.freeBytes
   }
 
   get #usedBytes(): number {
     return this.#store.fileBytes - this.#store.freeBytes
+  }
+
+  get #returnedBytes(): number {
+    return Math.min(this.#unallocatedBytes, this.#store.freeBytes)
+  }
+
+  /** None are known on a file system that compresses, which shows in more missing blocks than there are free pages. */
+  get #holeBytes(): number {
+    return this.#unallocatedBytes > this.#store.freeBytes + SPARSE_BYTES_MIN ? 0 : this.#returnedBytes
   }
 
   #readStoreUsage(): void {
@@ -214,7 +269,13 @@ export class DiskSpace {
   #update(): void {
     const { freeBytes, totalBytes } = volumeOf(this.#parts.dir.store)
     const disk = this.#diskLimit(freeBytes, totalBytes)
-    const verdicts = this.#verdicts(disk)
+    const holeBytes = this.#holeBytes
+    // Where nothing returns free pages they must count, or no deletion would let writes resume.
+    const view = this.returnsSpace
+      ? allowingForHoles(disk, this.#store, holeBytes, this.fault !== undefined)
+      : { limit: disk, store: withoutHoles(this.#store, holeBytes), countsFreePages: true }
+    const verdicts = this.#verdicts(view)
+    this.urgentKeepBytes = view.countsFreePages ? undefined : this.#urgentKeep(verdicts[0])
     const tightest = verdicts.reduce((a, b) => (b.availableBytes < a.availableBytes ? b : a))
     const isLow = disk.roomBytes < LOW_RESERVES * disk.reserveBytes
     const wanted = Math.max(disk.reserveBytes, isLow ? this.#flushBytes : 0)
@@ -226,12 +287,13 @@ export class DiskSpace {
     this.#moveBytesMax = Math.min(...verdicts.map(one => one.moveBytesMax))
     this.reserve.frugal = tightest.roomBytes < Math.max(2 * tightest.reserveBytes, 128 * MIB)
     this.reserve.hold(held)
+    this.#reserveFileBytes = held
     if (tightest.availableBytes === 0) this.#setFull(tightest.reason)
     else if (this.#writeFailure === undefined) this.#setFull(undefined)
     else this.#setFull(`The last checkpoint failed (${this.#writeFailure})`)
     if (!this.#isMeasured) this.#forgetOverrun()
     this.#isMeasured = true
-    this.headroom = headroomOf(this.fault !== undefined, this.#allowances(disk))
+    this.headroom = headroomOf(this.fault !== undefined, this.#allowances(view))
     this.#figures = {
       diskFreeBytes: freeBytes,
       diskAvailableBytes: this.fault === undefined ? tightest.availableBytes : 0,
@@ -239,8 +301,17 @@ export class DiskSpace {
     }
   }
 
+  #urgentKeep({ availableBytes, reserveBytes }: NamedLimit & Verdict): number | undefined {
+    const { freeBytes } = this.usage
+    const keepBytes = this.#writeFailure === undefined ? reserveBytes * URGENT_KEEP_SHARE : 0
+    return freeBytes > Math.max(2 * keepBytes, availableBytes) ? keepBytes : undefined
+  }
+
   #diskLimit(freeBytes: number, totalBytes: number): NamedLimit {
-    const uncommitted = Math.max(fileBytes(join(this.#parts.dir.store, DATA_FILE)) - this.#store.fileBytes, 0)
+    const file = statSync(join(this.#parts.dir.store, DATA_FILE), { throwIfNoEntry: false })
+    const unallocated = file === undefined ? 0 : unallocatedBytes(file)
+    this.#unallocatedBytes = Math.max(unallocated, this.writing ? this.#unallocatedBytes : 0)
+    const uncommitted = Math.max((file?.size ?? 0) - this.#store.fileBytes, 0) + this.#unallocatedBytes - unallocated
     // The journal's space comes back with the next checkpoint, provided that checkpoints succeed.
     const journal = this.#sameVolume && this.#writeFailure === undefined ? this.#journalBytes : 0
     return {
@@ -252,17 +323,19 @@ export class DiskSpace {
     }
   }
 
-  #verdicts(disk: NamedLimit): (NamedLimit & Verdict)[] {
-    const judged = (limit: NamedLimit, store = this.#store): NamedLimit & Verdict => ({
+  /** That of the store's file system comes first. */
+  #verdicts(disk: View): (NamedLimit & Verdict)[] {
+    const judged = (limit: NamedLimit, store: StoreUsage): NamedLimit & Verdict => ({
       ...limit,
       ...judge(limit, store, this.fault !== undefined),
     })
-    const cap = (reason: string, bytes: number, reserveBytes: number): NamedLimit & Verdict =>
-      judged({ reason, roomBytes: bytes - this.#store.fileBytes, reserveBytes, isSoft: reason === QUOTA_REACHED })
-    const verdicts = [judged(disk)]
+    const cap = (reason: string, bytes: number, reserveBytes: number, store: StoreUsage): NamedLimit & Verdict =>
+      judged({ reason, roomBytes: bytes - store.fileBytes, reserveBytes, isSoft: reason === QUOTA_REACHED }, store)
+    const verdicts = [judged(disk.limit, disk.store)]
+    const allocated = withoutHoles(this.#store, this.#holeBytes)
     const { fileBytesMax } = this.#parts.environment
-    if (this.#quotaBytes > 0) verdicts.push(cap(QUOTA_REACHED, this.#quotaBytes, this.#quotaReserve))
-    if (fileBytesMax < Infinity) verdicts.push(cap(MAP_FULL, fileBytesMax, fileBytesMax / 8))
+    if (this.#quotaBytes > 0) verdicts.push(cap(QUOTA_REACHED, this.#quotaBytes, this.#quotaReserve, allocated))
+    if (fileBytesMax < Infinity) verdicts.push(cap(MAP_FULL, fileBytesMax, fileBytesMax / 8, this.#store))
     if (!this.#sameVolume) {
       const { freeBytes, totalBytes } = volumeOf(this.#parts.dir.journal)
       const limit = { roomBytes: freeBytes + this.#journalBytes, reserveBytes: defaultReserve(totalBytes) }
@@ -280,13 +353,15 @@ export class DiskSpace {
     if (this.#usedBytes <= this.#quotaBytes + OVERRUN_RESERVES * this.#quotaReserve) this.#usedBytesWhenFull = 0
   }
 
-  #allowances(disk: Limit): Allowance[] {
-    const owned = Math.min(disk.reserveBytes, this.reserve.peakBytes)
-    const limits = [{ roomBytes: disk.roomBytes, reserveBytes: owned }]
+  #allowances({ limit, store }: View): Allowance[] {
+    const isFull = this.fault !== undefined
+    const owned = Math.min(limit.reserveBytes, this.reserve.peakBytes)
+    const allowances = [hardAllowance({ roomBytes: limit.roomBytes, reserveBytes: owned }, store, isFull)]
     const { fileBytesMax } = this.#parts.environment
-    if (fileBytesMax < Infinity)
-      limits.push({ roomBytes: fileBytesMax - this.#store.fileBytes, reserveBytes: fileBytesMax / 8 })
-    const allowances = limits.map(limit => hardAllowance(limit, this.#store, this.fault !== undefined))
+    if (fileBytesMax < Infinity) {
+      const map = { roomBytes: fileBytesMax - this.#store.fileBytes, reserveBytes: fileBytesMax / 8 }
+      allowances.push(hardAllowance(map, this.#store, isFull))
+    }
     if (this.#quotaBytes === 0) return allowances
     // A quota set below the present use still leaves consumers a reserve.
     const usedMax = Math.max(this.#quotaBytes, this.#usedBytesWhenFull + this.#quotaReserve)

@@ -3,6 +3,7 @@
 import { constants, ftruncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { withFile } from '../../base/durable-file.js'
+import { canPunchHoles } from './holes.js'
 import { allocate, fileBytes } from './volume.js'
 
 export const RESERVE_NAME = 'reserve'
@@ -17,6 +18,11 @@ export class ReserveFile {
   /** Not cached: an operator may delete the file at any time. */
   get bytes(): number {
     return fileBytes(this.#path)
+  }
+
+  /** Asks the file system with this file, which has no contents to lose. */
+  canPunchHoles(): boolean {
+    return canPunchHoles(this.#path)
   }
 
   /** Best effort: returns whether the size changed. */

@@ -71,6 +71,28 @@ export function judge(limit: Limit, store: StoreUsage, wasFull: boolean): Verdic
   }
 }
 
+/** The store as far as it has blocks. */
+export function withoutHoles({ fileBytes, freeBytes }: StoreUsage, holeBytes: number): StoreUsage {
+  return { fileBytes: fileBytes - holeBytes, freeBytes: freeBytes - holeBytes }
+}
+
+/**
+ * A file system's limit and a store with holes, in the terms of judge(). LMDB may fill every hole before it takes a
+ * free page that has blocks. So either the room pays for all holes, or no free page counts. Both ways are safe, and the
+ * way that leaves more is chosen.
+ */
+export function allowingForHoles<L extends Limit>(
+  limit: L,
+  store: StoreUsage,
+  holeBytes: number,
+  wasFull: boolean,
+): { readonly limit: L; readonly store: StoreUsage; readonly countsFreePages: boolean } {
+  const filled = { limit: { ...limit, roomBytes: limit.roomBytes - holeBytes }, store, countsFreePages: true }
+  const roomOnly = { limit, store: { fileBytes: store.fileBytes - holeBytes, freeBytes: 0 }, countsFreePages: false }
+  const [ifFilled, ifNot] = [filled, roomOnly].map(view => judge(view.limit, view.store, wasFull).availableBytes)
+  return holeBytes === 0 || (ifFilled > 0 && ifFilled >= ifNot) ? filled : roomOnly
+}
+
 /** What is left for consumers once producers are refused. Each state includes those before it. */
 export interface Headroom {
   readonly full: boolean

@@ -18,6 +18,7 @@ export function trackedWriter(writer: CheckpointSink, disk: DiskSpace): Checkpoi
     warmUp: () => writer.warmUp(),
     spareMemory: () => writer.spareMemory(),
     send: (pack, next, reclaimRowsMax) => writer.send(pack, next, reclaimRowsMax),
+    returnSome: request => writer.returnSome(request),
     close: () => writer.close(),
   }
 }

@@ -4,6 +4,7 @@
 
 import { join } from 'node:path'
 import type { Database, RootDatabase, Transaction } from 'lmdb'
+import { assert } from '../../base/assert.js'
 import { FILE_MODE } from '../../base/durable-file.js'
 import { CorruptionError, StoreError } from '../../base/errors.js'
 import { addon } from '../../native/addon.js'
@@ -24,7 +25,7 @@ import { rowName, TABLE_NAMES } from './table-name.js'
 export interface Space {
   /** Up to the last page ever used; the file is as long. */
   readonly fileBytes: number
-  /** Pages that hold nothing: the next checkpoints use them again, the file does not shrink. */
+  /** Pages that hold nothing: the next checkpoints use them again. Some may be holes. */
   readonly freeBytes: number
   /** Indexed by Table. */
   readonly tables: readonly { readonly rows: number; readonly bytes: number }[]
@@ -84,8 +85,8 @@ export class Environment {
   readonly fileBytesMax: number
   /** LMDB_PAGE_BYTES, unless the store was created with the page size of its system. */
   readonly pageBytes: number
+  readonly dir: string
   readonly #borrowed: BorrowedRows[] = []
-  readonly #dir: string
   #guarded = false
   #lastSpace: Space | undefined
 
@@ -97,7 +98,7 @@ export class Environment {
    * @throws UsageError, CorruptionError, or the system's error
    */
   constructor(dir: string, use: 'read' | 'write' | 'both' = 'both', mapBytes?: number, tuning: Tuning = {}) {
-    this.#dir = dir
+    this.dir = dir
     const { open } = lmdb()
     if (use !== 'write') {
       addon.boundLmdbErrors()
@@ -139,14 +140,14 @@ export class Environment {
       const compression = table === Table.Pages && (use !== 'write' || { dictionary: NOTHING })
       const options = { encoding: 'binary', keyEncoding: 'binary', compression } as const
       const corrupt = (reason: string): CorruptionError =>
-        corruptStore(join(this.#dir, DATA_FILE), `table ${name} cannot be opened (${reason})`)
+        corruptStore(join(this.dir, DATA_FILE), `table ${name} cannot be opened (${reason})`)
       let opened: TableOf | undefined
       try {
         opened = this.root.openDB<Buffer, Buffer>(name, options) as TableOf | undefined
       } catch (error) {
         const { message } = error as Error
         if (isCorruption(error)) throw corrupt(message)
-        throw new StoreError(`The store ${this.#dir} cannot be opened: ${message}.`)
+        throw new StoreError(`The store ${this.dir} cannot be opened: ${message}.`)
       }
       if (opened === undefined && table >= Table.Records) return ABSENT_TABLE
       if (opened === undefined) throw corrupt('it is missing')
@@ -159,7 +160,7 @@ export class Environment {
    * ends the process. Only for one environment in a process.
    */
   guard(): void {
-    this.#guarded = guardMapped(join(this.#dir, DATA_FILE))
+    this.#guarded = guardMapped(join(this.dir, DATA_FILE))
   }
 
   /** As Rows.read(), through the memory map. @throws CorruptionError, StoreError */
@@ -321,6 +322,18 @@ export class Environment {
   /** The number of the last transaction whose meta page is written. A new reader may still get the one before. */
   get lastCommit(): number {
     return (this.root as unknown as { env: { info(): { lastTxnId: number } } }).env.info().lastTxnId
+  }
+
+  /** The oldest commit that a reader of any process holds, or Infinity. It ends this thread's implicit transaction. */
+  oldestReader(): number {
+    this.refresh()
+    this.root.readerCheck()
+    // After a heading, each line has a process, a thread, and a commit or '-'.
+    const lines = this.root.readerList().trim().split('\n').slice(1)
+    const commits = lines.map(line => line.trim().split(/\s+/)[2]).filter(commit => commit !== '-')
+    const oldest = commits.reduce((low, commit) => Math.min(low, Number(commit)), Infinity)
+    assert(oldest >= 0, "LMDB's list of readers is understood")
+    return oldest
   }
 
   /** LMDB's own record of a table, which says where its tree begins. @throws CorruptionError, StoreError */

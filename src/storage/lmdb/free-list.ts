@@ -2,43 +2,67 @@
 
 import { CorruptionError } from '../../base/errors.js'
 import { addon } from '../../native/addon.js'
-import { childrenOf, hasFlag, integerAt, NO_PAGE, nodesOf, PAGE, PAGE_FLAG, PageSet } from './page-file.js'
+import { childrenOf, hasFlag, integerAt, largeValuePlace, NO_PAGE, nodesOf } from './page-file.js'
+import { PAGE, PAGE_FLAG, PageSet } from './page-file.js'
 import type { LeafNode, PageFile, TreeRecord } from './page-file.js'
 
 const ENTRY_BYTES = 8
 const NO_PAGES = Buffer.alloc(0)
 
-/** The pages that no table uses: the free ones, and the branches and leaves of the list. @throws CorruptionError */
-export function readFreeList(file: PageFile, { root, depth }: TreeRecord): PageSet {
+export interface FreeRecord {
+  /**
+   * The commit that freed its pages, so the commit before that one reaches them. When LMDB has taken pages from several
+   * records, it stores the rest under the lowest of their numbers; no reader or meta page reaches those any more.
+   */
+  readonly commit: number
+  /** A count and that many entries: a page, 0 for none, or the negated length of the run that follows. */
+  readonly entries: Buffer
+}
+
+export type VisitRun = (first: number, count: number) => void
+
+/** The pages that no table uses: the free ones, and those that hold the list. @throws CorruptionError */
+export function readFreeList(file: PageFile, tree: TreeRecord): PageSet {
   const unused = new PageSet(file.pageCount)
+  const add: VisitRun = (first, count) => unused.addRun(first, count)
+  for (const record of readFreeRecords(file, tree, add)) eachFreeRun(record, add)
+  return unused
+}
+
+/** The oldest first. @param visitOwn is given the pages that hold the list @throws CorruptionError */
+export function readFreeRecords(file: PageFile, { root, depth }: TreeRecord, visitOwn?: VisitRun): FreeRecord[] {
+  const records: FreeRecord[] = []
   const visit = (number: number, level: number): void => {
     const page = file.page(number)
     const isIntact = page !== undefined && file.isTreePage(page, number, true)
     if (!isIntact || level > depth || hasFlag(page, PAGE_FLAG.LEAF) !== (level === depth)) throw corrupt(number)
-    unused.add(number)
+    visitOwn?.(number, 1)
     if (level < depth) return childrenOf(page).forEach(child => visit(child.number, level + 1))
-    for (const node of nodesOf(page)) addEntries(recordOf(file, node, number), unused)
+    for (const node of nodesOf(page)) {
+      if (node.key.length !== ENTRY_BYTES) throw corrupt(number)
+      records.push({ commit: integerAt(node.key, 0), entries: entriesOf(file, node, number) })
+      if (node.isLarge) visitOwn?.(...largeValuePlace(node.contents, 0))
+    }
   }
   if (root !== NO_PAGE) visit(root, 1)
-  return unused
+  return records
 }
 
-function recordOf(file: PageFile, node: LeafNode, leaf: number): Buffer {
+export function eachFreeRun({ entries }: FreeRecord, visit: VisitRun): void {
+  let length = 1
+  for (let i = 1, count = integerAt(entries, 0); i <= count; i++) {
+    const entry = integerAt(entries, i * ENTRY_BYTES)
+    if (entry > 0) visit(entry, length)
+    length = entry < 0 ? -entry : 1
+  }
+}
+
+function entriesOf(file: PageFile, node: LeafNode, leaf: number): Buffer {
   const pages = node.isLarge ? file.pagesOf(node) : NO_PAGES
   if (pages === undefined) throw corrupt(leaf)
   const record = node.isLarge ? pages.subarray(PAGE.BODY, PAGE.BODY + node.valueBytes) : node.contents
   if (addon.isLmdbFreeRecord(record, pages, file.pageBytes, file.pageCount) !== 1) throw corrupt(leaf)
   return record
-}
-
-/** A record is a count and that many entries: a page, 0 for none, or the negated length of the run that follows. */
-function addEntries(record: Buffer, unused: PageSet): void {
-  let length = 1
-  for (let i = 1, count = integerAt(record, 0); i <= count; i++) {
-    const entry = integerAt(record, i * ENTRY_BYTES)
-    if (entry > 0) for (let page = entry; page < entry + length; page++) unused.add(page)
-    length = entry < 0 ? -entry : 1
-  }
 }
 
 function corrupt(page: number): CorruptionError {

@@ -1,5 +1,5 @@
-// Reads the pages of data.mdb without LMDB, for tools that must get past corrupt ones. Offsets are those of lmdb 3 on
-// 64-bit little-endian systems, as in native/src/storage/lmdb_page.h.
+// Reads the pages of data.mdb without LMDB, for tools that must get past corrupt ones and for finding free ones.
+// Offsets are those of lmdb 3 on 64-bit little-endian systems, as in native/src/storage/lmdb_page.h.
 
 import { fstatSync, readSync } from 'node:fs'
 import { hasCode } from '../../base/durable-file.js'
@@ -32,7 +32,7 @@ export interface LeafNode {
 }
 
 export function integerAt(bytes: Buffer, at: number): number {
-  return Number(bytes.readBigInt64LE(at))
+  return bytes.readInt32LE(at + 4) * 2 ** 32 + bytes.readUInt32LE(at)
 }
 
 export function treeRecordAt(bytes: Buffer, at: number): TreeRecord {
@@ -50,6 +50,29 @@ export function childrenOf(page: Buffer): { key: Buffer; number: number }[] {
     key: page.subarray(at + NODE.KEY, at + NODE.KEY + page.readUInt16LE(at + NODE.KEY_BYTES)),
     number: page.readUIntLE(at, 6),
   }))
+}
+
+/** The first page of a large value and the number of its pages, from the contents of its node. */
+export function largeValuePlace(bytes: Buffer, at: number): [first: number, count: number] {
+  return [integerAt(bytes, at + LARGE_VALUE.FIRST_PAGE), integerAt(bytes, at + LARGE_VALUE.PAGES)]
+}
+
+/** Visits what an intact branch or leaf refers to: children, the roots of tables, and the pages of large values. */
+export function eachReference(
+  page: Buffer,
+  visitTree: (number: number) => void,
+  visitValue: (first: number, count: number) => void,
+): void {
+  const isLeaf = hasFlag(page, PAGE_FLAG.LEAF)
+  for (const at of listedOffsets(page)) {
+    const flags = page.readUInt16LE(at + NODE.FLAGS)
+    const valueAt = at + NODE.KEY + page.readUInt16LE(at + NODE.KEY_BYTES)
+    if (!isLeaf) visitTree(page.readUIntLE(at, 6))
+    else if ((flags & NODE_FLAG.LARGE_VALUE) !== 0) visitValue(...largeValuePlace(page, valueAt))
+    else if (flags === NODE_FLAG.TABLE_RECORD && treeRecordAt(page, valueAt).root !== NO_PAGE) {
+      visitTree(treeRecordAt(page, valueAt).root)
+    }
+  }
 }
 
 /** The nodes that a leaf lists, in its order. Of a corrupt leaf, those that lie within it. */
@@ -154,5 +177,45 @@ export class PageSet {
 
   add(number: number): void {
     this.#bits[Math.floor(number / 8)] |= 1 << (number % 8)
+  }
+
+  addRun(first: number, count: number): void {
+    this.#setRun(first, first + count, 0xff)
+  }
+
+  deleteRun(first: number, count: number): void {
+    this.#setRun(first, first + count, 0)
+  }
+
+  /** The first page of [from, end) that is in the set, or else `end`. */
+  nextPresent(from: number, end: number): number {
+    return this.#skip(from, end, 0)
+  }
+
+  /** The first page of [from, end) that is not in the set, or else `end`. */
+  nextAbsent(from: number, end: number): number {
+    return this.#skip(from, end, 0xff)
+  }
+
+  /** @param fill 0 or 0xff */
+  #setRun(from: number, end: number, fill: number): void {
+    const bits = this.#bits
+    for (let number = from; number < end;) {
+      const at = Math.floor(number / 8)
+      const count = Math.min(8 - (number % 8), end - number)
+      const mask = ((1 << count) - 1) << (number % 8)
+      bits[at] = (bits[at] & ~mask) | (fill & mask)
+      number += count
+    }
+  }
+
+  /** Passes over the pages whose bit is that of `fill`. */
+  #skip(from: number, end: number, fill: number): number {
+    for (let number = from; number < end;) {
+      const others = (this.#bits[Math.floor(number / 8)] ^ fill) >> (number % 8)
+      if ((others & 1) !== 0) return number
+      number += others === 0 ? 8 - (number % 8) : 1
+    }
+    return end
   }
 }

@@ -19,14 +19,17 @@ export class StoreSnapshot {
   /** The first journal record that it does not contain. */
   readonly sequence: number
   readonly fileBytes: number
+  /** How many of those are in holes, about. */
+  readonly holeBytes: number
   readonly path: string
   /** The start of the file, as it was. */
   readonly metaPages: Buffer
   #closed = false
 
   /** No checkpoint may commit during this call. @throws CorruptionError, or the system's error */
-  constructor(environment: Environment, dir: string) {
+  constructor(environment: Environment, dir: string, holeBytes: number) {
     this.environment = environment
+    this.holeBytes = holeBytes
     this.path = join(dir, DATA_FILE)
     environment.refresh()
     this.transaction = environment.beginRead()

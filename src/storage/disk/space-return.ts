@@ -1,0 +1,148 @@
+// Gives the disk space of deleted data back while the server runs: asks for the checkpoint that frees the pages, and
+// paces the passes in which the checkpoint thread punches them. See docs/internals/returning-space.md.
+
+import type { Log } from '../../base/log.js'
+import type { CheckpointSink } from '../checkpoint/checkpoint.js'
+import { NO_HOLES } from '../lmdb/page-returner.js'
+import type { ReturnReply, ReturnRequest } from '../lmdb/page-returner.js'
+import type { PackedStore } from '../packed/packed-store.js'
+import type { DiskSpace } from './disk-space.js'
+import { isCheckpointWorthwhile, ReturnPolicy } from './return-policy.js'
+import type { SpaceFigures } from './return-policy.js'
+
+/** Between two steps of a pass, which leaves the file to cold reads half of the time. */
+const PAUSE_MS = 20
+
+export interface SpaceReturnHost {
+  readonly log: Log
+  readonly disk: DiskSpace
+  readonly packed: PackedStore
+  readonly writer: Pick<CheckpointSink, 'returnSome'>
+  /** False while the store is known to be corrupt, or while it is uncertain which commit the device has. */
+  isSound(): boolean
+  /** Commits once more, which releases the pages that the last commit has freed. False if it cannot begin now. */
+  recommit(): Promise<boolean>
+}
+
+/** What has happened since the last checkpoint. */
+export interface Changes {
+  readonly ageMs: number
+  readonly journalBytes: number
+  readonly pendingBytes: number
+  /** Of paged values, as DirtyRows.freedBytes. */
+  readonly freedBytes: number
+}
+
+export class SpaceReturn {
+  readonly #host: SpaceReturnHost
+  readonly #policy = new ReturnPolicy()
+  #isConfigured = false
+  #isProbed = false
+  /** Ends the returning until it is switched on anew. */
+  #hasFailed = false
+  #closed = false
+  #pass: Promise<void> | undefined
+  /** DiskSpace.commits after the last recommit. */
+  #recommittedAt = -1
+  #totalBytes = 0
+  /** The most since the last checkpoint: of the live packed records, and of those and the dead ones together. */
+  #packedPeaks = [0, 0]
+
+  constructor(host: SpaceReturnHost) {
+    this.#host = host
+  }
+
+  /** `return-free-space`. A pass that is running ends after its present step. */
+  configure(isEnabled: boolean): void {
+    if (isEnabled && !this.#isConfigured) this.#isProbed = this.#hasFailed = false
+    this.#isConfigured = isEnabled
+    this.#host.disk.returnsSpace = isEnabled && !this.#hasFailed
+  }
+
+  /** Resolves when no pass is running. */
+  async idle(): Promise<void> {
+    await this.#pass
+  }
+
+  checkpointed(writtenBytes: number): void {
+    this.#policy.checkpointed(writtenBytes)
+    this.#packedPeaks = this.#packedBytes
+  }
+
+  /** Call once a second. True if a checkpoint should start now. */
+  poll(changes: Changes): boolean {
+    const { disk } = this.#host
+    if (this.#isConfigured && !this.#isProbed) this.#probe()
+    disk.returnsSpace = this.#mayRun
+    if (!disk.returnsSpace) return false
+    const { journalBytes, pendingBytes } = changes
+    const space: SpaceFigures = { ...disk.usage, journalBytes, pendingBytes }
+    const keepBytes = this.#policy.poll(space)
+    const request = this.#urgentRequest ?? (keepBytes === undefined ? undefined : { keepBytes, isUrgent: false })
+    if (request !== undefined) this.#pass ??= this.#runPass(request).finally(() => (this.#pass = undefined))
+    return isCheckpointWorthwhile(space, changes.freedBytes + this.#packedLoss(), changes.ageMs)
+  }
+
+  figures(): Record<string, number> {
+    return {
+      spaceReturnEnabled: this.#mayRun ? 1 : 0,
+      spaceReturnRunning: this.#pass === undefined ? 0 : 1,
+      spaceReturnTotalBytes: this.#totalBytes,
+    }
+  }
+
+  close(): void {
+    this.#closed = true
+  }
+
+  get #mayRun(): boolean {
+    return this.#isConfigured && !this.#hasFailed && !this.#closed && this.#host.isSound()
+  }
+
+  get #urgentRequest(): ReturnRequest | undefined {
+    const keepBytes = this.#host.disk.urgentKeepBytes
+    return keepBytes === undefined ? undefined : { keepBytes, isUrgent: true }
+  }
+
+  get #packedBytes(): number[] {
+    const { table, dirtyBytes, snapshotBytes } = this.#host.packed
+    return [table.liveWeight, table.weight].map(weight => weight + dirtyBytes + snapshotBytes)
+  }
+
+  /** Deletions lower the first figure. The cleaner then lowers the second, and needs a checkpoint of its own. */
+  #packedLoss(): number {
+    const now = this.#packedBytes
+    this.#packedPeaks = now.map((bytes, i) => Math.max(bytes, this.#packedPeaks[i]))
+    return Math.max(...now.map((bytes, i) => this.#packedPeaks[i] - bytes))
+  }
+
+  #probe(): void {
+    this.#isProbed = true
+    if (!this.#host.disk.reserve.canPunchHoles()) this.#fail(NO_HOLES)
+  }
+
+  async #runPass(request: ReturnRequest): Promise<void> {
+    const { disk, writer } = this.#host
+    if (disk.commits !== this.#recommittedAt && (await this.#host.recommit())) this.#recommittedAt = disk.commits
+    let reply: ReturnReply | undefined
+    while (reply?.isDone !== true && this.#mayRun) {
+      disk.returnStarted()
+      reply = await writer.returnSome(this.#urgentRequest ?? request)
+      if (this.#closed) return
+      disk.returnEnded()
+      this.#totalBytes += reply.returnedBytes
+      if (!reply.isDone) await new Promise(resolve => setTimeout(resolve, PAUSE_MS))
+    }
+    if (reply?.isDone === false && !this.#closed) await writer.returnSome(undefined)
+    if (reply?.failure !== undefined) this.#fail(reply.failure)
+    this.#policy.passEnded()
+  }
+
+  #fail(reason: string): void {
+    this.#hasFailed = true
+    const remedy = reason === NO_HOLES ? '"millrace compact" returns them offline' : 'run "millrace check"'
+    this.#host.log.warning(
+      `Free space is not returned to the file system: ${reason.replace(/\.$/, '')}. Free pages are reused; ${remedy}.`,
+    )
+  }
+}

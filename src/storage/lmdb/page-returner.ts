@@ -1,0 +1,195 @@
+// Returns free pages of data.mdb to the file system by punching holes. It runs in steps on the thread that writes to
+// LMDB, between its transactions. See docs/internals/returning-space.md.
+//
+// Invariants: (1) a page is punched only if LMDB's next transaction may overwrite it, so no reader and neither meta
+// page reaches it; (2) from reading the free list to the punch there is no commit, and the punch holds LMDB's write
+// lock; (3) the stored free list was checked against the trees, and every transaction since has allocated from it.
+
+import { fdatasyncSync, fstatSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { assert } from '../../base/assert.js'
+import { hasCode, isOutOfSpace, withFile } from '../../base/durable-file.js'
+import { CorruptionError } from '../../base/errors.js'
+import type { IsOver } from '../../base/task.js'
+import { addon } from '../../native/addon.js'
+import { allocatedBytes, lacksHoles, nextData, punchHole, unallocatedBytes } from '../disk/holes.js'
+import { lmdb } from './binding.js'
+import type { Environment, ReadTransaction } from './environment.js'
+import { FreeListCheck } from './free-list-check.js'
+import { eachFreeRun, readFreeRecords } from './free-list.js'
+import { intactMetas } from './meta-pages.js'
+import type { Meta } from './meta-pages.js'
+import { META_PAGES, PageFile, PageSet } from './page-file.js'
+import { DATA_FILE } from './store-files.js'
+
+/** Reads of the file from the device wait while a hole is punched. */
+const HOLE_BYTES_MAX = 4 << 20
+
+export interface ReturnRequest {
+  /** So many of the most recently freed bytes keep their blocks, because LMDB takes them first. */
+  readonly keepBytes: number
+  /** The disk is nearly full, so the check must not keep pages from being reused between two steps. */
+  readonly isUrgent: boolean
+}
+
+export interface ReturnReply {
+  /** The next step begins a new pass. */
+  readonly isDone: boolean
+  readonly returnedBytes: number
+  /** Why no further pass should be tried. */
+  readonly failure?: string | undefined
+}
+
+export const NO_HOLES = 'the file system cannot punch holes'
+
+interface Pass {
+  /** The pages below it are done. */
+  nextPage: number
+  check?: { readonly walk: FreeListCheck; readonly transaction: ReadTransaction } | undefined
+  /** The pages to punch; valid only until the next commit. */
+  plan?: { readonly meta: Meta; readonly pages: PageSet }
+}
+
+export class PageReturner {
+  readonly #environment: Environment
+  readonly #path: string
+  #pass: Pass | undefined
+  /** Whether invariant (3) holds. */
+  #isChecked = false
+
+  constructor(environment: Environment) {
+    this.#environment = environment
+    this.#path = join(environment.dir, DATA_FILE)
+  }
+
+  /**
+   * Call before each write transaction. LMDB keeps a part of its free list in memory, and uses that up before it looks
+   * at pages that were freed later, so a steady load would fill every hole in turn. Without that part it takes the most
+   * recently freed pages first.
+   */
+  beforeWrite(): void {
+    if (this.#pass !== undefined || this.#hasHoles()) this.#unloadFreeList()
+    else this.#isChecked = false
+  }
+
+  /** Continues the pass over the file, or begins one. It makes some progress however early `isOver` says so. */
+  step(request: ReturnRequest, isOver: IsOver): ReturnReply {
+    const pass = (this.#pass ??= { nextPage: META_PAGES })
+    try {
+      return withFile(this.#path, 'r+', fd => {
+        if (pass.check === undefined) return this.#returnSome(fd, pass, request.keepBytes, isOver)
+        if (pass.check.walk.advance(fd, request.isUrgent ? () => false : isOver)) {
+          this.#endCheck(pass)
+          this.#isChecked = true
+        }
+        return { isDone: false, returnedBytes: 0 }
+      })
+    } catch (error) {
+      this.stop()
+      // The file system may need a block to describe a new hole.
+      const isTransient = isOutOfSpace(error) || hasCode(error, 'EMFILE', 'ENFILE', 'ENOMEM')
+      const failure = isTransient ? undefined : lacksHoles(error) ? NO_HOLES : (error as Error).message
+      return { isDone: true, returnedBytes: 0, failure }
+    }
+  }
+
+  /** Ends the pass, if there is one. */
+  stop(): void {
+    if (this.#pass !== undefined) this.#endCheck(this.#pass)
+    this.#pass = undefined
+  }
+
+  #returnSome(fd: number, pass: Pass, keepBytes: number, isOver: IsOver): ReturnReply {
+    const environment = this.#environment
+    const before = allocatedBytes(fstatSync(fd))
+    // The transaction changes nothing, so it commits nothing.
+    const isDone = environment.root.transactionSync(() => {
+      if (pass.plan?.meta.transaction !== environment.lastCommit) pass.plan = this.#plan(fd, keepBytes)
+      const { meta, pages } = pass.plan
+      assert(environment.root.getWriteTxnId() === meta.transaction + 1, 'holes are punched under the write lock')
+      return this.#punchSome(fd, pass, meta, pages, isOver)
+    })
+    if (isDone) this.stop()
+    else if (!this.#isChecked) this.#beginCheck(fd, pass)
+    const returnedBytes = Math.max(before - allocatedBytes(fstatSync(fd)), 0)
+    // A file system may count the blocks as free only once its own journal has the change.
+    if (returnedBytes > 0) fdatasyncSync(fd)
+    return { isDone, returnedBytes }
+  }
+
+  /** Call under the write lock: a reader that begins later gets the last commit, which reaches none of these pages. */
+  #plan(fd: number, keepBytes: number): NonNullable<Pass['plan']> {
+    const meta = this.#lastMeta(fd)
+    // LMDB's own rule: it reuses the records below this one. The last commit's record has the older meta page's pages.
+    const firstHeld = Math.min(meta.transaction, this.#environment.oldestReader())
+    const records = readFreeRecords(new PageFile(fd, meta.pageBytes, meta.pageCount), meta.freeList)
+    const pages = new PageSet(meta.pageCount)
+    let keptPages = Math.ceil(keepBytes / meta.pageBytes)
+    for (const record of records.toReversed()) {
+      eachFreeRun(record, (first, count) => {
+        const kept = Math.min(count, keptPages)
+        keptPages -= kept
+        if (record.commit < firstHeld) pages.addRun(first + kept, count - kept)
+      })
+    }
+    // LMDB tolerates a page in two records.
+    for (const record of records) {
+      if (record.commit >= firstHeld) eachFreeRun(record, (first, count) => pages.deleteRun(first, count))
+    }
+    return { meta, pages }
+  }
+
+  /** True at the end of the file. It stops before the first hole if the free list is not checked yet. */
+  #punchSome(fd: number, pass: Pass, { pageBytes, pageCount }: Meta, pages: PageSet, isOver: IsOver): boolean {
+    // Punching part of a block would rewrite the block, whose other pages may be in use.
+    const unit = Math.max(Math.ceil(addon.fragmentBytes(Buffer.from(this.#path)) / pageBytes), 1)
+    const pagesMax = unit * Math.ceil(HOLE_BYTES_MAX / pageBytes / unit)
+    do {
+      const first = Math.ceil(pages.nextPresent(pass.nextPage, pageCount) / unit) * unit
+      if (first >= pageCount) return true
+      const end = Math.floor(pages.nextAbsent(first, Math.min(first + pagesMax, pageCount)) / unit) * unit
+      const dataPage = end > first ? Math.floor(nextData(fd, first * pageBytes) / pageBytes) : first + 1
+      if (dataPage < end) {
+        if (!this.#isChecked) return false
+        assert(first >= META_PAGES && pages.nextAbsent(first, end) === end, 'a hole covers only planned pages')
+        punchHole(fd, first * pageBytes, end * pageBytes)
+      }
+      pass.nextPage = Math.min(Math.max(end, dataPage), pageCount)
+    } while (!isOver())
+    return false
+  }
+
+  #beginCheck(fd: number, pass: Pass): void {
+    this.#unloadFreeList()
+    const walk = new FreeListCheck(fd, this.#lastMeta(fd))
+    this.#environment.refresh()
+    pass.check = { walk, transaction: this.#environment.beginRead() }
+  }
+
+  #endCheck(pass: Pass): void {
+    if (pass.check === undefined) return
+    pass.check.transaction.done()
+    pass.check = undefined
+    this.#environment.refresh()
+  }
+
+  #lastMeta(fd: number): Meta {
+    const [meta] = intactMetas(this.#path, fd)
+    if (meta.transaction !== this.#environment.lastCommit) throw new CorruptionError('The newer meta page is corrupt.')
+    return meta
+  }
+
+  /** LMDB forgets the records that it has loaded when a transaction is aborted. */
+  #unloadFreeList(): void {
+    this.#environment.root.transactionSync(() => lmdb().ABORT)
+  }
+
+  /** The transaction that follows reports a disk that fails. */
+  #hasHoles(): boolean {
+    try {
+      return unallocatedBytes(statSync(this.#path)) > 0
+    } catch {
+      return false
+    }
+  }
+}
