@@ -10,8 +10,9 @@ export class BaseBackup {
   /** Resolves to the time of the state in the base. */
   readonly done: Promise<number>
   fraction = 0
-  /** The size of the store's file when the copy began. It grows while pages are held. */
+  /** The size of the store's file when the copy began, and its holes. It gains blocks while pages are held. */
   bytes = 0
+  holeBytes = 0
   readonly #abort = new AbortController()
   readonly #clock: Clock
   #progressUs = Infinity
@@ -37,7 +38,7 @@ export class BaseBackup {
     const { signal } = this.#abort
     const [askedMs, askedSequence] = [this.#clock.nowMs(), store.sink.journal.nextSequence]
     const snapshot = await store.snapshot()
-    const { sequence, fileBytes: bytes } = snapshot
+    const { sequence, fileBytes: bytes, holeBytes } = snapshot
     const base = { ...place, sequence, atMs: sequence === askedSequence ? askedMs : this.#clock.nowMs() }
     const onProgress = (done: number): void => {
       this.fraction = Math.min(done / bytes, 1)
@@ -47,8 +48,9 @@ export class BaseBackup {
     }
     this.#release = () => snapshot.close()
     this.bytes = bytes
+    this.holeBytes = holeBytes
     onProgress(0)
-    const job = { ...base, bytes, store: snapshot.path, metaPages: snapshot.metaPages.toString('base64') }
+    const job = { ...base, bytes, holeBytes, store: snapshot.path, metaPages: snapshot.metaPages.toString('base64') }
     const { draft } = await writer.run('copy', job, { onProgress, signal }).finally(this.#release)
     await writer.run('publish', { ...base, draft })
     return base.atMs

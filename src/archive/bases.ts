@@ -95,8 +95,8 @@ export class Bases {
 
   #watch(backup: BaseBackup): void {
     if (backup.stalledMs > STALL_MS_MAX) return backup.abort('it made no progress')
-    const { fileBytes, diskAvailableBytes } = this.#parts.dataset.store.figures()
-    const grownBytes = backup.bytes > 0 ? fileBytes - backup.bytes : 0
+    const { fileBytes, storeReturnedBytes, diskAvailableBytes } = this.#parts.dataset.store.figures()
+    const grownBytes = backup.bytes > 0 ? fileBytes - storeReturnedBytes - (backup.bytes - backup.holeBytes) : 0
     if (grownBytes > diskAvailableBytes) return backup.abort('the data disk has no room for the pages that it holds')
     if (this.#monotonicMs - this.#reportedMs < REPORT_MS) return
     this.#reportedMs = this.#monotonicMs

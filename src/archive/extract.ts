@@ -1,11 +1,12 @@
 // Turns a base and the segments after it into the store and journal of a data directory.
 
-import { closeSync, fsyncSync, mkdirSync, openSync } from 'node:fs'
+import { closeSync, fsyncSync, ftruncateSync, mkdirSync, openSync } from 'node:fs'
 import { join } from 'node:path'
 import { assert } from '../base/assert.js'
 import { DIRECTORY_MODE, FILE_MODE, syncPath, withFile, writeAll } from '../base/durable-file.js'
 import { CorruptionError } from '../base/errors.js'
 import type { ShardEvidence } from '../cluster/evidence/shard-evidence.js'
+import { writeSparseSync } from '../storage/disk/sparse-copy.js'
 import { DATA_FILE } from '../storage/lmdb/store-files.js'
 import type { Epoch } from '../storage/wal/history.js'
 import { nowMsAt, sequenceAt } from '../storage/wal/journal-record.js'
@@ -95,9 +96,10 @@ export function extractStore(dir: string, { path }: Base, onProgress: (bytes: nu
     withFile(join(dir, DATA_FILE), 'wx', fd => {
       let done = 0
       for (const block of blocks) {
-        writeAll(fd, block)
+        writeSparseSync(fd, block, done)
         onProgress((done += block.length), bytes)
       }
+      ftruncateSync(fd, bytes)
       fsyncSync(fd)
     })
     syncPath(dir)

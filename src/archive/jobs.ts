@@ -60,7 +60,13 @@ export interface Jobs {
   }
   /** Copies a store whose pages the server holds in place. The copy stays hidden. Progress is the bytes read. */
   readonly copy: {
-    readonly job: Place & BaseName & { readonly store: string; readonly bytes: number; readonly metaPages: string }
+    readonly job: Place &
+      BaseName & {
+        readonly store: string
+        readonly bytes: number
+        readonly holeBytes: number
+        readonly metaPages: string
+      }
     readonly result: { readonly draft: string }
   }
   /** The server has held the pages throughout, so the copy is good. */

@@ -33,7 +33,7 @@ async function perform(message: JobMessage & { kind: keyof Jobs }, onProgress: O
   if (message.kind === 'ship') return shipper.ship(message.job, onProgress)
   if (message.kind === 'copy') {
     const chunks = baseChunks(message.job, onProgress)
-    return { draft: await writeDraft(message.job, message.job.bytes, chunks, () => undefined) }
+    return { draft: await writeDraft(message.job, message.job.bytes, chunks, () => undefined, message.job.holeBytes) }
   }
   if (message.kind === 'prune') await pruner.prune(message.job, onProgress)
   else await shipper.publish(message.job, message.job.draft, baseName(message.job))

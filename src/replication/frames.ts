@@ -3,7 +3,7 @@
 import { crc32c } from '../native/crc32c.js'
 
 export const FRAME = { TYPE: 0, LENGTH: 4, CRC: 8, HEADER_CRC: 12, BODY: 16 } as const
-export const FrameType = { File: 1, Epoch: 2, Records: 3, Message: 4, Ping: 5, Sync: 6, Round: 7 } as const
+export const FrameType = { File: 1, Epoch: 2, Records: 3, Message: 4, Ping: 5, Sync: 6, Round: 7, Hole: 8 } as const
 /** Of every body but a message's. */
 export const CHUNK_BYTES = 256 * 1024
 

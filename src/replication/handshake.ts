@@ -32,7 +32,7 @@ export async function handshake({ config, executor }: LinkParts, socket: LinkSoc
   const reply = await socket.call(['REPLCONF', 'listening-port', port])
   if (reply !== '+OK') throw new Error(`the primary answered: ${reply}`)
   if (replicaAnnounceIp !== '') await socket.call(['REPLCONF', 'ip-address', replicaAnnounceIp])
-  if ((await socket.call(['REPLCONF', 'millrace', DATA_FORMAT_VERSION])) === '+OK') return true
+  if ((await socket.call(['REPLCONF', 'millrace', DATA_FORMAT_VERSION, 'capa', 'holes'])) === '+OK') return true
   await socket.call(['REPLCONF', 'capa', 'eof', 'capa', 'psync2'])
   await socket.call(['REPLCONF', 'version', VALKEY_VERSION])
   return false

@@ -13,7 +13,7 @@ import { recordBytesAt } from '../storage/wal/journal-record.js'
 import { decodeSegmentHeader } from '../storage/wal/journal-segment.js'
 import { RecordReader } from '../storage/wal/record-reader.js'
 import type { Applier } from './applier.js'
-import { FrameType, readFrame } from './frames.js'
+import { CHUNK_BYTES, FrameType, readFrame } from './frames.js'
 import type { LinkSocket } from './link-socket.js'
 import type { ReplicationParts } from './parts.js'
 import { epochName, positionIn } from './position.js'
@@ -59,8 +59,8 @@ export class JournalReceiver implements Receiver {
   }
 
   async follow(host: ReceiverHost, reply: string): Promise<never> {
-    const fileBytes = /^\+CHECKPOINT (\d{1,15})$/.exec(reply)?.[1]
-    if (fileBytes !== undefined) await this.#copyCheckpoint(host, Number(fileBytes))
+    const [, fileBytes, holeBytes = 0] = /^\+CHECKPOINT (\d{1,15})(?: (\d{1,15}))?$/.exec(reply) ?? []
+    if (fileBytes !== undefined) await this.#copyCheckpoint(host, Number(fileBytes), Number(holeBytes))
     else if (reply !== '+CONTINUE' || this.id === '?') throw new Error(`unexpected reply to PSYNC: ${reply}`)
     this.#epoch = this.#partial = this.#frame = undefined
     const applier = host.beginStreaming()
@@ -79,12 +79,12 @@ export class JournalReceiver implements Receiver {
     }
   }
 
-  async #copyCheckpoint(host: ReceiverHost, fileBytes: number): Promise<void> {
+  async #copyCheckpoint(host: ReceiverHost, fileBytes: number, holeBytes: number): Promise<void> {
     const { config, dataset } = this.#parts
     const installed = (): void => void (this.#position = positionIn(dataset.store.sink.journal))
     await fullSync(host, config.values.dir, installed, async ({ store }) => {
       const path = join(store, DATA_FILE)
-      await receiveFile(host, path, fileBytes, fileChunks(host.socket, fileBytes))
+      await receiveFile(host, path, fileBytes, fileChunks(host.socket, fileBytes), holeBytes)
       await verifyCopy(this.#parts, store, host.socket.signal)
     })
   }
@@ -141,10 +141,12 @@ export class JournalReceiver implements Receiver {
 }
 
 async function* fileChunks(socket: LinkSocket, fileBytes: number): AsyncGenerator<Buffer, void, undefined> {
+  const hole = Buffer.alloc(CHUNK_BYTES)
   for (let left = fileBytes; left > 0;) {
     const { type, body } = await readFrame(socket)
-    if (type !== FrameType.File || body.length > left) throw new Error('the checkpoint is not of the announced length')
-    left -= body.length
-    yield body
+    const chunk = type === FrameType.File ? body : type === FrameType.Hole ? hole : undefined
+    if (chunk === undefined || chunk.length > left) throw new Error('the checkpoint is not of the announced length')
+    left -= chunk.length
+    yield chunk
   }
 }

@@ -1,6 +1,8 @@
 // Sends a Millrace replica a checkpoint if it needs one, then the journal and published messages.
 
 import { assert } from '../base/assert.js'
+import { isZeros } from '../storage/disk/sparse-copy.js'
+import type { StoreSnapshot } from '../storage/lmdb/store-snapshot.js'
 import { encodeFrame, FRAME, FrameType, sealFrame } from './frames.js'
 import { JournalCursor } from './journal-cursor.js'
 import { Sender } from './sender.js'
@@ -84,13 +86,21 @@ export class JournalSender extends Sender {
     if (snapshot === undefined) this.send('+CONTINUE\r\n')
     else {
       this.#cursor = this.#cursorAt(snapshot.sequence)
-      this.send(`+CHECKPOINT ${snapshot.fileBytes}\r\n`)
-      for await (const length of snapshot.readInto(this.buffer.subarray(FRAME.BODY))) {
-        this.sendBuffer(sealFrame(this.buffer, FrameType.File, length))
-        await this.writable()
-      }
+      await this.#sendFile(snapshot)
     }
     this.streaming = true
+  }
+
+  async #sendFile(snapshot: StoreSnapshot): Promise<void> {
+    const { fileBytes, holeBytes } = snapshot
+    const sendsHoles = holeBytes > 0 && this.parts.handshake.capabilities.has('holes')
+    this.send(`+CHECKPOINT ${fileBytes}${sendsHoles ? ` ${holeBytes}` : ''}\r\n`)
+    const body = this.buffer.subarray(FRAME.BODY)
+    for await (const length of snapshot.readInto(body)) {
+      const isHole = sendsHoles && length === body.length && isZeros(body)
+      this.sendBuffer(sealFrame(this.buffer, isHole ? FrameType.Hole : FrameType.File, isHole ? 0 : length))
+      await this.writable()
+    }
   }
 
   protected sendSome(): boolean {

@@ -3,6 +3,7 @@
 import { open, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { FILE_MODE, makeDirectory } from '../base/durable-file.js'
+import { writeSparse } from '../storage/disk/sparse-copy.js'
 import { dropFromCache, UNSYNCED_BYTES_MAX } from '../storage/disk/uncached-file.js'
 import { volumeOf } from '../storage/disk/volume.js'
 import { incomingPaths } from '../storage/store-swap.js'
@@ -58,28 +59,37 @@ export async function fullSync(
   }
 }
 
-/** Writes a file durably. @param totalBytes -1 when unknown */
+/**
+ * Writes a file durably.
+ * @param totalBytes -1 when unknown
+ * @param holeBytes of the original; if it has any, the copy gets holes too
+ */
 export async function receiveFile(
   { transfer }: ReceiverHost,
   path: string,
   totalBytes: number,
   chunks: AsyncIterable<Buffer>,
+  holeBytes = 0,
 ): Promise<void> {
   transfer.totalBytes = totalBytes
   makeDirectory(dirname(path))
   const { freeBytes } = volumeOf(dirname(path))
-  if (totalBytes > freeBytes) throw new Error(`a full sync needs ${totalBytes} bytes of disk; ${freeBytes} are free`)
+  const neededBytes = totalBytes - holeBytes
+  if (neededBytes > freeBytes) throw new Error(`a full sync needs ${neededBytes} bytes of disk; ${freeBytes} are free`)
   const file = await open(path, 'w', FILE_MODE)
   try {
-    let syncedBytes = 0
+    let [length, unsyncedBytes] = [0, 0]
     for await (const chunk of chunks) {
-      await file.writeFile(chunk)
+      if (holeBytes === 0) await file.writeFile(chunk)
+      unsyncedBytes += holeBytes === 0 ? chunk.length : await writeSparse(file, chunk, length)
+      length += chunk.length
       transfer.readBytes += chunk.length
-      if (transfer.readBytes - syncedBytes < UNSYNCED_BYTES_MAX) continue
+      if (unsyncedBytes < UNSYNCED_BYTES_MAX) continue
       await file.datasync()
       await dropFromCache(file.fd)
-      syncedBytes = transfer.readBytes
+      unsyncedBytes = 0
     }
+    if (holeBytes > 0) await file.truncate(length)
     await file.sync()
     await dropFromCache(file.fd)
   } finally {
