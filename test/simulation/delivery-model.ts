@@ -11,6 +11,8 @@ import { ModelClient, pickWeighted } from './model-host.js'
 import type { Model, ModelHost } from './model-host.js'
 
 const DRAIN_SECONDS_MAX = 60
+/** An acknowledgement trims a stream that has up to so many other entries. */
+const TRIMMED_AT_ONCE_MAX = 256
 const setting = (value: number): string => (value === Infinity ? 'NONE' : String(value))
 const replyOf = (entries: readonly Entry[]): unknown[] => entries.map(({ id, words }) => [id, words])
 
@@ -150,6 +152,7 @@ export class DeliveryModel implements Model {
     do {
       for (const one of inFlight()) {
         group.remove(one)
+        this.#trimFinished()
         await this.#client.expect(`XACK jobs ${group.name} ${one.entry.id}`, 1)
       }
       await this.#read(group)
@@ -290,6 +293,7 @@ export class DeliveryModel implements Model {
     const { id } = one.entry
     if (rng.chance(0.5)) {
       group.remove(one)
+      this.#trimFinished()
       return this.#client.expect(`XACK jobs ${group.name} ${id}`, 1)
     }
     if (one.state === 'flight' && group.exists(one) && rng.chance(0.3)) {
@@ -301,6 +305,7 @@ export class DeliveryModel implements Model {
     if (mode === 'SILENT') one.deliveries = Math.max(one.deliveries - 1, 0)
     group.count('nacked')
     group.fail(one, mode === 'FATAL' ? 'fatal' : 'nack', nowMs, delayMs ?? group.backoff)
+    if (!group.pending.includes(one)) this.#trimFinished()
     await this.#client.expect(
       `XNACK jobs ${group.name} ${mode} IDS 1 ${id}${delayMs === undefined ? '' : ` DELAY ${delayMs}`}`,
       1,
@@ -321,18 +326,36 @@ export class DeliveryModel implements Model {
     for (const group of this.#groups) group.expire(host.nowMs())
   }
 
-  #trim(): void {
-    const { length, ageMs, bytes, any } = this.#limits
+  /** @param entries an entry and all later ones */
+  #isWithinLimits(entries: readonly Entry[]): boolean {
+    const { length, ageMs, bytes } = this.#limits
     const sizeOf = ({ id, words }: Entry): number =>
       [id, ...words].reduce((sum, word) => sum + `$${word.length}\r\n${word}\r\n`.length, '*2\r\n*4\r\n'.length)
+    return (
+      entries.length <= length &&
+      entries.reduce((sum, entry) => sum + sizeOf(entry), 0) <= bytes &&
+      this.#ages.ageOf(entries[0].rank, parseInt(entries[0].id), this.#host.nowMs()) <= ageMs
+    )
+  }
+
+  /** An acknowledgement removes the entries before the first ID that any group needs. */
+  #trimFinished(): void {
+    const isFinished = ({ rank }: Entry): boolean =>
+      this.#groups.every(({ readUpTo, pending }) => rank <= readUpTo && pending.every(one => one.entry.rank > rank))
+    if (this.#entries.length - 1 > TRIMMED_AT_ONCE_MAX) return
+    while (this.#entries.length > 0 && isFinished(this.#entries[0]) && !this.#isWithinLimits(this.#entries)) {
+      this.#entries = this.#entries.slice(1)
+      this.#count('trimmed')
+      this.#host.note('trimmed by an acknowledgement')
+    }
+  }
+
+  #trim(): void {
+    const { ageMs, any } = this.#limits
     const nowMs = this.#host.nowMs()
     if (this.#entries.length > 0) this.#ages.advance(nowMs, ageMs, parseInt(this.#entries[0].id), this.#last)
     this.#entries = this.#entries.filter((entry, i, all) => {
-      const bytesFromHere = all.slice(i).reduce((sum, later) => sum + sizeOf(later), 0)
-      const isWithin =
-        all.length - i <= length &&
-        bytesFromHere <= bytes &&
-        this.#ages.ageOf(entry.rank, parseInt(entry.id), nowMs) <= ageMs
+      const isWithin = this.#isWithinLimits(all.slice(i))
       const isNeeded = this.#groups.some(group => group.needs(entry))
       if (isWithin || (isNeeded && !any)) return true
       this.#count('trimmed')

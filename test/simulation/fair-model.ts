@@ -287,6 +287,7 @@ export class FairModel implements Model {
     if (jobs.length === 0) return
     for (const job of jobs) group.pending.delete(job)
     await this.#client.expect(`XACK jobs ${group.name} ${jobs.map(({ rank }) => rank).join(' ')}`, jobs.length)
+    await this.#checkRetention('acknowledgement')
     group.watchShares()
   }
 
@@ -310,6 +311,7 @@ export class FairModel implements Model {
       time = ends.get(next)!
       group.pending.delete(next.job)
       await this.#client.expect(`XACK jobs ${group.name} ${next.job.rank}`, 1)
+      await this.#checkRetention('acknowledgement')
       group.watchShares()
       if (group.options.MAXPENDINGPER !== undefined) this.#host.note('timed job under a cap')
     }
@@ -324,7 +326,8 @@ export class FairModel implements Model {
     const isOwner = worker === item.owner
     if (rng.chance(0.2)) {
       group.pending.delete(item.job)
-      return this.#client.expect(`XACK jobs ${group.name} ${rank}`, 1)
+      await this.#client.expect(`XACK jobs ${group.name} ${rank}`, 1)
+      return this.#checkRetention('acknowledgement')
     }
     if (rng.chance(0.2)) {
       if (isOwner) item.atMs = this.#host.nowMs()
@@ -336,6 +339,7 @@ export class FairModel implements Model {
     if (isOwner) group.fail(item, mode === 'FATAL', delayMs)
     const delay = delayMs === undefined ? '' : ` DELAY ${delayMs}`
     await this.#client.expect(`XNACK jobs ${group.name} ${mode} IDS 1 ${rank}${delay} OWNER ${worker}`, Number(isOwner))
+    if (!group.pending.has(item.job)) await this.#checkRetention('acknowledgement')
   }
 
   async #delete(): Promise<void> {
@@ -375,21 +379,23 @@ export class FairModel implements Model {
     for (const group of this.#groups) group.expire()
     await this.#host.pass(300)
     for (const group of this.#groups) if (!group.seesWindow) group.settle()
-    await this.#checkRetention()
+    await this.#checkRetention('timer')
     for (const group of this.#groups) group.watchShares()
     await this.#host.pass(399)
     await this.#host.pass(1)
     for (const group of this.#groups) group.expire()
   }
 
-  async #checkRetention(): Promise<void> {
-    const { length, any } = this.#retention
+  /** An acknowledgement may leave entries to the timer, and removes none that a group needs. */
+  async #checkRetention(after: 'acknowledgement' | 'timer'): Promise<void> {
+    const { length } = this.#retention
+    const any = this.#retention.any && after === 'timer'
     if (this.#jobs.size <= length) return
     const kept = new Set(((await this.#client.call('XRANGE jobs - +')) as Entries).map(([id]) => parseInt(id)))
     for (const [i, job] of [...this.#jobs].reverse().entries()) {
       const stays = (certainty: 'surely' | 'possibly'): boolean =>
         i < length || (!any && this.#groups.some(group => group.needs(job, certainty)))
-      if (kept.has(job.rank)) assert.ok(stays('possibly'), `retention keeps ${job.rank}`)
+      if (kept.has(job.rank)) assert.ok(after !== 'timer' || stays('possibly'), `retention keeps ${job.rank}`)
       else {
         assert.ok(!stays('surely'), `retention has removed ${job.rank}`)
         this.#remove(job, 'retention')

@@ -20,6 +20,7 @@ import { requireSkipRoom } from './delivery/disk-limits.js'
 import { advanceIndex, INDEXED_AT_ONCE } from './delivery/indexing.js'
 import { passSkipped, raiseLowWaterMark } from './delivery/low-water-mark.js'
 import { PolicyOutcome } from './delivery/policy-outcome.js'
+import { afterAcknowledgement } from './stream-acknowledged.js'
 import { groupOf, policyStream, streamAt } from './stream-arguments.js'
 import type { FoundGroup } from './stream-arguments.js'
 import { openGroup } from './stream-preload.js'
@@ -135,6 +136,8 @@ function runCancel(ctx: CommandContext, options: GroupEntries): void {
   }
   ctx.reply.array(answers.length)
   for (const answer of answers) ctx.reply.integer(answer)
+  const ended = answers.filter(answer => answer === Answer.Waiting).length
+  if (ended > 0) afterAcknowledgement(ctx, key, stream!, stream!.group(options.group)!, ended)
 }
 
 export const xcancel = defineCommand<GroupEntries>({

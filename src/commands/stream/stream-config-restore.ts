@@ -29,7 +29,7 @@ import { COUNTERS, PolicyOutcome } from './delivery/policy-outcome.js'
 import { takeName as takeTenant, takePolicyNumber } from './group-options.js'
 import { pagedGroup, streamToWrite, takeId } from './stream-arguments.js'
 import { streamNeeded } from './stream-idempotence.js'
-import { ensureGroupPolicy, ensureStreamPolicy, STREAM_COUNTERS, takeInRange } from './stream-policy.js'
+import { countersOf, ensureGroupPolicy, ensureStreamPolicy, STREAM_COUNTERS, takeInRange } from './stream-policy.js'
 import { streamToSchedule, takeScheduledFields, takeToken } from './stream-schedule.js'
 import { FORGET_BATCH, takeDigest } from './stream-schedule-receipts.js'
 import { firstDueMs, takeName, takeStoredRule } from './stream-schedule-rules.js'
@@ -59,7 +59,7 @@ function parseStreamState(a: Args): Restore {
   if (a.take('COUNTER')) {
     const { name, value } = takeCounter(a, ['sequence', ...STREAM_COUNTERS])
     return (ctx, key) => {
-      const policy = streamToWrite(ctx, key)?.policy ?? ensureStreamPolicy(ctx, key, streamNeeded(ctx, key))
+      const policy = countersOf(streamToWrite(ctx, key)) ?? ensureStreamPolicy(ctx, key, streamNeeded(ctx, key))
       // A repeated token would overwrite a scheduled entry.
       if (name === 'sequence' && value < policy.counter(name)) throw new ReplyError('ERR the sequence cannot decrease')
       policy.setCounter(name, value)

@@ -11,6 +11,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { HeldEntries } from './delivery/deleted-entries.js'
+import { afterAcknowledgement } from './stream-acknowledged.js'
 import { tryParse, unwrap, noteRemoval, streamToWrite } from './stream-arguments.js'
 import { openGroup } from './stream-preload.js'
 import type { FoundGroup } from './stream-arguments.js'
@@ -169,5 +170,6 @@ export const xackdel = defineCommand<AckDeleteOptions>({
     writeAnswers(ctx, answers)
     changes.settle(ctx, key, stream)
     if (changes.deleted > 0) held?.releaseDeleted(unwrap(given))
+    if (changes.references > 0) afterAcknowledgement(ctx, key, stream!, group!, changes.references - changes.deleted)
   },
 })

@@ -16,6 +16,7 @@ import { errorText } from './delivery/letter-header.js'
 import { PolicyOutcome } from './delivery/policy-outcome.js'
 import type { KeyedGroup } from './delivery/policy-outcome.js'
 import { takePolicyNumber } from './group-options.js'
+import { afterAcknowledgement } from './stream-acknowledged.js'
 import { tryParse, unwrap, groupOf, groupToWrite, policyGroup, withRoom } from './stream-arguments.js'
 import { EFFECT_FRAMING_BYTES } from './stream-policy.js'
 import { openGroup } from './stream-preload.js'
@@ -155,7 +156,13 @@ function runNack(ctx: CommandContext, options: NackOptions): void {
       isRefunded,
       deliveriesAfter: (before?: Count) => deliveriesAfter(counted, before),
     }
-    return ctx.reply.integer(nackWithPolicy(ctx, { key, ...policyGroup(ctx, key, options.group) }, request))
+    const target = { key, ...policyGroup(ctx, key, options.group) }
+    const { pendingCount } = target.group
+    ctx.reply.integer(nackWithPolicy(ctx, target, request))
+    // A dead letter or a discarded entry is finished.
+    const finished = pendingCount - target.group.pendingCount
+    if (finished > 0) afterAcknowledgement(ctx, key, target.stream, target.group, finished)
+    return
   }
   const marks = group.delivery?.scheduler.marks
   const isCancelled = (id: StreamId): boolean => marks?.isCancelled(id) === true
@@ -164,6 +171,7 @@ function runNack(ctx: CommandContext, options: NackOptions): void {
   const target = { key, stream, group }
   if (cancelled.length > 0) PolicyOutcome.record(ctx, target, outcome => cancelled.forEach(id => outcome.ack(id)))
   ctx.reply.integer(cancelled.length + release(ctx, target, others, others !== asked || nack.error !== undefined))
+  if (cancelled.length > 0) afterAcknowledgement(ctx, key, stream, group, cancelled.length)
 }
 
 /** As in Redis. Returns how many entries it released. @param isRewritten the request cannot be journaled as it came */

@@ -102,17 +102,24 @@ export function checkBacklog(ctx: CommandContext, stream: StreamValue): void {
   throw new ReplyError(refusal)
 }
 
+/** Undefined without a policy. Cheaper than opening the policy of a packed stream. */
+export function countersOf(stream: StreamValue | undefined): Pick<PolicyRecord, 'counter' | 'setCounter'> | undefined {
+  return stream instanceof PackedStream ? stream.policies : stream?.policy
+}
+
 /** Also journals the new value, and counts for INFO. */
 export function addToCounter(
   ctx: CommandContext,
   key: string,
-  policy: StreamPolicy,
+  stream: StreamValue,
   name: (typeof STREAM_COUNTERS)[number],
   delta: number,
 ): void {
   if (delta === 0) return
-  policy.setCounter(name, Math.min(policy.counter(name) + delta, Number.MAX_SAFE_INTEGER))
-  ctx.effect('XCFGRESTORE', key, 'COUNTER', name, policy.counter(name))
+  const counters = countersOf(stream)!
+  const value = Math.min(counters.counter(name) + delta, Number.MAX_SAFE_INTEGER)
+  counters.setCounter(name, value)
+  ctx.effect('XCFGRESTORE', key, 'COUNTER', name, value)
   ctx.server.timers?.count(name, delta)
 }
 

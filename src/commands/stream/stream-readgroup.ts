@@ -27,6 +27,7 @@ import {
 } from './delivery/policy-read.js'
 import { hasDelivery } from './delivery/policy-outcome.js'
 import { longNumberedReply, NumberedReply } from './numbered-reply.js'
+import { afterAcknowledgement } from './stream-acknowledged.js'
 import { listIds, pagedGroup, streamAt, streamIfAny, withRoom } from './stream-arguments.js'
 import { claim, claimable, DELIVERY_BYTES, DeliveriesReply, hasClaimable, nextClaimMs } from './stream-claim-read.js'
 import { ClaimOutcome, deliverInBatches, journalDelivery, reserveOutcomes } from './stream-outcomes.js'
@@ -311,6 +312,11 @@ function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readon
   return true
 }
 
+/** A reader that was woken leaves this to the timer, since an XREAD may be waiting for the same entries. */
+function afterNoAck(ctx: CommandContext, targets: readonly Target[]): void {
+  for (const { key, stream, group, id } of targets) if (id === ID_NEW) afterAcknowledgement(ctx, key, stream, group, 0)
+}
+
 const LIMITED_POLL_MS = 100
 
 /** Waits for new entries, all IDs being '>' since history never waits; answers with the first stream that has some. */
@@ -417,7 +423,7 @@ export const xreadgroup = defineCommand<ReadOptions>({
   },
   run(ctx, options) {
     const targets = targetsOf(ctx, options)
-    if (serveTargets(ctx, options, targets)) return
+    if (serveTargets(ctx, options, targets)) return options.noAck ? afterNoAck(ctx, targets) : undefined
     if (ctx.mayBlock) for (const { group } of targets) requireNothingWithheld(ctx, group, options)
     if (options.blockMs === BLOCK_NOT || !ctx.mayBlock) ctx.reply.nullArray()
     else ctx.block(new ReadGroupWait(options, ctx, targets.some(hasDelivery)))
@@ -458,5 +464,6 @@ export const xack = defineCommand<AckOptions>({
     if (acknowledged === 0) return
     ctx.changed(acknowledged)
     wakeLimitedReaders(ctx, options.key, group)
+    afterAcknowledgement(ctx, options.key, stream!, group, acknowledged)
   },
 })

@@ -1,13 +1,17 @@
-// Applies a stream's retention policy in the background, and journals each step as XTRIM, XDEL and XACK.
+// Applies a stream's retention policy, for its timer or after an acknowledgement. Each step is journaled as XTRIM, XDEL
+// and XACK, so replay and replicas decide nothing.
 
+import { assert } from '../../base/assert.js'
+import { unlessCorrupt } from '../../base/errors.js'
 import { formatId, STREAM_ID_TEXT_BYTES_MAX } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
-import { exceedsLimitsAtMs, hasRetention, planRetention } from '../../types/stream/policy/retention.js'
+import { exceedsLimitsAtMs, finishedExcess, hasRetention, planRetention } from '../../types/stream/policy/retention.js'
 import type { RetentionStep } from '../../types/stream/policy/retention.js'
 import { RETENTION_DELAY_MS } from '../../types/stream/policy/stream-policy.js'
-import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
-import { preloadDeletion } from '../../types/stream/preload.js'
-import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
+import type { StreamPolicy, StreamSettings } from '../../types/stream/policy/stream-policy.js'
+import { mayBeCold, preloadDeletion } from '../../types/stream/preload.js'
+import type { Stream, StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
+import type { Trim } from '../../types/stream/trim/trim.js'
 import type { CommandContext } from '../table/context.js'
 import { advanceAging } from './clock/stream-aging.js'
 import { HeldEntries } from './delivery/deleted-entries.js'
@@ -36,7 +40,7 @@ function trimSome(ctx: CommandContext, key: string, stream: StreamValue, policy:
   if (awaitsCheck(ctx, key)) return nowMs + CHECK_POLL_MS
   const pass = (policy.retentionPass ??= { cursor: undefined, spared: 0, writes: policy.writes })
   const step = planRetention(stream, policy.limits, { nowMs, steps: ctx.server.timers!.steps }, pass.cursor)
-  if (step.prefix + step.holes.length > 0) apply(ctx, key, stream, policy, step)
+  if (step.prefix + step.holes.length > 0) apply(ctx, key, stream, step)
   pass.cursor = step.cursor
   pass.spared += step.spared
   if (step.more) return nowMs
@@ -48,6 +52,42 @@ function trimSome(ctx: CommandContext, key: string, stream: StreamValue, policy:
   return Math.max(isStale ? 0 : step.nextExpiryMs, nowMs + RETENTION_DELAY_MS)
 }
 
+/**
+ * As a command's last change: removes the finished entries at the front that are beyond a limit. They are left to the
+ * timer if that would read the store, or if the journal has no room.
+ */
+export function trimFinished(ctx: CommandContext, key: string, stream: StreamValue, limits: StreamSettings): void {
+  const keptMs = limits.maxage === undefined ? 0 : ctx.server.timers!.steps.before(limits.maxage, ctx.nowMs)
+  const count = mayBeCold(stream) ? residentExcess(stream, limits, keptMs) : finishedExcess(stream, limits, keptMs)
+  if (count === 0 || !ctx.reserveSideEffect(2 * (EFFECT_FRAMING_BYTES + key.length))) return
+  ctx.journalRequest?.()
+  trimFront(ctx, key, stream, count)
+  noteTrimmed(ctx, key, stream, count, 0)
+}
+
+/** As finishedExcess(); 0 unless all that the trim needs is in memory. */
+function residentExcess(stream: Stream, limits: StreamSettings, keptMs: number): number {
+  const plan = (): number => {
+    const count = finishedExcess(stream, limits, keptMs)
+    if (count > 0) stream.prepareTrim(trimOf(stream, count), 0)
+    if (count > 0 && count < stream.length) stream.idAtRank(count)
+    return count
+  }
+  // The acknowledgement stands, and the timer reports the corruption.
+  return unlessCorrupt(() => stream.rows.misses.ifResident(plan), 0) ?? 0
+}
+
+function trimOf(stream: StreamValue, count: number): Trim {
+  return { by: 'maxlen', length: stream.length - count, approximate: false, limit: 0 }
+}
+
+function trimFront(ctx: CommandContext, key: string, stream: StreamValue, count: number): void {
+  assert(!ctx.replaying, 'replay finds every trim of retention in the journal')
+  const removed = stream.trim(trimOf(stream, count))
+  assert(removed === count, 'retention removes the entries that it has chosen')
+  ctx.effect('XTRIM', key, 'MAXLEN', '=', stream.length)
+}
+
 /** A redriven entry has its own copy, and one in flight holds its ORDERBY value until its delivery ends. */
 function staysPending({ delivery }: StreamGroup, id: StreamId): boolean {
   if (delivery === undefined) return false
@@ -55,7 +95,7 @@ function staysPending({ delivery }: StreamGroup, id: StreamId): boolean {
   return scheduler.payloadOf(id) !== undefined || (scheduler.isOrdered(id) && scheduler.holdOf(id) === undefined)
 }
 
-function apply(ctx: CommandContext, key: string, stream: StreamValue, policy: StreamPolicy, step: RetentionStep): void {
+function apply(ctx: CommandContext, key: string, stream: StreamValue, step: RetentionStep): void {
   const { prefix, holes, unfinished } = step
   const pending = step.pending
     .map(({ group, ids }) => ({ group, ids: ids.filter(id => !staysPending(group, id)) }))
@@ -68,8 +108,7 @@ function apply(ctx: CommandContext, key: string, stream: StreamValue, policy: St
   if (prefix > 0) {
     // Reads the page that the trim cuts.
     if (prefix < stream.length) stream.idAtRank(prefix)
-    stream.trim({ by: 'maxlen', length: stream.length - prefix, approximate: false, limit: 0 })
-    ctx.effect('XTRIM', key, 'MAXLEN', '=', stream.length)
+    trimFront(ctx, key, stream, prefix)
   }
   if (holes.length > 0) {
     stream.deleteAll(holes)
@@ -79,10 +118,14 @@ function apply(ctx: CommandContext, key: string, stream: StreamValue, policy: St
     group.ackAll(group.pendingAmong(ids))
     ctx.effect('XACK', key, group.name, ids.map(formatId))
   }
+  noteTrimmed(ctx, key, stream, prefix + holes.length, unfinished)
+  held?.releaseSkipped()
+}
+
+function noteTrimmed(ctx: CommandContext, key: string, stream: StreamValue, count: number, unfinished: number): void {
   noteRemoval(ctx, key, stream)
-  addToCounter(ctx, key, policy, 'trimmed', prefix + holes.length)
-  addToCounter(ctx, key, policy, 'dropped-unfinished', unfinished)
+  addToCounter(ctx, key, stream, 'trimmed', count)
+  addToCounter(ctx, key, stream, 'dropped-unfinished', unfinished)
   ctx.signalModified(key)
   ctx.notify('t', 'xtrim', key)
-  held?.releaseSkipped()
 }

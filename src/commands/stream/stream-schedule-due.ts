@@ -133,7 +133,7 @@ function addBatch(
     added++
   }
   if (added === 0) return nowMs + RETRY_MS
-  addToCounter(ctx, key, policy, 'scheduled-added', added)
+  addToCounter(ctx, key, stream, 'scheduled-added', added)
   ctx.signalModified(key)
   return nextDueMs(policy, from)
 }

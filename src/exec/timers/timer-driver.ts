@@ -2,6 +2,7 @@
 // that needs cold pages steps aside while they are fetched. See docs/internals/timers.md.
 
 import { isAllocationFailure } from '../../base/allocation.js'
+import { assert } from '../../base/assert.js'
 import type { Clock } from '../../base/clock.js'
 import { CorruptionError, ReplyError } from '../../base/errors.js'
 import { Task } from '../../base/task.js'
@@ -330,6 +331,7 @@ export class TimerDriver implements PolicyTimers {
     const name = timerName(timer)
     const cold = this.#cold.get(name)
     let found: { db: Database; key: string } | undefined
+    assert(!context.recordIsOpen, 'each run of a timer is a journal record of its own')
     keyspace.timers.noteTime(context.nowMs)
     if (mayFetch && (cold?.misses ?? 0) < RUNS_MAX) misses.arm(cold?.arrived)
     try {

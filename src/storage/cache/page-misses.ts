@@ -125,6 +125,24 @@ export class PageMisses {
     }
   }
 
+  /** Runs `read`, which changes nothing, on what is in memory. Undefined if it needs a row of the store. */
+  ifResident<T>(read: () => T): T | undefined {
+    const [armed, arrived, directReadsLeft] = [this.#armed, this.#arrived, this.#directReadsLeft]
+    this.#armed = true
+    this.#arrived = undefined
+    this.#directReadsLeft = 0
+    try {
+      return read()
+    } catch (error) {
+      if (error instanceof PageMiss) return undefined
+      throw error
+    } finally {
+      this.#armed &&= armed
+      this.#arrived = arrived
+      this.#directReadsLeft = directReadsLeft
+    }
+  }
+
   /** Whether a read of this row throws a PageMiss rather than wait for the device. */
   mayMiss(row: RowRef): boolean {
     return this.#armed && this.#arrived?.has(nameOf(row)) !== true

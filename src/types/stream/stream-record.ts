@@ -60,8 +60,8 @@ export abstract class StreamRecord extends Row implements MetadataRow {
   }
 
   abstract get groupCount(): number
-  abstract get entryBytes(): number
-  abstract get cachedFirstId(): StreamId | undefined
+  /** See PolicyStream. */
+  abstract dueAfterWrite(nowMs: number): number
 
   get table(): Table {
     return Table.Metadata

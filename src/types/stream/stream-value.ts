@@ -50,6 +50,8 @@ export interface StreamValue extends KeyValue, StreamCounters {
   /** Macro nodes, as XINFO's radix-tree-keys shows them. */
   readonly nodeCount: number
   readonly groupCount: number
+  /** Only in pages: the first entry's ID, if it is known without a read. */
+  readonly cachedFirstId?: StreamId | undefined
   /** Only in pages: references that its groups have yet to remove. */
   readonly dropped?: DroppedReferences
   noteDropped?(add: (dropped: DroppedReferences) => void): void

@@ -28,6 +28,7 @@ import { copyToPages, copyToRecord, isSmall } from './packed/conversion.js'
 import { HEADER } from './packed/layout.js'
 import { checkPackedStream } from './packed/packed-check.js'
 import { PackedStream } from './packed/packed-stream.js'
+import { streamDueMs } from './policy/due-time.js'
 import type { PolicyRecord } from './policy/policy-record.js'
 import { addPart } from './stream-builder.js'
 import { partsOf } from './stream-parts.js'
@@ -95,6 +96,10 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   get cachedFirstId(): StreamId | undefined {
     return this.#firstId
+  }
+
+  dueAfterWrite(nowMs: number): number {
+    return streamDueMs(this, this.limits!, nowMs, false)
   }
 
   /** Macro nodes, as XINFO's radix-tree-keys shows them. */

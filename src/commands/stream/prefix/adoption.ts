@@ -1,5 +1,6 @@
 // Brings streams in line with the prefix definitions. Only a primary decides to, and journals it as XPREFIXAPPLY.
 
+import { assert } from '../../../base/assert.js'
 import { ID_MIN } from '../../../base/stream-id.js'
 import type { Database, KeyEntry } from '../../../keyspace/keyspace.js'
 import { GROUP, SECTION } from '../../../types/stream/packed/layout.js'
@@ -135,6 +136,7 @@ export function applyProfile(ctx: CommandContext, db: Database, entry: KeyEntry,
   ctx.wake(key, db)
   if (profile !== undefined) enter(db, stream, profile.number)
   else if (stream instanceof PackedStream && stream.hasOwnPolicy) enterAlone(stream)
+  assert(profile === undefined || isBound(ctx, stream, profile), 'an adopted stream has the profile of its key')
   recount(db, key, stream, { nowMs: ctx.nowMs, wake: waitKey => ctx.wake(waitKey, db) })
 }
 

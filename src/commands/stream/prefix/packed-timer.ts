@@ -44,7 +44,10 @@ export function runPackedTimer(ctx: CommandContext, entry: KeyEntry, timer: Time
     throw error
   }
   ctx.keyspace.rows.misses.disarm()
-  if (timer.dueMs !== membership.timerMs) ctx.keyspace.timers.move(timer, timer.dueMs, membership.timerMs)
+  if (timer.dueMs !== membership.timerMs) {
+    ctx.keyspace.timers.move(timer, timer.dueMs, Infinity)
+    ctx.keyspace.timers.ensure(timer, membership.timerMs)
+  }
   settleMember(ctx, entry, { timerMs })
   return Math.max(timerMs, ctx.nowMs)
 }

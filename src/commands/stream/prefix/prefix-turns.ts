@@ -16,7 +16,8 @@ import type { KeyedGroup } from '../delivery/policy-outcome.js'
 import { hasPendingAhead, ReadPlan } from '../delivery/read-plan.js'
 import { NumberedReply } from '../numbered-reply.js'
 import type { Attempt } from '../numbered-reply.js'
-import { withRoom } from '../stream-arguments.js'
+import { afterAcknowledgement } from '../stream-acknowledged.js'
+import { streamIfAny, withRoom } from '../stream-arguments.js'
 import { journalDelivery, reserveOutcomes } from '../stream-outcomes.js'
 import { preloadRead } from '../stream-preload.js'
 import { ID_NEW } from '../stream-read-options.js'
@@ -68,7 +69,16 @@ export class PrefixTurns {
       replies.push(withDelivery ? new NumberedReply(key, slices, this.#attempts) : new EntriesReply(key, slices))
     })
     writeStreamReplies(ctx, replies)
+    if (this.#options.noAck) for (const key of this.#replies.keys()) this.#afterNoAck(key)
     return true
+  }
+
+  /** The stream is looked up again, because the end of its turn may have promoted it. */
+  #afterNoAck(key: string): void {
+    if (this.#ctx.db.findEvenExpired(key)?.quarantined !== false) return
+    const stream = streamIfAny(this.#ctx, key)
+    const group = stream?.group(this.#options.group)
+    if (group !== undefined) afterAcknowledgement(this.#ctx, key, stream!, group, 0)
   }
 
   get #hasRoom(): boolean {

@@ -2,18 +2,15 @@
 // A pass over the keys finds those streams, and writes no other. Tickets and timers are local, so it journals nothing.
 
 import { unlessCorrupt } from '../../../base/errors.js'
-import { idleDueMs } from '../../../types/stream/policy/idle.js'
+import { groupDueMs, streamDueMs } from '../../../types/stream/policy/due-time.js'
 import type { PolicyRecord } from '../../../types/stream/policy/policy-record.js'
 import type { Scalars } from '../../../types/stream/policy/policy-codec.js'
-import { exceedsLimitsAtMs, hasRetention } from '../../../types/stream/policy/retention.js'
-import { RETENTION_DELAY_MS } from '../../../types/stream/policy/stream-policy.js'
 import { differ } from '../../../types/stream/prefix/catalog.js'
 import type { Profile } from '../../../types/stream/prefix/membership.js'
 import { inherit, ownSettings } from '../../../types/stream/prefix/resolve.js'
 import { Stream } from '../../../types/stream/stream-api.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
-import { nextDueMs } from '../stream-schedule-due.js'
 import { profileOf } from './adoption.js'
 import { settleMember } from './settling.js'
 
@@ -78,17 +75,9 @@ function followsProfile(stream: Stream, profile: Profile): boolean {
 /** The timer of a packed stream is derived when it is counted. */
 function lowerTimers(stream: Stream, profile: Profile, nowMs: number): void {
   const policy = stream.policy!
-  if (hasRetention(policy.limits) && stream.length > 0) {
-    policy.wakeAt(Math.max(exceedsLimitsAtMs(stream, policy.limits), nowMs + RETENTION_DELAY_MS))
-  }
-  // MAXBACKLOG may have held back a scheduled entry.
-  policy.wakeAt(Math.max(Math.min(nextDueMs(policy), idleDueMs(stream, nowMs)), nowMs))
+  policy.wakeAt(Math.max(streamDueMs(stream, policy.limits, nowMs, true), nowMs))
   for (const name of profile.groups.keys()) {
     const group = stream.group(name)
-    if (group?.delivery === undefined) continue
-    const { ackWait, consumerTtl } = group.delivery.policy
-    const [oldest] = ackWait === undefined ? [] : group.oldestUnheld(Infinity)
-    if (oldest !== undefined) group.policy!.wakeAt(Math.max(oldest.deliveredMs + ackWait!, nowMs))
-    if (consumerTtl !== undefined && group.consumerCount > 0) group.policy!.wakeAt(nowMs + consumerTtl / 2)
+    group?.delivery?.record.wakeAt(Math.max(groupDueMs(stream, group, group.delivery.policy, nowMs), nowMs))
   }
 }

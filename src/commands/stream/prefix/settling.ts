@@ -5,6 +5,7 @@ import { unlessCorrupt } from '../../../base/errors.js'
 import type { KeyEntry } from '../../../keyspace/keyspace.js'
 import { recount } from '../../../types/stream/prefix/counting.js'
 import type { Findings } from '../../../types/stream/prefix/counting.js'
+import { verifyMember } from '../../../types/stream/prefix/member-check.js'
 import type { CommandContext } from '../../table/context.js'
 import { adoptStream, savePolicies } from './adoption.js'
 
@@ -40,4 +41,5 @@ export function settleMember(ctx: CommandContext, entry: KeyEntry, findings?: Fi
   if (stream.limits?.fsync !== undefined) db.prefixRegistry.needsSync = true
   // XGROUP DESTROY has removed a prefix group, which adoption creates again.
   if (!recount(db, entry.name, stream, ctx, findings)) db.prefixes?.addUnadopted(entry.name)
+  verifyMember(db.prefixRegistry, entry.name, stream, ctx.replaying)
 }

@@ -5,7 +5,6 @@
 import { Packr } from 'msgpackr'
 import { assert } from '../../../base/assert.js'
 import { CorruptionError } from '../../../base/errors.js'
-import type { StreamId } from '../../../base/stream-id.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
 import { StoreObject } from '../../../storage/row.js'
 import type { Rows } from '../../../storage/rows.js'
@@ -39,6 +38,7 @@ import {
   sectionOffset,
   stateOffset,
 } from './layout.js'
+import { findCounter, fitsCounter, NOT_FOUND, readCounter, writeCounter } from './stored-counters.js'
 
 /** The name is the group's, or null for the stream. */
 type StoredState = [name: string | null, state: Scalars, trees: (readonly string[])[]]
@@ -54,15 +54,11 @@ const BUSY_VALUES = [REINDEX_FROM, TRIMMED_FROM, HOLDS_LETTERS, INDEXED_TO, REFR
 interface PoliciesParent {
   readonly rows: Rows
   readonly record: PackedRecord
-  readonly length: number
-  readonly entryBytes: number
-  readonly firstId: StreamId
 }
 
 export class PackedPolicies {
   readonly rows: Rows
   readonly object = NO_OBJECT
-  readonly cachedFirstId = undefined
   /** That of its prefixes; undefined outside all. */
   base: Profile | undefined
   /** The settings in effect; undefined without a prefix and a policy of its own. */
@@ -125,14 +121,6 @@ export class PackedPolicies {
     record.view.setUint32(record.at + HEADER.SHARED_POLICY, 0)
   }
 
-  get length(): number {
-    return this.#parent.length
-  }
-
-  get entryBytes(): number {
-    return this.#parent.entryBytes
-  }
-
   /** Nothing is scheduled, and no group is paused, holds an entry, keeps a route or has work for its timer. */
   get isQuiet(): boolean {
     return !this.#isDirty && (this.#flags & SECTION_FLAG.BUSY) === 0
@@ -160,6 +148,35 @@ export class PackedPolicies {
 
   get policy(): StreamPolicy {
     return (this.#stream ??= new StreamPolicy(this, this.#contentsOf(null, this.profile?.settings)))
+  }
+
+  /** As that of `policy`, without opening it. */
+  counter(name: string): number {
+    if (this.#stream !== undefined) return this.#stream.counter(name)
+    const at = this.#findCounter(name)
+    if (at !== NOT_FOUND) return readCounter(this.#parent.record.bytes, at)
+    return Number(this.#contentsOf(null).state[name] ?? 0)
+  }
+
+  /** As that of `policy`, without opening it. */
+  setCounter(name: string, value: number): void {
+    if (this.#stream !== undefined) return this.#stream.setCounter(name, value)
+    const { record } = this.#parent
+    record.willChange()
+    const at = this.#findCounter(name)
+    if (at !== NOT_FOUND && fitsCounter(record.bytes, at, value)) {
+      this.#stored = undefined
+      return writeCounter(record.bytes, at, value)
+    }
+    const { state, trees } = this.#contentsOf(null)
+    this.markDirty()
+    this.#stored = [[null, { ...state, [name]: value }, [...trees]], ...this.#states.filter(([of]) => of !== null)]
+  }
+
+  #findCounter(name: string): number {
+    const { record } = this.#parent
+    const [start, from, to] = [this.#at, stateOffset(record), sectionBytes(record)]
+    return this.#isDirty || from === to ? NOT_FOUND : findCounter(record.bytes, start + from, start + to, name)
   }
 
   /** Whether the group has a policy, or once had. */
@@ -214,7 +231,9 @@ export class PackedPolicies {
     const states = this.#states.filter(([name]) => !open.has(name))
     for (const [name, policy] of open) {
       const stored = stateOf(name, policy)
-      if (stored[2].length + Object.keys(stored[1]).length > 0) states.push(stored)
+      if (stored[2].length + Object.keys(stored[1]).length === 0) continue
+      // findCounter() looks only at the first state.
+      states.splice(name === null ? 0 : states.length, 0, stored)
     }
     const bytes = states.length === 0 ? NOTHING : packr.pack(states)
     const { record } = this.#parent

@@ -178,11 +178,17 @@ export class PolicyRecord {
     if (unixMs < this.#dueMs) this.#setTimer(unixMs)
   }
 
+  /** The caller knows that the handler would find nothing to do, until wakeAt() is called again. */
+  cancelTimer(): void {
+    this.#setTimer(Infinity)
+  }
+
   /**
    * Runs the handler of the timer that the index has at `indexedMs`, and sets the timer to the time that it returns. A
    * timer with more work queues behind the others that are due. Returns the timer's new time.
    */
   fire(indexedMs: number, nowMs: number, handler: () => number): number {
+    assert(!this.#isPacked, 'only a policy in pages has a timer of its own')
     this.#requestedMs = Infinity
     const nextMs = handler()
     if (indexedMs !== this.#dueMs) this.index?.move(this.#target, indexedMs, Infinity)
@@ -192,14 +198,14 @@ export class PolicyRecord {
 
   /** Enters its timer in an index that is being rebuilt. */
   reindex(): void {
-    this.index?.move(this.#target, Infinity, this.#dueMs)
+    if (this.hasTimer) this.index?.ensure(this.#target, this.#dueMs)
   }
 
   #setTimer(unixMs: number): void {
     const dueMs = unixMs > TIME_MS_MAX ? Infinity : Math.max(Math.ceil(unixMs), 0)
     // Not the owner's markDirty(): moving a timer is not a write to the stream.
     this.#owner.rows.markDirty(this.#owner as PolicyOwner)
-    this.index?.move(this.#target, this.#dueMs, dueMs)
+    this.index?.reschedule(this.#target, this.#dueMs, dueMs)
     this.#dueMs = dueMs
   }
 
@@ -234,7 +240,9 @@ export class PolicyRecord {
   /** Deletes its trees and its timer. */
   drop(): void {
     this.#owner.markDirty()
-    this.#setTimer(Infinity)
+    // A flush may have emptied the index before the owner is freed.
+    this.index?.move(this.#target, this.#dueMs, Infinity)
+    this.#dueMs = Infinity
     for (const tree of this.#trees) tree.clear()
     this.release()
   }

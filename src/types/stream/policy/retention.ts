@@ -7,7 +7,6 @@ import { eachAmong } from '../id-order.js'
 import type { StreamGroup, StreamValue } from '../stream-value.js'
 import { ageMarksOf, marksDueMs, timeOf } from './aging.js'
 import type { ClockSteps } from './clock-steps.js'
-import { expiryOf } from './stream-policy.js'
 import type { StreamSettings } from './stream-policy.js'
 
 /** Removing a prefix reads one page, but each removed page is a record to delete. */
@@ -45,6 +44,11 @@ export function exceedsLimitsAtMs(stream: StreamValue, { maxage, maxlen, maxbyte
   return maxage === undefined ? Infinity : Math.min(expiryOf(stream.firstId, maxage), ageMarksDueMs(stream, maxage))
 }
 
+/** The first Unix ms at which the entry is older than `maxAgeMs`. */
+function expiryOf(id: StreamId, maxAgeMs: number): number {
+  return timeOf(id) + maxAgeMs + 1
+}
+
 /** As marksDueMs(), without opening the policy of a quiet stream. */
 export function ageMarksDueMs(stream: StreamValue, maxAgeMs: number | undefined): number {
   return maxAgeMs === undefined || stream.isQuiet ? Infinity : marksDueMs(stream.policy!, stream.firstId, maxAgeMs)
@@ -58,7 +62,7 @@ export function planRetention(
   cursor?: StreamId,
 ): RetentionStep {
   const excess = excessEntries(stream, limits, steps.before(limits.maxage ?? Infinity, nowMs))
-  const { read, finished } = groupProgress(stream)
+  const [read, finished] = [readCount(stream), finishedCount(stream)]
   const eligible = limits.drop === 'any' ? stream.length : read
   const end = Math.min(excess, eligible)
   const step: RetentionStep = {
@@ -92,13 +96,24 @@ export function planRetention(
   return step
 }
 
+/**
+ * How many entries at the front are beyond a limit, and needed by no group: what the first step of a pass removes.
+ * @param keptMs the earliest time that MAXAGE keeps @throws PageMiss
+ */
+export function finishedExcess(stream: StreamValue, limits: StreamSettings, keptMs: number): number {
+  const excess = excessEntries(stream, limits, keptMs)
+  if (excess === 0) return 0
+  return Math.min(excess, finishedCount(stream), batchSize(stream, PREFIX_ENTRIES_MAX, PREFIX_BYTES_MAX))
+}
+
 /** How many entries at the front are beyond a limit. @param keptMs the earliest time that MAXAGE keeps */
 function excessEntries(
   stream: StreamValue,
   { maxage, maxlen, maxbytes, drop }: StreamSettings,
   keptMs: number,
 ): number {
-  const agedTo = maxage === undefined ? undefined : ageMarksOf(stream.policy!).findLast(({ atMs }) => atMs < keptMs)?.id
+  const mayHaveMarks = maxage !== undefined && !stream.isQuiet
+  const agedTo = mayHaveMarks ? ageMarksOf(stream.policy!).findLast(({ atMs }) => atMs < keptMs)?.id : undefined
   // A work queue keeps its entries before its first group is created, and while that group is being replaced.
   const awaitsGroup = maxlen === 0 && drop !== 'any' && stream.groupCount === 0
   return Math.max(
@@ -109,20 +124,25 @@ function excessEntries(
   )
 }
 
-/** How many entries at the front all groups have looked at, and how many precede all that any of them needs. */
-function groupProgress(stream: StreamValue): { read: number; finished: number } {
-  if (stream.groupCount === 0) return { read: stream.length, finished: stream.length }
+/** How many entries at the front all groups have looked at. */
+function readCount(stream: StreamValue): number {
   let lastRead = ID_MAX
+  for (const group of stream.groups()) if (compareIds(reachOf(group), lastRead) < 0) lastRead = reachOf(group)
+  return stream.length - stream.countAfter(lastRead)
+}
+
+/** How many entries at the front precede all that any group needs. */
+function finishedCount(stream: StreamValue): number {
+  if (stream.groupCount === 0) return stream.length
   let lowWaterMark = ID_MAX
   let firstPending = ID_MAX
   for (const group of stream.groups()) {
-    if (compareIds(reachOf(group), lastRead) < 0) lastRead = reachOf(group)
-    if (compareIds(group.lastDeliveredId, lowWaterMark) < 0) lowWaterMark = group.lastDeliveredId
+    const { lastDeliveredId } = group
+    if (compareIds(lastDeliveredId, lowWaterMark) < 0) lowWaterMark = lastDeliveredId
     const id = group.firstPendingId()
     if (id !== undefined && compareIds(id, firstPending) < 0) firstPending = id
   }
-  const read = stream.length - stream.countAfter(lastRead)
-  return { read, finished: Math.min(stream.length - stream.countAfter(lowWaterMark), stream.rank(firstPending)) }
+  return Math.min(stream.length - stream.countAfter(lowWaterMark), stream.rank(firstPending))
 }
 
 function batchSize(stream: StreamValue, entriesMax: number, bytesMax: number): number {

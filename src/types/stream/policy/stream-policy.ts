@@ -4,7 +4,6 @@
 import type { StreamId } from '../../../base/stream-id.js'
 import { decodeMembership, encodeMembership } from '../prefix/membership.js'
 import type { Membership } from '../prefix/membership.js'
-import { marksDueMs } from './aging.js'
 import type { ItemTree, TreeOwner } from './item-tree.js'
 import type { Scalars } from './policy-codec.js'
 import { PolicyRecord } from './policy-record.js'
@@ -30,10 +29,8 @@ export interface StreamSettings {
 }
 
 export interface PolicyStream extends TreeOwner {
-  readonly length: number
-  readonly entryBytes: number
-  /** The first entry's ID, if it is known without a read. */
-  readonly cachedFirstId: StreamId | undefined
+  /** Only in pages: when the policy's timer may have work after a write. It reads no page. */
+  dueAfterWrite?(nowMs: number): number
 }
 
 /** A retention pass that takes several steps. Unloading the stream starts it over. */
@@ -128,32 +125,12 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
   afterWrite(nowMs: number): boolean {
     this.#written = false
     this.writes++
-    if (!this.released) this.wakeAt(this.#wakeAfterWrite(nowMs))
+    if (!this.released) this.wakeAt(this.#stream.dueAfterWrite!(nowMs))
     return this.limits.fsync !== undefined
-  }
-
-  /** Reads no page, and errs on the early side. */
-  #wakeAfterWrite(nowMs: number): number {
-    if (this.scheduleBlocked) return nowMs
-    const { maxage, maxlen = Infinity, maxbytes, maxbacklog, idlettl } = this.limits
-    const { length, cachedFirstId } = this.#stream
-    const soonMs = nowMs + RETENTION_DELAY_MS
-    if (this.hasIndexedGroups || (idlettl !== undefined && length === 0)) return soonMs
-    if (length > maxlen || (maxbytes !== undefined && this.#stream.entryBytes > maxbytes)) return soonMs
-    // `scheduleBlocked` does not survive unloading.
-    if (maxbacklog !== undefined && this.schedule.count > 0) return soonMs
-    if (maxage === undefined || length === 0) return Infinity
-    if (cachedFirstId === undefined) return soonMs
-    return Math.max(Math.min(expiryOf(cachedFirstId, maxage), marksDueMs(this, cachedFirstId, maxage)), soonMs)
   }
 
   override drop(): void {
     super.drop()
     this.index?.deleteLocation(this.#stream.object.id)
   }
-}
-
-/** The first Unix ms at which the entry is older than `maxAgeMs`. */
-export function expiryOf(id: StreamId, maxAgeMs: number): number {
-  return id.msHi * 2 ** 32 + id.msLo + maxAgeMs + 1
 }

@@ -3,8 +3,10 @@
 //
 // The index is derived data: a timer may be early or stale but never late, and a corrupt index is emptied and rebuilt.
 
+import { assert } from '../../../base/assert.js'
 import { CorruptionError } from '../../../base/errors.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
+import { verifiesCheckpoints } from '../../../storage/checkpoint/snapshot-verifier.js'
 import { getU48, idKey, putU48, Row, StoreObject, Table } from '../../../storage/row.js'
 import type { Rows } from '../../../storage/rows.js'
 import { checkVersion, joinSections, splitSections } from '../row-sections.js'
@@ -19,6 +21,7 @@ const FIXED_BYTES = 8
 const RECORD_BYTES = 256
 const TIMER = { DUE_MS: 0, STREAM: 6, GROUP: 12, BYTES: 18 } as const
 const GENERATION_BYTES = 4
+const IS_VERIFYING = verifiesCheckpoints()
 
 /** The latest time that a timer can have, in the year 10889. */
 export const TIME_MS_MAX = 2 ** 48 - 1
@@ -163,16 +166,33 @@ export class TimerIndex extends Row {
     this.resets++
   }
 
-  /** Infinity stands for no timer, on either side. */
-  move(target: TimerTarget, fromMs: number, toMs: number): void {
-    this.#resetIfCorrupt(() => {
-      this.markDirty()
-      if (toMs !== Infinity) this.#timers.set(timerKey(target, toMs), Buffer.from(target.groupName, 'latin1'))
-      if (fromMs !== Infinity && fromMs !== toMs) this.#timers.delete(timerKey(target, fromMs))
-    })
-    if (toMs >= this.soonestMs) return
-    this.soonestMs = toMs
+  /** Infinity stands for no timer, on either side. False if there was none at `fromMs`. */
+  move(target: TimerTarget, fromMs: number, toMs: number): boolean {
+    assert(toMs >= 0, 'a timer has a time')
+    this.markDirty()
+    const wasSet = fromMs === Infinity || this.#remove(target, fromMs)
+    if (toMs !== Infinity) this.ensure(target, toMs)
+    return wasSet
+  }
+
+  /** As move(), for the owner of a timer, which has stored that it is set for `fromMs`. */
+  reschedule(target: TimerTarget, fromMs: number, toMs: number): void {
+    const wasSet = this.move(target, fromMs, toMs)
+    // A run that fails or has to wait moves a due timer without its owner.
+    if (IS_VERIFYING) assert(wasSet || fromMs <= this.#latestMs || this.#incomplete, 'the index loses no timer')
+  }
+
+  /** Sets a timer that may be set already. */
+  ensure(target: TimerTarget, dueMs: number): void {
+    this.markDirty()
+    this.#resetIfCorrupt(() => this.#timers.set(timerKey(target, dueMs), target.groupName))
+    if (dueMs >= this.soonestMs) return
+    this.soonestMs = dueMs
     this.onSooner?.()
+  }
+
+  #remove(target: TimerTarget, dueMs: number): boolean {
+    return this.#resetIfCorrupt(() => this.#timers.delete(timerKey(target, dueMs))) === true
   }
 
   /** The first `max` timers that are due at `fromMs` or later, and the time of the one after them. */

@@ -1,15 +1,17 @@
 // Keeps a stream's tickets, its share of the totals and, if it is packed, its timer in step with its contents.
 
+import { assert } from '../../../base/assert.js'
 import { CorruptionError, unlessCorrupt } from '../../../base/errors.js'
 import { PackedStream } from '../packed/packed-stream.js'
+import { packedDueMs } from '../policy/due-time.js'
 import { packedTimer, TIME_MS_MAX } from '../policy/timer-index.js'
-import type { StreamLocation, TimerIndex } from '../policy/timer-index.js'
+import type { TimerIndex, TimerTarget } from '../policy/timer-index.js'
 import type { StreamValue } from '../stream-value.js'
 import { MARK_COUNT_MAX, NO_MARK, NO_PROFILE, uncounted } from './membership.js'
-import type { Mark, Membership, Profile } from './membership.js'
+import type { Mark, Profile } from './membership.js'
 import type { PrefixRegistry } from './prefix-registry.js'
 import type { PrefixSpace } from './prefix-space.js'
-import { HOLDS_LETTERS, readyAtMs, timerDueMs } from './readiness.js'
+import { HOLDS_LETTERS, readyAtMs } from './readiness.js'
 import { PARKED } from './ready-queue.js'
 import type { ReadyQueue } from './ready-queue.js'
 
@@ -45,7 +47,9 @@ const SETTLED_GROUPS_MAX = 8
 /** After its adoption; the stream is not counted. */
 export function enter(db: StreamDatabase, stream: StreamValue, number: number): void {
   const registry = db.prefixRegistry
-  const profile = registry.profiles.get(number)!
+  const profile = registry.profiles.get(number)
+  assert(profile !== undefined, 'a stream adopts a profile of the registry')
+  assert(stream.membership?.isCounted !== true, 'a stream is counted once')
   registry.markDirty()
   profile.streams++
   for (const id of profile.queues) registry.queues.get(id)!.count(1, 0, 0)
@@ -58,7 +62,7 @@ export function leave(db: StreamDatabase, key: string, { membership, record }: S
   if (membership?.isCounted !== true) return
   if (record === undefined) db.noteSettled(key, false)
   const registry = db.prefixRegistry
-  moveTimer(db, key, membership, 0, 0)
+  if (membership.timer !== 0) db.timers.move(timerOf(db, key, membership.timer), membership.timerMs, Infinity)
   const profile = registry.profiles.get(membership.profile)
   if (profile === undefined) return
   registry.markDirty()
@@ -101,7 +105,7 @@ export function recount(
     if (marks === membership.marks) marks = marks.slice()
     ;(marks as Mark[])[i] = mark
   }
-  const wantedMs = stream instanceof PackedStream ? (found.timerMs ?? timerDueMs(stream, profile, at.nowMs)) : Infinity
+  const wantedMs = stream instanceof PackedStream ? (found.timerMs ?? packedDueMs(stream, profile, at.nowMs)) : Infinity
   // As every timer it is a lower bound, which only a run raises.
   if (wantedMs > TIME_MS_MAX) timerMs = timer = 0
   else if (timer === 0 || found.timerMs !== undefined || Math.max(wantedMs, at.nowMs) < timerMs) {
@@ -109,7 +113,7 @@ export function recount(
     timerMs = Math.ceil(Math.max(wantedMs, at.nowMs))
   }
   const hasMoved = timer !== membership.timer || timerMs !== membership.timerMs
-  if (hasMoved) moveTimer(db, key, membership, timer, timerMs)
+  if (hasMoved) moveTimer(db, key, stream, timer, timerMs)
   if (hasMoved || marks !== membership.marks) {
     stream.setMembership({ profile: membership.profile, isCounted: true, timer, timerMs, marks })
   }
@@ -194,16 +198,23 @@ function isDue({ dueMs }: Mark, { nowMs }: Recount): boolean {
   return dueMs <= nowMs
 }
 
-function moveTimer(db: StreamDatabase, key: string, before: Membership, timer: number, timerMs: number): void {
-  if (before.timer === 0 && timer === 0) return
-  const location: StreamLocation = { generation: db.generationNumber, key }
-  const fromMs = before.timer === 0 ? Infinity : before.timerMs
-  db.timers.move(packedTimer(timer || before.timer, location), fromMs, timer === 0 ? Infinity : timerMs)
+function moveTimer(db: StreamDatabase, key: string, stream: StreamValue, timer: number, timerMs: number): void {
+  const before = stream.membership!
+  const target = timerOf(db, key, timer || before.timer)
+  const [fromMs, toMs] = [before.timer === 0 ? Infinity : before.timerMs, timer === 0 ? Infinity : timerMs]
+  if (stream.record !== undefined) db.timers.reschedule(target, fromMs, toMs)
+  // A rebuild of the index leaves out the timer that a promoted stream had.
+  else db.timers.move(target, fromMs, toMs)
+}
+
+function timerOf(db: StreamDatabase, key: string, number: number): TimerTarget {
+  return packedTimer(number, { generation: db.generationNumber, key })
 }
 
 /** Enters the timer of a packed stream in an index that is being rebuilt. */
 export function reindexTimer(db: StreamDatabase, key: string, { membership }: StreamValue): void {
-  if (membership?.isCounted === true) moveTimer(db, key, uncounted(0), membership.timer, membership.timerMs)
+  if (membership?.isCounted !== true || membership.timer === 0) return
+  db.timers.ensure(timerOf(db, key, membership.timer), membership.timerMs)
 }
 
 /** The queues are derived, and their callers are in the middle of a change. */

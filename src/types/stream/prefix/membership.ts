@@ -1,6 +1,7 @@
 // What a stream stores about its place under prefixes. It is derived and local, like a timer: no journal, digest or
 // export has it. Layout: docs/format/prefixes.md.
 
+import { assert } from '../../../base/assert.js'
 import type { GroupPolicy } from '../delivery/group-policy.js'
 import type { Scalars } from '../policy/policy-codec.js'
 
@@ -77,6 +78,7 @@ export function readMembership(profile: number, view: DataView, at: number): Mem
 
 /** All but the profile. */
 export function writeMembership({ isCounted, timer, timerMs, marks }: Membership, view: DataView, at: number): void {
+  assert(isCounted || timer + marks.length === 0, 'only a counted stream has a timer or marks')
   view.setUint8(at + MEMBERSHIP.COUNTED, Number(isCounted))
   view.setUint8(at + MEMBERSHIP.MARKS, marks.length)
   setU48(view, at + MEMBERSHIP.TIMER, timer)

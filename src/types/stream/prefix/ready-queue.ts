@@ -2,6 +2,7 @@
 // Streams join at the end and leave at the front, so the pages in use are few however long the queue is. The newest
 // tickets wait in the meta row instead, so readers that keep up touch no page at all.
 
+import { assert } from '../../../base/assert.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import { getU48, putU48 } from '../../../storage/row.js'
 import { ItemTree } from '../policy/item-tree.js'
@@ -96,6 +97,7 @@ export class ReadyQueue {
 
   /** Returns the number of the new ticket. */
   add(key: string, dueMs: number, nowMs: number): number {
+    assert(dueMs >= 0 && dueMs <= PARKED, 'a ticket has a time that fits its key')
     this.#owner.markDirty()
     const number = ++this.#lastTicket
     if (dueMs !== 0) this.#put(number, dueMs, dueMs === PARKED ? nowMs : dueMs, key)

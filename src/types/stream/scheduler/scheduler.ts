@@ -34,7 +34,7 @@ const LaneSection = { InFlight: 0, Waiting: 1 } as const
 export const Section = { Retry: 0, Held: 1, Unread: 2 } as const
 
 /** An entry that is neither held nor unread is in flight, or unknown if it has no route either. */
-interface EntryState {
+export interface EntryState {
   readonly hold: Hold | undefined
   readonly isUnread: boolean
   readonly route: Route
@@ -318,7 +318,7 @@ function laneSectionOf({ hold, isUnread }: EntryState): number {
 }
 
 /** Undefined for an entry that needs more than its turn. */
-function sectionOf({ hold, isUnread }: EntryState): number | undefined {
+export function sectionOf({ hold, isUnread }: EntryState): number | undefined {
   if (isUnread) return Section.Unread
   return hold?.queue === Queue.Due ? Section.Retry : hold?.queue === Queue.New ? Section.Held : undefined
 }

@@ -4,6 +4,7 @@
 // limits when it last changed. A limit or ORDERBY only suspends a turn: the sub-queue comes back to the same place,
 // with what it had left. Everything here follows from journaled changes and their time alone.
 
+import { assert } from '../../../base/assert.js'
 import type { GroupPolicy } from '../delivery/group-policy.js'
 import type { ItemTree } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
@@ -131,6 +132,7 @@ export class Tenants {
 
   /** A member has left a sub-queue to be delivered. @param tenant from change() */
   served(tenant: Tenant, levelName: string): void {
+    assert(this.#changed?.get(tenant.key) === tenant, 'flush() stores a tenant that was served')
     const level = tenant.level(levelName)
     if (++level.served < this.#weights.of(tenant.key) && (level.count > 0 || this.#isHeldBack(tenant))) return
     level.served = 0
@@ -145,6 +147,7 @@ export class Tenants {
 
   /** Takes tokens from its bucket. @param tenant from change() */
   charge(tenant: Tenant, tokens: number, nowMs: number): void {
+    assert(this.#changed?.get(tenant.key) === tenant, 'flush() stores a tenant that was charged')
     const { rate } = this.#limits.of(tenant.key)
     tenant.used = rate === undefined ? 0 : usedAt(tenant, rate, nowMs) + tokens
     tenant.usedAtMs = nowMs
@@ -156,6 +159,10 @@ export class Tenants {
     this.charge(tenant, 0, nowMs)
     this.#setRefill(tenant, 0)
     if (own?.pausedUntil !== undefined && own.pausedUntil <= nowMs) this.#limits.set({ ...own, pausedUntil: undefined })
+  }
+
+  get isFlushed(): boolean {
+    return this.#changed === undefined
   }
 
   flush(): void {

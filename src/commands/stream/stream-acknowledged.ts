@@ -1,0 +1,52 @@
+// What the policies of a stream do in the command that acknowledges its entries, so that no timer has to run for them.
+// Only a primary decides to trim. Replay and replicas find the trim among the command's effects.
+
+import { groupDueMs, streamDueMs } from '../../types/stream/policy/due-time.js'
+import { hasRetention } from '../../types/stream/policy/retention.js'
+import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
+import type { CommandContext } from '../table/context.js'
+import { awaitsCheck } from './prefix/unchecked.js'
+import { trimFinished } from './stream-retention.js'
+
+/** A stream with more entries than these and the acknowledged ones is trimmed in batches, by its timer. */
+const OTHER_ENTRIES_MAX = 256
+/** A trim asks every group what it needs. */
+const GROUPS_MAX = 8
+
+/**
+ * As the last change of a command, after its reply.
+ * @param count the entries that the group has finished; 0 if the caller has not counted them
+ */
+export function afterAcknowledgement(
+  ctx: CommandContext,
+  key: string,
+  stream: StreamValue,
+  group: StreamGroup,
+  count: number,
+): void {
+  const { limits } = stream
+  if (limits === undefined || ctx.replaying) return
+  const isCheap = stream.length - count <= OTHER_ENTRIES_MAX && stream.groupCount <= GROUPS_MAX
+  if (isCheap && hasRetention(limits) && stream.length > 0 && mayTrim(ctx, key)) trimFinished(ctx, key, stream, limits)
+  // The timer of a packed stream is derived when the command ends.
+  if (stream.record === undefined) cancelIdleTimers(stream, group, ctx.nowMs)
+}
+
+/** Whether the stream's timer could trim it now, without an adoption first. */
+function mayTrim(ctx: CommandContext, key: string): boolean {
+  const { db, server } = ctx
+  if (server.timers?.mayRun !== true || !db.mayChange(key)) return false
+  return db.prefixes?.mayBeOutdated(key) !== true && !awaitsCheck(ctx, key)
+}
+
+/** Of a paged stream and its group. It reads no page of theirs. */
+function cancelIdleTimers(stream: StreamValue, group: StreamGroup, nowMs: number): void {
+  const { delivery } = group
+  if (delivery?.record.hasTimer === true && group.pendingCount === 0 && !delivery.isIndexed) {
+    if (groupDueMs(stream, group, delivery.policy, nowMs) === Infinity) delivery.record.cancelTimer()
+  }
+  const policy = stream.policy!
+  // The trees hold scheduled entries and receipts, whose times only a read could tell.
+  if (!policy.hasTimer || policy.trees.some(({ count }) => count > 0)) return
+  if (streamDueMs(stream, policy.limits, nowMs, false) === Infinity) policy.cancelTimer()
+}
