@@ -101,7 +101,7 @@ export class Keyspace {
     this.directoryMemory = this.#context.memory
     this.cleaner = options.rows.packed && new BlockCleaner(this.#context, options.rows.packed)
     this.libraries = new Libraries(options.rows)
-    this.timers = TimerIndex.attach(options.rows)
+    this.timers = TimerIndex.attach(options.rows, () => this.nowMs)
     this.prefixes = PrefixRegistry.attach(options.rows)
     this.nowMs = options.clock.nowMs()
     this.#map = new DatabaseMap(options.rows, options.databases)

@@ -18,6 +18,8 @@ export interface Rows {
   readonly takesDeltas?: boolean
   /** Call before a dirty row changes without markDirty(): a running checkpoint takes it as it is now. */
   capture?(row: Row): void
+  /** Sets the one function that runs right before each snapshot point. It may still change rows for that checkpoint. */
+  beforeSnapshot?(prepare: () => void): void
   /** Without it, every value has rows of its own. */
   readonly packed?: PackedStore | undefined
   /** A new id for an object or a tree; never given out twice in a data directory. */

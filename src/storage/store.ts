@@ -314,6 +314,10 @@ export class Store implements Rows {
     return this.disk.fault === undefined && !this.disk.reserve.frugal
   }
 
+  beforeSnapshot(prepare: () => void): void {
+    this.#dirty.prepareSnapshot = prepare
+  }
+
   capture(row: Row): void {
     this.#dirty.capture(row)
   }

@@ -36,6 +36,8 @@ export class DirtyRows {
   discardedBytes = 0
   /** What paged values of any type have lost in this epoch. Infinity after a drop, whose size is not known. */
   freedBytes = 0
+  /** See Rows.beforeSnapshot. */
+  prepareSnapshot: (() => void) | undefined = undefined
   #list = new LongList<Row>()
   /** The snapshot whose rows are not all encoded yet. */
   #encoding: CheckpointSnapshot | undefined
@@ -89,6 +91,7 @@ export class DirtyRows {
 
   /** Ends the epoch. The snapshot before must have been finished or given back. */
   takeSnapshot(): CheckpointSnapshot {
+    this.prepareSnapshot?.()
     const snapshot = new CheckpointSnapshot(this.epoch, this.#list, this.bytes)
     this.epoch++
     this.#list = new LongList()

@@ -1,7 +1,10 @@
 // The timers of all streams and groups, ordered by due time, and the key of each stream that has a policy. Both are
 // paged trees that checkpoints write together with the streams. See docs/internals/timers.md.
 //
-// The index is derived data: a timer may be early or stale but never late, and a corrupt index is emptied and rebuilt.
+// A timer that is due soon stays in memory until the next checkpoint, so one that is removed in time touches no page.
+//
+// Invariants: (1) a timer may be early or stale but never late; (2) no timer is only in memory at the snapshot point of
+// a checkpoint, and replay sets those that came later. The index is derived, so a corrupt one is emptied and rebuilt.
 
 import { assert } from '../../../base/assert.js'
 import { CorruptionError } from '../../../base/errors.js'
@@ -11,6 +14,8 @@ import { getU48, idKey, putU48, Row, StoreObject, Table } from '../../../storage
 import type { Rows } from '../../../storage/rows.js'
 import { checkVersion, joinSections, splitSections } from '../row-sections.js'
 import { ItemTree } from './item-tree.js'
+import { compareTimers, NearTimers } from './near-timers.js'
+import type { Timer, TimerTarget } from './near-timers.js'
 
 const RECORD_KEY = Buffer.from('timers')
 const WHAT = 'the timer index'
@@ -21,21 +26,16 @@ const FIXED_BYTES = 8
 const RECORD_BYTES = 256
 const TIMER = { DUE_MS: 0, STREAM: 6, GROUP: 12, BYTES: 18 } as const
 const GENERATION_BYTES = 4
+/** A later timer is stored at once. Such times may lie on many cold pages, which would delay a checkpoint. */
+const NEAR_MS = 3_600_000
+/** When memory has too many timers, so many of them are stored together. */
+const SPILLED_AT_ONCE = 64
 const IS_VERIFYING = verifiesCheckpoints()
 
 /** The latest time that a timer can have, in the year 10889. */
 export const TIME_MS_MAX = 2 ** 48 - 1
 
-export interface TimerTarget {
-  readonly streamId: number
-  /** The group's object id; 0 for the stream's own timer. */
-  readonly groupId: number
-  readonly groupName: string
-}
-
-export interface Timer extends TimerTarget {
-  readonly dueMs: number
-}
+export type { Timer, TimerTarget }
 
 export interface StreamLocation {
   /** Of the key directory; it follows SWAPDB and FLUSHDB. */
@@ -77,15 +77,21 @@ export class TimerIndex extends Row {
   #latestMs = 0
   #timers = new ItemTree(this)
   #locations = new ItemTree(this)
+  #near = new NearTimers()
+  /** Gives the Unix ms of the running command. Undefined where every timer is stored at once. */
+  #nowMs: (() => number) | undefined
 
   constructor(readonly rows: Rows) {
     super()
   }
 
   /** Creates the index in which the streams of `rows` keep their timers. */
-  static attach(rows: Rows): TimerIndex {
+  static attach(rows: Rows, nowMs: () => number): TimerIndex {
     const index = new TimerIndex(rows)
     indexes.set(rows, index)
+    if (rows.beforeSnapshot === undefined) return index
+    rows.beforeSnapshot(() => rows.misses.suspended(() => index.#spill(Infinity)))
+    index.#nowMs = nowMs
     return index
   }
 
@@ -120,7 +126,12 @@ export class TimerIndex extends Row {
   }
 
   get timerCount(): number {
-    return this.#timers.count
+    return this.#timers.count + this.#near.count
+  }
+
+  /** The timers that are not in the paged tree. */
+  get nearCount(): number {
+    return this.#near.count
   }
 
   get streamCount(): number {
@@ -162,6 +173,7 @@ export class TimerIndex extends Row {
     this.markDirty()
     this.#timers.clear()
     this.#locations.clear()
+    this.#near = new NearTimers()
     this.#incomplete = true
     this.resets++
   }
@@ -171,7 +183,10 @@ export class TimerIndex extends Row {
     assert(toMs >= 0, 'a timer has a time')
     this.markDirty()
     const wasSet = fromMs === Infinity || this.#remove(target, fromMs)
-    if (toMs !== Infinity) this.ensure(target, toMs)
+    if (toMs === Infinity) return wasSet
+    if (!this.#isNear(toMs) || !this.#near.add(target, toMs)) this.ensure(target, toMs)
+    while (this.#near.isOverfull) this.#spill(SPILLED_AT_ONCE)
+    this.#noteDue(toMs)
     return wasSet
   }
 
@@ -184,36 +199,56 @@ export class TimerIndex extends Row {
 
   /** Sets a timer that may be set already. */
   ensure(target: TimerTarget, dueMs: number): void {
-    this.markDirty()
-    this.#resetIfCorrupt(() => this.#timers.set(timerKey(target, dueMs), target.groupName))
+    if (!this.#near.has(target, dueMs)) this.#store(target, dueMs)
+    this.#noteDue(dueMs)
+  }
+
+  #isNear(dueMs: number): boolean {
+    // On a disk that is nearly full, the cost of the next checkpoint must be known beforehand.
+    return this.#nowMs !== undefined && dueMs <= this.#nowMs() + NEAR_MS && this.rows.takesDeltas === true
+  }
+
+  #noteDue(dueMs: number): void {
     if (dueMs >= this.soonestMs) return
     this.soonestMs = dueMs
     this.onSooner?.()
   }
 
   #remove(target: TimerTarget, dueMs: number): boolean {
+    if (this.#near.delete(target, dueMs)) return true
     return this.#resetIfCorrupt(() => this.#timers.delete(timerKey(target, dueMs))) === true
+  }
+
+  #store(target: TimerTarget, dueMs: number): void {
+    this.markDirty()
+    this.#resetIfCorrupt(() => this.#timers.set(timerKey(target, dueMs), target.groupName))
+  }
+
+  /** Moves up to `max` timers from memory into the tree. */
+  #spill(max: number): void {
+    for (const timer of this.#near.takeLatest(max)) this.#store(timer, timer.dueMs)
   }
 
   /** The first `max` timers that are due at `fromMs` or later, and the time of the one after them. */
   due(nowMs: number, max: number, fromMs = 0): { timers: Timer[]; nextMs: number } {
+    const stored = this.#resetIfCorrupt(() => this.#firstStored(nowMs, max + 1, fromMs)) ?? []
+    const first = stored.concat(this.#near.first(nowMs, max + 1, fromMs)).sort(compareTimers)
+    const timers = first.slice(0, max).filter(({ dueMs }) => dueMs <= nowMs)
+    if (fromMs === 0) this.soonestMs = first.at(0)?.dueMs ?? Infinity
+    return { timers, nextMs: first.at(timers.length)?.dueMs ?? Infinity }
+  }
+
+  /** As NearTimers.first(), in the tree. */
+  #firstStored(nowMs: number, max: number, fromMs: number): Timer[] {
     const timers: Timer[] = []
     const from = Buffer.allocUnsafe(TIMER.STREAM)
     putU48(from, TIMER.DUE_MS, fromMs)
-    let nextMs = Infinity
-    this.#resetIfCorrupt(() => {
-      for (const { key, value } of this.#timers.from(from)) {
-        const dueMs = getU48(key, TIMER.DUE_MS)
-        if (dueMs > nowMs || timers.length === max) {
-          nextMs = dueMs
-          break
-        }
-        const [streamId, groupId] = [getU48(key, TIMER.STREAM), getU48(key, TIMER.GROUP)]
-        timers.push({ dueMs, streamId, groupId, groupName: value.latin1Slice() })
-      }
-    })
-    if (fromMs === 0) this.soonestMs = timers.at(0)?.dueMs ?? nextMs
-    return { timers, nextMs }
+    for (const { key, value } of this.#timers.from(from)) {
+      const dueMs = getU48(key, TIMER.DUE_MS)
+      const [streamId, groupId] = [getU48(key, TIMER.STREAM), getU48(key, TIMER.GROUP)]
+      if (timers.push({ dueMs, streamId, groupId, groupName: value.latin1Slice() }) === max || dueMs > nowMs) break
+    }
+    return timers
   }
 
   locationOf({ streamId, groupName }: TimerTarget): StreamLocation | undefined {
@@ -287,6 +322,7 @@ export class TimerIndex extends Row {
     const fixed = Buffer.alloc(FIXED_BYTES)
     fixed.set([VERSION, this.#incomplete ? 1 : 0])
     putU48(fixed, LATEST_MS_AT, this.#latestMs)
+    assert(this.#near.count === 0, 'a checkpoint stores every timer')
     return joinSections(fixed, [this.#timers.encodeRoot(), this.#locations.encodeRoot()])
   }
 
