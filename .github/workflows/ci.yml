@@ -27,4 +27,5 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - run: .ci/run
+      # The container's own file system is overlayfs, which refuses RWF_NOWAIT.
+      - run: TMPDIR="$RUNNER_TEMP" .ci/run

@@ -128,6 +128,8 @@ export class BlockedCommands {
     host.keyspace.lookups.begin()
     try {
       served = waiter.wait.serve(context, key)
+      const miss = host.keyspace.rows.misses.takeSuspension()
+      if (miss !== undefined) throw miss
     } catch (error) {
       if (error instanceof PageMiss) {
         served = 'later'

@@ -18,7 +18,7 @@ import { ExecContext } from './context.js'
 import type { ContextParts } from './context.js'
 import { ColdReads } from './scheduler/cold-reads.js'
 import { ColdWakeups } from './scheduler/cold-wakeups.js'
-import { preloadDeclared } from './scheduler/declared-keys.js'
+import { preloadDeclared, requestRecords } from './scheduler/declared-keys.js'
 import { CommandClock } from './command-clock.js'
 import type { Deadlines } from './scheduler/deadlines.js'
 import type { ExecutorParts } from './executor-parts.js'
@@ -218,31 +218,48 @@ export class CommandRunner implements ContextParts {
     context.begin()
     this.keyspace.releaseCursors()
     const position = session.reply.position
+    let miss: PageMiss | undefined
     try {
-      if (command.runsCommands) preloadDeclared(this.keyspace, session, command, request)
-      if (this.#monitors.size > 0) {
-        // A monitor would see the commands of an aborted script twice.
-        if (command.runsCommands) this.keyspace.rows.misses.disarm()
-        this.#monitors.before(session, command, request)
-      }
-      if (this.keyspace.hasQuarantined) refuseQuarantined(this.keyspace, command, request, context.db.index)
-      if ((command.flags & Flag.Write) !== 0) context.reserveRequest()
-      command.perform(context, request)
-      context.settle(false)
+      miss = this.#perform(command, session, request)
     } catch (error) {
-      if (error instanceof PageMiss) {
-        if (session.isScript) session.reply.truncate(position)
-        else this.cold.missed(session, command, request, error, position)
-        return error
+      if (error instanceof PageMiss) miss = error
+      else {
+        this.failures.answer(error, session, position, command.name, request)
+        fenceIfTorn(this.keyspace, error, command, request, context.db.index)
+        context.settle(true)
       }
-      this.failures.answer(error, session, position, command.name, request)
-      fenceIfTorn(this.keyspace, error, command, request, context.db.index)
-      context.settle(true)
+    }
+    this.keyspace.rows.buffers.close()
+    if (miss !== undefined) {
+      if (session.isScript) session.reply.truncate(position)
+      else this.cold.missed(session, command, request, miss, position)
+      return miss
     }
     if (!command.isData) this.tick.interruptRun()
     if (this.tracking.active) this.tracking.remember(session, command, request)
     if (this.#monitors.size > 0) this.#monitors.after(session, command, request)
     return stats.totalErrorReplies - context.caughtErrors > errors
+  }
+
+  /** Returns the miss of a command that has requested its rows first. @throws PageMiss from any other */
+  #perform(command: CommandEntry, session: ClientSession, request: Request): PageMiss | undefined {
+    const { context, keyspace } = this
+    const { misses, buffers } = keyspace.rows
+    const unread = misses.isCold && misses.armed ? requestRecords(context.db, command, request) : undefined
+    if (unread !== undefined) return unread
+    if (command.runsCommands) preloadDeclared(keyspace, session, command, request)
+    if (this.#monitors.size > 0) {
+      // A monitor would see the commands of an aborted script twice.
+      if (command.runsCommands) misses.disarm()
+      this.#monitors.before(session, command, request)
+    }
+    if (keyspace.hasQuarantined) refuseQuarantined(keyspace, command, request, context.db.index)
+    if ((command.flags & Flag.Write) !== 0) context.reserveRequest()
+    if (command.isData) buffers.open((command.flags & Flag.ReadOnly) !== 0)
+    command.perform(context, request)
+    const miss = misses.takeSuspension()
+    if (miss === undefined) context.settle(false)
+    return miss
   }
 
   /** Runs work that no command asked for, such as the expire cycle; what it changes by side effects is one record. */

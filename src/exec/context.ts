@@ -307,6 +307,7 @@ export class ExecContext implements CommandContext {
 
   stream(rest: LongReply): void {
     assert(this.mayStream, 'only a command that may stream does')
+    this.keyspace.rows.buffers.abandon()
     this.#parts.streams.begin(this.session, rest, this.request.detach())
   }
 

@@ -143,6 +143,12 @@ export class Generation implements LookupHost {
     )
   }
 
+  /** The value of such a key, if it is in memory. Opens nothing. */
+  openValueAt(bytes: Buffer, from: number, length: number): KeyValue | undefined {
+    const ref = this.directory.findBytes(hashBytes(bytes, from, length), bytes, from, length)
+    return ref === NO_RECORD ? undefined : this.openEntry(ref)?.openValue
+  }
+
   /** Where the record of such a key lies, if it is packed and not in memory. Opens nothing. */
   storedRecord(bytes: Buffer, from: number, length: number): RowRef | undefined {
     const { records } = this.directory
@@ -255,6 +261,7 @@ export class Generation implements LookupHost {
     records.setOpen(entry.ref, false)
     records.set(entry.ref, Field.Stamp, entry.stamp)
     records.setReloadHint(entry.ref, entry.reloadHint)
+    if (entry.isReadOnce) this.packed.evict(entry.ref)
     return true
   }
 

@@ -41,6 +41,8 @@ export class KeyEntry implements RecordOwner {
   stamp = 0
   /** See OpenKeys. */
   openIndex = 0
+  /** Its packed record was loaded for a first read, and leaves memory when the key is closed, unless it has changed. */
+  isReadOnce = false
   isOpen = true
   removed = false
   /** See KeyValue.reloadHint; meaningful while the value is not loaded. Of a stream it is a StoredWork. */

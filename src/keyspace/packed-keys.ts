@@ -43,6 +43,7 @@ export class PackedKeys implements RecordOwner {
   /** @throws PageMiss, CorruptionError */
   open(entry: KeyEntry): PackedRecord {
     const wasResident = this.#records.has(entry.ref, Mark.Resident)
+    entry.isReadOnce = !wasResident && this.#isFirstRead(entry)
     const record = this.#store.open(this.#residentCell(entry.ref), wasResident)
     if (this.#isVerifying) record.watch()
     record.owner = entry
@@ -119,6 +120,13 @@ export class PackedKeys implements RecordOwner {
     key.expireAtMs = this.#directory.expiries.get(ref)
     key.fieldsExpireAtMs = this.#directory.fieldExpiries.get(ref)
     this.#records.borrowName(ref, key)
+  }
+
+  #isFirstRead({ ref, generation }: KeyEntry): boolean {
+    const { buffers, misses, cache } = generation.rows
+    if (!buffers.isReadOnly) return false
+    const { block, place, length } = this.#records.stored(ref)
+    return !misses.recent.isRepeated(~block, place, length, cache.bytesMax)
   }
 
   #residentCell(ref: RecordRef): Cell {

@@ -3,9 +3,9 @@
 // other.
 
 import type { Clock } from '../base/clock.js'
-import { CorruptionError } from '../base/errors.js'
-import { nameOf, PageMiss } from '../storage/cache/page-misses.js'
+import { unlessCorrupt } from '../base/errors.js'
 import type { RowRef } from '../storage/cache/page-misses.js'
+import { Retry } from '../storage/cache/retry.js'
 import type { Database, Keyspace } from './keyspace.js'
 
 const KEYS_PER_STEP = 64
@@ -48,23 +48,13 @@ export function* packDrainedStreams(keyspace: Keyspace, clock: Clock): Steps<voi
 
 /** False if the value is in use. */
 function* packKey(keyspace: Keyspace, db: Database, name: string): Steps<boolean> {
-  const { misses } = keyspace.rows
-  const arrived = new Set<string>()
-  for (;;) {
+  const retry = new Retry(Infinity)
+  for (let isDone = true; ;) {
     yield
-    let miss: PageMiss
-    misses.arm(arrived)
-    try {
-      keyspace.releaseCursors()
-      return db.pack(name)
-    } catch (error) {
-      if (error instanceof CorruptionError) return true
-      if (!(error instanceof PageMiss)) throw error
-      miss = error
-    } finally {
-      misses.disarm()
-    }
-    for (const row of miss.rows) arrived.add(nameOf(row))
+    keyspace.releaseCursors()
+    const miss = retry.attempt(keyspace.rows.misses, () => void (isDone = unlessCorrupt(() => db.pack(name), true)))
+    if (miss === undefined) return isDone
+    retry.missed(miss.rows)
     if (miss.rows.length > 0) yield miss.rows
   }
 }

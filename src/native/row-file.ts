@@ -17,6 +17,7 @@ export interface RowFileAddon {
   ): unknown
   rowFileRead(handle: unknown, key: Buffer, target: Buffer, mayWait: 0 | 1): number | undefined
   rowFileSubmit(handle: unknown, key: Buffer, target: Buffer, kind: number, id: number): number
+  rowFileReadsWithoutWaiting(handle: unknown): number
   rowFileClose(handle: unknown): void
 }
 
@@ -59,8 +60,11 @@ export interface RowFile {
   read(query: RowQuery, target: Buffer, mayWait: boolean): number
   /** As read(), on another thread. `done` is called in a later iteration, unless the file is closed first. */
   submit(query: RowQuery, target: Buffer, done: ReadDone): void
-  /** Asks the kernel to prefetch a row, or without a key the whole tree. `done` as for submit(). */
-  readAhead(tree: Tree, key: Buffer | undefined, done: () => void): void
+  /**
+   * Asks the kernel to prefetch a row, or for an empty key the whole tree. `done` as for submit().
+   * @param bytes the length of a part
+   */
+  readAhead(query: RowQuery, bytes: number, done: () => void): void
   close(): void
 }
 
@@ -74,7 +78,7 @@ export interface RowFileOptions {
 
 const JobKind = { Read: 0, ReadAhead: 1, ReadTreeAhead: 2 } as const
 /** Layout of ControlBlock in native/src/storage/row_file_binding.cc, in doubles. */
-const CONTROL = { TRANSACTION: 0, ROOT: 1, FLAGS: 2, FROM: 3, COMPLETIONS: 4 } as const
+const CONTROL = { TRANSACTION: 0, ROOT: 1, FLAGS: 2, FROM: 3, BYTES: 4, COMPLETIONS: 5 } as const
 const COMPLETION = { ID: 0, RESULT: 1, US: 2, WORDS: 3 } as const
 const COMPLETIONS_MAX = 256
 const NOTHING = Buffer.alloc(0)
@@ -96,6 +100,11 @@ export class NativeRowFile implements RowFile {
     }
   }
 
+  /** Whether the file system takes RWF_NOWAIT. Without that, read() finds nothing cached. */
+  get readsWithoutWaiting(): boolean {
+    return addon.rowFileReadsWithoutWaiting(this.#handle) === 1
+  }
+
   read({ tree, key, flags, from }: RowQuery, target: Buffer, mayWait: boolean): number {
     this.#prepare(tree, flags, from)
     const result = addon.rowFileRead(this.#handle, key, target, mayWait ? 1 : 0)
@@ -108,9 +117,11 @@ export class NativeRowFile implements RowFile {
     this.#submit(JobKind.Read, key, target, done)
   }
 
-  readAhead(tree: Tree, key: Buffer | undefined, done: () => void): void {
-    this.#prepare(tree, Number(tree.hasLargeValues), tree.depth)
-    this.#submit(key === undefined ? JobKind.ReadTreeAhead : JobKind.ReadAhead, key ?? NOTHING, NOTHING, done)
+  readAhead({ tree, key, flags, from }: RowQuery, bytes: number, done: () => void): void {
+    if (key.length === 0) this.#prepare(tree, Number(tree.hasLargeValues), tree.depth)
+    else this.#prepare(tree, flags, from)
+    this.#control[CONTROL.BYTES] = bytes
+    this.#submit(key.length === 0 ? JobKind.ReadTreeAhead : JobKind.ReadAhead, key, NOTHING, done)
   }
 
   close(): void {

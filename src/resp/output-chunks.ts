@@ -3,9 +3,12 @@
 // those are in reply-writer.ts.
 //
 // Invariants: (1) the output is #closed in order, then chunk[start, at); (2) nothing that was taken is written to
-// again; (3) an open deferred header lies whole in one chunk, the one its number names.
+// again; (3) an open deferred header lies whole in one chunk, the one its number names; (4) no chunk that is closed or
+// taken lies in a pooled buffer. Output of a few KiB is written to such a buffer, which goes back to the pool only if
+// drainTo() has sent all of it.
 
 import { assert } from '../base/assert.js'
+import { Holder, isPooled, POOLED_BYTES_MAX, PooledBuffer } from '../base/buffer-pool.js'
 import { bulkBytesMax, putBulk } from '../base/bulk.js'
 import { copyIntoView, putLatin1, viewOf } from '../base/copy-bytes.js'
 import { digitsOf, putHeader, putLineEnd } from '../base/decimal.js'
@@ -40,6 +43,8 @@ export class OutputChunks {
   #start = 0
   #at = 0
   #chunkBytes = CHUNK_BYTES_MIN
+  /** Set while #chunk is a pooled buffer, with the chunk to go on in afterwards. */
+  #pooled: { buffer: PooledBuffer; readonly chunk: Buffer; readonly view: DataView; readonly at: number } | undefined
   /**
    * Open deferred headers, innermost last: the chunk each lies in (#closed.length: the one being written), and where.
    */
@@ -74,8 +79,9 @@ export class OutputChunks {
     if (this.#closed.length > 0) return false
     const length = this.#at - this.#start
     const taken = length === 0 ? 0 : (taker.sendAtOnce?.(this.#chunk, this.#view, this.#start, this.#at) ?? 0)
-    if (taken === length) this.#at = this.#start
-    else this.#start += taken
+    if (taken < length) this.#start += taken
+    else if (this.#pooled === undefined) this.#at = this.#start
+    else this.#leavePooled().release(Holder.Reply)
     return taken === length
   }
 
@@ -158,10 +164,10 @@ export class OutputChunks {
     this.#at = putIdBulk(this.#chunk, this.#at, id, this.#view)
   }
 
-  /** bytes[from, to) as they are; by reference when long: then they must never change. */
+  /** bytes[from, to) as they are; by reference when long and not pooled: then they must never change. */
   wire(bytes: Buffer, from: number, to: number): void {
     const length = to - from
-    if (length < BY_REFERENCE_BYTES) {
+    if (length < BY_REFERENCE_BYTES || isPooled(bytes)) {
       this.#room(length)
       this.#at = copyIntoView(bytes, from, to, this.#chunk, this.#view, this.#at)
       return
@@ -175,6 +181,7 @@ export class OutputChunks {
 
   /** Starts over in `chunk`, forgetting everything written: for output that is read where it was written. */
   restartIn(chunk: Buffer): void {
+    if (this.#pooled !== undefined) this.#leavePooled().release(Holder.Reply)
     if (this.#closed.length > 0) this.#closed = []
     this.#closedBytes = 0
     // Setting a length costs a call into the runtime even when it changes nothing.
@@ -213,6 +220,7 @@ export class OutputChunks {
     // The body stays where it is: the chunk is split around the room, and the header comes between the halves.
     const header = Buffer.allocUnsafe(digitsOf(count) + 3)
     putHeader(header, 0, type, count)
+    if (this.#pooled !== undefined) this.#closeChunk()
     if (chunk === this.#closed.length) this.#splitCurrent(offset, header)
     else this.#splitClosed(chunk, offset, header)
   }
@@ -240,6 +248,8 @@ export class OutputChunks {
 
   #newChunk(bytes: number): void {
     this.beforeGrowth(Math.max(this.#chunkBytes, bytes))
+    const isLong = bytes >= BY_REFERENCE_BYTES || this.#pooled !== undefined
+    if (isLong && this.#closed.length === 0 && this.pendingBytes + bytes <= POOLED_BYTES_MAX) return this.#pool(bytes)
     // Grows for those who write much at once, and shrinks for those whose chunk was used up by small replies.
     const factor = this.pendingBytes > 0 ? 2 : 0.5
     this.#chunkBytes = Math.min(Math.max(this.#chunkBytes * factor, CHUNK_BYTES_MIN), CHUNK_BYTES_MAX)
@@ -250,16 +260,42 @@ export class OutputChunks {
     this.#at = 0
   }
 
+  /** Moves the output to a pooled buffer with room for `bytes` more, so that it still lies in one place. */
+  #pool(bytes: number): void {
+    const buffer = PooledBuffer.take(this.pendingBytes + bytes, Holder.Reply)
+    const length = copyIntoView(this.#chunk, this.#start, this.#at, buffer.bytes, buffer.view, 0)
+    if (this.#pooled === undefined) this.#pooled = { buffer, chunk: this.#chunk, view: this.#view, at: this.#start }
+    else {
+      this.#pooled.buffer.release(Holder.Reply)
+      this.#pooled.buffer = buffer
+    }
+    this.#chunk = buffer.bytes
+    this.#view = buffer.view
+    this.#spilled = true
+    this.#start = 0
+    this.#at = length
+  }
+
+  /** Goes on in the chunk that was left for the pooled buffer, and returns that buffer. */
+  #leavePooled(): PooledBuffer {
+    const { buffer, chunk, view, at } = this.#pooled!
+    this.#pooled = undefined
+    this.#chunk = chunk
+    this.#view = view
+    this.#start = this.#at = at
+    return buffer
+  }
+
   #writeTo(chunk: Buffer): void {
     this.#chunk = chunk
     this.#view = viewOf(chunk)
   }
 
   #closeChunk(): void {
-    if (this.#start === this.#at) return
-    this.#closed.push(this.#chunk.subarray(this.#start, this.#at))
+    if (this.#start < this.#at) this.#closed.push(this.#chunk.subarray(this.#start, this.#at))
     this.#closedBytes += this.#at - this.#start
     this.#start = this.#at
+    if (this.#pooled !== undefined) this.#leavePooled().abandon(Holder.Reply)
   }
 }
 

@@ -39,7 +39,7 @@ export interface Reply {
   streamId(id: { msHi: number; msLo: number; seqHi: number; seqLo: number }): void
   /**
    * Bytes that are RESP already (stored entries). Taken by reference when long: bytes[from, to) must never change
-   * afterwards (pages only append or are replaced whole).
+   * afterwards (pages only append or are replaced whole). Pooled bytes are copied.
    */
   wire(bytes: Buffer, from: number, to: number): void
   /** Starts an array whose length is not known yet. Nested ones are allowed; close in reverse order. */

@@ -20,6 +20,7 @@ import { parseOne } from '../resp/request-parser.js'
 import type { CommandRunner } from '../exec/command-runner.js'
 import type { ClientReply } from '../exec/clients/client-reply.js'
 import type { Admission } from '../exec/admission.js'
+import type { PopHints } from './pop-hints.js'
 import type { ScriptRetry } from './script-retry.js'
 import { flagOf } from './script-shebang.js'
 import type { ScriptRun } from '../exec/script-overdraft.js'
@@ -33,6 +34,7 @@ export interface CallHost {
     readonly runner: Pick<CommandRunner, 'context' | 'accounting'>
   }
   readonly retry: ScriptRetry
+  readonly hints: PopHints
   readonly table: CommandTable
   readonly log: Log | undefined
   /** Counts a command that was refused. */
@@ -223,6 +225,7 @@ export class ScriptCalls {
       return
     }
     if ((command!.flags & Flag.Write) !== 0) this.rules.wrote = true
+    if (this.#host.hints.isWatching) this.#host.hints.observe(this.#host.executor.runner.context.db, command!, request)
     const hasFailed = this.#host.retry.call(command!, this.session, request)
     if (hasFailed === undefined) return
     this.#hasFailed = hasFailed

@@ -28,10 +28,12 @@ import { MASTER_DOWN } from '../commands/table/replication.js'
 import { ScriptCache, type CachedScript } from './script-cache.js'
 import { ScriptCalls } from './script-calls.js'
 import type { CallHost } from './script-calls.js'
+import { PopHints } from './pop-hints.js'
 import { ScriptRetry } from './script-retry.js'
 import { scriptSession } from './script-session.js'
 import { readScriptHeader } from './script-shebang.js'
 import type { ClientSession, SessionHost } from '../exec/clients/session.js'
+import type { PageMiss } from '../storage/cache/page-misses.js'
 import type { ServerStats } from '../metrics/stats.js'
 
 /** What the host needs of the executor. */
@@ -97,6 +99,7 @@ export class ScriptHost implements Scripts {
   readonly #parts: ScriptParts
   readonly #calls: ScriptCalls
   readonly #retry: ScriptRetry
+  readonly #hints = new PopHints()
   readonly #libraries: FunctionLibraries
   readonly #cache = new ScriptCache()
   #state: LuaState | undefined
@@ -112,6 +115,7 @@ export class ScriptHost implements Scripts {
     const host: CallHost = {
       executor,
       retry: this.#retry,
+      hints: this.#hints,
       table: parts.table,
       log: parts.log,
       rejected: command => parts.stats.of(command.index, command.name).rejectedCalls++,
@@ -291,6 +295,12 @@ export class ScriptHost implements Scripts {
       if (readOnly) throw new ReplyError(WRITES_BY_RO)
       if (outOfMemory && (flags & ScriptFlag.AllowOom) === 0) throw new ReplyError(OUT_OF_MEMORY)
     }
+    const { db, request, keyspace } = executor.runner.context
+    const { misses } = keyspace.rows
+    const requestHinted = (): PageMiss | undefined =>
+      this.#hints.request(code, { db, request, at: LEADING_ARGUMENTS, count: keys })
+    if (misses.isCold && misses.waitsFor(requestHinted)) return
+    const { readsUnarmed } = misses
     const { rules } = this.#calls
     this.#calls.rules.script = code
     rules.flags = flags
@@ -299,12 +309,12 @@ export class ScriptHost implements Scripts {
     this.#calls.rules.wrote = false
     const errors = this.#parts.stats.totalErrorReplies
     const result = this.#runInside(executor.runner.context, code, keys)
+    this.#hints.ended(code, misses.readsUnarmed > readsUnarmed)
     const failed = typeof result !== 'number' && result.counted
     if (!failed) executor.runner.context.caughtErrors += this.#parts.stats.totalErrorReplies - errors
     if (typeof result === 'number' && this.#retry.miss === undefined) this.#answer(ctx, result)
     this.#calls.end()
-    this.#retry.end()
-    if (typeof result !== 'number') this.#fail(ctx, code, result)
+    if (this.#retry.end() === 'complete' && typeof result !== 'number') this.#fail(ctx, code, result)
   }
 
   /** Runs the code in the script's session and brings back the caller's context. */

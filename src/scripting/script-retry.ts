@@ -80,13 +80,17 @@ export class ScriptRetry {
     this.#calledUs[this.#calls++] = us
   }
 
-  /** After the run. @throws PageMiss if it was aborted */
-  end(): void {
+  /** After the run. If that was aborted, the script's command is suspended, and must return. */
+  end(): 'complete' | 'aborted' {
     const { miss } = this
-    if (miss === undefined) return this.#countHeld()
+    if (miss === undefined) {
+      this.#countHeld()
+      return 'complete'
+    }
     this.miss = undefined
     this.#calls = 0
-    throw miss
+    this.#runner.keyspace.rows.misses.suspend(miss)
+    return 'aborted'
   }
 
   #countHeld(): void {

@@ -2,6 +2,7 @@
 // server.
 
 import { assert } from '../base/assert.js'
+import { CommandBuffers } from './cache/command-buffers.js'
 import { PageArena } from './cache/page-arena.js'
 import { ClockCache } from './cache/page-cache.js'
 import { PageMisses } from './cache/page-misses.js'
@@ -14,6 +15,7 @@ export class ReadRows implements Rows {
   readonly readOnly = true
   readonly cache = new ClockCache(CACHE_BYTES_MAX)
   readonly arena = new PageArena(this.cache)
+  readonly buffers = new CommandBuffers()
   readonly misses = new PageMisses()
   readonly #source: Pick<Rows, 'read' | 'scan'>
 
@@ -34,6 +36,10 @@ export class ReadRows implements Rows {
     for (const { key, value } of this.scan(table, prefix)) {
       yield { key, keyFrom: 0, keyTo: key.length, value, valueTo: value.length }
     }
+  }
+
+  request(): boolean {
+    return true
   }
 
   fetch(): Promise<void> {

@@ -1,6 +1,7 @@
 // What the layers above need of the store; implemented by store.ts (LMDB, journal, checkpoint) and, for unit tests, by
 // memory-rows.ts (a Map).
 
+import type { CommandBuffers } from './cache/command-buffers.js'
 import type { PageArena } from './cache/page-arena.js'
 import type { PageMisses, RowRef } from './cache/page-misses.js'
 import type { StoredRun } from './deltas/run-list.js'
@@ -41,15 +42,21 @@ export interface Rows {
    * Reads a row as of the last committed checkpoint. Only right for rows that are not dirty in memory: the caller keeps
    * dirty rows resident. The bytes are the caller's own. Undefined when there is none.
    * @param mode 'pooled' is cheaper, for a caller that keeps no view of the bytes: one would retain a whole slab;
-   * 'borrowed' bytes may change with the next read
+   * 'borrowed' bytes may change with the next read, and 'command' bytes lie in `buffers`
    * @param bytes its likely length, which spares a copy
    * @throws CorruptionError when its checksum does not hold; PageMiss when `misses` is armed
    */
-  read(table: Table, key: Buffer, mode?: 'pooled' | 'borrowed', bytes?: number): Buffer | undefined
+  read(table: Table, key: Buffer, mode?: 'pooled' | 'borrowed' | 'command', bytes?: number): Buffer | undefined
   /** One record of a shared block, valid until the next is read. @throws as read() */
   readRecord?(stored: StoredRun): Buffer
   /** Decides at each read whether to block, or to throw a PageMiss so that the command is retried. */
   readonly misses: PageMisses
+  /**
+   * Whether read() would give the row without a miss. If not, the row is being fetched. Errors are left to read().
+   * @param isAhead nobody needs the row yet, so the answer is also false where read() would block
+   */
+  request(row: RowRef, isAhead?: boolean): boolean
+  readonly buffers: CommandBuffers
   /** Has rows read into memory off the main thread. Never rejects. */
   fetch(rows: readonly RowRef[]): Promise<void>
   /** Has the kernel cache rows that will be read soon. An empty key stands for the whole table. */
@@ -98,6 +105,8 @@ export interface Evictable {
   readonly cachedBytes: number
   /** Frees the memory if it is clean, and says whether it did. */
   evict(): boolean
+  /** Frees most of the memory and stays in the cache, if it can. It then lowers `cachedBytes` and returns true. */
+  shrink?(): boolean
 }
 
 /** Bytes that are good until the next row is asked for, or anything is read: key[keyFrom, keyTo), value[0, valueTo). */

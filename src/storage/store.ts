@@ -32,6 +32,7 @@ import type { FsyncPolicy } from './wal/journal.js'
 import type { JournalRecord } from './wal/journal-record.js'
 import { listSegments, systemFiles } from './wal/journal-segment.js'
 import type { JournalFiles } from './wal/journal-segment.js'
+import { CommandBuffers } from './cache/command-buffers.js'
 import { PageArena } from './cache/page-arena.js'
 import { ClockCache } from './cache/page-cache.js'
 import { PageMiss, PageMisses } from './cache/page-misses.js'
@@ -82,13 +83,19 @@ export interface StoreOptions extends CheckpointEvents {
 }
 
 const READ_THREADS = 32
+const NO_NOWAIT =
+  "The data directory's file system refuses RWF_NOWAIT, so even records in the kernel's cache are read by threads. " +
+  'Cold reads are faster on ext4 or XFS.'
 
 export class Store implements Rows {
   readonly cache: ClockCache
   readonly arena: PageArena
   readonly packed: PackedStore
   readonly misses = new PageMisses()
+  readonly buffers = new CommandBuffers()
   readonly reader: RowReader
+  /** False where the file system refuses RWF_NOWAIT, so that even a cached row is read by a thread. */
+  readonly #readsWithoutWaiting: boolean
   readonly sink: JournalSink
   readonly disk: DiskSpace
   readonly spaceReturn: SpaceReturn
@@ -144,7 +151,17 @@ export class Store implements Rows {
       threadsMax: options.readThreads ?? READ_THREADS,
     })
     const { clock, onCorruption } = options
-    this.reader = new RowReader({ environment, file: options.rowFile?.(file) ?? file, cache, clock, onCorruption })
+    this.#readsWithoutWaiting = file.readsWithoutWaiting
+    if (!file.readsWithoutWaiting) options.log.notice(NO_NOWAIT)
+    this.reader = new RowReader({
+      environment,
+      file: options.rowFile?.(file) ?? file,
+      cache,
+      buffers: this.buffers,
+      clock,
+      needsFreePages: () => !this.takesDeltas || this.checkpointRunning,
+      onCorruption,
+    })
     this.#records = new RecordReader(this.reader)
     this.#views = new ReadViews(this.reader, this.#records)
     const readRecord = (stored: StoredRun): Buffer => this.readRecord(stored)
@@ -337,7 +354,7 @@ export class Store implements Rows {
     return this.#dirty.withdraw(row)
   }
 
-  read(table: Table, key: Buffer, mode?: 'pooled' | 'borrowed', bytes?: number): Buffer | undefined {
+  read(table: Table, key: Buffer, mode?: Exclude<Ownership, 'own'>, bytes?: number): Buffer | undefined {
     return this.#read({ table, key, from: undefined, bytes }, mode ?? 'own')
   }
 
@@ -349,10 +366,18 @@ export class Store implements Rows {
 
   #read(row: RowRef, ownership: Ownership): Buffer | undefined {
     const { misses } = this
+    misses.noteRead()
     const source = !misses.mayMiss(row) ? Source.Device : misses.takeDirectRead() ? Source.Kernel : Source.Fetched
     const value = this.reader.read(row, source, ownership)
     if (value === NOT_CACHED) throw new PageMiss([row])
     return value
+  }
+
+  request(row: RowRef, isAhead = false): boolean {
+    const { misses } = this
+    if (isAhead) return this.#records.request(row, true)
+    misses.noteRead()
+    return !misses.mayMiss(row) || this.#records.request(row, misses.takeDirectRead())
   }
 
   fetch(rows: readonly RowRef[]): Promise<void> {
@@ -360,7 +385,7 @@ export class Store implements Rows {
   }
 
   readAhead(rows: readonly RowRef[]): void {
-    this.reader.readAhead(rows)
+    this.#records.readAhead(rows)
   }
 
   get mayPrefetch(): boolean {
@@ -531,6 +556,7 @@ export class Store implements Rows {
       coldReadsAtOnce: stats.cached,
       coldReadsBlocking: stats.blocking,
       coldReadsInFlight: stats.inFlight,
+      coldReadsNowait: Number(this.#readsWithoutWaiting),
       coldReadBytes: stats.bytes,
       coldReadUs: Math.round(stats.totalUs),
       coldReadP50Us: stats.quantileUs(0.5),

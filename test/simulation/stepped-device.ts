@@ -2,7 +2,7 @@
 // simulation completes it, so checkpoints, the cleaner and deletions may have come in between.
 
 import { RowStatus } from '../../src/native/row-file.js'
-import type { ReadDone, RowFile, RowQuery, Tree } from '../../src/native/row-file.js'
+import type { ReadDone, RowFile, RowQuery } from '../../src/native/row-file.js'
 
 export class SteppedDevice implements RowFile {
   /** Cold reads in flight; calling one completes it. */
@@ -27,7 +27,7 @@ export class SteppedDevice implements RowFile {
     this.fetches.push(() => done(this.read(query, target, true), 1))
   }
 
-  readAhead(_tree: Tree, _key: Buffer | undefined, done: () => void): void {
+  readAhead(_query: RowQuery, _bytes: number, done: () => void): void {
     this.fetches.push(done)
   }
 

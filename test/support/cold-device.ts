@@ -74,12 +74,12 @@ export function emptyKernelCache(t: Test): ColdDevice {
       done(device.failure(name) ?? result, us)
     })
   }
-  prototype.readAhead = function (tree, key, done) {
-    if (key !== undefined) {
-      device.readAhead.push(key.toString('hex'))
-      cached.add(`${tables.get(tree)}:${key.toString('hex')}`)
+  prototype.readAhead = function (query, bytes, done) {
+    if (query.key.length > 0) {
+      device.readAhead.push(nameOf(query))
+      cached.add(`${tables.get(query.tree)}:${nameOf(query)}`)
     }
-    readAhead.call(this, tree, key, done)
+    readAhead.call(this, query, bytes, done)
   }
   return device
 }

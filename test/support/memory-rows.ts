@@ -3,9 +3,11 @@
 // encoded bytes that their row changed afterwards.
 
 import { assert } from '../../src/base/assert.js'
+import { CommandBuffers } from '../../src/storage/cache/command-buffers.js'
 import { PageArena } from '../../src/storage/cache/page-arena.js'
 import { ClockCache } from '../../src/storage/cache/page-cache.js'
 import { PageMiss, PageMisses } from '../../src/storage/cache/page-misses.js'
+import type { RowRef } from '../../src/storage/cache/page-misses.js'
 import { RUN } from '../../src/storage/deltas/run-list.js'
 import type { RunImage } from '../../src/storage/deltas/run-row.js'
 import { BlockBuilder, ListedKey } from '../../src/storage/packed/block-builder.js'
@@ -34,7 +36,7 @@ const NO_DEAD_RUNS = { keys: () => [] } as unknown as PackedHost['environment']
 const builder = new BlockBuilder(false)
 
 /** For PageMisses.arm(): no read misses, but long work still yields. */
-export const ALL_FETCHED = { has: () => true } as unknown as ReadonlySet<string>
+export const ALL_FETCHED = { has: () => true }
 
 /** What the fixtures of commands are made with now; see both-forms.ts. */
 export const fixtureForm = { packedMaxBytes: 0 }
@@ -50,6 +52,7 @@ export class MemoryRows implements Rows {
   readonly cache: ClockCache
   readonly arena: PageArena
   readonly misses = new PageMisses()
+  readonly buffers = new CommandBuffers()
   readonly packed: PackedStore | undefined
   epoch = 1
   takesDeltas = true
@@ -138,6 +141,10 @@ export class MemoryRows implements Rows {
       key.fill(STALE)
       value.fill(STALE)
     }
+  }
+
+  request(row: RowRef): boolean {
+    return !this.misses.mayMiss(row)
   }
 
   fetch(): Promise<void> {

@@ -14,6 +14,7 @@ constexpr unsigned kBitsMax = 12;
 constexpr unsigned kSymbols = 256;
 // So many code words fit a 64-bit word beside the bits that are left of a byte.
 constexpr size_t kWordsAtOnce = 4;
+constexpr size_t kStepBytesMax = kWordsAtOnce * kBitsMax / 8;
 
 // A long record is encoded in parts, which the processor can decode side by side.
 constexpr size_t kParts = 4;
@@ -100,6 +101,9 @@ struct PartReader {
     bit += taken;
   }
 
+  // How far the reader may advance while a whole 64-bit word still lies ahead.
+  size_t SafeBytes() const { return bytes - std::min(bytes, bit / 8 + 1 + sizeof(uint64_t)); }
+
   // Whether the part ends with these `count` symbols.
   bool TakeRest(const Tables& tables, uint8_t* target, size_t count) {
     for (; count >= kWordsAtOnce; count -= kWordsAtOnce, target += kWordsAtOnce) Take(tables, target, kWordsAtOnce);
@@ -107,6 +111,38 @@ struct PartReader {
     return (bit + 7) / 8 == bytes;
   }
 };
+
+// Takes kWordsAtOnce symbols of each part in each step, without a check of the parts' ends. The positions are local and
+// the symbols are stored as one word, so that the four chains of lookups stay in registers and overlap.
+void TakeSideBySide(const Tables& tables, PartReader (&readers)[kParts], uint8_t* target, size_t each, size_t steps) {
+  const uint8_t* const source = readers[0].source;
+  size_t bit[kParts];
+  for (size_t part = 0; part < kParts; part++) {
+    bit[part] = static_cast<size_t>(readers[part].source - source) * 8 + readers[part].bit;
+  }
+  for (; steps > 0; steps--, target += kWordsAtOnce) {
+#pragma GCC unroll 4
+    for (size_t part = 0; part < kParts; part++) {
+      uint64_t bits;
+      std::memcpy(&bits, source + bit[part] / 8, sizeof(bits));
+      bits = be64toh(bits) << (bit[part] % 8);
+      uint32_t symbols = 0, entries = 0;
+#pragma GCC unroll 4
+      for (size_t i = 0; i < kWordsAtOnce; i++) {
+        const uint32_t entry = tables.symbols[bits >> (64 - kBitsMax)];
+        symbols |= (entry >> 8) << (8 * i);
+        bits <<= entry & 63;
+        entries += entry;
+      }
+      bit[part] += entries & 63;
+      symbols = htole32(symbols);
+      std::memcpy(target + part * each, &symbols, sizeof(symbols));
+    }
+  }
+  for (size_t part = 0; part < kParts; part++) {
+    readers[part].bit = bit[part] - static_cast<size_t>(readers[part].source - source) * 8;
+  }
+}
 
 }  // namespace
 
@@ -143,6 +179,16 @@ bool HuffmanDecode(const uint8_t* code, const uint8_t* source, size_t source_byt
   }
   const size_t each = length / kParts;
   size_t done = 0;
+  // Each step takes at most six bytes of a part, so this many steps need no check of its end.
+  const auto safe_steps = [&] {
+    size_t steps = (each - done) / kWordsAtOnce;
+    for (const PartReader& reader : readers) steps = std::min(steps, reader.SafeBytes() / kStepBytesMax);
+    return steps;
+  };
+  for (size_t steps = safe_steps(); steps > 0; steps = safe_steps()) {
+    TakeSideBySide(tables, readers, target + done, each, steps);
+    done += steps * kWordsAtOnce;
+  }
   for (; done + kWordsAtOnce <= each; done += kWordsAtOnce) {
     for (size_t part = 0; part < kParts; part++) readers[part].Take(tables, target + part * each + done, kWordsAtOnce);
   }

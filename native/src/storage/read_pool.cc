@@ -55,12 +55,18 @@ void ReadPool::Submit(ReadJob* job) {
   std::unique_lock lock(mutex_);
   if (waiting_.length >= idle_ && threads_.size() < threads_max_ && !StartThread() && threads_.empty()) {
     // No thread can be started. Blocking here is slow, but correct.
+    lock.unlock();
     Scratch scratch;
     Run(job, scratch);
+    lock.lock();
     done_.Push(job);
     return on_done_();
   }
   waiting_.Push(job);
+}
+
+void ReadPool::Wake() {
+  std::unique_lock lock(mutex_);
   const bool wakes = NeedsWakeUp();
   lock.unlock();
   if (wakes) has_work_.notify_one();
@@ -113,9 +119,7 @@ void ReadPool::Work() {
       is_waking_ = false;
       continue;
     }
-    const bool wakes = NeedsWakeUp();
     lock.unlock();
-    if (wakes) has_work_.notify_one();
     Run(job, scratch);
     lock.lock();
     done_.Push(job);
@@ -128,9 +132,18 @@ void ReadPool::Work() {
 
 void ReadPool::Run(ReadJob* job, Scratch& scratch) {
   RowQuery& query = job->query;
-  if (job->kind == ReadJob::kRead) job->result = file_.Read(query, RowFile::Mode::kWorker, scratch);
-  else if (job->kind == ReadJob::kReadAhead) file_.ReadAhead(query, scratch);
-  else file_.ReadTreeAhead(query.root, static_cast<unsigned>(query.from), query.flags != 0, stopping_);
+  const bool is_located = query.extent.offset != 0;
+  if (job->kind == ReadJob::kRead) {
+    job->result = is_located ? file_.Read(query, RowFile::Mode::kWorkerCachedOnly, scratch) : int64_t{kRowNotCached};
+    if (job->result == kRowNotCached) {
+      Wake();
+      job->result = file_.Read(query, RowFile::Mode::kWorker, scratch);
+    }
+  } else {
+    if (!is_located) Wake();
+    if (job->kind == ReadJob::kReadAhead) file_.ReadAhead(query, scratch);
+    else file_.ReadTreeAhead(query.root, static_cast<unsigned>(query.from), query.flags != 0, stopping_);
+  }
   scratch.Shrink();
   job->took_ns = NowNs() - job->submitted_ns;
 }

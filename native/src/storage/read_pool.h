@@ -40,7 +40,9 @@ class ReadPool {
   // Waits for the jobs that have begun, and discards the others.
   ~ReadPool();
 
+  // The job may wait until the next Wake().
   void Submit(ReadJob* job);
+  void Wake();
   // A list through `next`, in the order of completion. The caller frees the jobs.
   ReadJob* TakeDone();
 
@@ -70,7 +72,8 @@ class ReadPool {
   Queue waiting_;
   Queue done_;
   size_t idle_ = 0;
-  // One thread is woken at a time, and wakes the next if jobs are left. That keeps the wake-ups off the owner's thread.
+  // One thread is woken at a time, and wakes the next only before it blocks. The owner's attempt has usually started
+  // the device's read, so one thread can complete many jobs in a row.
   bool is_waking_ = false;
   std::atomic<bool> stopping_{false};
 };

@@ -80,6 +80,8 @@ uint32_t PlaceChecksum(const RowQuery& query) {
   return Crc32c(0, reinterpret_cast<const uint8_t*>(query.key.data()), query.key.size()) ^ (table + 1) * 0x9e3779b1u;
 }
 
+bool IsWorker(RowFile::Mode mode) { return mode == RowFile::Mode::kWorker || mode == RowFile::Mode::kWorkerCachedOnly; }
+
 int64_t Verified(const RowQuery& query, int64_t result) {
   const auto bytes = static_cast<size_t>(result);
   if (result < 0 || bytes > query.capacity || (query.flags & kRowChecksummed) == 0) return result;
@@ -115,14 +117,19 @@ RowFile::RowFile(int fd, size_t page_bytes, std::string dictionary)
   posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM);
   struct statfs system = {};
   is_in_memory_ = fstatfs(fd, &system) == 0 && (system.f_type == TMPFS_MAGIC || system.f_type == RAMFS_MAGIC);
+  uint8_t byte = 0;
+  const iovec range = {&byte, 1};
+  takes_nowait_ = preadv2(fd, &range, 1, 0, RWF_NOWAIT) >= 0 || errno == EAGAIN || errno == EINTR;
 }
 
 RowFile::~RowFile() { close(fd_); }
 
 int64_t RowFile::ReadAt(uint64_t offset, size_t bytes, uint8_t* target, Mode mode) const {
-  if (mode == Mode::kCachedOnly && !is_in_memory_) {
+  if (mode == Mode::kRemembered) return kRowNotCached;
+  if ((mode == Mode::kCachedOnly || mode == Mode::kWorkerCachedOnly) && !is_in_memory_) {
+    if (!takes_nowait_) return kRowNotCached;
     const iovec range = {target, bytes};
-    // Any failure counts as a miss: the blocking read reports real errors, and some file systems refuse the flag.
+    // Any failure counts as a miss, because the blocking read reports real errors.
     const ssize_t got = preadv2(fd_, &range, 1, static_cast<off_t>(offset), RWF_NOWAIT);
     return got == static_cast<ssize_t>(bytes) ? 0 : int64_t{kRowNotCached};
   }
@@ -138,9 +145,10 @@ int64_t RowFile::ReadAt(uint64_t offset, size_t bytes, uint8_t* target, Mode mod
 int64_t RowFile::ReadTreePage(uint64_t transaction, uint64_t number, Mode mode, Scratch& scratch,
                               const uint8_t** page) {
   if (number < kMetaPages || number >= kPagesMax) return kRowBadTree;
-  uint8_t* const slots = mode == Mode::kWorker ? nullptr : branches_.Room(kBranchSlots * page_bytes_);
-  const size_t slot = number % kBranchSlots;
-  if (slots != nullptr && tags_[slot].page == number && tags_[slot].transaction == transaction) {
+  uint8_t* const slots = IsWorker(mode) ? nullptr : pages_.Room((kBranchSlots + kLeafSlots) * page_bytes_);
+  const size_t branch_slot = number % kBranchSlots, leaf_slot = kBranchSlots + number % kLeafSlots;
+  for (const size_t slot : {branch_slot, leaf_slot}) {
+    if (slots == nullptr || tags_[slot].page != number || tags_[slot].transaction != transaction) continue;
     *page = slots + slot * page_bytes_;
     return 0;
   }
@@ -148,7 +156,8 @@ int64_t RowFile::ReadTreePage(uint64_t transaction, uint64_t number, Mode mode, 
   if (bytes == nullptr) return kRowNoMemory;
   if (const int64_t status = ReadAt(number * page_bytes_, page_bytes_, bytes, mode); status < 0) return status;
   if (!LmdbIsTreePage(bytes, page_bytes_, number, kPagesMax, false)) return kRowBadTree;
-  if (slots != nullptr && TreePage{bytes, page_bytes_}.IsBranch()) {
+  if (slots != nullptr) {
+    const size_t slot = TreePage{bytes, page_bytes_}.IsBranch() ? branch_slot : leaf_slot;
     std::memcpy(slots + slot * page_bytes_, bytes, page_bytes_);
     tags_[slot] = {transaction, number};
   }
@@ -156,8 +165,11 @@ int64_t RowFile::ReadTreePage(uint64_t transaction, uint64_t number, Mode mode, 
   return 0;
 }
 
-int64_t RowFile::Locate(RowQuery& query, Mode mode, Scratch& scratch, const uint8_t** value) {
-  uint64_t number = query.root;
+int64_t RowFile::Locate(RowQuery& query, Mode mode, Scratch& scratch, const uint8_t** value, uint64_t& number) {
+  const bool is_block = !IsWorker(mode) && (query.flags & kRowPart) != 0;
+  if (is_block) query.extent = blocks_.Find(query.transaction, query.root, query.key);
+  if (query.extent.offset != 0) return 0;
+  number = query.root;
   for (unsigned depth = 0; depth < kDepthMax; depth++) {
     TreePage page = {nullptr, page_bytes_};
     if (const int64_t status = ReadTreePage(query.transaction, number, mode, scratch, &page.bytes); status < 0) {
@@ -168,19 +180,25 @@ int64_t RowFile::Locate(RowQuery& query, Mode mode, Scratch& scratch, const uint
       number = node.Child();
       continue;
     }
+    for (size_t i = 0; is_block && i < page.Count(); i++) {
+      const Node block = page.NodeAt(i);
+      blocks_.Add(query.transaction, query.root, block.key, page.ExtentOf(block, number));
+    }
     if (node.key != query.key) return kRowMissing;
     query.extent = page.ExtentOf(node, number);
-    if (node.flags != kLargeValue) *value = page.bytes + node.value_at;
+    // A leaf's seal does not cover its values, so a remembered leaf gives only their places.
+    if (node.flags != kLargeValue && page.bytes == scratch.data()) *value = page.bytes + node.value_at;
     return 0;
   }
   return kRowBadTree;
 }
 
 int64_t RowFile::Read(RowQuery& query, Mode mode, Scratch& scratch) {
-  CHECK(mode == Mode::kWorker || pthread_equal(pthread_self(), owner_), "only the owner uses the branch cache");
+  CHECK(IsWorker(mode) || pthread_equal(pthread_self(), owner_), "only the owner uses what the file remembers");
   const uint8_t* stored = nullptr;
   if (query.extent.offset == 0) {
-    if (const int64_t status = Locate(query, mode, scratch, &stored); status < 0) return status;
+    uint64_t leaf = 0;
+    if (const int64_t status = Locate(query, mode, scratch, &stored, leaf); status < 0) return status;
   }
   const bool is_part = (query.flags & kRowPart) != 0;
   const uint64_t from = is_part ? query.from : 0;
@@ -192,7 +210,7 @@ int64_t RowFile::Read(RowQuery& query, Mode mode, Scratch& scratch) {
   } else {
     // Read straight into the target unless the value is probably compressed. One that fills it exactly seldom is.
     const bool is_direct = may_be_compressed ? bytes == query.capacity : bytes <= query.capacity;
-    if (!is_direct && !may_be_compressed && mode != Mode::kWorker) return static_cast<int64_t>(bytes);
+    if (!is_direct && !may_be_compressed && !IsWorker(mode)) return static_cast<int64_t>(bytes);
     uint8_t* const into = is_direct ? query.target : scratch.Room(bytes);
     if (into == nullptr) return kRowNoMemory;
     if (const int64_t status = ReadAt(query.extent.offset + from, bytes, into, mode); status < 0) return status;
@@ -209,6 +227,13 @@ int64_t RowFile::Read(RowQuery& query, Mode mode, Scratch& scratch) {
   }
   if (stored != query.target && bytes > 0 && bytes <= query.capacity) std::memcpy(query.target, stored, bytes);
   return Verified(query, static_cast<int64_t>(bytes));
+}
+
+void RowFile::Prepare(RowQuery& query, Mode mode, Scratch& scratch) {
+  CHECK(pthread_equal(pthread_self(), owner_), "only the owner uses what the file remembers");
+  const uint8_t* in_leaf = nullptr;
+  uint64_t reached = query.root;
+  if (Locate(query, mode, scratch, &in_leaf, reached) == kRowNotCached) query.root = reached;
 }
 
 int64_t DecompressRow(ByteSpan stored, ByteSpan dictionary, uint8_t* target, size_t capacity) {
@@ -229,8 +254,11 @@ void RowFile::Advise(uint64_t offset, uint64_t bytes) const {
 
 void RowFile::ReadAhead(RowQuery& query, Scratch& scratch) {
   const uint8_t* in_leaf = nullptr;
-  if (Locate(query, Mode::kWorker, scratch, &in_leaf) < 0 || in_leaf != nullptr) return;
-  Advise(query.extent.offset, query.extent.bytes);
+  uint64_t leaf = 0;
+  if (query.extent.offset == 0 && Locate(query, Mode::kWorker, scratch, &in_leaf, leaf) < 0) return;
+  if (in_leaf != nullptr) return;
+  if ((query.flags & kRowPart) == 0) return Advise(query.extent.offset, query.extent.bytes);
+  if (query.from + query.capacity <= query.extent.bytes) Advise(query.extent.offset + query.from, query.capacity);
 }
 
 void RowFile::ReadTreeAhead(uint64_t root, unsigned depth, bool has_large_values, const std::atomic<bool>& stop) {

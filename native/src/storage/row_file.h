@@ -11,6 +11,7 @@
 #include <string>
 #include <string_view>
 
+#include "storage/block_offsets.h"
 #include "storage/lz4_decode.h"
 
 namespace millrace {
@@ -39,12 +40,6 @@ constexpr unsigned kRowTableShift = 8;
 // Decodes a value that lmdb has compressed. Returns kRowBadChecksum or the length, which may exceed `capacity`.
 int64_t DecompressRow(ByteSpan stored, ByteSpan dictionary, uint8_t* target, size_t capacity);
 
-// Where a value lies in the file. The offset is 0 while that is unknown.
-struct Extent {
-  uint64_t offset = 0;
-  uint64_t bytes = 0;
-};
-
 struct RowQuery {
   uint64_t transaction;
   uint64_t root;
@@ -65,6 +60,7 @@ class Scratch {
   ~Scratch() { Release(); }
   // Null when there is no memory. The contents do not survive growth.
   uint8_t* Room(size_t bytes);
+  const uint8_t* data() const { return data_; }
   // Frees the buffer if a large value has made it grow.
   void Shrink();
 
@@ -77,11 +73,14 @@ class Scratch {
 class RowFile {
  public:
   enum class Mode {
-    // For any thread.
+    // These two are for any thread.
     kWorker,
-    // These two use the cache of branch pages, and are for the owner's thread only.
+    kWorkerCachedOnly,
+    // These use what the file remembers of its trees, and are for the owner's thread only.
     kWait,
     kCachedOnly,
+    // Makes no system call.
+    kRemembered,
   };
 
   // Takes over the descriptor.
@@ -92,7 +91,12 @@ class RowFile {
   // Returns a RowStatus or the length of the value. If that exceeds the capacity, the target's contents are undefined.
   int64_t Read(RowQuery& query, Mode mode, Scratch& scratch);
 
-  // Asks the kernel to prefetch the value, and waits only for the tree's pages.
+  // Searches as far as the mode allows, so that a worker starts from the value's extent or from a lower page.
+  void Prepare(RowQuery& query, Mode mode, Scratch& scratch);
+
+  bool reads_without_waiting() const { return takes_nowait_ || is_in_memory_; }
+
+  // Asks the kernel to prefetch the value or its part, and waits only for the tree's pages.
   void ReadAhead(RowQuery& query, Scratch& scratch);
 
   // The same for a whole tree. `has_large_values` says whether any lie in pages of their own.
@@ -100,15 +104,17 @@ class RowFile {
 
  private:
   static constexpr size_t kBranchSlots = 256;
-  struct BranchTag {
+  static constexpr size_t kLeafSlots = 64;
+  struct PageTag {
     uint64_t transaction = 0;
     uint64_t page = 0;
   };
 
   int64_t ReadAt(uint64_t offset, size_t bytes, uint8_t* target, Mode mode) const;
   int64_t ReadTreePage(uint64_t transaction, uint64_t number, Mode mode, Scratch& scratch, const uint8_t** page);
-  // Sets the query's extent, and `value` too if the value lies in its leaf.
-  int64_t Locate(RowQuery& query, Mode mode, Scratch& scratch, const uint8_t** value);
+  // Sets the query's extent, and `value` too if the value lies in a leaf that was just read. `number` is the page
+  // that the search has reached.
+  int64_t Locate(RowQuery& query, Mode mode, Scratch& scratch, const uint8_t** value, uint64_t& number);
   void Advise(uint64_t offset, uint64_t bytes) const;
 
   const pthread_t owner_ = pthread_self();
@@ -117,9 +123,11 @@ class RowFile {
   const std::string dictionary_;
   // The file system has no device behind it.
   bool is_in_memory_ = false;
-  // A direct-mapped cache of branch pages.
-  Scratch branches_;
-  BranchTag tags_[kBranchSlots];
+  bool takes_nowait_ = true;
+  // Two direct-mapped caches of verified pages: the branches, and behind them the last few leaves.
+  Scratch pages_;
+  PageTag tags_[kBranchSlots + kLeafSlots];
+  BlockOffsets blocks_;
 };
 
 }  // namespace millrace

@@ -17,12 +17,12 @@ constexpr size_t kCompletionsMax = 256;
 
 // Memory shared with TypeScript, since each argument would cost a call of N-API. See src/native/row-file.ts.
 struct ControlBlock {
-  double transaction, root, flags, from;
+  double transaction, root, flags, from, bytes;
   struct {
     double id, result, took_us;
   } completions[kCompletionsMax];
 };
-static_assert(sizeof(ControlBlock) == (4 + 3 * kCompletionsMax) * sizeof(double));
+static_assert(sizeof(ControlBlock) == (5 + 3 * kCompletionsMax) * sizeof(double));
 
 struct Binding {
   napi_env env;
@@ -33,10 +33,9 @@ struct Binding {
   std::unique_ptr<ReadPool> pool = nullptr;
   Scratch scratch = {};
   uv_async_t* signal = nullptr;
+  // Wakes a thread once for all jobs of an iteration, just before the event loop polls.
+  uv_prepare_t* waker = nullptr;
   size_t in_flight = 0;
-  // The last read that located its value but found it uncached. The job that follows need not search again.
-  RowQuery missed = {};
-  std::string missed_key = {};
   LoopCleanup cleanup = {};
 
   ~Binding() {
@@ -51,6 +50,8 @@ struct Binding {
     file.reset();
     uv_close(reinterpret_cast<uv_handle_t*>(signal),
              [](uv_handle_t* handle) { delete reinterpret_cast<uv_async_t*>(handle); });
+    uv_close(reinterpret_cast<uv_handle_t*>(waker),
+             [](uv_handle_t* handle) { delete reinterpret_cast<uv_prepare_t*>(handle); });
     for (napi_ref reference : {control_ref, callback}) napi_delete_reference(env, reference);
   }
 };
@@ -80,6 +81,11 @@ void OnDone(uv_async_t* signal) {
   }
 }
 
+void OnPrepare(uv_prepare_t* waker) {
+  uv_prepare_stop(waker);
+  static_cast<Binding*>(waker->data)->pool->Wake();
+}
+
 // rowFileOpen(path, pageBytes, dictionary, threadsMax, control, onDone): a handle, or -errno
 napi_value Open(napi_env env, napi_callback_info info) {
   Arguments<6> args(env, info);
@@ -101,6 +107,9 @@ napi_value Open(napi_env env, napi_callback_info info) {
   binding->signal = signal.release();
   binding->signal->data = binding;
   uv_unref(reinterpret_cast<uv_handle_t*>(binding->signal));
+  binding->waker = new uv_prepare_t{};
+  uv_prepare_init(loop, binding->waker);
+  binding->waker->data = binding;
   binding->file = std::move(file);
   const auto on_done = [binding] { uv_async_send(binding->signal); };
   binding->pool = std::make_unique<ReadPool>(*binding->file, threads_max, on_done);
@@ -120,10 +129,6 @@ napi_value Read(napi_env env, napi_callback_info info) {
   if (!args.ok()) return nullptr;
   const int64_t result = binding->file->Read(query, mode, binding->scratch);
   binding->scratch.Shrink();
-  if (result == kRowNotCached && query.extent.offset != 0) {
-    binding->missed = query;
-    binding->missed_key = query.key;
-  }
   return Number(env, result);
 }
 
@@ -136,15 +141,24 @@ napi_value Submit(napi_env env, napi_callback_info info) {
   const size_t kind = args.Size(3, ReadJob::kReadTreeAhead);
   const auto id = static_cast<uint32_t>(args.Size(4));
   if (!args.ok()) return Number(env, -EINVAL);
-  const RowQuery& missed = binding->missed;
-  if (missed.transaction == query.transaction && missed.root == query.root && binding->missed_key == query.key) {
-    query.extent = missed.extent;
+  if (kind == ReadJob::kRead) binding->file->Prepare(query, RowFile::Mode::kRemembered, binding->scratch);
+  if (kind == ReadJob::kReadAhead) {
+    query.capacity = static_cast<size_t>(binding->control->bytes);
+    // The read that follows needs the same leaf on this thread.
+    binding->file->Prepare(query, RowFile::Mode::kCachedOnly, binding->scratch);
   }
   auto* job = new ReadJob{id, static_cast<ReadJob::Kind>(kind), std::string(query.key), query};
   job->query.key = job->key;
   if (binding->in_flight++ == 0) uv_ref(reinterpret_cast<uv_handle_t*>(binding->signal));
   binding->pool->Submit(job);
+  uv_prepare_start(binding->waker, OnPrepare);
   return Number(env, 0);
+}
+
+// rowFileReadsWithoutWaiting(handle): 1 or 0
+napi_value ReadsWithoutWaiting(napi_env env, napi_callback_info info) {
+  const Binding* const binding = Arguments<1>(env, info).Handle<Binding>();
+  return Number(env, binding != nullptr && binding->file->reads_without_waiting() ? 1 : 0);
 }
 
 // rowFileClose(handle): no thread uses a target afterwards
@@ -157,7 +171,11 @@ napi_value Close(napi_env env, napi_callback_info info) {
 
 bool ExportRowFile(napi_env env, napi_value exports) {
   return Export(env, exports,
-                {{"rowFileOpen", Open}, {"rowFileRead", Read}, {"rowFileSubmit", Submit}, {"rowFileClose", Close}});
+                {{"rowFileOpen", Open},
+                 {"rowFileRead", Read},
+                 {"rowFileSubmit", Submit},
+                 {"rowFileReadsWithoutWaiting", ReadsWithoutWaiting},
+                 {"rowFileClose", Close}});
 }
 
 }  // namespace millrace

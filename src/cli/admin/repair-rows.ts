@@ -5,6 +5,7 @@
 import { assert } from '../../base/assert.js'
 import { unlessCorrupt } from '../../base/errors.js'
 import type { Environment } from '../../storage/lmdb/environment.js'
+import { CommandBuffers } from '../../storage/cache/command-buffers.js'
 import { PageArena } from '../../storage/cache/page-arena.js'
 import { ClockCache } from '../../storage/cache/page-cache.js'
 import { RunIndex } from '../../storage/deltas/run-index.js'
@@ -25,6 +26,7 @@ const DIRTY_BYTES_MAX = 64 * 1024 * 1024
 export class RepairRows implements Rows {
   readonly cache = new ClockCache(CACHE_BYTES_MAX)
   readonly arena = new PageArena(this.cache)
+  readonly buffers = new CommandBuffers()
   readonly misses = new PageMisses()
   readonly #environment: Environment
   readonly #position: StorePosition
@@ -40,6 +42,10 @@ export class RepairRows implements Rows {
     // It counts as a checkpoint: what it sets aside is named after the one before, and must not be written over.
     this.#position = { ...position, checkpoints: position.checkpoints + 1 }
     this.#nextId = firstFreeId(environment)
+  }
+
+  request(): boolean {
+    return true
   }
 
   fetch(): Promise<void> {

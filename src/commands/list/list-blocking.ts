@@ -4,10 +4,11 @@
 import { replyErrors } from '../../base/errors.js'
 import type { Reply } from '../../resp/reply.js'
 import type { ListValue } from '../../types/list/list-value.js'
+import { waitsForPop } from '../../types/pop-requests.js'
 import type { Args } from '../table/args.js'
 import { takeTimeout } from '../shared/blocking-timeout.js'
 import type { CommandContext, Wait } from '../table/context.js'
-import { moveOne, MOVE_KEYS, takeMove, takeTailToHead, tryMove } from './list-move.js'
+import { moveOne, MOVE_KEYS, takeMove, takeTailToHead, tryMove, waitsForMove } from './list-move.js'
 import type { Move } from './list-move.js'
 import { popFirstOf, popMany, popOne, takeManyPop } from './list-pop.js'
 import type { ManyPopOptions } from './list-pop.js'
@@ -79,7 +80,9 @@ function parseWaitingPop(args: Args): WaitingPop {
 function runWaitingPop(ctx: CommandContext, { keys, timeoutMs }: WaitingPop, end: End): void {
   for (const key of keys) {
     const list = listToWrite(ctx, key)
-    if (list !== undefined) return popWithKey(ctx, key, list, end)
+    if (list === undefined) continue
+    if (!waitsForPop(list, 1, end === 'right')) popWithKey(ctx, key, list, end)
+    return
   }
   if (ctx.mayBlock) ctx.block(new PopWait(keys, timeoutMs, end))
   else ctx.reply.nullArray()
@@ -178,6 +181,7 @@ interface WaitingMove {
 }
 
 function runWaitingMove(ctx: CommandContext, { move, timeoutMs }: WaitingMove): void {
+  if (waitsForMove(ctx, move)) return
   if (tryMove(ctx, move)) journalMove(ctx, move)
   else if (ctx.mayBlock) ctx.block(new MoveWait(move, timeoutMs))
   else ctx.reply.nullBulk()

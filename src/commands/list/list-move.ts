@@ -1,6 +1,7 @@
 // LMOVE, RPOPLPUSH, and what they share with those that wait.
 
 import type { ListValue } from '../../types/list/list-value.js'
+import { requestPop } from '../../types/pop-requests.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { createList, listToWrite, popEvent, push, settleRemoval, takeEnd } from './list-store.js'
@@ -49,7 +50,15 @@ export function tryMove(ctx: CommandContext, move: Move): boolean {
   return true
 }
 
+/** As waitsForPop(), for the element that the move takes. */
+export function waitsForMove({ db }: CommandContext, { from, fromEnd }: Move): boolean {
+  const { misses } = db.generation.rows
+  const entry = misses.isCold ? db.findEvenExpired(from) : undefined
+  return entry?.type === 'list' && misses.waitsFor(() => requestPop(entry.value as ListValue, 1, fromEnd === 'right'))
+}
+
 function runMove(ctx: CommandContext, move: Move): void {
+  if (waitsForMove(ctx, move)) return
   if (tryMove(ctx, move)) ctx.changed()
   else ctx.reply.nullBulk()
 }

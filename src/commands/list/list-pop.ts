@@ -4,6 +4,7 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import { replyBeforeChange } from '../../resp/reply.js'
 import type { Reply } from '../../resp/reply.js'
 import type { ListValue } from '../../types/list/list-value.js'
+import { waitsForPop } from '../../types/pop-requests.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { listToWrite, popEvent, removeElements, takeEnd } from './list-store.js'
@@ -59,6 +60,7 @@ function parsePop(args: Args, name: string): PopOptions {
 function runPop(ctx: CommandContext, { key, count }: PopOptions, end: End): void {
   const list = listToWrite(ctx, key)
   if (list === undefined) return count === undefined ? ctx.reply.nullBulk() : ctx.reply.nullArray()
+  if (waitsForPop(list, count ?? 1, end === 'right')) return
   if (count === undefined) {
     popOne(ctx, key, list, end)
     ctx.changed()
@@ -119,7 +121,7 @@ export function popFirstOf(ctx: CommandContext, options: ManyPopOptions): boolea
   for (const key of options.keys) {
     const list = listToWrite(ctx, key)
     if (list === undefined) continue
-    popMany(ctx, key, list, options)
+    if (!waitsForPop(list, options.count, options.end === 'right')) popMany(ctx, key, list, options)
     return true
   }
   return false

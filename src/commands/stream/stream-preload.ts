@@ -3,7 +3,14 @@
 
 import { ID_MAX, nextId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
-import { mayBeCold, preloadClaims, preloadDelivery, preloadEntries, preloadLimit } from '../../types/stream/preload.js'
+import {
+  mayBeCold,
+  preloadClaims,
+  preloadDelivery,
+  preloadEntries,
+  preloadLimit,
+  requestDelivery,
+} from '../../types/stream/preload.js'
 import type { ConsumerGroup, Pending, StreamValue } from '../../types/stream/stream-api.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import { preloadHeld } from './delivery/policy-read.js'
@@ -22,6 +29,14 @@ export function openGroup(db: Database, key: string, name: string): FoundGroup |
   const stream = entry.value as StreamValue
   const group = stream.group(name)
   return group && { stream, group }
+}
+
+/** Suspends an XREADGROUP of one stream whose next entries are cold, and returns whether it must return now. */
+export function waitsForEntries({ stream, group }: FoundGroup, id: StreamId, options: ReadOptions): boolean {
+  if (!mayBeCold(stream) || id !== ID_NEW || options.claimIdleMs !== undefined) return false
+  return stream.rows.misses.waitsFor(() =>
+    group.delivery?.isIndexed === true ? undefined : requestDelivery(stream, group as ConsumerGroup, likelyCount(stream, options)),
+  )
 }
 
 /** For one stream of an XREADGROUP. @param id ID_NEW, or where the history begins */

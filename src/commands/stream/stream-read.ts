@@ -100,7 +100,7 @@ function runRange(ctx: CommandContext, options: RangeOptions, reverse: boolean):
   replyRange(ctx, stream, options, options.count, reverse)
 }
 
-/** Writes up to `count` entries as an array. A long one is streamed, so this is the last thing that a command does. */
+/** Writes up to `count` entries as an array. It may stream them or suspend the command, so the command ends with it. */
 export function replyRange(
   ctx: CommandContext,
   stream: StreamValue,
@@ -108,6 +108,9 @@ export function replyRange(
   count: number,
   reverse = false,
 ): void {
+  const borrowed = stream.borrowRange(start, end, count, reverse)
+  if (Array.isArray(borrowed)) return writeEntries(ctx.reply, borrowed)
+  if (borrowed !== undefined) return stream.rows.misses.suspend(borrowed)
   if (mayBeLong(ctx, stream, count)) {
     const range = rangeOf(stream, start, end, count, reverse)
     if (isLong(stream, range)) {
@@ -259,16 +262,23 @@ function sourceOf(key: string, stream: StreamValue | undefined, id: StreamId): R
   return { key, stream, after: readAfter(stream, id) }
 }
 
-/** Replies with the entries that are there. False, and nothing written, when no stream has any. */
+/** Replies with the entries that are there, or suspends the command. False when no stream has any. */
 function serveRead(ctx: CommandContext, sources: readonly ReadSource[], options: ReadOptions): boolean {
   requireReadFits(ctx, options, sources)
   const replies: StreamReply[] = []
   const { count } = options
   const budget = budgetOf(options)
+  const missed = []
   try {
     for (const { key, stream, after } of sources) {
       if (stream === undefined || compareIds(stream.lastId, after) <= 0) continue
       budget?.begin(key, ctx.reply.protocol)
+      const borrowed = budget === undefined ? stream.borrowRange(nextId(after)!, ID_MAX, count, false) : undefined
+      if (borrowed !== undefined) {
+        if (!Array.isArray(borrowed)) missed.push(borrowed)
+        else if (borrowed.length > 0) replies.push(new EntriesReply(key, borrowed))
+        continue
+      }
       const reply =
         (budget === undefined ? longRead(ctx, key, stream, after, count) : undefined) ??
         shortRead(key, stream, after, count, budget)
@@ -277,6 +287,11 @@ function serveRead(ctx: CommandContext, sources: readonly ReadSource[], options:
   } catch (error) {
     closeReplies(replies)
     throw error
+  }
+  if (missed.length > 0) {
+    closeReplies(replies)
+    ctx.keyspace.rows.misses.suspendForAll(missed)
+    return true
   }
   if (replies.length === 0) return false
   writeStreamReplies(ctx, replies)

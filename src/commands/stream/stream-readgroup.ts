@@ -31,7 +31,7 @@ import { afterAcknowledgement } from './stream-acknowledged.js'
 import { listIds, pagedGroup, streamAt, streamIfAny, withRoom } from './stream-arguments.js'
 import { claim, claimable, DELIVERY_BYTES, DeliveriesReply, hasClaimable, nextClaimMs } from './stream-claim-read.js'
 import { ClaimOutcome, deliverInBatches, journalDelivery, reserveOutcomes } from './stream-outcomes.js'
-import { openGroup, preloadRead } from './stream-preload.js'
+import { openGroup, preloadRead, waitsForEntries } from './stream-preload.js'
 import type { ReadBudget } from './stream-read-budget.js'
 import { closeReplies, EntriesReply, longRead, mayBeLong, writeStreamReplies } from './stream-read.js'
 import type { StreamReply } from './stream-read.js'
@@ -283,9 +283,10 @@ function longHistory(ctx: CommandContext, { stream, group }: Target, rows: reado
   return new ReadReply(read, reply => (id, bytes, from, to) => writeFound(reply, id, bytes, from, to))
 }
 
-/** Replies with what is there for all streams; false, and nothing written, when there is nothing. */
+/** Replies with what is there for all streams, or suspends the command. False when there is nothing to reply. */
 function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readonly Target[]): boolean {
   if (targets.length > 1 || mayBeCold(targets[0].stream)) {
+    if (targets.length === 1 && waitsForEntries(targets[0], targets[0].id, options)) return true
     ctx.keyspace.rows.misses.gather(targets.length, i => preloadRead(targets[i], targets[i].id, options, ctx.nowMs))
   }
   requireReadFits(ctx, options, targets)

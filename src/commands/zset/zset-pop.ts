@@ -4,6 +4,7 @@
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { replyBeforeChange } from '../../resp/reply.js'
 import type { Reply } from '../../resp/reply.js'
+import { waitsForPop } from '../../types/pop-requests.js'
 import type { ZsetValue } from '../../types/zset/zset-value.js'
 import type { Args } from '../table/args.js'
 import { takeTimeout } from '../shared/blocking-timeout.js'
@@ -66,6 +67,7 @@ function runPop(ctx: CommandContext, end: End, { key, count }: PopOptions): void
   const { reply } = ctx
   const zset = zsetToWrite(ctx, key)
   if (zset === undefined || count === 0) return reply.array(0)
+  if (waitsForPop(zset, count ?? 1, end === 'max')) return
   if (count === undefined) {
     reply.array(2)
     take(ctx, key, zset, end, 1, (member, score) => {
@@ -114,7 +116,7 @@ abstract class KeysPop {
     for (const key of this.keys) {
       const zset = zsetToWrite(ctx, key)
       if (zset === undefined) continue
-      this.serve(ctx, key, zset)
+      if (!waitsForPop(zset, this.count, this.end === 'max')) this.serve(ctx, key, zset)
       return true
     }
     return false

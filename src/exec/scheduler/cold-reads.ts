@@ -1,27 +1,27 @@
 // Suspends a command that needs rows which are not in memory. Reader threads fetch them, a later slice loads them, and
 // the command runs again from its start, since it had changed nothing. Its client runs nothing else meanwhile.
 //
-// Invariants: (1) a retried command is admitted anew; (2) an aborted run leaves no trace; (3) after RUNS_MAX
-// runs the command reads with blocking, so that it ends; (4) its keys' open values are pinned while it waits, so that
+// Invariants: (1) a retried command is admitted anew; (2) an aborted run leaves no trace; (3) after enough
+// runs the command reads with blocking (retry.ts); (4) its keys' open values are pinned while it waits, so that
 // each run gets further.
 
-import { isAllocationFailure } from '../../base/allocation.js'
-import { CorruptionError, StoreError } from '../../base/errors.js'
 import { Flag } from '../../commands/table/spec.js'
 import { keysOf } from '../../commands/table/table.js'
 import type { CommandEntry } from '../../commands/table/table.js'
 import type { Request } from '../../resp/request.js'
-import { nameOf } from '../../storage/cache/page-misses.js'
+import { hashOfRow } from '../../storage/cache/page-misses.js'
 import type { PageMiss, RowRef } from '../../storage/cache/page-misses.js'
+import { Retry } from '../../storage/cache/retry.js'
+import { isReadError } from '../../storage/lmdb/row-reader.js'
 import type { StoreObject } from '../../storage/row.js'
 import type { Database, Keyspace } from '../../keyspace/keyspace.js'
+import type { KeyValue } from '../../types/key-value.js'
 import type { ClientSession } from '../clients/session.js'
 import { Convoys } from './convoys.js'
 import type { Convoy } from './convoys.js'
 import { callsOf, DECLARED_MAX } from './declared-keys.js'
 import type { CommandScheduler } from './command-scheduler.js'
 
-export const RUNS_MAX = 32
 /** A script finds its keys one by one. */
 const SCRIPT_RUNS_MAX = 128
 /** Yields included. A value that the command does not declare is not pinned, so work on it may start over each time. */
@@ -31,19 +31,15 @@ const ATTEMPTS_MAX = 16_384
 export interface ColdRead {
   /** A copy, since the connection's buffer is reused. */
   readonly request: Request
-  /** Misses since it last yielded with progress. */
-  readonly runs: number
-  readonly runsMax: number
+  readonly retry: Retry
   readonly attempts: number
-  /** Names of the rows fetched for it. */
-  readonly arrived: Set<string>
+  /** It has given way to other clients in the middle of long work. */
+  readonly hasYielded: boolean
   /** See PageMisses. */
   readonly kept: unknown
   /** Once it has missed a long range, it stays throttled. */
   readonly isScan: boolean
   convoy: Convoy | undefined
-  /** See Lookahead. */
-  hasLookedAhead: boolean
   /** The rows have arrived, so the command can be retried. */
   ready: boolean
 }
@@ -67,14 +63,14 @@ export class ColdReads {
 
   /** False for a client that gets no replies, and for a command that was retried too often. */
   mayRetry({ cold, replyMode }: ClientSession): boolean {
-    return replyMode === 'on' && (cold === undefined || (cold.runs < cold.runsMax && cold.attempts < ATTEMPTS_MAX))
+    return replyMode === 'on' && (cold === undefined || (cold.retry.mayMiss && cold.attempts < ATTEMPTS_MAX))
   }
 
   /** A command of a client begins. */
   begin(session: ClientSession, command: CommandEntry): void {
     if (!this.mayRetry(session)) return
     const { cold } = session
-    this.#host.keyspace.rows.misses.arm(cold?.arrived, cold?.kept, mayScan(command))
+    this.#host.keyspace.rows.misses.arm(cold?.retry, cold?.kept, mayScan(command))
   }
 
   /** Suspends a command that has missed, and takes back what this run has counted and replied. */
@@ -85,14 +81,16 @@ export class ColdReads {
     const isScan = miss.isScan || session.cold?.isScan === true
     const lane = miss.rows.length === 0 ? 'background' : isScan ? 'scan' : 'foreground'
     const before = session.cold
-    const contested = lane === 'foreground' && (command.flags & Flag.ReadOnly) === 0 ? nameOf(miss.rows[0]) : undefined
+    const contested =
+      lane === 'foreground' && (command.flags & Flag.ReadOnly) === 0 ? hashOfRow(miss.rows[0]) : undefined
     const ahead = contested === undefined ? undefined : this.#convoys.ahead(contested, before)
     const rows = ahead === undefined ? miss.rows : []
     const arrival = this.#suspend(session, command, request, { rows, lane, kept: keyspace.rows.misses.kept })
     const resume = (): void => arrival.queue()
     if (ahead !== undefined) return void ahead.followers.push({ wait: arrival.cold, resume })
     if (contested !== undefined) this.#convoys.lead(contested, arrival.cold, before)
-    fetchMissed(keyspace, miss, resume)
+    if (rows.length === 0) resume()
+    else void keyspace.rows.fetch(rows).then(resume)
   }
 
   /** Suspends a command that has not begun, until the returned function is called. Only when mayRetry(). */
@@ -115,24 +113,28 @@ export class ColdReads {
 
   #suspend(session: ClientSession, command: CommandEntry, request: Request, { rows, lane, kept }: Suspension): Arrival {
     const before = session.cold
-    const hasYielded = lane === 'background' || (before !== undefined && before.attempts > before.runs)
+    const hasYielded = lane === 'background' || before?.hasYielded === true
     const pins = new Pins()
     for (const call of callsOf(this.#host.keyspace, session, command, request, DECLARED_MAX)) {
       const positions = keysOf(call.command.spec, call.request) ?? []
-      for (const at of positions.slice(0, DECLARED_MAX)) pins.add(call.db, call.request.text(at), hasYielded)
+      const { buffer, starts, lengths } = call.request
+      for (const at of positions.slice(0, DECLARED_MAX)) {
+        pins.addValue(call.db.generation.openValueAt(buffer, starts[at], lengths[at]), hasYielded)
+      }
     }
     const keepsProgress = command.spec.keys.length > 0 || command.runsCommands || command.spec.prefix === 'RW'
     const progressed = lane === 'background' && keepsProgress
+    const retry = before?.retry ?? new Retry(command.spec.group === 'scripting' ? SCRIPT_RUNS_MAX : undefined)
+    retry.missed(rows)
+    if (progressed) retry.runs = 0
     const cold: ColdRead = {
       request: before?.request ?? request.detach(),
-      runs: progressed ? 0 : (before?.runs ?? 0) + 1,
+      retry,
+      hasYielded: progressed || before?.hasYielded === true,
       attempts: (before?.attempts ?? 0) + 1,
       kept,
-      arrived: before?.arrived ?? new Set(),
-      runsMax: command.spec.group === 'scripting' ? SCRIPT_RUNS_MAX : RUNS_MAX,
       isScan: lane === 'scan' || before?.isScan === true,
       convoy: undefined,
-      hasLookedAhead: before !== undefined,
       ready: false,
     }
     session.cold = cold
@@ -159,12 +161,6 @@ function mayScan(command: CommandEntry): boolean {
   return (command.flags & Flag.ReadOnly) !== 0 && !command.runsCommands
 }
 
-/** Calls `done` when the missed records can be read without waiting for the disk, possibly at once. */
-export function fetchMissed({ rows }: Keyspace, miss: PageMiss, done: () => void): void {
-  if (miss.rows.length === 0) done()
-  else void rows.fetch(miss.rows).then(done)
-}
-
 /** Values that are kept from unloading. */
 export class Pins {
   readonly #pinned: { readonly object: StoreObject; readonly parts: boolean }[] = []
@@ -174,7 +170,11 @@ export class Pins {
    * @param parts also its groups and consumers; only for work that yields, or a busy stream would never unload any
    */
   add(db: Database, key: string, parts: boolean): void {
-    const object = db.findEvenExpired(key)?.openValue?.object
+    this.addValue(db.findEvenExpired(key)?.openValue, parts)
+  }
+
+  addValue(value: KeyValue | undefined, parts: boolean): void {
+    const object = value?.object
     if (object === undefined) return
     object.pin(parts)
     this.#pinned.push({ object, parts })
@@ -216,7 +216,6 @@ class Arrival {
       load(refs[this.#next++])
       if (isOver()) return this.queue()
     }
-    for (const row of refs) cold.arrived.add(nameOf(row))
     cold.ready = true
     session.resume()
     // Only now: admitting the command may unload values.
@@ -229,6 +228,6 @@ function load(row: RowRef): void {
     row.load?.()
   } catch (error) {
     // The command meets the same error, and reports it.
-    if (!(error instanceof CorruptionError || error instanceof StoreError || isAllocationFailure(error))) throw error
+    if (!isReadError(error)) throw error
   }
 }

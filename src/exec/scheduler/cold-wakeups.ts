@@ -4,12 +4,12 @@
 import { Flag } from '../../commands/table/spec.js'
 import type { CommandEntry } from '../../commands/table/table.js'
 import type { Request } from '../../resp/request.js'
-import { nameOf } from '../../storage/cache/page-misses.js'
 import type { PageMiss } from '../../storage/cache/page-misses.js'
+import { Retry } from '../../storage/cache/retry.js'
 import type { BlockedClients, Waiter } from '../clients/blocked-clients.js'
 import type { ClientSession } from '../clients/session.js'
 import { namedKeys } from '../named-keys.js'
-import { fetchMissed, Pins, RUNS_MAX } from './cold-reads.js'
+import { Pins } from './cold-reads.js'
 import type { ColdHost, ColdReads } from './cold-reads.js'
 import { callsOf } from './declared-keys.js'
 
@@ -24,11 +24,10 @@ interface Wakeup {
   readonly key: string
   /** Keys are served in the order in which they became ready. */
   readonly order: number
-  readonly arrived: Set<string>
+  readonly retry: Retry
   readonly pins: Pins
   /** Scheduled when it ends. */
   readonly followers: (() => void)[]
-  runs: number
   state: 'waiting' | 'serving' | 'ended'
 }
 
@@ -61,18 +60,16 @@ export class ColdWakeups {
       }
     }
     // Other waits can change further keys, which nothing would protect meanwhile.
-    const mayMiss = wait.kind === 'stream' && !this.#flushing && (own?.runs ?? 0) < RUNS_MAX
-    if (mayMiss) this.#host.keyspace.rows.misses.arm(own?.arrived)
+    const mayMiss = wait.kind === 'stream' && !this.#flushing && own?.retry.mayMiss !== false
+    if (mayMiss) this.#host.keyspace.rows.misses.arm(own?.retry)
     return true
   }
 
   missed(database: number, key: string, miss: PageMiss): void {
     const { keyspace, scheduler } = this.#host
     const wakeup = this.#suspend(database, key)
-    wakeup.runs++
     wakeup.pins.add(keyspace.database(database), key, miss.rows.length === 0)
-    for (const row of miss.rows) wakeup.arrived.add(nameOf(row))
-    fetchMissed(keyspace, miss, () => scheduler.addForeground(() => this.#resume(wakeup)))
+    wakeup.retry.fetch(keyspace.rows, miss.rows, () => scheduler.addForeground(() => this.#resume(wakeup)))
   }
 
   /** Before a command, while wake-ups are pending. True when it was suspended until one of them has ended. */
@@ -118,10 +115,9 @@ export class ColdWakeups {
       database,
       key,
       order: ++this.#lastOrder,
-      arrived: new Set(),
+      retry: new Retry(),
       pins: new Pins(),
       followers: [],
-      runs: 0,
       state: 'waiting',
     }
     wakeup.state = 'waiting'

@@ -10,8 +10,8 @@ interface Follower {
 
 export interface Convoy {
   leader: Wait
-  /** The name of the row that the leader has missed last. */
-  row: string
+  /** The hash of the row that the leader has missed last. */
+  row: number
   readonly followers: Follower[]
 }
 
@@ -21,15 +21,15 @@ interface Wait {
 }
 
 export class Convoys {
-  readonly #byRow = new Map<string, Convoy>()
+  readonly #byRow = new Map<number, Convoy>()
 
   /** The convoy that a command which has missed `row` must follow. @param before its previous wait */
-  ahead(row: string, before: Wait | undefined): Convoy | undefined {
+  ahead(row: number, before: Wait | undefined): Convoy | undefined {
     return this.#ledBy(before) === undefined ? this.#byRow.get(row) : undefined
   }
 
   /** `wait` is for a fetch of `row`. */
-  lead(row: string, wait: Wait, before: Wait | undefined): void {
+  lead(row: number, wait: Wait, before: Wait | undefined): void {
     const convoy = this.#ledBy(before) ?? { leader: wait, row, followers: [] }
     this.#unlist(convoy)
     convoy.leader = wait

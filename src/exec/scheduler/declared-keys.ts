@@ -9,6 +9,8 @@ import { keysOf } from '../../commands/table/table.js'
 import type { CommandEntry } from '../../commands/table/table.js'
 import type { Database, Keyspace } from '../../keyspace/keyspace.js'
 import type { Request } from '../../resp/request.js'
+import type { PageMiss } from '../../storage/cache/page-misses.js'
+import { Requests } from '../../storage/cache/requests.js'
 import { preloadLikely } from '../../types/stream/preload.js'
 import { Stream } from '../../types/stream/stream-api.js'
 import type { ClientSession } from '../clients/session.js'
@@ -38,6 +40,25 @@ export function callsOf(
     else if (calls.push({ command: queued.command, request: queued.request, db }) === max) break
   }
   return calls
+}
+
+/** Requests the packed records of the command's keys, so that the command runs once they are all at hand. */
+export function requestRecords(
+  { generation }: Database,
+  command: CommandEntry,
+  request: Request,
+): PageMiss | undefined {
+  const { spec } = command
+  if (spec.group === 'generic' || !(command.isData || command.runsCommands) || !readsValue(command, request))
+    return undefined
+  const positions = keysOf(spec, request) ?? []
+  const { buffer, starts, lengths } = request
+  let requests: Requests | undefined
+  for (let i = 0; i < positions.length && i < DECLARED_MAX; i++) {
+    const record = generation.storedRecord(buffer, starts[positions[i]], lengths[positions[i]])
+    if (record !== undefined) (requests ??= new Requests(generation.rows)).add(record)
+  }
+  return requests?.miss
 }
 
 /** @throws PageMiss */

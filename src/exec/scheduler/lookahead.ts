@@ -1,14 +1,13 @@
-// While a command waits for the device, fetches what its other keys and the client's next commands will need. It only
-// reads, so it cannot change their order or their results.
+// While a command waits for the device, fetches what the client's next commands will need. It only reads,
+// so it cannot change their order or their results.
 
-import { CorruptionError, StoreError } from '../../base/errors.js'
-import { isAllocationFailure } from '../../base/allocation.js'
 import { Flag } from '../../commands/table/spec.js'
 import type { CommandTable } from '../../commands/table/table.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import type { Request } from '../../resp/request.js'
-import { nameOf, PageMiss } from '../../storage/cache/page-misses.js'
 import type { RowRef } from '../../storage/cache/page-misses.js'
+import { Retry } from '../../storage/cache/retry.js'
+import { isReadError } from '../../storage/lmdb/row-reader.js'
 import { Table } from '../../storage/row.js'
 import type { ClientSession } from '../clients/session.js'
 import type { ColdHost } from './cold-reads.js'
@@ -35,20 +34,18 @@ export class Lookahead {
     if (held || session.cold === undefined) return
     const rows: RowRef[] = []
     let db = keyspace.database(session.databaseIndex)
-    if (!session.cold.hasLookedAhead) this.#collect(db, session.cold.request, rows, false)
-    session.cold.hasLookedAhead = true
     while (keyspace.rows.mayPrefetch === true) {
       const next = session.transport.peek?.(COMMANDS_MAX)
       const request = next && (this.#table.renames === undefined ? next : this.#table.renames.translate(next))
       if (request === undefined) break
       if (request.argc === 2 && request.is(0, 'SELECT')) db = keyspace.databases[Number(request.text(1))] ?? db
-      else this.#collect(db, request, rows, true)
+      else this.#collect(db, request, rows)
     }
     if (rows.length > 0) void keyspace.rows.fetch(rows)
   }
 
   /** Adds the packed records that the request needs to `rows`. */
-  #collect(db: Database, request: Request, rows: RowRef[], preloadsPaged: boolean): void {
+  #collect(db: Database, request: Request, rows: RowRef[]): void {
     const command = this.#table.lookup(request)
     // Loading a value would run its deferred replay.
     if (command?.takes(request.argc) !== true || db.generation.deferred !== undefined || !readsValue(command, request))
@@ -60,37 +57,32 @@ export class Lookahead {
       if (record === undefined) hasPaged = true
       else if (command.spec.group !== 'generic') rows.push(record)
     }
-    if (hasPaged && preloadsPaged)
-      this.#preloadLater({ command, request: request.detach(), db }, new Set(), FETCHES_MAX)
+    if (hasPaged) this.#preloadLater({ command, request: request.detach(), db }, new Retry(FETCHES_MAX))
   }
 
-  #preloadLater(call: Call, arrived: Set<string>, fetchesLeft: number): void {
+  #preloadLater(call: Call, retry: Retry): void {
     const { keyspace, scheduler } = this.#host
     scheduler.addForeground(() => {
       if (this.#host.held || this.#host.keyspace !== keyspace || keyspace.rows.mayPrefetch !== true) return
-      const rows = this.#missed(call, arrived)
+      const rows = this.#missed(call, retry)
       if (rows.length === 0) return
-      for (const row of rows) arrived.add(nameOf(row))
       // The command takes its pages from the fetch. Loaded now, they might be evicted before its turn.
-      const isLast = fetchesLeft === 1 || ((call.command.flags & Flag.ReadOnly) !== 0 && rows[0].table === Table.Pages)
-      void keyspace.rows.fetch(rows).then(() => isLast || this.#preloadLater(call, arrived, fetchesLeft - 1))
+      const isLast = (call.command.flags & Flag.ReadOnly) !== 0 && rows[0].table === Table.Pages
+      retry.fetch(keyspace.rows, rows, () => {
+        if (!isLast && retry.mayMiss) this.#preloadLater(call, retry)
+      })
     })
   }
 
-  #missed(call: Call, arrived: Set<string>): readonly RowRef[] {
+  #missed(call: Call, retry: Retry): readonly RowRef[] {
     const { keyspace } = this.#host
-    const { misses } = keyspace.rows
     keyspace.releaseCursors()
-    misses.arm(arrived)
     try {
-      preloadCall(keyspace, call)
+      return retry.attempt(keyspace.rows.misses, () => preloadCall(keyspace, call))?.rows ?? []
     } catch (error) {
-      if (error instanceof PageMiss) return error.rows
-      // The command meets these itself.
-      if (!(error instanceof CorruptionError || error instanceof StoreError || isAllocationFailure(error))) throw error
-    } finally {
-      misses.disarm()
+      // The command meets the same error itself.
+      if (isReadError(error)) return []
+      throw error
     }
-    return []
   }
 }

@@ -13,14 +13,15 @@ import { runTimer } from '../../commands/stream/stream-timer.js'
 import type { CommandContext } from '../../commands/table/context.js'
 import type { PolicyTimers } from '../../commands/table/server.js'
 import type { Database, Keyspace } from '../../keyspace/keyspace.js'
-import { nameOf, PageMiss } from '../../storage/cache/page-misses.js'
+import { PageMiss } from '../../storage/cache/page-misses.js'
+import { Retry } from '../../storage/cache/retry.js'
 import { ClockSteps } from '../../types/stream/policy/clock-steps.js'
 import type { Timer } from '../../types/stream/policy/timer-index.js'
 import { NO_TRANSPORT } from '../clients/no-transport.js'
 import { ClientSession } from '../clients/session.js'
 import { NO_REQUEST } from '../context.js'
 import type { Executor } from '../executor.js'
-import { fetchMissed, Pins, RUNS_MAX } from '../scheduler/cold-reads.js'
+import { Pins } from '../scheduler/cold-reads.js'
 import { BusyTimers, timerName } from './busy-timers.js'
 import { rebuildTimerIndex } from './index-rebuild.js'
 import { RetimingPass } from './retiming-pass.js'
@@ -56,9 +57,8 @@ export interface TimerHost {
 
 /** A run that has missed pages. */
 interface ColdRun {
-  readonly arrived: Set<string>
+  readonly retry: Retry
   readonly pins: Pins
-  misses: number
 }
 
 export class TimerDriver implements PolicyTimers {
@@ -333,7 +333,7 @@ export class TimerDriver implements PolicyTimers {
     let found: { db: Database; key: string } | undefined
     assert(!context.recordIsOpen, 'each run of a timer is a journal record of its own')
     keyspace.timers.noteTime(context.nowMs)
-    if (mayFetch && (cold?.misses ?? 0) < RUNS_MAX) misses.arm(cold?.arrived)
+    if (mayFetch && cold?.retry.mayMiss !== false) misses.arm(cold?.retry)
     try {
       found = this.#locate(keyspace, timer)
       if (found !== undefined) this.#bind(keyspace, found.db)
@@ -371,15 +371,14 @@ export class TimerDriver implements PolicyTimers {
 
   #fetch(keyspace: Keyspace, timer: Timer, miss: PageMiss, found?: { db: Database; key: string }): void {
     const name = timerName(timer)
-    const cold = this.#cold.get(name) ?? { arrived: new Set(), pins: new Pins(), misses: 0 }
+    const cold = this.#cold.get(name) ?? { retry: new Retry(), pins: new Pins() }
     this.#cold.set(name, cold)
     // A miss without rows is a yield, after progress that the pins keep.
-    if (miss.rows.length > 0) cold.misses++
+    if (miss.rows.length === 0) cold.retry.runs--
     cold.pins.release()
     if (found !== undefined) cold.pins.add(found.db, found.key, true)
-    fetchMissed(keyspace, miss, () => {
+    cold.retry.fetch(keyspace.rows, miss.rows, () => {
       if (this.#cold.get(name) !== cold) return
-      for (const row of miss.rows) cold.arrived.add(nameOf(row))
       this.#ready.push(timer)
       this.#wakeAt(0)
     })

@@ -16,16 +16,21 @@ export interface DeltaState {
 }
 
 /** The row to fetch for the stored part, if there is one. The runs of a list are fetched with it. */
-export function deltaRow(node: DeltaHolder, { deltaBytes, deltaRuns, unstored }: DeltaState): RowRef | undefined {
+export function deltaRow(
+  treeId: number,
+  pageNo: number,
+  { deltaBytes, deltaRuns }: Omit<DeltaState, 'unstored'>,
+  unstored: Buffer | undefined,
+): RowRef | undefined {
   if (deltaBytes === (unstored?.length ?? 0)) return undefined
-  if (deltaRuns === 0) return { table: Table.Pages, key: leafDeltaKey(node) }
-  return { table: Table.Deltas, key: numberedKey(node.tree.id, node.pageNo) }
+  if (deltaRuns === 0) return { table: Table.Pages, key: leafDeltaKey(treeId, pageNo) }
+  return { table: Table.Deltas, key: numberedKey(treeId, pageNo) }
 }
 
 /** Undefined without a delta. @throws what Rows.read() does */
 export function readDelta(node: DeltaHolder, state: DeltaState, source: BlockSource): Buffer | undefined {
   const { deltaBytes, unstored } = state
-  const row = deltaRow(node, state)
+  const row = deltaRow(node.tree.id, node.pageNo, state, unstored)
   if (row === undefined) return unstored
   const value = source.read(row.table, row.key)
   if (row.table === Table.Pages) return decodeLeafDelta(node, value, deltaBytes)

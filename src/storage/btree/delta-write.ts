@@ -3,7 +3,6 @@
 
 import type { Page } from '../pages/page.js'
 import type { Rows } from '../rows.js'
-import type { BlockBody } from './descriptor-block.js'
 import { MERGE_BELOW } from './index-blocks.js'
 import { hasLeafDelta, RemovedLeafDelta } from './leaf-delta.js'
 import { DELTA_BYTES_MAX, DELTA_RUNS_MAX, DeltaRun } from './page-delta.js'
@@ -30,22 +29,20 @@ export function fitsDelta<K, P extends Page<K>>(
 }
 
 /**
- * Returns the run of this epoch, dirty and with room for `bytes`.
- * @param body the node's block, which is dirty
+ * Returns the run of this epoch, dirty and with room for `bytes`. The node's block is dirty.
  * @param leafDelta the page's delta in the form of formats 5 and 6, which moves into the run
  */
 export function openRun<K, P extends Page<K>>(
   rows: Rows,
   node: PageNode<K, P>,
-  body: BlockBody<K, P>,
   bytes: number,
   leafDelta: Buffer | undefined,
 ): DeltaRun {
-  if (leafDelta !== undefined) deleteDelta(rows, node, body)
+  if (leafDelta !== undefined) deleteDelta(rows, node)
   let { run } = node
   if (run === undefined || run.dirtyEpoch !== rows.epoch) {
     run = node.run = new DeltaRun(node, node.deltaBytes)
-    body.setDelta(node.index, node.deltaBytes, node.deltaRuns + 1)
+    node.deltaRuns++
   }
   const heldBytes = run.reserve(bytes + (leafDelta?.length ?? 0))
   rows.packed?.deltas.hold(heldBytes)
@@ -54,8 +51,8 @@ export function openRun<K, P extends Page<K>>(
   return run
 }
 
-/** @param body the node's block, which is dirty */
-export function deleteDelta<K, P extends Page<K>>(rows: Rows, node: PageNode<K, P>, body: BlockBody<K, P>): void {
+/** The node's block is dirty. */
+export function deleteDelta<K, P extends Page<K>>(rows: Rows, node: PageNode<K, P>): void {
   if (hasLeafDelta(node)) rows.markDirty(new RemovedLeafDelta(node))
   else {
     const run = node.run !== undefined && node.run.dirtyEpoch === rows.epoch ? node.run : new DeltaRun(node, 0)
@@ -63,5 +60,5 @@ export function deleteDelta<K, P extends Page<K>>(rows: Rows, node: PageNode<K, 
     run.remove()
     node.run = undefined
   }
-  body.setDelta(node.index, 0, 0)
+  node.deltaBytes = node.deltaRuns = 0
 }

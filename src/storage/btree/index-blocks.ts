@@ -5,8 +5,9 @@ import { assert } from '../../base/assert.js'
 import type { Page } from '../pages/page.js'
 import type { Rows } from '../rows.js'
 import type { BlockList } from './block-list.js'
-import { DescriptorBlock, INLINE_BLOCK_NO, NODES_INLINE_MAX, NODES_PER_BLOCK_MAX } from './descriptor-block.js'
-import type { BlockBody } from './descriptor-block.js'
+import { NODES_INLINE_MAX, NODES_PER_BLOCK_MAX } from './block-body.js'
+import type { BlockBody } from './block-body.js'
+import { DescriptorBlock, INLINE_BLOCK_NO } from './descriptor-block.js'
 import type { TreeIdentity } from './page-node.js'
 
 /** A page or block below this share of its maximum is merged with a neighbour, where that needs no read. */
@@ -17,10 +18,7 @@ export const MERGED_MAX = 1 / 2
 /** The block has gained `delta` descriptors. */
 export function countNodes<K, P extends Page<K>>(rows: Rows, block: DescriptorBlock<K, P>, delta: number): void {
   block.nodeCount += delta
-  if (block.inline) return
-  const memoryDelta = block.memoryBytes - block.cachedBytes
-  block.cachedBytes += memoryDelta
-  rows.cache.resized(block, memoryDelta)
+  block.charge(rows.cache)
 }
 
 /** Moves the descriptors of `source` from `at` on to the end of `target`. */
@@ -35,15 +33,14 @@ export function moveNodes<K, P extends Page<K>>(
   let count = 0
   let bodyBytes = 0
   let { summaryMin, visibleMin } = target.block
-  for (let i = at; i < source.nodes.length; i++) {
-    count += source.nodes[i].count
-    bodyBytes += source.nodes[i].bodyBytes
-    summaryMin = Math.min(summaryMin, source.nodes[i].summary)
-    visibleMin = Math.min(visibleMin, source.nodes[i].visibleSummary)
+  const moved = source.moveTo(target, at)
+  for (const node of moved) {
+    count += node.count
+    bodyBytes += node.bodyBytes
+    summaryMin = Math.min(summaryMin, node.summary)
+    visibleMin = Math.min(visibleMin, node.visibleSummary)
   }
-  const moved = source.nodes.length - at
-  source.moveTo(target, at)
-  target.block.firstKey = target.nodes[0].firstKey
+  target.block.firstKey = target.keyAt(0)
   target.block.summaryMin = summaryMin
   target.block.visibleMin = visibleMin
   for (const [block, sign] of [
@@ -52,7 +49,7 @@ export function moveNodes<K, P extends Page<K>>(
   ] as const) {
     block.count += sign * count
     block.bodyBytes += sign * bodyBytes
-    countNodes(rows, block, sign * moved)
+    countNodes(rows, block, sign * moved.length)
     list.countChanged(block.index)
   }
 }
@@ -81,11 +78,11 @@ export function rebalance<K, P extends Page<K>>(
   tree: TreeIdentity<K, P>,
   body: BlockBody<K, P>,
 ): void {
-  const { block, nodes } = body
-  if (nodes.length === 0) removeBlock(rows, list, block)
+  const { block } = body
+  if (body.length === 0) removeBlock(rows, list, block)
   else {
-    block.firstKey = nodes[0].firstKey
-    if (!block.inline && nodes.length < NODES_PER_BLOCK_MAX * MERGE_BELOW) mergeBlock(rows, list, block.index)
+    block.firstKey = body.keyAt(0)
+    if (!block.inline && body.length < NODES_PER_BLOCK_MAX * MERGE_BELOW) mergeBlock(rows, list, block.index)
   }
   if (list.blocks.length !== 1) return
   const only = list.blocks[0]
@@ -101,7 +98,7 @@ function mergeBlock<K, P extends Page<K>>(rows: Rows, list: BlockList<K, P>, ind
     const left = list.blocks[leftIndex]?.body
     const right = list.blocks[leftIndex + 1]?.body
     if (left === undefined || right === undefined) continue
-    if (left.nodes.length + right.nodes.length > NODES_PER_BLOCK_MAX * MERGED_MAX) continue
+    if (left.length + right.length > NODES_PER_BLOCK_MAX * MERGED_MAX) continue
     rows.markDirty(left.block)
     rows.markDirty(right.block)
     moveNodes(rows, list, right, 0, left)

@@ -14,8 +14,8 @@ export function hasLeafDelta(node: { readonly deltaBytes: number; readonly delta
   return node.deltaRuns === 0 && node.deltaBytes > 0
 }
 
-export function leafDeltaKey({ tree, pageNo }: DeltaHolder): Buffer {
-  return Buffer.concat([numberedKey(tree.id, pageNo), KEY_SUFFIX])
+export function leafDeltaKey(treeId: number, pageNo: number): Buffer {
+  return Buffer.concat([numberedKey(treeId, pageNo), KEY_SUFFIX])
 }
 
 /** The changes in the record `value`. @param bytes what the descriptor says @throws CorruptionError */
@@ -41,7 +41,7 @@ export class RemovedLeafDelta extends Row {
   }
 
   rowKey(): Buffer {
-    return leafDeltaKey(this.#node)
+    return leafDeltaKey(this.#node.tree.id, this.#node.pageNo)
   }
 
   encodeRow(): Buffer {

@@ -14,22 +14,16 @@ import { assert } from '../../base/assert.js'
 import { isOverfull } from '../pages/page-row.js'
 import { StoreObject } from '../row.js'
 import type { Rows } from '../rows.js'
-import {
-  BLOCK_MEMORY_BYTES,
-  BlockBody,
-  DescriptorBlock,
-  INLINE_BLOCK_NO,
-  NODES_INLINE_MAX,
-  NODES_PER_BLOCK_MAX,
-  nodesOfLastBlock,
-} from './descriptor-block.js'
+import { BlockBody, NODES_INLINE_MAX, NODES_PER_BLOCK_MAX } from './block-body.js'
+import { BLOCK_MEMORY_BYTES, DescriptorBlock, INLINE_BLOCK_NO, nodesOfLastBlock } from './descriptor-block.js'
 import { ascends, type Page, type PageCodec } from '../pages/page.js'
 import { readDelta } from './delta-read.js'
 import { deleteDelta, fitsDelta, openRun } from './delta-write.js'
 import { countNodes, MERGE_BELOW, MERGED_MAX, moveNodes, rebalance, replaceBlock } from './index-blocks.js'
 import { hasLeafDelta } from './leaf-delta.js'
 import type { DeltaRun } from './page-delta.js'
-import { PAGE_NO_MAX, PageNode } from './page-node.js'
+import { PAGE_NO_MAX } from './encoded-descriptors.js'
+import { PageNode } from './page-node.js'
 import { PageTree } from './page-tree.js'
 import { FIRST_NO } from './tree-root.js'
 
@@ -131,7 +125,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     // A running checkpoint may still have to write the page as it is.
     if (node.dirtyEpoch !== 0) rows.capture?.(node)
     if (node.pin !== undefined) this.#unpin(node)
-    return openRun(rows, node, body, bytes, leafDelta)
+    return openRun(rows, node, bytes, leafDelta)
   }
 
   /** @param items, bytes what the page has gained */
@@ -139,7 +133,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     const { run } = node
     assert(run !== undefined && run.dirtyEpoch > 0, 'willAmend() precedes every change of a delta')
     const body = this.blockBodyOf(node)
-    body.setDelta(node.index, run.offset + run.length, node.deltaRuns)
+    node.deltaBytes = run.offset + run.length
     this.#setSizes(body, node, node.count + items, node.bodyBytes + bytes)
     if (node.resident === undefined) return
     assert(node.resident.bodyBytes === node.bodyBytes, 'a page and its delta change alike')
@@ -153,7 +147,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     if (last === undefined) this.#onRootChange()
     else this.#markDirty(this.blockBodyOf(last))
     const separator = this.codec.separator(undefined, firstKey)
-    const isFull = last !== undefined && this.blockBodyOf(last).nodes.length >= nodesOfLastBlock(this.nodeCount)
+    const isFull = last !== undefined && this.blockBodyOf(last).length >= nodesOfLastBlock(this.nodeCount)
     if (!isFull) return this.#insert(last, separator, this.codec.empty())
     return this.#insertAt(this.#newBlock(this.list.blocks.length, separator), 0, separator, this.codec.empty())
   }
@@ -165,7 +159,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     const separator = this.codec.separator(undefined, firstKey)
     let body = this.blockBodyOf(first)
     this.#markDirty(body)
-    if (body.nodes.length === NODES_PER_BLOCK_MAX) body = this.#newBlock(0, separator)
+    if (body.length === NODES_PER_BLOCK_MAX) body = this.#newBlock(0, separator)
     return this.#insertAt(body, 0, separator, this.codec.empty())
   }
 
@@ -226,9 +220,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   #releasePages(): void {
     const { cache } = this.rows
     for (const block of this.list.blocks) {
-      const { body } = block
-      if (body === undefined) continue
-      for (const node of body.nodes) {
+      for (const node of block.body?.nodes() ?? []) {
         cache.forget(node)
         // A running checkpoint may still have to write a dirty one.
         if (!node.unload()) node.releasePage()
@@ -249,7 +241,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   /** The page will be written whole, or deleted, so its delta goes. Its block is dirty. */
   #markPageDirty(node: PageNode<K, P>): void {
     this.rows.markDirty(node)
-    if (node.deltaBytes > 0) deleteDelta(this.rows, node, this.blockBodyOf(node))
+    if (node.deltaBytes > 0) deleteDelta(this.rows, node)
   }
 
   /** Replies that are being sent from the page get a copy before it changes. */
@@ -278,7 +270,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     const { block } = body
     const { count, bodyBytes, summary, visibleSummary } = page
     this.#setSizes(body, node, count, bodyBytes)
-    body.setSummary(node.index, summary)
+    node.summary = summary
     if (summary < block.summaryMin) block.summaryMin = summary
     node.visibleSummary = visibleSummary
     if (visibleSummary < block.visibleMin) block.visibleMin = visibleSummary
@@ -303,7 +295,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
 
   #isLast(node: PageNode<K, P>): boolean {
     const body = this.blockBodyOf(node)
-    return node.index === body.nodes.length - 1 && body.block.index === this.list.blocks.length - 1
+    return node.index === body.length - 1 && body.block.index === this.list.blocks.length - 1
   }
 
   /** Makes the node of `page` and puts it behind `before`, whose block is dirty, or into an empty tree. */
@@ -323,7 +315,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     countNodes(this.rows, body.block, 1)
     node.admit(page, this.rows.cache)
     this.#account(node, page)
-    if (body.block.inline && body.nodes.length > NODES_INLINE_MAX) this.#moveOutOfRoot(body)
+    if (body.block.inline && body.length > NODES_INLINE_MAX) this.#moveOutOfRoot(body)
     this.#charge()
     return node
   }
@@ -343,11 +335,11 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   /** The body that takes a node behind `before`: its own, half of it, or a new one when the tree grows at its end. */
   #bodyWithRoom(before: PageNode<K, P>): BlockBody<K, P> {
     const body = this.blockBodyOf(before)
-    if (body.nodes.length < NODES_PER_BLOCK_MAX) return body
-    const at = this.#isLast(before) ? body.nodes.length : body.nodes.length / 2
+    if (body.length < NODES_PER_BLOCK_MAX) return body
+    const at = this.#isLast(before) ? body.length : body.length / 2
     const right = this.#newBlock(body.block.index + 1, before.firstKey)
-    if (at < body.nodes.length) moveNodes(this.rows, this.list, body, at, right)
-    return right.nodes.length === 0 || before.body === right ? right : body
+    if (at < body.length) moveNodes(this.rows, this.list, body, at, right)
+    return right.length === 0 || before.body === right ? right : body
   }
 
   #newBlock(at: number, firstKey: K): BlockBody<K, P> {
@@ -394,10 +386,10 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
 
   /** Joins a small page with a neighbour in its block, when that costs neither a read nor another dirty page. */
   #mergePages(node: PageNode<K, P>): void {
-    const { nodes } = this.blockBodyOf(node)
+    const body = this.blockBodyOf(node)
     for (let leftIndex = Math.max(node.index - 1, 0); leftIndex <= node.index; leftIndex++) {
-      const left = nodes[leftIndex]
-      const right = nodes[leftIndex + 1]
+      const left = body.nodeIfAny(leftIndex)
+      const right = body.nodeIfAny(leftIndex + 1)
       if (left?.resident === undefined || right?.resident === undefined) continue
       if (left.dirtyEpoch === 0 || right.dirtyEpoch === 0) continue
       if (left.bodyBytes + right.bodyBytes > this.codec.bodyBytesMax * MERGED_MAX) continue

@@ -1,20 +1,21 @@
-// Which other pages are read together with one that a command has missed. Only those of its own index block, whose
-// descriptors are in memory.
+// Which other pages are read together with one that a command has missed, and which are read ahead of a reader.
 
-import type { RowRef } from '../cache/page-misses.js'
-import type { SequentialReads } from '../cache/sequential-reads.js'
+import { unlessCorrupt } from '../../base/errors.js'
+import { Requests } from '../cache/requests.js'
 import type { Page } from '../pages/page.js'
-import { Table } from '../row.js'
+import type { Rows } from '../rows.js'
+import type { BlockBody } from './block-body.js'
+import { DescriptorCursor } from './descriptor-cursor.js'
+import type { DescriptorSource } from './descriptor-cursor.js'
 import type { PageNode } from './page-node.js'
 
 /** A range that lacks so many pages is a scan. A shorter one is as urgent as other commands. */
 export const SCAN_PAGES_MIN = 16
 const PAGES_MAX = 64
-/** A single short range loads a few pages in a row as well. */
-const STREAK_MIN = 6
 
 /**
- * The nodes after `node` (before it when `items` < 0) whose pages hold so many items with it and are not in memory.
+ * The nodes after `node` in its block (before it when `items` < 0) whose pages hold so many items with it and are not
+ * in memory. The caller charges the block for them.
  * @param until no item beyond this key is wanted
  */
 export function nodesBeside<K, P extends Page<K>>(
@@ -23,16 +24,15 @@ export function nodesBeside<K, P extends Page<K>>(
   until: K | undefined,
   bytesMax: number,
 ): PageNode<K, P>[] {
-  const { nodes } = node.body!
-  const { codec } = node.tree
+  const body = node.body!
   const step = items < 0 ? -1 : 1
   const found: PageNode<K, P>[] = []
   let left = Math.abs(items) - node.count
   let bytesLeft = bytesMax - node.bodyBytes
-  for (let i = node.index + step; left > 0 && i >= 0 && i < nodes.length; i += step) {
-    const beside = nodes[i]
-    if (until !== undefined && step > 0 && codec.compare(beside.firstKey, until) > 0) break
-    if (until !== undefined && step < 0 && codec.compare(nodes[i + 1].firstKey, until) <= 0) break
+  for (let i = node.index + step; left > 0 && i >= 0 && i < body.length; i += step) {
+    if (until !== undefined && step > 0 && body.compareAt(i, until) > 0) break
+    if (until !== undefined && step < 0 && body.compareAt(i + 1, until) <= 0) break
+    const beside = body.nodeAt(i)
     left -= beside.count
     if (beside.resident !== undefined) continue
     bytesLeft -= beside.bodyBytes
@@ -43,17 +43,27 @@ export function nodesBeside<K, P extends Page<K>>(
 }
 
 /**
- * The pages that a sequential reader will want after the `fetched` ones from `node` on. It gets as many as it has read
- * in a row, so at worst half of what is read is wasted.
+ * Has the kernel cache the pages after this one, if its reader goes through the tree in order.
+ * @param pagesPerRead, hasWaited see SequentialReads.claim()
  */
-export function readAheadOf<K, P extends Page<K>>(
-  node: PageNode<K, P>,
-  fetched: number,
-  sequential: SequentialReads,
-): RowRef[] {
-  const streak = sequential.streakBefore(node.tree.id, node.pageNo)
-  if (streak < STREAK_MIN) return []
-  const from = node.index + fetched
-  const nodes = node.body!.nodes.slice(from, from + Math.min(streak, PAGES_MAX))
-  return nodes.filter(one => one.resident === undefined).map(one => ({ table: Table.Pages, key: one.rowKey() }))
+export function readAhead<K, P extends Page<K>>(
+  tree: DescriptorSource<K, P> & { readonly rows: Rows },
+  body: BlockBody<K, P>,
+  index: number,
+  pagesPerRead: number,
+  hasWaited: boolean,
+): void {
+  const { sequential } = tree.rows.misses
+  const [treeId, nextPageNo] = [body.block.tree.id, body.pageNoAfter(index)]
+  const window = sequential.claim(treeId, nextPageNo, pagesPerRead, hasWaited)
+  if (window === undefined) return
+  const requests = new Requests(tree.rows, true)
+  const cursor = new DescriptorCursor(tree, requests)
+  cursor.moveTo(body, index)
+  let pages = 0
+  for (; pages < window.to && unlessCorrupt(() => cursor.next(), false); pages++) {
+    if (pages >= window.from) for (const row of cursor.rows()) requests.add(row)
+  }
+  // The next block is on its way, and a later read goes on from there.
+  if (pages < window.to) sequential.stoppedAt(treeId, nextPageNo, pages)
 }

@@ -4,20 +4,16 @@
 // block is loaded; (3) count, bodyBytes and the sums above them agree, except between willChange() and changed().
 
 import { assert } from '../../base/assert.js'
-import { CorruptionError } from '../../base/errors.js'
 import { numberedKey, Row, Table, type StoreObject } from '../row.js'
 import type { Evictable, PageCache } from '../rows.js'
-import type { ByteReader } from '../pages/byte-reader.js'
 import type { ByteWriter } from '../pages/byte-writer.js'
-import type { BlockBody } from './descriptor-block.js'
+import type { BlockBody } from './block-body.js'
+import { writeDescriptor } from './encoded-descriptors.js'
 import type { Page, PageCodec } from '../pages/page.js'
 import type { KeyFilter } from '../pages/key-filter.js'
 import type { DeltaRun } from './page-delta.js'
 import type { PagePin } from './page-pin.js'
 import { newPageRow, PAGE_HEADER, PageImage } from '../pages/page-row.js'
-
-/** Page and block numbers are 32 bits of a row's key. */
-export const PAGE_NO_MAX = 0xffffffff
 
 /** What the rows of a tree have in common. The owner changes when the tree is cleared: see OrderedPages.clear(). */
 export interface TreeIdentity<K, P extends Page<K>> {
@@ -31,7 +27,7 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
   usedTick = 0
   /** The page when it is resident. */
   resident: P | undefined = undefined
-  /** Place in body.nodes. */
+  /** Its place in `body`. */
   index = -1
   body: BlockBody<K, P> | undefined = undefined
   /** Set while a reply holds the page as it is: it is copied before a change. */
@@ -101,11 +97,21 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
 
   /** For errors. */
   get what(): string {
-    return `page ${this.pageNo} of tree ${this.tree.id}`
+    return pageName(this.tree.id, this.pageNo)
   }
 
   rowKey(): Buffer {
     return numberedKey(this.tree.id, this.pageNo)
+  }
+
+  /** Writes its descriptor. */
+  writeTo(writer: ByteWriter): void {
+    const { codec } = this.tree
+    // A stream's last page may be ahead of its node, and after a failed checkpoint its block comes before the root.
+    const { count, bodyBytes } = this.dirtyEpoch === 0 ? this : (this.resident ?? this)
+    const { pageNo, summary, deltaBytes, deltaRuns } = this
+    const descriptor = { pageNo, count, bodyBytes, summary, deltaBytes, deltaRuns }
+    writeDescriptor(writer, descriptor, codec.applyChanges !== undefined, codec.encodeKey(this.firstKey))
   }
 
   encodeRow(): Buffer {
@@ -154,37 +160,6 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
   }
 }
 
-// Descriptor: varints page number, items, body bytes, summary or size of the delta; then the separator with its length.
-
-export const DESCRIPTOR_BYTES_EXPECTED = 40
-/** The size of a delta is its bytes, plus this for each run. */
-const RUN_UNIT = 2 ** 31
-
-export function writeDescriptor<K, P extends Page<K>>(writer: ByteWriter, node: PageNode<K, P>): void {
-  // The last page of a stream may be ahead of its node, and after a failed checkpoint its block comes before the root.
-  const { count, bodyBytes } = node.dirtyEpoch === 0 ? node : (node.resident ?? node)
-  writer.varint(node.pageNo)
-  writer.varint(count)
-  writer.varint(bodyBytes)
-  writer.varint(node.tree.codec.applyChanges === undefined ? node.summary : node.deltaBytes + node.deltaRuns * RUN_UNIT)
-  writer.sized(node.tree.codec.encodeKey(node.firstKey))
-}
-
-/** @throws CorruptionError */
-export function readDescriptor<K, P extends Page<K>>(reader: ByteReader, tree: TreeIdentity<K, P>): PageNode<K, P> {
-  const pageNo = reader.varint()
-  const count = reader.varint()
-  const bodyBytes = reader.varint()
-  const summary = reader.varint()
-  if (pageNo === 0 || pageNo > PAGE_NO_MAX) throw new CorruptionError(`${reader.what} names page ${pageNo}`)
-  const node = new PageNode(tree, pageNo, tree.codec.decodeKey(reader.sized()))
-  if (count === 0) throw new CorruptionError(`${reader.what} describes page ${pageNo} as empty`)
-  node.count = count
-  node.bodyBytes = bodyBytes
-  if (tree.codec.applyChanges === undefined) node.summary = node.visibleSummary = summary
-  else {
-    node.deltaBytes = (summary % RUN_UNIT) | 0
-    node.deltaRuns = (summary / RUN_UNIT) | 0
-  }
-  return node
+export function pageName(treeId: number, pageNo: number): string {
+  return `page ${pageNo} of tree ${treeId}`
 }

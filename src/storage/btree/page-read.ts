@@ -1,25 +1,28 @@
 // From the records of a page and of its delta to the page, checked against the descriptor.
 
 import { CorruptionError } from '../../base/errors.js'
-import { Table } from '../row.js'
+import { numberedKey, Table } from '../row.js'
 import type { PageArena } from '../cache/page-arena.js'
 import type { RowRef } from '../cache/page-misses.js'
 import type { Rows } from '../rows.js'
 import type { Page } from '../pages/page.js'
 import { deltaRow, readDelta } from './delta-read.js'
-import type { DeltaState } from './delta-read.js'
-import type { PageNode } from './page-node.js'
+import type { Descriptor } from './encoded-descriptors.js'
+import { pageName } from './page-node.js'
+import type { PageNode, TreeIdentity } from './page-node.js'
 import { countIn, decodePageRow, PAGE_HEADER } from '../pages/page-row.js'
 
-/** What must be fetched for the page of `node`, as `state` describes it. */
-export function rowsOfPage<K, P extends Page<K>>(
-  node: PageNode<K, P>,
-  state: DeltaState & { readonly bodyBytes: number },
+/** What must be fetched for a page. @param unstored the part of its delta that is in memory */
+export function rowsOfPage(
+  treeId: number,
+  page: Readonly<Omit<Descriptor, 'count' | 'summary'>>,
+  unstored: Buffer | undefined,
   load?: () => void,
 ): RowRef[] {
-  const page = { table: Table.Pages, key: node.rowKey(), bytes: PAGE_HEADER.BODY + state.bodyBytes, load }
-  const delta = deltaRow(node, state)
-  return delta === undefined ? [page] : [page, delta]
+  const key = numberedKey(treeId, page.pageNo)
+  const row = { table: Table.Pages, key, from: undefined, bytes: PAGE_HEADER.BODY + page.bodyBytes, load }
+  const delta = deltaRow(treeId, page.pageNo, page, unstored)
+  return delta === undefined ? [row] : [row, delta]
 }
 
 /**
@@ -35,7 +38,7 @@ export function loadPage<K, P extends Page<K>>(
 ): P {
   const changes = readDelta(node, node, rows)
   const value = rows.read(Table.Pages, node.rowKey(), arena && 'borrowed', PAGE_HEADER.BODY + node.bodyBytes)
-  const page = decodePageOf(node, value, node.count, node.bodyBytes, changes, arena)
+  const page = decodePageOf(node.tree, node.pageNo, value, node.count, node.bodyBytes, changes, arena)
   node.resident = page
   node.filter = undefined
   node.cachedBytes = page.memoryBytes
@@ -44,23 +47,49 @@ export function loadPage<K, P extends Page<K>>(
 }
 
 /**
- * The page of `node` out of its row's value, whose bytes become the page's own.
+ * Reads a page without a delta into a buffer of the running command.
+ * @throws what Rows.read() and decodePageOf() do
+ */
+export function borrowPage<K, P extends Page<K>>(
+  tree: TreeIdentity<K, P>,
+  { pageNo, count, bodyBytes }: Readonly<Descriptor>,
+  rows: Rows,
+): P {
+  const value = rows.read(Table.Pages, numberedKey(tree.id, pageNo), 'command', PAGE_HEADER.BODY + bodyBytes)
+  const page = decodePageOf(tree, pageNo, value, count, bodyBytes)
+  page.indexIn?.(rows.buffers)
+  rows.buffers.keepPage(tree.id, pageNo, page)
+  return page
+}
+
+/** Puts a copy of a borrowed page into the cache, without probation. */
+export function admitCopy<K, P extends Page<K>>(node: PageNode<K, P>, page: P, rows: Rows): P {
+  const body = Buffer.allocUnsafeSlow(page.bodyBytes)
+  page.encodeBody().copy(body)
+  const copy = node.tree.codec.decode(body, page.count)
+  node.admit(copy, rows.cache)
+  return copy
+}
+
+/**
+ * A page out of its row's value, whose bytes become the page's own.
  * @param count, bodyBytes what the descriptor says of it, which is with `changes` applied
  * @throws CorruptionError naming the page
  */
 export function decodePageOf<K, P extends Page<K>>(
-  node: PageNode<K, P>,
+  { id, codec }: TreeIdentity<K, P>,
+  pageNo: number,
   value: Buffer | undefined,
   count: number,
   bodyBytes: number,
   changes?: Buffer,
   arena?: PageArena,
 ): P {
-  const { codec } = node.tree
+  const what = pageName(id, pageNo)
   const storedCount = changes === undefined ? count : (countIn(value) ?? count)
-  const body = decodePageRow(value, codec.kind, storedCount, node.what)
+  const body = decodePageRow(value, codec.kind, storedCount, what)
   if (changes === undefined && body.length !== bodyBytes) {
-    throw new CorruptionError(`${node.what} has ${body.length} bytes where ${bodyBytes} are expected`)
+    throw new CorruptionError(`${what} has ${body.length} bytes where ${bodyBytes} are expected`)
   }
   let page: P | undefined
   try {
@@ -73,7 +102,7 @@ export function decodePageOf<K, P extends Page<K>>(
     )
   } catch (error) {
     page?.release?.(true)
-    if (error instanceof CorruptionError) throw new CorruptionError(`${node.what}: ${error.message}`, { cause: error })
+    if (error instanceof CorruptionError) throw new CorruptionError(`${what}: ${error.message}`, { cause: error })
     throw error
   }
 }

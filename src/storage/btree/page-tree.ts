@@ -5,13 +5,17 @@ import { assert } from '../../base/assert.js'
 import { Table, type StoreObject } from '../row.js'
 import type { PageArena } from '../cache/page-arena.js'
 import { PageMiss } from '../cache/page-misses.js'
+import type { RowRef } from '../cache/page-misses.js'
+import type { Requests } from '../cache/requests.js'
 import type { Rows } from '../rows.js'
+import { BlockBody } from './block-body.js'
 import { BlockList } from './block-list.js'
-import type { BlockBody, DescriptorBlock } from './descriptor-block.js'
+import type { DescriptorBlock } from './descriptor-block.js'
+import { DescriptorCursor } from './descriptor-cursor.js'
 import type { Page, PageCodec } from '../pages/page.js'
 import type { PageNode, TreeIdentity } from './page-node.js'
-import { nodesBeside, readAheadOf, SCAN_PAGES_MIN } from './page-fetch.js'
-import { loadPage, rowsOfPage } from './page-read.js'
+import { nodesBeside, readAhead, SCAN_PAGES_MIN } from './page-fetch.js'
+import { admitCopy, loadPage, rowsOfPage } from './page-read.js'
 import { decodeRoot, encodeRoot, FIRST_NO } from './tree-root.js'
 import { TreeSnapshot } from './tree-snapshot.js'
 import type { PageFilter } from './tree-snapshot.js'
@@ -22,10 +26,10 @@ export interface Position<K, P extends Page<K>> {
 }
 
 export abstract class PageTree<K, P extends Page<K>> {
-  protected readonly rows: Rows
+  readonly rows: Rows
   readonly codec: PageCodec<K, P>
   protected tree: TreeIdentity<K, P>
-  protected readonly list = new BlockList<K, P>()
+  readonly list = new BlockList<K, P>()
   protected itemCount = 0
   protected itemBytes = 0
   protected nodeCount = 0
@@ -71,7 +75,7 @@ export abstract class PageTree<K, P extends Page<K>> {
   residentBytes(): number {
     let bytes = 0
     for (const { body } of this.list.blocks) {
-      for (const node of body?.nodes ?? []) if (node.resident !== undefined) bytes += node.bodyBytes
+      for (const node of body?.nodes() ?? []) if (node.resident !== undefined) bytes += node.bodyBytes
     }
     return bytes
   }
@@ -87,7 +91,39 @@ export abstract class PageTree<K, P extends Page<K>> {
 
   /** The nodes of a block, loaded if need be. @throws CorruptionError */
   nodesOf(block: DescriptorBlock<K, P>): readonly PageNode<K, P>[] {
-    return this.bodyOf(block).nodes
+    const body = this.bodyOf(block)
+    return Array.from({ length: body.length }, (_, i) => this.#nodeIn(body, i))
+  }
+
+  /** The node of one page of a block, loaded if need be. @throws CorruptionError */
+  nodeAt(block: DescriptorBlock<K, P>, index: number): PageNode<K, P> {
+    return this.#nodeIn(this.bodyOf(block), index)
+  }
+
+  /** See DescriptorSource. @throws CorruptionError */
+  descriptorsOf(block: DescriptorBlock<K, P>): BlockBody<K, P> {
+    block.usedTick = this.rows.cache.tick
+    return block.body ?? new BlockBody(block, this.#encodedOf(block))
+  }
+
+  /** Requests the page that holds `key` or would take it. */
+  requestKey(key: K, requests: Requests): void {
+    const cursor = new DescriptorCursor(this, requests)
+    if (cursor.seek(key)) for (const row of cursor.rows()) requests.add(row)
+  }
+
+  /** Requests the pages with the items of ranks [from, to), and returns whether all of them can be read now. */
+  requestRanks(from: number, to: number, requests: Requests): boolean {
+    const cursor = new DescriptorCursor(this, requests)
+    const index = cursor.seekRank(from)
+    let left = to - from + index
+    let isThere = true
+    for (let isOnPage = index >= 0; isOnPage; isOnPage = cursor.next()) {
+      for (const row of cursor.rows()) isThere = requests.need(row) && isThere
+      left -= cursor.page.count
+      if (left <= 0) return isThere
+    }
+    return false
   }
 
   encodeRoot(): Buffer {
@@ -116,35 +152,32 @@ export abstract class PageTree<K, P extends Page<K>> {
 
   first(): PageNode<K, P> | undefined {
     const blocks = this.list.blocks
-    return blocks.length === 0 ? undefined : this.bodyOf(blocks[0]).nodes[0]
+    return blocks.length === 0 ? undefined : this.nodeAt(blocks[0], 0)
   }
 
   last(): PageNode<K, P> | undefined {
     const blocks = this.list.blocks
-    if (blocks.length === 0) return undefined
-    const { nodes } = this.bodyOf(blocks[blocks.length - 1])
-    return nodes[nodes.length - 1]
+    return blocks.length === 0 ? undefined : this.#lastIn(blocks[blocks.length - 1])
   }
 
-  /** As last(), without a read. */
+  /** As last(), if that node exists already. */
   lastIfLoaded(): PageNode<K, P> | undefined {
-    return this.list.blocks.at(-1)?.body?.nodes.at(-1)
+    const body = this.list.blocks.at(-1)?.body
+    return body?.nodeIfAny(body.length - 1)
   }
 
   next(node: PageNode<K, P>): PageNode<K, P> | undefined {
     const body = this.blockBodyOf(node)
-    if (node.index + 1 < body.nodes.length) return body.nodes[node.index + 1]
+    if (node.index + 1 < body.length) return this.#nodeIn(body, node.index + 1)
     const next = this.list.blocks[body.block.index + 1]
-    return next === undefined ? undefined : this.bodyOf(next).nodes[0]
+    return next === undefined ? undefined : this.nodeAt(next, 0)
   }
 
   previous(node: PageNode<K, P>): PageNode<K, P> | undefined {
     const body = this.blockBodyOf(node)
-    if (node.index > 0) return body.nodes[node.index - 1]
+    if (node.index > 0) return this.#nodeIn(body, node.index - 1)
     const previous = this.list.blocks[body.block.index - 1]
-    if (previous === undefined) return undefined
-    const { nodes } = this.bodyOf(previous)
-    return nodes[nodes.length - 1]
+    return previous === undefined ? undefined : this.#lastIn(previous)
   }
 
   /** The node whose page holds `key` or would take it; undefined only when the tree has no page. */
@@ -152,7 +185,8 @@ export abstract class PageTree<K, P extends Page<K>> {
     const blocks = this.list.blocks
     if (blocks.length === 0) return undefined
     const block = blocks.length === 1 ? blocks[0] : blocks[this.list.indexFor(key, this.codec)]
-    return this.bodyOf(block).nodeFor(key)
+    const body = this.bodyOf(block)
+    return this.#nodeIn(body, body.indexFor(key))
   }
 
   /**
@@ -216,7 +250,7 @@ export abstract class PageTree<K, P extends Page<K>> {
     const at = this.list.indexAtRank(rank)
     const body = this.bodyOf(this.list.blocks[at])
     const place = body.placeOf(rank - this.list.countBefore(at))
-    return { node: body.nodes[place.at], index: place.index }
+    return { node: this.#nodeIn(body, place.at), index: place.index }
   }
 
   /**
@@ -250,8 +284,8 @@ export abstract class PageTree<K, P extends Page<K>> {
       if (block.summaryMin > bound) continue
       const body = this.bodyOf(block)
       const found = body.firstWithSummaryAtMost(from, bound)
-      if (found !== undefined) return found
-      if (from === 0 && this.#mayTighten) block.summaryMin = lowest(body.nodes, one => one.summary)
+      if (found >= 0) return this.#nodeIn(body, found)
+      if (from === 0 && this.#mayTighten) block.summaryMin = body.summaryMin(false)
     }
     return undefined
   }
@@ -263,15 +297,15 @@ export abstract class PageTree<K, P extends Page<K>> {
   summaryRefreshed(node: PageNode<K, P>): void {
     const page = node.resident
     if (page === undefined) return
-    if (page.summary > node.summary && this.#mayTighten) this.blockBodyOf(node).setSummary(node.index, page.summary)
+    if (page.summary > node.summary && this.#mayTighten) node.summary = page.summary
     if (page.visibleSummary > node.visibleSummary) node.visibleSummary = page.visibleSummary
   }
 
   /** As summaryRefreshed(), of a block: its bounds become the lowest of its nodes' bounds. */
   blockRefreshed(block: DescriptorBlock<K, P>): void {
-    const { nodes } = this.bodyOf(block)
-    if (this.#mayTighten) block.summaryMin = lowest(nodes, node => node.summary)
-    block.visibleMin = lowest(nodes, node => node.visibleSummary)
+    const body = this.bodyOf(block)
+    if (this.#mayTighten) block.summaryMin = body.summaryMin(false)
+    block.visibleMin = body.summaryMin(true)
   }
 
   /** Stored bounds are tightened without markDirty(), so only while no snapshot depends on them. */
@@ -281,14 +315,14 @@ export abstract class PageTree<K, P extends Page<K>> {
 
   /** Lower bound of the visible summaries of all pages; O(blocks). */
   visibleMin(): number {
-    return lowest(this.list.blocks, block => block.visibleMin)
+    return this.list.blocks.reduce((lowest, block) => Math.min(lowest, block.visibleMin), Number.MAX_SAFE_INTEGER)
   }
 
   /** Forgets what was hidden: all bounds are again those of all items. @param unhide of a resident page */
   unhide(unhide: (page: P) => void): void {
     for (const block of this.list.blocks) {
       block.visibleMin = block.summaryMin
-      for (const node of block.body?.nodes ?? []) {
+      for (const node of block.body?.nodes() ?? []) {
         if (node.resident !== undefined) unhide(node.resident)
         node.visibleSummary = node.summary
       }
@@ -311,42 +345,61 @@ export abstract class PageTree<K, P extends Page<K>> {
   }
 
   #loadBlock(block: DescriptorBlock<K, P>): BlockBody<K, P> {
-    const body = block.revived() ?? block.decodeRow(this.rows.read(Table.Blocks, block.rowKey()))
+    const body = block.revived() ?? new BlockBody(block, this.#encodedOf(block))
     block.admit(body, this.rows.cache)
     return body
   }
 
+  #encodedOf(block: DescriptorBlock<K, P>): Buffer {
+    if (block.encoded !== undefined) return block.encoded
+    const encoded = block.decodeRow(this.rows.read(Table.Blocks, block.rowKey(), 'borrowed'))
+    block.admitEncoded(encoded, this.rows.cache)
+    return encoded
+  }
+
+  #nodeIn(body: BlockBody<K, P>, index: number): PageNode<K, P> {
+    const known = body.nodeIfAny(index)
+    if (known !== undefined) return known
+    const node = body.nodeAt(index)
+    body.block.charge(this.rows.cache)
+    return node
+  }
+
+  #lastIn(block: DescriptorBlock<K, P>): PageNode<K, P> {
+    return this.nodeAt(block, block.nodeCount - 1)
+  }
+
   #loadPage(node: PageNode<K, P>, items: number, until?: K, arena?: PageArena): P {
     assert(!this.tree.owner.unloaded, 'an unloaded value is not read')
-    const { block, nodes } = this.blockBodyOf(node)
     // A resident page keeps its block resident: without this a later look-up would make a second node for the page.
-    this.bodyOf(block)
-    const { misses } = this.rows
-    if (misses.mayScan && Math.abs(items) > node.count) {
-      // Even from the kernel's cache, a long scan is read by other threads and paced.
-      const miss = this.#missOf(node, items, until)
-      if (miss.isScan && misses.mayMiss(miss.rows[0])) throw miss
-    }
-    let page: P
-    try {
-      page = loadPage(node, this.rows, this.bodyBytes, arena)
-    } catch (error) {
-      if (!(error instanceof PageMiss)) throw error
-      const miss = this.#missOf(node, items, until)
-      if (items > 0) this.rows.readAhead?.(readAheadOf(node, miss.rows.length, misses.sequential))
-      throw new PageMiss([...miss.rows, ...error.rows.filter(({ from }) => from !== undefined)], miss.isScan)
-    }
-    // Pages that were appended have consecutive numbers, which spares loading the next block.
-    misses.sequential.loaded(this.tree.id, node.pageNo, nodes[node.index + 1]?.pageNo ?? node.pageNo + 1)
+    const body = this.bodyOf(this.blockBodyOf(node).block)
+    const { misses, buffers } = this.rows
+    const borrowed = node.deltaBytes > 0 ? undefined : (buffers.pageOf(this.tree.id, node.pageNo) as P | undefined)
+    if (borrowed !== undefined) return admitCopy(node, borrowed, this.rows)
+    const miss = misses.armed ? this.#missOf(node, items, until) : undefined
+    if (miss !== undefined) throw miss
+    const page = loadPage(node, this.rows, this.bodyBytes, arena)
+    misses.sequential.passed(this.tree.id, node.pageNo, body.pageNoAfter(node.index))
+    if (buffers.isOpen && items >= 0 && arena === undefined) readAhead(this, body, node.index, 0, false)
     return page
   }
 
-  /** For the page of `node` and the others that hold `items` with it. */
-  #missOf(node: PageNode<K, P>, items: number, until: K | undefined): PageMiss {
-    const bytesMax = Math.min(AHEAD_BYTES_MAX, this.rows.cache.bytesMax * AHEAD_OF_CACHE_MAX)
-    const nodes = [node, ...nodesBeside(node, items, until, bytesMax)]
-    const rows = nodes.flatMap(one => rowsOfPage(one, one, () => this.#loadAhead(one)))
-    return new PageMiss(rows, this.rows.misses.mayScan && nodes.length >= SCAN_PAGES_MIN)
+  /** For the page of `node` and the others that hold `items` with it. Undefined if that page can be read now. */
+  #missOf(node: PageNode<K, P>, items: number, until: K | undefined): PageMiss | undefined {
+    const { rows } = this
+    const rowsOf = (one: PageNode<K, P>): RowRef[] =>
+      rowsOfPage(this.tree.id, one, one.unstored, () => this.#loadAhead(one))
+    const own = rowsOf(node)
+    const isAtHand = (): boolean => own.every(row => rows.request(row))
+    const mayBeScan = rows.misses.mayScan && Math.abs(items) > node.count && rows.misses.mayMiss(own[0])
+    if (!mayBeScan && isAtHand()) return undefined
+    const bytesMax = Math.min(AHEAD_BYTES_MAX, rows.cache.bytesMax * AHEAD_OF_CACHE_MAX)
+    const others = nodesBeside(node, items, until, bytesMax)
+    node.body!.block.charge(rows.cache)
+    // Even from the kernel's cache, a long scan is read by other threads and paced.
+    const isScan = mayBeScan && others.length + 1 >= SCAN_PAGES_MIN
+    if (mayBeScan && !isScan && isAtHand()) return undefined
+    return new PageMiss([...own, ...others.flatMap(rowsOf)], isScan)
   }
 
   /** Loads the page of a node that was in the tree a while ago. */
@@ -356,15 +409,10 @@ export abstract class PageTree<K, P extends Page<K>> {
     // Whoever looks it up would read the block anew, and find another node there.
     if (body === undefined || body.block.body !== body) return
     this.#loadPage(node, 0)
+    readAhead(this, body, node.index, 0, true)
   }
 }
 
 /** Bounds the pages that are fetched together, so that none is evicted before the command reads it. */
 const AHEAD_BYTES_MAX = 1 << 20
 const AHEAD_OF_CACHE_MAX = 1 / 4
-
-function lowest<N>(nodes: readonly N[], bound: (node: N) => number): number {
-  let low: number = Number.MAX_SAFE_INTEGER
-  for (const node of nodes) low = Math.min(low, bound(node))
-  return low
-}

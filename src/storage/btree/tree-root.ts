@@ -6,16 +6,11 @@ import { CorruptionError } from '../../base/errors.js'
 import type { StoreObject } from '../row.js'
 import { ByteReader } from '../pages/byte-reader.js'
 import { ByteWriter } from '../pages/byte-writer.js'
-import {
-  bodyOf,
-  DescriptorBlock,
-  INLINE_BLOCK_NO,
-  NODES_INLINE_MAX,
-  NODES_PER_BLOCK_MAX,
-  readNodes,
-} from './descriptor-block.js'
+import { BlockBody, NODES_INLINE_MAX, NODES_PER_BLOCK_MAX } from './block-body.js'
+import { DescriptorBlock, INLINE_BLOCK_NO } from './descriptor-block.js'
+import { DESCRIPTOR_BYTES_EXPECTED, PAGE_NO_MAX, scanDescriptors, separatorAt } from './encoded-descriptors.js'
 import { ascends, type Page, type PageCodec } from '../pages/page.js'
-import { DESCRIPTOR_BYTES_EXPECTED, PAGE_NO_MAX, writeDescriptor, type TreeIdentity } from './page-node.js'
+import type { TreeIdentity } from './page-node.js'
 
 const VERSION = 1
 const FORM_INLINE = 0
@@ -41,9 +36,9 @@ export function encodeRoot<K, P extends Page<K>>(
     for (const block of blocks) writeBlock(writer, block)
     return writer.done()
   }
-  const nodes = blocks[0]?.body?.nodes ?? []
-  const writer = rootWriter(tree, FORM_INLINE, nextPageNo, nextBlockNo, nodes.length)
-  for (const node of nodes) writeDescriptor(writer, node)
+  const body = blocks[0]?.body
+  const writer = rootWriter(tree, FORM_INLINE, nextPageNo, nextBlockNo, body?.length ?? 0)
+  body?.writeTo(writer)
   return writer.done()
 }
 
@@ -149,11 +144,16 @@ function readInline<K, P extends Page<K>>(
   entries: number,
 ): DescriptorBlock<K, P>[] {
   if (entries > NODES_INLINE_MAX) throw new CorruptionError(`${reader.what} describes ${entries} pages inline`)
-  const nodes = readNodes(reader, tree, entries)
-  if (nodes.length === 0) return []
-  const block = new DescriptorBlock(tree, INLINE_BLOCK_NO, nodes[0].firstKey)
-  block.body = bodyOf(block, nodes)
-  block.sumUp(nodes)
+  if (entries === 0) return []
+  const { encoded, count, bodyBytes, summaryMin } = scanDescriptors(reader, tree.codec, entries, Buffer.allocUnsafe)
+  const block = new DescriptorBlock(tree, INLINE_BLOCK_NO, tree.codec.decodeKey(separatorAt(encoded, 0)))
+  block.nodeCount = entries
+  block.count = count
+  block.bodyBytes = bodyBytes
+  block.summaryMin = block.visibleMin = summaryMin
+  block.body = new BlockBody(block, encoded)
+  // The cache does not count an inline block, so its size must not change with reads.
+  for (let i = 0; i < entries; i++) block.body.nodeAt(i)
   return [block]
 }
 
@@ -164,7 +164,7 @@ function checkNumbers<K, P extends Page<K>>(root: Root<K, P>, what: string): voi
       throw new CorruptionError(`${what} names block ${block.number} twice or too early`)
     }
     seen.add(block.number)
-    for (const node of block.body?.nodes ?? []) {
+    for (const node of block.body?.nodes() ?? []) {
       if (node.pageNo >= root.nextPageNo) throw new CorruptionError(`${what} names page ${node.pageNo} too early`)
     }
   }

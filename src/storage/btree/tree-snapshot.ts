@@ -10,6 +10,7 @@ import { assert } from '../../base/assert.js'
 import type { RowRef } from '../cache/page-misses.js'
 import { Table } from '../row.js'
 import type { RowsView } from '../rows.js'
+import { BlockBody } from './block-body.js'
 import { DescriptorBlock } from './descriptor-block.js'
 import type { Page } from '../pages/page.js'
 import { readDelta } from './delta-read.js'
@@ -33,6 +34,7 @@ export interface PageSpan<P> {
 interface PageRef<K, P extends Page<K>> extends DeltaState {
   /** Of the tree, or one that was read again for this snapshot alone. */
   readonly node: PageNode<K, P>
+  readonly pageNo: number
   readonly count: number
   readonly bodyBytes: number
   readonly pin: PagePin<P> | undefined
@@ -111,7 +113,7 @@ export class TreeSnapshot<K, P extends Page<K>> {
       return { live: block, count, pages: undefined, twin }
     }
     assert(body !== undefined, 'a changed block is resident')
-    return { live: block, count, pages: this.#ordered(body.nodes.map(node => this.#hold(node))), twin: undefined }
+    return { live: block, count, pages: this.#ordered(nodesOf(body).map(node => this.#hold(node))), twin: undefined }
   }
 
   #hold(node: PageNode<K, P>): PageRef<K, P> {
@@ -191,7 +193,7 @@ export class TreeSnapshot<K, P extends Page<K>> {
   #readPage(ref: PageRef<K, P>): P {
     const { node, count, bodyBytes } = ref
     const changes = readDelta(node, ref, this.#view)
-    return decodePageOf(node, this.#view.read(Table.Pages, node.rowKey()), count, bodyBytes, changes)
+    return decodePageOf(node.tree, node.pageNo, this.#view.read(Table.Pages, node.rowKey()), count, bodyBytes, changes)
   }
 
   /** Takes the next spans, as many as are fetched at a time, and has those fetched that are not in memory. */
@@ -209,7 +211,7 @@ export class TreeSnapshot<K, P extends Page<K>> {
       }
       spans.push(span)
       bytes += ref.bodyBytes
-      if (this.#inMemory(ref) === undefined) rows.push(...rowsOfPage(ref.node, ref))
+      if (this.#inMemory(ref) === undefined) rows.push(...rowsOfPage(ref.node.tree.id, ref, ref.unstored))
     }
     return { spans, ready: rows.length === 0 ? undefined : this.#view.fetch(rows) }
   }
@@ -264,13 +266,19 @@ export class TreeSnapshot<K, P extends Page<K>> {
 
   #read({ live, twin }: BlockRef<K, P>): PageRef<K, P>[] {
     assert(twin !== undefined, 'a block without pages was clean')
-    const isLive = live.body !== undefined && this.#view.isUnchanged(live)
-    const body = isLive ? live.body! : twin.decodeRow(this.#view.read(Table.Blocks, twin.rowKey()))
-    return this.#ordered(body.nodes.map(node => refOf(node)))
+    const isLive = live.isLoaded && this.#view.isUnchanged(live)
+    const encoded = isLive ? live.encoded : twin.decodeRow(this.#view.read(Table.Blocks, twin.rowKey()))
+    const body = encoded === undefined ? live.body! : new BlockBody(twin, encoded)
+    return this.#ordered(nodesOf(body).map(node => refOf(node)))
   }
 }
 
+/** Adds no node to the tree. */
+function nodesOf<K, P extends Page<K>>(body: BlockBody<K, P>): PageNode<K, P>[] {
+  return Array.from({ length: body.length }, (_, i) => body.nodeIfAny(i) ?? body.detachedNodeAt(i))
+}
+
 function refOf<K, P extends Page<K>>(node: PageNode<K, P>, pin?: PagePin<P>): PageRef<K, P> {
-  const { count, bodyBytes, deltaBytes, deltaRuns, unstored } = node
-  return { node, count, bodyBytes, deltaBytes, deltaRuns, unstored, pin }
+  const { pageNo, count, bodyBytes, deltaBytes, deltaRuns, unstored } = node
+  return { node, pageNo, count, bodyBytes, deltaBytes, deltaRuns, unstored, pin }
 }

@@ -60,6 +60,11 @@ export class ClockCache implements PageCache {
     return this.#items.length
   }
 
+  /** The hand needs a turn to pass what was in use, another to shrink an item, and a third to evict it. */
+  get #allSteps(): number {
+    return 3 * (this.#items.length + 1)
+  }
+
   get bytesMax(): number {
     return this.#bytesMax
   }
@@ -67,7 +72,7 @@ export class ClockCache implements PageCache {
   set bytesMax(bytes: number) {
     this.#bytesMax = bytes
     this.reserve(this.#reservedBytes)
-    this.#evict(2 * this.#items.length + 2)
+    this.#evict(this.#allSteps)
   }
 
   get roomBytes(): number {
@@ -106,7 +111,7 @@ export class ClockCache implements PageCache {
     this.admit(item)
   }
 
-  /** One that is dirty or in use has passed it. */
+  /** Evicts the oldest page on probation. A page that is dirty or in use has passed probation. */
   #endProbation(): void {
     const { item, bytes } = this.#probation.shift()!
     this.#probationBytes -= bytes
@@ -175,7 +180,7 @@ export class ClockCache implements PageCache {
     this.tick++
     // What stays of an item that goes is held from then on.
     const before = this.bytesUsed + this.heldBytes
-    const allSteps = 2 * this.#items.length + 2
+    const allSteps = this.#allSteps
     this.#evict(Math.min(stepsMax, allSteps), () => before - this.bytesUsed - this.heldBytes < bytes)
     const freed = before - this.bytesUsed - this.heldBytes
     this.#maySomeGo = freed >= bytes || stepsMax < allSteps
@@ -217,8 +222,15 @@ export class ClockCache implements PageCache {
     while (tooMuch() && stepsLeft-- > 0) {
       const item = this.#items.at(this.#hand)
       if (item === undefined) this.#newTurn()
-      else if (item.usedTick >= this.#turnTick || !this.#evictOne(item)) this.#hand++
+      else if (item.usedTick >= this.#turnTick || this.#shrinkOne(item) || !this.#evictOne(item)) this.#hand++
     }
+  }
+
+  #shrinkOne(item: Evictable): boolean {
+    const before = item.cachedBytes
+    if (item.shrink?.() !== true) return false
+    this.bytesUsed += item.cachedBytes - before
+    return true
   }
 
   #newTurn(): void {

@@ -1,11 +1,14 @@
-// Says whether the running command may wait for the device. If not, a read of a cold row throws a PageMiss, and the
-// command is retried once the row is fetched. The executor arms it for a command; the first change disarms it. It also
+// Says whether the running command may wait for the device. If not, a command that needs a cold row ends with a
+// PageMiss, and is retried once the row is fetched. A command that requests its rows first returns after suspend().
+// Any other read throws the miss. The executor arms this object for a command; the first change disarms it. It also
 // knows whether the journal lacks a change, for a command that fails in the middle.
 //
-// Invariant: a PageMiss is thrown only while the running command has changed nothing.
+// Invariant: a command ends with a PageMiss only while it has changed nothing.
 
-import { CorruptionError } from '../../base/errors.js'
+import { assert } from '../../base/assert.js'
+import { CorruptionError, unlessCorrupt } from '../../base/errors.js'
 import type { StoreObject, Table } from '../row.js'
+import { RecentReads } from './recent-reads.js'
 import { SequentialReads } from './sequential-reads.js'
 
 export interface RowRef {
@@ -17,6 +20,11 @@ export interface RowRef {
   readonly bytes?: number | undefined
   /** Reads it into the page cache, unless it is there or nobody wants it any more. @throws CorruptionError */
   readonly load?: (() => void) | undefined
+}
+
+/** The rows that were fetched for some work, and so are not missed again. */
+export interface ArrivedRows {
+  has(row: RowRef): boolean
 }
 
 /** Aborts a command that will be retried. It is no Error, because a stack trace is costly and of no use. */
@@ -34,27 +42,36 @@ export class PageMiss {
 /** Rows that one attempt of a command reads from the kernel's cache before it yields: about a millisecond. */
 const DIRECT_READS_PER_RUN = 64
 const GATHERED_MAX = 128
+/** For so many commands after a read of the store, further reads count as likely. */
+const COLD_COMMANDS = 64
 
 export class PageMisses {
   readonly sequential = new SequentialReads()
+  readonly recent = new RecentReads()
   #armed = false
+  #coldCommandsLeft = 0
+  #suspension: PageMiss | undefined = undefined
   /** It may yield with rest() but not miss, because what it has read is kept for it. */
   #mayRest = false
   /** The running command's partial result, which its retry finds here. Only while armed. */
   kept: unknown = undefined
-  #arrived: ReadonlySet<string> | undefined
+  #arrived: ArrivedRows | undefined
   #mayScan = false
   #directReadsLeft = 0
   /** The running work has changed something since its last effect. */
   hasUnjournaled = false
+  /** Counts the reads of the store that had to block if their row was cold. */
+  readsUnarmed = 0
   /** Objects from this id on were made since then, and belong to no key yet. */
   #firstNewId = Infinity
 
   /**
-   * @param arrived what was fetched for this command (nameOf each), and so is not missed again
+   * @param arrived undefined for the first run
    * @param mayScan whether its long range reads are throttled
    */
-  arm(arrived: ReadonlySet<string> | undefined, kept?: unknown, mayScan = false): void {
+  arm(arrived: ArrivedRows | undefined, kept?: unknown, mayScan = false): void {
+    assert(this.#suspension === undefined, 'whoever runs a command takes its suspension')
+    if (this.#coldCommandsLeft > 0) this.#coldCommandsLeft--
     this.#armed = true
     this.#mayScan = mayScan
     this.#directReadsLeft = DIRECT_READS_PER_RUN
@@ -70,6 +87,48 @@ export class PageMisses {
   /** The running command has missed before, so more of its data are probably cold. */
   get retrying(): boolean {
     return this.#armed && this.#arrived !== undefined
+  }
+
+  /** The store was read a moment ago, so requesting rows first is worth its cost to a command. */
+  get isCold(): boolean {
+    return this.#coldCommandsLeft > 0
+  }
+
+  /** The store is asked for a row. */
+  noteRead(): void {
+    if (!this.#armed) this.readsUnarmed++
+    this.#coldCommandsLeft = COLD_COMMANDS
+  }
+
+  /** Has the running command retried after the fetch. The command must return now. */
+  suspend(miss: PageMiss): void {
+    assert(this.#armed, 'only a command that has changed nothing is suspended')
+    this.#suspension = miss
+  }
+
+  suspendForAll(misses: readonly PageMiss[]): void {
+    this.suspend(new PageMiss(misses.flatMap(({ rows }) => rows)))
+  }
+
+  /** After a command has returned: what it passed to suspend(), if anything. */
+  takeSuspension(): PageMiss | undefined {
+    const miss = this.#suspension
+    if (miss === undefined) return undefined
+    assert(this.#armed, 'a suspended command changes nothing more')
+    this.#suspension = undefined
+    return miss
+  }
+
+  /**
+   * Calls `request` if the command can be retried, and suspends the command if that gives a miss. Corrupt data are
+   * ignored: the command meets them itself if it needs them.
+   * @returns whether the command must return now
+   * @throws PageMiss from a read that `request` makes
+   */
+  waitsFor(request: () => PageMiss | undefined): boolean {
+    const miss = this.#armed ? unlessCorrupt(request, undefined) : undefined
+    if (miss !== undefined) this.suspend(miss)
+    return miss !== undefined
   }
 
   get mayScan(): boolean {
@@ -145,7 +204,7 @@ export class PageMisses {
 
   /** Whether a read of this row throws a PageMiss rather than wait for the device. */
   mayMiss(row: RowRef): boolean {
-    return this.#armed && this.#arrived?.has(nameOf(row)) !== true
+    return this.#armed && this.#arrived?.has(row) !== true
   }
 
   /** The last command that was armed has read a row that it had not waited for. */
@@ -178,7 +237,7 @@ export class PageMisses {
   }
 
   #gather(count: number, read: (index: number) => number | void, isNeeded: boolean): void {
-    let missed: Map<string, RowRef> | undefined
+    let missed: Map<number, RowRef> | undefined
     for (let i = 0, step = 1; i < count && (this.#armed || isNeeded); i += step) {
       try {
         step = read(i) ?? 1
@@ -186,7 +245,7 @@ export class PageMisses {
         if (error instanceof CorruptionError && !isNeeded) return
         if (!(error instanceof PageMiss) || error.rows.length === 0 || count === 1) throw error
         const before = (missed ??= new Map()).size
-        for (const row of error.rows) missed.set(nameOf(row), row)
+        for (const row of error.rows) missed.set(hashOfRow(row), row)
         if (missed.size >= GATHERED_MAX) break
         // Neighbours often share a page, and a throw is costly. The retry finds whatever is skipped.
         step = missed.size === before ? 2 * step : 1
@@ -210,8 +269,14 @@ export class PageMisses {
   }
 }
 
-export function nameOf({ table, key, from }: RowRef): string {
-  return `${table}:${from ?? ''}:${key.latin1Slice()}`
+/** A small integer, for which no string has to be built. Different rows seldom share one. */
+export function hashOfRow({ table, key, from = -1 }: RowRef): number {
+  let hash = Math.imul(table + 1, 0x9e3779b1) ^ Math.imul(from, 0x85ebca6b)
+  for (let i = 0; i < key.length; i++) {
+    hash = Math.imul(hash ^ key[i], 0x2c1b3c6d)
+    hash ^= hash >>> 15
+  }
+  return hash
 }
 
 const NOTHING: readonly RowRef[] = []

@@ -1,28 +1,81 @@
-// Recognizes readers that go through a tree page by page, so that their next pages can be read ahead. Each load leaves
-// a mark for the page after it. Marks lie in a small table by hash, where later ones overwrite them, so many readers
+// Recognizes readers that go through a tree page by page, and says how far to read ahead of them. Each read leaves a
+// mark for the page after it. Marks lie in a small table by hash, where later ones overwrite them, so many readers
 // cost no memory and a wrong match costs only a needless read.
+//
+// A reader's window doubles only when the reader has had to wait. So a fast reader soon has a wide window, while
+// thousands of slow readers do not push each other's pages out of the kernel's cache.
 
 const SLOTS = 1 << 14
+const MARK = { HASH: 0, STREAK: 1, AHEAD: 2, WINDOW: 3, WORDS: 4 } as const
+/** A single short range reads a few pages in a row as well. */
+const STREAK_MIN = 6
+const WINDOW_MAX = 64
+
+/** Pages [from, to), counted from the reader's next page. */
+export interface Window {
+  readonly from: number
+  readonly to: number
+}
 
 export class SequentialReads {
-  #marks: Int32Array | undefined
+  #table: Int32Array | undefined
 
-  /** How many pages were loaded in a row right before this one. */
-  streakBefore(treeId: number, pageNo: number): number {
-    const hash = hashOf(treeId, pageNo)
-    const at = 2 * (hash & (SLOTS - 1))
-    return this.#marks?.[at] === hash ? this.#marks[at + 1] : 0
+  get #marks(): Int32Array {
+    return (this.#table ??= new Int32Array(SLOTS * MARK.WORDS))
   }
 
-  /** A page was loaded, and a reader who goes on would want `nextPageNo`. */
-  loaded(treeId: number, pageNo: number, nextPageNo: number): void {
-    const streak = this.streakBefore(treeId, pageNo)
-    const marks = (this.#marks ??= new Int32Array(2 * SLOTS))
-    if (streak > 0) marks[2 * (hashOf(treeId, pageNo) & (SLOTS - 1)) + 1] = 0
+  /** A page was read, and a reader who goes on would want `nextPageNo`. */
+  passed(treeId: number, pageNo: number, nextPageNo: number): void {
+    const marks = this.#marks
+    const from = this.#find(treeId, pageNo)
+    // The reader had stopped in the middle of this page, and has read it again.
+    if (from < 0 && this.#find(treeId, nextPageNo) >= 0) return
+    const streak = from < 0 ? 0 : marks[from + MARK.STREAK]
+    const ahead = from < 0 ? 0 : marks[from + MARK.AHEAD]
+    const window = from < 0 ? 0 : marks[from + MARK.WINDOW]
+    if (from >= 0) marks[from + MARK.STREAK] = 0
     const hash = hashOf(treeId, nextPageNo)
-    marks[2 * (hash & (SLOTS - 1))] = hash
-    marks[2 * (hash & (SLOTS - 1)) + 1] = Math.min(streak + 1, SLOTS)
+    const to = slotOf(hash)
+    marks[to + MARK.HASH] = hash
+    marks[to + MARK.STREAK] = Math.min(streak + 1, WINDOW_MAX)
+    marks[to + MARK.AHEAD] = Math.max(ahead - 1, 0)
+    marks[to + MARK.WINDOW] = window
   }
+
+  /**
+   * After passed(): the pages to read ahead now, which are not given again.
+   * @param pagesPerRead of a reader who is known to go on, and otherwise 0
+   */
+  claim(treeId: number, nextPageNo: number, pagesPerRead: number, hasWaited: boolean): Window | undefined {
+    const marks = this.#marks
+    const at = this.#find(treeId, nextPageNo)
+    const streak = at < 0 ? 0 : marks[at + MARK.STREAK]
+    if (streak < (pagesPerRead > 0 ? 1 : STREAK_MIN)) return undefined
+    const grown = Math.min(marks[at + MARK.WINDOW] * (hasWaited ? 2 : 1), streak)
+    const to = Math.min(Math.max(grown, pagesPerRead || STREAK_MIN), WINDOW_MAX)
+    const from = marks[at + MARK.AHEAD]
+    marks[at + MARK.WINDOW] = to
+    if (from > to / 2 && from >= Math.min(pagesPerRead, to)) return undefined
+    marks[at + MARK.AHEAD] = to
+    return { from, to }
+  }
+
+  /** After claim(): only so many pages of the window could be read ahead. */
+  stoppedAt(treeId: number, nextPageNo: number, pages: number): void {
+    const at = this.#find(treeId, nextPageNo)
+    if (at >= 0) this.#marks[at + MARK.AHEAD] = pages
+  }
+
+  /** Where the mark of this page lies, or -1. */
+  #find(treeId: number, pageNo: number): number {
+    const hash = hashOf(treeId, pageNo)
+    const at = slotOf(hash)
+    return this.#marks[at + MARK.HASH] === hash && this.#marks[at + MARK.STREAK] > 0 ? at : -1
+  }
+}
+
+function slotOf(hash: number): number {
+  return (hash & (SLOTS - 1)) * MARK.WORDS
 }
 
 function hashOf(treeId: number, pageNo: number): number {

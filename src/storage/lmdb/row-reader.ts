@@ -2,14 +2,15 @@
 // from the device: on a reader thread if the caller can wait elsewhere. See docs/internals/cold-reads.md.
 //
 // Invariants: (1) a snapshot stays open while a thread reads from it; (2) fetched bytes are given out once, and only
-// for the very tree that they were read from.
+// for the very tree that they were read from; (3) every read goes into a pooled buffer, which has one holder at a time.
 
 import { allocationFailure, isAllocationFailure } from '../../base/allocation.js'
+import { Holder, POOLED_BYTES_MAX, PooledBuffer } from '../../base/buffer-pool.js'
 import type { Clock } from '../../base/clock.js'
 import { CorruptionError, StoreError } from '../../base/errors.js'
 import { ROW_TABLE_SHIFT, RowFlag, RowStatus } from '../../native/row-file.js'
 import type { RowFile, RowQuery, Tree } from '../../native/row-file.js'
-import { nameOf } from '../cache/page-misses.js'
+import type { CommandBuffers } from '../cache/command-buffers.js'
 import type { RowRef } from '../cache/page-misses.js'
 import { Table } from '../row.js'
 import { ColdReadStats } from './cold-read-stats.js'
@@ -31,23 +32,26 @@ export const enum Source {
 /** What read() gives for a row that has to be fetched first. */
 export const NOT_CACHED = Symbol('not cached')
 
-/** 'pooled' bytes may be part of a larger buffer, and 'borrowed' ones may change with the next read. */
-export type Ownership = 'own' | 'pooled' | 'borrowed'
+/** See Rows.read(). */
+export type Ownership = 'own' | 'pooled' | 'borrowed' | 'command'
 
 export interface ReaderParts {
   readonly environment: Environment
   readonly file: RowFile
   readonly cache: FetchBudget
+  readonly buffers: CommandBuffers
   readonly clock: Clock
+  /** Whether the writer may need the pages that an open snapshot keeps from being reused. */
+  needsFreePages(): boolean
   /** Told of each corrupt row, because background work catches such errors and goes on. */
   readonly onCorruption: ((what: string) => void) | undefined
 }
 
 /** For a row of unknown length. Any value that lies in its leaf fits. */
-const USUAL_BYTES = 2560
-const SCRATCH_BYTES = 64 * 1024
-/** An open snapshot keeps the writer from reusing pages, which a full disk needs at once. */
-const SNAPSHOT_MS = 1
+const USUAL_BYTES = 4096
+const SNAPSHOT_MS = 20
+const SHORT_SNAPSHOT_MS = 1
+const PREFETCH_SHARE = 1 / 2
 const READ_AHEAD_MAX = 4096
 const NO_BYTES = Buffer.alloc(0)
 
@@ -56,7 +60,8 @@ export class RowReader {
   readonly #parts: ReaderParts
   readonly #file: RowFile
   readonly #fetched: FetchedRows
-  readonly #scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES)
+  /** Has the bytes that the last borrowing read gave. */
+  #borrowed: PooledBuffer | undefined
   #current: ReadSnapshot | undefined
   #expiry: NodeJS.Timeout | undefined
   /** The snapshots that threads are reading, with the number of reads. */
@@ -81,7 +86,7 @@ export class RowReader {
 
   /** False while fetches that nobody needs yet would take the room of those that somebody does. */
   get mayPrefetch(): boolean {
-    return this.#fetched.hasRoom(this.#fetched.bytes)
+    return this.#fetched.hasRoom(0, PREFETCH_SHARE)
   }
 
   /** Undefined when there is no such row. @throws CorruptionError, StoreError */
@@ -94,23 +99,58 @@ export class RowReader {
     try {
       const tree = snapshot.tree(row.table)
       if (tree === null) return undefined
-      let fetch = this.#fetched.size === 0 ? undefined : this.#fetched.get(nameIn(tree, row))
-      if (fetch !== undefined && source !== Source.Device && hasFailed(fetch)) {
-        // This reader did not wait for it, and the device may have recovered since.
-        this.#fetched.remove(fetch)
-        fetch = undefined
-      }
+      // A reader who may not block did not wait for a failed fetch, and the device may have recovered since.
+      const fetch = source === Source.Device ? this.#fetched.find(tree, row) : this.#usableFetch(tree, row)
       if (fetch?.result !== undefined) {
         this.#fetched.remove(fetch)
-        if (ownership === 'borrowed') this.#fetched.lend(fetch)
-        if (fetch.result <= fetch.target.length) return this.#valueOf(row, fetch.result, fetch.target, ownership)
-        return this.#readNow({ ...row, bytes: fetch.result }, tree, Source.Device, ownership, snapshot)
+        if (fetch.result <= fetch.buffer!.bytes.length)
+          return this.#valueOf(row, fetch.result, fetch.buffer!, ownership)
+        fetch.buffer!.release(Holder.Fetch)
+        const { result, buffer } = this.#readNow({ ...row, bytes: fetch.result }, tree, true)
+        return this.#valueOf(row, result, buffer, ownership)
       }
       if (source === Source.Fetched || (fetch !== undefined && source === Source.Kernel)) return NOT_CACHED
-      return this.#readNow(row, tree, source, ownership, snapshot)
+      const { result, buffer } = this.#readNow(row, tree, source === Source.Device)
+      if (result !== RowStatus.NotCached) return this.#valueOf(row, result, buffer, ownership)
+      this.#submit(row, tree, snapshot, buffer)
+      return NOT_CACHED
     } catch (error) {
       throw this.reported(error)
     }
+  }
+
+  /**
+   * Whether read() has the row now. If not, a fetch is under way. Errors are left to read().
+   * @param mayRead whether to try the kernel's cache first
+   */
+  request(row: RowRef, mayRead: boolean): boolean {
+    try {
+      const { snapshot } = this
+      const tree = snapshot.tree(row.table)
+      if (tree === null) return true
+      const fetch = this.#usableFetch(tree, row)
+      if (fetch !== undefined) return fetch.result !== undefined
+      const read = mayRead ? this.#readNow(row, tree, false) : undefined
+      if (read === undefined || read.result === RowStatus.NotCached) {
+        this.#submit(row, tree, snapshot, read?.buffer)
+        return false
+      }
+      const { result, buffer } = read
+      if (result < 0 || !this.#fetched.hasRoom(result)) buffer.release(Holder.Fetch)
+      else this.#fetched.complete(this.#fetched.add(tree, row, buffer.pass(Holder.Fetch, Holder.Thread)), result)
+      return true
+    } catch (error) {
+      if (isReadError(error)) return true
+      throw error
+    }
+  }
+
+  /** The value of a row that is fetched, which read() will still find. It is valid until the next call of a method. */
+  peek(row: RowRef, snapshot = this.snapshot): Buffer | undefined {
+    const tree = snapshot.tree(row.table)
+    const { result = -1, buffer } = (tree === null ? undefined : this.#fetched.find(tree, row)) ?? {}
+    if (result < VALUE_CRC_BYTES || result > buffer!.bytes.length) return undefined
+    return buffer!.bytes.subarray(0, result - VALUE_CRC_BYTES)
   }
 
   /** Reports a corrupt row, and returns the error. */
@@ -127,10 +167,11 @@ export class RowReader {
     let left = 1
     const arrived = (): void => void (--left === 0 && done())
     this.#eachTree(rows, snapshot, (row, tree, of) => {
-      const fetch = this.#fetched.get(nameIn(tree, row)) ?? this.#submit(row, queryOf(row, tree), of)
+      const fetch = this.#fetched.find(tree, row) ?? this.#submit(row, tree, of)
       if (fetch.result !== undefined) return
       left++
-      fetch.waiters.push(arrived)
+      if (fetch.waiters === undefined) fetch.waiters = [arrived]
+      else fetch.waiters.push(arrived)
     })
     arrived()
   }
@@ -138,10 +179,10 @@ export class RowReader {
   /** Brings rows into the kernel's cache, for later commands. A row without a key stands for its whole table. */
   readAhead(rows: readonly RowRef[]): void {
     if (this.#readingAhead >= READ_AHEAD_MAX) return
-    this.#eachTree(rows, undefined, ({ key }, tree, snapshot) => {
+    this.#eachTree(rows, undefined, (row, tree, snapshot) => {
       this.#readingAhead++
       this.#use(snapshot)
-      this.#file.readAhead(tree, key.length === 0 ? undefined : key, () => {
+      this.#file.readAhead(queryOf(row, tree), row.bytes ?? 0, () => {
         this.#readingAhead--
         this.#endUse(snapshot)
       })
@@ -166,7 +207,7 @@ export class RowReader {
   #begin(): ReadSnapshot {
     if (this.#closed) throw new StoreError('The store is closed.')
     const snapshot = new ReadSnapshot(this.#parts.environment)
-    this.#expiry = setTimeout(() => this.#end(), SNAPSHOT_MS).unref()
+    this.#expiry = setTimeout(() => this.#end(), this.#parts.needsFreePages() ? SHORT_SNAPSHOT_MS : SNAPSHOT_MS).unref()
     return (this.#current = snapshot)
   }
 
@@ -189,37 +230,30 @@ export class RowReader {
       }
     } catch (error) {
       // Whoever needs the row meets the same error when it reads.
-      if (!(error instanceof CorruptionError || error instanceof StoreError || isAllocationFailure(error))) throw error
+      if (!isReadError(error)) throw error
     }
   }
 
-  #readNow(
-    row: RowRef,
-    tree: Tree,
-    source: Source,
-    ownership: Ownership,
-    snapshot: ReadSnapshot,
-  ): Buffer | undefined | typeof NOT_CACHED {
+  #usableFetch(tree: Tree, row: RowRef): Fetch | undefined {
+    const fetch = this.#fetched.find(tree, row)
+    if (fetch === undefined || !hasFailed(fetch)) return fetch
+    this.#fetched.drop(fetch)
+    return undefined
+  }
+
+  /** The caller holds the buffer as Holder.Fetch. */
+  #readNow(row: RowRef, tree: Tree, mayWait: boolean): { result: number; buffer: PooledBuffer } {
     const query = queryOf(row, tree)
-    let target = this.#targetFor(row, ownership)
-    for (;;) {
+    for (let bytes = storedBytesOf(row); ;) {
+      const buffer = PooledBuffer.take(bytes, Holder.Fetch)
+      const target = buffer.bytes.subarray(0, bytes)
       let result = this.#file.read(query, target, false)
-      if (result !== RowStatus.NotCached) this.stats.cached++
-      else if (source === Source.Device) result = this.#readBlocking(query, target)
-      else {
-        this.#submit(row, query, snapshot, target.buffer === this.#scratch.buffer ? undefined : target)
-        return NOT_CACHED
-      }
-      if (result <= target.length) return this.#valueOf(row, result, target, ownership)
-      target = Buffer.allocUnsafeSlow(result)
+      if (result !== RowStatus.NotCached) this.stats.cached += Number(result <= bytes)
+      else if (mayWait) result = this.#readBlocking(query, target)
+      if (result <= bytes) return { result, buffer }
+      buffer.release(Holder.Fetch)
+      bytes = result
     }
-  }
-
-  #targetFor(row: RowRef, ownership: Ownership): Buffer {
-    if (row.bytes === undefined) return this.#scratch
-    const bytes = storedBytesOf(row)
-    if (ownership === 'own' || bytes > SCRATCH_BYTES) return Buffer.allocUnsafeSlow(bytes)
-    return this.#scratch.subarray(0, bytes)
   }
 
   #readBlocking(query: RowQuery, target: Buffer): number {
@@ -231,22 +265,25 @@ export class RowReader {
     return result
   }
 
-  /** Without room for its bytes, the row is only brought into the kernel's cache. */
-  #submit(row: RowRef, query: RowQuery, snapshot: ReadSnapshot, buffer?: Buffer): Fetch {
-    const bytes = buffer?.length ?? storedBytesOf(row)
-    const isKept = this.#fetched.hasRoom(bytes)
-    const target = isKept ? (buffer ?? this.#fetched.allocate(bytes, row.from !== undefined)) : NO_BYTES
-    const fetch = this.#fetched.add(nameIn(query.tree, row), target)
+  /**
+   * Without room for its bytes, the row is only brought into the kernel's cache.
+   * @param tried the buffer of an attempt that found the row uncached
+   */
+  #submit(row: RowRef, tree: Tree, snapshot: ReadSnapshot, tried?: PooledBuffer): Fetch {
+    const bytes = row.bytes === undefined ? (tried?.bytes.length ?? USUAL_BYTES) : storedBytesOf(row)
+    tried?.release(Holder.Fetch)
+    const buffer = this.#fetched.hasRoom(bytes) ? PooledBuffer.take(bytes, Holder.Thread) : undefined
+    const fetch = this.#fetched.add(tree, row, buffer)
+    const query = buffer === undefined ? { ...queryOf(row, tree), flags: 0 } : queryOf(row, tree)
     this.#use(snapshot)
     this.stats.inFlight++
-    this.#file.submit(isKept ? query : { ...query, flags: 0 }, target, (result, us) => {
+    this.#file.submit(query, buffer?.bytes.subarray(0, bytes) ?? NO_BYTES, (result, us) => {
       this.#endUse(snapshot)
       this.stats.inFlight--
       this.stats.fetched++
       this.stats.record(result, us)
-      fetch.result = result
-      if (!isKept) this.#fetched.remove(fetch)
-      for (const waiter of fetch.waiters.splice(0)) waiter()
+      // A value that did not fit its target is longer than its buffer as well, as far as read() can tell.
+      this.#fetched.complete(fetch, result > bytes ? Math.max(result, (buffer?.bytes.length ?? 0) + 1) : result)
     })
     return fetch
   }
@@ -263,21 +300,32 @@ export class RowReader {
     snapshot.release()
   }
 
-  #valueOf({ table, key, from }: RowRef, result: number, target: Buffer, ownership: Ownership): Buffer | undefined {
-    if (result === RowStatus.Missing) return undefined
-    if (result < 0) throw failureOf(result, table, key)
-    const length = from === undefined ? result - VALUE_CRC_BYTES : result
-    if (length < 0) throw unsound(table, key)
-    const isExact = result === target.length && target.buffer !== this.#scratch.buffer
-    if (isExact || ownership === 'borrowed') return length === target.length ? target : target.subarray(0, length)
-    const copy = ownership === 'own' ? Buffer.allocUnsafeSlow(length) : Buffer.allocUnsafe(length)
-    target.copy(copy, 0, 0, length)
-    return copy
+  /** Passes the buffer on, or gives it back. */
+  #valueOf(row: RowRef, result: number, buffer: PooledBuffer, ownership: Ownership): Buffer | undefined {
+    const length = row.from === undefined ? result - VALUE_CRC_BYTES : result
+    if (length < 0) {
+      buffer.release(Holder.Fetch)
+      if (result === RowStatus.Missing) return undefined
+      throw result < 0 ? failureOf(result, row.table, row.key) : unsound(row.table, row.key)
+    }
+    if (ownership === 'command') this.#parts.buffers.keep(buffer.pass(Holder.Fetch, Holder.Command))
+    else if (result > POOLED_BYTES_MAX) buffer.abandon(Holder.Fetch)
+    else if (ownership === 'borrowed') {
+      this.#borrowed?.release(Holder.Command)
+      this.#borrowed = buffer.pass(Holder.Fetch, Holder.Command)
+    } else {
+      const copy = ownership === 'own' ? Buffer.allocUnsafeSlow(length) : Buffer.allocUnsafe(length)
+      buffer.bytes.copy(copy, 0, 0, length)
+      buffer.release(Holder.Fetch)
+      return copy
+    }
+    return buffer.bytes.subarray(0, length)
   }
 }
 
-function nameIn({ transaction, root }: Tree, row: RowRef): string {
-  return `${transaction}:${root}:${nameOf(row)}`
+/** An error that the command which needs the row reports. */
+export function isReadError(error: unknown): boolean {
+  return error instanceof CorruptionError || error instanceof StoreError || isAllocationFailure(error)
 }
 
 function hasFailed({ result }: Fetch): boolean {

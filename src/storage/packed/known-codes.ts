@@ -12,7 +12,8 @@ export class KnownCodes {
   guesses(serial: number): Buffer[] {
     const at = this.#placeOf(serial)
     const [before, after] = [this.#known[at - 1]?.code, this.#known[at]?.code]
-    return (before === after ? [before] : [before, after]).filter(code => code !== undefined)
+    if (before === undefined) return after === undefined ? [] : [after]
+    return after === undefined || after === before ? [before] : [before, after]
   }
 
   /** @param bytes are copied */

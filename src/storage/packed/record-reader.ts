@@ -1,13 +1,11 @@
 // Reads one record of a shared block without the rest of the block: a packed value, or a run of a delta.
 
-import { isAllocationFailure } from '../../base/allocation.js'
-import { CorruptionError, StoreError } from '../../base/errors.js'
 import { CODE_BYTES } from '../../native/huffman.js'
 import type { RowRef } from '../cache/page-misses.js'
 import { runsOf } from '../deltas/run-list.js'
 import type { StoredRun } from '../deltas/run-list.js'
 import type { ReadSnapshot } from '../lmdb/read-snapshot.js'
-import { Source } from '../lmdb/row-reader.js'
+import { isReadError } from '../lmdb/row-reader.js'
 import type { RowReader } from '../lmdb/row-reader.js'
 import { Table } from '../row.js'
 import { blockKey, decodeStored, isEncoded, lostRecord, recordRow } from './block-format.js'
@@ -53,6 +51,23 @@ export class RecordReader {
     return record
   }
 
+  /** As RowReader.request(). A row of Table.Deltas is there when the runs that it lists are. */
+  request(row: RowRef, mayRead: boolean): boolean {
+    if (!this.#reader.request(row, mayRead)) return false
+    let isThere = true
+    if (row.table === Table.Deltas)
+      for (const run of this.#runsIn(row)) isThere = this.#reader.request(run, mayRead) && isThere
+    return isThere
+  }
+
+  /** As RowReader.readAhead(), with the runs of those lists that are at hand. */
+  readAhead(rows: readonly RowRef[]): void {
+    const reader = this.#reader
+    reader.readAhead(
+      rows.flatMap(row => (row.table !== Table.Deltas ? row : reader.request(row, true) ? this.#runsIn(row) : [])),
+    )
+  }
+
   /** As Rows.fetch(). The runs that a row of Table.Deltas lists are fetched after it. */
   fetch(rows: readonly RowRef[], snapshot?: ReadSnapshot): Promise<void> {
     const reader = this.#reader
@@ -75,13 +90,13 @@ export class RecordReader {
     this.#closed = true
   }
 
-  #runsIn(row: RowRef, snapshot: ReadSnapshot | undefined): RowRef[] {
+  #runsIn(row: RowRef, snapshot?: ReadSnapshot): RowRef[] {
     try {
-      const list = this.#reader.read(row, Source.Device, 'borrowed', snapshot) as Buffer | undefined
+      const list = this.#reader.peek(row, snapshot)
       return list === undefined ? [] : runsOf(list).map(run => recordRow(run.block, run.place, run.storedBytes))
     } catch (error) {
       // Whoever needs the delta meets the same error.
-      if (error instanceof CorruptionError || error instanceof StoreError || isAllocationFailure(error)) return []
+      if (isReadError(error)) return []
       throw error
     }
   }

@@ -5,7 +5,7 @@ import { viewOf } from '../../base/copy-bytes.js'
 
 const SLAB_BYTES = 32 * 1024
 /** Longer pieces get a buffer of their own: a reply may refer to them until a slow client has read it. */
-const SHARED_BYTES_MAX = 2047
+export const SHARED_BYTES_MAX = 2047
 
 export class Slab {
   readonly bytes: Buffer

@@ -12,6 +12,10 @@ export class ByteReader {
     readonly what: string,
   ) {}
 
+  get position(): number {
+    return this.#at
+  }
+
   get isAtEnd(): boolean {
     return this.#at === this.bytes.length
   }
@@ -59,8 +63,11 @@ export class ByteReader {
     return this.bytes.latin1Slice(at, at + length)
   }
 
-  skipSized(): void {
-    this.#take(this.varint())
+  /** Returns the length. */
+  skipSized(): number {
+    const length = this.varint()
+    this.#take(length)
+    return length
   }
 
   /** @throws CorruptionError when there is more */

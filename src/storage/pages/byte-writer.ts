@@ -50,14 +50,15 @@ export class ByteWriter {
     this.#used += bytes.length
   }
 
+  /** bytes[from, to) as they are. */
+  raw(bytes: Buffer, from: number, to: number): void {
+    this.#reserve(to - from)
+    this.#used += bytes.copy(this.#bytes, this.#used, from, to)
+  }
+
   /** As sized(), from a latin1 string. */
   sizedText(text: string): void {
     this.varint(text.length)
-    this.text(text)
-  }
-
-  /** The bytes of a latin1 string. */
-  text(text: string): void {
     this.#reserve(text.length)
     this.#bytes.latin1Write(text, this.#used)
     this.#used += text.length

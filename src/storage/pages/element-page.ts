@@ -238,6 +238,7 @@ function elementEnd(bytes: Uint8Array, at: number): number {
 export const elementCodec: PageCodec<undefined, ElementPage> = {
   kind: PAGE_KIND.elements,
   keyless: true,
+  keyBytes: 0,
   bodyBytesMax: ELEMENT_BODY_BYTES_MAX,
   compare: () => 0,
   encodeKey: () => NO_BYTES,

@@ -12,6 +12,7 @@ export const streamIdKey = {
   prefix(id: StreamId): number {
     return id.msHi * TWO_32 + id.msLo
   },
+  keyBytes: STREAM_ID_BYTES,
   encodeKey(id: StreamId): Buffer {
     putId(encoded, 0, id)
     return encoded
@@ -24,3 +25,15 @@ export const streamIdKey = {
     return id
   },
 } as const
+
+/** About which share of the IDs in [first, next) lies below `id`, if they are evenly spread. */
+export function shareBelow(id: StreamId, first: StreamId, next: StreamId): number {
+  const { prefix } = streamIdKey
+  const spanMs = prefix(next) - prefix(first)
+  if (spanMs > 0) return (prefix(id) - prefix(first)) / spanMs
+  return (sequenceOf(id) - sequenceOf(first)) / (sequenceOf(next) - sequenceOf(first)) || 0
+}
+
+function sequenceOf(id: StreamId): number {
+  return id.seqHi * TWO_32 + id.seqLo
+}

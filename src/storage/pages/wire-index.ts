@@ -21,17 +21,23 @@ export class WireIndex extends IdSearch {
   /** Slot behind the last entry. */
   #end = 0
 
-  constructor(entriesExpected: number) {
+  constructor(entriesExpected: number, slots: Uint32Array = new Uint32Array(entriesExpected * WORDS)) {
     super()
-    this.#slots = new Uint32Array(entriesExpected * WORDS)
+    this.#slots = slots
+  }
+
+  /** What the slots of so many entries take. */
+  static bytesFor(entries: number): number {
+    return entries * WORDS * Uint32Array.BYTES_PER_ELEMENT
   }
 
   /**
    * Reads the `count` entries of bytes[from, to).
+   * @param slots memory to use, of bytesFor(count) at least
    * @throws CorruptionError unless they are just that, with ascending IDs
    */
-  static scan(bytes: Buffer, from: number, to: number, count: number): WireIndex {
-    const index = new WireIndex(count + (count >>> 3))
+  static scan(bytes: Buffer, from: number, to: number, count: number, slots?: Uint32Array): WireIndex {
+    const index = new WireIndex(count + (count >>> 3), slots)
     if (count >= NATIVE_SCAN_MIN && placeEntries(bytes, from, to, count, index.#slots) === 0) {
       index.#end = count
       return index

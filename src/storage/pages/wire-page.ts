@@ -10,6 +10,7 @@ import { assert } from '../../base/assert.js'
 import { copyBytes, copyIntoView } from '../../base/copy-bytes.js'
 import { CorruptionError } from '../../base/errors.js'
 import { compareIds, type StreamId } from '../../base/stream-id.js'
+import type { CommandBuffers } from '../cache/command-buffers.js'
 import type { PageArena, Slab } from '../cache/page-arena.js'
 import { slabBytes } from './slab-allocator.js'
 import { PAGE_KIND, type Page, type PageCodec } from './page.js'
@@ -152,6 +153,11 @@ export class WirePage implements Page<StreamId> {
   /** @throws CorruptionError when the page was read from disk and its bytes are no entries */
   index(): WireIndex {
     return (this.#index ??= WireIndex.scan(this.bytes, this.start, this.used, this.count))
+  }
+
+  indexIn(buffers: CommandBuffers): void {
+    const { words } = buffers.take(WireIndex.bytesFor(Math.min(this.count, this.bodyBytes)))
+    this.#index = WireIndex.scan(this.#bytes, this.start, this.used, this.count, words)
   }
 
   indexAtBytes(bytes: number): number {

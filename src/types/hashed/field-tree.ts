@@ -9,6 +9,7 @@ import type { ItemPage } from '../../storage/pages/item-page.js'
 import type { Inspection } from '../../storage/btree/inspection.js'
 import { ItemPages } from '../../storage/btree/item-pages.js'
 import type { PageNode, Position } from '../../storage/btree/ordered-pages.js'
+import type { Requests } from '../../storage/cache/requests.js'
 import { PAGE_KIND } from '../../storage/pages/page.js'
 import { checkTree } from '../../storage/btree/tree-check.js'
 import { intactPages } from '../../storage/btree/intact-pages.js'
@@ -95,6 +96,13 @@ export class FieldTree implements Fields, Trees {
   get(field: string): Buffer | undefined {
     const node = this.#find(field)
     return node === undefined ? undefined : this.#pages.page(node).valueAt(this.#index)
+  }
+
+  /** Requests the page that holds the field or would take it. */
+  request(field: string, requests: Requests): void {
+    // The hash keeps only its last key.
+    this.#lastField = undefined
+    this.#pages.requestKey(this.#hash.keyOf(field), requests)
   }
 
   /** The value as a number, of a tree whose values putNumber() writes. */

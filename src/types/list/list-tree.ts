@@ -10,6 +10,7 @@ import type { PageNode, Position } from '../../storage/btree/ordered-pages.js'
 import { checkTree } from '../../storage/btree/tree-check.js'
 import { intactPages } from '../../storage/btree/intact-pages.js'
 import type { StoreObject } from '../../storage/row.js'
+import type { Requests } from '../../storage/cache/requests.js'
 import type { Rows } from '../../storage/rows.js'
 import type { Trees } from '../collection-value.js'
 import { TreeRead } from '../long-read.js'
@@ -65,6 +66,15 @@ export class ListTree implements ListContents {
 
   get memoryBytes(): number {
     return this.#pages.bodyBytes
+  }
+
+  get pageCount(): number {
+    return this.#pages.pageCount
+  }
+
+  /** See PageTree.requestRanks(). */
+  requestRanks(from: number, to: number, requests: Requests): boolean {
+    return this.#pages.requestRanks(from, to, requests)
   }
 
   at(index: number): Buffer {

@@ -2,6 +2,8 @@
 // Its form changes in one direction only: packed while it is small, then a tree. OBJECT ENCODING does not show it.
 
 import { CorruptionError } from '../../base/errors.js'
+import type { Requests } from '../../storage/cache/requests.js'
+import { PACKED_NAME_BYTES_MAX } from '../../storage/packed/block-format.js'
 import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import type { Rows } from '../../storage/rows.js'
 import { CollectionValue } from '../collection-value.js'
@@ -12,11 +14,12 @@ import type { TypeSpec } from '../key-value.js'
 import { LIST_FORM } from './list-contents.js'
 import type { ListContents, ChunkVisitor } from './list-contents.js'
 import type { LongRead } from '../long-read.js'
+import type { Poppable, RequestRelated } from '../pop-requests.js'
 import { ListTree } from './list-tree.js'
 import type { VisitElement } from './list-tree.js'
 import { PackedList } from './packed-list.js'
 
-export class ListValue extends CollectionValue<ListContents> {
+export class ListValue extends CollectionValue<ListContents> implements Poppable {
   readonly type = 'list'
 
   /** A new, empty list, for a caller who adds to it at once. */
@@ -35,6 +38,19 @@ export class ListValue extends CollectionValue<ListContents> {
   /** The element at `index` (0 to count - 1): bytes that never change. */
   at(index: number): Buffer {
     return this.contents.at(index)
+  }
+
+  get popsPerRead(): number {
+    const { contents } = this
+    return contents instanceof ListTree ? Math.ceil(contents.count / contents.pageCount) : contents.count
+  }
+
+  requestMembers(from: number, to: number, requests: Requests, related?: RequestRelated): void {
+    if (this.mayHaveColdPages && !(this.contents as ListTree).requestRanks(from, to, requests)) return
+    for (let i = from; related !== undefined && i < to; i++) {
+      const element = this.at(i)
+      if (element.length <= PACKED_NAME_BYTES_MAX) related(element.latin1Slice(), requests)
+    }
   }
 
   pushFirst(value: Buffer): void {

@@ -5,6 +5,7 @@ import { compareIds, ID_MAX, ID_MIN, nextId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { StreamIdList } from '../../base/stream-id-list.js'
 import type { Position } from '../../storage/btree/page-tree.js'
+import type { PageMiss } from '../../storage/cache/page-misses.js'
 import type { RecordPage } from '../../storage/pages/record-page.js'
 import type { Consumer } from './groups/consumer.js'
 import { ConsumerGroup } from './groups/group.js'
@@ -34,6 +35,17 @@ export function preloadLimit({ rows, length, entryBytes }: StreamValue, count: n
   return entryBytes <= bytes ? count : Math.min(count, Math.ceil((bytes * length) / entryBytes))
 }
 
+/** Requests the entries that the group delivers next. */
+export function requestDelivery(
+  stream: Stream,
+  { lastDeliveredId }: ConsumerGroup,
+  count: number,
+): PageMiss | undefined {
+  if (compareIds(stream.lastId, lastDeliveredId) <= 0) return undefined
+  const runs = stream.requestNext(nextId(lastDeliveredId)!, preloadLimit(stream, count))
+  return Array.isArray(runs) ? undefined : runs
+}
+
 /** Before ConsumerGroup.deliver(). @param consumer undefined when it is new */
 export function preloadDelivery(
   stream: Stream,
@@ -44,14 +56,14 @@ export function preloadDelivery(
   const { lastDeliveredId } = group
   if (compareIds(stream.lastId, lastDeliveredId) <= 0) return
   const start = nextId(lastDeliveredId)!
-  if (!stream.isCachedFrom(start) && stream.runsFrom(start, preloadLimit(stream, count)).length === 0) return
+  if (!stream.isCachedFrom(start) && stream.nextRuns(start, preloadLimit(stream, count)).length === 0) return
   // The group's read counters depend on these two.
   void stream.firstId
   if (compareIds(stream.maxDeletedId, start) >= 0) stream.countRange(start, stream.maxDeletedId)
   const lastPendingId = noAck || group.pendingCount === 0 ? undefined : group.lastPendingId()
   if (lastPendingId === undefined) return
   if (compareIds(lastPendingId, start) < 0) return preloadOwned(consumer, start)
-  const runs = stream.runsFrom(start, preloadLimit(stream, count))
+  const runs = stream.nextRuns(start, preloadLimit(stream, count))
   const ids = runs.flatMap(run => Array.from(run.singly(), entry => entry.firstId))
   preloadPending(group, ids, consumer)
 }

@@ -2,6 +2,7 @@
 
 import type { StreamId } from '../../base/stream-id.js'
 import type { StreamIdList } from '../../base/stream-id-list.js'
+import type { PageMiss } from '../../storage/cache/page-misses.js'
 import type { Rows } from '../../storage/rows.js'
 import type { KeyValue } from '../key-value.js'
 import type { Count } from './count.js'
@@ -89,6 +90,11 @@ export interface StreamValue extends KeyValue, StreamCounters {
   countAfter(id: StreamId): number
   /** At most `max` entries of [start, end] in ascending order, in slices as long as possible. */
   range(start: StreamId, end: StreamId, max: number): Iterable<WireSlice>
+  /**
+   * As range() or rangeReverse(), for a reply. The slices are valid until the command ends. Gives a miss if the command
+   * must wait, and undefined if the range is long or there is nothing to gain.
+   */
+  borrowRange(start: StreamId, end: StreamId, max: number, reverse: boolean): WireSlice[] | PageMiss | undefined
   /** As range(), descending, one entry per slice. */
   rangeReverse(start: StreamId, end: StreamId, max: number): Iterable<WireSlice>
   /** IDs of the first `max` entries of [start, end]. */
@@ -126,6 +132,8 @@ export interface StreamGroup {
   readonly rows: Rows
   readonly stream: ReadStream
   readonly policy: PolicyRecord | undefined
+  /** As entry(), valid until the command ends. Undefined also when borrowing gains nothing. */
+  borrowEntry?(id: StreamId): WireSlice | undefined
   /** Undefined for a group that never had a policy. */
   readonly delivery: GroupDelivery | undefined
   /** As that of its delivery; cheaper than asking for that. */

@@ -7,6 +7,8 @@ import { CorruptionError, unlessCorrupt } from '../../base/errors.js'
 import { compareIds, equalIds, ID_MAX, ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { Inspection } from '../../storage/btree/inspection.js'
+import { PageMiss } from '../../storage/cache/page-misses.js'
+import type { Requests } from '../../storage/cache/requests.js'
 import { idKey, StoreObject, Table } from '../../storage/row.js'
 import { PackedRecord } from '../../storage/packed/packed-record.js'
 import type { Rows } from '../../storage/rows.js'
@@ -268,6 +270,37 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   runsFrom(start: StreamId, max: number): EntryRun[] {
     return this.entries.runsFrom(start, max)
+  }
+
+  borrowRange(start: StreamId, end: StreamId, max: number, reverse: boolean): WireSlice[] | PageMiss | undefined {
+    if (this.object.isResident || this.isCachedFrom(start)) return undefined
+    if (compareIds(start, end) > 0) return []
+    return reverse
+      ? this.entries.borrow(end, start, max, 'backwards')
+      : this.entries.borrow(start, end, max, 'forwards')
+  }
+
+  /** Requests the page that holds the entry, if there is one. */
+  request(id: StreamId, requests: Requests): void {
+    this.entries.request(id, requests)
+  }
+
+  borrow(id: StreamId): WireSlice | undefined {
+    const slices = this.borrowRange(id, id, 1, false)
+    if (slices instanceof PageMiss) throw slices
+    return slices?.[0]
+  }
+
+  /** Requests what nextRuns() will read, and keeps that for the running command. */
+  requestNext(start: StreamId, max: number): EntryRun[] | PageMiss | undefined {
+    if (this.object.isResident || this.isCachedFrom(start)) return undefined
+    return this.entries.borrow(start, ID_MAX, max, 'queue')
+  }
+
+  nextRuns(start: StreamId, max: number): EntryRun[] {
+    const runs = this.requestNext(start, max) ?? this.runsFrom(start, max)
+    if (runs instanceof PageMiss) throw runs
+    return runs
   }
 
   idsIn(start: StreamId, end: StreamId, max: number): StreamId[] {

@@ -6,6 +6,7 @@
 import { assert } from '../../base/assert.js'
 import { CorruptionError, unlessCorrupt } from '../../base/errors.js'
 import type { PageMisses } from '../../storage/cache/page-misses.js'
+import type { Requests } from '../../storage/cache/requests.js'
 import { ByteReader } from '../../storage/pages/byte-reader.js'
 import { ByteWriter } from '../../storage/pages/byte-writer.js'
 import { itemCodec } from '../../storage/pages/item-page.js'
@@ -24,6 +25,7 @@ import { FieldTree } from '../hashed/field-tree.js'
 import type { Content } from '../hashed/fields.js'
 import { TreeRead } from '../long-read.js'
 import type { LongRead } from '../long-read.js'
+import type { RequestRelated } from '../pop-requests.js'
 import { copyPages } from '../stream/tree-copy.js'
 import { StaleMembers } from './stale-members.js'
 import { keyAboveScore, memberIn, scoreIn, scoreKey, SCORE_BYTES } from './score-key.js'
@@ -171,6 +173,15 @@ export class ScoreTree implements ScoredMembers, Trees {
     const members: string[] = []
     this.each(from, to, member => void members.push(member))
     misses.readFirst(members.length, i => void this.#byMember.has(members[i]))
+  }
+
+  /** See Poppable.requestMembers(). */
+  requestMembers(from: number, to: number, requests: Requests, related?: RequestRelated): void {
+    if (!this.#byScore.requestRanks(from, to, requests)) return
+    this.each(from, to, member => {
+      related?.(member, requests)
+      this.#byMember.request(member, requests)
+    })
   }
 
   #isStale(member: string, score: number): boolean {

@@ -3,6 +3,7 @@
 
 import { assert } from '../../base/assert.js'
 import { CorruptionError } from '../../base/errors.js'
+import type { Requests } from '../../storage/cache/requests.js'
 import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import type { Rows } from '../../storage/rows.js'
 import { CollectionValue } from '../collection-value.js'
@@ -10,6 +11,7 @@ import type { TreeParent } from '../collection-value.js'
 import { packedBound } from '../key-value.js'
 import type { TypeSpec } from '../key-value.js'
 import type { LongRead } from '../long-read.js'
+import type { Poppable, RequestRelated } from '../pop-requests.js'
 import { MEMBER_BYTES, PackedScores } from './packed-scores.js'
 import { ScoreTree } from './score-tree.js'
 import { ZSET_FORM } from './scored-members.js'
@@ -29,7 +31,7 @@ export interface ScoredMember {
   readonly score: number
 }
 
-export class ZsetValue extends CollectionValue<ScoredMembers> {
+export class ZsetValue extends CollectionValue<ScoredMembers> implements Poppable {
   readonly type = 'zset'
 
   /** A new, empty sorted set, for a caller who adds to it at once. */
@@ -64,6 +66,16 @@ export class ZsetValue extends CollectionValue<ScoredMembers> {
     if (!this.mayHaveColdPages) return
     const tree = this.contents as ScoreTree
     this.rows.misses.readFirst(members.length, i => tree.readMember(members[i], scores?.[i]))
+  }
+
+  /** Each member lies in another page of the tree by member. */
+  get popsPerRead(): number {
+    return 1
+  }
+
+  requestMembers(from: number, to: number, requests: Requests, related?: RequestRelated): void {
+    if (this.mayHaveColdPages) (this.contents as ScoreTree).requestMembers(from, to, requests, related)
+    else if (related !== undefined) this.each(member => related(member, requests), from, to)
   }
 
   /** Every write sweeps some leftovers, and the head says how far that has come. @param score unless it is removed */

@@ -2,7 +2,8 @@ import t from 'tap'
 import { compareIds, formatId } from '../../../src/base/stream-id.js'
 import type { StreamId } from '../../../src/base/stream-id.js'
 import { BlockList } from '../../../src/storage/btree/block-list.js'
-import { BlockBody, DescriptorBlock } from '../../../src/storage/btree/descriptor-block.js'
+import { BlockBody } from '../../../src/storage/btree/block-body.js'
+import { DescriptorBlock } from '../../../src/storage/btree/descriptor-block.js'
 import { itemCodec, type ItemPage } from '../../../src/storage/pages/item-page.js'
 import { PageNode } from '../../../src/storage/btree/page-node.js'
 import { recordCodec, type RecordPage } from '../../../src/storage/pages/record-page.js'
@@ -68,12 +69,13 @@ t.test('blocks and pages are found however their keys are spread', async t => {
       const body = new BlockBody(new DescriptorBlock<StreamId, RecordPage>(tree, 1, ids[0]))
       for (const [i, id] of ids.entries()) {
         list.insert(i, new DescriptorBlock<StreamId, RecordPage>(tree, i + 1, id))
-        body.insert(i, new PageNode<StreamId, RecordPage>(tree, i + 1, id))
+        body.insert(i, Object.assign(new PageNode<StreamId, RecordPage>(tree, i + 1, id), { count: 1 }))
       }
+      const inBytes = new BlockBody(body.block, body.toEncoded())
       for (const id of probesOf(ids)) {
         const expected = Math.max(ids.filter(first => compareIds(first, id) <= 0).length - 1, 0)
         if (list.indexFor(id, codec) !== expected) mismatches.push(formatId(id))
-        if (body.nodeFor(id).index !== expected) mismatches.push(formatId(id))
+        if (body.indexFor(id) !== expected || inBytes.indexFor(id) !== expected) mismatches.push(formatId(id))
       }
     }
   }

@@ -3,7 +3,7 @@
 
 import t, { type Test } from 'tap'
 import { idOf, type StreamId } from '../../../src/base/stream-id.js'
-import { NODES_PER_BLOCK_MAX } from '../../../src/storage/btree/descriptor-block.js'
+import { NODES_PER_BLOCK_MAX } from '../../../src/storage/btree/block-body.js'
 import { itemCodec, type ItemPage } from '../../../src/storage/pages/item-page.js'
 import { OrderedPages, type PageNode } from '../../../src/storage/btree/ordered-pages.js'
 import { PAGE_KIND, type Page, type PageCodec } from '../../../src/storage/pages/page.js'

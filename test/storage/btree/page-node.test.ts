@@ -4,7 +4,10 @@ import { CorruptionError } from '../../../src/base/errors.js'
 import { idOf } from '../../../src/base/stream-id.js'
 import { ByteReader } from '../../../src/storage/pages/byte-reader.js'
 import { ByteWriter } from '../../../src/storage/pages/byte-writer.js'
-import { PageNode, readDescriptor, writeDescriptor } from '../../../src/storage/btree/page-node.js'
+import { BlockBody } from '../../../src/storage/btree/block-body.js'
+import { DescriptorBlock } from '../../../src/storage/btree/descriptor-block.js'
+import { scanDescriptors } from '../../../src/storage/btree/encoded-descriptors.js'
+import { PageNode } from '../../../src/storage/btree/page-node.js'
 import { decodePageRow } from '../../../src/storage/pages/page-row.js'
 import { PAGE_KIND } from '../../../src/storage/pages/page.js'
 import { recordCodec } from '../../../src/storage/pages/record-page.js'
@@ -23,20 +26,21 @@ function node(pageNo = 5) {
 
 t.test('a descriptor comes back as it was written', async t => {
   const writer = new ByteWriter(8)
-  writeDescriptor(writer, node())
-  writeDescriptor(writer, node(0xffffffff))
+  node().writeTo(writer)
+  Object.assign(node(0xffffffff), { firstKey: idOf(1_700_000_000_001) }).writeTo(writer)
   const reader = new ByteReader(writer.done(), 'the block')
   const { firstKey } = node()
-  t.match(readDescriptor(reader, tree), { pageNo: 5, count: 300, bodyBytes: 4800, summary: 2 ** 40, firstKey })
-  t.equal(readDescriptor(reader, tree).pageNo, 0xffffffff)
+  const body = new BlockBody(new DescriptorBlock(tree, 1, firstKey), scanDescriptors(reader, codec, 2).encoded)
+  t.match(body.nodeAt(0), { pageNo: 5, count: 300, bodyBytes: 4800, summary: 2 ** 40, firstKey })
+  t.equal(body.nodeAt(1).pageNo, 0xffffffff)
   reader.end()
 })
 
 t.test('a descriptor of no page, or of an empty one, is refused', async t => {
   for (const wrong of [{ pageNo: 0 }, { pageNo: 2 ** 32 }, { count: 0 }]) {
     const writer = new ByteWriter(8)
-    writeDescriptor(writer, Object.assign(node(), wrong))
-    t.throws(() => readDescriptor(new ByteReader(writer.done(), 'the block'), tree), CorruptionError)
+    Object.assign(node(), wrong).writeTo(writer)
+    t.throws(() => scanDescriptors(new ByteReader(writer.done(), 'the block'), codec, 1), CorruptionError)
   }
 })
 

@@ -1,11 +1,13 @@
 import t from 'tap'
 import { CorruptionError } from '../../../src/base/errors.js'
-import { nameOf, PageMiss, PageMisses } from '../../../src/storage/cache/page-misses.js'
+import { PageMiss, PageMisses } from '../../../src/storage/cache/page-misses.js'
+import type { ArrivedRows } from '../../../src/storage/cache/page-misses.js'
+import { Retry } from '../../../src/storage/cache/retry.js'
 import { Table } from '../../../src/storage/row.js'
 
 const rowOf = (i: number) => ({ table: Table.Pages, key: Buffer.from([i]) })
 
-function armed(arrived?: Set<string>): PageMisses {
+function armed(arrived?: ArrivedRows): PageMisses {
   const misses = new PageMisses()
   misses.arm(arrived)
   return misses
@@ -18,7 +20,9 @@ function readOf(misses: PageMisses) {
 }
 
 t.test('a row may be missed until it has arrived, and none after a change', async t => {
-  const misses = armed(new Set([nameOf(rowOf(1))]))
+  const retry = new Retry()
+  retry.missed([rowOf(1)])
+  const misses = armed(retry)
   t.same([misses.mayMiss(rowOf(1)), misses.mayMiss(rowOf(2))], [false, true])
   t.ok(misses.mayMiss({ ...rowOf(1), table: Table.Blocks }), 'of another table')
   t.ok(misses.mayMiss({ ...rowOf(1), from: 0 }), 'a part of it')
@@ -56,4 +60,14 @@ t.test('readFirst() reads for a command that cannot be retried too, and fails it
     t.doesNotThrow(() => misses.gather(3, corrupt))
     t.throws(() => misses.readFirst(3, corrupt), CorruptionError)
   }
+})
+
+t.test('work that keeps missing new rows ends with blocking reads', async t => {
+  const [misses, retry] = [new PageMisses(), new Retry(3)]
+  const missed: number[] = []
+  for (let miss; (miss = retry.attempt(misses, () => [0, 1, 2, 3, 4].forEach(readOf(misses)))) !== undefined;) {
+    missed.push(miss.rows[0].key[0])
+    retry.missed(miss.rows)
+  }
+  t.same([missed, misses.armed], [[0, 1, 2], false])
 })

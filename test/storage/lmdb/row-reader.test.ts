@@ -4,12 +4,14 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { systemClock } from '../../../src/base/clock.js'
 import { CorruptionError } from '../../../src/base/errors.js'
-import { NativeRowFile, RowStatus } from '../../../src/native/row-file.js'
+import { NativeRowFile, RowFlag, RowStatus } from '../../../src/native/row-file.js'
+import { CommandBuffers } from '../../../src/storage/cache/command-buffers.js'
 import type { RowRef } from '../../../src/storage/cache/page-misses.js'
 import { compressionDictionary } from '../../../src/storage/lmdb/binding.js'
 import { Environment } from '../../../src/storage/lmdb/environment.js'
 import { sealValue } from '../../../src/storage/lmdb/row-checksum.js'
 import { NOT_CACHED, RowReader, Source } from '../../../src/storage/lmdb/row-reader.js'
+import { blockKey } from '../../../src/storage/packed/block-format.js'
 import { Table } from '../../../src/storage/row.js'
 import { emptyKernelCache } from '../../support/cold-device.js'
 import { seeded } from '../../support/seeded.js'
@@ -46,7 +48,9 @@ function setUp(t: Test, cacheBytes = 64 << 20) {
     environment,
     file,
     cache,
+    buffers: new CommandBuffers(),
     clock: systemClock,
+    needsFreePages: () => false,
     onCorruption: what => reports.push(what),
   })
   t.teardown(() => (reader.close(), environment.close()))
@@ -66,7 +70,7 @@ function setUp(t: Test, cacheBytes = 64 << 20) {
 }
 
 t.test('rows of any size read as they were written, compressed or not, directly and by threads', async t => {
-  const { put, read, fetch, cache } = setUp(t)
+  const { put, read, fetch, cache } = setUp(t, 128 << 20)
   const lengths = Array.from({ length: 3000 }, (_, i) => rng.below(i % 100 === 0 ? 200_000 : rng.pick([1, 300, 5000])))
   const values = lengths.map(valueOf)
   for (const table of [Table.Pages, Table.Parts]) {
@@ -92,6 +96,48 @@ t.test('a part of a block is read alone, and not beyond the block', async t => {
   t.equal(reader.stats.bytes, 700)
   t.same(read({ table: Table.Records, key: keyOf(1), from: 130, bytes: 70 }), block.subarray(130, 200))
   t.equal(read({ table: Table.Records, key: keyOf(1), from: 400, bytes: 700 }), undefined)
+})
+
+t.test('the offsets of blocks are remembered until the next commit, which may move them', async t => {
+  const { environment, path, reader, read } = setUp(t)
+  const keys = [7, 8, 7 + 2 ** 19].map(blockKey)
+  const write = (blocks: Buffer[]) => {
+    environment.root.transactionSync(() =>
+      keys.forEach((key, i) => environment.tables[Table.Records].putSync(key, blocks[i])),
+    )
+    reader.refresh()
+    return blocks.map(block => block.subarray(9000, 9700))
+  }
+  const parts = () => keys.map(key => read({ table: Table.Records, key, from: 9000, bytes: 700 }))
+  for (let commit = 0; commit < 3; commit++) {
+    const expected = write(keys.map(() => noise(30_000)))
+    t.same([parts(), parts()], [expected, expected])
+  }
+  const syscalls = () => Number(/syscr: (\d+)/.exec(readFileSync('/proc/thread-self/io', 'latin1'))![1])
+  const file = new NativeRowFile({ path, pageBytes: 4096, dictionary: compressionDictionary(), threadsMax: 1 })
+  t.teardown(() => file.close())
+  const query = { tree: reader.snapshot.tree(Table.Records)!, key: keys[1], flags: RowFlag.Part, from: 9000 }
+  const readsFor = (count: number) => {
+    const before = syscalls()
+    for (let i = 0; i < count; i++) file.read(query, Buffer.alloc(700), true)
+    return syscalls() - before
+  }
+  readsFor(1)
+  t.equal(readsFor(100) - readsFor(0), 100, 'a record is one read of the file')
+})
+
+t.test('a requested row is read once, whether the kernel has it or a thread fetches it', async t => {
+  const { put, read, fetch, reader, cache } = setUp(t)
+  const values = [noise(9000), noise(9000)]
+  put(Table.Pages, values)
+  const device = emptyKernelCache(t)
+  const [cold, cached] = values.map((_, i) => ({ table: Table.Pages, key: keyOf(i), bytes: 9000 }))
+  t.same([reader.request(cold, true), reader.request(cold, true)], [false, false])
+  await fetch([cold])
+  device.holdsAll = true
+  t.same([reader.request(cold, true), reader.request(cached, true), reader.request(cached, true)], [true, true, true])
+  t.same([read(cold, Source.Fetched), read(cached, Source.Fetched)], values)
+  t.match([reader.stats, cache], [{ fetched: 1, cached: 1, blocking: 0 }, { heldBytes: 0 }])
 })
 
 t.test('a row that the kernel lacks is fetched once, and its bytes are used without another read', async t => {

@@ -4,9 +4,9 @@ import { oneMore } from '../../../types/stream/count.js'
 import { HOLD_NEW, Queue } from '../../../types/stream/scheduler/hold.js'
 import { Allowance } from '../../../types/stream/scheduler/allowance.js'
 import { laneOf } from '../../../types/stream/scheduler/route.js'
-import { Section } from '../../../types/stream/scheduler/scheduler.js'
 import { idlePolicyOf } from '../../../types/stream/prefix/readiness.js'
-import { mayBeCold, preloadEntries, preloadLimit, preloadPending } from '../../../types/stream/preload.js'
+import { preloadEntries, preloadPending } from '../../../types/stream/preload.js'
+import { preloadTurns } from '../../../types/stream/preload-turns.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { GroupConsumer, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
@@ -32,7 +32,6 @@ import type { ReadTarget } from './read-turns.js'
 /** An upper bound for what one entry adds to the journal. */
 const ENTRY_JOURNAL_BYTES = 384
 const PRELOAD_MAX = 1000
-const TENANTS_PRELOADED_MAX = 128
 const CLEANUPS_MAX = 1000
 /** A read that finds nothing takes so many further steps of indexing. */
 const INDEX_STEPS_MAX = 16
@@ -91,7 +90,7 @@ export function prepareTargets<T extends ReadTarget>(
     if (targets.length === 1 && bypassesIndex(ctx, target.group, options)) continue
     catchUpWithIndex(ctx, target, Math.min(Math.max(options.count, STEP_ENTRIES), PRELOAD_MAX))
     const isAlone = targets.length === 1 && (options.countMax ?? options.sizeMax) === undefined
-    if (!isAlone || ctx.keyspace.rows.misses.retrying) preloadTurns(ctx, target, options)
+    if (!isAlone || ctx.keyspace.rows.misses.isCold) preloadNextTurns(ctx, target, options)
     // Now, while the read can still wait for pages.
     if (isAlone) return [{ ...target, plan: new ReadPlan(ctx, target.group, options) }]
   }
@@ -108,21 +107,10 @@ function catchUpWithIndex(ctx: CommandContext, target: KeyedGroup, max: number):
   }
 }
 
-function preloadTurns(ctx: CommandContext, { stream, group }: KeyedGroup, options: ReadOptions): void {
-  const { misses } = stream.rows
-  if (!misses.armed || !mayBeCold(stream)) return
+function preloadNextTurns(ctx: CommandContext, { stream, group }: KeyedGroup, options: ReadOptions): void {
   const delivery = group.delivery!
-  const { tenants, subQueues, backlog } = delivery.scheduler
-  // The turns alone would miss these one after the other.
-  const names: string[] = []
-  for (const name of tenants.ready()) if (names.push(name) >= Math.min(options.count, TENANTS_PRELOADED_MAX)) break
-  misses.gather(names.length, i => void subQueues.open(names[i]))
-  const { taken } = nextTurns(ctx, group, options, new Allowance(delivery, ctx.nowMs, options.noAck))
-  const count = preloadLimit(stream, taken.length)
-  misses.gather(2 * count, i => {
-    const { id, section } = taken[i % count]
-    if (i < count) stream.has(id)
-    else if (section === Section.Unread) backlog.has(id)
+  preloadTurns(stream, delivery.scheduler, options.count, count => {
+    return nextTurns(ctx, group, { ...options, count }, new Allowance(delivery, ctx.nowMs, options.noAck)).taken
   })
 }
 

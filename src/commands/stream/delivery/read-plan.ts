@@ -146,7 +146,7 @@ export class ReadPlan {
         this.#addHeld(id, section === Section.Retry)
         continue
       }
-      const entry = this.#group.entry(id)
+      const entry = this.#group.borrowEntry?.(id) ?? this.#group.entry(id)
       if (entry === undefined) this.dropped.push(id)
       else this.#admit({ id, entry, row: undefined, isRetry: false, route: '' })
       this.#spend(entry)

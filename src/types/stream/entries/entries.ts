@@ -12,6 +12,10 @@ import type { Inspection } from '../../../storage/btree/inspection.js'
 import { OrderedPages, TREE_BYTES } from '../../../storage/btree/ordered-pages.js'
 import type { PageNode } from '../../../storage/btree/ordered-pages.js'
 import { checkTree } from '../../../storage/btree/tree-check.js'
+import { readRange } from '../../../storage/btree/range-read.js'
+import type { PageMiss } from '../../../storage/cache/page-misses.js'
+import type { Requests } from '../../../storage/cache/requests.js'
+import { shareBelow } from '../../../storage/pages/stream-id-key.js'
 import { intactPages } from '../../../storage/btree/intact-pages.js'
 import {
   APPEND_HEAD_BYTES,
@@ -43,6 +47,7 @@ const SEALED_BYTES_MIN = 1024
 /** Longer entries would fill a delta within one checkpoint, and the page would be written all the same. */
 const AMENDED_BYTES_MAX = 512
 
+export type Reader = 'forwards' | 'backwards' | 'queue'
 type Tree = OrderedPages<StreamId, WirePage>
 type Node = PageNode<StreamId, WirePage>
 
@@ -289,6 +294,25 @@ export class Entries {
     return entries > 0 ? [new EntryRun(tail, index, entries)] : []
   }
 
+  /**
+   * At most `max` entries from `from` towards `until`, as readRange() gives them. Backwards, each run has one entry.
+   * @param reader a 'queue' is known to go on behind the last entry
+   */
+  borrow(from: StreamId, until: StreamId, max: number, reader: Reader): EntryRun[] | PageMiss | undefined {
+    const [backwards, isQueue] = [reader === 'backwards', reader === 'queue']
+    const spans = readRange(this.#tree, { from, until, itemsMax: max, backwards, isQueue, shareBelow })
+    if (!Array.isArray(spans)) return spans
+    if (!backwards) return spans.map(span => new EntryRun(span.page, span.from, span.to - span.from))
+    const runs: EntryRun[] = []
+    for (const span of spans) for (let i = span.to - 1; i >= span.from; i--) runs.push(new EntryRun(span.page, i, 1))
+    return runs
+  }
+
+  /** Requests the page that holds the entry, if there is one. */
+  request(id: StreamId, requests: Requests): void {
+    this.#tree.requestKey(id, requests)
+  }
+
   #runsInTree(start: StreamId, max: number): EntryRun[] {
     const runs: EntryRun[] = []
     const position = this.#tree.seek(start, max)
@@ -392,8 +416,8 @@ export class Entries {
     const { blocks } = tree
     let covered = 0
     for (let left = count; covered < blocks.length && left > 0; covered++) left -= blocks[covered].count
-    if (covered === 1) tree.nodesOf(blocks[0])
-    else this.#metadata.rows.misses.readFirst(covered, i => void tree.nodesOf(blocks[i]))
+    if (covered === 1) tree.nodeAt(blocks[0], 0)
+    else this.#metadata.rows.misses.readFirst(covered, i => void tree.nodeAt(blocks[i], 0))
     const cut = tree.at(count)
     if (cut !== undefined && cut.index > 0) tree.pageToTrim(cut.node)
   }

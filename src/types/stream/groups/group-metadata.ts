@@ -149,6 +149,10 @@ export abstract class GroupMetadata extends Row {
     return this.policyDelivery?.payloadOf(id) ?? this.stream.get(id)
   }
 
+  borrowEntry(id: StreamId): WireSlice | undefined {
+    return this.policyDelivery?.payloadOf(id) ?? this.stream.borrow(id)
+  }
+
   get lastDeliveredId(): StreamId {
     return this.deliveredId
   }

@@ -19,10 +19,14 @@ export interface GroupStream extends StreamCounters {
   readonly dropped: DroppedReferences
   /** At most `max` entries from `start` on. */
   runsFrom(start: StreamId, max: number): EntryRun[]
+  /** As runsFrom(), for a group that goes on behind them. The runs are valid until the command ends. */
+  nextRuns(start: StreamId, max: number): EntryRun[]
   /** As runsFrom(), a run at a time, up to `end`. */
   range(start: StreamId, end: StreamId, max: number): Iterable<WireSlice>
   hasFrom(id: StreamId): boolean
   get(id: StreamId): WireSlice | undefined
+  /** See StreamGroup.borrowEntry(). */
+  borrow(id: StreamId): WireSlice | undefined
   finder(): EntryFinder
   countRange(start: StreamId, end: StreamId): number
   /** Entries with an ID above `id`. */

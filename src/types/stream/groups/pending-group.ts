@@ -69,7 +69,7 @@ export abstract class PendingGroup extends GroupMetadata {
     const { stream } = this
     if (compareIds(stream.lastId, this.deliveredId) <= 0) return []
     const start = nextId(this.deliveredId)
-    const runs = start === undefined ? [] : stream.runsFrom(start, max)
+    const runs = start === undefined ? [] : stream.nextRuns(start, max)
     if (runs.length === 0) return runs
     const { firstId } = runs[0]
     const { lastId } = runs[runs.length - 1]

@@ -4,8 +4,9 @@
 import { assert } from '../../../base/assert.js'
 import { copyIntoView, viewOf } from '../../../base/copy-bytes.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import type { CommandBuffers } from '../../../storage/cache/command-buffers.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
-import { scratchFor } from '../../../storage/packed/scratch.js'
+import { scratchFor, SHARED_BYTES_MAX } from '../../../storage/packed/scratch.js'
 import { ENTRY_HEADER_BYTES_MAX, EntryCursor, putEntryHeader } from '../../../storage/pages/wire-entry.js'
 import { firstIdOf } from '../entries/entry-run.js'
 import type { WireSlice } from '../entries/entry-run.js'
@@ -81,11 +82,15 @@ export function entryOffset(record: PackedRecord, rank: number): number {
   return HEADER.BYTES + (rank === 0 ? 0 : record.view.getUint16(indexAt(record, rank - 1) + INDEX.END))
 }
 
-/** Entries [from, to), of which there are some. */
-export function sliceOf(record: PackedRecord, from: number, to: number): WireSlice {
+/** Entries [from, to), of which there are some. @param buffers for a slice that need not outlive the command */
+export function sliceOf(record: PackedRecord, from: number, to: number, buffers?: CommandBuffers): WireSlice {
   assert(from < to && to <= headerField(record, HEADER.LENGTH), 'a slice holds entries that exist')
   const start = record.at + entryOffset(record, from)
   const end = record.at + entryOffset(record, to)
+  if (end - start > SHARED_BYTES_MAX && buffers?.hasRoom(end - start) === true) {
+    const { bytes, view } = buffers.take(end - start)
+    return new CopiedSlice(bytes, 0, copyIntoView(record.bytes, start, end, bytes, view, 0), to - from)
+  }
   const slab = scratchFor(end - start)
   const at = slab.take(end - start)
   return new CopiedSlice(slab.bytes, at, copyIntoView(record.bytes, start, end, slab.bytes, slab.view, at), to - from)

@@ -339,6 +339,13 @@ export class PackedStream implements StreamValue, GroupsParent {
     return to <= from ? [] : [sliceOf(this.record, from, to)]
   }
 
+  borrowRange(start: StreamId, end: StreamId, max: number, reverse: boolean): WireSlice[] | undefined {
+    if (reverse) return undefined
+    const from = this.rank(start)
+    const to = Math.min(rankOf(this.record, end, true), from + max)
+    return to <= from ? [] : [sliceOf(this.record, from, to, this.rows.buffers)]
+  }
+
   rangeReverse(start: StreamId, end: StreamId, max: number): WireSlice[] {
     const slices: WireSlice[] = []
     const from = this.rank(start)

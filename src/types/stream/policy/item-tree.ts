@@ -6,6 +6,7 @@ import { ItemPages } from '../../../storage/btree/item-pages.js'
 import type { PageNode, Position } from '../../../storage/btree/ordered-pages.js'
 import { checkTree } from '../../../storage/btree/tree-check.js'
 import { intactPages } from '../../../storage/btree/intact-pages.js'
+import type { Requests } from '../../../storage/cache/requests.js'
 import { itemCodec } from '../../../storage/pages/item-page.js'
 import type { Content } from '../../../storage/pages/item-bytes.js'
 import type { ItemPage } from '../../../storage/pages/item-page.js'
@@ -72,6 +73,11 @@ export class ItemTree {
   preload(key: Buffer): void {
     const node = this.#pages?.nodeFor(key)
     if (node !== undefined) this.#pages!.page(node)
+  }
+
+  /** Requests the page that holds `key` or would take it. */
+  request(key: Buffer, requests: Requests): void {
+    this.#pages?.requestKey(key, requests)
   }
 
   /** Copies both. True when the key is new. */

@@ -4,6 +4,7 @@
 
 import { compareIds, getId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import type { Requests } from '../../../storage/cache/requests.js'
 import type { GroupStream } from '../groups/group-stream.js'
 import type { ItemTree } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
@@ -85,6 +86,10 @@ export class Backlog {
 
   has(id: StreamId): boolean {
     return this.count > 0 && this.#tree.has(keyOf('', id))
+  }
+
+  request(id: StreamId, requests: Requests): void {
+    this.#tree.request(keyOf('', id), requests)
   }
 
   /** Undefined unless the entry is here; empty while it is unrouted. */

@@ -3,6 +3,7 @@
 
 import { getId, ID_MIN, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import type { Requests } from '../../../storage/cache/requests.js'
 import type { ItemTree, KeyCursor } from '../policy/item-tree.js'
 import { keyOf } from './keys.js'
 
@@ -28,6 +29,11 @@ export class SubQueues {
 
   preload(name: string, section: number, id: StreamId): void {
     this.tree.preload(keyOf(name + String.fromCharCode(section), id))
+  }
+
+  /** Requests the page that open() begins with. */
+  request(name: string, requests: Requests): void {
+    this.tree.request(keyOf(name + String.fromCharCode(0), ID_MIN), requests)
   }
 
   clear(): void {

@@ -1,0 +1,179 @@
+// Reads a short range of a tree whose pages may be cold. The descriptors tell which pages the range needs, so all of
+// them are requested before the first is read. A page that is used for the first time stays in a buffer of the command,
+// and gets neither a node nor a place in the cache.
+
+import { unlessCorrupt } from '../../base/errors.js'
+import type { PageMiss } from '../cache/page-misses.js'
+import { Requests } from '../cache/requests.js'
+import type { Page } from '../pages/page.js'
+import type { Rows } from '../rows.js'
+import { DescriptorCursor } from './descriptor-cursor.js'
+import { readAhead, SCAN_PAGES_MIN } from './page-fetch.js'
+import { admitCopy, borrowPage } from './page-read.js'
+import type { PageTree } from './page-tree.js'
+import type { PageSpan } from './tree-snapshot.js'
+
+/** A longer range goes through the cache, or is sent as the client takes it. */
+const BYTES_MAX = 768 * 1024
+const PAGES_MAX = 64
+
+export interface RangeQuery<K> {
+  /** The read goes from this key towards `until`, and includes both. */
+  readonly from: K
+  readonly until: K
+  readonly itemsMax: number
+  readonly backwards: boolean
+  /** The reader is known to go on behind the range, as a consumer group does. */
+  readonly isQueue: boolean
+  /** About which share of the keys between two separators lies below `key`. */
+  shareBelow(key: K, first: K, next: K): number
+}
+
+/**
+ * The items of the range in its order, valid until the command ends; or the miss for which the command must wait.
+ * Undefined for a range that is too long to be read in this way.
+ * @throws CorruptionError
+ */
+export function readRange<K, P extends Page<K>>(
+  tree: PageTree<K, P>,
+  query: RangeQuery<K>,
+): PageSpan<P>[] | PageMiss | undefined {
+  return tree.rows.buffers.isOpen ? new RangeRead(tree, query).run() : undefined
+}
+
+class RangeRead<K, P extends Page<K>> {
+  readonly #tree: PageTree<K, P>
+  readonly #rows: Rows
+  readonly #query: RangeQuery<K>
+  readonly #requests: Requests
+  readonly #cursor: DescriptorCursor<K, P>
+  #itemsLeft: number
+  /** Of the pages that the read has passed. */
+  #pages = 0
+  #bytes = 0
+  /** How many pages from the cursor on have been requested. */
+  #requested = 0
+
+  constructor(tree: PageTree<K, P>, query: RangeQuery<K>) {
+    this.#tree = tree
+    this.#rows = tree.rows
+    this.#query = query
+    this.#requests = new Requests(tree.rows)
+    this.#cursor = new DescriptorCursor(tree, this.#requests)
+    this.#itemsLeft = query.itemsMax
+  }
+
+  run(): PageSpan<P>[] | PageMiss | undefined {
+    const [cursor, query] = [this.#cursor, this.#query]
+    const spans: PageSpan<P>[] = []
+    let hasRead = false
+    let isOnPage = this.#itemsLeft > 0 && cursor.seek(query.from) && this.#overlapsFirstPage
+    for (; isOnPage; isOnPage = this.#itemsLeft > 0 && this.#step(cursor)) {
+      const inMemory = this.#pageInMemory(cursor)
+      if (inMemory === undefined && this.#requested <= 0) {
+        if (!this.#requestPages()) return undefined
+        const { miss } = this.#requests
+        if (miss !== undefined) return miss
+      }
+      this.#bytes += cursor.page.bodyBytes
+      if (this.#pages >= PAGES_MAX || this.#bytes > BYTES_MAX) return undefined
+      const span = inMemory === undefined ? this.#readSpan() : this.#spanOf(inMemory)
+      if (span.to > span.from) spans.push(span)
+      hasRead ||= inMemory === undefined
+      this.#itemsLeft -= span.to - span.from
+      this.#pages++
+      this.#requested--
+    }
+    const { miss } = this.#requests
+    if (miss !== undefined || !hasRead || query.backwards) return miss ?? spans
+    const pagesPerRead = query.isQueue ? Math.min(Math.ceil(query.itemsMax / cursor.page.count), PAGES_MAX) : 0
+    readAhead(this.#tree, cursor.body, cursor.index, pagesPerRead, this.#rows.misses.retrying)
+    return spans
+  }
+
+  /** False for a range that lies before the first page of the tree. */
+  get #overlapsFirstPage(): boolean {
+    const { from, until, backwards } = this.#query
+    return this.#cursor.body.compareAt(this.#cursor.index, backwards ? from : until) <= 0
+  }
+
+  #step(cursor: DescriptorCursor<K, P>): boolean {
+    const { until, backwards } = this.#query
+    return backwards ? cursor.previous(until) : cursor.next(until)
+  }
+
+  #pageInMemory({ node, page }: DescriptorCursor<K, P>): P | undefined {
+    if (node?.resident !== undefined) return this.#tree.page(node)
+    return page.deltaBytes > 0
+      ? undefined
+      : (this.#rows.buffers.pageOf(this.#tree.treeId, page.pageNo) as P | undefined)
+  }
+
+  /** Requests the pages from the cursor on that the rest of the range is likely to need. False if they are too many. */
+  #requestPages(): boolean {
+    const ahead = new DescriptorCursor(this.#tree, this.#requests)
+    ahead.moveTo(this.#cursor.body, this.#cursor.index)
+    const cold = []
+    let [items, pages, bytes] = [this.#itemsLeft + (this.#pages === 0 ? this.#itemsPassedOver() : 0), 0, this.#bytes]
+    do {
+      bytes += ahead.page.bodyBytes
+      if (this.#pages + ++pages > PAGES_MAX || bytes > BYTES_MAX) return false
+      if (this.#pageInMemory(ahead) === undefined) cold.push(ahead.rows())
+      items -= ahead.page.count
+      // The estimate may reach into a corrupt block that the range does not need.
+    } while (items > 0 && unlessCorrupt(() => this.#step(ahead), false))
+    if (cold.length >= SCAN_PAGES_MIN && this.#rows.misses.mayScan) return false
+    for (const rows of cold) for (const row of rows) this.#requests.add(row)
+    this.#requested = pages
+    return true
+  }
+
+  /** About how many items of the first page lie before the range. Too few cost a second wait, and too many a read. */
+  #itemsPassedOver(): number {
+    const { body, index, page, nextKey } = this.#cursor
+    const { from, backwards, itemsMax } = this.#query
+    if (nextKey === undefined || itemsMax === 1) return 0
+    const share = Math.min(Math.max(this.#query.shareBelow(from, body.keyAt(index), nextKey), 0), 1)
+    const below = Math.min(Math.floor(share * page.count), page.count - 1)
+    return backwards ? page.count - 1 - below : below
+  }
+
+  #readSpan(): PageSpan<P> {
+    const [tree, rows] = [this.#tree, this.#rows]
+    const { body, index, page: descriptor } = this.#cursor
+    const { pageNo, bodyBytes } = descriptor
+    if (descriptor.deltaBytes > 0 || !rows.buffers.hasRoom(bodyBytes)) {
+      return this.#spanOf(tree.page(tree.nodeAt(body.block, index)))
+    }
+    const page = borrowPage(body.block.tree, descriptor, rows)
+    const span = this.#spanOf(page)
+    if (!this.#query.backwards) rows.misses.sequential.passed(tree.treeId, pageNo, body.pageNoAfter(index))
+    if (span.to <= span.from) return span
+    // A reader who finishes the page that it began before has still used each item once.
+    const isRest = this.#query.backwards
+      ? span.from === 0 && span.to < page.count
+      : span.from > 0 && span.to === page.count
+    if (rows.misses.recent.isRepeated(tree.treeId, 2 * pageNo + Number(isRest), bodyBytes, rows.cache.bytesMax)) {
+      admitCopy(tree.nodeAt(body.block, index), page, rows)
+    }
+    return span
+  }
+
+  /** The items of the page that belong to the rest of the range. */
+  #spanOf(page: P): PageSpan<P> {
+    const { from, until, backwards } = this.#query
+    const isFirst = this.#pages === 0
+    if (backwards) {
+      const to = isFirst ? upperBound(page, from) : page.count
+      return { page, from: Math.max(to - this.#itemsLeft, page.lowerBound(until)), to }
+    }
+    const first = isFirst ? page.lowerBound(from) : 0
+    return { page, from: first, to: Math.min(first + this.#itemsLeft, upperBound(page, until)) }
+  }
+}
+
+/** The first index whose key is above `key`. */
+function upperBound<K>(page: Page<K>, key: K): number {
+  const index = page.lowerBound(key)
+  return index < page.count && page.isAt(index, key) ? index + 1 : index
+}

@@ -1,0 +1,51 @@
+// Collects the records that a command is about to read, so that the command waits once for all that are missing, and
+// no exception is thrown.
+
+import { hashOfRow, PageMiss } from './page-misses.js'
+import type { RowRef } from './page-misses.js'
+
+/** What Requests needs of Rows. */
+interface Source {
+  request(row: RowRef, isAhead: boolean): boolean
+  readAhead?(rows: readonly RowRef[]): void
+}
+
+export class Requests {
+  readonly #source: Source
+  readonly #missing: RowRef[] = []
+  /** Neighbouring items often lie in the same record. */
+  #lastHash: number | undefined = undefined
+
+  /** @param isAhead the records are for later commands, so they are only brought into the kernel's cache */
+  constructor(
+    source: Source,
+    readonly isAhead: boolean = false,
+  ) {
+    this.#source = source
+  }
+
+  get missingCount(): number {
+    return this.#missing.length
+  }
+
+  /** Undefined while every record can be read at once. */
+  get miss(): PageMiss | undefined {
+    return this.#missing.length === 0 ? undefined : new PageMiss(this.#missing)
+  }
+
+  /** For a record that the command will read. */
+  add(row: RowRef): void {
+    const hash = hashOfRow(row)
+    if (hash === this.#lastHash) return
+    this.#lastHash = hash
+    if (this.isAhead) this.#source.readAhead?.([row])
+    else this.need(row)
+  }
+
+  /** For a record that tells which others to add. False if that record cannot be read yet. */
+  need(row: RowRef): boolean {
+    const isThere = this.#source.request(row, this.isAhead)
+    if (!isThere) this.#missing.push(row)
+    return isThere
+  }
+}

@@ -1,0 +1,57 @@
+// What one piece of work remembers between its runs while it waits for cold records: a command, a woken reader, a
+// timer, or a step of a background task.
+//
+// Invariant: the work ends. A record that was fetched for it is not missed again, and after `runsMax` misses its reads
+// block.
+
+import { hashOfRow, PageMiss } from './page-misses.js'
+import type { ArrivedRows, PageMisses, RowRef } from './page-misses.js'
+
+const RUNS_MAX = 32
+/** Work that goes on for long forgets its older records, which costs at most another miss. */
+const ARRIVED_MAX = 16_384
+
+export class Retry implements ArrivedRows {
+  /** Misses since the work last made progress. */
+  runs = 0
+  /** Hashes of records. Where two records share a hash, the second is read with blocking. */
+  readonly #arrived = new Set<number>()
+
+  constructor(readonly runsMax: number = RUNS_MAX) {}
+
+  get mayMiss(): boolean {
+    return this.runs < this.runsMax
+  }
+
+  has(row: RowRef): boolean {
+    return this.#arrived.has(hashOfRow(row))
+  }
+
+  /** Runs `work`, and returns its miss instead of throwing that. */
+  attempt(misses: PageMisses, work: () => void): PageMiss | undefined {
+    if (this.mayMiss) misses.arm(this)
+    try {
+      work()
+      return undefined
+    } catch (error) {
+      if (error instanceof PageMiss) return error
+      throw error
+    } finally {
+      misses.disarm()
+    }
+  }
+
+  /** Counts a miss. The work must not run again before these records are fetched. */
+  missed(rows: readonly RowRef[]): void {
+    this.runs++
+    if (this.#arrived.size > ARRIVED_MAX) this.#arrived.clear()
+    for (const row of rows) this.#arrived.add(hashOfRow(row))
+  }
+
+  /** Counts a miss, and calls `done` when the records can be read without the device. Without records, that is now. */
+  fetch(store: { fetch(rows: readonly RowRef[]): Promise<void> }, rows: readonly RowRef[], done: () => void): void {
+    this.missed(rows)
+    if (rows.length === 0) done()
+    else void store.fetch(rows).then(done)
+  }
+}

@@ -1,0 +1,60 @@
+// Reads what the next turns of an indexed group need, while the read can still wait. Tenants' entries lie apart, so
+// each turn may need other pages. A read that has to wait therefore prepares the turns of several later reads too.
+
+import { Requests } from '../../storage/cache/requests.js'
+import { mayBeCold, preloadLimit } from './preload.js'
+import { Section } from './scheduler/scheduler.js'
+import type { Scheduler } from './scheduler/scheduler.js'
+import type { Turn } from './scheduler/turns.js'
+import type { StreamValue } from './stream-value.js'
+import type { Stream } from './stream.js'
+
+const READS_AHEAD = 16
+const TURNS_AHEAD_MAX = 256
+/** A command has room to borrow so many pages. The entries of further turns are loaded into the cache. */
+const BORROWED_MAX = 64
+
+/** The turns that a read of so many entries would take. It changes nothing. */
+type NextTurns = (count: number) => readonly Turn[]
+
+/** @param count how many entries the read asks for @throws PageMiss */
+export function preloadTurns(stream: StreamValue, scheduler: Scheduler, count: number, nextTurns: NextTurns): void {
+  const { rows } = stream
+  const { misses } = rows
+  if (!misses.armed || !mayBeCold(stream)) return
+  // A corrupt page may belong to a later turn, and must then not fail this read.
+  misses.gather(1, () => {
+    const requests = new Requests(rows)
+    const taken = requestSubQueues(scheduler, count, requests) ? nextTurns(count) : []
+    const own = taken.slice(0, preloadLimit(stream, taken.length))
+    requestPages(stream, scheduler, own.slice(0, BORROWED_MAX), requests)
+    if (requests.miss !== undefined) {
+      const ahead = Math.min(count * READS_AHEAD, TURNS_AHEAD_MAX)
+      // The turns ahead are known only once their sub-queues are there, so the read waits for those as well.
+      if (ahead > count && requestSubQueues(scheduler, ahead, requests) && own.length > 0) {
+        requestPages(stream, scheduler, nextTurns(ahead).slice(own.length), new Requests(rows, true))
+      }
+      throw requests.miss
+    }
+    misses.gather(own.length, i => {
+      if (i >= BORROWED_MAX) stream.has(own[i].id)
+      if (own[i].section === Section.Unread) scheduler.backlog.has(own[i].id)
+    })
+  })
+}
+
+/** Requests the first page of each sub-queue that the next turns come from. False if one of them is missing. */
+function requestSubQueues({ tenants, subQueues }: Scheduler, turns: number, requests: Requests): boolean {
+  const missing = requests.missingCount
+  let names = 0
+  for (const name of tenants.ready()) {
+    subQueues.request(name, requests)
+    if (++names >= Math.min(turns, TURNS_AHEAD_MAX)) break
+  }
+  return requests.missingCount === missing
+}
+
+function requestPages(stream: Stream, { backlog }: Scheduler, turns: readonly Turn[], requests: Requests): void {
+  for (const { id } of turns) stream.request(id, requests)
+  for (const { id, section } of turns) if (section === Section.Unread) backlog.request(id, requests)
+}
