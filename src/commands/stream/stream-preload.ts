@@ -35,7 +35,9 @@ export function openGroup(db: Database, key: string, name: string): FoundGroup |
 export function waitsForEntries({ stream, group }: FoundGroup, id: StreamId, options: ReadOptions): boolean {
   if (!mayBeCold(stream) || id !== ID_NEW || options.claimIdleMs !== undefined) return false
   return stream.rows.misses.waitsFor(() =>
-    group.delivery?.isIndexed === true ? undefined : requestDelivery(stream, group as ConsumerGroup, likelyCount(stream, options)),
+    group.delivery?.isIndexed === true
+      ? undefined
+      : requestDelivery(stream, group as ConsumerGroup, likelyCount(stream, options)),
   )
 }
 

@@ -203,6 +203,14 @@ export abstract class PageTree<K, P extends Page<K>> {
     return next === undefined ? undefined : { node: next, index: 0 }
   }
 
+  /** Whether any item has a key >= `key`. It reads a page only if that is the last one. */
+  hasFrom(key: K): boolean {
+    const block = this.list.blocks.at(-1)
+    if (block === undefined) return false
+    if (this.codec.compare(block.firstKey, key) >= 0) return true
+    return this.descriptorsOf(block).compareAt(block.nodeCount - 1, key) >= 0 || this.seek(key) !== undefined
+  }
+
   /** The last item with key <= `key`; undefined when there is none. `items` (below zero) and `until` as for page(). */
   seekLast(key: K, items = 0, until?: K): Position<K, P> | undefined {
     const node = this.nodeFor(key)

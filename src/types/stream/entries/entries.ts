@@ -256,7 +256,7 @@ export class Entries {
   /** True when there is an entry with an ID >= `id`. */
   hasFrom(id: StreamId): boolean {
     const tail = this.tailFrom(id)
-    return tail === undefined ? this.#tree.seek(id) !== undefined : tail.compareAt(tail.count - 1, id) >= 0
+    return tail === undefined ? this.#tree.hasFrom(id) : tail.compareAt(tail.count - 1, id) >= 0
   }
 
   /** Number of entries below `id`. */
