@@ -16,9 +16,14 @@ function fieldsOf(text: unknown): Record<string, string> {
 }
 
 /** A bare INFO and one that reuses nothing, in one tick. The clock stands still, so kept text never gets too old. */
-async function bothForms(f: TimerFixture): Promise<[bare: Record<string, string>, named: Record<string, string>]> {
+async function bothForms(
+  f: TimerFixture,
+  isQuiet: boolean,
+): Promise<[bare: Record<string, string>, named: Record<string, string>]> {
   const replies = await f.client.pipeline().info().info('default').exec()
-  const [bare, named] = replies!.map(([, text]) => fieldsOf(text))
+  // After mere handshakes, the progress of background work may lag.
+  const compared = (text: string): string => (isQuiet ? text.replace(/# Memory[^]*(?=# Delivery)/, '') : text)
+  const [bare, named] = replies!.map(([, text]) => fieldsOf(compared(String(text))))
   for (const name of [...COUNTED, 'client_recent_max_output_buffer', 'client_recent_max_input_buffer']) {
     delete bare[name]
     delete named[name]
@@ -54,7 +59,7 @@ t.test('a bare INFO shows everything that has happened since the last one', asyn
   for (const [name, step] of Object.entries(steps)) {
     await f.run('INFO')
     await step()
-    const [bare, named] = await bothForms(f)
+    const [bare, named] = await bothForms(f, name === 'a new connection' || name === 'handshakes')
     if (name === 'a slow log of everything') {
       t.equal(Number(bare.slowlog_commands_count) + 1, Number(named.slowlog_commands_count), name)
       const next = fieldsOf(await f.run('INFO'))

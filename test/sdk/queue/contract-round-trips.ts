@@ -27,13 +27,13 @@ export async function distributing(
 }
 
 /** Holds back the reply of the next call for which `when` is true. */
-function holdReply(t: Test, { backend }: Case, method: 'store' | 'fetch', when = (..._: unknown[]) => true) {
+function holdReply(t: Test, { backend }: Case, method: 'store' | 'fetch', when?: (...args: unknown[]) => boolean) {
   const original = backend[method].bind(backend) as (...args: unknown[]) => Promise<unknown>
   return new Promise<(failure?: Error) => void>(held => {
     let isUsed = false
     t.capture(backend, method, async (...args: unknown[]) => {
       const result = await original(...args)
-      if (isUsed || !when(...args)) return result
+      if (isUsed || when?.(...args) === false) return result
       isUsed = true
       return new Promise((resolve, reject) => held(failure => (failure ? reject(failure) : resolve(result))))
     })
