@@ -52,7 +52,7 @@ export interface Rows {
   /** Decides at each read whether to block, or to throw a PageMiss so that the command is retried. */
   readonly misses: PageMisses
   /**
-   * Whether read() would give the row without a miss. If not, the row is being fetched. Errors are left to read().
+   * Whether read() would give the row without a miss. If not, its fetch has usually begun. Errors are left to read().
    * @param isAhead nobody needs the row yet, so the answer is also false where read() would block
    */
   request(row: RowRef, isAhead?: boolean): boolean

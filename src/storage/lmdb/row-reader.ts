@@ -120,8 +120,8 @@ export class RowReader {
   }
 
   /**
-   * Whether read() has the row now. If not, a fetch is under way. Errors are left to read().
-   * @param mayRead whether to try the kernel's cache first
+   * Whether read() has the row now. Errors are left to read().
+   * @param mayRead whether to try the kernel's cache, and to begin a fetch if that lacks the row
    */
   request(row: RowRef, mayRead: boolean): boolean {
     try {
@@ -130,12 +130,12 @@ export class RowReader {
       if (tree === null) return true
       const fetch = this.#usableFetch(tree, row)
       if (fetch !== undefined) return fetch.result !== undefined
-      const read = mayRead ? this.#readNow(row, tree, false) : undefined
-      if (read === undefined || read.result === RowStatus.NotCached) {
-        this.#submit(row, tree, snapshot, read?.buffer)
+      if (!mayRead) return false
+      const { result, buffer } = this.#readNow(row, tree, false)
+      if (result === RowStatus.NotCached) {
+        this.#submit(row, tree, snapshot, buffer)
         return false
       }
-      const { result, buffer } = read
       if (result < 0 || !this.#fetched.hasRoom(result)) buffer.release(Holder.Fetch)
       else this.#fetched.complete(this.#fetched.add(tree, row, buffer.pass(Holder.Fetch, Holder.Thread)), result)
       return true

@@ -17,6 +17,9 @@ const BORROWED_MAX = 64
 /** The turns that a read of so many entries would take. It changes nothing. */
 type NextTurns = (count: number) => readonly Turn[]
 
+/** For how many of its next turns a group has been read ahead. */
+const preparedTurns = new WeakMap<Scheduler, number>()
+
 /** @param count how many entries the read asks for @throws PageMiss */
 export function preloadTurns(stream: StreamValue, scheduler: Scheduler, count: number, nextTurns: NextTurns): void {
   const { rows } = stream
@@ -27,15 +30,19 @@ export function preloadTurns(stream: StreamValue, scheduler: Scheduler, count: n
     const requests = new Requests(rows)
     const taken = requestSubQueues(scheduler, count, requests) ? nextTurns(count) : []
     const own = taken.slice(0, preloadLimit(stream, taken.length))
-    requestPages(stream, scheduler, own.slice(0, BORROWED_MAX), requests)
+    requestPages(stream, scheduler, own.slice(0, BORROWED_MAX), requests, requests)
+    const prepared = preparedTurns.get(scheduler) ?? 0
     if (requests.miss !== undefined) {
       const ahead = Math.min(count * READS_AHEAD, TURNS_AHEAD_MAX)
       // The turns ahead are known only once their sub-queues are there, so the read waits for those as well.
-      if (ahead > count && requestSubQueues(scheduler, ahead, requests) && own.length > 0) {
-        requestPages(stream, scheduler, nextTurns(ahead).slice(own.length), new Requests(rows, true))
+      if (prepared < count && ahead > count && requestSubQueues(scheduler, ahead, requests) && own.length > 0) {
+        const later = nextTurns(ahead).slice(own.length)
+        requestPages(stream, scheduler, later, new Requests(rows, true), requests)
+        preparedTurns.set(scheduler, own.length + later.length)
       }
       throw requests.miss
     }
+    if (prepared > 0) preparedTurns.set(scheduler, prepared - own.length)
     misses.gather(own.length, i => {
       if (i >= BORROWED_MAX) stream.has(own[i].id)
       if (own[i].section === Section.Unread) scheduler.backlog.has(own[i].id)
@@ -54,7 +61,13 @@ function requestSubQueues({ tenants, subQueues }: Scheduler, turns: number, requ
   return requests.missingCount === missing
 }
 
-function requestPages(stream: Stream, { backlog }: Scheduler, turns: readonly Turn[], requests: Requests): void {
-  for (const { id } of turns) stream.request(id, requests)
-  for (const { id, section } of turns) if (section === Section.Unread) backlog.request(id, requests)
+function requestPages(
+  stream: Stream,
+  { backlog }: Scheduler,
+  turns: readonly Turn[],
+  entries: Requests,
+  index: Requests,
+): void {
+  for (const { id } of turns) stream.request(id, entries)
+  for (const { id, section } of turns) if (section === Section.Unread) backlog.request(id, index)
 }
