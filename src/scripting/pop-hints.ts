@@ -78,7 +78,7 @@ export class PopHints {
       const miss = requestPop(found.value, 1, hint.isLast, (member, requests) => {
         const name = Buffer.from(prefix + member + hint.suffix, 'latin1')
         const record = keys.db.generation.storedRecord(name, 0, name.length)
-        if (record !== undefined) requests.add(record)
+        if (record !== undefined) requests.add([record])
       })
       if (miss !== undefined) return miss
     }

@@ -49,10 +49,10 @@ export function requestPop(
   }
   const requests = new Requests(value.rows)
   request(0, count, requests)
-  const { miss } = requests
+  const miss = requests.miss?.at(value)
   if (miss === undefined) return undefined
   const before = readers.get(value)
-  const lastMissed = hashOfRow(miss.rows[0])
+  const lastMissed = hashOfRow(miss.rows.at(-1)!)
   // The first client that missed this record has read ahead already.
   if (before?.lastMissed === lastMissed) return miss
   const window = before === undefined ? WINDOW_MIN : Math.min(2 * before.window, WINDOW_MAX)

@@ -81,8 +81,8 @@ export class ColdReads {
     const isScan = miss.isScan || session.cold?.isScan === true
     const lane = miss.rows.length === 0 ? 'background' : isScan ? 'scan' : 'foreground'
     const before = session.cold
-    const contested =
-      lane === 'foreground' && (command.flags & Flag.ReadOnly) === 0 ? hashOfRow(miss.rows[0]) : undefined
+    const isContested = lane === 'foreground' && (command.flags & Flag.ReadOnly) === 0
+    const contested = isContested ? (miss.queue ?? hashOfRow(miss.rows[0])) : undefined
     const ahead = contested === undefined ? undefined : this.#convoys.ahead(contested, before)
     const rows = ahead === undefined ? miss.rows : []
     const arrival = this.#suspend(session, command, request, { rows, lane, kept: keyspace.rows.misses.kept })

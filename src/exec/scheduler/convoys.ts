@@ -1,7 +1,10 @@
-// Writes that miss the same row usually want the same thing, such as the next entries of a queue. If all ran again
+// Writes that miss the same row, or the next members of the same queue, usually want the same thing. If all ran again
 // after the fetch, one would take it and the others would miss again. So they wait, and run one after the other.
 //
 // Invariant: every convoy has one leader, whose wait ends whatever becomes of its client.
+
+/** The hash of a row, or PageMiss.queue. */
+type Missed = number | object
 
 interface Follower {
   readonly wait: Wait
@@ -10,8 +13,8 @@ interface Follower {
 
 export interface Convoy {
   leader: Wait
-  /** The hash of the row that the leader has missed last. */
-  row: number
+  /** What the leader has missed last. */
+  row: Missed
   readonly followers: Follower[]
 }
 
@@ -21,15 +24,15 @@ interface Wait {
 }
 
 export class Convoys {
-  readonly #byRow = new Map<number, Convoy>()
+  readonly #byRow = new Map<Missed, Convoy>()
 
   /** The convoy that a command which has missed `row` must follow. @param before its previous wait */
-  ahead(row: number, before: Wait | undefined): Convoy | undefined {
+  ahead(row: Missed, before: Wait | undefined): Convoy | undefined {
     return this.#ledBy(before) === undefined ? this.#byRow.get(row) : undefined
   }
 
   /** `wait` is for a fetch of `row`. */
-  lead(row: number, wait: Wait, before: Wait | undefined): void {
+  lead(row: Missed, wait: Wait, before: Wait | undefined): void {
     const convoy = this.#ledBy(before) ?? { leader: wait, row, followers: [] }
     this.#unlist(convoy)
     convoy.leader = wait

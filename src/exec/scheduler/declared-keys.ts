@@ -56,7 +56,7 @@ export function requestRecords(
   let requests: Requests | undefined
   for (let i = 0; i < positions.length && i < DECLARED_MAX; i++) {
     const record = generation.storedRecord(buffer, starts[positions[i]], lengths[positions[i]])
-    if (record !== undefined) (requests ??= new Requests(generation.rows)).add(record)
+    if (record !== undefined) (requests ??= new Requests(generation.rows)).add([record])
   }
   return requests?.miss
 }

@@ -62,7 +62,7 @@ export function readAhead<K, P extends Page<K>>(
   cursor.moveTo(body, index)
   let pages = 0
   for (; pages < window.to && unlessCorrupt(() => cursor.next(), false); pages++) {
-    if (pages >= window.from) for (const row of cursor.rows()) requests.add(row)
+    if (pages >= window.from) requests.add(cursor.rows())
   }
   // The next block is on its way, and a later read goes on from there.
   if (pages < window.to) sequential.stoppedAt(treeId, nextPageNo, pages)

@@ -109,7 +109,7 @@ export abstract class PageTree<K, P extends Page<K>> {
   /** Requests the page that holds `key` or would take it. */
   requestKey(key: K, requests: Requests): void {
     const cursor = new DescriptorCursor(this, requests)
-    if (cursor.seek(key)) for (const row of cursor.rows()) requests.add(row)
+    if (cursor.seek(key)) requests.add(cursor.rows())
   }
 
   /** Requests the pages with the items of ranks [from, to), and returns whether all of them can be read now. */

@@ -123,7 +123,7 @@ class RangeRead<K, P extends Page<K>> {
       // The estimate may reach into a corrupt block that the range does not need.
     } while (items > 0 && unlessCorrupt(() => this.#step(ahead), false))
     if (cold.length >= SCAN_PAGES_MIN && this.#rows.misses.mayScan) return false
-    for (const rows of cold) for (const row of rows) this.#requests.add(row)
+    for (const rows of cold) this.#requests.add(rows)
     this.#requested = pages
     return true
   }

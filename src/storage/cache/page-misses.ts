@@ -37,6 +37,14 @@ export class PageMiss {
     readonly rows: readonly RowRef[],
     readonly isScan = false,
   ) {}
+
+  /** The queue whose next members the command wants. Commands that wait for the same queue run in order. */
+  queue: object | undefined = undefined
+
+  at(queue: object): this {
+    this.queue = queue
+    return this
+  }
 }
 
 /** Rows that one attempt of a command reads from the kernel's cache before it yields: about a millisecond. */

@@ -33,13 +33,13 @@ export class Requests {
     return this.#missing.length === 0 ? undefined : new PageMiss(this.#missing)
   }
 
-  /** For a record that the command will read. */
-  add(row: RowRef): void {
-    const hash = hashOfRow(row)
+  /** For records that the command will read: a packed one, or those of one page. */
+  add(rows: readonly RowRef[]): void {
+    const hash = rows.length === 0 ? this.#lastHash : hashOfRow(rows[0])
     if (hash === this.#lastHash) return
     this.#lastHash = hash
-    if (this.isAhead) this.#source.readAhead?.([row])
-    else this.need(row)
+    if (this.isAhead) this.#source.readAhead?.(rows)
+    else for (const row of rows) this.need(row)
   }
 
   /** For a record that tells which others to add. False if that record cannot be read yet. */

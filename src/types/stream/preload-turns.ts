@@ -17,7 +17,7 @@ const BORROWED_MAX = 64
 /** The turns that a read of so many entries would take. It changes nothing. */
 type NextTurns = (count: number) => readonly Turn[]
 
-/** For how many of its next turns a group has been read ahead. */
+/** Of the groups that have made a read wait: for how many of the next turns the pages were read ahead. */
 const preparedTurns = new WeakMap<Scheduler, number>()
 
 /** @param count how many entries the read asks for @throws PageMiss */
@@ -28,19 +28,19 @@ export function preloadTurns(stream: StreamValue, scheduler: Scheduler, count: n
   // A corrupt page may belong to a later turn, and must then not fail this read.
   misses.gather(1, () => {
     const requests = new Requests(rows)
-    const taken = requestSubQueues(scheduler, count, requests) ? nextTurns(count) : []
+    const taken = requestSubQueues(scheduler, count, requests) === count ? nextTurns(count) : []
     const own = taken.slice(0, preloadLimit(stream, taken.length))
     requestPages(stream, scheduler, own.slice(0, BORROWED_MAX), requests, requests)
     const prepared = preparedTurns.get(scheduler) ?? 0
-    if (requests.miss !== undefined) {
-      const ahead = Math.min(count * READS_AHEAD, TURNS_AHEAD_MAX)
-      // The turns ahead are known only once their sub-queues are there, so the read waits for those as well.
-      if (prepared < count && ahead > count && requestSubQueues(scheduler, ahead, requests) && own.length > 0) {
-        const later = nextTurns(ahead).slice(own.length)
+    if (requests.missingCount > 0) {
+      if (prepared < count) {
+        // The turns ahead are known only as far as their sub-queues are there, so the read waits for the others too.
+        const known = requestSubQueues(scheduler, Math.min(count * READS_AHEAD, TURNS_AHEAD_MAX), requests)
+        const later = own.length > 0 && known > count ? nextTurns(known).slice(own.length) : []
         requestPages(stream, scheduler, later, new Requests(rows, true), requests)
-        preparedTurns.set(scheduler, own.length + later.length)
+        preparedTurns.set(scheduler, later.length === 0 ? 0 : own.length + later.length)
       }
-      throw requests.miss
+      throw requests.miss!.at(scheduler)
     }
     if (prepared > 0) preparedTurns.set(scheduler, prepared - own.length)
     misses.gather(own.length, i => {
@@ -50,15 +50,16 @@ export function preloadTurns(stream: StreamValue, scheduler: Scheduler, count: n
   })
 }
 
-/** Requests the first page of each sub-queue that the next turns come from. False if one of them is missing. */
-function requestSubQueues({ tenants, subQueues }: Scheduler, turns: number, requests: Requests): boolean {
+/** Requests the first page of each sub-queue that the next turns come from. Returns how many turns can be worked out. */
+function requestSubQueues({ tenants, subQueues }: Scheduler, turns: number, requests: Requests): number {
   const missing = requests.missingCount
-  let names = 0
+  let [names, known] = [0, turns]
   for (const name of tenants.ready()) {
     subQueues.request(name, requests)
+    if (requests.missingCount > missing) known = Math.min(known, names)
     if (++names >= Math.min(turns, TURNS_AHEAD_MAX)) break
   }
-  return requests.missingCount === missing
+  return known
 }
 
 function requestPages(

@@ -36,14 +36,11 @@ export function preloadLimit({ rows, length, entryBytes }: StreamValue, count: n
 }
 
 /** Requests the entries that the group delivers next. */
-export function requestDelivery(
-  stream: Stream,
-  { lastDeliveredId }: ConsumerGroup,
-  count: number,
-): PageMiss | undefined {
+export function requestDelivery(stream: Stream, group: ConsumerGroup, count: number): PageMiss | undefined {
+  const { lastDeliveredId } = group
   if (compareIds(stream.lastId, lastDeliveredId) <= 0) return undefined
   const runs = stream.requestNext(nextId(lastDeliveredId)!, preloadLimit(stream, count))
-  return Array.isArray(runs) ? undefined : runs
+  return Array.isArray(runs) ? undefined : runs?.at(group)
 }
 
 /** Before ConsumerGroup.deliver(). @param consumer undefined when it is new */
