@@ -20,6 +20,7 @@ const BOUNDED: Record<string, readonly string[]> = {
   'commands/list/list-move-many': ['rangeAt', 'effect'],
   'commands/mailbox/mailbox': ['state'],
   'commands/mailbox/mailbox-append': ['numbers'],
+  'commands/server/info': ['PRINTERS'],
   'commands/server/latency-graph': ['shown', 'columns'],
   'commands/shared/help': ['sentences'],
   'commands/stream/delivery/idle-consumers': ['starts'],

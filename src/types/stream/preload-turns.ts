@@ -50,7 +50,7 @@ export function preloadTurns(stream: StreamValue, scheduler: Scheduler, count: n
   })
 }
 
-/** Requests the first page of each sub-queue that the next turns come from. Returns how many turns can be worked out. */
+/** Requests the first page of each sub-queue that the next turns come from. Returns how many turns are known. */
 function requestSubQueues({ tenants, subQueues }: Scheduler, turns: number, requests: Requests): number {
   const missing = requests.missingCount
   let [names, known] = [0, turns]
