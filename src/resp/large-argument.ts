@@ -7,7 +7,10 @@ import { hasRoomFor } from '../native/memory-room.js'
 /** Where the journal has the bytes already. */
 export interface StagedMark {
   readonly id: number
-  /** Cuts of the store when the first of them was written: after another one they are not read again. */
+  /**
+   * The number of checkpoint snapshots that had been taken when the chunks were journaled. Replay may skip the
+   * chunks from before a later snapshot, so a command can refer to them only while that number is unchanged.
+   */
   readonly snapshots: number
 }
 

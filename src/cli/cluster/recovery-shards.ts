@@ -72,7 +72,12 @@ function groupCopies(topology: Topology, copies: readonly Copy[]): Group[] {
   return [...groups.values()]
 }
 
-/** An empty node of another cluster than the one with the data only offers its place. */
+/**
+ * Whether a node's evidence helps to decide which shards exist and which of their records is the newest. The evidence
+ * of a node with keys always does. An empty node may come from another cluster, so its evidence counts only if it
+ * shares a cluster with a node that has keys, or if no such node has evidence. Any other empty node only fills a
+ * vacancy in a shard.
+ */
 function isWitness(copy: Copy, copies: readonly Copy[]): boolean {
   const { evidence } = copy
   if (evidence === undefined || hasKeys(copy)) return evidence !== undefined

@@ -86,10 +86,13 @@ export async function setSchedule<Payload extends object = Fields>(
     throw new UsageError('expected one of inMs, at, everyMs and cron')
   }
   checkNames(when, cron === undefined ? ['inMs', 'at', 'everyMs'] : ['cron', 'timeZone'])
-  const rule = cron === undefined ? everyMs !== undefined && ['EVERY', everyMs] : ['CRON', cron, 'TZ', timeZone]
-  // The trace of a repeat would never end.
-  const words = rule ? fieldWords(fields) : withActiveTrace(fieldWords(fields))
-  const time = rule || dueArguments(when)
+  const repeats = cron !== undefined || everyMs !== undefined
+  // A repeating entry joins no trace, because that trace would never end.
+  const words = repeats ? fieldWords(fields) : withActiveTrace(fieldWords(fields))
+  let time: Argument[]
+  if (cron !== undefined) time = ['CRON', cron, 'TZ', timeZone]
+  else if (everyMs !== undefined) time = ['EVERY', everyMs]
+  else time = dueArguments(when)
   const token = await Connection.borrow(redis).textWithKey<string>('XSCHEDULE', key, 'NAME', name, time, words)
   return Number.parseInt(token)
 }

@@ -75,7 +75,10 @@ function lastValue(request: Request, fieldsAt: number, field: string): Buffer | 
   return undefined
 }
 
-/** Below `limit` it may be off. It leaves out a backlog that is still being indexed. */
+/**
+ * Counts a tenant's unfinished entries, apart from a backlog that is still being indexed. Counting stops once the
+ * tenant is known to have room, so a result below `limit` is only an estimate.
+ */
 function backlogOf(delivery: GroupDelivery, key: string, limit: number): number {
   const { scheduler } = delivery
   const { waiting, inFlight, levels } = scheduler.tenants.get(key)

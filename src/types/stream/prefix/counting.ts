@@ -121,7 +121,10 @@ export function recount(
   return isWhole
 }
 
-/** Of a stream with a membership. It lacks the own settings of a paged stream, which is never taken for a plain one. */
+/**
+ * Returns the profile of a stream that has a membership. The profile includes the stream's own settings only if the
+ * stream is packed. isPlain() can still rely on the profile, because that check is false for every paged stream.
+ */
 export function profileInEffect(registry: PrefixRegistry, stream: StreamValue): Profile | undefined {
   return stream instanceof PackedStream ? stream.policies!.profile : registry.profiles.get(stream.membership!.profile)
 }
