@@ -1,10 +1,13 @@
 -- Forgets dispatches that are materialized in every lane.
 -- KEYS 1 wm, 2 dispatches   ARGV 1 epoch, 2 up_to: the greatest offset that has left the window of deduplication
--- Forgets those at or below both up_to and the lowest W, never above. Answers how many it deleted: the ids of a period
--- are deleted together, once all of them are forgotten.
+-- Forgets those at or below both up_to and the lowest W, never above. Answers how many it deleted: the ids of a large
+-- period are deleted together, once all of them are forgotten.
 -- include _watermark.lua
 -- include _lanes.lua
 -- include _periods.lua
+
+-- A period with more ids is not searched for those that are forgotten.
+local SEARCHED_MAX = 1000
 
 local blob, layout = watermark(KEYS[1], ARGV[1])
 if not blob then return layout end
@@ -20,6 +23,13 @@ if limit >= highest then
   deleted = deleted + redis.call('HLEN', periods.previous) + redis.call('HLEN', periods.current)
   redis.call('DEL', periods.previous, periods.current, periods.key)
   return deleted
+end
+for _, key in ipairs({ periods.previous, periods.current }) do
+  local found, ids = redis.call('HLEN', key) <= SEARCHED_MAX and redis.call('HGETALL', key) or {}, {}
+  for i = 1, #found, 2 do
+    if (tonumber(found[i + 1]) or EMPTY) <= limit then ids[#ids + 1] = found[i] end
+  end
+  if #ids > 0 then deleted = deleted + redis.call('HDEL', key, unpack(ids)) end
 end
 if limit >= periods.previous_end then
   deleted = deleted + redis.call('HLEN', periods.previous)

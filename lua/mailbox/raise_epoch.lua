@@ -31,34 +31,59 @@ local lowest, highest = EMPTY, EMPTY
 if blob then lowest, highest = math.min(unpack(ws)), math.max(unpack(ws)) end
 local isNewLog = ARGV[10] == '1'
 
-local function move_to_sorted_set(periods, key)
-  local cursor = '0'
-  repeat
-    local page = redis.call('HSCAN', key, cursor, 'COUNT', 1000)
-    local found, words = page[2], {}
-    for i = 1, #found, 2 do
-      if is_known(periods, tonumber(found[i + 1]), lowest) then
-        words[#words + 1], words[#words + 2] = found[i + 1], found[i]
-      end
-    end
-    if #words > 0 then redis.call('ZADD', KEYS[5], unpack(words)) end
-    cursor = page[1]
-  until cursor == '0'
+-- HSCAN is an optional right, which bounds the memory of a move.
+local function page_of(key, cursor)
+  if allowed('HSCAN', key, cursor) then return unpack(redis.call('HSCAN', key, cursor, 'COUNT', 1000)) end
+  return '0', redis.call('HGETALL', key)
 end
 
--- Offsets in the periods mean nothing in a new log, and the other back ends read only the sorted set. The move changes
--- no answer, so it may stay half done.
+-- Copies the ids that count at the watermark `w` into a sorted set.
+local function copy_ids(periods, w, target)
+  for _, key in ipairs({ periods.previous, periods.current }) do
+    local cursor, found = '0', nil
+    repeat
+      cursor, found = page_of(key, cursor)
+      local words = {}
+      for i = 1, #found, 2 do
+        if is_known(periods, tonumber(found[i + 1]), w) then
+          words[#words + 1], words[#words + 2] = found[i + 1], found[i]
+        end
+        if #words == 2000 or (#words > 0 and i + 1 == #found) then
+          redis.call('ZADD', target, unpack(words))
+          words = {}
+        end
+      end
+    until cursor == '0'
+  end
+end
+
+-- An earlier release leaves the periods behind when it begins a new log.
+local function is_of_earlier_log(periods)
+  local first = tonumber(redis.call('HGET', periods.key, 'epoch')) or current
+  for epoch = first + 1, current do
+    if string.find(redis.call('HGET', KEYS[2], epoch) or '', '^E[34] ') then return true end
+  end
+  return false
+end
+
+-- Offsets in the periods mean nothing in a new log, and the other back ends read only the sorted set. A copy loses no
+-- id, so it may stay half done.
 local function settle_periods()
   local periods = periods_of(KEYS[5])
   if not periods then return end
-  if isNewLog or absent or (mode == 'take' and ARGV[11] ~= '1') then
-    move_to_sorted_set(periods, periods.previous)
-    move_to_sorted_set(periods, periods.current)
-    redis.call('DEL', periods.previous, periods.current, periods.key)
-  elseif blob and periods.forgotten > lowest then
-    -- The watermarks were restored from a copy, and the records above them are materialized again.
-    redis.call('HSET', periods.key, 'forgotten', string.format('%d', lowest))
+  if is_of_earlier_log(periods) then
+    copy_ids(periods, math.huge, KEYS[6])
+    redis.call('EXPIRE', KEYS[6], ARGV[7])
+  elseif isNewLog or absent or (mode == 'take' and ARGV[11] ~= '1') then
+    copy_ids(periods, lowest, KEYS[5])
+  else
+    -- After watermarks were restored from a copy, the records above them are materialized again.
+    if blob and periods.forgotten > lowest then
+      redis.call('HSET', periods.key, 'forgotten', string.format('%d', lowest))
+    end
+    return
   end
+  redis.call('DEL', periods.previous, periods.current, periods.key)
 end
 
 local isWaiting = registered[2] == '1' and tonumber(registered[1]) == current

@@ -57,9 +57,10 @@ export class DispatchIds {
   }
 
   /** @param offsets of each id, in decimal */
-  add(offsets: ReadonlyMap<string, string>): void {
+  add(offsets: ReadonlyMap<string, string>, epoch: number): void {
     if (offsets.size === 0) return
-    if (!this.#hasPeriods) setShardFields(this.#ctx, this.#keys.periods, [['current', '0']])
+    if (!this.#hasPeriods)
+      setShardFields(this.#ctx, this.#keys.periods, Object.entries({ current: '0', epoch: `${epoch}` }))
     setShardFields(this.#ctx, this.#keys.ids[this.#current], offsets)
   }
 }

@@ -104,7 +104,7 @@ function run(ctx: CommandContext, batch: Batch): void {
       reached = group.offset
     }
   }
-  known.add(added)
+  known.add(added, batch.epoch)
   if (reached !== lowest) setShardFields(ctx, batch.watermarksKey, marks.fieldsAfter(first, reached))
   writeOutcomes(ctx.reply, outcomes)
 }

@@ -42,7 +42,7 @@ export interface Watermarks {
   claim(shard: number, epoch: number, logOffset: number, dispatchId: string): Promise<Claim>
   /**
    * Forgets dispatches at or below both `upTo` and the lowest W. Answers how many it has deleted: `millraceMailbox`
-   * deletes the ids of a period together, once all of them are forgotten.
+   * deletes the ids of a period with more than 1,000 together, once all of them are forgotten.
    */
   collect(shard: number, epoch: number, upTo: number): Promise<number>
 }

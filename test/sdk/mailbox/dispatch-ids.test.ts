@@ -17,10 +17,11 @@ import { startServer } from '../../support/start-server.js'
 import { drain, serviceOf } from './contract/service.js'
 
 const WINDOW = { dedupWindowMs: 1000 }
+const BYTE = Buffer.alloc(1)
 
 const server = await startServer()
 const redis = new Redis(server.port, '127.0.0.1')
-await redis.call('ACL', 'SETUSER', 'earlier', 'on', 'nopass', '~*', '+@all', '-mbmaterialize')
+await redis.call('ACL', 'SETUSER', 'earlier', 'on', 'nopass', '~*', '+@all', '-mbmaterialize', '-hscan')
 /** Has the rights of an earlier release's manual, and so writes with the script, as that release does. */
 const earlier = new Redis(server.port, '127.0.0.1', { username: 'earlier', password: 'any' })
 t.teardown(async () => {
@@ -80,17 +81,31 @@ for (const packedBytes of [32_768, 0]) {
   )
 }
 
-t.test('ids leave the window one by one, and are deleted a period at a time', async t => {
-  const { clock, keys, commands: s, inPeriods } = setUp()
+t.test('collect() counts the ids of a small shard as they leave the window', async t => {
+  const { clock, commands: s, inPeriods } = setUp()
   const owner = await s.own(WINDOW)
   const states: string[] = []
-  for (const id of 'abcdefgh') {
+  for (const id of 'abcdef') {
     await s.send(id)
     await owner.step()
     states.push(`${await owner.collect()} ${await inPeriods()}`)
     clock.advance(500)
   }
-  t.same(states, ['0 a', '0 ab', '0 abc', '0 abcd', '3 de', '0 def', '2 fg', '0 fgh'])
+  t.same(states, ['0 a', '0 ab', '1 bc', '1 cd', '1 de', '1 ef'])
+})
+
+t.test('ids of large periods leave the window one by one, and are deleted a period at a time', async t => {
+  const { clock, keys, commands: s, inPeriods } = setUp()
+  const owner = await s.own({ ...WINDOW, batch: 1000 })
+  const states: string[] = []
+  for (const id of 'abcdefgh') {
+    await s.send(id)
+    for (let n = 1; n < 600; n++) await s.send(`${states.length},${n}`, ['v'], undefined, BYTE)
+    await owner.step()
+    states.push(`${await owner.collect()} ${(await inPeriods()).replace(/[\d,]/g, '')}`)
+    clock.advance(500)
+  }
+  t.same(states, ['0 a', '0 ab', '0 abc', '0 abcd', '1800 de', '0 def', '1200 fg', '0 fgh'])
   for (const id of 'fg') await s.send(id)
   await drain(owner)
   t.equal(await s.sync(), 'abcdefghf', 'f is still stored, but has left the window')
@@ -122,6 +137,36 @@ t.test('a takeover by another back end moves the ids to the sorted set, where ea
   t.equal((await redis.zrange(keys.dispatches(0), '0', '-1')).join(), ids.join())
   t.equal(await inPeriods(), '')
 })
+
+t.test('a user with the rights of an earlier release begins a new log, and the ids stay known', async t => {
+  const { log, keys, commands, script } = setUp()
+  for (let n = 0; n < 1100; n++) await commands.send(`d${n}`, ['v'], undefined, BYTE)
+  await commands.own()
+  log.recreate(0)
+  await script.registry.raise(0, 'E3')
+  t.equal(await redis.zcard(keys.earlierDispatches(0)), 1100)
+})
+
+for (const kind of ['E3', 'E4'] as const) {
+  t.test(`the ids stay known after an earlier release has raised an epoch with ${kind}`, async t => {
+    const { log, keys, commands: s } = setUp()
+    for (const id of 'abc') await s.send(id)
+    await s.own()
+    // That release does not touch the periods.
+    const hashes = keys.dispatchPeriods(0).slice(0, 2)
+    for (const key of hashes) await redis.rename(key, `${key}:aside`)
+    log.recreate(0)
+    await s.registry.raise(0, kind)
+    await s.registry.fence(0)
+    for (const key of hashes) await redis.rename(`${key}:aside`, key)
+    for (const id of 'cbd') await s.send(id)
+    await s.own()
+    t.equal(await s.sync(), 'abcd')
+    t.ok((await redis.ttl(keys.earlierDispatches(0))) > 0)
+    await s.own()
+    t.same(await redis.hkeys(hashes[1]), ['d'], 'the periods of the new log stay')
+  })
+}
 
 t.test('after the watermarks are restored from a copy, each dispatch is materialized once', async t => {
   const { clock, keys, commands: s } = setUp()
