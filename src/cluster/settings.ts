@@ -47,9 +47,14 @@ export function minInSync(values: Pick<ConfigValues, 'clusterMinInSync'>, shard:
   return values.clusterMinInSync || (shard.nodes.length >= 3 ? 2 : 1)
 }
 
-export function announcement({ config: { values }, tcpPort, users }: Server): Announcement {
+export function announcement({ config, tcpPort, users }: Server): Announcement {
+  return announcementOf(config.values, tcpPort, users.default.nopass)
+}
+
+/** @param nopass the default user needs no password */
+export function announcementOf(values: ConfigValues, tcpPort: number, nopass: boolean): Announcement {
   return {
-    host: values.clusterAnnounceIp || boundHost(values.bind, values.protectedMode && users.default.nopass),
+    host: values.clusterAnnounceIp || boundHost(values.bind, values.protectedMode && nopass),
     port: values.clusterAnnouncePort || (isTlsOnly(values) ? 0 : tcpPort),
     tlsPort: values.clusterAnnounceTlsPort || values.tlsPort,
     hostname: values.clusterAnnounceHostname,

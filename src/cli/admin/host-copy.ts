@@ -7,7 +7,9 @@ import { systemClock } from '../../base/clock.js'
 import { UsageError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
 import { compareVersions, readEvidence } from '../../cluster/evidence/shard-evidence.js'
-import { slotsIn } from '../../cluster/reshard/plan.js'
+import { Identity } from '../../cluster/failover/identity.js'
+import { SLOT_COUNT } from '../../cluster/records.js'
+import { formatSpans, slotsIn, spansOf } from '../../cluster/reshard/plan.js'
 import { readHostRecord, shardsOf, writeHostRecord } from '../cluster/host/directory.js'
 import { buildDirectory, copyDirectory, copyOthers } from './directory-copy.js'
 import type { CopyReport } from './directory-copy.js'
@@ -17,9 +19,25 @@ const MOVING = 'Slots are moving between the shards, and no backup was made. Try
 /** A slot that moved from a shard not yet copied to one already copied would be in neither copy. @throws UsageError */
 export async function backUpHost(from: string, to: string, output: ToolOutput): Promise<CopyReport[]> {
   const before = settledSlots(from)
-  return copyHost(from, to, output, () => {
+  const gaps = gapsOf(from, before)
+  const reports = await copyHost(from, to, output, () => {
     if (!isDeepStrictEqual(settledSlots(from), before)) throw new UsageError(MOVING)
   })
+  for (const gap of gaps) output.err(`Warning: ${gap}\n`)
+  return reports
+}
+
+/** What a backup lacks of the cluster. A host that has joined others may lack it by design, so it is no error. */
+function gapsOf(dir: string, slots: readonly number[][]): string[] {
+  const gaps = shardsOf(dir).flatMap((name, index) => {
+    const { isNew, id, incarnation } = new Identity(join(dir, name))
+    if (isNew || slots[index].length === 0 || readEvidence(join(dir, name))?.shard.inSync[id] === incarnation) return []
+    return `${name} is not in sync, so its copy may lack acknowledged writes.`
+  })
+  const held = new Set(slots.flat())
+  const missing = Array.from({ length: SLOT_COUNT }, (_, slot) => slot).filter(slot => !held.has(slot))
+  if (missing.length === 0) return gaps
+  return [...gaps, `The backup lacks the slots ${formatSpans(spansOf(missing))}, which no shard of this host holds.`]
 }
 
 /** @throws UsageError */

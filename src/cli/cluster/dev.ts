@@ -12,6 +12,7 @@ import { DirectoryLock } from '../../storage/lock.js'
 import { parsed, toolCommand } from '../admin/tool-arguments.js'
 import { ClusterAdmin } from './admin.js'
 import { createCluster, REPLICAS_MAX, untilServing } from './create.js'
+import { isHostDirectory } from './host/directory.js'
 import { ETCD_READY, etcdArguments, findOnPath, listenFault, LOOPBACK } from './local-process.js'
 import { formatStatus, readStatus } from './status.js'
 import { stopCluster, supervisedNode, SupervisedProcess } from './supervisor.js'
@@ -45,6 +46,8 @@ export const devTool: ToolRun = async (argv, output) => {
   if (!parsed(command, argv)) return 0
   const flags = command.opts<{ shards: string; replicas: string; port?: string; dir?: string }>()
   const replicas = wholeNumber('--replicas', flags.replicas, REPLICAS_MAX)
+  if (flags.dir !== undefined && isHostDirectory(flags.dir))
+    throw new UsageError(`cluster dev: ${flags.dir} is the directory of 'millrace cluster host'`)
   const existing = existingNodes(flags.dir)
   const nodes = existing.length || wholeNumber('--shards', flags.shards, NODES_MAX) * (replicas + 1)
   if (nodes < 1 || nodes > NODES_MAX) throw new UsageError(`cluster dev: it runs 1 to ${NODES_MAX} nodes, not ${nodes}`)
@@ -100,7 +103,7 @@ class DevCluster {
   ) {
     const { etcdProgram, dir, port, nodes, directives } = plan
     const url = `http://${LOOPBACK}:${port + nodes}`
-    const supervision = { backoff: BACKOFF, report: (message: string) => output.err(`${message}\n`) }
+    const supervision = { backoff: BACKOFF, mustStart: true, report: (message: string) => output.err(`${message}\n`) }
     const etcdCommand = [etcdProgram, ...etcdArguments(join(dir, 'etcd'), url, [port + nodes + 1], 0)]
     this.#etcd = new SupervisedProcess('etcd', etcdCommand, ETCD_READY, supervision)
     const pass = directives.find((_, i) => directives[i - 1] === '--requirepass')

@@ -23,7 +23,7 @@ const NOT_INHERITED = /^(ETCD_|MILLRACE_DEFAULT_|MILLRACE_(ETCD_)?PASS$|NOTIFY_S
 export interface ProcessOptions {
   readonly cwd?: string
   readonly env?: Readonly<Record<string, string>>
-  /** Keeps the terminal's signals from the child. */
+  /** Keeps the terminal's signals from the child, unless only those would end it with this process. */
   readonly detached?: boolean
   /** Gets each line of its output. */
   readonly onLine?: (line: string) => void
@@ -98,7 +98,8 @@ export class LocalProcess {
     // setpriv makes the kernel end the child even if this process gets SIGKILL.
     const setpriv = findOnPath('setpriv')
     const [program, ...args] = setpriv === undefined ? this.command : [setpriv, '--pdeathsig', 'KILL', ...this.command]
-    const { cwd, detached, onLine, channel } = this.processOptions
+    const { cwd, onLine, channel } = this.processOptions
+    const detached = this.processOptions.detached === true && setpriv !== undefined
     const inherited = Object.entries(process.env).filter(([name]) => !NOT_INHERITED.test(name))
     const env = { ...Object.fromEntries(inherited), ETCD_UNSUPPORTED_ARCH: process.arch, ...this.processOptions.env }
     const stdio: StdioOptions = channel === undefined ? ['ignore', 'pipe', 'pipe'] : ['ignore', 'pipe', 'pipe', 'ipc']

@@ -17,6 +17,8 @@ export interface Supervision extends ProcessOptions {
   /** The pause before a restart doubles from `firstMs` up to `maxMs`. */
   readonly backoff: { readonly firstMs: number; readonly maxMs: number }
   report(message: string): void
+  /** A first start that a signal ends counts as refused too, and is not tried again. */
+  readonly mustStart?: boolean
   /** Runs before each start. */
   readonly prepare?: () => void
   readonly onExit?: () => void
@@ -52,7 +54,7 @@ export class SupervisedProcess extends LocalProcess {
   }
 
   async #keepRunning(onReady: () => void, givesUp: () => boolean): Promise<void> {
-    const { backoff, report, prepare, onExit } = this.#supervision
+    const { backoff, report, mustStart = false, prepare, onExit } = this.#supervision
     const { signal } = this.#stopping
     let wasReady = false
     for (let pauseMs = backoff.firstMs; !signal.aborted; pauseMs = Math.min(2 * pauseMs, backoff.maxMs)) {
@@ -69,7 +71,7 @@ export class SupervisedProcess extends LocalProcess {
         if (systemClock.monotonicUs() - readyUs >= STABLE_US) pauseMs = backoff.firstMs
         reason = `${this.name} exited with ${this.ending}`
       } catch (error) {
-        this.refusesToStart = !wasReady && typeof this.ending !== 'string'
+        this.refusesToStart = !wasReady && (mustStart || typeof this.ending !== 'string')
         if (this.refusesToStart && givesUp()) throw error
         reason = (error as Error).message
       }

@@ -46,7 +46,9 @@ t.test('ports and files are distinct for each shard, and shared files stay share
     daemonize: false,
   })
   t.equal(file, undefined, 'CONFIG REWRITE has no file to change')
-  t.equal(shardConfig('--shards 2 --logfile /dev/null', 1).values.logfile, '/dev/null')
+  const logOf = (path: string): string => shardConfig(`--shards 2 --logfile ${path}`, 1).values.logfile
+  for (const device of ['/dev/null', '/dev/stdout', '/dev/fd/2', '/proc/1/fd/1']) t.equal(logOf(device), '', device)
+  t.equal(logOf('/dev/shm/m.log'), '/dev/shm/m-shard-1.log')
 })
 
 t.test('memory and the quota are divided', async t => {

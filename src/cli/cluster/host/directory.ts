@@ -1,7 +1,7 @@
 // The directory of `millrace cluster host`. See docs/format/host.md.
 
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { writeFileAtomically } from '../../../base/durable-file.js'
 import { UsageError } from '../../../base/errors.js'
 import { FORMAT_NAME } from '../../../storage/data-directory.js'
@@ -67,6 +67,8 @@ export function refuseForeign(dir: string, isCompanion: (name: string) => boolea
   if (!existsSync(dir)) return
   if (!statSync(dir).isDirectory()) throw new UsageError(`${dir} is not a directory`)
   if (existsSync(join(dir, FORMAT_NAME))) {
+    const parent = dirname(dir)
+    if (isHostDirectory(parent)) throw new UsageError(`${dir} is one shard of a host. Use --dir ${parent}`)
     throw new UsageError(
       `${dir} is the data directory of a single server. To spread its data over shards, stop that server, move the ` +
         `directory to NEW/${shardName(0)}, and use --dir NEW`,
@@ -84,10 +86,13 @@ export function refuseForeign(dir: string, isCompanion: (name: string) => boolea
 export function refuseMissing(dir: string, shards: number): void {
   const present = presentShards(dir)
   for (let index = 0; index < Math.min(shards, readHostRecord(dir).shards); index++) {
-    if (present.includes(index)) continue
-    throw new UsageError(
-      `the data of ${join(dir, shardName(index))} is missing. Mount its disk, or restore it from a backup. ` +
-        'To start that shard empty, add --replace-missing yes',
-    )
+    if (!present.includes(index)) throw missingShard(dir, index)
   }
+}
+
+export function missingShard(dir: string, index: number): UsageError {
+  return new UsageError(
+    `the data of ${join(dir, shardName(index))} is missing. Mount its disk, or restore it from a backup. ` +
+      'To start that shard empty, add --replace-missing yes',
+  )
 }

@@ -8,6 +8,7 @@ import type { Log } from '../../../base/log.js'
 import { compareVersions, readEvidence } from '../../../cluster/evidence/shard-evidence.js'
 import type { ShardEvidence } from '../../../cluster/evidence/shard-evidence.js'
 import { Identity } from '../../../cluster/failover/identity.js'
+import { DEFAULT_CLUSTER_NAME } from '../../../cluster/records.js'
 import { balancingMoves } from '../../../cluster/reshard/planner.js'
 import type { Topology } from '../../../cluster/topology.js'
 import { addShards } from '../add.js'
@@ -17,7 +18,7 @@ import { formatPlan, planRecovery } from '../recovery-plan.js'
 import type { Copy } from '../recovery-shards.js'
 import { makeMoves, MovesCancelled } from '../slot-moves.js'
 import { isUncreated } from '../status.js'
-import { presentShards, readHostRecord, shardName, writeHostRecord } from './directory.js'
+import { missingShard, presentShards, readHostRecord, shardName, writeHostRecord } from './directory.js'
 import type { HostRecord } from './directory.js'
 import type { HostAdmin } from './host-admin.js'
 import { etcdHomeOf } from './own-etcd.js'
@@ -48,9 +49,9 @@ export class HostLayout {
   /** Call before the shards start. @throws UsageError if they must not */
   checkStart(topology: Topology): void {
     const { shards, hasOwnEtcd, values } = this.#settings
+    this.#refuseMixed()
     const known = [...this.#evidence.values()].filter(evidence => evidence !== undefined)
-    const isRelated = ({ shard, map }: ShardEvidence): boolean =>
-      topology.shards.has(shard.id) || map.ranges.some(range => topology.shards.has(range.shard))
+    const isRelated = (evidence: ShardEvidence): boolean => shardsKnownTo(evidence).some(id => topology.shards.has(id))
     if (topology.shards.size > 0 && known.length > 0 && !known.some(isRelated)) {
       const advice = hasOwnEtcd ? `Delete ${etcdHomeOf(values.dir)}` : 'Choose another cluster-name'
       throw new UsageError(
@@ -75,7 +76,13 @@ export class HostLayout {
           `--shards ${needed}, and first remove the last shards with: millrace cluster remove --shard HOST:PORT`,
       )
     }
-    for (const index of extra) this.#log.notice(`${this.#settings.dirOf(index)} is no longer used, and can be deleted`)
+    if (!this.#settings.replacesMissing) this.#refuseAbsentMembers(topology)
+    for (const index of extra) {
+      const dir = this.#settings.dirOf(index)
+      const isEmptied = this.#evidence.get(index)?.held?.slots.length === 0
+      if (isEmptied) this.#log.notice(`${dir} is no longer used, and can be deleted`)
+      else this.#log.warning(`${dir} is not used, but may hold keys. See: millrace stats ${dir}`)
+    }
   }
 
   /** Call once all shards run. Resolves when they serve, or have registered in a cluster with other hosts. */
@@ -88,6 +95,10 @@ export class HostLayout {
     if (this.#hasOtherHosts(topology)) {
       if (hasOwnEtcd) throw new UsageError(`etcd lists nodes that are not shards of this host. ${this.#recoverAdvice}`)
       this.#log.notice("The cluster has nodes of other hosts, so use 'millrace cluster' to change its layout")
+      for (const [index, { node, keys }] of copies.entries()) {
+        if (keys.length === 0 || topology.shardOfNode(node.id) !== undefined) continue
+        this.#log.warning(`${shardName(index)} is a spare, so no client can reach its keys. ${this.#recoverAdvice}`)
+      }
       return
     }
     if (copies.some(({ conflict, evidence }) => (conflict ?? evidence?.copy) !== undefined)) {
@@ -119,6 +130,31 @@ export class HostLayout {
       this.#log.warning(`The rebalance is over: ${error.message}`)
     }
     this.#save({ balanced: shards })
+  }
+
+  /** A recovery would take one cluster's keys for what a move has left behind, and delete them. */
+  #refuseMixed(): void {
+    const known = [...this.#evidence].flatMap(([index, one]) => (one ? [{ index, ids: shardsKnownTo(one) }] : []))
+    // Iterating over a set also visits what is added meanwhile.
+    const related = new Set(known.slice(0, 1))
+    for (const { ids } of related) for (const one of known) if (one.ids.some(id => ids.includes(id))) related.add(one)
+    const stranger = known.find(one => !related.has(one))
+    if (stranger === undefined) return
+    const [first, other] = [known[0], stranger].map(({ index }) => this.#settings.dirOf(index))
+    throw new UsageError(
+      `${first} and ${other} are of different clusters. Move one of them away. To merge their keys, see: ` +
+        'millrace cluster import --help',
+    )
+  }
+
+  /** If the host's whole directory is the wrong one, only etcd knows that an empty node would take a member's place. */
+  #refuseAbsentMembers(topology: Topology): void {
+    const settings = this.#settings
+    const members = [...topology.nodes.values()].filter(({ id }) => topology.shardOfNode(id) !== undefined)
+    for (let index = 0; index < Math.max(settings.shards, this.record.shards); index++) {
+      if (this.#evidence.has(index) || !members.some(node => settings.mayAnnounce(index, node))) continue
+      throw missingShard(settings.values.dir, index)
+    }
   }
 
   #hasOtherHosts({ shards }: Topology): boolean {
@@ -167,8 +203,9 @@ export class HostLayout {
   }
 
   get #recoverAdvice(): string {
-    const { urls } = this.#settings.store
-    return `See the plan of: millrace cluster recover --etcd ${urls} ${this.#admin.addresses.join(' ')}`
+    const { urls, name } = this.#settings.store
+    const flags = `--etcd ${urls}${name === DEFAULT_CLUSTER_NAME ? '' : ` --name ${name}`}`
+    return `See the plan of: millrace cluster recover ${flags} ${this.#admin.addresses.join(' ')}`
   }
 
   #save(change: Partial<HostRecord>): void {
@@ -177,4 +214,9 @@ export class HostLayout {
     writeHostRecord(this.#settings.values.dir, record)
     this.record = record
   }
+}
+
+/** The ids of the node's own shard and of those in its slot map. */
+function shardsKnownTo({ shard, map }: ShardEvidence): string[] {
+  return [...new Set([shard.id, ...map.ranges.map(range => range.shard)])]
 }

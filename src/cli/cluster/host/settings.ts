@@ -3,7 +3,8 @@
 import { statfsSync } from 'node:fs'
 import { join, parse, resolve } from 'node:path'
 import { UsageError } from '../../../base/errors.js'
-import { storeOptions } from '../../../cluster/settings.js'
+import type { NodeRecord } from '../../../cluster/records.js'
+import { announcementOf, storeOptions } from '../../../cluster/settings.js'
 import { ClusterStore } from '../../../cluster/store.js'
 import type { StoreOptions } from '../../../cluster/store.js'
 import type { CommandLine } from '../../../config/command-line.js'
@@ -31,6 +32,8 @@ const OWN_FILES = ['logfile', 'pidfile', 'unixsocket']
 const TLS_FILES = ['cert', 'key', 'client-cert', 'client-key', 'ca-cert', 'dh-params']
   .map(name => `tls-${name}-file`)
   .concat('tls-ca-cert-dir', 'cluster-etcd-ca-cert-file', 'cluster-etcd-cert-file', 'cluster-etcd-key-file')
+/** Such as /dev/null, /dev/stdout and /proc/1/fd/1. No file can be made beside these. */
+const DEVICE = /^\/(dev|proc)\/(?!shm\/)/
 const LOCAL_HOSTS: Readonly<Record<string, string>> = { '0.0.0.0': '127.0.0.1', '::': '::1' }
 
 type Overrides = Record<string, string | number>
@@ -94,6 +97,15 @@ export class HostSettings {
     return `${host}:${(tlsReplication ? tlsPort : port) + index}`
   }
 
+  /** Whether the shard may announce the address of `node`. Which address it announces depends on its ACL users. */
+  mayAnnounce(index: number, node: NodeRecord): boolean {
+    const shifted = (first: number): number => (first === 0 ? 0 : first + index)
+    return [true, false].some(nopass => {
+      const { host, port, tlsPort } = announcementOf(this.shardValues, this.shardValues.port, nopass)
+      return node.host === host && node.port === shifted(port) && node.tlsPort === shifted(tlsPort)
+    })
+  }
+
   /** Call once the host's directory exists. */
   commandLineOf(index: number, record: HostRecord): CommandLine {
     const limits = Object.fromEntries(this.dataLimitsOf(index, record))
@@ -125,6 +137,8 @@ export class HostSettings {
     const pathOf = (name: string): string => Buffer.from(config.get(name)!, 'latin1').toString()
     const paths: Record<string, string> = { dir: this.dirOf(index) }
     for (const name of OWN_FILES.filter(pathOf)) paths[name] = withSuffix(pathOf(name), shardName(index))
+    // A shard cannot open the supervisor's output or terminal, so the supervisor writes its lines there.
+    if (DEVICE.test(paths.logfile ?? '')) paths.logfile = ''
     for (const name of TLS_FILES.filter(pathOf)) paths[name] = tlsPath(values, pathOf(name))
     if (values.aclfile !== '') paths.aclfile = resolve(values.dir, values.aclfile)
     if (values.archiveDir !== '') paths['archive-dir'] = join(values.archiveDir, shardName(index))
@@ -225,8 +239,9 @@ function share(bytes: number, parts: number, leastBytes = 1): number {
 
 /** The extension stays last, so that a rule of logrotate covers all shards. A device such as /dev/null is shared. */
 function withSuffix(path: string, suffix: string): string {
-  const { dir, name, ext } = parse(resolve(path))
-  return dir === '/dev' ? path : join(dir, `${name}-${suffix}${ext}`)
+  const absolute = resolve(path)
+  const { dir, name, ext } = parse(absolute)
+  return DEVICE.test(absolute) ? absolute : join(dir, `${name}-${suffix}${ext}`)
 }
 
 /** Prefers loopback, and an address that must exist. */
