@@ -205,6 +205,37 @@ await t.test('clients that pop one cold set wait in line, while the next members
   t.same(device.blocking, [])
 })
 
+await t.test('a read with NOACK that waits for its entries trims nothing until it has run', async t => {
+  await fillCold([...LOG.slice(0, 100), 'XGROUP CREATE log g 0', 'XCFGSET log MAXLEN 0'])
+  // All that a trim needs is in memory, and the pages of the next entries are not.
+  const ends = ['XRANGE log 2 5', 'XRANGE log 100 +']
+  t.same(await differing(['XTRIM log MINID 2', 'XINFO GROUPS log', ...ends, ...ends]), [])
+  const commands = ['XGROUP SETID log g 3', 'XREADGROUP GROUP g c COUNT 50 NOACK STREAMS log >']
+  t.equal(await run(client, commands), await run(model, commands))
+})
+
+await t.test('a command that has waited requests its other records, however many commands ran meanwhile', async t => {
+  const keys = times(100, i => `inbox${i}`)
+  await fillCold(keys.map((key, i) => `XADD ${key} 1-0 f ${text(i, 500)}`))
+  const [other, pings] = [await connect(), times(70, () => 'PING')]
+  let busy = run(other, pings)
+  await busy
+  const { duringFetch } = device
+  t.teardown(() => void Object.assign(device, { duringFetch }))
+  device.duringFetch = () => (busy = busy.then(() => run(other, pings)))
+  const waitsOf = countWaits(t)
+  t.same(await differing([`XREAD STREAMS ${keys.join(' ')} ${times(100, () => '0').join(' ')}`]), [])
+  const { waits } = waitsOf()
+  t.ok(waits < 10 && device.blocking.length === 0, `${waits} waits, ${device.blocking.length} blocking reads`)
+})
+
+await t.test('pops of large elements have at most 1 MiB of pages fetched ahead', async t => {
+  await fillCold(times(40, i => `RPUSH large ${text(i, 300_000)}`))
+  for (let i = 0; i < 20; i++) t.same(await differing(['RPOP large']), [])
+  t.ok(device.inFlightMax <= 1 + 3, `${device.inFlightMax} pages at once`)
+  t.same(device.blocking, [])
+})
+
 await t.test('INFO says whether the file system takes RWF_NOWAIT', async t => {
   t.match(await client.text('INFO', 'all'), /\r\ncold_reads_nowait:[01]\r\n/)
 })

@@ -153,7 +153,11 @@ export class DescriptorBlock<K, P extends Page<K>> extends Row implements Evicta
       const node = body!.nodeIfAny(i)
       if (node !== undefined && (node.resident !== undefined || node.run !== undefined)) return false
     }
-    if (body !== undefined) this.#evicted = new WeakRef(body)
+    if (body !== undefined) {
+      // PageTree.unhide() does not reach an evicted body, so that body must come back with nothing hidden.
+      for (const node of body.nodes()) node.visibleSummary = node.summary
+      this.#evicted = new WeakRef(body)
+    }
     this.body = this.encoded = undefined
     return true
   }

@@ -112,18 +112,25 @@ export abstract class PageTree<K, P extends Page<K>> {
     if (cursor.seek(key)) requests.add(cursor.rows())
   }
 
-  /** Requests the pages with the items of ranks [from, to), and returns whether all of them can be read now. */
+  /**
+   * Requests the pages with the items of ranks [from, to), and returns whether all of them can be read now. It requests
+   * no page if the cold ones exceed AHEAD_BYTES_MAX, since each thread would hold a whole page in memory.
+   */
   requestRanks(from: number, to: number, requests: Requests): boolean {
     const cursor = new DescriptorCursor(this, requests)
     const index = cursor.seekRank(from)
-    let left = to - from + index
-    let isThere = true
-    for (let isOnPage = index >= 0; isOnPage; isOnPage = cursor.next()) {
-      for (const row of cursor.rows()) isThere = requests.need(row) && isThere
+    if (index < 0) return false
+    const pages: RowRef[][] = []
+    let [left, coldBytes] = [to - from + index, 0]
+    do {
+      if (cursor.node?.resident === undefined) coldBytes += cursor.page.bodyBytes
+      if (coldBytes > AHEAD_BYTES_MAX) return false
+      pages.push(cursor.rows())
       left -= cursor.page.count
-      if (left <= 0) return isThere
-    }
-    return false
+    } while (left > 0 && cursor.next())
+    let isThere = left <= 0
+    for (const rows of pages) for (const row of rows) isThere = requests.need(row) && isThere
+    return isThere
   }
 
   encodeRoot(): Buffer {

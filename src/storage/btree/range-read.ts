@@ -9,7 +9,7 @@ import type { Page } from '../pages/page.js'
 import type { Rows } from '../rows.js'
 import { DescriptorCursor } from './descriptor-cursor.js'
 import { readAhead, SCAN_PAGES_MIN } from './page-fetch.js'
-import { admitCopy, borrowPage } from './page-read.js'
+import { borrowPage } from './page-read.js'
 import type { PageTree } from './page-tree.js'
 import type { PageSpan } from './tree-snapshot.js'
 
@@ -154,7 +154,8 @@ class RangeRead<K, P extends Page<K>> {
       ? span.from === 0 && span.to < page.count
       : span.from > 0 && span.to === page.count
     if (rows.misses.recent.isRepeated(tree.treeId, 2 * pageNo + Number(isRest), bodyBytes, rows.cache.bytesMax)) {
-      admitCopy(tree.nodeAt(body.block, index), page, rows)
+      // The tree caches a copy of the borrowed page, and keeps its block loaded.
+      tree.page(tree.nodeAt(body.block, index))
     }
     return span
   }

@@ -97,9 +97,9 @@ export class PageMisses {
     return this.#armed && this.#arrived !== undefined
   }
 
-  /** The store was read a moment ago, so requesting rows first is worth its cost to a command. */
+  /** The store was read a moment ago or the command has waited, so requesting rows first is worth its cost. */
   get isCold(): boolean {
-    return this.#coldCommandsLeft > 0
+    return this.#coldCommandsLeft > 0 || this.retrying
   }
 
   /** The store is asked for a row. */

@@ -86,7 +86,9 @@ t.test('a block leaves when it is clean and no page of it is resident; a held no
     body.nodeAt(1).resident = codec.empty()
     t.equal(made[leave](), false)
     body.nodeAt(1).resident = undefined
+    body.nodeAt(1).visibleSummary = body.nodeAt(1).summary + 1
     t.equal(made[leave](), true)
+    t.equal(body.nodeAt(1).visibleSummary, body.nodeAt(1).summary, 'as in a body that is read anew')
     t.equal(made.body, undefined)
     t.same(made.encoded, leave === 'shrink' ? body.toEncoded() : undefined)
     t.equal(made[leave](), false)
