@@ -34,9 +34,8 @@ end
 callInChunks('HSET', KEYS[2], records)
 callInChunks('ZADD', KEYS[4], times)
 local answer, lastUid = { digits(last - count + 1), digits(now) }, digits(last)
--- Each route gets `count` times of its own, after those of the storage.
-local clock = digits(now + count * (routes + 1) - 1)
-redis.call('HSET', KEYS[1], 'clock', clock, producer, ARGV[3] .. ' ' .. answer[1] .. ' ' .. answer[2])
+-- Only an enqueued message takes a further microsecond. A clock that outran real time would end leases early.
+local nextUs = now + count
 
 -- Returns the queue's watermark, and whether it has moved.
 local function enqueue(route)
@@ -53,7 +52,8 @@ local function enqueue(route)
   mustAllow('HSET', KEYS[6])
   if #heads > 0 then
     local msgs, counter, idle = unpack(KEYS, 4 + 3 * route, 6 + 3 * route)
-    append(msgs, counter, idle, channel, now + count * route, heads, bodies)
+    nextUs = nextUs + #heads
+    append(msgs, counter, idle, channel, nextUs - #heads, heads, bodies)
   end
   redis.call('HSET', KEYS[6], queue, lastUid)
   return lastUid, true
@@ -66,6 +66,7 @@ for route = 1, routes do
   answer[2 * route + 1], answer[2 * route + 2] = moved and 1 or 0, ok and mark or ''
   if moved then served = served + 1 end
 end
+redis.call('HSET', KEYS[1], 'clock', digits(nextUs - 1), producer, ARGV[3] .. ' ' .. answer[1] .. ' ' .. answer[2])
 -- Distributors have nothing to do when every queue is served.
 if served == 0 or redis.pcall('HLEN', KEYS[5]) ~= served then notify(ARGV[1], lastUid) end
 return answer

@@ -19,8 +19,6 @@ for (const packedMaxBytes of [32_768, 0]) {
       await f.run(setUp)
       const ways = [
         `${READ}; XACK s g #`,
-        `${READ}; MULTI; XACK s g #; EXEC`,
-        `${READ}; EVAL return(redis.call('XACK','s','g','#')) 1 s`,
         `${READ}; XNACK s g FATAL IDS 1 #`,
         'XCANCEL s g IDS 1 #',
         'XREADGROUP GROUP g c NOACK STREAMS s >',
@@ -38,6 +36,58 @@ for (const packedMaxBytes of [32_768, 0]) {
       t.has(await f.config('s'), { trimmed: ways.length + 1 })
     })
   }
+
+  t.test(`a transaction or a script can still read what it has finished, ${form}`, async t => {
+    const f = await TimerFixture.start(t, { packedMaxBytes })
+    await f.run(INHERITED)
+    const ways = [
+      `${READ}; XACK s g #`,
+      `${READ}; XNACK s g FATAL IDS 1 #`,
+      'XCANCEL s g IDS 1 #',
+      'XREADGROUP GROUP g c NOACK STREAMS s >',
+    ]
+    const inScript = (commands: string): Promise<unknown> => {
+      const calls = commands.split('; ').map(command => `reply = redis.call('${command.replaceAll(' ', "', '")}')`)
+      return f.client.eval(`local reply ${calls.join(' ')} return reply`, 1, 's')
+    }
+    const inTransaction = async (commands: string) => ((await f.run(`MULTI; ${commands}; EXEC`)) as unknown[]).at(-1)
+    let id = 0
+    for (const way of ways) {
+      for (const run of [inScript, inTransaction]) {
+        await f.run(`XADD s ${++id} n 1`)
+        t.same(await run(`${way}; XRANGE s # #`.replaceAll('#', String(id))), [[`${id}-0`, ['n', '1']]], way)
+        f.pass(100)
+        t.equal(await f.run('XLEN s'), 0)
+      }
+    }
+    await f.replay()
+  })
+
+  t.test(`a woken NOACK reader leaves the entries to a waiting XREAD, ${form}`, async t => {
+    const f = await TimerFixture.start(t, { packedMaxBytes })
+    await f.run(INHERITED)
+    const taken = f.connect().call('XREADPREFIX', 's', 'g', 'c', 'NOACK', 'BLOCK', 0)
+    const seen = f.connect().xread('BLOCK', 0, 'STREAMS', 's2', '0')
+    await until('both wait', () => f.server.blockedCount === 2)
+    await f.run('MULTI; XADD s1 1 n 1; XADD s2 1 n 2; EXEC')
+    t.equal(((await taken) as unknown[]).length, 2)
+    t.equal(f.server.blockedCount, 0)
+    await f.run('XADD s2 2 n 3')
+    t.same(await seen, [['s2', [['1-0', ['n', '2']]]]])
+  })
+
+  t.test(`a NOACK read replies with the entries that it trims, ${form}`, async t => {
+    const f = await TimerFixture.start(t, { packedMaxBytes })
+    await f.run(OWN)
+    for (const bytes of [10, 1500, 100_000]) {
+      const values = Array.from({ length: 16 }, (_, i) => String(i).padEnd(bytes, 'x'))
+      await Promise.all(values.map(value => f.client.xadd('s', '*', 'n', value)))
+      const reply = (await f.run('XREADGROUP GROUP g c NOACK STREAMS s s > >')) as [[string, [string, string[]][]]]
+      t.ok(reply[0][1].map(([, fields]) => fields[1]).join() === values.join(), `of ${bytes} bytes`)
+      t.equal(await f.run('XLEN s'), 0)
+    }
+    await f.replay()
+  })
 
   t.test(`an acknowledgement keeps what the limits allow and what a group needs, ${form}`, async t => {
     const f = await TimerFixture.start(t, { packedMaxBytes })

@@ -1,7 +1,13 @@
 // A deadline is only in memory until a checkpoint, and must pass all the same whatever happens before or after that.
 
+import { join } from 'node:path'
 import t from 'tap'
+import { hashSlot } from '../../src/base/hash-slot.js'
+import { backupTool, restoreTool } from '../../src/cli/admin/backup.js'
 import { checkDirectory } from '../../src/cli/admin/directory-check.js'
+import { exportSlots } from '../../src/cluster/reshard/snapshot-export.js'
+import type { Store } from '../../src/storage/store.js'
+import { tempDir } from '../support/temp-dir.js'
 import { until } from '../support/until.js'
 import { QUIET, TimerFixture } from './timer-fixture.js'
 
@@ -23,6 +29,13 @@ const EVENTS: Record<string, (f: TimerFixture) => Promise<unknown>> = {
   'a step back of the clock': async f => {
     f.clock.step(-86_400_000)
     f.pass(0)
+  },
+  async 'a backup and a restore'(f) {
+    const backup = join(tempDir(f.t), 'backup')
+    await backupTool([f.dir, backup], QUIET)
+    await f.close(false)
+    await restoreTool([backup, (f.dir = join(tempDir(f.t), 'restored'))], QUIET)
+    await f.open()
   },
   async 'a check of the directory'(f) {
     await f.close(true)
@@ -62,6 +75,30 @@ for (const packedMaxBytes of [32_768, 0]) {
       t.equal(await f.info('timed_out'), 2)
     })
   }
+
+  t.test(`the effects of a slot move set the deadlines at the target, ${form}`, async t => {
+    const [source, target] = await Promise.all([0, 1].map(() => TimerFixture.start(t, { packedMaxBytes })))
+    for (const f of [source, target]) await f.run('XPREFIXSET q2 GROUP g ACKWAIT 1000')
+    await source.repeat(1, QUEUE)
+    await source.repeat(2, DELIVER)
+    t.equal(timersOf(source)[1], 0)
+    await source.run('SAVE')
+    const { keyspace, config } = source.server
+    const { sink } = target.server.keyspace.rows as Store
+    sink.begin(target.clock.nowMs())
+    for (const effect of exportSlots(keyspace.rows, new Set(['q1', 'q2'].map(hashSlot)), config.values, () => {})) {
+      if (effect !== undefined) sink.add(0, effect)
+    }
+    sink.end()
+    // The reply comes after the journal write, and the restart applies the effects.
+    await target.run('PING')
+    await target.close(false)
+    await target.open()
+    target.pass(999)
+    t.same([await target.info('timed_out'), timersOf(target)], [0, [2, 0]])
+    target.pass(1)
+    t.equal(await target.info('timed_out'), 2)
+  })
 
   t.test(`a promoted replica has the deadlines from before and after its full sync, ${form}`, async t => {
     const values = { packedMaxBytes, shutdownTimeout: 0 }

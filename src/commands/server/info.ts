@@ -114,15 +114,27 @@ export function infoText(server: Server, asked: readonly string[]): string {
   return textOf(infoPieces(server, asked, new Readings(server, asked.length === 0)))
 }
 
+interface KeptText {
+  readonly activity: number
+  /** These two change without activity, and a PING tells a client of the change. */
+  readonly loading: boolean
+  readonly writeFault: string | undefined
+  readonly untilUs: number
+  readonly pieces: Piece[]
+}
+
 /** The last bare INFO of each server. */
-const kept = new WeakMap<Server, { readonly activity: number; readonly untilUs: number; readonly pieces: Piece[] }>()
+const kept = new WeakMap<Server, KeptText>()
 
 function bareText(server: Server, activity: number): string {
+  const { loading } = server
+  const { writeFault } = server.durability
   const last = kept.get(server)
-  if (last?.activity === activity && server.clock.monotonicUs() < last.untilUs) return textOf(last.pieces)
+  const isSame = last?.activity === activity && last.loading === loading && last.writeFault === writeFault
+  if (isSame && server.clock.monotonicUs() < last.untilUs) return textOf(last.pieces)
   const readings = new Readings(server, true)
   const pieces = infoPieces(server, [], readings)
-  kept.set(server, { activity, untilUs: readings.validUntilUs, pieces })
+  kept.set(server, { activity, loading, writeFault, untilUs: readings.validUntilUs, pieces })
   return textOf(pieces)
 }
 

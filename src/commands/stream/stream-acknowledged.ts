@@ -32,10 +32,13 @@ export function afterAcknowledgement(
   if (stream.record === undefined) cancelIdleTimers(stream, group, ctx.nowMs)
 }
 
-/** Whether the stream's timer could trim it now, without an adoption first. */
+/**
+ * Whether the stream's timer could trim it now, without an adoption first. No timer runs inside a transaction or a
+ * script, or between the readers that one write has woken, so those can rely on finding the entries.
+ */
 function mayTrim(ctx: CommandContext, key: string): boolean {
-  const { db, server } = ctx
-  if (server.timers?.mayRun !== true || !db.mayChange(key)) return false
+  const { db, server, mayBlock } = ctx
+  if (!mayBlock || server.timers?.mayRun !== true || !db.mayChange(key)) return false
   return db.prefixes?.mayBeOutdated(key) !== true && !awaitsCheck(ctx, key)
 }
 

@@ -313,7 +313,6 @@ function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readon
   return true
 }
 
-/** A reader that was woken leaves this to the timer, since an XREAD may be waiting for the same entries. */
 function afterNoAck(ctx: CommandContext, targets: readonly Target[]): void {
   for (const { key, stream, group, id } of targets) if (id === ID_NEW) afterAcknowledgement(ctx, key, stream, group, 0)
 }

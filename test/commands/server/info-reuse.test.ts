@@ -1,6 +1,11 @@
 import t from 'tap'
+import { FakeClock } from '../../../src/base/clock.js'
 import { SectionPrinter, textOf } from '../../../src/commands/server/info-text.js'
+import type { MillraceServer } from '../../../src/server/server.js'
 import { TimerFixture } from '../../delivery/timer-fixture.js'
+import { startInProcess } from '../../support/in-process.js'
+import { RespClient } from '../../support/resp-client.js'
+import { tempDir } from '../../support/temp-dir.js'
 import { until } from '../../support/until.js'
 
 /** Measurements of the process, which differ between any two readings. */
@@ -66,6 +71,28 @@ t.test('a bare INFO shows everything that has happened since the last one', asyn
       t.equal(Number(next.slowlog_commands_count), Number(bare.slowlog_commands_count) + 2, 'handshakes count')
     } else t.same(bare, named, name)
   }
+})
+
+t.test('a bare INFO shows at once that loading or a write fault has ended', async t => {
+  let client!: RespClient
+  /** The commit of earlier work outdates the first text, so a second INFO leaves one that is kept. */
+  const info = async (): Promise<Record<string, string>> => {
+    const text = await client.text('INFO')
+    await client.text('INFO')
+    return fieldsOf(text)
+  }
+  const onListening = async ({ tcpPort }: MillraceServer): Promise<void> => {
+    client = await RespClient.connect(tcpPort)
+    t.teardown(() => client.close())
+    t.has(await info(), { loading: '1' })
+  }
+  const options = { clock: new FakeClock() }
+  const { server } = await startInProcess(t, tempDir(t), { slowlogLogSlowerThan: -1 }, onListening, options)
+  t.has(await info(), { loading: '0' })
+  const restore = t.intercept(server.durability, 'writeFault', { value: 'MISCONF no space' }).restore
+  t.has(await info(), { aof_last_write_status: 'err' })
+  restore()
+  t.has(await info(), { aof_last_write_status: 'ok' })
 })
 
 t.test('handshakes share one reading of the server for 100 ms, but see new counters', async t => {

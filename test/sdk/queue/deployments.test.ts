@@ -173,6 +173,22 @@ const CASES: Record<string, (t: Test, deployment: Deployment) => Promise<void>> 
     t.equal(await callsOf(deployment, 'publish'), 20, "only the queue's channel is told, for idle consumers")
     t.match(await consumer.queue.counts(), { confirmed: 22, consuming: 0, idle: before - 1 })
   },
+  "only the messages that a route enqueues advance the storage's clock": async (t, deployment) => {
+    const client = deployment.client()
+    const { backend, storage } = await open(t, client, 'times')
+    await storage.publish('waits in q')
+    await storage.declareQueue('none', { from: 'end' })
+    const one = await storage.declareQueue('one', { from: 'end' })
+    const bodies = [...'abc'].map(text => Buffer.from(text))
+    const { publishedUs } = await backend.store('times', 'p', 1, bodies, [
+      { queue: 'q' },
+      { queue: 'none', verdicts: [false, false, false] },
+      { queue: 'one', verdicts: [false, true, false] },
+    ])
+    const clockUs = Number(await client.hget(storageKeys('times').meta, 'clock'))
+    const [{ enqueuedUs }] = await one.list('idle')
+    t.same([enqueuedUs - publishedUs, clockUs - publishedUs], [3, 3])
+  },
   'a queue that cannot take a message fails no publish': async (t, deployment) => {
     const admin = deployment.client()
     const damages = {
