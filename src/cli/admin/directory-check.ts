@@ -8,6 +8,7 @@ import { CorruptionError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
 import { placesIn } from '../../storage/data-directory.js'
 import type { Environment } from '../../storage/lmdb/environment.js'
+import { FreeListCheck } from '../../storage/lmdb/free-list-check.js'
 import { readFreeList } from '../../storage/lmdb/free-list.js'
 import { intactMetas } from '../../storage/lmdb/meta-pages.js'
 import { PageFile } from '../../storage/lmdb/page-file.js'
@@ -52,7 +53,8 @@ export async function checkDirectory(folder: string, output: ToolOutput, clock: 
   try {
     const progress = new Progress(output, clock, 'checked % pages', environment.countOf(Table.Pages))
     const walked = checkStore(environment, () => progress.step())
-    const store = { ...walked, findings: [...walked.findings, ...checkFreeList(environment, places.store)] }
+    const freeList = checkFreeList(environment, places.store, walked.findings.length === 0)
+    const store = { ...walked, findings: [...walked.findings, ...freeList] }
     const lost = store.findings.some(({ what }) => what.includes('of table meta'))
     const journal = lost
       ? { findings: [], notes: ['The journal was not read: its place is unknown.'], records: 0, segments: 0 }
@@ -63,14 +65,16 @@ export async function checkDirectory(folder: string, output: ToolOutput, clock: 
   }
 }
 
-function checkFreeList(environment: Environment, store: string): Finding[] {
+/** Only sound trees can show that the list names no page in use. */
+function checkFreeList(environment: Environment, store: string, areTreesSound: boolean): Finding[] {
   const path = join(store, STORE_FILE)
   // The transaction keeps a server from reusing the pages of this checkpoint and of all later ones.
   const transaction = environment.beginRead()
   try {
     withFile(path, 'r', fd => {
-      const [{ pageBytes, pageCount, freeList }] = intactMetas(path, fd)
-      readFreeList(new PageFile(fd, pageBytes, pageCount), freeList)
+      const [meta] = intactMetas(path, fd)
+      if (areTreesSound) new FreeListCheck(fd, meta).advance(fd, () => false)
+      else readFreeList(new PageFile(fd, meta.pageBytes, meta.pageCount), meta.freeList)
     })
     return []
   } catch (error) {

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import type { Database, RootDatabase, Transaction } from 'lmdb'
 import { assert } from '../../base/assert.js'
 import { FILE_MODE } from '../../base/durable-file.js'
-import { CorruptionError, StoreError } from '../../base/errors.js'
+import { CorruptionError, StoreError, UsageError } from '../../base/errors.js'
 import { addon } from '../../native/addon.js'
 import { guardMapped, restorePages, unguardMapped } from '../../native/bus-error.js'
 import { lmdb } from './binding.js'
@@ -18,7 +18,7 @@ import { canGrowMap } from './map-size.js'
 import { corruptStore } from './meta-pages.js'
 import { META_PAGES } from './page-file.js'
 import { Proof, proofOf, VALUE_CRC_BYTES } from './row-checksum.js'
-import { commitStoreFiles, DATA_FILE, prepareStoreFiles, READERS_MAX } from './store-files.js'
+import { commitStoreFiles, DATA_FILE, prepareStoreFiles, READERS_FILE, READERS_MAX } from './store-files.js'
 import { rowName, TABLE_NAMES } from './table-name.js'
 
 /** What the store's file holds, in whole pages of LMDB. */
@@ -50,6 +50,8 @@ interface RootStats extends TreeStats {
 const NOTHING = Buffer.alloc(0)
 /** No row has it. */
 const PROBE_KEY = Buffer.of(255)
+/** LMDB's list of readers where it has opened the store without its reader table. */
+const NO_READER_TABLE = '(no reader locks)'
 
 export type ReadTransaction = Transaction
 
@@ -87,6 +89,8 @@ export class Environment {
   readonly pageBytes: number
   readonly dir: string
   readonly #borrowed: BorrowedRows[] = []
+  /** The commit at opening, if no server can see this reader because it may not write the reader table. */
+  #unprotectedCommit: number | undefined
   #guarded = false
   #lastSpace: Space | undefined
 
@@ -121,6 +125,7 @@ export class Environment {
       keyEncoding: 'binary',
     })
     try {
+      if (use === 'read' && this.root.readerList().includes(NO_READER_TABLE)) this.#unprotectedCommit = this.lastCommit
       this.tables = this.#openTables(use)
       if (use === 'both') commitStoreFiles(dir)
     } catch (error) {
@@ -385,10 +390,19 @@ export class Environment {
     this.root.resetReadTxn()
   }
 
-  close(): Promise<void> {
+  /** Rejects with a UsageError if a server may have overwritten or returned pages while they were being read. */
+  async close(): Promise<void> {
     if (this.#guarded) unguardMapped()
     this.#guarded = false
-    return this.root.close()
+    // Without a reader, a commit keeps its pages only while it is the last or the one before.
+    const isOvertaken = this.#unprotectedCommit !== undefined && this.lastCommit > this.#unprotectedCommit + 1
+    this.#unprotectedCommit = undefined
+    await this.root.close()
+    if (!isOvertaken) return
+    throw new UsageError(
+      `A server changed ${this.dir} while it was being read, so the result cannot be trusted. ` +
+        `Beside a running server, a tool needs write access to ${join(this.dir, READERS_FILE)}.`,
+    )
   }
 }
 

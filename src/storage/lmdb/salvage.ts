@@ -84,7 +84,9 @@ export class Salvage {
 
   *#walk(table: Table, subtree: Subtree): Generator<SalvagedRow> {
     const { number, height, low, high, isCertain } = subtree
-    const page = this.#visited.has(number) || this.#unused?.has(number) ? undefined : this.#file.page(number)
+    // Where a sealed parent and the free list contradict each other, the list is wrong.
+    const isFree = !isCertain && this.#unused?.has(number) === true
+    const page = this.#visited.has(number) || isFree ? undefined : this.#file.page(number)
     if (page === undefined || !this.#file.isTreePage(page, number)) {
       if (height > 1 || !isCertain) this.#incomplete.add(table)
       if (height === 1 && page !== undefined) yield* this.#provenRows(table, page)
