@@ -31,7 +31,7 @@ t.test('check finds it, and compact drops it without losing a row', async t => {
   for (const [i, entry] of [1, leaf].entries()) file.writeBigInt64LE(BigInt(entry), nodes[0].valueAt + 8 * i)
   writeFileSync(path, file)
 
-  t.match(await runTool(checkTool, dir), { status: 1, out: new RegExp(`names page ${leaf}, which is in use`) })
+  t.match(await runTool(checkTool, dir), { status: 2, out: new RegExp(`names page ${leaf}, which is in use`) })
   await runTool(compactTool, dir)
   t.match(await runTool(checkTool, dir), { status: 0, out: /500 keys/ })
 })
