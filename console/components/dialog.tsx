@@ -106,7 +106,7 @@ interface ActionButtonProps {
   readonly action: Action
   readonly on: { readonly allowed: readonly Action[] }
   readonly label: string
-  /** For screen readers, where several buttons have the same label. */
+  /** The button's name for screen readers, where several buttons have the same label. */
   readonly name?: string
   readonly dialog: ReactNode
   readonly primary?: boolean

@@ -10,7 +10,7 @@ import { groupRef, post, prefixGroupRef } from '../lib/client.js'
 import { entryCount, parseCount, plural } from '../lib/format.js'
 import { purgeTenant } from './tenant.js'
 
-/** One call may move fewer than requested. The fixed total ends the loop even if the letters keep failing. */
+/** One call may move fewer letters than requested. `wanted` ends the loop even if redriven letters fail again. */
 async function redriveUpTo(wanted: number, send: (count: number) => Promise<{ count: number }>): Promise<string> {
   let moved = 0
   while (moved < wanted) {

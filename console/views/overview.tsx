@@ -151,7 +151,7 @@ function Ranking(): ReactNode {
   )
 }
 
-/** On a host, the plots are those of one shard, and the tables cover all shards. */
+/** On a host, the plots show one shard, and the tables cover all shards. */
 export function OverviewView({ hostShards }: { hostShards?: number }): ReactNode {
   const { params } = useRoute()
   const shard = hostShards === undefined ? undefined : Number(params.shard ?? 0)

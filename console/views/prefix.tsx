@@ -17,7 +17,7 @@ import { OptionList } from './policy.js'
 import { PausePrefixDialog, ResumePrefixDialog } from './prefix-actions.js'
 import { ShardNotice } from './prefixes.js'
 
-/** An enclosing or a nested prefix may name the dead-letter stream. */
+/** A group without its own DEADLETTER may still have letters, if an enclosing or a nested prefix sets that option. */
 const keepsLetters = (queue: PrefixQueueDetail): boolean => queue.policy.deadLetter !== null || queue.deadLetters > 0
 
 function Figures({ queue }: { queue: PrefixQueueDetail }): ReactNode {

@@ -50,7 +50,7 @@ function ResumeDialog({ target }: { target: TenantRef }): ReactNode {
   )
 }
 
-/** Resolves with the number of entries. */
+/** Resolves with the number of purged entries. */
 export async function purgeTenant(target: TenantRef, retries: boolean): Promise<number> {
   for (let total = 0; ;) {
     const { count: purged } = await post('/api/tenant-purge', { ...target, retries })

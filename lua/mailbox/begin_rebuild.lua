@@ -24,7 +24,7 @@ local gap, trim, highest = math.max(kept_offset(1), tonumber(ARGV[7])), kept_off
 local rebuild_until = ARGV[6] == '1' and 2 ^ 48 or math.max(highest, tonumber(kept[4] or -1) or -1)
 local keys = { KEYS[2], KEYS[3], KEYS[4], KEYS[6] }
 local format = ARGV[8] or '4'
--- The back end that wrote a later format still needs it, and so does an owner that writes format 4 in this epoch.
+-- Refuse a mailbox that another back end still uses: it has a later format, or has format 4 in the current epoch.
 local stored = whole(kept[5]) or 0
 if stored > tonumber(format) or (stored == 4 and format == '5' and tonumber(prefix, 16) == tonumber(ARGV[1])) then
   return redis.error_reply('MBXFORMAT another back end keeps this mailbox, in retention format ' .. kept[5])

@@ -1,12 +1,12 @@
 -- Forgets dispatches that are materialized in every lane.
 -- KEYS 1 wm, 2 dispatches   ARGV 1 epoch, 2 up_to: the greatest offset that has left the window of deduplication
--- Forgets those at or below both up_to and the lowest W, never above. Answers how many it deleted: the ids of a large
+-- Forgets the dispatches at or below both up_to and the lowest W. Returns the number of deleted ids. The ids of a large
 -- period are deleted together, once all of them are forgotten.
 -- include _watermark.lua
 -- include _lanes.lua
 -- include _periods.lua
 
--- A period with more ids is not searched for those that are forgotten.
+-- A period with more ids than this is not searched for forgotten ids, and is only deleted as a whole.
 local SEARCHED_MAX = 1000
 
 local blob, layout = watermark(KEYS[1], ARGV[1])

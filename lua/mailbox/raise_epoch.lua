@@ -31,13 +31,13 @@ local lowest, highest = EMPTY, EMPTY
 if blob then lowest, highest = math.min(unpack(ws)), math.max(unpack(ws)) end
 local isNewLog = ARGV[10] == '1'
 
--- HSCAN is an optional right, which bounds the memory of a move.
+-- HSCAN bounds the memory that a copy takes, but the user need not have the permission for HSCAN.
 local function page_of(key, cursor)
   if allowed('HSCAN', key, cursor) then return unpack(redis.call('HSCAN', key, cursor, 'COUNT', 1000)) end
   return '0', redis.call('HGETALL', key)
 end
 
--- Copies the ids that count at the watermark `w` into a sorted set.
+-- Copies the ids that are valid at the watermark `w` into the sorted set `target`.
 local function copy_ids(periods, w, target)
   for _, key in ipairs({ periods.previous, periods.current }) do
     local cursor, found = '0', nil
@@ -57,7 +57,7 @@ local function copy_ids(periods, w, target)
   end
 end
 
--- An earlier release leaves the periods behind when it begins a new log.
+-- Whether a new log has begun since the periods were created. An earlier release leaves them behind in that case.
 local function is_of_earlier_log(periods)
   local first = tonumber(redis.call('HGET', periods.key, 'epoch')) or current
   for epoch = first + 1, current do
@@ -66,8 +66,8 @@ local function is_of_earlier_log(periods)
   return false
 end
 
--- Offsets in the periods mean nothing in a new log, and the other back ends read only the sorted set. A copy loses no
--- id, so it may stay half done.
+-- Moves the ids of the periods into a sorted set where needed: their offsets mean nothing in a new log, and the other
+-- back ends read only the sorted set. The periods are deleted last, so an interrupted move loses no id.
 local function settle_periods()
   local periods = periods_of(KEYS[5])
   if not periods then return end

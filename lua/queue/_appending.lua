@@ -1,7 +1,7 @@
 -- Puts messages into a queue. Needs _guards.lua and _clock.lua.
 
--- `heads` has 'published storageUid' of each message. They get the times from `now` on, which the caller must write to
--- the clock. Nothing is written unless everything will be.
+-- `heads` has 'published storageUid' for each message. The messages get consecutive times from `now` on, and the caller
+-- must advance the storage's clock to the last of those times. Writes all messages or none.
 local function append(msgs, counter, idle, channel, now, heads, bodies)
   local count = #heads
   mustAllow('HSET', msgs, 'hash')

@@ -4,11 +4,11 @@ local function digits(number)
   return string.format('%.0f', number)
 end
 
--- A batch takes a microsecond for each message, so the storage's clock may be a little ahead without any step.
+-- Each message of a batch takes a microsecond, so the storage's clock may lead by this much without a clock step.
 local STEP_US = 100000
 
--- Microseconds of Unix time that come after `last`, the storage's clock: they neither repeat nor step back. While the
--- server's clock is behind `last`, the field `behind` is added to it, so that leases and delays go on.
+-- Returns a Unix time in microseconds that is later than `last`, the storage's clock. After the server's clock has
+-- stepped back, the field `behind` is added to the server's time, so that leases and delays keep running.
 local function timeAfter(meta, last, behindText)
   local behind = tonumber(behindText) or 0
   local time = redis.call('TIME')

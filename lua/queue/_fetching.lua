@@ -1,12 +1,12 @@
 -- Moves the oldest idle messages that are due to one consumer. Needs _guards.lua, _clock.lua and _leases.lua.
 
--- Leases that one fetch ends at most; the rest waits for the next fetch or for the sweep.
+-- The most expired leases that one fetch ends. The rest wait for the next fetch or for the sweep.
 local RETURNED_MAX = 100
 
--- Answers {time, leases ended, lease in ms, ms until a delayed message is due or -1, then uid, record and earlier
--- deliveries of each}; the time is the receipt. `meta` is nil if the clock is at `now` already.
+-- Returns {time, leases ended, lease in ms, ms until a delayed message is due or -1, then each message's uid, record
+-- and earlier deliveries}. The time is the receipt. `meta` is nil if the storage's clock is already at `now`.
 local function fetch(meta, msgs, idle, consuming, deliveries, lease, now, count)
-  -- A complete step by itself, whatever becomes of the fetch.
+  -- Expired leases stay ended even if the rest of the fetch fails.
   local returned = returnExpired(idle, consuming, msgs, deliveries, now - lease, RETURNED_MAX)
   local at = digits(now)
   local answer = { at, returned, lease / 1000, -1 }

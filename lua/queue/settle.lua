@@ -2,8 +2,8 @@
 -- Ends or extends deliveries, and may then fetch. KEYS meta, queues, msgs, idle, consuming, confirmed, dropped,
 -- deliveries. ARGV step ('confirm', 'drop', 'release', 'extend'), queue, channel, how many to fetch, then uid and
 -- receipt of each. A receipt is its time, or 'time deliveryCount delayMs counted' (see Receipt in queue-backend.ts).
--- Answers {{time, what was found of each}, the answer of the fetch}. What was found is 'done', or why not: a message
--- that is not being consumed under this very receipt is left alone. A fetch that fails has no answer.
+-- Returns {{time, the outcome for each uid}, the result of the fetch}. An outcome is 'done', or the state of a message
+-- that was left alone because it is not being consumed under this receipt. The result of a failed fetch is left out.
 -- include ../client/_checks.lua
 -- include _guards.lua
 -- include _clock.lua

@@ -2,9 +2,9 @@
 -- KEYS meta, msgs, counter, bytime; with routes also queues, watermark, and msgs, counter and idle of each queue.
 -- ARGV channel, producer, sequence, number of routes; queue, channel and verdicts of each route; bodies. The verdicts
 -- have a 1 or a 0 for each body, or are empty for a queue that accepts all.
--- Answers {first uid, its time, then 1 or 0 for moved and the watermark or '' of each route}; each further message lies
--- a microsecond later. A producer's last sequence is kept with its first uid and time: asked again after a lost reply,
--- the script answers those two and changes nothing.
+-- Returns {first uid, its time, then for each route: 1 if its watermark moved or else 0, and the watermark or ''}. Each
+-- further message is a microsecond later. If a producer repeats its last sequence after a lost reply, the script
+-- returns the same first uid and time, and changes nothing.
 -- include ../client/_checks.lua
 -- include _guards.lua
 -- include _clock.lua
@@ -37,7 +37,7 @@ local answer, lastUid = { digits(last - count + 1), digits(now) }, digits(last)
 -- Only an enqueued message takes a further microsecond. A clock that outran real time would end leases early.
 local nextUs = now + count
 
--- Returns the queue's watermark, and whether it has moved.
+-- Returns the queue's watermark, and whether this call has moved the watermark.
 local function enqueue(route)
   local queue, channel, verdicts = unpack(ARGV, 2 + 3 * route, 4 + 3 * route)
   local mark = redis.call('HGET', KEYS[6], queue)

@@ -10,7 +10,7 @@ export class BaseBackup {
   /** Resolves to the time of the state in the base. */
   readonly done: Promise<number>
   fraction = 0
-  /** The size of the store's file when the copy began, and its holes. It gains blocks while pages are held. */
+  /** The size of the store's file and of its holes when the copy began. The file may grow during the copy. */
   bytes = 0
   holeBytes = 0
   readonly #abort = new AbortController()

@@ -16,8 +16,8 @@ const FUSE_TYPE = 0x65735546
 
 /**
  * Returns the hidden path.
- * @param bytes about how many `chunks` has
- * @param holeBytes how many of them come from holes, which the file then has too, except in a mounted bucket
+ * @param bytes the approximate total size of `chunks`
+ * @param holeBytes the bytes that come from holes. If there are any, the draft is sparse, except in a mounted bucket.
  */
 export async function writeDraft(
   place: Place,

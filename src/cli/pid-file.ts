@@ -15,6 +15,6 @@ export function removePidFile(path: string): void {
   try {
     if (path !== '') unlinkSync(path)
   } catch {
-    // Somebody else removed it, or it could not be written.
+    // Somebody else has removed the file, or it was never written.
   }
 }

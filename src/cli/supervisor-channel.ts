@@ -7,7 +7,7 @@ import type { HttpLink } from '../http/http-service.js'
 import type { FromWorker, ToWorker } from '../http/messages.js'
 import type { MillraceServer } from '../server/server.js'
 
-/** Tells this channel from one that a process manager has opened. */
+/** Distinguishes the supervisor's channel from an IPC channel that a process manager has opened. */
 export const SUPERVISED_VARIABLE = 'MILLRACE_SUPERVISED'
 
 export type Settings = readonly (readonly [name: string, text: string])[]
@@ -33,7 +33,7 @@ export interface SupervisorChannel {
 export async function connectToSupervisor(): Promise<SupervisorChannel | undefined> {
   if (process.env[SUPERVISED_VARIABLE] === undefined || process.send === undefined) return undefined
   delete process.env[SUPERVISED_VARIABLE]
-  // process.exit() would wait for a running checkpoint, and the journal has every acknowledged write.
+  // SIGKILL, because process.exit() would wait for a running checkpoint. The journal has every acknowledged write.
   const end = (): void => void process.kill(process.pid, 'SIGKILL')
   if (!process.on('disconnect', end).connected) end()
   const send = (message: FromNode): void => void process.send!(message, () => undefined)

@@ -51,7 +51,7 @@ export function announcement({ config, tcpPort, users }: Server): Announcement {
   return announcementOf(config.values, tcpPort, users.default.nopass)
 }
 
-/** @param nopass the default user needs no password */
+/** @param nopass whether the default user needs no password */
 export function announcementOf(values: ConfigValues, tcpPort: number, nopass: boolean): Announcement {
   return {
     host: values.clusterAnnounceIp || boundHost(values.bind, values.protectedMode && nopass),

@@ -16,7 +16,7 @@ export interface ShardLinkParts {
   readonly identity: Identity
   readonly guard: EvidenceGuard
   readonly gate: HeldReplies
-  /** There may be a reason to halt the shard, or to call an election. */
+  /** Called when there may be a reason to halt the shard, or to call an election. */
   reassess(): void
   heardFromPrimary(): void
   filesReplaced(): void

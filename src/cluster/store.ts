@@ -26,7 +26,7 @@ export interface Change {
 
 const POLL_MS = 1000
 const REWATCH_MS = 250
-/** For how long after it began a read counts as recent. */
+/** How long a read of etcd counts as recent, measured from the start of the read. */
 export const CURRENT_MS = 2500
 const PROBE_MS = 4000
 const PROBE_KEY = 'probe'

@@ -62,7 +62,7 @@ export interface Sample {
   readonly memoryBytes: number
   readonly diskBytes: number
   readonly journalBytes: number
-  /** The store's file: pages in use, free pages that take disk space, and those returned to the file system. */
+  /** The bytes of the store's file: in use, free but taking disk space, and returned to the file system. */
   readonly storeLiveBytes: number
   readonly storeFreeBytes: number
   readonly storeReturnedBytes: number
@@ -221,7 +221,7 @@ export interface PrefixGroupRef extends PrefixRef {
   readonly group: Name
 }
 
-/** A prefix group as one queue, on this node. What comes from single streams may be a few seconds old. */
+/** A prefix group as one queue, on this node. Figures that come from single streams may be a few seconds old. */
 export interface PrefixQueue extends PrefixGroupRef {
   readonly severity: Severity
   readonly reasons: readonly string[]
@@ -235,7 +235,7 @@ export interface PrefixQueue extends PrefixGroupRef {
   readonly waitingStreams: number
   readonly warningStreams: number
   readonly stuckStreams: number
-  /** In the dead-letter streams that its definitions name, whether or not their own streams exist. */
+  /** The letters in the group's dead-letter streams, including letters whose original stream is gone. */
   readonly deadLetters: number
   /** Of the oldest unread entry or open delivery in any stream. */
   readonly oldestMs: number | null
@@ -261,7 +261,7 @@ export interface PrefixQueueDetail extends PrefixQueue {
   readonly policy: GroupPolicy
   /** Up to 50 streams with unfinished work. */
   readonly worst: readonly GroupHealth[]
-  /** For the prefix group, and for each of its streams. */
+  /** The actions that the user may take on the prefix group and on each of its streams. */
   readonly allowed: readonly Action[]
 }
 
@@ -343,16 +343,16 @@ export interface ScheduledEntry extends Fields {
 
 /** `id` is the letter's own, and `fields` are those of the original entry. */
 export interface DeadLetter extends Entry {
-  /** The stream that has the letter, and the one that gets the entry back. */
+  /** `storedIn` is the dead-letter stream, and `stream` gets the entry back in a redrive. */
   readonly storedIn: Name
   readonly stream: Name
   readonly originalId: EntryId
   readonly consumer: Name
   readonly deliveries: number
   readonly reason: string
-  /** The worker's own words, from `dead.error`. */
+  /** The reason that the worker gave, from `dead.error`. */
   readonly error: string | null
-  /** Null without FAIRBY, and for an entry without a tenant that can be named. */
+  /** Null without FAIRBY, and if the entry lacks that field or its value is too long for a name. */
   readonly tenant: Name | null
 }
 
@@ -440,7 +440,7 @@ export interface GetRoutes {
   '/api/pending': Route<GroupRef & Paging & { consumer?: Name; trimmedOnly?: boolean }, Page<PendingEntry>>
   /** Oldest first. Empty without a DEADLETTER policy. */
   '/api/dead-letters': Route<GroupRef & Paging, Page<DeadLetter>>
-  /** By dead-letter stream, and in each oldest first. */
+  /** Ordered by dead-letter stream, and oldest first within each stream. */
   '/api/prefix-letters': Route<PrefixGroupRef & Paging, Page<DeadLetter>>
 }
 
@@ -459,7 +459,7 @@ export interface PostRoutes {
   '/api/delete-letters': Route<GroupRef & { letters: readonly EntryId[] }, { count: number }>
   /** One XREDRIVEPREFIX, on this node. */
   '/api/prefix-redrive': Route<PrefixGroupRef & { count?: number; tenant?: Name }, { count: number }>
-  /** Null ends the pause. In a cluster it applies to all shards. */
+  /** A `pauseMs` of null ends the pause. In a cluster, the pause applies to all shards. */
   '/api/prefix-pause': Route<PrefixGroupRef & { pauseMs: number | null }, Empty>
   /** The group next reads the entries added at or after `toMs`. A move forward is refused. */
   '/api/rewind': Route<GroupRef & { toMs: number }, { lastDeliveredId: EntryId }>
@@ -469,6 +469,6 @@ export interface PostRoutes {
   '/api/stream-policy': Route<StreamRef & { policy: Partial<StreamPolicy> }, Empty>
   '/api/group-policy': Route<GroupRef & { policy: Partial<GroupPolicy> }, Empty>
   '/api/tenant-limits': Route<TenantRef & { limits: Partial<TenantOptions> }, Empty>
-  /** Its undelivered entries count as done for the group; with `retries`, so do up to 10,000 that wait for a retry. */
+  /** The group drops the tenant's undelivered entries and, with `retries`, up to 10,000 that wait for a retry. */
   '/api/tenant-purge': Route<TenantRef & { retries?: boolean }, { count: number }>
 }

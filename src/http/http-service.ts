@@ -27,7 +27,7 @@ export interface HttpBackend {
 export interface HttpHost {
   readonly values: ConfigValues
   readonly log: Log
-  /** Brings the calls, in place of a thread that listens. */
+  /** If given, calls arrive over this link, and no HTTP thread is started. */
   readonly link?: HttpLink
   openBackend(): HttpBackend
   /** A new object whenever the certificates have changed. */

@@ -1,4 +1,4 @@
-// What the HTTP thread and the main thread send each other. A host's supervisor and its shards exchange the same.
+// The messages between the HTTP thread and the main thread, and between a host's supervisor and its shards.
 
 import type { TlsOptions } from 'node:tls'
 import type {

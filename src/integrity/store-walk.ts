@@ -104,7 +104,7 @@ export class StoreWalk {
     return this.#audit === undefined && (this.#pages >= this.#stepEndPages || this.#stepHasFinding)
   }
 
-  /** Follows LMDB's own tree, which verifies each of its pages. */
+  /** Lists the keys through LMDB's own tree, so that LMDB verifies each page of the tree. */
   #listing(table: Table): Step {
     let last: Buffer | undefined
     let count = 0

@@ -1,4 +1,4 @@
-// Verifies a store in a child process, because a page that is corrupt or unreadable can crash whoever reads it.
+// Verifies a store in a child process, because a corrupt or unreadable page can crash the process that reads it.
 
 import { StringDecoder } from 'node:string_decoder'
 import { ChildFailure, childOutput } from '../runtime/child-process.js'

@@ -196,8 +196,8 @@ export class Connection implements Transport, SocketHandler, Sender {
   }
 
   /**
-   * The kernel keeps what had arrived before the connection broke. The reactor would report only the error, so the rest
-   * is read here, a buffer in each iteration.
+   * Reads the input that arrived before the connection broke, one buffer per event-loop iteration. The kernel keeps
+   * that input, but the reactor would report only the error.
    */
   #receiveRest(): void {
     if (this.#ending || this.#inputEnded || this.#isFull) return

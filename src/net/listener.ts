@@ -281,7 +281,7 @@ export class Listener implements ConnectionHost {
       return this.#open({ fd, address, localAddress: address, unix: true })
     }
     tuneSocket(fd, this.#policy.keepAliveS)
-    // Asked for once: each question is a system call.
+    // The addresses are looked up only once, because each lookup is a system call.
     const accepted = { fd, address: socketAddress(fd, 'peer'), localAddress: socketAddress(fd, 'own'), unix: false }
     if (kind === 'plain') this.#open(accepted)
     else this.#beginHandshake(accepted, this.#tls!)

@@ -8,7 +8,7 @@ import type { LinkParts } from './parts.js'
 const LINE_BYTES_MAX = 4096
 const LINE_FEED = 10
 
-/** The other end has closed the connection in order. */
+/** The other end has closed the connection cleanly. */
 export class ClosedError extends Error {}
 
 /** One read at a time. Each rejects once the connection has ended, and its result is valid until the next. */

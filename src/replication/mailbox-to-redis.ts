@@ -38,7 +38,7 @@ export function mailboxCommands(effect: Effect, copyKey: CopyKey): Command[] {
   return [...state, ...adds, ['XTRIM', key, 'MINID', formatId(stream.firstId)], ...expiry]
 }
 
-/** None for a group that had expired, whose entries of an earlier append may still lie behind an active day. */
+/** Returns no entries if the group's day has expired, even if the stream still has them from an earlier append. */
 function storedEntries({ request, db }: Effect): readonly EventEntry[] {
   const [{ stateKey, epoch, day, entries }] = parseAppend(new Args(request)).groups
   const state = new MailboxState(db.findEvenExpired(stateKey)?.value as HashValue | undefined, epoch)

@@ -74,7 +74,7 @@ export class PrimaryLink {
     this.#handover = handover
   }
 
-  /** How the primary has turned the link down since it was last up. */
+  /** How the primary has refused connections since the link was last up. */
   get refusal(): Refusal | undefined {
     return this.#refusals.refusal
   }

@@ -62,7 +62,7 @@ export async function fullSync(
 /**
  * Writes a file durably.
  * @param totalBytes -1 when unknown
- * @param holeBytes of the original; if it has any, the copy gets holes too
+ * @param holeBytes the size of the original's holes; unless it is 0, the copy is sparse too
  */
 export async function receiveFile(
   { transfer }: ReceiverHost,

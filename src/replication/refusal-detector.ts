@@ -1,4 +1,4 @@
-// Tells from a link's failed connections that its primary no longer listens, as after the end of its process.
+// Detects from a link's failed connections that the primary no longer listens, as when its process has ended.
 
 import { ClosedError } from './link-socket.js'
 
@@ -8,7 +8,7 @@ export type Refusal = 'refused' | 'dropped'
 const RESET_CODES: readonly (string | undefined)[] = ['ECONNRESET', 'EPIPE']
 
 export class RefusalDetector {
-  /** Set only if the primary has accepted the link before, and until it does so again. */
+  /** Set only if the primary has accepted the link before. Cleared when the primary accepts the link again. */
   refusal: Refusal | undefined
   #wasAccepted = false
   #wasDropped = false
@@ -24,7 +24,7 @@ export class RefusalDetector {
     if (!this.#wasAccepted) return
     const isDropped = !hasReceived && (error instanceof ClosedError || RESET_CODES.includes(error.code))
     if (error.code === 'ECONNREFUSED') this.refusal = 'refused'
-    // A single drop may be only a reset.
+    // A single drop may be an ordinary connection reset, so two in a row are needed.
     else if (isDropped && this.#wasDropped) this.refusal ??= 'dropped'
     this.#wasDropped = isDropped
   }

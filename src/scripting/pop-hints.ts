@@ -2,7 +2,7 @@
 // the script runs. A job library pops an ID and then reads `job:<ID>`. By then the script has written and cannot be
 // retried, so a cold record would block the main thread.
 //
-// A hint only causes reads, so a wrong one changes no result.
+// A hint only causes reads, so a wrong hint changes no result.
 
 import { unlessCorrupt } from '../base/errors.js'
 import { keysOf } from '../commands/table/table.js'
@@ -19,7 +19,7 @@ import { ZsetValue } from '../types/zset/zset-value.js'
 const HINTS_MAX = 8
 const KEYS_MAX = 32
 const NAME_BYTES_MAX = 1024
-/** A script that teaches nothing is watched ever more rarely, down to once in so many runs that block. */
+/** A script that yields no new hint is watched ever more rarely, down to once in this many runs that block. */
 const PAUSE_MAX = 1024
 const WORD_CHARACTER = /[0-9A-Za-z]/
 
@@ -31,7 +31,7 @@ interface End {
 
 /** The derived key is the collection's name without its last words, then `prefix`, the member and `suffix`. */
 interface Hint extends End {
-  /** Infinity if the two names begin differently. */
+  /** How many words to drop from the collection's name. Infinity if the derived key shares no prefix with that name. */
   readonly droppedWords: number
   readonly prefix: string
   readonly suffix: string
@@ -44,7 +44,7 @@ interface Candidate extends End {
 
 interface ScriptHints {
   readonly hints: Hint[]
-  /** Runs that must still block before the next one is watched, and how many that were last time. */
+  /** `runsToSkip` more runs must block before a run is watched. `pause` is the value that the countdown began with. */
   runsToSkip: number
   pause: number
 }
@@ -58,7 +58,7 @@ export interface DeclaredKeys {
 }
 
 export class PopHints {
-  /** Only scripts that have read from the store after a write. */
+  /** Has an entry only for a script that has read from the store after a write. */
   readonly #scripts = new WeakMap<object, ScriptHints>()
   /** Set while a run is watched. */
   #lesson: { readonly script: ScriptHints; readonly candidates: readonly Candidate[] } | undefined
@@ -67,7 +67,7 @@ export class PopHints {
     return this.#lesson !== undefined
   }
 
-  /** Before a run that can still wait. @throws PageMiss, CorruptionError */
+  /** Requests the hinted records. Call before a run that can still be suspended. @throws PageMiss, CorruptionError */
   request(code: object, keys: DeclaredKeys): PageMiss | undefined {
     const script = this.#scripts.get(code)
     if (script === undefined) return undefined
@@ -86,7 +86,7 @@ export class PopHints {
     return undefined
   }
 
-  /** Before a command of a run that is watched. */
+  /** Learns hints from a command's keys. Call before each command of a watched run. */
   observe(db: Database, command: CommandEntry, request: Request): void {
     const { script, candidates } = this.#lesson!
     for (const at of (keysOf(command.spec, request) ?? []).slice(0, KEYS_MAX)) {
@@ -101,7 +101,7 @@ export class PopHints {
     }
   }
 
-  /** After a run. @param hasBlocked whether the run has read from the store when it could no longer be retried */
+  /** Call after a run. @param hasBlocked whether the run read from the store when it could no longer be retried */
   ended(code: object, hasBlocked: boolean): void {
     const watched = this.#lesson?.script
     this.#lesson = undefined
@@ -120,7 +120,7 @@ function collectionAt(keys: DeclaredKeys, index: number): { key: string; value: 
   return value instanceof ListValue || value instanceof ZsetValue ? { key, value } : undefined
 }
 
-/** The members at both ends of each declared collection. A single member would not tell the ends apart. */
+/** The members at both ends of each declared collection. Skips a collection with one member, whose ends coincide. */
 function candidatesOf(keys: DeclaredKeys): Candidate[] {
   const candidates: Candidate[] = []
   for (let keyIndex = 0; keyIndex < Math.min(keys.count, KEYS_MAX); keyIndex++) {
@@ -135,7 +135,7 @@ function candidatesOf(keys: DeclaredKeys): Candidate[] {
   return candidates
 }
 
-/** Undefined unless the member stands in `name` as a whole word. */
+/** Undefined unless the member occurs in `name` as a whole word. */
 function hintFor(name: string, { keyIndex, isLast, key, member }: Candidate): Hint | undefined {
   let at = member === '' ? -1 : name.lastIndexOf(member)
   while (at >= 0 && !(isBoundary(name, at) && isBoundary(name, at + member.length))) {

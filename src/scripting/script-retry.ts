@@ -29,7 +29,7 @@ export class ScriptRetry {
   readonly #calledUs: number[] = []
   #calls = 0
   #runs = 1
-  /** A command that reads registers the script's keys for invalidation messages. */
+  /** The client uses tracking, so a read registers the script's keys for invalidation and rules out an abort. */
   #isTracked = false
 
   constructor(runner: RetryRunner, clock: Clock) {
@@ -58,14 +58,14 @@ export class ScriptRetry {
       misses.kept = undefined
       const outcome = runner.callUntimed(command, session, request)
       if (!(outcome instanceof PageMiss)) {
-        // An error is in the statistics.
+        // A failed command is already counted in the statistics, so the run must not be repeated.
         if (outcome || this.#isTracked) this.forbid()
         return outcome
       }
       if (outcome.rows.length > 0 && this.#mayAbort) return void (this.miss = outcome)
       lookups.rollBackCall()
     }
-    // The command may show the statistics, or publish a message that belongs behind the held events.
+    // The command may show the statistics, or publish a message that must follow the held events.
     this.forbid()
     this.#countHeld()
     lookups.publish()
@@ -80,7 +80,7 @@ export class ScriptRetry {
     this.#calledUs[this.#calls++] = us
   }
 
-  /** After the run. If that was aborted, the script's command is suspended, and must return. */
+  /** Call after the run. After 'aborted', the script's command is suspended and must return. */
   end(): 'complete' | 'aborted' {
     const { miss } = this
     if (miss === undefined) {

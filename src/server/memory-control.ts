@@ -218,7 +218,7 @@ export class MemoryControl {
       used_memory_peak_time: Math.floor(this.#peak.atMs / 1000),
       total_eviction_exceeded_time: guard.exceededTotalMs,
       current_eviction_exceeded_time: guard.exceededNowMs,
-      // A bare INFO may reuse an older breakdown, but these are not measurements.
+      // A bare INFO may reuse an older breakdown, but the budget's fields need no measuring and are always current.
       ...this.#budgetFields(),
     }
   }

@@ -52,7 +52,7 @@ export interface ServerOptions extends StoreOverrides {
   readonly clock?: Clock
   /** memory-budget applies to the measured memory of the whole process, not only to the server's estimates. */
   readonly measuresProcess?: boolean
-  /** Brings the requests of http-port, on which another process listens. */
+  /** Carries the requests of http-port when another process listens on that port. */
   readonly httpLink?: HttpLink
   /** Called when clients can connect. Loading begins when its result has settled. */
   readonly onListening?: (server: MillraceServer) => void | Promise<void>

@@ -1,4 +1,4 @@
-// `millrace compact`: rewrites the store of a stopped server without its free pages, in today's format. The copy is
+// `millrace compact`: rewrites the store of a stopped server without its free pages, in the current format. The copy is
 // synced and compared with the original before one rename puts it in place, so a crash leaves the old file or the new.
 
 import { existsSync, fsyncSync, rmSync, statSync } from 'node:fs'

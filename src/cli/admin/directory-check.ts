@@ -65,7 +65,7 @@ export async function checkDirectory(folder: string, output: ToolOutput, clock: 
   }
 }
 
-/** Only sound trees can show that the list names no page in use. */
+/** Checking that no page on the free list is in use needs intact trees. Otherwise the list is only read. */
 function checkFreeList(environment: Environment, store: string, areTreesSound: boolean): Finding[] {
   const path = join(store, STORE_FILE)
   // The transaction keeps a server from reusing the pages of this checkpoint and of all later ones.

@@ -16,7 +16,10 @@ import type { CopyReport } from './directory-copy.js'
 
 const MOVING = 'Slots are moving between the shards, and no backup was made. Try again after the rebalance.'
 
-/** A slot that moved from a shard not yet copied to one already copied would be in neither copy. @throws UsageError */
+/**
+ * Fails if slots move meanwhile, since a slot that moves to a shard that was already copied would be in neither copy.
+ * @throws UsageError
+ */
 export async function backUpHost(from: string, to: string, output: ToolOutput): Promise<CopyReport[]> {
   const before = settledSlots(from)
   const gaps = gapsOf(from, before)
@@ -27,7 +30,7 @@ export async function backUpHost(from: string, to: string, output: ToolOutput): 
   return reports
 }
 
-/** What a backup lacks of the cluster. A host that has joined others may lack it by design, so it is no error. */
+/** Warnings about data that the backup lacks. They are not errors, since other hosts may hold that data. */
 function gapsOf(dir: string, slots: readonly number[][]): string[] {
   const gaps = shardsOf(dir).flatMap((name, index) => {
     const { isNew, id, incarnation } = new Identity(join(dir, name))
@@ -60,7 +63,7 @@ async function copyHost(from: string, to: string, output: ToolOutput, afterShard
   })
 }
 
-/** The slots of each shard's data. @throws UsageError if one shard has given up a slot that the next has yet to take */
+/** The slots that each shard holds. @throws UsageError while a slot has left one shard and not reached the next */
 function settledSlots(dir: string): number[][] {
   const all = shardsOf(dir).map(name => readEvidence(join(dir, name)))
   const slots = all.map(evidence => slotsIn(evidence?.held?.slots ?? []))

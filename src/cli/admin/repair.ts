@@ -79,7 +79,7 @@ export async function repairDirectory(from: string, to: string, output: ToolOutp
   return done
 }
 
-/** What corrupt pages have cost, one sentence each. @throws UsageError if the server's own rows are among that */
+/** Describes each loss to corrupt pages in a sentence. @throws UsageError if rows of the server's table are lost */
 function lossesOf({ lostRows, unknownLeaves }: RewriteReport, copy: Environment): string[] {
   if (lostRows === undefined ? copy.countOf(Table.Server) === 0 : lostRows[Table.Server] > 0) {
     throw new UsageError('Rows of table meta are lost: without them nothing can be saved. Restore a backup.')

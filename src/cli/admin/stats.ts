@@ -39,7 +39,7 @@ export interface DirectoryStats {
   readonly fileBytes: number
   /** Of the file: free pages, which the next checkpoints use. */
   readonly reclaimableBytes: number
-  /** Of those: holes, whose blocks the file system has back. */
+  /** The part of `reclaimableBytes` that is holes, whose blocks were returned to the file system. */
   readonly returnedBytes: number
   readonly journalBytes: number
   readonly journalSegments: number

@@ -1,4 +1,4 @@
-// Writes the readable rows of a store into a new one, which has no free pages, and today's checksums and seals.
+// Copies the readable rows of a store into a new store, without free pages and with the current checksums and seals.
 
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -23,9 +23,9 @@ const BYTES_PER_TRANSACTION = 32 << 20
 const NODE_BYTES = 32
 
 export interface RewriteReport {
-  /** By table, the rows that lay in corrupt pages. Undefined if LMDB's counts are lost too. */
+  /** The number of rows in corrupt pages, by table. Undefined if LMDB's row counts are lost too. */
   readonly lostRows: readonly number[] | undefined
-  /** As Salvage.unknownLeaves. */
+  /** The number of leaf pages in use whose table could not be determined. */
   readonly unknownLeaves: number
 }
 

@@ -15,17 +15,17 @@ export const ETCD_READY = /ready to serve client requests/
 const LOG_CHARS_MAX = 200_000
 const LOG_LINES_IN_ERROR = 5
 /**
- * etcd refuses to start if a variable and a flag give the same setting. The others hold this process' own settings
- * and passwords, or would let a child tell systemd that the service is ready.
+ * etcd refuses to start if a variable and a flag give the same setting. The other variables hold this process' own
+ * settings and passwords, or would let a child tell systemd that the service is ready.
  */
 const NOT_INHERITED = /^(ETCD_|MILLRACE_DEFAULT_|MILLRACE_(ETCD_)?PASS$|NOTIFY_SOCKET$)/
 
 export interface ProcessOptions {
   readonly cwd?: string
   readonly env?: Readonly<Record<string, string>>
-  /** Keeps the terminal's signals from the child, unless only those would end it with this process. */
+  /** Keeps the terminal's signals from the child. Ignored without setpriv, as the child could outlive this process. */
   readonly detached?: boolean
-  /** Gets each line of its output. */
+  /** Gets each line of the child's output. */
   readonly onLine?: (line: string) => void
   /** Opens a channel for messages. `first` is sent at each start. */
   readonly channel?: { first(): Serializable; receive(message: never): void }
@@ -36,7 +36,7 @@ export function findOnPath(name: string): string | undefined {
   return dirs.map(dir => join(dir, name)).find(path => existsSync(path))
 }
 
-/** Why nothing can listen there; undefined if the port is free. */
+/** Resolves with the error of listening on the port, or with undefined if the port is free. */
 export function listenFault(host: string, port: number): Promise<Error | undefined> {
   return new Promise(done => {
     const probe = createServer().on('error', done)
@@ -44,7 +44,7 @@ export function listenFault(host: string, port: number): Promise<Error | undefin
   })
 }
 
-/** For the member at `index` of `peers`, which are URLs or ports on loopback. */
+/** The arguments for the etcd member at `index` of `peers`. A peer is a URL, or a port on loopback. */
 export function etcdArguments(
   dir: string,
   clientUrl: string,
@@ -69,7 +69,7 @@ export class LocalProcess {
   log = ''
   /** Called when it ends after it was ready, other than by kill(). */
   onCrash: (status: string) => void = () => undefined
-  /** The exit status or signal with which it last ended. */
+  /** The exit status or signal with which the process last ended. */
   ending: number | NodeJS.Signals | undefined
   #child: ChildProcess | undefined
   #closed: Promise<void> = Promise.resolve()
@@ -87,7 +87,7 @@ export class LocalProcess {
     return this.#child?.pid
   }
 
-  /** Resolves when it is not running. */
+  /** Resolves once the process is not running. */
   get closed(): Promise<void> {
     return this.#closed
   }

@@ -8,16 +8,16 @@ import type { FromNode, StartMessage } from '../supervisor-channel.js'
 import { LocalProcess, NODE_READY } from './local-process.js'
 import type { ProcessOptions } from './local-process.js'
 
-/** After serving for this long, a process that ends is restarted as promptly as the first time. */
+/** Once a process has been up for this long, its backoff is reset. */
 const STABLE_US = 60_000_000
-/** etcd loses nothing if it is killed. */
+/** How long etcd may take to stop before it is killed. A kill loses none of its data. */
 const ETCD_STOP_MS = 5000
 
 export interface Supervision extends ProcessOptions {
   /** The pause before a restart doubles from `firstMs` up to `maxMs`. */
   readonly backoff: { readonly firstMs: number; readonly maxMs: number }
   report(message: string): void
-  /** A first start that a signal ends counts as refused too, and is not tried again. */
+  /** Sets `refusesToStart` even when a signal ends the process before its first ready line. */
   readonly mustStart?: boolean
   /** Runs before each start. */
   readonly prepare?: () => void
@@ -25,9 +25,9 @@ export interface Supervision extends ProcessOptions {
 }
 
 export class SupervisedProcess extends LocalProcess {
-  /** It is running, and has said that it is ready. */
+  /** The process is running, and has reported that it is ready. */
   isUp = false
-  /** It has never been ready, and has exited by itself, as with a bad option. */
+  /** The process has never been ready, and has exited by itself, as with a bad option. */
   refusesToStart = false
   readonly #supervision: Supervision
   readonly #stopping = new AbortController()
@@ -38,8 +38,8 @@ export class SupervisedProcess extends LocalProcess {
   }
 
   /**
-   * Starts the process, and again whenever it ends, until stop(). Resolves when it is first ready.
-   * @param givesUp is asked while `refusesToStart`; if it says so, the result rejects with the process' last output
+   * Starts the process, and restarts it whenever it ends, until stop(). Resolves when the process is first ready.
+   * @param givesUp called while `refusesToStart` is set; true rejects the result with the process' last output
    */
   supervise(givesUp: () => boolean = () => true): Promise<void> {
     return new Promise((resolve, reject) => void this.#keepRunning(resolve, givesUp).catch(reject))
@@ -86,7 +86,7 @@ export class SupervisedProcess extends LocalProcess {
 export interface NodeSetup {
   /** Words that tell the nodes apart in the process list. The node does not read them. */
   readonly place: readonly string[]
-  /** Asked at each start. */
+  /** Called at each start. */
   commandLine(): CommandLine
   /** Given if the supervisor listens on http-port for the node. */
   readonly onHttpMessage?: (message: FromNode) => void

@@ -46,7 +46,7 @@ const NO_GATEWAY = /^unexpected HTTP 404 /
 const GATEWAY_REFUSED = /^connection (closed|error)|remote error: tls:/
 const ERROR_LENGTH_MAX = 200
 const SOCKET_URL = /^unix:(?:\/\/)?(.+)$/s
-/** The room in the address of a Unix socket. */
+/** The longest path that fits in the address of a Unix socket. */
 const SOCKET_PATH_BYTES_MAX = 107
 
 export class Gateway {

@@ -66,7 +66,7 @@ export class Proposer {
     const { values, node } = this.#host
     const { suspectedMs } = this.#host.role()
     if (suspectedMs < 0 && !this.#seesCrash(shard)) return undefined
-    // The view has this node's report, so it was read after the suspicion arose.
+    // A view that includes this node's report was read after the suspicion arose.
     const reports = reportsOf(node.topology, shard)
     if (!reports.some(({ id, suspects }) => id === node.id && suspects)) return undefined
     const waitMs = nodeTimeoutMs(values) * patience(shard, reports)

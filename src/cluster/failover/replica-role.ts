@@ -10,7 +10,7 @@ import type { Availability, Role } from './role.js'
 const NOT_CONFIRMED = "CLUSTERDOWN This replica's data is not confirmed by its primary"
 /** A primary that is preparing a full sync sends one keep-alive a second. */
 const RECONNECT_MS_MIN = 2000
-/** A proxy drops connections for reasons of its own too, so that must last for this part of the timeout. */
+/** Dropped connections count as a refusal only after this share of the node timeout: a proxy may drop some anyway. */
 const DROPPED_SHARE = 1 / 10
 /** After a rebuild that did not help, the replica follows its primary for a time that doubles. */
 const REBUILD_PAUSE_MS_MIN = 10_000

@@ -15,7 +15,7 @@ export interface Role {
   readonly abortError?: string
   /** For how long the node has been without a primary, beyond what it tolerates; negative until then. */
   readonly suspectedMs: number
-  /** The node has followed its primary in this epoch, and is now refused by it. */
+  /** The node has followed its primary in this epoch, and the primary now refuses its connections. */
   readonly isRefused?: boolean
   /** The journal has records that some member of the in-sync set may lack. */
   readonly hasUnconfirmed: boolean

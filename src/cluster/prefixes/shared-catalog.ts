@@ -49,7 +49,7 @@ export class SharedCatalog implements SharedPrefixes {
     this.#parts = parts
     parts.node.onChange(() => {
       const { role, topology } = parts.node
-      // A new primary may have missed changes of any age, so its clients and timers wait for the load.
+      // A new primary may have missed any number of changes, so its clients and timers wait for the definitions.
       if (role === 'primary' && !this.#wasPrimary && !this.#isSettled && !this.#isAheadOf(topology)) {
         this.#releaseSlots ??= router.hold(Array.from({ length: SLOT_COUNT }).keys())
       }
@@ -82,7 +82,7 @@ export class SharedCatalog implements SharedPrefixes {
       const hasRead = await new PeerLink(this.#parts, primary).refreshAndClose()
       if (hasRead || topology.rangesOf(id).length === 0) return
       if (mustReachAll()) await this.#sendTo(primary, catalogIn(topology)!)
-      // Until its last read of etcd is too old, that primary may remove entries by the earlier definitions.
+      // That primary may remove entries under the old definitions until its last read of etcd expires.
       while (performance.now() < checksEndMs) await sleep(Math.max(checksEndMs - performance.now(), 1))
     })
     const settling = this.settled().catch((error: Error) => mustReachAll() && unreached(error))

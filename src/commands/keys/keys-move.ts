@@ -193,7 +193,7 @@ const copy = defineCommand({
 
 export const moveCommands: readonly CommandSpec<never>[] = [renameRow, renamenx, move, copy]
 
-/** The pass that follows a step of the clock may be beyond the new key. */
+/** Reports a stream's new key to the pass that corrects deadlines after a clock step, which may be past that key. */
 function noteArrival(ctx: CommandContext, db: Database, { type, name }: KeyEntry): void {
   if (type === 'stream' && !ctx.replaying) ctx.server.timers?.steps.noteArrival(db.generationNumber, name)
 }

@@ -1,6 +1,6 @@
 // The dispatch ids that a shard knows (docs/format/mailbox.md). MBMATERIALIZE adds ids to the hash of the current
 // period, and the library's scripts delete a period as a whole, so no index by offset is needed. The two sorted sets
-// have the ids that scripts have claimed, and those of earlier logs. lua/mailbox/_periods.lua has the same rules.
+// have the ids that scripts have claimed, and the ids of earlier logs. lua/mailbox/_periods.lua has the same rules.
 
 import type { HashValue } from '../../types/hash/hash-value.js'
 import type { ZsetValue } from '../../types/zset/zset-value.js'
@@ -27,11 +27,11 @@ export class DispatchIds {
   readonly #hasPeriods: boolean
   /** The index of the hash that takes new ids. */
   readonly #current: number
-  /** Ids at or below this offset have left the window, although their period is still there. */
+  /** Ids at or below this offset have left the deduplication window, although their period still exists. */
   readonly #forgotten: number
   readonly #watermark: number
 
-  /** @param watermark ids above it do not count: they were added before the watermarks were restored from a copy */
+  /** @param watermark ids above this offset are ignored: they predate a restore of the watermarks from a copy */
   constructor(ctx: CommandContext, keys: DispatchKeys, watermark: number) {
     const periods = hashToWrite(ctx, keys.periods)
     this.#ctx = ctx
@@ -47,7 +47,7 @@ export class DispatchIds {
 
   /** Whether a record at another offset has had this id. @throws PageMiss, CorruptionError */
   isDuplicate(id: string, offset: number): boolean {
-    // The hashes come first, so that the page which add() changes has been read.
+    // The hashes are searched first, so that the page that add() will change is loaded.
     for (const hash of this.#hashes) {
       const seen = Number(hash && textOf(hash, id))
       if (seen > this.#forgotten && seen <= this.#watermark) return true
@@ -56,7 +56,7 @@ export class DispatchIds {
     return claimed === undefined ? this.#earlier?.scoreOf(id) !== undefined : claimed !== offset
   }
 
-  /** @param offsets of each id, in decimal */
+  /** @param offsets the log offset of each id, in decimal */
   add(offsets: ReadonlyMap<string, string>, epoch: number): void {
     if (offsets.size === 0) return
     if (!this.#hasPeriods)

@@ -15,7 +15,7 @@ const record = Buffer.alloc(LANE.BYTES)
 
 export class Watermarks {
   readonly epoch: number
-  /** One for each lane, or one for all lanes. */
+  /** The watermark of each lane, or a single watermark for all lanes. */
   readonly #offsets: number[] = []
   readonly #blob: string
 
@@ -48,11 +48,11 @@ export class Watermarks {
   /** Whether all lanes have the same watermark and floor. */
   get isUniform(): boolean {
     const blob = this.#blob
-    // Each record equals the next exactly if the blob equals itself shifted by a record.
+    // All lane records are equal exactly if the blob equals itself shifted by one record.
     return blob.length === LANE.BYTES || blob.endsWith(blob.slice(0, -LANE.BYTES))
   }
 
-  /** The fields that change when uniform lanes pass the records from offset `first` to `last`. */
+  /** The fields to write when uniform lanes advance over the log records from offset `first` to `last`. */
   fieldsAfter(first: number, last: number): [field: string, value: string][] {
     assert(this.isUniform && first > this.offsetOf(0), 'all lanes advance from one watermark')
     const floor = this.offsetOf(0) === NO_OFFSET ? first : numberAt(this.#blob, LANE.FLOOR)

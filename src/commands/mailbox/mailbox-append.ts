@@ -55,7 +55,7 @@ export interface Append extends Groups {
   readonly stopsAtRefusal: boolean
 }
 
-/** `numkeys` and its keys: an even number of `leading` ones, and then a state and a stream for each group. */
+/** Takes `numkeys` and the keys: `leading` keys (an even number), then a state and a stream for each group. */
 export function takeKeys(a: Args, leading: number): string[] {
   const count = takeBetween(a, 'numkeys', leading + 2, leading + 2 * GROUPS_MAX)
   if (count % 2 === 1) throw new ReplyError('ERR numkeys must be even: each group has a state and a stream')
@@ -174,7 +174,7 @@ export function preloadGroups(db: Database, { groups }: Groups): void {
   })
 }
 
-/** Journals the group if it has changed its mailbox. Returns a refusal instead of throwing it. */
+/** Appends a group, and journals it if the mailbox has changed. Returns a refusal instead of throwing it. */
 export function writeGroup(ctx: CommandContext, batch: Groups, group: Group): Outcome | ReplyError {
   let outcome: Outcome
   try {

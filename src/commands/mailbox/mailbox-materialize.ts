@@ -1,7 +1,7 @@
 // MBMATERIALIZE: the step of a shard's owner for records with one recipient each. It checks the fence, drops
-// duplicates, appends the groups and advances all lanes. The journal has MBAPPEND and HSET in its place.
+// duplicates, appends the groups and advances all lanes. It is journaled as MBAPPEND and HSET.
 //
-// Invariant: the watermark passes only records that are whole, and moves after their groups and ids are written.
+// Invariant: the watermark moves past a record only after the record's whole group and its dispatch id are written.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { hashToWrite } from '../hash/hash-store.js'
@@ -33,9 +33,9 @@ interface Batch extends Groups {
   readonly watermarksKey: string
   readonly dispatchKeys: DispatchKeys
   readonly epoch: number
-  /** The watermark that the first record expects. Each later record expects the offset of the one before. */
+  /** The watermark that the first record expects. Each later record expects the offset of its predecessor. */
   readonly previous: number
-  /** One for each group. */
+  /** The dispatch id of each group. */
   readonly dispatchIds: readonly string[]
 }
 
@@ -93,7 +93,7 @@ function run(ctx: CommandContext, batch: Batch): void {
     else if (!isUniform) outcomes.push('diverged')
     else if (reached !== (i === 0 ? batch.previous : groups[i - 1].offset)) outcomes.push('gap')
     else {
-      // A write that corrupt data interrupt must quarantine its mailbox, and not the keys of the whole shard.
+      // If corruption interrupts the write, only this mailbox must be quarantined, not the keys of the whole shard.
       const outcome =
         isKnown[i] || added.has(id) ? 'duplicate' : ctx.db.fenced(group.streamKey, () => writeGroup(ctx, batch, group))
       outcomes.push(outcome)

@@ -114,7 +114,7 @@ export const mbrange = defineCommand<Scan & { readonly upTo: number }>({
   },
 })
 
-/** The lowest watermark that gives a reader something to tell, when it has had all up to `covered`. */
+/** The lowest watermark at which a reader that has read up to offset `covered` gets a reply. */
 function awaitedOffset({ state, stream, nowS }: Mailbox, { place, after }: Scan, covered: number): number {
   if (state.isRebuilding || after < Math.max(state.gapAt(nowS), state.trim)) return covered + 1
   if (stream === undefined || state.highest <= covered) return Infinity
@@ -122,10 +122,10 @@ function awaitedOffset({ state, stream, nowS }: Mailbox, { place, after }: Scan,
   return rank < stream.length ? offsetOf(stream.idAtRank(rank)) : Infinity
 }
 
-/** Every record changes the shard's watermarks, and a reader needs only the change that passes its next event. */
+/** Wakes a reader only when its lane's watermark reaches its next event, since every record changes the watermarks. */
 class LaneThreshold implements Threshold {
   readonly key: string
-  /** A lane in an epoch. */
+  /** Identifies the epoch and the lane. */
   readonly gauge: number
   level = Infinity
 
@@ -134,7 +134,7 @@ class LaneThreshold implements Threshold {
     this.gauge = place.epoch * LANES + lane
   }
 
-  /** Another epoch, or watermarks that cannot be read, end every wait. */
+  /** A change of epoch, or unreadable watermarks, wake every reader. */
   gaugesIn(db: Database): Gauges {
     try {
       const entry = db.findEvenExpired(this.key)

@@ -27,7 +27,7 @@ const DAYS_BYTES_MAX = DAYS.DAYS + (SPAN_DAYS_MAX + 1) * DAY.BYTES
 const SEQ_DIGITS = 16
 const EPOCH_DIGITS = 4
 const HEX = Buffer.from('0123456789abcdef')
-/** A field is encoded here, and copied by the hash that takes it. */
+/** The buffer in which a field's value is encoded. The hash copies the value. */
 const scratch = Buffer.alloc(DAYS_BYTES_MAX)
 
 export interface Day {
@@ -68,7 +68,7 @@ export class MailboxState {
     this.highest = this.#readOffset(hash, FIELD.highest)
     const days = textOf(hash, FIELD.days)
     if (days !== undefined) this.#readDays(days)
-    // Most states have no further field, and each lookup of a missing one passes all the others.
+    // Most states have only these three fields, and a lookup of a missing field scans the whole hash.
     if (hash.count === 3 && days !== undefined && this.highest !== NO_OFFSET) return
     this.gap = this.#storedGap = this.#readOffset(hash, FIELD.gap)
     this.trim = this.#storedTrim = this.#readOffset(hash, FIELD.trim)

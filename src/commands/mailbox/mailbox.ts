@@ -1,8 +1,8 @@
 // A mailbox while one command uses it: its state and its stream.
 //
 // Invariants, checked when it is opened: the stream has no ID above the highest offset. Unless all its days have
-// expired, it also has the length that the state says, and reaches the last group of each day. So an entry that another
-// command adds or deletes, or a key from another time, is reported as corruption.
+// expired, the stream also has the length that the state says, and reaches the last group of each day. So an entry that
+// another command adds or deletes, or a key restored from another point in time, is reported as corruption.
 // Entries of an expired day stay while an active day has earlier ones. They lie below the gap boundary, so no scan
 // returns them.
 
@@ -46,7 +46,7 @@ export class Mailbox {
     if (!hasExpired && length !== state.entries) {
       throw corrupt(`the stream has ${length} entries instead of ${state.entries}`)
     }
-    // The journal of an earlier release may have acknowledged writes that passed fewer checks.
+    // Replay skips some checks, since an earlier release may have journaled writes that fail them.
     const { replaying } = this.ctx
     if (hasExpired && replaying) return
     const lastId = stream?.lastId ?? ID_MIN
@@ -123,7 +123,7 @@ export class Mailbox {
     if (stream !== undefined && state.days.length > 0) this.setExpiry()
   }
 
-  /** Has the stream expire with its last day. Returns that time in Unix ms, or undefined if it was set already. */
+  /** Sets the stream to expire with its last day. Returns the expiry in Unix ms, or undefined if it is unchanged. */
   setExpiry(): number | undefined {
     const { db } = this.ctx
     let lastS = 0

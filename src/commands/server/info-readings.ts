@@ -12,7 +12,7 @@ const samples = new WeakMap<Server, Map<Sampler<unknown>, { readonly atUs: numbe
 export class Readings {
   /** Values that other parts of the server give for single fields. */
   readonly corrections: ReadonlyMap<string, string | number>
-  /** When the oldest of these readings is too old for a bare INFO, on the monotonic clock. */
+  /** When the oldest of these readings becomes too old for a bare INFO, on the monotonic clock. */
   validUntilUs: number
   readonly #server: Server
   readonly #isBare: boolean

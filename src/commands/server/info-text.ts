@@ -1,13 +1,13 @@
-// Prints the fields of INFO, and keeps the text of those whose values have not changed.
+// Prints the fields of INFO, and caches the text of the fields whose values have not changed.
 
 export type Value = string | number
-/** Is read for every reply, even if the text around it is reused. */
+/** A value that is read for every reply, even if the text around it is reused. */
 export type LiveValue = () => Value
 export type Fields = Record<string, Value | LiveValue>
-/** Text, and the live values within it. */
+/** A section is printed as a list of pieces: fixed text, with live values in between. */
 export type Piece = string | LiveValue
 
-/** Prints one section. Most lines stay the same, and making a line costs more than comparing its value. */
+/** Prints one section, and reuses unchanged lines: formatting a line costs more than comparing its value. */
 export class SectionPrinter {
   readonly #heading: string
   readonly #spell: (name: string) => string
@@ -24,13 +24,13 @@ export class SectionPrinter {
     this.#spell = spell
   }
 
-  /** @param corrections values that replace those of the fields with the same names */
+  /** @param corrections values that override the fields with the same names */
   print(parts: readonly Fields[], corrections?: ReadonlyMap<string, Value>): Piece[] {
     const live: LiveValue[] = []
     let at = 0
     let isSame = this.#runs.length > 0
     for (const part of parts) {
-      // Taking the values at once spares a lookup by name for each.
+      // Object.values() saves a lookup by name for each field.
       const names = Object.keys(part)
       const values = Object.values(part)
       for (let i = 0; i < names.length; i++, at++) {

@@ -28,7 +28,7 @@ interface Section {
   readonly name: string
   /** It is printed without being asked for. */
   readonly usual: boolean
-  /** Whether the whole section is read for every reply. It must then need neither readings nor corrections. */
+  /** Whether the whole section is read for every reply. A live section must not use readings or corrections. */
   isLive?(server: Server): boolean
   /** In parts, because joining large objects costs more than printing them. */
   fields(server: Server, readings: Readings): Fields | Fields[]
@@ -55,7 +55,7 @@ const SECTIONS: readonly Section[] = [
   { name: 'Keyspace', usual: true, fields: keyspaceFields },
 ]
 
-/** A client can learn the state of a link from the server at its other end. */
+/** A server with peers must not report a cached state of its links, since a client can also ask the peer. */
 function hasPeers({ replication, cluster }: Server): boolean {
   return replication.isReplica || cluster !== undefined || (replication.replicaLags?.().length ?? 0) > 0
 }
@@ -116,7 +116,7 @@ export function infoText(server: Server, asked: readonly string[]): string {
 
 interface KeptText {
   readonly activity: number
-  /** These two change without activity, and a PING tells a client of the change. */
+  /** `loading` and `writeFault` change without activity, and a client can see such a change with PING. */
   readonly loading: boolean
   readonly writeFault: string | undefined
   readonly untilUs: number

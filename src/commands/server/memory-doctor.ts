@@ -27,7 +27,7 @@ export interface DoctorFigures {
   readonly retiredObjects: number
   readonly fileBytes: number
   readonly reclaimableBytes: number
-  /** Of those, the ones that take no disk space. */
+  /** The part of `reclaimableBytes` that takes no disk space. */
   readonly returnedBytes?: number
   readonly corruptRows: number
 }

@@ -18,16 +18,16 @@ export interface Attempt {
   readonly flags: number
 }
 
-/** By the slices of single entries. An entry that is missing here has its first attempt, without flags. */
+/** Keyed by each entry's own slice. An entry that is not in the map is on its first attempt, without flags. */
 export type Attempts = ReadonlyMap<WireSlice, Attempt>
 
 const FIRST: Attempt = { number: 1, flags: 0 }
-/** FIRST in RESP, and the digit in the head of an entry that has it. */
+/** FIRST encoded in RESP. FOUR is the digit of the array length in an entry that has such a tail. */
 const FIRST_TAIL = Buffer.from(':1\r\n:0\r\n')
 const FOUR = 52
 const NO_ATTEMPTS: Attempts = new Map()
 
-/** Before the entries are delivered. @param planned `row` is undefined for an entry that is not pending yet */
+/** Call before the entries are delivered. In `planned`, `row` is undefined for an entry that is not pending yet. */
 export function attemptsOf(
   delivery: GroupDelivery,
   planned: readonly { readonly entry: WireSlice; readonly row: Pending | undefined }[],
@@ -69,7 +69,7 @@ export function longNumberedReply(stream: Stream, { from, to }: RankRange): Long
   })
 }
 
-/** As writeNumbered(), for the run of new entries that most reads return. It spreads them out within one copy. */
+/** A fast path of writeNumbered() for a run of new entries: copies the run once, and inserts the tails in place. */
 function writeFirstAttempts(reply: Reply, { bytes, from, to, entries }: WireSlice): void {
   const spread = Buffer.allocUnsafe(to - from + entries * FIRST_TAIL.length)
   let source = entries * FIRST_TAIL.length

@@ -1,5 +1,5 @@
-// What the policies of a stream do in the command that acknowledges its entries, so that no timer has to run for them.
-// Only a primary decides to trim. Replay and replicas find the trim among the command's effects.
+// Applies a stream's policies inside the command that acknowledges its entries, so that no timer has to run. Only a
+// primary decides to trim. Replay and replicas find the trim among the command's effects.
 
 import { groupDueMs, streamDueMs } from '../../types/stream/policy/due-time.js'
 import { hasRetention } from '../../types/stream/policy/retention.js'
@@ -8,14 +8,14 @@ import type { CommandContext } from '../table/context.js'
 import { awaitsCheck } from './prefix/unchecked.js'
 import { trimFinished } from './stream-retention.js'
 
-/** A stream with more entries than these and the acknowledged ones is trimmed in batches, by its timer. */
+/** A stream with more entries than this, besides the ones just acknowledged, is trimmed in batches by its timer. */
 const OTHER_ENTRIES_MAX = 256
-/** A trim asks every group what it needs. */
+/** A stream with more groups is left to its timer, because a trim must check every group. */
 const GROUPS_MAX = 8
 
 /**
- * As the last change of a command, after its reply.
- * @param count the entries that the group has finished; 0 if the caller has not counted them
+ * Call as the last change of a command, after its reply.
+ * @param count how many entries the group has just finished; 0 if the caller has not counted them
  */
 export function afterAcknowledgement(
   ctx: CommandContext,
@@ -34,7 +34,7 @@ export function afterAcknowledgement(
 
 /**
  * Whether the stream's timer could trim it now, without an adoption first. No timer runs inside a transaction or a
- * script, or between the readers that one write has woken, so those can rely on finding the entries.
+ * script, or between the readers that one write has woken, so a trim must not happen there either.
  */
 function mayTrim(ctx: CommandContext, key: string): boolean {
   const { db, server, mayBlock } = ctx
@@ -42,7 +42,7 @@ function mayTrim(ctx: CommandContext, key: string): boolean {
   return db.prefixes?.mayBeOutdated(key) !== true && !awaitsCheck(ctx, key)
 }
 
-/** Of a paged stream and its group. It reads no page of theirs. */
+/** Cancels the timers of a paged stream and of its group if they have no work left. Reads no pages. */
 function cancelIdleTimers(stream: StreamValue, group: StreamGroup, nowMs: number): void {
   const { delivery } = group
   if (delivery?.record.hasTimer === true && group.pendingCount === 0 && !delivery.isIndexed) {

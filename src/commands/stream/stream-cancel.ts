@@ -1,4 +1,4 @@
-// XCANCEL ends entries for one group, and XSTATUS tells where entries stand in it. XCANCEL is journaled as an outcome.
+// XCANCEL ends entries for one group, and XSTATUS reports their state in a group. XCANCEL is journaled as an outcome.
 
 import { ReplyError } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
@@ -43,7 +43,7 @@ function parseEntries(a: Args): GroupEntries {
   return { ...names, ids: idsOfBlock(a, block) }
 }
 
-/** The settings of a group that a prefix gives the key, also before its stream is adopted and after IDLETTL. */
+/** The group's settings from the key's prefixes, even if the stream is not adopted yet or IDLETTL has deleted it. */
 function prefixPolicyOf(ctx: CommandContext, { key, group }: GroupEntries, stream?: StreamValue) {
   return ctx.db.prefixes?.profileOf(key, stream && letterOriginsOf(stream))?.groups.get(group) as
     GroupPolicy | undefined
@@ -91,12 +91,12 @@ function preloadCancel(found: FoundGroup, ids: readonly StreamId[]): void {
   preloadStatus(found, ids)
   preloadPending(group, ids)
   stream.rows.misses.readFirst(ids.length, i => group.delivery?.scheduler.preloadRemoval(ids[i]))
-  // Moving the group past cancelled entries reads both places.
+  // Preloads the first entry and the first undelivered entry, which moving the group past cancelled entries reads.
   void stream.firstId
   group.firstUndeliveredId()
 }
 
-/** Whether the group has yet to reach the stream's entry. A pending entry is ahead after XGROUP SETID or a redrive. */
+/** Whether the group has yet to reach the entry. After XGROUP SETID or a redrive, even a pending ID may be ahead. */
 function isAhead({ stream, group }: FoundGroup, id: StreamId): boolean {
   const entry = compareIds(id, reachOf(group)) > 0 ? stream.get(id) : undefined
   return entry !== undefined && group.delivery?.isShadowed(id, entry) !== true

@@ -100,7 +100,7 @@ function takeWaitMs(a: Args): number {
   return takeInRange(a, 'the wait', 0, TIME_MS_MAX)
 }
 
-/** As the last argument, which earlier releases do not write. */
+/** The wait is an optional last argument, because the journals of earlier releases lack it. */
 function takeOptionalWaitMs(a: Args): number | undefined {
   return a.remaining > 0 ? takeWaitMs(a) : undefined
 }
@@ -129,12 +129,12 @@ function parseScheduled(a: Args, isNamed: boolean, wait: ScheduledWait | undefin
       throw new ReplyError('ERR the token is in use')
     }
     putScheduled(ensureStreamPolicy(ctx, key, stream), { key: token, value })
-    // On a replica this stands for XSCHEDULE.
+    // A replica gets XSCHEDULE in this form, so it sends the event of XSCHEDULE.
     if (ctx.replaying && wait !== undefined && !isNamed) ctx.notify('t', 'xschedule', key)
   }
 }
 
-/** @param isRetimed a step of the clock moves the entry, and not its rule */
+/** @param isRetimed whether the move corrects a clock step, instead of advancing a repeating entry */
 function parseMove(a: Args, isRetimed: boolean): Restore {
   const token = takeToken(a)
   const next = scheduleKey(takeInRange(a, 'the next time', 0, TIME_MS_MAX), sequenceOf(token))

@@ -22,7 +22,7 @@ interface Extend {
   readonly group: string
   readonly consumer: string
   readonly ids: readonly StreamId[]
-  /** Only deliveries with this number are meant. */
+  /** DELIVERY: the command applies only to deliveries with this number. */
   readonly number: Count | undefined
 }
 

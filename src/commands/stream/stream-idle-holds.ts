@@ -1,5 +1,5 @@
-// What keeps an idle stream beyond its IDLETTL, because deleting the stream would lose it: a pause, and the way back
-// for dead letters.
+// Decides whether an idle stream is kept beyond its IDLETTL, because deleting the stream would lose a pause or the
+// ability to redrive its dead letters.
 
 import { unlessCorrupt } from '../../base/errors.js'
 import { PAUSED_UNTIL } from '../../types/stream/delivery/group-delivery.js'
@@ -12,7 +12,7 @@ import type { CommandContext } from '../table/context.js'
 import { waitingLetters } from './delivery/letter-count.js'
 import { profileOf } from './prefix/adoption.js'
 
-/** Reads block. */
+/** Reads cold pages synchronously. */
 export function isHeld(ctx: CommandContext, key: string, stream: StreamValue): boolean {
   if (stream instanceof PackedStream && stream.policies?.isEmpty === true) return false
   const inherited = profileOf(ctx, stream)?.groups
@@ -25,7 +25,7 @@ export function isHeld(ctx: CommandContext, key: string, stream: StreamValue): b
   )
 }
 
-/** The pause of a prefix is not the stream's, and also holds for a new stream. */
+/** Ignores the pause of a prefix, which is not stored in the stream and also applies to a recreated stream. */
 function hasPause({ nowMs, server }: CommandContext, { record, scheduler }: GroupDelivery): boolean {
   // After a step of the clock, a pause that seems to have ended may be about to be corrected.
   const lasts = (untilMs = 0): boolean => untilMs > nowMs || server.timers!.steps.hasSkipped(untilMs, nowMs)
@@ -34,7 +34,7 @@ function hasPause({ nowMs, server }: CommandContext, { record, scheduler }: Grou
   return false
 }
 
-/** Whether letters wait in a stream that the group's prefix, if it has one, does not name. */
+/** Whether the group has letters in a dead-letter stream that a recreated group would not inherit from a prefix. */
 function hasOwnLetters({ db }: CommandContext, key: string, delivery: GroupDelivery, defaults?: GroupPolicy): boolean {
   const target = waitingLetters(delivery) === 0 ? undefined : letterTargetOf(db, key, delivery.policy)
   if (target === undefined || target === letterTargetOf(db, key, inherit({}, defaults))) return false

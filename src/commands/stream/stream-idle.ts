@@ -7,7 +7,7 @@ import { awaitsCheck, CHECK_POLL_MS } from './prefix/unchecked.js'
 import { isHeld } from './stream-idle-holds.js'
 import { EFFECT_FRAMING_BYTES } from './stream-policy.js'
 
-/** A stream that is kept beyond its IDLETTL is looked at again no sooner than this. */
+/** The shortest time between two checks of a stream that is kept beyond its IDLETTL. */
 const HELD_MS_MIN = 1000
 
 /** Before the timer's other work. Returns whether the stream is gone. */
@@ -29,7 +29,7 @@ export function noteIfIdle(ctx: CommandContext, key: string, stream: StreamValue
   const expiryMs = idleExpiryMs(stream)
   if (expiryMs === undefined) mark(ctx, key, stream, ctx.nowMs)
   else if (expiryMs <= ctx.nowMs && isHeld(ctx, key, stream)) {
-    // Nothing tells a stream that its letters were trimmed, so IDLETTL starts again.
+    // A stream is not notified when its letters are trimmed, so IDLETTL restarts and the check is repeated later.
     mark(ctx, key, stream, ctx.nowMs + Math.max(HELD_MS_MIN - stream.limits!.idlettl!, 0))
   }
   return Math.max(idleExpiryMs(stream) ?? Infinity, awaitsCheck(ctx, key) ? ctx.nowMs + CHECK_POLL_MS : 0)

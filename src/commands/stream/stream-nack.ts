@@ -1,5 +1,5 @@
 // XNACK: pending entries are given back to the group, for anybody to claim at once.
-// Journaled as it came, unless a policy applies or it has an option that Redis lacks.
+// The request is journaled unchanged, unless a policy applies or the request has an option that Redis lacks.
 
 import { ReplyError } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
@@ -39,7 +39,7 @@ interface Nack {
   readonly force: boolean
   readonly delayMs: number | undefined
   readonly owner: string | undefined
-  /** Only deliveries with this number are meant. */
+  /** DELIVERY: the command applies only to deliveries with this number. */
   readonly number: Count | undefined
   /** REASON, as latin1. */
   readonly error: string | undefined
@@ -109,7 +109,7 @@ function preloadNack({ stream, group }: FoundGroup, { ids, force }: Nack): void 
   if (force) preloadEntries(stream, ids)
 }
 
-/** The IDs that OWNER and DELIVERY leave. Each comes once, since its delivery has ended when it is named again. */
+/** The IDs in flight that match OWNER and DELIVERY, without repeats: the first mention ends the delivery. */
 function inFlightAmong(group: StreamGroup, { ids, owner, number }: Nack): StreamId[] {
   const owned = ids.filter(id => {
     const row = group.pending(id)
@@ -123,7 +123,7 @@ function distinct(ids: readonly StreamId[]): StreamId[] {
   return Array.from(new Map(ids.map(id => [formatId(id), id])).values())
 }
 
-/** `asked` itself, or a copy without the IDs that it must leave alone. */
+/** Returns `asked`, or a copy without the IDs that the command must leave alone. */
 function narrowed(group: StreamGroup, asked: Nack): Nack {
   if ((asked.owner ?? asked.number) !== undefined) return { ...asked, ids: inFlightAmong(group, asked) }
   const skips = asked.force ? group.delivery?.scheduler.skips : undefined
@@ -174,7 +174,10 @@ function runNack(ctx: CommandContext, options: NackOptions): void {
   if (cancelled.length > 0) afterAcknowledgement(ctx, key, stream, group, cancelled.length)
 }
 
-/** As in Redis. Returns how many entries it released. @param isRewritten the request cannot be journaled as it came */
+/**
+ * Releases entries as Redis does, and returns their number.
+ * @param isRewritten whether the request must be rewritten for the journal
+ */
 function release(ctx: CommandContext, target: KeyedGroup, nack: Nack, isRewritten: boolean): number {
   const { key, stream, group } = target
   if (isRewritten) {

@@ -75,7 +75,7 @@ export function backlogRoom(stream: StreamValue, wanted: number): number {
   return Math.min(policy.backlogHeadroom, wanted)
 }
 
-/** The scheduled entries that wait for room under MAXBACKLOG. On a full disk they may not be able to use it. */
+/** How many due scheduled entries wait for room under MAXBACKLOG. 0 on a full disk, where they may not be added. */
 function dueCount({ nowMs, server }: CommandContext, stream: StreamValue): number {
   if (stream.limits?.maxbacklog === undefined || server.durability.headroom?.full === true) return 0
   const { schedule } = stream.policy!

@@ -31,7 +31,7 @@ export function openGroup(db: Database, key: string, name: string): FoundGroup |
   return group && { stream, group }
 }
 
-/** Suspends an XREADGROUP of one stream whose next entries are cold, and returns whether it must return now. */
+/** Suspends an XREADGROUP of one stream if its next entries are cold. If true, the command must return at once. */
 export function waitsForEntries({ stream, group }: FoundGroup, id: StreamId, options: ReadOptions): boolean {
   if (!mayBeCold(stream) || id !== ID_NEW || options.claimIdleMs !== undefined) return false
   return stream.rows.misses.waitsFor(() =>

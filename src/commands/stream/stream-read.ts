@@ -100,7 +100,7 @@ function runRange(ctx: CommandContext, options: RangeOptions, reverse: boolean):
   replyRange(ctx, stream, options, options.count, reverse)
 }
 
-/** Writes up to `count` entries as an array. It may stream them or suspend the command, so the command ends with it. */
+/** Writes up to `count` entries as an array. Call last: it may stream the reply or suspend the command. */
 export function replyRange(
   ctx: CommandContext,
   stream: StreamValue,

@@ -53,8 +53,8 @@ function trimSome(ctx: CommandContext, key: string, stream: StreamValue, policy:
 }
 
 /**
- * As a command's last change: removes the finished entries at the front that are beyond a limit. They are left to the
- * timer if that would read the store, or if the journal has no room.
+ * Removes the finished entries at the front that exceed a limit. Call as a command's last change. The entries are left
+ * to the timer if the trim would read the store, or if the journal has no room.
  */
 export function trimFinished(ctx: CommandContext, key: string, stream: StreamValue, limits: StreamSettings): void {
   const keptMs = limits.maxage === undefined ? 0 : ctx.server.timers!.steps.before(limits.maxage, ctx.nowMs)

@@ -9,9 +9,9 @@ import { takeInRange } from './stream-policy.js'
 
 const NAME_BYTES_MAX = 512
 const RULE_BYTES_MAX = 1024
-/** A clock may be set back by so much without any time of a cron rule being added twice. */
+/** The clock may be set back by this much without a cron rule adding any occurrence twice. */
 const CRON_SKEW_MS = 60_000
-/** Nor is a single time added twice if it is so near. */
+/** After a larger step back, the next occurrence is still not added twice if it is at most this far ahead. */
 const CRON_NEAR_MS = 3 * 3_600_000
 
 /** @throws ReplyError */
@@ -51,7 +51,7 @@ export function firstDueMs(rule: Rule, nowMs: number): number {
   }
 }
 
-/** For a rule that a client sets, as opposed to a stored one that is restored or set again. @throws ReplyError */
+/** Checks a rule that a client sets anew. A stored rule that is restored or set again is exempt. @throws ReplyError */
 export function checkNewRule({ cron }: Rule): void {
   try {
     if (cron !== undefined) checkUnambiguous(cron)
@@ -78,7 +78,7 @@ export function repeatMs(rule: Rule, dueMs: number, nowMs: number): number {
   }
 }
 
-/** The time to which a cron rule that is due at `dueMs` returns, if a later clock has computed that; else undefined. */
+/** The corrected due time of a cron rule whose `dueMs` came from a clock that was ahead; otherwise undefined. */
 export function trueCronMs(rule: Rule, dueMs: number, nowMs: number): number | undefined {
   const nextMs = repeatMs(rule, dueMs, nowMs)
   if (nextMs >= dueMs) return undefined

@@ -113,14 +113,14 @@ function dueMsFor(ctx: CommandContext, { rule, time }: ScheduleOptions): number 
   return dueMs
 }
 
-/** The entry that already has this name and rule, and a next time. */
+/** The existing entry with this name and rule, provided that it has a next occurrence. */
 function sameRule(policy: StreamPolicy | undefined, name: Buffer, rule: Rule): Item | undefined {
   const old = policy && findNamed(policy, name)
   if (old === undefined || dueMsOf(old.key) === TIME_MS_MAX) return undefined
   return ruleText(decodeScheduled(old.value).rule) === ruleText(rule) ? old : undefined
 }
 
-/** Whether only a clock that was ahead can have given the rule this time. @param firstMs of a new entry */
+/** Whether `dueMs` can only come from a clock that was ahead. @param firstMs when a new entry would be due */
 function isTooFar(rule: Rule, dueMs: number, firstMs: number, nowMs: number): boolean {
   return dueMs > firstMs + SKEW_MS && (rule.cron === undefined || trueCronMs(rule, dueMs, nowMs) !== undefined)
 }

@@ -44,7 +44,7 @@ function withTenants(found: FoundGroup): FoundGroup {
   return found
 }
 
-/** Whether a prefix has the group for a key without a stream. @throws ReplyError */
+/** Whether the key has no stream, but a prefix defines the group for that key. @throws ReplyError */
 function isAbsent(ctx: CommandContext, key: string, group: string): boolean {
   const policy = absentPolicyOf(ctx, key, group)
   if (policy !== undefined && policy.fairBy === undefined) throw new ReplyError(NEEDS_FAIRBY)

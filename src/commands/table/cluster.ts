@@ -72,7 +72,7 @@ export interface MessageRelay {
 
 /** The prefix definitions that all shards have. */
 export interface SharedPrefixes {
-  /** This node has the definitions that it has just read in etcd, so no client has been told of later ones. */
+  /** This node's definitions match a recent read of etcd, so no client has been told of newer definitions. */
   readonly areChecked: boolean
   /**
    * Resolves with whether anything has changed. Rejects with ReplyError.

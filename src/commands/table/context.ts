@@ -28,7 +28,7 @@ export interface CommandContext {
   settings: WriteSettings
   /** False inside MULTI and scripts and at replay: then a command that would wait answers as if its time were up. */
   readonly mayBlock: boolean
-  /** Tick.activity. Undefined inside MULTI and scripts, whose commands it does not count one by one. */
+  /** Tick.activity. Undefined inside MULTI and scripts, whose commands that counter does not count one by one. */
   readonly activity?: number | undefined
 
   /**

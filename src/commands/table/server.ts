@@ -85,7 +85,7 @@ export interface WorkerTime {
 /** The background work of stream policies. */
 export interface PolicyTimers {
   readonly workerTime: WorkerTime
-  /** As of the running command. */
+  /** The clock steps that were observed up to the running command. */
   readonly steps: ClockSteps
   /** False while timers are suspended. */
   readonly mayRun: boolean

@@ -16,12 +16,15 @@ export interface WaitTerms {
   readonly threshold?: Threshold
 }
 
-/** The present value of each gauge of a key. Infinity serves every waiter of that gauge. */
+/** Returns the current value of one of a key's gauges. Infinity serves every waiter on that gauge. */
 export type Gauges = (gauge: number) => number
 
-/** For a key that changes often and has many waiters: a change serves a waiter only if its gauge reaches its level. */
+/**
+ * Avoids needless wake-ups on a key that changes often and has many waiters. A gauge is a number derived from the key,
+ * and a change serves the waiter only if its `gauge` has reached `level`.
+ */
 export interface Threshold {
-  /** One of the wait's keys, and always the same. */
+  /** One of the wait's keys. It never changes during the wait. */
   readonly key: string
   readonly gauge: number
   readonly level: number

@@ -35,7 +35,7 @@ export class CommandEntry {
   readonly runsCommands: boolean
   /** A command for clients that works on keys, and changes nothing else about the server or its session. */
   readonly isData: boolean
-  /** Clients send it when they connect, and it changes nothing but their session. */
+  /** A command that clients send when they connect, and that changes nothing but their session. */
   readonly isHandshake: boolean
   /** A container's subcommands. */
   readonly children: NameIndex<CommandEntry> | undefined

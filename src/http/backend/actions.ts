@@ -78,7 +78,7 @@ export const actionHandlers = {
     counting(client, db, ['XREDRIVEPREFIX', fromName(prefix), fromName(group), ...selectionOf(selection)]),
   async '/api/prefix-pause'({ client }, { db, prefix, group, pauseMs }) {
     const names = [fromName(prefix), 'GROUP', fromName(group)]
-    // XPREFIXSET would define a group that does not exist.
+    // XPREFIXGET fails for an unknown group, which XPREFIXSET would create.
     await client.run(db, ['XPREFIXGET', ...names])
     await client.run(db, ['XPREFIXSET', ...names, ...changeArguments(GROUP_OPTIONS, { pauseMs })])
     return {}

@@ -15,7 +15,7 @@ import { entryFrom, fieldsOf, idAfter, paginate, REPLY_BYTES_MAX, visitEntry } f
 import { IN_LIST } from './payloads.js'
 import type { FieldReader } from './payloads.js'
 
-/** The dead-letter streams that one page looks at. */
+/** The most dead-letter streams that one page reads. */
 const SOURCES_MAX = 50
 const EMPTY: Page<DeadLetter> = { items: [], next: null }
 
@@ -30,11 +30,11 @@ interface LetterQuery {
   /** The key of the dead-letter stream. */
   readonly source: string
   readonly group: string
-  /** Undefined if the letters of that stream are not wanted. @param origin the letter's `dead.stream` */
+  /** Undefined if the query excludes letters from `origin`, which is a letter's `dead.stream`. */
   recipientOf(origin: Buffer): Recipient | undefined
 }
 
-/** Null if the worker gave none. @param fields at the end of the header */
+/** The letter's `dead.error`, or null if the worker gave no reason. @param fields positioned after the header */
 function takeError(entry: WireSlice, fields: FieldReader): string | null {
   const words = wordsOf(entry)
   const header = takeHeader(words)!

@@ -1,4 +1,4 @@
-// Reads a page of a list in slices, by a cursor, and the entries of a stream as such a list.
+// Reads one page of a list from a cursor, in time slices. Also presents the entries of a stream as such a list.
 
 import { ID_MAX, ID_MIN, nextId, parseId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
@@ -11,7 +11,7 @@ import { HttpError } from '../http-error.js'
 import { PAGE_ITEMS } from './context.js'
 import { FieldReader } from './payloads.js'
 
-/** A page ends early at any of these. */
+/** A page ends early when it reaches any of these three limits. */
 const VISITS_MAX = 5000
 const READ_BYTES_MAX = 16 << 20
 export const REPLY_BYTES_MAX = 512 * 1024
@@ -19,11 +19,11 @@ export const REPLY_BYTES_MAX = 512 * 1024
 export interface Visit<T> {
   readonly cursor: string
   readonly readBytes: number
-  /** Undefined if it is filtered out. */
+  /** Undefined if the item is filtered out. */
   readonly item: T | undefined
 }
 
-/** @param visit reads the item after a cursor, or the first one */
+/** @param visit reads the item after a cursor, or the first item if there is no cursor */
 export function* paginate<T extends object>(
   paging: Paging,
   visit: (cursor: string | undefined) => Visit<T> | undefined,

@@ -1,5 +1,5 @@
-// The waiting dead letters of the prefix groups of one database. They are counted in the dead-letter streams, since
-// the stream that a letter comes from may be gone. See docs/internals/http.md.
+// Counts the waiting dead letters of the prefix groups of one database. The letters are counted in the dead-letter
+// streams, since the stream that a letter comes from may be gone. See docs/internals/http.md.
 
 import { isDeadLetterKey } from '../../base/dead-letter-key.js'
 import { CorruptionError } from '../../base/errors.js'
@@ -16,7 +16,7 @@ import type { LetterTotal } from './letter-tally.js'
 import type { StreamReader, Task } from './stream-reader.js'
 
 const KEYS_PER_STEP = 64
-/** A stream that needs more steps goes to the back of the line. */
+/** A stream that needs more steps than this resumes after the other changed streams. */
 const STEPS_PER_TURN = 64
 
 type Named = Pick<LetterTotal, 'prefix' | 'group'>
@@ -25,16 +25,16 @@ function nameOf({ prefix, group }: Named): string {
   return `${prefix.length} ${prefix}${group}`
 }
 
-/** The counts under one choice of DEADLETTER streams. */
+/** The counts for one set of DEADLETTER settings. They are replaced when those settings change. */
 class Counts {
   readonly totals = new Map<string, LetterTotal>()
-  /** The prefix groups by the key, and by the family of keys, that they write to. */
+  /** The prefix groups that write to each dead-letter key, and to each family of such keys. */
   readonly byKey = new Map<string, LetterTotal[]>()
   readonly byFamily = new Map<string, LetterTotal[]>()
   readonly tallies = new Map<string, LetterTally>()
   /** Dead-letter streams that may have changed since they were counted. */
   readonly changed = new Set<string>()
-  /** Of the search for the members of families; undefined once it has ended. */
+  /** The cursor of the scan for the keys of the families; undefined once the scan has ended. */
   cursor: number | undefined
 
   constructor(
@@ -51,7 +51,7 @@ class Counts {
     this.cursor = this.byFamily.size > 0 ? 0 : undefined
   }
 
-  /** The prefix groups that write to a key; undefined if none does. */
+  /** The prefix groups that write to a key; undefined if there are none. */
   writersOf(key: string): LetterTotal[] | undefined {
     const named = this.byKey.get(key)
     if (this.byFamily.size === 0 || !key.endsWith('}')) return named
@@ -101,7 +101,7 @@ export class LetterCensus {
     if (this.#counts?.writersOf(key) !== undefined) this.#counts.changed.add(key)
   }
 
-  /** Several may run at once, and any may be cancelled. */
+  /** Brings the counts up to date. Several updates may run at once, and any of them may be cancelled. */
   *update(): Task<void> {
     yield* this.#followDefinitions()
     const counts = this.#current
@@ -109,12 +109,12 @@ export class LetterCensus {
     yield* this.#findFamilies(counts)
     let visits = 0
     for (const key of counts.byKey.keys()) if (!counts.tallies.has(key)) counts.changed.add(key)
-    // No mark tells of a key that is gone.
+    // noteUse() is not called for a deleted key, so every counted key is checked.
     for (const [key, { streamId }] of counts.tallies) {
       if (this.#reader.find(this.#db.index, key)?.objectId !== streamId) counts.changed.add(key)
       if (++visits % KEYS_PER_STEP === 0) yield
     }
-    // A key that is added again comes up again. The bound ends the task while streams keep changing.
+    // The loop revisits a key that is added again. The bound ends the task even if streams keep changing.
     let turns = counts.changed.size + STEPS_PER_TURN
     for (const key of counts.changed) {
       if (turns-- === 0 || this.#current !== counts) return
@@ -143,7 +143,7 @@ export class LetterCensus {
     this.#catalog = catalog
   }
 
-  /** Later members are found by noteUse(). */
+  /** Scans the keys once for members of the families. noteUse() finds the members that are created later. */
   *#findFamilies(counts: Counts): Task<void> {
     const { directory } = counts.generation
     while (counts.cursor !== undefined && this.#current === counts) {
@@ -157,7 +157,7 @@ export class LetterCensus {
   *#count(counts: Counts, key: string): Task<void> {
     const { generation, tallies, changed } = counts
     const info = this.#reader.find(this.#db.index, key)
-    // Only an object id tells that the stream is the one that was counted. A packed stream has none, and is small.
+    // Only an object id proves that this stream was counted before. A packed stream has no id, but is cheap to recount.
     if (info === undefined || info.isPacked || info.objectId !== tallies.get(key)?.streamId) counts.forget(key)
     if (info === undefined) return void changed.delete(key)
     const tally = tallies.get(key) ?? new LetterTally(info.objectId, counts.writersOf(key)!)
@@ -166,7 +166,7 @@ export class LetterCensus {
     const statsTable = generation.startStatsTable()
     const state = generation.isDeferred(ref) ? State.None : statsTable.stateOf(ref)
     function* steps(stream: StreamValue): Task<void> {
-      // Opening has marked the stream as used, which would bring it back here for ever.
+      // Opening the stream has marked it as used. Undo the mark, or the stream would be recounted forever.
       if (state !== State.None) statsTable.setState(ref, state)
       for (let step = 0; step < STEPS_PER_TURN && tallies.get(key) === tally; step++) {
         const hasMore = tally.step(stream)

@@ -1,5 +1,5 @@
 // Counts the letters of one dead-letter stream by prefix group, in bounded steps. The counts are kept for runs of
-// entries, so an append or a deletion makes it read only the runs that have changed.
+// entries, so after an append or a deletion only the changed runs are read again.
 
 import { ID_MAX, ID_MIN, nextId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
@@ -17,12 +17,12 @@ export interface LetterTotal {
   letters: number
 }
 
-/** The entries after those of the previous run, up to `lastId`. */
+/** The entries after the previous run's `lastId`, up to this run's `lastId`. */
 interface Run {
   lastId: StreamId
   entries: number
   bytes: number
-  /** By the index of the total. */
+  /** The letters of each prefix group, in the order of `#totals`. */
   readonly letters: number[]
 }
 
@@ -30,10 +30,10 @@ export class LetterTally {
   readonly #totals: readonly LetterTotal[]
   readonly #runs: Run[] = []
   #entries = 0
-  /** The run that is compared with the stream next, while entries are missing. */
+  /** The index of the next run to check for deleted entries. */
   #suspect = 0
 
-  /** @param totals the prefix groups that write to the stream; the tally keeps its share of each up to date */
+  /** @param totals the prefix groups that write to the stream; the tally keeps its share of each total up to date */
   constructor(
     readonly streamId: number,
     totals: readonly LetterTotal[],
@@ -46,7 +46,7 @@ export class LetterTally {
     return index >= 0 && this.#runs.some(({ letters }) => letters[index] > 0)
   }
 
-  /** Returns false once the counts are those of the stream. The stream may change between steps. */
+  /** Returns false once the counts match the stream. The stream may change between steps. */
   step(stream: StreamValue): boolean {
     const lastId = this.#runs.at(-1)?.lastId ?? ID_MIN
     const added = stream.countAfter(lastId)
@@ -57,7 +57,7 @@ export class LetterTally {
     return added > 0 || !isIntact
   }
 
-  /** Takes its share out of the totals. */
+  /** Subtracts this stream's letters from the totals. */
   clear(): void {
     for (const run of this.#runs.splice(0)) this.#subtract(run)
   }
@@ -83,7 +83,7 @@ export class LetterTally {
     this.#read(stream, this.#runs.at(-1)!, lastId, ID_MAX)
   }
 
-  /** Adds entries to the run. Up to ID_MAX, it stops when the run is full. */
+  /** Adds entries to the run. If `toId` is ID_MAX, stops when the run is full. */
   #read(stream: StreamValue, run: Run, afterId: StreamId, toId: StreamId): void {
     const grows = toId === ID_MAX
     for (const slices of stream.range(nextId(afterId)!, toId, grows ? RUN_ENTRIES : stream.length)) {

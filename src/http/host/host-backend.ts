@@ -24,7 +24,7 @@ export class HostBackend implements HttpBackend {
     this.#sessions = new Sessions(clock)
   }
 
-  /** From now on the host is as ready as its shards. */
+  /** Ends the starting phase. From then on, the host's health is derived from its shards. */
   async started(): Promise<void> {
     await Promise.all(this.#shards.map(shard => shard.probe()))
     if (this.#phase === STARTING) this.#phase = undefined
@@ -55,7 +55,7 @@ export class HostBackend implements HttpBackend {
     if (this.#phase === STOPPING) throw new HttpError('unavailable', STOPPING.message)
     if (route === '/api/login') return this.#logIn(call, call.input as Input<typeof route>)
     if (route === '/api/logout') this.#sessions.delete(peer.token)
-    // A token that has ended goes to the shards unchanged, and they handle it as an unknown token.
+    // An expired token goes to the shards unchanged, and they handle it as an unknown token.
     const basic = peer.basic === undefined ? this.#sessions.get(peer.token) : undefined
     const caller = basic === undefined ? call : { ...call, peer: { ...peer, basic, token: undefined } }
     const isSessionRoute = route === '/api/session' || route === '/api/logout'

@@ -19,7 +19,7 @@ function worstGroupFirst(a: GroupHealth, b: GroupHealth): number {
   return levels || waitedMs(b) - waitedMs(a) || b.lag + b.pending - a.lag - a.pending
 }
 
-/** Healthy groups go by name, so that the list stays the same from one request to the next. */
+/** Healthy groups are sorted by name, so that the list stays the same from one request to the next. */
 function displayOrder(a: GroupHealth, b: GroupHealth): number {
   const byTrouble = a.severity === 'ok' && b.severity === 'ok' ? 0 : worstGroupFirst(a, b)
   return byTrouble || ((a.stream === b.stream ? a.group < b.group : a.stream < b.stream) ? -1 : 1)
@@ -36,7 +36,7 @@ export function mergeRankings(answers: readonly Answer<GroupRanking>[], count: n
   }
 }
 
-/** The severity and its reasons are those of the worst shard. */
+/** The severity and its reasons come from the worst shard. */
 function mergeQueue(parts: readonly Answer<PrefixQueue>[]): PrefixQueue {
   const [worst] = parts.toSorted((a, b) => worstQueueFirst(a.output, b.output))
   const all = <Field extends keyof PrefixQueue>(field: Field): PrefixQueue[Field][] =>

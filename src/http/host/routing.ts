@@ -1,4 +1,4 @@
-// Which of a host's shards answer a request: the one that has its stream, all at once, or one after the other.
+// Routes a request to a host's shards: to the shard that has the stream, to all at once, or to each in turn.
 
 import { hashSlot } from '../../base/hash-slot.js'
 import type { Name, Page, Paging } from '../api.js'
@@ -10,12 +10,12 @@ import { mergeClusterViews, mergePrefixDetails, mergePrefixLists, mergeRankings 
 import type { Answer } from './merging.js'
 import type { Caller, ShardLink } from './shard-link.js'
 
-/** Well within the 10 s that Prometheus allows a scrape by default, so that a hung shard does not cost the others. */
+/** Well within Prometheus' default scrape timeout of 10 s, so that a hung shard does not fail the whole scrape. */
 const GATHER_MS = 4000
 const PAGE_ITEMS = 50
-/** The most that a shard lists. */
+/** The most prefix groups that a shard lists. */
 const PREFIXES_MAX = 1000
-/** A cursor is that of one shard, followed by that shard's number in this many digits. */
+/** A host's cursor is a shard's cursor, followed by that shard's number in this many digits. */
 const INDEX_DIGITS = 2
 
 type Shards = readonly ShardLink[]
@@ -42,13 +42,13 @@ export async function gather<Route extends keyof Calls>(
   return results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []))
 }
 
-/** Those with slots. Without any, all are asked, and give their own errors. */
+/** The shards that own slots. If none does, all shards are returned, so that they report their own errors. */
 function serving(shards: Shards): Shards {
   const found = shards.filter(({ place }) => place.ranges.length > 0)
   return found.length > 0 ? found : shards
 }
 
-/** If the key is on another host, any shard says so. */
+/** If the key is on another host, returns any shard, which then replies with that error. */
 function ownerOf(shards: Shards, key: Name): ShardLink {
   const slot = hashSlot(fromName(key))
   const owners = shards.filter(shard => shard.owns(slot))
@@ -102,7 +102,7 @@ const HANDLERS: Handlers = {
   '/api/groups': async (shards, caller, { count = PAGE_ITEMS }) =>
     mergeRankings(await gather(serving(shards), '/api/groups', caller, { count }), count),
 
-  /** A total needs the figures of every shard, also of those on which that queue is not among the worst. */
+  /** Asks for the full lists: a queue's total also needs the shards on which the queue is not among the worst. */
   '/api/prefixes': async (shards, caller, { count = PAGE_ITEMS }) =>
     mergePrefixLists(await gather(serving(shards), '/api/prefixes', caller, { count: PREFIXES_MAX }), count),
 

@@ -12,13 +12,13 @@ export interface ShardPlace {
   readonly ranges: readonly { readonly from: number; readonly to: number }[]
 }
 
-/** Who asks, and until when. */
+/** The client of a request, and the request's deadline. */
 export type Caller = Pick<Call, 'peer' | 'deadlineMs'>
 
 const DOWN: Health = { state: 'down', message: 'The shard is not running.' }
 
 export class ShardLink {
-  /** At most a probe old. */
+  /** The result of the last probe. */
   health: Health = DOWN
   /** Kept while the shard is down, so that requests for its keys get the right error. */
   place: Omit<ShardPlace, 'kind'> = { isPrimary: false, ranges: [] }
@@ -58,7 +58,7 @@ export class ShardLink {
     this.restarts++
   }
 
-  /** Updates `health`, also if the shard is too busy to report it. */
+  /** Updates `health`, even if the shard is too busy to answer. */
   async probe(): Promise<void> {
     const shard = this.#shard
     const health = await shard?.health()

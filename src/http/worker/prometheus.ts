@@ -37,10 +37,10 @@ class Scrape {
   /** On a host: the number of the shard whose series are being added. */
   shard: number | undefined
   readonly #registry = new Registry()
-  /** By the name of their metric. */
+  /** The series by metric name. */
   readonly #series = new Map<string, Series[]>()
 
-  /** The label for the id of a cluster's shard. On a host, `shard` is taken. */
+  /** The label for the id of a cluster's shard. On a host, the label `shard` already holds the shard's number. */
   shardId(id: string): Labels {
     return this.shard === undefined ? { shard: id } : { shard_id: id }
   }

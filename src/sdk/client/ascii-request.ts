@@ -1,12 +1,12 @@
-// Encodes a request with many short arguments. If any of them is a Buffer, ioredis makes several native calls for each
-// argument, which would be the largest cost of a mailbox shard's owner.
+// Encodes a request with many short arguments. If any argument is a Buffer, ioredis makes several native calls for each
+// argument, which would be the largest cost for the owner of a mailbox shard.
 
 import { putHeader, putLineEnd } from '../../base/decimal.js'
 
 const ARRAY = '*'.charCodeAt(0)
 const BULK = '$'.charCodeAt(0)
 const ASCII_MAX = 0x7f
-/** The type, the digits of a length, and two line ends. */
+/** The framing of one argument: the type byte, the digits of the length, and two line ends. */
 const FRAME_BYTES_MAX = 16
 
 /** Undefined if a string has a character beyond ASCII. */

@@ -138,7 +138,7 @@ export class Connection {
     return asText(await this.sendAround(name, [], key, ...args)) as Reply
   }
 
-  /** As `send`, for a stored key, as `textWithStoredKey` takes it, that follows the arguments `before`. */
+  /** As `send`, for a command whose key follows the arguments `before`. `key` already includes the `keyPrefix`. */
   sendAround<Reply = unknown>(
     name: CommandName,
     before: readonly Argument[],
@@ -160,7 +160,7 @@ export class Connection {
     }
   }
 
-  /** Call before a request. The first of a tick is written at once, and the others together when the tick ends. */
+  /** Call before a request. The first request of a tick is written at once, and the rest together at the tick's end. */
   shareWrite(): void {
     if (++this.#requestsInTick === 2) process.nextTick(this.#cork())
     else if (this.#requestsInTick === 1) process.nextTick(() => (this.#requestsInTick = 0))
@@ -189,7 +189,7 @@ export class Connection {
     closeClient(this.#client)
   }
 
-  /** @returns what writes the requests that were held back */
+  /** Holds back writes to the sockets, and returns a function that releases them. */
   #cork(): () => void {
     const nodes = this.isCluster ? (this.#client as Cluster).nodes('master') : [this.#client]
     const sockets = nodes.map(node => (node as Partial<Redis>).stream)

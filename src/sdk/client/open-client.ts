@@ -69,7 +69,7 @@ function openRedis(source: Redis, { blockMs = 0, lazyConnect = false, db = sourc
   redis.on('error', error => {
     if (/^All sentinels are unreachable.*Last error/.test(error.message)) rejectUnsent(redis)
     if (!isRefusedSelect(error)) return
-    // ioredis would go on, in database 0.
+    // ioredis would otherwise continue in database 0.
     rejectUnsent(redis, error)
     redis.disconnect(true)
   })
@@ -78,7 +78,7 @@ function openRedis(source: Redis, { blockMs = 0, lazyConnect = false, db = sourc
   return redis
 }
 
-/** A cluster has no other database to mistake for the wanted one. */
+/** A SELECT that cluster mode refuses is harmless, since a cluster has only one database. */
 function isRefusedSelect(error: Error & { command?: { name: string } }): boolean {
   return error.command?.name === 'select' && !error.message.includes('cluster mode')
 }

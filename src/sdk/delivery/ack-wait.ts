@@ -1,4 +1,4 @@
-// Finds the ACKWAIT of a worker's group, at its start and while it runs.
+// Finds the ACKWAIT of a worker's group, when the worker starts and while it runs.
 
 import { UsageError } from '../../base/errors.js'
 import { GROUP_OPTIONS } from '../../base/policy-options.js'
@@ -15,7 +15,7 @@ const UNDEFINED = /^(NOGROUP |ERR no such prefix)/
 const RETRY_FIRST_MS = 50
 const RETRY_MAX_MS = 1000
 
-/** As findAckWait, on a connection of its own. With `timeoutMs`, it tries again while the server is away. */
+/** As findAckWait, on a connection of its own. Retries for up to `timeoutMs` while the server is unavailable. */
 export async function awaitAckWait(source: SourceOptions, timeoutMs = 0): Promise<number> {
   const connection = new RenewedConnection(source.redis)
   const ended = new AbortController()
@@ -67,12 +67,12 @@ async function ofPrefix(connection: Connection, prefix: string, group: string): 
   }
 }
 
-/** The prefix's own, or else that of the longest prefix that it inherits from. */
+/** The prefix's own ACKWAIT, or else the ACKWAIT of the longest enclosing prefix that sets one. */
 async function ofPrefixAt(node: Connection, prefix: string, group: string): Promise<number | null> {
   const ask = async (name: string) => ackWaitIn(await node.text<string[]>('XPREFIXGET', name, 'GROUP', group))
   const own = await ask(prefix)
   if (own !== null) return own
-  // A user without access to the list is told that ACKWAIT is missing.
+  // If the user may not list the prefixes, an inherited ACKWAIT is reported as missing.
   const all = await node.text<unknown[][]>('XPREFIXLIST').catch(() => [])
   for (const fields of all.reverse()) {
     const outer = Object.fromEntries(pairsOf(fields)) as { prefix: string; groups: string[] }

@@ -1,5 +1,5 @@
-// Sends what a consumer says about its deliveries: acknowledgements in batches, failures, extensions and the outcomes
-// of requests. An outcome is stored before its delivery ends, so a requester that sees the end can read the outcome.
+// Sends a consumer's answers to its deliveries: acknowledgements in batches, failures, extensions and the outcomes of
+// requests. An outcome is stored before its delivery ends, so a requester that sees the end can read the outcome.
 
 import { setMaxListeners } from 'node:events'
 import type { Argument } from '../client/connection.js'
@@ -15,7 +15,7 @@ import { addressOf, encodeOutcome, storeOutcome, wakeRequester } from './results
 import type { Outcome, ReplyAddress } from './results.js'
 import { untraced } from './tracing.js'
 
-/** Outlasts a failover. */
+/** How long an answer is retried: long enough to outlast a failover. */
 export const RETRY_FOR_MS = 10_000
 const RETRY_FIRST_MS = 20
 const RETRY_MAX_MS = 1000
@@ -23,7 +23,7 @@ const RETRY_MAX_MS = 1000
 export interface AnswerListener {
   /** A request that nobody waits for has failed. */
   error(error: Error): void
-  /** The server has taken a failure after which the entry gets no retry. */
+  /** The server has accepted a failure after which the entry gets no retry. */
   dead?(delivery: Delivery, error: Error): void
 }
 
@@ -53,7 +53,7 @@ export class Answers implements Answering {
     setMaxListeners(0, this.#closed.signal)
   }
 
-  /** As succeed(), without a promise where that is safe: the caller must then call flush() soon. */
+  /** As succeed(), but only queues the acknowledgement where that is safe. The caller must then call flush() soon. */
   succeedLater(delivery: Delivery, result: unknown): Promise<void> | undefined {
     if (delivery.mayBeLast || this.#addressOf(delivery) !== undefined) return this.succeed(delivery, result)
     delivery.isAnswered = true
@@ -67,7 +67,7 @@ export class Answers implements Answering {
     return address === undefined ? this.acknowledge(delivery) : this.#track(this.#reply(delivery, address, result))
   }
 
-  /** Stores no outcome. Calls that are made together share a command, but a last attempt does not wait for others. */
+  /** Stores no outcome. Calls that are made together share one XACK, but a last attempt is sent at once. */
   async acknowledge(delivery: Delivery): Promise<void> {
     const batch = this.#batchOf(delivery.stream)
     batch.ids.push(delivery.id)
@@ -77,7 +77,7 @@ export class Answers implements Answering {
     await sent
   }
 
-  /** @param error what the failure came from, for the listener */
+  /** @param error the cause of the failure, which the listener gets */
   fail(delivery: Delivery, failure: Failure, error?: Error): Promise<void> {
     const wasAnswered = delivery.isAnswered
     delivery.isAnswered = true
@@ -97,8 +97,8 @@ export class Answers implements Answering {
   }
 
   /**
-   * For a delivery that is in doubt. If the server still has it in flight, it succeeds or goes back without counting
-   * an attempt, because a timeout could make a dead letter of a sound job.
+   * Settles a delivery that is in doubt. If the server still has it in flight, the delivery is acknowledged, or
+   * released without counting an attempt, because a timeout could turn a good job into a dead letter.
    */
   settleDoubt(delivery: Delivery, isDone: boolean, result: unknown): Promise<void> {
     const settle = async (): Promise<void> => {
@@ -112,14 +112,14 @@ export class Answers implements Answering {
     return delivery.revoked === undefined && (await this.#repeat(() => this.extend([delivery])))[0] === 1
   }
 
-  /** One XEXTEND, for deliveries of one stream and number. */
+  /** Sends one XEXTEND. The deliveries must have the same stream and delivery number. */
   extend(alike: readonly Delivery[]): Promise<number[]> {
     const [{ stream, number }] = alike
     const args = [this.consumer, 'IDS', alike.length, ...alike.map(({ id }) => id)]
     return this.#sendWithOptions('XEXTEND', stream, args, number === 0 ? [] : ['DELIVERY', number])
   }
 
-  /** Writes the acknowledgements that wait. */
+  /** Sends the queued acknowledgements. */
   flush(): void {
     if (this.#unsent.size === 0) return
     const batches = [...this.#unsent.values()]
@@ -168,7 +168,7 @@ export class Answers implements Answering {
     if (isStored) await this.#wake(address)
   }
 
-  /** False if the server refuses for good. The delivery should end then too, since a retry would fare no better. */
+  /** Stores an outcome. False after a permanent refusal; the delivery should still end, as a retry would fail too. */
   async #store(address: ReplyAddress, outcome: Outcome): Promise<boolean> {
     const json = encodeOutcome(outcome)
     try {
@@ -181,7 +181,7 @@ export class Answers implements Answering {
     }
   }
 
-  /** Sent once: the requester also polls. */
+  /** The wake-up is not retried, because the requester also polls. */
   #wake(address: ReplyAddress): Promise<void> {
     return this.commands.request(connection => wakeRequester(connection, address)).catch(this.report)
   }
@@ -191,12 +191,12 @@ export class Answers implements Answering {
     const ids = alike.map(({ id }) => id)
     const args = nackArguments(ids, { ...failure, owner: this.consumer })
     const options = number === 0 ? [] : ['DELIVERY', number, ...reasonArguments(reason)]
-    // Unless the number tells the deliveries apart, a repeat could end the next one. ACKWAIT makes up for a lost nack.
+    // A resend could end the entry's next delivery, unless its number differs. ACKWAIT makes up for a lost nack.
     const isIdempotent = number > 0 && failure.mode !== 'silent'
     return this.#repeat(() => this.#sendWithOptions('XNACK', stream, args, options), isIdempotent)
   }
 
-  /** After a failover during an upgrade, the new primary may not know the options. */
+  /** Resends without the options after ERR: after a failover during an upgrade, the new primary may not know them. */
   async #sendWithOptions<Reply>(
     name: Uppercase<string>,
     stream: Stream,

@@ -20,7 +20,7 @@ export type NackOptions = Failure & {
   owner?: string
 }
 
-/** In characters. The server cuts a reason to as many bytes. */
+/** The longest reason that is sent, in characters. The server truncates a reason to this many bytes. */
 export const REASON_MAX = 1024
 
 /** @throws UsageError */

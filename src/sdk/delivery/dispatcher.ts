@@ -1,6 +1,6 @@
-// Decides what a worker reads, and when each delivery starts or goes back.
+// Decides what a worker reads, and when each delivery starts or is given back to the group.
 //
-// Invariants: (1) a last attempt is never in the buffer: it starts at once or goes back; (2) while a delivery runs
+// Invariants: (1) a last attempt is never in the buffer: it starts at once or is given back; (2) while a delivery runs
 // alone, nothing else starts and no read is sent; (3) the buffer is empty once the reads have stopped.
 
 import { Bell, waitAtMost } from '../client/waiting.js'
@@ -14,11 +14,11 @@ import type { Run, RunListener } from './runs.js'
 import { PREFETCH } from './worker-options.js'
 import type { AnyWorkerOptions } from './worker-options.js'
 
-/** After so long, quick handlers yield to the event loop, and the acknowledgements that wait are sent. */
+/** After this long, quick handlers yield to the event loop, and the queued acknowledgements are sent. */
 const SLICE_MS = 2
 /** How long a delivery may wait for a slot. */
 const HOLD_MS = 100
-/** How often a worker that drains for a last attempt checks whether another worker has taken that attempt. */
+/** How often a worker that is making room for a last attempt checks whether another worker has taken it. */
 const RECALL_MS = 2000
 
 export class Dispatcher implements Sink {
@@ -35,15 +35,15 @@ export class Dispatcher implements Sink {
   #takenMs = 0
   #returnedMs = -Infinity
   #isReturning = false
-  /** False after a last attempt, since under MAXDELIVER 1 every delivery is one. */
+  /** False after a read has brought a last attempt, since under MAXDELIVER 1 every delivery is a last attempt. */
   #mayPrefetch = true
   #alone: Run | undefined
-  /** By stream, the last attempts that went back for want of room. */
+  /** The last attempts that were given back for lack of room, by stream. */
   readonly #recalls = new Map<string, Delivery>()
   #isRecalling = false
   readonly #slotFreed = new Bell()
   #isDispatching = false
-  /** When this iteration of the event loop first did work here. */
+  /** When the dispatcher first did work in this iteration of the event loop. */
   #sliceMs: number | undefined
   #flushedMs = 0
 
@@ -62,7 +62,7 @@ export class Dispatcher implements Sink {
     this.#reads.start()
   }
 
-  /** Gives back what has not started, and resolves when the reads have ended. */
+  /** Gives back the deliveries that have not started, and resolves when the reads have ended. */
   stop(): Promise<void> {
     const stopped = this.#reads.stop()
     this.#returnBuffer()
@@ -81,7 +81,7 @@ export class Dispatcher implements Sink {
   }
 
   take(deliveries: Delivery[], sentMs: number): void {
-    // After a quiet spell, the next jobs may be of another kind.
+    // After an idle period the next jobs may be of another kind, so the pace is measured anew.
     if (deliveries.length === 0) return this.#takenMs < sentMs ? this.#pace.reset() : undefined
     this.#takenMs = deliveries[0].receivedMs
     for (const delivery of deliveries) this.runs.supersede(delivery)
@@ -90,7 +90,8 @@ export class Dispatcher implements Sink {
     const others = this.#mayPrefetch ? deliveries : deliveries.filter(delivery => !delivery.isLast)
     if (!this.#mayPrefetch) for (const delivery of deliveries) if (delivery.isLast) this.#takeLast(delivery)
     if (others.length === 0) return
-    // A read from before a return has either got the returned entries again, or later ones that would overtake them.
+    // A read sent before the buffer was given back has either the same entries, or later entries that would overtake
+    // them.
     const isOutdated = sentMs < this.#returnedMs && (this.runs.room === 0 || this.#options.concurrency === 1)
     this.#buffer = this.#buffer.slice(this.#next).concat(others)
     this.#next = 0
@@ -107,7 +108,7 @@ export class Dispatcher implements Sink {
     return this.#alone !== undefined && this.runs.isActive(this.#alone)
   }
 
-  /** Deliveries that have a slot wait only for the event loop, and may do so for longer. */
+  /** When the buffer is given back. The limit is longer if every buffered delivery has a free slot. */
   get #expiryMs(): number {
     const limitMs = Math.min(this.#ackWaitMs() / 3, this.#buffered > this.runs.room ? HOLD_MS : BLOCK_MS)
     return this.#buffer[this.#next].receivedMs + limitMs
@@ -129,7 +130,7 @@ export class Dispatcher implements Sink {
     // Handlers that are already running may keep this iteration of the event loop from ending.
     const busySinceMs = Math.min(this.#beginSlice(nowMs), nowMs - ranMs)
     if (nowMs - Math.max(busySinceMs, this.#flushedMs) > SLICE_MS) this.#flush(nowMs)
-    // The successor of a slow job starts after the flush, because it may block the event loop.
+    // After a slow job, the next job starts only after the flush, because it may block the event loop.
     if (ranMs < SLICE_MS) this.#dispatch(nowMs)
   }
 
@@ -165,7 +166,7 @@ export class Dispatcher implements Sink {
     this.#holdTimer = undefined
   }
 
-  /** The next read waits for the confirmation, so that it gets the returned entries first. */
+  /** Gives back the buffer. The next read waits for the server's confirmation, so that it gets these entries first. */
   #returnBuffer(): void {
     const waiting = this.#buffer.slice(this.#next)
     this.#clearBuffer()
@@ -183,7 +184,7 @@ export class Dispatcher implements Sink {
     return this.runs.hasFreeSlot && (last.mustRunAlone ? this.runs.isIdle : !this.#isAlone)
   }
 
-  /** A last attempt is a batch of its own, so that no other entry can fail it. */
+  /** A last attempt runs as a batch of its own, so that no other entry can make it fail. */
   #takeLast(delivery: Delivery): void {
     if (!this.#canStart(delivery)) {
       void this.#answers.giveBack([delivery])
@@ -193,7 +194,9 @@ export class Dispatcher implements Sink {
     else this.runs.start(this.runs.open(delivery), performance.now())
   }
 
-  /** The handler waits until a crash could cost neither an unsent answer nor what a read in flight brings. */
+  /**
+   * Waits for the reads in flight and the unsent answers first, so that a crash of the handler harms no other entry.
+   */
   async #runAlone(delivery: Delivery): Promise<void> {
     const run = (this.#alone = this.runs.open(delivery))
     this.#returnBuffer()
@@ -202,7 +205,10 @@ export class Dispatcher implements Sink {
     this.runs.start(run, performance.now())
   }
 
-  /** Reads nothing else until there is room for the last attempts that went back, which a busy worker never has. */
+  /**
+   * Suspends ordinary reads until the last attempts that were given back can start. Otherwise a busy worker would never
+   * have room for them.
+   */
   async #recall(): Promise<void> {
     this.#isRecalling = true
     for (const [name, last] of this.#recalls) {
@@ -216,7 +222,8 @@ export class Dispatcher implements Sink {
       }
       if (this.#reads.isStopped) return
       this.#recalls.delete(name)
-      // A read of the prefix would serve other streams first. The ordinary reads report a server that fails.
+      // Reads this stream directly, since a prefix read would serve other streams first. Errors are left to the
+      // ordinary reads to report.
       await waitAtMost(this.#reads.readOne(last.stream), BLOCK_MS)
     }
     this.#isRecalling = false

@@ -1,4 +1,4 @@
-// One delivery to a consumer: the library's record of it, and the Entry that the application sees.
+// One delivery to a consumer: the library's own record, and the Entry that the application sees.
 
 import type { Failure } from './arguments.js'
 import type { AnyPayload, JsonName, JsonValue, TextFields } from './payload.js'
@@ -8,9 +8,9 @@ const LAST_ATTEMPT = 1
 const FOLLOWS_TIMEOUT = 2
 
 export interface Stream {
-  /** As the server names it, with the client's `keyPrefix`. */
+  /** The key on the server, including the client's `keyPrefix`. */
   readonly key: Buffer
-  /** `key` in Latin-1, which differs for all keys. */
+  /** `key` decoded as Latin-1, which is unique even for binary keys. */
   readonly identity: string
   /** Without the client's `keyPrefix`. */
   readonly name: string
@@ -27,9 +27,9 @@ export class Delivery {
   isAnswered = false
   /** Why the consumer no longer has the delivery. */
   revoked: 'lost' | 'cancelled' | undefined
-  /** It counts as lost only because its extensions got no answer. A paused server has not timed it out. */
+  /** The delivery counts as lost only because its extensions got no answer. The server may not have timed it out. */
   isInDoubt = false
-  /** Differs for all entries of all streams. */
+  /** Identifies the entry across all streams. */
   readonly identity: string
   readonly #answering: Answering
   readonly #flags: number
@@ -61,17 +61,17 @@ export class Delivery {
     return (this.#flags & LAST_ATTEMPT) !== 0
   }
 
-  /** A crash of the process could make the entry a dead letter. */
+  /** Whether a crash of this process could make the entry a dead letter. */
   get mayBeLast(): boolean {
     return this.isLast || this.number === 0
   }
 
-  /** A last attempt after a timeout: the entry may have crashed a process, or have been beside an entry that did. */
+  /** True for a last attempt after a timeout: this entry, or one that ran beside it, may have crashed a process. */
   get mustRunAlone(): boolean {
     return this.isLast && (this.#flags & FOLLOWS_TIMEOUT) !== 0
   }
 
-  /** Decodes only the value of that field. `name` is ASCII. */
+  /** Decodes only the value of the field `name`, which must be ASCII. */
   field(name: string): string | undefined {
     const words = this.rawFields
     for (let i = words.length - 2; i >= 0; i -= 2) {
@@ -82,7 +82,7 @@ export class Delivery {
 }
 
 export class Entry<Payload = AnyPayload> {
-  /** An own property, so that a copy of an entry has the fields too. */
+  /** Defines `fields` as an own property, so that a copy of an entry has the fields too. */
   static readonly #lazyFields: PropertyDescriptor & ThisType<Entry> = {
     enumerable: true,
     configurable: true,
@@ -97,9 +97,9 @@ export class Entry<Payload = AnyPayload> {
   /** Without the client's `keyPrefix`. */
   readonly stream: string
   readonly id: string
-  /** Names and values in turn, as stored. */
+  /** Alternating names and values, as stored. */
   readonly rawFields: readonly Buffer[]
-  /** Counts from 1. It is 0 if the server is of a release that does not report attempts. */
+  /** The number of this attempt, from 1. It is 0 if the server's release does not report attempts. */
   readonly attempt: number
   /** A failure of this attempt is final, because of `maxDeliver`. */
   readonly isLastAttempt: boolean
@@ -125,7 +125,7 @@ export class Entry<Payload = AnyPayload> {
     return this.#delivery.isAnswered
   }
 
-  /** The object, array, number or boolean in a field. Undefined if the field is absent, and null if it is empty. */
+  /** Parses a field as JSON. Returns undefined if the field is absent, and null if the field is empty. */
   json<Name extends JsonName<Payload>>(name: Name): JsonValue<Payload, Name> {
     const fields = this.fields as Record<string, string>
     return Object.hasOwn(fields, name) ? JSON.parse(fields[name] || 'null') : (undefined as never)

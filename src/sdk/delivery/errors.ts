@@ -1,4 +1,4 @@
-// The errors with which a job or a request ends, and which errors of the server may pass.
+// The errors with which a job or a request ends, and which errors of the server are transient.
 
 import { UsageError } from '../../base/errors.js'
 import { asError } from '../client/events.js'
@@ -12,7 +12,7 @@ export class CancelledError extends Error {
   }
 }
 
-/** The job of a request has ended without a result. The message is that of the handler's error, if there was one. */
+/** The job of a request has ended without a result. If the handler threw, the message comes from its error. */
 export class JobFailedError extends Error {
   override readonly name = 'JobFailedError'
 }
@@ -25,7 +25,7 @@ export class RequestTimeoutError extends Error {
   }
 }
 
-/** Never empty: Node.js reports a host that refuses on all its addresses by an AggregateError without a message. */
+/** The error's text, never empty. If all addresses of a host refuse, Node.js' AggregateError has no message. */
 export function reasonOf(error: Error): string {
   const first: unknown = error instanceof AggregateError ? error.errors?.[0] : undefined
   return error.message || (first !== undefined && asError(first).message) || String(error.name)

@@ -1,5 +1,5 @@
-// Waits for the outcomes of a client's requests. One connection blocks on a list, where workers announce outcomes. That
-// list is only a shortcut: a poll of the jobs' status finds every outcome too, and the jobs that ended without one.
+// Waits for the outcomes of a client's requests. One connection blocks on a list, where workers announce outcomes. The
+// list is only a shortcut: a poll of the jobs' status also finds every outcome, and jobs that ended with no outcome.
 
 import type { EventEmitter } from 'node:events'
 import type { Connection } from '../client/connection.js'
@@ -26,7 +26,7 @@ type Waiting = [key: string, waiter: Waiter]
 
 const POLL_MS = 500
 const POLL_IDS_MAX = 1000
-/** Also how long the connection stays open without a request. */
+/** The timeout of a blocking read, and how long the connection stays open without a request. */
 const BLOCK_MS = 1000
 const WAKES_MAX = 1000
 
@@ -34,7 +34,7 @@ const inboxes = new WeakMap<Connection, Inbox>()
 
 export class Inbox {
   readonly list: string
-  /** The application's client, for all that does not block. */
+  /** The application's client, for the commands that do not block. */
   readonly #commands: Connection
   readonly #blocking: RenewedConnection
   /** By the key of the outcome. */
@@ -51,7 +51,7 @@ export class Inbox {
     void this.#poll()
   }
 
-  /** @param stream names the list if the client has no open inbox */
+  /** @param stream the name of a new inbox's list is derived from this key */
   static of(commands: Connection, stream: string): Inbox {
     let inbox = inboxes.get(commands)
     if (inbox === undefined) inboxes.set(commands, (inbox = untraced(() => new Inbox(commands, stream))))
@@ -95,7 +95,7 @@ export class Inbox {
 
   async #poll(): Promise<void> {
     const { signal } = this.#closed
-    /** A shard that does not answer gets no further polls meanwhile, and does not hold up the others. */
+    /** The groups with a poll in flight. A shard that does not answer gets no further polls, and holds up no others. */
     const checking = new Set<string>()
     for (await pause(POLL_MS, signal); !signal.aborted; await pause(POLL_MS, signal)) {
       if (this.#waiters.size === 0 && performance.now() - this.#usedMs > BLOCK_MS) return this.#close()
@@ -120,7 +120,7 @@ export class Inbox {
     return groups
   }
 
-  /** For the requests to one group. Never rejects. */
+  /** Polls the status of requests that all go to one group. Never rejects. */
   async #check(all: readonly Waiting[]): Promise<void> {
     const [[, { stream, group }]] = all
     const ids = all.map(([, { id }]) => id!)
@@ -129,7 +129,7 @@ export class Inbox {
       .textWithKey<string[]>('XSTATUS', stream, group, 'IDS', ids.length, ids)
       .catch((error: Error) => {
         if (isPassing(error)) return []
-        // A server of an earlier release has no XSTATUS, and a user may lack the right.
+        // A server of an earlier release has no XSTATUS, and a user may lack the permission.
         if (!error.message.startsWith('NOGROUP ')) return ids.map(() => 'unknown')
         why = error.message
         return ids.map(() => 'ended')

@@ -1,21 +1,21 @@
-// Extends the deliveries that a worker holds, and revokes those that have ended or whose extensions get no answer.
+// Extends the deliveries that a worker holds. Revokes a delivery that has ended, or whose extensions get no answer.
 
 import { byStreamAndNumber } from './answers.js'
 import type { Answers } from './answers.js'
 import type { Delivery } from './entry.js'
 import type { Runs } from './runs.js'
 
-/** An entry then outlasts one extension that fails. */
+/** With three extensions per ACKWAIT, a delivery survives one failed extension. */
 const EXTENSIONS_PER_ACK_WAIT = 3
 /** Bounds the time until a handler learns of a cancellation. */
 const TICK_MAX_MS = 1000
-/** A pause of this process is no reason to give up: the server gets so long to say whether the lease has ended. */
+/** How long an extension may go unanswered before a lease expires, so that a pause of this process ends no lease. */
 const ANSWER_MS = 500
 
 interface Lease {
-  /** By the monotonic clock. The server's ACKWAIT runs from about then. */
+  /** When the lease was last renewed, by the monotonic clock. The server's ACKWAIT runs from about that time. */
   renewedMs: number
-  /** The ticks since the first extension that is not confirmed. Undefined if all are. */
+  /** The ticks since the first unconfirmed extension. Undefined if all extensions are confirmed. */
   overdueTicks: number | undefined
   isExtending: boolean
 }
@@ -60,7 +60,7 @@ export class Leases {
       const lease = this.#leaseOf(delivery)
       const isUnanswered = lease.overdueTicks !== undefined && ++lease.overdueTicks * this.#tickMs >= ANSWER_MS
       const hasExpired = isUnanswered && nowMs - lease.renewedMs > this.#ackWaitMs
-      // Without a number, the server cannot say later whether this very delivery has lasted.
+      // Only a numbered delivery can be in doubt: without a number, the server cannot tell it from a later delivery.
       if (hasExpired && !delivery.isInDoubt) this.runs.revoke(delivery, 'lost', delivery.number > 0)
       else if (!lease.isExtending && (isTime || lease.overdueTicks !== undefined)) due.push(delivery)
     }

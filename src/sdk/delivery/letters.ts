@@ -7,9 +7,9 @@ import { checkNames } from './arguments.js'
 
 /** A letter must meet every option that is given. */
 export interface PrefixRedriveOptions {
-  /** At most so many letters. */
+  /** The most letters to redrive. */
   count?: number
-  /** The IDs that the entries had, as `add` returns them and `dead.id` has them. Up to 10,000. */
+  /** The IDs of the original entries, as returned by `add` and stored in `dead.id`. Up to 10,000. */
   ids?: string | readonly string[]
   /** A value of the group's `fairBy` field. */
   tenant?: string
@@ -54,7 +54,7 @@ export async function redrive(
   return Connection.borrow(redis).textWithKey('XREDRIVE', key, group, limit, selection)
 }
 
-/** Takes the IDs of the letters themselves. Resolves with the number of the group's letters among them. */
+/** Takes the IDs of the letters themselves. Deletes only this group's letters, and resolves with their number. */
 export async function deleteLetters(
   redis: RedisClient,
   key: string,

@@ -1,8 +1,8 @@
-// Measures how fast a worker's handlers finish entries, and from that how many entries to fetch ahead.
+// Measures how fast a worker's handlers finish entries, and derives how many entries to prefetch.
 
-/** The work to hold ready. Handlers that take longer gain little from a saved round trip, and get no prefetch. */
+/** How much handler time the prefetch covers. Slower handlers gain little from a saved round trip, and get none. */
 const AHEAD_MS = 10
-/** A measurement ends after so much busy time, or once as many entries have finished as are fetched ahead. */
+/** A measurement ends after this much busy time, or once as many entries have finished as are prefetched. */
 const SAMPLE_MS = 5
 
 export class Pace {

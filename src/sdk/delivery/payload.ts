@@ -29,7 +29,7 @@ export type JsonName<Payload> = Payload extends unknown
 /** The type of a field, in those members of a union that have the field. */
 export type JsonValue<Payload, Name> = Payload extends unknown ? Payload[Name & keyof Payload] : never
 
-/** Names and values in turn. @throws UsageError */
+/** Returns alternating names and values. @throws UsageError */
 export function fieldWords(fields: object): Argument[] {
   if (typeof fields !== 'object' || fields === null || Symbol.iterator in fields) {
     throw new UsageError('expected the fields as an object')
@@ -58,7 +58,7 @@ function wordOf(name: string, value: unknown): Argument {
   if (typeof value !== 'object') return String(value)
   if (ArrayBuffer.isView(value) || types.isAnyArrayBuffer(value)) return copyBytes(value, name)
   try {
-    // A Date, a URL or a database's ID has a text of its own.
+    // A Date, a URL or a database's ID is stored as the result of its own toString().
     const text = Array.isArray(value) || typeof value.toString !== 'function' ? undefined : String(value)
     return text === undefined || text.startsWith('[object ') ? toJson(value) : text
   } catch (cause) {

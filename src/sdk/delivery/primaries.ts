@@ -58,7 +58,10 @@ export async function refuseClusterNode(connection: Connection): Promise<void> {
   throw new UsageError('the server is a node of a cluster; pass an ioredis Cluster, which reaches all shards')
 }
 
-/** Waits for a cluster client as a request does. The request then goes to a random node, whose answer is not needed. */
+/**
+ * Waits until a cluster client is ready, or fails as a request would. HELLO goes to a random node, so its reply is not
+ * awaited once the client is ready.
+ */
 function connected(connection: Connection): Promise<void> {
   const cluster = connection.client as Cluster
   return new Promise((resolve, reject) => {

@@ -1,4 +1,4 @@
-// Adds entries, with the trace that is active.
+// Adds entries, together with the active trace context.
 
 import { UsageError } from '../../base/errors.js'
 import { Connection } from '../client/connection.js'
@@ -13,7 +13,7 @@ import { withActiveTrace } from './tracing.js'
 /** How many entries addMany sends before it waits for their replies. */
 const WINDOW = 1000
 
-/** The message is that of the first failure. */
+/** The error of addMany. Its message comes from the first failure. */
 export class AddManyError extends Error {
   override readonly name = 'AddManyError'
 

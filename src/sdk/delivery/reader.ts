@@ -1,4 +1,4 @@
-// Hands out the entries of a prefix group one by one. Each primary has at most one batch here, and the batches take
+// Hands out the entries of a prefix group one by one. At most one batch per primary is buffered, and the batches take
 // turns.
 
 import type { Connection } from '../client/connection.js'
@@ -37,7 +37,7 @@ export class PrefixReader<Payload = AnyPayload>
   #isStarted = false
   #stopped: Promise<void> | undefined
 
-  /** It reads from the first call of next(). @throws UsageError */
+  /** Reading begins at the first call of next(). @throws UsageError */
   constructor(options: ReaderOptions) {
     super()
     checkSource(options)

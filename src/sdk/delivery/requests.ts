@@ -14,7 +14,7 @@ import { addressOf, encodeOutcome, newKey, requestFields, storeOutcome, wakeRequ
 import { withActiveTrace } from './tracing.js'
 
 export interface RequestOptions {
-  /** How long to wait for the result (60,000), or Infinity. The job is not cancelled after that. */
+  /** How long to wait for the result (60,000), or Infinity. A timeout does not cancel the job. */
   readonly timeoutMs?: number
   /** Gets the job's ID, which cancel() takes. */
   readonly onAdded?: (id: string) => void
@@ -62,7 +62,7 @@ export async function request<Result = unknown, Payload extends object = object>
   }
 }
 
-/** A waiting job never runs in this group, and a running one is aborted. False if the group has finished with it. */
+/** Cancels a job in this group: a waiting job never runs, and a running job is aborted. False if the job has ended. */
 export async function cancel(redis: RedisClient, key: string, group: string, id: string): Promise<boolean> {
   checkStrings({ key, group, id })
   const connection = Connection.borrow(redis)

@@ -7,7 +7,7 @@ import { asError } from '../client/events.js'
 import { toJson } from './payload.js'
 
 export interface ReplyAddress {
-  /** The string that gets the outcome, and the list that gets the name of that string. Both have the `keyPrefix`. */
+  /** The keys of the string for the outcome, and of the list that announces it. Both include the `keyPrefix`. */
   readonly key: string
   readonly list: string
   readonly ttlMs: number
@@ -22,7 +22,7 @@ export interface Outcome {
 const KEY_SUFFIX = /^:reply:[0-9a-f]{32}$/
 const LIST_SUFFIX = /:replies:[0-9a-f]{32}$/
 
-/** The names begin with the stream's, so that one ACL pattern covers all. */
+/** The key begins with the stream's name, so that one ACL pattern covers the stream and its reply keys. */
 export function newKey(stream: string, kind: 'reply' | 'replies'): string {
   return `${stream}:${kind}:${randomBytes(16).toString('hex')}`
 }

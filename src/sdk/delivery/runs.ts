@@ -12,7 +12,7 @@ import { inTraceOf } from './tracing.js'
 import { CONCURRENCY } from './worker-options.js'
 import type { AnyWorkerOptions } from './worker-options.js'
 
-/** One call of the handler. It takes a slot from open() until its deliveries are answered. */
+/** One call of the handler. A run occupies a slot from open() until its deliveries are answered. */
 export class Run {
   deliveries: Delivery[] = []
   state: 'open' | 'running' | 'ended' = 'open'
@@ -26,23 +26,23 @@ export class Run {
 export interface RunListener {
   failed(delivery: Delivery, error: Error): void
   lost(delivery: Delivery): void
-  /** A slot is free again. @param ranMs how long its handler took */
+  /** A slot is free again. @param ranMs how long the slot's handler took */
   released(nowMs: number, ranMs: number): void
 }
 
 type Handler = (entries: unknown, signal?: AbortSignal) => unknown
 
-/** The source text of a function with no parameter, or with one that is a name or a simple pattern. */
+/** Matches the source text of a function with no parameter, or with a single name or simple pattern. */
 const ONE_PARAMETER = /^[\w$\s]*(=>|\(\s*([\w$]*|\{[\w$\s,:{}]*\})\s*\))/
 /** Aborts the runs that outlast the grace period of a stop. */
 const STOPPED = new Error('the worker has stopped')
-/** A batch that has taken longer to fill asks the server, before it starts, whether its entries are still wanted. */
+/** A batch that took longer than this to fill first asks the server whether its entries are still wanted. */
 const UNCONFIRMED_MS = 50
 const CONFIRM_MS_MAX = 1000
 /** What XEXTEND answers for a cancelled entry. */
 const CANCELLED = -1
 
-/** A signal costs more than all the rest of a quick job, so none is made for a handler that cannot receive it. */
+/** Creating an AbortSignal costs more than the rest of a quick job, so a handler that cannot use one gets none. */
 export function mayUseSignal(handler: (...args: never[]) => unknown): boolean {
   const source = Function.prototype.toString.call(handler)
   return handler.length > 1 || !ONE_PARAMETER.test(source) || /\b(arguments|eval)\b|\[native code\]/.test(source)
@@ -56,7 +56,7 @@ export class Runs {
   readonly #slots: number
   readonly #usesSignal: boolean
   readonly #runs = new Set<Run>()
-  /** By the identity of their deliveries. */
+  /** The runs, by the identity of each of their deliveries. */
   readonly #byEntry = new Map<string, Run>()
   /** The batch that waits for more entries. */
   #gathering: Run | undefined
@@ -174,7 +174,7 @@ export class Runs {
     this.#end(run, undefined, result)
   }
 
-  /** A new delivery of an entry proves that the earlier one has ended, whatever their numbers are. */
+  /** A new delivery of an entry proves that the earlier delivery has ended, whatever their numbers are. */
   supersede({ identity }: Delivery): void {
     const earlier = this.#byEntry.get(identity)?.deliveries.findLast(one => one.identity === identity)
     if (earlier !== undefined) this.revoke(earlier, 'lost')
@@ -195,7 +195,7 @@ export class Runs {
     if (why === 'lost' && isRunning) this.#listener.lost(delivery)
   }
 
-  /** Gives back the entries of the runs in that state, without counting an attempt, and aborts their handlers. */
+  /** Gives back the entries of the runs in `state`, without counting an attempt, and aborts their handlers. */
   giveUp(state: 'open' | 'running'): void {
     this.#gathering = undefined
     for (const run of [...this.#runs].filter(one => one.state === state)) {
@@ -205,7 +205,7 @@ export class Runs {
     }
   }
 
-  /** Resolves when no handler is waited for. Calls must not overlap. */
+  /** Resolves when all runs have ended. Calls must not overlap. */
   async ended(): Promise<void> {
     while ([...this.#runs].some(({ state }) => state !== 'ended')) {
       await new Promise<void>(resolve => (this.#onEnded = resolve))
@@ -213,7 +213,7 @@ export class Runs {
   }
 
   #add(run: Run, delivery: Delivery): void {
-    // The earlier delivery may have been in the buffer when this one arrived.
+    // An earlier delivery of the entry may still have been in the buffer when this delivery arrived.
     if (this.#byEntry.size > 0 && this.#byEntry.get(delivery.identity) !== run) this.supersede(delivery)
     run.deliveries.push(delivery)
     this.#byEntry.set(delivery.identity, run)
@@ -255,7 +255,8 @@ export class Runs {
       const value = isBatch ? (Array.isArray(result) ? (result[i] as unknown) : undefined) : result
       const failure = error ?? (isBatch && value instanceof Error ? asError(value) : undefined)
       const sent = this.#answer(deliveries[i], failure, value, hasRun)?.catch(this.#answers.report)
-      // The next job in this slot could crash the process, which would make a dead letter of a finished job.
+      // The slot waits for the confirmation: if the next job crashed the process, a finished job would become a dead
+      // letter.
       if (sent !== undefined && deliveries[i].mayBeLast) (confirmations ??= []).push(sent)
       this.#forget(run, deliveries[i])
     }
@@ -268,8 +269,8 @@ export class Runs {
     // The acknowledgement of a cancelled entry frees its ORDERBY value.
     if (delivery.revoked === 'cancelled') return delivery.isAnswered ? undefined : this.#answers.acknowledge(delivery)
     if (delivery.revoked === 'lost') {
-      // Without extensions, a job that outlasts ACKWAIT ends only by a late acknowledgement. A handler without a
-      // signal has surely done the whole job.
+      // Without extensions, a job that outlasts ACKWAIT ends only by a late acknowledgement. A handler that takes no
+      // signal cannot have stopped early.
       const isDone = hasRun && error === undefined && !this.#usesSignal
       if (delivery.isInDoubt && !delivery.isAnswered) return this.#answers.settleDoubt(delivery, isDone, result)
       if (!isDone || this.#options.extendMs !== Infinity) return undefined

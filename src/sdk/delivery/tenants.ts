@@ -39,8 +39,8 @@ export async function getTenant(redis: RedisClient, key: string, group: string, 
 }
 
 /**
- * Its undelivered entries count as done for the group. With `retries`, so do those that wait to be delivered again.
- * Resolves with their number.
+ * The tenant's undelivered entries count as done for the group. With `retries`, so do its entries that wait for a
+ * retry. Resolves with the number of purged entries.
  */
 export async function purgeTenant(
   redis: RedisClient,

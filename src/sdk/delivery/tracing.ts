@@ -33,7 +33,7 @@ function registered(): Registered {
   return (globalThis as { [REGISTERED]?: Registered })[REGISTERED] ?? NOTHING
 }
 
-/** A Context of that package. The root context cannot be had without importing it. */
+/** Implements the Context of `@opentelemetry/api`, whose root context is available only by importing the package. */
 class PlainContext {
   constructor(private readonly values: ReadonlyMap<symbol, unknown>) {}
 
@@ -52,7 +52,7 @@ class PlainContext {
 
 const EMPTY = new PlainContext(new Map())
 
-/** Names and values in turn, followed by the active trace unless they have one. */
+/** Appends the active trace's fields to `words` (alternating names and values), unless `traceparent` is present. */
 export function withActiveTrace(words: Argument[]): Argument[] {
   const { context, propagation } = registered()
   if (context === undefined || propagation === undefined) return words
@@ -62,13 +62,13 @@ export function withActiveTrace(words: Argument[]): Argument[] {
   return [...words, ...FIELDS.filter(name => name in carrier).flatMap(name => [name, carrier[name]])]
 }
 
-/** Runs `work` in no trace, and so the timers and promises that it makes. */
+/** Runs `work` outside any trace. The timers and promises that `work` creates are untraced too. */
 export function untraced<Result>(work: () => Result): Result {
   const { context } = registered()
   return context === undefined ? work() : context.with(EMPTY, work)
 }
 
-/** Runs `work` in the trace that the entry names, or else in none. */
+/** Runs `work` in the trace that the entry names, or else outside any trace. */
 export function inTraceOf<Result>(entry: Traced | undefined, work: () => Result): Result {
   const { context, propagation } = registered()
   if (context === undefined || propagation === undefined || entry?.field('traceparent') === undefined) {

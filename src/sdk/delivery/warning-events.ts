@@ -1,4 +1,4 @@
-// Events whose errors become process warnings while nobody listens for them.
+// An event emitter that reports errors as process warnings while nobody listens for 'error'.
 
 import { Events } from '../client/events.js'
 

@@ -14,9 +14,9 @@ interface RunOptions {
   readonly concurrency?: number
   /** The most entries to fetch ahead of quick handlers (1,000). 0 for none. */
   readonly prefetch?: number
-  /** How often running entries are extended: by default each second, or a third of ACKWAIT. Infinity for never. */
+  /** How often running entries are extended. Default: a third of ACKWAIT, at most a second. Infinity for never. */
   readonly extendMs?: number
-  /** After so long a handler counts as failed, and another takes its place. No limit by default. */
+  /** After this long a handler counts as failed, and the next job takes its slot. No limit by default. */
   readonly timeoutMs?: number
   /** How long start() keeps trying while the server cannot be reached. By default it tries once. */
   readonly startTimeoutMs?: number
@@ -24,8 +24,8 @@ interface RunOptions {
 
 interface HandlerOptions<Payload> extends RunOptions {
   /**
-   * The entry is acknowledged when it returns and nacked when it throws, unless it has done either itself. Once
-   * `signal` is aborted, its result is ignored.
+   * The entry is acknowledged when the handler returns and nacked when the handler throws, unless the handler has
+   * already answered it. Once `signal` is aborted, the handler's result is ignored.
    */
   readonly handler: (entry: Entry<Payload>, signal: AbortSignal) => unknown
   readonly batch?: undefined
@@ -38,7 +38,7 @@ export interface BatchLimits {
 }
 
 interface BatchHandlerOptions<Payload> extends RunOptions {
-  /** It may return an array with the result of each entry, in which an Error fails that entry. */
+  /** The handler may return an array with a result for each entry. An Error in the array fails its entry. */
   readonly handler: (entries: Entry<Payload>[], signal: AbortSignal) => unknown
   readonly batch: BatchLimits
 }

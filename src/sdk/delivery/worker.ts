@@ -47,7 +47,7 @@ export class Worker<Payload = AnyPayload> extends WarningEvents<WorkerEvents<Pay
   /** Rejects if the server cannot be reached, or the group is not defined with ACKWAIT. */
   static start<Payload = AnyPayload>(options: BatchWorkerOptions<Payload>): Promise<Worker<Payload>>
   static start<Payload = AnyPayload>(options: WorkerOptions<Payload>): Promise<Worker<Payload>>
-  // `Parameters` and `ReturnType` read the last signature, and would make a type parameter `unknown`.
+  // `Parameters` and `ReturnType` read the last overload. If that were generic, the payload would be `unknown`.
   static start(options: WorkerOptions): Promise<Worker>
   static start(options: AnyWorkerOptions): Promise<Worker> {
     // Timers and connections would otherwise stay in the caller's trace for the life of the worker.
@@ -64,8 +64,8 @@ export class Worker<Payload = AnyPayload> extends WarningEvents<WorkerEvents<Pay
   }
 
   /**
-   * Waits for the running handlers, and closes the worker's connections. It ends a few seconds after the handlers,
-   * whatever the server does.
+   * Waits for the running handlers, and closes the worker's connections. Resolves at most a few seconds after the
+   * handlers end, even if the server does not answer.
    * @param graceMs after so long, the entries that still run are given back without counting an attempt
    */
   async stop({ graceMs = Infinity }: { graceMs?: number } = {}): Promise<void> {
@@ -83,7 +83,7 @@ export class Worker<Payload = AnyPayload> extends WarningEvents<WorkerEvents<Pay
 
   #followAckWait(options: AnyWorkerOptions): void {
     const refresh = async (): Promise<void> => {
-      // The reads report a server that cannot be reached, and a group that is gone.
+      // Errors are ignored here, because the reads report an unreachable server or a missing group.
       this.#ackWaitMs = await findAckWait(this.#answers.commands.current, options).catch(() => this.#ackWaitMs)
       if (this.#refreshing === undefined) return
       this.#leases.follow(this.#ackWaitMs)
@@ -93,7 +93,7 @@ export class Worker<Payload = AnyPayload> extends WarningEvents<WorkerEvents<Pay
   }
 }
 
-/** A Worker that extends nothing, unless it is given `extendMs`. */
+/** A Worker that does not extend deliveries, unless `extendMs` is given. */
 export class PrefixWorker<Payload = AnyPayload> extends Worker<Payload> {
   static override start<Payload = AnyPayload>(options: BatchWorkerOptions<Payload>): Promise<PrefixWorker<Payload>>
   static override start<Payload = AnyPayload>(options: WorkerOptions<Payload>): Promise<PrefixWorker<Payload>>

@@ -85,7 +85,7 @@ export function appendBatches(groups: readonly EventGroup[], ownerEpoch: number,
 }
 
 /**
- * @param asCommand whether the keys and arguments are those of MBMATERIALIZE instead of its script
+ * @param asCommand whether to build the keys and arguments for MBMATERIALIZE instead of the equivalent script
  * @throws BadGroup, ForeignEpoch
  */
 export function freshBatches(records: readonly FreshRecord[], settings: BatchSettings, asCommand: boolean): Batch[] {

@@ -44,7 +44,7 @@ export class DedupWindow {
     return old.at(-1)?.logOffset
   }
 
-  /** After a step back, what was seen later than now counts as seen now. */
+  /** After the clock has stepped back, offsets that were seen in the future count as seen now. */
   #followClock(nowMs: number): void {
     const last = this.#marks.at(-1)
     if (last === undefined || last.seenMs <= nowMs) return

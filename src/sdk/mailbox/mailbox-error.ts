@@ -84,7 +84,7 @@ export class LegacyLayout extends MailboxError {
   readonly next = 'fence the shard and run: millrace mailbox convert --to packed-v1'
 }
 
-/** A mailbox in a format or layout that this back end does not have. It may be intact. */
+/** A mailbox in a format or layout that this back end does not support. The mailbox may be intact. */
 export class UnknownFormat extends MailboxError {
   readonly code = 'UNKNOWN_FORMAT'
   readonly next = 'keep the token and the mailbox; use the back end and the release that wrote it'

@@ -27,7 +27,7 @@ export class MailboxKeys {
   earlierDispatches(shard: number): string {
     return `${this.prefix}mbdispatches-earlier:${tag(shard)}`
   }
-  /** The hash that describes the two periods of dispatch ids, and the hash of each. Scripts derive the same names. */
+  /** The keys of the hash that describes the two periods, and of each period's ids. Scripts derive the same names. */
   dispatchPeriods(shard: number): [periods: string, ids0: string, ids1: string] {
     const dispatches = this.dispatches(shard)
     return [`${dispatches}:periods`, `${dispatches}:0`, `${dispatches}:1`]

@@ -75,7 +75,7 @@ export interface LaneRequest extends Omit<RangeRequest, 'upTo'> {
 }
 
 export interface LanePage extends RangePage {
-  /** Of the user's lane. A store may leave it undefined when a wait has timed out. */
+  /** The watermark of the user's lane. A store may leave it undefined when a wait has timed out. */
   readonly watermark: MailboxSeq | undefined
 }
 

@@ -177,7 +177,7 @@ export class Materializer {
     }
   }
 
-  /** Forgets dispatches that have left the window of deduplication. Answers how many it has deleted. */
+  /** Forgets dispatches that have left the deduplication window. Resolves with the number of deleted ids. */
   async collect(): Promise<number> {
     this.#sinceCollection = 0
     const upTo = this.#window.olderThan(this.#options.clock.nowMs())

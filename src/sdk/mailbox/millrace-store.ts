@@ -39,7 +39,7 @@ import type { Entry } from './streams-store.js'
 type ReadReply = [epoch: number, watermark: number, covered: number, entries: Entry[]] | null
 type RetentionReply = [gap: number, trim: number, highest: number, days: number[]]
 
-/** An earlier server lacks MBMATERIALIZE, and the rights of a user may date from before it. */
+/** An earlier server lacks MBMATERIALIZE, and a user's ACL may predate that command. */
 const UNAVAILABLE = /^(ERR unknown command|NOPERM)/
 
 export class MillraceMailboxStore implements MailboxStore {
@@ -109,7 +109,7 @@ export class MillraceMailboxStore implements MailboxStore {
       if (typedError(error, request) instanceof MailboxError) return undefined
       throw error
     }
-    // The watermark has moved during the wait, and a cursor that stayed behind would expire with the log.
+    // The wait has timed out. Read again for the current watermark: a cursor left behind would expire with the log.
     if (reply === null) return this.readLane({ ...request, wait: undefined })
     const [shardEpoch, watermark, covered, entries] = reply
     if (shardEpoch !== epoch) return undefined
@@ -191,7 +191,7 @@ export class MillraceMailboxStore implements MailboxStore {
   }
 }
 
-/** An error in place of a batch's reply stands for each of its groups. */
+/** If a whole batch fails, each of its groups gets the batch's error. */
 function outcomesOfBatches<Outcome extends string>(
   batches: readonly Batch[],
   replies: readonly unknown[],

@@ -190,7 +190,7 @@ export abstract class ScriptStore implements MailboxStore {
     }
   }
 
-  /** Both layouts have retention format 4, so only the place of the events tells them apart. @throws UnknownFormat */
+  /** Both layouts have retention format 4, so only the keys of the events tell them apart. @throws UnknownFormat */
   async #checkLayout(place: MailboxPlace, day: number): Promise<void> {
     const { shard, epoch, user } = place
     const [members, entries] = await Promise.all([

@@ -41,8 +41,8 @@ export interface Watermarks {
   ): Promise<Advance>
   claim(shard: number, epoch: number, logOffset: number, dispatchId: string): Promise<Claim>
   /**
-   * Forgets dispatches at or below both `upTo` and the lowest W. Answers how many it has deleted: `millraceMailbox`
-   * deletes the ids of a period with more than 1,000 together, once all of them are forgotten.
+   * Forgets dispatches at or below both `upTo` and the lowest W. Resolves with the number of deleted ids. If a period
+   * has more than 1,000 ids, `millraceMailbox` deletes them together, once all of them are forgotten.
    */
   collect(shard: number, epoch: number, upTo: number): Promise<number>
 }

@@ -2,8 +2,8 @@
 //
 // A subscription begins when a consumer has found the queue empty, and serves all waits of the handle. It ends when the
 // consumers are busy, so that the server stops notifying them.
-// Invariant: a consumer sleeps only if the subscription was active before its empty fetch was sent, and nothing has
-// been heard since. So a message that arrives just as the consumer turns idle is either fetched or heard.
+// Invariant: a consumer sleeps only if the subscription was active before its empty fetch was sent, and no
+// notification has come since. So a message that arrives just as the consumer turns idle is fetched or notified.
 
 import { Bell } from '../client/waiting.js'
 
@@ -11,7 +11,7 @@ type Unsubscribe = () => Promise<void>
 
 /** A subscription ends this long after the last wait. */
 const KEPT_MS = 10_000
-/** It also ends after this many notifications without a wait. Subscribing again costs about as much as they did. */
+/** A subscription also ends after this many notifications without a wait, which cost about as much as resubscribing. */
 export const UNNEEDED_MAX = 16
 
 export class Arrivals {
@@ -45,7 +45,7 @@ export class Arrivals {
     if (versionAtFetch !== this.#version) return
     this.#sleepers++
     await this.#bell.wait(ms, signal)
-    // Otherwise a notification has reset the count.
+    // If the version has changed, a notification has already reset `#sleepers`.
     if (versionAtFetch === this.#version) this.#sleepers--
     this.#timer?.refresh()
   }

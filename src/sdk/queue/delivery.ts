@@ -47,7 +47,7 @@ export class Delivery {
     await (delivery.ended ? delivery.#lastRequest : delivery.extend())
   }
 
-  /** @internal Resolves when the requests that were asked for until now have ended. */
+  /** @internal Resolves when the delivery's requests so far have ended. */
   static async idle(delivery: Delivery): Promise<void> {
     await delivery.#lastRequest?.catch(() => undefined)
   }

@@ -78,10 +78,10 @@ export class Distribution {
   readonly #running: Promise<void>
   #needsRefresh = true
   #lastUid = 0
-  /** The uids in (from, through] are the latest that this process has stored, with no other between them. */
+  /** The latest consecutive uids that this process has stored, as the range (from, through]. */
   #own = { from: 0, through: 0 }
   #backendRoutes = true
-  /** The store with routes that is under way, and the end of the steps that take turns. Neither rejects. */
+  /** `#storing` is the pending store with routes, and `#lastTurn` the last serialized step. Neither rejects. */
   #storing: Promise<unknown> | undefined
   #lastTurn: Promise<unknown> = Promise.resolve()
 
@@ -101,7 +101,7 @@ export class Distribution {
     this.#running = this.#run()
   }
 
-  /** Ends after the requests under way; resolves when it has ended. */
+  /** Lets the requests in flight finish, and resolves when the distribution has ended. */
   async stop(): Promise<void> {
     this.#stopping.abort()
     await this.#running
@@ -109,7 +109,9 @@ export class Distribution {
     await this.#lastTurn
   }
 
-  /** @internal Whether `store` can enqueue. A `filter` is given the uid and the time, which only the store assigns. */
+  /**
+   * @internal Whether `store` can enqueue. A `filter` rules that out: it needs the uid and time of a stored message.
+   */
   get canRoute(): boolean {
     return this.options.filter === undefined && this.#backendRoutes && !this.#stopping.signal.aborted
   }
@@ -119,7 +121,7 @@ export class Distribution {
     const { sliceMessages = SLICE_MESSAGES, bodyFilter } = this.options
     const most = bodies.length > sliceMessages ? 0 : routesMax(bodies)
     const healthy = [...this.#queues].filter(([, { errors }]) => errors === 0).slice(0, most)
-    // A queue that is one store behind would stay so for as long as this process publishes without a pause.
+    // Catch up first: a queue that is one store behind would stay behind for as long as this process keeps publishing.
     const { from, through } = this.#own
     const isJustBehind = (mark: number): boolean => mark >= from && mark < through && through - mark <= sliceMessages
     if (healthy.some(([, { watermark }]) => isJustBehind(watermark))) {

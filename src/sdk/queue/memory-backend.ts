@@ -25,7 +25,7 @@ import type { MessageState } from './queue-errors.js'
 import { QueueMissingError, StorageFailure } from './queue-errors.js'
 import { NEVER } from './expiration.js'
 
-/** A batch takes a microsecond for each message, so a storage's clock may be a little ahead without any step. */
+/** Each message of a batch takes a microsecond, so a storage's clock may lead by this much without a clock step. */
 const STEP_US = 100_000
 
 interface MemoryStorage {
@@ -36,7 +36,7 @@ interface MemoryStorage {
   policy: ExpirationPolicy
   lastUid: number
   clockUs: number
-  /** What is added to a clock that has stepped back, so that leases and delays go on. */
+  /** The offset added to a clock that has stepped back, so that leases and delays keep running. */
   behindUs: number
 }
 

@@ -15,7 +15,7 @@ export interface FetchedBatch {
   readonly dueInMs: number
   /** Arrivals.version when the fetch was sent. */
   readonly version: number
-  /** For each confirm that the fetch carried. */
+  /** The outcome of each confirm that was sent with the fetch. */
   readonly confirmed: SettleOutcome[] | undefined
 }
 

@@ -60,14 +60,14 @@ export interface EnqueueResult {
 /** A queue that takes messages as they are stored. */
 export interface Route {
   readonly queue: string
-  /** Whether it accepts each body; it accepts all when this is left out. */
+  /** Whether the queue accepts each body. If this is left out, the queue accepts all bodies. */
   readonly verdicts?: readonly boolean[]
 }
 
 export interface StoreResult {
   readonly firstUid: number
   readonly publishedUs: number
-  /** For each route; undefined where nothing is known. Left out by a backend that ignores routes. */
+  /** The result of each route, or undefined where it is unknown. Left out by a backend that ignores routes. */
   readonly enqueued?: readonly (EnqueueResult | undefined)[]
 }
 
@@ -105,7 +105,7 @@ export interface FetchResult {
   readonly leaseMs?: number
   /** When nothing was due: the time until the first delayed message is. */
   readonly dueInMs?: number
-  /** For each confirm that the fetch carried. Left out by a backend that ignores them. */
+  /** The outcome of each confirm that was sent with the fetch. Left out by a backend that ignores confirms. */
   readonly confirmed?: SettleOutcome[]
 }
 
@@ -151,7 +151,8 @@ export interface QueueBackend {
   /**
    * Stores bodies under consecutive uids and times, a microsecond apart. Repeating the last `sequence` of a producer
    * answers what it answered the first time and stores nothing, so that a lost reply may be asked for again.
-   * In the same step, it enqueues them in each of `routes` whose watermark is just below them. No route makes it fail.
+   * In the same step, the messages are enqueued in each of `routes` whose watermark is just below their uids. A route
+   * that fails does not fail the store.
    */
   store(
     storage: string,
@@ -174,7 +175,7 @@ export interface QueueBackend {
   /** In one round trip; each batch is atomic by itself. A queue that is gone answers undefined. */
   enqueue(storage: string, batches: readonly EnqueueBatch[]): Promise<(EnqueueResult | undefined)[]>
   /**
-   * Oldest first. Before that it settles `confirms`, and ends leases that have passed. When it throws, the confirms
+   * Settles `confirms`, ends expired leases, and then fetches the oldest messages. If the call throws, the confirms
    * have failed or are uncertain.
    */
   fetch(storage: string, queue: string, count: number, confirms?: readonly Receipt[]): Promise<FetchResult>

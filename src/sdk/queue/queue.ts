@@ -179,7 +179,10 @@ export class MessageQueue {
     return new Prefetcher({ arrivals: this.#arrivals, fetch, nowMs: () => this.host.nowMs() }, pollMs, signal)
   }
 
-  /** @param settle how the deliveries are settled. @param confirms are settled first, in the same request */
+  /**
+   * @param settle the function that settles the fetched deliveries
+   * @param confirms receipts to confirm first, in the same request
+   */
   async #fetch(wanted: number, settle = this.#settleInGroup, confirms: readonly Receipt[] = []): Promise<FetchedBatch> {
     const { backend, storage } = this.host
     const count = Math.min(Math.ceil(wanted), FETCH_MAX)
@@ -192,10 +195,10 @@ export class MessageQueue {
     const batch = { deliveries, leaseMs, dueInMs, version, confirmed }
     if (corrupt.length === 0) return batch
     for (const { error } of corrupt) this.host.corrupt(error)
-    // If the drop fails, the lease brings them back for another attempt.
+    // If the drop fails, the corrupt messages are delivered again when their lease expires.
     const dropped = await this.#settle('drop', corrupt).catch(() => undefined)
     if (dropped === undefined || messages.length > 0) return batch
-    // A failure of the next fetch must not hide the outcome of the confirms, so their loop asks for that fetch itself.
+    // A failure of the next fetch must not hide the outcome of the confirms, so the work loop sends that fetch itself.
     return confirms.length > 0 ? { ...batch, dueInMs: 0 } : this.#fetch(count, settle)
   }
 

@@ -375,7 +375,7 @@ function policyWords(policy: Exclude<ExpirationPolicy, { kind: 'never' }>): Scri
   return policy.kind === 'after' ? ['after', Math.round(policy.seconds * 1e6)] : ['last', policy.count]
 }
 
-/** @param key of the queue's bodies */
+/** @param key the key of the queue's message bodies */
 function fetchResult(key: string, [time, returned, leaseMs, dueInMs, ...rest]: FetchAnswer): FetchResult {
   const receiptUs = Number(time)
   const messages: DeliveredMessage[] = []

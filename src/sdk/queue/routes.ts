@@ -5,7 +5,7 @@ import type { Route } from './queue-backend.js'
 
 export type BodyFilter = (body: Buffer, queue: string) => unknown
 
-/** These bound one script. The queues beyond them are served by the rounds of the distribution. */
+/** These limits bound the work of one script. The distribution's rounds serve the remaining queues. */
 const ROUTES_MAX = 32
 const COPIES_MAX = 4000
 const COPIED_BYTES_MAX = 4 * 1024 * 1024
@@ -16,7 +16,7 @@ export function routesMax(bodies: readonly Buffer[]): number {
   return Math.floor(Math.min(ROUTES_MAX, COPIES_MAX / bodies.length, COPIED_BYTES_MAX / bytes))
 }
 
-/** Leaves out a queue whose filter throws or returns a promise: a round calls it again, and reports a failure. */
+/** Leaves out a queue whose filter throws or returns a promise. A round calls the filter again and reports errors. */
 export function routesOf(queues: readonly string[], bodies: readonly Buffer[], filter?: BodyFilter): Route[] {
   if (filter === undefined) return queues.map(queue => ({ queue }))
   return queues.flatMap(queue => {

@@ -129,7 +129,7 @@ export class MessageStorage extends Events<StorageEvents> {
     return message
   }
 
-  /** One attempt to store a batch. A distribution of this process enqueues it in the same step, if it can. */
+  /** One attempt to store a batch. If possible, a distribution of this process enqueues the batch in the same step. */
   async #store(producer: string, sequence: number, bodies: readonly Buffer[]): Promise<StoreResult> {
     const send = (routes?: readonly Route[]) => this.#backend.store(this.name, producer, sequence, bodies, routes)
     const router = [...this.#distributions].find(({ canRoute }) => canRoute)

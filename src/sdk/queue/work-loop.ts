@@ -42,7 +42,7 @@ const retryMs = (attempt: number): number => doubledMs(attempt, 20, 1000)
 export class WorkLoop {
   /** Deliveries from the start of their handler until they are settled. */
   readonly #running = new Set<Delivery>()
-  /** Those of them whose handler has ended, and whose confirm reaches the server no later than the next fetch. */
+  /** The running deliveries whose handler has ended, and whose confirm is sent no later than the next fetch. */
   readonly #confirming = new Set<Delivery>()
   readonly #extending = new Set<Delivery>()
   #onSlotFreed: (() => void) | undefined
@@ -84,7 +84,10 @@ export class WorkLoop {
     }
   }
 
-  /** A slot gets its next delivery only once the server has settled the last, so only a fetch may anticipate that. */
+  /**
+   * A slot whose confirm is pending counts as free only if the next delivery needs a fetch, because the server settles
+   * the confirm before that fetch.
+   */
   #occupiedSlots(): number {
     return this.#running.size - (this.prefetcher.isEmpty ? this.#confirming.size : 0)
   }
@@ -104,7 +107,7 @@ export class WorkLoop {
   }
 
   async #confirm(delivery: Delivery): Promise<void> {
-    // A confirm waits for an extension that is under way, and a fetch would overtake it meanwhile.
+    // A confirm must wait for an extension in flight. Until then the slot is not free, or a fetch could overtake it.
     await Delivery.idle(delivery)
     this.#confirming.add(delivery)
     this.#onSlotFreed?.()

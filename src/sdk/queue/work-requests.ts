@@ -1,4 +1,4 @@
-// Sends the confirms and the fetches of one work loop, so that a fetch carries the confirms that wait with it.
+// Sends the confirms and the fetches of one work loop, so that pending confirms travel with the next fetch.
 //
 // Invariants: (1) one request is under way at a time; (2) a fetch is sent with or after every confirm that was asked
 // for before it, so the loop may count those handlers as free; (3) a confirm never waits for a fetch to be asked for.
@@ -39,7 +39,7 @@ export class WorkRequests {
     })
   }
 
-  /** One at a time. @param count is asked when the request is sent */
+  /** Calls must not overlap. @param count called when the request is sent */
   fetch(count: () => number): Promise<FetchedBatch> {
     return new Promise((resolve, reject) => {
       this.#fetch = { request: count, resolve, reject }
@@ -79,16 +79,17 @@ export class WorkRequests {
       fetch.resolve(batch)
     } catch (error) {
       for (const { reject } of confirms) reject(error)
-      // A permanent failure of a fetch ends the loop, but that of a confirm does not. So the fetch is tried alone.
+      // A permanent failure ends the loop only if the fetch caused it, and not a confirm. So the fetch is retried
+      // alone.
       if (confirms.length > 0 && !isTransient(error)) this.#fetch = fetch
       else fetch.reject(error)
     }
   }
 }
 
-/** Lets the loop ask for its fetch, and handlers that wait for nothing ask for their confirms. */
+/** Waits for all microtasks, so that the loop can request its fetch, and quick handlers their confirms. */
 async function afterMicrotasks(): Promise<void> {
-  // Only a tick that is queued from a microtask runs after all of them.
+  // A nextTick callback runs after all microtasks only if a microtask has queued it.
   await Promise.resolve()
   await new Promise(resolve => process.nextTick(resolve))
 }

@@ -1,7 +1,7 @@
 // Dead letters: what a worker gave up, with where it came from and why, and the way back.
 //
 // A dead letter is an entry with the fields dead.stream, dead.id, dead.group, dead.consumer, dead.deliveries,
-// dead.reason, dead.job, perhaps the dead.error of an XNACK, and then the fields of the entry it was.
+// dead.reason, dead.job, optionally the dead.error of an XNACK, and then the fields of the original entry.
 
 import { UsageError } from '../../base/errors.js'
 import { Connection } from '../client/connection.js'

@@ -11,13 +11,13 @@ export const SHARDS_MAX = 64
 const HOST_FILE = 'host.json'
 const VERSION = 1
 const SHARD_NAME = /^shard-(0|[1-9]\d?)$/
-/** What may be in a directory that is taken as new: the beginnings of a first start, and what mkfs makes. */
+/** The names that a new host's directory may already contain: files of an interrupted first start, and of mkfs. */
 const NOBODYS: ReadonlySet<string> = new Set([LOCK_NAME, `${HOST_FILE}.new`, 'lost+found'])
 
 export interface HostRecord {
-  /** The shards that have been started, and whose directories must therefore exist. */
+  /** How many shards have been started. Their directories must exist. */
   readonly shards: number
-  /** The shards over which the slots were last spread. While it is less than `shards`, a rebalance is unfinished. */
+  /** How many shards the slots were last spread over. A number below `shards` means an unfinished rebalance. */
   readonly balanced: number
 }
 
@@ -34,7 +34,7 @@ export function presentShards(dir: string): number[] {
   return present.map(name => Number(SHARD_NAME.exec(name)![1])).sort((a, b) => a - b)
 }
 
-/** Without the file, the record describes the data directories that an operator has put there. @throws UsageError */
+/** Without host.json, the record is derived from the shard directories that are present. @throws UsageError */
 export function readHostRecord(dir: string): HostRecord {
   if (!isHostDirectory(dir)) {
     const shards = (presentShards(dir).at(-1) ?? -1) + 1
@@ -62,7 +62,7 @@ export function shardsOf(dir: string): string[] {
   return Array.from({ length: readHostRecord(dir).shards }, (_, index) => shardName(index))
 }
 
-/** Call before anything is written. @throws UsageError unless `dir` is a host's, or can become one */
+/** Call before anything is written. @throws UsageError unless `dir` is or can become a host's directory */
 export function refuseForeign(dir: string, isCompanion: (name: string) => boolean): void {
   if (!existsSync(dir)) return
   if (!statSync(dir).isDirectory()) throw new UsageError(`${dir} is not a directory`)
@@ -82,7 +82,11 @@ export function refuseForeign(dir: string, isCompanion: (name: string) => boolea
   )
 }
 
-/** An empty node in a shard's place would put the real directory out of date, should it return. @throws UsageError */
+/**
+ * Refuses to start a shard whose directory is missing: an empty node in its place would make that directory obsolete,
+ * even if the directory reappears.
+ * @throws UsageError
+ */
 export function refuseMissing(dir: string, shards: number): void {
   const present = presentShards(dir)
   for (let index = 0; index < Math.min(shards, readHostRecord(dir).shards); index++) {

@@ -23,7 +23,7 @@ export class HostAdmin extends ClusterAdmin {
   /** By the number of the shard. */
   readonly addresses: readonly string[]
   readonly #settings: HostSettings
-  /** By node id. The addresses that the shards announce may be of no use on this machine. */
+  /** The local address of each shard, by node id. An announced address may be unreachable from this machine. */
   readonly #own = new Map<string, string>()
 
   constructor(settings: HostSettings, output: ToolOutput) {
@@ -37,7 +37,7 @@ export class HostAdmin extends ClusterAdmin {
     this.addresses = Array.from({ length: settings.shards }, (_, index) => settings.addressOf(index))
   }
 
-  /** Known after copies(). */
+  /** Whether the node is a shard of this host. Call copies() first. */
   isOwn(nodeId: string): boolean {
     return this.#own.has(nodeId)
   }
@@ -52,7 +52,7 @@ export class HostAdmin extends ClusterAdmin {
   }
 
   /**
-   * @param mustConnect a failed connection is an error too, and not only a refusal
+   * @param mustConnect whether to throw for a failed connection too, and not only for a refused login
    * @throws UsageError if the configuration keeps the supervisor, and so the other shards, out of this shard
    */
   async checkLogin(address: string, mustConnect: boolean): Promise<void> {
@@ -64,7 +64,7 @@ export class HostAdmin extends ClusterAdmin {
     }
   }
 
-  /** What each shard knows, once it has registered in etcd. */
+  /** Collects each shard's report of its data. Waits until the shards have registered in etcd. */
   async copies(): Promise<Copy[]> {
     const copies: Copy[] = []
     for (const address of this.addresses) {

@@ -55,7 +55,7 @@ export const hostTool: ToolRun = async (argv, output) => {
   }
   try {
     const inherited = receiveFromLauncher()
-    // `cluster dev` wants -- before the directives.
+    // `cluster dev` needs -- before the directives, so the separator is accepted here too.
     const words = argv.filter((_, i) => i !== argv.indexOf('--'))
     const commandLine = inherited ?? withEnvironmentDefaults(readCommandLine(words), process.env)
     const settings = new HostSettings(commandLine)
@@ -100,12 +100,12 @@ async function untilSignal(host: Host, log: Log): Promise<number> {
       resolve(signal)
     }
     process.on('SIGTERM', end).on('SIGINT', end)
-    // As in Redis: the end of the terminal that started it is not the server's.
+    // As in Redis, closing the terminal does not stop the server.
     process.on('SIGHUP', () => undefined)
   })
   const serve = async (): Promise<NodeJS.Signals> => {
     const ready = await host.start()
-    // Unlike the output of a tool, this drops what a closed pipe does not take.
+    // Unlike a tool's output, this destination ignores a closed pipe.
     fileDestination(undefined).write(ready)
     reportToLauncher({ ready })
     await host.grow()
@@ -126,7 +126,7 @@ function requireProgram(name: string, debianPackage: string): string {
   throw new UsageError(`${name} is not on the PATH. On Debian or Ubuntu: apt-get install ${debianPackage}`)
 }
 
-/** Makes the directory a host's, unless the host could not start there. */
+/** Locks the directory and marks it as a host's, after checking that the host can start there. */
 async function takeDirectory(settings: HostSettings): Promise<DirectoryLock> {
   const { values, config } = settings
   const { dir } = values
@@ -155,7 +155,7 @@ async function refuseTakenPorts({ firstPorts, shards, localHost }: HostSettings)
   for (const first of firstPorts) {
     for (let port = first; port < first + shards; port++) {
       const fault = await listenFault(localHost, port)
-      // The shards know whether an address that this machine lacks is optional.
+      // A missing address is left to the shards, which know whether the address is optional.
       if (fault === undefined || isMissingAddress(fault)) continue
       throw new UsageError(`the shards need the ports ${first} to ${first + shards - 1}: ${fault.message}`)
     }

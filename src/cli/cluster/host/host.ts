@@ -32,9 +32,9 @@ const PROGRESS_PAUSE_US = 10_000_000
 export interface HostParts {
   readonly settings: HostSettings
   readonly log: Log
-  /** Of `log`. It also takes what the shards print. */
+  /** Where `log` writes. The shards' output goes there too. */
   readonly logDestination: LogDestination
-  /** Undefined if the configuration names an etcd. */
+  /** Undefined if the configuration names an external etcd. */
   readonly etcdProgram: string | undefined
 }
 
@@ -74,8 +74,8 @@ export class Host {
   }
 
   /**
-   * Resolves with the ready line. A mistake in the configuration ends the start. Other failures end it only on a new
-   * host: one with data keeps trying, while those of its shards serve that can.
+   * Resolves with the ready line. Rejects after a mistake in the configuration. After other failures a new host rejects
+   * too, but a host with data keeps retrying while its working shards serve.
    */
   async start(): Promise<string> {
     const { values, shards, firstPorts } = this.#settings
@@ -115,7 +115,7 @@ export class Host {
     }
   }
 
-  /** Resolves with whether every shard that was up has stopped in order. A later call may escalate the signal. */
+  /** Resolves with whether every shard that was up has stopped cleanly. A later call may escalate the signal. */
   async stop(signal: NodeJS.Signals): Promise<boolean> {
     this.#stopping.abort()
     this.#notify('STOPPING=1')
@@ -137,7 +137,7 @@ export class Host {
       commandLine: () => settings.commandLineOf(index, this.#layout.record),
       onHttpMessage: link.receive.bind(link),
     }
-    // Only the host's own ready line may be taken for the host being ready.
+    // A shard's ready line is dropped, since a reader of the log could mistake it for the host's.
     const onLine = (line: string): void => {
       if (!NODE_READY.test(line)) logDestination.write(`${name}: ${line}\n`)
     }
@@ -165,7 +165,7 @@ export class Host {
     })
   }
 
-  /** Until `step` succeeds or the host stops. Each new reason is logged. */
+  /** Retries `step` until it succeeds or the host stops. Logs each new reason for a failure. */
   async #repeat<T>(step: () => Promise<T>): Promise<T> {
     const { signal } = this.#stopping
     for (let logged: string | undefined; ; await sleep(RETRY_MS, undefined, { signal })) {

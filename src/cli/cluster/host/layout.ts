@@ -1,7 +1,7 @@
 // Brings etcd's records in line with a host's shards: forms the cluster, rebuilds its records, and adds shards.
 //
-// Every step begins by reading etcd and the shards, so a start goes on from wherever a crash left an earlier one.
-// Once the cluster has a node of another host, its layout is the operator's, and nothing here changes it.
+// Every step begins by reading etcd and the shards, so a start resumes the work that a crash has interrupted.
+// Once the cluster has a node of another host, only the operator changes the layout.
 
 import { UsageError } from '../../../base/errors.js'
 import type { Log } from '../../../base/log.js'
@@ -32,7 +32,7 @@ export class HostLayout {
   readonly #settings: HostSettings
   readonly #admin: HostAdmin
   readonly #log: Log
-  /** By the number of the shard, as it was before the shards started. */
+  /** Each shard's evidence from before the shards started, by the number of the shard. */
   readonly #evidence = new Map<number, ShardEvidence | undefined>()
 
   /** Call with the host's directory locked. */
@@ -46,7 +46,7 @@ export class HostLayout {
     this.isNew = [...this.#evidence.values()].every(evidence => evidence === undefined)
   }
 
-  /** Call before the shards start. @throws UsageError if they must not */
+  /** Call before the shards start. @throws UsageError if the shards must not start */
   checkStart(topology: Topology): void {
     const { shards, hasOwnEtcd, values } = this.#settings
     this.#refuseMixed()
@@ -85,7 +85,7 @@ export class HostLayout {
     }
   }
 
-  /** Call once all shards run. Resolves when they serve, or have registered in a cluster with other hosts. */
+  /** Call once all shards run. Resolves when the shards serve, or have registered in a cluster with other hosts. */
   async form(): Promise<void> {
     const admin = this.#admin
     const { shards, hasOwnEtcd } = this.#settings
@@ -132,7 +132,7 @@ export class HostLayout {
     this.#save({ balanced: shards })
   }
 
-  /** A recovery would take one cluster's keys for what a move has left behind, and delete them. */
+  /** Refuses shards of different clusters. A recovery would delete one cluster's keys as leftovers of a slot move. */
   #refuseMixed(): void {
     const known = [...this.#evidence].flatMap(([index, one]) => (one ? [{ index, ids: shardsKnownTo(one) }] : []))
     // Iterating over a set also visits what is added meanwhile.
@@ -147,7 +147,10 @@ export class HostLayout {
     )
   }
 
-  /** If the host's whole directory is the wrong one, only etcd knows that an empty node would take a member's place. */
+  /**
+   * Refuses to start an empty node in place of a cluster member. If the host's whole directory is the wrong one, only
+   * etcd can reveal the mistake.
+   */
   #refuseAbsentMembers(topology: Topology): void {
     const settings = this.#settings
     const members = [...topology.nodes.values()].filter(({ id }) => topology.shardOfNode(id) !== undefined)
@@ -161,7 +164,7 @@ export class HostLayout {
     return [...shards.values()].some(({ nodes }) => nodes.some(id => !this.#admin.isOwn(id)))
   }
 
-  /** The first shard may have the data of a single server. It then gets all slots, and grow() spreads them. */
+  /** If the first shard has the data of a single server, that shard gets all slots, and grow() spreads them. */
   async #create(topology: Topology, [first]: readonly Copy[]): Promise<void> {
     const admin = this.#admin
     if (!isUncreated(topology)) throw new UsageError(`etcd has lost a cluster of other hosts. ${this.#recoverAdvice}`)
@@ -171,13 +174,13 @@ export class HostLayout {
     this.#save({ balanced: hasData ? 1 : admin.addresses.length })
   }
 
-  /** As `millrace cluster recover --yes`, if this host's shards are all that there is to ask. */
+  /** Does what `millrace cluster recover --yes` does, unless a shard has replicas or writes could be lost. */
   async #recover(topology: Topology, copies: readonly Copy[]): Promise<void> {
     const [reason = 'a shard was restored'] = copies.flatMap(({ conflict }) => conflict ?? [])
     if (copies.some(({ evidence }) => (evidence?.shard.nodes.length ?? 0) > 1)) {
       throw new UsageError(`${reason}, and replicas may know more. ${this.#recoverAdvice}`)
     }
-    // A restored shard takes the place of the one node that it was copied from, whatever address that had.
+    // A restored shard replaces the node that it was copied from, whatever that node's address was.
     const heirs = copies.map(copy =>
       copy.evidence?.copy ? { ...copy, evidence: { ...copy.evidence, nodes: [] } } : copy,
     )
@@ -216,7 +219,7 @@ export class HostLayout {
   }
 }
 
-/** The ids of the node's own shard and of those in its slot map. */
+/** The ids of the node's own shard and of the shards in its slot map. */
 function shardsKnownTo({ shard, map }: ShardEvidence): string[] {
   return [...new Set([shard.id, ...map.ranges.map(range => range.shard)])]
 }

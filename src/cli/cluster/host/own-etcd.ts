@@ -1,5 +1,5 @@
-// The etcd of a host that was not given one. Whoever can write to etcd controls the cluster, so this one has no TCP
-// port: it listens on sockets in a directory that only the host's user can enter.
+// The etcd that a host runs when no external etcd is configured. Whoever can write to etcd controls the cluster, so
+// this etcd has no TCP port: it listens on sockets in a directory that only the host's user can enter.
 
 import { chmodSync, existsSync, rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
@@ -51,7 +51,7 @@ function prepare(dir: string): void {
   const home = etcdHomeOf(dir)
   makeDirectory(home)
   chmodSync(home, 0o700)
-  // An etcd that was interrupted while it made its data may never elect itself. It has no records yet.
+  // If etcd's first start was interrupted, it may never elect itself. Its data has no records yet, so nothing is lost.
   if (!existsSync(join(home, STARTED))) rmSync(join(home, DATA), { recursive: true, force: true })
   // etcd does not replace the sockets that a killed etcd has left.
   for (const path of [join(home, CLIENT_SOCKET), join(home, PEER_SOCKET), etcdSocketOf(dir)])

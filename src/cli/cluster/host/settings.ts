@@ -22,24 +22,24 @@ import { readHostRecord, shardName, SHARDS_MAX } from './directory.js'
 import type { HostRecord } from './directory.js'
 import { etcdSocketOf } from './own-etcd.js'
 
-/** Written like directives, but only the supervisor knows them. */
+/** Options that are written like directives, but that only the supervisor knows. */
 const OWN_NAMES: readonly string[] = ['shards', 'replace-missing']
-/** Each shard takes the next port. */
+/** The directives to whose port each shard adds its own number. */
 const PORTS = ['port', 'tls-port', 'cluster-announce-port', 'cluster-announce-tls-port', 'replica-announce-port']
-/** Each shard has its own file beside the one that is named. */
+/** The directives for which each shard has its own file, beside the configured path. */
 const OWN_FILES = ['logfile', 'pidfile', 'unixsocket']
 /** All shards read the same file, so a relative path must not start from a shard's own directory. */
 const TLS_FILES = ['cert', 'key', 'client-cert', 'client-key', 'ca-cert', 'dh-params']
   .map(name => `tls-${name}-file`)
   .concat('tls-ca-cert-dir', 'cluster-etcd-ca-cert-file', 'cluster-etcd-cert-file', 'cluster-etcd-key-file')
-/** Such as /dev/null, /dev/stdout and /proc/1/fd/1. No file can be made beside these. */
+/** Matches paths such as /dev/null, /dev/stdout and /proc/1/fd/1, beside which no file can be created. */
 const DEVICE = /^\/(dev|proc)\/(?!shm\/)/
 const LOCAL_HOSTS: Readonly<Record<string, string>> = { '0.0.0.0': '127.0.0.1', '::': '::1' }
 
 type Overrides = Record<string, string | number>
 
 export class HostSettings {
-  /** As the operator gave it, for the host as a whole. */
+  /** The operator's configuration, for the host as a whole. */
   readonly config: Config
   readonly values: ConfigValues
   readonly shards: number
@@ -47,7 +47,7 @@ export class HostSettings {
   readonly hasOwnEtcd: boolean
   /** An address of this machine on which every shard listens. */
   readonly localHost: string
-  /** The values of the first shard. All shards have its logins and its etcd. */
+  /** The values of the first shard. The logins and the etcd settings are the same for all shards. */
   readonly shardValues: ConfigValues
   readonly store: StoreOptions
   readonly #directives: readonly Directive[]
@@ -71,7 +71,7 @@ export class HostSettings {
     this.#checkShares()
     this.shardValues = Config.fromParsed(this.#commandLine(this.#overrides(0))).values
     this.store = storeOptions(this.shardValues)
-    // These report a bad URL, name or certificate before anything is started.
+    // These calls report a bad URL, name or certificate before anything is started.
     new ClusterStore(this.store).close()
     if (values.tlsPort !== 0) serverTlsOptions(this.shardValues)
     replicationTlsOptions(this.shardValues, this.localHost)
@@ -97,7 +97,7 @@ export class HostSettings {
     return `${host}:${(tlsReplication ? tlsPort : port) + index}`
   }
 
-  /** Whether the shard may announce the address of `node`. Which address it announces depends on its ACL users. */
+  /** Whether shard `index` could announce the address of `node`. The announced address depends on its ACL users. */
   mayAnnounce(index: number, node: NodeRecord): boolean {
     const shifted = (first: number): number => (first === 0 ? 0 : first + index)
     return [true, false].some(nopass => {
@@ -113,8 +113,8 @@ export class HostSettings {
   }
 
   /**
-   * The limits beyond which a shard refuses or evicts data. A shard keeps its earlier share of them until a rebalance
-   * has moved its surplus away.
+   * A shard's share of the limits beyond which it refuses or evicts data. After shards were added, an older shard keeps
+   * its larger share until a rebalance has moved its surplus data away.
    */
   dataLimitsOf(index: number, { balanced }: HostRecord): Settings {
     const parts = index < balanced ? Math.min(balanced, this.shards) : this.shards
@@ -122,7 +122,7 @@ export class HostSettings {
     return limits.flatMap(([name, bytes]) => (bytes === 0 ? [] : [[name, String(share(bytes, parts))] as const]))
   }
 
-  /** No file is named, so that CONFIG REWRITE cannot write one shard's values into the file of all. */
+  /** Names no configuration file, so that CONFIG REWRITE cannot write one shard's values into the shared file. */
   #commandLine(overrides: Overrides): CommandLine {
     const own = Object.entries(overrides).map(([name, value]) => ({
       name,
@@ -137,7 +137,7 @@ export class HostSettings {
     const pathOf = (name: string): string => Buffer.from(config.get(name)!, 'latin1').toString()
     const paths: Record<string, string> = { dir: this.dirOf(index) }
     for (const name of OWN_FILES.filter(pathOf)) paths[name] = withSuffix(pathOf(name), shardName(index))
-    // A shard cannot open the supervisor's output or terminal, so the supervisor writes its lines there.
+    // A shard cannot open the supervisor's output or terminal, so the supervisor relays the shard's log lines.
     if (DEVICE.test(paths.logfile ?? '')) paths.logfile = ''
     for (const name of TLS_FILES.filter(pathOf)) paths[name] = tlsPath(values, pathOf(name))
     if (values.aclfile !== '') paths.aclfile = resolve(values.dir, values.aclfile)
@@ -154,14 +154,15 @@ export class HostSettings {
     return own
   }
 
-  /** What lets the shards reach each other, where the operator has not said how. */
+  /** Defaults that let the shards reach each other, for the settings that the operator has left out. */
   #linkDefaults(): Overrides {
     const { requirepass, masterauth, masteruser, port, tlsPort, tlsCluster } = this.values
     const { clusterAnnounceLinkIp, clusterAnnouncePort, clusterAnnounceTlsPort } = this.values
     const own: Overrides = {}
     if (masterauth === '' && masteruser === '') own.masterauth = requirepass
     if (tlsPort !== 0 && (port === 0 || tlsCluster) && !this.#isGiven('tls-replication')) own['tls-replication'] = 'yes'
-    // An announced address need not be reachable from this machine. An announced port exists only at that address.
+    // Links use the local address, since an announced address may be unreachable from this machine. The exception is an
+    // announced port, which exists only at the announced address.
     const isLocal = this.hasOwnEtcd && clusterAnnouncePort + clusterAnnounceTlsPort === 0
     if (isLocal && clusterAnnounceLinkIp === '') own['cluster-announce-link-ip'] = this.localHost
     return own

@@ -1,4 +1,4 @@
-// What the pass after a step of the clock does with each key, and with the definitions of each database.
+// The work of the pass that follows a clock step: corrects each key, and the prefix definitions of each database.
 
 import { stopIfInvariantBroken } from '../../../base/assert.js'
 import type { ClockSteps } from '../../../types/stream/policy/clock-steps.js'
@@ -11,7 +11,10 @@ import { settleMember } from '../prefix/settling.js'
 import { EFFECT_FRAMING_BYTES } from '../stream-policy.js'
 import { retimeAll } from './retiming.js'
 
-/** A key of the selected database. Reads block. Returns whether it is done. @throws ReplyError, CorruptionError */
+/**
+ * Corrects a key of the selected database, with blocking reads. Returns false if the key needs another visit.
+ * @throws ReplyError, CorruptionError
+ */
 export function visitKey(ctx: CommandContext, key: string): boolean {
   const entry = ctx.db.findEvenExpired(key)
   if (entry?.type !== 'stream' || entry.quarantined) return true
@@ -25,12 +28,12 @@ export function visitKey(ctx: CommandContext, key: string): boolean {
     ctx.wake(key)
     return true
   } finally {
-    // This moves the tickets, and the timer of a packed stream.
+    // Moves the stream's tickets in the prefix queues, and the timer of a packed stream.
     if (stream.isMember && !entry.quarantined) settleMember(ctx, entry, findings)
   }
 }
 
-/** Timers, and the times that are only in memory, were computed from a later reading of the clock. */
+/** After the clock has stepped back, the timers and the due times cached in memory are too late. */
 function restartTimers(stream: StreamValue, nowMs: number): void {
   stream.policy!.retentionPausedUntilMs = 0
   if (stream.policy!.hasTimer) stream.policy!.wakeAt(nowMs)

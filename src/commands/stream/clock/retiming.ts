@@ -32,15 +32,15 @@ import { startAging } from './stream-aging.js'
 
 const BATCH = 256
 const BATCH_BYTES = 1 << 20
-/** Different ones; each may take a few milliseconds to evaluate. */
+/** The most distinct cron rules in one batch. Each rule may take a few milliseconds to evaluate. */
 const BATCH_CRON_RULES = 4
-/** How long a group delivers nothing before it is looked at again. */
+/** How long a group that awaits its corrections delivers nothing before it is checked again. */
 const HOLD_MS = 5
 
-/** A batch of a walk through a tree. Returns where the next one begins, or undefined after the last. */
+/** Corrects one batch of a tree. Returns where the next batch begins, or undefined after the last batch. */
 type Batch<Cursor> = (from: Cursor | undefined) => Cursor | undefined
 
-/** Before a group is used. False while deadlines that it acts on may still end too soon; it then delivers nothing. */
+/** Call before a group is used. Returns false, and suspends deliveries, while its deadlines may still be early. */
 export function retimeInUse(ctx: CommandContext, target: KeyedGroup): boolean {
   const steps = ctx.replaying ? undefined : ctx.server.timers?.steps
   if (steps?.isPending !== true) return true
@@ -51,7 +51,7 @@ export function retimeInUse(ctx: CommandContext, target: KeyedGroup): boolean {
   return isReady
 }
 
-/** The stream and all its groups. Reads block. Returns whether all is done. */
+/** Corrects a batch of the stream and of each group, with blocking reads. Returns whether no work remains. */
 export function retimeAll(ctx: CommandContext, key: string, stream: StreamValue): boolean {
   let isDone = retimeStream(ctx, key, stream)
   for (const group of stream.groups()) {
@@ -95,7 +95,10 @@ export function retimeGroup(ctx: CommandContext, target: KeyedGroup): boolean {
   })
 }
 
-/** Returns whether the walk has ended. Only a tree of several batches is remembered; the others are walked again. */
+/**
+ * Runs the next batch of a tree, and returns whether the walk has ended. Progress is stored only for a tree that needs
+ * several batches; a smaller tree is simply walked again.
+ */
 function walk<Cursor>(steps: ClockSteps, stream: StreamValue, tree: string, batch: Batch<Cursor>): boolean {
   if (!(stream instanceof Stream)) {
     for (let from = batch(undefined); from !== undefined;) from = batch(from)
@@ -129,7 +132,7 @@ function retimeScheduled(ctx: CommandContext, key: string, stream: StreamValue, 
   return rest === undefined ? undefined : next
 }
 
-/** Undefined if the entry keeps its time. */
+/** The corrected deadline of a scheduled entry, or undefined if the entry keeps its time. */
 function correctedEntry({ server, nowMs }: CommandContext, { key, value }: Item): Partial<Deadline> | undefined {
   const { steps } = server.timers!
   const { rule, wait } = decodeScheduled(value)
@@ -174,7 +177,7 @@ function retimePending(outcome: PolicyOutcome, steps: ClockSteps, from = ID_MIN)
   return rows.length < BATCH ? undefined : nextId(rows[BATCH - 1].id)
 }
 
-/** Starts ACKWAIT again for those of `rows` that were delivered before a step. */
+/** Restarts ACKWAIT for the entries among `rows` that were delivered before a clock step. */
 export function restartDeliveries(outcome: PolicyOutcome, rows: readonly Pending[]): void {
   const { server, nowMs } = outcome.ctx
   const { steps } = server.timers!

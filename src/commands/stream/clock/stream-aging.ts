@@ -1,4 +1,4 @@
-// Sets the marks by which MAXAGE finds the age of IDs in the future.
+// Maintains age marks, which tell MAXAGE the age of entries whose IDs lie in the future after the clock stepped back.
 
 import { equalIds } from '../../../base/stream-id.js'
 import { ageMarkArguments, ageMarksOf, setAgeMarks, timeOf } from '../../../types/stream/policy/aging.js'
@@ -8,7 +8,10 @@ import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { EFFECT_FRAMING_BYTES } from '../stream-policy.js'
 
-/** After a step back. An ID beyond all that the clock has shown was chosen by a client, and keeps its meaning. */
+/**
+ * Sets an age mark after the clock has stepped back. An ID later than any time that the clock has shown was chosen by a
+ * client, and gets no mark.
+ */
 export function startAging(ctx: CommandContext, key: string, stream: StreamValue): void {
   const { nowMs } = ctx
   const { lastId } = stream
@@ -22,7 +25,7 @@ export function startAging(ctx: CommandContext, key: string, stream: StreamValue
   } else if (past.length < marks.length) store(ctx, key, stream, [...past, { id: marks.at(-1)!.id, atMs: nowMs }])
 }
 
-/** Before a step of retention, on a stream with entries. Returns when to run again, in Unix ms. */
+/** Updates a non-empty stream's age marks before a step of retention. Returns when to run again, in Unix ms. */
 export function advanceAging(ctx: CommandContext, key: string, stream: StreamValue, maxAgeMs: number): number {
   const { nowMs } = ctx
   const { lastId } = stream

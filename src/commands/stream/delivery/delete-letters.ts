@@ -16,7 +16,7 @@ import { takeHeader } from './letter-header.js'
 import { takeIdList } from './letter-selection.js'
 import { PolicyOutcome } from './policy-outcome.js'
 
-/** An upper bound for an ID in the journal. */
+/** The most bytes that an ID takes in the journal. */
 const ID_BYTES = STREAM_ID_TEXT_BYTES_MAX + 16
 
 interface Deletion {

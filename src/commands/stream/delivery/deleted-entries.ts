@@ -24,7 +24,7 @@ export class HeldEntries {
     this.#firstId = stream.firstId
   }
 
-  /** Before a command deletes entries. Undefined when no group holds, indexes or skips any. @throws PageMiss */
+  /** Call before a command deletes entries. Undefined if no group holds, indexes or skips entries. @throws PageMiss */
   static of(ctx: CommandContext, key: string, stream: StreamValue | undefined): HeldEntries | undefined {
     if (stream === undefined || stream.isQuiet || stream.policy === undefined || ctx.replaying) return undefined
     // A corrupt group must not keep anybody from deleting.
@@ -57,7 +57,7 @@ export class HeldEntries {
     })
   }
 
-  /** After retention, which has released the held entries itself. */
+  /** Forgets the cancelled entries that retention has removed. Retention releases the held entries itself. */
   releaseSkipped(): void {
     this.#eachGroup(outcome => outcome.dropStaleSkips())
   }

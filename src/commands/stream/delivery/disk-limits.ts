@@ -87,7 +87,7 @@ export function requireNackRoom(ctx: CommandContext, rows: () => (Pending | unde
   }
 }
 
-/** Before XCANCEL stores the IDs of `skipped` entries that the group has not reached. @throws ReplyError */
+/** Checks for disk space before XCANCEL stores the IDs of `skipped()` unread entries. @throws ReplyError */
 export function requireSkipRoom(ctx: CommandContext, group: StreamGroup, skipped: () => number): void {
   const added = headroomOf(ctx).overdrawn ? skipped() : 0
   if (added > 0 && added + (group.delivery?.scheduler.skips.count ?? 0) > WINDOW) {

@@ -55,7 +55,7 @@ export function fail(outcome: PolicyOutcome, failure: Failure, failedMs: number,
   if (reason === 'fatal' || delivery?.isExhausted(deliveries) === true) {
     const { ctx, target } = outcome
     const discards = reason !== 'fatal' && delivery!.policy.deadLetter === undefined
-    // The read that finds the retry due decides again, by the definitions of that time.
+    // The read that later finds this retry due decides again, under the prefix definitions of that time.
     if (discards && awaitsCheck(ctx, target.key)) return retry(ctx.nowMs, CHECK_POLL_MS)
     if (deadLetter(outcome, failure, entry)) return
     // It leaves its lane, so that a target that refuses does not stall the source.
@@ -66,7 +66,7 @@ export function fail(outcome: PolicyOutcome, failure: Failure, failedMs: number,
   retry(failedMs, delayMs ?? backoffMs(delivery?.policy ?? {}, id, Number(deliveries), failedMs))
 }
 
-/** Lets the retry know whether the latest delivery that counts got an answer from its worker. */
+/** Records, for the retry, whether the worker answered the last delivery that counted as an attempt. */
 function markAnswer(outcome: PolicyOutcome, { id, deliveries, reason, isRefunded }: Failure): void {
   if (reason === 'timeout' || reason === 'consumer-expired') outcome.mark(id, unansweredMark(deliveries))
   else if (isRefunded !== true && outcome.delivery.scheduler.marks.of(id) !== undefined) outcome.mark(id, undefined)
@@ -115,7 +115,7 @@ export function nackWithPolicy(ctx: CommandContext, target: KeyedGroup, nack: Po
   })
 }
 
-/** Ends the entries that a claim or a read would have delivered after XCANCEL, or beyond MAXDELIVER. */
+/** Ends entries that a claim or a read must not deliver, because they are cancelled or have reached MAXDELIVER. */
 export function failExhausted(ctx: CommandContext, target: KeyedGroup, rows: readonly Pending[]): void {
   if (rows.length === 0) return
   PolicyOutcome.record(ctx, target, outcome => {

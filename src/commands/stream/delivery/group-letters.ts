@@ -1,5 +1,5 @@
-// Finds where a group's dead letters are, and tells them from those of other groups. The group's stream may be absent
-// if a prefix defines the group.
+// Finds a group's dead-letter stream, and tells the group's letters from other groups' letters. The group's own stream
+// may be absent if a prefix defines the group.
 
 import { ReplyError } from '../../../base/errors.js'
 import { formatId } from '../../../base/stream-id.js'
@@ -21,14 +21,14 @@ export interface GroupLetters {
   /** Undefined while the stream is absent. */
   readonly group: StreamGroup | undefined
   readonly policy: GroupPolicy
-  /** Of the dead-letter stream. */
+  /** The key of the dead-letter stream. */
   readonly sourceKey: string
-  /** The originHash() of the letters; undefined if the stream has had several names. */
+  /** The originHash() of the letters; undefined if the group's stream has had several names. */
   readonly origin: number | undefined
   isOwn(header: LetterHeader): boolean
 }
 
-/** Checks that the user may change the dead-letter stream. @throws ReplyError */
+/** Also checks that the user may change the dead-letter stream. @throws ReplyError */
 export function lettersOfGroup(ctx: CommandContext, command: string, key: string, name: string): GroupLetters {
   const defaults = absentPolicyOf(ctx, key, name)
   let group = defaults === undefined ? groupToWrite(ctx, key, name).group : undefined
@@ -37,7 +37,8 @@ export function lettersOfGroup(ctx: CommandContext, command: string, key: string
   if (sourceKey === undefined) throw new ReplyError('ERR the group has no DEADLETTER stream')
   checkDeadLetterSlot(ctx, key, sourceKey)
   requireKeyAccess(ctx, command, sourceKey, 'RW')
-  // After RENAME, a stream may be its own target, and the caller moves the target to pages.
+  // After RENAME, a stream may be its own dead-letter stream. The caller converts that to pages, so the group must be
+  // the paged one.
   if (sourceKey === key && group !== undefined) group = pagedGroup(ctx, key, name).group
   // A former name that is in use belongs to another stream, as after COPY.
   const formerKeys = group === undefined ? [] : originsOf(group.delivery!).filter(one => ctx.db.peek(one) === undefined)
@@ -52,7 +53,7 @@ export function lettersOfGroup(ctx: CommandContext, command: string, key: string
   }
 }
 
-/** Reads what a deletion needs, and returns the function that deletes. @param ids ascending @throws PageMiss */
+/** Preloads what deleting `ids` (ascending) needs, and returns a function that deletes them. @throws PageMiss */
 export function prepareDeletion(ctx: CommandContext, key: string, source: Stream, ids: StreamId[]): () => void {
   const held = HeldEntries.of(ctx, key, source)
   return () => {

@@ -64,7 +64,7 @@ export function nextAdvanceMs(ctx: CommandContext, group: StreamGroup): number {
   return Math.min(dueMs, ctx.nowMs + (indexRoom(ctx, delivery) > 0 ? 0 : SPACE_POLL_MS))
 }
 
-/** The length is asked first, which spares most packed streams the opening of their policy. */
+/** Checks the length first, so that most packed streams need not open their policy. */
 export function mayNeedIndexing(stream: StreamValue): boolean {
   return stream.length >= GATHERED_ENTRIES && stream.policy?.hasIndexedGroups === true
 }

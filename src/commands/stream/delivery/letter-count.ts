@@ -4,7 +4,7 @@
 import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
 import type { PolicyOutcome } from './policy-outcome.js'
 
-/** In the state: the letters that XDELLETTERS has removed, less the redriven ones that the group did not write. */
+/** A value in the group's state: the letters removed by XDELLETTERS, minus redriven letters that it never wrote. */
 const LETTERS_OFFSET = 'letters-offset'
 
 function offsetOf({ record }: GroupDelivery): number {
@@ -19,7 +19,10 @@ export function waitingLetters(delivery: GroupDelivery | undefined): number {
   return delivery === undefined ? 0 : Math.max(balanceOf(delivery), 0)
 }
 
-/** A stream that was created again takes back letters of its predecessor, which must not hide its later ones. */
+/**
+ * A recreated stream can redrive letters that its predecessor wrote. The offset absorbs that excess, so that the
+ * group's later letters are still counted.
+ */
 export function countRedriven(outcome: PolicyOutcome, letters: number): void {
   const excess = letters - balanceOf(outcome.delivery)
   if (excess > 0) outcome.setValue(LETTERS_OFFSET, String(offsetOf(outcome.delivery) - excess))

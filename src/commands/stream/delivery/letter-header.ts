@@ -8,7 +8,7 @@ export const HEADER = ['stream', 'id', 'group', 'consumer', 'deliveries', 'reaso
 /** Follows the header if XNACK gave a REASON. */
 const ERROR_FIELD = 'dead.error'
 const ERROR_BYTES_MAX = 1024
-/** A UTF-8 character has up to so many bytes after its first. */
+/** The most bytes that follow the first byte of a UTF-8 character. */
 const CONTINUATION_BYTES_MAX = 3
 
 export interface LetterHeader {
@@ -34,7 +34,10 @@ function mayHaveError(reason: string): boolean {
   return reason === 'nack' || reason === 'fatal'
 }
 
-/** The words between the header and `entry`. Without an error, an empty one protects the entry's own first field. */
+/**
+ * The words between the header and `entry`. If there is no error but the entry's own first field is `dead.error`, an
+ * empty error is written, so that the entry's field is not mistaken for the error.
+ */
 export function errorWords(reason: string, error: string | undefined, entry: WireSlice): string[] {
   if (!mayHaveError(reason)) return []
   return error !== undefined || isNamed(wordsOf(entry).next().value, ERROR_FIELD) ? [ERROR_FIELD, error ?? ''] : []
@@ -49,7 +52,7 @@ export function originalWords({ reason }: LetterHeader, rest: Iterable<Buffer>):
 
 /**
  * Takes the header from the front of an entry's words. Undefined unless the entry is a letter.
- * @param followsHeader another header was just taken, and its error may come first
+ * @param followsHeader whether an outer header was just taken, whose `dead.error` may precede this header
  */
 export function takeHeader(words: Iterator<Buffer, undefined>, followsHeader = false): LetterHeader | undefined {
   const values: Buffer[] = []

@@ -1,4 +1,4 @@
-// The options that say which dead letters a redrive takes. A letter must meet all that are given.
+// The options that select the dead letters of a redrive. A letter must match every option that is given.
 
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { compareIds, formatId } from '../../../base/stream-id.js'
@@ -32,7 +32,11 @@ export function takeIdList(a: Args, keyword: string): StreamId[] {
   return ids.filter((id, i) => i === 0 || compareIds(ids[i - 1], id) !== 0)
 }
 
-/** Takes all remaining arguments. @param hasOneSource whether an ID can name a letter @throws ReplyError */
+/**
+ * Takes all remaining arguments.
+ * @param hasOneSource whether all letters are in one stream, which LETTERS requires
+ * @throws ReplyError
+ */
 export function takeSelection(a: Args, hasOneSource: boolean): LetterSelection {
   const selection: Partial<LetterSelection> = {}
   while (a.remaining > 0) {
@@ -51,7 +55,7 @@ export function takeSelection(a: Args, hasOneSource: boolean): LetterSelection {
   return { count: Infinity, ...selection }
 }
 
-/** Whether TENANT and IDS accept a letter. @param policy of the group that would get the letter */
+/** Whether a letter matches TENANT and IDS. The policy belongs to the group that would get the letter. */
 export function isSelected(
   { tenant, ids }: LetterSelection,
   { fairBy }: GroupPolicy,

@@ -8,10 +8,10 @@ import type { Backlog } from '../../../types/stream/scheduler/backlog.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { PolicyOutcome } from './policy-outcome.js'
 
-/** A read passes over the rest. */
+/** The most cancelled entries that passSkipped() moves past. A later read skips the rest. */
 const PASSED_MAX = 10_000
 
-/** After entries have left the backlog of an indexed group. */
+/** Call after entries have left the backlog of an indexed group. */
 export function raiseLowWaterMark(outcome: PolicyOutcome): void {
   const { stream, group } = outcome.target
   const { backlog } = outcome.delivery.scheduler

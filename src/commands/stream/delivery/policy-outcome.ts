@@ -108,22 +108,22 @@ export class PolicyOutcome {
     this.#add(['payload', encodeIds([id]), entry], entry.length)
   }
 
-  /** @param id of a pending entry */
+  /** Sets or clears the mark of a pending entry. */
   mark(id: StreamId, mark: Mark | undefined): void {
     this.#add(['mark', encodeIds([id]), mark ?? null], 0)
   }
 
-  /** Has the group pass over an entry of the stream that it has not reached. */
+  /** Makes the group skip an entry that it has not reached yet. */
   skip(id: StreamId): void {
     this.#add(['skip', encodeIds([id])], 0)
   }
 
-  /** After the entry was deleted. */
+  /** Forgets the skip of an entry that was deleted. */
   unskip(id: StreamId): void {
     if (this.delivery.scheduler.skips.has(id)) this.#add(['unskip', encodeIds([id])], 0)
   }
 
-  /** After the group has moved on, or entries were trimmed. */
+  /** Forgets the skips of entries that the group has passed, or that were trimmed. */
   dropStaleSkips(): void {
     if (this.delivery.scheduler.skips.staleCount > 0) this.#add(['skipped'], 0)
   }
@@ -137,7 +137,7 @@ export class PolicyOutcome {
     this.#add(['value', name, text ?? null], 2 * (text?.length ?? 0))
   }
 
-  /** @param waitMs how long before its end the pause began; 0 if that is unknown */
+  /** @param waitMs the duration of the pause; 0 if unknown */
   pauseUntil(unixMs: number, waitMs: number): void {
     this.#add(['pause', unixMs, waitMs], 0)
   }
@@ -201,7 +201,7 @@ export class PolicyOutcome {
     if (deliveries > 0 && this.delivery.policy.rate !== undefined) this.#add(['charge', deliveries], 0)
   }
 
-  /** Applies the time to the bucket of RATE. */
+  /** Brings the token bucket of RATE up to the current time. */
   refreshRate(): void {
     if (this.delivery.policy.rate !== undefined) this.#add(['charge', 0], 0)
   }

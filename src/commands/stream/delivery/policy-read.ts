@@ -144,7 +144,7 @@ export function readWithPolicy(
   for (let cleanups = 0; cleanups < CLEANUPS_MAX;) {
     const plan = (cleanups === 0 ? target.plan : undefined) ?? new ReadPlan(ctx, target.group, options, budget)
     if (plan.isEmpty) break
-    // The reply needs the marks, which a read with NOACK removes.
+    // The reply is built first, because it needs the entries' marks, which a read with NOACK removes.
     const reply = plan.count > 0 ? replyOf(target, plan, options, ctx.nowMs) : undefined
     carryOut(ctx, options, target, consumer, plan)
     if (reply !== undefined) return reply

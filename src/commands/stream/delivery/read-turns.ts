@@ -59,7 +59,7 @@ export function takeTurns<T extends ReadTarget>(
   return distinct.filter(one => one === next || one.id !== ID_NEW)
 }
 
-/** A group that has only the remains of a cleared policy reads like any other, whatever form its stream has. */
+/** False for a group with only the leftover state of a cleared policy: it reads like a plain group, packed or paged. */
 function isGoverned({ delivery }: StreamGroup): boolean {
   return delivery !== undefined && (delivery.hasPolicy || delivery.hasOwnLag || delivery.scheduler.heldCount > 0)
 }

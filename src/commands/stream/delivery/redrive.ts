@@ -40,8 +40,8 @@ export interface Letter extends Original {
 }
 
 /**
- * A letter stays while its ID is in use in the group, or FILTER excludes it.
- * @param group undefined while its stream is absent; only then does `policy` apply
+ * Whether the group can take a letter back: not while the entry's ID is in use in the group, or FILTER excludes it.
+ * @param group undefined while the group's stream is absent; `policy` is used only in that case
  */
 export function takesBack(group: StreamGroup | undefined, policy: GroupPolicy, { id, entry }: Original): boolean {
   if (group === undefined) return policy.filter === undefined || new Router(policy).accepts(sliceOfEntry(entry))
@@ -154,8 +154,9 @@ export function redrivenBytes(key: string, group: string, { entry }: Original): 
 }
 
 /**
- * Returns how many letters it has moved. It creates the stream `key` if that is absent.
- * @param found ascending, all in the stream `sourceKey` @throws ReplyError before any change
+ * Moves letters back to the group, and returns how many it has moved. Creates the stream `key` if it is absent.
+ * @param found ascending, all in the stream `sourceKey`
+ * @throws ReplyError before any change
  */
 export function returnLetters(
   ctx: CommandContext,

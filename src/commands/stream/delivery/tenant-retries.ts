@@ -5,10 +5,13 @@ import type { StreamId } from '../../../base/stream-id.js'
 import { Queue } from '../../../types/stream/scheduler/hold.js'
 import type { TenantSurvey } from '../../../types/stream/scheduler/tenant-survey.js'
 
-/** Readers may take some of the listed entries while a survey yields. */
+/** Twice as many entries are listed as are purged, since readers may take some while the survey yields. */
 export const RETRIES_LISTED = 2 * PURGED_RETRIES_MAX
 
-/** The listed entries that still wait; undefined if they are too few for a reply that tells that more remain. */
+/**
+ * The listed entries that still wait for a retry. Undefined if the survey must be repeated: unlisted entries remain,
+ * but a reply below PURGED_RETRIES_MAX would tell the client that none do.
+ */
 export function retriesToPurge({
   delivery: { scheduler },
   returningIds,

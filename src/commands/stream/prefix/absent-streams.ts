@@ -1,4 +1,4 @@
-// A prefix group also covers the keys that have no stream at present, such as those that IDLETTL has deleted. A redrive
+// A prefix group also covers the keys that have no stream at present, such as keys that IDLETTL has deleted. A redrive
 // or a pause creates the stream, as XADD would.
 
 import { ReplyError } from '../../../base/errors.js'
@@ -10,7 +10,7 @@ import type { CommandContext } from '../../table/context.js'
 import { putStream, streamToWrite } from '../stream-arguments.js'
 import { adoptStream } from './adoption.js'
 
-/** About what a new stream takes in the store, without its key. */
+/** The approximate size of a new stream in the store, without its key. */
 export const STREAM_BYTES = 2048
 
 /** The settings that a new stream would give the group; undefined if the key exists, or no prefix has that group. */
@@ -20,7 +20,7 @@ export function absentPolicyOf(ctx: CommandContext, key: string, group: string):
   return space.profileOf(key, { [LETTERS_EXPECTED_FROM]: space.expectedOrigin(key) })?.groups.get(group)
 }
 
-/** The caller has made room in the journal. */
+/** Creates the stream with its group. The caller must have made room in the journal. */
 export function createMember(ctx: CommandContext, key: string, group: string): void {
   putStream(ctx, key, group.length).createGroup(group, ID_MIN, undefined)
   ctx.effect('XGROUP', 'CREATE', key, group, 0, 'MKSTREAM')
@@ -29,9 +29,9 @@ export function createMember(ctx: CommandContext, key: string, group: string): v
   adoptStream(ctx, key)
 }
 
-/** As createMember(), for a command that is admitted when there is no room for new data. @throws ReplyError */
+/** As createMember(), but checks for room itself, since a pause is admitted on a full server. @throws ReplyError */
 export function createForPause(ctx: CommandContext, key: string, group: string): void {
-  // Transactions and scripts are judged before they begin.
+  // Transactions and scripts are checked for disk space before they begin.
   const refusal = ctx.mayBlock ? ctx.server.durability.growthRefusal?.(STREAM_BYTES + key.length) : undefined
   if (refusal !== undefined) throw new ReplyError(refusal)
   if (!ctx.keyspace.directoryMemory.hasRoomFor(KEY_BYTES_MAX + key.length)) {

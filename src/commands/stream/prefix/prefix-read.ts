@@ -33,7 +33,7 @@ function parseRead(a: Args): PrefixRead {
 /** False, and nothing is written, when there is nothing to deliver. */
 function serve(ctx: CommandContext, queue: ReadyQueue, options: ReadOptions): boolean {
   queue.lastReadMs = ctx.nowMs
-  // The correction of the pause wakes the readers.
+  // A clock step may have ended the pause early. The pass that corrects the pause wakes the readers.
   const steps = ctx.server.timers?.steps
   if (steps?.hasPrefixesChecked === false && steps.hasSkipped(queue.pausedUntilMs, ctx.nowMs)) return false
   return new PrefixTurns(ctx, queue, options).serve()

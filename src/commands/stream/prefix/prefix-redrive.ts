@@ -20,7 +20,7 @@ import type { Letter } from '../delivery/redrive.js'
 import { STREAM_BYTES } from './absent-streams.js'
 import { queueNeeded, takeName } from './prefix-commands.js'
 
-/** Each is moved to pages, which takes time. */
+/** The most streams that get letters back in one call. Each stream is converted to pages, which takes time. */
 const STREAMS_MAX = 1000
 /** The letters and key names that one step looks at. A letter counts once more for each BYTES_PER_ITEM. */
 const STEP_ITEMS = 1024
@@ -49,7 +49,7 @@ class Walk {
   /** Letters and names that it has had no use for. */
   passed = 0
 
-  /** @param purpose only a search with the same one may continue the walk */
+  /** @param purpose identifies the targets and the selection; only a search with the same purpose resumes the walk */
   constructor(
     targets: Targets,
     readonly purpose: string,

@@ -73,7 +73,7 @@ export class PrefixTurns {
     return true
   }
 
-  /** The stream is looked up again, because the end of its turn may have promoted it. */
+  /** Looks the stream up again, because the end of its turn may have converted it to pages. */
   #afterNoAck(key: string): void {
     if (this.#ctx.db.findEvenExpired(key)?.quarantined !== false) return
     const stream = streamIfAny(this.#ctx, key)

@@ -3,10 +3,10 @@
 
 import type { CommandContext } from '../../table/context.js'
 
-/** When a removal that had to wait is tried again. */
+/** How long a postponed removal waits before it is retried. */
 export const CHECK_POLL_MS = 1000
 
-/** Whether the stream's settings must not remove anything now. */
+/** Whether the stream's policies must postpone removals, because its prefix definitions may be outdated. */
 export function awaitsCheck({ server, db, replaying }: CommandContext, key: string): boolean {
   return server.cluster?.prefixes.areChecked === false && !replaying && db.prefixes?.covers(key) === true
 }
