@@ -4,40 +4,15 @@ import { mkdirSync } from 'node:fs'
 import { constants, tmpdir } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { Command, InvalidArgumentError, Option } from 'commander'
-import { runIsolated } from './isolated.js'
-import { executable, positive } from './options.js'
+import { ALIASES, BENCHMARKS } from './cli/catalog.js'
+import { runIsolated } from './harness/isolated.js'
+import { executable, positive } from './harness/options.js'
 import { medianRun } from './suite/median-run.js'
 import { readRun } from './suite/results.js'
 import { runSuite } from './suite/runner.js'
 import type { SuiteOptions } from './suite/runner.js'
 import { PEERS } from './suite/setup.js'
 
-/** Each parses its own options. */
-const BENCHMARKS: readonly [name: string, summary: string, file?: string][] = [
-  ['commands', 'single commands, growth curves and the regression check'],
-  ['beyond-ram', 'data several times larger than memory, beside Kvrocks and the limit of the device'],
-  ['mailbox', 'mailbox delivery at rising rates', 'mailbox-ladder'],
-  ['queue', 'millrace/queue, end to end'],
-  ['worker', 'millrace/worker, end to end'],
-  ['delivery', 'delivery policies and scheduled entries'],
-  ['tenants', 'fair delivery: latency during a flood, CPU and memory'],
-  ['prefix', 'memory with millions of streams under one prefix'],
-  ['replication', 'full sync, catch-up and the cost of a replica'],
-  ['cluster', 'failover time, XADD with three copies, and the cost of a node'],
-  ['host', 'one shard against several on the cores of this machine'],
-  ['import', 'importing and exporting an RDB file'],
-  ['http', 'response times of the console and metrics, and their cost to a queue'],
-  ['trouble', 'how long a stuck group among 1,000,000 streams takes to be ranked'],
-  ['floor', 'unpipelined commands against a server that makes only the system calls'],
-  ['pending', 'claims and acknowledgements by number of pending entries'],
-  ['memory', 'memory from 10 to 50 million entries'],
-  ['directory', 'startup time and memory with many expiring keys'],
-  ['half-load', 'latency at half of the maximum throughput'],
-  ['pauses', 'event-loop pauses under full write load'],
-  ['long-commands', 'how long a command on a very large value delays other clients'],
-  ['fairness', 'latency of cached keys during cold scans'],
-  ['cold-range', "XRANGE from disk beside the device's sequential speed"],
-]
 /** These options select `commands` without naming it. */
 const COMMANDS_OPTION = /^--(row|rounds|quick|compare|growth|growth-max|check|keep|no-restart|entries)(=|$)/
 const PAGE = fileURLToPath(new URL('../docs/reference/benchmarks.md', import.meta.url))
@@ -87,15 +62,39 @@ program
     console.log(`Updated ${page}`)
   })
 
-for (const [name, summary, file = name] of BENCHMARKS) {
+/** Adds a command that leaves all but the common options, and even --help, to what it runs. */
+function forwardingCommand(name: string, summary: string): Command {
   const command = withCommonOptions(program.command(name)).description(summary)
-  command.helpOption(false).allowUnknownOption().allowExcessArguments()
+  return command.helpOption(false).allowUnknownOption().allowExcessArguments()
+}
+
+/** The common options may stand before or after the name of the command. */
+function commonOptionsOf(command: Command): { dir: string; redis?: string } {
+  const dir: string = (command.getOptionValueSource('dir') === 'cli' ? command : program).opts().dir
+  return { dir, redis: command.optsWithGlobals<{ redis?: string }>().redis }
+}
+
+for (const [name, file, summary] of BENCHMARKS) {
+  const command = forwardingCommand(name, summary)
   command.action(async () => {
-    const dir: string = (command.getOptionValueSource('dir') === 'cli' ? command : program).opts().dir
-    const { redis } = command.optsWithGlobals<{ redis?: string }>()
+    const { dir, redis } = commonOptionsOf(command)
     mkdirSync(dir, { recursive: true })
-    const script = new URL(`${file}.ts`, import.meta.url)
+    const script = new URL(file, import.meta.url)
     process.exitCode = await runIsolated(script, command.args, { dir, dirVariable: 'TMPDIR', redis })
+  })
+}
+
+for (const { name, question, runs, ignores = [] } of ALIASES) {
+  const command = forwardingCommand(name, `the same as ${runs}`)
+  const ignored = ignores.map(flags => new Option(flags))
+  for (const option of ignored) command.addOption(option)
+  command.action(async () => {
+    const given = ignored.filter(option => command.getOptionValue(option.attributeName()) !== undefined)
+    const note = given.length === 0 ? '' : ` It ignores ${given.map(option => option.long).join(', ')}.`
+    console.error(`${question} is measured by "npm run bench -- ${runs}", which runs now.${note}`)
+    const { dir, redis } = commonOptionsOf(command)
+    const common = ['--dir', dir, ...(redis === undefined ? [] : ['--redis', redis])]
+    await program.parseAsync([...common, ...runs.split(' '), ...command.args], { from: 'user' })
   })
 }
 
@@ -106,6 +105,6 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
 
 const args = process.argv.slice(2)
 const firstCommandsOption = args.findIndex(arg => COMMANDS_OPTION.test(arg))
-const isCommand = (arg: string): boolean => BENCHMARKS.some(([name]) => name === arg)
+const isCommand = (arg: string): boolean => program.commands.some(command => command.name() === arg)
 if (firstCommandsOption >= 0 && !args.slice(0, firstCommandsOption).some(isCommand)) args.unshift('commands')
 await program.parseAsync(args, { from: 'user' }).catch((error: Error) => program.error(`error: ${error.message}`))

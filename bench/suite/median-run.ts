@@ -1,7 +1,8 @@
 // Combines repeated runs of one build into a run of medians.
 
-import { median } from '../figures.js'
-import type { Figures, Run, StepResult } from './results.js'
+import { median } from '../harness/figures.js'
+import type { Figures } from '../harness/figures.js'
+import type { Run, StepResult } from './results.js'
 
 /** A figure that is not finite, such as a percentile that too few messages reached, counts as the highest. */
 function medianPoint(points: readonly Figures[]): Figures {

@@ -1,9 +1,9 @@
 // The steps of a run, and the sizes at which they fit its time budget.
 
-import type { QueueMode } from '../queue-process.js'
+import type { QueueMode } from '../libraries/queue-process.js'
+import type { WorkloadName } from '../workloads/workloads.js'
 import type { Section } from './results.js'
 import type { Server } from './setup.js'
-import type { WorkloadName } from './workloads.js'
 
 export interface Step {
   readonly section: Section

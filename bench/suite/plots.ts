@@ -1,7 +1,7 @@
 // The plots of a run, as SVG.
 
 import type { BarSeriesOption, LineSeriesOption } from 'echarts'
-import { MILLRACE, PEER, svg } from '../charts.js'
+import { MILLRACE, PEER, svg } from '../harness/svg.js'
 import { measured } from './results.js'
 import type { Run, Section, ServerKind, StepResult } from './results.js'
 import { formatNumber, MIB } from './tables.js'

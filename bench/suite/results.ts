@@ -2,12 +2,10 @@
 
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
+import type { Figures } from '../harness/figures.js'
 
 export type Section = 'workloads' | 'latency' | 'restart' | 'mailbox' | 'libraries' | 'commands'
 export type ServerKind = 'millrace' | 'redis' | 'valkey' | 'kvrocks' | 'rabbitmq'
-
-/** Names end in their unit. A figure that is not finite is null in the file. */
-export type Figures = Readonly<Record<string, number>>
 
 export interface Outcome {
   /** One for each offered rate, or just one; none after an error. */

@@ -2,7 +2,7 @@
 
 import { existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { runIsolated } from '../isolated.js'
+import { runIsolated } from '../harness/isolated.js'
 import { estimateSeconds, plan } from './plan.js'
 import type { PlanOptions, Step } from './plan.js'
 import { formatRun, readRun, writeRun } from './results.js'

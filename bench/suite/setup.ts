@@ -5,9 +5,9 @@ import { createHash } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
 import { release, totalmem } from 'node:os'
 import { dirname, join } from 'node:path'
-import { findProgram, MAIN } from '../programs.js'
-import { rabbitMqRelease } from '../rabbitmq.js'
-import { machine } from '../report.js'
+import { machine } from '../commands/report.js'
+import { findProgram, MAIN } from '../harness/programs.js'
+import { rabbitMqRelease } from '../harness/rabbitmq.js'
 import type { Conditions, ServerKind } from './results.js'
 
 export const PEERS = {

@@ -1,15 +1,16 @@
 // The process of one step. Takes a StepRequest as its argument and sends its parent the Outcome.
 
-import { alternate } from '../alternate.js'
-import { compare, joined } from '../figures.js'
-import type { Layout } from '../mailbox-load.js'
-import type { ServiceCase } from '../mailbox-service.js'
-import { Peer } from '../peer.js'
-import type { QueueMode } from '../queue-process.js'
-import { RabbitMq } from '../rabbitmq.js'
+import { compare, joined } from '../commands/comparison.js'
+import { alternate } from '../harness/alternate.js'
+import type { Figures } from '../harness/figures.js'
+import { Peer } from '../harness/peer.js'
+import { RabbitMq } from '../harness/rabbitmq.js'
+import type { QueueMode } from '../libraries/queue-process.js'
+import type { Layout } from '../mailbox/load.js'
+import type { ServiceCase } from '../mailbox/service.js'
+import type { WorkloadName } from '../workloads/workloads.js'
 import type { Step } from './plan.js'
-import type { Figures, Outcome, Section } from './results.js'
-import type { WorkloadName } from './workloads.js'
+import type { Outcome, Section } from './results.js'
 
 export interface StepRequest extends Step {
   readonly phaseSeconds: number
@@ -41,7 +42,10 @@ function onServer<T>(work: (peer: Peer) => Promise<T>): Promise<T> {
 }
 
 async function compareRow(): Promise<Figures[]> {
-  const [{ rows }, { measure }] = await Promise.all([import('../rows.js'), import('../sampling.js')])
+  const [{ rows }, { measure }] = await Promise.all([
+    import('../commands/rows/rows.js'),
+    import('../commands/sampling.js'),
+  ])
   const effort = { turns: 2, manyTurns: 2, share: 1, redisWarmUp: warmUp / 10, warmUp }
   const row = rows.find(row => row.name === name)!
   const operations = (row.operations / ROW_SIZE_STEPS) * Math.ceil(scale * ROW_SIZE_STEPS)
@@ -52,7 +56,7 @@ async function compareRow(): Promise<Figures[]> {
 }
 
 async function compareQueueLibrary(): Promise<Figures[]> {
-  const { measureQueueLibrary } = await import('../queue-library.js')
+  const { measureQueueLibrary } = await import('../libraries/queue.js')
   const mode = name.slice(QUEUE_PREFIX.length) as QueueMode
   const share = QUEUE_SHARES[mode]
   const count = Math.ceil(QUEUE_MESSAGES * share * scale)
@@ -62,7 +66,7 @@ async function compareQueueLibrary(): Promise<Figures[]> {
 }
 
 async function compareWorkers(): Promise<Figures[]> {
-  const { measureWorker } = await import('./workers.js')
+  const { measureWorker } = await import('../libraries/delivery-worker.js')
   const measure = (peer: Peer): Promise<Figures> => measureWorker(peer, Number(name.slice(WORKER_PREFIX.length)), scale)
   const { perS, cpuUs } = await Peer.millrace().use(measure)
   const peer = await onServer(measure)
@@ -70,7 +74,7 @@ async function compareWorkers(): Promise<Figures[]> {
 }
 
 async function unbatchedMailbox(): Promise<Figures[]> {
-  const { measureMailbox } = await import('../mailbox-rate.js')
+  const { measureMailbox } = await import('../mailbox/unbatched.js')
   const points: Figures[] = []
   for (const rate of MAILBOX_RATES) {
     points.push(await onServer(peer => measureMailbox(peer, name as Layout, rate, MAILBOX_SECONDS * scale)))
@@ -79,7 +83,7 @@ async function unbatchedMailbox(): Promise<Figures[]> {
 }
 
 async function mailboxService(): Promise<Figures[]> {
-  const { measureMailboxService } = await import('../mailbox-service.js')
+  const { measureMailboxService } = await import('../mailbox/service.js')
   const points: Figures[] = []
   for (const rate of SERVICE_RATES) {
     points.push(
@@ -93,15 +97,15 @@ async function mailboxService(): Promise<Figures[]> {
 
 const SECTIONS: Record<Section, () => Promise<Figures[]>> = {
   async workloads() {
-    const { measureWorkload } = await import('./workloads.js')
+    const { measureWorkload } = await import('../workloads/workloads.js')
     return [await onServer(peer => measureWorkload(name as WorkloadName, { peer, scale, phaseSeconds }))]
   },
   async latency() {
-    const { measureLatencyCurve } = await import('./workloads.js')
+    const { measureLatencyCurve } = await import('../workloads/workloads.js')
     return onServer(peer => measureLatencyCurve(peer, CURVE_SECONDS * scale))
   },
   async restart() {
-    const { restartFigures } = await import('../restart.js')
+    const { restartFigures } = await import('../commands/restart.js')
     return [await onServer(peer => restartFigures(peer, Math.ceil(RESTART_ENTRIES * scale)))]
   },
   mailbox: name === 'buckets' || name === 'stream' ? unbatchedMailbox : mailboxService,

@@ -1,8 +1,9 @@
 // The results of a run as Markdown.
 
-import { table } from '../output.js'
+import type { Figures } from '../harness/figures.js'
+import { table } from '../harness/output.js'
 import { measured } from './results.js'
-import type { Conditions, Figures, Run, Section, StepResult } from './results.js'
+import type { Conditions, Run, Section, StepResult } from './results.js'
 
 type Column = readonly [heading: string, cell: (point: Figures, step: StepResult) => string]
 

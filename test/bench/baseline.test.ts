@@ -1,8 +1,8 @@
 import { fail } from 'node:assert'
 import t from 'tap'
-import { keep, readBaselines, worsened } from '../../bench/baseline.js'
-import type { Baseline, Worsened } from '../../bench/baseline.js'
-import { rows } from '../../bench/rows.js'
+import { keep, readBaselines, worsened } from '../../bench/commands/baseline.js'
+import type { Baseline, Worsened } from '../../bench/commands/baseline.js'
+import { rows } from '../../bench/commands/rows/rows.js'
 import { result } from './samples.js'
 
 const run = (cpuUs: number, name = 'xadd') => result(name, { peer: [10], millrace: [cpuUs] })

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { growthCharts, ratioChart } from '../../bench/charts.js'
+import { growthCharts, ratioChart } from '../../bench/commands/charts.js'
 import { result } from './samples.js'
 
 t.test('the ratios of all rows in one picture', async t => {

@@ -1,5 +1,6 @@
 import t from 'tap'
-import { compare, joined, median, spreadOf } from '../../bench/figures.js'
+import { compare, joined } from '../../bench/commands/comparison.js'
+import { median, spreadOf } from '../../bench/harness/figures.js'
 import { result } from './samples.js'
 
 t.test('medians and spreads', async t => {

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { Peer } from '../../bench/peer.js'
-import { encode, WireClient } from '../../bench/wire-client.js'
+import { Peer } from '../../bench/harness/peer.js'
+import { encode, WireClient } from '../../bench/harness/wire-client.js'
 
 for (const fsync of ['always', 'everysec'] as const) {
   t.test(`the floor has written every write that it answers, and no read: ${fsync}`, async t => {

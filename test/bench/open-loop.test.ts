@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
-import { percentiles } from '../../bench/figures.js'
-import { OpenLoopClient } from '../../bench/open-loop.js'
-import { Peer } from '../../bench/peer.js'
+import { percentiles } from '../../bench/harness/figures.js'
+import { OpenLoopClient } from '../../bench/harness/open-loop.js'
+import { Peer } from '../../bench/harness/peer.js'
 
 t.test('a request is answered by its last reply, and an unexpected reply is an error', async t => {
   await new Peer('redis', 'no').use(async ({ port }) => {

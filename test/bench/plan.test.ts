@@ -1,5 +1,5 @@
 import t from 'tap'
-import { rows } from '../../bench/rows.js'
+import { rows } from '../../bench/commands/rows/rows.js'
 import { estimateSeconds, plan } from '../../bench/suite/plan.js'
 import type { Step } from '../../bench/suite/plan.js'
 import type { Server } from '../../bench/suite/setup.js'

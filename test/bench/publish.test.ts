@@ -1,10 +1,11 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import type { Figures } from '../../bench/harness/figures.js'
 import { medianRun } from '../../bench/suite/median-run.js'
 import { publish } from '../../bench/suite/publish.js'
 import { readRun } from '../../bench/suite/results.js'
-import type { Figures, Run, ServerKind, StepResult } from '../../bench/suite/results.js'
+import type { Run, ServerKind, StepResult } from '../../bench/suite/results.js'
 import { resultsMarkdown } from '../../bench/suite/tables.js'
 import { tempDir } from '../support/temp-dir.js'
 

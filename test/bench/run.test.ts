@@ -3,7 +3,7 @@ import { existsSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import t from 'tap'
-import { runIsolated } from '../../bench/isolated.js'
+import { runIsolated } from '../../bench/harness/isolated.js'
 import { readRun } from '../../bench/suite/results.js'
 import { tempDir } from '../support/temp-dir.js'
 
@@ -38,6 +38,15 @@ t.test('a failing peer does not end the run, and --resume repeats only its steps
 
 t.test('the options of the single-command benchmark select it', async t => {
   t.match(bench('--dir', tempDir(t), '--row', 'queue'), { status: 1, stderr: /no row's name contains queue/ })
+})
+
+t.test('an alias names the benchmark that it runs, and passes on the options that it does not ignore', async t => {
+  const { status, stdout, stderr } = bench('half-load', '--seconds', '1', '--peers', 'none', '--list')
+  t.equal(status, 0, stderr)
+  t.match(stderr, /^Latency .* "npm run bench -- --only latency", which runs now\. It ignores --seconds\.$/m)
+  t.match(stdout, /latency/)
+  t.notMatch(stdout, /workloads/)
+  t.match(bench('--dir', tempDir(t), 'pending', '--rounds', '0'), { status: 1, stderr: /whole number above 0/ })
 })
 
 t.test('a step that hangs is ended and its directory removed', async t => {

@@ -1,8 +1,8 @@
 // Results made of nothing but CPU times per operation: the throughput is what one core would do.
 
-import type { Row } from '../../bench/load.js'
-import type { Sample } from '../../bench/sample.js'
-import type { Result } from '../../bench/sampling.js'
+import type { Row } from '../../bench/commands/load.js'
+import type { Sample } from '../../bench/commands/sample.js'
+import type { Result } from '../../bench/commands/sampling.js'
 
 const OPERATIONS = 1000
 

@@ -1,8 +1,8 @@
 import t from 'tap'
-import { growthRows } from '../../bench/growth-rows.js'
-import type { Row } from '../../bench/load.js'
-import { rows } from '../../bench/rows.js'
-import { measure, setsOf } from '../../bench/sampling.js'
+import type { Row } from '../../bench/commands/load.js'
+import { growthRows } from '../../bench/commands/rows/growth.js'
+import { rows } from '../../bench/commands/rows/rows.js'
+import { measure, setsOf } from '../../bench/commands/sampling.js'
 
 const named = (...names: string[]) => names.map(name => [...rows, ...growthRows].find(row => row.name === name)!)
 const namesOf = (sets: readonly Row[][]) => sets.map(set => set.map(({ name }) => name))

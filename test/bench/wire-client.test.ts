@@ -1,6 +1,6 @@
 import t from 'tap'
-import { bulk, encode, replyEnd, WireClient } from '../../bench/wire-client.js'
 import { build } from 'hdr-histogram-js'
+import { bulk, encode, replyEnd, WireClient } from '../../bench/harness/wire-client.js'
 import { startInProcess } from '../support/in-process.js'
 import { tempDir } from '../support/temp-dir.js'
 

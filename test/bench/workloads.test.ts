@@ -1,8 +1,8 @@
 import t from 'tap'
-import { measureMailboxService } from '../../bench/mailbox-service.js'
-import { Peer } from '../../bench/peer.js'
-import { Client } from '../../bench/suite/client.js'
-import { WORKLOADS } from '../../bench/suite/workloads.js'
+import { Client } from '../../bench/harness/client.js'
+import { Peer } from '../../bench/harness/peer.js'
+import { measureMailboxService } from '../../bench/mailbox/service.js'
+import { WORKLOADS } from '../../bench/workloads/workloads.js'
 
 await new Peer('millrace', 'everysec').use(async peer => {
   const client = await Client.connect(peer.port)

@@ -2,7 +2,7 @@
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { millraceCommand } from '../../bench/programs.js'
+import { millraceCommand } from '../../bench/harness/programs.js'
 import { UsageError } from '../../src/base/errors.js'
 import { hashSlot } from '../../src/base/hash-slot.js'
 import { clusterTool } from '../../src/cli/cluster/cluster-tool.js'

@@ -4,7 +4,7 @@
 import { execFile } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { MAIN } from '../../bench/programs.js'
+import { MAIN } from '../../bench/harness/programs.js'
 import { findOnPath, LocalProcess, NODE_READY } from '../../src/cli/cluster/local-process.js'
 import { textOf } from '../support/sources.js'
 import type { Teardown } from '../support/temp-dir.js'

@@ -3,7 +3,7 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { MAIN } from '../../bench/programs.js'
+import { MAIN } from '../../bench/harness/programs.js'
 import { MILLRACE_VERSION } from '../../src/base/version.js'
 import { NodeClient } from '../cluster/client.js'
 import { reservePort } from '../cluster/network.js'

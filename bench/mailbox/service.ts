@@ -1,0 +1,184 @@
+// A mailbox service made of millrace/mailbox, under open-loop load: producers, one materializer per shard, and
+// recipients that are told of each message once it is below the watermark.
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import { Redis } from 'ioredis'
+import {
+  CursorSigner,
+  DAY_S,
+  dayOf,
+  MailboxKeys,
+  MailboxReader,
+  mailboxSeq,
+  Materializer,
+  MemoryDispatchLog,
+  millraceMailbox,
+  redisMailbox,
+  StreamDispatchLog,
+  streamsMailbox,
+  systemClock,
+} from '../../src/sdk/mailbox/index.js'
+import type { Mailbox } from '../../src/sdk/mailbox/index.js'
+import { Client } from '../harness/client.js'
+import { percentiles } from '../harness/figures.js'
+import { atRate } from '../harness/open-loop.js'
+import type { Peer } from '../harness/peer.js'
+import { ownCpuSeconds } from '../harness/processes.js'
+import { PAYLOAD, SHARDS, userOf, USERS } from './load.js'
+import type { Layout } from './load.js'
+import { GRACE_MS, TICK_MS, WARM_UP_RATE, WARM_UP_SECONDS } from './unbatched.js'
+import type { MailboxFigures } from './unbatched.js'
+
+/**
+ * With `isEndToEnd` the dispatch log is on the server too, and recipients pull with signed cursors. With
+ * `usesCommands`, Millrace keeps the streams with its mailbox commands, which no peer has.
+ */
+const CASES = {
+  'materializer-buckets': { layout: 'buckets', isEndToEnd: false, usesCommands: false },
+  'materializer-stream': { layout: 'stream', isEndToEnd: false, usesCommands: false },
+  materializer: { layout: 'stream', isEndToEnd: false, usesCommands: true },
+  'end-to-end': { layout: 'stream', isEndToEnd: true, usesCommands: true },
+} as const
+export type ServiceCase = keyof typeof CASES
+
+export interface ServiceLoad {
+  readonly rate: number
+  readonly seconds: number
+  /** How long after the end a message may still arrive. */
+  readonly graceMs?: number
+}
+
+/** `cpuUs` is the server's, per delivered message. */
+export type ServiceFigures = MailboxFigures & Record<'cpuUs' | 'clientCpuShare', number>
+
+/** Told that message `n` is at `offset`. Resolves when the recipient has nothing more to fetch for it. */
+type Recipient = (n: number, epoch: number, offset: number) => Promise<void>
+/** Takes any text that contains the id of a message. */
+type OnMessage = (text: string) => void
+
+const PULL_LIMIT = 100
+/** Beyond this many undelivered messages the next is dropped, so that an overloaded client has bounded memory. */
+const BACKLOG_MAX = 100_000
+const MESSAGE_ID = /message-(\d+)/
+
+/** One range command for each message, as in the unbatched rows. */
+function rangeReader(client: Client, keys: MailboxKeys, layout: Layout, day: number, onMessage: OnMessage): Recipient {
+  return async (n, epoch, offset) => {
+    const [shard, user] = [n % SHARDS, userOf(n)]
+    if (layout === 'buckets') {
+      const key = keys.bucket(shard, epoch, day, user)
+      return (await client.call<string[]>('ZRANGEBYSCORE', key, offset, offset)).forEach(onMessage)
+    }
+    const id = `${mailboxSeq(epoch, offset)}-0`
+    const entries = await client.call<[string, string[]][]>('XRANGE', keys.stream(shard, epoch, user), id, id)
+    for (const [, fields] of entries) onMessage(fields[1])
+  }
+}
+
+/** A user has one pull under way at most. The messages announced meanwhile share the next. */
+async function cursorReader(mailbox: Mailbox, onMessage: OnMessage): Promise<Recipient> {
+  const reader = new MailboxReader(mailbox, new CursorSigner([Buffer.alloc(32, 'key')]))
+  const tokens = await Promise.all(Array.from({ length: USERS }, (_, n) => reader.begin(userOf(n), n % SHARDS)))
+  const states = new Map(tokens.map((token, n) => [userOf(n), { token, isPulling: false, isBehind: false }]))
+  return async n => {
+    const user = userOf(n)
+    const state = states.get(user)!
+    state.isBehind = true
+    if (state.isPulling) return
+    state.isPulling = true
+    while (state.isBehind) {
+      state.isBehind = false
+      const { events, token, isCaughtUp } = await reader.pull(user, state.token, PULL_LIMIT)
+      for (const { messageId } of events) onMessage(messageId)
+      state.token = token
+      state.isBehind ||= !isCaughtUp
+    }
+    state.isPulling = false
+  }
+}
+
+async function offer(peer: Peer, name: ServiceCase, keyPrefix: string, load: ServiceLoad): Promise<ServiceFigures> {
+  const { layout, isEndToEnd, usesCommands } = CASES[name]
+  const { rate, seconds, graceMs = GRACE_MS } = load
+  const total = Math.ceil(rate * seconds)
+  const [dueMs, latenciesMs] = [new Float64Array(total), new Float64Array(total).fill(Infinity)]
+  const committedAtMs = Date.now()
+  const stop = new AbortController()
+  let [sent, delivered, deadlineMs] = [0, 0, Infinity]
+  let failure: unknown
+  const onFailure = (error: unknown): void => void (failure ??= error)
+  const onMessage: OnMessage = text => {
+    const [n, nowMs] = [Number(MESSAGE_ID.exec(text)![1]), performance.now()]
+    if (latenciesMs[n] !== Infinity) throw new Error(`message ${n} was delivered twice`)
+    if (nowMs >= deadlineMs) return
+    latenciesMs[n] = nowMs - dueMs[n]
+    delivered++
+  }
+
+  const connections: Redis[] = []
+  const connect = (): Redis => {
+    const redis = new Redis(peer.port, peer.host, { retryStrategy: () => null })
+    connections.push(redis.on('error', onFailure))
+    return redis
+  }
+  const options = { clock: systemClock, retentionS: 7 * DAY_S, keyPrefix, durability: 'trusted' } as const
+  const scripted = layout === 'stream' ? streamsMailbox : redisMailbox
+  const backEnd = usesCommands && peer.name === 'millrace' ? millraceMailbox : scripted
+  const openMailbox = (): Mailbox => backEnd(connect(), options)
+  const log = isEndToEnd ? new StreamDispatchLog(connect(), keyPrefix) : new MemoryDispatchLog()
+  /** For each shard, the messages that have not been announced, in the order of its log. */
+  const unannounced = Array.from({ length: SHARDS }, (): number[] => [])
+  const owners = unannounced.map((waiting, shard) => {
+    let next = isEndToEnd ? 1 : 0
+    const announce = (): void => {
+      for (const n of waiting.splice(0, (owner.position ?? -1) + 1 - next)) {
+        recipient(n, owner.ownership!.epoch, next++).catch(onFailure)
+      }
+      if (log instanceof MemoryDispatchLog) log.trimBefore(shard, next)
+    }
+    // The position moves when this callback has returned.
+    const onStep = (step: string): void => void (step === 'fast' && setImmediate(announce))
+    const owner: Materializer = new Materializer(openMailbox(), log, {
+      shard,
+      owner: 'bench',
+      clock: systemClock,
+      onStep,
+    })
+    return owner
+  })
+  for (const owner of owners) await owner.open()
+  const recipient = isEndToEnd
+    ? await cursorReader(openMailbox(), onMessage)
+    : rangeReader(await Client.connect(peer.port), new MailboxKeys(keyPrefix), layout, dayOf(committedAtMs), onMessage)
+  const running = owners.map(owner => owner.run(stop.signal).catch(onFailure))
+
+  const send = (n: number, atMs: number): void => {
+    if (failure !== undefined) throw failure
+    if (sent - delivered >= BACKLOG_MAX) return
+    sent++
+    dueMs[n] = atMs
+    unannounced[n % SHARDS].push(n)
+    const recipients = [{ user: userOf(n), events: [{ ordinal: 0, messageId: `message-${n}`, payload: PAYLOAD }] }]
+    log.append({ partition: n % SHARDS }, { dispatchId: `dispatch-${n}`, committedAtMs, recipients }).catch(onFailure)
+  }
+  const [serverCpu, clientCpu, startMs] = [peer.cpuSeconds(), ownCpuSeconds(), performance.now()]
+  deadlineMs = startMs + seconds * 1000 + graceMs
+  await atRate(rate, total, send, TICK_MS)
+  const isWaiting = (): boolean => delivered < sent && failure === undefined && performance.now() < deadlineMs
+  while (isWaiting()) await sleep(TICK_MS)
+  if (failure !== undefined) throw failure
+  const elapsed = (performance.now() - startMs) / 1000
+  const cpuSeconds = peer.cpuSeconds() - serverCpu
+  const clientCpuShare = (ownCpuSeconds() - clientCpu) / elapsed
+  stop.abort()
+  await Promise.all(running)
+  for (const redis of connections) redis.disconnect()
+  const cpu = { cpuShare: cpuSeconds / elapsed, cpuUs: (cpuSeconds * 1e6) / delivered, clientCpuShare }
+  return { rate, done: delivered / total, ...cpu, ...percentiles(latenciesMs) }
+}
+
+export async function measureMailboxService(peer: Peer, name: ServiceCase, load: ServiceLoad): Promise<ServiceFigures> {
+  const warmUp = { rate: Math.min(load.rate, WARM_UP_RATE), seconds: Math.min(load.seconds, WARM_UP_SECONDS) }
+  await offer(peer, name, 'warm:', warmUp)
+  return offer(peer, name, '', load)
+}
