@@ -1,23 +1,29 @@
 // Counts the test cases in a TAP stream. A case is a `t.test` without subtests, however many assertions it makes.
 // Assertions beside subtests add a case only when one of them fails.
 
-/** Returns counts that fill as `parser` reads; `failures` and `skips` name the cases. */
-export function countCases(parser, file) {
+/**
+ * Returns counts that fill as `parser` reads; `failures` and `skips` name the cases.
+ * @param {import('./unrun-cases.js').RunRecord} [record] also fills, with names that carry no reason for a skip
+ */
+export function countCases(parser, file, record = emptyRecord()) {
   const counts = { passed: 0, failures: [], skips: [] }
-  watch(parser, file, counts)
+  watch(parser, file, counts, record)
   return counts
 }
 
-function watch(parser, name, counts) {
+export function emptyRecord() {
+  return { passed: [], entered: [], skipped: [] }
+}
+
+function watch(parser, name, counts, record) {
   let subtests = 0
   let passes = 0
   let failure
-  const skip = reason => counts.skips.push(`${name} > ${reason}`)
   let failuresBeforeSubtest
   parser.on('child', child => {
     subtests++
     failuresBeforeSubtest = counts.failures.length
-    watch(child, `${name} > ${child.name}`, counts)
+    watch(child, `${name} > ${child.name}`, counts, record)
   })
   parser.on('assert', result => {
     // The line after a subtest repeats its result.
@@ -25,16 +31,23 @@ function watch(parser, name, counts) {
     failuresBeforeSubtest = undefined
     if (result.skip || result.todo) {
       subtests++
-      skip(`${result.name} (${result.skip || result.todo})`)
+      const [title, reason] = [`${name} > ${result.name}`, String(result.skip || result.todo)]
+      counts.skips.push(`${title} (${reason})`)
+      record.skipped.push({ name: title, parent: name, reason })
     } else if (result.ok) passes++
     else if (!counted) failure ??= result.name
   })
   parser.on('bailout', reason => (failure ??= `bail out: ${reason}`))
   parser.on('complete', ({ plan }) => {
+    if (failure !== undefined || subtests > 0) record.entered.push(name)
     if (failure !== undefined) counts.failures.push(`${name} > ${failure}`)
     else if (subtests > 0) return
-    else if (passes > 0) counts.passed++
-    else if (plan.skipAll && plan.skipReason && plan.skipReason !== 'no tests found') skip(plan.skipReason)
-    else counts.failures.push(`${name} > asserts nothing`)
+    else if (passes > 0) {
+      counts.passed++
+      record.passed.push(name)
+    } else if (plan.skipAll && plan.skipReason && plan.skipReason !== 'no tests found') {
+      counts.skips.push(`${name} > ${plan.skipReason}`)
+      record.skipped.push({ name, reason: plan.skipReason })
+    } else counts.failures.push(`${name} > asserts nothing`)
   })
 }

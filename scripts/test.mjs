@@ -5,13 +5,13 @@
 
 import { spawn, spawnSync } from 'node:child_process'
 import { randomInt } from 'node:crypto'
-import { existsSync } from 'node:fs'
-import { join, relative, resolve as resolvePath } from 'node:path'
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { dirname, join, relative, resolve as resolvePath } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { Parser } from 'tap-parser'
 import { compileTests } from './compile-tests.mjs'
-import { countCases } from './count-cases.mjs'
+import { countCases, emptyRecord } from './count-cases.mjs'
 import { programTarget } from './install/program.mjs'
 import { exitOnInstallError } from './install/steps.mjs'
 import { OPTIONAL_TEST_TOOLS, requirePackages, TEST_TOOLS } from './install/system-packages.mjs'
@@ -20,6 +20,8 @@ import { isRandomized, slowFiles, testFiles, usesRedis8 } from './test-files.mjs
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const TIMEOUT_MS = Number(process.env.TEST_TIMEOUT_S ?? 300) * 1000
+// .ci/run compares the records of its steps to find the cases that none of them ran.
+const RECORD_FILE = process.env.TEST_RECORD || join(root, '.tap/cases.json')
 // With every core busy, more of V8's helper threads only wait for each other, which costs an eighth of the CPU time.
 const ONE_HELPER_THREAD = '--v8-pool-size=1'
 
@@ -91,6 +93,8 @@ async function run({ file, name, variables }, total) {
   const began = performance.now()
   // The tap library's own time limit is off: the one here covers the whole file.
   const env = { MILLRACE_VERIFY_CHECKPOINTS: '1', ...process.env, ...variables, TAP_TIMEOUT: '0' }
+  // A test that starts this runner must not write over this run's record.
+  delete env.TEST_RECORD
   // Reading these takes longer than all the rest of Node's startup, and only the installs leave the machine.
   if (!file.startsWith('test/install/')) delete env.NODE_EXTRA_CA_CERTS
   const child = spawn(process.execPath, [ONE_HELPER_THREAD, ...argumentsFor(file)], {
@@ -99,7 +103,7 @@ async function run({ file, name, variables }, total) {
     stdio: ['ignore', 'pipe', 'pipe'],
   })
   const parser = new Parser()
-  const counts = countCases(parser, name)
+  const counts = countCases(parser, name, total.record)
   let output = ''
   let late = false
   let cpuSeconds = 0
@@ -142,9 +146,11 @@ build()
 const isFromSource = asked.positionals.length > 0 && asked.values.seeds === undefined
 const moduleOf = isFromSource ? undefined : await compileTests(root, join(root, '.compiled'))
 const argumentsFor = file => (moduleOf === undefined ? ['--import', 'tsx', file] : [moduleOf(file)])
-const total = { files: 0, passed: 0, failures: [], skips: [] }
+const total = { files: 0, passed: 0, failures: [], skips: [], record: emptyRecord() }
 childCpuSeconds()
 await inLanes(runs.map(next => () => run(next, total)))
+mkdirSync(dirname(RECORD_FILE), { recursive: true })
+writeFileSync(RECORD_FILE, JSON.stringify(total.record))
 if (total.skips.length > 0) console.log(`\nskipped:\n  ${total.skips.join('\n  ')}`)
 if (total.failures.length > 0) console.log(`\nfailed:\n  ${total.failures.join('\n  ')}`)
 if (process.argv.length === 2) console.log(`\nnpm test -- --slow runs the ${slowFiles(root).length} slow files.`)

@@ -21,10 +21,10 @@ function product(name: string, target: string, binary: string | undefined, varia
   return { name, target, binary, skip: binary === undefined && `name its server in ${variable}` }
 }
 
-/** Releases before 9 read what Redis 7.2 reads. */
+/** Releases before 9 read what Redis 7.2 reads. The name has no version, because CI matches skipped cases by title. */
 function valkey(binary: string | undefined): ReturnType<typeof product> {
   const version = binary === undefined ? '9' : /v=(\d+\.\d+)/.exec(execFileSync(binary, ['--version']).toString())![1]
-  return product(`Valkey ${version}`, parseInt(version, 10) >= 9 ? 'valkey-9' : '7.2', binary, 'VALKEY_SERVER')
+  return product('Valkey', parseInt(version, 10) >= 9 ? 'valkey-9' : '7.2', binary, 'VALKEY_SERVER')
 }
 
 export const REDIS7 = product('Redis 7.0', '7.0', findRedisServer(), 'REDIS_SERVER')
