@@ -23,7 +23,8 @@ function watch(parser, name, counts, record) {
   parser.on('child', child => {
     subtests++
     failuresBeforeSubtest = counts.failures.length
-    watch(child, `${name} > ${child.name}`, counts, record)
+    // The parser removes TAP's escapes from the name of a skipped test, but not from that of one that runs.
+    watch(child, `${name} > ${child.name.replace(/\\([\\#])/g, '$1')}`, counts, record)
   })
   parser.on('assert', result => {
     // The line after a subtest repeats its result.
