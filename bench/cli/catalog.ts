@@ -5,6 +5,7 @@ export const BENCHMARKS: readonly [name: string, file: string, summary: string][
   ['commands', 'commands/main.ts', 'single commands, growth curves and the regression check'],
   ['floor', 'commands/floor.ts', 'unpipelined commands against a server that makes only the system calls'],
   ['beyond-ram', 'beyond-ram/main.ts', 'data several times larger than memory, beside Kvrocks and the device'],
+  ['mailbox', 'mailbox/main.ts', 'mailbox delivery at rising rates'],
   ['worker', 'libraries/worker.ts', 'millrace/worker, end to end'],
   ['delivery', 'features/delivery.ts', 'delivery policies and scheduled entries'],
   ['tenants', 'features/tenants.ts', 'fair delivery: latency during a flood, CPU and memory'],
@@ -34,20 +35,6 @@ export interface Alias {
 const COLD_REPLAY = 'beyond-ram --only replay --gib 2 --no-hold'
 
 export const ALIASES: readonly Alias[] = [
-  {
-    name: 'mailbox',
-    question: 'Mailbox delivery at fixed rates',
-    runs: '--only mailbox',
-    ignores: [
-      '--case <name>',
-      '--seconds <n>',
-      '--rates <list>',
-      '--p99 <ms>',
-      '--only <server...>',
-      '--layout <name>',
-      '--each-second',
-    ],
-  },
   {
     name: 'queue',
     question: 'The throughput of millrace/queue',

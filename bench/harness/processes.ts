@@ -27,6 +27,13 @@ export function cpuSecondsOf(pid: number): number {
   return seconds
 }
 
+/** For how long the first thread of a process has run, and for how long it was ready to run but had no core. */
+export function mainThreadSeconds(pid: number): Record<'running' | 'runnable', number> {
+  const text = unlessGone(() => readFileSync(`/proc/${pid}/task/${pid}/schedstat`, 'latin1'), '0 0')
+  const [running, runnable] = text.split(' ').map(nanoseconds => Number(nanoseconds) / 1e9)
+  return { running, runnable }
+}
+
 /** Of this process and its children that have ended, such as redis-benchmark; the servers have not. */
 export function ownCpuSeconds(): number {
   const { user, system } = process.cpuUsage()

@@ -19,15 +19,16 @@ import {
   systemClock,
 } from '../../src/sdk/mailbox/index.js'
 import type { Mailbox } from '../../src/sdk/mailbox/index.js'
-import { Client } from '../harness/client.js'
+import { EachSecond } from './each-second.js'
 import { percentiles } from '../harness/figures.js'
-import { atRate } from '../harness/open-loop.js'
-import type { Peer } from '../harness/peer.js'
-import { ownCpuSeconds } from '../harness/processes.js'
 import { PAYLOAD, SHARDS, userOf, USERS } from './load.js'
 import type { Layout } from './load.js'
 import { GRACE_MS, TICK_MS, WARM_UP_RATE, WARM_UP_SECONDS } from './unbatched.js'
 import type { MailboxFigures } from './unbatched.js'
+import { atRate } from '../harness/open-loop.js'
+import type { Peer } from '../harness/peer.js'
+import { ownCpuSeconds } from '../harness/processes.js'
+import { Client } from '../harness/client.js'
 
 /**
  * With `isEndToEnd` the dispatch log is on the server too, and recipients pull with signed cursors. With
@@ -40,12 +41,15 @@ const CASES = {
   'end-to-end': { layout: 'stream', isEndToEnd: true, usesCommands: true },
 } as const
 export type ServiceCase = keyof typeof CASES
+export const SERVICE_CASES = Object.keys(CASES) as ServiceCase[]
 
 export interface ServiceLoad {
   readonly rate: number
   readonly seconds: number
   /** How long after the end a message may still arrive. */
   readonly graceMs?: number
+  /** Takes a table with the latency and the costs of each second. */
+  readonly onEachSecond?: (table: string) => void
 }
 
 /** `cpuUs` is the server's, per delivered message. */
@@ -99,7 +103,7 @@ async function cursorReader(mailbox: Mailbox, onMessage: OnMessage): Promise<Rec
 
 async function offer(peer: Peer, name: ServiceCase, keyPrefix: string, load: ServiceLoad): Promise<ServiceFigures> {
   const { layout, isEndToEnd, usesCommands } = CASES[name]
-  const { rate, seconds, graceMs = GRACE_MS } = load
+  const { rate, seconds, graceMs = GRACE_MS, onEachSecond } = load
   const total = Math.ceil(rate * seconds)
   const [dueMs, latenciesMs] = [new Float64Array(total), new Float64Array(total).fill(Infinity)]
   const committedAtMs = Date.now()
@@ -163,6 +167,8 @@ async function offer(peer: Peer, name: ServiceCase, keyPrefix: string, load: Ser
   }
   const [serverCpu, clientCpu, startMs] = [peer.cpuSeconds(), ownCpuSeconds(), performance.now()]
   deadlineMs = startMs + seconds * 1000 + graceMs
+  const eachSecond = onEachSecond && new EachSecond(peer)
+  eachSecond?.start()
   await atRate(rate, total, send, TICK_MS)
   const isWaiting = (): boolean => delivered < sent && failure === undefined && performance.now() < deadlineMs
   while (isWaiting()) await sleep(TICK_MS)
@@ -170,6 +176,8 @@ async function offer(peer: Peer, name: ServiceCase, keyPrefix: string, load: Ser
   const elapsed = (performance.now() - startMs) / 1000
   const cpuSeconds = peer.cpuSeconds() - serverCpu
   const clientCpuShare = (ownCpuSeconds() - clientCpu) / elapsed
+  eachSecond?.stop()
+  onEachSecond?.(eachSecond!.table(latenciesMs, rate))
   stop.abort()
   await Promise.all(running)
   for (const redis of connections) redis.disconnect()
