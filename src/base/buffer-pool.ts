@@ -1,7 +1,7 @@
-// Buffers that are used again instead of being left to the garbage collector. Each new buffer counts as external
-// memory, and V8 answers enough of that with a collection of the whole heap.
+// A pool of reusable buffers. Each new buffer counts as external memory, and enough new external memory makes V8
+// collect the whole heap.
 //
-// Invariant: a buffer has one holder at a time, and only that holder passes it on or gives it back.
+// Invariant: a buffer has one holder at a time, and only the holder may pass or release the buffer.
 
 import { assert } from './assert.js'
 import { viewOf } from './copy-bytes.js'
@@ -20,13 +20,13 @@ export const enum Holder {
 
 const BITS_MIN = 9
 const BITS_MAX = 19
-/** A longer buffer is allocated at its exact length, and serves once. */
+/** A longer buffer is allocated at its exact length, and is not reused. */
 export const POOLED_BYTES_MAX = 1 << BITS_MAX
 const FREE_BYTES_MAX = 4 << 20
-/** Tests overwrite each buffer that comes back, so that a late reader of it fails. */
+/** Tests overwrite each released buffer, so that a use after release fails. */
 const POISON = process.env.MILLRACE_VERIFY_CHECKPOINTS === '1' ? 0xdd : undefined
 
-/** By the bits of their length. */
+/** Free lists, indexed by log2 of the buffer length. */
 const free: PooledBuffer[][] = Array.from({ length: BITS_MAX + 1 }, () => [])
 let freeBytes = 0
 const pooledMemory = new WeakSet<ArrayBufferLike>()
@@ -43,7 +43,7 @@ export class PooledBuffer {
     pooledMemory.add(this.bytes.buffer)
   }
 
-  /** At least `length` arbitrary bytes. */
+  /** Returns an uninitialized buffer of at least `length` bytes. */
   static take(length: number, holder: Holder): PooledBuffer {
     const capacity = capacityFor(length)
     const reused = capacity > POOLED_BYTES_MAX ? undefined : free[bitsOf(capacity)].pop()
@@ -61,7 +61,7 @@ export class PooledBuffer {
     return this
   }
 
-  /** Nothing refers to the bytes any more. */
+  /** Returns the buffer to the pool. No reference to the bytes may remain. */
   release(holder: Holder): void {
     const { length } = this.pass(holder, Holder.Pool).bytes
     if (POISON !== undefined) this.bytes.fill(POISON)
@@ -71,7 +71,7 @@ export class PooledBuffer {
     while (freeBytes > FREE_BYTES_MAX) freeBytes -= fullestList().pop()!.bytes.length
   }
 
-  /** For a holder that cannot tell when the last reference ends: the bytes are then never used again. */
+  /** Removes the buffer from the pool for good, for a holder that cannot tell when the last reference ends. */
   abandon(holder: Holder): void {
     pooledMemory.delete(this.pass(holder, Holder.Nobody).bytes.buffer)
   }
@@ -82,7 +82,7 @@ export function capacityFor(length: number): number {
   return length > POOLED_BYTES_MAX ? length : 1 << bitsOf(Math.max(length, 1 << BITS_MIN))
 }
 
-/** Whether these bytes will be used again, so that whoever keeps them needs a copy. */
+/** Whether the bytes belong to the pool. A caller that wants to keep such bytes must copy them. */
 export function isPooled(bytes: Buffer): boolean {
   return pooledMemory.has(bytes.buffer)
 }

@@ -1,5 +1,5 @@
-// Recognizes cron expressions that were written for another scheduler, or that schedulers read in different ways.
-// Each function returns the cause for the user, or undefined.
+// Recognizes cron expressions that were written for another scheduler, or that schedulers read in different ways. Each
+// check returns an explanation for the user, or undefined.
 
 import type { CronPattern } from 'croner'
 
@@ -8,10 +8,10 @@ const YEAR = /^\d{4}\b/
 const NUMBER_OF_WEEKDAY = /(?<![#/\d])\d+/g
 const OPEN_STEP = /^(\w+)\/(\d+)$/
 const WEEKDAYS = ['SUN', 'MON', 'TUE', 'WED', 'THU', 'FRI', 'SAT']
-/** What Croner's table has for a weekday without `#` or `L`. */
+/** The value in Croner's `dayOfWeek` table for a weekday without `#` or `L`. */
 const EVERY_WEEK = 63
 
-/** Why an expression that cannot be parsed is wrong, if it uses the syntax of another scheduler. */
+/** Explains why an expression failed to parse, if the expression uses the syntax of another scheduler. */
 export function foreignSyntax(expression: string): string | undefined {
   const fields = expression.toUpperCase().split(' ')
   if (/^(CRON_)?TZ=/.test(fields[0])) return 'give the zone with the option TZ'
@@ -32,7 +32,7 @@ export function ambiguity(expression: string, pattern: () => CronPattern): strin
   return misplacedQuestionMark(fields) ?? unclearWeekdays(fields, pattern) ?? unclearDays(fields, pattern)
 }
 
-/** EventBridge needs a `?` in its day or weekday, which are the hour and the month here. */
+/** EventBridge requires a `?` in its day or weekday field. This parser reads those fields as hour and month. */
 function misplacedQuestionMark(fields: readonly string[]): string | undefined {
   const isAllowed = (i: number): boolean => fields[i] === '?' && (i === fields.length - 3 || i === fields.length - 1)
   if (fields.every((field, i) => !field.includes('?') || isAllowed(i))) return undefined
@@ -47,7 +47,7 @@ function unclearWeekdays(fields: readonly string[], pattern: () => CronPattern):
     return 'with ?, the weekday 1 may be Sunday as in Quartz and EventBridge, or Monday; use names such as MON-FRI'
   }
   for (const item of weekday.split(',')) {
-    // Spring, which has six fields, counts such a step from Monday.
+    // Spring, which has six fields, counts a step such as */2 from Monday.
     if (fields.length === 6 && /^\*?\/(?!0*1$)/.test(item)) {
       return `the weekdays ${item} may begin on Sunday or on Monday; list their names`
     }

@@ -49,7 +49,8 @@ export function nextCronMs(expression: string, zoneName: string, afterMs: number
 
 /**
  * Refuses a valid expression whose author may mean other times. Only new rules are checked: nextCronMs() must keep
- * reading stored ones as it did when they were set. @throws CronError
+ * reading stored rules as it did when they were set.
+ * @throws CronError
  */
 export function checkUnambiguous(expression: string): void {
   const cause = ambiguity(expression, () => patternOf(expression))

@@ -69,7 +69,7 @@ export interface PolicyOption {
   readonly needs?: keyof GroupOptions
 }
 
-/** One XTENANT PURGE removes up to so many retries, so a smaller reply means that none is left. */
+/** One XTENANT PURGE removes at most this many retries, so a smaller reply means that no retry is left. */
 export const PURGED_RETRIES_MAX = 10_000
 
 export type OptionTable<Options> = { readonly [Name in keyof Options]: PolicyOption }

@@ -16,8 +16,9 @@ const TWO_32 = 4294967296
 const U32_MAX = 0xffffffff
 export const SAFE_HI_MAX = 0x1fffff // (2^53 - 1) >> 32: below it hi * 2^32 + lo is exact
 
-// The clock's `msLo` is above 2^31 for half of the time. If the first such ID came after code had been optimized for
-// smaller ones, that code would go on making IDs in the outdated form, and V8 would convert each at its first use.
+// The clock's `msLo` is at least 2^31 half of the time, so this call makes V8 widen the field at startup. Otherwise
+// code that was optimized for small integers would keep making IDs with a deprecated hidden class, and V8 would migrate
+// each ID at its first use.
 idOf(2 ** 31)
 
 export const ID_MIN: StreamId = { msHi: 0, msLo: 0, seqHi: 0, seqLo: 0 }

@@ -203,7 +203,7 @@ export class CommandRunner implements ContextParts {
     this.accounting.called(command, us, failed)
     // A blocked command is logged when it is served, with its whole time.
     if (!this.waits.requested) this.accounting.noteIfSlow(command, session, request, us, this.context.nowMs)
-    // INFO counts slow commands.
+    // A slow handshake counts as activity, because it changes the count of slow commands in INFO.
     if (command.isHandshake && us >= this.accounting.slowUs) this.tick.noteActivity()
     return us
   }
@@ -241,7 +241,10 @@ export class CommandRunner implements ContextParts {
     return stats.totalErrorReplies - context.caughtErrors > errors
   }
 
-  /** Returns the miss of a command that has requested its rows first. @throws PageMiss from any other */
+  /**
+   * Runs the command. Returns a miss if the command requested its rows in advance and must wait for them.
+   * @throws PageMiss if the command reads a cold row without requesting the row first
+   */
   #perform(command: CommandEntry, session: ClientSession, request: Request): PageMiss | undefined {
     const { context, keyspace } = this
     const { misses, buffers } = keyspace.rows

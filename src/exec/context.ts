@@ -290,7 +290,7 @@ export class ExecContext implements CommandContext {
   notify(kind: string, event: string, key: string, db: Database = this.db, subkeys?: readonly string[]): void {
     const notifier = this.#parts.notifier
     if (notifier === undefined || (this.replaying && !this.live) || this.keyspace.hides(key)) return
-    // A command that ran again would publish the event twice.
+    // Disarm, because a retried command would publish the event twice.
     this.keyspace.rows.misses.disarm()
     this.keyspace.lookups.publish()
     notifier(kind, event, key, db.index, subkeys)

@@ -44,8 +44,8 @@ export class Tick {
   stableRun = 0
   #runs = 0
   /**
-   * Rises with whatever can change the server or tell a client of a change: each request other than a quick
-   * handshake, each error reply and disconnection, all work that needs a tick outside a request, and their commits.
+   * Counts the events that can change the server or tell a client of a change: requests other than quick handshakes,
+   * error replies, disconnections, work that needs a tick outside a request, and the commits that follow such events.
    */
   activity = 0
   /** There was activity since the last flush. */

@@ -143,7 +143,7 @@ export class Generation implements LookupHost {
     )
   }
 
-  /** The value of such a key, if it is in memory. Opens nothing. */
+  /** The value of the key in the given bytes, if the value is already open. Does not open the key. */
   openValueAt(bytes: Buffer, from: number, length: number): KeyValue | undefined {
     const ref = this.directory.findBytes(hashBytes(bytes, from, length), bytes, from, length)
     return ref === NO_RECORD ? undefined : this.openEntry(ref)?.openValue

@@ -41,7 +41,7 @@ export class KeyEntry implements RecordOwner {
   stamp = 0
   /** See OpenKeys. */
   openIndex = 0
-  /** Its packed record was loaded for a first read, and leaves memory when the key is closed, unless it has changed. */
+  /** The packed record was loaded for a first read. If unchanged, the record is evicted when the key is closed. */
   isReadOnce = false
   isOpen = true
   removed = false

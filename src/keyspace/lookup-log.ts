@@ -1,5 +1,6 @@
-// Records what the lookups of a command do while the command may still be aborted by a PageMiss, so that an aborted run
-// leaves no trace. Counters and access stamps are restored. A keymiss event cannot be taken back, so it is held.
+// Records the side effects of a command's key lookups while the command may still be aborted by a PageMiss, so that an
+// aborted run leaves no trace. Counters and access stamps are restored. A keymiss event cannot be undone, so the event
+// is deferred.
 //
 // Invariant: the log is empty between commands.
 
@@ -8,7 +9,7 @@ import type { PageMisses } from '../storage/cache/page-misses.js'
 import type { Database } from './database.js'
 import type { KeyEntry } from './key-entry.js'
 
-/** Longer lists give their memory back when the run ends. */
+/** Arrays that grow beyond this length are emptied when the run ends, to free their memory. */
 const KEPT_MAX = 1024
 
 export interface LookupCounts {
@@ -31,7 +32,7 @@ export class LookupLog {
   readonly #run = new Savepoint()
   readonly #call = new Savepoint()
   #isOpen = false
-  /** The first #accesses entries had these stamps before. The arrays are reused, because most commands add one. */
+  /** The first #accesses slots hold entries and their old stamps. The arrays are reused, as most commands log one. */
   readonly #entries: (KeyEntry | undefined)[] = []
   readonly #stamps: number[] = []
   #accesses = 0
@@ -42,32 +43,32 @@ export class LookupLog {
     this.#pageMisses = pageMisses
   }
 
-  /** A run begins. It ends with commit(), also after rollBack(). */
+  /** Begins a run. Every run must end with commit(), even after rollBack(). */
   begin(): void {
     assert(this.#accesses === 0 && this.#events.length === 0, 'the log is empty between commands')
     this.#isOpen = true
     this.#save(this.#run)
   }
 
-  /** A command inside the running script begins. */
+  /** Sets a savepoint before a command that the running script calls. */
   beginCall(): void {
     this.#save(this.#call)
   }
 
-  /** Before the entry's stamp changes. */
+  /** Call before the entry's access stamp changes. */
   accessing(entry: KeyEntry): void {
     if (!this.#isOpen || !this.#pageMisses.armed) return
     this.#entries[this.#accesses] = entry
     this.#stamps[this.#accesses++] = entry.stamp
   }
 
-  /** A command that reads has found no key, and the event is wanted. */
+  /** Logs a keymiss event, and publishes the event at once unless the run can still be aborted. */
   missed(db: Database, key: string): void {
     this.#events.push({ db, key })
     if (!this.#isOpen || !this.#pageMisses.armed) this.publish()
   }
 
-  /** Publishes the held events. Call it before any other message of a run that can no longer be aborted. */
+  /** Publishes the deferred events. Call before a run that can no longer be aborted sends any other message. */
   publish(): void {
     if (this.#events.length === 0) return
     for (const { db, key } of this.#events.splice(0)) this.#counts.hooks.onMissed?.(db, key)
@@ -82,7 +83,7 @@ export class LookupLog {
     this.#restore(this.#call)
   }
 
-  /** The run has ended, and what is still in the log stands. */
+  /** Ends the run, and makes final whatever was not rolled back. */
   commit(): void {
     this.#isOpen = false
     while (this.#accesses > 0) this.#entries[--this.#accesses] = undefined

@@ -1,4 +1,4 @@
-// The checks of LMDB's pages that LMDB itself and the server's reader use. See native/src/storage/lmdb_page.h.
+// Checks of LMDB's pages. LMDB itself and the server's reader run the same code. See native/src/storage/lmdb_page.h.
 
 export interface LmdbPageAddon {
   /** 1 if `page` is an intact branch or leaf with that number, in a file of `pageCount` pages. */
@@ -7,6 +7,6 @@ export interface LmdbPageAddon {
   isLmdbFreeRecord(record: Buffer, ownPages: Buffer, pageBytes: number, pageCount: number): number
   /** The seal that a meta page should have. */
   lmdbMetaSeal(meta: Buffer): number
-  /** The length of the decoded row, which `target` holds only if it fits; negative if the bytes are corrupt. */
+  /** The length of the decoded row, or a negative number if corrupt. `target` holds the row only if the row fits. */
   decompressRow(stored: Buffer, dictionary: Buffer, target: Buffer): number
 }

@@ -31,7 +31,7 @@ export const RowStatus = {
   NoMemory: -6,
 } as const
 export const RowFlag = { Compressed: 1, Checksummed: 2, Part: 4 } as const
-/** The bits of a query's flags from this one on are the number of its table, which the checksum covers. */
+/** A query's flags hold the table number from this bit up, because a row's checksum covers the table number. */
 export const ROW_TABLE_SHIFT = 8
 
 /** A table as of one transaction, which the caller keeps open until its reads are done. */
@@ -46,7 +46,7 @@ export interface Tree {
 export interface RowQuery {
   readonly tree: Tree
   readonly key: Buffer
-  /** A sum of RowFlag, and the table. */
+  /** RowFlag bits, plus the table number shifted by ROW_TABLE_SHIFT. */
   readonly flags: number
   /** With RowFlag.Part, the first of as many bytes as the target holds. */
   readonly from: number
@@ -62,7 +62,7 @@ export interface RowFile {
   submit(query: RowQuery, target: Buffer, done: ReadDone): void
   /**
    * Asks the kernel to prefetch a row, or for an empty key the whole tree. `done` as for submit().
-   * @param bytes the length of a part
+   * @param bytes with RowFlag.Part, the length of the part
    */
   readAhead(query: RowQuery, bytes: number, done: () => void): void
   close(): void
@@ -100,7 +100,7 @@ export class NativeRowFile implements RowFile {
     }
   }
 
-  /** Whether the file system takes RWF_NOWAIT. Without that, read() finds nothing cached. */
+  /** Whether the file system supports RWF_NOWAIT. If not, a non-blocking read() reports every row as uncached. */
   get readsWithoutWaiting(): boolean {
     return addon.rowFileReadsWithoutWaiting(this.#handle) === 1
   }

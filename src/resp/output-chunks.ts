@@ -4,8 +4,8 @@
 //
 // Invariants: (1) the output is #closed in order, then chunk[start, at); (2) nothing that was taken is written to
 // again; (3) an open deferred header lies whole in one chunk, the one its number names; (4) no chunk that is closed or
-// taken lies in a pooled buffer. Output of a few KiB is written to such a buffer, which goes back to the pool only if
-// drainTo() has sent all of it.
+// taken lies in a pooled buffer. Output of a few KiB is written to a pooled buffer, which returns to the pool only if
+// drainTo() has sent all of the output.
 
 import { assert } from '../base/assert.js'
 import { Holder, isPooled, POOLED_BYTES_MAX, PooledBuffer } from '../base/buffer-pool.js'
@@ -43,7 +43,7 @@ export class OutputChunks {
   #start = 0
   #at = 0
   #chunkBytes = CHUNK_BYTES_MIN
-  /** Set while #chunk is a pooled buffer, with the chunk to go on in afterwards. */
+  /** Set while #chunk is a pooled buffer. Also holds the ordinary chunk in which writing resumes afterwards. */
   #pooled: { buffer: PooledBuffer; readonly chunk: Buffer; readonly view: DataView; readonly at: number } | undefined
   /**
    * Open deferred headers, innermost last: the chunk each lies in (#closed.length: the one being written), and where.
@@ -164,7 +164,7 @@ export class OutputChunks {
     this.#at = putIdBulk(this.#chunk, this.#at, id, this.#view)
   }
 
-  /** bytes[from, to) as they are; by reference when long and not pooled: then they must never change. */
+  /** Writes bytes[from, to) verbatim. Long bytes that are not pooled are kept by reference, and must never change. */
   wire(bytes: Buffer, from: number, to: number): void {
     const length = to - from
     if (length < BY_REFERENCE_BYTES || isPooled(bytes)) {
@@ -260,7 +260,7 @@ export class OutputChunks {
     this.#at = 0
   }
 
-  /** Moves the output to a pooled buffer with room for `bytes` more, so that it still lies in one place. */
+  /** Moves the output to a pooled buffer with room for `bytes` more, so that the output stays contiguous. */
   #pool(bytes: number): void {
     const buffer = PooledBuffer.take(this.pendingBytes + bytes, Holder.Reply)
     const length = copyIntoView(this.#chunk, this.#start, this.#at, buffer.bytes, buffer.view, 0)
@@ -276,7 +276,7 @@ export class OutputChunks {
     this.#at = length
   }
 
-  /** Goes on in the chunk that was left for the pooled buffer, and returns that buffer. */
+  /** Resumes writing in the chunk that the pooled buffer replaced, and returns the pooled buffer. */
   #leavePooled(): PooledBuffer {
     const { buffer, chunk, view, at } = this.#pooled!
     this.#pooled = undefined

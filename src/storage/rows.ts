@@ -19,7 +19,10 @@ export interface Rows {
   readonly takesDeltas?: boolean
   /** Call before a dirty row changes without markDirty(): a running checkpoint takes it as it is now. */
   capture?(row: Row): void
-  /** Sets the one function that runs right before each snapshot point. It may still change rows for that checkpoint. */
+  /**
+   * Sets the one function that runs right before each snapshot point. The function may still change rows for that
+   * checkpoint.
+   */
   beforeSnapshot?(prepare: () => void): void
   /** Without it, every value has rows of its own. */
   readonly packed?: PackedStore | undefined
@@ -36,7 +39,7 @@ export interface Rows {
   withdraw(row: Row): boolean
   /** Stream entries were removed, `discardedBytes` of them from dirty pages. It affects when checkpoints start. */
   noteRemoval?(bytes: number, discardedBytes: number): void
-  /** The pages of a tree have lost `bytes`. It affects how soon disk space is returned. */
+  /** Notes that `bytes` were removed from a tree's pages. The total affects how soon disk space is returned. */
   noteFreed?(bytes: number): void
   /**
    * Reads a row as of the last committed checkpoint. Only right for rows that are not dirty in memory: the caller keeps
@@ -105,7 +108,7 @@ export interface Evictable {
   readonly cachedBytes: number
   /** Frees the memory if it is clean, and says whether it did. */
   evict(): boolean
-  /** Frees most of the memory and stays in the cache, if it can. It then lowers `cachedBytes` and returns true. */
+  /** Frees most of the item's memory but keeps the item cached. On success, lowers `cachedBytes` and returns true. */
   shrink?(): boolean
 }
 

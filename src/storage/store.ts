@@ -66,7 +66,7 @@ export interface StoreOptions extends CheckpointEvents {
   readonly clock: Clock
   readonly fsync: FsyncPolicy
   readonly cacheBytesMax: number
-  /** Whether corruption has been found. New blocks then keep away from corrupt pages, which costs reads. */
+  /** Whether corruption has been found. New blocks then avoid corrupt pages, at the cost of extra reads. */
   readonly isCorrupt?: () => boolean
   /** See DataDirectory. */
   readonly swap?: boolean

@@ -1,5 +1,5 @@
 // Requests what a pop from a list or a sorted set will read. A pop that has to wait also has the kernel read ahead for
-// the next members, so the clients behind it in line find their records at hand.
+// the next members, so that later pops find their records cached.
 
 import { hashOfRow } from '../storage/cache/page-misses.js'
 import type { PageMiss } from '../storage/cache/page-misses.js'
@@ -8,7 +8,9 @@ import type { Rows } from '../storage/rows.js'
 
 /** A larger pop reads its pages as a range does. */
 const POPPED_MAX = 128
-/** Reads that are begun ahead. The window doubles with each wait, so at most about half of them are wasted. */
+/**
+ * The read-ahead window, in reads. The window doubles with each wait, so at most about half of the reads are wasted.
+ */
 const WINDOW_MIN = 2
 const WINDOW_MAX = 32
 
@@ -24,7 +26,9 @@ export interface Poppable {
   requestMembers(from: number, to: number, requests: Requests, related?: RequestRelated): void
 }
 
-/** Of the values that have made a pop wait. A packed value starts anew whenever its key is opened. */
+/**
+ * The read-ahead state of each value that has made a pop wait. A packed value's state resets when its key is reopened.
+ */
 const readers = new WeakMap<Poppable, { window: number; lastMissed: number }>()
 
 /** Suspends the command if its pop needs a cold record, and returns whether the command must return now. */

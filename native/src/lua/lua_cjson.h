@@ -7,7 +7,7 @@
 namespace millrace {
 
 // Pushes the table of the library `cjson`.
-// Returns the settings of the new table, which live as long as its functions.
+// Returns the settings of the new table, which live as long as the table's functions.
 JsonConfig* PushCjson(lua_State* L);
 
 }  // namespace millrace

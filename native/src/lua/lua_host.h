@@ -64,12 +64,12 @@ struct LuaHost {
   int depth = 0;
   // State of math.random.
   uint64_t random = 0;
-  // The settings of the global cjson, which keeps them alive.
+  // The settings of the global `cjson` table, which keeps the settings alive.
   JsonConfig* json = nullptr;
   Watchdog watchdog;
   // Set by SCRIPT KILL and the like: the script ends with this text whatever it catches.
   const char* killed = nullptr;
-  // The script was killed in order to run again, see lua_shared_state.h.
+  // The script was killed so that it can be retried; see lua_shared_state.h.
   bool is_aborted = false;
   InternTable intern_table;
 };

@@ -1,5 +1,6 @@
-// All that a script can change in the interpreter for the scripts after it. The sandbox protects the rest, and a
-// function that keeps state of its own is never aborted. A run that is aborted for a cold read puts this back.
+// Saves the interpreter state that a script can change for later scripts, so that a run that is aborted for a cold read
+// can restore the state. The sandbox protects all other state, and a function that keeps state of its own is never
+// aborted.
 #pragma once
 
 #include <cstdint>
@@ -28,7 +29,7 @@ class SharedState {
   }
 
  private:
-  // Lua tells a setting of the collector only in exchange for a new one.
+  // Lua has no getter for a collector setting, but the setter returns the previous value.
   static int GcSetting(lua_State* L, int option) {
     const int value = lua_gc(L, option, 0);
     lua_gc(L, option, value);

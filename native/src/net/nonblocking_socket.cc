@@ -52,7 +52,7 @@ std::string SocketAddress(int fd, bool of_peer) {
   socklen_t length = sizeof(address);
   char ip[INET6_ADDRSTRLEN] = {};
   if ((of_peer ? getpeername : getsockname)(fd, &address.any, &length) != 0) {
-    // After a reset only SO_PEERNAME still tells the peer. That option needs the exact length of the address.
+    // After a reset, only SO_PEERNAME still returns the peer's address. The option needs the exact address length.
     if (!of_peer || getsockname(fd, &address.any, &length) != 0) return "?:0";
     if (getsockopt(fd, SOL_SOCKET, SO_PEERNAME, &address.any, &length) != 0) return "?:0";
   }

@@ -1,5 +1,5 @@
-// Remembers where the shared blocks of the newest tree lie in the file, so that a packed record costs one pread. A
-// commit may move any block, so a newer tree starts with nothing remembered.
+// Caches the file offsets of the newest tree's shared blocks, so that reading a packed record costs one pread. A commit
+// may move any block, so a newer tree starts with an empty cache.
 #pragma once
 
 #include <sys/mman.h>
@@ -10,7 +10,7 @@
 
 namespace millrace {
 
-// Where a value lies in the file. The offset is 0 while that is unknown.
+// The location of a value in the file. The offset is 0 while the location is unknown.
 struct Extent {
   uint64_t offset = 0;
   uint64_t bytes = 0;
@@ -37,14 +37,14 @@ class BlockOffsets {
     if (transaction != transaction_ || root != root_) {
       transaction_ = transaction;
       root_ = root;
-      // After the counter has wrapped, a slot of an earlier tree could pass for one of this tree.
+      // After the counter wraps, a slot of an earlier tree could be mistaken for a slot of this tree.
       if (++tree_ == 0) Forget();
     }
     slots_[NumberOf(key) % kSlots] = {NumberOf(key), tree_, extent.offset << kBytesBits | extent.bytes};
   }
 
  private:
-  // Blocks have dense numbers, so the table covers 16 GiB of them, and takes 0.5 MiB of memory for each GiB.
+  // Block numbers are dense, so the table covers 16 GiB of blocks and takes 0.5 MiB of memory for each GiB.
   static constexpr size_t kSlots = size_t{1} << 19;
   static constexpr size_t kKeyBytes = 4;
   static constexpr unsigned kBytesBits = 18;

@@ -1,4 +1,4 @@
-// Bindings that lock and map files, that punch holes in them, and that survive the faults of a mapped one.
+// Bindings that lock files, map files, punch holes, and survive memory faults in a mapped file.
 
 #include <sys/mman.h>
 

@@ -13,7 +13,7 @@ long FragmentBytes(const char* path);
 // Maps `bytes` of a file as LMDB does, and unmaps them. 0, or -errno.
 int ProbeFileMap(int fd, size_t bytes);
 
-// Frees the blocks of a range, which then reads as zeros. The file keeps its length. 0, or -errno.
+// Frees the blocks of a range, which then reads as zeros. The file keeps its length. Returns 0 or -errno.
 int PunchHole(int fd, int64_t offset, int64_t bytes);
 
 // The first offset at or after `offset` that is not in a hole, or -errno: -ENXIO if there is none.

@@ -112,7 +112,7 @@ struct PartReader {
   }
 };
 
-// Takes kWordsAtOnce symbols of each part in each step, without a check of the parts' ends. The positions are local and
+// Decodes kWordsAtOnce symbols of each part in each step, without bounds checks. The positions are local variables and
 // the symbols are stored as one word, so that the four chains of lookups stay in registers and overlap.
 void TakeSideBySide(const Tables& tables, PartReader (&readers)[kParts], uint8_t* target, size_t each, size_t steps) {
   const uint8_t* const source = readers[0].source;
@@ -179,7 +179,7 @@ bool HuffmanDecode(const uint8_t* code, const uint8_t* source, size_t source_byt
   }
   const size_t each = length / kParts;
   size_t done = 0;
-  // Each step takes at most six bytes of a part, so this many steps need no check of its end.
+  // The number of steps that need no bounds check, given that a step consumes at most six bytes of a part.
   const auto safe_steps = [&] {
     size_t steps = (each - done) / kWordsAtOnce;
     for (const PartReader& reader : readers) steps = std::min(steps, reader.SafeBytes() / kStepBytesMax);

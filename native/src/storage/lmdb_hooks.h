@@ -1,7 +1,7 @@
-// What the project's build of LMDB calls to seal each page that it writes, and to verify each page before it trusts it.
+// Hooks that the project's build of LMDB calls to seal each page before a write, and to verify each page before use.
 // scripts/install/lmdb-patches.mjs includes this file in mdb.c, after LMDB's own types.
 //
-// A corrupt page is MDB_CORRUPTED for the call that meets it. The transaction goes on if that call has changed nothing.
+// A call that reaches a corrupt page returns MDB_CORRUPTED. The transaction stays usable if the call changed nothing.
 #pragma once
 
 #include "lmdb_page.h"
@@ -13,8 +13,8 @@ _Static_assert(PAGEHDRSZ + offsetof(MDB_meta, mm_dbs[MAIN_DBI].md_pad) == kMetaS
 
 // --- Writing
 
-// A transaction that creates a table seals nothing. It may come before the upgrade of the directory's format, and an
-// earlier release would change its pages without renewing their seals.
+// A transaction that creates a table seals nothing, because it may run before the directory's format is upgraded. An
+// earlier release could then still change the pages without renewing their seals.
 static bool millrace_seals(const MDB_txn* txn) {
   for (MDB_dbi dbi = CORE_DBS; dbi < txn->mt_numdbs; dbi++) {
     if (txn->mt_dbflags[dbi] & DB_NEW) return false;
@@ -22,7 +22,7 @@ static bool millrace_seals(const MDB_txn* txn) {
   return true;
 }
 
-// The page has its final bytes.
+// Call after the last change to the page.
 static void millrace_seal_page(const MDB_env* env, MDB_page* page, bool seals) {
   const uint8_t* const bytes = (const uint8_t*)page;
   if (!seals || (IS_OVERFLOW(page) && !(page->mp_flags & kFreeListPage))) {
@@ -67,7 +67,8 @@ static bool millrace_is_dirty(const MDB_txn* txn, const MDB_page* page, pgno_t n
   return at <= dirty[0].mid && dirty[at].mptr == page;
 }
 
-// Gets a branch or a leaf. `level` is 0 for the root. A copy's cursor has no table until it has reached a leaf.
+// Gets and verifies a branch or a leaf. `level` is 0 for the root. The cursor of a compacting copy has no table (mc_db)
+// until the cursor reaches a leaf.
 static int millrace_tree_page(MDB_cursor* cursor, pgno_t number, unsigned level, MDB_page** found) {
   const MDB_txn* const txn = cursor->mc_txn;
   MDB_page* page;
@@ -81,7 +82,7 @@ static int millrace_tree_page(MDB_cursor* cursor, pgno_t number, unsigned level,
     const bool in_free_list = cursor->mc_db == &txn->mt_dbs[FREE_DBI];
     if (!LmdbIsTreePage(bytes, txn->mt_env->me_psize, number, txn->mt_next_pgno, in_free_list)) return MDB_CORRUPTED;
     if (cursor->mc_db != NULL && IS_LEAF(page) != (level + 1 == cursor->mc_db->md_depth)) return MDB_CORRUPTED;
-    // LMDB would change such a page in place. Only a page that this transaction has spilled may have its number.
+    // LMDB would change a recent page in place. Only a spilled page may carry this transaction's ID.
     const bool is_recent = LmdbIsSealed(bytes) ? IS_DIRTY_NW(txn, page) : IS_MUTABLE(txn, page);
     if (is_recent && !(txn->mt_flags & MDB_TXN_RDONLY)) return MDB_CORRUPTED;
   }
@@ -97,7 +98,8 @@ static bool millrace_is_large_value(const MDB_txn* txn, const MDB_page* page, co
   return page->mp_txnid == txn->mt_txnid && named->op_txnid == txn->mt_txnid;
 }
 
-// `named` and `page` are null for a value that lies in its leaf. Only the records of the free list have no checksum.
+// `named` and `page` are null for a value that is stored in its leaf. Only free-list records are verified here, because
+// all other values have checksums of their own.
 static int millrace_check_value(const MDB_cursor* cursor, const MDB_val* value, const MDB_ovpage* named,
                                 const MDB_page* page) {
   const MDB_txn* const txn = cursor->mc_txn;
@@ -122,7 +124,7 @@ static int millrace_check_first_leaf(MDB_cursor* cursor, MDB_page* branch, unsig
 }
 
 // Verifies the neighbours that LMDB reads after it has removed the cursor's row: to rebalance the tree, or to move the
-// cursor to the next leaf. An error at that point would end the transaction.
+// cursor to the next leaf. An error after the removal would abort the transaction.
 static int millrace_check_removal(MDB_cursor* cursor) {
   const MDB_env* const env = cursor->mc_txn->mt_env;
   MDB_page* const leaf = cursor->mc_pg[cursor->mc_top];

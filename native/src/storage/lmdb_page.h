@@ -3,7 +3,8 @@
 // value costs one row. Pages of earlier releases have no seal, and only their structure can be verified.
 //
 // This file is C, because both the addon and the project's build of LMDB include it. Layouts are those of lmdb 3 on
-// 64-bit little-endian systems; docs/format/store.md draws them. No content of a page causes a read outside it.
+// 64-bit little-endian systems; docs/format/store.md draws them. No function reads out of bounds, whatever a page
+// contains.
 #pragma once
 
 #include <stdbool.h>
@@ -43,7 +44,7 @@ enum {
   kMetaSealAt = 96,
   kMetaTreesEnd = 160,
 
-  // The largest prime below 2^16. No flipped bit changes a sum by a multiple of it.
+  // The largest prime below 2^16. A flipped bit never changes a sum by a multiple of this prime.
   kSealModulus = 65521,
 };
 
@@ -78,7 +79,7 @@ static inline void LmdbSumAdd(LmdbSum* sum, const uint8_t* bytes, size_t length)
   sum->weighted = weighted;
 }
 
-// The start of a page, without its seal.
+// Sums the first `length` bytes of a page, except the seal.
 static inline LmdbSum LmdbSumOfStart(const uint8_t* page, size_t length) {
   LmdbSum sum = {0, 0};
   LmdbSumAdd(&sum, page, kPageSealAt);
@@ -98,7 +99,7 @@ static inline bool LmdbIsTableRecord(const uint8_t* record) {
          is_empty == (LmdbU64(record + 32) == 0) && LmdbU64(record + 40) >= kMetaPages;
 }
 
-// Whether a leaf's node makes sense. The caller knows that the node lies within its page.
+// Whether a leaf's node is valid. The caller has checked that the node lies within its page.
 static inline bool LmdbIsLeafNode(const uint8_t* node, size_t page_bytes, uint64_t page_count) {
   const uint8_t* const value = node + kNodeHeaderBytes + LmdbU16(node + 6);
   if (LmdbU16(node + 6) == 0) return false;
@@ -136,7 +137,7 @@ static inline int32_t LmdbTreeSeal(const uint8_t* page, size_t page_bytes, uint6
   return used == body_bytes - start ? (int32_t)(sum.weighted % kSealModulus) : -1;
 }
 
-// The structure of the page is valid. LMDB never compares the first key of a branch.
+// The caller has verified the page's structure. The first key of a branch is skipped, because LMDB never compares it.
 static inline bool LmdbKeysAscend(const uint8_t* page, bool has_integer_keys) {
   const size_t count = LmdbU16(page + kOffsetBytesAt) / 2;
   const uint8_t* before = NULL;
@@ -168,7 +169,7 @@ static inline bool LmdbIsTreePage(const uint8_t* page, size_t page_bytes, uint64
   return LmdbIsSealed(page) ? seal == LmdbU16(page + kPageSealAt) : LmdbKeysAscend(page, in_free_list);
 }
 
-// The seal of a record of the free list that has pages of its own.
+// The seal of a free-list record that is stored in overflow pages.
 static inline uint16_t LmdbLargeValueSeal(const uint8_t* first_page, size_t page_bytes, uint64_t pages) {
   uint64_t seal = LmdbSumOfStart(first_page, page_bytes).weighted % kSealModulus;
   for (uint64_t i = 1; i < pages; i++) {
@@ -180,7 +181,7 @@ static inline uint16_t LmdbLargeValueSeal(const uint8_t* first_page, size_t page
 }
 
 // Whether a record of the free list is intact: a count, then page numbers, each perhaps after a negative run length.
-// `first_page` is null for a record that lies in its leaf, and otherwise begins `pages` pages.
+// `first_page` is null for a record that lies in its leaf, and otherwise points to the record's `pages` overflow pages.
 static inline bool LmdbIsFreeRecord(const uint8_t* record, size_t bytes, const uint8_t* first_page, size_t page_bytes,
                                     uint64_t pages, uint64_t page_count) {
   if (first_page != NULL && LmdbIsSealed(first_page) &&
@@ -196,7 +197,7 @@ static inline bool LmdbIsFreeRecord(const uint8_t* record, size_t bytes, const u
   return true;
 }
 
-// The seal of a meta page, given its bytes from kMetaTreesAt on. It is never 0, which stands for no seal.
+// The seal of a meta page, given its bytes from kMetaTreesAt on. The seal is never 0, which stands for no seal.
 static inline uint32_t LmdbMetaSeal(const uint8_t* trees) {
   LmdbSum sum = {0, 0};
   LmdbSumAdd(&sum, trees, kMetaSealAt - kMetaTreesAt);

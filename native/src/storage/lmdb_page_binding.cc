@@ -1,4 +1,4 @@
-// Bindings of the checks of LMDB's pages, for the tools that read a store without LMDB. See src/native/lmdb-page.ts.
+// Bindings for the LMDB page checks, for tools that read a store without LMDB. See src/native/lmdb-page.ts.
 
 #include "binding.h"
 #include "storage/lmdb_page.h"

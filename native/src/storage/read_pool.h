@@ -40,7 +40,7 @@ class ReadPool {
   // Waits for the jobs that have begun, and discards the others.
   ~ReadPool();
 
-  // The job may wait until the next Wake().
+  // Queues the job, which may not start until the next Wake().
   void Submit(ReadJob* job);
   void Wake();
   // A list through `next`, in the order of completion. The caller frees the jobs.
@@ -72,8 +72,8 @@ class ReadPool {
   Queue waiting_;
   Queue done_;
   size_t idle_ = 0;
-  // One thread is woken at a time, and wakes the next only before it blocks. The owner's attempt has usually started
-  // the device's read, so one thread can complete many jobs in a row.
+  // One thread is woken at a time, and wakes the next thread only when about to block. The owner's non-blocking read
+  // has usually started the disk I/O already, so one thread can complete many jobs in a row.
   bool is_waking_ = false;
   std::atomic<bool> stopping_{false};
 };

@@ -74,7 +74,7 @@ struct TreePage {
   }
 };
 
-// As placeChecksum() in src/storage/lmdb/row-checksum.ts.
+// Must match placeChecksum() in src/storage/lmdb/row-checksum.ts.
 uint32_t PlaceChecksum(const RowQuery& query) {
   const uint32_t table = query.flags >> kRowTableShift;
   return Crc32c(0, reinterpret_cast<const uint8_t*>(query.key.data()), query.key.size()) ^ (table + 1) * 0x9e3779b1u;
@@ -186,7 +186,7 @@ int64_t RowFile::Locate(RowQuery& query, Mode mode, Scratch& scratch, const uint
     }
     if (node.key != query.key) return kRowMissing;
     query.extent = page.ExtentOf(node, number);
-    // A leaf's seal does not cover its values, so a remembered leaf gives only their places.
+    // A leaf's seal does not cover its values, so a cached leaf supplies only the location of a value.
     if (node.flags != kLargeValue && page.bytes == scratch.data()) *value = page.bytes + node.value_at;
     return 0;
   }

@@ -34,7 +34,7 @@ enum RowFlag : uint32_t {
   // Only the bytes from `from` on are wanted, as many as the target holds.
   kRowPart = 4,
 };
-// The bits of a query's flags from this one on are the number of its table, which the checksum covers.
+// A query's flags hold the table number from this bit up, because a row's checksum covers the table number.
 constexpr unsigned kRowTableShift = 8;
 
 // Decodes a value that lmdb has compressed. Returns kRowBadChecksum or the length, which may exceed `capacity`.
@@ -73,10 +73,10 @@ class Scratch {
 class RowFile {
  public:
   enum class Mode {
-    // These two are for any thread.
+    // Any thread may use the two worker modes.
     kWorker,
     kWorkerCachedOnly,
-    // These use what the file remembers of its trees, and are for the owner's thread only.
+    // The modes below use the caches of tree pages and block offsets, and are for the owner's thread only.
     kWait,
     kCachedOnly,
     // Makes no system call.
@@ -96,7 +96,7 @@ class RowFile {
 
   bool reads_without_waiting() const { return takes_nowait_ || is_in_memory_; }
 
-  // Asks the kernel to prefetch the value or its part, and waits only for the tree's pages.
+  // Asks the kernel to prefetch the value, or the requested part. Blocks only to read the tree's pages.
   void ReadAhead(RowQuery& query, Scratch& scratch);
 
   // The same for a whole tree. `has_large_values` says whether any lie in pages of their own.
@@ -124,7 +124,7 @@ class RowFile {
   // The file system has no device behind it.
   bool is_in_memory_ = false;
   bool takes_nowait_ = true;
-  // Two direct-mapped caches of verified pages: the branches, and behind them the last few leaves.
+  // Two direct-mapped caches of verified pages: the slots for branches, followed by a few slots for leaves.
   Scratch pages_;
   PageTag tags_[kBranchSlots + kLeafSlots];
   BlockOffsets blocks_;

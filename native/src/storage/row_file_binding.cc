@@ -33,7 +33,7 @@ struct Binding {
   std::unique_ptr<ReadPool> pool = nullptr;
   Scratch scratch = {};
   uv_async_t* signal = nullptr;
-  // Wakes a thread once for all jobs of an iteration, just before the event loop polls.
+  // Wakes a thread once for all jobs of an event-loop iteration, just before the loop polls.
   uv_prepare_t* waker = nullptr;
   size_t in_flight = 0;
   LoopCleanup cleanup = {};

@@ -1,8 +1,8 @@
 // Clients that wait for keys: one queue per key and database, first come first served. A command that touches a key
 // makes it ready; when the command (transaction, script) is over, the queues of ready keys are served, again and again
 // until nothing becomes ready any more, since serving one client may wake another. A wait may also ask to be served at
-// a certain time, by itself: what it waits for comes with time, not with a command. A wait with a threshold is passed
-// over until its key has reached that.
+// a certain time, by itself: what it waits for comes with time, not with a command. A wait with a threshold is skipped
+// until its key's gauge reaches the threshold.
 //
 // Invariants: a waiter stands in the queue of each of its keys or in none; a client has at most one waiter.
 
@@ -53,7 +53,7 @@ class Queue<S> {
   readonly waiters = new Set<Waiter<S>>()
   /** How many of them each pool has. */
   readonly #pools = new Map<string, number>()
-  /** Of the waiters that have one for this key. */
+  /** The thresholds that waiters have set for this key. */
   thresholds: Thresholds<Waiter<S>> | undefined = undefined
 
   add(waiter: Waiter<S>): void {
@@ -71,7 +71,7 @@ class Queue<S> {
     return true
   }
 
-  /** The waiters that a change of the key may serve. One waiter without a threshold has them all asked. */
+  /** The waiters that a change of the key may serve. If any waiter has no threshold, all waiters are returned. */
   candidates(gaugesOf: GaugesOf<S> | undefined): Iterable<Waiter<S>> {
     if (gaugesOf === undefined || this.thresholds?.size !== this.waiters.size) return this.waiters
     const [first] = this.waiters
@@ -93,7 +93,7 @@ class Queue<S> {
 /** 'later' stops serving the key's queue; whoever returns it makes the key ready again. */
 export type Served = boolean | 'later'
 
-/** Reads the key of a waiter's threshold. */
+/** Returns the gauges of the key that a waiter's threshold refers to. */
 type GaugesOf<S> = (waiter: Waiter<S>) => Gauges
 
 const POSTPONED_MS = 50
@@ -228,7 +228,7 @@ export class BlockedClients<S> {
   /**
    * Serves the queues of all ready keys until none is ready.
    * @param serve tries one waiter and says whether it was served; may touch keys
-   * @param gaugesOf without it, thresholds hold nobody back
+   * @param gaugesOf if omitted, thresholds are ignored
    */
   serveReady(serve: (waiter: Waiter<S>, key: string) => Served, gaugesOf?: GaugesOf<S>): void {
     while (this.hasReady) {

@@ -29,7 +29,7 @@ export class OutputLimits {
     const bytes = session.outputBytes
     if (stranger && bytes > STRANGER_BYTES_MAX) return this.#end(session)
     if (softBytes === 0 || bytes < softBytes) session.softLimitSinceMs = 0
-    // A time in the future is from before a step of the clock.
+    // A start time in the future means that the clock has stepped back.
     else if (session.softLimitSinceMs === 0 || session.softLimitSinceMs > nowMs) session.softLimitSinceMs = nowMs
     const tooLong = session.softLimitSinceMs !== 0 && nowMs - session.softLimitSinceMs > softSeconds * 1000
     if (!tooLong && (hardBytes === 0 || bytes < hardBytes)) return false

@@ -3,7 +3,7 @@
 //
 // Invariants: (1) while `waiter`, `busy`, `postponed` or `closing` is set, no further command runs; the transport is
 // stopped, and resumed at the end of the tick in which the reason ends; (2) output is sent in the order in which it was
-// sealed; (3) a client that hangs up loses no command before the first that waits for other clients.
+// sealed; (3) after a client hangs up, its commands still run, up to the first command that waits for other clients.
 
 import { replyErrors } from '../../base/errors.js'
 import type { CommandRenames } from '../../commands/table/renames.js'
@@ -42,9 +42,9 @@ export interface SessionHost {
   reset(session: ClientSession): void
   /** The client ends: it waits for nothing any more. */
   stopWaiting(session: ClientSession): void
-  /** Serves a blocked client at once if its keys are ready, and only cold data hold its reply back. */
+  /** Serves a blocked client at once if its keys are ready and its reply waits only for cold data. */
   serveIfWoken?(session: ClientSession): void
-  /** CLIENT PAUSE or FAILOVER keeps commands back. */
+  /** Whether CLIENT PAUSE or FAILOVER is postponing commands. */
   readonly isPaused?: boolean
   /** The connection is gone. */
   closed(session: ClientSession): void
@@ -142,7 +142,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   /** Its connection was given up: what was buffered is gone. */
   #ended = false
   #hasHungUp = false
-  /** A pause that begins after the hang-up drops no command, because Redis would have run them all by then. */
+  /** A pause that begins after the hang-up drops no command, because Redis would have run every command by then. */
   #hungUpInPause = false
   #sealed: SealedOutput[] = []
   #sealedBytes = 0
@@ -307,7 +307,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     this.#endIfBlocked()
   }
 
-  /** As in Redis, a wait for other clients ends with the input, and the commands behind it do not run. */
+  /** As in Redis, the end of input cancels a wait for other clients, and the client's later commands do not run. */
   #endIfBlocked(): void {
     const isPaused = this.postponed !== undefined && this.#hungUpInPause && this.#host.isPaused === true
     if (this.waiter !== undefined || isPaused) this.onInputEnd()

@@ -1,5 +1,5 @@
-// The waiters of one key that need one of its gauges to reach a level. Each gauge has a binary heap by level, so
-// finding those whose level is reached costs nothing for the others.
+// The waiters that need a gauge of one key to reach a level. Each gauge has a min-heap ordered by level, so finding the
+// waiters whose level is reached does not visit the other waiters.
 
 import { assert } from '../../base/assert.js'
 import type { Gauges } from '../../commands/table/session.js'
@@ -44,7 +44,7 @@ export class Thresholds<W> {
     settle(heap, last)
   }
 
-  /** The waiters whose level is at or below their gauge. They stay until they are deleted. */
+  /** The waiters whose level is at or below their gauge. Removes no waiter. */
   reached(gauges: Gauges): W[] {
     const found: W[] = []
     for (const [gauge, heap] of this.#heaps) collect(heap, 0, gauges(gauge), found)

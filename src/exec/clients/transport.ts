@@ -17,13 +17,13 @@ export interface ClientHandler {
    */
   onFault(text: string): void
   /**
-   * The client has closed its side, or the connection has broken. The commands that were received still follow. This
-   * may be called more than once, and from inside Transport.send().
+   * The client has closed its side, or the connection has broken. Commands that were already received are still
+   * delivered. This method may be called more than once, and from inside Transport.send().
    */
   onHangUp?(): void
   /**
-   * After onHangUp(), the last complete command has been handled: close once the replies were handed over. Without this
-   * method the connection ends in the next turn.
+   * Called after onHangUp(), once the last complete command has been handled. The handler should close the connection
+   * after handing over the replies. Without this method, the connection ends in the next event-loop iteration.
    */
   onInputEnd?(): void
   /**
@@ -73,9 +73,9 @@ export interface Transport {
   peek?(aheadMax: number): Request | undefined
   /** Ends at once; unsent output is lost. */
   destroy(): void
-  /** Discards all output from now on, as after a reset. What was received is still handled, and then the input ends. */
+  /** Discards all further output, as after a reset. Received commands are still handled, and then the input ends. */
   abandonOutput(): void
-  /** Nothing that is sent reaches the client any more. */
+  /** True once output can no longer reach the client. */
   readonly isOutputLost: boolean
   /** Reads nothing more, sends what was handed over, then ends. */
   endAfterSend(): void

@@ -33,7 +33,7 @@ export interface ColdRead {
   readonly request: Request
   readonly retry: Retry
   readonly attempts: number
-  /** It has given way to other clients in the middle of long work. */
+  /** Whether the command has yielded to other clients in the middle of long work. */
   readonly hasYielded: boolean
   /** See PageMisses. */
   readonly kept: unknown

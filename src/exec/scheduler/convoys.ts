@@ -1,5 +1,6 @@
-// Writes that miss the same row, or the next members of the same queue, usually want the same thing. If all ran again
-// after the fetch, one would take it and the others would miss again. So they wait, and run one after the other.
+// Writes that miss the same row, or the next members of the same queue, usually compete for the same item. If all were
+// retried after the fetch, one write would take the item and the others would miss again. So the writes form a convoy,
+// and run one after the other.
 //
 // Invariant: every convoy has one leader, whose wait ends whatever becomes of its client.
 
@@ -13,7 +14,7 @@ interface Follower {
 
 export interface Convoy {
   leader: Wait
-  /** What the leader has missed last. */
+  /** The row or queue of the leader's latest miss. */
   row: Missed
   readonly followers: Follower[]
 }

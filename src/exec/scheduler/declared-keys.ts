@@ -42,7 +42,7 @@ export function callsOf(
   return calls
 }
 
-/** Requests the packed records of the command's keys, so that the command runs once they are all at hand. */
+/** Requests the packed records of the command's keys, so that the command waits once for all of the records. */
 export function requestRecords(
   { generation }: Database,
   command: CommandEntry,

@@ -1,5 +1,5 @@
-// While a command waits for the device, fetches what the client's next commands will need. It only reads,
-// so it cannot change their order or their results.
+// While a command waits for the device, fetches what the client's next commands will need. The lookahead only reads, so
+// it cannot change the order or the results of commands.
 
 import { Flag } from '../../commands/table/spec.js'
 import type { CommandTable } from '../../commands/table/table.js'
@@ -80,7 +80,7 @@ export class Lookahead {
     try {
       return retry.attempt(keyspace.rows.misses, () => preloadCall(keyspace, call))?.rows ?? []
     } catch (error) {
-      // The command meets the same error itself.
+      // The command reports the same error when it runs.
       if (isReadError(error)) return []
       throw error
     }

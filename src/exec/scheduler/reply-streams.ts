@@ -4,7 +4,7 @@
 // its last chunk, the client runs no command and messages to it wait.
 //
 // Invariants: (1) between two chunks, the session's own output holds nothing of the reply; (2) the reply releases its
-// pages after its last chunk, when its connection breaks, or when that has read nothing for too long.
+// pages after its last chunk, when its connection breaks, or when the client has read nothing for too long.
 
 import { CorruptionError } from '../../base/errors.js'
 import type { LongReply } from '../../commands/shared/long-reply.js'
@@ -185,7 +185,7 @@ export class RunningReply {
     this.#abandon()
   }
 
-  /** The client gets no more output. Its connection ends after the commands that it has sent behind this one. */
+  /** Discards all further output. The connection ends once the commands that the client has already sent have run. */
   #abandon(): void {
     this.session.transport.abandonOutput()
     this.#finish()

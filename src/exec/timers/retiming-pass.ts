@@ -1,5 +1,5 @@
-// Visits every stream with a policy after a step of the clock, so that its deadlines are corrected. While the clock
-// behaves there is no pass. See docs/internals/timers.md.
+// Visits every stream with a policy after a step of the clock, to correct the stream's deadlines. No pass runs unless
+// the clock has stepped. See docs/internals/timers.md.
 
 import { ReplyError, unlessCorrupt } from '../../base/errors.js'
 import { visitKey, visitPrefixes } from '../../commands/stream/clock/retiming-visits.js'
@@ -9,19 +9,19 @@ import { SKEW_MS } from '../../types/stream/policy/clock-steps.js'
 import type { ClockSteps } from '../../types/stream/policy/clock-steps.js'
 
 const KEYS_PER_STEP = 16
-/** So many streams whose timers were next are visited first, since their periods may be shorter than the pass. */
+/** The streams of up to this many timers are visited first, since their periods may be shorter than the pass. */
 const URGENT_MAX = 1024
-/** For keys that cannot be changed at present. */
+/** The delay before the pass retries keys that could not be changed. */
 const RETRY_MS = 1000
 
 export interface PassHost {
-  /** The database that has a generation now. */
+  /** The database that currently holds the generation. */
   databaseOf(generation: number): Database | undefined
   /** Runs `work` between commands, as one journal record. */
   run(db: Database, work: (ctx: CommandContext) => void): void
 }
 
-/** Yields after each bounded step; true asks for a rest. */
+/** Yields after each bounded step; yielding true pauses the pass for RETRY_MS. */
 type Steps = Generator<boolean, void, undefined>
 
 export class RetimingPass {
@@ -29,7 +29,7 @@ export class RetimingPass {
   readonly #keyspace: Keyspace
   readonly #host: PassHost
   #pass: Steps | undefined
-  /** When the pass began: the count of steps, and the latest time that deadlines were set at. */
+  /** ClockSteps.count and TimerIndex.latestMs at the start of the pass. */
   #began = { count: 0, latestMs: 0 }
   #restedAtMs: number | undefined
 
@@ -39,7 +39,7 @@ export class RetimingPass {
     this.#host = host
   }
 
-  /** Finds out whether a pass is needed. One after a step back also ends once the clock has caught up. */
+  /** Decides whether a pass is needed. A pass after a backward step also ends once the clock has caught up. */
   check(nowMs: number): void {
     const steps = this.#steps
     const isBehind = nowMs + SKEW_MS < this.#keyspace.timers.latestMs

@@ -126,7 +126,7 @@ export class TimerDriver implements PolicyTimers {
     return this.#steps
   }
 
-  /** Looks for a step, by the readings that commands use. */
+  /** Detects a clock step, from the same clock readings that commands use. */
   #watchClock(): void {
     const { runner, server } = this.#host.executor
     this.#follow()

@@ -24,9 +24,9 @@ import { PageNode } from './page-node.js'
 
 /** With 16-byte keys a full block is just under 4,096 bytes on disk. */
 export const NODES_PER_BLOCK_MAX = 128
-/** A tree of at most so many pages keeps its descriptors in the root. */
+/** A tree of at most this many pages keeps its descriptors in the root. */
 export const NODES_INLINE_MAX = 8
-/** What a node, its key and its place in the arrays take in memory; an estimate. */
+/** The estimated memory of a node, its key and its array slots. */
 const NODE_MEMORY_BYTES = 300
 const SLOT_BYTES = 8
 
@@ -44,12 +44,12 @@ export class BlockBody<K, P extends Page<K>> {
   #slots: Slot<K, P>[] = ALL_ENCODED
   #nodeCount = 0
   #encoded: Buffer
-  // A body with many nodes repeats their counts and the prefixes of their separators in arrays, where a search has far
-  // fewer misses in the processor's cache. The prefixes are empty when the codec has none.
+  // A body with many nodes copies the item counts and separator prefixes into arrays, where a search has far fewer CPU
+  // cache misses. #prefixes is empty when the codec has no prefix function.
   #counts: number[] = NO_NUMBERS
   #prefixes: number[] = NO_NUMBERS
 
-  /** @param encoded what scanDescriptors() gave; without it the body is empty */
+  /** @param encoded the bytes from scanDescriptors(); if omitted, the body is empty */
   constructor(
     public block: DescriptorBlock<K, P>,
     encoded: Buffer = NO_BYTES,
@@ -63,7 +63,7 @@ export class BlockBody<K, P extends Page<K>> {
     return this.#encoded.length + this.#nodeCount * nodeBytes + (this.length - this.#nodeCount) * SLOT_BYTES
   }
 
-  /** Undefined while the descriptor has no node, and outside the body. */
+  /** Undefined if the descriptor has no node, or if `at` is out of range. */
   nodeIfAny(at: number): PageNode<K, P> | undefined {
     const slot = this.#slots[at]
     return typeof slot === 'number' ? undefined : slot
@@ -74,7 +74,7 @@ export class BlockBody<K, P extends Page<K>> {
     return this.#nodeCount === 0 ? [] : this.#slots.filter(slot => typeof slot !== 'number')
   }
 
-  /** Makes the node if necessary. The caller then charges the block for it. */
+  /** Creates the node if necessary. The caller must then call charge() on the block. */
   nodeAt(at: number): PageNode<K, P> {
     const known = this.nodeIfAny(at)
     if (known !== undefined) return known
@@ -87,7 +87,7 @@ export class BlockBody<K, P extends Page<K>> {
     return node
   }
 
-  /** A node that is no part of the tree, for a descriptor that has none. */
+  /** Creates a node that is not linked into the tree, for a descriptor that has no node. */
   detachedNodeAt(at: number): PageNode<K, P> {
     const { pageNo, count, bodyBytes, summary, deltaBytes, deltaRuns } = this.describe(at, scratch)
     const node = new PageNode(this.block.tree, pageNo, this.keyAt(at))
@@ -99,7 +99,7 @@ export class BlockBody<K, P extends Page<K>> {
     return node
   }
 
-  /** The descriptor's node if it has one, and otherwise `into` with its numbers. */
+  /** Returns the descriptor's node if there is one, and otherwise decodes the descriptor into `into`. */
   describe(at: number, into: Descriptor): Readonly<Descriptor> {
     assert(at >= 0 && at < this.length, 'a descriptor lies within its block')
     const slot = this.#slots[at]
@@ -108,12 +108,12 @@ export class BlockBody<K, P extends Page<K>> {
     return into
   }
 
-  /** Pages that were appended have consecutive numbers, which spares reading the next block. */
+  /** The next page's number. At the end of the block the result is a guess, as appended pages are numbered in order. */
   pageNoAfter(at: number): number {
     return at + 1 < this.length ? this.describe(at + 1, scratch).pageNo : this.describe(at, scratch).pageNo + 1
   }
 
-  /** The separator. */
+  /** The separator key of descriptor `at`. */
   keyAt(at: number): K {
     const slot = this.#slots[at]
     return typeof slot === 'number' ? this.block.tree.codec.decodeKey(separatorAt(this.#encoded, slot)) : slot.firstKey
@@ -134,7 +134,7 @@ export class BlockBody<K, P extends Page<K>> {
     if (high === 0) return 0
     const prefixes = this.#prefixes
     const prefix = prefixes.length === 0 ? 0 : this.block.tree.codec.prefix!(key)
-    // The last page is tried first, because most IDs of streams that are looked for belong there.
+    // The last page is tried first, because most lookups of a stream ID end there.
     for (let middle = high; low < high; middle = (low + high + 1) >>> 1) {
       const isTie = prefixes.length === 0 || prefixes[middle] === prefix
       if (isTie ? this.compareAt(middle, key) <= 0 : prefixes[middle] < prefix) low = middle
@@ -164,7 +164,7 @@ export class BlockBody<K, P extends Page<K>> {
     return -1
   }
 
-  /** The lowest bound of all pages. @param isVisible of the visible summaries */
+  /** The lowest summary of all pages. @param isVisible whether to use the nodes' visible summaries */
   summaryMin(isVisible: boolean): number {
     let lowest: number = Number.MAX_SAFE_INTEGER
     for (let i = 0; i < this.length; i++) {
@@ -179,7 +179,7 @@ export class BlockBody<K, P extends Page<K>> {
     const slots = this.#ownSlots()
     this.length++
     this.#nodeCount++
-    // A few slots are allocated at their exact length, since a splice would make room for seventeen more.
+    // A short array is copied at its exact length, because splice() would reserve room for seventeen more slots.
     if (this.#counts === NO_NUMBERS) this.#slots = slots.toSpliced(at, 0, node)
     else {
       const { codec } = node.tree
@@ -202,7 +202,7 @@ export class BlockBody<K, P extends Page<K>> {
     this.#prefixes.splice(at, 1)
   }
 
-  /** Moves descriptors [at, end) behind those of `target`, and returns their nodes. */
+  /** Moves descriptors [at, end) to the end of `target`, and returns their nodes. */
   moveTo(target: BlockBody<K, P>, at: number): PageNode<K, P>[] {
     const moved = Array.from({ length: this.length - at }, (_, i) => this.nodeAt(at + i))
     while (this.length > at) this.remove(this.length - 1)
@@ -245,7 +245,7 @@ export class BlockBody<K, P extends Page<K>> {
     return writer.done()
   }
 
-  /** The bytes from which an equal body can be made. */
+  /** Encodes the descriptors in the form that the constructor takes. */
   toEncoded(): Buffer {
     return scanDescriptors(new ByteReader(this.encode(), 'an index block'), this.block.tree.codec, this.length).encoded
   }

@@ -70,7 +70,7 @@ export class BlockList<K, P extends Page<K>> {
     const prefix = codec.prefix?.(key) ?? 0
     let low = 0
     let high = blocks.length - 1
-    // The last block is tried first, because most IDs of streams that are looked for belong there.
+    // The last block is tried first, because most lookups of a stream ID end there.
     for (let middle = high; low < high; middle = (low + high + 1) >>> 1) {
       const block = blocks[middle]
       if (block.prefix === prefix ? codec.compare(block.firstKey, key) <= 0 : block.prefix < prefix) low = middle

@@ -29,7 +29,7 @@ export function fitsDelta<K, P extends Page<K>>(
 }
 
 /**
- * Returns the run of this epoch, dirty and with room for `bytes`. The node's block is dirty.
+ * Returns the run of this epoch, dirty and with room for `bytes`. The node's block must already be dirty.
  * @param leafDelta the page's delta in the form of formats 5 and 6, which moves into the run
  */
 export function openRun<K, P extends Page<K>>(
@@ -51,7 +51,7 @@ export function openRun<K, P extends Page<K>>(
   return run
 }
 
-/** The node's block is dirty. */
+/** The caller must have marked the node's block dirty. */
 export function deleteDelta<K, P extends Page<K>>(rows: Rows, node: PageNode<K, P>): void {
   if (hasLeafDelta(node)) rows.markDirty(new RemovedLeafDelta(node))
   else {

@@ -2,9 +2,9 @@
 // are in the root, so a search loads only the block that it needs. A tree of few pages has one inline block, which is
 // part of the root.
 //
-// A clean block is cached as its bytes, and gets a body only when one of its pages needs a node. The cache may take the
-// body away while a caller still holds one of its nodes. So the block keeps a weak reference to that body, and gives
-// back the same nodes as long as anybody has one.
+// A clean block is cached as its bytes, and gets a body only when one of its pages needs a node. The cache may evict
+// the body while a caller still holds one of its nodes. So the block keeps a weak reference to that body, and returns
+// the same nodes while one of the nodes is still referenced.
 
 import { assert } from '../../base/assert.js'
 import { CorruptionError } from '../../base/errors.js'
@@ -20,7 +20,7 @@ import { decodePageRow, encodePageRow } from '../pages/page-row.js'
 
 /** Number of the inline block; rows begin at 1. */
 export const INLINE_BLOCK_NO = 0
-/** The object of a Buffer. */
+/** The memory of a Buffer object, without its contents. */
 const BUFFER_MEMORY_BYTES = 100
 /** What a block takes in memory without its descriptors. */
 export const BLOCK_MEMORY_BYTES = 280
@@ -46,7 +46,7 @@ export class DescriptorBlock<K, P extends Page<K>> extends Row implements Evicta
   /** As summaryMin, of their visible summaries; in memory only. */
   visibleMin: number = Number.MAX_SAFE_INTEGER
   body: BlockBody<K, P> | undefined = undefined
-  /** Its descriptors while it is cached without a body. */
+  /** The encoded descriptors, while the block is cached without a body. */
   encoded: Buffer | undefined = undefined
   /** Place in the tree's list of blocks. */
   index = -1
@@ -91,7 +91,7 @@ export class DescriptorBlock<K, P extends Page<K>> extends Row implements Evicta
     return this.number === INLINE_BLOCK_NO
   }
 
-  /** Whether its descriptors are in memory, in either form. */
+  /** Whether the descriptors are in memory, as a body or as encoded bytes. */
   get isLoaded(): boolean {
     return this.body !== undefined || this.encoded !== undefined
   }
@@ -117,7 +117,7 @@ export class DescriptorBlock<K, P extends Page<K>> extends Row implements Evicta
     cache.admit(this)
   }
 
-  /** As admit(), of what decodeRow() gave. */
+  /** As admit(), but caches the bytes from decodeRow() instead of a body. */
   admitEncoded(encoded: Buffer, cache: PageCache): void {
     assert(!this.isLoaded, 'a block is read while it is not in memory')
     this.encoded = encoded
@@ -125,7 +125,7 @@ export class DescriptorBlock<K, P extends Page<K>> extends Row implements Evicta
     cache.admit(this)
   }
 
-  /** Tells the cache what the block takes now. */
+  /** Reports the block's current memory use to the cache. */
   charge(cache: PageCache): void {
     if (this.inline) return
     const delta = this.memoryBytes - this.cachedBytes
@@ -154,7 +154,7 @@ export class DescriptorBlock<K, P extends Page<K>> extends Row implements Evicta
       if (node !== undefined && (node.resident !== undefined || node.run !== undefined)) return false
     }
     if (body !== undefined) {
-      // PageTree.unhide() does not reach an evicted body, so that body must come back with nothing hidden.
+      // PageTree.unhide() does not reach an evicted body, so a revived body must have nothing hidden.
       for (const node of body.nodes()) node.visibleSummary = node.summary
       this.#evicted = new WeakRef(body)
     }

@@ -1,5 +1,5 @@
-// Walks the descriptors of a tree without making a node for any, and without waiting for the device. The cursor stops
-// at an index block that is not at hand, which is then among its requests.
+// Walks the descriptors of a tree without creating nodes and without waiting for the device. The cursor stops at an
+// index block that cannot be read yet, and adds the block to the requests.
 
 import type { RowRef } from '../cache/page-misses.js'
 import type { Requests } from '../cache/requests.js'
@@ -20,7 +20,7 @@ export interface DescriptorSource<K, P extends Page<K>> {
 }
 
 export class DescriptorCursor<K, P extends Page<K>> {
-  /** These are set by each move that succeeds. */
+  /** Each successful move sets `body`, `index` and `page`. */
   body!: BlockBody<K, P>
   index = 0
   page!: Readonly<Descriptor>
@@ -37,7 +37,7 @@ export class DescriptorCursor<K, P extends Page<K>> {
     return this.body.nodeIfAny(this.index)
   }
 
-  /** Undefined for the last page of the tree. */
+  /** The separator of the next page; undefined on the last page of the tree. */
   get nextKey(): K | undefined {
     const { body, index } = this
     return index + 1 < body.length ? body.keyAt(index + 1) : this.#tree.list.blocks[body.block.index + 1]?.firstKey
@@ -89,7 +89,7 @@ export class DescriptorCursor<K, P extends Page<K>> {
     return previous !== undefined && this.moveTo(previous, previous.length - 1)
   }
 
-  /** The records of the page, of which there are none to read while it is in the cache. */
+  /** The records that must be read to load the page; empty if the page is cached. */
   rows(): RowRef[] {
     const { node } = this
     return node?.resident === undefined ? rowsOfPage(this.body.block.tree.id, this.page, node?.unstored) : []

@@ -1,5 +1,5 @@
-// The descriptors of an index block as bytes, which are searched where they lie. In memory a table of offsets precedes
-// the stored bytes: four bytes for the start of each descriptor, and four for the end of the last.
+// The descriptors of an index block as bytes, which are searched in place. In memory a table of offsets precedes the
+// stored bytes: four bytes for the start of each descriptor, and four for the end of the last.
 //
 // A descriptor is four varints (page number, items, body bytes, and the summary or the size of the delta) and the
 // separator with its length. Separators sort as their bytes do.
@@ -15,7 +15,7 @@ import { slabBytes } from '../pages/slab-allocator.js'
 /** Page and block numbers are 32 bits of a row's key. */
 export const PAGE_NO_MAX = 0xffffffff
 export const DESCRIPTOR_BYTES_EXPECTED = 40
-/** The size of a delta is its bytes, plus this for each run. */
+/** A delta's size is stored as one number: its bytes, plus RUN_UNIT for each run. */
 const RUN_UNIT = 2 ** 31
 const OFFSET_BYTES = 4
 const NUMBERS = 4
@@ -25,7 +25,7 @@ export interface Descriptor {
   count: number
   bodyBytes: number
   summary: number
-  /** The length of the page's delta, and in how many epochs that has grown. */
+  /** The length of the page's delta, and the number of epochs in which the delta has grown. */
   deltaBytes: number
   deltaRuns: number
 }
@@ -37,11 +37,11 @@ export interface ScannedDescriptors {
   readonly summaryMin: number
 }
 
-/** Where the next varint begins. Each function sets it before it reads. */
+/** The offset of the next varint. Each function that decodes a descriptor sets the offset first. */
 let position = 0
 
 /**
- * Verifies `length` descriptors, and copies them behind their offsets.
+ * Verifies `length` descriptors, and returns a copy that is preceded by the table of offsets.
  * @param allocate gives memory for the copy
  * @throws CorruptionError
  */
@@ -103,7 +103,7 @@ export function countAt(encoded: Buffer, index: number): number {
   return varint(encoded)
 }
 
-/** A copy, so that a key made of it does not keep the block's bytes in memory. */
+/** Returns a copy, so that a key decoded from the separator does not keep the block's bytes in memory. */
 export function separatorAt(encoded: Buffer, index: number): Buffer {
   skipVarints(encoded, index, NUMBERS + 1)
   const separator = Buffer.allocUnsafe(startOf(encoded, index + 1) - position)

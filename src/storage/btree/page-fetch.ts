@@ -1,4 +1,4 @@
-// Which other pages are read together with one that a command has missed, and which are read ahead of a reader.
+// Chooses the pages to fetch together with a missed page, and the pages to read ahead of a sequential reader.
 
 import { unlessCorrupt } from '../../base/errors.js'
 import { Requests } from '../cache/requests.js'
@@ -14,8 +14,8 @@ export const SCAN_PAGES_MIN = 16
 const PAGES_MAX = 64
 
 /**
- * The nodes after `node` in its block (before it when `items` < 0) whose pages hold so many items with it and are not
- * in memory. The caller charges the block for them.
+ * The nodes of the uncached pages that a read of `items` items needs besides the page of `node`. They follow `node` in
+ * its block, or precede `node` when `items` < 0. The caller must then call charge() on the block.
  * @param until no item beyond this key is wanted
  */
 export function nodesBeside<K, P extends Page<K>>(
@@ -43,7 +43,7 @@ export function nodesBeside<K, P extends Page<K>>(
 }
 
 /**
- * Has the kernel cache the pages after this one, if its reader goes through the tree in order.
+ * Prefetches the pages after page `index` into the kernel's cache, if the tree is being read sequentially.
  * @param pagesPerRead, hasWaited see SequentialReads.claim()
  */
 export function readAhead<K, P extends Page<K>>(
@@ -64,6 +64,6 @@ export function readAhead<K, P extends Page<K>>(
   for (; pages < window.to && unlessCorrupt(() => cursor.next(), false); pages++) {
     if (pages >= window.from) requests.add(cursor.rows())
   }
-  // The next block is on its way, and a later read goes on from there.
+  // The next index block may still be loading, so a later read resumes the read-ahead from here.
   if (pages < window.to) sequential.stoppedAt(treeId, nextPageNo, pages)
 }

@@ -27,7 +27,7 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
   usedTick = 0
   /** The page when it is resident. */
   resident: P | undefined = undefined
-  /** Its place in `body`. */
+  /** The node's index in `body`. */
   index = -1
   body: BlockBody<K, P> | undefined = undefined
   /** Set while a reply holds the page as it is: it is copied before a change. */
@@ -104,10 +104,10 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
     return numberedKey(this.tree.id, this.pageNo)
   }
 
-  /** Writes its descriptor. */
   writeTo(writer: ByteWriter): void {
     const { codec } = this.tree
-    // A stream's last page may be ahead of its node, and after a failed checkpoint its block comes before the root.
+    // A dirty page supplies its own sizes. The node of a stream's last page may be out of date until the root is
+    // encoded, and after a failed checkpoint the block is encoded before the root.
     const { count, bodyBytes } = this.dirtyEpoch === 0 ? this : (this.resident ?? this)
     const { pageNo, summary, deltaBytes, deltaRuns } = this
     const descriptor = { pageNo, count, bodyBytes, summary, deltaBytes, deltaRuns }

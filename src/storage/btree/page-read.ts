@@ -12,7 +12,7 @@ import { pageName } from './page-node.js'
 import type { PageNode, TreeIdentity } from './page-node.js'
 import { countIn, decodePageRow, PAGE_HEADER } from '../pages/page-row.js'
 
-/** What must be fetched for a page. @param unstored the part of its delta that is in memory */
+/** The rows that must be fetched to load a page. @param unstored the part of the page's delta that is in memory */
 export function rowsOfPage(
   treeId: number,
   page: Readonly<Omit<Descriptor, 'count' | 'summary'>>,
@@ -72,8 +72,8 @@ export function admitCopy<K, P extends Page<K>>(node: PageNode<K, P>, page: P, r
 }
 
 /**
- * A page out of its row's value, whose bytes become the page's own.
- * @param count, bodyBytes what the descriptor says of it, which is with `changes` applied
+ * Decodes a page from its row's value. The page takes ownership of the bytes.
+ * @param count, bodyBytes the sizes in the page's descriptor, which include `changes`
  * @throws CorruptionError naming the page
  */
 export function decodePageOf<K, P extends Page<K>>(

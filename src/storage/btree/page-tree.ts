@@ -113,8 +113,9 @@ export abstract class PageTree<K, P extends Page<K>> {
   }
 
   /**
-   * Requests the pages with the items of ranks [from, to), and returns whether all of them can be read now. It requests
-   * no page if the cold ones exceed AHEAD_BYTES_MAX, since each thread would hold a whole page in memory.
+   * Requests the pages with the items of ranks [from, to), and returns whether all of the pages can be read now.
+   * Requests no page if the cold pages exceed AHEAD_BYTES_MAX, since each reader thread would hold a whole page in
+   * memory.
    */
   requestRanks(from: number, to: number, requests: Requests): boolean {
     const cursor = new DescriptorCursor(this, requests)
@@ -210,7 +211,7 @@ export abstract class PageTree<K, P extends Page<K>> {
     return next === undefined ? undefined : { node: next, index: 0 }
   }
 
-  /** Whether any item has a key >= `key`. It reads a page only if that is the last one. */
+  /** Whether any item has a key >= `key`. Reads no page other than the last. */
   hasFrom(key: K): boolean {
     const block = this.list.blocks.at(-1)
     if (block === undefined) return false
@@ -399,7 +400,7 @@ export abstract class PageTree<K, P extends Page<K>> {
     return page
   }
 
-  /** For the page of `node` and the others that hold `items` with it. Undefined if that page can be read now. */
+  /** The miss for the pages that hold `items` items from `node` on. Undefined if the page of `node` can be read now. */
   #missOf(node: PageNode<K, P>, items: number, until: K | undefined): PageMiss | undefined {
     const { rows } = this
     const rowsOf = (one: PageNode<K, P>): RowRef[] =>
@@ -411,7 +412,7 @@ export abstract class PageTree<K, P extends Page<K>> {
     const bytesMax = Math.min(AHEAD_BYTES_MAX, rows.cache.bytesMax * AHEAD_OF_CACHE_MAX)
     const others = nodesBeside(node, items, until, bytesMax)
     node.body!.block.charge(rows.cache)
-    // Even from the kernel's cache, a long scan is read by other threads and paced.
+    // A long scan goes through the reader threads and is throttled, even if the kernel has cached its pages.
     const isScan = mayBeScan && others.length + 1 >= SCAN_PAGES_MIN
     if (mayBeScan && !isScan && isAtHand()) return undefined
     return new PageMiss([...own, ...others.flatMap(rowsOf)], isScan)

@@ -1,6 +1,6 @@
-// Reads a short range of a tree whose pages may be cold. The descriptors tell which pages the range needs, so all of
-// them are requested before the first is read. A page that is used for the first time stays in a buffer of the command,
-// and gets neither a node nor a place in the cache.
+// Reads a short range of a tree whose pages may be cold. The descriptors tell which pages the range needs, so all pages
+// are requested before the first is read. A page that is used for the first time stays in a buffer of the command, and
+// gets neither a node nor a place in the cache.
 
 import { unlessCorrupt } from '../../base/errors.js'
 import type { PageMiss } from '../cache/page-misses.js'
@@ -13,7 +13,7 @@ import { borrowPage } from './page-read.js'
 import type { PageTree } from './page-tree.js'
 import type { PageSpan } from './tree-snapshot.js'
 
-/** A longer range goes through the cache, or is sent as the client takes it. */
+/** A longer range goes through the cache, or is streamed to the client. */
 const BYTES_MAX = 768 * 1024
 const PAGES_MAX = 64
 
@@ -23,15 +23,15 @@ export interface RangeQuery<K> {
   readonly until: K
   readonly itemsMax: number
   readonly backwards: boolean
-  /** The reader is known to go on behind the range, as a consumer group does. */
+  /** The reader is known to continue after the range, as a consumer group does. */
   readonly isQueue: boolean
-  /** About which share of the keys between two separators lies below `key`. */
+  /** Estimates the fraction of the keys between two separators that lies below `key`. */
   shareBelow(key: K, first: K, next: K): number
 }
 
 /**
- * The items of the range in its order, valid until the command ends; or the miss for which the command must wait.
- * Undefined for a range that is too long to be read in this way.
+ * Returns the items of the range in reading order, valid until the command ends, or the miss that the command must wait
+ * for. Returns undefined for a range that is too long to be read in this way.
  * @throws CorruptionError
  */
 export function readRange<K, P extends Page<K>>(
@@ -48,7 +48,7 @@ class RangeRead<K, P extends Page<K>> {
   readonly #requests: Requests
   readonly #cursor: DescriptorCursor<K, P>
   #itemsLeft: number
-  /** Of the pages that the read has passed. */
+  /** The number and total size of the pages read so far. */
   #pages = 0
   #bytes = 0
   /** How many pages from the cursor on have been requested. */
@@ -109,7 +109,9 @@ class RangeRead<K, P extends Page<K>> {
       : (this.#rows.buffers.pageOf(this.#tree.treeId, page.pageNo) as P | undefined)
   }
 
-  /** Requests the pages from the cursor on that the rest of the range is likely to need. False if they are too many. */
+  /**
+   * Requests the pages from the cursor on that the rest of the range is likely to need. False if there are too many.
+   */
   #requestPages(): boolean {
     const ahead = new DescriptorCursor(this.#tree, this.#requests)
     ahead.moveTo(this.#cursor.body, this.#cursor.index)
@@ -128,7 +130,10 @@ class RangeRead<K, P extends Page<K>> {
     return true
   }
 
-  /** About how many items of the first page lie before the range. Too few cost a second wait, and too many a read. */
+  /**
+   * Estimates how many items of the first page precede the range. Too low an estimate costs a second wait, and too high
+   * an estimate costs a needless read.
+   */
   #itemsPassedOver(): number {
     const { body, index, page, nextKey } = this.#cursor
     const { from, backwards, itemsMax } = this.#query
@@ -149,7 +154,7 @@ class RangeRead<K, P extends Page<K>> {
     const span = this.#spanOf(page)
     if (!this.#query.backwards) rows.misses.sequential.passed(tree.treeId, pageNo, body.pageNoAfter(index))
     if (span.to <= span.from) return span
-    // A reader who finishes the page that it began before has still used each item once.
+    // Reading the rest of a page is tracked separately, because a reader that resumes there repeats no item.
     const isRest = this.#query.backwards
       ? span.from === 0 && span.to < page.count
       : span.from > 0 && span.to === page.count

@@ -273,7 +273,7 @@ export class TreeSnapshot<K, P extends Page<K>> {
   }
 }
 
-/** Adds no node to the tree. */
+/** Returns a node for each descriptor, without adding nodes to the tree. */
 function nodesOf<K, P extends Page<K>>(body: BlockBody<K, P>): PageNode<K, P>[] {
   return Array.from({ length: body.length }, (_, i) => body.nodeIfAny(i) ?? body.detachedNodeAt(i))
 }

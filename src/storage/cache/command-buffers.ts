@@ -1,13 +1,13 @@
-// The pooled buffers of the running command, and the pages that lie in them. Data at its first use is read into these
-// buffers and copied into the reply, so it leaves nothing behind for the cache or the garbage collector.
+// The pooled buffers of the running command, and the pages in those buffers. Data that is used for the first time is
+// read into these buffers and copied into the reply, which leaves nothing for the cache or the garbage collector.
 //
-// Invariant: nothing refers to such a buffer after close(). A reply copies from it (output-chunks.ts), and a command
+// Invariant: nothing refers to such a buffer after close(). A reply copies the bytes (output-chunks.ts), and a command
 // whose reply is written later calls abandon().
 
 import { assert } from '../../base/assert.js'
 import { Holder, PooledBuffer } from '../../base/buffer-pool.js'
 
-/** Further pages of the same command go through the cache. */
+/** Beyond these limits, a command reads its pages through the cache. */
 const BYTES_MAX = 2 << 20
 const PAGES_MAX = 128
 
@@ -48,7 +48,7 @@ export class CommandBuffers {
     return this.isOpen && this.#bytes + bytes <= BYTES_MAX && this.#pages.length < PAGES_MAX
   }
 
-  /** At least `length` arbitrary bytes, until the command ends. */
+  /** Returns an uninitialized buffer of at least `length` bytes, valid until the command ends. */
   take(length: number): PooledBuffer {
     return this.keep(PooledBuffer.take(length, Holder.Command))
   }

@@ -60,7 +60,7 @@ export class ClockCache implements PageCache {
     return this.#items.length
   }
 
-  /** The hand needs a turn to pass what was in use, another to shrink an item, and a third to evict it. */
+  /** The clock hand needs one revolution to pass items in use, a second to shrink them, and a third to evict them. */
   get #allSteps(): number {
     return 3 * (this.#items.length + 1)
   }

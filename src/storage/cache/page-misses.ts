@@ -1,7 +1,7 @@
-// Says whether the running command may wait for the device. If not, a command that needs a cold row ends with a
-// PageMiss, and is retried once the row is fetched. A command that requests its rows first returns after suspend().
-// Any other read throws the miss. The executor arms this object for a command; the first change disarms it. It also
-// knows whether the journal lacks a change, for a command that fails in the middle.
+// Tracks whether the running command may block on the device. If not, a command that needs a cold row ends with a
+// PageMiss, and is retried once the row is fetched. A command that requests its rows in advance calls suspend() and
+// returns; any other read throws the miss. The executor arms this object for a command, and the command's first change
+// disarms it. The object also tracks whether the journal lacks a change, in case a command fails midway.
 //
 // Invariant: a command ends with a PageMiss only while it has changed nothing.
 
@@ -22,7 +22,7 @@ export interface RowRef {
   readonly load?: (() => void) | undefined
 }
 
-/** The rows that were fetched for some work, and so are not missed again. */
+/** The rows that were already fetched for a retried operation, and so cannot cause another miss. */
 export interface ArrivedRows {
   has(row: RowRef): boolean
 }
@@ -50,7 +50,7 @@ export class PageMiss {
 /** Rows that one attempt of a command reads from the kernel's cache before it yields: about a millisecond. */
 const DIRECT_READS_PER_RUN = 64
 const GATHERED_MAX = 128
-/** For so many commands after a read of the store, further reads count as likely. */
+/** For this many commands after a read of the store, further reads count as likely. */
 const COLD_COMMANDS = 64
 
 export class PageMisses {
@@ -68,7 +68,7 @@ export class PageMisses {
   #directReadsLeft = 0
   /** The running work has changed something since its last effect. */
   hasUnjournaled = false
-  /** Counts the reads of the store that had to block if their row was cold. */
+  /** Counts the store reads made while disarmed, which block if the row is cold. */
   readsUnarmed = 0
   /** Objects from this id on were made since then, and belong to no key yet. */
   #firstNewId = Infinity
@@ -97,18 +97,18 @@ export class PageMisses {
     return this.#armed && this.#arrived !== undefined
   }
 
-  /** The store was read a moment ago or the command has waited, so requesting rows first is worth its cost. */
+  /** Whether requesting rows in advance is worth its cost: the store was read recently, or the command is a retry. */
   get isCold(): boolean {
     return this.#coldCommandsLeft > 0 || this.retrying
   }
 
-  /** The store is asked for a row. */
+  /** Call for each row that is requested from the store. */
   noteRead(): void {
     if (!this.#armed) this.readsUnarmed++
     this.#coldCommandsLeft = COLD_COMMANDS
   }
 
-  /** Has the running command retried after the fetch. The command must return now. */
+  /** Suspends the running command, which is retried after the fetch. The command must return at once. */
   suspend(miss: PageMiss): void {
     assert(this.#armed, 'only a command that has changed nothing is suspended')
     this.#suspension = miss
@@ -128,8 +128,8 @@ export class PageMisses {
   }
 
   /**
-   * Calls `request` if the command can be retried, and suspends the command if that gives a miss. Corrupt data are
-   * ignored: the command meets them itself if it needs them.
+   * Calls `request` if the command can be retried, and suspends the command if `request` returns a miss. Corruption is
+   * ignored here, because the command reports the error if it needs the corrupt data.
    * @returns whether the command must return now
    * @throws PageMiss from a read that `request` makes
    */
@@ -192,7 +192,7 @@ export class PageMisses {
     }
   }
 
-  /** Runs `read`, which changes nothing, on what is in memory. Undefined if it needs a row of the store. */
+  /** Runs `read`, which must change nothing, on data in memory. Undefined if `read` needs a row from the store. */
   ifResident<T>(read: () => T): T | undefined {
     const [armed, arrived, directReadsLeft] = [this.#armed, this.#arrived, this.#directReadsLeft]
     this.#armed = true
@@ -277,7 +277,7 @@ export class PageMisses {
   }
 }
 
-/** A small integer, for which no string has to be built. Different rows seldom share one. */
+/** Identifies a row by a 32-bit hash, which avoids building a string. Collisions are rare. */
 export function hashOfRow({ table, key, from = -1 }: RowRef): number {
   let hash = Math.imul(table + 1, 0x9e3779b1) ^ Math.imul(from, 0x85ebca6b)
   for (let i = 0; i < key.length; i++) {

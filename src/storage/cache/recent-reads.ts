@@ -1,9 +1,9 @@
 // Tells the first use of a record from its second, so that data which is read once displaces nothing from the cache.
 // Each read sets one bit, chosen by a hash. The bits are kept in two generations, so a read is forgotten once between
-// one and two caches' worth of other data has been read. A wrong match only caches a record one read early.
+// one and two caches' worth of other data has been read. A hash collision only caches a record one read early.
 
 const BITS = 1 << 20
-/** With more reads in a generation, too many records would find their bit set by another. */
+/** More reads in one generation would cause too many hash collisions. */
 const READS_MAX = BITS / 8
 
 export class RecentReads {
@@ -12,7 +12,7 @@ export class RecentReads {
   #reads = 0
   #bytes = 0
 
-  /** Notes a read of the record with these two numbers, and returns whether it was read recently before. */
+  /** Notes a read of the record that `one` and `other` identify. Returns whether the record was read recently. */
   isRepeated(one: number, other: number, bytes: number, cacheBytes: number): boolean {
     const mixed = Math.imul(Math.imul(one, 0x9e3779b1) ^ other, 0x85ebca6b)
     const bit = Math.imul(mixed ^ (mixed >>> 15), 0xc2b2ae35) >>> 12

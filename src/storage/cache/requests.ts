@@ -33,7 +33,7 @@ export class Requests {
     return this.#missing.length === 0 ? undefined : new PageMiss(this.#missing)
   }
 
-  /** For records that the command will read: a packed one, or those of one page. */
+  /** Requests records that the command will read: one packed record, or the records of one page. */
   add(rows: readonly RowRef[]): void {
     const hash = rows.length === 0 ? this.#lastHash : hashOfRow(rows[0])
     if (hash === this.#lastHash) return
@@ -42,7 +42,7 @@ export class Requests {
     else for (const row of rows) this.need(row)
   }
 
-  /** For a record that tells which others to add. False if that record cannot be read yet. */
+  /** Requests a record that the caller must read to find further records. False if the record cannot be read yet. */
   need(row: RowRef): boolean {
     const isThere = this.#source.request(row, this.isAhead)
     if (!isThere) this.#missing.push(row)

@@ -1,18 +1,18 @@
-// What one piece of work remembers between its runs while it waits for cold records: a command, a woken reader, a
-// timer, or a step of a background task.
+// The state that an operation keeps between its runs while it waits for cold records. An operation is a command, a
+// woken reader, a timer, or a step of a background task.
 //
-// Invariant: the work ends. A record that was fetched for it is not missed again, and after `runsMax` misses its reads
+// Invariant: the operation terminates. A fetched record is not missed again, and after `runsMax` misses all reads
 // block.
 
 import { hashOfRow, PageMiss } from './page-misses.js'
 import type { ArrivedRows, PageMisses, RowRef } from './page-misses.js'
 
 const RUNS_MAX = 32
-/** Work that goes on for long forgets its older records, which costs at most another miss. */
+/** A long operation forgets its fetched records beyond this number, which can only cost further misses. */
 const ARRIVED_MAX = 16_384
 
 export class Retry implements ArrivedRows {
-  /** Misses since the work last made progress. */
+  /** Misses since the operation last made progress. */
   runs = 0
   /** Hashes of records. Where two records share a hash, the second is read with blocking. */
   readonly #arrived = new Set<number>()
@@ -27,7 +27,7 @@ export class Retry implements ArrivedRows {
     return this.#arrived.has(hashOfRow(row))
   }
 
-  /** Runs `work`, and returns its miss instead of throwing that. */
+  /** Runs `work`, and returns the PageMiss that `work` throws, if any. */
   attempt(misses: PageMisses, work: () => void): PageMiss | undefined {
     if (this.mayMiss) misses.arm(this)
     try {
@@ -41,14 +41,16 @@ export class Retry implements ArrivedRows {
     }
   }
 
-  /** Counts a miss. The work must not run again before these records are fetched. */
+  /** Counts a miss. The operation must not run again before these records are fetched. */
   missed(rows: readonly RowRef[]): void {
     this.runs++
     if (this.#arrived.size > ARRIVED_MAX) this.#arrived.clear()
     for (const row of rows) this.#arrived.add(hashOfRow(row))
   }
 
-  /** Counts a miss, and calls `done` when the records can be read without the device. Without records, that is now. */
+  /**
+   * Counts a miss, and calls `done` when the records can be read without the device. With no rows, calls it at once.
+   */
   fetch(store: { fetch(rows: readonly RowRef[]): Promise<void> }, rows: readonly RowRef[], done: () => void): void {
     this.missed(rows)
     if (rows.length === 0) done()

@@ -1,13 +1,13 @@
 // Recognizes readers that go through a tree page by page, and says how far to read ahead of them. Each read leaves a
-// mark for the page after it. Marks lie in a small table by hash, where later ones overwrite them, so many readers
-// cost no memory and a wrong match costs only a needless read.
+// mark for the page after it. Marks are kept in a fixed-size hash table, where a new mark overwrites an old mark, so
+// memory does not grow with the number of readers and a collision costs only a needless read.
 //
 // A reader's window doubles only when the reader has had to wait. So a fast reader soon has a wide window, while
 // thousands of slow readers do not push each other's pages out of the kernel's cache.
 
 const SLOTS = 1 << 14
 const MARK = { HASH: 0, STREAK: 1, AHEAD: 2, WINDOW: 3, WORDS: 4 } as const
-/** A single short range reads a few pages in a row as well. */
+/** The consecutive pages that make a reader sequential. A single short range also reads a few pages in a row. */
 const STREAK_MIN = 6
 const WINDOW_MAX = 64
 
@@ -24,7 +24,7 @@ export class SequentialReads {
     return (this.#table ??= new Int32Array(SLOTS * MARK.WORDS))
   }
 
-  /** A page was read, and a reader who goes on would want `nextPageNo`. */
+  /** Notes that a page was read, and that a sequential reader would want `nextPageNo` next. */
   passed(treeId: number, pageNo: number, nextPageNo: number): void {
     const marks = this.#marks
     const from = this.#find(treeId, pageNo)
@@ -43,8 +43,8 @@ export class SequentialReads {
   }
 
   /**
-   * After passed(): the pages to read ahead now, which are not given again.
-   * @param pagesPerRead of a reader who is known to go on, and otherwise 0
+   * Call after passed(). Returns the pages to read ahead now; no page is returned twice.
+   * @param pagesPerRead the pages that each read takes if the reader is known to continue, and otherwise 0
    */
   claim(treeId: number, nextPageNo: number, pagesPerRead: number, hasWaited: boolean): Window | undefined {
     const marks = this.#marks
@@ -60,13 +60,13 @@ export class SequentialReads {
     return { from, to }
   }
 
-  /** After claim(): only so many pages of the window could be read ahead. */
+  /** Call after claim() if only the first `pages` pages of the window could be read ahead. */
   stoppedAt(treeId: number, nextPageNo: number, pages: number): void {
     const at = this.#find(treeId, nextPageNo)
     if (at >= 0) this.#marks[at + MARK.AHEAD] = pages
   }
 
-  /** Where the mark of this page lies, or -1. */
+  /** The index of the page's mark in the table, or -1. */
   #find(treeId: number, pageNo: number): number {
     const hash = hashOf(treeId, pageNo)
     const at = slotOf(hash)

@@ -51,7 +51,7 @@ export interface CoordinatorParts extends CheckpointEvents {
   readonly writer: CheckpointSink
   readonly disk: DiskSpace
   readonly environment: Environment
-  /** As StoreOptions has them. */
+  /** See StoreOptions for `isCorrupt` and `bulkLoad`. */
   readonly isCorrupt?: () => boolean
   readonly bulkLoad?: boolean | undefined
   /** Of the store's file. */
@@ -333,7 +333,7 @@ export class CheckpointCoordinator {
   #spaceReturnHost(): SpaceReturnHost {
     const { log, disk, packed, writer, isCorrupt, bulkLoad } = this.#parts
     const { checkpoints } = this
-    // A bulk load does not sync its commits, so the device may still need the pages of any earlier one.
+    // A bulk load does not sync its commits, so the device may still need the pages of any earlier commit.
     const isSound = (): boolean =>
       bulkLoad !== true && isCorrupt?.() !== true && (checkpoints.lastOk || isSpaceFailure(checkpoints.failure))
     return { log, disk, packed, writer, isSound, recommit: () => this.#recommit() }

@@ -48,8 +48,8 @@ export class CheckpointThread {
   }
 
   /**
-   * Takes one step of returning free pages, after the transaction that is open; without a request it ends the pass.
-   * Never rejects. One at a time.
+   * Runs one step of returning free pages, after any open transaction. An undefined request ends the pass. Never
+   * rejects. The previous step must have finished.
    */
   returnSome(request: ReturnRequest | undefined): Promise<ReturnReply> {
     assert(this.#finishReturn === undefined, 'pages are returned one step at a time')

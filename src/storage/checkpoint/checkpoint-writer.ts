@@ -67,12 +67,12 @@ const KEPT_BYTES = 32 * 1024 * 1024
 
 const SLICE_US = 1_000_000
 
-/** A checkpoint that begins during a step of returning pages waits for its end. */
+/** The time slice for returning pages. A checkpoint that begins during a step waits until the step ends. */
 const RETURN_STEP_US = 20_000
 
 const RECLAIM_ROWS_AHEAD = 500
 
-/** A row of these tables is reached only through another row, so nothing reads one whose removal was given up. */
+/** Rows of these tables are reached only through other rows, so a row whose deletion was skipped is never read. */
 const REFERENCED_TABLES: ReadonlySet<Table> = new Set([
   Table.Metadata,
   Table.Blocks,
@@ -139,7 +139,7 @@ class Writer {
     return { run, failure: undefined, reclaimed: { rows: reclaimed.rows, ids } }
   }
 
-  /** Without a request it ends the pass. */
+  /** Runs one step of returning free pages. An undefined request ends the pass. */
   returnSome(request: ReturnRequest | undefined): ReturnReply {
     if (request !== undefined && this.#fatalFailure === undefined) {
       return this.#returner.step(request, sliceFromNow(systemClock, RETURN_STEP_US))

@@ -34,7 +34,7 @@ const SETTLED_RECORDS_PER_CHECK = 1000
 /** Rows of dropped objects that one checkpoint deletes. */
 const RECLAIM_ROWS_PER_RUN = 2000
 const RECLAIM_PAUSE_MS = 100
-/** After a transaction that has deleted all the rows that it may. */
+/** The pause after a transaction that reached RECLAIM_ROWS_PER_RUN. */
 const RECLAIM_BUSY_PAUSE_MS = 10
 const RETRY_MS = 5000
 
@@ -176,7 +176,7 @@ export class Checkpoints {
     return (this.#snapshot?.bytes ?? 0) + (this.#host.packed?.snapshotBytes ?? 0)
   }
 
-  /** What the running checkpoint has sent, or else the last one. */
+  /** What the running checkpoint has sent so far, or what the last checkpoint sent if none is running. */
   get sent(): { readonly bytes: number; readonly rows: number } {
     return { bytes: this.#sentBytes, rows: this.#sentRows }
   }
@@ -219,8 +219,9 @@ export class Checkpoints {
   }
 
   /**
-   * Commits a row as the store already has it. LMDB keeps the pages of the previous commit, so only another commit
-   * releases those that the last one has freed. Resolves with false if it fails, or if a transaction is running.
+   * Rewrites a row unchanged to force a commit. LMDB keeps the pages of the previous commit, so the pages that the last
+   * commit freed are released only by another commit. Resolves with false if the commit fails, or if a transaction is
+   * running.
    */
   async recommit({ table, key, value }: ExtraRow): Promise<boolean> {
     if (this.running || this.#closed) return false

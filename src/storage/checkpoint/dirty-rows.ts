@@ -34,7 +34,7 @@ export class DirtyRows {
   removedBytes = 0
   /** Those of them that were on dirty pages, and that the next checkpoint no longer has to write. */
   discardedBytes = 0
-  /** What paged values of any type have lost in this epoch. Infinity after a drop, whose size is not known. */
+  /** The bytes removed from paged values of any type in this epoch. Infinity after a drop, whose size is unknown. */
   freedBytes = 0
   /** See Rows.beforeSnapshot. */
   prepareSnapshot: (() => void) | undefined = undefined

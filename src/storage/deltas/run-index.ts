@@ -48,7 +48,7 @@ export class RunIndex {
     assert(this.#deadBytes % RUN.BYTES === 0, 'a list of dead runs holds whole runs')
     const row = this.#dead.subarray(0, this.#deadBytes + VALUE_CRC_BYTES)
     this.#deadBytes = 0
-    // Without their list, dead runs stay in their blocks until the cleaner moves them.
+    // If the list cannot be stored, the dead runs stay in their blocks until the cleaner moves the blocks.
     unlessPageIsCorrupt(() => {
       if (this.#lastDeadNumber === undefined) {
         const [last] = this.#table.getKeys({ start: firstAfter(DEAD_RUNS_PREFIX), reverse: true, limit: 1 })

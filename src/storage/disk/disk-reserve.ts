@@ -55,8 +55,9 @@ export class DiskReserve {
   }
 
   /**
-   * Before an LMDB transaction: on a nearly full disk, moves blocks to the end of the store's file. LMDB fills holes
-   * first, and nothing tells which, so the blocks for those stay with the file system until the transaction ends.
+   * Call before an LMDB transaction. On a nearly full disk, moves reserved blocks to the end of the store's file. LMDB
+   * fills holes first, and which holes is unpredictable, so the blocks for holes are released to the file system until
+   * the transaction ends.
    */
   lendToStore(neededBytes: number, shareMax: number, holeBytes: number): void {
     this.#lent = true

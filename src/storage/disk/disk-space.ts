@@ -29,7 +29,7 @@ const MARKER_BYTES = 48
 const TRANSACTION_BYTES = 128 * 1024
 /** A retry gets a larger loan and more free pages; later ones keep the usual interval. */
 const QUICK_RETRIES = 2
-/** Of the reserve: the free pages that keep their blocks on a nearly full disk, for the checkpoints of consumers. */
+/** On a nearly full disk, free pages of this fraction of the reserve keep their blocks for consumers' checkpoints. */
 const URGENT_KEEP_SHARE = 1 / 8
 
 const DISK_FULL = 'The disk is full: no space left on device (ENOSPC) beyond the reserve'
@@ -69,7 +69,7 @@ export class DiskSpace {
   commits = 0
   /** Whether free pages are returned to the file system when `urgentKeepBytes` asks for it. */
   returnsSpace = false
-  /** Set while the disk is so full that free pages count only once they are returned: how many of them may stay. */
+  /** The bytes of free pages to keep. Set only while the disk is so full that unreturned free pages do not count. */
   urgentKeepBytes: number | undefined = undefined
 
   readonly #parts: DiskSpaceParts
@@ -78,7 +78,7 @@ export class DiskSpace {
   #configuredReserve = 0
   /** As of the last commit. */
   #store: StoreUsage = { fileBytes: 0, freeBytes: 0 }
-  /** As unallocatedBytes() of the store's file. A transaction's writes count only when it has ended. */
+  /** unallocatedBytes() of the store's file. A transaction's writes count only once the transaction has ended. */
   #unallocatedBytes = 0
   /** The checkpoint thread is punching holes, whose blocks the file system may not count as free yet. */
   #isReturning = false
@@ -203,7 +203,7 @@ export class DiskSpace {
     this.#measure()
   }
 
-  /** Asks the file system and updates the state, unless a step of returning space will do so in a moment. */
+  /** Asks the file system and updates the state, unless a step of returning space is about to measure. */
   measure(): void {
     if (!this.#isReturning || this.writing) this.#measure()
   }
@@ -229,7 +229,7 @@ export class DiskSpace {
     }
   }
 
-  /** `freeBytes` are the free pages that have blocks. */
+  /** `freeBytes` counts only the free pages that still have disk blocks. */
   get usage(): { readonly usedBytes: number; readonly freeBytes: number; readonly reserveFileBytes: number } {
     const freeBytes = this.#store.freeBytes - this.#returnedBytes
     return { usedBytes: this.#usedBytes, freeBytes, reserveFileBytes: this.#reserveFileBytes }
@@ -248,7 +248,7 @@ export class DiskSpace {
     return Math.min(this.#unallocatedBytes, this.#store.freeBytes)
   }
 
-  /** None are known on a file system that compresses, which shows in more missing blocks than there are free pages. */
+  /** The bytes in holes. 0 on a compressing file system, which is detected by more unallocated than free bytes. */
   get #holeBytes(): number {
     return this.#unallocatedBytes > this.#store.freeBytes + SPARSE_BYTES_MIN ? 0 : this.#returnedBytes
   }
@@ -270,7 +270,7 @@ export class DiskSpace {
     const { freeBytes, totalBytes } = volumeOf(this.#parts.dir.store)
     const disk = this.#diskLimit(freeBytes, totalBytes)
     const holeBytes = this.#holeBytes
-    // Where nothing returns free pages they must count, or no deletion would let writes resume.
+    // If free pages are never returned, they must count as space, or no deletion would let writes resume.
     const view = this.returnsSpace
       ? allowingForHoles(disk, this.#store, holeBytes, this.fault !== undefined)
       : { limit: disk, store: withoutHoles(this.#store, holeBytes), countsFreePages: true }
@@ -323,7 +323,7 @@ export class DiskSpace {
     }
   }
 
-  /** That of the store's file system comes first. */
+  /** The verdict for the store's file system comes first. */
   #verdicts(disk: View): (NamedLimit & Verdict)[] {
     const judged = (limit: NamedLimit, store: StoreUsage): NamedLimit & Verdict => ({
       ...limit,

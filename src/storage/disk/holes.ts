@@ -19,7 +19,7 @@ export function allocatedBytes({ blocks }: Stats): number {
   return blocks * STAT_BLOCK_BYTES
 }
 
-/** The length of a file less its blocks. On a file system that compresses, that is more than its holes. */
+/** A file's length minus its allocated bytes. On a compressing file system, the result exceeds the holes. */
 export function unallocatedBytes(file: Stats): number {
   const bytes = file.size - allocatedBytes(file)
   return bytes < SPARSE_BYTES_MIN ? 0 : bytes
@@ -40,7 +40,7 @@ export function nextData(fd: number, from: number): number {
   return result
 }
 
-/** False only if the file system says that it has no holes. @param path is created if need be, and not changed */
+/** False only if the file system does not support holes. @param path is created if need be, and not changed */
 export function canPunchHoles(path: string): boolean {
   try {
     withFile(path, fileConstants.O_WRONLY | fileConstants.O_CREAT, fd => {
@@ -53,7 +53,7 @@ export function canPunchHoles(path: string): boolean {
   }
 }
 
-/** Whether an error of punchHole() means that the file system has no holes. */
+/** Whether an error of punchHole() means that the file system does not support holes. */
 export function lacksHoles(error: unknown): boolean {
   const { errno, syscall } = error as NodeJS.ErrnoException
   return syscall === 'fallocate' && (errno === -EOPNOTSUPP || errno === -ENOSYS || errno === -EINVAL)

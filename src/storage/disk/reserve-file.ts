@@ -20,7 +20,7 @@ export class ReserveFile {
     return fileBytes(this.#path)
   }
 
-  /** Asks the file system with this file, which has no contents to lose. */
+  /** Probes with the reserve file, which has no contents to lose. */
   canPunchHoles(): boolean {
     return canPunchHoles(this.#path)
   }

@@ -2,18 +2,18 @@
 // counted in polls, of which there is one a second. docs/internals/returning-space.md explains the thresholds.
 
 const MIB = 1 << 20
-/** For free pages and the reserve file together. A directory that is smaller is left alone. */
+/** The allowance for free pages and the reserve file together. A smaller data directory is left alone. */
 const SLACK_BYTES = 128 * MIB
-/** Less is worth neither a pass nor a checkpoint. */
+/** The smallest gain that justifies a pass or a checkpoint. */
 const WORTH_BYTES = 32 * MIB
-/** Both thresholds grow by this share of the pages in use. */
+/** The thresholds for a pass and for a checkpoint grow by this fraction of the bytes in use. */
 const USED_SHARE = 1 / 16
 const KEEP_BYTES_MIN = 8 * MIB
-/** A freed page is reused two checkpoints later. The third allows for their differing sizes. */
+/** A freed page is reused two checkpoints later. A third checkpoint's worth allows for differing sizes. */
 const KEPT_CHECKPOINTS = 3
-/** Pages count as idle when no checkpoint has needed them for so long. */
+/** Pages count as idle when no checkpoint has needed them for this many polls. */
 const IDLE_POLLS = 10
-/** The changes of IDLE_POLLS, times this, exceed those of a whole `checkpoint-interval`. */
+/** Scales the changes seen in IDLE_POLLS polls to an upper estimate for a whole `checkpoint-interval`. */
 const PENDING_FACTOR = 8
 const CHECKPOINT_AGE_MS = 15_000
 /** Small entries take several times their size in the journal. */
@@ -32,7 +32,7 @@ export interface SpaceFigures {
 }
 
 export class ReturnPolicy {
-  /** The last polls, each with the most that a checkpoint has written since the one before. */
+  /** The latest polls. `writtenBytes` is the size of the largest checkpoint since the previous poll. */
   readonly #samples: { readonly freeBytes: number; readonly pendingBytes: number; readonly writtenBytes: number }[] = []
   #writtenSincePoll = 0
   #lastWrittenBytes = 0
@@ -44,13 +44,13 @@ export class ReturnPolicy {
     this.#writtenSincePoll = Math.max(this.#writtenSincePoll, writtenBytes)
   }
 
-  /** If a pass is due, returns how many free bytes it should leave. */
+  /** If a pass is due, returns how many free bytes the pass should keep. */
   poll({ usedBytes, freeBytes, reserveFileBytes, pendingBytes }: SpaceFigures): number | undefined {
     const samples = this.#samples
     if (samples.push({ freeBytes, pendingBytes, writtenBytes: this.#writtenSincePoll }) > IDLE_POLLS) samples.shift()
     this.#writtenSincePoll = 0
     const idleBytes = samples.length < IDLE_POLLS ? 0 : Math.min(...samples.map(sample => sample.freeBytes))
-    // The last checkpoint stands for the next one only while the changes go on.
+    // The last checkpoint predicts the size of the next checkpoint only while changes keep coming.
     const nextBytes = Math.min(this.#lastWrittenBytes, PENDING_FACTOR * (pendingBytes - samples[0].pendingBytes))
     const demandBytes = Math.max(nextBytes, ...samples.map(sample => sample.writtenBytes))
     const keepBytes = Math.max(KEPT_CHECKPOINTS * demandBytes, KEEP_BYTES_MIN)
@@ -62,7 +62,7 @@ export class ReturnPolicy {
     return undefined
   }
 
-  /** Passes that leave a pass due, as while a backup holds the pages, follow each other ever more slowly. */
+  /** Backs off exponentially while passes fail to return enough, as when a backup holds the pages. */
   passEnded(): void {
     this.#waitPolls = this.#pausePolls
     this.#pausePolls = Math.min(2 * this.#pausePolls, PAUSE_POLLS_MAX)

@@ -71,15 +71,15 @@ export function judge(limit: Limit, store: StoreUsage, wasFull: boolean): Verdic
   }
 }
 
-/** The store as far as it has blocks. */
+/** The store's usage, counting only the pages that have disk blocks. */
 export function withoutHoles({ fileBytes, freeBytes }: StoreUsage, holeBytes: number): StoreUsage {
   return { fileBytes: fileBytes - holeBytes, freeBytes: freeBytes - holeBytes }
 }
 
 /**
- * A file system's limit and a store with holes, in the terms of judge(). LMDB may fill every hole before it takes a
- * free page that has blocks. So either the room pays for all holes, or no free page counts. Both ways are safe, and the
- * way that leaves more is chosen.
+ * Adjusts a file system's limit and a store with holes for judge(). LMDB may fill every hole before it takes a free
+ * page that has blocks. So either all holes are subtracted from the room, or no free page counts as space. Both views
+ * are safe, and the view that leaves more space is returned.
  */
 export function allowingForHoles<L extends Limit>(
   limit: L,

@@ -10,7 +10,7 @@ import type { DiskSpace } from './disk-space.js'
 import { isCheckpointWorthwhile, ReturnPolicy } from './return-policy.js'
 import type { SpaceFigures } from './return-policy.js'
 
-/** Between two steps of a pass, which leaves the file to cold reads half of the time. */
+/** The pause between two steps of a pass, so that cold reads have the file half of the time. */
 const PAUSE_MS = 20
 
 export interface SpaceReturnHost {
@@ -20,7 +20,7 @@ export interface SpaceReturnHost {
   readonly writer: Pick<CheckpointSink, 'returnSome'>
   /** False while the store is known to be corrupt, or while it is uncertain which commit the device has. */
   isSound(): boolean
-  /** Commits once more, which releases the pages that the last commit has freed. False if it cannot begin now. */
+  /** Commits once more, which releases the pages that the last commit has freed. False if no commit was made. */
   recommit(): Promise<boolean>
 }
 
@@ -29,7 +29,7 @@ export interface Changes {
   readonly ageMs: number
   readonly journalBytes: number
   readonly pendingBytes: number
-  /** Of paged values, as DirtyRows.freedBytes. */
+  /** The bytes removed from paged values; see DirtyRows.freedBytes. */
   readonly freedBytes: number
 }
 
@@ -38,21 +38,21 @@ export class SpaceReturn {
   readonly #policy = new ReturnPolicy()
   #isConfigured = false
   #isProbed = false
-  /** Ends the returning until it is switched on anew. */
+  /** Stops all passes until `return-free-space` is switched off and on again. */
   #hasFailed = false
   #closed = false
   #pass: Promise<void> | undefined
   /** DiskSpace.commits after the last recommit. */
   #recommittedAt = -1
   #totalBytes = 0
-  /** The most since the last checkpoint: of the live packed records, and of those and the dead ones together. */
+  /** The peak bytes since the last checkpoint: of live packed records, and of live and dead records together. */
   #packedPeaks = [0, 0]
 
   constructor(host: SpaceReturnHost) {
     this.#host = host
   }
 
-  /** `return-free-space`. A pass that is running ends after its present step. */
+  /** Applies `return-free-space`. When switched off, a running pass ends after its current step. */
   configure(isEnabled: boolean): void {
     if (isEnabled && !this.#isConfigured) this.#isProbed = this.#hasFailed = false
     this.#isConfigured = isEnabled
@@ -109,7 +109,10 @@ export class SpaceReturn {
     return [table.liveWeight, table.weight].map(weight => weight + dirtyBytes + snapshotBytes)
   }
 
-  /** Deletions lower the first figure. The cleaner then lowers the second, and needs a checkpoint of its own. */
+  /**
+   * The larger drop from #packedPeaks. Deletions lower the live bytes; the cleaner then lowers the total, which needs
+   * another checkpoint.
+   */
   #packedLoss(): number {
     const now = this.#packedBytes
     this.#packedPeaks = now.map((bytes, i) => Math.max(bytes, this.#packedPeaks[i]))

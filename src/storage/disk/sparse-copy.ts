@@ -14,7 +14,7 @@ export function isZeros(bytes: Buffer, from = 0, to = bytes.length): boolean {
   return true
 }
 
-/** Returns how many bytes it has written. @param position of `chunk` in a file that has nothing there yet */
+/** Returns the number of bytes written. @param position the file offset of `chunk`; the range must be unwritten */
 export async function writeSparse(file: FileHandle, chunk: Buffer, position: number): Promise<number> {
   let written = 0
   for (const [from, to] of dataRuns(chunk, position)) {
@@ -29,7 +29,7 @@ export function writeSparseSync(fd: number, chunk: Buffer, position: number): vo
   for (const [from, to] of dataRuns(chunk, position)) writeAll(fd, chunk.subarray(from, to), position + from)
 }
 
-/** The ranges of `chunk` without the parts that put only zeros into a block of the file. */
+/** The ranges of `chunk` to write. A part that would put only zeros into a file block is left out. */
 function dataRuns(chunk: Buffer, position: number): [from: number, to: number][] {
   const runs: [number, number][] = []
   for (let from = 0, to = 0; from < chunk.length; from = to) {

@@ -40,7 +40,7 @@ function loadPackage(): typeof Lmdb {
     replace(load.cache, entry, undefined),
     replace(process.env, 'LMDB_PREBUILD', BUILD),
     replace(process.env, 'PREBUILDS_ONLY', undefined),
-    // Copies of the package share their state through these.
+    // Copies of the package would share their state through these globals.
     replace(globalThis, '__lmdb_envs__', undefined),
     replace(globalThis, '__lmdb_read_callback', undefined),
   ]
@@ -51,7 +51,7 @@ function loadPackage(): typeof Lmdb {
   }
 }
 
-/** Sets or deletes a property, and returns what undoes that. */
+/** Sets or deletes a property, and returns a function that restores the old value. */
 function replace(holder: object, name: string, value: unknown): () => void {
   const before: unknown = Reflect.get(holder, name)
   const set = (to: unknown): void =>

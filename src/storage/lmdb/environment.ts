@@ -50,7 +50,7 @@ interface RootStats extends TreeStats {
 const NOTHING = Buffer.alloc(0)
 /** No row has it. */
 const PROBE_KEY = Buffer.of(255)
-/** LMDB's list of readers where it has opened the store without its reader table. */
+/** What readerList() prints when LMDB has opened the store without its reader table. */
 const NO_READER_TABLE = '(no reader locks)'
 
 export type ReadTransaction = Transaction
@@ -89,7 +89,7 @@ export class Environment {
   readonly pageBytes: number
   readonly dir: string
   readonly #borrowed: BorrowedRows[] = []
-  /** The commit at opening, if no server can see this reader because it may not write the reader table. */
+  /** The last commit at opening. Set only if this reader cannot write the reader table, so no server can see it. */
   #unprotectedCommit: number | undefined
   #guarded = false
   #lastSpace: Space | undefined
@@ -329,7 +329,7 @@ export class Environment {
     return (this.root as unknown as { env: { info(): { lastTxnId: number } } }).env.info().lastTxnId
   }
 
-  /** The oldest commit that a reader of any process holds, or Infinity. It ends this thread's implicit transaction. */
+  /** The oldest commit that a reader of any process holds, or Infinity. Ends this thread's implicit transaction. */
   oldestReader(): number {
     this.refresh()
     this.root.readerCheck()
@@ -394,7 +394,7 @@ export class Environment {
   async close(): Promise<void> {
     if (this.#guarded) unguardMapped()
     this.#guarded = false
-    // Without a reader, a commit keeps its pages only while it is the last or the one before.
+    // Without a registered reader, only the pages of the last two commits are safe from reuse.
     const isOvertaken = this.#unprotectedCommit !== undefined && this.lastCommit > this.#unprotectedCommit + 1
     this.#unprotectedCommit = undefined
     await this.root.close()

@@ -10,7 +10,7 @@ import { hashOfRow } from '../cache/page-misses.js'
 import type { RowRef } from '../cache/page-misses.js'
 
 export interface Fetch {
-  /** The bytes never stand in for those of the same row in another tree. */
+  /** The tree that the row is read from. The bytes are never used for the same row in another tree. */
   readonly tree: Tree
   readonly row: RowRef
   readonly hash: number
@@ -48,7 +48,7 @@ export class FetchedRows {
     this.#cache = cache
   }
 
-  /** Whether a buffer for so many bytes may be added. @param share of the bound that may be used */
+  /** Whether a buffer of `bytes` may be added. @param share the fraction of the memory limit that may be used */
   hasRoom(bytes: number, share = 1): boolean {
     const bytesMax = Math.min(Math.max(this.#cache.bytesMax * CACHE_SHARE_MAX, BYTES_MIN), BYTES_MAX)
     return this.bytes + capacityFor(bytes) <= bytesMax * share

@@ -27,7 +27,7 @@ export class FreeListCheck {
     if (meta.tableList.root !== NO_PAGE) this.#unread.push(meta.tableList.root)
   }
 
-  /** True when it has read all pages. @throws CorruptionError */
+  /** True once the check has read all pages. @throws CorruptionError */
   advance(fd: number, isOver: IsOver): boolean {
     const { pageBytes, pageCount } = this.#meta
     const file = new PageFile(fd, pageBytes, pageCount)

@@ -1,4 +1,4 @@
-// Reads LMDB's list of free pages, which its binding does not show.
+// Reads LMDB's list of free pages, which the lmdb package does not expose.
 
 import { CorruptionError } from '../../base/errors.js'
 import { addon } from '../../native/addon.js'
@@ -11,8 +11,9 @@ const NO_PAGES = Buffer.alloc(0)
 
 export interface FreeRecord {
   /**
-   * The commit that freed its pages, so the commit before that one reaches them. When LMDB has taken pages from several
-   * records, it stores the rest under the lowest of their numbers; no reader or meta page reaches those any more.
+   * The commit that freed the record's pages, which the commit before still references. When LMDB has taken pages from
+   * several records, it stores the remaining pages under the lowest commit number; no reader or meta page references
+   * those pages any more.
    */
   readonly commit: number
   /** A count and that many entries: a page, 0 for none, or the negated length of the run that follows. */
@@ -21,7 +22,7 @@ export interface FreeRecord {
 
 export type VisitRun = (first: number, count: number) => void
 
-/** The pages that no table uses: the free ones, and those that hold the list. @throws CorruptionError */
+/** The pages that no table uses: the free pages, and the pages that store the free list. @throws CorruptionError */
 export function readFreeList(file: PageFile, tree: TreeRecord): PageSet {
   const unused = new PageSet(file.pageCount)
   const add: VisitRun = (first, count) => unused.addRun(first, count)
@@ -29,7 +30,11 @@ export function readFreeList(file: PageFile, tree: TreeRecord): PageSet {
   return unused
 }
 
-/** The oldest first. @param visitOwn is given the pages that hold the list @throws CorruptionError */
+/**
+ * Returns the oldest record first.
+ * @param visitOwn is called with the pages that store the free list itself
+ * @throws CorruptionError
+ */
 export function readFreeRecords(file: PageFile, { root, depth }: TreeRecord, visitOwn?: VisitRun): FreeRecord[] {
   const records: FreeRecord[] = []
   const visit = (number: number, level: number): void => {

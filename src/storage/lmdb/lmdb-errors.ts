@@ -24,8 +24,8 @@ export function isCorruption(error: unknown): boolean {
 }
 
 /**
- * Runs a step of a write transaction that only frees space, such as the removal of a row that nothing refers to. If the
- * step meets a corrupt page it is given up, and the transaction goes on. Returns whether the step was done.
+ * Runs a step of a write transaction that only frees space, such as the removal of a row that nothing refers to. A step
+ * that reaches a corrupt page is skipped, and the transaction continues. Returns whether the step was done.
  */
 export function unlessPageIsCorrupt(step: () => unknown): boolean {
   try {

@@ -16,13 +16,13 @@ const INTEGER_KEYS = 8
 const UNWRITTEN_PAGES_MAX = 1 << 18
 /** A running server may commit between two reads. */
 const ATTEMPTS = 3
-/** Those of the systems on which a store may have been created. */
+/** The page sizes of the systems on which a store may have been created. */
 const PAGE_SIZES = [4096, 16_384, 65_536]
 
 export interface Meta {
   readonly transaction: number
   readonly pageBytes: number
-  /** Up to the last page that was ever used. */
+  /** The number of pages up to the last page that was ever used. */
   readonly pageCount: number
   readonly freeList: TreeRecord
   readonly tableList: TreeRecord

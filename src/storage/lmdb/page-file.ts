@@ -1,5 +1,5 @@
-// Reads the pages of data.mdb without LMDB, for tools that must get past corrupt ones and for finding free ones.
-// Offsets are those of lmdb 3 on 64-bit little-endian systems, as in native/src/storage/lmdb_page.h.
+// Reads the pages of data.mdb without LMDB, to get past corrupt pages and to find free pages. Offsets are those of lmdb
+// 3 on 64-bit little-endian systems, as in native/src/storage/lmdb_page.h.
 
 import { fstatSync, readSync } from 'node:fs'
 import { hasCode } from '../../base/durable-file.js'
@@ -26,7 +26,7 @@ export interface LeafNode {
   readonly key: Buffer
   readonly isTableRecord: boolean
   readonly valueBytes: number
-  /** The value, or for a large value what says where it lies. */
+  /** The value, or for a large value the reference to its overflow pages. */
   readonly contents: Buffer
   readonly isLarge: boolean
 }
@@ -44,7 +44,7 @@ export function hasFlag(page: Buffer, flag: number): boolean {
   return (page.readUInt16LE(PAGE.FLAGS) & flag) !== 0
 }
 
-/** Of an intact branch. The first key means nothing. */
+/** The children of an intact branch. The first child's key is meaningless. */
 export function childrenOf(page: Buffer): { key: Buffer; number: number }[] {
   return listedOffsets(page).map(at => ({
     key: page.subarray(at + NODE.KEY, at + NODE.KEY + page.readUInt16LE(at + NODE.KEY_BYTES)),
@@ -75,14 +75,14 @@ export function eachReference(
   }
 }
 
-/** The nodes that a leaf lists, in its order. Of a corrupt leaf, those that lie within it. */
+/** The nodes that a leaf lists, in order. For a corrupt leaf, only the nodes that lie within the page. */
 export function nodesOf(page: Buffer): LeafNode[] {
   return listedOffsets(page).flatMap(at => nodeAt(page, at) ?? [])
 }
 
 /**
- * What may be the nodes of a corrupt leaf, in no order. A leaf says twice where its nodes are: it lists their offsets,
- * and they follow each other up to its end. A corrupt page often keeps one of the two.
+ * The probable nodes of a corrupt leaf, unordered. The nodes can be found in two ways: the leaf lists their offsets,
+ * and the nodes are contiguous up to the end of the page. One of the two ways often survives corruption.
  */
 export function likelyNodesOf(page: Buffer): LeafNode[] {
   const chained: LeafNode[] = []
@@ -99,7 +99,7 @@ function listedOffsets(page: Buffer): number[] {
   return Array.from({ length }, (_, i) => PAGE.BODY + page.readUInt16LE(PAGE.BODY + 2 * i))
 }
 
-/** Undefined if no node can lie there. */
+/** Undefined if the bytes at `at` cannot be a node. */
 function nodeAt(page: Buffer, at: number): LeafNode | undefined {
   if (at + NODE.KEY > page.length) return undefined
   const flags = page.readUInt16LE(at + NODE.FLAGS)
@@ -116,7 +116,7 @@ export class PageFile {
   readonly pageCount: number
   readonly #fd: number
 
-  /** The caller keeps the descriptor open. @param pageCount pages up to the last one in use, if that is known */
+  /** The caller keeps the descriptor open. @param pageCount the pages up to the last used page, if known */
   constructor(
     fd: number,
     readonly pageBytes: number,
@@ -126,7 +126,7 @@ export class PageFile {
     this.pageCount = pageCount ?? Math.floor(fstatSync(fd).size / pageBytes)
   }
 
-  /** Undefined for a page that is not in the file, or that the device does not give. */
+  /** Undefined for a page that is not in the file, or whose read fails with EIO. */
   page(number: number): Buffer | undefined {
     return this.#read(number, 0, this.pageBytes)
   }
@@ -135,7 +135,7 @@ export class PageFile {
     return addon.isLmdbTreePage(page, number, this.pageCount, inFreeList ? 1 : 0) === 1
   }
 
-  /** As it is stored. Undefined as for page(). */
+  /** The node's value as stored, without decompression. Undefined as for page(). */
   valueOf({ isLarge, contents, valueBytes }: LeafNode): Buffer | undefined {
     return isLarge ? this.#read(integerAt(contents, LARGE_VALUE.FIRST_PAGE), PAGE.BODY, valueBytes) : contents
   }
@@ -209,7 +209,7 @@ export class PageSet {
     }
   }
 
-  /** Passes over the pages whose bit is that of `fill`. */
+  /** Skips the pages whose bit matches `fill`, and returns the first other page or `end`. */
   #skip(from: number, end: number, fill: number): number {
     for (let number = from; number < end;) {
       const others = (this.#bits[Math.floor(number / 8)] ^ fill) >> (number % 8)

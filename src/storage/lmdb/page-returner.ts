@@ -22,18 +22,18 @@ import type { Meta } from './meta-pages.js'
 import { META_PAGES, PageFile, PageSet } from './page-file.js'
 import { DATA_FILE } from './store-files.js'
 
-/** Reads of the file from the device wait while a hole is punched. */
+/** Limits each hole, because disk reads of the file block while a hole is punched. */
 const HOLE_BYTES_MAX = 4 << 20
 
 export interface ReturnRequest {
-  /** So many of the most recently freed bytes keep their blocks, because LMDB takes them first. */
+  /** This many of the most recently freed bytes keep their blocks, because LMDB takes them first. */
   readonly keepBytes: number
-  /** The disk is nearly full, so the check must not keep pages from being reused between two steps. */
+  /** The disk is nearly full, so the free-list check runs in one step: its read transaction blocks page reuse. */
   readonly isUrgent: boolean
 }
 
 export interface ReturnReply {
-  /** The next step begins a new pass. */
+  /** The pass has ended, and the next step begins a new pass. */
   readonly isDone: boolean
   readonly returnedBytes: number
   /** Why no further pass should be tried. */
@@ -43,7 +43,7 @@ export interface ReturnReply {
 export const NO_HOLES = 'the file system cannot punch holes'
 
 interface Pass {
-  /** The pages below it are done. */
+  /** The pass has handled all pages below this number. */
   nextPage: number
   check?: { readonly walk: FreeListCheck; readonly transaction: ReadTransaction } | undefined
   /** The pages to punch; valid only until the next commit. */
@@ -63,16 +63,16 @@ export class PageReturner {
   }
 
   /**
-   * Call before each write transaction. LMDB keeps a part of its free list in memory, and uses that up before it looks
-   * at pages that were freed later, so a steady load would fill every hole in turn. Without that part it takes the most
-   * recently freed pages first.
+   * Call before each write transaction. LMDB keeps a part of its free list in memory, and exhausts that part before it
+   * looks at pages that were freed later, so a steady load would fill every hole in turn. Once the part is unloaded,
+   * LMDB takes the most recently freed pages first.
    */
   beforeWrite(): void {
     if (this.#pass !== undefined || this.#hasHoles()) this.#unloadFreeList()
     else this.#isChecked = false
   }
 
-  /** Continues the pass over the file, or begins one. It makes some progress however early `isOver` says so. */
+  /** Continues or begins a pass over the file. Makes some progress even if `isOver` is true from the start. */
   step(request: ReturnRequest, isOver: IsOver): ReturnReply {
     const pass = (this.#pass ??= { nextPage: META_PAGES })
     try {
@@ -120,7 +120,7 @@ export class PageReturner {
   /** Call under the write lock: a reader that begins later gets the last commit, which reaches none of these pages. */
   #plan(fd: number, keepBytes: number): NonNullable<Pass['plan']> {
     const meta = this.#lastMeta(fd)
-    // LMDB's own rule: it reuses the records below this one. The last commit's record has the older meta page's pages.
+    // LMDB reuses only records below `firstHeld`. The last commit's record lists pages that the older meta page uses.
     const firstHeld = Math.min(meta.transaction, this.#environment.oldestReader())
     const records = readFreeRecords(new PageFile(fd, meta.pageBytes, meta.pageCount), meta.freeList)
     const pages = new PageSet(meta.pageCount)
@@ -132,14 +132,14 @@ export class PageReturner {
         if (record.commit < firstHeld) pages.addRun(first + kept, count - kept)
       })
     }
-    // LMDB tolerates a page in two records.
+    // LMDB tolerates a page in two records, so a page that any held record lists must not be punched.
     for (const record of records) {
       if (record.commit >= firstHeld) eachFreeRun(record, (first, count) => pages.deleteRun(first, count))
     }
     return { meta, pages }
   }
 
-  /** True at the end of the file. It stops before the first hole if the free list is not checked yet. */
+  /** True at the end of the file. Stops before the first hole if the free list is not checked yet. */
   #punchSome(fd: number, pass: Pass, { pageBytes, pageCount }: Meta, pages: PageSet, isOver: IsOver): boolean {
     // Punching part of a block would rewrite the block, whose other pages may be in use.
     const unit = Math.max(Math.ceil(addon.fragmentBytes(Buffer.from(this.#path)) / pageBytes), 1)
@@ -184,7 +184,7 @@ export class PageReturner {
     this.#environment.root.transactionSync(() => lmdb().ABORT)
   }
 
-  /** The transaction that follows reports a disk that fails. */
+  /** Ignores errors, because the transaction that follows reports a failing disk. */
   #hasHoles(): boolean {
     try {
       return unallocatedBytes(statSync(this.#path)) > 0

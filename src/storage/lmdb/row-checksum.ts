@@ -1,5 +1,6 @@
-// The checksum that ends every row. It covers the row's table and key as well as its value, so that no row passes for
-// another. Before format 12 it covered only the value, and such a row stays valid until it is written again.
+// The checksum that ends every row. It covers the row's table and key as well as its value, so that no row is mistaken
+// for another. Before format 12 the checksum covered only the value, and such a row stays valid until it is written
+// again.
 
 import { crc32c, jsCrc32c } from '../../native/crc32c.js'
 import type { Table } from '../row.js'
@@ -13,7 +14,7 @@ export const enum Proof {
   ValueAndPlace,
 }
 
-/** On disk, so frozen. native/src/storage/row_file.cc repeats it. */
+/** Part of the on-disk format, so it must not change. PlaceChecksum() in native/src/storage/row_file.cc must match. */
 function placeChecksum(table: Table, key: Buffer, from: number, to: number): number {
   return jsCrc32c(key, from, to) ^ Math.imul(table + 1, 0x9e3779b1)
 }
@@ -24,7 +25,7 @@ export function sealValue(table: Table, key: Buffer, value: Buffer): void {
   value.writeInt32LE(crc32c(value, 0, length) ^ placeChecksum(table, key, 0, key.length), length)
 }
 
-/** @param value with its checksum */
+/** @param value includes its checksum */
 export function proofOf(table: Table, key: Buffer, value: Buffer): Proof {
   const length = value.length - VALUE_CRC_BYTES
   if (length < 0) return Proof.Nothing

@@ -60,7 +60,7 @@ export class RowReader {
   readonly #parts: ReaderParts
   readonly #file: RowFile
   readonly #fetched: FetchedRows
-  /** Has the bytes that the last borrowing read gave. */
+  /** The buffer behind the result of the last 'borrowed' read. */
   #borrowed: PooledBuffer | undefined
   #current: ReadSnapshot | undefined
   #expiry: NodeJS.Timeout | undefined
@@ -99,7 +99,7 @@ export class RowReader {
     try {
       const tree = snapshot.tree(row.table)
       if (tree === null) return undefined
-      // A reader who may not block did not wait for a failed fetch, and the device may have recovered since.
+      // Only a blocking read accepts a failed fetch. Other reads try again, because the device may have recovered.
       const fetch = source === Source.Device ? this.#fetched.find(tree, row) : this.#usableFetch(tree, row)
       if (fetch?.result !== undefined) {
         this.#fetched.remove(fetch)
@@ -121,7 +121,7 @@ export class RowReader {
 
   /**
    * Whether read() has the row now. Errors are left to read().
-   * @param mayRead whether to try the kernel's cache, and to begin a fetch if that lacks the row
+   * @param mayRead whether to try the kernel's cache, and to begin a fetch if the row is not cached
    */
   request(row: RowRef, mayRead: boolean): boolean {
     try {
@@ -145,7 +145,7 @@ export class RowReader {
     }
   }
 
-  /** The value of a row that is fetched, which read() will still find. It is valid until the next call of a method. */
+  /** Returns the value of a fetched row without consuming the fetch. Valid until the next call on this reader. */
   peek(row: RowRef, snapshot = this.snapshot): Buffer | undefined {
     const tree = snapshot.tree(row.table)
     const { result = -1, buffer } = (tree === null ? undefined : this.#fetched.find(tree, row)) ?? {}
@@ -282,7 +282,7 @@ export class RowReader {
       this.stats.inFlight--
       this.stats.fetched++
       this.stats.record(result, us)
-      // A value that did not fit its target is longer than its buffer as well, as far as read() can tell.
+      // read() detects a truncated value by a length beyond the buffer, which can be longer than the target.
       this.#fetched.complete(fetch, result > bytes ? Math.max(result, (buffer?.bytes.length ?? 0) + 1) : result)
     })
     return fetch
@@ -300,7 +300,7 @@ export class RowReader {
     snapshot.release()
   }
 
-  /** Passes the buffer on, or gives it back. */
+  /** Returns the row's value, and passes on or releases the buffer as `ownership` requires. */
   #valueOf(row: RowRef, result: number, buffer: PooledBuffer, ownership: Ownership): Buffer | undefined {
     const length = row.from === undefined ? result - VALUE_CRC_BYTES : result
     if (length < 0) {
@@ -323,7 +323,7 @@ export class RowReader {
   }
 }
 
-/** An error that the command which needs the row reports. */
+/** Whether a prefetch may ignore the error, because the command that needs the row will report the same error. */
 export function isReadError(error: unknown): boolean {
   return error instanceof CorruptionError || error instanceof StoreError || isAllocationFailure(error)
 }

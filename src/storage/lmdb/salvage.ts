@@ -1,6 +1,6 @@
-// Finds every readable row in the file of a stopped server, whichever pages are corrupt. It follows each table's tree
-// as far as that is intact. The leaves under a lost branch are then found among the pages that are not free, and the
-// checksums of their rows tell their table.
+// Finds every readable row in the file of a stopped server, whichever pages are corrupt. Each table's tree is followed
+// as far as the tree is intact. The leaves under a lost branch are then found among the pages that are not free, and
+// the checksums of their rows tell their table.
 //
 // Invariant: no row comes from a free page, where it could be an older version or a deleted row.
 
@@ -20,14 +20,14 @@ import { TABLE_NAMES } from './table-name.js'
 export interface SalvagedRow {
   readonly table: Table
   readonly key: Buffer
-  /** Decompressed, with its checksum. Empty if it cannot be read. */
+  /** The decompressed value, with its checksum. Empty if the value cannot be read. */
   readonly value: Buffer
   readonly proof: Proof
   /** The row was found outside its tree, so an earlier row with its key takes precedence. */
   readonly isStray: boolean
 }
 
-/** A page, and what its parent says of it. */
+/** A page, and what its parent says about the page. */
 interface Subtree {
   readonly number: number
   /** 1 for a leaf. */
@@ -35,7 +35,7 @@ interface Subtree {
   /** The keys lie in [low, high). */
   readonly low?: Buffer | undefined
   readonly high?: Buffer | undefined
-  /** The parent has a seal, so the number is right. */
+  /** The parent has a seal, so the page number can be trusted. */
   readonly isCertain: boolean
 }
 
@@ -45,7 +45,7 @@ const NO_VALUE = Buffer.alloc(0)
 export class Salvage {
   /** By table, how many rows LMDB has counted. Undefined if the list of tables is lost. */
   readonly rowCounts: readonly number[] | undefined
-  /** Leaves in use whose table could not be told. It is final once rows() has ended. */
+  /** The number of leaves in use whose table could not be identified. Final once rows() has ended. */
   unknownLeaves = 0
   readonly #file: PageFile
   readonly #dictionary = compressionDictionary()
@@ -71,7 +71,7 @@ export class Salvage {
     this.rowCounts = this.#trees && TABLES.map(table => this.#trees![table]?.rows ?? 0)
   }
 
-  /** The rows of intact leaves come whatever their checksums say, and those of other leaves only with a proof. */
+  /** Yields every row of an intact leaf, whatever its checksum. Other leaves yield only rows with a valid checksum. */
   *rows(): Generator<SalvagedRow> {
     for (const table of TABLES) {
       const tree = this.#trees?.[table]
@@ -117,7 +117,7 @@ export class Salvage {
     }
   }
 
-  /** The newest leaves come first, in case LMDB has lost track of an old one. */
+  /** The newest leaves come first, in case LMDB has leaked an old leaf. */
   *#strayRows(unused: PageSet): Generator<SalvagedRow> {
     const file = this.#file
     const leaves: { number: number; transaction: number }[] = []
@@ -170,7 +170,7 @@ function isWithin(nodes: readonly LeafNode[], low: Buffer | undefined, high: Buf
   )
 }
 
-/** The records of all tables fit in one leaf. Undefined if that page is not such a leaf. */
+/** Reads the records of all tables, which fit in one leaf. Undefined if page `number` is not such a leaf. */
 function treesIn(file: PageFile, number: number): (TreeRecord | undefined)[] | undefined {
   const page = file.page(number)
   const nodes = page !== undefined && isLeaf(file, page, number) ? nodesOf(page) : []
@@ -181,7 +181,7 @@ function treesIn(file: PageFile, number: number): (TreeRecord | undefined)[] | u
   )
 }
 
-/** The page of the newest list of tables, if that is newer than `transaction`. */
+/** The page of the newest list of tables, if the list is newer than `transaction`. */
 function tableListAfter(file: PageFile, transaction: number): number | undefined {
   let found: number | undefined
   for (let number = META_PAGES, newest = transaction; number < file.pageCount; number++) {

@@ -19,7 +19,7 @@ export class StoreSnapshot {
   /** The first journal record that it does not contain. */
   readonly sequence: number
   readonly fileBytes: number
-  /** How many of those are in holes, about. */
+  /** Approximately how many of `fileBytes` are in holes. */
   readonly holeBytes: number
   readonly path: string
   /** The start of the file, as it was. */

@@ -83,7 +83,9 @@ export class BlockTable {
   liveWeight = 0
   /** See Summary. A change is stored with the next checkpoint, and causes none. */
   converted = false
-  /** Whether a checkpoint could store a block under this free number. A corrupt page of the store may prevent that. */
+  /**
+   * Whether a checkpoint could store a block under this free number. A corrupt page of the store may prevent the write.
+   */
   canStore: (block: number) => boolean = () => true
   readonly #groups: BlockGroup[] = []
   #serial = 0

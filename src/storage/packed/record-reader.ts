@@ -51,7 +51,7 @@ export class RecordReader {
     return record
   }
 
-  /** As RowReader.request(). A row of Table.Deltas is there when the runs that it lists are. */
+  /** As RowReader.request(). A row of Table.Deltas is available only once the runs that it lists are available. */
   request(row: RowRef, mayRead: boolean): boolean {
     if (!this.#reader.request(row, mayRead)) return false
     let isThere = true
@@ -60,7 +60,7 @@ export class RecordReader {
     return isThere
   }
 
-  /** As RowReader.readAhead(), with the runs of those lists that are at hand. */
+  /** As RowReader.readAhead(), but for an available row of Table.Deltas, prefetches the runs that the row lists. */
   readAhead(rows: readonly RowRef[]): void {
     const reader = this.#reader
     reader.readAhead(

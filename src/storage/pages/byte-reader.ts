@@ -63,7 +63,7 @@ export class ByteReader {
     return this.bytes.latin1Slice(at, at + length)
   }
 
-  /** Returns the length. */
+  /** Skips a length-prefixed byte string, and returns its length. */
   skipSized(): number {
     const length = this.varint()
     this.#take(length)

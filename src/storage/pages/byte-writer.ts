@@ -50,7 +50,7 @@ export class ByteWriter {
     this.#used += bytes.length
   }
 
-  /** bytes[from, to) as they are. */
+  /** Writes bytes[from, to) without a length prefix. */
   raw(bytes: Buffer, from: number, to: number): void {
     this.#reserve(to - from)
     this.#used += bytes.copy(this.#bytes, this.#used, from, to)

@@ -1,6 +1,6 @@
-// Where a search begins: where the wanted number would be, were all numbers evenly spread. Each place that a search
-// looks at is a cache miss in a large tree, and IDs, hashes and separators are mostly spread evenly; where they are
-// not, a search that goes on from here in growing steps costs twice the looks of one by halves.
+// Interpolation search: a search begins where the wanted number would be if all numbers were evenly spread. Each probe
+// is a cache miss in a large tree, and IDs, hashes and separators are mostly spread evenly. Where they are not, an
+// exponential search from the first guess costs twice the probes of a binary search.
 
 /** Fewer are searched by halves. */
 export const GUESSED_MIN = 8

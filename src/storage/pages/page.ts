@@ -58,7 +58,7 @@ export interface Page<K> {
   /** Where its bytes lie, unless they are its own. It makes them its own when its items are looked at, or by own(). */
   readonly arena?: PageArena | undefined
   own?(): void
-  /** For a borrowed page: builds what it needs for searches in buffers of the command. @throws CorruptionError */
+  /** Builds the search index of a borrowed page in the running command's buffers. @throws CorruptionError */
   indexIn?(buffers: CommandBuffers): void
   /** Gives the arena back what it has of it: then only a command that has looked at its items may still use it. */
   release?(isClean?: boolean): void
@@ -80,9 +80,9 @@ export interface PageCodec<K, P extends Page<K>> {
    * these numbers, which lie side by side, and at the keys only where they are equal. Undefined: at the keys alone.
    */
   prefix?(key: K): number
-  /** The length of every encoded key, if all have the same. */
+  /** The length of every encoded key, if keys have a fixed length. */
   readonly keyBytes?: number
-  /** Good until the next call. Encoded keys sort as the keys do. */
+  /** The result is valid until the next call. Encoded keys sort as the keys do. */
   encodeKey(key: K): Buffer
   /** @throws CorruptionError when these bytes are no key */
   decodeKey(bytes: Buffer): K

@@ -26,7 +26,7 @@ export const streamIdKey = {
   },
 } as const
 
-/** About which share of the IDs in [first, next) lies below `id`, if they are evenly spread. */
+/** Estimates the fraction of the IDs in [first, next) that lies below `id`, assuming evenly spread IDs. */
 export function shareBelow(id: StreamId, first: StreamId, next: StreamId): number {
   const { prefix } = streamIdKey
   const spanMs = prefix(next) - prefix(first)

@@ -26,14 +26,13 @@ export class WireIndex extends IdSearch {
     this.#slots = slots
   }
 
-  /** What the slots of so many entries take. */
   static bytesFor(entries: number): number {
     return entries * WORDS * Uint32Array.BYTES_PER_ELEMENT
   }
 
   /**
    * Reads the `count` entries of bytes[from, to).
-   * @param slots memory to use, of bytesFor(count) at least
+   * @param slots memory for the index, at least bytesFor(count) bytes
    * @throws CorruptionError unless they are just that, with ascending IDs
    */
   static scan(bytes: Buffer, from: number, to: number, count: number, slots?: Uint32Array): WireIndex {

@@ -100,7 +100,7 @@ export class FieldTree implements Fields, Trees {
 
   /** Requests the page that holds the field or would take it. */
   request(field: string, requests: Requests): void {
-    // The hash keeps only its last key.
+    // keyOf() reuses its buffer, which overwrites the key of the cached lookup.
     this.#lastField = undefined
     this.#pages.requestKey(this.#hash.keyOf(field), requests)
   }

@@ -1,5 +1,6 @@
-// Reads what the next turns of an indexed group need, while the read can still wait. Tenants' entries lie apart, so
-// each turn may need other pages. A read that has to wait therefore prepares the turns of several later reads too.
+// Preloads the pages for an indexed group's next turns, while the read can still be retried. Tenants' entries are
+// scattered, so each turn may need different pages. A read that has to wait therefore also prefetches the turns of
+// several later reads.
 
 import { Requests } from '../../storage/cache/requests.js'
 import { mayBeCold, preloadLimit } from './preload.js'
@@ -11,13 +12,13 @@ import type { Stream } from './stream.js'
 
 const READS_AHEAD = 16
 const TURNS_AHEAD_MAX = 256
-/** A command has room to borrow so many pages. The entries of further turns are loaded into the cache. */
+/** A command has room to borrow this many pages. The entries of further turns are loaded into the cache. */
 const BORROWED_MAX = 64
 
-/** The turns that a read of so many entries would take. It changes nothing. */
+/** Returns the turns that a read of `count` entries would take, without changing anything. */
 type NextTurns = (count: number) => readonly Turn[]
 
-/** Of the groups that have made a read wait: for how many of the next turns the pages were read ahead. */
+/** For each group that has made a read wait: the number of upcoming turns whose pages were read ahead. */
 const preparedTurns = new WeakMap<Scheduler, number>()
 
 /** @param count how many entries the read asks for @throws PageMiss */
@@ -34,7 +35,7 @@ export function preloadTurns(stream: StreamValue, scheduler: Scheduler, count: n
     const prepared = preparedTurns.get(scheduler) ?? 0
     if (requests.missingCount > 0) {
       if (prepared < count) {
-        // The turns ahead are known only as far as their sub-queues are there, so the read waits for the others too.
+        // Later turns are known only once their sub-queues are loaded, so the read waits for those sub-queues too.
         const known = requestSubQueues(scheduler, Math.min(count * READS_AHEAD, TURNS_AHEAD_MAX), requests)
         const later = own.length > 0 && known > count ? nextTurns(known).slice(own.length) : []
         requestPages(stream, scheduler, later, new Requests(rows, true), requests)

@@ -81,7 +81,7 @@ export function preloadPending(group: StreamGroup, ids: readonly StreamId[], new
   })
 }
 
-/** Before the marks of the pending entries `ids` are read or changed. */
+/** Call before the marks of the pending entries `ids` are read or changed. */
 export function preloadMarks(group: StreamGroup, ids: readonly StreamId[]): void {
   const marks = mayBeCold(group.stream as StreamValue) ? group.delivery?.scheduler.marks : undefined
   if (marks !== undefined && marks.count > 0) group.rows.misses.readFirst(ids.length, i => void marks.of(ids[i]))

@@ -51,7 +51,7 @@ export interface StreamValue extends KeyValue, StreamCounters {
   /** Macro nodes, as XINFO's radix-tree-keys shows them. */
   readonly nodeCount: number
   readonly groupCount: number
-  /** Only in pages: the first entry's ID, if it is known without a read. */
+  /** Paged streams only: the first entry's ID, if known without a read. */
   readonly cachedFirstId?: StreamId | undefined
   /** Only in pages: references that its groups have yet to remove. */
   readonly dropped?: DroppedReferences
@@ -91,8 +91,8 @@ export interface StreamValue extends KeyValue, StreamCounters {
   /** At most `max` entries of [start, end] in ascending order, in slices as long as possible. */
   range(start: StreamId, end: StreamId, max: number): Iterable<WireSlice>
   /**
-   * As range() or rangeReverse(), for a reply. The slices are valid until the command ends. Gives a miss if the command
-   * must wait, and undefined if the range is long or there is nothing to gain.
+   * As range() or rangeReverse(), for a reply. The slices are valid until the command ends. Returns a miss if the
+   * command must wait, and undefined if the range is long or borrowing gains nothing.
    */
   borrowRange(start: StreamId, end: StreamId, max: number, reverse: boolean): WireSlice[] | PageMiss | undefined
   /** As range(), descending, one entry per slice. */

@@ -291,7 +291,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     return slices?.[0]
   }
 
-  /** Requests what nextRuns() will read, and keeps that for the running command. */
+  /** Requests what nextRuns() will read, and keeps the pages for the running command. */
   requestNext(start: StreamId, max: number): EntryRun[] | PageMiss | undefined {
     if (this.object.isResident || this.isCachedFrom(start)) return undefined
     return this.entries.borrow(start, ID_MAX, max, 'queue')

@@ -68,7 +68,7 @@ export class ZsetValue extends CollectionValue<ScoredMembers> implements Poppabl
     this.rows.misses.readFirst(members.length, i => tree.readMember(members[i], scores?.[i]))
   }
 
-  /** Each member lies in another page of the tree by member. */
+  /** Consecutive members lie in different pages of the by-member tree, so each pop needs its own read. */
   get popsPerRead(): number {
     return 1
   }

@@ -11,7 +11,7 @@ import type { WireSlice } from '../entries/entry-run.js'
 const CR = 13
 const LF = 10
 const ZERO = 48
-/** '*2', CR, LF: the head of a stored entry, which replies with longer entries replace. */
+/** '*2', CR, LF: the array header of a stored entry. A reply that adds elements to the entry replaces the header. */
 export const STORED_HEAD_BYTES = 4
 /** The outer array, the ID's length, the ID and the array of fields. */
 const HEADER_LINES = 4

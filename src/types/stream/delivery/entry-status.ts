@@ -9,7 +9,7 @@ import type { StreamGroup, StreamValue } from '../stream-value.js'
 
 export type EntryStatus = 'waiting' | 'running' | 'cancelled' | 'ended'
 
-/** A pending entry hides an unread one with the same ID. @throws PageMiss */
+/** A pending entry takes precedence over an unread entry with the same ID. @throws PageMiss */
 export function statusOf(stream: StreamValue, group: StreamGroup, id: StreamId): EntryStatus {
   const row = group.pending(id)
   if (row === undefined) return unreadStatusOf(stream, group, id)

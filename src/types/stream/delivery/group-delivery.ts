@@ -60,7 +60,7 @@ export class GroupDelivery implements PelObserver {
   consumersDueMs = 0
   deadLettersDueMs = 0
   consumerScan: ConsumerScan | undefined
-  /** Unix ms until which it delivers nothing, because its deadlines still lack a step of the clock. */
+  /** Unix ms until which the group delivers nothing, because its deadlines are not yet corrected for a clock step. */
   heldUntilMs = 0
   readonly #group: PolicyGroup
   /** The settings that those times were found under. */
@@ -142,7 +142,7 @@ export class GroupDelivery implements PelObserver {
     this.record.wakeAt(nowMs)
   }
 
-  /** After XGROUP SETID: all entries after the new ID are unread, except the cancelled ones that it had not reached. */
+  /** Call after XGROUP SETID. Entries after the new ID become unread, except cancelled entries not yet reached. */
   rewind(): void {
     this.scheduler.purges.clear()
     const hasIndex = this.record.value(INDEXED_TO) !== undefined
@@ -195,7 +195,7 @@ export class GroupDelivery implements PelObserver {
   /** What an entry keeps of its route when it is delivered. */
   readonly routeInFlight = (route: Route): Route => (this.limitsTenants ? route : laneOf(route))
 
-  /** The entries that are yet to be delivered for the first time. */
+  /** The number of entries that are yet to be delivered for the first time. */
   lag(): number {
     const { backlog, skips } = this.scheduler
     const { tailCount } = backlog

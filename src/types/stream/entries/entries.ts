@@ -296,7 +296,7 @@ export class Entries {
 
   /**
    * At most `max` entries from `from` towards `until`, as readRange() gives them. Backwards, each run has one entry.
-   * @param reader a 'queue' is known to go on behind the last entry
+   * @param reader a 'queue' is known to continue after the last entry
    */
   borrow(from: StreamId, until: StreamId, max: number, reader: Reader): EntryRun[] | PageMiss | undefined {
     const [backwards, isQueue] = [reader === 'backwards', reader === 'queue']

@@ -19,7 +19,7 @@ export interface GroupStream extends StreamCounters {
   readonly dropped: DroppedReferences
   /** At most `max` entries from `start` on. */
   runsFrom(start: StreamId, max: number): EntryRun[]
-  /** As runsFrom(), for a group that goes on behind them. The runs are valid until the command ends. */
+  /** As runsFrom(), for a group that will continue after the runs. The runs are valid until the command ends. */
   nextRuns(start: StreamId, max: number): EntryRun[]
   /** As runsFrom(), a run at a time, up to `end`. */
   range(start: StreamId, end: StreamId, max: number): Iterable<WireSlice>

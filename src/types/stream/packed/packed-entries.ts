@@ -82,7 +82,7 @@ export function entryOffset(record: PackedRecord, rank: number): number {
   return HEADER.BYTES + (rank === 0 ? 0 : record.view.getUint16(indexAt(record, rank - 1) + INDEX.END))
 }
 
-/** Entries [from, to), of which there are some. @param buffers for a slice that need not outlive the command */
+/** Entries [from, to), which must not be empty. @param buffers for a slice that need not outlive the command */
 export function sliceOf(record: PackedRecord, from: number, to: number, buffers?: CommandBuffers): WireSlice {
   assert(from < to && to <= headerField(record, HEADER.LENGTH), 'a slice holds entries that exist')
   const start = record.at + entryOffset(record, from)

@@ -205,7 +205,7 @@ export class PackedGroup extends PackedPel implements StreamGroup {
     return this.#stream.policies?.isIndexed(this.name, this) === true
   }
 
-  /** As GroupDelivery.hasOwnLag, mostly without opening that. */
+  /** As GroupDelivery.hasOwnLag, usually without opening the GroupDelivery. */
   get #hasOwnLag(): boolean {
     return this.isIndexed || this.#stream.policies?.observer(this.name, this)?.hasOwnLag === true
   }

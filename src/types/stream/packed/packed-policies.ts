@@ -150,7 +150,7 @@ export class PackedPolicies {
     return (this.#stream ??= new StreamPolicy(this, this.#contentsOf(null, this.profile?.settings)))
   }
 
-  /** As that of `policy`, without opening it. */
+  /** As the same method of `policy`, but without opening the policy. */
   counter(name: string): number {
     if (this.#stream !== undefined) return this.#stream.counter(name)
     const at = this.#findCounter(name)
@@ -158,7 +158,7 @@ export class PackedPolicies {
     return Number(this.#contentsOf(null).state[name] ?? 0)
   }
 
-  /** As that of `policy`, without opening it. */
+  /** As the same method of `policy`, but without opening the policy. */
   setCounter(name: string, value: number): void {
     if (this.#stream !== undefined) return this.#stream.setCounter(name, value)
     const { record } = this.#parent

@@ -1,11 +1,11 @@
 // Finds a counter of a packed stream in the MessagePack of its policy section, and changes it in place. Every
-// acknowledgement that trims counts, and decoding and encoding the section would cost as much as the trim.
+// acknowledgement that trims updates a counter, and decoding and encoding the section would cost as much as the trim.
 
 import { compareName } from './layout.js'
 
 export const NOT_FOUND = -1
 
-// The first bytes of MessagePack's items. Those of the short forms have the length in their low bits.
+// The first bytes of MessagePack's items. The fix formats hold the length in the low bits of this byte.
 const FIXINT_MAX = 0x7f
 const FIXMAP = 0x80
 const FIXARRAY = 0x90
@@ -16,8 +16,8 @@ const UINT_8 = 0xcc
 const UINT_32 = 0xce
 
 /**
- * Where the counter's value lies. NOT_FOUND unless the stream's state is the first, and has the counter as an unsigned
- * integer with only numbers before it.
+ * Returns the offset of the counter's value. Returns NOT_FOUND unless the stream's state comes first, the counter is an
+ * unsigned integer, and all values before the counter are numbers.
  * @param from the start of the states, which are not empty and end at `to`
  */
 export function findCounter(bytes: Buffer, from: number, to: number, name: string): number {
@@ -35,7 +35,7 @@ export function findCounter(bytes: Buffer, from: number, to: number, name: strin
   return NOT_FOUND
 }
 
-/** @param at from findCounter(), here and below */
+/** @param at an offset from findCounter(), as in the two functions below */
 export function readCounter(bytes: Buffer, at: number): number {
   return bytes[at] <= FIXINT_MAX ? bytes[at] : bytes.readUIntBE(at + 1, widthOf(bytes[at]))
 }
@@ -49,7 +49,7 @@ export function writeCounter(bytes: Buffer, at: number, value: number): void {
   else bytes.writeUIntBE(value, at + 1, widthOf(bytes[at]))
 }
 
-/** The bytes of a number that follow its first one. */
+/** The number of bytes that follow a number's type byte, or NOT_FOUND for an unsupported type. */
 function widthOf(first: number): number {
   if (first <= FIXINT_MAX) return 0
   if (first >= UINT_8 && first <= UINT_32) return 1 << (first - UINT_8)

@@ -1,22 +1,22 @@
-// MAXAGE for IDs that a wrong clock has put in the future. IDs only grow, so until that time all later entries share
-// its millisecond, and their IDs tell no age. The stream then marks its last ID with the time, once in each MAXAGE.
-// Layout: docs/format/policy.md.
+// MAXAGE for IDs that a wrong clock has put in the future. IDs only grow, so until the clock catches up, all new
+// entries share the future millisecond, and their IDs say nothing about their age. The stream then records its last ID
+// with the current time, once in each MAXAGE period. Layout: docs/format/policy.md.
 
 import { CorruptionError } from '../../../base/errors.js'
 import { compareIds, formatId, parseId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { PolicyRecord } from './policy-record.js'
 
-/** A value in the state of the stream's policy. */
+/** The name under which the stream's policy state stores the marks. */
 export const AGE_MARKS = 'age-marks'
 
-/** The entries up to `id` were there at the Unix ms `atMs`. */
+/** The entries up to `id` existed at the Unix ms `atMs`. */
 export interface AgeMark {
   readonly id: StreamId
   readonly atMs: number
 }
 
-/** None, or the one or two latest, ascending. @throws CorruptionError */
+/** The latest marks, at most two, in ascending order. @throws CorruptionError */
 export function ageMarksOf(policy: PolicyRecord): AgeMark[] {
   const words = policy.value(AGE_MARKS)?.split(' ') ?? []
   const marks: AgeMark[] = []
@@ -48,7 +48,7 @@ export function marksDueMs(policy: PolicyRecord, firstId: StreamId, maxAgeMs: nu
   return (marks.find(({ id }) => compareIds(firstId, id) <= 0) ?? marks.at(-1)!).atMs + maxAgeMs + 1
 }
 
-/** Rounded above 2^53. */
+/** The ID's millisecond part, which loses precision above 2^53. */
 export function timeOf(id: StreamId): number {
   return id.msHi * 2 ** 32 + id.msLo
 }

@@ -1,17 +1,16 @@
-// The steps of the wall clock, and what they make of a deadline. Deadlines are stored as Unix times, so a step has to
-// move those that stand for a duration. Each correction here gives the same result when it is applied again.
-// See docs/internals/timers.md.
+// Detects steps of the wall clock, and corrects deadlines for them. Deadlines are stored as Unix times, so a step has
+// to move each deadline that stands for a duration. Every correction here is idempotent. See docs/internals/timers.md.
 
 import { TIME_MS_MAX } from './timer-index.js'
 import type { StreamLocation } from './timer-index.js'
 
-/** Readings of one clock, and of the clocks of a healthy cluster, differ by less. */
+/** The tolerated skew between readings of one clock, or between the clocks of a healthy cluster. */
 export const SKEW_MS = 100
 /** A smaller difference between the wall clock and the monotonic one is not taken for a step. */
 export const STEP_MS = 1000
 const SKIPS_MAX = 64
 
-/** The Unix ms that a step forward has left out. */
+/** The range of Unix ms that a forward step has skipped. */
 interface Skip {
   readonly fromMs: number
   toMs: number
@@ -28,17 +27,17 @@ export class ClockSteps {
   count = 0
   /** Unix ms right after the last step. */
   lastStepMs = 0
-  /** Stored deadlines may begin in the future. */
+  /** The clock has stepped back, so the waits of stored deadlines may begin in the future. */
   isBehind = false
   /** The pauses of prefixes have been corrected since the last step. */
   hasPrefixesChecked = true
-  /** Where the correction of each large tree continues; null once it has ended. */
+  /** Where the correction of each large tree resumes; null once the tree is done. */
   readonly cursors = new Map<string, unknown>()
   /** Streams that the pass over the keys may have missed. */
   missed: StreamLocation[] = []
   /** Ascending. */
   #skips: Skip[] = []
-  /** The skips that stored deadlines may still lack. */
+  /** The skips for which stored deadlines may not be corrected yet. */
   #pending: Skip[] = []
   #offsetMs: number | undefined
 
@@ -67,7 +66,7 @@ export class ClockSteps {
     this.#pending = this.#pending.filter(remains)
   }
 
-  /** Stored deadlines may end too soon. */
+  /** The clock has stepped forward, so stored deadlines may end too soon. */
   get isAhead(): boolean {
     return this.#pending.length > 0
   }
@@ -76,7 +75,7 @@ export class ClockSteps {
     return this.isBehind || this.isAhead
   }
 
-  /** No stored deadline needs a correction any more. */
+  /** Call once no stored deadline needs a correction. */
   settle(): void {
     this.isBehind = false
     this.#pending = []
@@ -84,18 +83,18 @@ export class ClockSteps {
     this.cursors.clear()
   }
 
-  /** For a server whose deadlines were set by another clock. */
+  /** Forgets all steps, for a replica, whose deadlines were set by another server's clock. */
   forget(): void {
     this.settle()
     this.#skips = []
   }
 
-  /** A key has got a stream from another key. */
+  /** Call when a stream is renamed, moved or copied to `key`, which the running pass may already have visited. */
   noteArrival(generation: number, key: string): void {
     if (this.isPending) this.missed.push({ generation, key })
   }
 
-  /** Undefined if the deadline stays. */
+  /** The deadline corrected for the clock steps; undefined if no correction is needed. */
   corrected(dueMs: number, waitMs: number, nowMs: number): Deadline | undefined {
     if (dueMs - waitMs > nowMs + SKEW_MS) return { dueMs: nowMs + waitMs, waitMs }
     const before = dueMs
@@ -107,14 +106,14 @@ export class ClockSteps {
     return dueMs === before ? undefined : { dueMs, waitMs }
   }
 
-  /** When a timeout that began at `sinceMs` starts again; undefined if no step has come in between. */
+  /** The new start time of a timeout that began at `sinceMs`; undefined if the clock has not stepped since. */
   restarted(sinceMs: number, nowMs: number): number | undefined {
     if (sinceMs > nowMs + SKEW_MS) return nowMs
     const skip = this.#pending.at(-1)
     return skip !== undefined && sinceMs <= skip.fromMs + SKEW_MS ? skip.toMs : undefined
   }
 
-  /** Whether a deadline has passed only by a step that it may still lack. */
+  /** Whether a deadline may have passed only because it is not yet corrected for a forward step. */
   hasSkipped(dueMs: number, nowMs: number): boolean {
     return this.isAhead && dueMs > this.#pending[0].fromMs && dueMs <= nowMs
   }
@@ -127,7 +126,7 @@ export class ClockSteps {
     )
   }
 
-  /** What the wall clock shows `durationMs` after `sinceMs`, if it is not set again. */
+  /** What the wall clock shows `durationMs` after `sinceMs`, if the clock does not step again. */
   after(durationMs: number, sinceMs: number): number {
     let dueMs = sinceMs + durationMs
     for (const { fromMs, toMs } of this.#skips) {

@@ -1,5 +1,6 @@
-// When the policies of a stream next have work for a timer, in Unix ms; Infinity for not until the stream changes. Both
-// forms of a stream take their times from here. The answers err on the early side, and nothing here changes data.
+// Computes when the policies of a stream next have work for a timer, in Unix ms. Infinity means no work until the
+// stream changes. The times apply to packed and paged streams alike. They err on the early side, and nothing here
+// changes data.
 
 import { REFRESH_FROM } from '../delivery/group-delivery.js'
 import type { GroupDelivery } from '../delivery/group-delivery.js'
@@ -43,7 +44,7 @@ export function streamDueMs(stream: StreamValue, limits: StreamSettings, nowMs: 
   return Math.min(retentionMs, idleMs, scheduled === undefined ? Infinity : dueMsOf(scheduled.key))
 }
 
-/** For the work that a write may have left, where only a read could tell. */
+/** An early estimate for work that a write may have created, where the exact time would need a read. */
 function estimatedDueMs({ policy, length }: StreamValue, limits: StreamSettings, nowMs: number): number {
   const { scheduleBlocked, schedule, hasIndexedGroups } = policy!
   if (scheduleBlocked) return nowMs
@@ -75,8 +76,8 @@ function needsAll(stream: StreamValue, group: StreamGroup): boolean {
 }
 
 /**
- * The work of a group's delivery policy. It reads no page of a group that has no pending entry and no index.
- * @param settings as they are in effect
+ * When a group's delivery policy next has work. Reads no page of a group that has no pending entry and no index.
+ * @param settings the group's effective settings
  */
 export function groupDueMs(
   stream: StreamValue,
@@ -104,7 +105,7 @@ function oldestDeliveryMs(stream: StreamValue, group: StreamGroup): number {
   return oldest?.deliveredMs ?? Infinity
 }
 
-/** New entries wait a moment, in which a reader mostly takes them without the index. */
+/** Indexing of new entries is delayed briefly, because a reader usually takes the entries first. */
 function indexDueMs({ scheduler, record }: GroupDelivery, nowMs: number): number {
   const { backlog, tenants, purges } = scheduler
   const isDrained = backlog.count === 0 && backlog.indexedTo !== undefined

@@ -22,7 +22,7 @@ export function findByToken(policy: StreamPolicy, token: Buffer): Item | undefin
   return value && { key: Buffer.from(key), value }
 }
 
-/** Undefined while the entry has that token. A repeating entry has no lasting one. */
+/** The entry's original token. Undefined if the entry has not moved, or repeats and so has no stable token. */
 function firstTokenOf(key: Buffer, { wait, rule }: Scheduled): Buffer | undefined {
   const hasMoved = wait !== undefined && rule === undefined && wait.firstDueMs !== dueMsOf(key)
   return hasMoved ? scheduleKey(wait.firstDueMs, sequenceOf(key)) : undefined
@@ -70,8 +70,8 @@ export function removeScheduled(policy: StreamPolicy, { key, value }: Item, isFi
 }
 
 /**
- * Gives an entry a free token with the same sequence number.
- * @param how `isFirst` as for removeScheduled(); `waitMs` if a step of the clock moves the entry, and not its rule
+ * Moves an entry to the token `to`, which must be unused and have the same sequence number.
+ * @param how `isFirst` as for removeScheduled(); `waitMs` is set when a clock step moves the entry, not its repeat rule
  */
 export function moveScheduled(
   policy: StreamPolicy,

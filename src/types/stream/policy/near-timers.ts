@@ -1,6 +1,6 @@
 // The part of the timer index that is only in memory: the timers that were set since the last checkpoint and are due
-// soon. Most are deadlines that will be met, so adding and removing one must be cheap. They are therefore in coarse
-// buckets, and a bucket is sorted only when it is read.
+// soon. Most are cancelled before they fire, so adding and removing a timer must be cheap. The timers are therefore
+// kept in coarse buckets, and a bucket is sorted only when it is read.
 //
 // Invariants: (1) the buckets ascend, and none is empty; (2) a bucket has at most one timer of a target.
 
@@ -24,7 +24,7 @@ export interface Timer extends TimerTarget {
 
 interface Bucket {
   readonly number: number
-  /** By idOf(). */
+  /** Keyed by idOf(). */
   readonly timers: Map<number, Timer>
 }
 
@@ -71,7 +71,7 @@ export class NearTimers {
     return true
   }
 
-  /** Up to `max` timers from `fromMs` on, ascending. If some are not due at `nowMs`, it may end after the first. */
+  /** Up to `max` timers from `fromMs` on, ascending. The list may end at the first timer not due at `nowMs`. */
   first(nowMs: number, max: number, fromMs: number): Timer[] {
     let found: Timer[] = []
     for (let at = this.#rank(bucketOf(fromMs)); at < this.#buckets.length && found.length < max; at++) {
@@ -82,7 +82,7 @@ export class NearTimers {
     return found.slice(0, max)
   }
 
-  /** Removes up to `max` from the latest buckets, and returns them ascending. */
+  /** Removes up to `max` timers from the latest buckets, and returns the timers in ascending order. */
   takeLatest(max: number): Timer[] {
     const taken: Timer[] = []
     while (taken.length < max && this.#count > 0) {
@@ -118,7 +118,7 @@ function bucketOf(dueMs: number): number {
   return Math.floor(dueMs / BUCKET_MS)
 }
 
-/** Streams and groups take their object ids from one counter, and packed streams their numbers from another. */
+/** A unique key for the target. Packed streams are numbered apart from object ids, so their numbers are negated. */
 function idOf({ streamId, groupId }: TimerTarget): number {
   return streamId === 0 ? -groupId : groupId || streamId
 }

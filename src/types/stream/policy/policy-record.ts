@@ -178,7 +178,7 @@ export class PolicyRecord {
     if (unixMs < this.#dueMs) this.#setTimer(unixMs)
   }
 
-  /** The caller knows that the handler would find nothing to do, until wakeAt() is called again. */
+  /** Call only if the timer's handler would find nothing to do before the next wakeAt(). */
   cancelTimer(): void {
     this.#setTimer(Infinity)
   }

@@ -98,7 +98,8 @@ export function planRetention(
 
 /**
  * How many entries at the front are beyond a limit, and needed by no group: what the first step of a pass removes.
- * @param keptMs the earliest time that MAXAGE keeps @throws PageMiss
+ * @param keptMs the earliest time that MAXAGE keeps
+ * @throws PageMiss
  */
 export function finishedExcess(stream: StreamValue, limits: StreamSettings, keptMs: number): number {
   const excess = excessEntries(stream, limits, keptMs)
@@ -131,7 +132,7 @@ function readCount(stream: StreamValue): number {
   return stream.length - stream.countAfter(lastRead)
 }
 
-/** How many entries at the front precede all that any group needs. */
+/** How many entries at the front precede the first entry that any group needs. */
 function finishedCount(stream: StreamValue): number {
   if (stream.groupCount === 0) return stream.length
   let lowWaterMark = ID_MAX

@@ -11,7 +11,7 @@ const TOKEN = /^(\d{1,15})-(\d{1,15})$/
 const RULE = /^(?:EVERY ([1-9]\d*)|CRON (\S+) (.+))$/
 /** The value of a named entry. That of another begins with the `*` of its fields. */
 const NAMED = { MARK: 0x4e, NAME_BYTES: 1, RULE_BYTES: 3, NAME: 5 } as const
-/** Precedes either value for an entry that waits for a duration. */
+/** The header that precedes the value of a named or unnamed entry that waits for a duration. */
 const WAIT = { MARK: 0x57, MS: 1, FIRST_DUE_MS: 7, BYTES: 13 } as const
 
 export const SEQUENCE_MAX = 2 ** 48 - 1
@@ -22,11 +22,11 @@ export type Rule =
   | { readonly everyMs: number; readonly cron?: undefined; readonly zone?: undefined }
   | { readonly cron: string; readonly zone: string; readonly everyMs?: undefined }
 
-/** Of an entry that was scheduled with IN, or that a step of the clock has moved. */
+/** The wait of an entry that was scheduled with IN, or that a clock step has moved. */
 export interface ScheduledWait {
   /** How long before its due time the wait began. */
   readonly ms: number
-  /** The time in the token that it first had. */
+  /** The due time in the entry's original token. */
   readonly firstDueMs: number
 }
 
@@ -85,7 +85,7 @@ export function parseRule(text: string): Rule | undefined {
   return Number(everyMs) <= EVERY_MS_MAX ? { everyMs: Number(everyMs) } : undefined
 }
 
-/** What precedes SCHEDULED or NAMED in XCFGRESTORE. */
+/** The arguments that precede SCHEDULED or NAMED in XCFGRESTORE. */
 export function waitArguments(wait: ScheduledWait | undefined): (string | number)[] {
   return wait === undefined ? [] : ['WAIT', wait.ms, wait.firstDueMs]
 }

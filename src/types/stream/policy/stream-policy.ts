@@ -29,7 +29,7 @@ export interface StreamSettings {
 }
 
 export interface PolicyStream extends TreeOwner {
-  /** Only in pages: when the policy's timer may have work after a write. It reads no page. */
+  /** Paged streams only: when the policy's timer may have work after a write. Reads no page. */
   dueAfterWrite?(nowMs: number): number
 }
 
@@ -106,7 +106,7 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
     return this.tree(3)
   }
 
-  /** The keys in `schedule` of the entries that a step of the clock has moved, by the token that they first had. */
+  /** Maps the original token of each entry that a clock step has moved to the entry's current key in `schedule`. */
   get movedTokens(): ItemTree {
     return this.tree(4)
   }

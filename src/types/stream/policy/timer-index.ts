@@ -1,10 +1,11 @@
 // The timers of all streams and groups, ordered by due time, and the key of each stream that has a policy. Both are
 // paged trees that checkpoints write together with the streams. See docs/internals/timers.md.
 //
-// A timer that is due soon stays in memory until the next checkpoint, so one that is removed in time touches no page.
+// A timer that is due soon stays in memory until the next checkpoint, so a timer removed before then touches no page.
 //
 // Invariants: (1) a timer may be early or stale but never late; (2) no timer is only in memory at the snapshot point of
-// a checkpoint, and replay sets those that came later. The index is derived, so a corrupt one is emptied and rebuilt.
+// a checkpoint, and replay sets the timers that came later. The index is derived, so a corrupt index is emptied and
+// rebuilt.
 
 import { assert } from '../../../base/assert.js'
 import { CorruptionError } from '../../../base/errors.js'
@@ -21,14 +22,14 @@ const RECORD_KEY = Buffer.from('timers')
 const WHAT = 'the timer index'
 const VERSION = 2
 const LATEST_MS_AT = 2
-/** Version 1 ends before the latest time. */
+/** In version 1, the fixed part of the record ends at LATEST_MS_AT. */
 const FIXED_BYTES = 8
 const RECORD_BYTES = 256
 const TIMER = { DUE_MS: 0, STREAM: 6, GROUP: 12, BYTES: 18 } as const
 const GENERATION_BYTES = 4
-/** A later timer is stored at once. Such times may lie on many cold pages, which would delay a checkpoint. */
+/** A timer that is further away is stored at once: such timers may span many cold pages and delay a checkpoint. */
 const NEAR_MS = 3_600_000
-/** When memory has too many timers, so many of them are stored together. */
+/** The number of timers that move to the tree together when too many are in memory. */
 const SPILLED_AT_ONCE = 64
 const IS_VERIFYING = verifiesCheckpoints()
 
@@ -129,7 +130,7 @@ export class TimerIndex extends Row {
     return this.#timers.count + this.#near.count
   }
 
-  /** The timers that are not in the paged tree. */
+  /** The number of timers that are not in the paged tree. */
   get nearCount(): number {
     return this.#near.count
   }
@@ -143,12 +144,12 @@ export class TimerIndex extends Row {
     return this.#latestMs
   }
 
-  /** A deadline may have been set at `nowMs`. */
+  /** Notes that a deadline may have been set at `nowMs`. */
   noteTime(nowMs: number): void {
     if (nowMs > this.#latestMs) this.#setLatest(nowMs)
   }
 
-  /** No deadline begins after `nowMs` any more. */
+  /** Lowers `latestMs`. Call once no deadline's wait begins after `nowMs`. */
   resetTime(nowMs: number): void {
     if (nowMs < this.#latestMs) this.#setLatest(nowMs)
   }
@@ -178,7 +179,7 @@ export class TimerIndex extends Row {
     this.resets++
   }
 
-  /** Infinity stands for no timer, on either side. False if there was none at `fromMs`. */
+  /** Moves a timer. Infinity for either time means no timer. False if no timer was found at `fromMs`. */
   move(target: TimerTarget, fromMs: number, toMs: number): boolean {
     assert(toMs >= 0, 'a timer has a time')
     this.markDirty()
@@ -190,10 +191,10 @@ export class TimerIndex extends Row {
     return wasSet
   }
 
-  /** As move(), for the owner of a timer, which has stored that it is set for `fromMs`. */
+  /** As move(), for a timer's owner, whose stored state says that the timer is set for `fromMs`. */
   reschedule(target: TimerTarget, fromMs: number, toMs: number): void {
     const wasSet = this.move(target, fromMs, toMs)
-    // A run that fails or has to wait moves a due timer without its owner.
+    // A run that fails or has to wait moves a due timer without updating the timer's owner.
     if (IS_VERIFYING) assert(wasSet || fromMs <= this.#latestMs || this.#incomplete, 'the index loses no timer')
   }
 

@@ -9,7 +9,7 @@ import type { Scalars } from '../policy/policy-codec.js'
 export interface GroupDefinition {
   readonly name: string
   readonly settings: GroupPolicy
-  /** How long before its end the pause began; undefined if that is unknown. */
+  /** The duration of the pause in ms; undefined if unknown. */
   readonly pausedFor?: number | undefined
 }
 

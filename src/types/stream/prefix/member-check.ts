@@ -9,7 +9,7 @@ import type { PrefixRegistry } from './prefix-registry.js'
 
 const IS_VERIFYING = verifiesCheckpoints()
 
-/** It reads nothing. @param isReplay replay also passes through the states between the effects of one command */
+/** Reads no page. @param isReplay replay also passes through the states between the effects of one command */
 export function verifyMember(registry: PrefixRegistry, key: string, stream: StreamValue, isReplay: boolean): void {
   if (!IS_VERIFYING) return
   const { membership } = stream

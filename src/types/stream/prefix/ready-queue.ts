@@ -140,7 +140,7 @@ export class ReadyQueue {
     const due = ticketsOf(this.#waiting, 0, max, ticket => ticket.dueMs <= nowMs)
     const unparked = ticketsOf(this.#waiting, PARKED, max, ticket => ticket.number <= this.#unparkedTo)
     if (due.length + unparked.length === 0) return ready
-    // A time in the future is from before a step of the clock.
+    // A time in the future means that the clock has stepped back, so the ticket goes first.
     const placeOf = ({ sinceMs }: Ticket): number => (sinceMs > nowMs ? 0 : sinceMs)
     return [...unparked, ...due, ...ready].sort((a, b) => placeOf(a) - placeOf(b)).slice(0, max)
   }

@@ -11,7 +11,7 @@ export interface Hold {
   readonly queue: Queue
   /** Unix ms; 0 unless it is a retry. */
   readonly dueMs: number
-  /** How long before that the wait of a retry began; undefined if that is unknown. */
+  /** How long before `dueMs` the retry's wait began; undefined if unknown. */
   readonly waitMs?: number | undefined
   /** The last owner and why it failed, for a dead letter. */
   readonly consumer: string

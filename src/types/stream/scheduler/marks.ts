@@ -1,5 +1,5 @@
 // What a group remembers about a pending entry beyond its PEL record. A mark outlasts the entry's holds and deliveries,
-// and goes when the entry leaves the PEL. Layout: docs/format/delivery.md.
+// and is removed when the entry leaves the PEL. Layout: docs/format/delivery.md.
 
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Count } from '../count.js'
@@ -7,7 +7,7 @@ import type { ItemTree } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
 import { keyOf, TREE } from './keys.js'
 
-/** Stored: CANCELLED, or in decimal the number of a delivery that its worker never answered. */
+/** A mark as stored: CANCELLED, or the decimal number of a delivery that the worker never answered. */
 export type Mark = string
 
 /** XCANCEL came while the entry was in flight, so this delivery is its last. */

@@ -1,5 +1,6 @@
 // Verifying mode: derives the queues, the sub-queues and the ready set of a small group from its holds and routes, and
-// asserts that the scheduler and the tenants have just those. Their headers state the invariants.
+// asserts that the scheduler and the tenants match the result. The headers of scheduler.ts and tenants.ts state the
+// invariants.
 
 import { assert } from '../../../base/assert.js'
 import { compareIds, equalIds, ID_MAX, ID_MIN } from '../../../base/stream-id.js'
@@ -18,7 +19,7 @@ interface Entry extends EntryState {
   readonly id: StreamId
 }
 
-/** Between two commands, on a group that is in memory. */
+/** Call between two commands, on a group that is in memory. */
 export function verifyScheduler(group: StreamGroup): void {
   const { delivery } = group
   if (delivery === undefined) return
@@ -46,7 +47,7 @@ export function verifyScheduler(group: StreamGroup): void {
   )
 }
 
-/** Ascending. */
+/** The group's indexed unread entries and pending entries, in ID order. */
 function entriesOf(group: StreamGroup, scheduler: Scheduler): Entry[] {
   const entries: Entry[] = []
   for (const { id, route } of scheduler.backlog.routesFrom(ID_MIN)) {

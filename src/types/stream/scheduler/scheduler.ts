@@ -232,7 +232,9 @@ export class Scheduler {
     this.tenants.clear(kept.tenants)
   }
 
-  /** Forgets what the PEL and the stream can rebuild: all but payloads, marks, skips, weights, limits and purges. */
+  /**
+   * Forgets what can be rebuilt from the PEL and the stream. Keeps payloads, marks, skips, weights, limits and purges.
+   */
   clear(): void {
     this.outdateRoutes({ lanes: false, tenants: false })
     this.backlog.clear()

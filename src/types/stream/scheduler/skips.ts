@@ -1,7 +1,8 @@
 // The entries that XCANCEL has ended before their group reached them. Reads and the index pass over these entries, and
 // the group then forgets them. Layout: docs/format/delivery.md.
 //
-// Invariant: every item from the floor on is the ID of an entry in the stream. Items below the floor are stale.
+// Invariant: every item beyond the group's reach and from the stream's first ID on is the ID of an entry in the stream.
+// All other items are stale.
 
 import { compareIds, getId, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
@@ -21,12 +22,12 @@ export class Skips {
     this.#backlog = backlog
   }
 
-  /** Including stale items. */
+  /** The number of items, including stale items. */
   get count(): number {
     return this.#tree.count
   }
 
-  /** The items that the group has passed, or whose entries were trimmed. */
+  /** The number of items that the group has passed, or whose entries were trimmed. */
   get staleCount(): number {
     if (this.count === 0) return 0
     const { stream } = this.#reader
@@ -50,7 +51,7 @@ export class Skips {
     return this.#backlog.tailCount - this.#reader.stream.countAfter(getId(first.key, 0)) <= entries
   }
 
-  /** Ascending. Nothing may change during the iteration. */
+  /** The IDs that are not stale, ascending. Nothing may change during the iteration. */
   *ahead(): Generator<StreamId, undefined> {
     const first = this.#tree.at(this.staleCount)
     if (first !== undefined) for (const { key } of this.#tree.from(first.key)) yield getId(key, 0)

@@ -23,7 +23,7 @@ export interface Limits {
 export interface OwnLimits extends Limits {
   /** The tenant, as latin1. */
   readonly value: string
-  /** How long before its end the pause began; undefined if that is unknown. */
+  /** The duration of the pause in ms; undefined if unknown. */
   readonly pausedFor?: number | undefined
 }
 
@@ -84,7 +84,7 @@ export class TenantLimits {
     }
   }
 
-  /** @param from a tenant key */
+  /** @param from the tenant key at which to start */
   *all(from = ''): Generator<OwnLimits, undefined> {
     if (this.count > 0) for (const { value } of this.#tree.from(Buffer.from(from, 'latin1'))) yield decodeLimits(value)
   }

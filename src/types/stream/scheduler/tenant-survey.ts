@@ -27,7 +27,7 @@ export class TenantSurvey {
   /** The first that is unfinished, and the first that is undelivered. */
   oldestId: StreamId | undefined
   firstUndeliveredId: StreamId | undefined
-  /** The first of the returning entries, up to `listedMax`. */
+  /** The IDs of the first `listedMax` entries that `returning` counts. */
   readonly returningIds: StreamId[] = []
   readonly delivery: GroupDelivery
   /** The FAIRBY field when the survey began. */
