@@ -35,7 +35,7 @@ export interface EmbeddedOptions extends DirectiveOptions {
   readonly renameCommand?: string | readonly string[]
   /** Where the server's log goes; nowhere when left out. */
   readonly log?: Log
-  /** The server ended without close(): by SHUTDOWN (0) or by a disk failure or a defect (1). */
+  /** The server has ended: by close() or SHUTDOWN (0), or by a disk failure or a defect (1). */
   readonly onStopped?: (code: number) => void
 }
 
