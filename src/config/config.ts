@@ -316,7 +316,8 @@ export class Config {
         seen.add(name)
       } catch (error) {
         if (!(error instanceof OptionError)) throw error
-        throw new UsageError(`${shown}: ${error.message}; ${name} takes ${option.type.description}`)
+        const hint = error instanceof RefusedValue ? '' : `; ${name} takes ${option.type.description}`
+        throw new UsageError(`${shown}: ${error.message}${hint}`)
       }
     }
     this.#put('dir', resolve(this.values.dir))
@@ -346,10 +347,13 @@ export class Config {
   }
 }
 
+/** The value is well formed, so a description of the directive's type would offer it again. */
+class RefusedValue extends OptionError {}
+
 function parseOption(option: Option, words: readonly string[], previous: unknown): unknown {
   const value = option.type.parse(words, previous)
   const why = option.refuse?.(value)
-  if (why !== undefined) throw new OptionError(why)
+  if (why !== undefined) throw new RefusedValue(why)
   return value
 }
 

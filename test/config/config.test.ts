@@ -122,6 +122,10 @@ t.test('mistakes on the command line and in files name the place, the fault and 
       `command line, 'port "--bla"': argument couldn't be parsed into an integer; port takes integer from 0 to 65535`,
     ],
     [
+      ['--import-mode', 'yes'],
+      `command line, 'import-mode "yes"': import mode is not supported, and keys would expire during the import`,
+    ],
+    [
       ['--nosuch', '1'],
       `command line, 'nosuch "1"': Bad directive or wrong number of arguments; ` +
         'docs/reference/configuration.md lists all directives',
@@ -197,7 +201,7 @@ t.test('defaults, names and errors are those of redis-server', { skip: findRedis
       ([name]) =>
         !/^(page-cache|checkpoint|journal|maxmemory-evict-grouped|set-max-listpack|tls-|http-)/.test(name) &&
         !/^(heap-side|huge-pages|reply-stall|scan-share|string-row|stream-(capacity|exact|group|idmp))/.test(name) &&
-        !/^(memory-budget|runtime-tuning|max-disk|disk-|scrub-|packed-|archive-|cold-read-)/.test(name) &&
+        !/^(memory-budget|runtime-tuning|max-disk|disk-|scrub-|packed-|archive-|cold-read-|return-free)/.test(name) &&
         !/^cluster-(etcd|announce-link|name|min-in-sync|test)/.test(name) &&
         !(name in NEWER_INERT) &&
         !/^((repl|reported)-redis-version|loglevel|unixsocketgroup|bind|dir|oom-score-adj|databases)$/.test(name),
