@@ -28,7 +28,7 @@ millrace /etc/millrace.conf --port 7300 --appendfsync always --client-output-buf
 - \`CONFIG SET\` applies all of its changes or none. Directives marked *fixed* can only be set at startup; those marked
   *protected* need \`enable-protected-configs\`. \`CONFIG REWRITE\` preserves the file's comments and order.
 
-[Using a redis.conf](../operations/operating.md#using-a-redisconf) lists the few settings that are rejected.
+[Directives in a redis.conf](details/operating.md#directives-in-a-redisconf) lists the few settings that are rejected.
 `
 
 const INERT_HEAD = `

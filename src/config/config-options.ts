@@ -330,7 +330,7 @@ const observability = {
   daemonize: option(
     yesNo(),
     false,
-    'Whether to [run in the background](../operations/operating.md#using-a-redisconf).',
+    'Whether to [run in the background](details/operating.md#directives-in-a-redisconf).',
     FIXED,
   ),
   supervised: option(
