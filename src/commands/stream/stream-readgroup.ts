@@ -283,10 +283,9 @@ function longHistory(ctx: CommandContext, { stream, group }: Target, rows: reado
   return new ReadReply(read, reply => (id, bytes, from, to) => writeFound(reply, id, bytes, from, to))
 }
 
-/** Replies with what is there for all streams, or suspends the command. False when there is nothing to reply. */
+/** Replies with what is there for all streams. False when there is nothing to reply. */
 function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readonly Target[]): boolean {
   if (targets.length > 1 || mayBeCold(targets[0].stream)) {
-    if (targets.length === 1 && waitsForEntries(targets[0], targets[0].id, options)) return true
     ctx.keyspace.rows.misses.gather(targets.length, i => preloadRead(targets[i], targets[i].id, options, ctx.nowMs))
   }
   requireReadFits(ctx, options, targets)
@@ -364,7 +363,7 @@ class ReadGroupWait implements Wait {
       hasDelivery(target) && needsPlan(target.group, options, ctx.nowMs)
         ? canProgress(ctx, target.group, options)
         : (options.claimIdleMs !== undefined && hasClaimable(ctx, group, options.claimIdleMs)) || group.hasNew()
-    if (hasWork && serveTargets(ctx, options, [target])) return true
+    if (hasWork && (waitsForEntries(target, ID_NEW, options) || serveTargets(ctx, options, [target]))) return true
     requireNothingWithheld(ctx, group, options)
     this.exclusive = !limitsConsumers(ctx)
     this.#hasPolicy ||= group.delivery !== undefined
@@ -423,6 +422,7 @@ export const xreadgroup = defineCommand<ReadOptions>({
   },
   run(ctx, options) {
     const targets = targetsOf(ctx, options)
+    if (targets.length === 1 && waitsForEntries(targets[0], targets[0].id, options)) return
     if (serveTargets(ctx, options, targets)) return options.noAck ? afterNoAck(ctx, targets) : undefined
     if (ctx.mayBlock) for (const { group } of targets) requireNothingWithheld(ctx, group, options)
     if (options.blockMs === BLOCK_NOT || !ctx.mayBlock) ctx.reply.nullArray()
