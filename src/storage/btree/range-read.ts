@@ -124,7 +124,8 @@ class RangeRead<K, P extends Page<K>> {
       items -= ahead.page.count
       // The estimate may reach into a corrupt block that the range does not need.
     } while (items > 0 && unlessCorrupt(() => this.#step(ahead), false))
-    if (cold.length >= SCAN_PAGES_MIN && this.#rows.misses.mayScan) return false
+    // Pages in memory count too, so that a scan stays a scan when most of its pages have arrived.
+    if (this.#pages + pages >= SCAN_PAGES_MIN && this.#rows.misses.mayScan) return false
     for (const rows of cold) this.#requests.add(rows)
     this.#requested = pages
     return true

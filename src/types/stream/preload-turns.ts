@@ -38,8 +38,10 @@ export function preloadTurns(stream: StreamValue, scheduler: Scheduler, count: n
         // Later turns are known only once their sub-queues are loaded, so the read waits for those sub-queues too.
         const known = requestSubQueues(scheduler, Math.min(count * READS_AHEAD, TURNS_AHEAD_MAX), requests)
         const later = own.length > 0 && known > count ? nextTurns(known).slice(own.length) : []
-        requestPages(stream, scheduler, later, new Requests(rows, true), requests)
-        preparedTurns.set(scheduler, later.length === 0 ? 0 : own.length + later.length)
+        const ahead = new Requests(rows, true)
+        requestPages(stream, scheduler, later, ahead, requests)
+        // A page whose index block is still on its way has not been read ahead, so the next wait tries again.
+        preparedTurns.set(scheduler, later.length === 0 || ahead.missingCount > 0 ? 0 : own.length + later.length)
       }
       throw requests.miss!.at(scheduler)
     }
