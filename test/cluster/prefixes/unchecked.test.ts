@@ -6,6 +6,7 @@ import type { Test } from 'tap'
 import { FakeClock } from '../../../src/base/clock.js'
 import { hashSlot } from '../../../src/base/hash-slot.js'
 import { Applier } from '../../../src/replication/applier.js'
+import { PrimaryLink } from '../../../src/replication/primary-link.js'
 import type { MillraceServer } from '../../../src/server/server.js'
 import type { StreamValue } from '../../../src/types/stream/stream-api.js'
 import { startInProcess } from '../../support/in-process.js'
@@ -148,6 +149,8 @@ t.test('unchecked definitions', { ...needsEtcd, timeout: 600_000 }, async t => {
     await until('it is in sync', () => replica.server.cluster!.hasJoined && !replica.server.cluster!.isSpare)
     // A primary that stops in order would hand its shard over before the change.
     t.capture(high.server.clusterNode!, 'leave', async () => undefined)
+    // The stop then looks like a crash, after which the replica would take over before the change too.
+    t.intercept(PrimaryLink.prototype, 'refusal', { value: undefined })
     await loadsFirst(t, async () => {
       high = replica
       for (const line of ['CLUSTER FAILOVER FORCE', 'CONFIG SET cluster-node-timeout 1000']) await high.run(line)
