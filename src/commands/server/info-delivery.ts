@@ -6,9 +6,9 @@ import type { Server } from '../table/server.js'
 
 const NAMES = ['timer-runs', 'timer-errors', 'backlog-refusals', ...STREAM_COUNTERS, ...COUNTERS]
 const FIELDS = NAMES.map(name => `delivery_${name.replaceAll('-', '_')}`)
+const ZEROS = Object.fromEntries(FIELDS.map(field => [field, 0]))
 /** Copying this object is cheaper than adding each field to a new object. */
-// oxlint-disable-next-line unicorn/no-useless-spread -- fromEntries can return an object that copies slowly.
-const NO_COUNTS: Readonly<Record<string, number>> = { ...Object.fromEntries(FIELDS.map(field => [field, 0])) }
+const NO_COUNTS: Readonly<Record<string, number>> = { ...ZEROS }
 
 export function deliveryFields({ keyspace, timers, clock }: Server): Record<string, number>[] {
   const index = keyspace.timers
