@@ -164,14 +164,15 @@ export class CheckpointCoordinator {
   /** Call after each journal commit: a snapshot point lies between two of them. */
   journalCommitted(): void {
     const { checkpoints } = this
+    this.memory.classify()
     if (this.#isDue()) checkpoints.want()
     checkpoints.startIfWanted()
     this.checkMemory()
     const { bytes } = this.#parts.sink.journal
     // After a failed checkpoint, what was journaled before its snapshot point is still to be written.
     const journaled = checkpoints.lastOk ? bytes - this.#snapshotBytes : bytes
-    const changed = this.#changes.bytes + journaled - this.#parts.dirty.discardedBytes
-    this.backlog.check(checkpoints.bytesHeld + changed, bytes)
+    const unwritten = this.memory.unwrittenBytes(checkpoints.bytesHeld)
+    this.backlog.check(unwritten + journaled - this.#parts.dirty.discardedBytes, bytes)
     const { disk } = this.#parts
     disk.journalCommitted(bytes)
     if (disk.writing) this.backlog.checkDisk(this.#diskCost(bytes), disk.checkpointBytes)

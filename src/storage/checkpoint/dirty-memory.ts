@@ -36,6 +36,7 @@ export class DirtyMemory {
   #classified = 0
   /** Counted as dirty, but freed already and not written. */
   #deletedPageBytes = 0
+  #snapshotDeletedBytes = 0
   /** Values that take or share whole pages, which LMDB does not keep for reuse. */
   readonly #large = { count: 0, bytes: 0 }
   #snapshotPinnedBytes = 0
@@ -52,9 +53,18 @@ export class DirtyMemory {
   /** Call when the list of dirty records was replaced. */
   reset(): void {
     this.#scattered.fill(0)
+    this.#snapshotDeletedBytes = this.#deletedPageBytes
     this.#classified = this.#deletedPageBytes = 0
     this.#large.count = this.#large.bytes = 0
     this.#snapshotPinnedBytes = this.#pinnedBytes
+  }
+
+  /**
+   * The bytes of dirty records that a checkpoint has to write, without the pages that it only deletes.
+   * @param snapshotBytes of the running checkpoint's records, which are included
+   */
+  unwrittenBytes(snapshotBytes: number): number {
+    return this.#recordBytes(0) + this.#packed.dirtyBytes + Math.max(snapshotBytes - this.#snapshotDeletedBytes, 0)
   }
 
   /**
@@ -86,11 +96,12 @@ export class DirtyMemory {
   }
 
   #recordBytes(journaledBytes: number): number {
-    this.#classify()
+    this.classify()
     return Math.max(this.#dirty.bytes - this.#deletedPageBytes, 0) + journaledBytes
   }
 
-  #classify(): void {
+  /** Takes account of the records that have become dirty. Call before a snapshot takes them away. */
+  classify(): void {
     const { count } = this.#dirty
     for (let i = this.#classified; i < count; i++) {
       const row = this.#dirty.at(i)!
