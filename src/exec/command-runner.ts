@@ -152,8 +152,13 @@ export class CommandRunner implements ContextParts {
     const { lookups } = this.keyspace
     lookups.begin()
     this.cold.begin(session, command)
+    const { reads } = this.keyspace.rows.misses
+    const startUs = this.clock.lastUs
     const us = this.#call(command, session, request)
-    this.keyspace.rows.misses.disarm()
+    const { misses } = this.keyspace.rows
+    misses.disarm()
+    const hasRead = misses.reads !== reads
+    this.cold.ended(session, hasRead, hasRead ? this.clock.read() - startUs : 0)
     lookups.commit()
     this.running = false
     if (this.waits.requested) this.waits.block(session, command, request, us)
@@ -322,6 +327,7 @@ export class CommandRunner implements ContextParts {
     if (this.tick.begun) return
     this.tick.begun = true
     this.clock.beginTick()
+    this.cold.tickBegins()
     this.tick.schedule()
   }
 }

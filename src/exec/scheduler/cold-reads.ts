@@ -26,6 +26,10 @@ import type { CommandScheduler } from './command-scheduler.js'
 const SCRIPT_RUNS_MAX = 128
 /** Yields included. A value that the command does not declare is not pinned, so work on it may start over each time. */
 const ATTEMPTS_MAX = 16_384
+/** What commands that read the store may take of a tick before other such commands wait for a time slice. */
+const READING_US_PER_TICK = 500
+/** A client is expected to read the store again within this many commands. A worker's reads alternate with its acks. */
+const READER_COMMANDS = 4
 
 /** A command that waits for rows. */
 export interface ColdRead {
@@ -56,6 +60,9 @@ export class ColdReads {
   readonly #convoys = new Convoys()
   /** Commands that wait at present. */
   waiting = 0
+  /** How long the commands of this tick that read the store have run. */
+  #readingUs = 0
+  #lastReaderId = 0
 
   constructor(host: ColdHost) {
     this.#host = host
@@ -71,6 +78,19 @@ export class ColdReads {
     if (!this.mayRetry(session)) return
     const { cold } = session
     this.#host.keyspace.rows.misses.arm(cold?.retry, cold?.kept, mayScan(command))
+  }
+
+  /** A command of a client has run for `us`, and has read the store if `hasRead`. */
+  ended(session: ClientSession, hasRead: boolean, us: number): void {
+    if (hasRead) {
+      session.readerCommandsLeft = READER_COMMANDS
+      this.#readingUs += us
+      this.#lastReaderId = session.id
+    } else if (session.readerCommandsLeft > 0) session.readerCommandsLeft--
+  }
+
+  tickBegins(): void {
+    this.#readingUs = 0
   }
 
   /** Suspends a command that has missed, and takes back what this run has counted and replied. */
@@ -100,15 +120,22 @@ export class ColdReads {
   }
 
   /**
-   * Suspends the next command of a resumed pipeline whose turn is over, so that others are served in between. A
-   * pipeline whose data are in memory goes on: it would otherwise never get out of the queue of the cold ones.
+   * Suspends a command that will probably read the store if such commands have had their time, so that clients whose
+   * data is in memory are served in between. A read from the kernel's cache does not wait, but still costs CPU time.
    */
   yields(session: ClientSession, command: CommandEntry, request: Request): boolean {
-    const { scheduler, keyspace } = this.#host
-    if (!scheduler.isTurnOver || !command.isData || !keyspace.rows.misses.hasReadDirectly) return false
-    if (session.cold !== undefined || !this.mayRetry(session)) return false
+    if (session.readerCommandsLeft === 0 || !command.isData || session.cold !== undefined) return false
+    if (!this.#isOutOfTime(session) || !this.mayRetry(session)) return false
     this.postpone(session, command, request)()
     return true
+  }
+
+  #isOutOfTime(session: ClientSession): boolean {
+    const { scheduler, keyspace } = this.#host
+    // A resumed pipeline goes on once its data is in memory, or it would never leave the queue of the cold ones.
+    if (scheduler.isInTurn) return scheduler.isTurnOver && keyspace.rows.misses.hasReadDirectly
+    // A pipeline that has begun goes on, because suspending it would send its cached rows to the reader threads.
+    return this.#readingUs >= READING_US_PER_TICK && session.id !== this.#lastReaderId
   }
 
   #suspend(session: ClientSession, command: CommandEntry, request: Request, { rows, lane, kept }: Suspension): Arrival {

@@ -51,6 +51,11 @@ export class CommandScheduler {
     this.#foregroundTask.wake()
   }
 
+  /** A resumed client's commands are running in a foreground slice. */
+  get isInTurn(): boolean {
+    return this.#turnUntilUs !== undefined
+  }
+
   /** A resumed pipeline has used up its turn, and its next command should wait for another slice. */
   get isTurnOver(): boolean {
     return this.#turnUntilUs !== undefined && this.#clock.monotonicUs() >= this.#turnUntilUs

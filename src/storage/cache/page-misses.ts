@@ -68,6 +68,8 @@ export class PageMisses {
   #directReadsLeft = 0
   /** The running work has changed something since its last effect. */
   hasUnjournaled = false
+  /** Counts all store reads and requests. */
+  reads = 0
   /** Counts the store reads made while disarmed, which block if the row is cold. */
   readsUnarmed = 0
   /** Objects from this id on were made since then, and belong to no key yet. */
@@ -104,6 +106,7 @@ export class PageMisses {
 
   /** Call for each row that is requested from the store. */
   noteRead(): void {
+    this.reads++
     if (!this.#armed) this.readsUnarmed++
     this.#coldCommandsLeft = COLD_COMMANDS
   }

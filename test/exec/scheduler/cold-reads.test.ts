@@ -208,3 +208,36 @@ t.test('a command may rest as often as it has to; others go on, and nothing is f
   t.equal(fetches.length, 0)
   t.equal(harness.executor.runner.cold.waiting, 0)
 })
+
+t.test('clients that read the store share a tick, and a client whose data is in memory does not wait', async t => {
+  const { harness, client, other } = setUp(t)
+  const hot = harness.client()
+  const { misses } = harness.rows
+  const { read } = harness.rows
+  // The kernel has every row, and a read takes 300 µs.
+  harness.rows.request = () => true
+  harness.rows.read = (table, key) => {
+    misses.noteRead()
+    harness.clock.advance(0.3)
+    return misses.suspended(() => read.call(harness.rows, table, key))
+  }
+  t.equal(other.ask('GET', 'k0'), '$7\r\nvalue 0\r\n')
+
+  for (const key of ['k1', 'k2', 'k3']) client.send('GET', key)
+  other.send('GET', 'k4')
+  other.send('GET', 'mark')
+  hot.send('SET', 'mark', 'x')
+  harness.endTick()
+  t.equal(client.received(), '$7\r\nvalue 1\r\n$7\r\nvalue 2\r\n$7\r\nvalue 3\r\n', 'a pipeline that has begun goes on')
+  t.equal(hot.received(), '+OK\r\n')
+  t.equal(other.received(), '', 'the second reader waits for a slice')
+  await new Promise(resolve => setImmediate(resolve))
+  harness.endTick()
+  t.equal(other.received(), '$7\r\nvalue 4\r\n$1\r\nx\r\n')
+
+  for (let i = 0; i < 3; i++) other.ask('GET', 'mark')
+  harness.rows.flushAndEvict()
+  other.ask('SET', 'new', 'y')
+  for (const key of ['k1', 'k2']) client.send('GET', key)
+  t.equal(other.ask('GET', 'new'), '$1\r\ny\r\n', 'a client that has stopped reading the store no longer waits')
+})
