@@ -1,6 +1,6 @@
 // Preloads the pages for an indexed group's next turns, while the read can still be retried. Tenants' entries are
-// scattered, so each turn may need different pages. A read that has to wait therefore also prefetches the turns of
-// several later reads.
+// scattered, so each turn may need different pages. After a read has had to wait, the following reads therefore also
+// prefetch the turns of later reads.
 
 import { Requests } from '../../storage/cache/requests.js'
 import { mayBeCold, preloadLimit } from './preload.js'
@@ -10,7 +10,11 @@ import type { Turn } from './scheduler/turns.js'
 import type { StreamValue } from './stream-value.js'
 import type { Stream } from './stream.js'
 
-const READS_AHEAD = 16
+const READS_AHEAD = 8
+/** A command extends the window by only this many reads, because other clients wait while it finds their turns. */
+const STEP_READS = 2
+/** Reading ahead ends this many reads after the last wait, so a group whose pages are cached stops paying for it. */
+const READS_AFTER_WAIT = 256
 const TURNS_AHEAD_MAX = 256
 /** A command has room to borrow this many pages. The entries of further turns are loaded into the cache. */
 const BORROWED_MAX = 64
@@ -18,8 +22,14 @@ const BORROWED_MAX = 64
 /** Returns the turns that a read of `count` entries would take, without changing anything. */
 type NextTurns = (count: number) => readonly Turn[]
 
-/** For each group that has made a read wait: the number of upcoming turns whose pages were read ahead. */
-const preparedTurns = new WeakMap<Scheduler, number>()
+interface Window {
+  /** The number of upcoming turns whose pages were read ahead. */
+  turns: number
+  readsLeft: number
+}
+
+/** Has an entry for each group that is being read ahead of. */
+const windows = new WeakMap<Scheduler, Window>()
 
 /** @param count how many entries the read asks for @throws PageMiss */
 export function preloadTurns(stream: StreamValue, scheduler: Scheduler, count: number, nextTurns: NextTurns): void {
@@ -31,26 +41,36 @@ export function preloadTurns(stream: StreamValue, scheduler: Scheduler, count: n
     const requests = new Requests(rows)
     const taken = requestSubQueues(scheduler, count, requests) === count ? nextTurns(count) : []
     const own = taken.slice(0, preloadLimit(stream, taken.length))
-    requestPages(stream, scheduler, own.slice(0, BORROWED_MAX), requests, requests)
-    const prepared = preparedTurns.get(scheduler) ?? 0
-    if (requests.missingCount > 0) {
-      if (prepared < count) {
-        // Later turns are known only once their sub-queues are loaded, so the read waits for those sub-queues too.
-        const known = requestSubQueues(scheduler, Math.min(count * READS_AHEAD, TURNS_AHEAD_MAX), requests)
-        const later = own.length > 0 && known > count ? nextTurns(known).slice(own.length) : []
-        const ahead = new Requests(rows, true)
-        requestPages(stream, scheduler, later, ahead, requests)
-        // A page whose index block is still on its way has not been read ahead, so the next wait tries again.
-        preparedTurns.set(scheduler, later.length === 0 || ahead.missingCount > 0 ? 0 : own.length + later.length)
-      }
-      throw requests.miss!.at(scheduler)
-    }
-    if (prepared > 0) preparedTurns.set(scheduler, prepared - own.length)
+    requestPages(stream, scheduler, own.slice(0, BORROWED_MAX), requests)
+    const { miss } = requests
+    if (miss !== undefined)
+      windows.set(scheduler, { turns: windows.get(scheduler)?.turns ?? 0, readsLeft: READS_AFTER_WAIT })
+    const window = windows.get(scheduler)
+    if (window !== undefined) extend(window, stream, scheduler, count, nextTurns)
+    if (miss !== undefined) throw miss.at(scheduler)
     misses.gather(own.length, i => {
       if (i >= BORROWED_MAX) stream.has(own[i].id)
       if (own[i].section === Section.Unread) scheduler.backlog.has(own[i].id)
     })
+    if (window === undefined) return
+    window.turns = Math.max(window.turns - own.length, 0)
+    if (--window.readsLeft === 0) windows.delete(scheduler)
   })
+}
+
+/** Reads ahead for one more step of turns, if the window has room for it. @throws PageMiss */
+function extend(window: Window, stream: StreamValue, scheduler: Scheduler, count: number, nextTurns: NextTurns): void {
+  const turnsMax = Math.min(count * READS_AHEAD, TURNS_AHEAD_MAX)
+  const step = Math.min(count * STEP_READS, turnsMax - count)
+  const from = Math.max(window.turns, count)
+  if (step <= 0 || from + step > turnsMax) return
+  // A turn is known only once its sub-queue is at hand, so sub-queues are fetched a step early. Nobody waits for them.
+  const known = Math.min(requestSubQueues(scheduler, from + 2 * step, new Requests(stream.rows)), from + step)
+  if (known <= from) return
+  const ahead = new Requests(stream.rows, true)
+  requestPages(stream, scheduler, nextTurns(known).slice(from), ahead)
+  // A page whose index block is still on its way has not been read ahead, so the next read tries again.
+  if (ahead.missingCount === 0) window.turns = known
 }
 
 /** Requests the first page of each sub-queue that the next turns come from. Returns how many turns are known. */
@@ -65,13 +85,7 @@ function requestSubQueues({ tenants, subQueues }: Scheduler, turns: number, requ
   return known
 }
 
-function requestPages(
-  stream: Stream,
-  { backlog }: Scheduler,
-  turns: readonly Turn[],
-  entries: Requests,
-  index: Requests,
-): void {
-  for (const { id } of turns) stream.request(id, entries)
-  for (const { id, section } of turns) if (section === Section.Unread) backlog.request(id, index)
+function requestPages(stream: Stream, { backlog }: Scheduler, turns: readonly Turn[], requests: Requests): void {
+  for (const { id } of turns) stream.request(id, requests)
+  for (const { id, section } of turns) if (section === Section.Unread) backlog.request(id, requests)
 }
