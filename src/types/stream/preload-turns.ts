@@ -59,7 +59,7 @@ export function preloadTurns(stream: StreamValue, scheduler: Scheduler, count: n
 }
 
 /** Reads ahead for one more step of turns, if the window has room for it. @throws PageMiss */
-function extend(window: Window, stream: StreamValue, scheduler: Scheduler, count: number, nextTurns: NextTurns): void {
+function extend(window: Window, stream: Stream, scheduler: Scheduler, count: number, nextTurns: NextTurns): void {
   const turnsMax = Math.min(count * READS_AHEAD, TURNS_AHEAD_MAX)
   const step = Math.min(count * STEP_READS, turnsMax - count)
   const from = Math.max(window.turns, count)
