@@ -218,9 +218,14 @@ export class PageMisses {
     return this.#armed && this.#arrived?.has(row) !== true
   }
 
-  /** The last command that was armed has read a row that it had not waited for. */
+  /** The last command that was armed has used or given up some of its reads from the kernel's cache. */
   get hasReadDirectly(): boolean {
     return this.#directReadsLeft < DIRECT_READS_PER_RUN
+  }
+
+  /** Lets the running command read at most `count` more rows from the kernel's cache. */
+  limitDirectReads(count: number): void {
+    this.#directReadsLeft = Math.min(this.#directReadsLeft, count)
   }
 
   /** Counts a read from the kernel's cache. False when the command has had its share, and should miss instead. */

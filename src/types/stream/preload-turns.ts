@@ -10,12 +10,14 @@ import type { Turn } from './scheduler/turns.js'
 import type { StreamValue } from './stream-value.js'
 import type { Stream } from './stream.js'
 
-const READS_AHEAD = 8
+const READS_AHEAD = 4
 /** A command extends the window by only this many reads, because other clients wait while it finds their turns. */
 const STEP_READS = 2
 /** Reading ahead ends this many reads after the last wait, so a group whose pages are cached stops paying for it. */
 const READS_AFTER_WAIT = 256
 const TURNS_AHEAD_MAX = 256
+/** Each turn decodes pages of its own, so fewer reads than usual make a millisecond. Threads do the other reads. */
+const DIRECT_READS_MAX = 16
 /** A command has room to borrow this many pages. The entries of further turns are loaded into the cache. */
 const BORROWED_MAX = 64
 
@@ -36,6 +38,7 @@ export function preloadTurns(stream: StreamValue, scheduler: Scheduler, count: n
   const { rows } = stream
   const { misses } = rows
   if (!misses.armed || !mayBeCold(stream)) return
+  misses.limitDirectReads(DIRECT_READS_MAX)
   // A corrupt page may belong to a later turn, and must then not fail this read.
   misses.gather(1, () => {
     const requests = new Requests(rows)

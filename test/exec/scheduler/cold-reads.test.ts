@@ -240,4 +240,13 @@ t.test('clients that read the store share a tick, and a client whose data is in 
   other.ask('SET', 'new', 'y')
   for (const key of ['k1', 'k2']) client.send('GET', key)
   t.equal(other.ask('GET', 'new'), '$1\r\ny\r\n', 'a client that has stopped reading the store no longer waits')
+
+  harness.rows.flushAndEvict()
+  t.equal(other.ask('GET', 'k0'), '$7\r\nvalue 0\r\n')
+  harness.rows.flushAndEvict()
+  client.ask('MGET', 'k0', 'k1', 'k2', 'k3', 'k4', 'mark')
+  t.equal(other.ask('GET', 'k0'), '', 'after a long read, a reader waits in the next tick too')
+  await new Promise(resolve => setImmediate(resolve))
+  harness.endTick()
+  t.equal(other.received(), '$7\r\nvalue 0\r\n')
 })

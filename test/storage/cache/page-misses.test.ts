@@ -37,6 +37,9 @@ t.test('direct reads are bounded per run', async t => {
   t.equal(reads, 64)
   misses.arm(undefined)
   t.ok(misses.takeDirectRead())
+  misses.limitDirectReads(2)
+  misses.limitDirectReads(5)
+  t.same([misses.takeDirectRead(), misses.takeDirectRead(), misses.takeDirectRead()], [true, true, false])
 })
 
 t.test('gather() combines misses, but throws none after a change', async t => {
