@@ -39,6 +39,8 @@ export interface ColdRead {
   readonly request: Request
   readonly retry: Retry
   readonly attempts: number
+  /** False if the command was only postponed. Its first run must not count as a retry, which widens read-ahead. */
+  readonly hasMissed: boolean
   /** Whether the command has yielded to other clients in the middle of long work. */
   readonly hasYielded: boolean
   /** See PageMisses. */
@@ -79,7 +81,7 @@ export class ColdReads {
   begin(session: ClientSession, command: CommandEntry): void {
     if (!this.mayRetry(session)) return
     const { cold } = session
-    this.#host.keyspace.rows.misses.arm(cold?.retry, cold?.kept, mayScan(command))
+    this.#host.keyspace.rows.misses.arm(cold?.hasMissed === true ? cold.retry : undefined, cold?.kept, mayScan(command))
   }
 
   /** A command of a client has run for `us`, and has read the store if `hasRead`. */
@@ -107,7 +109,12 @@ export class ColdReads {
     const contested = isContested ? (miss.queue ?? hashOfRow(miss.rows[0])) : undefined
     const ahead = contested === undefined ? undefined : this.#convoys.ahead(contested, before)
     const rows = ahead === undefined ? miss.rows : []
-    const arrival = this.#suspend(session, command, request, { rows, lane, kept: keyspace.rows.misses.kept })
+    const arrival = this.#suspend(session, command, request, {
+      rows,
+      lane,
+      kept: keyspace.rows.misses.kept,
+      isMiss: true,
+    })
     const resume = (): void => arrival.queue()
     if (ahead !== undefined) return void ahead.followers.push({ wait: arrival.cold, resume })
     if (contested !== undefined) this.#convoys.lead(contested, arrival.cold, before)
@@ -117,7 +124,12 @@ export class ColdReads {
 
   /** Suspends a command that has not begun, until the returned function is called. Only when mayRetry(). */
   postpone(session: ClientSession, command: CommandEntry, request: Request): () => void {
-    const arrival = this.#suspend(session, command, request, { rows: [], lane: 'foreground', kept: session.cold?.kept })
+    const arrival = this.#suspend(session, command, request, {
+      rows: [],
+      lane: 'foreground',
+      kept: session.cold?.kept,
+      isMiss: false,
+    })
     return () => arrival.queue()
   }
 
@@ -140,7 +152,12 @@ export class ColdReads {
     return this.#readingUs >= READING_US_PER_TICK && session.id !== this.#lastReaderId
   }
 
-  #suspend(session: ClientSession, command: CommandEntry, request: Request, { rows, lane, kept }: Suspension): Arrival {
+  #suspend(
+    session: ClientSession,
+    command: CommandEntry,
+    request: Request,
+    { rows, lane, kept, isMiss }: Suspension,
+  ): Arrival {
     const before = session.cold
     const hasYielded = lane === 'background' || before?.hasYielded === true
     const pins = new Pins()
@@ -161,6 +178,7 @@ export class ColdReads {
       retry,
       hasYielded: progressed || before?.hasYielded === true,
       attempts: (before?.attempts ?? 0) + 1,
+      hasMissed: isMiss || before?.hasMissed === true,
       kept,
       isScan: lane === 'scan' || before?.isScan === true,
       convoy: undefined,
@@ -183,6 +201,7 @@ interface Suspension {
   readonly rows: readonly RowRef[]
   readonly lane: Lane
   readonly kept: unknown
+  readonly isMiss: boolean
 }
 
 /** Consumer group commands are writes, so they are never throttled. */

@@ -214,10 +214,12 @@ t.test('clients that read the store share a tick, and a client whose data is in 
   const hot = harness.client()
   const { misses } = harness.rows
   const { read } = harness.rows
+  let retries = 0
   // The kernel has every row, and a read takes 300 µs.
   harness.rows.request = () => true
   harness.rows.read = (table, key) => {
     misses.noteRead()
+    retries += Number(misses.retrying)
     harness.clock.advance(0.3)
     return misses.suspended(() => read.call(harness.rows, table, key))
   }
@@ -249,4 +251,5 @@ t.test('clients that read the store share a tick, and a client whose data is in 
   await new Promise(resolve => setImmediate(resolve))
   harness.endTick()
   t.equal(other.received(), '$7\r\nvalue 0\r\n')
+  t.equal(retries, 0, 'a postponed command does not count as one that has waited for the disk')
 })
