@@ -98,7 +98,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   postponed: Request | undefined = undefined
   /** A command that waits for rows to be fetched, or is being run again after that. */
   cold: ColdRead | undefined = undefined
-  /** Above 0 if one of its last few commands has read the store; cold-reads.ts counts it down. */
+  /** Above 0 if one of the last few commands has read the store; cold-reads.ts counts it down. */
   readerCommandsLeft = 0
   /** A reply that is sent as the client takes it. */
   streaming: RunningReply | undefined = undefined

@@ -28,7 +28,7 @@ const SCRIPT_RUNS_MAX = 128
 const ATTEMPTS_MAX = 16_384
 /** What commands that read the store may take of a tick before other such commands wait for a time slice. */
 const READING_US_PER_TICK = 500
-/** After a tick in which they took this long, the next tick has no time for them. */
+/** If commands that read the store took this long in a tick, such commands get no time in the next tick. */
 const LONG_READING_US = 1500
 /** A client is expected to read the store again within this many commands. A worker's reads alternate with its acks. */
 const READER_COMMANDS = 4

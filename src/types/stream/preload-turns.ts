@@ -16,7 +16,7 @@ const STEP_READS = 2
 /** Reading ahead ends this many reads after the last wait, so a group whose pages are cached stops paying for it. */
 const READS_AFTER_WAIT = 256
 const TURNS_AHEAD_MAX = 256
-/** Each turn decodes pages of its own, so fewer reads than usual make a millisecond. Threads do the other reads. */
+/** Lower than for other commands, because each turn also decodes pages. The reader threads fetch further rows. */
 const DIRECT_READS_MAX = 16
 /** A command has room to borrow this many pages. The entries of further turns are loaded into the cache. */
 const BORROWED_MAX = 64
