@@ -4,6 +4,7 @@
 // Needs redis-server on the PATH, or its path in REDIS_SERVER.
 
 import { spawn } from 'node:child_process'
+import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
@@ -130,18 +131,29 @@ function startServer(port) {
 }
 
 function start(port, program, args) {
-  const child = spawn(program, args, { cwd: root, stdio: ['ignore', 'ignore', 'inherit'] })
+  const child = spawn(program, args, { cwd: root, stdio: ['ignore', 'pipe', 'inherit'] })
+  let log = ''
+  child.stdout.on('data', text => (log += text))
   child.on('error', error => fail(`cannot start ${program}: ${error.message}`))
-  child.on('exit', status => child.killed || fail(`the process on port ${port} ended with status ${status}`))
+  child.on('close', status => child.killed || fail(`${log}the process on port ${port} ended with status ${status}`))
   processes.set(port, child)
 }
 
+/** The kernel gives ports from 32768 up to other sockets, which could take one while its server is not listening. */
 async function freePorts(count) {
-  const listeners = Array.from({ length: count }, () => createServer().listen(0, HOST))
-  await Promise.all(listeners.map(listener => once(listener, 'listening')))
-  const found = listeners.map(listener => listener.address().port)
-  await Promise.all(listeners.map(listener => once(listener.close(), 'close')))
-  return found
+  const found = new Set()
+  while (found.size < count) {
+    const port = randomInt(10_000, 12_000)
+    const probe = createServer().listen(port, HOST)
+    try {
+      await once(probe, 'listening')
+      await once(probe.close(), 'close')
+      found.add(port)
+    } catch (error) {
+      if (error.code !== 'EADDRINUSE') throw error
+    }
+  }
+  return [...found]
 }
 
 async function until(condition) {

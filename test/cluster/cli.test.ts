@@ -16,7 +16,7 @@ import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 import { NodeClient } from './client.js'
 import { ClusterNode, needsEtcd, runCli, startCluster, startEtcd, until } from './harness.js'
-import { reservePort } from './network.js'
+import { reservePort } from '../support/ports.js'
 
 const PATIENT = ['--cluster-node-timeout', '600000']
 const refused = (err: RegExp) => ({ status: 1, out: /^$/, err })

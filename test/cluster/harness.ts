@@ -16,7 +16,8 @@ import { removeDir, tempDir } from '../support/temp-dir.js'
 import type { Teardown } from '../support/temp-dir.js'
 import { NodeClient } from './client.js'
 import type { Argument } from './client.js'
-import { Network, reservePort } from './network.js'
+import { reservePort } from '../support/ports.js'
+import { Network } from './network.js'
 import { until } from '../support/until.js'
 
 export const needsEtcd = { skip: findOnPath('etcd') === undefined && 'etcd is not installed' }

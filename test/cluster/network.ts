@@ -1,37 +1,13 @@
-// Loopback ports that stay reserved across restarts, and proxies that partition the parties of a test cluster.
+// Proxies that partition the parties of a test cluster.
 
-import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
-import type { AddressInfo, ListenOptions, Server, Socket } from 'node:net'
+import type { AddressInfo, Server, Socket } from 'node:net'
 
 type Party = { readonly port: number }
 export type Parties = readonly Party[]
 
 const HOST = '127.0.0.1'
-
-function tryListen(options: ListenOptions): Promise<Server | undefined> {
-  return new Promise(resolve => {
-    const server: Server = createServer().on('error', () => resolve(undefined))
-    server.listen(options, () => resolve(server.unref()))
-  })
-}
-
-/**
- * The first of `count` free ports. They lie below the range that the kernel assigns, and an abstract socket keeps other
- * test processes off each until this one exits.
- */
-export async function reservePort(count = 1): Promise<number> {
-  for (;;) {
-    const first = randomInt(12_000, 32_000)
-    for (let port = first; await tryListen({ path: `\0millrace-test-port-${port}` }); port++) {
-      const probe = await tryListen({ host: HOST, port })
-      if (probe === undefined) break
-      await once(probe.close(), 'close')
-      if (port === first + count - 1) return first
-    }
-  }
-}
 
 /** As over TCP, a blocked direction is silent: its bytes and its close arrive late, when the block is lifted. */
 export class Network {

@@ -5,7 +5,7 @@ import { connect } from 'node:tls'
 import { Worker } from 'node:worker_threads'
 import t from 'tap'
 import { makeCertificates, NEEDS_OPENSSL } from '../net/tls/fixture.js'
-import { freePort } from '../support/redis-server.js'
+import { reservePort } from '../support/ports.js'
 import { RespClient } from '../support/resp-client.js'
 import { tempDir } from '../support/temp-dir.js'
 
@@ -16,7 +16,7 @@ const PROGRAM = `const { parentPort, workerData: { entry, options } } = require(
 t.test('a TLS server in a worker refuses clients without warnings, and can be terminated', NEEDS_OPENSSL, async t => {
   const dir = tempDir(t)
   makeCertificates(dir)
-  const port = await freePort()
+  const port = await reservePort()
   const tls = { tlsPort: port, tlsCertFile: 'server.crt', tlsKeyFile: 'server.key', tlsAuthClients: 'no' }
   const options = { port: 0, bind: '127.0.0.1', dir, maxclients: 1, ...tls }
   const worker = new Worker(PROGRAM, { eval: true, execArgv: [], stderr: true, workerData: { entry, options } })

@@ -8,7 +8,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { makeCertificates, NEEDS_OPENSSL } from '../net/tls/fixture.js'
 import { preload } from '../support/preload.js'
-import { freePort } from '../support/redis-server.js'
+import { reservePort } from '../support/ports.js'
 import { RespClient } from '../support/resp-client.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
@@ -47,7 +47,7 @@ async function serve(t: Test, args: readonly string[] = []) {
   const trigger = join(tempDir(t), 'trigger')
   const server = await startServer({
     args,
-    port: await freePort(),
+    port: await reservePort(),
     through: [...shim, `TRIGGER=${trigger}`, 'UV_USE_IO_URING=0'],
   })
   t.teardown(() => server.stop())
@@ -89,7 +89,7 @@ t.test('adding, changing or removing a watch', async t => {
 })
 
 t.test('each of the three watches of a TLS connection', NEEDS_OPENSSL, async t => {
-  const [dir, port] = [tempDir(t), await freePort()]
+  const [dir, port] = [tempDir(t), await reservePort()]
   makeCertificates(dir)
   const files = ['--tls-cert-file', join(dir, 'server.crt'), '--tls-key-file', join(dir, 'server.key')]
   const { server, bystander, refuse } = await serve(t, [...files, '--tls-port', `${port}`, '--tls-auth-clients', 'no'])

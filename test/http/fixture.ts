@@ -8,7 +8,7 @@ import type { RequestOptions } from 'node:https'
 import { text as readText } from 'node:stream/consumers'
 import { Redis } from 'ioredis'
 import type { GetRoutes, PostRoutes } from '../../src/http/api.js'
-import { freePort } from '../support/redis-server.js'
+import { reservePort } from '../support/ports.js'
 import { startServer } from '../support/start-server.js'
 import type { Teardown } from '../support/temp-dir.js'
 import { until } from '../support/until.js'
@@ -80,7 +80,7 @@ export { until as eventually }
 /** Tries again if another process takes the port first. */
 export async function onFreePort<T>(start: (port: number) => Promise<T>): Promise<[T, Http]> {
   for (;;) {
-    const port = await freePort()
+    const port = await reservePort()
     try {
       return [await start(port), new Http(port)]
     } catch (error) {

@@ -6,7 +6,7 @@ import t, { type Test } from 'tap'
 import type { ClientHandler, Transport } from '../../src/exec/clients/transport.js'
 import { ServerStats } from '../../src/metrics/stats.js'
 import { Listener, type ConnectionPolicy, type ListenerOptions } from '../../src/net/listener.js'
-import { freePort } from '../support/redis-server.js'
+import { reservePort } from '../support/ports.js'
 import { RespClient } from '../support/resp-client.js'
 import { tempDir } from '../support/temp-dir.js'
 
@@ -122,7 +122,7 @@ t.test('rebind moves the port; connections survive', async t => {
   await listener.listen()
   const before = listener.port
   const client = await RespClient.connect(before)
-  await listener.rebind({ port: await freePort(), bind: ['127.0.0.1'] })
+  await listener.rebind({ port: await reservePort(), bind: ['127.0.0.1'] })
   t.not(listener.port, before)
   t.equal(await client.text('PING'), '+PONG\r\n')
   t.equal(await pings(listener.port), '+PONG\r\n')
@@ -146,7 +146,7 @@ t.test('a rebind that fails leaves everything as it was', async t => {
   await t.rejects(listener.rebind({ port, bind: ['127.0.0.2', '192.0.2.1'] }), { name: 'UsageError' })
   t.equal(listener.port, port)
   t.equal(await pings(port), '+PONG\r\n')
-  await t.rejects(listener.rebind({ port: await freePort(), bind: ['192.0.2.1'] }), { name: 'UsageError' })
+  await t.rejects(listener.rebind({ port: await reservePort(), bind: ['192.0.2.1'] }), { name: 'UsageError' })
   t.equal(listener.port, port)
   t.equal(await pings(port), '+PONG\r\n')
 })

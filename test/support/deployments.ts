@@ -9,7 +9,8 @@ import { Redis } from 'ioredis'
 import { Redis as Redis5 } from 'ioredis5'
 import type { Test } from 'tap'
 import type { ClientOptions } from '../../src/sdk/client/redis-client.js'
-import { findRedisServer, freePort, startRedisServer } from './redis-server.js'
+import { reservePort } from './ports.js'
+import { findRedisServer, startRedisServer } from './redis-server.js'
 import { startServer } from './start-server.js'
 import { until } from './until.js'
 
@@ -139,7 +140,7 @@ async function startMillraceCluster(): Promise<Server[]> {
 async function startCluster(binary: string): Promise<Server[]> {
   const nodes: Server[] = []
   for (let i = 0; i < 3; i++) {
-    const busPort = await freePort()
+    const busPort = await reservePort()
     const flags = ['--cluster-enabled', 'yes', '--cluster-port', String(busPort), '--cluster-announce-ip', host]
     const node = await startRedisServer(flags, binary)
     const [first, end] = [i, i + 1].map(third => Math.floor((third * SLOTS) / 3))
@@ -152,7 +153,7 @@ async function startCluster(binary: string): Promise<Server[]> {
 }
 
 export async function startSentinel(binary: string, primaryPort: number, folder: string): Promise<Server> {
-  const port = await freePort()
+  const port = await reservePort()
   const file = join(folder, 'sentinel.conf')
   writeFileSync(file, `bind ${host}\nport ${port}\nsentinel monitor primary ${host} ${primaryPort} 1\n`)
   const child = spawn(binary, [file, '--sentinel'], { stdio: 'ignore', cwd: folder })

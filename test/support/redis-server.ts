@@ -2,10 +2,11 @@
 
 import { spawn, type ChildProcess } from 'node:child_process'
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
-import { connect, createServer, type AddressInfo } from 'node:net'
+import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { reservePort } from './ports.js'
 
 export interface RedisServer {
   readonly port: number
@@ -32,7 +33,7 @@ export async function startRedisServer(
   if (binary === undefined) throw new Error('no redis-server found; name one in REDIS_SERVER')
   for (let attempt = 1; ; attempt++) {
     // Another process may take the port between our look and the server's bind: then the server exits and we try again.
-    const server = await tryStart(binary, await freePort(), flags)
+    const server = await tryStart(binary, await reservePort(), flags)
     if (server !== undefined) return server
     if (attempt === ATTEMPTS_MAX) throw new Error(`redis-server did not start: ${binary} ${flags.join(' ')}`)
   }
@@ -74,13 +75,4 @@ function answersPing(port: number): Promise<boolean> {
     })
     socket.write('PING\r\n')
   })
-}
-
-/** A port of 127.0.0.1 that was free a moment ago. */
-export async function freePort(): Promise<number> {
-  const probe = createServer()
-  await new Promise<void>((resolve, reject) => probe.once('error', reject).listen(0, '127.0.0.1', resolve))
-  const { port } = probe.address() as AddressInfo
-  await new Promise<void>(resolve => probe.close(() => resolve()))
-  return port
 }

@@ -4,7 +4,7 @@ import { startRedisServer } from '../../support/redis-server.js'
 import { RespClient } from '../../support/resp-client.js'
 import type { Teardown } from '../../support/temp-dir.js'
 import { until } from '../harness.js'
-import { reservePort } from '../network.js'
+import { reservePort } from '../../support/ports.js'
 
 const FLAGS = `--cluster-enabled yes --cluster-announce-ip 127.0.0.1 --repl-diskless-sync-delay 0
   --repl-ping-replica-period 1 --cluster-node-timeout 120000 --cluster-ping-interval 100`.split(/\s+/)

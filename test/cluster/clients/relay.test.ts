@@ -8,7 +8,7 @@ import { makeCertificates, NEEDS_OPENSSL } from '../../net/tls/fixture.js'
 import { RespClient } from '../../support/resp-client.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
-import { reservePort } from '../network.js'
+import { reservePort } from '../../support/ports.js'
 import { createTwoShards } from './fixture.js'
 
 t.setTimeout(600_000)

@@ -3,7 +3,7 @@
 import { createServer } from 'node:net'
 import t from 'tap'
 import { ClusterNode, needsEtcd, startCluster, until } from '../harness.js'
-import { reservePort } from '../network.js'
+import { reservePort } from '../../support/ports.js'
 
 const KEYS = ['a', 'b']
 

@@ -9,7 +9,7 @@ import { presenceKey } from '../../../src/cluster/records.js'
 import { NodeClient } from '../client.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
 import type { ClusterNode } from '../harness.js'
-import { reservePort } from '../network.js'
+import { reservePort } from '../../support/ports.js'
 import { add, idsOf, LONG, PATIENT, shows } from '../recovery/support.js'
 
 const HOST = '127.0.0.1'

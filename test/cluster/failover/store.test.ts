@@ -5,7 +5,8 @@ import { EtcdClient } from '../../../src/cluster/etcd/client.js'
 import { ClusterStore } from '../../../src/cluster/store.js'
 import type { StoreOptions } from '../../../src/cluster/store.js'
 import { needsEtcd, startEtcd, until } from '../harness.js'
-import { Network, reservePort } from '../network.js'
+import { reservePort } from '../../support/ports.js'
+import { Network } from '../network.js'
 
 t.test('bad options are refused without repeating secrets', async t => {
   for (const urls of ['', 'ftp://127.0.0.1', 'http://u:secret@127.0.0.1', 'http://127.0.0.1/v3', '127.0.0.1:1,']) {

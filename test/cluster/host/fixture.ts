@@ -11,7 +11,7 @@ import type { ClusterStatus } from '../../../src/cli/cluster/status.js'
 import { tempDir } from '../../support/temp-dir.js'
 import type { Teardown } from '../../support/temp-dir.js'
 import { runCli, until } from '../harness.js'
-import { reservePort } from '../network.js'
+import { reservePort } from '../../support/ports.js'
 
 const SHARDS_MAX = 3
 const STREAMS = Array.from({ length: 60 }, (_, i) => `stream:${i}`)

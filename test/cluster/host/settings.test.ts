@@ -14,7 +14,7 @@ import { Config } from '../../../src/config/config.js'
 import { MIB } from '../../../src/config/option.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { needsEtcd, runCli } from '../harness.js'
-import { reservePort } from '../network.js'
+import { reservePort } from '../../support/ports.js'
 import { toolOutput } from './fixture.js'
 
 const dir = join(tempDir(t), 'größe')

@@ -9,7 +9,7 @@ import { needs, startContainer } from '../../deploy/container.js'
 import { textOf } from '../../support/sources.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { needsEtcd, until } from '../harness.js'
-import { reservePort } from '../network.js'
+import { reservePort } from '../../support/ports.js'
 
 const UNIT = textOf('deploy/millrace-host.service')
 // Node has no Unix datagram sockets.

@@ -13,7 +13,7 @@ import { startInProcess } from '../../support/in-process.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { NodeClient } from '../client.js'
 import { needsEtcd, runCli, startEtcd, until } from '../harness.js'
-import { reservePort } from '../network.js'
+import { reservePort } from '../../support/ports.js'
 import { HIGH } from './support.js'
 
 const REMOVING = [

@@ -8,7 +8,7 @@ import { checkTool } from '../../../src/cli/admin/check.js'
 import { corruptStore } from '../checker/node-files.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
 import type { ClusterNode } from '../harness.js'
-import { reservePort } from '../network.js'
+import { reservePort } from '../../support/ports.js'
 import { add, idsOf, LONG, must, PATIENT, setTimeouts, shows, statusOf } from './support.js'
 
 t.test('a shard of three', { ...needsEtcd, ...LONG }, async t => {

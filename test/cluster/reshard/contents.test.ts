@@ -13,7 +13,7 @@ import { SEED, Seeded } from '../../support/seeded.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { NodeClient } from '../client.js'
 import { needsEtcd, runCli, startEtcd, until } from '../harness.js'
-import { reservePort } from '../network.js'
+import { reservePort } from '../../support/ports.js'
 import { keepEvidence, slotState } from './evidence.js'
 import type { SlotState } from './evidence.js'
 

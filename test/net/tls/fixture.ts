@@ -7,7 +7,7 @@ import { connect } from 'node:tls'
 import type { ConnectionOptions, TLSSocket } from 'node:tls'
 import type { ConfigValues } from '../../../src/config/config.js'
 import { startInProcess } from '../../support/in-process.js'
-import { freePort } from '../../support/redis-server.js'
+import { reservePort } from '../../support/ports.js'
 import { RespClient } from '../../support/resp-client.js'
 import { tempDir } from '../../support/temp-dir.js'
 import type { Teardown } from '../../support/temp-dir.js'
@@ -35,7 +35,7 @@ export async function startTlsServer(t: Teardown, more: Partial<ConfigValues> = 
     key: readFileSync(path(`${name}.key`)),
   })
   const files = { tlsCertFile: path('server.crt'), tlsKeyFile: path('server.key'), tlsCaCertFile: path('ca.crt') }
-  const running = await startInProcess(t, dir, { ...files, tlsPort: await freePort(), ...more })
+  const running = await startInProcess(t, dir, { ...files, tlsPort: await reservePort(), ...more })
   const options = { host: '127.0.0.1', port: running.port, ca: readFileSync(path('ca.crt')), ...identity('alice') }
   const open = (overrides: ConnectionOptions = {}) => {
     const client = new RespClient(connect({ ...options, ...overrides }))

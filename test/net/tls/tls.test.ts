@@ -7,7 +7,7 @@ import { Redis } from 'ioredis'
 import t from 'tap'
 import { runMailboxTool } from '../../../src/sdk/mailbox/mailbox-tool.js'
 import { runWorkerCommand } from '../../../src/sdk/worker/worker-command.js'
-import { freePort } from '../../support/redis-server.js'
+import { reservePort } from '../../support/ports.js'
 import { RespClient } from '../../support/resp-client.js'
 import { noise } from '../../support/seeded.js'
 import { startServer } from '../../support/start-server.js'
@@ -160,14 +160,14 @@ t.test('TLS', NEEDS_OPENSSL, async t => {
     for (const pair of invalid.split(/\s+/)) {
       t.match(await set('hz', 20, ...`tls-${pair}`.split('=')), /Unable to update TLS configuration/, pair)
     }
-    const taken = await freePort()
+    const taken = await reservePort()
     t.match(await set('port', taken, 'tls-port', taken, 'tls-auth-clients', 'no'), /Unable to listen/)
     t.same(server.config.match(['*']), before)
     t.same([server.tcpPort, await reply(), await reply(ANONYMOUS)], [port, PONG, 'refused'])
   })
 
   t.test('the port moves, and switching TLS off opens no plaintext port', async t => {
-    const other = await freePort()
+    const other = await reservePort()
     t.equal(await set('tls-port', other), OK)
     t.equal(await reply({ port: other }), PONG)
     t.equal(await set('tls-port', 0), OK)
@@ -239,7 +239,7 @@ t.test('TLS', NEEDS_OPENSSL, async t => {
 
   t.test('the built server takes a MIGRATE, and a new client can kill a busy script', async t => {
     const args = ['--tls-cert-file', files.tlsCertFile, '--tls-key-file', files.tlsKeyFile, '--lua-time-limit', '1']
-    args.push('--tls-ca-cert-file', files.tlsCaCertFile, '--tls-port', String(await freePort()))
+    args.push('--tls-ca-cert-file', files.tlsCaCertFile, '--tls-port', String(await reservePort()))
     const other = await startServer({ args })
     t.teardown(() => other.kill9().then(other.stop))
     const there = { port: other.port }
