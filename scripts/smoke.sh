@@ -30,7 +30,10 @@ step() {
   fi
 }
 
-step scripts/install.mjs && for test in test/{smoke,millrace,cli/inspector-signal,runtime/tuning}.test.ts; do
+tests=(test/{smoke,millrace,cli/inspector-signal,runtime/tuning}.test.ts)
+# These rely on limits and async hooks that differ between Node releases.
+tests+=(test/{base/allocation,native/memory-room,fault/out-of-memory,scripts/compile-tests}.test.ts)
+step scripts/install.mjs && for test in "${tests[@]}"; do
   TAP_TIMEOUT=300 step --import tsx "$test"
 done
 echo "$passed passed, $failed failed"

@@ -2,19 +2,23 @@
 // The original enters every promise in two tables and watches for its collection, which doubles the time of a test
 // that sends many commands.
 
-import { AsyncLocalStorage } from 'node:async_hooks'
+import { createHook, executionAsyncResource } from 'node:async_hooks'
 
-const current = new AsyncLocalStorage()
+// tap makes a domain in one scope of an AsyncResource and runs the test in a later scope. On Node 24, AsyncLocalStorage
+// forgets a store between those scopes, so the resource itself holds the domain.
+const DOMAIN = Symbol('domain')
+const current = () => executionAsyncResource()[DOMAIN]
+createHook({ init: (id, type, triggerId, resource) => void (resource[DOMAIN] = current()) }).enable()
 let root
 
 export class Domain {
-  parent = current.getStore()
+  parent = current()
   isDestroyed = false
 
   constructor(onerror) {
     this.onerror = onerror
     root ??= this
-    current.enterWith(this)
+    executionAsyncResource()[DOMAIN] = this
   }
 
   destroy() {
@@ -25,7 +29,7 @@ export class Domain {
 process.on('uncaughtException', (error, origin) => {
   // The test expects it.
   if (process.listenerCount('uncaughtException') > 1) return
-  let domain = current.getStore() ?? root
+  let domain = current() ?? root
   while (domain?.isDestroyed) domain = domain.parent
   if (domain === undefined) throw error
   domain.onerror(error, origin)

@@ -1,10 +1,11 @@
+import { constants } from 'node:buffer'
 import t from 'tap'
 import { allocate, isAllocationFailure } from '../../src/base/allocation.js'
 import { ReplyError, replyErrors } from '../../src/base/errors.js'
 
 t.test('memory that the system refuses is an answer for the client', async t => {
   t.equal(allocate(1000).length, 1000)
-  t.throws(() => allocate(0xffff_fff0 * 4), RangeError, 'a size that no buffer has is a defect of the caller')
+  t.throws(() => allocate(constants.MAX_LENGTH + 1), RangeError, 'a size that no buffer has is a defect of the caller')
   const real = Buffer.allocUnsafeSlow
   t.teardown(() => (Buffer.allocUnsafeSlow = real))
   Buffer.allocUnsafeSlow = () => {

@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
+import { dataLimit } from '../support/data-limit.js'
 import { encodeCommand, RespClient } from '../support/resp-client.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
@@ -20,7 +21,7 @@ t.test(
       const server = await startServer({
         dir,
         args: ['--memory-budget', '256mb'],
-        through: ['prlimit', `--data=${700 * MIB}`],
+        through: ['prlimit', dataLimit(650 * MIB)],
       })
       t.teardown(() => (t.passing() || t.comment(server.output()), server.kill9()))
       return { server, client: await RespClient.connect(server.port) }

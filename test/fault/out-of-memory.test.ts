@@ -3,23 +3,24 @@
 
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
+import { dataLimit } from '../support/data-limit.js'
 import { RespClient } from '../support/resp-client.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 
-// What the process has at rest (140 MB) and a value of 500 MB do not fit; what V8 itself wants while it refuses does.
-const DATA_BYTES = 600_000_000
+// An idle server (about 100 MB) and a value of 500 MB do not both fit, but V8 has room to refuse the value.
+const DATA_LIMIT = dataLimit(550_000_000)
 const NO_MEMORY = '-OOM the system gives no memory for this command\r\n'
 const MIB = Buffer.alloc(1 << 20, 'x')
 
 t.test('commands that get no memory are refused by it', { timeout: 120_000 }, async t => {
-  if (spawnSync('prlimit', [`--data=${DATA_BYTES}`, 'true']).status !== 0) {
+  if (spawnSync('prlimit', [DATA_LIMIT, 'true']).status !== 0) {
     return t.skip('prlimit cannot limit memory here: left out')
   }
   const dir = tempDir(t)
   // In pieces the zeros of a long string would take no memory.
   const args = ['--string-row-max-bytes', '1gb']
-  const server = await startServer({ dir, args, through: ['prlimit', `--data=${DATA_BYTES}`] })
+  const server = await startServer({ dir, args, through: ['prlimit', DATA_LIMIT] })
   t.teardown(() => server.kill9())
   const [client, other] = [await RespClient.connect(server.port), await RespClient.connect(server.port)]
   t.teardown(() => other.close())

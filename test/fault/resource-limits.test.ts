@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import t, { type Test } from 'tap'
 import { TEXT_BYTES_MAX } from '../../src/exec/request-size.js'
+import { dataLimit } from '../support/data-limit.js'
 import { startInProcess } from '../support/in-process.js'
 import { RespClient } from '../support/resp-client.js'
 import { startServer, type StartOptions } from '../support/start-server.js'
@@ -45,7 +46,7 @@ t.test('more connections than descriptors', async t => {
 })
 
 t.test('replies larger than memory', async t => {
-  const { client, connect, run } = await start(t, { through: ulimit('-d 600000') })
+  const { client, connect, run } = await start(t, { through: ['prlimit', dataLimit(565_000_000)] })
   await client.lines(['SADD s a', 'HSET h a 1', 'ZADD z 1 a', `SADD wide ${'x'.repeat(1500)}`])
   for (const command of ['SRANDMEMBER s', 'HRANDFIELD h', 'ZRANDMEMBER z']) {
     const line = `${command} -${2n ** 62n}`
@@ -63,7 +64,7 @@ t.test('replies larger than memory', async t => {
 })
 
 t.test('a stream that one XREADGROUP names many times counts its new entries once', async t => {
-  const { client, run } = await start(t, { through: ulimit('-d 600000') })
+  const { client, run } = await start(t, { through: ['prlimit', dataLimit(565_000_000)] })
   await client.text('XADD', 's', '1-0', 'f', 'x'.repeat(1_000_000))
   await run('XGROUP CREATE s g 0')
   const read = (id: string) => `XREADGROUP GROUP g c STREAMS ${'s '.repeat(2000)}${`${id} `.repeat(2000).trim()}`

@@ -1,17 +1,18 @@
-// Runs a script in a process that may have 600 MB of memory of its own, what Node and tsx take (some 150) included.
+// Runs a script in a process that may allocate 550 MB more than an idle Node. tsx takes about 100 MB of that.
 
 import { spawnSync } from 'node:child_process'
 import type { Test } from 'tap'
+import { dataLimit } from './data-limit.js'
 import { ROOT } from './sources.js'
 
-const DATA_BYTES = 600_000_000
+const DATA_BYTES = 550_000_000
 
 /**
  * What the script wrote. It imports by `load('src/…')`.
  * @returns undefined, with a comment, where the system cannot limit memory
  */
 export function outputOfLimited(t: Test, script: string): string | undefined {
-  const limit = `--data=${DATA_BYTES}`
+  const limit = dataLimit(DATA_BYTES)
   if (spawnSync('prlimit', [limit, 'true']).status !== 0) {
     t.skip('prlimit cannot limit memory here: left out')
     return undefined
