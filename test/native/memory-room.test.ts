@@ -10,6 +10,7 @@ t.test('a process near its limit is told before it reaches it', async t => {
   const output = outputOfLimited(
     t,
     `const { hasRoomFor } = await load('src/native/memory-room.ts')
+    limitMemory()
     const large = hasRoomFor(560_000_000)
     const held = []
     while (hasRoomFor(65536)) held.push(Buffer.allocUnsafeSlow(65536).fill(1))
@@ -18,5 +19,6 @@ t.test('a process near its limit is told before it reaches it', async t => {
   if (output === undefined) return
   const [large, chunks] = output.trim().split(' ')
   t.equal(large, 'false', 'what is asked for in one go counts')
-  t.ok(Number(chunks) > 1000 && Number(chunks) < (600_000_000 - 64 * 1024 * 1024) / 65536, `${chunks} chunks`)
+  // The headroom is 64 MiB. The bound allows for memory that a garbage collection frees after the limit is set.
+  t.ok(Number(chunks) > 1000 && Number(chunks) < (450_000_000 - 32 * 1024 * 1024) / 65536, `${chunks} chunks`)
 })

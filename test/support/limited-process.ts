@@ -1,25 +1,32 @@
-// Runs a script in a process that may allocate 550 MB more than an idle Node. tsx takes about 100 MB of that.
+// Runs a script in a process that limits its own memory. The limit starts after the imports, because what Node and tsx
+// map until then depends on the Node release and on tsx's cache.
 
 import { spawnSync } from 'node:child_process'
 import type { Test } from 'tap'
-import { dataLimit } from './data-limit.js'
 import { ROOT } from './sources.js'
 
-const DATA_BYTES = 550_000_000
+const ROOM_BYTES = 450_000_000
+const PRELUDE = String.raw`
+  import { execFileSync } from 'node:child_process'
+  import { readFileSync } from 'node:fs'
+  const load = path => import(${JSON.stringify(`${ROOT}/`)} + path)
+  const limitMemory = () => {
+    const usedBytes = /VmData:\s+(\d+)/.exec(readFileSync('/proc/self/status', 'latin1'))[1] * 1024
+    execFileSync('prlimit', ['--pid=' + process.pid, '--data=' + (usedBytes + ${ROOM_BYTES})])
+  }
+`
 
 /**
- * What the script wrote. It imports by `load('src/…')`.
+ * What the script wrote. The script imports by `load('src/…')`. After `limitMemory()` it can allocate 450 MB more.
  * @returns undefined, with a comment, where the system cannot limit memory
  */
 export function outputOfLimited(t: Test, script: string): string | undefined {
-  const limit = dataLimit(DATA_BYTES)
-  if (spawnSync('prlimit', [limit, 'true']).status !== 0) {
+  if (spawnSync('prlimit', [`--data=${ROOM_BYTES}`, 'true']).status !== 0) {
     t.skip('prlimit cannot limit memory here: left out')
     return undefined
   }
-  const text = `const load = path => import(${JSON.stringify(`${ROOT}/`)} + path)\n${script}`
-  const args = [limit, process.execPath, '--import', 'tsx', '--input-type=module', '-e', text]
-  const child = spawnSync('prlimit', args, { encoding: 'utf8', cwd: ROOT })
+  const args = ['--import', 'tsx', '--input-type=module', '-e', PRELUDE + script]
+  const child = spawnSync(process.execPath, args, { encoding: 'utf8', cwd: ROOT })
   t.equal(child.status, 0, child.stderr)
   return child.stdout
 }

@@ -162,6 +162,7 @@ t.test('a change that gets no memory changes nothing', async t => {
     t,
     `const { ChunkedString } = await load('src/types/string/chunked-string.ts')
     const { MemoryRows } = await load('test/support/memory-rows.ts')
+    limitMemory()
     const long = ChunkedString.zeros(new MemoryRows(), 300_000_000, 65536 - 64)
     const bytes = Buffer.alloc(255_000_000, 1)
     let reply = 'done'
