@@ -7,6 +7,7 @@ import type { ConnectionOptions, Job, WorkerOptions } from 'bullmq'
 import t from 'tap'
 import type { Test } from 'tap'
 import { startServer } from '../support/start-server.js'
+import { until } from '../support/until.js'
 
 // What a job waits for is up to BullMQ's own timers.
 t.setTimeout(120_000)
@@ -95,7 +96,9 @@ t.test('a job that fails is tried again, then kept as failed', async t => {
     if (job.name === 'never' || job.attemptsMade === 0) throw new Error('not this time')
   })
   await done
-  while ((await queue.getFailedCount()) === 0) continue
+  // The worker has its own connection, so its event can come after the queue has seen the failed job.
+  await until('three attempts have failed', () => failed.length >= 3)
+  t.equal(await queue.getFailedCount(), 1)
   t.equal(failed.length, 3)
   const [kept] = await queue.getFailed()
   t.equal(kept.name, 'never')
