@@ -31,7 +31,7 @@ step() {
 }
 
 tests=(test/{smoke,millrace,cli/inspector-signal,runtime/tuning}.test.ts)
-# These rely on limits and async hooks that differ between Node releases.
+# The next tests rely on limits and async hooks that differ between Node releases.
 tests+=(test/{base/allocation,native/memory-room,fault/out-of-memory,scripts/compile-tests}.test.ts)
 step scripts/install.mjs && for test in "${tests[@]}"; do
   TAP_TIMEOUT=300 step --import tsx "$test"
