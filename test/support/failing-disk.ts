@@ -17,7 +17,7 @@ export interface FailingDisk {
   breakDevice(): void
   /** From now on every operation on its files is an error. */
   breakFiles(): void
-  /** Makes it whole, with what had reached the device by then. Nobody may use it. */
+  /** Waits until no process uses the disk, and then makes it whole with what had reached the device. */
   mend(): void
 }
 
@@ -32,10 +32,15 @@ const MAKE = `
   sync -f "$1/disk" && sync -f "$1/outer"
   command -v perl > "$1/perl"
   echo mounted && exec sleep 600`
+// A killed server's scrub process keeps the store open for a moment, and the kernel frees a loop device a little later.
 const MEND = `
   set -e
-  umount "$1/disk" && umount "$1/outer"
-  mount -o loop "$1/outer.image" "$1/outer" && mount -o loop "$1/outer/image" "$1/disk"`
+  for place in "$1/disk" "$1/outer"; do
+    for attempt in $(seq 600); do umount "$place" 2>/dev/null && continue 2 || sleep 0.05; done
+    umount "$place"
+  done
+  mount -o loop "$1/outer.image" "$1/outer"
+  mount -o loop "$1/outer/image" "$1/disk"`
 
 /** Undefined, with the reason as a comment, where the system allows no such thing. */
 export async function failingDisk(t: Teardown & { comment(text: string): void }): Promise<FailingDisk | undefined> {
