@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url'
 import { setFlagsFromString } from 'node:v8'
 import { Script } from 'node:vm'
 import { rollup } from 'rollup'
+import { buildBundles, bundledChildren } from './build-bundles.mjs'
 import { buildCommonJs } from './build-commonjs.mjs'
 import { buildConsole } from './build-console.mjs'
 import { manifest } from './install/npm-packages.mjs'
@@ -42,6 +43,7 @@ for (const library of LIBRARIES) {
 writeFileSync(join(dist, 'main.js'), "import './cli/main.js'\n")
 await buildCommonJs(dist, ['index', ...LIBRARIES.map(library => `${library}/index`)])
 await buildConsole()
+await buildBundles(dist)
 
 /** Modules find the addon, the checkpoint's thread and package.json from where they lie themselves. */
 const ownPlaces = {
@@ -75,7 +77,7 @@ const program = await rollup({
   input: join(dist, 'cli/main.js'),
   external: id => (isAbsolute(id) ? APART.includes(id) : !id.startsWith('.')),
   treeshake: false,
-  plugins: [ownPlaces, plainMembers],
+  plugins: [ownPlaces, bundledChildren(dist), plainMembers],
 })
 // Node's global Buffer is a getter, which compiled code calls each time.
 const banner = "(function (require, programUrl) { 'use strict'; const { Buffer } = require('node:buffer');"

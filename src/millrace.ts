@@ -9,8 +9,9 @@ import { createRequire } from 'node:module'
 import { fileURLToPath } from 'node:url'
 import { Script } from 'node:vm'
 import * as errors from './base/errors.js'
-import * as tools from './cli/tools.js'
 
+/** The build makes this bundle from cli/tools.ts. */
+const tools: unknown = await import(new URL('bundles/tools.js', import.meta.url).href)
 /** Subcommands are loaded when they are asked for, and throw errors that the program must know by their classes. */
 const APART: Readonly<Record<string, unknown>> = { './base/errors.js': errors, './cli/tools.js': tools }
 

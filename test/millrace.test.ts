@@ -32,6 +32,20 @@ t.test('stack traces name source lines, inside the bundle and outside it', async
     /^\.\.\/src\/cli\/main\.ts: main\(\)/,
     /^\.\.\/src\/millrace\.ts: program\(/,
   ])
+  const inTool = tracedLines('cluster', '--help').filter(line => line.startsWith('../src/cli/cluster/'))
+  t.match(inTool, [/^\.\.\/src\/cli\/cluster\/cluster-tool\.ts: +output\.out\(/], "and in a tool's bundle")
+})
+
+t.test('the server starts each of its child processes from a bundle', async t => {
+  const started = [
+    ...readFileSync(`${cwd}/program.js`, 'utf8').matchAll(/'[./]*([\w/]*\/)?([\w-]+-main\.js)', new URL/g),
+  ]
+  t.same(started.map(([, folder, name]) => folder + name).sort(), [
+    'bundles/import-main.js',
+    'bundles/snapshot-main.js',
+    'bundles/walk-main.js',
+    'bundles/writer-main.js',
+  ])
 })
 
 t.test('dist/main.js runs the program from its modules', async t => {
