@@ -13,7 +13,14 @@ import { childrenOf, cpuSecondsOf, procField, rssAnonBytesOf, sampledWhile, unle
 import { millraceCommand, referenceProgram } from './programs.js'
 
 export type PeerName =
-  'redis' | 'valkey' | 'kvrocks' | 'rabbitmq' | 'nats' | 'millrace' | 'floor' | `${string}:${number}`
+  | 'redis'
+  | 'valkey'
+  | 'kvrocks'
+  | 'rabbitmq'
+  | 'nats'
+  | 'millrace'
+  | 'floor'
+  | `${string}:${number}`
 export type Fsync = 'always' | 'everysec' | 'no'
 
 const FLOOR_SOURCE = fileURLToPath(new URL('floor.cc', import.meta.url))

@@ -82,7 +82,10 @@ export type JobMessage =
   | { readonly id: number; readonly kind: 'cancel' }
 
 export type JobAnswer = { readonly id: number } & (
-  { readonly bytes: number } | { readonly result: object } | { readonly error: string } | { readonly invariant: string }
+  | { readonly bytes: number }
+  | { readonly result: object }
+  | { readonly error: string }
+  | { readonly invariant: string }
 )
 
 /** Reports the bytes done so far. @throws when the job was cancelled */

@@ -20,6 +20,7 @@ export interface ArchiveParts {
   }
   readonly replication: Pick<Replication, 'isReplica' | 'promotedAtMs' | 'info'>
   readonly clusterNode:
-    (Pick<LocalNode, 'role' | 'onChange'> & { readonly evidence: ShardEvidence | undefined }) | undefined
+    | (Pick<LocalNode, 'role' | 'onChange'> & { readonly evidence: ShardEvidence | undefined })
+    | undefined
   address(): string
 }

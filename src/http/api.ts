@@ -39,7 +39,15 @@ export interface SessionInfo {
 }
 
 export type ServerState =
-  'ready' | 'recovering' | 'syncing' | 'joining' | 'disk-full' | 'write-fault' | 'busy' | 'stopping' | 'down'
+  | 'ready'
+  | 'recovering'
+  | 'syncing'
+  | 'joining'
+  | 'disk-full'
+  | 'write-fault'
+  | 'busy'
+  | 'stopping'
+  | 'down'
 
 export interface Health {
   readonly state: ServerState

@@ -46,7 +46,8 @@ function parseEntries(a: Args): GroupEntries {
 /** The group's settings from the key's prefixes, even if the stream is not adopted yet or IDLETTL has deleted it. */
 function prefixPolicyOf(ctx: CommandContext, { key, group }: GroupEntries, stream?: StreamValue) {
   return ctx.db.prefixes?.profileOf(key, stream && letterOriginsOf(stream))?.groups.get(group) as
-    GroupPolicy | undefined
+    | GroupPolicy
+    | undefined
 }
 
 function preloadStatus({ stream, group }: FoundGroup, ids: readonly StreamId[]): void {

@@ -27,7 +27,8 @@ export interface ScriptCall<Name extends string = string> {
 
 /** What a call of a batch came to: exactly one of the two. Bulk strings of `reply` are Buffers. */
 export type ScriptOutcome =
-  { readonly reply: unknown; readonly error?: undefined } | { readonly error: Error; readonly reply?: undefined }
+  | { readonly reply: unknown; readonly error?: undefined }
+  | { readonly error: Error; readonly reply?: undefined }
 
 interface Source {
   readonly text: string

@@ -29,7 +29,8 @@ export interface ReaderOptions {
 
 /** One stream, or all streams under a prefix. */
 export type Source =
-  { readonly key: string; readonly prefix?: never } | { readonly prefix: string; readonly key?: never }
+  | { readonly key: string; readonly prefix?: never }
+  | { readonly prefix: string; readonly key?: never }
 
 export type SourceOptions = Omit<ReaderOptions, 'prefix'> & Source
 

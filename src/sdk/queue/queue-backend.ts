@@ -111,7 +111,8 @@ export interface FetchResult {
 
 /** `done` carries the new receipt of an extended lease; undefined: refused because of `found`. */
 export type SettleOutcome =
-  { readonly done: true; readonly receiptUs: number } | { readonly done: false; readonly found: FoundState }
+  | { readonly done: true; readonly receiptUs: number }
+  | { readonly done: false; readonly found: FoundState }
 
 export interface QueueCounts {
   readonly total: number

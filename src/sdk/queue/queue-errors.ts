@@ -2,7 +2,15 @@
 
 /** Why the storage could not do it. `gone`: the storage was destroyed; `other`: see the cause. */
 export type StorageFailureCode =
-  'unreachable' | 'misconf' | 'oom' | 'readonly' | 'loading' | 'busy' | 'denied' | 'gone' | 'other'
+  | 'unreachable'
+  | 'misconf'
+  | 'oom'
+  | 'readonly'
+  | 'loading'
+  | 'busy'
+  | 'denied'
+  | 'gone'
+  | 'other'
 
 /** The server is gone or refuses. Nothing is half done: every step is one script. */
 export class StorageFailure extends Error {
