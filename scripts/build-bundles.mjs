@@ -1,5 +1,5 @@
-// Writes dist/bundles: the command-line tools and the server's child processes, each as a few files. Node loads those
-// in half the time that hundreds of modules take.
+// Writes dist/bundles: the command-line tools and the server's child processes, each as a few files. Node loads a
+// bundle in about half the time that its separate modules take.
 
 import { readFileSync, rmSync } from 'node:fs'
 import { basename, dirname, isAbsolute, join, relative } from 'node:path'
@@ -15,7 +15,7 @@ const PROGRAM_NAME = /'(\.[^']*-main\.js)'(?=, import\.meta\.url)/g
 
 const relativePath = (from, to) => relative(dirname(from), to).replaceAll('\\', '/')
 
-/** A rollup plugin that makes modules start the bundle of a child process. It moves nothing to another line. */
+/** A rollup plugin that replaces each child process's path with the path of its bundle, and keeps line numbers. */
 export const bundledChildren = dist => ({
   name: 'bundled-children',
   transform(code, id) {
