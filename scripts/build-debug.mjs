@@ -1,5 +1,6 @@
 // npm run build:debug [-- test file …]: builds the addon with AddressSanitizer into native/build/Debug and runs tests
-// on it: those named, or all of test/native. Linux with g++ only. FUZZ_RUNS and LEAK_CALLS make the Lua tests longer.
+// on it: those named, or all of test/unit/native. Linux with g++ only. FUZZ_RUNS and LEAK_CALLS make the Lua tests
+// longer.
 
 import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'
@@ -28,9 +29,9 @@ const env = {
   MILLRACE_ADDON: 'Debug',
 }
 const named = process.argv.slice(2)
-const tests = readdirSync(join(root, 'test/native')).filter(name => name.endsWith('.test.ts'))
+const tests = readdirSync(join(root, 'test/unit/native')).filter(name => name.endsWith('.test.ts'))
 let failed = 0
-for (const test of named.length > 0 ? named : tests.map(name => `test/native/${name}`)) {
+for (const test of named.length > 0 ? named : tests.map(name => `test/unit/native/${name}`)) {
   const run = spawnSync(process.execPath, ['--import', 'tsx', test], {
     cwd: root,
     env,

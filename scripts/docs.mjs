@@ -1,4 +1,5 @@
-// npm run docs: writes the generated documents anew from the sources. test/tidy.test.ts fails while they are stale.
+// npm run docs: writes the generated documents anew from the sources. test/project/tidy.test.ts fails while they are
+// stale.
 
 import { writeFileSync } from 'node:fs'
 import { register } from 'tsx/esm/api'

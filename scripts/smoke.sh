@@ -30,9 +30,9 @@ step() {
   fi
 }
 
-tests=(test/{smoke,millrace,cli/inspector-signal,runtime/tuning}.test.ts)
+tests=(test/{server/{smoke,millrace,cli/inspector-signal},unit/runtime/tuning}.test.ts)
 # The next tests rely on limits and async hooks that differ between Node releases.
-tests+=(test/{base/allocation,native/memory-room,fault/out-of-memory,scripts/compile-tests}.test.ts)
+tests+=(test/{unit/{base/allocation,native/memory-room},fault/out-of-memory,project/scripts/compile-tests}.test.ts)
 step scripts/install.mjs && for test in "${tests[@]}"; do
   TAP_TIMEOUT=300 step --import tsx "$test"
 done

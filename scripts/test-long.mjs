@@ -105,14 +105,17 @@ const CONFORMANCE = [
 
 const { LONG_SEEDS = '20', LONG_FAILOVERS = '300' } = process.env
 const suiteFiles = process.env.LONG_SUITE_FILES?.split(',') ?? CONFORMANCE
-const suite = (...flags) => ['test/conformance/run.mjs', ...flags, ...suiteFiles]
+const suite = (...flags) => ['test/compatibility/conformance/run.mjs', ...flags, ...suiteFiles]
 /** Node's arguments for each part, and its variables if they are not the large counts. */
 const PARTS = new Map([
   ['tests', [['scripts/test.mjs', '--all']]],
   ['seeds', [['scripts/test.mjs', '--all', '--seeds', LONG_SEEDS], {}]],
   ['checker', [['--import', 'tsx', 'test/cluster/checker/run.ts', '--failovers', LONG_FAILOVERS]]],
-  ['image', [['scripts/test.mjs', 'test/deploy/built-image.test.ts'], { BUILD_IMAGE: '1', TEST_TIMEOUT_S: '7200' }]],
-  ['arm64', [['test/arm64/run.mjs'], {}]],
+  [
+    'image',
+    [['scripts/test.mjs', 'test/project/deploy/built-image.test.ts'], { BUILD_IMAGE: '1', TEST_TIMEOUT_S: '7200' }],
+  ],
+  ['arm64', [['test/project/arm64/run.mjs'], {}]],
   ['conformance', [suite()]],
   ['conformance-paged', [suite(), { PACKED_BOUND: '0' }]],
   ['conformance-mixed', [suite(), { PACKED_BOUND: String(SEED % 2000) }]],

@@ -96,7 +96,7 @@ async function run({ file, name, variables }, total) {
   // A test that starts this runner must not write over this run's record.
   delete env.TEST_RECORD
   // Reading these takes longer than all the rest of Node's startup, and only the installs leave the machine.
-  if (!file.startsWith('test/install/')) delete env.NODE_EXTRA_CA_CERTS
+  if (!file.startsWith('test/project/install/')) delete env.NODE_EXTRA_CA_CERTS
   const child = spawn(process.execPath, [ONE_HELPER_THREAD, ...argumentsFor(file)], {
     cwd: root,
     env,

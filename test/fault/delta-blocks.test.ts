@@ -7,9 +7,9 @@ import { checkTool } from '../../src/cli/admin/check.js'
 import { listsDeadRuns } from '../../src/storage/deltas/run-list.js'
 import { Table } from '../../src/storage/row.js'
 import type { Store } from '../../src/storage/store.js'
-import { damage, flip, remove } from '../cli/admin/damage.js'
-import { runTool } from '../cli/admin/tool-run.js'
-import { startNode, until } from '../replication/harness.js'
+import { damage, flip, remove } from '../server/cli/admin/damage.js'
+import { runTool } from '../server/cli/admin/tool-run.js'
+import { startNode, until } from '../server/replication/harness.js'
 import { tempDir } from '../support/temp-dir.js'
 
 type Node = Awaited<ReturnType<typeof startNode>>

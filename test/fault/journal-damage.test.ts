@@ -13,7 +13,7 @@ import { startInProcess } from '../support/in-process.js'
 import { RespClient } from '../support/resp-client.js'
 import { seeded } from '../support/seeded.js'
 import { startServer } from '../support/start-server.js'
-import { segmentsIn } from '../storage/wal/journal-fixture.js'
+import { segmentsIn } from '../unit/storage/wal/journal-fixture.js'
 import { tempDir } from '../support/temp-dir.js'
 
 const SAMPLES = Number(process.env.DAMAGE_SAMPLES ?? 40)

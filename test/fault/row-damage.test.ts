@@ -9,12 +9,12 @@ import type { Test } from 'tap'
 import { Environment } from '../../src/storage/lmdb/environment.js'
 import { Table } from '../../src/storage/row.js'
 import { TABLE_NAMES } from '../../src/storage/lmdb/table-name.js'
-import { damage, filledFolder, flip, remove } from '../cli/admin/damage.js'
+import { damage, filledFolder, flip, remove } from '../server/cli/admin/damage.js'
 import { startInProcess } from '../support/in-process.js'
 import type { RespClient } from '../support/resp-client.js'
 import { seeded } from '../support/seeded.js'
 import { tempDir } from '../support/temp-dir.js'
-import { until } from '../storage/wal/journal-fixture.js'
+import { until } from '../unit/storage/wal/journal-fixture.js'
 
 t.setTimeout(600_000)
 const SAMPLES = Number(process.env.DAMAGE_SAMPLES ?? 2)

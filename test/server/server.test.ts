@@ -7,7 +7,7 @@ import { startServer } from '../../src/index.js'
 import { segmentEnd } from '../../src/storage/wal/journal-segment.js'
 import { startInProcess } from '../support/in-process.js'
 import { RespClient } from '../support/resp-client.js'
-import { segmentsIn } from '../storage/wal/journal-fixture.js'
+import { segmentsIn } from '../unit/storage/wal/journal-fixture.js'
 import { tempDir } from '../support/temp-dir.js'
 
 t.test('commands of all families answer over TCP, also when they come in one piece', async t => {

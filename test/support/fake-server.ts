@@ -19,7 +19,7 @@ import { FakeContext } from './fake-context.js'
 import type { FakeArgument } from './fake-context.js'
 import { findRedisServer, startRedisServer } from './redis-server.js'
 import { RespClient } from './resp-client.js'
-import { commonWording } from '../differential/wording.js'
+import { commonWording } from '../compatibility/differential/wording.js'
 
 export type FakeSession = { -readonly [K in keyof Session]: Session[K] } & { readonly log: string[] }
 

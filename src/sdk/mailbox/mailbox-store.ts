@@ -1,4 +1,4 @@
-// The mailboxes themselves: what every backend offers. The contract is test/sdk/mailbox/contract.
+// The mailboxes themselves: what every backend offers. The contract is test/client/mailbox/contract.
 
 import type { RedisClient } from '../client/redis-client.js'
 import type { EventGroup, MailboxEvent } from './event-group.js'

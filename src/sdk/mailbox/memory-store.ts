@@ -1,5 +1,5 @@
 // Mailboxes in memory. The rules of retention and replay identity in their plainest form: the other
-// two stores answer the same (test/sdk/mailbox/contract).
+// two stores answer the same (test/client/mailbox/contract).
 
 import type { Clock } from '../../base/clock.js'
 import { checkedEvents, copyOfEvent, DAY_S, FUTURE_DAYS_MAX, SPAN_DAYS_MAX } from './event-group.js'

@@ -7,7 +7,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { EtcdClient } from '../../../src/cluster/etcd/client.js'
 import type { EtcdOptions } from '../../../src/cluster/etcd/gateway.js'
-import { makeCertificates, NEEDS_OPENSSL } from '../../net/tls/fixture.js'
+import { makeCertificates, NEEDS_OPENSSL } from '../../unit/net/tls/fixture.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { needsEtcd, startEtcd, until } from '../harness.js'
 

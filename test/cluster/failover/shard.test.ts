@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
-import { timedQueues } from '../../delivery/timed-queues.js'
+import { timedQueues } from '../../server/delivery/timed-queues.js'
 import { NodeClient } from '../client.js'
 import type { Argument } from '../client.js'
 import { needsEtcd, startCluster, until } from '../harness.js'

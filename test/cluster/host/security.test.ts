@@ -5,7 +5,7 @@ import { get } from 'node:https'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import t from 'tap'
-import { makeCertificates, NEEDS_OPENSSL } from '../../net/tls/fixture.js'
+import { makeCertificates, NEEDS_OPENSSL } from '../../unit/net/tls/fixture.js'
 import { needsEtcd, until } from '../harness.js'
 import { isRunning, TestHost } from './fixture.js'
 

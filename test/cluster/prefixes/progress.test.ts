@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import t from 'tap'
 import { hashSlot } from '../../../src/base/hash-slot.js'
-import { OVERDRAW } from '../../prefix/prefix-fixture.js'
+import { OVERDRAW } from '../../server/prefix/prefix-fixture.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
 import { LONG, must, PATIENT, shows } from '../recovery/support.js'
 import { entriesIn, fields, HIGH, LOW, read } from './support.js'

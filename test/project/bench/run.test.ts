@@ -1,0 +1,58 @@
+import { spawnSync } from 'node:child_process'
+import { existsSync, readdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import t from 'tap'
+import { runIsolated } from '../../../bench/harness/isolated.js'
+import { readRun } from '../../../bench/suite/results.js'
+import { tempDir } from '../../support/temp-dir.js'
+
+const bench = (...args: string[]) =>
+  spawnSync(process.execPath, ['--import', 'tsx', 'bench/run.ts', ...args], { encoding: 'utf8' })
+
+t.test('a failing peer does not end the run, and --resume repeats only its steps', async t => {
+  const out = tempDir(t)
+  const dir = join(out, 'data')
+  const args = [
+    ...'--peers valkey --valkey false --scale 0.0002 --only queue inboxes'.split(' '),
+    '--out',
+    out,
+    '--dir',
+    dir,
+  ]
+  const { status, stderr } = bench(...args)
+  t.equal(status, 0, stderr)
+  const { steps } = readRun(join(out, 'run.json'))
+  const failure = 'valkey exited with 1 at startup'
+  t.same(
+    steps.map(step => step.error ?? step.points[0].operations),
+    [40, failure, 120, failure],
+  )
+  t.ok(existsSync(join(out, 'workloads.svg')))
+  t.same(readdirSync(dir), [])
+
+  t.same(bench(...args, '--resume').stderr.match(/\w+: (Valkey|Millrace)/g), ['queue: Valkey', 'inboxes: Valkey'])
+  t.match(bench(...args, '--resume', '--scale', '1'), { status: 1, stderr: /has workloads at --scale 0.0002/ })
+  t.same(readRun(join(out, 'run.json')).steps[0], steps[0])
+})
+
+t.test('the options of the single-command benchmark select it', async t => {
+  t.match(bench('--dir', tempDir(t), '--row', 'queue'), { status: 1, stderr: /no row's name contains queue/ })
+})
+
+t.test('an alias names the benchmark that it runs, and passes on the options that it does not ignore', async t => {
+  const { status, stdout, stderr } = bench('half-load', '--seconds', '1', '--peers', 'none', '--list')
+  t.equal(status, 0, stderr)
+  t.match(stderr, /^Latency .* "npm run bench -- --only latency", which runs now\. It ignores --seconds\.$/m)
+  t.match(stdout, /latency/)
+  t.notMatch(stdout, /workloads/)
+  t.match(bench('--dir', tempDir(t), 'pending', '--rounds', '0'), { status: 1, stderr: /whole number above 0/ })
+})
+
+t.test('a step that hangs is ended and its directory removed', async t => {
+  const dir = tempDir(t)
+  const program = pathToFileURL(join(dir, 'hang.mjs'))
+  writeFileSync(program, 'setInterval(() => {}, 1000)')
+  await t.rejects(runIsolated(program, [], { dir, dirVariable: 'BENCH_DIR', timeoutSeconds: 0.1 }), /no result after/)
+  t.same(readdirSync(dir), ['hang.mjs'])
+})

@@ -1,0 +1,65 @@
+// Spread arguments go on the stack, so `f(...list)` throws for a list of about 120,000 items. The server and its tools
+// may spread only lists whose length no client controls. Use a loop, or pass the array (`ctx.effect` takes one).
+
+import t from 'tap'
+import ts from 'typescript'
+import { filesIn, textOf } from '../support/sources.js'
+import { parse } from '../support/syntax.js'
+
+/** By file: the first name in each spread expression that is known to be short. */
+const BOUNDED: Record<string, readonly string[]> = {
+  'archive/branches': ['notes', 'best', 'others'],
+  'archive/routes': ['running', 'furthestOfEach', 'replaced', 'isReplica'],
+  'archive/views': ['views'],
+  'base/cgroup-memory': ['values', 'names', 'unused'],
+  'base/process-limits': ['cgroups'],
+  'cli/admin/repair': ['lossesOf'],
+  'cli/admin/stream-load': ['progress', 'released', 'ids', 'rest'],
+  'cluster/failover/election': ['intact'],
+  'commands/keys/restore': ['replace'],
+  'commands/list/list-move-many': ['rangeAt', 'effect'],
+  'commands/mailbox/mailbox': ['state'],
+  'commands/mailbox/mailbox-append': ['numbers'],
+  'commands/server/info': ['PRINTERS'],
+  'commands/server/latency-graph': ['shown', 'columns'],
+  'commands/shared/help': ['sentences'],
+  'commands/stream/delivery/idle-consumers': ['starts'],
+  'commands/stream/group-config': ['pair'],
+  'commands/stream/stream-group': ['made', 'read'],
+  'commands/stream/stream-readgroup': ['claimed'],
+  'commands/stream/stream-schedule': ['waitArguments'],
+  'commands/stream/stream-write': ['exactTrimOptions'],
+  'commands/string/bit-values': ['bitsOf'],
+  'commands/zset/zset-move': ['effect'],
+  'exec/command-runner': ['event'],
+  'exec/staged-arguments': ['chunks'],
+  'http/backend/letter-routes': ['page'],
+  'resp/output-chunks': ['parts'],
+  'storage/btree/tree-snapshot': ['rowsOfPage'],
+  'storage/disk/disk-space': ['verdicts'],
+  'storage/disk/return-policy': ['samples'],
+  'storage/disk/space-policy': ['allowances'],
+  'storage/disk/space-return': ['now'],
+  'storage/lmdb/free-list': ['largeValuePlace'],
+  'storage/lmdb/page-file': ['largeValuePlace'],
+  'storage/watched-environment': ['range'],
+  'types/stream/policy/small-tree': ['inserted'],
+  'types/stream/prefix/prefix-space': ['chain'],
+  'types/stream/prefix/profile-content': ['chain'],
+}
+
+t.test('no list of unbounded length is spread into a call', async t => {
+  const unreviewed: string[] = []
+  for (const path of filesIn('src', ['.ts'])) {
+    if (path.startsWith('src/sdk/') || !textOf(path).includes('...')) continue
+    const bounded = BOUNDED[path.slice('src/'.length, -'.ts'.length)] ?? []
+    const visit = (node: ts.Node): void => {
+      if (ts.isSpreadElement(node) && ts.isCallOrNewExpression(node.parent)) {
+        if (!bounded.includes(/\w+/.exec(node.getText())![0])) unreviewed.push(`${path}: ${node.getText()}`)
+      }
+      ts.forEachChild(node, visit)
+    }
+    visit(parse(path))
+  }
+  t.same(unreviewed, [])
+})

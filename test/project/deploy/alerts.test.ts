@@ -1,0 +1,51 @@
+// The alerts for a server that is gone and for dead letters, evaluated by promtool.
+
+import { spawnSync } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import type { Test } from 'tap'
+import { ROOT } from '../../support/sources.js'
+import { tempDir } from '../../support/temp-dir.js'
+import { needs } from './container.js'
+
+function checkRules(t: Test, tests: readonly object[]): void {
+  const file = join(tempDir(t), 'test.yml')
+  writeFileSync(file, JSON.stringify({ rule_files: [join(ROOT, 'deploy/prometheus-alerts.yml')], tests }))
+  const { status, stdout, stderr } = spawnSync('promtool', ['test', 'rules', file], { encoding: 'utf8' })
+  t.equal(status, 0, 'promtool agrees', { stdout, stderr })
+  t.end()
+}
+
+t.test('a server that does not answer is an alert, and so is one that has left discovery', needs('promtool'), t => {
+  const scrapes = (values: string, alerts: string[]) => ({
+    interval: '1m',
+    input_series: [{ series: 'up{job="millrace",instance="a"}', values }],
+    promql_expr_test: [
+      {
+        expr: 'sum by (alertname) (ALERTS{alertstate="firing"})',
+        eval_time: '6m',
+        exp_samples: alerts.map(name => ({ labels: `{alertname="${name}"}`, value: 1 })),
+      },
+    ],
+  })
+  const tests = [scrapes('1x6', []), scrapes('1 0x5', ['MillraceDown']), scrapes('1 1 stale', ['MillraceAbsent'])]
+  checkRules(t, tests)
+})
+
+t.test('the dead letters of a prefix group are an alert without a series of any stream', needs('promtool'), t => {
+  const labels = { job: 'millrace', instance: 'a', db: '0', prefix: 'h:', group: 'g' }
+  const series = 'millrace_prefix_dead_letters_waiting{job="millrace",instance="a",db="0",prefix="h:",group="g"}'
+  const alert = {
+    exp_labels: { ...labels, severity: 'warning' },
+    exp_annotations: { summary: 'Group g of h: has 2 dead letters.' },
+  }
+  const tests = [
+    {
+      interval: '1m',
+      input_series: [{ series, values: '2x6' }],
+      alert_rule_test: [{ eval_time: '6m', alertname: 'MillraceDeadLetters', exp_alerts: [alert] }],
+    },
+  ]
+  checkRules(t, tests)
+})

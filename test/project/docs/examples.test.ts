@@ -1,0 +1,69 @@
+// Runs the examples of the README and the server manual as printed. test/project/examples runs the standalone programs.
+
+import { execFileSync } from 'node:child_process'
+import t from 'tap'
+import { blocksOf, runProgramOf } from '../../support/document-program.js'
+import { textOf } from '../../support/sources.js'
+import { startServer } from '../../support/start-server.js'
+import { tempDir } from '../../support/temp-dir.js'
+
+const server = await startServer()
+t.teardown(async () => void (await server.stop()))
+
+function redisCli(input: string): string {
+  return execFileSync('redis-cli', ['-h', '127.0.0.1', '-p', String(server.port), '--no-raw'], { input })
+    .toString()
+    .replace(/^\(\d+\.\d+s\)\n/gm, '') // redis-cli reports the duration of a slow command
+}
+
+t.test('the worker in the README does one job and gives up on the other, also on a second run', async t => {
+  const attempts = [1, 2, 3].map(attempt => `sending to bob, attempt ${attempt}`)
+  for (let run = 0; run < 2; run++) {
+    const { stdout } = await runProgramOf('README.md', [String(server.port)])
+    const lines = ['sending to ann@example.com, attempt 1', ...attempts, 'gave up on bob: no such address']
+    t.same(stdout.trim().split('\n'), lines)
+  }
+  t.match(redisCli('XRANGE emails:dead - +\n'), /"dead.error"\s+\d+\) "no such address"/)
+  t.equal(redisCli('XREDRIVE emails senders\n'), '(integer) 2\n')
+})
+
+t.test('the first queue retries its second job, and gets it back from the dead letters', async t => {
+  const blocks = blocksOf('docs/guides/first-queue.md', '').map(block => redisCli(block.replace(/ +#.*/g, '')))
+  const [, , pending, retry, redrive] = blocks
+  t.notMatch(blocks.join(''), '(error)')
+  t.match(pending, /"2-0"\s+2\) "w2"/)
+  t.match(retry, '"bob"')
+  t.match(redrive, /"mails:dead".*"bob".*\(integer\) 1\n.*"2-0".*\(integer\) 1\n$/s)
+})
+
+t.test('the fair delivery example runs', async t => {
+  t.notMatch(redisCli(`DEL jobs\n${blocksOf('docs/guides/fair-delivery.md', '')[0]}`), '(error)')
+  t.match(redisCli('XREADGROUP GROUP workers ann STREAMS jobs >\n'), '"acme"')
+})
+
+t.test('the examples on the delivery page run', async t => {
+  t.notMatch(redisCli(`DEL jobs\n${blocksOf('docs/guides/delivery.md', '')[0]}`), '(error)')
+  const outputOf = async (index: number) =>
+    (await runProgramOf('docs/guides/delivery-library.md', [String(server.port)], index)).stdout
+  t.same([await outputOf(0), await outputOf(1)], ['6\n', 'true 5\n'])
+})
+
+t.test('the server accepts every command on the streams page', async t => {
+  const [setup, ...examples] = blocksOf('docs/guides/streams.md', '').map(block => block.replace(/ +#.*/g, ''))
+  for (const example of examples) t.notMatch(redisCli(`DEL jobs\n${setup}${example}`), '(error)', example.split(' ')[0])
+})
+
+t.test('the producer on the streams page adds each entry once', async t => {
+  t.equal((await runProgramOf('docs/guides/streams.md', [String(server.port)])).stdout, '5000\n')
+})
+
+t.test('the embedded server keeps its data between runs', async t => {
+  const dir = tempDir(t)
+  t.equal((await runProgramOf('docs/guides/embedding.md', [dir])).stdout, '1\n')
+  t.equal((await runProgramOf('docs/guides/embedding.md', [dir])).stdout, '2\n')
+})
+
+t.test('the command definition on the architecture page is the real one', async t => {
+  const [definition] = blocksOf('docs/internals/architecture.md', 'ts')
+  t.ok(textOf('src/commands/stream/stream-read.ts').includes(definition))
+})

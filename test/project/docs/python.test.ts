@@ -1,0 +1,50 @@
+// Runs the worker and the commands of the Python guide as printed.
+
+import { execFileSync, spawnSync } from 'node:child_process'
+import { Redis } from 'ioredis'
+import t from 'tap'
+import { cancel, request } from '../../../src/sdk/delivery/index.js'
+import { blocksOf } from '../../support/document-program.js'
+import { startServer } from '../../support/start-server.js'
+import { tempDir } from '../../support/temp-dir.js'
+import { startProgram } from './running-program.js'
+
+const PAGE = 'docs/guides/python.md'
+// Debian's package is seen only by Debian's interpreter, which need not be the first on the PATH.
+const PYTHON = ['python3', '/usr/bin/python3'].find(name => spawnSync(name, ['-c', 'import redis']).status === 0)
+const skip = PYTHON === undefined && 'redis-py is not installed'
+
+t.test('the worker sends mails, buries a poison job, outlasts a crash and replies', { skip }, async t => {
+  const dir = tempDir(t)
+  let server = await startServer({ dir })
+  t.teardown(() => server.kill9())
+  const { port } = server
+  const cli = (input: string): string => execFileSync('redis-cli', ['-p', String(port)], { input }).toString()
+  const worker = startProgram(t, [PYTHON!, '-', String(port)], blocksOf(PAGE, 'python')[0])
+  const printed = (start: string): string[] => worker.lines().filter(line => line.startsWith(start))
+
+  cli(blocksOf(PAGE, '')[0])
+  await worker.until(() => printed('sent').length === 2 && printed('failed').length === 3)
+  t.same(printed('sent').sort(), ['sent to ann', 'sent to bob'])
+  await worker.until(() => cli('XLEN mails:dead\nXLEN mails\n') === '1\n0\n')
+  t.match(cli('XRANGE mails:dead - +\n'), /dead\.deliveries\n3\n.*dead\.error\nJSONDecodeError.*\{poison/s)
+
+  await server.kill9()
+  server = await startServer({ dir, port })
+  t.equal(cli('XREDRIVE mails senders\n'), '1\n')
+  await worker.until(() => printed('failed').length === 6)
+
+  const redis = new Redis(port, '127.0.0.1')
+  t.teardown(() => redis.disconnect())
+  const ask = (json: unknown) => request(redis, 'mails', 'senders', { json }, { timeoutMs: Infinity })
+  t.same(await ask({ to: 'cy' }), { sent: 'cy' })
+  await t.rejects(ask({}), { name: 'JobFailedError', message: "KeyError('to')" })
+  const id = (await redis.xadd('mails', '*', 'json', '{"to": "slow", "seconds": 3600}'))!
+  await worker.until(
+    () =>
+      /cmdstat_xextend/.test(cli('INFO commandstats\n')) && cli(`XSTATUS mails senders IDS 1 ${id}\n`) === 'running\n',
+  )
+  await cancel(redis, 'mails', 'senders', id)
+  await worker.until(() => printed('aborted slow').length === 1)
+  t.equal(await worker.stop(), 0)
+})

@@ -1,0 +1,50 @@
+import { cpSync, readFileSync, symlinkSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import t from 'tap'
+import { filesIn, textOf } from '../../support/sources.js'
+import { startServer } from '../../support/start-server.js'
+import { tempDir } from '../../support/temp-dir.js'
+import { checkLibraries, ROOT, run } from './project.js'
+
+const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
+
+t.test('the package installs on any system, from any registry, without a script', async t => {
+  const { os, cpu, scripts } = manifest
+  t.same([os, cpu, scripts.preinstall, scripts.install, scripts.postinstall].filter(Boolean), [])
+  t.notMatch(readFileSync(join(ROOT, 'package-lock.json'), 'utf8'), /"resolved": "(?!https:\/\/registry\.npmjs\.org\/)/)
+})
+
+t.test('the package holds the files that its pages link to', async t => {
+  // npm packs these two without being asked.
+  const packed = ['README.md', 'LICENSE', ...manifest.files]
+  const missing = [...packed.filter(path => path.endsWith('.md')), ...filesIn('docs', ['.md'])]
+    // The tests need a clone, and so does their page.
+    .filter(page => page !== 'docs/internals/testing.md')
+    .flatMap(page =>
+      Array.from(textOf(page).matchAll(/\]\(([\w./-]+)[)#]/g), ([, target]) => join(dirname(page), target)),
+    )
+    .filter(path => !packed.some(entry => path === entry || path.startsWith(`${entry}/`)))
+  t.same(missing, [])
+})
+
+t.test('every dependency is pinned to the version that is tested', async t => {
+  const { packages } = JSON.parse(readFileSync(join(ROOT, 'package-lock.json'), 'utf8'))
+  for (const [name, range] of Object.entries(manifest.dependencies)) {
+    t.equal(range, packages[`node_modules/${name}`].version, name)
+  }
+})
+
+t.test('the libraries work from ESM and CommonJS without the addon and lmdb', async t => {
+  const project = tempDir(t)
+  const modules = join(project, 'node_modules')
+  for (const name of ['dist', 'lua', 'package.json']) {
+    cpSync(join(ROOT, name), join(modules, 'millrace', name), { recursive: true })
+  }
+  for (const name of new Set(Object.keys(manifest.dependencies).map(name => name.split('/')[0]))) {
+    if (name !== 'lmdb') symlinkSync(join(ROOT, 'node_modules', name), join(modules, name))
+  }
+  const server = await startServer()
+  t.teardown(() => server.stop())
+  checkLibraries(t, project, process.execPath, String(server.port))
+  t.match(run(modules, [process.execPath, 'millrace/dist/millrace.js', 'worker', '--help']).stdout, /usage/i)
+})

@@ -1,0 +1,45 @@
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import t from 'tap'
+import { tempDir } from '../../support/temp-dir.js'
+
+const { isRandomized, slowFiles, testFiles, usesRedis8 } = await import(
+  new URL('../../../scripts/test-files.mjs', import.meta.url).href
+)
+
+// Put together here, or the runner would select this file too.
+const importing = (names: string, path: string) => `import { ${names} } from '${path}.js'\n`
+const FILES = {
+  'test/seeded.ts': '',
+  'test/random.ts': importing('Seeded,\n  seeded', './seeded'),
+  'test/reference.ts': importing('a', './pair') + ['process.env', 'REDIS8_SERVER'].join('.'),
+  'test/pair.ts': importing('b', './reference'),
+  'test/a/direct.test.ts': importing('SEED', '../seeded'),
+  'test/a/indirect.test.ts': importing('c', '../random') + importing('a', '../pair'),
+  'test/b/dynamic.test.ts': "await import('../reference.js')",
+  'test/b/constant.test.ts': importing('Seeded', '../seeded') + importing('d', '../../src/missing'),
+}
+
+t.test('files are selected by what they import, however indirectly', async t => {
+  const root = tempDir(t)
+  for (const [path, text] of Object.entries(FILES)) {
+    mkdirSync(dirname(join(root, path)), { recursive: true })
+    writeFileSync(join(root, path), text)
+  }
+  const those = (uses: (root: string, file: string) => boolean) =>
+    testFiles(root, 'test').filter((file: string) => uses(root, file))
+  t.same(testFiles(root, 'test/b'), ['test/b/constant.test.ts', 'test/b/dynamic.test.ts'])
+  t.same(those(isRandomized), ['test/a/direct.test.ts', 'test/a/indirect.test.ts'])
+  t.same(those(usesRedis8), ['test/a/indirect.test.ts', 'test/b/dynamic.test.ts'])
+})
+
+t.test('the list of slow files names test files, each once', async t => {
+  const root = fileURLToPath(new URL('../../..', import.meta.url))
+  const slow: string[] = slowFiles(root)
+  t.ok(slow.length > 0)
+  t.same(
+    slow.toSorted(),
+    testFiles(root, 'test').filter((file: string) => slow.includes(file)),
+  )
+})

@@ -1,0 +1,151 @@
+// Style as a test: sizes, ranks, cycles, banned calls, head comments, document titles, stale generated documents.
+
+import t from 'tap'
+import { commandsDocument } from '../../scripts/documents/commands.js'
+import { configurationDocument } from '../../scripts/documents/configuration.js'
+import { mailboxScriptDocument } from '../../scripts/documents/mailbox-script.js'
+import { filesIn, textOf } from '../support/sources.js'
+import { cyclesIn, importsOf, longFunctions, runtimeImportsOf } from '../support/syntax.js'
+
+const FUNCTION_LINES_MAX = 70
+const COLUMNS_MAX = 120
+
+const source = filesIn('src', ['.ts'])
+const consoleSource = filesIn('console', ['.ts', '.tsx'])
+const code = [
+  ...source,
+  ...consoleSource,
+  ...filesIn('test', ['.ts', '.mjs']),
+  ...filesIn('bench', ['.ts', '.mjs']),
+  ...filesIn('examples', ['.ts', '.mjs']),
+  ...filesIn('scripts', ['.ts', '.mjs']),
+  ...filesIn('native', ['.cc', '.h']),
+]
+const documents = ['README.md', 'CONTRIBUTING.md', 'CHANGELOG.md', ...filesIn('docs', ['.md'])]
+
+/** Lowest first. A layer imports only itself and those before it. */
+const LAYERS = `base config native runtime resp storage types keyspace rdb commands metrics memory exec scripting
+  recovery integrity replication cluster archive net http server index.ts sdk cli millrace.ts`.split(/\s+/)
+/** Layers that may import only some of those before them. */
+const ONLY: Record<string, readonly string[]> = {
+  storage: ['base', 'native', 'runtime'],
+  types: ['base', 'native', 'storage'],
+  keyspace: ['base', 'native', 'storage', 'types'],
+  commands: ['base', 'config', 'resp', 'types', 'keyspace', 'rdb'],
+  // The client libraries load without the addon.
+  sdk: ['base'],
+}
+
+function mayImport(path: string, file: string) {
+  const [, from, fromPart] = path.split('/')
+  const [, to, toPart] = file.split('/')
+  if (from === to && from === 'sdk') return toPart === fromPart || toPart === 'client'
+  const isPaging = (part: string) => part === 'btree' || part === 'pages'
+  if (from === to) return from !== 'storage' || isPaging(fromPart) || !isPaging(toPart)
+  return (ONLY[from] ?? LAYERS.slice(0, LAYERS.indexOf(from) + 1)).includes(to)
+}
+
+t.test('no line is wider than the limit', async t => {
+  for (const path of code) {
+    const lines = textOf(path).split('\n')
+    const wide = lines.findIndex(line => line.length > COLUMNS_MAX)
+    t.equal(wide, -1, `${path}:${wide + 1} fits ${COLUMNS_MAX} columns`)
+  }
+})
+
+t.test('no function is longer than the ceiling', async t => {
+  t.same(
+    [...source, ...consoleSource].flatMap(path => longFunctions(path, FUNCTION_LINES_MAX)),
+    [],
+  )
+})
+
+t.test('imports go down only', async t => {
+  for (const path of source) {
+    for (const file of importsOf(path).files) t.ok(mayImport(path, file), `${path} may import ${file}`)
+  }
+})
+
+t.test('no import cycle', async t => {
+  t.same(cyclesIn(source, runtimeImportsOf), [])
+})
+
+/** The classes of these directories own one another, and name each other's types. */
+const WITH_TYPE_CYCLES = /^src\/(native|storage|types\/stream|keyspace|exec|sdk\/mailbox)\//
+
+t.test('no cycle of type imports either, outside the directories that are known to have one', async t => {
+  const files = source.filter(path => !WITH_TYPE_CYCLES.test(path))
+  t.same(
+    cyclesIn(files, path => importsOf(path).files.filter(file => !WITH_TYPE_CYCLES.test(file))),
+    [],
+  )
+})
+
+t.test('every source file is imported by another or is an entry', async t => {
+  const entries = new Set(['src/millrace.ts', 'src/cli/main.ts', 'src/index.ts'])
+  const imported = new Set([...source, ...filesIn('test', ['.ts'])].flatMap(path => importsOf(path).files))
+  const byUrl = source.map(textOf).join('\n')
+  for (const path of source) {
+    const name = path.slice(path.lastIndexOf('/') + 1, -3)
+    t.ok(
+      entries.has(path) ||
+        imported.has(path) ||
+        byUrl.includes(`/${name}.js', import.meta.url`) ||
+        byUrl.includes(`./${name}.`),
+      `${path} is used`,
+    )
+  }
+})
+
+t.test('every source file opens with its job', async t => {
+  for (const path of source) t.match(textOf(path), /^(#!.*\n)?(\/\/|\/\*)/, path)
+})
+
+const BANNED: readonly { pattern: RegExp; why: string; allowed: RegExp }[] = [
+  { pattern: /\bDate\.now\(|\bnew Date\(\)/, why: 'time is handed in', allowed: /^src\/(base\/clock|cli\/main)\.ts$/ },
+  { pattern: /\bMath\.random\(/, why: 'randomness is handed in', allowed: /^src\/(base\/clock|cli\/main)\.ts$/ },
+  { pattern: /\bconsole\.|process\.stdout/, why: 'the log is handed in', allowed: /^src\/(cli\/main|base\/log)\.ts$/ },
+  { pattern: /\bexport default\b/, why: 'named exports only', allowed: /^$/ },
+  { pattern: /\bas any\b|: any\b|<any>/, why: 'a type says more', allowed: /^$/ },
+  { pattern: /@ts-ignore|@ts-nocheck|eslint-disable|oxlint-disable/, why: 'no silencing', allowed: /^$/ },
+  { pattern: /\bTODO\b|\bFIXME\b|\bXXX\b/, why: 'an issue says it', allowed: /^$/ },
+]
+
+t.test('nothing banned stands in the sources', async t => {
+  for (const path of source) {
+    const lines = textOf(path).split('\n')
+    for (const { pattern, why, allowed } of BANNED) {
+      const at = allowed.test(path) ? -1 : lines.findIndex(line => pattern.test(line))
+      t.equal(at, -1, `${path}:${at + 1} ${why}`)
+    }
+  }
+})
+
+t.test('no test is switched off', async t => {
+  for (const path of filesIn('test', ['.test.ts'])) {
+    t.notMatch(textOf(path), /\.(only|todo)\(|\b(skip|only|todo): *true/, path)
+  }
+})
+
+t.test('random tests follow the seed', async t => {
+  const unseeded = /Math\.random\(|from 'fast-check['/]|env\.SEED\b/
+  const sources = ['test/support/seeded.ts', 'test/support/fast-check.ts', 'test/project/tidy.test.ts']
+  t.same(
+    filesIn('test', ['.ts']).filter(path => !sources.includes(path) && unseeded.test(textOf(path))),
+    [],
+  )
+})
+
+t.test('each document has one title and no path of a machine', async t => {
+  for (const path of documents) {
+    const text = textOf(path).replace(/```[\s\S]*?```/g, '')
+    t.equal(text.split('\n').filter(line => line.startsWith('# ')).length, 1, `${path} has one title`)
+    t.notMatch(text, /\/work\/|\/root\/|\/home\//, path)
+  }
+})
+
+t.test('generated documents are what the sources say; npm run docs writes them anew', async t => {
+  t.equal(textOf('docs/reference/commands.md'), commandsDocument())
+  t.equal(textOf('docs/reference/configuration.md'), configurationDocument())
+  t.equal(textOf('docs/reference/materialize_batch.lua'), mailboxScriptDocument())
+})

@@ -1,0 +1,49 @@
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import t from 'tap'
+import type { Test } from 'tap'
+import { RespClient } from '../../support/resp-client.js'
+import { startServer } from '../../support/start-server.js'
+import { tempDir } from '../../support/temp-dir.js'
+
+const ADDON = fileURLToPath(new URL('../../../native/build/Release/millrace.node', import.meta.url))
+const SPY = `
+  const thread = require('node:worker_threads').isMainThread ? 'main' : 'worker'
+  const spy = (owner, name) => {
+    const original = owner[name]
+    owner[name] = (...args) => {
+      require('node:fs').appendFileSync(__dirname + '/calls', thread + ' ' + name + '\\n')
+      return original(...args)
+    }
+  }
+  const threads = require('node:worker_threads')
+  threads.Worker = class extends threads.Worker {
+    constructor(file, options) { super(file, { ...options, execArgv: ['--require', __filename] }) }
+  }
+  spy(require('node:v8'), 'setFlagsFromString')
+  for (const name of ['trimHeapEnds', 'lowerThreadPriority']) spy(require(${JSON.stringify(ADDON)}), name)`
+
+/** The kinds of tuning call that a server makes on the way through a script and a checkpoint. */
+async function tuningCalls(t: Test, args: string[]) {
+  const dir = tempDir(t)
+  writeFileSync(join(dir, 'spy.cjs'), SPY)
+  writeFileSync(join(dir, 'calls'), '')
+  const server = await startServer({ args, through: [process.execPath, '--require', join(dir, 'spy.cjs')] })
+  t.teardown(() => server.stop())
+  const client = await RespClient.connect(server.port)
+  t.equal(await client.text('EVAL', "return redis.call('SET', 'k', 'v')", '0'), '+OK\r\n')
+  t.equal(await client.text('SAVE'), '+OK\r\n')
+  client.close()
+  await server.stop()
+  return [...new Set(readFileSync(join(dir, 'calls'), 'utf8').match(/.+/g))].sort()
+}
+
+t.test('the allocator and threads are tuned by default, and no V8 flag is set', async t => {
+  const calls = await tuningCalls(t, [])
+  t.same(calls, ['main lowerThreadPriority', 'main trimHeapEnds', 'worker lowerThreadPriority'])
+})
+
+t.test('runtime-tuning no turns that off in every thread; the older directives are accepted', async t => {
+  t.same(await tuningCalls(t, ['--runtime-tuning', 'no', '--heap-side-by-side', 'yes', '--huge-pages', 'yes']), [])
+})
