@@ -57,7 +57,6 @@
         "src/storage/journal_binding.cc",
         "src/storage/journal_verify.cc",
         "src/storage/journal_write.cc",
-        "src/storage/lmdb_error_bound.cc",
         "src/storage/lmdb_page_binding.cc",
         "src/storage/lz4_decode.cc",
         "src/storage/page_items.cc",

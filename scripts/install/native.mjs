@@ -6,9 +6,8 @@ import { copyFileSync, cpSync, existsSync, mkdirSync, readFileSync, rmSync, writ
 import { createRequire } from 'node:module'
 import { availableParallelism } from 'node:os'
 import { dirname, join } from 'node:path'
-import { PAGE_HEADERS } from './lmdb-page-patches.mjs'
-import { patchLmdb } from './lmdb-patches.mjs'
 import { manifest, packageDirectory } from './npm-packages.mjs'
+import { PATCH_INPUTS, patchLmdb } from './patch-lmdb.mjs'
 import { Stamp } from './stamp.mjs'
 import { InstallError, root, runStep } from './steps.mjs'
 import { luaJitHeaders } from './system-packages.mjs'
@@ -18,10 +17,8 @@ export const LUAJIT = 'libluajit-5.1.so.2'
 /** src/storage/lmdb/binding.ts loads it from here. */
 const LMDB = join(root, 'native/build/lmdb')
 export const ADDON_INPUTS = ['native/binding.gyp', 'native/src', 'scripts/install/native.mjs']
-export const LMDB_INPUTS = [
-  ...['native', 'lmdb-patches', 'lmdb-page-patches'].map(name => `scripts/install/${name}.mjs`),
-  ...PAGE_HEADERS,
-]
+export const LMDB_INPUTS = ['scripts/install/native.mjs', ...PATCH_INPUTS]
+export const LMDB_TOOLS = ['node-gyp', 'diff']
 /** A newer compiler's warnings must not fail an installation. */
 export const WARNINGS = process.env.MILLRACE_WERROR ? {} : { CXXFLAGS: '-Wno-error' }
 
@@ -80,7 +77,7 @@ export async function buildLmdb(title, directory, variables = {}) {
   }
   cpSync(addonApi, join(directory, 'node_modules/node-addon-api'), { recursive: true })
   try {
-    patchLmdb(directory)
+    await patchLmdb(directory)
     await nodeGyp(title, directory, { ...variables, ENABLE_V8_FUNCTIONS: 'false', LDFLAGS: '-Wl,-z,nodelete' })
   } finally {
     for (const name of ['src', 'dependencies', 'node_modules']) rmSync(join(directory, name), { recursive: true })
@@ -95,7 +92,7 @@ export async function buildLmdb(title, directory, variables = {}) {
 
 /** lmdb's prebuilt binary neither seals pages nor verifies them (docs/internals/durability.md). */
 export const lmdbTarget = {
-  tools: ['node-gyp'],
+  tools: LMDB_TOOLS,
   stamp: () => new Stamp(join(LMDB, 'build/Release/lmdb.node'), LMDB_INPUTS, manifest.dependencies.lmdb),
   build: () => buildLmdb('compiling LMDB', LMDB),
 }

@@ -5,7 +5,7 @@ import { execFileSync } from 'node:child_process'
 import { copyFileSync, cpSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { availableParallelism, tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { ADDON_INPUTS, buildLmdb, LMDB_INPUTS, LUAJIT, nodeGyp, WARNINGS } from '../install/native.mjs'
+import { ADDON_INPUTS, buildLmdb, LMDB_INPUTS, LMDB_TOOLS, LUAJIT, nodeGyp, WARNINGS } from '../install/native.mjs'
 import { manifest, withBuildTools } from '../install/npm-packages.mjs'
 import { Stamp } from '../install/stamp.mjs'
 import { buildTarget, InstallError, root, runStep } from '../install/steps.mjs'
@@ -74,7 +74,7 @@ export async function buildArm64() {
   }
   await requirePackages({ ...TOOLCHAIN, ...ARM64_TOOLCHAIN }, 'to compile for arm64')
   const targets = [luaJitTarget, addonTarget, lmdbTarget].filter(target => !target.stamp().isCurrent)
-  await withBuildTools(targets.length > 0 ? ['node-gyp'] : [], async () => {
+  await withBuildTools(targets.length > 0 ? ['node-gyp', ...LMDB_TOOLS] : [], async () => {
     for (const target of targets) await buildTarget(target)
   })
 }

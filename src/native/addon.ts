@@ -60,7 +60,6 @@ export interface Addon
   allocatorUsage(): { usedBytes: number; freeBytes: number }
   trimHeapSome(bytesMax: number, usMax: number): number
   trimHeapEnds(freeBytesMax: number, mappedBytesMin: number): number
-  boundLmdbErrors(): number
   lockFile(fd: number): number
   exchange(host: Buffer, port: number, timeoutMs: number, request: Buffer, lines: number): Buffer
 }

@@ -158,7 +158,6 @@ t.test('a replaced file keeps its mode and the link to it', async t => {
 /** Fails a write at the file size limit, and prints the length of lmdb's description. */
 const FAILING_WRITE = `
   const db = require('lmdb').open({ path: process.argv[1], encoding: 'binary', overlappingSync: false })
-  require('./native/build/Release/millrace.node').boundLmdbErrors()
   db.putSync('first', Buffer.alloc(2e6))
   const { size } = fs.statSync(process.argv[1] + '/data.mdb')
   child_process.execFileSync('prlimit', ['--pid', String(process.pid), '--fsize=' + size])

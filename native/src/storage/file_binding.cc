@@ -6,7 +6,6 @@
 #include "storage/bus_error.h"
 #include "storage/file_lock.h"
 #include "storage/file_system.h"
-#include "storage/lmdb_error_bound.h"
 
 namespace millrace {
 namespace {
@@ -98,7 +97,7 @@ bool ExportFiles(napi_env env, napi_value exports) {
                  {"installBusErrorHandler", InstallHandler}, {"guardMapped", Guard},
                  {"unguardMapped", Run<UnguardMapped>}, {"readFaults", Count<ReadFaults>},
                  {"restorePages", Count<RestorePages>}, {"makeBusErrorFatal", Run<MakeBusErrorFatal>},
-                 {"boundLmdbErrors", Count<BoundLmdbErrors>}, {"punchHole", Punch}, {"seekData", Seek}});
+                 {"punchHole", Punch}, {"seekData", Seek}});
 }
 
 }  // namespace millrace

@@ -1,8 +1,10 @@
-// Hooks that the project's build of LMDB calls to seal each page before a write, and to verify each page before use.
-// scripts/install/lmdb-patches.mjs includes this file in mdb.c, after LMDB's own types.
+// Hooks that the project's build of LMDB calls to identify its process, to seal pages and to verify them.
+// A patch in scripts/install/lmdb-patches includes this file in mdb.c, after LMDB's own types.
 //
 // A call that reaches a corrupt page returns MDB_CORRUPTED. The transaction stays usable if the call changed nothing.
 #pragma once
+
+#include <sys/random.h>
 
 #include "lmdb_page.h"
 
@@ -10,6 +12,29 @@ _Static_assert(PAGEHDRSZ == kPageHeaderBytes && offsetof(MDB_page, mp_pad) == kP
 _Static_assert(PAGEHDRSZ + offsetof(MDB_meta, mm_dbs[MAIN_DBI].md_pad) == kMetaSealAt &&
                    PAGEHDRSZ + offsetof(MDB_meta, mm_txnid) + sizeof(txnid_t) == kMetaTreesEnd,
                "the layout of a meta page");
+
+// --- The reader table
+
+static pid_t millrace_chosen_id;
+
+static void millrace_choose_id(void) {
+  uint32_t bits = 0;
+  if (getrandom(&bits, sizeof(bits), GRND_NONBLOCK) != sizeof(bits)) {
+    struct timespec now = {0};
+    clock_gettime(CLOCK_REALTIME, &now);
+    bits = (uint32_t)now.tv_nsec;
+  }
+  // The ID lies above every real PID, which other builds of LMDB use.
+  const uint32_t first = 1u << 30;
+  millrace_chosen_id = (pid_t)(first + bits % first);
+}
+
+// Takes the place of getpid(). All threads of a process get the same random number.
+static pid_t millrace_reader_id(void) {
+  static pthread_once_t once = PTHREAD_ONCE_INIT;
+  pthread_once(&once, millrace_choose_id);
+  return millrace_chosen_id;
+}
 
 // --- Writing
 

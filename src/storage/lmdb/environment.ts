@@ -7,7 +7,6 @@ import type { Database, RootDatabase, Transaction } from 'lmdb'
 import { assert } from '../../base/assert.js'
 import { FILE_MODE } from '../../base/durable-file.js'
 import { CorruptionError, StoreError, UsageError } from '../../base/errors.js'
-import { addon } from '../../native/addon.js'
 import { guardMapped, restorePages, unguardMapped } from '../../native/bus-error.js'
 import { lmdb } from './binding.js'
 import { BorrowedRows } from './borrowed-rows.js'
@@ -105,7 +104,6 @@ export class Environment {
     this.dir = dir
     const { open } = lmdb()
     if (use !== 'write') {
-      addon.boundLmdbErrors()
       const fitting = prepareStoreFiles(dir, use === 'both')
       mapBytes ??= fitting
     }
