@@ -1,17 +1,19 @@
 #!/usr/bin/env bash
 # bash scripts/build-release.sh COMMIT DIRECTORY
-# Builds an earlier release quickly, for the rolling upgrade test: the addon without optimization, and TypeScript
-# without a check or a bundle. Its program is DIRECTORY/dist/cli/main.js. It uses this checkout's packages and LMDB.
+# Builds a release from 1.0.0 on for the upgrade tests, with the packages of its own lock file and its own patches to
+# LMDB. The program is DIRECTORY/dist/cli/main.js. To save time, nothing is optimized, type-checked or bundled.
 set -euo pipefail
 [[ $# == 2 ]] || { echo "usage: bash scripts/build-release.sh COMMIT DIRECTORY" >&2; exit 2; }
 root=$(realpath "$(dirname "$0")/..")
 mkdir -p "$2" && cd "$2"
-git -C "$root" archive "$1" package.json tsconfig.json lua native src | tar x
-ln -s "$root/node_modules" .
+git -C "$root" archive "$1" package.json package-lock.json tsconfig.json lua native scripts/install src | tar x
+npm ci --omit=dev --ignore-scripts --prefer-offline --no-audit --no-fund
 
-# Without local headers node-gyp downloads them.
-prefix=$(node -p 'path.join(process.execPath, "../..")')
-[[ ! -e $prefix/include/node/node_api.h ]] || export npm_config_nodedir=$prefix
-CXXFLAGS='-O0 -fno-lto -w' node_modules/.bin/node-gyp configure build --directory=native --jobs=max
-ln -s "$root/native/build/lmdb" native/build
-node_modules/.bin/esbuild 'src/**/*.ts' --outbase=src --outdir=dist --format=esm --target=node20 --log-level=warning
+CFLAGS='-O0 -fno-lto -w' CXXFLAGS='-O0 -fno-lto -w' node --input-type=module --eval "
+  import { addonTarget, lmdbTarget } from './scripts/install/native.mjs'
+  import { withBuildTools } from './scripts/install/npm-packages.mjs'
+  await withBuildTools([...addonTarget.tools, ...lmdbTarget.tools], async () => {
+    await addonTarget.build()
+    await lmdbTarget.build()
+  })"
+"$root/node_modules/.bin/esbuild" 'src/**/*.ts' --outbase=src --outdir=dist --format=esm --target=node20 --log-level=warning
