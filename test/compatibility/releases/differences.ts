@@ -1,0 +1,103 @@
+// Every known difference between this build and a release's use of the package, with its reason. The check fails on a
+// difference that is not listed here, and on a name that no longer differs.
+
+import type { Difference } from './verdict.js'
+
+const types = (entry: string, ...probes: string[]): string[] => probes.map(probe => `types > ${entry} > ${probe}`)
+
+/** These are defects, which break programs that a release accepted. */
+const KNOWN_BREAKS: readonly Difference[] = [
+  {
+    releases: ['1.1.0'],
+    names: types('millrace/delivery', 'Worker.start > wrapped handler', 'PrefixWorker.start > wrapped handler'),
+    reason: 'The generic overloads of start give no parameter types to a handler inside a generic wrapper.',
+  },
+  {
+    releases: ['1.1.0'],
+    names: types('millrace/delivery', 'Worker.start > overridden', 'PrefixWorker.start > overridden'),
+    reason: 'An override of start that takes WorkerOptions does not fit the overload for batches.',
+  },
+  {
+    releases: ['1.1.0'],
+    names: types(
+      'millrace/delivery',
+      'add > Parameters[2]',
+      'PartitionedProducer.add > Parameters[1]',
+      'schedule > Parameters[3]',
+      'setSchedule > Parameters[4]',
+    ),
+    reason: 'The fields have a type parameter, so Parameters yields object instead of Fields.',
+  },
+]
+
+const DELIBERATE: readonly Difference[] = [
+  {
+    releases: ['1.1.0'],
+    names: types('millrace', 'ConfigValues > type implemented'),
+    reason: 'Each new directive adds a member. Programs pass EmbeddedOptions, whose members are optional.',
+  },
+  {
+    releases: ['1.1.0'],
+    names: types('millrace/delivery', 'WorkerEvents > type implemented', 'PrefixWorkerEvents > type implemented'),
+    reason: "Each new event, such as 'dead', adds a member. The type only maps the names of events to their values.",
+  },
+  {
+    releases: ['1.1.0'],
+    names: types('millrace/mailbox', 'MailboxKeys > type implemented'),
+    reason: 'The class has the further method dispatchPeriods, which its instances and subclasses inherit.',
+  },
+  {
+    releases: ['1.1.0'],
+    names: [
+      ...['CorruptWatermark', 'UnknownFormat', 'DaySpan'].flatMap(error =>
+        types('millrace/mailbox', `${error} > type read`, `${error} > type implemented`, `${error}.next > read`),
+      ),
+      ...types('millrace/mailbox', 'LogLost > type read', 'LogLost.next > read'),
+    ],
+    reason: "An error's `next` is advice for people, and its wording is its type. Programs compare the error's `code`.",
+  },
+  {
+    releases: ['1.1.0'],
+    names: types(
+      'millrace/queue',
+      'MemoryBackend > type read',
+      'MemoryBackend.store > read',
+      'MemoryBackend.store > called',
+      'MemoryBackend.store > ReturnType',
+    ),
+    reason:
+      "The result has QueueBackend's type, which lacks the echo of the argument `sequence`. The value still has it. " +
+      'Declaring it would break an override that was written for 1.2.0.',
+  },
+  {
+    releases: ['1.1.0'],
+    names: ['test/sdk/mailbox/millrace-store.test.ts > a pull is one command, and a batch of records one append'],
+    reason: 'The case counts commands. The library sends one MBMATERIALIZE instead of a script that calls MBAPPEND.',
+  },
+]
+
+const OMITTED: readonly Difference[] = [
+  {
+    releases: ['1.1.0', '1.2.0'],
+    names: ['test/sdk/queue/chaos.test.ts', 'test/sdk/worker/chaos.test.ts'],
+    reason: "These costly tests check recovery from kills, which the checkout's own copies of them cover.",
+    omit: true,
+  },
+  {
+    releases: ['1.1.0', '1.2.0'],
+    names: [
+      'test/sdk/mailbox/watermark-blob.test.ts',
+      'test/docs/examples.test.ts > the command definition on the architecture page is the real one',
+    ],
+    reason: "These cases would check only the release's own source.",
+    omit: true,
+  },
+  {
+    releases: ['1.1.0', '1.2.0'],
+    names: ['test/sdk/mailbox/convert-watermarks.test.ts > as a program'],
+    reason: 'The case reads the data of the case before it, which needs a private name.',
+    omit: true,
+  },
+]
+
+export const DIFFERENCES = [...KNOWN_BREAKS, ...DELIBERATE, ...OMITTED]
