@@ -1,4 +1,4 @@
-// npm run test:releases [-- [--release VERSION] [--verbose] [types | path in the release] …]
+// npm run test:releases [-- [--release VERSION] [--verbose] [types | path under the release's test/] …]
 // Holds the build in dist/ against each release's own use of the package. See docs/internals/releases.md.
 
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs'
@@ -21,9 +21,10 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: { release: { type: 'string' }, verbose: { type: 'boolean' } },
 })
+const selection = positionals.map(at => (at === 'types' ? at : at.replace(/^(test\/)?/, 'test/')))
 const checked = RELEASES.filter(({ libraryTests }) => libraryTests !== undefined)
 const releases = checked.filter(({ version }) => version === (values.release ?? version))
-const isSelected = (name: string): boolean => positionals.length === 0 || positionals.some(at => name.startsWith(at))
+const isSelected = (name: string): boolean => selection.length === 0 || selection.some(at => name.startsWith(at))
 const listedFor = (version: string): string[] => namesFor(DIFFERENCES, version).filter(isSelected)
 const indented = (text: string): string => text.replace(/^/gm, '    ')
 
@@ -35,7 +36,7 @@ for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exi
 const found = new Map(releases.map(({ version }) => [version, [] as string[]]))
 /** The tests by fingerprint, each with the releases that share it. */
 const runs = new Map<string, { test: OldTest; directory: string; versions: string[] }>()
-const unmatched = new Set(positionals.filter(at => at !== 'types'))
+const unmatched = new Set(selection.filter(at => at !== 'types'))
 const notes: string[] = []
 let passed = 0
 
@@ -99,7 +100,7 @@ async function runTests(): Promise<void> {
 }
 
 if (isSelected('types')) releases.forEach(compareTypes)
-if (positionals.join() !== 'types') for (const release of releases.toReversed()) await planTests(release)
+if (selection.join() !== 'types') for (const release of releases.toReversed()) await planTests(release)
 await runTests()
 
 const problems = Array.from(unmatched, at => `no test that uses only public names begins with ${at}`)
