@@ -49,7 +49,8 @@ export async function compileTests(root, folder) {
   const inSrc = sources.map(path => relative(root, path)).filter(path => /^src\/.*(?<!\.d)\.ts$/.test(path))
   const modules = inSrc.filter(path => !MAINS.includes(path) && !programs.has(moduleOf(path))).map(moduleOf)
   await bundleSources(modules, folder)
-  await bundleTap(root, join(folder, 'node_modules/tap'))
+  await bundleTap(root, join(folder, 'node_modules/original-tap'))
+  redirectTap(join(folder, 'node_modules/tap'))
   stamp.write()
   return moduleOf
 }
@@ -68,11 +69,21 @@ async function bundlePrograms(entryPoints, folder) {
   await build({ entryPoints, bundle: true, platform: 'node', format: 'esm', packages: 'external', ...inPlace })
 }
 
+/**
+ * Does for compiled modules what `paths` in tsconfig.json does under tsx.
+ * @param {string} folder
+ */
+function redirectTap(folder) {
+  mkdirSync(folder, { recursive: true })
+  writeFileSync(join(folder, 'index.js'), "export { default } from '../../test/support/tap.js'\n")
+  writeFileSync(join(folder, 'package.json'), JSON.stringify({ type: 'module', exports: './index.js' }))
+}
+
 /** Every test process loads tap. Only its default export is kept. */
 export async function bundleTap(root, folder) {
   mkdirSync(folder, { recursive: true })
   const loader = await bundleWithBytecode(join(folder, 'tap'), {
-    stdin: { contents: "import t from 'tap'; module.exports = t", resolveDir: root },
+    stdin: { contents: "import t from 'original-tap'; module.exports = t", resolveDir: root },
     alias: {
       'async-hook-domain': join(root, 'scripts/tap-domain.mjs'),
       tcompare: join(root, 'scripts/tap-compare.mjs'),

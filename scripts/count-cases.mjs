@@ -1,6 +1,11 @@
 // Counts the test cases in a TAP stream. A case is a `t.test` without subtests, however many assertions it makes.
 // Assertions beside subtests add a case only when one of them fails.
 
+/** The reason that test/support/case-selection.ts gives. Such a case is neither passed nor skipped. */
+const LEFT_OUT = /^left to the (quick|slow) run$/
+
+/** @typedef {{ passed: number, failures: string[], skips: string[] }} Counts */
+
 /**
  * Returns counts that fill as `parser` reads; `failures` and `skips` name the cases.
  * @param {import('./unrun-cases.js').RunRecord} [record] also fills, with names that carry no reason for a skip
@@ -11,8 +16,20 @@ export function countCases(parser, file, record = emptyRecord()) {
   return counts
 }
 
+/**
+ * @param {Counts[]} all
+ * @returns {Counts}
+ */
+export function sumOfCounts(all) {
+  return {
+    passed: all.reduce((sum, { passed }) => sum + passed, 0),
+    failures: all.flatMap(({ failures }) => failures),
+    skips: all.flatMap(({ skips }) => skips),
+  }
+}
+
 export function emptyRecord() {
-  return { passed: [], entered: [], skipped: [] }
+  return { passed: [], entered: [], skipped: [], leftOut: [] }
 }
 
 function watch(parser, name, counts, record) {
@@ -30,7 +47,10 @@ function watch(parser, name, counts, record) {
     // The line after a subtest repeats its result.
     const counted = failuresBeforeSubtest !== undefined && counts.failures.length > failuresBeforeSubtest
     failuresBeforeSubtest = undefined
-    if (result.skip || result.todo) {
+    if (LEFT_OUT.test(result.skip)) {
+      subtests++
+      record.leftOut.push({ name: `${name} > ${result.name}`, reason: result.skip })
+    } else if (result.skip || result.todo) {
       subtests++
       const [title, reason] = [`${name} > ${result.name}`, String(result.skip || result.todo)]
       counts.skips.push(`${title} (${reason})`)

@@ -1,4 +1,4 @@
-// Finds test files: all in a folder, the slow ones, and those that use something, themselves or through their helpers.
+// Finds test files: all in a folder, and those that use something, themselves or through their helpers.
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -14,9 +14,14 @@ export function testFiles(root, folder) {
     .sort()
 }
 
-export function slowFiles(root) {
-  return readFileSync(join(root, 'test/slow-files.txt'), 'utf8').match(/^[^#\n].*/gm) ?? []
-}
+/** @type {(root: string, file: string) => boolean} */
+export const hasSlowSetup = (root, file) => uses(root, file, /^import '[^']*\/slow-setup\.js'/m)
+
+/** @type {(root: string, file: string) => boolean} */
+export const hasSlowCases = (root, file) => hasSlowSetup(root, file) || uses(root, file, /^import \{ SLOW \} from /m)
+
+/** @type {(root: string, file: string) => boolean} */
+export const needsOwnProcess = (root, file) => uses(root, file, /^import '[^']*\/own-process\.js'/m)
 
 export function isRandomized(root, file) {
   return uses(root, file, SEED_IMPORT)
@@ -29,12 +34,28 @@ export function usesRedis8(root, file) {
 function uses(root, file, pattern) {
   const paths = new Set([file])
   for (const path of paths) {
-    const text = readFileSync(join(root, path), 'utf8')
+    const { text, helpers } = sourceOf(root, path)
     if (pattern.test(text)) return true
-    for (const [, specifier] of text.matchAll(RELATIVE_IMPORT)) {
-      const imported = join(dirname(path), `${specifier}.ts`)
-      if (imported.startsWith('test/') && existsSync(join(root, imported))) paths.add(imported)
-    }
+    for (const helper of helpers) paths.add(helper)
   }
   return false
+}
+
+/** @type {Map<string, { text: string, helpers: string[] }>} */
+const sources = new Map()
+
+/**
+ * @param {string} root
+ * @param {string} path
+ */
+function sourceOf(root, path) {
+  const key = join(root, path)
+  if (!sources.has(key)) {
+    const text = readFileSync(key, 'utf8')
+    const helpers = [...text.matchAll(RELATIVE_IMPORT)]
+      .map(([, specifier]) => join(dirname(path), `${specifier}.ts`))
+      .filter(imported => imported.startsWith('test/') && existsSync(join(root, imported)))
+    sources.set(key, { text, helpers })
+  }
+  return sources.get(key)
 }

@@ -1,29 +1,28 @@
-// npm test [-- [--slow | --all] [--redis8] [--seeds N] [--part K/N] file-or-folder …]: builds the server and runs the
-// test files, each in a process of its own. Ends with the number of test cases: 'N passed, N failed, N skipped'. Named
-// files run from source, so that failures point at their lines; other runs use precompiled modules.
+// npm test [-- [--quick | --slow | --all] [--redis8] [--seeds N] [--part K/N] file-or-folder …]: builds the server and
+// runs the tests. Ends with the number of test cases: 'N passed, N failed, N skipped'. Paths without --quick, --slow,
+// --all or --seeds run from source, so that failures point at their lines; other runs use precompiled modules.
 // See docs/internals/testing.md.
 
-import { spawn, spawnSync } from 'node:child_process'
+import { spawnSync } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative, resolve as resolvePath } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
-import { Parser } from 'tap-parser'
 import { compileTests } from './compile-tests.mjs'
-import { countCases, emptyRecord } from './count-cases.mjs'
+import { emptyRecord, sumOfCounts } from './count-cases.mjs'
 import { programTarget } from './install/program.mjs'
 import { exitOnInstallError } from './install/steps.mjs'
 import { OPTIONAL_TEST_TOOLS, requirePackages, TEST_TOOLS } from './install/system-packages.mjs'
 import { childCpuSeconds, inLanes } from './lanes.mjs'
-import { isRandomized, slowFiles, testFiles, usesRedis8 } from './test-files.mjs'
+import { hasSlowCases, hasSlowSetup, isRandomized, needsOwnProcess, testFiles, usesRedis8 } from './test-files.mjs'
+import { processGroups, suiteOf } from './test-groups.mjs'
+import { runProcess } from './test-process.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const TIMEOUT_MS = Number(process.env.TEST_TIMEOUT_S ?? 300) * 1000
 // .ci/run compares the records of its steps to find the cases that none of them ran.
 const RECORD_FILE = process.env.TEST_RECORD || join(root, '.tap/cases.json')
-// With every core busy, more of V8's helper threads only wait for each other, which costs an eighth of the CPU time.
-const ONE_HELPER_THREAD = '--v8-pool-size=1'
 
 function refuse(message) {
   console.error(`test: ${message}`)
@@ -33,24 +32,40 @@ function refuse(message) {
 function commandLine() {
   try {
     const flag = { type: 'boolean' }
-    const options = { slow: flag, all: flag, redis8: flag, seeds: { type: 'string' }, part: { type: 'string' } }
+    const options = {
+      quick: flag,
+      slow: flag,
+      all: flag,
+      redis8: flag,
+      seeds: { type: 'string' },
+      part: { type: 'string' },
+    }
     return parseArgs({ allowPositionals: true, options })
   } catch (error) {
     return refuse(error.message)
   }
 }
 
-function selectedFiles({ positionals, values: { slow, all } }) {
-  if ([slow, all, positionals.length > 0].filter(Boolean).length > 1) refuse('give --slow, --all or paths, not several')
-  const slowOnes = slowFiles(root)
-  const quickOnes = testFiles(root, 'test').filter(file => !slowOnes.includes(file))
-  const paths = all ? [...slowOnes, ...quickOnes] : slow ? slowOnes : positionals.length > 0 ? positionals : quickOnes
-  return paths
+/** @returns {{ cases: 'quick' | 'slow' | 'all', isFromSource: boolean }} */
+function modeOf({ positionals, values }) {
+  const given = ['quick', 'slow', 'all'].filter(name => values[name])
+  if (given.length > 1) refuse('give only one of --quick, --slow and --all')
+  const hasPaths = positionals.length > 0
+  return {
+    cases: given[0] ?? (hasPaths ? 'all' : 'quick'),
+    isFromSource: hasPaths && given.length === 0 && values.seeds === undefined,
+  }
+}
+
+function selectedFiles({ positionals }) {
+  const files = (positionals.length > 0 ? positionals : ['test'])
     .map(path => relative(root, resolvePath(root, path)))
     .flatMap(path => {
       if (!existsSync(join(root, path))) refuse(`${path} does not exist`)
       return path.endsWith('.ts') ? path : testFiles(root, path)
     })
+  const isWanted = { quick: file => !hasSlowSetup(root, file), slow: file => hasSlowCases(root, file), all: () => true }
+  return [...new Set(files)].filter(isWanted[cases])
 }
 
 /** Every Nth file from the Kth on, so that N machines share a run. */
@@ -60,7 +75,17 @@ function partOf(files, part = '1/1') {
   return files.filter((_, i) => i % count === number - 1)
 }
 
-/** The runs that the command line asks for: a file, the name it is reported under, and its own variables. */
+/**
+ * Slow cases gain little from a shared process, and are spread better over the cores without one.
+ * @param {string} file
+ */
+function runsAlone(file) {
+  return isFromSource || needsOwnProcess(root, file) || (cases !== 'quick' && hasSlowCases(root, file))
+}
+
+/** @typedef {{ files: string[], suffix: string, variables: NodeJS.ProcessEnv }} Run */
+
+/** @returns {Run[]} the processes that the command line asks for */
 function plan(asked) {
   const { redis8, seeds, part } = asked.values
   if (redis8 && !process.env.REDIS8_SERVER) refuse('--redis8 needs REDIS8_SERVER, the path of a redis-server 8.8')
@@ -68,15 +93,18 @@ function plan(asked) {
   const files = selectedFiles(asked).filter(file => !redis8 || usesRedis8(root, file))
   const peers = process.env.VALKEY_SERVER ? 'redis8,valkey' : 'redis8'
   const variables = redis8 ? { SDK_DEPLOYMENTS: process.env.SDK_DEPLOYMENTS ?? peers } : {}
-  if (seeds === undefined) return partOf(files, part).map(file => ({ file, name: file, variables }))
+  if (seeds === undefined) {
+    return processGroups(partOf(files, part), runsAlone).map(files => ({ files, suffix: '', variables }))
+  }
   const randomized = partOf(
     files.filter(file => isRandomized(root, file)),
     part,
   )
+  const groups = processGroups(randomized, runsAlone)
   const first = Number(process.env.SEED || randomInt(2 ** 32))
   // Far apart, because a test may count upwards from its seed.
   return Array.from({ length: Number(seeds) }, (_, i) => String((first + i * 1_000_003) % 2 ** 32)).flatMap(SEED =>
-    randomized.map(file => ({ file, name: `${file} (SEED=${SEED})`, variables: { ...variables, SEED } })),
+    groups.map(files => ({ files, suffix: ` (SEED=${SEED})`, variables: { ...variables, SEED } })),
   )
 }
 
@@ -88,48 +116,25 @@ function build() {
   if (built.status !== 0) refuse('the build failed, so no test was run')
 }
 
-/** Runs one file; a crash, a time-out or a run without an assertion counts as one failure. */
-async function run({ file, name, variables }, total) {
+/** @param {Run} next */
+async function run({ files, suffix, variables }) {
   const began = performance.now()
-  // The tap library's own time limit is off: the one here covers the whole file.
-  const env = { MILLRACE_VERIFY_CHECKPOINTS: '1', ...process.env, ...variables, TAP_TIMEOUT: '0' }
+  const env = { MILLRACE_VERIFY_CHECKPOINTS: '1', ...process.env, ...variables, TEST_CASES: cases }
   // A test that starts this runner must not write over this run's record.
   delete env.TEST_RECORD
   // Reading these takes longer than all the rest of Node's startup, and only the installs leave the machine.
-  if (!file.startsWith('test/project/install/')) delete env.NODE_EXTRA_CA_CERTS
-  const child = spawn(process.execPath, [ONE_HELPER_THREAD, ...argumentsFor(file)], {
-    cwd: root,
-    env,
-    stdio: ['ignore', 'pipe', 'pipe'],
-  })
-  const parser = new Parser()
-  const counts = countCases(parser, name, total.record)
-  let output = ''
-  let late = false
-  let cpuSeconds = 0
-  child.on('exit', () => (cpuSeconds = childCpuSeconds()))
-  child.stdout.on('data', chunk => (output += chunk))
-  child.stderr.on('data', chunk => (output += chunk))
-  child.stdout.pipe(parser)
-  const timer = setTimeout(() => {
-    late = true
-    child.kill('SIGKILL')
-  }, TIMEOUT_MS)
-  const [status] = await Promise.all([
-    new Promise(resolve => child.on('close', (code, signal) => resolve(code ?? signal))),
-    new Promise(resolve => parser.on('complete', resolve)),
-  ])
-  clearTimeout(timer)
-  if (status !== 0 && counts.failures.length === 0) {
-    counts.failures.push(`${name} > ${late ? `not done after ${TIMEOUT_MS / 1000} s` : `ended with ${status}`}`)
-  }
+  if (!files[0].startsWith('test/project/install/')) delete env.NODE_EXTRA_CA_CERTS
+  const settings = { root, env, timeoutMs: TIMEOUT_MS, record, moduleOf, suffix }
+  const { counts, unrun, output, cpuSeconds } = await runProcess(files, settings)
+  results.push(counts)
+  const ran = files.length - unrun.length
+  filesDone += ran
+  const name = (ran === 1 ? files[0] : `${ran} files of ${suiteOf(files[0])}`) + suffix
   const fine = counts.failures.length === 0
   const times = `${((performance.now() - began) / 1000).toFixed(1)} s, CPU ${cpuSeconds.toFixed(1)} s`
-  console.log(`[${++total.files}/${runs.length}] ${fine ? 'ok' : 'FAILED'} ${name}: ${summary(counts)}, ${times}`)
+  console.log(`[${filesDone}/${fileCount}] ${fine ? 'ok' : 'FAILED'} ${name}: ${summary(counts)}, ${times}`)
   if (!fine) console.log(output.replace(/^ *ok \d.*\n/gm, '').replace(/^/gm, '    '))
-  total.passed += counts.passed
-  total.failures.push(...counts.failures)
-  total.skips.push(...counts.skips)
+  if (unrun.length > 0) await run({ files: unrun, suffix, variables })
 }
 
 function summary({ passed, failures, skips }) {
@@ -137,22 +142,25 @@ function summary({ passed, failures, skips }) {
 }
 
 const asked = commandLine()
+const { cases, isFromSource } = modeOf(asked)
 const runs = plan(asked)
 await requirePackages(TEST_TOOLS, 'to run the tests').catch(exitOnInstallError)
 await requirePackages(OPTIONAL_TEST_TOOLS, 'to test the console, the metrics and the cluster').catch(error =>
   console.warn(`test: ${error.message}`),
 )
 build()
-const isFromSource = asked.positionals.length > 0 && asked.values.seeds === undefined
 const moduleOf = isFromSource ? undefined : await compileTests(root, join(root, '.compiled'))
-const argumentsFor = file => (moduleOf === undefined ? ['--import', 'tsx', file] : [moduleOf(file)])
-const total = { files: 0, passed: 0, failures: [], skips: [], record: emptyRecord() }
+const fileCount = runs.flatMap(({ files }) => files).length
+const record = emptyRecord()
+const results = []
+let filesDone = 0
 childCpuSeconds()
-await inLanes(runs.map(next => () => run(next, total)))
+await inLanes(runs.map(next => () => run(next)))
+const total = sumOfCounts(results)
 mkdirSync(dirname(RECORD_FILE), { recursive: true })
-writeFileSync(RECORD_FILE, JSON.stringify(total.record))
+writeFileSync(RECORD_FILE, JSON.stringify(record))
 if (total.skips.length > 0) console.log(`\nskipped:\n  ${total.skips.join('\n  ')}`)
 if (total.failures.length > 0) console.log(`\nfailed:\n  ${total.failures.join('\n  ')}`)
-if (process.argv.length === 2) console.log(`\nnpm test -- --slow runs the ${slowFiles(root).length} slow files.`)
+if (process.argv.length === 2) console.log('\nnpm test -- --slow runs the cases that are marked as slow.')
 console.log(summary(total))
 process.exit(total.failures.length === 0 && total.passed > 0 ? 0 : 1)

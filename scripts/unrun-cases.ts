@@ -1,5 +1,5 @@
 // node --import tsx scripts/unrun-cases.ts RECORD…: prints, one to a line, the test cases that some of these runs of
-// npm test skipped and none of them ran.
+// npm test skipped or left out and none of them ran.
 
 import { readFileSync } from 'node:fs'
 
@@ -10,6 +10,8 @@ export interface RunRecord {
   /** The other tests that ran: those that failed, and those with subtests, which have entries of their own. */
   readonly entered: string[]
   readonly skipped: Skip[]
+  /** The slow tests of a quick run, or the quick tests of a slow run. */
+  readonly leftOut: Skip[]
 }
 
 interface Skip {
@@ -34,6 +36,8 @@ function coverageOf(record: RunRecord): (skip: Skip) => boolean {
 
 const records = process.argv.slice(2).map(file => JSON.parse(readFileSync(file, 'utf8')) as RunRecord)
 const coverages = records.map(coverageOf)
-const unrun = records.flatMap(({ skipped }) => skipped).filter(skip => !coverages.some(covers => covers(skip)))
+// The last reason for a name is printed, and that of a skip says more.
+const missed = [...records.flatMap(({ leftOut }) => leftOut), ...records.flatMap(({ skipped }) => skipped)]
+const unrun = missed.filter(skip => !coverages.some(covers => covers(skip)))
 const reasons = new Map(unrun.map(({ name, reason }) => [name, reason]))
 for (const name of [...reasons.keys()].sort()) console.log(`${name} (${reasons.get(name)})`.replaceAll('\n', ' '))

@@ -11,6 +11,7 @@ import { backupTool } from '../../src/cli/admin/backup.js'
 import { LocalProcess } from '../../src/cli/cluster/local-process.js'
 import type { ClusterStatus } from '../../src/cli/cluster/status.js'
 import { Gateway } from '../../src/cluster/etcd/gateway.js'
+import { SLOW } from '../support/slow.js'
 import { makeCertificates, NEEDS_OPENSSL } from '../unit/net/tls/fixture.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
@@ -22,7 +23,7 @@ const PATIENT = ['--cluster-node-timeout', '600000']
 const refused = (err: RegExp) => ({ status: 1, out: /^$/, err })
 const redisCli = async (...args: string[]) => (await promisify(execFile)('redis-cli', args)).stdout.trim()
 
-t.test('copies and primaries are spread over the hosts', async t => {
+t.test('copies and primaries are spread over the hosts', SLOW, async t => {
   const place = (hosts: string, shards: number): string[] => {
     const nodes = Array.from(hosts, host => ({ host }))
     return placeNodes(nodes, shards).map(group => group.map(({ host }) => host).join(''))
@@ -33,7 +34,7 @@ t.test('copies and primaries are spread over the hosts', async t => {
   t.same(place('abcdef', 2), ['ace', 'bdf'])
 })
 
-t.test('mistakes that need no cluster', async t => {
+t.test('mistakes that need no cluster', SLOW, async t => {
   const etcd = `--etcd http://127.0.0.1:${await reservePort()}`
   const cases: [string, RegExp][] = [
     ['', /expected create\|status/],
@@ -52,7 +53,7 @@ t.test('mistakes that need no cluster', async t => {
   t.match(bare, { status: 1, stderr: /^millrace: cluster dev: etcd is not on the PATH.*etcd-server\n$/ })
 })
 
-t.test('one shard', needsEtcd, async t => {
+t.test('one shard', { ...SLOW, ...needsEtcd }, async t => {
   const usedDir = tempDir(t)
   const cluster = await startCluster(t, { replicas: 1, create: false, args: PATIENT })
   const [a, b] = cluster.nodes
@@ -156,7 +157,7 @@ t.test('one shard', needsEtcd, async t => {
   })
 })
 
-t.test('passwords and TLS on every link', { skip: needsEtcd.skip || NEEDS_OPENSSL.skip }, async t => {
+t.test('passwords and TLS on every link', { ...SLOW, skip: needsEtcd.skip || NEEDS_OPENSSL.skip }, async t => {
   const dir = tempDir(t)
   makeCertificates(dir)
   const [ca, cert, key] = ['ca.crt', 'server.crt', 'server.key'].map(name => join(dir, name))
@@ -205,21 +206,25 @@ t.test('passwords and TLS on every link', { skip: needsEtcd.skip || NEEDS_OPENSS
   t.notMatch(a.log + b.log, 'secret')
 })
 
-t.test('an etcd that requires client certificates', { skip: needsEtcd.skip || NEEDS_OPENSSL.skip }, async t => {
-  const dir = tempDir(t)
-  makeCertificates(dir)
-  const [ca, cert, key] = ['ca.crt', 'server.crt', 'server.key'].map(name => join(dir, name))
-  const args = ['--cert-file', cert, '--key-file', key, '--trusted-ca-file', ca, '--client-cert-auth']
-  const { urls } = await startEtcd(t, { scheme: 'https', args })
-  const errorOf = async (...flags: string[]) =>
-    (await runCli(['status', '--etcd', urls, '--etcd-cacert', ca, ...flags])).err
-  const says = (text: string, ...flags: string[]) =>
-    t.resolves(until(text, async () => (await errorOf(...flags)).includes(text)))
-  await says('etcd holds no cluster', '--etcd-cert', cert, '--etcd-cert-key', key)
-  await says('requires a client certificate')
-})
+t.test(
+  'an etcd that requires client certificates',
+  { ...SLOW, skip: needsEtcd.skip || NEEDS_OPENSSL.skip },
+  async t => {
+    const dir = tempDir(t)
+    makeCertificates(dir)
+    const [ca, cert, key] = ['ca.crt', 'server.crt', 'server.key'].map(name => join(dir, name))
+    const args = ['--cert-file', cert, '--key-file', key, '--trusted-ca-file', ca, '--client-cert-auth']
+    const { urls } = await startEtcd(t, { scheme: 'https', args })
+    const errorOf = async (...flags: string[]) =>
+      (await runCli(['status', '--etcd', urls, '--etcd-cacert', ca, ...flags])).err
+    const says = (text: string, ...flags: string[]) =>
+      t.resolves(until(text, async () => (await errorOf(...flags)).includes(text)))
+    await says('etcd holds no cluster', '--etcd-cert', cert, '--etcd-cert-key', key)
+    await says('requires a client certificate')
+  },
+)
 
-t.test('dev serves, keeps its data with --dir, and leaves no process', needsEtcd, async t => {
+t.test('dev serves, keeps its data with --dir, and leaves no process', { ...SLOW, ...needsEtcd }, async t => {
   const port = String(await reservePort(4))
   const args = ['dev', '--shards', '2', '--replicas', '0', '--port', port, '--dir', tempDir(t)]
   const dev = new LocalProcess('dev', [process.execPath, MAIN, 'cluster', ...args], /The cluster is ready/)

@@ -7,6 +7,7 @@ import { aofFile, rdbFile, text } from '../compatibility/migration/handmade.js'
 import { differences, REDIS7, REDIS8, SAMPLE, startRedis } from '../compatibility/migration/peers.js'
 import { words } from '../server/replication/harness.js'
 import { RespClient } from '../support/resp-client.js'
+import { SLOW } from '../support/slow.js'
 import { tempDir } from '../support/temp-dir.js'
 import { needsEtcd, startCluster } from './harness.js'
 
@@ -14,7 +15,7 @@ import { needsEtcd, startCluster } from './harness.js'
 const LARGE = `local value = string.rep('x', 2 ^ 20)
   for i = 1, 17 do redis.call('XADD', 'large}stream', i, 'a', value) redis.call('HSET', 'large-hash', i, value) end`
 
-t.test('import', { skip: needsEtcd.skip || REDIS7.skip }, async t => {
+t.test('import', { ...SLOW, skip: needsEtcd.skip || REDIS7.skip }, async t => {
   const [cluster, redis] = await Promise.all([
     startCluster(t, { shards: 2, replicas: 0, args: ['--cluster-node-timeout', '600000'] }),
     startRedis(t, REDIS7),

@@ -10,6 +10,7 @@ import type { Store } from '../../src/storage/store.js'
 import { damage, flip, remove } from '../server/cli/admin/damage.js'
 import { runTool } from '../server/cli/admin/tool-run.js'
 import { startNode, until } from '../server/replication/harness.js'
+import { SLOW } from '../support/slow.js'
 import { tempDir } from '../support/temp-dir.js'
 
 type Node = Awaited<ReturnType<typeof startNode>>
@@ -50,7 +51,7 @@ async function repairedState(t: Test, dir: string): Promise<string[]> {
 }
 
 for (const how of ['DEL h', 'FLUSHALL', 'rewriting']) {
-  t.test(`${how} frees every block, also when the server is killed between the steps`, async t => {
+  t.test(`${how} frees every block, also when the server is killed between the steps`, SLOW, async t => {
     let node = await withRuns(t)
     if (how === 'rewriting') await change(node, 'h', 1, 'r'.repeat(300)).then(() => node.say('SAVE'))
     else await node.say(how, 'SAVE')
@@ -69,7 +70,7 @@ for (const how of ['DEL h', 'FLUSHALL', 'rewriting']) {
   })
 }
 
-t.test('runs are no keys, and share the block table with packed records', async t => {
+t.test('runs are no keys, and share the block table with packed records', SLOW, async t => {
   const node = await withRuns(t)
   await node.say('SET small 1')
   await change(node, 'h', 120, 'newest')
@@ -81,7 +82,7 @@ for (const [table, name] of [
   [Table.KeyLists, 'key lists'],
   [Table.Live, 'block groups'],
 ] as const) {
-  t.test(`repair loses no change with the ${name} of runs`, async t => {
+  t.test(`repair loses no change with the ${name} of runs`, SLOW, async t => {
     const node = await withRuns(t)
     await node.server.close({ save: true })
     await damage(join(node.dir, 'store'), table, () => true, flip)
@@ -93,7 +94,7 @@ for (const [table, name] of [
   [Table.Records, 'blocks'],
   [Table.Deltas, 'lists of runs'],
 ] as const) {
-  t.test(`lost ${name} answer CORRUPT, and no older value comes back`, async t => {
+  t.test(`lost ${name} answer CORRUPT, and no older value comes back`, SLOW, async t => {
     const first = await withRuns(t)
     await first.server.close({ save: true })
     await damage(join(first.dir, 'store'), table, key => key.length === 4 || !listsDeadRuns(key), remove)

@@ -8,6 +8,7 @@ import type { Test } from 'tap'
 import { failingDisk } from '../support/failing-disk.js'
 import type { FailingDisk } from '../support/failing-disk.js'
 import { RespClient } from '../support/resp-client.js'
+import { SLOW } from '../support/slow.js'
 import { startServer } from '../support/start-server.js'
 import type { RunningServer } from '../support/start-server.js'
 
@@ -76,7 +77,7 @@ for (const [what, broken] of [
   ['the device fails under the sync of the journal', (disk: FailingDisk) => disk.breakDevice()],
   ['the journal cannot be written', (disk: FailingDisk) => disk.breakFiles()],
 ] as const) {
-  t.test(`${what}: nothing more is acknowledged, reads go on, and nothing acknowledged is lost`, async t => {
+  t.test(`${what}: nothing more is acknowledged, reads go on, and nothing acknowledged is lost`, SLOW, async t => {
     const one = await trial(t)
     if (one === undefined) return
     t.equal(await one.write(40), undefined)
@@ -101,7 +102,7 @@ for (const [what, broken] of [
   })
 }
 
-t.test('the device fails under a checkpoint: it says why, and the journal keeps everything', async t => {
+t.test('the device fails under a checkpoint: it says why, and the journal keeps everything', SLOW, async t => {
   const one = await trial(t)
   if (one === undefined) return
   t.equal(await one.write(40), undefined)
@@ -119,25 +120,29 @@ t.test('the device fails under a checkpoint: it says why, and the journal keeps 
   t.equal(await one.client.text('SAVE'), '+OK\r\n')
 })
 
-t.test('rows that the device does not give are refused by name; the process and what is in memory stay', async t => {
-  const one = await trial(t)
-  if (one === undefined) return
-  t.equal(await one.write(200), undefined)
-  t.equal(await one.client.text('SET', 'small', 'value'), '+OK\r\n')
-  t.equal(await one.client.text('SAVE'), '+OK\r\n')
-  // The system holds nothing of the files in memory after that.
-  await one.mend()
-  t.equal(await one.client.text('GET', 'key150'), bulk(valueOf(150)))
-  one.disk.breakDevice()
-  const replies: string[] = []
-  for (let i = 0; i < one.acknowledged; i++) replies.push(await one.client.text('GET', `key${i}`))
-  const refused = replies.filter(reply => reply.startsWith('-'))
-  t.ok(refused.length > 0, `${refused.length} of ${replies.length} values cannot be read`)
-  for (const reply of refused) if (!/^-CORRUPT .*device.* \(key 'key\d+'\)\r\n$/.test(reply)) t.fail(reply)
-  const wrong = replies.filter((reply, i) => !reply.startsWith('-') && reply !== bulk(valueOf(i)))
-  t.same(wrong, [], 'nothing is read that was never written')
-  t.equal(replies[150], bulk(valueOf(150)), 'what is in memory is served')
-  t.equal(await one.client.text('PING'), '+PONG\r\n')
-  await one.mend()
-  await one.verify()
-})
+t.test(
+  'rows that the device does not give are refused by name; the process and what is in memory stay',
+  SLOW,
+  async t => {
+    const one = await trial(t)
+    if (one === undefined) return
+    t.equal(await one.write(200), undefined)
+    t.equal(await one.client.text('SET', 'small', 'value'), '+OK\r\n')
+    t.equal(await one.client.text('SAVE'), '+OK\r\n')
+    // The system holds nothing of the files in memory after that.
+    await one.mend()
+    t.equal(await one.client.text('GET', 'key150'), bulk(valueOf(150)))
+    one.disk.breakDevice()
+    const replies: string[] = []
+    for (let i = 0; i < one.acknowledged; i++) replies.push(await one.client.text('GET', `key${i}`))
+    const refused = replies.filter(reply => reply.startsWith('-'))
+    t.ok(refused.length > 0, `${refused.length} of ${replies.length} values cannot be read`)
+    for (const reply of refused) if (!/^-CORRUPT .*device.* \(key 'key\d+'\)\r\n$/.test(reply)) t.fail(reply)
+    const wrong = replies.filter((reply, i) => !reply.startsWith('-') && reply !== bulk(valueOf(i)))
+    t.same(wrong, [], 'nothing is read that was never written')
+    t.equal(replies[150], bulk(valueOf(150)), 'what is in memory is served')
+    t.equal(await one.client.text('PING'), '+PONG\r\n')
+    await one.mend()
+    await one.verify()
+  },
+)

@@ -14,6 +14,7 @@ import { startInProcess } from '../support/in-process.js'
 import type { RespClient } from '../support/resp-client.js'
 import { seeded } from '../support/seeded.js'
 import type { Seeded } from '../support/seeded.js'
+import { SLOW } from '../support/slow.js'
 import { tempDir } from '../support/temp-dir.js'
 import { RecordedJourneys } from './recorded-journeys.js'
 import type { Mark } from './recorded-journeys.js'
@@ -68,7 +69,7 @@ class Schedule {
 }
 
 for (const appendfsync of ['always', 'everysec'] as const) {
-  t.test(`a disk that fails, and a power cut at any moment, appendfsync ${appendfsync}`, async t => {
+  t.test(`a disk that fails, and a power cut at any moment, appendfsync ${appendfsync}`, SLOW, async t => {
     const rng = seeded()
     t.comment(`SEED=${rng.seed}`)
     const [folder, copies] = [tempDir(t), tempDir(t)]

@@ -13,6 +13,7 @@ import { findingText } from '../../src/integrity/finding-text.js'
 import { checkDirectory } from '../../src/cli/admin/directory-check.js'
 import { systemClock } from '../../src/base/clock.js'
 import { RespClient } from '../support/resp-client.js'
+import { SLOW } from '../support/slow.js'
 import { smallDisk } from '../support/small-disk.js'
 import { startServer } from '../support/start-server.js'
 import type { RunningServer } from '../support/start-server.js'
@@ -59,7 +60,7 @@ async function verifyCopy(t: Test, folder: string, keys: number): Promise<void> 
 
 t.test(
   'a full disk without a reserve refuses writes, serves reads, and loses nothing',
-  { timeout: 60_000 },
+  { ...SLOW, timeout: 60_000 },
   async t => {
     const disk = await smallDisk(t, 48)
     if (disk === undefined) return
@@ -105,28 +106,32 @@ t.test(
   },
 )
 
-t.test('a server starts on a full disk, and serves reads until there is room', { timeout: 60_000 }, async t => {
-  const disk = await smallDisk(t, 48)
-  if (disk === undefined) return
-  const first = await startServer({ dir: disk.inside, through: disk.through })
-  const client = await connect(t, first)
-  for (let i = 0; i < 100; i++) await client.text('SET', `key${i}`, VALUE)
-  await first.stop()
-  rmSync(join(disk.outside, 'store', 'reserve'))
-  disk.fill(0)
-  const second = await startServer({ dir: disk.inside, through: disk.through })
-  t.teardown(() => second.kill9())
-  const reader = await connect(t, second)
-  t.equal((await reader.text('GET', 'key99')).length, 10_010)
-  t.match(await reader.text('SET', 'key', 1), /^-MISCONF The disk is full: no space/)
-  t.equal(await reader.text('EXISTS', 'key0'), ':1\r\n')
-  disk.release()
-  t.equal(await accepted(() => reader.text('SET', 'key', 1)), '+OK\r\n')
-})
+t.test(
+  'a server starts on a full disk, and serves reads until there is room',
+  { ...SLOW, timeout: 60_000 },
+  async t => {
+    const disk = await smallDisk(t, 48)
+    if (disk === undefined) return
+    const first = await startServer({ dir: disk.inside, through: disk.through })
+    const client = await connect(t, first)
+    for (let i = 0; i < 100; i++) await client.text('SET', `key${i}`, VALUE)
+    await first.stop()
+    rmSync(join(disk.outside, 'store', 'reserve'))
+    disk.fill(0)
+    const second = await startServer({ dir: disk.inside, through: disk.through })
+    t.teardown(() => second.kill9())
+    const reader = await connect(t, second)
+    t.equal((await reader.text('GET', 'key99')).length, 10_010)
+    t.match(await reader.text('SET', 'key', 1), /^-MISCONF The disk is full: no space/)
+    t.equal(await reader.text('EXISTS', 'key0'), ':1\r\n')
+    disk.release()
+    t.equal(await accepted(() => reader.text('SET', 'key', 1)), '+OK\r\n')
+  },
+)
 
 t.test(
   'a store on a full disk of its own refuses writes before the journal runs away',
-  { timeout: 60_000 },
+  { ...SLOW, timeout: 60_000 },
   async t => {
     const dir = tempDir(t)
     const store = join(dir, 'store')
@@ -179,7 +184,7 @@ const HOLDER = `
   await root.close()
   process.exit(0)`
 
-t.test('writes wait while a checkpoint cannot get on, reads do not', { timeout: 60_000 }, async t => {
+t.test('writes wait while a checkpoint cannot get on, reads do not', { ...SLOW, timeout: 60_000 }, async t => {
   const dir = tempDir(t)
   const server = await startServer({ dir, args: ['--checkpoint-dirty-bytes', '1mb'] })
   t.teardown(() => server.kill9())
@@ -208,7 +213,7 @@ t.test('writes wait while a checkpoint cannot get on, reads do not', { timeout: 
   t.equal(await field(reader, 'clients', 'blocked_clients'), '0')
 })
 
-t.test('a folder that can only be read is refused with one sentence', { timeout: 60_000 }, async t => {
+t.test('a folder that can only be read is refused with one sentence', { ...SLOW, timeout: 60_000 }, async t => {
   const disk = await smallDisk(t, 48)
   if (disk === undefined) return
   const first = await startServer({ dir: disk.inside, through: disk.through })

@@ -10,6 +10,7 @@ import { systemClock } from '../../src/base/clock.js'
 import { isWhole } from '../../src/cli/admin/check.js'
 import { checkDirectory } from '../../src/cli/admin/directory-check.js'
 import { RespClient } from '../support/resp-client.js'
+import { SLOW } from '../support/slow.js'
 import { smallDisk } from '../support/small-disk.js'
 import { startServer } from '../support/start-server.js'
 import type { StartOptions } from '../support/start-server.js'
@@ -57,7 +58,7 @@ async function drain(t: Test, client: RespClient, entries: number): Promise<void
   t.equal(acknowledged, entries, 'every entry was read, claimed and acknowledged')
 }
 
-t.test('a disk that the server fills is emptied and filled again', async t => {
+t.test('a disk that the server fills is emptied and filled again', SLOW, async t => {
   const disk = await smallDisk(t, 8)
   if (disk === undefined) return
   const { server, client } = await serve(t, { dir: disk.inside, through: disk.through })
@@ -79,7 +80,7 @@ t.test('a disk that the server fills is emptied and filled again', async t => {
   t.ok(isWhole(await checkDirectory(copy, { out: () => undefined, err: () => undefined }, systemClock)))
 })
 
-t.test('scheduled entries larger than the reserve fill a disk, and are all delivered', async t => {
+t.test('scheduled entries larger than the reserve fill a disk, and are all delivered', SLOW, async t => {
   const disk = await smallDisk(t, 16)
   if (disk === undefined) return
   const { client } = await serve(t, {
@@ -107,7 +108,7 @@ t.test('scheduled entries larger than the reserve fill a disk, and are all deliv
   await untilInfo(client, 'disk_full:0')
 })
 
-t.test('more dead letters than the disk has room to copy are written and redriven in parts', async t => {
+t.test('more dead letters than the disk has room to copy are written and redriven in parts', SLOW, async t => {
   const disk = await smallDisk(t, 16)
   if (disk === undefined) return
   const { client } = await serve(t, { dir: disk.inside, through: disk.through })
@@ -126,7 +127,7 @@ t.test('more dead letters than the disk has room to copy are written and redrive
   t.equal(await client.text('XACK', 's', 'g', ...ids), ':100\r\n')
 })
 
-t.test('another program fills the disk, and the log is on it', async t => {
+t.test('another program fills the disk, and the log is on it', SLOW, async t => {
   const disk = await smallDisk(t, 16)
   if (disk === undefined) return
   const args = ['--logfile', join(disk.inside, 'log'), '--appendfsync', 'always']
@@ -150,7 +151,7 @@ t.test('another program fills the disk, and the log is on it', async t => {
   t.ok((await fill(t, client)) > 200)
 })
 
-t.test('max-disk-bytes', async t => {
+t.test('max-disk-bytes', SLOW, async t => {
   const dir = tempDir(t)
   const { server, client } = await serve(t, { dir, args: ['--max-disk-bytes', '4mb'] })
   t.match(await client.text('SET', 'large', 'x'.repeat(5 * MIB)), /^-MISCONF This write does not fit/)
@@ -192,7 +193,7 @@ t.test('max-disk-bytes', async t => {
   t.equal(await client.text('SET', 'new', 'v'), OK)
 })
 
-t.test('on a full disk, a move that does not fit changes nothing, and smaller ones lose nothing', async t => {
+t.test('on a full disk, a move that does not fit changes nothing, and smaller ones lose nothing', SLOW, async t => {
   const disk = await smallDisk(t, 16)
   if (disk === undefined) return
   const options = { dir: disk.inside, through: disk.through, args: ['--appendfsync', 'always'] }

@@ -7,6 +7,7 @@ import { CorruptionError } from '../../src/base/errors.js'
 import type { Store } from '../../src/storage/store.js'
 import type { Stream } from '../../src/types/stream/stream.js'
 import { archived, askAt, restore } from '../server/archive/support.js'
+import { SLOW } from '../support/slow.js'
 import { flipText, markedStream, storage } from '../unit/integrity/corrupt-store.js'
 import { caughtUp, startNode, until } from '../server/replication/harness.js'
 import type { Node } from '../server/replication/harness.js'
@@ -41,7 +42,7 @@ async function fill(node: Node, mark: string): Promise<void> {
   await node.say('SET target 1', 'SAVE')
 }
 
-t.test('a write that meets a corrupt page changes nothing, and a healthy replica keeps following', async t => {
+t.test('a write that meets a corrupt page changes nothing, and a healthy replica keeps following', SLOW, async t => {
   const [primary, replica] = await pair(t)
   const mark = randomBytes(30).toString('hex')
   await fill(primary, mark)
@@ -95,7 +96,7 @@ t.test('DEL removes a hash whose due fields are corrupt, and the keys beside it'
   t.equal((await storage(node)).quarantined_keys, '0')
 })
 
-t.test('a write that fails after its first change quarantines its key on this server alone', async t => {
+t.test('a write that fails after its first change quarantines its key on this server alone', SLOW, async t => {
   const archive = tempDir(t)
   const [primary, replica] = await pair(t, { archiveDir: archive, archiveInterval: 1, packedMaxBytes: 0 })
   await primary.say('XADD q 1 n 1', 'XADD other 1 n 1')
@@ -117,7 +118,7 @@ t.test('a write that fails after its first change quarantines its key on this se
   t.equal(await primary.say('DEL q', 'XADD q 5 n 5'), '1 5-0')
 })
 
-t.test('a restore whose replay quarantines a key refuses, unless it is told not to check', async t => {
+t.test('a restore whose replay quarantines a key refuses, unless it is told not to check', SLOW, async t => {
   const archive = tempDir(t)
   const node = await startNode(t, { archiveDir: archive, archiveInterval: 1, packedMaxBytes: 0 })
   await archived(node.client)

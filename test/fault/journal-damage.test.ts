@@ -12,6 +12,7 @@ import { SEGMENT, segmentEnd } from '../../src/storage/wal/journal-segment.js'
 import { startInProcess } from '../support/in-process.js'
 import { RespClient } from '../support/resp-client.js'
 import { seeded } from '../support/seeded.js'
+import { SLOW } from '../support/slow.js'
 import { startServer } from '../support/start-server.js'
 import { segmentsIn } from '../unit/storage/wal/journal-fixture.js'
 import { tempDir } from '../support/temp-dir.js'
@@ -102,7 +103,7 @@ async function outcome(
   }
 }
 
-t.test('a damaged journal', async t => {
+t.test('a damaged journal', SLOW, async t => {
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
   const journal = await journalOfKilledServer(t)

@@ -6,6 +6,7 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import t from 'tap'
 import { commandTable } from '../../src/commands/all-commands.js'
+import { SLOW } from '../support/slow.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 
@@ -88,7 +89,7 @@ function open(port: number): (...commands: string[][]) => Promise<string> {
   }
 }
 
-t.test('variadic commands', { timeout: LONG ? 3_600_000 : 240_000 }, async t => {
+t.test('variadic commands', { ...SLOW, timeout: LONG ? 3_600_000 : 240_000 }, async t => {
   const args = ['--enable-debug-command', 'yes', '--client-output-buffer-limit', 'pubsub 0 0 0']
   const options = { dir: tempDir(t), args, through: LONG ? [] : [process.execPath, '--stack-size=100'] }
   let server = await startServer(options)

@@ -6,6 +6,7 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { encodeCommand, RespClient } from '../support/resp-client.js'
+import { SLOW } from '../support/slow.js'
 import { startServer } from '../support/start-server.js'
 import { until } from '../support/until.js'
 
@@ -38,7 +39,7 @@ async function connectAll(port: number, count: number): Promise<RespClient[]> {
 
 const numberOf = (text: string, name: string) => Number(new RegExp(`^${name}:(\\d+)`, 'm').exec(text)?.[1])
 
-t.test('all clients are served, and again after each storm of reconnects', async t => {
+t.test('all clients are served, and again after each storm of reconnects', SLOW, async t => {
   const count = clientsPossible()
   t.comment(`${count} clients`)
   const server = await startServer({ args: ['--maxclients', String(count + 10)] })
@@ -71,7 +72,7 @@ t.test('all clients are served, and again after each storm of reconnects', async
   t.ok(after.at(-1)! < after[0] * 1.5 + 32 * MIB, 'and storms do not add up')
 })
 
-t.test('slow clients hold nobody up, and their memory is bounded', async t => {
+t.test('slow clients hold nobody up, and their memory is bounded', SLOW, async t => {
   const slowCount = 50
   const args = ['--client-output-buffer-limit', 'normal 4mb 0 0', '--reply-stall-timeout', '1']
   const server = await startServer({ args })

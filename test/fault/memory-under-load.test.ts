@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { encodeCommand, RespClient } from '../support/resp-client.js'
 import { noise } from '../support/seeded.js'
+import { SLOW } from '../support/slow.js'
 import { startServer } from '../support/start-server.js'
 
 t.setTimeout(600_000)
@@ -25,7 +26,7 @@ const STREAMS = 8
 const anonymousBytes = (pid: number) =>
   1024 * Number(/RssAnon:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))?.[1])
 
-t.test('memory of a fast load goes back while a client keeps asking', async t => {
+t.test('memory of a fast load goes back while a client keeps asking', SLOW, async t => {
   const server = await startServer({
     args: ['--page-cache-bytes', String(CACHE_BYTES), '--checkpoint-dirty-bytes', '1gb'],
   })

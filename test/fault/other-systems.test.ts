@@ -12,6 +12,7 @@ import { Environment } from '../../src/storage/lmdb/environment.js'
 import { Store } from '../../src/storage/store.js'
 import { preload } from '../support/preload.js'
 import { RespClient } from '../support/resp-client.js'
+import { SLOW } from '../support/slow.js'
 import { ROOT } from '../support/sources.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
@@ -30,22 +31,26 @@ function evaluate(through: readonly string[], script: string, ...args: string[])
 
 const NEEDS_NAMESPACES = { skip: run(...AS_PID_1, 'true').status !== 0 && 'PID namespaces are not allowed' }
 
-t.test('tools work beside a server that has their PID in another namespace', NEEDS_NAMESPACES, async t => {
-  const [dir, out] = [tempDir(t), tempDir(t)]
-  const server = await startServer({ dir, through: AS_PID_1 })
-  const client = await RespClient.connect(server.port)
-  t.teardown(() => (client.close(), server.kill9()))
-  await client.text('XADD', 'stream', '1-1', 'f', 'v')
-  await client.text('SAVE')
-  t.match(await client.text('INFO', 'server'), /process_id:1\r/)
-  t.match(run(...AS_PID_1, MAIN, 'backup', dir, join(out, 'copy'), '--check'), { status: 0, stdout: /verified/ })
-  t.match(run(...AS_PID_1, MAIN, 'stats', dir), { status: 0, stdout: /stream/ })
-  t.match(run(...AS_PID_1, MAIN, 'compact', dir), { status: 1, stderr: /is in use/ })
-  await client.text('XADD', 'stream', '2-1', 'f', 'v')
-  t.equal(await client.text('SAVE'), '+OK\r\n')
-})
+t.test(
+  'tools work beside a server that has their PID in another namespace',
+  { ...SLOW, ...NEEDS_NAMESPACES },
+  async t => {
+    const [dir, out] = [tempDir(t), tempDir(t)]
+    const server = await startServer({ dir, through: AS_PID_1 })
+    const client = await RespClient.connect(server.port)
+    t.teardown(() => (client.close(), server.kill9()))
+    await client.text('XADD', 'stream', '1-1', 'f', 'v')
+    await client.text('SAVE')
+    t.match(await client.text('INFO', 'server'), /process_id:1\r/)
+    t.match(run(...AS_PID_1, MAIN, 'backup', dir, join(out, 'copy'), '--check'), { status: 0, stdout: /verified/ })
+    t.match(run(...AS_PID_1, MAIN, 'stats', dir), { status: 0, stdout: /stream/ })
+    t.match(run(...AS_PID_1, MAIN, 'compact', dir), { status: 1, stderr: /is in use/ })
+    await client.text('XADD', 'stream', '2-1', 'f', 'v')
+    t.equal(await client.text('SAVE'), '+OK\r\n')
+  },
+)
 
-t.test('a new store has 4 KiB pages where the system has 16 KiB', t => {
+t.test('a new store has 4 KiB pages where the system has 16 KiB', SLOW, t => {
   const through = preload(
     t,
     `long sysconf(int name) {
@@ -63,7 +68,7 @@ t.test('a new store has 4 KiB pages where the system has 16 KiB', t => {
   t.end()
 })
 
-t.test('an existing store keeps its page size, and estimates follow it', async t => {
+t.test('an existing store keeps its page size, and estimates follow it', SLOW, async t => {
   const dir = tempDir(t)
   const open = (): Store =>
     Store.open({ dir: dir, log: silentLog(), clock: systemClock, fsync: 'no', cacheBytesMax: 1 << 20 })
@@ -85,7 +90,7 @@ t.test('an existing store keeps its page size, and estimates follow it', async t
   await store.close()
 })
 
-t.test('free space is counted in fragments, not in preferred transfers', t => {
+t.test('free space is counted in fragments, not in preferred transfers', SLOW, t => {
   const fill = (name: string): string => `int ${name}(const char* path, struct ${name}* volume) {
     int result = REAL(${name})(path, volume);
     volume->f_bsize = 1 << 20, volume->f_frsize = 4096, volume->f_blocks = 1000, volume->f_bavail = 10;

@@ -5,6 +5,7 @@ import { spawnSync } from 'node:child_process'
 import t from 'tap'
 import { dataLimit } from '../support/data-limit.js'
 import { RespClient } from '../support/resp-client.js'
+import { SLOW } from '../support/slow.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 
@@ -13,7 +14,7 @@ const DATA_LIMIT = dataLimit(550_000_000)
 const NO_MEMORY = '-OOM the system gives no memory for this command\r\n'
 const MIB = Buffer.alloc(1 << 20, 'x')
 
-t.test('commands that get no memory are refused by it', { timeout: 120_000 }, async t => {
+t.test('commands that get no memory are refused by it', { ...SLOW, timeout: 120_000 }, async t => {
   if (spawnSync('prlimit', [DATA_LIMIT, 'true']).status !== 0) {
     return t.skip('prlimit cannot limit memory here: left out')
   }

@@ -12,6 +12,7 @@ import { startInProcess } from '../support/in-process.js'
 import { newerMeta, PAGE_BYTES, pagesOf, zero } from '../support/lmdb-layout.js'
 import type { RespClient } from '../support/resp-client.js'
 import { seeded } from '../support/seeded.js'
+import '../support/slow-setup.js'
 import { tempDir } from '../support/temp-dir.js'
 
 t.setTimeout(3_600_000)

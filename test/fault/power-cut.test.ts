@@ -9,6 +9,7 @@ import t from 'tap'
 import { BLOCKING_US_MAX } from '../../src/storage/wal/sync-group.js'
 import { startInProcess } from '../support/in-process.js'
 import { seeded } from '../support/seeded.js'
+import { SLOW } from '../support/slow.js'
 import { tempDir } from '../support/temp-dir.js'
 import { RecordedJourneys } from './recorded-journeys.js'
 
@@ -25,7 +26,7 @@ for (const [appendfsync, syncMs] of [
   ['always', SLOW_MS],
   ['everysec', 0],
 ] as const) {
-  t.test(`a power cut at any moment, appendfsync ${appendfsync}, syncs of ${syncMs} ms`, async t => {
+  t.test(`a power cut at any moment, appendfsync ${appendfsync}, syncs of ${syncMs} ms`, SLOW, async t => {
     const rng = seeded()
     t.comment(`SEED=${rng.seed}`)
     const [folder, copies] = [tempDir(t), tempDir(t)]

@@ -7,6 +7,7 @@ import { TEXT_BYTES_MAX } from '../../src/exec/request-size.js'
 import { dataLimit } from '../support/data-limit.js'
 import { startInProcess } from '../support/in-process.js'
 import { RespClient } from '../support/resp-client.js'
+import { SLOW } from '../support/slow.js'
 import { startServer, type StartOptions } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 
@@ -30,7 +31,7 @@ async function start(t: Test, options: StartOptions = {}) {
 const ulimit = (flags: string): string[] => ['sh', '-c', `ulimit ${flags} && exec "$@"`, 'sh']
 const sha1 = (text: string): string => createHash('sha1').update(text).digest('hex')
 
-t.test('more connections than descriptors', async t => {
+t.test('more connections than descriptors', SLOW, async t => {
   const { server, connect, run } = await start(t, {
     through: ulimit('-n 256'),
     args: ['--enable-debug-command', 'yes'],
@@ -45,7 +46,7 @@ t.test('more connections than descriptors', async t => {
   t.equal(await run('EVAL return(1) 0'), ':1\r\n')
 })
 
-t.test('replies larger than memory', async t => {
+t.test('replies larger than memory', SLOW, async t => {
   const { client, connect, run } = await start(t, { through: ['prlimit', dataLimit(565_000_000)] })
   await client.lines(['SADD s a', 'HSET h a 1', 'ZADD z 1 a', `SADD wide ${'x'.repeat(1500)}`])
   for (const command of ['SRANDMEMBER s', 'HRANDFIELD h', 'ZRANDMEMBER z']) {
@@ -63,7 +64,7 @@ t.test('replies larger than memory', async t => {
   t.equal(await (await connect()).text('INCR', 'n'), ':2\r\n')
 })
 
-t.test('a stream that one XREADGROUP names many times counts its new entries once', async t => {
+t.test('a stream that one XREADGROUP names many times counts its new entries once', SLOW, async t => {
   const { client, run } = await start(t, { through: ['prlimit', dataLimit(565_000_000)] })
   await client.text('XADD', 's', '1-0', 'f', 'x'.repeat(1_000_000))
   await run('XGROUP CREATE s g 0')
@@ -72,7 +73,7 @@ t.test('a stream that one XREADGROUP names many times counts its new entries onc
   t.match((await client.lines(['MULTI', read('0'), 'EXEC']))[2], /^\*1\r\n-OOM/, 'the history is sent each time')
 })
 
-t.test('a write whose reply exceeds the free memory changes nothing', async t => {
+t.test('a write whose reply exceeds the free memory changes nothing', SLOW, async t => {
   const client = await (await startInProcess(t, tempDir(t))).connect()
   const fill = `for i = 1, 120 do local x = i .. ('x'):rep(100000)
     redis.call('RPUSH', 'l', x) redis.call('SADD', 's', x) redis.call('ZADD', 'z', i, x) end`
@@ -96,14 +97,14 @@ t.test('a write whose reply exceeds the free memory changes nothing', async t =>
   t.equal(replies[122], `:${refused}\r\n`)
 })
 
-t.test('a request of more than 2^24 arguments', LONG_ONLY, async t => {
+t.test('a request of more than 2^24 arguments', { ...SLOW, ...LONG_ONLY }, async t => {
   const { client, connect } = await start(t)
   client.send(`*${2 ** 24 + 1}\r\n${'$0\r\n\r\n'.repeat(2 ** 24)}`)
   t.match(String(await client.closed()), 'Protocol error: more than 16777216 arguments')
   t.equal(await (await connect()).text('SET', 'a', 1), OK)
 })
 
-t.test('results and requests larger than the heap', async t => {
+t.test('results and requests larger than the heap', SLOW, async t => {
   const through = [process.execPath, '--max-old-space-size=100', '--max-semi-space-size=8']
   const { client, run } = await start(t, { through })
   await client.text('EVAL', "local x = ('x'):rep(10000) for i = 1, 6000 do redis.call('SADD', 's', i .. x) end", 0)
@@ -122,7 +123,7 @@ t.test('results and requests larger than the heap', async t => {
   t.same(await client.lines(['SCARD s', 'EXISTS to']), [':6000\r\n', ':0\r\n'])
 })
 
-t.test('scripts of EVAL are evicted, least recently used first', async t => {
+t.test('scripts of EVAL are evicted, least recently used first', SLOW, async t => {
   const { client, run } = await start(t, { args: ['--maxmemory', '32mb'] })
   const count = process.env.LONG ? 30_000 : 3000
   const [loaded, promoted, used, unused] = ['return(-1)', 'return(-2)', 'return(-3)', 'return(-4)']
@@ -141,7 +142,7 @@ t.test('scripts of EVAL are evicted, least recently used first', async t => {
   t.equal(await run('SET a 1'), OK)
 })
 
-t.test('a union of more members than a Map holds', LONG_ONLY, async t => {
+t.test('a union of more members than a Map holds', { ...SLOW, ...LONG_ONLY }, async t => {
   const { client, connect } = await start(t, { through: [process.execPath, '--max-old-space-size=6144'] })
   const fill = "local m = {} for i = 1, 5000 do m[i] = KEYS[1] .. i end redis.call('SADD', KEYS[1], unpack(m))"
   const keys = Array.from({ length: 3360 }, (_, i) => `${i}:`)
@@ -154,7 +155,7 @@ t.test('a union of more members than a Map holds', LONG_ONLY, async t => {
   }
 })
 
-t.test('an argument longer than a string', LONG_ONLY, async t => {
+t.test('an argument longer than a string', { ...SLOW, ...LONG_ONLY }, async t => {
   const { client, run } = await start(t)
   const huge = Buffer.alloc(2 ** 29, 'x')
   const send = async (line: string) =>

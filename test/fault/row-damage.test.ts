@@ -13,6 +13,7 @@ import { damage, filledFolder, flip, remove } from '../server/cli/admin/damage.j
 import { startInProcess } from '../support/in-process.js'
 import type { RespClient } from '../support/resp-client.js'
 import { seeded } from '../support/seeded.js'
+import { SLOW } from '../support/slow.js'
 import { tempDir } from '../support/temp-dir.js'
 import { until } from '../unit/storage/wal/journal-fixture.js'
 
@@ -98,7 +99,7 @@ async function serveDamaged(
   await again.server.close({ save: false })
 }
 
-t.test('one damaged row refuses what needs it, by name, and nothing else', async t => {
+t.test('one damaged row refuses what needs it, by name, and nothing else', SLOW, async t => {
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
   const folder = await filledFolder(t)
@@ -122,7 +123,7 @@ t.test('one damaged row refuses what needs it, by name, and nothing else', async
   }
 })
 
-t.test('expired keys and fields whose value is damaged go in the background, and stop nothing', async t => {
+t.test('expired keys and fields whose value is damaged go in the background, and stop nothing', SLOW, async t => {
   const folder = await filledFolder(t)
   await damage(join(folder, 'store'), Table.Metadata, () => true, flip)
   const { server, connect, stopped } = await startInProcess(t, folder, { hz: 100 })
@@ -141,7 +142,7 @@ t.test('expired keys and fields whose value is damaged go in the background, and
   await server.close({ save: true })
 })
 
-t.test('what cannot be moved into a damaged key stays where it was', async t => {
+t.test('what cannot be moved into a damaged key stays where it was', SLOW, async t => {
   const folder = await filledFolder(t)
   await damage(join(folder, 'store'), Table.Pages, () => true, flip)
   const client = await (await startInProcess(t, folder)).connect()

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { RespClient } from '../support/resp-client.js'
 import { seeded, Seeded } from '../support/seeded.js'
+import { SLOW } from '../support/slow.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 import { until } from '../support/until.js'
@@ -71,7 +72,7 @@ async function walk(client: RespClient, key: string, rng: Seeded, acknowledged: 
 }
 
 for (const appendfsync of ['everysec', 'always']) {
-  t.test(`kill -9 leaves scripts whole or absent, appendfsync ${appendfsync}`, async t => {
+  t.test(`kill -9 leaves scripts whole or absent, appendfsync ${appendfsync}`, SLOW, async t => {
     const rng = seeded()
     t.comment(`SEED=${rng.seed}`)
     const dir = tempDir(t)

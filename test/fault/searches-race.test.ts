@@ -7,6 +7,7 @@ import { Redis } from 'ioredis'
 import t from 'tap'
 import { seeded } from '../support/seeded.js'
 import type { Seeded } from '../support/seeded.js'
+import { SLOW } from '../support/slow.js'
 import { startServer } from '../support/start-server.js'
 
 const STEPS = Number(process.env.RACE_STEPS ?? 60)
@@ -47,52 +48,56 @@ function withoutSeen(value: unknown): unknown {
   return value.filter((_, i) => value[i - 1] !== 'seen-time').map(withoutSeen)
 }
 
-t.test('what they did in parts is what they do at their place in the journal', { timeout: 300_000 }, async t => {
-  const random = seeded()
-  t.comment(`SEED=${random.seed}`)
-  const options = { args: ['--bind', '127.0.0.1'] }
-  let server = await startServer(options)
-  const { dir } = server
-  t.teardown(async () => {
-    await server.stop()
-    rmSync(dir, { recursive: true, force: true })
-  })
-  const connect = (): Redis => new Redis({ port: server.port, host: '127.0.0.1', protocol: 2 })
-  const clients = Array.from({ length: CLIENTS }, connect)
-  const [first] = clients
-  const call = (redis: Redis, [name, ...words]: Words): Promise<unknown> => redis.call(String(name), ...words)
-  const fill: Words[] = Array.from({ length: ENTRIES }, (_, i) => ['XADD', 's', `${i + 1}-0`, 'f', 'v'])
-  for (const group of GROUPS) {
-    fill.push(['XGROUP', 'CREATE', 's', group, 0])
-    fill.push(['XREADGROUP', 'GROUP', group, 'c0', 'STREAMS', 's', '>'])
-  }
-  // The crowd stands in nobody's way: it is only looked at, behind the others.
-  for (let i = 0; i < CROWD; i++) fill.push(['XGROUP', 'CREATE', 's', `crowd${i}`, '18446744073709551615-0'])
-  await Promise.all(fill.map(words => call(first, words)))
+t.test(
+  'what they did in parts is what they do at their place in the journal',
+  { ...SLOW, timeout: 300_000 },
+  async t => {
+    const random = seeded()
+    t.comment(`SEED=${random.seed}`)
+    const options = { args: ['--bind', '127.0.0.1'] }
+    let server = await startServer(options)
+    const { dir } = server
+    t.teardown(async () => {
+      await server.stop()
+      rmSync(dir, { recursive: true, force: true })
+    })
+    const connect = (): Redis => new Redis({ port: server.port, host: '127.0.0.1', protocol: 2 })
+    const clients = Array.from({ length: CLIENTS }, connect)
+    const [first] = clients
+    const call = (redis: Redis, [name, ...words]: Words): Promise<unknown> => redis.call(String(name), ...words)
+    const fill: Words[] = Array.from({ length: ENTRIES }, (_, i) => ['XADD', 's', `${i + 1}-0`, 'f', 'v'])
+    for (const group of GROUPS) {
+      fill.push(['XGROUP', 'CREATE', 's', group, 0])
+      fill.push(['XREADGROUP', 'GROUP', group, 'c0', 'STREAMS', 's', '>'])
+    }
+    // The crowd stands in nobody's way: it is only looked at, behind the others.
+    for (let i = 0; i < CROWD; i++) fill.push(['XGROUP', 'CREATE', 's', `crowd${i}`, '18446744073709551615-0'])
+    await Promise.all(fill.map(words => call(first, words)))
 
-  const answers = await Promise.all(
-    clients.map(async (redis, client) => {
-      const replies: unknown[] = []
-      for (let step = 0; step < STEPS; step++) {
-        replies.push(await call(redis, randomCommand(random, client)).catch((error: unknown) => String(error)))
-      }
-      return replies
-    }),
-  )
-  t.equal(answers.flat().filter(answer => String(answer).includes('ERR')).length, 0)
+    const answers = await Promise.all(
+      clients.map(async (redis, client) => {
+        const replies: unknown[] = []
+        for (let step = 0; step < STEPS; step++) {
+          replies.push(await call(redis, randomCommand(random, client)).catch((error: unknown) => String(error)))
+        }
+        return replies
+      }),
+    )
+    t.equal(answers.flat().filter(answer => String(answer).includes('ERR')).length, 0)
 
-  const seen = async (redis: Redis) => ({
-    entries: await call(redis, ['XRANGE', 's', '-', '+']),
-    facts: withoutSeen(await call(redis, ['XINFO', 'STREAM', 's', 'FULL', 'COUNT', 0])),
-  })
-  const before = await seen(first)
-  t.ok((before.entries as unknown[]).length > 0)
-  for (const redis of clients) redis.disconnect()
-  await server.kill9()
-  server = await startServer({ ...options, dir })
-  const again = connect()
-  const after = await seen(again)
-  again.disconnect()
-  t.same(after.entries, before.entries)
-  t.same(after.facts, before.facts)
-})
+    const seen = async (redis: Redis) => ({
+      entries: await call(redis, ['XRANGE', 's', '-', '+']),
+      facts: withoutSeen(await call(redis, ['XINFO', 'STREAM', 's', 'FULL', 'COUNT', 0])),
+    })
+    const before = await seen(first)
+    t.ok((before.entries as unknown[]).length > 0)
+    for (const redis of clients) redis.disconnect()
+    await server.kill9()
+    server = await startServer({ ...options, dir })
+    const again = connect()
+    const after = await seen(again)
+    again.disconnect()
+    t.same(after.entries, before.entries)
+    t.same(after.facts, before.facts)
+  },
+)

@@ -7,6 +7,7 @@ import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { encodeCommand, RespClient } from '../support/resp-client.js'
 import { noise, seeded } from '../support/seeded.js'
+import { SLOW } from '../support/slow.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 
@@ -54,7 +55,7 @@ const memoryOf = (pid: number, field: string) =>
 
 const bulk = (text: string) => `$${text.length}\r\n${text}\r\n`
 
-t.test('56 times the page cache is served from a process that could not hold it', async t => {
+t.test('56 times the page cache is served from a process that could not hold it', SLOW, async t => {
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
   const args = [

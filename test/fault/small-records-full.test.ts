@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto'
 import t from 'tap'
 import type { Test } from 'tap'
 import { RespClient } from '../support/resp-client.js'
+import { SLOW } from '../support/slow.js'
 import { smallDisk } from '../support/small-disk.js'
 import { startServer } from '../support/start-server.js'
 
@@ -31,7 +32,7 @@ async function filled(t: Test, commandsOf: (i: number) => string[]) {
   return { client, count }
 }
 
-t.test('inboxes drain in scattered order, and then take messages again', async t => {
+t.test('inboxes drain in scattered order, and then take messages again', SLOW, async t => {
   const full = await filled(t, i => [`XGROUP CREATE i${i} g 0 MKSTREAM`, `XADD i${i} NOMKSTREAM 1-1 b ${payload()}`])
   if (full === undefined) return t.skip('no small file system')
   const { client, count } = full
@@ -51,7 +52,7 @@ t.test('inboxes drain in scattered order, and then take messages again', async t
   t.same(await client.lines(['SAVE', 'SAVE', 'XADD i0 2-1 b v']), ['+OK\r\n', '+OK\r\n', '$3\r\n2-1\r\n'])
 })
 
-t.test('scattered removals from a large hash make room', async t => {
+t.test('scattered removals from a large hash make room', SLOW, async t => {
   const full = await filled(t, i => [`HSET h ${i}-field ${payload()}`])
   if (full === undefined) return t.skip('no small file system')
   const { client, count } = full

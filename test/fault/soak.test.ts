@@ -14,6 +14,7 @@ import { checkDirectory } from '../../src/cli/admin/directory-check.js'
 import { systemClock } from '../../src/base/clock.js'
 import { RespClient } from '../support/resp-client.js'
 import { seeded, Seeded } from '../support/seeded.js'
+import { SLOW } from '../support/slow.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 import { Journey } from './journey.js'
@@ -168,7 +169,7 @@ for (const { flush, journeysToo } of [
   { flush: 'FLUSHDB', journeysToo: true },
   { flush: 'FLUSHALL', journeysToo: false },
 ]) {
-  t.test(`everything at once under ${flush}, killed again and again`, { timeout: TIMEOUT_MS }, async t => {
+  t.test(`everything at once under ${flush}, killed again and again`, { ...SLOW, timeout: TIMEOUT_MS }, async t => {
     const rng = seeded()
     t.comment(`SEED=${rng.seed}`)
     const dir = tempDir(t)

@@ -22,6 +22,7 @@ import { info as replicationInfo, startNode } from '../server/replication/harnes
 import { preload } from '../support/preload.js'
 import { RespClient } from '../support/resp-client.js'
 import { noise } from '../support/seeded.js'
+import '../support/slow-setup.js'
 import { smallDisk } from '../support/small-disk.js'
 import { startServer } from '../support/start-server.js'
 import type { StartOptions } from '../support/start-server.js'

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { encodeCommand, RespClient } from '../support/resp-client.js'
+import { SLOW } from '../support/slow.js'
 import { startServer } from '../support/start-server.js'
 
 t.setTimeout(3_600_000)
@@ -50,7 +51,7 @@ async function cycle(client: RespClient, stream: number, round: number): Promise
   await client.command('ZADD', `zset${stream}`, ...members)
 }
 
-t.test('endless writes and trims leave file, journal and memory where they are', async t => {
+t.test('endless writes and trims leave file, journal and memory where they are', SLOW, async t => {
   // Checkpoints at SAVE only: how much the file must hold twice depends on where in a round they fall.
   const args = ['--page-cache-bytes', '2mb', '--checkpoint-replay-records', '0', '--checkpoint-interval', '3600']
   const server = await startServer({ args })

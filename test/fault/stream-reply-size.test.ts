@@ -2,9 +2,10 @@
 
 import t from 'tap'
 import { startInProcess } from '../support/in-process.js'
+import { SLOW } from '../support/slow.js'
 import { tempDir } from '../support/temp-dir.js'
 
-t.test('reads in a transaction without free memory', async t => {
+t.test('reads in a transaction without free memory', SLOW, async t => {
   const client = await (await startInProcess(t, tempDir(t))).connect()
   await client.text('EVAL', "for i = 1, 60 do redis.call('XADD', 's', i, 'f', ('x'):rep(100000)) end", 0)
   await client.lines(['XADD a 1 f v', 'XGROUP CREATE a g 0', 'XGROUP CREATE s g 0'])

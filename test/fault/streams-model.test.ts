@@ -8,6 +8,7 @@ import { systemClock } from '../../src/base/clock.js'
 import { RespClient } from '../support/resp-client.js'
 import { seeded } from '../support/seeded.js'
 import type { Seeded } from '../support/seeded.js'
+import { SLOW } from '../support/slow.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 import type { Group } from './streams-model.js'
@@ -372,6 +373,10 @@ async function runAudit(t: Test, crowd: number, kills: number): Promise<void> {
   t.pass()
 }
 
-t.test('every reply is the model’s, and kill -9 changes nothing', { timeout: 300_000 }, t => runAudit(t, 0, KILLS))
+t.test('every reply is the model’s, and kill -9 changes nothing', { ...SLOW, timeout: 300_000 }, t =>
+  runAudit(t, 0, KILLS),
+)
 
-t.test('nor does it among very many groups', { timeout: 300_000 }, t => runAudit(t, CROWD, Math.ceil(KILLS / 3)))
+t.test('nor does it among very many groups', { ...SLOW, timeout: 300_000 }, t =>
+  runAudit(t, CROWD, Math.ceil(KILLS / 3)),
+)

@@ -3,6 +3,7 @@
 
 import t from 'tap'
 import ts from 'typescript'
+import { SLOW } from '../support/slow.js'
 import { filesIn, textOf } from '../support/sources.js'
 import { parse } from '../support/syntax.js'
 
@@ -48,7 +49,7 @@ const BOUNDED: Record<string, readonly string[]> = {
   'types/stream/prefix/profile-content': ['chain'],
 }
 
-t.test('no list of unbounded length is spread into a call', async t => {
+t.test('no list of unbounded length is spread into a call', SLOW, async t => {
   const unreviewed: string[] = []
   for (const path of filesIn('src', ['.ts'])) {
     if (path.startsWith('src/sdk/') || !textOf(path).includes('...')) continue

@@ -83,7 +83,7 @@ t.test('no cycle of type imports either, outside the directories that are known 
 
 t.test('every source file is imported by another or is an entry', async t => {
   const entries = new Set(['src/millrace.ts', 'src/cli/main.ts', 'src/index.ts'])
-  const imported = new Set([...source, ...filesIn('test', ['.ts'])].flatMap(path => importsOf(path).files))
+  const imported = new Set(source.flatMap(path => importsOf(path).files))
   const byUrl = source.map(textOf).join('\n')
   for (const path of source) {
     const name = path.slice(path.lastIndexOf('/') + 1, -3)
@@ -91,7 +91,10 @@ t.test('every source file is imported by another or is an entry', async t => {
       entries.has(path) ||
         imported.has(path) ||
         byUrl.includes(`/${name}.js', import.meta.url`) ||
-        byUrl.includes(`./${name}.`),
+        byUrl.includes(`./${name}.`) ||
+        filesIn('test', ['.ts']).some(
+          test => textOf(test).includes(`/${name}.js`) && importsOf(test).files.includes(path),
+        ),
       `${path} is used`,
     )
   }

@@ -1,8 +1,9 @@
 import t from 'tap'
 import { startInProcess } from '../support/in-process.js'
+import { SLOW } from '../support/slow.js'
 import { tempDir } from '../support/temp-dir.js'
 
-t.test('KEYS and SCAN list many closed keys without opening them', async t => {
+t.test('KEYS and SCAN list many closed keys without opening them', SLOW, async t => {
   const { server, connect } = await startInProcess(t, tempDir(t))
   const client = await connect()
   const prefix = '\xe9'.repeat(400)

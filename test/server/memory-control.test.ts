@@ -5,6 +5,8 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import t from 'tap'
 import { startInProcess } from '../support/in-process.js'
+import '../support/own-process.js'
+import { SLOW } from '../support/slow.js'
 import { tempDir } from '../support/temp-dir.js'
 
 setFlagsFromString('--expose-gc')
@@ -26,7 +28,7 @@ async function usedMemory(ask: (...args: (string | number)[]) => Promise<string>
   return Number(/used_memory:(\d+)/.exec(await ask('INFO', 'memory'))![1])
 }
 
-t.test('used memory is near what keys and values really take', async t => {
+t.test('used memory is near what keys and values really take', SLOW, async t => {
   const { connect } = await startInProcess(t, tempDir(t))
   const client = await connect()
   const ask = (...args: (string | number)[]) => client.text(...args)
@@ -61,7 +63,7 @@ t.test('used memory is near what keys and values really take', async t => {
   }
 })
 
-t.test('what is removed counts no more, whichever way it goes', async t => {
+t.test('what is removed counts no more, whichever way it goes', SLOW, async t => {
   const { connect, server } = await startInProcess(t, tempDir(t))
   const client = await connect()
   const ask = (...args: (string | number)[]) => client.text(...args)
@@ -100,7 +102,7 @@ t.test('what is removed counts no more, whichever way it goes', async t => {
   t.equal(held(), before, 'FLUSHALL after RENAME, COPY and SET over each')
 })
 
-t.test('a cache under allkeys-lru keeps to its limit, and what is gone is gone after a restart too', async t => {
+t.test('a cache under allkeys-lru keeps to its limit, and what is gone is gone after a restart too', SLOW, async t => {
   const dir = tempDir(t)
   const { connect, server } = await startInProcess(t, dir, { maxmemoryPolicy: 'allkeys-lru' })
   const client = await connect()
@@ -123,7 +125,7 @@ t.test('a cache under allkeys-lru keeps to its limit, and what is gone is gone a
   t.same([...again.server.keyspace.database(0).scanner.keys()].map(entry => entry.name).sort(), names)
 })
 
-t.test('maxmemory starts checkpoints early: changes take half of it at most', async t => {
+t.test('maxmemory starts checkpoints early: changes take half of it at most', SLOW, async t => {
   const { connect, server } = await startInProcess(t, tempDir(t), { maxmemory: 4_000_000 })
   const client = await connect()
   for (let i = 0; i < 1000; i++) t.equal(await client.text('SET', `k${i % 500}`, 'v'.repeat(5000)), '+OK\r\n')

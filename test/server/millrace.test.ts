@@ -3,13 +3,14 @@ import { readFileSync } from 'node:fs'
 import { relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
+import { SLOW } from '../support/slow.js'
 
 const cwd = fileURLToPath(new URL('../../dist', import.meta.url))
 const node = (...args: string[]) => execFileSync(process.execPath, args, { cwd, encoding: 'utf8', env: {} })
 const isRefused = (bytecode: string) => `new vm.Script(fs.readFileSync('program.js', 'latin1'), {
   cachedData: fs.readFileSync('${bytecode}') }).cachedDataRejected`
 
-t.test('V8 takes the bytecode of the build; where it does not, the program runs all the same', async t => {
+t.test('V8 takes the bytecode of the build; where it does not, the program runs all the same', SLOW, async t => {
   const flags = readFileSync(`${cwd}/millrace.js`, 'utf8').split('\n')[0].split(' ').slice(3)
   t.equal(node('-p', isRefused('program.js.v8')), 'false\n')
   t.equal(node(...flags, '-p', isRefused('program.js.capped.v8')), 'false\n')
@@ -26,7 +27,7 @@ function tracedLines(...args: string[]) {
   )
 }
 
-t.test('stack traces name source lines, inside the bundle and outside it', async t => {
+t.test('stack traces name source lines, inside the bundle and outside it', SLOW, async t => {
   t.match(tracedLines('--version').slice(0, 3), [
     /^\.\.\/src\/cli\/main\.ts: +process\.stdout\.write\(asked/,
     /^\.\.\/src\/cli\/main\.ts: main\(\)/,
@@ -48,6 +49,6 @@ t.test('the server starts each of its child processes from a bundle', async t =>
   ])
 })
 
-t.test('dist/main.js runs the program from its modules', async t => {
+t.test('dist/main.js runs the program from its modules', SLOW, async t => {
   t.match(node('main.js', '--version'), /^millrace \d/)
 })

@@ -2,9 +2,10 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
 import { collectGarbage } from '../../src/runtime/collector.js'
 import { startInProcess } from '../support/in-process.js'
+import { SLOW } from '../support/slow.js'
 import { tempDir } from '../support/temp-dir.js'
 
-t.test('a reload lets go of the keyspace that it replaces', async t => {
+t.test('a reload lets go of the keyspace that it replaces', SLOW, async t => {
   const { server, connect } = await startInProcess(t, tempDir(t))
   const client = await connect()
   const first = new WeakRef(server.keyspace)

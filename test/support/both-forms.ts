@@ -7,9 +7,11 @@ import { Config } from '../../src/config/config.js'
 import { fixtureForm } from './memory-rows.js'
 
 type Body = (t: Test) => Promise<unknown>
+type Definition = [body: Body] | [options: object, body: Body]
 
-function run(name: string, packedMaxBytes: number, body: Body): void {
-  void t.test(name, t => {
+function run(name: string, packedMaxBytes: number, definition: Definition): void {
+  const [options, body] = definition.length === 1 ? [{}, definition[0]] : definition
+  void t.test(name, options, t => {
     fixtureForm.packedMaxBytes = packedMaxBytes
     t.teardown(() => void (fixtureForm.packedMaxBytes = 0))
     return body(t)
@@ -17,12 +19,12 @@ function run(name: string, packedMaxBytes: number, body: Body): void {
 }
 
 export default {
-  test(name: string, body: Body): void {
-    run(`${name} (paged)`, 0, body)
-    run(`${name} (packed)`, new Config().values.packedMaxBytes, body)
+  test(name: string, ...definition: Definition): void {
+    run(`${name} (paged)`, 0, definition)
+    run(`${name} (packed)`, new Config().values.packedMaxBytes, definition)
   },
   /** For a case that only paged values can meet. */
-  paged(name: string, body: Body): void {
-    run(name, 0, body)
+  paged(name: string, ...definition: Definition): void {
+    run(name, 0, definition)
   },
 }

@@ -2,6 +2,7 @@
 
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
+import './own-process.js'
 
 setFlagsFromString('--expose-gc')
 export const collectNow = runInNewContext('gc') as () => void

@@ -4,6 +4,12 @@
 export const SEED = Number(process.env.SEED || 20261130)
 if (SEED !== SEED >>> 0) throw new Error(`SEED must be an integer from 0 to 4294967295, not '${process.env.SEED}'`)
 
+function xorshift(x: number): number {
+  x ^= x << 13
+  x ^= x >>> 17
+  return x ^ (x << 5)
+}
+
 /** Small, fast generator (xorshift over 32 bits); quality is ample for choosing test cases. */
 export class Seeded {
   #state: number
@@ -23,11 +29,7 @@ export class Seeded {
 
   /** A number in [0, 1). */
   fraction(): number {
-    let x = this.#state
-    x ^= x << 13
-    x ^= x >>> 17
-    x ^= x << 5
-    this.#state = x >>> 0
+    this.#state = xorshift(this.#state) >>> 0
     return this.#state / 4294967296
   }
 
@@ -42,7 +44,10 @@ export class Seeded {
   /** `length` random bytes. */
   bytes(length: number): Buffer {
     const bytes = Buffer.allocUnsafe(length)
-    for (let i = 0; i < length; i++) bytes[i] = this.below(256)
+    // These are the values of below(256), which is many times slower for megabytes.
+    let x = this.#state | 0
+    for (let i = 0; i < length; i++) bytes[i] = (x = xorshift(x)) >>> 24
+    this.#state = x >>> 0
     return bytes
   }
 }

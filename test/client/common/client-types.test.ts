@@ -3,10 +3,11 @@
 import { createRequire } from 'node:module'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 
 const ts = createRequire(import.meta.url)('typescript') as typeof import('typescript')
 
-t.test('client-types.ts compiles', async t => {
+t.test('client-types.ts compiles', SLOW, async t => {
   const file = fileURLToPath(new URL('client-types.ts', import.meta.url))
   const options = { strict: true, module: ts.ModuleKind.NodeNext, lib: ['lib.es2023.d.ts'], types: ['node'] }
   const program = ts.createProgram([file], options)

@@ -8,6 +8,7 @@ import t from 'tap'
 import { UsageError } from '../../../src/base/errors.js'
 import { LuaScripts } from '../../../src/sdk/client/lua-scripts.js'
 import { startRedisServer } from '../../support/redis-server.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir, type Teardown } from '../../support/temp-dir.js'
 
@@ -48,7 +49,7 @@ const servers = [
   { name: 'Millrace', start: () => startServer() },
 ]
 for (const { name, start } of servers) {
-  t.test(name, async t => {
+  t.test(name, SLOW, async t => {
     const server = await start()
     t.teardown(async () => void (await server.stop()))
     const client = new Redis(server.port, '127.0.0.1')

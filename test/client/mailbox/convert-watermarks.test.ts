@@ -12,6 +12,7 @@ import { redisMailbox } from '../../../src/sdk/mailbox/mailbox-backend.js'
 import { runMailboxTool } from '../../../src/sdk/mailbox/mailbox-tool.js'
 import { encodeBlob } from '../../../src/sdk/mailbox/watermark-blob.js'
 import { startRedisServer } from '../../support/redis-server.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 
 const WM = 'wm:{7}'
@@ -168,7 +169,7 @@ for (const { name, start } of [
   { name: 'redis-server', start: () => startRedisServer() },
   { name: 'Millrace', start: () => startServer() },
 ]) {
-  t.test(name, async t => {
+  t.test(name, SLOW, async t => {
     const server = await start()
     t.teardown(async () => void (await server.stop()))
     const client = new Redis(server.port, '127.0.0.1')

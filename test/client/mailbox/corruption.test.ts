@@ -10,6 +10,7 @@ import { MailboxError } from '../../../src/sdk/mailbox/mailbox-error.js'
 import { MailboxScripts } from '../../../src/sdk/mailbox/mailbox-scripts.js'
 import type { MailboxCall } from '../../../src/sdk/mailbox/mailbox-scripts.js'
 import { startRedisServer } from '../../support/redis-server.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 
 const WM = 'wm:{7}'
@@ -153,7 +154,7 @@ const servers = [
   { name: 'Millrace', start: () => startServer() },
 ]
 for (const { name, start } of servers) {
-  t.test(name, async t => {
+  t.test(name, SLOW, async t => {
     const server = await start()
     t.teardown(async () => void (await server.stop()))
     const client = new RedisClient(server.port, '127.0.0.1')

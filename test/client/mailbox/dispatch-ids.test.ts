@@ -13,6 +13,7 @@ import {
   streamsMailbox,
 } from '../../../src/sdk/mailbox/index.js'
 import { Seeded, SEED } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { drain, serviceOf } from './contract/service.js'
 
@@ -52,6 +53,7 @@ function setUp() {
 for (const packedBytes of [32_768, 0]) {
   t.test(
     `random owners drop what the memory back end drops, packed-max-bytes ${packedBytes} (SEED=${SEED})`,
+    SLOW,
     async t => {
       await redis.config('SET', 'packed-max-bytes', packedBytes)
       const { clock, log, memory, commands, script, streams } = setUp()

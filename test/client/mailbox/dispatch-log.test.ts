@@ -7,6 +7,7 @@ import type { DispatchLog } from '../../../src/sdk/mailbox/dispatch-log.js'
 import { MemoryDispatchLog } from '../../../src/sdk/mailbox/memory-dispatch-log.js'
 import { StreamDispatchLog } from '../../../src/sdk/mailbox/stream-dispatch-log.js'
 import { startRedisServer } from '../../support/redis-server.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 
 const event = { ordinal: 1, messageId: 'm', payload: Buffer.from([0, 255, 13]) }
@@ -64,7 +65,7 @@ for (const { name, start } of [
   { name: 'redis-server', start: () => startRedisServer() },
   { name: 'Millrace', start: () => startServer() },
 ]) {
-  t.test(name, async t => {
+  t.test(name, SLOW, async t => {
     const server = await start()
     t.teardown(async () => void (await server.stop()))
     const client = new Redis(server.port, '127.0.0.1')

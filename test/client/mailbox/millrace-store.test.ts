@@ -17,6 +17,7 @@ import {
 } from '../../../src/sdk/mailbox/index.js'
 import { until } from '../../server/replication/harness.js'
 import { Seeded, SEED } from '../../support/seeded.js'
+import '../../support/slow-setup.js'
 import { textOf } from '../../support/sources.js'
 import { startServer } from '../../support/start-server.js'
 import { memoryBackend, serverBackend } from './contract/harness.js'

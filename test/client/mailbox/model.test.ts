@@ -14,6 +14,7 @@ import { Materializer } from '../../../src/sdk/mailbox/materializer.js'
 import { MemoryDispatchLog } from '../../../src/sdk/mailbox/memory-dispatch-log.js'
 import { lowestOf } from '../../../src/sdk/mailbox/watermarks.js'
 import { Seeded, seeded } from '../../support/seeded.js'
+import '../../support/slow-setup.js'
 import { allBackends } from './contract/harness.js'
 import type { World } from './contract/harness.js'
 

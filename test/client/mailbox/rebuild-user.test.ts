@@ -9,12 +9,13 @@ import { Materializer } from '../../../src/sdk/mailbox/materializer.js'
 import { MemoryDispatchLog } from '../../../src/sdk/mailbox/memory-dispatch-log.js'
 import { rebuildUser } from '../../../src/sdk/mailbox/rebuild-user.js'
 import { StreamDispatchLog } from '../../../src/sdk/mailbox/stream-dispatch-log.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 
 const SHARD = 7
 const event = (n: number) => ({ ordinal: 0, messageId: `m${n}`, payload: Buffer.from(`p${n}`) })
 
-t.test('on a server: the index is lost, the log brings everything back, once', async t => {
+t.test('on a server: the index is lost, the log brings everything back, once', SLOW, async t => {
   const server = await startServer()
   t.teardown(async () => void (await server.stop()))
   const client = new Redis(server.port, '127.0.0.1')

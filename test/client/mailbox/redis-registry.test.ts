@@ -5,10 +5,11 @@ import t from 'tap'
 import { systemClock } from '../../../src/base/clock.js'
 import { RedisRegistry } from '../../../src/sdk/mailbox/redis-registry.js'
 import { startRedisServer } from '../../support/redis-server.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 
-t.test('an epoch that Millrace gave out survives kill -9 at once', async t => {
+t.test('an epoch that Millrace gave out survives kill -9 at once', SLOW, async t => {
   const dir = tempDir(t)
   const first = await startServer({ dir })
   const client = new Redis(first.port, '127.0.0.1', { retryStrategy: () => null })

@@ -111,7 +111,9 @@ t.test('a split moves the user: first the old shard is read, then the token is e
     readFirst: [{ epoch: 1, upTo: mailboxSeq(1, 9) }],
     splitAt: mailboxSeq(1, 10),
   })
-  t.match(await w.resolve(1, mailboxSeq(1, 9)), { code: 'CURSOR_REBASED', newCursor, readFirst: [] })
+  const caughtUp = await w.resolve(1, mailboxSeq(1, 9))
+  t.match(caughtUp, { code: 'CURSOR_REBASED', newCursor })
+  t.same('readFirst' in caughtUp && caughtUp.readFirst, [])
   t.match(await w.resolve(1, beforeEpoch(1), 8), { code: 'CURRENT' })
 })
 

@@ -6,6 +6,7 @@ import type { Test } from 'tap'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { DAY_S } from '../../../src/sdk/mailbox/event-group.js'
 import { formatSeq } from '../../../src/sdk/mailbox/mailbox-seq.js'
+import '../../support/slow-setup.js'
 import { allBackends } from './contract/harness.js'
 import type { Backend, World } from './contract/harness.js'
 

@@ -3,6 +3,7 @@
 import t from 'tap'
 import { encodeLane, LANES } from '../../../src/sdk/mailbox/lane.js'
 import { BLOB_BYTES, decodeBlob, encodeBlob } from '../../../src/sdk/mailbox/watermark-blob.js'
+import { SLOW } from '../../support/slow.js'
 
 const equal = Array.from({ length: LANES }, () => ({ w: 7, floor: 3 }))
 const diverged = equal.map((lane, i) => (i === 5 ? { w: 9, floor: 3 } : i === 60 ? undefined : lane))
@@ -30,7 +31,7 @@ t.test('what was encoded is decoded', async t => {
   }
 })
 
-t.test('every length but the right ones is corruption', async t => {
+t.test('every length but the right ones is corruption', SLOW, async t => {
   const bytes = encodeBlob(equal, 'packed-v1')
   const long = Buffer.concat([bytes, bytes])
   for (let length = 0; length <= 1300; length++) {

@@ -8,6 +8,7 @@ import t from 'tap'
 import { MessageStorage, RedisBackend } from '../../../src/sdk/queue/index.js'
 import { havoc, MortalProcesses, MortalServer } from '../../support/chaos.js'
 import { seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 
 const PRODUCERS = 4
@@ -23,7 +24,7 @@ interface Told {
   next?: number
 }
 
-t.test('processes and server are killed at random, and every stored message is confirmed once', async t => {
+t.test('processes and server are killed at random, and every stored message is confirmed once', SLOW, async t => {
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
   const server = await MortalServer.start(tempDir(t))

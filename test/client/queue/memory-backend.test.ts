@@ -1,9 +1,10 @@
 import t from 'tap'
 import { FakeClock } from '../../../src/base/clock.js'
 import { MemoryBackend, MemoryHub, MessageStorage } from '../../../src/sdk/queue/index.js'
+import { SLOW } from '../../support/slow.js'
 import { queueContract } from './contract.js'
 
-t.test('the contract on memory', async t => {
+t.test('the contract on memory', SLOW, async t => {
   const hub = new MemoryHub()
   const cases = await queueContract(t, { backend: () => new MemoryBackend(hub) })
   t.ok(cases >= 27, `${cases} cases`)

@@ -11,6 +11,7 @@ import type { StorageFailure } from '../../../src/sdk/queue/index.js'
 import { onEachDeployment } from '../../support/deployments.js'
 import type { Deployment } from '../../support/deployments.js'
 import { startRedisServer } from '../../support/redis-server.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { until } from '../../support/until.js'
@@ -130,7 +131,7 @@ t.test('a server that refuses is a typed failure and an event', async t => {
   t.equal(counted?.samples.length, 2)
 })
 
-t.test('a server that is killed is told, and work goes on when it is back', async t => {
+t.test('a server that is killed is told, and work goes on when it is back', SLOW, async t => {
   const first = await startServer()
   const backend = new RedisBackend({ port: first.port, host: '127.0.0.1' })
   t.teardown(() => backend.dispose())
@@ -162,7 +163,7 @@ t.test('a server that is killed is told, and work goes on when it is back', asyn
   await storage.dispose()
 })
 
-t.test('work survives a restart, and confirms what finished while the server was down', async t => {
+t.test('work survives a restart, and confirms what finished while the server was down', SLOW, async t => {
   let server = await startServer({ dir: tempDir(t) })
   t.teardown(async () => void (await server.stop()))
   const backend = new RedisBackend({ port: server.port, host: '127.0.0.1' })

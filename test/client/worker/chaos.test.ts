@@ -8,6 +8,7 @@ import t from 'tap'
 import { listDeadLetters, RedisAuthority } from '../../../src/sdk/worker/index.js'
 import { havoc, MortalProcesses, MortalServer } from '../../support/chaos.js'
 import { seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 
 const JOBS = Number(process.env.CHAOS_JOBS ?? 600)
@@ -22,7 +23,7 @@ const PROGRAM = fileURLToPath(new URL('chaos-worker.mjs', import.meta.url))
 const jobName = (i: number): string =>
   i % POISON_EVERY !== 0 ? `job-${i}` : i % (2 * POISON_EVERY) === 0 ? `poison-now-${i}` : `poison-${i}`
 
-t.test('workers and server are killed at random, and every job is done once', async t => {
+t.test('workers and server are killed at random, and every job is done once', SLOW, async t => {
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
   const server = await MortalServer.start(tempDir(t))

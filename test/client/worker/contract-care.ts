@@ -203,13 +203,17 @@ export const careCases: Cases = {
     const { worker, heard, counter } = await at.start({ handler, concurrency: 1, prefetch: 1 })
     await at.add('a', 'b', 'c', 'd')
     await eventually('one runs, one waits', async () => begun.length === 1 && (await at.pending()) === 2)
-    const figures = (await worker.figures())!
+    const [[oldestId]] = await at.redis.xrange(at.stream, '-', '+', 'COUNT', 1)
+    const ageMs = () => Date.now() - parseInt(oldestId)
+    await eventually('the oldest has an age', async () => ageMs() > 20)
+    const [before, figures, after] = [ageMs(), (await worker.figures())!, ageMs()]
     t.same([figures.name, figures.pending, figures.lag], [GROUP, 2, 2])
     t.same(
       figures.consumers.map(({ name, pending }) => [name, pending]),
       [[worker.consumer, 2]],
     )
-    t.ok(figures.oldestPendingAgeMs >= 0)
+    const age = figures.oldestPendingAgeMs
+    t.ok(before <= age && age <= after, `the age of ${age} ms is from ${before} to ${after}`)
     t.same([counter('lag'), counter('pending'), counter('running'), counter('waiting')], [2, 2, 1, 1])
     open()
     await eventually('all are done', async () => heard.processed.length === 4)

@@ -3,6 +3,7 @@ import t from 'tap'
 import { runWorkerCommand } from '../../../src/sdk/worker/worker-command.js'
 import { closingPort } from '../../support/closing-port.js'
 import { startRedisServer } from '../../support/redis-server.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 
 async function run(...argv: string[]): Promise<{ status: number; out: string }> {
@@ -12,7 +13,7 @@ async function run(...argv: string[]): Promise<{ status: number; out: string }> 
 }
 
 for (const name of ['redis-server', 'Millrace'] as const) {
-  t.test(`the table and its JSON on ${name}`, async t => {
+  t.test(`the table and its JSON on ${name}`, SLOW, async t => {
     const server =
       name === 'Millrace' ? await startServer({ args: ['--stream-capacity', 'yes'] }) : await startRedisServer()
     t.teardown(async () => void (await server.stop()))

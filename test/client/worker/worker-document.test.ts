@@ -3,10 +3,11 @@
 import t from 'tap'
 import * as library from '../../../src/sdk/worker/index.js'
 import { runProgramOf } from '../../support/document-program.js'
+import { SLOW } from '../../support/slow.js'
 import { textOf } from '../../support/sources.js'
 import { startServer } from '../../support/start-server.js'
 
-t.test('the program of docs/guides/worker.md runs twice', async t => {
+t.test('the program of docs/guides/worker.md runs twice', SLOW, async t => {
   const server = await startServer()
   t.teardown(async () => void (await server.stop()))
   for (let run = 0; run < 2; run++) {

@@ -4,13 +4,14 @@ import t from 'tap'
 import { MemoryAuthority, Worker } from '../../../src/sdk/worker/index.js'
 import { StreamGroup } from '../../../src/sdk/worker/stream-group.js'
 import { onEachDeployment, startDeployment } from '../../support/deployments.js'
+import { SLOW } from '../../support/slow.js'
 import { workerContract } from './contract.js'
 
 await onEachDeployment(t, 'the contract', (t, deployment) =>
   workerContract(t, deployment, deployment.name === 'millrace' ? 'memory' : 'redis'),
 )
 
-t.test('a read may block for longer than the commandTimeout of the client', async t => {
+t.test('a read may block for longer than the commandTimeout of the client', SLOW, async t => {
   const deployment = await startDeployment('millrace')
   t.teardown(() => deployment.stop())
   await deployment.onEveryNode('XGROUP', 'CREATE', 's', 'g', '0', 'MKSTREAM')

@@ -2,6 +2,7 @@
 
 import t from 'tap'
 import { seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { needsEtcd, until } from '../harness.js'
 import { Checker } from './checker.js'
 import { needsEtcdctl } from './etcd-restore.js'
@@ -9,7 +10,7 @@ import { needsEtcdctl } from './etcd-restore.js'
 const { seed } = seeded()
 t.comment(`SEED=${seed}`)
 
-t.test('nothing acknowledged or delivered is lost', needsEtcd, async t => {
+t.test('nothing acknowledged or delivered is lost', { ...SLOW, ...needsEtcd }, async t => {
   const timeouts = { nodeTimeoutMs: 2000, recoveryTimeoutMs: 20_000 }
   const checker = await Checker.start(t, {
     seed,

@@ -2,6 +2,7 @@
 
 import t from 'tap'
 import { Seeded, seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { needsEtcd, until } from '../harness.js'
 import { Checker } from './checker.js'
 import { crashAndLoseTail } from './disk-faults.js'
@@ -9,7 +10,7 @@ import { crashAndLoseTail } from './disk-faults.js'
 const { seed } = seeded()
 t.comment(`SEED=${seed}`)
 
-t.test('with fencing off, the checker finds what an isolated primary loses', needsEtcd, async t => {
+t.test('with fencing off, the checker finds what an isolated primary loses', { ...SLOW, ...needsEtcd }, async t => {
   const args = ['--cluster-test-fencing', 'no']
   // The long timeout rules out an election before the partition.
   const checker = await Checker.start(t, { seed, shards: 1, nodeTimeoutMs: 600_000, args, log: () => undefined })
@@ -31,19 +32,23 @@ t.test('with fencing off, the checker finds what an isolated primary loses', nee
   }
 })
 
-t.test('with evidence off, the checker finds what a journal without its tail overwrites', needsEtcd, async t => {
-  const args = ['--cluster-test-evidence', 'no']
-  const checker = await Checker.start(t, { seed, shards: 1, nodeTimeoutMs: 600_000, args, log: () => undefined })
-  await checker.startLoad()
-  const { cluster, streams } = checker
-  const [[primary, ...replicas], [stream]] = [cluster.nodes, streams]
-  const { epoch } = await cluster.shardOf(stream.key)
-  t.ok((await crashAndLoseTail(cluster.nodes, primary, { stream, random: new Seeded(seed) })) > 0, 'records are gone')
-  await primary.start()
-  await primary.call('CONFIG', 'SET', 'cluster-node-timeout', 500)
-  await until('it has elected itself', async () => (await cluster.shardOf(stream.key)).epoch > epoch)
-  await primary.call('CONFIG', 'SET', 'cluster-node-timeout', 600_000)
-  await Promise.all(replicas.map(node => node.start()))
-  await checker.settle()
-  t.ok((await checker.check([stream])).some(({ rule }) => rule === 'acknowledged XADD lost'))
-})
+t.test(
+  'with evidence off, the checker finds what a journal without its tail overwrites',
+  { ...SLOW, ...needsEtcd },
+  async t => {
+    const args = ['--cluster-test-evidence', 'no']
+    const checker = await Checker.start(t, { seed, shards: 1, nodeTimeoutMs: 600_000, args, log: () => undefined })
+    await checker.startLoad()
+    const { cluster, streams } = checker
+    const [[primary, ...replicas], [stream]] = [cluster.nodes, streams]
+    const { epoch } = await cluster.shardOf(stream.key)
+    t.ok((await crashAndLoseTail(cluster.nodes, primary, { stream, random: new Seeded(seed) })) > 0, 'records are gone')
+    await primary.start()
+    await primary.call('CONFIG', 'SET', 'cluster-node-timeout', 500)
+    await until('it has elected itself', async () => (await cluster.shardOf(stream.key)).epoch > epoch)
+    await primary.call('CONFIG', 'SET', 'cluster-node-timeout', 600_000)
+    await Promise.all(replicas.map(node => node.start()))
+    await checker.settle()
+    t.ok((await checker.check([stream])).some(({ rule }) => rule === 'acknowledged XADD lost'))
+  },
+)

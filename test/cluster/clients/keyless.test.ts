@@ -11,13 +11,14 @@ import { RedisRegistry } from '../../../src/sdk/mailbox/redis-registry.js'
 import { streamFigures } from '../../../src/sdk/worker/group-figures.js'
 import { StreamGroup } from '../../../src/sdk/worker/stream-group.js'
 import { runWorkerCommand } from '../../../src/sdk/worker/worker-command.js'
+import { SLOW } from '../../support/slow.js'
 import { needsEtcd, until } from '../harness.js'
 import { startShards } from './fixture.js'
 
 const NEVER = 600_000
 t.setTimeout(NEVER)
 
-t.test('commands without keys', needsEtcd, async t => {
+t.test('commands without keys', { ...SLOW, ...needsEtcd }, async t => {
   const { nodes, setOwnerOfC } = await startShards(t)
   const redis = new Cluster([{ host: '127.0.0.1', port: nodes[0].port }], { lazyConnect: true })
   t.teardown(() => redis.disconnect())

@@ -3,6 +3,7 @@
 import t from 'tap'
 import { hashSlot } from '../../../src/base/hash-slot.js'
 import { encodeCommand } from '../../support/resp-client.js'
+import { SLOW } from '../../support/slow.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
 
 const SLOT = hashSlot('{a}')
@@ -14,7 +15,7 @@ const commandsOn = (from: string, to: string) => [
   `ZMOVEMEMBER ${from}zset ${to}zset2 MEMBERS 1 m4`,
 ]
 
-t.test('moves are routed by both keys, and follow their slot and its primary', needsEtcd, async t => {
+t.test('moves are routed by both keys, and follow their slot and its primary', { ...SLOW, ...needsEtcd }, async t => {
   const cluster = await startCluster(t, { shards: 2, replicas: 2 })
   await cluster.healthy()
   const call = (command: string) => cluster.call('{a}', ...command.split(' '))

@@ -6,6 +6,7 @@ import { hashSlot } from '../../../src/base/hash-slot.js'
 import { emptyKernelCache } from '../../support/cold-device.js'
 import type { InProcess } from '../../support/in-process.js'
 import { encodeCommand, RespClient } from '../../support/resp-client.js'
+import { SLOW } from '../../support/slow.js'
 import { needsEtcd, until } from '../harness.js'
 import { startShards } from './fixture.js'
 import { ON_PRIMARY, ON_REPLICA, startReference } from './reference.js'
@@ -230,7 +231,7 @@ const CASES: Record<string, (t: Test, shards: Shards) => Promise<void>> = {
 }
 
 t.setTimeout(600_000)
-t.test('a cluster of two shards', { ...needsEtcd, timeout: 600_000 }, async t => {
+t.test('a cluster of two shards', { ...SLOW, ...needsEtcd, timeout: 600_000 }, async t => {
   const shards = await startShards(t)
   const skip = !process.env.REDIS8_SERVER && 'REDIS8_SERVER is not set'
   await t.test('replies equal those of a Redis cluster', { skip }, t => compareWithRedis(t, shards))

@@ -21,6 +21,7 @@ import {
 } from '../../../src/sdk/mailbox/index.js'
 import { MessageStorage, RedisBackend } from '../../../src/sdk/queue/index.js'
 import { RedisAuthority, Worker } from '../../../src/sdk/worker/index.js'
+import { SLOW } from '../../support/slow.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
 import type { TestCluster } from '../harness.js'
 
@@ -167,7 +168,7 @@ const CASES: Record<string, (t: Test, cluster: TestCluster) => Promise<void>> = 
 }
 
 t.setTimeout(600_000)
-t.test('a cluster of two shards', { ...needsEtcd, timeout: 600_000 }, async t => {
+t.test('a cluster of two shards', { ...SLOW, ...needsEtcd, timeout: 600_000 }, async t => {
   const cluster = await startCluster(t, { shards: 2, replicas: 1, args: ['--cluster-node-timeout', '120000'] })
   for (const node of cluster.nodes) {
     await until(

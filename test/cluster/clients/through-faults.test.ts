@@ -7,6 +7,7 @@ import t from 'tap'
 import * as mail from '../../../src/sdk/mailbox/index.js'
 import { MessageStorage, RedisBackend } from '../../../src/sdk/queue/index.js'
 import { RedisAuthority, Worker } from '../../../src/sdk/worker/index.js'
+import { SLOW } from '../../support/slow.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
 import type { ClusterNode } from '../harness.js'
 
@@ -109,7 +110,7 @@ async function startLoad(name: string, redis: Cluster, signal: AbortSignal) {
   return { errors, ended, caughtUp: () => Promise.race([catchUp(), ended]) }
 }
 
-t.test('applications receive all that was acknowledged', needsEtcd, async t => {
+t.test('applications receive all that was acknowledged', { ...SLOW, ...needsEtcd }, async t => {
   const args = ['--cluster-node-timeout', String(NEVER)]
   const cluster = await startCluster(t, { replicas: 2, spares: 1, proxied: true, args })
   const { nodes, spares, network, etcd } = cluster

@@ -6,6 +6,7 @@ import type { Socket } from 'node:net'
 import t from 'tap'
 import type { Test } from 'tap'
 import { presenceKey } from '../../../src/cluster/records.js'
+import { SLOW } from '../../support/slow.js'
 import { NodeClient } from '../client.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
 import type { ClusterNode } from '../harness.js'
@@ -86,7 +87,7 @@ async function resetLink(primary: ClusterNode, replica: ClusterNode): Promise<vo
   await shows(replica, 'master_link_status', 'up')
 }
 
-t.test('a shard of three', { ...needsEtcd, ...LONG }, async t => {
+t.test('a shard of three', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
   const { cluster, epoch, roles, hasAll, reports, hasActed } = await shardOf(t, 2)
 
   await t.test('replaces a killed primary', LONG, async t => {
@@ -131,7 +132,7 @@ t.test('a shard of three', { ...needsEtcd, ...LONG }, async t => {
   })
 })
 
-t.test('a shard of two', { ...needsEtcd, ...LONG }, async t => {
+t.test('a shard of two', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
   const { cluster, epoch, roles, hasAll, hasActed, presenceOf, idOf } = await shardOf(t, 1)
 
   await t.test('keeps its primary when the link is reset', LONG, async t => {

@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { timedQueues } from '../../server/delivery/timed-queues.js'
+import { SLOW } from '../../support/slow.js'
 import { NodeClient } from '../client.js'
 import type { Argument } from '../client.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
@@ -33,7 +34,7 @@ function begin(node: ClusterNode, ...commands: Argument[][]) {
   return call
 }
 
-t.test('a shard', { ...needsEtcd, timeout: 1_200_000 }, async t => {
+t.test('a shard', { ...SLOW, ...needsEtcd, timeout: 1_200_000 }, async t => {
   const cluster = await startCluster(t, {
     replicas: 2,
     proxied: true,

@@ -7,6 +7,7 @@ import { backupTool, restoreTool } from '../../../src/cli/admin/backup.js'
 import { ClusterStore } from '../../../src/cluster/store.js'
 import { planOf } from '../../../src/cluster/reshard/plan.js'
 import { RespClient } from '../../support/resp-client.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { NodeClient } from '../client.js'
@@ -15,7 +16,7 @@ import { TestHost, toolOutput } from './fixture.js'
 
 const MIB = 2 ** 20
 
-t.test('a host keeps its data', needsEtcd, async t => {
+t.test('a host keeps its data', { ...SLOW, ...needsEtcd }, async t => {
   const host = await TestHost.reserve(t, ['--max-disk-bytes', '600mb'])
   const quotaOfFirst = async (): Promise<number> => {
     const client = new NodeClient(host.port)
@@ -84,7 +85,7 @@ t.test('a host keeps its data', needsEtcd, async t => {
   t.same((await host.lengths()).sort(), [0, 3], 'the other shard has kept its keys')
 })
 
-t.test('a single server becomes a host, and the host joins another', needsEtcd, async t => {
+t.test('a single server becomes a host, and the host joins another', { ...SLOW, ...needsEtcd }, async t => {
   const [first, second] = await Promise.all([TestHost.reserve(t), TestHost.reserve(t)])
   const single = await startServer({ dir: join(first.dir, 'shard-0') })
   const client = await RespClient.connect(single.port)

@@ -5,6 +5,7 @@ import { get } from 'node:https'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { makeCertificates, NEEDS_OPENSSL } from '../../unit/net/tls/fixture.js'
 import { needsEtcd, until } from '../harness.js'
 import { isRunning, TestHost } from './fixture.js'
@@ -16,7 +17,7 @@ user shards on >link-secret &* +ping +info +cluster +slotmove +psync +replconf
 
 t.test(
   'shards move slots over TLS, as a user with few rights',
-  { skip: needsEtcd.skip || NEEDS_OPENSSL.skip },
+  { ...SLOW, skip: needsEtcd.skip || NEEDS_OPENSSL.skip },
   async t => {
     const host = await TestHost.reserve(t)
     mkdirSync(host.dir)

@@ -7,6 +7,7 @@ import { backupTool, restoreTool } from '../../../src/cli/admin/backup.js'
 import type { GetRoutes } from '../../../src/http/api.js'
 import { PartitionedProducer, setPrefixGroup, Worker } from '../../../src/sdk/delivery/index.js'
 import { CHROMIUM, launchBrowser, watchedPage } from '../../server/console/browser.js'
+import { SLOW } from '../../support/slow.js'
 import { textOf } from '../../support/sources.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { NodeClient } from '../client.js'
@@ -17,7 +18,7 @@ const LOGIN = { password: 'sésame ouvre-toi' }
 const BASIC = { authorization: `Basic ${Buffer.from(`default:${LOGIN.password}`).toString('base64')}` }
 const JOBS = 40
 
-t.test('a host with a password', needsEtcd, async t => {
+t.test('a host with a password', { ...SLOW, ...needsEtcd }, async t => {
   const files = tempDir(t)
   const config = join(files, 'millrace.conf')
   const text = `requirepass "${LOGIN.password}"\nshards 2\npidfile ${files}/m.pid\narchive-dir ${files}/archive\n`

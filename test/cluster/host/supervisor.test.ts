@@ -3,6 +3,8 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { SupervisedProcess } from '../../../src/cli/cluster/supervisor.js'
+import '../../support/own-process.js'
+import { SLOW } from '../../support/slow.js'
 import { until } from '../../support/until.js'
 
 function supervised(script: string, reports: string[], mustStart = false): SupervisedProcess {
@@ -31,7 +33,7 @@ t.test('a process that refuses its first start is given up, but not one that is 
   t.equal(await killed.stop('SIGKILL'), true)
 })
 
-t.test('without setpriv, a child stays in the process group, and so ends with it', async t => {
+t.test('without setpriv, a child stays in the process group, and so ends with it', SLOW, async t => {
   const groupOf = (pid: number): string => readFileSync(`/proc/${pid}/stat`, 'latin1').split(') ').at(-1)!.split(' ')[2]
   const { PATH } = process.env
   t.teardown(() => void (process.env.PATH = PATH))
@@ -42,7 +44,7 @@ t.test('without setpriv, a child stays in the process group, and so ends with it
   await child.stop('SIGKILL')
 })
 
-t.test('a stop says whether the process exited in order', async t => {
+t.test('a stop says whether the process exited in order', SLOW, async t => {
   const child = supervised('echo ready; exec sleep 600', [])
   await child.supervise()
   t.equal(await child.stop('SIGKILL'), false)

@@ -2,6 +2,7 @@
 
 import t from 'tap'
 import { nodeKey } from '../../../src/cluster/records.js'
+import { SLOW } from '../../support/slow.js'
 import { NodeClient } from '../client.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
 import type { ClusterNode } from '../harness.js'
@@ -11,7 +12,7 @@ import { fields, HIGH, LOW, prefixesOn, read } from './support.js'
 const STORED_DEFINITION = `{"prefix":"stored:","settings":{"maxlen":100},"groups":[{"name":"g","settings":
   {"ackWait":30000,"backoffMax":50,"backoffMin":5,"deadLetter":"dead","maxPending":1}}]}`
 
-t.test('definitions', { ...needsEtcd, ...LONG }, async t => {
+t.test('definitions', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
   const cluster = await startCluster(t, { shards: 2, spares: 1, args: PATIENT })
   const [[low, high], [spare], [etcd]] = [cluster.nodes, cluster.spares, cluster.etcd.members]
   const have = (nodes: ClusterNode[], ...prefixes: string[]) =>

@@ -21,6 +21,7 @@ import {
 import type { PrefixEntry } from '../../../src/sdk/delivery/index.js'
 import { runProgramOf } from '../../support/document-program.js'
 import { documentedRights } from '../../support/restricted-client.js'
+import { SLOW } from '../../support/slow.js'
 import { ROOT } from '../../support/sources.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
 import type { ClusterNode } from '../harness.js'
@@ -28,7 +29,7 @@ import { LONG, must, PATIENT, setTimeouts, shows } from '../recovery/support.js'
 
 const USERS = Array.from({ length: 40 }, (_, i) => `user${i}`)
 
-t.test('one queue over all shards', { ...needsEtcd, ...LONG }, async t => {
+t.test('one queue over all shards', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
   const cluster = await startCluster(t, { replicas: 1, spares: 1, args: PATIENT })
   const [[first, second], [added]] = [cluster.nodes, cluster.spares]
   const seeds = cluster.nodes.map(({ port }) => ({ host: '127.0.0.1', port }))

@@ -2,6 +2,7 @@
 
 import t from 'tap'
 import { hashSlot } from '../../../src/base/hash-slot.js'
+import { SLOW } from '../../support/slow.js'
 import { NodeClient } from '../client.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
 import type { ClusterNode } from '../harness.js'
@@ -11,7 +12,7 @@ import type { ReadReply } from './support.js'
 
 const HOUR_MS = 3_600_000
 
-t.test('prefix groups and slot moves', { ...needsEtcd, ...LONG }, async t => {
+t.test('prefix groups and slot moves', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
   const cluster = await startCluster(t, { spares: 1, proxied: true, args: PATIENT })
   const [[first], [second]] = [cluster.nodes, cluster.spares]
   const add = (key: string, ...values: string[]) =>

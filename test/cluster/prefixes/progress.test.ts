@@ -4,12 +4,13 @@ import { randomBytes } from 'node:crypto'
 import t from 'tap'
 import { hashSlot } from '../../../src/base/hash-slot.js'
 import { OVERDRAW } from '../../server/prefix/prefix-fixture.js'
+import { SLOW } from '../../support/slow.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
 import { LONG, must, PATIENT, shows } from '../recovery/support.js'
 import { entriesIn, fields, HIGH, LOW, read } from './support.js'
 import type { ReadReply } from './support.js'
 
-t.test('prefix groups', { ...needsEtcd, ...LONG }, async t => {
+t.test('prefix groups', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
   const cluster = await startCluster(t, { shards: 2, proxied: true, args: PATIENT })
   const [low, high] = cluster.nodes
   const define = (line: string) => low.call('XPREFIXSET', ...line.split(' '))

@@ -10,6 +10,7 @@ import { PrimaryLink } from '../../../src/replication/primary-link.js'
 import type { MillraceServer } from '../../../src/server/server.js'
 import type { StreamValue } from '../../../src/types/stream/stream-api.js'
 import { startInProcess } from '../../support/in-process.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { NodeClient } from '../client.js'
 import { needsEtcd, runCli, startEtcd, until } from '../harness.js'
@@ -40,7 +41,7 @@ function stall<Name extends string>(owner: Record<Name, (...args: never[]) => Pr
   }
 }
 
-t.test('unchecked definitions', { ...needsEtcd, timeout: 600_000 }, async t => {
+t.test('unchecked definitions', { ...SLOW, ...needsEtcd, timeout: 600_000 }, async t => {
   const { urls } = await startEtcd(t)
   const clock = new FakeClock(Date.now())
   const start = async (dir: string, port: number) => {

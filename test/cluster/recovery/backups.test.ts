@@ -6,6 +6,7 @@ import t from 'tap'
 import { hashSlot } from '../../../src/base/hash-slot.js'
 import type { ToolRun } from '../../../src/base/tool.js'
 import { backupTool, restoreTool } from '../../../src/cli/admin/backup.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { needsEtcd, startCluster } from '../harness.js'
 import type { ClusterNode } from '../harness.js'
@@ -17,7 +18,7 @@ async function run(tool: ToolRun, ...args: string[]): Promise<string> {
   return out
 }
 
-t.test('backups', { ...needsEtcd, ...LONG }, async t => {
+t.test('backups', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
   const cluster = await startCluster(t, { shards: 2, replicas: 1, args: PATIENT })
   const { nodes } = cluster
   const addresses = nodes.map(({ address }) => address)

@@ -6,6 +6,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { dumpStreamTool } from '../../../src/cli/admin/stream-dump.js'
 import { loadStreamTool } from '../../../src/cli/admin/stream-load.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { corruptStore } from '../checker/node-files.js'
 import { NodeClient } from '../client.js'
@@ -50,7 +51,7 @@ async function stuckShard(t: Test) {
   return { cluster, good, bad, ids, advice }
 }
 
-t.test('the status names a failover that loses no acknowledged write', { ...needsEtcd, ...LONG }, async t => {
+t.test('the status names a failover that loses no acknowledged write', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
   const { cluster, good, bad, ids, advice } = await stuckShard(t)
   const { out } = await cluster.cli('status')
   const [, command] = /has every acknowledged write.* run 'millrace cluster (failover .*)'/.exec(out) ?? []
@@ -62,34 +63,42 @@ t.test('the status names a failover that loses no acknowledged write', { ...need
   t.equal(await advice(), undefined)
 })
 
-t.test('after a write on the corrupt primary, it says how to keep that too', { ...needsEtcd, ...LONG }, async t => {
-  const { cluster, good, bad, ids, advice } = await stuckShard(t)
-  await bad.call('SET', 'later', 1)
-  t.match(await advice(), `--force ${good.address}', which LOSES`)
-  t.match(await advice(), `delete the corrupt keys on ${bad.address} and run SCRUB there`)
-  const file = join(tempDir(t), 'q.stream')
-  await good.call('SAVE')
-  await dumpStreamTool([good.dir, 'q', file], QUIET)
-  // A restart cuts short the pause that follows a corrupt copy.
-  await good.kill()
-  await bad.call('DEL', 'q')
-  await bad.call('SCRUB')
-  await shows(bad, 'cluster_corrupt', 0)
-  await loadStreamTool([file, '--port', String(bad.port)], QUIET)
-  await good.start()
-  await cluster.healthy()
-  await good.call('READONLY')
-  t.same((await good.call<string[]>('KEYS', '*')).sort(), ['later', 'q'])
-  t.same(await idsOf(cluster, 'q'), ids)
-})
+t.test(
+  'after a write on the corrupt primary, it says how to keep that too',
+  { ...SLOW, ...needsEtcd, ...LONG },
+  async t => {
+    const { cluster, good, bad, ids, advice } = await stuckShard(t)
+    await bad.call('SET', 'later', 1)
+    t.match(await advice(), `--force ${good.address}', which LOSES`)
+    t.match(await advice(), `delete the corrupt keys on ${bad.address} and run SCRUB there`)
+    const file = join(tempDir(t), 'q.stream')
+    await good.call('SAVE')
+    await dumpStreamTool([good.dir, 'q', file], QUIET)
+    // A restart cuts short the pause that follows a corrupt copy.
+    await good.kill()
+    await bad.call('DEL', 'q')
+    await bad.call('SCRUB')
+    await shows(bad, 'cluster_corrupt', 0)
+    await loadStreamTool([file, '--port', String(bad.port)], QUIET)
+    await good.start()
+    await cluster.healthy()
+    await good.call('READONLY')
+    t.same((await good.call<string[]>('KEYS', '*')).sort(), ['later', 'q'])
+    t.same(await idsOf(cluster, 'q'), ids)
+  },
+)
 
-t.test('a good copy that lost power wins if it is back for the election', { ...needsEtcd, ...LONG }, async t => {
-  const { cluster, good, bad, ids } = await deadShard(t)
-  const id = await bad.call<string>('CLUSTER', 'MYID')
-  await good.cutPower()
-  await until('the corruption is published', async () => (await cluster.topology()).presence.get(id)?.corrupt)
-  await good.start()
-  await shows(bad, 'cluster_corrupt', 0)
-  t.equal(await cluster.primaryOf('q'), good)
-  t.same(await idsOf(cluster, 'q'), ids)
-})
+t.test(
+  'a good copy that lost power wins if it is back for the election',
+  { ...SLOW, ...needsEtcd, ...LONG },
+  async t => {
+    const { cluster, good, bad, ids } = await deadShard(t)
+    const id = await bad.call<string>('CLUSTER', 'MYID')
+    await good.cutPower()
+    await until('the corruption is published', async () => (await cluster.topology()).presence.get(id)?.corrupt)
+    await good.start()
+    await shows(bad, 'cluster_corrupt', 0)
+    t.equal(await cluster.primaryOf('q'), good)
+    t.same(await idsOf(cluster, 'q'), ids)
+  },
+)

@@ -1,11 +1,12 @@
 // etcd is restored from an old snapshot, or loses its data.
 
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
 import { add, idsOf, killAll, LONG, move, must, PATIENT, replaceEtcd, setTimeouts, shows } from './support.js'
 import { snapshot, startAll, statusOf } from './support.js'
 
-t.test('a snapshot from before a failover', { ...needsEtcd, ...LONG }, async t => {
+t.test('a snapshot from before a failover', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
   const cluster = await startCluster(t, { replicas: 1, args: PATIENT })
   const [old, next] = cluster.nodes
   const ids = await add(cluster, 'q', 10)
@@ -43,7 +44,7 @@ t.test('a snapshot from before a failover', { ...needsEtcd, ...LONG }, async t =
   })
 })
 
-t.test('an old primary that has served from a snapshot', { ...needsEtcd, ...LONG }, async t => {
+t.test('an old primary that has served from a snapshot', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
   const cluster = await startCluster(t, { replicas: 1, args: PATIENT })
   const [old, next] = cluster.nodes
   await add(cluster, 'q', 10)
@@ -73,7 +74,7 @@ t.test('an old primary that has served from a snapshot', { ...needsEtcd, ...LONG
   t.same([await next.call('EXISTS', 'of-next'), await next.call('EXISTS', 'of-old')], [1, 0])
 })
 
-t.test('a snapshot from before a move', { ...needsEtcd, ...LONG }, async t => {
+t.test('a snapshot from before a move', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
   const cluster = await startCluster(t, { shards: 2, args: PATIENT, proxied: true })
   const { nodes, network, etcd } = cluster
   const ids = await add(cluster, 'q', 10)
@@ -119,7 +120,7 @@ t.test('a snapshot from before a move', { ...needsEtcd, ...LONG }, async t => {
   })
 })
 
-t.test('a snapshot with an older in-sync set needs no operator', { ...needsEtcd, ...LONG }, async t => {
+t.test('a snapshot with an older in-sync set needs no operator', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
   const cluster = await startCluster(t, { replicas: 2, args: PATIENT })
   const [primary, replica, stale] = cluster.nodes
   const ids = await add(cluster, 'q', 10)

@@ -5,13 +5,14 @@ import { join } from 'node:path'
 import { renameSync, rmSync } from 'node:fs'
 import t from 'tap'
 import { checkTool } from '../../../src/cli/admin/check.js'
+import { SLOW } from '../../support/slow.js'
 import { corruptStore } from '../checker/node-files.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
 import type { ClusterNode } from '../harness.js'
 import { reservePort } from '../../support/ports.js'
 import { add, idsOf, LONG, must, PATIENT, setTimeouts, shows, statusOf } from './support.js'
 
-t.test('a shard of three', { ...needsEtcd, ...LONG }, async t => {
+t.test('a shard of three', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
   const cluster = await startCluster(t, { replicas: 2, args: PATIENT })
   const { nodes } = cluster
   const text = randomBytes(64).toString('hex')
@@ -93,7 +94,7 @@ t.test('a shard of three', { ...needsEtcd, ...LONG }, async t => {
   })
 })
 
-t.test('an etcd over its quota shows in the status and the metrics', { ...needsEtcd, ...LONG }, async t => {
+t.test('an etcd over its quota shows in the status and the metrics', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
   const port = await reservePort()
   const cluster = await startCluster(t, {
     etcdArgs: ['--quota-backend-bytes=1000000'],

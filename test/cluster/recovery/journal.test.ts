@@ -4,6 +4,7 @@ import { cpSync, readFileSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { listSegments } from '../../../src/storage/wal/journal-segment.js'
+import { SLOW } from '../../support/slow.js'
 import { needsEtcd, startCluster } from '../harness.js'
 import type { ClusterNode } from '../harness.js'
 import { add, idsOf, killAll, LONG, must, PATIENT, setTimeouts, shows, startAll } from './support.js'
@@ -15,25 +16,29 @@ function cutJournal({ dir }: ClusterNode): void {
 
 const args = [...PATIENT, '--appendfsync', 'no', '--checkpoint-interval', '3600']
 
-t.test('a node that lost its tail is not elected, however long it is alone', { ...needsEtcd, ...LONG }, async t => {
-  const cluster = await startCluster(t, { replicas: 1, args })
-  const [cut, whole] = cluster.nodes
-  const ids = await add(cluster, 'q', 200)
-  await killAll(cluster.nodes)
-  cutJournal(cut)
-  await cut.start()
-  await setTimeouts([cut], 100)
-  await shows(cut, 'cluster_last_error', /no primary/)
-  t.match(cut.log, /its journal has lost records/)
-  t.notOk((await cluster.topology()).isInSync(await cut.call('CLUSTER', 'MYID')))
-  await setTimeouts([cut], 3_600_000)
-  await whole.start()
-  await cluster.healthy()
-  t.equal(await cluster.primaryOf('q'), whole)
-  t.same(await idsOf(cluster, 'q'), ids)
-})
+t.test(
+  'a node that lost its tail is not elected, however long it is alone',
+  { ...SLOW, ...needsEtcd, ...LONG },
+  async t => {
+    const cluster = await startCluster(t, { replicas: 1, args })
+    const [cut, whole] = cluster.nodes
+    const ids = await add(cluster, 'q', 200)
+    await killAll(cluster.nodes)
+    cutJournal(cut)
+    await cut.start()
+    await setTimeouts([cut], 100)
+    await shows(cut, 'cluster_last_error', /no primary/)
+    t.match(cut.log, /its journal has lost records/)
+    t.notOk((await cluster.topology()).isInSync(await cut.call('CLUSTER', 'MYID')))
+    await setTimeouts([cut], 3_600_000)
+    await whole.start()
+    await cluster.healthy()
+    t.equal(await cluster.primaryOf('q'), whole)
+    t.same(await idsOf(cluster, 'q'), ids)
+  },
+)
 
-t.test('the only copy serves without its tail only by force', { ...needsEtcd, ...LONG }, async t => {
+t.test('the only copy serves without its tail only by force', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
   const cluster = await startCluster(t, { args })
   const [node] = cluster.nodes
   // Without a pipeline, each entry has a record of its own.
@@ -58,31 +63,35 @@ t.test('the only copy serves without its tail only by force', { ...needsEtcd, ..
   t.same(await idsOf(cluster, 'q'), kept)
 })
 
-t.test('a rollback that leaves no evidence on the node is found by its replica', { ...needsEtcd, ...LONG }, async t => {
-  const cluster = await startCluster(t, { replicas: 1, args })
-  const [rolledBack, whole] = cluster.nodes
-  const ids = await add(cluster, 'q', 10)
-  const copy = `${rolledBack.dir}.copy`
-  cpSync(rolledBack.dir, copy, { recursive: true })
-  ids.push(...(await add(cluster, 'q', 10)))
-  await shows(whole, 'cluster_confirmed_offset', (await rolledBack.info()).cluster_journal_offset)
-  await rolledBack.call('XLEN', 'q')
-  await killAll(cluster.nodes)
-  for (const path of [join(copy, 'journal.mark'), ...listSegments(join(copy, 'journal')).map(({ path }) => path)]) {
-    writeFileSync(path.replace(copy, rolledBack.dir), readFileSync(path))
-  }
-  await rolledBack.start()
-  await setTimeouts([rolledBack], 200)
-  await shows(rolledBack, 'cluster_writable', 1)
-  await whole.start()
-  await shows(rolledBack, 'cluster_last_error', /the primary lacks record/)
-  t.equal((await rolledBack.info()).sync_full, '0')
-  await setTimeouts([rolledBack], 3_600_000)
-  await must(cluster, 'recover', '--yes')
-  t.same(await idsOf(cluster, 'q'), ids)
-})
+t.test(
+  'a rollback that leaves no evidence on the node is found by its replica',
+  { ...SLOW, ...needsEtcd, ...LONG },
+  async t => {
+    const cluster = await startCluster(t, { replicas: 1, args })
+    const [rolledBack, whole] = cluster.nodes
+    const ids = await add(cluster, 'q', 10)
+    const copy = `${rolledBack.dir}.copy`
+    cpSync(rolledBack.dir, copy, { recursive: true })
+    ids.push(...(await add(cluster, 'q', 10)))
+    await shows(whole, 'cluster_confirmed_offset', (await rolledBack.info()).cluster_journal_offset)
+    await rolledBack.call('XLEN', 'q')
+    await killAll(cluster.nodes)
+    for (const path of [join(copy, 'journal.mark'), ...listSegments(join(copy, 'journal')).map(({ path }) => path)]) {
+      writeFileSync(path.replace(copy, rolledBack.dir), readFileSync(path))
+    }
+    await rolledBack.start()
+    await setTimeouts([rolledBack], 200)
+    await shows(rolledBack, 'cluster_writable', 1)
+    await whole.start()
+    await shows(rolledBack, 'cluster_last_error', /the primary lacks record/)
+    t.equal((await rolledBack.info()).sync_full, '0')
+    await setTimeouts([rolledBack], 3_600_000)
+    await must(cluster, 'recover', '--yes')
+    t.same(await idsOf(cluster, 'q'), ids)
+  },
+)
 
-t.test('a replica takes no write, whatever replica-read-only says', { ...needsEtcd, ...LONG }, async t => {
+t.test('a replica takes no write, whatever replica-read-only says', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
   const cluster = await startCluster(t, { replicas: 1, args: [...PATIENT, '--replica-read-only', 'no'] })
   const [primary, replica] = cluster.nodes
   const ids = await add(cluster, 'q', 10)

@@ -4,6 +4,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { hashSlot } from '../../../src/base/hash-slot.js'
+import '../../support/slow-setup.js'
 import { makeCertificates, NEEDS_OPENSSL } from '../../unit/net/tls/fixture.js'
 import { FAIR_REST, fairCommands, restOf } from '../../compatibility/formats/fair-workload.js'
 import { tenantCommands } from '../../compatibility/formats/tenant-workload.js'

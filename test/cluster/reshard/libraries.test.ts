@@ -1,6 +1,7 @@
 // Function libraries on a shard that gets its first slots, or gets slots again.
 
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { NodeClient } from '../client.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
 import type { ClusterNode } from '../harness.js'
@@ -9,7 +10,7 @@ import { LONG, move, must, PATIENT } from '../recovery/support.js'
 const library = (name: string, fn: string, value = 1): string =>
   `#!lua name=${name}\nredis.register_function('${fn}', function() return ${value} end)`
 
-t.test('function libraries', { ...needsEtcd, ...LONG }, async t => {
+t.test('function libraries', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
   const cluster = await startCluster(t, { spares: 1, proxied: true, args: PATIENT })
   const [[source], [target]] = [cluster.nodes, cluster.spares]
   await must(cluster, 'add', target.address)

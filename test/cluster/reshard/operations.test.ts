@@ -3,6 +3,7 @@
 import t from 'tap'
 import { hashSlot } from '../../../src/base/hash-slot.js'
 import { planOf } from '../../../src/cluster/reshard/plan.js'
+import { SLOW } from '../../support/slow.js'
 import { NodeClient } from '../client.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
 import type { ClusterNode } from '../harness.js'
@@ -13,7 +14,7 @@ const LIBRARY =
   "#!lua name=lib\nredis.register_function('length', function(keys) return redis.call('XLEN', keys[1]) end)"
 const SLOT_MAP = Buffer.from('/millrace/default/slots').toString('base64')
 
-t.test('resharding', needsEtcd, async t => {
+t.test('resharding', { ...SLOW, ...needsEtcd }, async t => {
   const c = await startCluster(t, { spares: 2, proxied: true, args: ['--cluster-node-timeout', '60000'] })
   const [[first], [second, third]] = [c.nodes, c.spares]
   const cli = async (name: string, ...args: string[]): Promise<string> => {

@@ -10,6 +10,7 @@ import type { Change } from '../../../src/cluster/store.js'
 import { Topology } from '../../../src/cluster/topology.js'
 import { requestOf } from '../../../src/resp/request.js'
 import { seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 
 const rng = seeded()
 const shard = (id: string, epoch = 1) => ({ id, epoch, primary: id, nodes: [id], inSync: {} })
@@ -38,7 +39,7 @@ function after(topology: Topology, moves: Move[]): Topology {
 const sizes = (view: Topology): number[] =>
   Array.from(view.shards.keys(), id => view.rangesOf(id).reduce((sum, { from, to }) => sum + to - from + 1, 0))
 
-t.test('any layout is balanced with the fewest slots, and any shards can be drained', async t => {
+t.test('any layout is balanced with the fewest slots, and any shards can be drained', SLOW, async t => {
   for (const count of [3, 4, 7, 10]) {
     let view = cluster(count)
     for (let i = 0; i < 5; i++) {

@@ -6,12 +6,13 @@ import { promisify } from 'node:util'
 import { Redis } from 'ioredis'
 import { createClient } from 'redis'
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 
 const run = promisify(execFile)
 
 for (const protocol of [2, 3] as const) {
-  t.test(`ioredis, RESP${protocol}`, async t => {
+  t.test(`ioredis, RESP${protocol}`, SLOW, async t => {
     const server = await startServer()
     t.teardown(async () => void (await server.stop()))
     const redis = new Redis({ port: server.port, host: '127.0.0.1', protocol, connectionName: 'tester' } as never)
@@ -26,7 +27,7 @@ for (const protocol of [2, 3] as const) {
     t.match(await redis.info('server'), /redis_version:8\.8\.0[\s\S]*millrace_version:/)
   })
 
-  t.test(`node-redis, RESP${protocol}`, async t => {
+  t.test(`node-redis, RESP${protocol}`, SLOW, async t => {
     const server = await startServer()
     t.teardown(async () => void (await server.stop()))
     const client = createClient({
@@ -45,7 +46,7 @@ for (const protocol of [2, 3] as const) {
     t.match(await client.sendCommand(['CLIENT', 'LIST']), /name=tester .*lib-name=node-redis/)
   })
 
-  t.test(`redis-cli, RESP${protocol}`, async t => {
+  t.test(`redis-cli, RESP${protocol}`, SLOW, async t => {
     const server = await startServer()
     t.teardown(async () => void (await server.stop()))
     const cli = async (...args: string[]) =>
@@ -57,7 +58,7 @@ for (const protocol of [2, 3] as const) {
   })
 }
 
-t.test('redis-benchmark runs its stream and string rows', async t => {
+t.test('redis-benchmark runs its stream and string rows', SLOW, async t => {
   const server = await startServer()
   t.teardown(async () => void (await server.stop()))
   const args = ['-p', String(server.port), '-n', '2000', '-c', '10', '-P', '4', '--csv']

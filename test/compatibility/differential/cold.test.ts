@@ -6,6 +6,7 @@ import t from 'tap'
 import { emptyKernelCache } from '../../support/cold-device.js'
 import { startInProcess } from '../../support/in-process.js'
 import { seeded, Seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { Generator } from './generator.js'
 import { listing, Pair } from './pair.js'
@@ -13,7 +14,7 @@ import { listing, Pair } from './pair.js'
 const COUNT = Number(process.env.DIFF_COUNT ?? 2500)
 const RUN = 1250
 
-t.test('replies out of cold data equal those out of memory', async t => {
+t.test('replies out of cold data equal those out of memory', SLOW, async t => {
   const warm = await startInProcess(t, tempDir(t))
   const cold = await startInProcess(t, tempDir(t), { pageCacheBytes: 4096, stringRowMaxBytes: 64 })
   const rng = seeded()

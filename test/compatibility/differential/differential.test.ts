@@ -5,6 +5,7 @@
 import t from 'tap'
 import { boundSetter, randomBound } from '../../support/packed-bound.js'
 import { seeded, Seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { Generator, type Command } from './generator.js'
 import { listing, Pair, REDIS7, REDIS8_ALL_COMMANDS } from './pair.js'
@@ -20,7 +21,7 @@ function commandsOf(rng: Seeded, count: number): Command[] {
   return Array.from({ length: count }, () => generator.next())
 }
 
-t.test('the comparison itself: two redis-servers never differ, and a changed reply is seen', async t => {
+t.test('the comparison itself: two redis-servers never differ, and a changed reply is seen', SLOW, async t => {
   const [a, b] = [await startReference(), await startReference()]
   t.teardown(async () => void (await Promise.all([a.stop(), b.stop()])))
   const rng = seeded()
@@ -40,30 +41,34 @@ for (const [protocol, bound] of [
   [3, 'random'],
   [3, 'zero'],
 ] as const) {
-  t.test(`replies equal those of Redis ${HAS_REDIS8 ? 8 : 7}, RESP${protocol}, ${bound} packed-max-bytes`, async t => {
-    const redis = await startReference()
-    t.teardown(() => redis.stop())
-    // Once with strings as they are kept by default, once with nearly all of them in pieces.
-    const pieces = protocol === 2 ? [] : ['--string-row-max-bytes', '64']
-    const ours = await startServer({ args: ['--stream-exact-lag', 'no', ...pieces] })
-    t.teardown(async () => void (await ours.stop()))
-    const rng = seeded()
-    t.comment(`SEED=${rng.seed}`)
-    const pair = await Pair.connect(redis.port, ours.port, protocol, REFERENCE)
-    t.teardown(() => pair.close())
-    const setBound = await boundSetter(t, ours.port, () => (bound === 'zero' ? 0 : randomBound(rng)))
-    for (let done = 0; done < COUNT; done += RUN) {
-      if (bound !== 'default') await setBound()
-      const runSeed = rng.below(2 ** 31)
-      const commands = commandsOf(new Seeded(runSeed), RUN)
-      const found = await pair.run(commands)
-      if (found) {
-        const short = await pair.shorten(commands, found)
-        t.fail(
-          `SEED=${rng.seed}, run seed ${runSeed}\n${listing(short.commands)}\n` +
-            `redis: ${short.difference.reference}\nours:  ${short.difference.ours}`,
-        )
-      } else t.pass(`${RUN} commands of run seed ${runSeed}`)
-    }
-  })
+  t.test(
+    `replies equal those of Redis ${HAS_REDIS8 ? 8 : 7}, RESP${protocol}, ${bound} packed-max-bytes`,
+    SLOW,
+    async t => {
+      const redis = await startReference()
+      t.teardown(() => redis.stop())
+      // Once with strings as they are kept by default, once with nearly all of them in pieces.
+      const pieces = protocol === 2 ? [] : ['--string-row-max-bytes', '64']
+      const ours = await startServer({ args: ['--stream-exact-lag', 'no', ...pieces] })
+      t.teardown(async () => void (await ours.stop()))
+      const rng = seeded()
+      t.comment(`SEED=${rng.seed}`)
+      const pair = await Pair.connect(redis.port, ours.port, protocol, REFERENCE)
+      t.teardown(() => pair.close())
+      const setBound = await boundSetter(t, ours.port, () => (bound === 'zero' ? 0 : randomBound(rng)))
+      for (let done = 0; done < COUNT; done += RUN) {
+        if (bound !== 'default') await setBound()
+        const runSeed = rng.below(2 ** 31)
+        const commands = commandsOf(new Seeded(runSeed), RUN)
+        const found = await pair.run(commands)
+        if (found) {
+          const short = await pair.shorten(commands, found)
+          t.fail(
+            `SEED=${rng.seed}, run seed ${runSeed}\n${listing(short.commands)}\n` +
+              `redis: ${short.difference.reference}\nours:  ${short.difference.ours}`,
+          )
+        } else t.pass(`${RUN} commands of run seed ${runSeed}`)
+      }
+    },
+  )
 }

@@ -5,6 +5,7 @@ import t from 'tap'
 import { startInProcess } from '../../support/in-process.js'
 import { boundSetter, randomBound } from '../../support/packed-bound.js'
 import { seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { listing, Pair, REDIS8 } from './pair.js'
 import { redis8Commands } from './redis8-generator.js'
@@ -13,7 +14,7 @@ const COUNT = Number(process.env.REDIS8_COUNT ?? 10_000)
 const RUN = 200
 
 for (const streamNodeMaxEntries of [3, 100]) {
-  t.test(`both forms of a stream answer alike, with nodes of ${streamNodeMaxEntries}`, async t => {
+  t.test(`both forms of a stream answer alike, with nodes of ${streamNodeMaxEntries}`, SLOW, async t => {
     const paged = await startInProcess(t, tempDir(t), { streamNodeMaxEntries, packedMaxBytes: 0 })
     const packed = await startInProcess(t, tempDir(t), { streamNodeMaxEntries })
     const pair = await Pair.connect(paged.port, packed.port, 3, REDIS8)

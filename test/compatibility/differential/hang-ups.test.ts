@@ -2,6 +2,7 @@
 // HANG_UP_COUNT connections (60).
 
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { splitReplies } from '../matrix/batch.js'
 import { emptyKernelCache } from '../../support/cold-device.js'
 import { ENDINGS, sendAndHangUp, untilClients } from '../../support/hang-up.js'
@@ -50,7 +51,7 @@ function tailOf(rng: Seeded): [Buffer, number] {
   ])
 }
 
-t.test('connections that end at random points leave what they leave in Redis', async t => {
+t.test('connections that end at random points leave what they leave in Redis', SLOW, async t => {
   const redis = await startRedisServer([])
   t.teardown(() => redis.stop())
   const ours = await startInProcess(t, tempDir(t), { streamExactLag: false, stringRowMaxBytes: 64 })

@@ -5,6 +5,7 @@ import t from 'tap'
 import { boundSetter, randomBound } from '../../support/packed-bound.js'
 import { startRedisServer } from '../../support/redis-server.js'
 import { seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import type { Command } from './generator.js'
 import { listing, Pair, REDIS8 } from './pair.js'
@@ -28,25 +29,29 @@ function endsAtNode(command: Command): boolean {
 
 for (const protocol of [2, 3] as const) {
   for (const nodeEntries of [1, 4]) {
-    t.test(`replies equal those of redis-server 8.8, RESP${protocol}, nodes of ${nodeEntries}`, { skip }, async t => {
-      const args = ['--stream-node-max-entries', String(nodeEntries)]
-      const redis = await startRedisServer(args, BINARY)
-      t.teardown(() => redis.stop())
-      const ours = await startServer({ args })
-      t.teardown(() => ours.stop())
-      const pair = await Pair.connect(redis.port, ours.port, protocol, REDIS8)
-      t.teardown(() => pair.close())
-      const rng = seeded()
-      t.comment(`SEED=${rng.seed}`)
-      const setBound = await boundSetter(t, ours.port, () => randomBound(rng))
-      for (let done = 0; done < COUNT && t.passing();) {
-        if (protocol === 3) await setBound()
-        const commands = redis8Commands(rng, RUN).filter(command => nodeEntries === 1 || !endsAtNode(command))
-        done += commands.length
-        const found = await pair.run(commands)
-        const short = found && (await pair.shorten(commands, found))
-        t.same(short && { ...short.difference, after: listing(short.commands) }, undefined, `${done} commands`)
-      }
-    })
+    t.test(
+      `replies equal those of redis-server 8.8, RESP${protocol}, nodes of ${nodeEntries}`,
+      { ...SLOW, skip },
+      async t => {
+        const args = ['--stream-node-max-entries', String(nodeEntries)]
+        const redis = await startRedisServer(args, BINARY)
+        t.teardown(() => redis.stop())
+        const ours = await startServer({ args })
+        t.teardown(() => ours.stop())
+        const pair = await Pair.connect(redis.port, ours.port, protocol, REDIS8)
+        t.teardown(() => pair.close())
+        const rng = seeded()
+        t.comment(`SEED=${rng.seed}`)
+        const setBound = await boundSetter(t, ours.port, () => randomBound(rng))
+        for (let done = 0; done < COUNT && t.passing();) {
+          if (protocol === 3) await setBound()
+          const commands = redis8Commands(rng, RUN).filter(command => nodeEntries === 1 || !endsAtNode(command))
+          done += commands.length
+          const found = await pair.run(commands)
+          const short = found && (await pair.shorten(commands, found))
+          t.same(short && { ...short.difference, after: listing(short.commands) }, undefined, `${done} commands`)
+        }
+      },
+    )
   }
 }

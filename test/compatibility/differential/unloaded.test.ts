@@ -6,6 +6,7 @@ import { startInProcess } from '../../support/in-process.js'
 import { startRedisServer } from '../../support/redis-server.js'
 import { seeded } from '../../support/seeded.js'
 import type { Seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unloadEverything } from '../../support/unload.js'
 import { Generator } from './generator.js'
@@ -25,7 +26,7 @@ function redis7Commands(rng: Seeded, count: number): Command[] {
 for (const isRedis8 of [false, true]) {
   const binary = isRedis8 ? process.env.REDIS8_SERVER : undefined
   const skip = isRedis8 && binary === undefined && 'REDIS8_SERVER names no redis-server 8.8'
-  t.test(`replies from unloaded values equal those of Redis ${isRedis8 ? 8 : 7}`, { skip }, async t => {
+  t.test(`replies from unloaded values equal those of Redis ${isRedis8 ? 8 : 7}`, { ...SLOW, skip }, async t => {
     const redis = await startRedisServer(isRedis8 ? ['--stream-node-max-entries', '1'] : [], binary)
     t.teardown(() => redis.stop())
     const values = isRedis8 ? { streamNodeMaxEntries: 1 } : { streamExactLag: false, stringRowMaxBytes: 64 }

@@ -5,12 +5,13 @@ import { join } from 'node:path'
 import t from 'tap'
 import { ARCHIVE_VERSION, HEADER } from '../../../src/archive/file-format.js'
 import { askAt, history } from '../../server/archive/support.js'
+import { SLOW } from '../../support/slow.js'
 import { textOf } from '../../support/sources.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unpack } from './archive.js'
 
 for (let version = 1; version <= ARCHIVE_VERSION; version++) {
-  t.test(`archive version ${version}`, async t => {
+  t.test(`archive version ${version}`, SLOW, async t => {
     const root = tempDir(t)
     unpack(`archive-${version}.tar.br`, root)
     const archive = join(root, 'archive')

@@ -3,6 +3,7 @@
 // the table.
 
 import t from 'tap'
+import '../../support/slow-setup.js'
 import { compareRows, startPair } from './sides.js'
 import { after, plain, plain3, queued, scripted, VALUES } from './states.js'
 

@@ -7,6 +7,7 @@ import { commandTable } from '../../../src/commands/all-commands.js'
 import { Flag } from '../../../src/commands/table/spec.js'
 import { startInProcess } from '../../support/in-process.js'
 import { RespClient } from '../../support/resp-client.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { runBatches } from './batch.js'
 import { compareRows, startPair } from './sides.js'
@@ -16,24 +17,24 @@ t.setTimeout(300_000)
 
 const rows = sentRows(commandTable())
 
-t.test('before authentication', async t => {
+t.test('before authentication', SLOW, async t => {
   const pair = await startPair(t)
   await pair.bothSay('CONFIG', 'SET', 'requirepass', 'secret')
   await compareRows(t, 'no password', await pair.connect(t), after([], [['AUTH', 'default', 'secret']]))
 })
 
-t.test('in MONITOR', async t => {
+t.test('in MONITOR', SLOW, async t => {
   const pair = await startPair(t)
   await compareRows(t, 'monitor', await pair.connect(t), after([['MONITOR']], [['RESET']]))
 })
 
-t.test('without the replicas that writes ask for', async t => {
+t.test('without the replicas that writes ask for', SLOW, async t => {
   const pair = await startPair(t)
   await pair.bothSay('CONFIG', 'SET', 'min-replicas-to-write', '1')
   await compareRows(t, 'no replicas', await pair.connect(t), plain('nothing'))
 })
 
-t.test('without memory', async t => {
+t.test('without memory', SLOW, async t => {
   const pair = await startPair(t)
   await pair.bothSay('SET', 'kept', 'x')
   await pair.bothSay('CONFIG', 'SET', 'maxmemory', '1')

@@ -2,6 +2,7 @@
 
 import t from 'tap'
 import { backLengthsOfServer } from '../../../src/rdb/rdb-dialect.js'
+import { SLOW } from '../../support/slow.js'
 import { differences, payloadOf, PRODUCTS, REDIS8, startMillrace, startRedis } from './peers.js'
 import type { Peer } from './peers.js'
 
@@ -39,7 +40,7 @@ async function restore(source: Peer, target: Peer, keys: readonly string[]): Pro
 for (const product of PRODUCTS) {
   const { name, skip, target } = product
 
-  t.test(`${name} reads a DUMP or refuses it, and reads it if named`, { skip }, async t => {
+  t.test(`${name} reads a DUMP or refuses it, and reads it if named`, { ...SLOW, skip }, async t => {
     const [source, peer] = await Promise.all([startMillrace(t), startRedis(t, product)])
     await fill(source)
     t.same(await restore(source, peer, OTHERS), ['+OK'])
@@ -51,7 +52,7 @@ for (const product of PRODUCTS) {
     t.same(await differences(source, peer), [])
   })
 
-  t.test(`MIGRATE sends ${name} its own form`, { skip }, async t => {
+  t.test(`MIGRATE sends ${name} its own form`, { ...SLOW, skip }, async t => {
     const [source, peer] = await Promise.all([startMillrace(t), startRedis(t, product)])
     await fill(source)
     await peer.client.lines(['ACL SETUSER mover on >secret ~* +@all'])
@@ -65,7 +66,7 @@ for (const product of PRODUCTS) {
   })
 }
 
-t.test('the version of a server decides its form', async t => {
+t.test('the version of a server decides its form', SLOW, async t => {
   const isShort = (info: string): boolean | undefined => backLengthsOfServer(info)?.shortBackLengths
   const redis = ['7.10.0', '8.6.2', '8.8.0', '8.10.0', '9.0.0'].map(version => `redis_version:${version}`)
   const valkey = ['8.1.0', '9.0.3', '9.1.0', '10.0.0'].map(

@@ -4,13 +4,14 @@
 import { join } from 'node:path'
 import t from 'tap'
 import { info, until } from '../../server/replication/harness.js'
+import { SLOW } from '../../support/slow.js'
 import { walkWriteCommands } from './command-walk.js'
 import { differences, imported, PRODUCTS, startMillrace, startRedis } from './peers.js'
 
 const IS_LONG = process.env.MIGRATION_ROUNDS !== undefined
 
 for (const product of PRODUCTS) {
-  t.test(product.name, { skip: product.skip }, async t => {
+  t.test(product.name, { ...SLOW, skip: product.skip }, async t => {
     const flags = '--appendonly yes --aof-use-rdb-preamble no --repl-diskless-sync-delay 0'.split(' ')
     const [primary, replica] = await Promise.all([startRedis(t, product, flags), startMillrace(t)])
     await replica.client.text('REPLICAOF', '127.0.0.1', primary.port)

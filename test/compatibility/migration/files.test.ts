@@ -9,6 +9,7 @@ import { exportTool } from '../../../src/cli/admin/export.js'
 import { dumpStreamTool } from '../../../src/cli/admin/stream-dump.js'
 import { loadStreamTool } from '../../../src/cli/admin/stream-load.js'
 import { SEED, Seeded, seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import {
   CRASHES_REDIS7,
@@ -39,7 +40,7 @@ async function rewrite({ client }: Peer): Promise<void> {
 for (const [n, product] of PRODUCTS.entries()) {
   const { name, skip } = product
   for (let seed = SEED; seed < SEED + ROUNDS; seed++) {
-    t.test(`${name}: RDB and AOF files import, and the export loads (SEED=${seed})`, { skip }, async t => {
+    t.test(`${name}: RDB and AOF files import, and the export loads (SEED=${seed})`, { ...SLOW, skip }, async t => {
       const rng = new Seeded(seed * 7919 + n)
       const flags = ['--appendonly', 'yes', '--aof-timestamp-enabled', 'yes', '--appendfilename', 'my log.aof']
       const redis = await startRedis(t, product, [...flags, '--aof-use-rdb-preamble', seed % 2 ? 'no' : 'yes'])
@@ -60,7 +61,7 @@ for (const [n, product] of PRODUCTS.entries()) {
     })
   }
 
-  t.test(`${name}: RESTORE takes its dumps`, { skip }, async t => {
+  t.test(`${name}: RESTORE takes its dumps`, { ...SLOW, skip }, async t => {
     const [redis, millrace] = await Promise.all([startRedis(t, product), startMillrace(t)])
     await redis.client.lines(SAMPLE.filter(line => !/^(FUNCTION|SELECT)|binary/.test(line)))
     // Around the sizes at which a listpack's back length grows.
@@ -82,7 +83,7 @@ for (const [n, product] of PRODUCTS.entries()) {
   })
 }
 
-t.test('keys that span many checkpoints', { skip: REDIS7.skip }, async t => {
+t.test('keys that span many checkpoints', { ...SLOW, skip: REDIS7.skip }, async t => {
   const redis = await startRedis(t, REDIS7)
   const fill = `
     for i = 1, 51000 do redis.call('XADD', 's', i, 'n', i) end
@@ -108,31 +109,35 @@ t.test('keys that span many checkpoints', { skip: REDIS7.skip }, async t => {
   t.same(await state(again), await state(redis))
 })
 
-t.test('export and dump-stream omit references that DELREF has yet to remove', { skip: REDIS7.skip }, async t => {
-  const millrace = await startMillrace(t)
-  const groups = Array.from({ length: 100 }, (_, i) => [
-    `XGROUP CREATE s g${i} 0`,
-    `XREADGROUP GROUP g${i} c STREAMS s >`,
-  ])
-  const entries = [1, 2, 3, 4, 5].map(id => `XADD s ${id} f v`)
-  await millrace.client.lines([
-    ...entries,
-    ...groups.flat(),
-    ...groups.map((_, i) => `XNACK s g${i} FAIL IDS 1 4 DELAY 9999999`),
-    'XTRIM s MAXLEN 3 DELREF',
-    'XDELEX s DELREF IDS 1 4',
-    'SAVE',
-  ])
-  const file = join(tempDir(t), 'export.rdb')
-  await runTool(exportTool, millrace.dir, file, '--target', '7.0', '--allow-loss')
-  t.match((await runTool(dumpStreamTool, millrace.dir, 's', `${file}.stream`)).out, '100 groups, 200 pending')
-  const copy = await startMillrace(t)
-  await runTool(loadStreamTool, `${file}.stream`, `redis://127.0.0.1:${copy.port}`)
-  t.same(await differences(millrace, copy), [])
-  t.same(await differences(millrace, await redisWith(t, REDIS7, file), '--strict'), [])
-})
+t.test(
+  'export and dump-stream omit references that DELREF has yet to remove',
+  { ...SLOW, skip: REDIS7.skip },
+  async t => {
+    const millrace = await startMillrace(t)
+    const groups = Array.from({ length: 100 }, (_, i) => [
+      `XGROUP CREATE s g${i} 0`,
+      `XREADGROUP GROUP g${i} c STREAMS s >`,
+    ])
+    const entries = [1, 2, 3, 4, 5].map(id => `XADD s ${id} f v`)
+    await millrace.client.lines([
+      ...entries,
+      ...groups.flat(),
+      ...groups.map((_, i) => `XNACK s g${i} FAIL IDS 1 4 DELAY 9999999`),
+      'XTRIM s MAXLEN 3 DELREF',
+      'XDELEX s DELREF IDS 1 4',
+      'SAVE',
+    ])
+    const file = join(tempDir(t), 'export.rdb')
+    await runTool(exportTool, millrace.dir, file, '--target', '7.0', '--allow-loss')
+    t.match((await runTool(dumpStreamTool, millrace.dir, 's', `${file}.stream`)).out, '100 groups, 200 pending')
+    const copy = await startMillrace(t)
+    await runTool(loadStreamTool, `${file}.stream`, `redis://127.0.0.1:${copy.port}`)
+    t.same(await differences(millrace, copy), [])
+    t.same(await differences(millrace, await redisWith(t, REDIS7, file), '--strict'), [])
+  },
+)
 
-t.test('an export takes the oldest version that holds the data, and loses nothing unasked', async t => {
+t.test('an export takes the oldest version that holds the data, and loses nothing unasked', SLOW, async t => {
   const { client, dir } = await startMillrace(t)
   const out = tempDir(t)
   const steps = [

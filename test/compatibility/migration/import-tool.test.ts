@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { importTool } from '../../../src/cli/admin/import.js'
 import { words } from '../../server/replication/harness.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { aofFile, MODULE_EXTRAS, MODULE_KEY, OLD_ENCODINGS, rdbFile, text } from './handmade.js'
 import { imported, runTool, startMillrace } from './peers.js'
@@ -74,7 +75,7 @@ t.test('a single AOF with a preamble, scripts and a torn end', async t => {
   t.same(await replies(dir, Object.keys(expected)), expected)
 })
 
-t.test('bad input is located and leaves nothing behind', async t => {
+t.test('bad input is located and leaves nothing behind', SLOW, async t => {
   const good = rdbFile(`\0${text('key')}${text('value')}`)
   const cases: [Record<string, Buffer | string>, RegExp][] = [
     [{ 'a.rdb': good.subarray(0, 17) }, /offset 15, key "key" of database 0: the file is truncated/],
@@ -119,7 +120,7 @@ t.test('renamed commands import under their original names', async t => {
   t.same(await replies(dir, ['KEYS *']), { 'KEYS *': 'b' })
 })
 
-t.test('records of slot migrations', async t => {
+t.test('records of slot migrations', SLOW, async t => {
   // The slots of a, b, c and d are 15495, 3300, 7365 and 11298.
   const begin = (name: string, slot: number) =>
     `CLUSTER SYNCSLOTS ESTABLISH SOURCE n NAME ${name} SLOTSRANGE ${slot} ${slot}`

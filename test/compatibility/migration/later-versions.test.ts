@@ -12,6 +12,7 @@ import { PayloadError } from '../../../src/rdb/payload-error.js'
 import { journaledPayload } from '../../../src/rdb/journaled-payload.js'
 import { importFiles } from '../../../src/server/import/import-files.js'
 import { placesIn } from '../../../src/storage/data-directory.js'
+import { SLOW } from '../../support/slow.js'
 import { damages, payloadOf, READ, restored } from '../../unit/rdb/rdb-fixture.js'
 import { info, startNode, until, words } from '../../server/replication/harness.js'
 import type { Node } from '../../server/replication/harness.js'
@@ -102,7 +103,7 @@ t.test('commands between the keys of Valkey run in their place, also on keys tha
   t.equal(await (await startNode(t, {}, dir)).say('MGET a gone kept'), 'two nil x')
 })
 
-t.test('what is unknown or corrupt is named', async t => {
+t.test('what is unknown or corrupt is named', SLOW, async t => {
   const key = text('k')
   const hugeName = '\xc3\x01\x80\x7f\xff\xff\xff\0'
   const cases: [header: string, records: string, message: RegExp][] = [
@@ -205,7 +206,7 @@ t.test('the newer writes import from an AOF', async t => {
   await checkStream(t, await startNode(t, {}, dir))
 })
 
-t.test('a replica takes the full sync and the newer writes, and journals effects of older releases', async t => {
+t.test('a replica takes the full sync and the newer writes, and journals effects of older releases', SLOW, async t => {
   const port = await startPrimary(t, rdbFile(WITH_TEMPLATES, 'REDIS0015'), STREAM)
   const node = await startNode(t)
   await node.say(`REPLICAOF 127.0.0.1 ${port}`)

@@ -7,6 +7,7 @@ import t from 'tap'
 import { info, Proxy, until } from '../../server/replication/harness.js'
 import { RespClient } from '../../support/resp-client.js'
 import { SEED, Seeded, seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 import type { Teardown } from '../../support/temp-dir.js'
@@ -84,7 +85,7 @@ function redis(t: Teardown, product: Product, rng: Seeded): Member {
 for (const [n, product] of PRODUCTS.entries()) {
   for (const inbound of [true, false]) {
     const title = inbound ? `Millrace follows ${product.name}` : `${product.name} follows Millrace`
-    t.test(`${title} (SEED=${SEED})`, { skip: product.skip }, async t => {
+    t.test(`${title} (SEED=${SEED})`, { ...SLOW, skip: product.skip }, async t => {
       const rng = new Seeded(SEED * 7919 + 2 * n + Number(inbound))
       const members = [millrace(t), redis(t, product, rng)]
       const [source, target] = inbound ? members.reverse() : members
@@ -135,7 +136,7 @@ for (const [n, product] of PRODUCTS.entries()) {
   }
 }
 
-t.test('a full sync that cannot be loaded leaves the old data', { skip: REDIS8.skip }, async t => {
+t.test('a full sync that cannot be loaded leaves the old data', { ...SLOW, skip: REDIS8.skip }, async t => {
   const target = millrace(t)
   const [primary, replica] = await Promise.all([redis(t, REDIS8, seeded()).start(), target.start()])
   await primary.client.lines(['SET new 1', 'ARSET array 0 x'])

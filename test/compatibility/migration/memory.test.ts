@@ -10,6 +10,7 @@ import { ReadRows } from '../../../src/storage/read-rows.js'
 import type { Store } from '../../../src/storage/store.js'
 import { caughtUp, info, Proxy, startNode, until } from '../../server/replication/harness.js'
 import type { Node } from '../../server/replication/harness.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { aofFile } from './handmade.js'
 import { imported, REDIS7, startRedis } from './peers.js'
@@ -27,7 +28,7 @@ function exhaustMemory(t: Test, { server }: Node): () => void {
   return restore
 }
 
-t.test('an export keeps few groups, consumers and producers loaded', async t => {
+t.test('an export keeps few groups, consumers and producers loaded', SLOW, async t => {
   const { server, client, say } = await startNode(t, { streamIdmpDuration: 86_400 })
   const fill = `
     local function deliver(key, group, count)
@@ -57,30 +58,34 @@ t.test('an export keeps few groups, consumers and producers loaded', async t => 
   }
 })
 
-t.test('the child processes of full syncs take their memory from the budget', { skip: REDIS7.skip }, async t => {
-  const redis = await startRedis(t, REDIS7, ['--repl-diskless-sync-delay', '0'])
-  const node = await startNode(t, { memoryBudget: 256 * MIB })
-  const { budget } = node.server.memory
-  const withReserved = budget.withReserved.bind(budget)
-  const shares = new Map<number, object>()
-  budget.withReserved = bytes =>
-    withReserved(bytes, () => {
-      const { bytesUsed, heldBytes } = (node.server.durability as Store).cache
-      const { totalBytes, dataBytes } = budget.plan
-      shares.set(bytes / MIB, { server: totalBytes / MIB, fits: bytesUsed + heldBytes <= dataBytes })
-      return Promise.reject(new Error('the child has failed'))
-    })
-  for (let i = 0; i < 300; i++) await node.client.text('XADD', 'old', '*', 'f', Buffer.alloc(100_000))
-  await node.say(`REPLICAOF 127.0.0.1 ${redis.port}`)
-  await until('the import is due', () => shares.size === 1)
-  await node.say('REPLICAOF NO ONE')
-  await until('the budget is whole again', () => budget.plan.totalBytes === 256 * MIB)
-  await redis.client.text('REPLICAOF', '127.0.0.1', node.port)
-  await until('the export is due', () => shares.size === 2)
-  t.same(Object.fromEntries(shares), { 128: { server: 128, fits: true }, 80: { server: 176, fits: true } })
-})
+t.test(
+  'the child processes of full syncs take their memory from the budget',
+  { ...SLOW, skip: REDIS7.skip },
+  async t => {
+    const redis = await startRedis(t, REDIS7, ['--repl-diskless-sync-delay', '0'])
+    const node = await startNode(t, { memoryBudget: 256 * MIB })
+    const { budget } = node.server.memory
+    const withReserved = budget.withReserved.bind(budget)
+    const shares = new Map<number, object>()
+    budget.withReserved = bytes =>
+      withReserved(bytes, () => {
+        const { bytesUsed, heldBytes } = (node.server.durability as Store).cache
+        const { totalBytes, dataBytes } = budget.plan
+        shares.set(bytes / MIB, { server: totalBytes / MIB, fits: bytesUsed + heldBytes <= dataBytes })
+        return Promise.reject(new Error('the child has failed'))
+      })
+    for (let i = 0; i < 300; i++) await node.client.text('XADD', 'old', '*', 'f', Buffer.alloc(100_000))
+    await node.say(`REPLICAOF 127.0.0.1 ${redis.port}`)
+    await until('the import is due', () => shares.size === 1)
+    await node.say('REPLICAOF NO ONE')
+    await until('the budget is whole again', () => budget.plan.totalBytes === 256 * MIB)
+    await redis.client.text('REPLICAOF', '127.0.0.1', node.port)
+    await until('the export is due', () => shares.size === 2)
+    t.same(Object.fromEntries(shares), { 128: { server: 128, fits: true }, 80: { server: 176, fits: true } })
+  },
+)
 
-t.test('without memory for more keys', async t => {
+t.test('without memory for more keys', SLOW, async t => {
   const [primary, replica] = [await startNode(t), await startNode(t)]
   const proxy = await Proxy.start(t, primary.port)
   await replica.follow(primary, proxy)

@@ -10,6 +10,7 @@ import { Environment } from '../../../src/storage/lmdb/environment.js'
 import { info, startNode, until, words } from '../../server/replication/harness.js'
 import { startInProcess } from '../../support/in-process.js'
 import { RespClient } from '../../support/resp-client.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 import type { Teardown } from '../../support/temp-dir.js'
@@ -39,7 +40,7 @@ async function startProcess(t: Teardown, args: string[] = []): Promise<Server> {
   return { port, client: await RespClient.connect(port) }
 }
 
-t.test('a replica with the same rename-command needs no further full sync', { skip: REDIS7.skip }, async t => {
+t.test('a replica with the same rename-command needs no further full sync', { ...SLOW, skip: REDIS7.skip }, async t => {
   const [primary, replica] = await Promise.all([
     startRedis(t, REDIS7, [...EAGER, ...RENAMES]),
     startProcess(t, RENAMES),
@@ -51,7 +52,7 @@ t.test('a replica with the same rename-command needs no further full sync', { sk
   t.same([await differences(primary, replica), (await info(primary.client)).sync_full], [[], '1'])
 })
 
-t.test('a command that fails again after a full sync halts the link', { skip: REDIS7.skip }, async t => {
+t.test('a command that fails again after a full sync halts the link', { ...SLOW, skip: REDIS7.skip }, async t => {
   const [primary, replica] = await Promise.all([startRedis(t, REDIS7, [...EAGER, ...RENAMES]), startProcess(t)])
   await follow(replica, primary)
   await primary.client.text('push', 'jobs', 'a')
@@ -69,7 +70,7 @@ t.test('a command that fails again after a full sync halts the link', { skip: RE
 })
 
 for (const product of PRODUCTS) {
-  t.test(`${product.name} is sent forms that it accepts`, { skip: product.skip }, async t => {
+  t.test(`${product.name} is sent forms that it accepts`, { ...SLOW, skip: product.skip }, async t => {
     const [primary, replica] = await Promise.all([startProcess(t), startRedis(t, product)])
     const say = async (...lines: string[]): Promise<string> => words((await primary.client.lines(lines)).join(''))
     const library = (name: string): string =>
@@ -89,7 +90,7 @@ for (const product of PRODUCTS) {
   })
 }
 
-t.test('a RESTORE reaches each replica in its own form', { skip: REDIS7.skip || REDIS8.skip }, async t => {
+t.test('a RESTORE reaches each replica in its own form', { ...SLOW, skip: REDIS7.skip || REDIS8.skip }, async t => {
   const [primary, origin, recent, old] = await Promise.all([
     startProcess(t),
     startRedis(t, REDIS7),
@@ -117,7 +118,7 @@ t.test('a RESTORE reaches each replica in its own form', { skip: REDIS7.skip || 
   }
 })
 
-t.test('a Redis 8 that does not state its version gets no command of 8.6', async t => {
+t.test('a Redis 8 that does not state its version gets no command of 8.6', SLOW, async t => {
   const { server, connect } = await startInProcess(t, tempDir(t))
   await (await connect()).text('XADD', 's', 'IDMP', 'p', 'i', '*', 'a', '1')
   const effect = requestOf('XADD s IDMP p i 1-0 a 1'.split(' '))
@@ -130,7 +131,7 @@ t.test('a Redis 8 that does not state its version gets no command of 8.6', async
 })
 
 for (const [reader, capabilities] of Object.entries({ 'Redis 8': ['psync2', 'rdb-channel-repl'], 'a tool': ['eof'] })) {
-  t.test(`the snapshot for ${reader} has the version of 8.8 only if an older one would misread it`, async t => {
+  t.test(`the snapshot for ${reader} has the version of 8.8 only if an older one would misread it`, SLOW, async t => {
     const node = await startNode(t)
     const dialect = dialectOf({ capabilities: new Set(capabilities) }, 'auto')
     const versionAfter = async (...commands: string[]): Promise<number> => {
@@ -153,7 +154,7 @@ for (const [reader, capabilities] of Object.entries({ 'Redis 8': ['psync2', 'rdb
   })
 }
 
-t.test("scripts find the API under Valkey's name too", async t => {
+t.test("scripts find the API under Valkey's name too", SLOW, async t => {
   const { client } = await startNode(t)
   const run = async (script: string): Promise<string> => words(await client.text('EVAL', script, 0))
   t.equal(await run("return {server.call('ECHO', 'a'), server.SERVER_NAME, type(redis.SERVER_NAME)}"), 'a millrace nil')

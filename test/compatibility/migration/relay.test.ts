@@ -6,6 +6,7 @@ import { requestOf } from '../../../src/resp/request.js'
 import { info, startNode, until } from '../../server/replication/harness.js'
 import { RespClient } from '../../support/resp-client.js'
 import { seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { differences, NOT_PROPAGATED, randomCommands, REDIS7, REDIS8, startRedis, VALKEY } from './peers.js'
@@ -25,7 +26,7 @@ for (const [source, target] of [
   [REDIS8, VALKEY],
   [VALKEY, REDIS7],
 ]) {
-  t.test(`${source.name} is relayed to ${target.name}`, { skip: source.skip || target.skip }, async t => {
+  t.test(`${source.name} is relayed to ${target.name}`, { ...SLOW, skip: source.skip || target.skip }, async t => {
     const follow = (port: number): string[] => ['--replicaof', '127.0.0.1', String(port)]
     const primary = await startRedis(t, source, ['--repl-diskless-sync-delay', '0'])
     const relay = await startServer({ dir: tempDir(t), args: ['--runtime-tuning', 'no', ...follow(primary.port)] })
@@ -48,19 +49,23 @@ for (const [source, target] of [
   })
 }
 
-t.test('a field that was persisted in time stays on a Redis replica that is behind', { skip: REDIS8.skip }, async t => {
-  const primary = await startNode(t)
-  const replica = await startRedis(t, REDIS8, ['--replicaof', '127.0.0.1', String(primary.port)])
-  await until('it follows', async () => (await info(replica.client)).master_link_status === 'up')
-  // The clock stands still in a script, so the field cannot expire here. The replica gets it all too late.
-  const script = `redis.call('HSET', 'h', 'a', 1, 'b', 2) redis.call('HPEXPIRE', 'h', 1, 'FIELDS', 1, 'a')
+t.test(
+  'a field that was persisted in time stays on a Redis replica that is behind',
+  { ...SLOW, skip: REDIS8.skip },
+  async t => {
+    const primary = await startNode(t)
+    const replica = await startRedis(t, REDIS8, ['--replicaof', '127.0.0.1', String(primary.port)])
+    await until('it follows', async () => (await info(replica.client)).master_link_status === 'up')
+    // The clock stands still in a script, so the field cannot expire here. The replica gets it all too late.
+    const script = `redis.call('HSET', 'h', 'a', 1, 'b', 2) redis.call('HPEXPIRE', 'h', 1, 'FIELDS', 1, 'a')
     redis.call('HPERSIST', 'h', 'FIELDS', 2, 'a', 'none') for i = 1, 20000 do redis.call('INCR', 'n') end`
-  await primary.client.text('EVAL', script, 0)
-  await until('it has caught up', async () => (await replica.client.text('EXISTS', 'n')) === ':1\r\n')
-  t.same(await replica.client.lines(['HGET h a', 'HTTL h FIELDS 1 a']), ['$1\r\n1\r\n', '*1\r\n:-1\r\n'])
-})
+    await primary.client.text('EVAL', script, 0)
+    await until('it has caught up', async () => (await replica.client.text('EXISTS', 'n')) === ':1\r\n')
+    t.same(await replica.client.lines(['HGET h a', 'HTTL h FIELDS 1 a']), ['$1\r\n1\r\n', '*1\r\n:-1\r\n'])
+  },
+)
 
-t.test('a buffered transaction keeps its commands in order, up to its limit', async t => {
+t.test('a buffered transaction keeps its commands in order, up to its limit', SLOW, async t => {
   const transaction = new BufferedTransaction(1 << 20)
   const values = Array.from({ length: 300 }, (_, i) => String(i).repeat(i % 50 === 1 ? 5000 : i))
   for (const value of values) transaction.add(requestOf(['SET', 'k', value]))
@@ -71,7 +76,7 @@ t.test('a buffered transaction keeps its commands in order, up to its limit', as
   )
 })
 
-t.test('the empty filter of redis-cli --replica is accepted', async t => {
+t.test('the empty filter of redis-cli --replica is accepted', SLOW, async t => {
   const node = await startNode(t)
   t.match(await node.say('REPLCONF rdb-filter-only ""', 'REPLCONF rdb-filter-only keys'), /^OK -ERR Unsupported/)
 })

@@ -16,6 +16,7 @@ import { ReadRows } from '../../../src/storage/read-rows.js'
 import type { StreamValue } from '../../../src/types/stream/stream-api.js'
 import { encodeCommand } from '../../support/resp-client.js'
 import { SEED, Seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { aofFile } from './handmade.js'
 import {
@@ -81,7 +82,7 @@ async function restoreAll(source: Peer, target: Peer): Promise<void> {
 }
 
 function check(product: Product, seed: number): void {
-  t.test(`into Millrace and ${product.name} (SEED=${seed})`, { skip: product.skip }, async t => {
+  t.test(`into Millrace and ${product.name} (SEED=${seed})`, { ...SLOW, skip: product.skip }, async t => {
     const rng = new Seeded(seed * 7919 + PRODUCTS.indexOf(product))
     const [source, millrace, redis] = await Promise.all([
       startMillrace(t),
@@ -121,7 +122,7 @@ function check(product: Product, seed: number): void {
 for (const product of PRODUCTS) for (let seed = SEED; seed < SEED + ROUNDS; seed++) check(product, seed)
 
 for (let seed = SEED; seed < SEED + ROUNDS; seed++) {
-  t.test(`in parts, as cluster import copies a large stream (SEED=${seed})`, async t => {
+  t.test(`in parts, as cluster import copies a large stream (SEED=${seed})`, SLOW, async t => {
     const rng = new Seeded(seed)
     const [source, target] = await Promise.all([startMillrace(t), startMillrace(t)])
     const window = ['XADD s0 IDMP p first * a b', 'XCFGSET s0 IDMP-DURATION 86400', 'XADD s0 IDMP p i * a b']
@@ -147,7 +148,7 @@ for (let seed = SEED; seed < SEED + ROUNDS; seed++) {
 }
 
 for (const product of PRODUCTS) {
-  t.test(`what only others accept loads here and in ${product.name}`, { skip: product.skip }, async t => {
+  t.test(`what only others accept loads here and in ${product.name}`, { ...SLOW, skip: product.skip }, async t => {
     const dir = tempDir(t)
     const [log, rdb] = [join(dir, 'log.aof'), join(dir, 'dump.rdb')]
     const library = `#!lua name=valkey

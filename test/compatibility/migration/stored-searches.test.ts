@@ -4,6 +4,7 @@ import t from 'tap'
 import { words } from '../../server/replication/harness.js'
 import { SEED, seeded } from '../../support/seeded.js'
 import type { Seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { differences, PRODUCTS, startMillrace, startRedis } from './peers.js'
 
 const ROUNDS = 40 * Number(process.env.MIGRATION_ROUNDS ?? 1)
@@ -35,7 +36,7 @@ function searches(rng: Seeded, round: number, withPolygons: boolean): string[] {
 }
 
 for (const product of PRODUCTS) {
-  t.test(`as ${product.name} (SEED=${SEED})`, { skip: product.skip }, async t => {
+  t.test(`as ${product.name} (SEED=${SEED})`, { ...SLOW, skip: product.skip }, async t => {
     const [peer, millrace] = await Promise.all([startRedis(t, product), startMillrace(t)])
     const rng = seeded()
     const lines = Array.from({ length: ROUNDS }, (_, round) =>

@@ -2,6 +2,7 @@
 
 import t from 'tap'
 import { verifyTool } from '../../../src/cli/admin/verify.js'
+import '../../support/slow-setup.js'
 import { differences, runTool, SAMPLE, startMillrace } from './peers.js'
 
 const [a, b] = await Promise.all([startMillrace(t), startMillrace(t)])

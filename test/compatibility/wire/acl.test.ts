@@ -3,6 +3,7 @@
 import t from 'tap'
 import { startRedisServer } from '../../support/redis-server.js'
 import { encodeCommand, RespClient } from '../../support/resp-client.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { answersAlike, needsRedis, words } from './wire-pair.js'
 import { commonWording } from '../differential/wording.js'
@@ -145,8 +146,8 @@ const DRY_RUNS = [
   'ACL DRYRUN r SELECT 1',
 ]
 
-t.test('rules and their refusals', needsRedis, t => answersAlike(t, RULES))
-t.test('what rules allow', needsRedis, t => answersAlike(t, DRY_RUNS))
+t.test('rules and their refusals', { ...SLOW, ...needsRedis }, t => answersAlike(t, RULES))
+t.test('what rules allow', { ...SLOW, ...needsRedis }, t => answersAlike(t, DRY_RUNS))
 
 /** '<client> <command>': 1 changes the rules, 2 lives under them. */
 const STEPS = [
@@ -212,7 +213,7 @@ const STEPS = [
   '1 ACL SETUSER default on',
 ]
 
-t.test('a client under rules that change, step by step', needsRedis, async t => {
+t.test('a client under rules that change, step by step', { ...SLOW, ...needsRedis }, async t => {
   const redis = await startRedisServer()
   t.teardown(() => redis.stop())
   const server = await startServer()
@@ -238,7 +239,7 @@ t.test('a client under rules that change, step by step', needsRedis, async t => 
   for (const clients of peers) for (const client of clients) client.close()
 })
 
-t.test('clients of a user that is gone, and subscribers who lost their channel, are closed', async t => {
+t.test('clients of a user that is gone, and subscribers who lost their channel, are closed', SLOW, async t => {
   const server = await startServer()
   t.teardown(() => server.stop())
   const admin = await RespClient.connect(server.port)

@@ -6,6 +6,7 @@ import { emptyKernelCache } from '../../support/cold-device.js'
 import { startInProcess } from '../../support/in-process.js'
 import type { RespClient } from '../../support/resp-client.js'
 import { seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 
 const PAD = 'p'.repeat(80)
@@ -78,7 +79,7 @@ function randomCommand(rng: ReturnType<typeof seeded>): string {
   return rng.pick(kinds)
 }
 
-t.test('replies out of cold data are those out of memory, command for command', async t => {
+t.test('replies out of cold data are those out of memory, command for command', SLOW, async t => {
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
   const cold = await startInProcess(t, tempDir(t), { pageCacheBytes: 32 * 1024 })

@@ -4,6 +4,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { Redis } from 'ioredis'
 import { startRedisServer } from '../../support/redis-server.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { IDEMPOTENCE_FIELDS } from '../differential/normalise.js'
@@ -90,24 +91,28 @@ function withoutIdle([id, owner, , deliveries]: unknown[]): unknown[] {
   return [id, owner, deliveries]
 }
 
-t.test('values made by redis-server are the same here, and the other way round', needsRedis, async t => {
-  const { ours, theirs } = await clients(t)
-  for (const [from, to] of [
-    [theirs, ours],
-    [ours, theirs],
-  ]) {
-    await from.flushall()
-    await to.flushall()
-    await fill(from)
-    for (const key of KEYS) {
-      const dump = (await from.callBuffer('DUMP', key)) as Buffer
-      t.equal(await to.call('RESTORE', key, 0, dump), 'OK', key)
+t.test(
+  'values made by redis-server are the same here, and the other way round',
+  { ...SLOW, ...needsRedis },
+  async t => {
+    const { ours, theirs } = await clients(t)
+    for (const [from, to] of [
+      [theirs, ours],
+      [ours, theirs],
+    ]) {
+      await from.flushall()
+      await to.flushall()
+      await fill(from)
+      for (const key of KEYS) {
+        const dump = (await from.callBuffer('DUMP', key)) as Buffer
+        t.equal(await to.call('RESTORE', key, 0, dump), 'OK', key)
+      }
+      t.same(await seen(to), await seen(from))
     }
-    t.same(await seen(to), await seen(from))
-  }
-})
+  },
+)
 
-t.test('what was restored outlives a crash, with its expiry', async t => {
+t.test('what was restored outlives a crash, with its expiry', SLOW, async t => {
   const dir = tempDir(t)
   const before = await startServer({ dir })
   t.teardown(() => before.kill9())

@@ -5,6 +5,7 @@ import type { Test } from 'tap'
 import { FakeClock } from '../../../src/base/clock.js'
 import { startInProcess } from '../../support/in-process.js'
 import { RespClient } from '../../support/resp-client.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 
@@ -35,7 +36,7 @@ async function check(t: Test, client: RespClient, when: string): Promise<void> {
   t.equal(await ask('OBJECT', 'ENCODING', 'small'), '$10\r\nlistpackex\r\n', when)
 }
 
-t.test('expiries survive kill -9, checkpoints and both after each other', async t => {
+t.test('expiries survive kill -9, checkpoints and both after each other', SLOW, async t => {
   let server = await startServer()
   const { dir } = server
   let client = await RespClient.connect(server.port)
@@ -65,7 +66,7 @@ t.test('expiries survive kill -9, checkpoints and both after each other', async 
   await server.stop()
 })
 
-t.test('a field that falls due while the server is down is removed after the start, unasked', async t => {
+t.test('a field that falls due while the server is down is removed after the start, unasked', SLOW, async t => {
   let server = await startServer({ args: ['--enable-debug-command', 'local'] })
   const { dir } = server
   let client = await RespClient.connect(server.port)
@@ -91,7 +92,7 @@ t.test('a field that falls due while the server is down is removed after the sta
   t.match(await client.text('INFO', 'stats'), /expired_subkeys:1\r/)
 })
 
-t.test('subscribers hear of each step', async t => {
+t.test('subscribers hear of each step', SLOW, async t => {
   const server = await startServer({ args: ['--notify-keyspace-events', 'KEA'] })
   const client = await RespClient.connect(server.port)
   const listener = await RespClient.connect(server.port)
@@ -124,7 +125,7 @@ t.test('a watched hash whose field falls due breaks the transaction', async t =>
   t.equal(await client.text('EXEC'), '*-1\r\n')
 })
 
-t.test('DUMP and RESTORE carry expiries in the form of Redis 7.4', async t => {
+t.test('DUMP and RESTORE carry expiries in the form of Redis 7.4', SLOW, async t => {
   const server = await startServer()
   const client = await RespClient.connect(server.port)
   t.teardown(async () => {

@@ -10,6 +10,7 @@ import { checkTool } from '../../../src/cli/admin/check.js'
 import { runTool } from '../../server/cli/admin/tool-run.js'
 import { encodeCommand, RespClient } from '../../support/resp-client.js'
 import { seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 
@@ -52,7 +53,7 @@ const KILLS = 3
 
 const digestOf = (bytes: Buffer) => createHash('sha1').update(bytes).digest('hex')
 
-t.test(`a value of ${HUGE_MIB} MiB holds nobody up`, async t => {
+t.test(`a value of ${HUGE_MIB} MiB holds nobody up`, SLOW, async t => {
   const dir = tempDir(t)
   let server = await startServer({ dir })
   t.teardown(() => server.stop())
@@ -130,7 +131,7 @@ t.test(`a value of ${HUGE_MIB} MiB holds nobody up`, async t => {
   t.equal(whole.status, 0, whole.out + whole.err)
 })
 
-t.test('killed while the bytes of a value go to the journal, a server has it whole or not at all', async t => {
+t.test('killed while the bytes of a value go to the journal, a server has it whole or not at all', SLOW, async t => {
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   const dir = tempDir(t)

@@ -3,6 +3,8 @@
 import t from 'tap'
 import { CheckpointThread } from '../../../src/storage/checkpoint/checkpoint-thread.js'
 import { startInProcess } from '../../support/in-process.js'
+import '../../support/own-process.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 
 const DIRTY_BYTES = 1 << 20
@@ -16,7 +18,7 @@ const CASES: [add: (i: number) => string[], remove: string[]][] = [
 ]
 
 for (const [add, remove] of CASES) {
-  await t.test(`writers go on during the checkpoint after a large ${remove[0]}`, async t => {
+  await t.test(`writers go on during the checkpoint after a large ${remove[0]}`, SLOW, async t => {
     const { server, connect } = await startInProcess(t, tempDir(t), { checkpointDirtyBytes: DIRTY_BYTES })
     const client = await connect()
     for (let i = 0; i < ITEMS; i++) await client.text(...add(i))

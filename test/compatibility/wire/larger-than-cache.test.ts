@@ -7,6 +7,7 @@ import type { Test } from 'tap'
 import { encodeCommand, RespClient } from '../../support/resp-client.js'
 import { seeded } from '../../support/seeded.js'
 import type { Seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { MEASURES_MEMORY, startServer } from '../../support/start-server.js'
 import type { RunningServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
@@ -215,7 +216,7 @@ async function scanned(client: RespClient, word: string): Promise<number> {
 
 const KINDS = [sortedSet, hash, set, list].filter(({ name }) => (process.env.LARGE_KINDS ?? name).includes(name))
 for (const kind of KINDS) {
-  t.test(`a ${kind.name} of ${MEMBERS} members with a cache of ${CACHE_MIB} MiB`, async t => {
+  t.test(`a ${kind.name} of ${MEMBERS} members with a cache of ${CACHE_MIB} MiB`, SLOW, async t => {
     const random = seeded()
     t.comment(`SEED=${random.seed}`)
     const dir = tempDir(t)

@@ -4,6 +4,7 @@
 import t from 'tap'
 import { startRedisServer } from '../../support/redis-server.js'
 import { RespClient } from '../../support/resp-client.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { needsRedis, words } from './wire-pair.js'
 
@@ -120,7 +121,7 @@ async function outcome(port: number, protocol: number, test: Case): Promise<stri
   return found
 }
 
-t.test('who waits gets what redis-server gives', needsRedis, async t => {
+t.test('who waits gets what redis-server gives', { ...SLOW, ...needsRedis }, async t => {
   const redis = await startRedisServer()
   t.teardown(() => redis.stop())
   const server = await startServer()

@@ -5,6 +5,7 @@ import t from 'tap'
 import { startInProcess } from '../../support/in-process.js'
 import { run } from '../../support/long-stream.js'
 import { becomes, SlowReader } from '../../support/slow-reader.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 
 const ITEMS = 8000
@@ -142,7 +143,7 @@ const COLLECTIONS: Record<string, Collection> = {
 }
 
 for (const [name, { fill, reads, change }] of Object.entries(COLLECTIONS)) {
-  t.test(`a long reply out of a ${name} is that of its moment`, async t => {
+  t.test(`a long reply out of a ${name} is that of its moment`, SLOW, async t => {
     const { connect, port, server } = await startInProcess(t, tempDir(t), SMALL_CACHE)
     const writer = await connect()
     const other = await SlowReader.over(t, port)

@@ -5,6 +5,7 @@ import t from 'tap'
 import { startInProcess } from '../../support/in-process.js'
 import { adding, entries, entry, run } from '../../support/long-stream.js'
 import { becomes, SlowReader } from '../../support/slow-reader.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 
 const ENTRIES = 2000
@@ -12,7 +13,7 @@ const ENTRIES = 2000
 const SMALL_CACHE = { pageCacheBytes: 1024 * 1024 }
 const ALL = entries(1, ENTRIES)
 
-t.test('every reader of entries streams, in both protocols, over TCP and a Unix socket', async t => {
+t.test('every reader of entries streams, in both protocols, over TCP and a Unix socket', SLOW, async t => {
   const dir = tempDir(t)
   const unixsocket = `${tempDir(t)}/s`
   const { connect, port, server } = await startInProcess(t, dir, { ...SMALL_CACHE, unixsocket })
@@ -55,7 +56,7 @@ t.test('every reader of entries streams, in both protocols, over TCP and a Unix 
   }
 })
 
-t.test('history shows what was deleted since as gone, and passes over pages without a pending entry', async t => {
+t.test('history shows what was deleted since as gone, and passes over pages without a pending entry', SLOW, async t => {
   const { connect, port, server } = await startInProcess(t, tempDir(t), SMALL_CACHE)
   const writer = await connect()
   await run(writer, [...adding('s', 1, ENTRIES), 'XGROUP CREATE s g 0', 'XREADGROUP GROUP g c STREAMS s >'])
@@ -76,7 +77,7 @@ t.test('history shows what was deleted since as gone, and passes over pages with
   t.ok((await reader.read(expected.length)) === expected)
 })
 
-t.test('what is delivered by a long reply is pending, counted and journaled as by a short one', async t => {
+t.test('what is delivered by a long reply is pending, counted and journaled as by a short one', SLOW, async t => {
   const dir = tempDir(t)
   const first = await startInProcess(t, dir, SMALL_CACHE)
   const client = await first.connect()

@@ -6,6 +6,7 @@ import { startInProcess } from '../../support/in-process.js'
 import { adding, entries, run } from '../../support/long-stream.js'
 import type { RespClient } from '../../support/resp-client.js'
 import { becomes, SlowReader } from '../../support/slow-reader.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 
 /** Beyond what the sockets of a connection take by themselves. */
@@ -38,7 +39,7 @@ const SAVED = { half: ENTRIES / 2, all: ENTRIES }
 
 for (const [what, write] of Object.entries(WRITERS)) {
   for (const [state, saved] of Object.entries(SAVED)) {
-    t.test(`XRANGE gives the entries of its moment: saved is ${state}, and ${what}`, async t => {
+    t.test(`XRANGE gives the entries of its moment: saved is ${state}, and ${what}`, SLOW, async t => {
       const { connect, port, server } = await startInProcess(t, tempDir(t), SMALL_CACHE)
       const writer = await connect()
       if (saved > 0) await run(writer, [...adding('s', 1, saved), 'SAVE'])

@@ -4,6 +4,7 @@ import t from 'tap'
 import { startInProcess } from '../../support/in-process.js'
 import type { RespClient } from '../../support/resp-client.js'
 import { becomes, SlowReader } from '../../support/slow-reader.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 
 const VALUE = 'x'.repeat(30_000)
@@ -27,7 +28,7 @@ async function running(t: { teardown(work: () => Promise<void> | void): void }, 
   return { ...started, client, reader }
 }
 
-t.test('the reply of a client that dies is let go', async t => {
+t.test('the reply of a client that dies is let go', SLOW, async t => {
   const { server, reader, client } = await running(t)
   t.equal(server.longReplies.count, 1)
   t.match(await client.text('INFO', 'clients'), /long_replies_running:1\r\nlong_replies_started:1\r\n/)
@@ -36,7 +37,7 @@ t.test('the reply of a client that dies is let go', async t => {
   t.equal(server.longReplies.pinnedBytes, 0)
 })
 
-t.test('CLIENT KILL ends it', async t => {
+t.test('CLIENT KILL ends it', SLOW, async t => {
   const { server, client, reader } = await running(t)
   t.equal(await client.text('CLIENT', 'KILL', 'TYPE', 'normal', 'SKIPME', 'yes'), ':1\r\n')
   t.ok(await becomes(() => server.longReplies.count === 0))
@@ -44,14 +45,14 @@ t.test('CLIENT KILL ends it', async t => {
   t.ok(reader.closed)
 })
 
-t.test('a client that takes nothing is closed after reply-stall-timeout', async t => {
+t.test('a client that takes nothing is closed after reply-stall-timeout', SLOW, async t => {
   const { server, reader, lines } = await running(t, { replyStallTimeout: 1 })
   t.ok(await becomes(() => server.longReplies.count === 0))
   await reader.toEnd()
   t.ok(lines.some(line => line.includes('takes nothing of a long reply')))
 })
 
-t.test('a client that shuts its side down still gets all of its reply', async t => {
+t.test('a client that shuts its side down still gets all of its reply', SLOW, async t => {
   const { reader } = await running(t)
   reader.socket.end()
   const text = await reader.toEnd()
@@ -59,7 +60,7 @@ t.test('a client that shuts its side down still gets all of its reply', async t 
   t.ok(text.endsWith(`${VALUE}\r\n`))
 })
 
-t.test('a reload ends the readers that it would pull the data away from', async t => {
+t.test('a reload ends the readers that it would pull the data away from', SLOW, async t => {
   const { server, client, reader } = await running(t)
   t.equal(await client.text('DEBUG', 'RELOAD'), '+OK\r\n')
   t.equal(server.longReplies.count, 0)
@@ -67,14 +68,14 @@ t.test('a reload ends the readers that it would pull the data away from', async 
   t.equal(await client.text('XLEN', 's'), `:${ENTRIES}\r\n`)
 })
 
-t.test('the server ends although a reader takes nothing', async t => {
+t.test('the server ends although a reader takes nothing', SLOW, async t => {
   const { server, reader, stopped } = await running(t)
   await server.close()
   t.same(stopped, [0])
   await reader.toEnd()
 })
 
-t.test('in a transaction the reply is whole, and the next client does not wait for a slow one', async t => {
+t.test('in a transaction the reply is whole, and the next client does not wait for a slow one', SLOW, async t => {
   const { client, reader, server } = await running(t)
   await client.command('MULTI')
   await client.command('XRANGE', 's', '1', '100')

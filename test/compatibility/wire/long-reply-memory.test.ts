@@ -4,13 +4,14 @@ import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { RespClient } from '../../support/resp-client.js'
 import { SlowReader } from '../../support/slow-reader.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 
 const MIB = 1024 * 1024
 const VALUE = 'x'.repeat(30_000)
 const ENTRIES = 2300
 
-t.test('replies of eight times the page cache take a window of memory, not themselves', async t => {
+t.test('replies of eight times the page cache take a window of memory, not themselves', SLOW, async t => {
   const server = await startServer({ args: ['--page-cache-bytes', '8mb', '--checkpoint-dirty-bytes', '16mb'] })
   t.teardown(() => server.stop())
   const anonymousMb = () =>

@@ -3,6 +3,7 @@
 import t from 'tap'
 import { startInProcess } from '../../support/in-process.js'
 import { RespClient } from '../../support/resp-client.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { answersAlike, needsRedis } from './wire-pair.js'
 
@@ -98,7 +99,7 @@ t.test('OBJECT FREQ and IDLETIME follow the policy as in redis-server', needsRed
   ])
 })
 
-t.test('what trackers are told of evictions evicts no more keys', async t => {
+t.test('what trackers are told of evictions evicts no more keys', SLOW, async t => {
   const { port } = await startInProcess(t, tempDir(t), { maxmemoryPolicy: 'allkeys-lru', latencyTracking: false })
   const client = await RespClient.connect(port)
   const trackers = await Promise.all(Array.from({ length: 10 }, () => RespClient.connect(port)))

@@ -15,6 +15,7 @@ import { startInProcess } from '../../support/in-process.js'
 import { encodeCommand } from '../../support/resp-client.js'
 import type { RespClient } from '../../support/resp-client.js'
 import { seeded } from '../../support/seeded.js'
+import '../../support/slow-setup.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unloadEverything } from '../../support/unload.js'
 

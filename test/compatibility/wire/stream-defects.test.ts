@@ -5,6 +5,7 @@
 import { rmSync } from 'node:fs'
 import { Redis } from 'ioredis'
 import t from 'tap'
+import '../../support/slow-setup.js'
 import type { RunningServer } from '../../support/start-server.js'
 import { startServer } from '../../support/start-server.js'
 

@@ -4,6 +4,7 @@
 import { rmSync } from 'node:fs'
 import { Redis } from 'ioredis'
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import type { RunningServer } from '../../support/start-server.js'
 import { startServer } from '../../support/start-server.js'
 
@@ -67,7 +68,7 @@ const idsOf = (entries: Entry[]) => entries.map(([id]) => id)
 const rows = async () =>
   ((await run('XPENDING s g - + 1000')) as Word[][]).map(([id, owner, , count]) => `${id} ${owner} ${count}`)
 
-t.test('CLAIM: deliveries count up from claim to claim, whoever claims', async t => {
+t.test('CLAIM: deliveries count up from claim to claim, whoever claims', SLOW, async t => {
   await pending(1)
   const counts: number[] = []
   for (const consumer of ['bob', 'cat', 'cat', 'cat', 'dan', 'eve']) {
@@ -180,28 +181,32 @@ t.test('CLAIM: several streams at once, with BLOCK and NOACK', async t => {
   t.equal(await run(`XREADGROUP GROUP g bob NOACK CLAIM ${HOUR_MS} STREAMS s u > >`), null)
 })
 
-t.test('CLAIM: a thousand of very many', async t => {
+t.test('CLAIM: a thousand of very many', SLOW, async t => {
   await pending(5_000)
   const entries = await claims('CLAIM 0 COUNT 1000')
   t.same([entries.length, entries[0][0], entries[999][0]], [1000, '1-0', '1000-0'])
 })
 
-t.test('XNACK: released entries with counts of every kind outlive a kill and a checkpoint, in their order', async t => {
-  await pending(70)
-  const some = (from: number, to: number) => Array.from({ length: to - from + 1 }, (_, i) => `${from + i}-0`)
-  await run('XNACK s g FAIL IDS 65', ...some(5, 69))
-  await run('XNACK s g FATAL IDS 2 2-0 1-0')
-  await run('BGSAVE')
-  await run('XNACK s g SILENT IDS 1 3-0')
-  await run('XNACK s g FAIL IDS 1 4-0 RETRYCOUNT 42')
-  await run('XNACK s g FAIL IDS 1 5-0')
-  await killed()
-  const expected = [`1-0  ${HIGHEST}`, `2-0  ${HIGHEST}`, '3-0  0', '4-0  42', '5-0  1']
-  t.same((await rows()).slice(0, 5), expected)
-  t.equal((await rows()).at(-1), '70-0 ann 1')
-  const order = idsOf(await claims('CLAIM 99999999 COUNT 100'))
-  t.same(order, [...some(6, 69), '2-0', '1-0', '3-0', '4-0', '5-0'], 'an entry released again is the last')
-})
+t.test(
+  'XNACK: released entries with counts of every kind outlive a kill and a checkpoint, in their order',
+  SLOW,
+  async t => {
+    await pending(70)
+    const some = (from: number, to: number) => Array.from({ length: to - from + 1 }, (_, i) => `${from + i}-0`)
+    await run('XNACK s g FAIL IDS 65', ...some(5, 69))
+    await run('XNACK s g FATAL IDS 2 2-0 1-0')
+    await run('BGSAVE')
+    await run('XNACK s g SILENT IDS 1 3-0')
+    await run('XNACK s g FAIL IDS 1 4-0 RETRYCOUNT 42')
+    await run('XNACK s g FAIL IDS 1 5-0')
+    await killed()
+    const expected = [`1-0  ${HIGHEST}`, `2-0  ${HIGHEST}`, '3-0  0', '4-0  42', '5-0  1']
+    t.same((await rows()).slice(0, 5), expected)
+    t.equal((await rows()).at(-1), '70-0 ann 1')
+    const order = idsOf(await claims('CLAIM 99999999 COUNT 100'))
+    t.same(order, [...some(6, 69), '2-0', '1-0', '3-0', '4-0', '5-0'], 'an entry released again is the last')
+  },
+)
 
 t.test('XNACK: DUMP, RESTORE and COPY take released entries along, and leave the source alone', async t => {
   await pending(3)
@@ -221,7 +226,7 @@ t.test('XNACK: DUMP, RESTORE and COPY take released entries along, and leave the
   t.same(await rows(), [], 'and a new group has nothing of the old one')
 })
 
-t.test('XADD with idempotence: inside MULTI, without a key, many producers of any name, over a kill', async t => {
+t.test('XADD with idempotence: inside MULTI, without a key, many producers of any name, over a kill', SLOW, async t => {
   await run('FLUSHALL')
   t.equal(await run('XADD s NOMKSTREAM IDMPAUTO p * f v'), null)
   t.equal(await run('EXISTS s'), 0)
@@ -244,7 +249,7 @@ t.test('XADD with idempotence: inside MULTI, without a key, many producers of an
   t.same([figure('pids-tracked'), figure('iids-added'), figure('iids-duplicates')], [4, 7, 6])
 })
 
-t.test('XGROUP: ENTRIESREAD beyond what was ever added is what was added', async t => {
+t.test('XGROUP: ENTRIESREAD beyond what was ever added is what was added', SLOW, async t => {
   await run('FLUSHALL')
   await run('XADD s * f v')
   await run('XGROUP CREATE s g $ ENTRIESREAD 9999')

@@ -5,6 +5,7 @@
 import { rmSync } from 'node:fs'
 import { Redis } from 'ioredis'
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { MEASURES_MEMORY, startServer } from '../../support/start-server.js'
 
 const SIZE = Number(process.env.STREAM_SIZE ?? 1_500)
@@ -38,7 +39,7 @@ const numbers = Array.from({ length: SIZE }, (_, i) => i)
 const of = (flat: unknown, name: string): unknown => (flat as unknown[])[(flat as unknown[]).indexOf(name) + 1]
 const connect = (port: number) => new Redis({ port, host: '127.0.0.1', protocol: 2 })
 
-t.test('all of it is there after kill -9, with next to nothing in memory', async t => {
+t.test('all of it is there after kill -9, with next to nothing in memory', SLOW, async t => {
   const options = { args: ['--page-cache-bytes', '1mb', '--checkpoint-dirty-bytes', '16mb', '--bind', '127.0.0.1'] }
   let server = await startServer(options)
   let redis = connect(server.port)

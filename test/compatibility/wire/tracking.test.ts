@@ -4,6 +4,7 @@
 import t from 'tap'
 import { startRedisServer } from '../../support/redis-server.js'
 import { encodeCommand, RespClient } from '../../support/resp-client.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { needsRedis, words } from './wire-pair.js'
 import { commonWording } from '../differential/wording.js'
@@ -166,19 +167,23 @@ async function until(client: RespClient, mark: string): Promise<string> {
   return all
 }
 
-t.test('every client hears of changed keys what redis-server would have told it', needsRedis, async t => {
-  const redis = await startRedisServer()
-  t.teardown(() => redis.stop())
-  const server = await startServer()
-  t.teardown(() => server.stop())
-  const wanted = await run(redis.port)
-  const found = await run(server.port)
-  t.equal(found.length, wanted.length)
-  t.ok(wanted.join('').includes('tracking-redir-broken'), 'the steps reach the last message')
-  for (let i = 0; i < wanted.length; i++) t.equal(commonWording(found[i]), commonWording(wanted[i]))
-})
+t.test(
+  'every client hears of changed keys what redis-server would have told it',
+  { ...SLOW, ...needsRedis },
+  async t => {
+    const redis = await startRedisServer()
+    t.teardown(() => redis.stop())
+    const server = await startServer()
+    t.teardown(() => server.stop())
+    const wanted = await run(redis.port)
+    const found = await run(server.port)
+    t.equal(found.length, wanted.length)
+    t.ok(wanted.join('').includes('tracking-redir-broken'), 'the steps reach the last message')
+    for (let i = 0; i < wanted.length; i++) t.equal(commonWording(found[i]), commonWording(wanted[i]))
+  },
+)
 
-t.test('a client that was served hears of its own change behind the reply', needsRedis, async t => {
+t.test('a client that was served hears of its own change behind the reply', { ...SLOW, ...needsRedis }, async t => {
   const redis = await startRedisServer()
   t.teardown(() => redis.stop())
   const server = await startServer()

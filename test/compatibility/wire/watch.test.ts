@@ -1,6 +1,7 @@
 // WATCH across expiry and databases: what counts as a change is what redis-server counts.
 
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { startPair } from '../matrix/sides.js'
 import { needsRedis, words } from './wire-pair.js'
 
@@ -70,7 +71,7 @@ const CHANGES: Record<string, string> = {
     XGROUP CREATE d g $ MKSTREAM|XADD d NOMKSTREAM 5-0 f v|LPUSHX d a|SETRANGE d 0 a|INCRBY d 0`,
 }
 
-t.test('EXEC fails after each command as in redis-server', needsRedis, async t => {
+t.test('EXEC fails after each command as in redis-server', { ...SLOW, ...needsRedis }, async t => {
   const pair = await startPair(t)
   for (const [key, commands] of Object.entries(CHANGES)) {
     for (const command of commands.split('|').map(line => line.trim())) {

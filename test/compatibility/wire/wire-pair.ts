@@ -1,7 +1,7 @@
 // Sends the same commands to the built server and to redis-server, in RESP2 and in RESP3, and compares the replies byte
 // for byte; what may rightly differ is masked by differential/normalise.
 
-import root from 'tap'
+import root from 'original-tap'
 import type { Test } from 'tap'
 import { comparable } from '../differential/normalise.js'
 import { findRedisServer, startRedisServer } from '../../support/redis-server.js'
@@ -22,7 +22,7 @@ export function words(line: string): string[] {
 }
 
 /** Commands that change or show what FLUSHALL leaves. */
-const SERVER_STATE = /^(ACL|CLIENT|CONFIG|DEBUG|EVAL|FCALL|FUNCTION|INFO|LATENCY|MEMORY|SCRIPT|SLOWLOG)/i
+const SERVER_STATE = /^(ACL|CLIENT|CONFIG(?! SET)|DEBUG|EVAL|FCALL|FUNCTION|INFO|LATENCY|MEMORY|SCRIPT|SLOWLOG)/i
 
 async function startBoth(t: Teardown) {
   const redis = await startRedisServer()
@@ -35,10 +35,26 @@ async function startBoth(t: Teardown) {
 
 let shared: ReturnType<typeof startBoth> | undefined
 
-/** Both servers start empty for each protocol. Cases that only use keys share their servers. */
+/** When `t` ends, the directives that `lines` set get their present values back. */
+async function restoreConfigAfter(t: Teardown, port: number, lines: readonly string[]): Promise<void> {
+  const pairs = lines.filter(line => /^CONFIG SET /i.test(line)).map(line => words(line).slice(2))
+  const names = pairs.flatMap(pair => pair.filter((_, i) => i % 2 === 0))
+  if (names.length === 0) return
+  const client = await RespClient.connect(port)
+  const reply = await client.text('CONFIG', 'GET', ...names)
+  const settings = [...reply.matchAll(/\$\d+\r\n(.*)\r\n/g)].map(([, word]) => word)
+  t.teardown(async () => {
+    const restored = await client.text('CONFIG', 'SET', ...settings)
+    client.close()
+    if (restored !== '+OK\r\n') throw new Error(restored)
+  })
+}
+
+/** Both servers start empty for each protocol. Cases that use only keys and CONFIG SET share the process's servers. */
 export async function answersAlike(t: Test, lines: readonly string[]): Promise<void> {
   const needsOwn = lines.some(line => SERVER_STATE.test(line))
   const { redis, server } = await (needsOwn ? startBoth(t) : (shared ??= startBoth(root)))
+  if (!needsOwn) for (const { port } of [redis, server]) await restoreConfigAfter(t, port, lines)
   for (const protocol of [2, 3] as const) {
     const theirs = await RespClient.connect(redis.port)
     const ours = await RespClient.connect(server.port)

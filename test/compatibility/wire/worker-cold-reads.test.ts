@@ -12,8 +12,10 @@ import { CommandScheduler } from '../../../src/exec/scheduler/command-scheduler.
 import { OpenKeys } from '../../../src/keyspace/open-keys.js'
 import { emptyKernelCache } from '../../support/cold-device.js'
 import { startInProcess } from '../../support/in-process.js'
+import '../../support/own-process.js'
 import { encodeCommand } from '../../support/resp-client.js'
 import type { RespClient } from '../../support/resp-client.js'
+import '../../support/slow-setup.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unloadEverything } from '../../support/unload.js'
 

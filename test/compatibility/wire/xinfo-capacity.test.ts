@@ -2,11 +2,12 @@
 
 import { Redis } from 'ioredis'
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 
 type Capacity = Record<string, number>
 
-t.test('payload and deliveries are told apart, and only when asked for', async t => {
+t.test('payload and deliveries are told apart, and only when asked for', SLOW, async t => {
   const server = await startServer()
   t.teardown(async () => void (await server.stop()))
   const redis = new Redis(server.port, '127.0.0.1')

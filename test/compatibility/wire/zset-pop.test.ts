@@ -3,6 +3,7 @@
 import t from 'tap'
 import { RespClient } from '../../support/resp-client.js'
 import { startRedisServer } from '../../support/redis-server.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { answersAlike, needsRedis, words } from './wire-pair.js'
 import { until } from '../../support/until.js'
@@ -55,7 +56,7 @@ t.test('pops answer as redis-server', needsRedis, async t => {
 })
 
 /** Blocked clients in the order they came; one more client writes. */
-t.test('blocked clients are served as by redis-server', needsRedis, async t => {
+t.test('blocked clients are served as by redis-server', { ...SLOW, ...needsRedis }, async t => {
   const waiting = ['BZPOPMIN a b 0', 'BZPOPMAX b a 0', 'BZMPOP 0 2 b a MIN COUNT 2', 'BZMPOP 0 1 a MAX COUNT 10']
   const writing = ['LPUSH b x', 'DEL b', 'SET a str', 'DEL a', 'ZADD a 1 x 2 y 3 z', 'MULTI', 'ZADD b 5 m 6 n 7 o']
   const after = ['DEL b', 'ZADD b 8 p 9 q', 'EXEC', 'ZUNIONSTORE a 1 b', 'ZRANGE a 0 -1', 'ZRANGE b 0 -1']

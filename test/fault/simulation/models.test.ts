@@ -2,21 +2,26 @@
 
 import t from 'tap'
 import { SEED } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { simulate } from './simulate.js'
 
 const CRASHES = Number(process.env.SIMULATION_CRASHES ?? 40)
 t.setTimeout(600_000 + CRASHES * 1000)
 
-t.test('after a read error in a write, the server equals the replay of its journal or has fenced the key', async t => {
-  const rounds = String(Math.ceil(CRASHES / 5))
-  const { status, stdout, stderr } = simulate(['--read-errors', '--crashes', rounds, '--seed', String(SEED)])
-  if (!t.equal(status, 0, 'no difference and no finding', { stderr })) return
-  t.comment(stdout)
-  const counts = JSON.parse(stdout) as Record<string, number>
-  t.ok(counts['read error'] > counts.crashes, 'reads fail')
-})
+t.test(
+  'after a read error in a write, the server equals the replay of its journal or has fenced the key',
+  SLOW,
+  async t => {
+    const rounds = String(Math.ceil(CRASHES / 5))
+    const { status, stdout, stderr } = simulate(['--read-errors', '--crashes', rounds, '--seed', String(SEED)])
+    if (!t.equal(status, 0, 'no difference and no finding', { stderr })) return
+    t.comment(stdout)
+    const counts = JSON.parse(stdout) as Record<string, number>
+    t.ok(counts['read error'] > counts.crashes, 'reads fail')
+  },
+)
 
-t.test('delivery policies follow their model through crashes', async t => {
+t.test('delivery policies follow their model through crashes', SLOW, async t => {
   const crashes = String(Math.ceil(CRASHES / 2))
   const { status, stdout, stderr } = simulate(['--model', '--crashes', crashes, '--seed', String(SEED)])
   if (!t.equal(status, 0, 'every reply is the predicted one', { stderr })) return
@@ -35,7 +40,7 @@ t.test('delivery policies follow their model through crashes', async t => {
   t.equal(counts['drained on a full disk'], counts.crashes / 10, 'every seed drains its queues under a quota')
 })
 
-t.test('a prefix group follows its model through crashes', async t => {
+t.test('a prefix group follows its model through crashes', SLOW, async t => {
   const crashes = String(CRASHES)
   const { status, stdout, stderr } = simulate(['--prefix', '--crashes', crashes, '--seed', String(SEED)])
   if (!t.equal(status, 0, 'every entry comes when it should', { stderr })) return
@@ -45,7 +50,7 @@ t.test('a prefix group follows its model through crashes', async t => {
   t.equal(counts['drained on a full disk'], counts.crashes / 10, 'every seed drains its streams under a quota')
 })
 
-t.test('fair delivery keeps its shares, order and caps through crashes, and makes progress', async t => {
+t.test('fair delivery keeps its shares, order and caps through crashes, and makes progress', SLOW, async t => {
   const crashes = String(Math.ceil(CRASHES / 2))
   const { status, stdout, stderr } = simulate(['--fair', '--crashes', crashes, '--seed', String(SEED)])
   if (!t.equal(status, 0, 'no rule is broken', { stderr })) return

@@ -3,6 +3,7 @@
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import '../../support/own-process.js'
 
 export function simulate(args: readonly string[], revertedFix?: string) {
   const path = (name: string): string => fileURLToPath(new URL(name, import.meta.url))

@@ -4,13 +4,14 @@ import t from 'tap'
 import { commandTable } from '../../../src/commands/all-commands.js'
 import { Flag } from '../../../src/commands/table/spec.js'
 import { SEED, Seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { simulate } from './simulate.js'
 import { Workload } from './workload.js'
 
 const CRASHES = Number(process.env.SIMULATION_CRASHES ?? 40)
 t.setTimeout(600_000 + CRASHES * 1000)
 
-t.test('the workload sends every command of the table, with a valid number of arguments', async t => {
+t.test('the workload sends every command of the table, with a valid number of arguments', SLOW, async t => {
   const rows = new Map(commandTable().entries.map(row => [row.name, row]))
   const unsent = new Set([...rows.values()].filter(row => !row.children && (row.flags & Flag.Internal) === 0))
   const invalid = new Set<string>()
@@ -34,7 +35,7 @@ t.test('the workload sends every command of the table, with a valid number of ar
   )
 })
 
-t.test('a server that crashes again and again stays equal to one that never does', async t => {
+t.test('a server that crashes again and again stays equal to one that never does', SLOW, async t => {
   const { status, stdout, stderr } = simulate(['--crashes', String(CRASHES), '--seed', String(SEED)])
   if (!t.equal(status, 0, 'no difference and no finding', { stderr })) return
   t.comment(stdout)
@@ -49,7 +50,7 @@ t.test('a server that crashes again and again stays equal to one that never does
     t.ok(counts[event] > 0, event)
 })
 
-t.test('the same holds with everything unloaded after every command', async t => {
+t.test('the same holds with everything unloaded after every command', SLOW, async t => {
   const crashes = String(Math.ceil(CRASHES / 4))
   const { status, stdout, stderr } = simulate(['--unload', '--crashes', crashes, '--seed', String(SEED)])
   if (!t.equal(status, 0, 'no difference and no finding', { stderr })) return
@@ -74,13 +75,13 @@ for (const { fix, seeds, row, finding } of [
   const skip = process.env.LONG === undefined && 'runs in test:long'
   t.test(
     `with the ${fix} fix reverted, the verifying mode fails`,
-    { skip: fix !== 'producer-release' && skip },
+    { ...SLOW, skip: fix !== 'producer-release' && skip },
     async t => {
       const { stderr } = simulate([...verified, '--always-verify'], fix)
       t.match(stderr, new RegExp(`${row} \\w+ changed after the checkpoint's snapshot point`))
     },
   )
-  t.test(`with the ${fix} fix reverted, check fails without the verifying mode`, { skip }, async t => {
+  t.test(`with the ${fix} fix reverted, check fails without the verifying mode`, { ...SLOW, skip }, async t => {
     t.match(simulate([...unverified, '--no-verify'], fix).stderr, finding)
   })
 }

@@ -1,9 +1,10 @@
 import { spawnSync } from 'node:child_process'
 import { readdirSync } from 'node:fs'
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 
-t.test('beyond-ram measures every case, and says what it could not compare with', async t => {
+t.test('beyond-ram measures every case, and says what it could not compare with', SLOW, async t => {
   const dir = tempDir(t)
   const args = '--gib 0.001 --seconds 0.1 --no-hold --kvrocks false --fio false'.split(' ')
   const { status, stdout, stderr } = spawnSync(

@@ -3,9 +3,10 @@ import { join } from 'node:path'
 import t from 'tap'
 import { Peer } from '../../../bench/harness/peer.js'
 import { encode, WireClient } from '../../../bench/harness/wire-client.js'
+import { SLOW } from '../../support/slow.js'
 
 for (const fsync of ['always', 'everysec'] as const) {
-  t.test(`the floor has written every write that it answers, and no read: ${fsync}`, async t => {
+  t.test(`the floor has written every write that it answers, and no read: ${fsync}`, SLOW, async t => {
     const floor = new Peer('floor', fsync)
     t.teardown(() => floor.remove())
     await floor.start()

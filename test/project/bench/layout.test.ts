@@ -2,6 +2,7 @@ import { existsSync, readdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
 import { ALIASES, BENCHMARKS } from '../../../bench/cli/catalog.js'
+import { SLOW } from '../../support/slow.js'
 import { filesIn, ROOT, textOf } from '../../support/sources.js'
 import { importsOf } from '../../support/syntax.js'
 
@@ -16,7 +17,7 @@ const filesNamedBy = (path: string): string[] => [
   ...(textOf(path).match(FILE_URL) ?? []).map(url => join(dirname(path), url)),
 ]
 
-t.test('imports go down only', async t => {
+t.test('imports go down only', SLOW, async t => {
   t.same(readdirSync(join(ROOT, 'bench')).sort(), [...LAYERS, 'README.md'].sort())
   for (const path of sources) {
     const upward = importsOf(path).files.filter(file => file.startsWith('bench/') && rankOf(file) > rankOf(path))

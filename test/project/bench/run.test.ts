@@ -5,12 +5,13 @@ import { pathToFileURL } from 'node:url'
 import t from 'tap'
 import { runIsolated } from '../../../bench/harness/isolated.js'
 import { readRun } from '../../../bench/suite/results.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 
 const bench = (...args: string[]) =>
   spawnSync(process.execPath, ['--import', 'tsx', 'bench/run.ts', ...args], { encoding: 'utf8' })
 
-t.test('a failing peer does not end the run, and --resume repeats only its steps', async t => {
+t.test('a failing peer does not end the run, and --resume repeats only its steps', SLOW, async t => {
   const out = tempDir(t)
   const dir = join(out, 'data')
   const args = [
@@ -36,20 +37,24 @@ t.test('a failing peer does not end the run, and --resume repeats only its steps
   t.same(readRun(join(out, 'run.json')).steps[0], steps[0])
 })
 
-t.test('the options of the single-command benchmark select it', async t => {
+t.test('the options of the single-command benchmark select it', SLOW, async t => {
   t.match(bench('--dir', tempDir(t), '--row', 'queue'), { status: 1, stderr: /no row's name contains queue/ })
 })
 
-t.test('an alias names the benchmark that it runs, and passes on the options that it does not ignore', async t => {
-  const { status, stdout, stderr } = bench('half-load', '--seconds', '1', '--peers', 'none', '--list')
-  t.equal(status, 0, stderr)
-  t.match(stderr, /^Latency .* "npm run bench -- --only latency", which runs now\. It ignores --seconds\.$/m)
-  t.match(stdout, /latency/)
-  t.notMatch(stdout, /workloads/)
-  t.match(bench('--dir', tempDir(t), 'pending', '--rounds', '0'), { status: 1, stderr: /whole number above 0/ })
-})
+t.test(
+  'an alias names the benchmark that it runs, and passes on the options that it does not ignore',
+  SLOW,
+  async t => {
+    const { status, stdout, stderr } = bench('half-load', '--seconds', '1', '--peers', 'none', '--list')
+    t.equal(status, 0, stderr)
+    t.match(stderr, /^Latency .* "npm run bench -- --only latency", which runs now\. It ignores --seconds\.$/m)
+    t.match(stdout, /latency/)
+    t.notMatch(stdout, /workloads/)
+    t.match(bench('--dir', tempDir(t), 'pending', '--rounds', '0'), { status: 1, stderr: /whole number above 0/ })
+  },
+)
 
-t.test('a step that hangs is ended and its directory removed', async t => {
+t.test('a step that hangs is ended and its directory removed', SLOW, async t => {
   const dir = tempDir(t)
   const program = pathToFileURL(join(dir, 'hang.mjs'))
   writeFileSync(program, 'setInterval(() => {}, 1000)')

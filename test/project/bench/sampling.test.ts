@@ -3,11 +3,12 @@ import type { Row } from '../../../bench/commands/load.js'
 import { growthRows } from '../../../bench/commands/rows/growth.js'
 import { rows } from '../../../bench/commands/rows/rows.js'
 import { measure, setsOf } from '../../../bench/commands/sampling.js'
+import { SLOW } from '../../support/slow.js'
 
 const named = (...names: string[]) => names.map(name => [...rows, ...growthRows].find(row => row.name === name)!)
 const namesOf = (sets: readonly Row[][]) => sets.map(set => set.map(({ name }) => name))
 
-t.test('the points of a curve are measured together, and all else alone', async t => {
+t.test('the points of a curve are measured together, and all else alone', SLOW, async t => {
   const all = named('xadd-p1', 'xadd-p16', 'xadd-by-clients@1', 'xadd-by-clients@10', 'xadd-by-streams@1')
   t.same(namesOf(setsOf(all, 'redis')), [
     ['xadd-p1'],
@@ -22,7 +23,7 @@ t.test('the points of a curve are measured together, and all else alone', async 
   )
 })
 
-t.test('rows that take turns with each other keep their own samples', async t => {
+t.test('rows that take turns with each other keep their own samples', SLOW, async t => {
   const effort = { turns: 2, manyTurns: 2, share: 0.004, redisWarmUp: 0.001, warmUp: 0.001 }
   const results = await measure(named('xrange-100', 'xrange-1000'), 'redis', 3, effort)
   t.same(

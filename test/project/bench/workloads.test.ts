@@ -3,6 +3,7 @@ import { Client } from '../../../bench/harness/client.js'
 import { Peer } from '../../../bench/harness/peer.js'
 import { measureMailboxService } from '../../../bench/mailbox/service.js'
 import { WORKLOADS } from '../../../bench/workloads/workloads.js'
+import '../../support/slow-setup.js'
 
 await new Peer('millrace', 'everysec').use(async peer => {
   const client = await Client.connect(peer.port)

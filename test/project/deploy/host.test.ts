@@ -12,6 +12,7 @@ import { MAIN } from '../../../bench/harness/programs.js'
 import { NodeClient } from '../../cluster/client.js'
 import { until } from '../../cluster/harness.js'
 import { reservePort } from '../../support/ports.js'
+import { SLOW } from '../../support/slow.js'
 import { filesIn, ROOT, textOf } from '../../support/sources.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { needs, relocated, runContainer, startContainer } from './container.js'
@@ -27,7 +28,7 @@ async function service(t: Test) {
   return { root, port, entrypoint, files, args: [`--port=${port}`, `--http-port=${port + 1}`] }
 }
 
-t.test("the unit's command serves with the production configuration, but not without a password", async t => {
+t.test("the unit's command serves with the production configuration, but not without a password", SLOW, async t => {
   const spec = await service(t)
   t.match(await runContainer(spec), { status: 1, output: /password\.conf/ })
   await startContainer(t, { ...spec, files: PASSWORD_FILE })
@@ -39,7 +40,7 @@ t.test("the unit's command serves with the production configuration, but not wit
   t.ok(await until('it is ready', async () => (await fetch(`http://127.0.0.1:${spec.port + 1}/readyz`)).ok))
 })
 
-t.test('the unit waits for the network, and repeats a start that could not listen without a limit', async t => {
+t.test('the unit waits for the network, and repeats a start that could not listen without a limit', SLOW, async t => {
   for (const line of [
     /^Wants=network-online\.target$/m,
     /^After=.*network-online\.target.* remote-fs\.target$/m,

@@ -7,12 +7,13 @@ import { MAIN } from '../../../bench/harness/programs.js'
 import { MILLRACE_VERSION } from '../../../src/base/version.js'
 import { NodeClient } from '../../cluster/client.js'
 import { reservePort } from '../../support/ports.js'
+import { SLOW } from '../../support/slow.js'
 import { textOf } from '../../support/sources.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { runContainer, startContainer } from './container.js'
 import type { ContainerSpec } from './container.js'
 
-t.test('flags, a configuration file, another entry point and a tool all use the volume', async t => {
+t.test('flags, a configuration file, another entry point and a tool all use the volume', SLOW, async t => {
   const [root, port] = [tempDir(t), await reservePort()]
   const files = { '/etc/millrace/own.conf': `port ${port}\n` }
   const starts: Omit<ContainerSpec, 'root'>[] = [
@@ -38,7 +39,7 @@ t.test('flags, a configuration file, another entry point and a tool all use the 
   t.notOk(readdirSync(join(root, 'data')).includes('data'), 'no empty server is begun inside the data')
 })
 
-t.test('a variable is one unquoted value, gives way to a file or flag, and is named when wrong', async t => {
+t.test('a variable is one unquoted value, gives way to a file or flag, and is named when wrong', SLOW, async t => {
   const [root, port] = [tempDir(t), await reservePort()]
   const password = `--a "b" #é\\`
   const env = {

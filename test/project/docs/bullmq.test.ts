@@ -6,6 +6,7 @@ import { Queue, Worker } from 'bullmq'
 import t from 'tap'
 import { blocksOf } from '../../support/document-program.js'
 import { startRedisServer } from '../../support/redis-server.js'
+import { SLOW } from '../../support/slow.js'
 import { ROOT } from '../../support/sources.js'
 import { startServer } from '../../support/start-server.js'
 import { startProgram } from './running-program.js'
@@ -13,7 +14,7 @@ import { startProgram } from './running-program.js'
 const PAGE = 'docs/guides/bullmq.md'
 const at = (port: number) => ({ connection: { host: '127.0.0.1', port } })
 
-t.test('finished, waiting and delayed jobs move, also those added during the copy', async t => {
+t.test('finished, waiting and delayed jobs move, also those added during the copy', SLOW, async t => {
   const redis = await startRedisServer(['--repl-diskless-sync-delay', '0'])
   t.teardown(() => redis.stop())
   const server = await startServer()

@@ -3,6 +3,7 @@
 import { execFileSync } from 'node:child_process'
 import t from 'tap'
 import { blocksOf, runProgramOf } from '../../support/document-program.js'
+import { SLOW } from '../../support/slow.js'
 import { textOf } from '../../support/sources.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
@@ -16,7 +17,7 @@ function redisCli(input: string): string {
     .replace(/^\(\d+\.\d+s\)\n/gm, '') // redis-cli reports the duration of a slow command
 }
 
-t.test('the worker in the README does one job and gives up on the other, also on a second run', async t => {
+t.test('the worker in the README does one job and gives up on the other, also on a second run', SLOW, async t => {
   const attempts = [1, 2, 3].map(attempt => `sending to bob, attempt ${attempt}`)
   for (let run = 0; run < 2; run++) {
     const { stdout } = await runProgramOf('README.md', [String(server.port)])
@@ -41,7 +42,7 @@ t.test('the fair delivery example runs', async t => {
   t.match(redisCli('XREADGROUP GROUP workers ann STREAMS jobs >\n'), '"acme"')
 })
 
-t.test('the examples on the delivery page run', async t => {
+t.test('the examples on the delivery page run', SLOW, async t => {
   t.notMatch(redisCli(`DEL jobs\n${blocksOf('docs/guides/delivery.md', '')[0]}`), '(error)')
   const outputOf = async (index: number) =>
     (await runProgramOf('docs/guides/delivery-library.md', [String(server.port)], index)).stdout
@@ -53,11 +54,11 @@ t.test('the server accepts every command on the streams page', async t => {
   for (const example of examples) t.notMatch(redisCli(`DEL jobs\n${setup}${example}`), '(error)', example.split(' ')[0])
 })
 
-t.test('the producer on the streams page adds each entry once', async t => {
+t.test('the producer on the streams page adds each entry once', SLOW, async t => {
   t.equal((await runProgramOf('docs/guides/streams.md', [String(server.port)])).stdout, '5000\n')
 })
 
-t.test('the embedded server keeps its data between runs', async t => {
+t.test('the embedded server keeps its data between runs', SLOW, async t => {
   const dir = tempDir(t)
   t.equal((await runProgramOf('docs/guides/embedding.md', [dir])).stdout, '1\n')
   t.equal((await runProgramOf('docs/guides/embedding.md', [dir])).stdout, '2\n')

@@ -3,13 +3,14 @@
 import { Redis } from 'ioredis'
 import t from 'tap'
 import { blocksOf } from '../../support/document-program.js'
+import { SLOW } from '../../support/slow.js'
 import { textOf } from '../../support/sources.js'
 import { startServer } from '../../support/start-server.js'
 import { startProgram } from './running-program.js'
 
 const PAGE = 'docs/guides/jobs.md'
 
-t.test('the worker runs a repeated job once, and stops on SIGTERM', async t => {
+t.test('the worker runs a repeated job once, and stops on SIGTERM', SLOW, async t => {
   const server = await startServer()
   const redis = new Redis(server.port, '127.0.0.1')
   t.teardown(async () => {

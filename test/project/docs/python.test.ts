@@ -5,6 +5,7 @@ import { Redis } from 'ioredis'
 import t from 'tap'
 import { cancel, request } from '../../../src/sdk/delivery/index.js'
 import { blocksOf } from '../../support/document-program.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { startProgram } from './running-program.js'
@@ -14,7 +15,7 @@ const PAGE = 'docs/guides/python.md'
 const PYTHON = ['python3', '/usr/bin/python3'].find(name => spawnSync(name, ['-c', 'import redis']).status === 0)
 const skip = PYTHON === undefined && 'redis-py is not installed'
 
-t.test('the worker sends mails, buries a poison job, outlasts a crash and replies', { skip }, async t => {
+t.test('the worker sends mails, buries a poison job, outlasts a crash and replies', { ...SLOW, skip }, async t => {
   const dir = tempDir(t)
   let server = await startServer({ dir })
   t.teardown(() => server.kill9())

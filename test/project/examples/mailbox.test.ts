@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
 import { startRedisServer } from '../../support/redis-server.js'
+import { SLOW } from '../../support/slow.js'
 import { ROOT } from '../../support/sources.js'
 import { startServer } from '../../support/start-server.js'
 
@@ -16,7 +17,7 @@ for (const [name, start] of [
   ['Millrace', startServer],
   ['redis-server', startRedisServer],
 ] as const) {
-  t.test(`the mailbox example on ${name} loses nothing`, async t => {
+  t.test(`the mailbox example on ${name} loses nothing`, SLOW, async t => {
     const server = await start()
     t.teardown(async () => void (await server.stop()))
     const words = [join(ROOT, 'examples/mailbox/run.mjs'), String(server.port), String(MESSAGES), String(CLIENTS)]

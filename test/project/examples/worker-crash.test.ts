@@ -8,6 +8,7 @@ import t from 'tap'
 import { systemClock } from '../../../src/base/clock.js'
 import { checkDirectory } from '../../../src/cli/admin/directory-check.js'
 import { RespClient } from '../../support/resp-client.js'
+import { SLOW } from '../../support/slow.js'
 import { ROOT } from '../../support/sources.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
@@ -16,7 +17,7 @@ const JOBS = Number(process.env.WORKER_JOBS ?? 10_000)
 const KILLS = 3
 t.setTimeout(600_000)
 
-t.test('the worker example does every job although the server is killed during checkpoints', async t => {
+t.test('the worker example does every job although the server is killed during checkpoints', SLOW, async t => {
   const dir = tempDir(t)
   let server = await startServer({ dir })
   t.teardown(() => server.kill9())

@@ -5,12 +5,13 @@ import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { ROOT } from '../../support/sources.js'
 import { startServer } from '../../support/start-server.js'
 
 const JOBS = Number(process.env.WORKER_JOBS ?? 5000)
 
-t.test('the worker example does every job once although a worker is killed', async t => {
+t.test('the worker example does every job once although a worker is killed', SLOW, async t => {
   const server = await startServer()
   t.teardown(async () => void (await server.stop()))
   const script = join(ROOT, 'examples/worker/run.mjs')

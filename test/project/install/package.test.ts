@@ -1,6 +1,7 @@
 import { cpSync, readFileSync, symlinkSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { filesIn, textOf } from '../../support/sources.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
@@ -34,7 +35,7 @@ t.test('every dependency is pinned to the version that is tested', async t => {
   }
 })
 
-t.test('the libraries work from ESM and CommonJS without the addon and lmdb', async t => {
+t.test('the libraries work from ESM and CommonJS without the addon and lmdb', SLOW, async t => {
   const project = tempDir(t)
   const modules = join(project, 'node_modules')
   for (const name of ['dist', 'lua', 'package.json']) {

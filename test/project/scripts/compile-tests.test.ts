@@ -2,12 +2,13 @@ import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { ROOT } from '../../support/sources.js'
 import { tempDir } from '../../support/temp-dir.js'
 
 const { bundleTap } = await import(new URL('../../../scripts/compile-tests.mjs', import.meta.url).href)
 
-t.test('under the compiled tap, no uncaught error is lost, and each fails the test that caused it', async t => {
+t.test('under the compiled tap, no uncaught error is lost, and each fails the test that caused it', SLOW, async t => {
   const dir = tempDir(t)
   await bundleTap(ROOT, join(dir, 'node_modules/tap'))
   const run = (program: string) => {
@@ -34,7 +35,7 @@ t.test('under the compiled tap, no uncaught error is lost, and each fails the te
   t.match(late.stdout + late.stderr, 'late')
 })
 
-t.test('the compiled tap tells apart what differs, and keeps its loose rules', async t => {
+t.test('the compiled tap tells apart what differs, and keeps its loose rules', SLOW, async t => {
   const dir = tempDir(t)
   await bundleTap(ROOT, join(dir, 'node_modules/tap'))
   const program = `

@@ -1,10 +1,9 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { tempDir } from '../../support/temp-dir.js'
 
-const { isRandomized, slowFiles, testFiles, usesRedis8 } = await import(
+const { hasSlowCases, hasSlowSetup, isRandomized, needsOwnProcess, testFiles, usesRedis8 } = await import(
   new URL('../../../scripts/test-files.mjs', import.meta.url).href
 )
 
@@ -12,10 +11,10 @@ const { isRandomized, slowFiles, testFiles, usesRedis8 } = await import(
 const importing = (names: string, path: string) => `import { ${names} } from '${path}.js'\n`
 const FILES = {
   'test/seeded.ts': '',
-  'test/random.ts': importing('Seeded,\n  seeded', './seeded'),
+  'test/random.ts': importing('Seeded,\n  seeded', './seeded') + importing('SLOW', './slow'),
   'test/reference.ts': importing('a', './pair') + ['process.env', 'REDIS8_SERVER'].join('.'),
-  'test/pair.ts': importing('b', './reference'),
-  'test/a/direct.test.ts': importing('SEED', '../seeded'),
+  'test/pair.ts': importing('b', './reference') + "import './own-process.js'",
+  'test/a/direct.test.ts': importing('SEED', '../seeded') + "import '../slow-setup.js'",
   'test/a/indirect.test.ts': importing('c', '../random') + importing('a', '../pair'),
   'test/b/dynamic.test.ts': "await import('../reference.js')",
   'test/b/constant.test.ts': importing('Seeded', '../seeded') + importing('d', '../../src/missing'),
@@ -31,15 +30,8 @@ t.test('files are selected by what they import, however indirectly', async t => 
     testFiles(root, 'test').filter((file: string) => uses(root, file))
   t.same(testFiles(root, 'test/b'), ['test/b/constant.test.ts', 'test/b/dynamic.test.ts'])
   t.same(those(isRandomized), ['test/a/direct.test.ts', 'test/a/indirect.test.ts'])
+  t.same(those(hasSlowSetup), ['test/a/direct.test.ts'])
+  t.same(those(hasSlowCases), ['test/a/direct.test.ts', 'test/a/indirect.test.ts'])
+  t.same(those(needsOwnProcess), ['test/a/indirect.test.ts', 'test/b/dynamic.test.ts'])
   t.same(those(usesRedis8), ['test/a/indirect.test.ts', 'test/b/dynamic.test.ts'])
-})
-
-t.test('the list of slow files names test files, each once', async t => {
-  const root = fileURLToPath(new URL('../../..', import.meta.url))
-  const slow: string[] = slowFiles(root)
-  t.ok(slow.length > 0)
-  t.same(
-    slow.toSorted(),
-    testFiles(root, 'test').filter((file: string) => slow.includes(file)),
-  )
 })

@@ -20,6 +20,7 @@ t.test('gives up', async t => (hasPeer ? t.ok(true) : t.skip('the peer is missin
 t.test('empty plan', async t => (hasPeer ? t.ok(true) : t.plan(0, 'no peer')))
 t.test('chosen', async t => t.test(hasPeer ? 'one' : 'other', { skip }, passes))
 t.test('never', { skip: hasPeer ? 'no disk' : 'no peer' }, passes)
+t.test('slow', { skip: !hasPeer && 'left to the slow run' }, passes)
 t.test('twin', passes)
 t.test('twin', { skip: 'no disk' }, passes)`
 
@@ -48,6 +49,7 @@ t.test('a case that several steps skip is listed once', async t => {
     'f > never (no peer)',
     'f > parent (no peer)',
     'f > plain (#1) (no peer)',
+    'f > slow (left to the slow run)',
     'f > twin (no disk)',
   ])
 })

@@ -6,6 +6,7 @@ import t from 'tap'
 import { readCatalog } from '../../../src/archive/catalog.js'
 import { FakeClock } from '../../../src/base/clock.js'
 import { historyTool } from '../../../src/cli/admin/archive-history.js'
+import { SLOW } from '../../support/slow.js'
 import { runTool } from '../cli/admin/tool-run.js'
 import { caughtUp, startNode, until } from '../replication/harness.js'
 import { startInProcess } from '../../support/in-process.js'
@@ -14,7 +15,7 @@ import { archived, askAt, history, info, onlyTimeline, restore, shows } from './
 
 const LATEST = ['--until', 'latest']
 
-t.test('--until latest', async t => {
+t.test('--until latest', SLOW, async t => {
   const archive = tempDir(t)
   const values = { archiveDir: archive, archiveInterval: 1, replPingReplicaPeriod: 1 }
   const [primary, replica] = [await startNode(t, values), await startNode(t, values)]
@@ -46,7 +47,7 @@ t.test('--until latest', async t => {
   t.equal(await askAt(t, archive, [...LATEST, '--timeline', named], 'LRANGE jobs 0 -1'), '1 2 3')
 })
 
-t.test('a clock that was ahead for a moment spoils no later time', async t => {
+t.test('a clock that was ahead for a moment spoils no later time', SLOW, async t => {
   const [archive, clock] = [tempDir(t), new FakeClock(Date.UTC(2020, 0))]
   const values = { archiveDir: archive, archiveInterval: 1 }
   const { server, connect } = await startInProcess(t, tempDir(t), values, undefined, { clock })
@@ -70,7 +71,7 @@ t.test('a clock that was ahead for a moment spoils no later time', async t => {
   t.notMatch((await runTool(historyTool, archive)).out, /to 2020-12/)
 })
 
-t.test('one server', async t => {
+t.test('one server', SLOW, async t => {
   const archive = join(tempDir(t), 'mount')
   const node = await startNode(t, { archiveDir: archive, archiveInterval: 1 })
   await node.say('HSET h f 1', 'RPUSH l 1', 'SET s abc', 'ZADD z 1 m', 'SADD set m')

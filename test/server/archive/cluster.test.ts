@@ -3,13 +3,14 @@
 import t from 'tap'
 import { restoreTool } from '../../../src/cli/admin/backup.js'
 import { restoreStreamTool } from '../../../src/cli/admin/stream-restore.js'
+import { SLOW } from '../../support/slow.js'
 import { runTool } from '../cli/admin/tool-run.js'
 import { needsEtcd, startCluster, until } from '../../cluster/harness.js'
 import { add, idsOf, LONG, move, must, PATIENT, replaceEtcd, startAll } from '../../cluster/recovery/support.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { history, moment } from './support.js'
 
-t.test('a cluster', { ...needsEtcd, ...LONG }, async t => {
+t.test('a cluster', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
   const archive = tempDir(t)
   const args = [...PATIENT, '--archive-dir', archive, '--archive-interval', '1']
   const cluster = await startCluster(t, { shards: 2, replicas: 1, args })

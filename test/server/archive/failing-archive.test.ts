@@ -5,6 +5,8 @@ import { join } from 'node:path'
 import t from 'tap'
 import { readCatalog } from '../../../src/archive/catalog.js'
 import { FakeClock } from '../../../src/base/clock.js'
+import '../../support/own-process.js'
+import { SLOW } from '../../support/slow.js'
 import { eventually, metric, startHttp } from '../http/fixture.js'
 import { startNode, until } from '../replication/harness.js'
 import { startInProcess } from '../../support/in-process.js'
@@ -39,7 +41,7 @@ async function start(t: Teardown, archive: string, options: StartOptions = {}) {
   return { server, client }
 }
 
-t.test('one that cannot be written is reported, and nothing is lost over a crash', async t => {
+t.test('one that cannot be written is reported, and nothing is lost over a crash', SLOW, async t => {
   const [archive, dir] = [join(tempDir(t), 'archive'), tempDir(t)]
   writeFileSync(archive, '')
   const { server, http, run } = await startHttp(t, ['--archive-dir', archive], dir)
@@ -92,7 +94,7 @@ t.test('one that cannot be written is reported, and nothing is lost over a crash
   })
 })
 
-t.test('one that hangs delays no command, and takes bounded space', async t => {
+t.test('one that hangs delays no command, and takes bounded space', SLOW, async t => {
   const [archive, clock] = [tempDir(t), new FakeClock(Date.UTC(2020, 0))]
   const values = { archiveDir: archive, archiveBacklogSize: MIB, appendfsync: 'always' as const }
   const { server, connect, lines } = await startInProcess(t, tempDir(t), values, undefined, { clock })
@@ -136,7 +138,7 @@ t.test('one that hangs delays no command, and takes bounded space', async t => {
   t.match(lines.join(''), /The archive is not complete: it is too slow, or hangs/)
 })
 
-t.test('one that is emptied begins again', async t => {
+t.test('one that is emptied begins again', SLOW, async t => {
   const archive = tempDir(t)
   const { server, client } = await start(t, archive)
   await client.lines(['SET k 1', 'SAVE'])
@@ -148,7 +150,7 @@ t.test('one that is emptied begins again', async t => {
   t.equal(await askAt(t, archive, await archived(client), 'GET k'), '1')
 })
 
-t.test('records that a power failure took from the journal stay in the timeline that had them', async t => {
+t.test('records that a power failure took from the journal stay in the timeline that had them', SLOW, async t => {
   const archive = tempDir(t)
   const { server, client } = await start(t, archive)
   await client.lines(['RPUSH list 1', 'SAVE', 'RPUSH list lost'])
@@ -162,7 +164,7 @@ t.test('records that a power failure took from the journal stay in the timeline 
   t.equal(await askAt(t, archive, before, 'LRANGE list 0 -1'), '1 lost')
 })
 
-t.test('one that is full catches up once it has room', async t => {
+t.test('one that is full catches up once it has room', SLOW, async t => {
   const disk = await smallDisk(t, 8)
   if (disk === undefined) return t.skip('no small disk')
   const { client } = await start(t, disk.inside, { through: disk.through })
@@ -180,7 +182,7 @@ t.test('one that is full catches up once it has room', async t => {
   t.equal(readCatalog(disk.outside).length, 1)
 })
 
-t.test('one on the data disk does not fill it', async t => {
+t.test('one on the data disk does not fill it', SLOW, async t => {
   const disk = await smallDisk(t, 64)
   if (disk === undefined) return t.skip('no small disk')
   const { client } = await start(t, join(disk.inside, 'archive'), {

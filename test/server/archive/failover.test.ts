@@ -3,11 +3,12 @@
 import { join } from 'node:path'
 import t from 'tap'
 import { readCatalog } from '../../../src/archive/catalog.js'
+import { SLOW } from '../../support/slow.js'
 import { Proxy, startNode, until } from '../replication/harness.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { archived, askAt, flipByte, history, info, moment, restore, shows } from './support.js'
 
-t.test('a restore follows the primary', async t => {
+t.test('a restore follows the primary', SLOW, async t => {
   const archive = tempDir(t)
   const values = (name: string) => ({ archiveDir: join(archive, name), archiveInterval: 1, replPingReplicaPeriod: 1 })
   const [a, b] = [await startNode(t, values('a')), await startNode(t, values('b'))]

@@ -11,6 +11,7 @@ import { findPoint } from '../../../src/cli/admin/archive-point.js'
 import type { PointFlags } from '../../../src/cli/admin/archive-point.js'
 import type { ShardEvidence } from '../../../src/cluster/evidence/shard-evidence.js'
 import { SEED, Seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { ModelNode, stateOf, World } from './model.js'
 import { history } from './support.js'
@@ -178,7 +179,7 @@ function randomEvents(life: Life, count: number): void {
   }
 }
 
-t.test(`promotions, restores and clock steps (SEED=${SEED})`, async t => {
+t.test(`promotions, restores and clock steps (SEED=${SEED})`, SLOW, async t => {
   const found = await eachLife(t, life => {
     randomEvents(life, life.random.between(1, 5))
     // The primary dies with records that only a replica archives.
@@ -214,7 +215,7 @@ t.test('empty restarts and shared folders', async t => {
   t.same(found, [])
 })
 
-t.test('pruning under a wrong clock keeps the retention, and no more for long', async t => {
+t.test('pruning under a wrong clock keeps the retention, and no more for long', SLOW, async t => {
   const found = await eachLife(t, async life => {
     const { world, primary, random } = life
     const live = (ticks: number): void => {
@@ -247,7 +248,7 @@ function evidenceOf(shard: string, owner: string, revision: number, target?: str
   return { shard: { id: shard }, map: { generation: 0, revision, ranges }, move } as unknown as ShardEvidence
 }
 
-t.test('slot moves', async t => {
+t.test('slot moves', SLOW, async t => {
   const found = await eachLife(t, async life => {
     const { world, random } = life
     const primaries = [life.primary, new ModelNode(world)]

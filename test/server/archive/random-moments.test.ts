@@ -9,6 +9,7 @@ import { silentLog } from '../../../src/base/log.js'
 import { digestOfAll } from '../../../src/commands/server/debug-digest.js'
 import { Config } from '../../../src/config/config.js'
 import { MillraceServer } from '../../../src/server/server.js'
+import { SLOW } from '../../support/slow.js'
 import { words } from '../replication/harness.js'
 import { encodeCommand, RespClient } from '../../support/resp-client.js'
 import { SEED, seeded } from '../../support/seeded.js'
@@ -89,7 +90,7 @@ async function stateOf(dir: string, ms: number): Promise<string> {
   return state
 }
 
-t.test(`any moment can be restored (SEED=${SEED})`, { timeout: 3_600_000 }, async t => {
+t.test(`any moment can be restored (SEED=${SEED})`, { ...SLOW, timeout: 3_600_000 }, async t => {
   const [dir, archive] = [tempDir(t), join(tempDir(t), 'archive')]
   const args = ['--archive-dir', archive, '--archive-interval', '1', '--archive-base-interval', '1']
   const recorded: { ms: number; state: string }[] = []

@@ -10,6 +10,7 @@ import { historyTool } from '../../../src/cli/admin/archive-history.js'
 import { restoreTool } from '../../../src/cli/admin/backup.js'
 import { restoreStreamTool } from '../../../src/cli/admin/stream-restore.js'
 import { crc32c } from '../../../src/native/crc32c.js'
+import { SLOW } from '../../support/slow.js'
 import { runTool } from '../cli/admin/tool-run.js'
 import { startNode, until } from '../replication/harness.js'
 import { startInProcess } from '../../support/in-process.js'
@@ -155,7 +156,7 @@ t.test('a mistake is found and undone', async t => {
   })
 })
 
-t.test('files that are corrupt or missing', async t => {
+t.test('files that are corrupt or missing', SLOW, async t => {
   const [original, dir] = [tempDir(t), tempDir(t)]
   const before = await startNode(t, {}, dir)
   await before.say('SET n 0', 'XPREFIXSET q: MAXLEN 77')
@@ -235,7 +236,7 @@ t.test('files that are corrupt or missing', async t => {
   })
 })
 
-t.test('a time that the clock passed twice means the first', async t => {
+t.test('a time that the clock passed twice means the first', SLOW, async t => {
   const [archive, startMs] = [tempDir(t), Date.UTC(2020, 0)]
   const clock = new FakeClock(startMs)
   const { server, connect } = await startInProcess(t, tempDir(t), { archiveDir: archive }, undefined, { clock })
@@ -254,7 +255,7 @@ t.test('a time that the clock passed twice means the first', async t => {
   t.equal(await askAt(t, archive, ['--until', 'latest'], 'LRANGE list 0 -1'), '0 1 2 3 4')
 })
 
-t.test('a restored server goes on in the same archive', async t => {
+t.test('a restored server goes on in the same archive', SLOW, async t => {
   const values = { archiveDir: tempDir(t), archiveInterval: 1 }
   const archive = values.archiveDir
   const first = await startNode(t, values)

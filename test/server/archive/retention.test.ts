@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { readTimeline } from '../../../src/archive/catalog.js'
 import { FakeClock } from '../../../src/base/clock.js'
+import { SLOW } from '../../support/slow.js'
 import { until } from '../replication/harness.js'
 import { startInProcess } from '../../support/in-process.js'
 import { tempDir } from '../../support/temp-dir.js'
@@ -12,7 +13,7 @@ import { askAt, info, restore, shows } from './support.js'
 
 const HOUR_MS = 3_600_000
 
-t.test('retention', async t => {
+t.test('retention', SLOW, async t => {
   const [archive, clock] = [tempDir(t), new FakeClock(Date.UTC(2020, 0))]
   const values = { archiveDir: archive, archiveRetention: 2.5 * 3600, archiveBaseInterval: 3600 }
   const { connect } = await startInProcess(t, tempDir(t), values, undefined, { clock })

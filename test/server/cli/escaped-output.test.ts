@@ -4,12 +4,13 @@ import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import t from 'tap'
 import { RespClient } from '../../support/resp-client.js'
+import { SLOW } from '../../support/slow.js'
 import { ROOT } from '../../support/sources.js'
 import { startServer } from '../../support/start-server.js'
 
 const NAME = 'marker\x1b[2J\x07\x9b\r\u202e'
 
-t.test('tables, JSON and errors', async t => {
+t.test('tables, JSON and errors', SLOW, async t => {
   const server = await startServer()
   const client = await RespClient.connect(server.port)
   t.teardown(async () => {

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import type { Test } from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 
@@ -33,7 +34,7 @@ t.test('the server ignores SIGUSR1', async t => {
   t.equal(await isOpenAfterSignal(t, server(t)), false)
 })
 
-t.test('a tool ignores SIGUSR1', async t => {
+t.test('a tool ignores SIGUSR1', SLOW, async t => {
   const running = await startServer()
   t.teardown(() => running.stop())
   t.equal(await isOpenAfterSignal(t, [MAIN, 'worker', '--port', String(running.port)]), false)

@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { RespClient } from '../../support/resp-client.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 
@@ -18,7 +19,7 @@ function refused(...args: string[]): { status: number | null; stderr: string } {
   return { status, stderr }
 }
 
-t.test('it says in one line where it listens, what it loaded and how durable it is', async t => {
+t.test('it says in one line where it listens, what it loaded and how durable it is', SLOW, async t => {
   const dir = tempDir(t)
   const first = await startServer({ dir })
   t.match(
@@ -45,7 +46,7 @@ t.test('SIGHUP does not end it', async t => {
   t.equal(await server.stop(), 0)
 })
 
-t.test('what was answered survives kill -9', async t => {
+t.test('what was answered survives kill -9', SLOW, async t => {
   const dir = tempDir(t)
   const first = await startServer({ dir })
   const client = await RespClient.connect(first.port)
@@ -59,7 +60,7 @@ t.test('what was answered survives kill -9', async t => {
   await second.stop()
 })
 
-t.test('what cannot be is refused with one sentence and exit status 1', async t => {
+t.test('what cannot be is refused with one sentence and exit status 1', SLOW, async t => {
   const dir = tempDir(t)
   const running = await startServer({ dir })
   const taken = refused('--port', String(running.port), '--dir', tempDir(t))
@@ -79,12 +80,12 @@ t.test('what cannot be is refused with one sentence and exit status 1', async t 
   t.match(line.stderr, /^millrace: [^\n]*bad\.conf[^\n]*port[^\n]*\n$/)
 })
 
-t.test('--version and --help print and end', async t => {
+t.test('--version and --help print and end', SLOW, async t => {
   t.match(execFileSync(process.execPath, [MAIN, '--version'], { encoding: 'utf8' }), /^millrace \d+\.\d+\.\d+\n$/)
   t.match(execFileSync(process.execPath, [MAIN, '--help'], { encoding: 'utf8' }), /^Usage: millrace /)
 })
 
-t.test('the process id file, the log file and the Unix socket are where they were asked for', async t => {
+t.test('the process id file, the log file and the Unix socket are where they were asked for', SLOW, async t => {
   const dir = tempDir(t)
   const [pidFile, logFile, socket] = ['pid', 'log', 'socket'].map(name => join(dir, name))
   const args = ['--pidfile', pidFile, '--logfile', logFile, '--unixsocket', socket]

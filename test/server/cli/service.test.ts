@@ -6,12 +6,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { RespClient } from '../../support/resp-client.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 
 const MAIN = fileURLToPath(new URL('../../../dist/millrace.js', import.meta.url))
 
-t.test('daemonize returns when the server is ready, or with its error', async t => {
+t.test('daemonize returns when the server is ready, or with its error', SLOW, async t => {
   const dir = join(tempDir(t), 'new')
   const [pidfile, logfile] = [join(dir, 'id'), join(dir, 'logs/server')]
   const args = ['-', '--port', '0', '--bind', '127.0.0.1', '--dir', dir, '--pidfile', pidfile, '--logfile', logfile]
@@ -42,7 +43,7 @@ while True: print(s.recv(999).decode(), end='')`
 const skip = spawnSync('python3', ['-V']).status !== 0 && 'python3 is not installed'
 
 for (const [mode, prefix] of Object.entries({ systemd: '', auto: '@' })) {
-  t.test(`supervised ${mode} reports its state and stays in the foreground`, { skip }, async t => {
+  t.test(`supervised ${mode} reports its state and stays in the foreground`, { ...SLOW, skip }, async t => {
     const address = prefix + join(tempDir(t), 'notify')
     const receiver = spawn('python3', ['-uc', RECEIVER, address])
     t.teardown(() => receiver.kill())

@@ -9,6 +9,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import type { GetRoutes, GroupRanking } from '../../../src/http/api.js'
 import { closingPort } from '../../support/closing-port.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { within } from '../../support/within.js'
 
@@ -30,7 +31,7 @@ async function untilTrouble(url: string): Promise<void> {
   }
 }
 
-t.test('the demo shows trouble, and leaves nothing behind after Ctrl+C', async t => {
+t.test('the demo shows trouble, and leaves nothing behind after Ctrl+C', SLOW, async t => {
   const { dir, child, exited, errors } = startDemo(t)
   const [line] = await within('the URL', once(createInterface(child.stdout), 'line'), 120_000)
   const [url] = /http:\/\/127\.0\.0\.1:\d+\//.exec(line)!
@@ -45,7 +46,7 @@ t.test('the demo shows trouble, and leaves nothing behind after Ctrl+C', async t
   t.same([await exited, await errors, readdirSync(dir)], [[0, null], '', []])
 })
 
-t.test('an invalid or busy port is reported, and leaves nothing behind', async t => {
+t.test('an invalid or busy port is reported, and leaves nothing behind', SLOW, async t => {
   for (const port of ['65536', String(await closingPort(t))]) {
     const { dir, exited, errors } = startDemo(t, ['--http-port', port])
     t.match(await errors, new RegExp(`^millrace: .*${port}.*\n$`))

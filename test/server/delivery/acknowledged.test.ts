@@ -1,6 +1,7 @@
 // What an acknowledgement does for the policies of its stream, without a timer.
 
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { unloadEverything } from '../../support/unload.js'
 import { until } from '../../support/until.js'
 import { TimerFixture } from './timer-fixture.js'
@@ -127,7 +128,7 @@ for (const packedMaxBytes of [32_768, 0]) {
     t.same([await f.contents('s'), await f.info('consumers_expired'), await f.run('EXISTS idle')], ['later', 1, 0])
   })
 
-  t.test(`a replica applies the primary's trim, and decides on none, ${form}`, async t => {
+  t.test(`a replica applies the primary's trim, and decides on none, ${form}`, SLOW, async t => {
     const values = { packedMaxBytes, shutdownTimeout: 0, replicaReadOnly: false }
     const [primary, replica] = await Promise.all([0, 1].map(() => TimerFixture.start(t, values)))
     const isEqual = async () =>

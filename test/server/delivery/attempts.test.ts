@@ -7,6 +7,7 @@ import { dumpStreamTool } from '../../../src/cli/admin/stream-dump.js'
 import { loadStreamTool } from '../../../src/cli/admin/stream-load.js'
 import { listDeadLetters } from '../../../src/sdk/worker/dead-letters.js'
 import { RespClient } from '../../support/resp-client.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unloadEverything } from '../../support/unload.js'
 import { QUIET, TimerFixture } from './timer-fixture.js'
@@ -45,7 +46,7 @@ async function reload(f: TimerFixture): Promise<void> {
 
 for (const [form, values] of Object.entries(FORMS)) {
   for (const routing of ['', ' ORDERBY k', ' FAIRBY k', 'prefix']) {
-    t.test(`${form}, ${routing}: numbers and flags follow timeouts, answers and refunds`, async t => {
+    t.test(`${form}, ${routing}: numbers and flags follow timeouts, answers and refunds`, SLOW, async t => {
       const f = await TimerFixture.start(t, values)
       const policy = 'GROUP g ACKWAIT 100 MAXDELIVER 4'
       const isPrefix = routing === 'prefix'

@@ -7,6 +7,7 @@ import { dumpStreamTool } from '../../../src/cli/admin/stream-dump.js'
 import { loadStreamTool } from '../../../src/cli/admin/stream-load.js'
 import { pairsOf } from '../../../src/sdk/client/replies.js'
 import { seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unloadEverything } from '../../support/unload.js'
 import { numbersOf } from './group-rig.js'
@@ -40,7 +41,7 @@ async function queue(t: Test, policy: string, values: string, config = {}) {
 
 for (const [form, config] of Object.entries(FORMS)) {
   for (const policy of POLICIES) {
-    t.test(`${form}, ${policy || 'no policy'}: only this group loses the cancelled entries`, async t => {
+    t.test(`${form}, ${policy || 'no policy'}: only this group loses the cancelled entries`, SLOW, async t => {
       const { f, cancel, status, read, info } = await queue(t, policy, 'abcdefg', config)
       await f.run('XGROUP CREATE s other 0')
       t.same(await read('COUNT 3'), [1, 2, 3])
@@ -173,7 +174,7 @@ t.test("a missing group is an error, but a prefix's stream may have gone or be n
   await f.replay()
 })
 
-t.test('random reads and cancellations deliver exactly the entries that were left', async t => {
+t.test('random reads and cancellations deliver exactly the entries that were left', SLOW, async t => {
   const rng = seeded()
   for (const policy of POLICIES) {
     const { f, cancel, read, info } = await queue(t, policy, 'abcde'.repeat(40))

@@ -7,6 +7,7 @@ import * as delivery from '../../../src/sdk/delivery/index.js'
 import { listDeadLetters, MemoryAuthority, PermanentFailure, Worker } from '../../../src/sdk/worker/index.js'
 import type { Job, WorkerOptions } from '../../../src/sdk/worker/index.js'
 import { findRedisServer, startRedisServer } from '../../support/redis-server.js'
+import { SLOW } from '../../support/slow.js'
 import { groupRig } from './group-rig.js'
 
 t.setTimeout(600_000)
@@ -24,7 +25,7 @@ async function startWorker(t: Test, redis: Redis, options: Partial<WorkerOptions
   return worker
 }
 
-t.test('a pipeline can be sent again if the stream remembers all of it', async t => {
+t.test('a pipeline can be sent again if the stream remembers all of it', SLOW, async t => {
   const { port, pass } = await groupRig(t, '', '')
   const redis = connect(t, port)
   const send = (count: number) =>
@@ -185,7 +186,7 @@ t.test('a worker takes over from a dead one, and renews a redriven job whose ent
 
 for (const serverPolicy of [true, false]) {
   for (const Failure of [Error, PermanentFailure]) {
-    t.test(`a late ${Failure.name} spares the next owner, with serverPolicy ${serverPolicy}`, async t => {
+    t.test(`a late ${Failure.name} spares the next owner, with serverPolicy ${serverPolicy}`, SLOW, async t => {
       const { port, call } = await groupRig(t, '', '')
       const authority = new MemoryAuthority()
       const handler = async (job: Job): Promise<void> => {

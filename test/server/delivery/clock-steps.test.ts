@@ -2,6 +2,7 @@
 
 import t from 'tap'
 import type { Test } from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { PrefixFixture } from '../prefix/prefix-fixture.js'
 import { until } from '../../support/until.js'
 import { unloadEverything } from '../../support/unload.js'
@@ -110,7 +111,7 @@ async function checkWaits(t: Test, f: PrefixFixture): Promise<void> {
 
 for (const packedMaxBytes of FORMS) {
   for (const [name, { before = 0, during }] of Object.entries(COURSES)) {
-    t.test(`waits are durations after ${name}, packing up to ${packedMaxBytes}`, async t => {
+    t.test(`waits are durations after ${name}, packing up to ${packedMaxBytes}`, SLOW, async t => {
       const f = await PrefixFixture.start(t, { packedMaxBytes })
       step(f, before)
       await startWaits(f)
@@ -200,7 +201,7 @@ for (const packedMaxBytes of FORMS) {
   })
 }
 
-t.test('trees of many batches are corrected whole, and nothing in them comes early meanwhile', async t => {
+t.test('trees of many batches are corrected whole, and nothing in them comes early meanwhile', SLOW, async t => {
   const f = await PrefixFixture.start(t)
   await f.run('XGROUP CREATE s g 0 MKSTREAM; XCFGSET s GROUP g BACKOFF 5000 5000')
   await f.repeat(700, 'XADD s # t a; XSCHEDULE later IN 5000 t #')
@@ -218,7 +219,7 @@ t.test('trees of many batches are corrected whole, and nothing in them comes ear
   await f.replay()
 })
 
-t.test('a pass finds streams that are renamed under it, and starts again after a restart', async t => {
+t.test('a pass finds streams that are renamed under it, and starts again after a restart', SLOW, async t => {
   for (const restarts of [false, true]) {
     const f = await PrefixFixture.start(t)
     // Without a timer, only the pass over the keys finds them.
@@ -255,21 +256,25 @@ t.test('a steady clock starts no pass, also after a restart', async t => {
   t.notOk(f.server.timers.steps.isPending)
 })
 
-t.test('a replica follows the corrections, and makes its own when it is promoted with an earlier clock', async t => {
-  const [primary, replica] = [await PrefixFixture.start(t), await PrefixFixture.start(t)]
-  replica.clock.step(-YEAR)
-  await replica.run(`REPLICAOF 127.0.0.1 ${primary.server.tcpPort}`)
-  await startWaits(primary)
-  primary.pass(100)
-  step(primary, HOUR)
-  const digest = await primary.run('DEBUG DIGEST')
-  await until(async () => (await replica.error('DEBUG DIGEST')) === digest)
-  replica.pass(0)
-  t.equal(await replica.run('DEBUG DIGEST'), digest)
-  await replica.run('REPLICAOF NO ONE')
-  replica.pass(0)
-  await checkWaits(t, replica)
-})
+t.test(
+  'a replica follows the corrections, and makes its own when it is promoted with an earlier clock',
+  SLOW,
+  async t => {
+    const [primary, replica] = [await PrefixFixture.start(t), await PrefixFixture.start(t)]
+    replica.clock.step(-YEAR)
+    await replica.run(`REPLICAOF 127.0.0.1 ${primary.server.tcpPort}`)
+    await startWaits(primary)
+    primary.pass(100)
+    step(primary, HOUR)
+    const digest = await primary.run('DEBUG DIGEST')
+    await until(async () => (await replica.error('DEBUG DIGEST')) === digest)
+    replica.pass(0)
+    t.equal(await replica.run('DEBUG DIGEST'), digest)
+    await replica.run('REPLICAOF NO ONE')
+    replica.pass(0)
+    await checkWaits(t, replica)
+  },
+)
 
 t.test('a blocked reader is served after a step back', async t => {
   const f = await PrefixFixture.start(t)

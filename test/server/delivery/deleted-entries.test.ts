@@ -1,6 +1,7 @@
 // An entry that is deleted while a policy holds it.
 
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { groupRig } from './group-rig.js'
 import { TimerFixture } from './timer-fixture.js'
 
@@ -41,7 +42,7 @@ t.test('set-aside entries and refused letters go too, in every group, but redriv
   await f.replay()
 })
 
-t.test('the timer finishes a long trim, also after a restart', async t => {
+t.test('the timer finishes a long trim, also after a restart', SLOW, async t => {
   const f = await TimerFixture.start(t)
   await f.run('XGROUP CREATE s g 0 MKSTREAM; XCFGSET s GROUP g BACKOFF 600000 600000')
   await f.repeat(1000, 'XADD s #-0 k a')

@@ -2,6 +2,7 @@
 
 import t from 'tap'
 import { pairsOf } from '../../../src/sdk/client/replies.js'
+import { SLOW } from '../../support/slow.js'
 import { groupRig, numbersOf } from './group-rig.js'
 
 type Rig = Awaited<ReturnType<typeof groupRig>>
@@ -38,7 +39,7 @@ t.test('entries without the field are one tenant, apart from the empty value and
   )
 })
 
-t.test('a quiet tenant is served next behind a backlog that was indexed in the background', async t => {
+t.test('a quiet tenant is served next behind a backlog that was indexed in the background', SLOW, async t => {
   const rig = await groupRig(t, '', Array(20_000).fill('noisy'))
   const { call, info, read } = rig
   rig.server.timers.manual = true
@@ -194,7 +195,8 @@ t.test('PAUSE stops deliveries until it ends or is cleared, and leaves no policy
   const { call, read, info } = rig
   rig.pass(400)
   await call('DEBUG LOADAOF')
-  t.has([await read(), await info()], [[], { pause: 600, 'limited-by': 'pause' }])
+  t.same(await read(), [])
+  t.has(await info(), { pause: 600, 'limited-by': 'pause' })
   const first = await rig.block('ann COUNT 1')
   rig.pass(600)
   t.same(await first.reply, [1])
@@ -230,7 +232,7 @@ t.test('safe trims remove what is finished and spare what waits; other deletions
   t.has(await rig.info(), { indexed: 0, tenants: 0 })
 })
 
-t.test('retention reaches finished entries behind a long backlog', async t => {
+t.test('retention reaches finished entries behind a long backlog', SLOW, async t => {
   const rig = await groupRig(t, 'FAIRBY k MAXPENDINGPER 1', [
     ...Array(5000).fill('a'),
     'b',
@@ -273,7 +275,7 @@ t.test('a read directly after SETID delivers, also when the options were cleared
   t.same(numbersOf(replies![1][1]), [2, 3])
 })
 
-t.test('a change of options does not wait for a long trim to leave the index', async t => {
+t.test('a change of options does not wait for a long trim to leave the index', SLOW, async t => {
   const rig = await groupRig(t, 'FAIRBY k', Array(15_000).fill('a'))
   rig.server.timers.manual = true
   rig.pass(100)

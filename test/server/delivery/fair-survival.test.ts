@@ -8,6 +8,7 @@ import { dumpStreamTool } from '../../../src/cli/admin/stream-dump.js'
 import { loadStreamTool } from '../../../src/cli/admin/stream-load.js'
 import { FAIR_PAUSE_MS, FAIR_REST, restOf, writeFair } from '../../compatibility/formats/fair-workload.js'
 import { REDIS7, REDIS8 } from '../../compatibility/migration/peers.js'
+import { SLOW } from '../../support/slow.js'
 import { caughtUp } from '../replication/harness.js'
 import { startRedisServer } from '../../support/redis-server.js'
 import { RespClient } from '../../support/resp-client.js'
@@ -39,7 +40,7 @@ const JOURNEYS: Record<string, (f: TimerFixture) => Promise<unknown>> = {
 }
 
 for (const [name, journey] of Object.entries(JOURNEYS)) {
-  t.test(`the index survives ${name}`, async t => {
+  t.test(`the index survives ${name}`, SLOW, async t => {
     const f = await TimerFixture.start(t)
     await writeFair(f.client, 's')
     const state = () => Promise.all([f.config('s GROUP g'), f.run('XINFO GROUPS s'), f.run('XTENANTS s g')])
@@ -56,7 +57,7 @@ for (const [name, journey] of Object.entries(JOURNEYS)) {
   })
 }
 
-t.test('a stream file keeps a backlog that takes several commands', async t => {
+t.test('a stream file keeps a backlog that takes several commands', SLOW, async t => {
   const f = await TimerFixture.start(t)
   await f.run('XGROUP CREATE s g 0 MKSTREAM; XCFGSET s GROUP g FAIRBY k')
   await f.repeat(2001, 'XADD s # k noisy')
@@ -72,7 +73,7 @@ t.test('a stream file keeps a backlog that takes several commands', async t => {
   }
 })
 
-t.test('a promoted replica goes on with the same turns', async t => {
+t.test('a promoted replica goes on with the same turns', SLOW, async t => {
   const [f, replica] = await Promise.all([TimerFixture.start(t), TimerFixture.start(t)])
   const [ours, theirs] = await Promise.all([f, replica].map(({ server }) => RespClient.connect(server.tcpPort)))
   t.teardown(() => [ours, theirs].forEach(client => client.close()))
@@ -88,7 +89,7 @@ t.test('a promoted replica goes on with the same turns', async t => {
 })
 
 for (const { name, binary, skip } of [REDIS7, REDIS8]) {
-  t.test(`a replica of ${name} and a dump lose no entry`, { skip }, async t => {
+  t.test(`a replica of ${name} and a dump lose no entry`, { ...SLOW, skip }, async t => {
     const [f, redis] = await Promise.all([TimerFixture.start(t), startRedisServer([], binary)])
     t.teardown(() => redis.stop())
     const [ours, theirs] = await Promise.all([f.server.tcpPort, redis.port].map(port => RespClient.connect(port)))

@@ -2,6 +2,7 @@
 
 import t from 'tap'
 import { Consumer } from '../../../src/types/stream/groups/consumer.js'
+import { SLOW } from '../../support/slow.js'
 import { TimerFixture } from './timer-fixture.js'
 
 for (const limits of [
@@ -31,7 +32,7 @@ for (const limits of [
   })
 }
 
-t.test('CONSUMERTTL looks at each consumer a fixed number of times, and spares those in use', async t => {
+t.test('CONSUMERTTL looks at each consumer a fixed number of times, and spares those in use', SLOW, async t => {
   const f = await TimerFixture.start(t)
   await f.run('XGROUP CREATE s g 0 MKSTREAM')
   await f.repeat(3000, 'XGROUP CREATECONSUMER s g pod-#')

@@ -3,6 +3,7 @@
 import { createCipheriv } from 'node:crypto'
 import t from 'tap'
 import type { Test } from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { until } from '../replication/harness.js'
 import { TimerFixture } from './timer-fixture.js'
 
@@ -84,13 +85,13 @@ class FullQueue {
   }
 }
 
-t.test('scheduled entries', async t => {
+t.test('scheduled entries', SLOW, async t => {
   const queue = await FullQueue.fill(t, '', 'XSCHEDULE s IN 500 v')
   await queue.overfill('overdrawn')
   await queue.drains()
 })
 
-t.test('scheduled entries pass the repeating ones, which wait for space', async t => {
+t.test('scheduled entries pass the repeating ones, which wait for space', SLOW, async t => {
   const f = await TimerFixture.start(t, LIMITS)
   await f.run('XSCHEDULE small NAME a EVERY 100 n a; XSCHEDULE small IN 200 n once')
   await f.repeat(300, 'XSCHEDULE s NAME # EVERY 400 n #')
@@ -106,7 +107,7 @@ t.test('scheduled entries pass the repeating ones, which wait for space', async 
   t.equal(await f.contents('small'), 'once a')
 })
 
-t.test('scheduled entries with idempotent IDs, which are forgotten', async t => {
+t.test('scheduled entries with idempotent IDs, which are forgotten', SLOW, async t => {
   const f = await TimerFixture.start(t, LIMITS)
   await f.run('XSCHEDULE s IN 0 n 1; XCFGSET s IDMP-DURATION 1; XUNSCHEDULE s 1800000000000-1')
   for (let batch = 0; f.server.durability.headroom?.full !== true; batch++) {
@@ -123,7 +124,7 @@ t.test('scheduled entries with idempotent IDs, which are forgotten', async t => 
   t.match(await f.run('XSCHEDULE s IDMP p 0-0 IN 0 n 1'), /^1800000002000-/)
 })
 
-t.test('an overdrawn reserve takes a window of cancellations, and the queue still drains', async t => {
+t.test('an overdrawn reserve takes a window of cancellations, and the queue still drains', SLOW, async t => {
   const queue = await FullQueue.fill(t, 'ACKWAIT 500')
   await queue.overfill('overdrawn')
   const ids = (await queue.f.client.xrange('s', '-', '+', 'COUNT', 258)).slice(1).map(([id]) => id)
@@ -134,7 +135,7 @@ t.test('an overdrawn reserve takes a window of cancellations, and the queue stil
   await queue.drains()
 })
 
-t.test('an owner extends and fails its deliveries on an overdrawn reserve', async t => {
+t.test('an owner extends and fails its deliveries on an overdrawn reserve', SLOW, async t => {
   const queue = await FullQueue.fill(t, 'ACKWAIT 500')
   await queue.overfill('overdrawn')
   const [id] = await queue.read('worker', 's', 1)
@@ -143,7 +144,7 @@ t.test('an owner extends and fails its deliveries on an overdrawn reserve', asyn
   await queue.drains()
 })
 
-t.test('an ORDERBY backlog', async t => {
+t.test('an ORDERBY backlog', SLOW, async t => {
   const queue = await FullQueue.fill(t, 'ORDERBY k', 'XADD s * k user-# v')
   await queue.overfill('exhausted')
   await queue.read('worker')
@@ -155,14 +156,14 @@ t.test('an ORDERBY backlog', async t => {
 })
 
 for (const policy of ['FAIRBY k MAXPENDINGPER 2 RATEPER 5 1000', 'PRIORITYBY k ORDERBY k']) {
-  t.test(`an indexed backlog: ${policy}`, async t => {
+  t.test(`an indexed backlog: ${policy}`, SLOW, async t => {
     const queue = await FullQueue.fill(t, policy, 'XADD s * k user-# v')
     await queue.overfill('overdrawn')
     await queue.drains()
   })
 }
 
-t.test('an index that begins on a full disk holds a window', async t => {
+t.test('an index that begins on a full disk holds a window', SLOW, async t => {
   const queue = await FullQueue.fill(t, '', 'XADD s * k user-# v')
   await queue.overfill('overdrawn')
   await queue.f.run('XCFGSET s GROUP g FAIRBY k')
@@ -171,7 +172,7 @@ t.test('an index that begins on a full disk holds a window', async t => {
   await queue.drains()
 })
 
-t.test('retries wait on an overdrawn reserve; a restart grants no other, and the replica follows', async t => {
+t.test('retries wait on an overdrawn reserve; a restart grants no other, and the replica follows', SLOW, async t => {
   const [primary, replica] = await Promise.all([0, 1].map(() => TimerFixture.start(t, LIMITS)))
   await replica.run(`REPLICAOF 127.0.0.1 ${primary.server.tcpPort}`)
   const queue = await FullQueue.fill(t, 'BACKOFF 500 500', undefined, primary)
@@ -187,7 +188,7 @@ t.test('retries wait on an overdrawn reserve; a restart grants no other, and the
 })
 
 for (const policy of ['ACKWAIT 500 BACKOFF 200 200', 'CONSUMERTTL 500']) {
-  t.test(`a crashed worker has taken all that it could, and then comes ${policy}`, async t => {
+  t.test(`a crashed worker has taken all that it could, and then comes ${policy}`, SLOW, async t => {
     const queue = await FullQueue.fill(t, '')
     t.equal((await queue.read('crashed', 's', 1000)).length, 1000)
     await queue.overfill('exhausted')
@@ -200,7 +201,7 @@ for (const policy of ['ACKWAIT 500 BACKOFF 200 200', 'CONSUMERTTL 500']) {
   })
 }
 
-t.test('dead letters wait for the consumers of their stream', async t => {
+t.test('dead letters wait for the consumers of their stream', SLOW, async t => {
   const queue = await FullQueue.fill(t, 'DEADLETTER dead')
   const { f } = queue
   await f.run('XGROUP CREATE dead g 0 MKSTREAM; XCFGSET dead MAXLEN 0')
@@ -214,7 +215,7 @@ t.test('dead letters wait for the consumers of their stream', async t => {
   t.same([letters, await f.run('XLEN s')], [queue.count, 0])
 })
 
-t.test('new consumer names do not grow the disk without end', async t => {
+t.test('new consumer names do not grow the disk without end', SLOW, async t => {
   const queue = await FullQueue.fill(t, 'MAXPENDING 1')
   const { f } = queue
   await queue.overfill('overdrawn')
@@ -227,5 +228,7 @@ t.test('new consumer names do not grow the disk without end', async t => {
     await t.rejects(f.run(line), /MISCONF .*one new consumer a second/)
   }
   f.pass(1000)
-  t.match(await f.run('XAUTOCLAIM s g new 0 0 JUSTID'), ['0-0', [String], []])
+  const [cursor, claimed, deleted] = (await f.run('XAUTOCLAIM s g new 0 0 JUSTID')) as unknown[]
+  t.match(claimed, [String])
+  t.same([cursor, deleted], ['0-0', []])
 })

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { startRedisServer } from '../../support/redis-server.js'
 import { RespClient } from '../../support/resp-client.js'
+import { SLOW } from '../../support/slow.js'
 import { groupRig } from './group-rig.js'
 
 t.setTimeout(600_000)
@@ -16,7 +17,7 @@ for (const [name, binary] of [
   ['Millrace', ''],
   ['Redis 8', process.env.REDIS8_SERVER],
 ]) {
-  t.test(`a ${name} replica`, { skip: binary === undefined && 'needs REDIS8_SERVER' }, async t => {
+  t.test(`a ${name} replica`, { ...SLOW, skip: binary === undefined && 'needs REDIS8_SERVER' }, async t => {
     const { port, call, read, pass } = await groupRig(t, '', 'aabbcc')
     const redis = binary === '' ? undefined : await startRedisServer([], binary)
     t.teardown(() => redis?.stop())

@@ -3,6 +3,7 @@
 import t from 'tap'
 import { idOf } from '../../../src/base/stream-id.js'
 import { backoffMs } from '../../../src/types/stream/delivery/group-policy.js'
+import { SLOW } from '../../support/slow.js'
 import { groupRig, numbersOf } from './group-rig.js'
 
 t.setTimeout(600_000)
@@ -207,7 +208,7 @@ t.test('CONSUMERTTL releases the entries of an idle consumer and spares a blocke
   t.hasStrict(await info(), { 'consumers-expired': 1 })
 })
 
-t.test('a hot value blocks others only at the look-ahead', async t => {
+t.test('a hot value blocks others only at the look-ahead', SLOW, async t => {
   const { call, read, info, block, pass } = await groupRig(t, 'ORDERBY k LOOKAHEAD 2', `${'a'.repeat(10_100)}b`)
   t.same([await read(), await read()], [[1], []])
   t.hasStrict(await info(), { lookahead: 2, 'lookahead-used': 2 })
@@ -233,7 +234,7 @@ t.test('an entry that is deleted in flight keeps its value until it times out', 
   t.hasStrict(await info(), { deleted: 1 })
 })
 
-t.test('a policy takes over a large PEL, and clearing it loses nothing', async t => {
+t.test('a policy takes over a large PEL, and clearing it loses nothing', SLOW, async t => {
   const { call, read, pass, info } = await groupRig(t, '', 'ab'.repeat(1500))
   await read()
   await call('XNACK s g FAIL IDS 1 2999-0')

@@ -1,6 +1,7 @@
 // A tenant's limits neither add to its share nor take from it.
 
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { TimerFixture } from './timer-fixture.js'
 
 type Reply = [[key: string, entries: [id: string, words: string[]][]]]
@@ -15,7 +16,7 @@ async function take(f: TimerFixture, count = 1): Promise<{ id: string; tenant: s
   return entries.map(([id, [, tenant]]) => ({ id, tenant }))
 }
 
-t.test('a weighted tenant at its cap leaves a quiet one its turns', async t => {
+t.test('a weighted tenant at its cap leaves a quiet one its turns', SLOW, async t => {
   const f = await TimerFixture.start(t)
   await queue(f, 'WEIGHT a 3 MAXPENDINGPER 50', { a: 500 })
   const busy = await take(f, 50)

@@ -4,6 +4,7 @@ import t from 'tap'
 import { encodeScheduled, scheduleKey, scheduleValue } from '../../../src/types/stream/policy/schedule.js'
 import { putScheduled } from '../../../src/types/stream/policy/named-schedules.js'
 import type { Stream } from '../../../src/types/stream/stream-api.js'
+import { SLOW } from '../../support/slow.js'
 import { until } from '../replication/harness.js'
 import { unloadEverything } from '../../support/unload.js'
 import { START_MS, TimerFixture } from './timer-fixture.js'
@@ -19,7 +20,7 @@ const listed = async (f: TimerFixture, args = ''): Promise<string> =>
   ((await f.run(`XSCHEDULED s NAMES${args}`)) as Row[]).map(row => `${row[3]}@${row[1] - START_MS}`).join(' ')
 
 for (const [form, values] of Object.entries(FORMS)) {
-  t.test(`${form}: a name replaces its waiting entry, and is free once that was added`, async t => {
+  t.test(`${form}: a name replaces its waiting entry, and is free once that was added`, SLOW, async t => {
     const f = await TimerFixture.start(t, values)
     const first = await f.run('XSCHEDULE s NAME a IN 100 n 1')
     await f.run('XSCHEDULE s IN 120 n plain')
@@ -40,7 +41,7 @@ for (const [form, values] of Object.entries(FORMS)) {
     await f.replay()
   })
 
-  t.test(`${form}: EVERY keeps its phase, and missed times give one entry`, async t => {
+  t.test(`${form}: EVERY keeps its phase, and missed times give one entry`, SLOW, async t => {
     const f = await TimerFixture.start(t, values)
     await f.run('XSCHEDULE s NAME a EVERY 100 n 1')
     f.pass(130)
@@ -59,7 +60,7 @@ for (const [form, values] of Object.entries(FORMS)) {
     t.same([await f.contents('s'), await listed(f)], ['1 2 4', ''])
   })
 
-  t.test(`${form}: a repeat waits at MAXBACKLOG, and goes on when its stream has changed form`, async t => {
+  t.test(`${form}: a repeat waits at MAXBACKLOG, and goes on when its stream has changed form`, SLOW, async t => {
     const f = await TimerFixture.start(t, values)
     await f.run('XSCHEDULE s NAME a EVERY 10 n 1; XGROUP CREATE s g 0; XCFGSET s MAXBACKLOG 1')
     for (let i = 0; i < 5; i++) f.pass(10)
@@ -71,7 +72,7 @@ for (const [form, values] of Object.entries(FORMS)) {
   })
 }
 
-t.test('CRON repeats in its zone, in UTC by default', async t => {
+t.test('CRON repeats in its zone, in UTC by default', SLOW, async t => {
   const f = await TimerFixture.start(t)
   t.equal(new Date(START_MS).toISOString(), '2027-01-15T08:00:00.000Z')
   await Promise.all([cron(f, 'utc', '0 10 * * *'), cron(f, 'berlin', ' 0  10 * * *', 'TZ', 'Europe/Berlin')])
@@ -84,7 +85,7 @@ t.test('CRON repeats in its zone, in UTC by default', async t => {
   t.same([await f.contents('s'), await listed(f)], ['berlin utc', `berlin@${121 * HOUR_MS} utc@${122 * HOUR_MS}`])
 })
 
-t.test('many names and rules in cold pages are listed, replaced and added', async t => {
+t.test('many names and rules in cold pages are listed, replaced and added', SLOW, async t => {
   const f = await TimerFixture.start(t)
   const names = Array.from({ length: 300 }, (_, i) => String(1000 + i).padEnd(512, 'x'))
   await Promise.all(names.map((name, i) => cron(f, name, `${1 + (i % 59)} * * * * *`)))
@@ -101,7 +102,7 @@ t.test('many names and rules in cold pages are listed, replaced and added', asyn
   await f.replay()
 })
 
-t.test('a promoted replica goes on with the next time', async t => {
+t.test('a promoted replica goes on with the next time', SLOW, async t => {
   const [primary, replica] = await Promise.all([0, 1].map(() => TimerFixture.start(t, { shutdownTimeout: 0 })))
   const isEqual = async () => (await primary.run('DEBUG DIGEST')) === (await replica.run('DEBUG DIGEST').catch(String))
   await primary.run('XSCHEDULE s NAME copied EVERY 60000 n copied')
@@ -117,7 +118,7 @@ t.test('a promoted replica goes on with the next time', async t => {
   t.equal(await replica.contents('s'), 'copied shipped copied shipped')
 })
 
-t.test('a zone that this server does not know stops only its own schedule', async t => {
+t.test('a zone that this server does not know stops only its own schedule', SLOW, async t => {
   const f = await TimerFixture.start(t, FORMS.paged)
   await f.run('XSCHEDULE s IN 20 n later')
   const fields = scheduleValue(2, Buffer.from('$1\r\nn\r\n$4\r\nmars\r\n'))
@@ -131,7 +132,7 @@ t.test('a zone that this server does not know stops only its own schedule', asyn
   t.equal(await listed(f), `a@${2 ** 48 - 1 - START_MS}`)
 })
 
-t.test('transactions and ACLs', async t => {
+t.test('transactions and ACLs', SLOW, async t => {
   const f = await TimerFixture.start(t)
   const set = (ms: number) => ['call', 'XSCHEDULE', 's', 'NAME', 'a', 'EVERY', ms, 'n', ms]
   await f.client.multi([set(5), ['call', 'XUNSCHEDULE', 's', 'NAME', 'a'], set(7)]).exec()
@@ -146,7 +147,7 @@ t.test('transactions and ACLs', async t => {
   t.equal(await f.contents('s'), '7 b')
 })
 
-t.test('bad arguments change nothing', async t => {
+t.test('bad arguments change nothing', SLOW, async t => {
   const f = await TimerFixture.start(t)
   const token = await f.run('XSCHEDULE s NAME a IN 100 n 1')
   const digest = await f.run('DEBUG DIGEST')

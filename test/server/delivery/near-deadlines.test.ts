@@ -7,6 +7,7 @@ import { backupTool, restoreTool } from '../../../src/cli/admin/backup.js'
 import { checkDirectory } from '../../../src/cli/admin/directory-check.js'
 import { exportSlots } from '../../../src/cluster/reshard/snapshot-export.js'
 import type { Store } from '../../../src/storage/store.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { until } from '../../support/until.js'
 import { QUIET, TimerFixture } from './timer-fixture.js'
@@ -62,7 +63,7 @@ for (const packedMaxBytes of [32_768, 0]) {
   })
 
   for (const [event, happen] of Object.entries(EVENTS)) {
-    t.test(`stored deadlines and those in memory pass after ${event}, ${form}`, async t => {
+    t.test(`stored deadlines and those in memory pass after ${event}, ${form}`, SLOW, async t => {
       const f = await TimerFixture.start(t, { packedMaxBytes })
       await f.repeat(2, QUEUE)
       await f.run(`${DELIVER.replaceAll('#', '1')}; SAVE`)
@@ -100,7 +101,7 @@ for (const packedMaxBytes of [32_768, 0]) {
     t.equal(await target.info('timed_out'), 2)
   })
 
-  t.test(`a promoted replica has the deadlines from before and after its full sync, ${form}`, async t => {
+  t.test(`a promoted replica has the deadlines from before and after its full sync, ${form}`, SLOW, async t => {
     const values = { packedMaxBytes, shutdownTimeout: 0 }
     const [primary, replica] = await Promise.all([0, 1].map(() => TimerFixture.start(t, values)))
     const isEqual = async () =>

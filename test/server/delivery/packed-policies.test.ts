@@ -5,6 +5,7 @@ import { packDrainedStreams } from '../../../src/keyspace/value-packer.js'
 import { sorted } from '../../../src/types/stream/prefix/catalog.js'
 import type { StreamValue } from '../../../src/types/stream/stream-value.js'
 import { seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { unloadEverything } from '../../support/unload.js'
 import { TimerFixture } from './timer-fixture.js'
 
@@ -32,7 +33,7 @@ function packDrained({ server, clock }: TimerFixture): void {
   for (const _ of packDrainedStreams(server.keyspace, clock));
 }
 
-t.test('work queues stay packed, share their policy, and time out after a restart', async t => {
+t.test('work queues stay packed, share their policy, and time out after a restart', SLOW, async t => {
   const f = await TimerFixture.start(t)
   await f.repeat(50, `${QUEUE}; XCFGSET q# MAXLEN 0; XADD q# 1-0 n #; XREADGROUP GROUP g c STREAMS q# >`)
   t.same([isPacked(f, 'q1'), isPacked(f, 'q50'), sharedCount(f), await f.info('streams')], [true, true, 2, 50])
@@ -52,7 +53,7 @@ t.test('work queues stay packed, share their policy, and time out after a restar
   t.same([await f.info('streams'), await f.info('timers')], [0, 0])
 })
 
-t.test('policies that differ for each stream are not shared', async t => {
+t.test('policies that differ for each stream are not shared', SLOW, async t => {
   const f = await TimerFixture.start(t)
   await f.repeat(50, 'XGROUP CREATE q# g 0 MKSTREAM; XCFGSET q# GROUP g DEADLETTER dead:#')
   await unloadEverything(f.server)
@@ -61,7 +62,7 @@ t.test('policies that differ for each stream are not shared', async t => {
   t.match(await f.config('q7 GROUP g'), { deadletter: 'dead:7' })
 })
 
-t.test('a few scheduled entries stay packed, and more get pages', async t => {
+t.test('a few scheduled entries stay packed, and more get pages', SLOW, async t => {
   const f = await TimerFixture.start(t)
   await f.repeat(16, 'XSCHEDULE few IN # n #; XSCHEDULE many IN # n #')
   await f.run(`XSCHEDULE many IN 17 n 17; XSCHEDULE large IN 1 n ${'x'.repeat(5000)}`)
@@ -82,7 +83,7 @@ for (const [how, options] of [
   ['a last attempt times out', 'GROUP g ACKWAIT 1000 MAXDELIVER 1'],
   ['retention drops an entry', 'MAXAGE 1000 DROP ANY'],
 ]) {
-  t.test(`a schedule that MAXBACKLOG has blocked goes on when ${how}`, async t => {
+  t.test(`a schedule that MAXBACKLOG has blocked goes on when ${how}`, SLOW, async t => {
     const f = await TimerFixture.start(t)
     await f.run(`XGROUP CREATE s g 0 MKSTREAM; XCFGSET s MAXBACKLOG 1; XCFGSET s ${options}`)
     await f.run('XADD s * n 1; XREADGROUP GROUP g c STREAMS s >; XSCHEDULE s IN 100 n 2')
@@ -93,7 +94,7 @@ for (const [how, options] of [
   })
 }
 
-t.test('a timer index that is rebuilt finds the packed streams', async t => {
+t.test('a timer index that is rebuilt finds the packed streams', SLOW, async t => {
   const f = await TimerFixture.start(t)
   await f.run('XSCHEDULE s IN 500 n 1')
   await unloadEverything(f.server)
@@ -106,7 +107,7 @@ for (const [name, setUp] of [
   ['its own policy', `${QUEUE}; XCFGSET q# MAXLEN 0`],
   ["a prefix's policy", 'XPREFIXSET q MAXLEN 0; XPREFIXSET q GROUP g ACKWAIT 1000'],
 ]) {
-  t.test(`a queue that has drained is packed again, with ${name}`, async t => {
+  t.test(`a queue that has drained is packed again, with ${name}`, SLOW, async t => {
     const f = await TimerFixture.start(t)
     while (!f.server.keyspace.rows.packed!.table.converted) await f.run('PING')
     await f.repeat(1, setUp)
@@ -127,7 +128,7 @@ for (const [name, setUp] of [
   })
 }
 
-t.test('random commands give the same replies and data in both forms', async t => {
+t.test('random commands give the same replies and data in both forms', SLOW, async t => {
   const rng = seeded()
   const [packed, paged] = [await TimerFixture.start(t), await TimerFixture.start(t, { packedMaxBytes: 0 })]
   let lastId = 0

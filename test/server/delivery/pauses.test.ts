@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { info, startNode, until } from '../replication/harness.js'
 import { groupRig, numbersOf } from './group-rig.js'
 import { timedQueues } from './timed-queues.js'
@@ -32,7 +33,7 @@ for (const { name, policy, setup, claim = '' } of [
   })
 }
 
-t.test('timers that fall due during FAILOVER are left to the new primary', async t => {
+t.test('timers that fall due during FAILOVER are left to the new primary', SLOW, async t => {
   const [primary, replica] = [await startNode(t), await startNode(t)]
   await replica.follow(primary)
   await replica.say('CLIENT PAUSE 1000000 WRITE')

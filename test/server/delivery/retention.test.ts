@@ -1,4 +1,5 @@
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { unloadEverything } from '../../support/unload.js'
 import { TimerFixture } from './timer-fixture.js'
 
@@ -72,7 +73,7 @@ t.test('DROP ACKED spares unfinished entries, and every way of finishing one wak
   t.has(await f.config('s'), { trimmed: 6, 'dropped-unfinished': 0 })
 })
 
-t.test('it gets past thousands of pending entries, and keeps the newest', async t => {
+t.test('it gets past thousands of pending entries, and keeps the newest', SLOW, async t => {
   const f = await TimerFixture.start(t)
   await f.repeat(5000, 'XADD s # n #')
   await f.run('XGROUP CREATE s g 0; XREADGROUP GROUP g c COUNT 2500 STREAMS s >; XGROUP SETID s g $')

@@ -1,6 +1,7 @@
 // XSCHEDULE … IDMP: a command that is sent again gets the first token.
 
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { until } from '../replication/harness.js'
 import { RespClient } from '../../support/resp-client.js'
 import { startServer } from '../../support/start-server.js'
@@ -41,7 +42,7 @@ t.test('an ID counts for IDMP-DURATION after the due time or the command, whiche
   await f.replay()
 })
 
-t.test('the timer frees the expired IDs of an unloaded stream', async t => {
+t.test('the timer frees the expired IDs of an unloaded stream', SLOW, async t => {
   const f = await TimerFixture.start(t)
   await f.run('XGROUP CREATE s g 0 MKSTREAM; XCFGSET s IDMP-DURATION 1; XCFGSET s MAXBYTES 0 DROP ANY')
   await f.repeat(3000, 'XSCHEDULE s IDMP p # IN 0 n 1')
@@ -54,7 +55,7 @@ t.test('the timer frees the expired IDs of an unloaded stream', async t => {
   await f.replay()
 })
 
-t.test('a replica forgets only what its primary does, and knows the rest after its promotion', async t => {
+t.test('a replica forgets only what its primary does, and knows the rest after its promotion', SLOW, async t => {
   const [primary, replica] = await Promise.all([0, 1].map(() => TimerFixture.start(t, { shutdownTimeout: 0 })))
   const isEqual = async () => (await primary.run('DEBUG DIGEST')) === (await replica.run('DEBUG DIGEST').catch(String))
   const send = (f: TimerFixture, id: string) => f.run(`XSCHEDULE s IDMP p ${id} IN 500000 n 1`)
@@ -70,7 +71,7 @@ t.test('a replica forgets only what its primary does, and knows the rest after i
   t.match(await send(replica, 'forgotten'), /-4$/)
 })
 
-t.test('kill -9 keeps the token', async t => {
+t.test('kill -9 keeps the token', SLOW, async t => {
   const dir = tempDir(t)
   const replies = new Set<string>()
   for (let run = 0; run < 2; run++) {

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { until } from '../replication/harness.js'
 import { emptyKernelCache } from '../../support/cold-device.js'
 import { unloadEverything } from '../../support/unload.js'
@@ -27,7 +28,7 @@ t.test('an entry is added once, when due, in order of time and then of schedulin
   t.equal(await f.info('timers'), 0)
 })
 
-t.test('tokens cancel entries and page through them', async t => {
+t.test('tokens cancel entries and page through them', SLOW, async t => {
   const f = await TimerFixture.start(t)
   const token = (n: number) => `${START_MS + n}-${n}`
   t.equal(await f.repeat(1000, 'XSCHEDULE s IN # n #'), token(1000))
@@ -43,7 +44,7 @@ t.test('tokens cancel entries and page through them', async t => {
   await f.replay()
 })
 
-t.test('empty, binary and large values arrive unchanged', async t => {
+t.test('empty, binary and large values arrive unchanged', SLOW, async t => {
   const f = await TimerFixture.start(t)
   const fields = [Buffer.alloc(0), Buffer.from('\r\n\0\xff', 'latin1'), Buffer.from('big'), Buffer.alloc(12 << 20, 7)]
   await f.client.call('XSCHEDULE', ['s', 'IN', 1, ...fields])
@@ -89,7 +90,7 @@ t.test('bad input changes nothing', async t => {
   t.equal(await f.run('DEBUG DIGEST'), digest)
 })
 
-t.test('timers follow their stream, also through replay', async t => {
+t.test('timers follow their stream, also through replay', SLOW, async t => {
   const f = await TimerFixture.start(t)
   const cases: [change: string, places: string[]][] = [
     ['RENAME s r', ['0 r']],
@@ -150,7 +151,7 @@ t.test('with room for some of the due entries, they move in parts', async t => {
   t.equal(await f.run('XLEN s'), 10)
 })
 
-t.test('a replica applies outcomes, and runs timers only after its promotion', async t => {
+t.test('a replica applies outcomes, and runs timers only after its promotion', SLOW, async t => {
   const [primary, replica] = await Promise.all([0, 1].map(() => TimerFixture.start(t, { shutdownTimeout: 0 })))
   const isEqual = async () => (await primary.run('DEBUG DIGEST')) === (await replica.run('DEBUG DIGEST').catch(String))
   await primary.run('XSCHEDULE copied IN 10 n a; XSCHEDULE copied IN 20 n b; XCFGSET copied MAXLEN 1; SAVE')

@@ -13,6 +13,7 @@ import { Environment } from '../../../src/storage/lmdb/environment.js'
 import { Table } from '../../../src/storage/row.js'
 import { findRedisServer, startRedisServer } from '../../support/redis-server.js'
 import { RespClient } from '../../support/resp-client.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unloadEverything } from '../../support/unload.js'
@@ -91,7 +92,7 @@ const JOURNEYS: Record<string, (f: TimerFixture) => Promise<unknown>> = {
 }
 
 for (const [name, journey] of Object.entries(JOURNEYS)) {
-  t.test(`policies and state survive ${name}`, async t => {
+  t.test(`policies and state survive ${name}`, SLOW, async t => {
     const f = await populated(t)
     const lists = () => ['', ' NAMES'].map(by => f.run(`XSCHEDULED ${KEY}${by}`))
     const state = () => Promise.all([f.config(KEY), f.config(`${KEY} GROUP g`), ...lists()])
@@ -108,7 +109,7 @@ for (const [name, journey] of Object.entries(JOURNEYS)) {
   })
 }
 
-t.test('a corrupt root of the timer index is rebuilt', async t => {
+t.test('a corrupt root of the timer index is rebuilt', SLOW, async t => {
   const f = await populated(t)
   await corrupt(f, Table.Server, 'timers')
   await f.open()
@@ -116,7 +117,7 @@ t.test('a corrupt root of the timer index is rebuilt', async t => {
   t.equal(await drain(f), DRAINED)
 })
 
-t.test('a corrupt schedule stops no other timer, and repair keeps the rest of its stream', async t => {
+t.test('a corrupt schedule stops no other timer, and repair keeps the rest of its stream', SLOW, async t => {
   const f = await populated(t)
   await f.run('XSCHEDULE other IN 6000 n 1')
   await corrupt(f, Table.Pages, 'scheduled')
@@ -131,7 +132,7 @@ t.test('a corrupt schedule stops no other timer, and repair keeps the rest of it
   t.match(await drain(f), /^(\d:[abc],? ){4}0 left$/)
 })
 
-t.test('unloading frees the memory of policies', async t => {
+t.test('unloading frees the memory of policies', SLOW, async t => {
   const f = await populated(t)
   const heldBytes = () => unloadEverything(f.server).then(() => f.server.keyspace.rows.cache.heldBytes)
   const before = await heldBytes()
@@ -139,21 +140,25 @@ t.test('unloading frees the memory of policies', async t => {
   t.equal(await heldBytes(), before)
 })
 
-t.test('Redis reads the stream without its policies', { skip: !findRedisServer() && 'no redis-server' }, async t => {
-  const [f, redis] = await Promise.all([TimerFixture.start(t), startRedisServer()])
-  t.teardown(() => redis.stop())
-  const client = await RespClient.connect(redis.port)
-  t.teardown(() => client.close())
-  await f.run(`XADD ${KEY} 1 n 1; XGROUP CREATE ${KEY} g 0; XCFGSET ${KEY} GROUP g ACKWAIT 5; XCFGSET ${KEY} MAXLEN 5;
+t.test(
+  'Redis reads the stream without its policies',
+  { ...SLOW, skip: !findRedisServer() && 'no redis-server' },
+  async t => {
+    const [f, redis] = await Promise.all([TimerFixture.start(t), startRedisServer()])
+    t.teardown(() => redis.stop())
+    const client = await RespClient.connect(redis.port)
+    t.teardown(() => client.close())
+    await f.run(`XADD ${KEY} 1 n 1; XGROUP CREATE ${KEY} g 0; XCFGSET ${KEY} GROUP g ACKWAIT 5; XCFGSET ${KEY} MAXLEN 5;
     XSCHEDULE ${KEY} IN 5 n 2; XREADGROUP GROUP g c STREAMS ${KEY} >; SAVE`)
-  t.match(await client.text('RESTORE', 'restored', 0, await f.client.dumpBuffer(KEY)), '+OK')
-  const load = [await dumped(f), '--port', String(redis.port)]
-  await t.rejects(loadStreamTool(load, QUIET), /--no-policies/)
-  await loadStreamTool([...load, '--no-policies'], QUIET)
-  t.match(await client.lines([`XLEN ${KEY}`, 'DBSIZE']), [':1', ':2'])
-})
+    t.match(await client.text('RESTORE', 'restored', 0, await f.client.dumpBuffer(KEY)), '+OK')
+    const load = [await dumped(f), '--port', String(redis.port)]
+    await t.rejects(loadStreamTool(load, QUIET), /--no-policies/)
+    await loadStreamTool([...load, '--no-policies'], QUIET)
+    t.match(await client.lines([`XLEN ${KEY}`, 'DBSIZE']), [':1', ':2'])
+  },
+)
 
-t.test('kill -9 while entries come due loses none and adds none twice', async t => {
+t.test('kill -9 while entries come due loses none and adds none twice', SLOW, async t => {
   const [dir, count] = [tempDir(t), 2000]
   for (const isLast of [false, true]) {
     const server = await startServer({ dir })

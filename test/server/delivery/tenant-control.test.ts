@@ -6,6 +6,7 @@ import type { Test } from 'tap'
 import { dumpStreamTool } from '../../../src/cli/admin/stream-dump.js'
 import { loadStreamTool } from '../../../src/cli/admin/stream-load.js'
 import { TENANT_PAUSE_MS, writeTenants } from '../../compatibility/formats/tenant-workload.js'
+import { SLOW } from '../../support/slow.js'
 import { PrefixFixture } from '../prefix/prefix-fixture.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unloadEverything } from '../../support/unload.js'
@@ -38,7 +39,7 @@ async function viaStreamFile(f: PrefixFixture): Promise<void> {
 }
 
 for (const form of Object.keys(FORMS) as (keyof typeof FORMS)[]) {
-  t.test(`${form}: XADD is refused only for a tenant at its limit`, async t => {
+  t.test(`${form}: XADD is refused only for a tenant at its limit`, SLOW, async t => {
     const { f, read, get } = await queue(t, form, 'FAIRBY k MAXBACKLOGPER 2 FILTER o 1 x', 'aa')
     const add = (fields: string) => f.error(`XADD s * ${fields}`)
     t.equal(await add('k b k a o x'), "BACKLOG tenant 'a' has 2 unfinished entries in group 'g'; its limit is 2")
@@ -60,7 +61,7 @@ for (const form of Object.keys(FORMS) as (keyof typeof FORMS)[]) {
     await f.replay()
   })
 
-  t.test(`${form}: a tenant's own limits replace the group's`, async t => {
+  t.test(`${form}: a tenant's own limits replace the group's`, SLOW, async t => {
     const { f, read, get } = await queue(t, form, 'FAIRBY k MAXPENDINGPER 1', 'aaabbbccc')
     await f.run('XTENANT SET s g a PAUSE 1000; XTENANT SET s g b MAXPENDING 3 RATE 2 500')
     t.equal(await read(), '4,7,5')
@@ -91,7 +92,7 @@ for (const form of Object.keys(FORMS) as (keyof typeof FORMS)[]) {
     t.equal((await f.config('s GROUP g'))['tenants-with-limits'], 2, 'a pause that has ended leaves nothing')
   })
 
-  t.test(`${form}: a purge ends what was never delivered`, async t => {
+  t.test(`${form}: a purge ends what was never delivered`, SLOW, async t => {
     const { f, read, get } = await queue(t, form, 'ORDERBY o DEADLETTER dead', 'aaba')
     t.equal(await read(), '1')
     await f.run(`${FORMS[form].setUp.split('; ').at(-1)} FAIRBY k; XADD s 5 k a o x; XADD s 6 k a; XADD s 7 k a`)
@@ -107,7 +108,7 @@ for (const form of Object.keys(FORMS) as (keyof typeof FORMS)[]) {
   })
 }
 
-t.test('a large purge takes effect at once, and removes its entries in bounded steps', async t => {
+t.test('a large purge takes effect at once, and removes its entries in bounded steps', SLOW, async t => {
   const { f, read, get } = await queue(t, 'paged', 'PAUSE 0 ACKWAIT 1000000', '')
   const fill = "for i = 1, 13000 do redis.call('XADD', 's', i, 'k', i % 1000 == 0 and 'b' or 'a') end"
   await f.client.eval(fill, 0)
@@ -127,7 +128,7 @@ t.test('a large purge takes effect at once, and removes its entries in bounded s
   t.match(await read(), /^(\d+000,?){11}$/)
 })
 
-t.test('limits survive a checkpoint, a copy and a stream file', async t => {
+t.test('limits survive a checkpoint, a copy and a stream file', SLOW, async t => {
   const f = await PrefixFixture.start(t)
   await writeTenants(f.client, 's')
   const state = () => Promise.all([...'abc'].map(tenant => f.fields(`XTENANT GET s g ${tenant}`)))
@@ -145,7 +146,7 @@ t.test('limits survive a checkpoint, a copy and a stream file', async t => {
   t.has(await f.fields('XTENANT GET s g a'), { rate: null, weight: null })
 })
 
-t.test('bad input and missing access change nothing', async t => {
+t.test('bad input and missing access change nothing', SLOW, async t => {
   const { f } = await queue(t, 'packed', 'FAIRBY k', 'a')
   await f.run('XGROUP CREATE s plain 0; ACL SETUSER reader on nopass %R~s +@all')
   const digest = await f.run('DEBUG DIGEST')

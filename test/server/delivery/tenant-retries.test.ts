@@ -3,6 +3,7 @@
 import t from 'tap'
 import { PURGED_RETRIES_MAX } from '../../../src/base/policy-options.js'
 import { purgeTenant } from '../../../src/sdk/delivery/index.js'
+import { SLOW } from '../../support/slow.js'
 import { PrefixFixture } from '../prefix/prefix-fixture.js'
 import { unloadEverything } from '../../support/unload.js'
 import { numbersOf } from './group-rig.js'
@@ -35,7 +36,7 @@ for (const [form, packedMaxBytes, setUp] of [
   })
 }
 
-t.test('one call removes a bounded number, also on a full disk, and the library goes on', async t => {
+t.test('one call removes a bounded number, also on a full disk, and the library goes on', SLOW, async t => {
   const f = await PrefixFixture.start(t)
   const count = PURGED_RETRIES_MAX + 5
   const ids = Array.from({ length: count }, (_, i) => i + 1)

@@ -3,9 +3,10 @@
 import { Redis } from 'ioredis'
 import t from 'tap'
 import { needsEtcd, startCluster } from '../../cluster/harness.js'
+import { SLOW } from '../../support/slow.js'
 import { eventually, metric, onFreePort } from './fixture.js'
 
-t.test('a primary and its replica report their shard', needsEtcd, async t => {
+t.test('a primary and its replica report their shard', { ...SLOW, ...needsEtcd }, async t => {
   const cluster = await startCluster(t, { shards: 0, create: false, args: ['--cluster-node-timeout', '120000'] })
   const start = () => onFreePort(port => cluster.addNode(['--http-port', String(port)]))
   const [[first, primary], [second, replica]] = await Promise.all([start(), start()])
@@ -17,7 +18,8 @@ t.test('a primary and its replica report their shard', needsEtcd, async t => {
   const entry = { db: 0, stream: 'jobs', fields: [{ name: 'a', value: '1' }] }
   await eventually(() => primary.post('/api/add', entry))
   await t.rejects(replica.post('/api/add', entry), /^421.*MOVED/)
-  t.has(await eventually(() => replica.get('/api/stream', { db: 0, stream: 'jobs' })), { groups: 0, allowed: [] })
+  const { groups, allowed } = await eventually(() => replica.get('/api/stream', { db: 0, stream: 'jobs' }))
+  t.same({ groups, allowed }, { groups: 0, allowed: [] })
 
   const { shards } = await eventually(async () => {
     const view = await primary.get('/api/cluster')

@@ -1,6 +1,7 @@
 // INFO, the metrics and the console's samples agree on reads from a real device.
 
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { storeFile } from '../../unit/integrity/corrupt-store.js'
 import { dropCache, whyNoCacheControl } from '../../support/file-cache.js'
 import { noise } from '../../support/seeded.js'
@@ -12,7 +13,7 @@ const COLD_READS = 20
 const KEYS = 1000
 const VALUE_BYTES = 10_000
 
-t.test('cold reads are counted with their bytes and latency', { skip: whyNoCacheControl(t) }, async t => {
+t.test('cold reads are counted with their bytes and latency', { ...SLOW, skip: whyNoCacheControl(t) }, async t => {
   const dir = tempDir(t)
   const keys = Array.from({ length: KEYS }, (_, i) => `key${i}`)
   const filled = await startHttp(t, [], dir)

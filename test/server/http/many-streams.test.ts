@@ -1,10 +1,11 @@
 // The health index of a server with more groups than it holds, and more keys than a request scans.
 
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { eventually, metric, startHttp } from './fixture.js'
 
-t.test('a stuck group among many unloaded streams is found after a restart', async t => {
+t.test('a stuck group among many unloaded streams is found after a restart', SLOW, async t => {
   const dir = tempDir(t)
   const old = `${Date.now() - 86_400_000}-0`
   const first = await startHttp(t, [], dir)
@@ -37,7 +38,7 @@ t.test('a stuck group among many unloaded streams is found after a restart', asy
   t.notMatch(server.output(), /HTTP:|failed/)
 })
 
-t.test('groups outside a full index get into it by time alone, and when the worst recover', async t => {
+t.test('groups outside a full index get into it by time alone, and when the worst recover', SLOW, async t => {
   const { server, http, redis, run } = await startHttp(t, ['--http-stuck-seconds', '2'])
   const script = `for i = 1, 21000 do redis.call('XGROUP', 'CREATE', 'idle' .. i, 'g', 0, 'MKSTREAM') end
     for i = 1, 6500 do

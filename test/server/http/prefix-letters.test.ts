@@ -4,6 +4,7 @@ import t from 'tap'
 import type { DeadLetter } from '../../../src/http/api.js'
 import { LetterTally } from '../../../src/http/health/letter-tally.js'
 import type { StreamValue } from '../../../src/types/stream/stream-api.js'
+import { SLOW } from '../../support/slow.js'
 import { PrefixFixture } from '../prefix/prefix-fixture.js'
 import { seeded } from '../../support/seeded.js'
 import { tempDir } from '../../support/temp-dir.js'
@@ -26,7 +27,7 @@ function shows(http: Http, letters: number, prefix = 'h:'): Promise<unknown> {
   return eventually(async () => metric(await http.text('/metrics'), series) === letters)
 }
 
-t.test('letters show and can be acted on after IDLETTL and a restart', async t => {
+t.test('letters show and can be acted on after IDLETTL and a restart', SLOW, async t => {
   const dir = tempDir(t)
   const first = await startHttp(t, [], dir)
   await first.run('XPREFIXSET h: MAXLEN 0 IDLETTL 1', 'XPREFIXSET h: GROUP g FAIRBY who DEADLETTER dead')
@@ -77,7 +78,7 @@ t.test('letters show and can be acted on after IDLETTL and a restart', async t =
   await shows(http, 0)
 })
 
-t.test('a tally follows appends, deletions and trims that come between its steps', async t => {
+t.test('a tally follows appends, deletions and trims that come between its steps', SLOW, async t => {
   const rng = seeded()
   const f = await PrefixFixture.start(t, { packedMaxBytes: 0 })
   const total = { prefix: 'h:', group: 'g', letters: 0 }

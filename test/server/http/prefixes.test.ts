@@ -2,6 +2,7 @@
 
 import t from 'tap'
 import { toName } from '../../../src/http/names.js'
+import '../../support/slow-setup.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { eventually, metric, startHttp } from './fixture.js'
 

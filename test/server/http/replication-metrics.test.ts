@@ -5,12 +5,13 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { RespClient } from '../../support/resp-client.js'
+import { SLOW } from '../../support/slow.js'
 import { ROOT } from '../../support/sources.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { eventually, metric, NEEDS_PROMTOOL, startHttp } from './fixture.js'
 
-t.test('a Millrace replica lags by records, a Redis replica by bytes', async t => {
+t.test('a Millrace replica lags by records, a Redis replica by bytes', SLOW, async t => {
   const { server, http, run } = await startHttp(t)
   const replica = await startServer({ args: ['--replicaof', `127.0.0.1 ${server.port}`] })
   t.teardown(() => replica.kill9())

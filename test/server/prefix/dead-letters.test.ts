@@ -5,6 +5,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { dumpStreamTool } from '../../../src/cli/admin/stream-dump.js'
 import { loadStreamTool } from '../../../src/cli/admin/stream-load.js'
+import { SLOW } from '../../support/slow.js'
 import { QUIET } from '../delivery/timer-fixture.js'
 import { caughtUp, startNode } from '../replication/harness.js'
 import { findRedisServer, startRedisServer } from '../../support/redis-server.js'
@@ -100,7 +101,7 @@ const CHANGES: Record<string, (f: PrefixFixture) => Promise<unknown>> = {
 }
 
 for (const [name, change] of Object.entries(CHANGES)) {
-  t.test(`letters stay after ${name}`, async t => {
+  t.test(`letters stay after ${name}`, SLOW, async t => {
     const f = await withLetters(t)
     await change(f)
     await assertLettersStay(f, (await f.run('EXISTS h:dead')) === 1 ? 'h:dead' : 'h:old')
@@ -150,7 +151,7 @@ t.test('a prefix that has only the letters applies to them', async t => {
   t.equal(await f.run('XLEN h:dead'), 2)
 })
 
-t.test('replicas have the letters, and a promoted one delivers none', async t => {
+t.test('replicas have the letters, and a promoted one delivers none', SLOW, async t => {
   const [primary, replica] = await Promise.all([startNode(t), startNode(t)])
   await replica.follow(primary)
   await primary.say(...HOSTILE.split('; '), 'XPREFIXSET h: GROUP g DEADLETTER h:dead', 'XADD h:1 * n 1')
@@ -163,16 +164,20 @@ t.test('replicas have the letters, and a promoted one delivers none', async t =>
   t.equal(await replica.say('XLEN h:dead'), '1')
 })
 
-t.test('a Redis replica gets them without a full sync', { skip: !findRedisServer() && 'no redis-server' }, async t => {
-  const [primary, redis] = await Promise.all([startNode(t), startRedisServer()])
-  t.teardown(() => redis.stop())
-  const client = await RespClient.connect(redis.port)
-  t.teardown(() => client.close())
-  await primary.say('XPREFIXSET h: GROUP g DEADLETTER h:dead', 'XADD h:1 1 n 1', 'XREADPREFIX h: g ann')
-  await client.text('REPLICAOF', '127.0.0.1', primary.port)
-  await caughtUp(primary.client, client)
-  await primary.say('XNACK h:1 g FATAL IDS 1 1')
-  await caughtUp(primary.client, client)
-  t.equal(await client.text('XLEN', 'h:dead'), ':1\r\n')
-  t.match(await primary.say('INFO stats'), /sync_full:1\b/)
-})
+t.test(
+  'a Redis replica gets them without a full sync',
+  { ...SLOW, skip: !findRedisServer() && 'no redis-server' },
+  async t => {
+    const [primary, redis] = await Promise.all([startNode(t), startRedisServer()])
+    t.teardown(() => redis.stop())
+    const client = await RespClient.connect(redis.port)
+    t.teardown(() => client.close())
+    await primary.say('XPREFIXSET h: GROUP g DEADLETTER h:dead', 'XADD h:1 1 n 1', 'XREADPREFIX h: g ann')
+    await client.text('REPLICAOF', '127.0.0.1', primary.port)
+    await caughtUp(primary.client, client)
+    await primary.say('XNACK h:1 g FATAL IDS 1 1')
+    await caughtUp(primary.client, client)
+    t.equal(await client.text('XLEN', 'h:dead'), ':1\r\n')
+    t.match(await primary.say('INFO stats'), /sync_full:1\b/)
+  },
+)

@@ -3,6 +3,7 @@
 import t from 'tap'
 import { seeded } from '../../support/seeded.js'
 import type { Seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { PrefixFixture, textOf } from './prefix-fixture.js'
 import type { ReadReply } from './prefix-fixture.js'
 
@@ -48,7 +49,7 @@ function commandOf(random: Seeded, last: number, read: readonly string[]): strin
   return `XPREFIXSET h: GROUP g ${random.pick(random.pick(SETTINGS))}`
 }
 
-t.test('both forms give the same replies, also after replay', async t => {
+t.test('both forms give the same replies, also after replay', SLOW, async t => {
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   const forms = [await PrefixFixture.start(t), await PrefixFixture.start(t, { packedMaxBytes: 0 })]
@@ -89,7 +90,7 @@ t.test('both forms give the same replies, also after replay', async t => {
   t.ok(delivered > 50, `${delivered} entries were delivered`)
 })
 
-t.test('a packed stream keeps its index when it outgrows its record', async t => {
+t.test('a packed stream keeps its index when it outgrows its record', SLOW, async t => {
   const f = await PrefixFixture.start(t)
   await f.run('XPREFIXSET h: GROUP g FAIRBY k FILTER k 2 a b')
   for (const k of 'aaacb') await f.run(`XADD h:s * k ${k}`)

@@ -3,6 +3,7 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { deleteLetters, redrive, redrivePrefix } from '../../../src/sdk/delivery/index.js'
+import { SLOW } from '../../support/slow.js'
 import { caughtUp, startNode } from '../replication/harness.js'
 import { noise } from '../../support/seeded.js'
 import { unloadEverything } from '../../support/unload.js'
@@ -40,7 +41,7 @@ for (const packedMaxBytes of [32_768, 0]) {
   for (const isGone of [false, true]) {
     const form = `${packedMaxBytes === 0 ? 'in pages' : 'packed'}, ${isGone ? 'deleted by IDLETTL' : 'present'}`
 
-    t.test(`only the chosen letters leave, and the others can follow: ${form}`, async t => {
+    t.test(`only the chosen letters leave, and the others can follow: ${form}`, SLOW, async t => {
       const f = await withLetters(t, packedMaxBytes)
       const ids = await letterIds(f)
       if (isGone) await letStreamsGo(f)
@@ -63,7 +64,7 @@ for (const packedMaxBytes of [32_768, 0]) {
   }
 }
 
-t.test('a search among many letters finds a late one, and leaves the order of the next search alone', async t => {
+t.test('a search among many letters finds a late one, and leaves the order of the next search alone', SLOW, async t => {
   const f = await PrefixFixture.start(t)
   await f.run(DEFINITION)
   const header = 'dead.stream h:1 dead.id # dead.group g dead.consumer c dead.deliveries 1 dead.reason nack dead.job j'
@@ -116,7 +117,7 @@ t.test('a full disk keeps the letters that it cannot move, and lets them be dele
   t.equal(await f.run('XLEN dead'), 7)
 })
 
-t.test('a replica follows', async t => {
+t.test('a replica follows', SLOW, async t => {
   const [primary, replica] = await Promise.all([startNode(t), startNode(t)])
   await replica.follow(primary)
   await primary.say(...DEFINITION.split('; '), 'XADD h:1 1 who a', 'XADD h:1 2 who a', 'XADD h:1 3 who b')

@@ -3,13 +3,14 @@
 import t from 'tap'
 import { PackedRecord } from '../../../src/storage/packed/packed-record.js'
 import type { Stream } from '../../../src/types/stream/stream-api.js'
+import { SLOW } from '../../support/slow.js'
 import { assertPrefixesRight } from './invariants.js'
 import { PrefixFixture } from './prefix-fixture.js'
 
 const FILL = "for i = 1, ARGV[1] do redis.call('XADD', 'h:' .. i, 1, 'k', 'a') end"
 
 for (const [form, packedMaxBytes] of Object.entries({ packed: 32_768, paged: 0 })) {
-  t.test(`${form}: new values reach streams that wait under the old ones`, async t => {
+  t.test(`${form}: new values reach streams that wait under the old ones`, SLOW, async t => {
     const f = await PrefixFixture.start(t, { packedMaxBytes })
     await f.run('XPREFIXSET h: MAXLEN 9; XPREFIXSET h: GROUP g MAXPENDING 1 ACKWAIT 9000 FAIRBY k MAXPENDINGPER 2')
     await f.repeat(4, 'XADD h:1 # k a')
@@ -30,7 +31,7 @@ for (const [form, packedMaxBytes] of Object.entries({ packed: 32_768, paged: 0 }
     assertPrefixesRight(f.server.keyspace)
   })
 
-  t.test(`${form}: IDLETTL deletes a stream that has had nothing for so long`, async t => {
+  t.test(`${form}: IDLETTL deletes a stream that has had nothing for so long`, SLOW, async t => {
     const f = await PrefixFixture.start(t, { packedMaxBytes })
     const left = async (ms: number) => (f.pass(ms), ((await f.run('KEYS h:*')) as string[]).sort().join(' '))
     await f.run('XPREFIXSET h: MAXLEN 0 IDLETTL 1000; XPREFIXSET h: GROUP g')
@@ -51,7 +52,7 @@ for (const [form, packedMaxBytes] of Object.entries({ packed: 32_768, paged: 0 }
   })
 }
 
-t.test('a pause or a new value takes effect at once in a large database, and writes no stream', async t => {
+t.test('a pause or a new value takes effect at once in a large database, and writes no stream', SLOW, async t => {
   const f = await PrefixFixture.start(t)
   await f.run('XPREFIXSET h: MAXLEN 5; XPREFIXSET h: GROUP g MAXDELIVER 5')
   await f.client.eval(FILL, 0, 1100)
@@ -89,6 +90,7 @@ const CHECKED_CHANGES = [
 
 t.test(
   'a new index field, weight or target shows at once, and is written only where entries need new routes',
+  SLOW,
   async t => {
     const f = await PrefixFixture.start(t)
     await f.client.eval("for i = 1, 1000 do redis.call('SET', i, '') end", 0)
@@ -121,22 +123,26 @@ t.test(
 )
 
 for (const [form, packedMaxBytes] of Object.entries({ packed: 32_768, paged: 0 })) {
-  t.test(`${form}: a new ORDERBY or FILTER holds for streams that were left alone, and for the others`, async t => {
-    const f = await PrefixFixture.start(t, { packedMaxBytes })
-    await f.run('XPREFIXSET h: GROUP g ORDERBY k; XADD h:busy 1 k a j x; XREADPREFIX h: g c')
-    await f.run('XADD h:busy 2 k b j x; XADD h:new 1 k a j x; XADD h:new 2 k b j x; XPREFIXSET h: GROUP g ORDERBY j')
-    f.pass(0)
-    await f.replay()
-    t.same([await f.read(), await f.read()], ['h:new=a', ''])
-    await f.run('XPREFIXSET i: GROUP g FILTER k 1 a; XADD i:1 1 k b; XADD i:1 2 k b')
-    t.same(await f.totals('i:'), [1, 0, 0, 0])
-    await f.run('XPREFIXSET i: GROUP g FILTER k 1 b')
-    t.same(await f.totals('i:'), [1, 1, 2, 0])
-    t.equal(await f.read('ann', 'i:'), 'i:1=b,b')
-  })
+  t.test(
+    `${form}: a new ORDERBY or FILTER holds for streams that were left alone, and for the others`,
+    SLOW,
+    async t => {
+      const f = await PrefixFixture.start(t, { packedMaxBytes })
+      await f.run('XPREFIXSET h: GROUP g ORDERBY k; XADD h:busy 1 k a j x; XREADPREFIX h: g c')
+      await f.run('XADD h:busy 2 k b j x; XADD h:new 1 k a j x; XADD h:new 2 k b j x; XPREFIXSET h: GROUP g ORDERBY j')
+      f.pass(0)
+      await f.replay()
+      t.same([await f.read(), await f.read()], ['h:new=a', ''])
+      await f.run('XPREFIXSET i: GROUP g FILTER k 1 a; XADD i:1 1 k b; XADD i:1 2 k b')
+      t.same(await f.totals('i:'), [1, 0, 0, 0])
+      await f.run('XPREFIXSET i: GROUP g FILTER k 1 b')
+      t.same(await f.totals('i:'), [1, 1, 2, 0])
+      t.equal(await f.read('ann', 'i:'), 'i:1=b,b')
+    },
+  )
 }
 
-t.test('a read without COUNT gets entries that are not indexed yet', async t => {
+t.test('a read without COUNT gets entries that are not indexed yet', SLOW, async t => {
   const f = await PrefixFixture.start(t)
   for (const [i, option] of ['FAIRBY k', 'PRIORITYBY k', 'FILTER k 1 b'].entries()) {
     await f.run(`XPREFIXSET ${i}: GROUP g ${option}; XADD ${i}:x 1 k b; XADD ${i}:x 2 k b`)
@@ -144,7 +150,7 @@ t.test('a read without COUNT gets entries that are not indexed yet', async t => 
   }
 })
 
-t.test('repeated changes leave a bounded number of profiles, and the largest untouched', async t => {
+t.test('repeated changes leave a bounded number of profiles, and the largest untouched', SLOW, async t => {
   const f = await PrefixFixture.start(t)
   await f.run('XPREFIXSET h: GROUP g ORDERBY k; XADD h:a 1 k a; XADD h:b 1 k a; XREADPREFIX h: g c NOACK')
   const number = f.profileNumber('h:a')
@@ -159,7 +165,7 @@ t.test('repeated changes leave a bounded number of profiles, and the largest unt
   assertPrefixesRight(f.server.keyspace)
 })
 
-t.test('a stream that awaits adoption keeps its profile when another comes to equal it', async t => {
+t.test('a stream that awaits adoption keeps its profile when another comes to equal it', SLOW, async t => {
   const f = await PrefixFixture.start(t)
   await f.run('XPREFIXSET h: GROUP g MAXDELIVER 1 ORDERBY k')
   await f.client.eval(FILL, 0, 1100)
@@ -171,7 +177,7 @@ t.test('a stream that awaits adoption keeps its profile when another comes to eq
   t.has(await f.fields('XPREFIXGET h:'), { streams: 1100, adopting: 0 })
 })
 
-t.test('XREDRIVEPREFIX returns letters to their streams, also to those that are gone', async t => {
+t.test('XREDRIVEPREFIX returns letters to their streams, also to those that are gone', SLOW, async t => {
   const f = await PrefixFixture.start(t)
   await f.run('XPREFIXSET h: GROUP g DEADLETTER dead; XPREFIXSET h:eu: GROUP g DEADLETTER h:eu:dead')
   const keys = ['h:1', 'h:eu:1', 'h:gone', 'h:string']
@@ -192,7 +198,7 @@ t.test('XREDRIVEPREFIX returns letters to their streams, also to those that are 
   t.match(await f.error('XPREFIXSET i: GROUP g; XREDRIVEPREFIX i: g'), /no DEADLETTER/)
 })
 
-t.test('repeated calls of XREDRIVEPREFIX pass the letters that stay about twice', async t => {
+t.test('repeated calls of XREDRIVEPREFIX pass the letters that stay about twice', SLOW, async t => {
   const f = await PrefixFixture.start(t)
   await f.run('XPREFIXSET h: GROUP g DEADLETTER dead; SET h:string x')
   const letter = (key: string) =>

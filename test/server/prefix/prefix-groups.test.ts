@@ -1,6 +1,7 @@
 // XPREFIXSET, XPREFIXGET, XPREFIXDEL, XPREFIXLIST and XREADPREFIX on one server.
 
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { PrefixFixture, textOf } from './prefix-fixture.js'
 
 t.setTimeout(600_000)
@@ -29,7 +30,7 @@ for (const packedMaxBytes of [32_768, 0]) {
     t.equal(await f.read(), 'h:c=c1', 'a group without options retries too')
   })
 
-  t.test(`webhooks: order, backoff and dead letters, ${form}`, async t => {
+  t.test(`webhooks: order, backoff and dead letters, ${form}`, SLOW, async t => {
     const f = await start(t)
     await f.run('XPREFIXSET h: GROUP g MAXPENDING 1 ACKWAIT 1000 BACKOFF 500 500 MAXDELIVER 3 DEADLETTER h:dead')
     await f.run('XPREFIXSET h: MAXLEN 0; XADD h:down 1-0 n d1; XADD h:down 2-0 n d2')
@@ -171,7 +172,7 @@ for (const packedMaxBytes of [32_768, 0]) {
   })
 }
 
-t.test('present streams are adopted in the background, also across a crash', async t => {
+t.test('present streams are adopted in the background, also across a crash', SLOW, async t => {
   const f = await PrefixFixture.start(t)
   await f.repeat(1500, 'XADD h:# 1-0 n #')
   await f.run('XGROUP CREATE h:1 g $; XPREFIXSET h: GROUP g; XADD h:2 2-0 n again; SAVE')
@@ -193,7 +194,7 @@ t.test('present streams are adopted in the background, also across a crash', asy
   t.equal((await f.read()).split(' ').length, 299)
 })
 
-t.test('a reply is bounded, and a stream outgrows its record without losing its retries', async t => {
+t.test('a reply is bounded, and a stream outgrows its record without losing its retries', SLOW, async t => {
   const f = await PrefixFixture.start(t, { packedMaxBytes: 4000 })
   await f.run('XPREFIXSET h: GROUP g ACKWAIT 1000')
   await f.repeat(30, 'XADD h:a #-0 n #')

@@ -2,6 +2,7 @@
 
 import { randomBytes } from 'node:crypto'
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { assertPrefixesRight } from './invariants.js'
 import { OVERDRAW, PrefixFixture } from './prefix-fixture.js'
 
@@ -28,7 +29,7 @@ const CHANGES = {
 }
 
 for (const [name, change] of Object.entries(CHANGES)) {
-  t.test(`adoption ends between the changes of ${name}`, async t => {
+  t.test(`adoption ends between the changes of ${name}`, SLOW, async t => {
     const f = await PrefixFixture.start(t)
     await f.run('SELECT 1; XPREFIXSET h: MAXAGE 9999999999999')
     await f.repeat(STREAMS, 'SET h:# 1')
@@ -41,7 +42,7 @@ for (const [name, change] of Object.entries(CHANGES)) {
   })
 }
 
-t.test('a prefix that keeps changing reaches all its streams, and they end with its last options', async t => {
+t.test('a prefix that keeps changing reaches all its streams, and they end with its last options', SLOW, async t => {
   const f = await PrefixFixture.start(t)
   await f.repeat(STREAMS, 'XADD h:# 1 n 1')
   const change = 'XPREFIXSET h: GROUP g MAXPENDING # DEADLETTER dead#'
@@ -55,7 +56,7 @@ t.test('a prefix that keeps changing reaches all its streams, and they end with 
 })
 
 for (const streams of [20, STREAMS]) {
-  t.test(`a paused prefix of ${streams} streams is resumed with the disk reserve used up`, async t => {
+  t.test(`a paused prefix of ${streams} streams is resumed with the disk reserve used up`, SLOW, async t => {
     const f = await PrefixFixture.start(t)
     await f.run('XPREFIXSET h: GROUP g PAUSE 3600000; XADD idle:1 1 n 1')
     await f.repeat(streams, 'XADD h:# 1 n 1')

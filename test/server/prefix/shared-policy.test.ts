@@ -5,6 +5,7 @@ import t from 'tap'
 import { checkTool } from '../../../src/cli/admin/check.js'
 import { Environment } from '../../../src/storage/lmdb/environment.js'
 import { Table } from '../../../src/storage/row.js'
+import { SLOW } from '../../support/slow.js'
 import { QUIET } from '../delivery/timer-fixture.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { PrefixFixture } from './prefix-fixture.js'
@@ -35,7 +36,7 @@ async function weights(f: PrefixFixture, key: string): Promise<Record<string, un
   return Object.fromEntries(pairs)
 }
 
-t.test('streams in pages store no inherited setting, however they got there', async t => {
+t.test('streams in pages store no inherited setting, however they got there', SLOW, async t => {
   const f = await PrefixFixture.start(t)
   await f.run(
     `XADD h:before 1 k v; XCFGSET h:before MAXLEN 9; ${paged('h:before')}; XADD outside 1 k v; ${paged('outside')}`,
@@ -73,7 +74,7 @@ t.test('streams in pages store no inherited setting, however they got there', as
   t.hasStrict(await f.config('h:own GROUP g'), { deadletter: null, maxdeliver: 5, 'weighted-tenants': 0 })
 })
 
-t.test("a stream's own weight wins, also when it equals the inherited one", async t => {
+t.test("a stream's own weight wins, also when it equals the inherited one", SLOW, async t => {
   const f = await PrefixFixture.start(t)
   await f.run('XPREFIXSET h: GROUP g FAIRBY k WEIGHT a 2 WEIGHT b 3; XADD h:1 1 k a; XADD h:2 1 k a')
   await f.run('XCFGSET h:1 GROUP g WEIGHT a 2 WEIGHT c 1; SAVE; XPREFIXSET h: GROUP g WEIGHT a 5 WEIGHT c 6')
@@ -92,7 +93,7 @@ t.test("a stream's own weight wins, also when it equals the inherited one", asyn
   t.same([await weights(f, 'h:1'), await weights(f, 'h:2')], [{}, {}])
 })
 
-t.test('own options outlast the inherited ones that they depend on', async t => {
+t.test('own options outlast the inherited ones that they depend on', SLOW, async t => {
   const f = await PrefixFixture.start(t)
   const shown = async () => {
     const { maxpendingper, lookahead } = await f.config('h:1 GROUP g')
@@ -110,7 +111,7 @@ t.test('own options outlast the inherited ones that they depend on', async t => 
   t.same(await shown(), [null, null, { a: 7 }])
 })
 
-t.test('a nested prefix builds on the options and weights of the shorter ones', async t => {
+t.test('a nested prefix builds on the options and weights of the shorter ones', SLOW, async t => {
   const f = await PrefixFixture.start(t)
   t.match(await f.error('XPREFIXSET h:x: GROUP g WEIGHT c 9'), /WEIGHT needs FAIRBY/)
   await f.run('XPREFIXSET h: GROUP g FAIRBY k WEIGHT a 3 WEIGHT b 2; XADD h:x:1 1 k a')
@@ -123,7 +124,7 @@ t.test('a nested prefix builds on the options and weights of the shorter ones', 
   t.same([(await f.config('h:x:1 GROUP g')).maxpendingper, await weights(f, 'h:x:1')], [1, { b: 4, c: 9 }])
 })
 
-t.test('nested prefixes cannot multiply a large definition without bound', async t => {
+t.test('nested prefixes cannot multiply a large definition without bound', SLOW, async t => {
   const f = await PrefixFixture.start(t)
   await f.run(`XPREFIXSET h: GROUP g FAIRBY k ${WEIGHTS.replaceAll('tenant', 't'.repeat(500))}`)
   const replies = []
@@ -133,7 +134,7 @@ t.test('nested prefixes cannot multiply a large definition without bound', async
 })
 
 for (const packedMaxBytes of [32 << 10, 0]) {
-  t.test(`a timer does not apply options that the prefix has lost, packing up to ${packedMaxBytes}`, async t => {
+  t.test(`a timer does not apply options that the prefix has lost, packing up to ${packedMaxBytes}`, SLOW, async t => {
     const f = await PrefixFixture.start(t, { packedMaxBytes })
     await f.run('XPREFIXSET h: MAXAGE 5000 DROP ANY')
     await f.repeat(3000, 'XADD h:# * k v')
@@ -147,7 +148,7 @@ for (const packedMaxBytes of [32 << 10, 0]) {
   })
 }
 
-t.test('a stream that was corrupt while its profile went is adopted after its repair', async t => {
+t.test('a stream that was corrupt while its profile went is adopted after its repair', SLOW, async t => {
   const f = await PrefixFixture.start(t)
   await f.run('XPREFIXSET h: GROUP g ACKWAIT 1000; XADD h:1 1 k v; XCFGSET h:1 GROUP g MAXPENDING 1')
   await f.run(`XGROUP CREATE h:1 unreadable 0; ${paged('h:1')}`)

@@ -13,6 +13,7 @@ import { Environment } from '../../../src/storage/lmdb/environment.js'
 import { Table } from '../../../src/storage/row.js'
 import { systemFiles } from '../../../src/storage/wal/journal-segment.js'
 import type { JournalFiles } from '../../../src/storage/wal/journal-segment.js'
+import { SLOW } from '../../support/slow.js'
 import { QUIET } from '../delivery/timer-fixture.js'
 import { caughtUp, startNode, until, words } from '../replication/harness.js'
 import { findRedisServer, startRedisServer } from '../../support/redis-server.js'
@@ -97,7 +98,7 @@ const JOURNEYS: Record<string, (f: PrefixFixture) => Promise<unknown>> = {
 }
 
 for (const [name, journey] of Object.entries(JOURNEYS)) {
-  t.test(`every entry is delivered after ${name}`, async t => {
+  t.test(`every entry is delivered after ${name}`, SLOW, async t => {
     const f = await populated(t)
     await journey(f)
     t.same(await drain(f), DRAINED)
@@ -135,7 +136,7 @@ t.test('evicted streams leave the ready set', async t => {
   t.equal((await f.totals())[0], await f.run('DBSIZE'))
 })
 
-t.test('a replica has the definitions and the ready set when it is promoted', async t => {
+t.test('a replica has the definitions and the ready set when it is promoted', SLOW, async t => {
   const [primary, replica] = await Promise.all([startNode(t), startNode(t)])
   await primary.say('XPREFIXSET h: GROUP g MAXPENDING 1 BACKOFF 1 1', 'XADD h:a 1 n a1', 'XADD h:a 2 n a2')
   await replica.follow(primary)
@@ -154,7 +155,7 @@ t.test('a replica has the definitions and the ready set when it is promoted', as
   assertPrefixesRight(replica.server.keyspace)
 })
 
-t.test('a Redis replica gets ordinary groups', { skip: !findRedisServer() && 'no redis-server' }, async t => {
+t.test('a Redis replica gets ordinary groups', { ...SLOW, skip: !findRedisServer() && 'no redis-server' }, async t => {
   const [primary, redis] = await Promise.all([startNode(t), startRedisServer()])
   t.teardown(() => redis.stop())
   const client = await RespClient.connect(redis.port)

@@ -6,6 +6,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { WalkCrash, walkInChild } from '../../../src/integrity/walk-process.js'
+import { SLOW } from '../../support/slow.js'
 import { breakLeaf, flipText, markedStream, storage } from '../../unit/integrity/corrupt-store.js'
 import { caughtUp, info, startNode, until } from './harness.js'
 import type { Node } from './harness.js'
@@ -19,7 +20,7 @@ async function refusal(replica: Node, primary: Node): Promise<string> {
   return (await info(replica.client)).master_link_last_error
 }
 
-t.test('a corrupt page of the primary does not replace the data, and the primary learns of it', async t => {
+t.test('a corrupt page of the primary does not replace the data, and the primary learns of it', SLOW, async t => {
   const [primary, replica] = [await startNode(t, NO_SCRUB), await startNode(t, NO_SCRUB)]
   const repair = flipText(primary.dir, await markedStream(primary, 'q'))
   t.match(await refusal(replica, primary), /copy is corrupt and was discarded: key "q" of database 0/)
@@ -33,15 +34,19 @@ t.test('a corrupt page of the primary does not replace the data, and the primary
 })
 
 for (const isSealed of [true, false]) {
-  t.test(`a copy with a broken leaf ${isSealed ? 'with' : 'without'} a seal does not crash the replica`, async t => {
-    const [primary, replica] = [await startNode(t, NO_SCRUB), await startNode(t, NO_SCRUB)]
-    await primary.say(`SET key ${'the-only-value'.repeat(100)}`, 'SAVE')
-    breakLeaf(primary.dir, 'the-only-value', isSealed)
-    t.match(await refusal(replica, primary), /copy is corrupt and was discarded: Table records .*MDB_CORRUPTED/)
-    await replica.say('REPLICAOF NO ONE')
-    await until('the copy is gone', () => !existsSync(join(replica.dir, 'store/incoming')))
-    t.equal(await replica.say('MGET stored journaled'), '1 2')
-  })
+  t.test(
+    `a copy with a broken leaf ${isSealed ? 'with' : 'without'} a seal does not crash the replica`,
+    SLOW,
+    async t => {
+      const [primary, replica] = [await startNode(t, NO_SCRUB), await startNode(t, NO_SCRUB)]
+      await primary.say(`SET key ${'the-only-value'.repeat(100)}`, 'SAVE')
+      breakLeaf(primary.dir, 'the-only-value', isSealed)
+      t.match(await refusal(replica, primary), /copy is corrupt and was discarded: Table records .*MDB_CORRUPTED/)
+      await replica.say('REPLICAOF NO ONE')
+      await until('the copy is gone', () => !existsSync(join(replica.dir, 'store/incoming')))
+      t.equal(await replica.say('MGET stored journaled'), '1 2')
+    },
+  )
 }
 
 t.test('a check that crashes on a page that the device cannot read is a finding', async t => {
@@ -65,7 +70,7 @@ t.test('a report of a bad copy makes a sound primary scrub, and nothing more', a
   t.match(await storage(primary), { data_corrupt: '0', scrub_last_status: 'ok' })
 })
 
-t.test('a full sync clears the finding of a corrupt replica', async t => {
+t.test('a full sync clears the finding of a corrupt replica', SLOW, async t => {
   const [primary, replica] = [await startNode(t, NO_SCRUB), await startNode(t, NO_SCRUB)]
   const text = await markedStream(replica, 'q')
   await replica.say('DEBUG RELOAD')

@@ -17,6 +17,7 @@ import { RecordBuffer } from '../../../src/storage/wal/journal-record.js'
 import { encodeSegmentHeader } from '../../../src/storage/wal/journal-segment.js'
 import { encodeCommand } from '../../support/resp-client.js'
 import { seeded } from '../../support/seeded.js'
+import '../../support/slow-setup.js'
 import { info, startNode, until } from './harness.js'
 
 const MUTATIONS = Number(process.env.REPLICATION_MUTATIONS ?? 30)

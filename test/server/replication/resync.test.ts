@@ -4,6 +4,7 @@ import { existsSync, readdirSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { assertSameState } from '../../fault/simulation/state.js'
+import '../../support/slow-setup.js'
 import { caughtUp, info, Proxy, startNode, until, words } from './harness.js'
 import type { Node } from './harness.js'
 

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { InvariantError } from '../../../src/base/assert.js'
 import { Holder, isPooled, PooledBuffer } from '../../../src/base/buffer-pool.js'
+import '../../support/own-process.js'
 
 t.test('a buffer is given out again only after its holder has released it', async t => {
   const buffer = PooledBuffer.take(5000, Holder.Thread)

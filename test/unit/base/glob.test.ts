@@ -3,6 +3,7 @@ import { globMatch, isLiteral } from '../../../src/base/glob.js'
 import { findRedisServer, startRedisServer } from '../../support/redis-server.js'
 import { encodeCommand, RespClient } from '../../support/resp-client.js'
 import { seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 
 t.test('literals, stars, question marks, classes and escapes match as in Redis', async t => {
   const rows: [pattern: string, text: string, expected: boolean][] = [
@@ -43,7 +44,7 @@ t.test('many stars cost no more than the product of the lengths', async t => {
   t.ok(globMatch('*a'.repeat(1_000), 'a'.repeat(20_000)))
 })
 
-t.test('random patterns match as in redis-server', { skip: findRedisServer() === undefined }, async t => {
+t.test('random patterns match as in redis-server', { ...SLOW, skip: findRedisServer() === undefined }, async t => {
   const mismatches: string[] = []
   const server = await startRedisServer()
   t.teardown(() => server.stop())

@@ -4,6 +4,7 @@ import { findRedisServer, startRedisServer } from '../../support/redis-server.js
 import { RespClient } from '../../support/resp-client.js'
 import { seeded } from '../../support/seeded.js'
 import type { Seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 
 const format = (text: string) => LongDouble.parse(text)?.format()
 const sum = (a: string, b: string) => LongDouble.parse(a)!.plus(LongDouble.parse(b)!)
@@ -36,7 +37,7 @@ function decimal(random: Seeded): string {
   return `${sign}${digits(random.between(1, 20))}${fraction}${exponent}`
 }
 
-t.test('sums agree with INCRBYFLOAT of redis-server', { skip: findRedisServer() === undefined }, async t => {
+t.test('sums agree with INCRBYFLOAT of redis-server', { ...SLOW, skip: findRedisServer() === undefined }, async t => {
   const mismatches: string[] = []
   const random = seeded()
   t.comment(`SEED=${random.seed}`)

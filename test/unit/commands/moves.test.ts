@@ -6,6 +6,7 @@ import { caughtUp, info, startNode, until, words } from '../../server/replicatio
 import type { Node } from '../../server/replication/harness.js'
 import { seeded } from '../../support/seeded.js'
 import type { Seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { unloadEverything } from '../../support/unload.js'
 
 const SYNTAX = '-ERR syntax error'
@@ -88,6 +89,7 @@ class Model {
 for (const packedMaxBytes of [undefined, 0]) {
   t.test(
     `random moves match the model, on replicas and after a restart; packed-max-bytes ${packedMaxBytes}`,
+    SLOW,
     async t => {
       const values = packedMaxBytes === undefined ? {} : { packedMaxBytes }
       const [primary, replica] = [await startNode(t, values), await startNode(t, values)]
@@ -180,7 +182,7 @@ t.test('replies have the same shape for one element, and nobody waits in a trans
   t.equal(await replies(), '*1 $1 a *1 *2 $1 a ,1.5 _ ')
 })
 
-t.test('a list that is reversed in place keeps its expiry, and a replaced key loses its own', async t => {
+t.test('a list that is reversed in place keeps its expiry, and a replaced key loses its own', SLOW, async t => {
   const [primary, replica] = [await startNode(t), await startNode(t)]
   await replica.follow(primary)
   await primary.say('RPUSH l a b c', 'EXPIREAT l 4000000000', 'LMOVEM l l LEFT LEFT COUNT 9 OBO')

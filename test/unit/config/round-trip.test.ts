@@ -11,6 +11,7 @@ import { quoteWord } from '../../../src/config/config-file.js'
 import { Config } from '../../../src/config/config.js'
 import { requestOf } from '../../../src/resp/request.js'
 import { seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 
 const SCALE = process.env.LONG ? 20 : 1
@@ -95,7 +96,7 @@ for (const command of ['CONFIG REWRITE', 'ACL SAVE']) {
   })
 }
 
-t.test('directives survive CONFIG REWRITE, also against an included file', async t => {
+t.test('directives survive CONFIG REWRITE, also against an included file', SLOW, async t => {
   const file = fileWith(`timeout 3\ninclude ${fileWith('timeout 7\nsave 5 5\nrequirepass old\nprotected-mode no')}\n`)
   for (let round = 0; round < 6 * SCALE; round++) {
     const { config } = start(file)

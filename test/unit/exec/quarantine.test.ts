@@ -10,6 +10,7 @@ import { damage, flip } from '../../server/cli/admin/damage.js'
 import { runTool } from '../../server/cli/admin/tool-run.js'
 import { startInProcess } from '../../support/in-process.js'
 import { seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 
 t.setTimeout(600_000)
@@ -41,24 +42,34 @@ async function crashed(t: Test, commands: readonly string[]): Promise<string> {
 }
 
 for (const count of [3, 3000]) {
-  t.test(`${count} appends behind a damaged page: the rest is served, and a repair can have them all back`, async t => {
-    const adds = Array.from({ length: count }, (_, i) => [`XADD bad ${i + 2} f v`, `XADD good ${i + 2} f v`])
-    const folder = await crashed(t, adds.flat())
-    // By a replay, by the same replay again, and by the checkpoint.
-    for (const [round, last] of ['PING', 'SAVE', 'PING'].entries()) {
-      const commands = ['XLEN bad', 'XADD bad * f v', 'XADD good * f v', 'XLEN good', 'INFO storage', last]
-      const { replies, log } = await served(t, folder, commands)
-      t.match(replies, [/^-CORRUPT.*\(key 'bad'\)/, REFUSED, /^\$/, `:${count + 2 + round}\r\n`, /quarantined_keys:1/])
-      if (round < 2) t.match(log, /key 'bad' of database 0 is quarantined.*set-aside-1.*\(xadd\).*of table pages/)
-    }
-    const target = join(tempDir(t), 'saved')
-    t.match((await runTool(checkTool, folder, '--repair', target)).out, /"bad".*is quarantined/)
-    const { replies } = await served(t, target, ['XLEN bad'], readFileSync(join(target, FILE)))
-    t.same(replies, [`:${count}\r\n`])
-  })
+  t.test(
+    `${count} appends behind a damaged page: the rest is served, and a repair can have them all back`,
+    SLOW,
+    async t => {
+      const adds = Array.from({ length: count }, (_, i) => [`XADD bad ${i + 2} f v`, `XADD good ${i + 2} f v`])
+      const folder = await crashed(t, adds.flat())
+      // By a replay, by the same replay again, and by the checkpoint.
+      for (const [round, last] of ['PING', 'SAVE', 'PING'].entries()) {
+        const commands = ['XLEN bad', 'XADD bad * f v', 'XADD good * f v', 'XLEN good', 'INFO storage', last]
+        const { replies, log } = await served(t, folder, commands)
+        t.match(replies, [
+          /^-CORRUPT.*\(key 'bad'\)/,
+          REFUSED,
+          /^\$/,
+          `:${count + 2 + round}\r\n`,
+          /quarantined_keys:1/,
+        ])
+        if (round < 2) t.match(log, /key 'bad' of database 0 is quarantined.*set-aside-1.*\(xadd\).*of table pages/)
+      }
+      const target = join(tempDir(t), 'saved')
+      t.match((await runTool(checkTool, folder, '--repair', target)).out, /"bad".*is quarantined/)
+      const { replies } = await served(t, target, ['XLEN bad'], readFileSync(join(target, FILE)))
+      t.same(replies, [`:${count}\r\n`])
+    },
+  )
 }
 
-t.test('what follows from such a key is refused as well, by every way, until it is removed', async t => {
+t.test('what follows from such a key is refused as well, by every way, until it is removed', SLOW, async t => {
   const folder = await crashed(t, ['EXPIRE bad 9999', 'XADD bad 2 f v', 'COPY bad twin', 'MOVE twin 1'])
   const asked = ['EXISTS bad', 'MSET a 1 twin 2', 'COPY good twin DB 1', `EVAL "return redis.call('TTL', 'bad')" 0`]
   const { replies } = await served(t, folder, [...asked, 'MULTI', 'TYPE bad', 'GET a', 'EXEC', 'INFO keyspace'])
@@ -74,7 +85,7 @@ t.test('what follows from such a key is refused as well, by every way, until it 
   t.notMatch(check.out, /^(damaged|unused)/m)
 })
 
-t.test('while nothing can be set aside the start is refused, and the journal stays', async t => {
+t.test('while nothing can be set aside the start is refused, and the journal stays', SLOW, async t => {
   const folder = await crashed(t, ['XADD bad 2 f precious'])
   mkdirSync(join(folder, FILE))
   await t.rejects(startInProcess(t, folder), { code: 'EISDIR' })
@@ -83,7 +94,7 @@ t.test('while nothing can be set aside the start is refused, and the journal sta
   t.match(readFileSync(join(folder, FILE), 'latin1'), 'precious')
 })
 
-t.test('whatever the journal holds, a key is as it was before the crash or it is refused', async t => {
+t.test('whatever the journal holds, a key is as it was before the crash or it is refused', SLOW, async t => {
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   const KEYS = ['x', 'l', 's'].flatMap(kind => Array.from({ length: 8 }, (_, i) => `${kind}${i}`))

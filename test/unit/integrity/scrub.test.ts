@@ -5,13 +5,14 @@ import { join } from 'node:path'
 import t from 'tap'
 import { startNode, until } from '../../server/replication/harness.js'
 import { RespClient } from '../../support/resp-client.js'
+import { SLOW } from '../../support/slow.js'
 import { smallDisk } from '../../support/small-disk.js'
 import { startServer } from '../../support/start-server.js'
 import { breakLeaf, flipText, markedStream, scrubbed, storage } from './corrupt-store.js'
 
 t.setTimeout(300_000)
 
-t.test('it finds a corrupt page that nobody reads; the finding lasts until the key is deleted', async t => {
+t.test('it finds a corrupt page that nobody reads; the finding lasts until the key is deleted', SLOW, async t => {
   const first = await startNode(t, { scrubInterval: 0 })
   const text = await markedStream(first, 'q')
   await first.say('SET other 1')
@@ -66,7 +67,7 @@ t.test('a slow pass begins again after a reload, and stops when it is turned off
   t.match(await storage(node), { data_corrupt: '0', scrub_passes: '0', scrub_last_status: 'none' })
 })
 
-t.test('a quarantined key is a finding until it is deleted', async t => {
+t.test('a quarantined key is a finding until it is deleted', SLOW, async t => {
   const first = await startNode(t, { scrubInterval: 0 })
   await first.say(`SET bad ${'the-old-value'.repeat(20)}`, 'SAVE', 'APPEND bad more')
   await first.server.close({ save: false })
@@ -78,7 +79,7 @@ t.test('a quarantined key is a finding until it is deleted', async t => {
   t.match(await scrubbed(second), { quarantined_keys: '0', data_corrupt: '0' })
 })
 
-t.test('a periodic pass waits while the disk is full', async t => {
+t.test('a periodic pass waits while the disk is full', SLOW, async t => {
   const node = await startNode(t, { scrubInterval: 0 })
   await node.say('SET key 1', 'SAVE', 'CONFIG SET max-disk-bytes 1')
   await until('the disk is full', async () => (await storage(node)).disk_full === '1')
@@ -89,7 +90,7 @@ t.test('a periodic pass waits while the disk is full', async t => {
   await until('a pass has ended', async () => (await storage(node)).scrub_passes !== '0')
 })
 
-t.test('on a full disk it works, and its finding survives a kill', async t => {
+t.test('on a full disk it works, and its finding survives a kill', SLOW, async t => {
   const disk = await smallDisk(t, 48)
   if (disk === undefined) return
   const start = async () => {

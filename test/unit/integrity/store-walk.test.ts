@@ -12,6 +12,7 @@ import { Table } from '../../../src/storage/row.js'
 import { damage, fill, filledFolder, flip, remove } from '../../server/cli/admin/damage.js'
 import { startNode } from '../../server/replication/harness.js'
 import { seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { flipText } from './corrupt-store.js'
 
 t.setTimeout(300_000)
@@ -32,7 +33,7 @@ async function walk(dir: string, between?: () => Promise<unknown>) {
   return result
 }
 
-t.test('a changed or missing record of any table is found', async t => {
+t.test('a changed or missing record of any table is found', SLOW, async t => {
   const random = seeded()
   t.comment(`seed ${random.seed}`)
   const dir = await filledFolder(t)
@@ -79,7 +80,7 @@ t.test('a large value takes many steps, which together read every page', async t
   t.ok((await walk(node.dir)).findings.length >= Math.floor(pages / 10))
 })
 
-t.test('a checkpoint between every two steps causes no finding', async t => {
+t.test('a checkpoint between every two steps causes no finding', SLOW, async t => {
   const random = seeded()
   t.comment(`seed ${random.seed}`)
   const node = await startNode(t, { scrubInterval: 0 })

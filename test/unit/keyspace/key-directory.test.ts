@@ -5,6 +5,7 @@ import { KeyDirectory } from '../../../src/keyspace/key-directory.js'
 import { NO_RECORD } from '../../../src/keyspace/key-records.js'
 import { hashName } from '../../../src/keyspace/key-hash.js'
 import { seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 
 const random = seeded()
 t.comment(`SEED=${random.seed}`)
@@ -21,7 +22,7 @@ for (const [hashes, mask] of [
   ['distinct', -1],
   ['colliding', 0xfff],
 ] as const) {
-  t.test(`agrees with a Map through growth and shrinking, with ${hashes} hashes`, async t => {
+  t.test(`agrees with a Map through growth and shrinking, with ${hashes} hashes`, SLOW, async t => {
     const { memory, directory, find, insert, remove } = setUp(name => hashName(name) & mask)
     const { records, expiries, fieldExpiries } = directory
     const lengthOf = (i: number) => (i % 5000 === 1 ? 70_000 : i % 20 === 0 ? random.below(600) : 0)
@@ -59,7 +60,7 @@ for (const [hashes, mask] of [
   })
 }
 
-t.test('a key takes at most 64 bytes plus its name, while growing and after scattered deletes', async t => {
+t.test('a key takes at most 64 bytes plus its name, while growing and after scattered deletes', SLOW, async t => {
   const { memory, directory, insert, remove } = setUp()
   const nameOf = (i: number) => String(i).padStart(13, 'k')
   let [mostPerKey, largestStep] = [0, 0]

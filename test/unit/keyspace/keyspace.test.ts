@@ -10,6 +10,7 @@ import { Stream } from '../../../src/types/stream/stream.js'
 import { StringValue } from '../../../src/types/string/string-value.js'
 import { seeded } from '../../support/seeded.js'
 import type { Seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { append } from '../types/stream/stream-fixture.js'
 
 const NOW_MS = 1_700_000_000_000
@@ -238,7 +239,7 @@ function dump(db: Database): Map<string, Modelled> {
   return new Map(all.sort())
 }
 
-t.test('agrees with a Map per database through flushes, evictions and reloads', async t => {
+t.test('agrees with a Map per database through flushes, evictions and reloads', SLOW, async t => {
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   const rows = new MemoryRows()
@@ -285,41 +286,45 @@ const rowsLeft = (rows: MemoryRows) =>
   [Table.Directory, Table.Metadata, Table.Parts, Table.Blocks, Table.Pages].map(table => rows.rowCount(table))
 
 for (const how of ['removed', 'replaced', 'flushed', 'expired'] as const) {
-  t.test(`a stream of many groups that is ${how} is dropped in slices, over restarts, and nothing is left`, async t => {
-    const rows = new MemoryRows()
-    let keyspace = open(rows)
-    keyspace.database(2).put('s', manyGroups(rows, 300, 150))
-    rows.flush()
-    keyspace = open(rows)
-    const drops: number[] = []
-    const drop = rows.drop.bind(rows)
-    rows.drop = (object, treeIds) => {
-      drops.push(object.id)
-      drop(object, treeIds)
-    }
-    const db = keyspace.database(2)
-    if (how === 'removed') db.remove('s')
-    else if (how === 'replaced') put(db, keyspace, 's', 'text')
-    else if (how === 'flushed') db.flush()
-    else db.setExpiry(db.peek('s')!, NOW_MS - 1)
-    t.equal(db.peek('s')?.type, how === 'replaced' ? 'string' : undefined)
-    t.equal(drops.length, 0, 'the command drops nothing itself')
-    t.equal(keyspace.lazyFreePending, 1)
-    let slices = 0
-    for (let more = true; more; slices++) {
-      const before = drops.length
-      more = keyspace.lazyFreeSome(10)
-      t.ok(drops.length - before <= 12, `slice ${slices}: ${drops.length - before} objects`)
-      // A checkpoint and a start between any two slices.
+  t.test(
+    `a stream of many groups that is ${how} is dropped in slices, over restarts, and nothing is left`,
+    SLOW,
+    async t => {
+      const rows = new MemoryRows()
+      let keyspace = open(rows)
+      keyspace.database(2).put('s', manyGroups(rows, 300, 150))
       rows.flush()
-      if (slices % 7 === 3) keyspace = open(rows)
-    }
-    t.ok(slices >= 40)
-    t.equal(keyspace.lazyFreePending, 0)
-    if (how === 'replaced') keyspace.database(2).remove('s')
-    rows.flush()
-    t.same(rowsLeft(rows), [0, 0, 0, 0, 0])
-  })
+      keyspace = open(rows)
+      const drops: number[] = []
+      const drop = rows.drop.bind(rows)
+      rows.drop = (object, treeIds) => {
+        drops.push(object.id)
+        drop(object, treeIds)
+      }
+      const db = keyspace.database(2)
+      if (how === 'removed') db.remove('s')
+      else if (how === 'replaced') put(db, keyspace, 's', 'text')
+      else if (how === 'flushed') db.flush()
+      else db.setExpiry(db.peek('s')!, NOW_MS - 1)
+      t.equal(db.peek('s')?.type, how === 'replaced' ? 'string' : undefined)
+      t.equal(drops.length, 0, 'the command drops nothing itself')
+      t.equal(keyspace.lazyFreePending, 1)
+      let slices = 0
+      for (let more = true; more; slices++) {
+        const before = drops.length
+        more = keyspace.lazyFreeSome(10)
+        t.ok(drops.length - before <= 12, `slice ${slices}: ${drops.length - before} objects`)
+        // A checkpoint and a start between any two slices.
+        rows.flush()
+        if (slices % 7 === 3) keyspace = open(rows)
+      }
+      t.ok(slices >= 40)
+      t.equal(keyspace.lazyFreePending, 0)
+      if (how === 'replaced') keyspace.database(2).remove('s')
+      rows.flush()
+      t.same(rowsLeft(rows), [0, 0, 0, 0, 0])
+    },
+  )
 }
 
 t.test('a stream of few groups is dropped at once', async t => {

@@ -5,6 +5,7 @@ import { queryObjects } from 'node:v8'
 import t from 'tap'
 import { startNode, until } from '../../server/replication/harness.js'
 import type { Node } from '../../server/replication/harness.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unloadEverything } from '../../support/unload.js'
 
@@ -19,7 +20,7 @@ const GROW: Record<string, (i: number, text: string) => string> = {
   stream: (i, text) => `XADD stream ${i + 1}-0 f ${text}`,
 }
 
-t.test('each type is packed up to the bound and paged beyond it, across restarts', async t => {
+t.test('each type is packed up to the bound and paged beyond it, across restarts', SLOW, async t => {
   const dir = tempDir(t)
   const reference = await startNode(t, { packedMaxBytes: 0 })
   let node = await startNode(t, { packedMaxBytes: 1000 }, dir)
@@ -35,7 +36,7 @@ t.test('each type is packed up to the bound and paged beyond it, across restarts
   }
 })
 
-t.test('values that outgrow a limit together are promoted a few at a time', async t => {
+t.test('values that outgrow a limit together are promoted a few at a time', SLOW, async t => {
   const reference = await startNode(t, { packedMaxBytes: 0 })
   for (const [type, textBytes, items] of [
     ['stream', 500, 70],
@@ -63,7 +64,7 @@ t.test('values that outgrow a limit together are promoted a few at a time', asyn
   }
 })
 
-t.test('the longest packed stream has room for all its entries to become pending', async t => {
+t.test('the longest packed stream has room for all its entries to become pending', SLOW, async t => {
   const node = await startNode(t, { packedMaxBytes: 48 << 10 })
   const ids = times(319, i => `${i + 1}-0`)
   const burst = times(32, i => [`XADD k${i} 1-0 f v`, `XADD k${i} 2-0 f ${'x'.repeat(50_000)}`]).flat()
@@ -77,7 +78,7 @@ t.test('the longest packed stream has room for all its entries to become pending
   t.same([...forms], [true, false])
 })
 
-t.test('at the highest bound, no argument takes a record beyond its cell', async t => {
+t.test('at the highest bound, no argument takes a record beyond its cell', SLOW, async t => {
   const limits = { hashMaxListpackValue: 1 << 20, zsetMaxListpackValue: 1 << 20, setMaxIntsetEntries: 1 << 20 }
   const nodes = await Promise.all([0, 48 << 10].map(packedMaxBytes => startNode(t, { ...limits, packedMaxBytes })))
   const ids = times(255, i => `${i + 1}-0`)
@@ -113,7 +114,7 @@ t.test('at the highest bound, no argument takes a record beyond its cell', async
   }
 })
 
-t.test('the worker cycle, reads and inspection leave a stream packed', async t => {
+t.test('the worker cycle, reads and inspection leave a stream packed', SLOW, async t => {
   const node = await startNode(t)
   await node.say('XGROUP CREATE s g 0 MKSTREAM', 'XGROUP CREATE s other 0')
   const cycle = (i: number) => [
@@ -157,7 +158,7 @@ t.test('the worker cycle, reads and inspection leave a stream packed', async t =
   t.equal(isPacked(node, 's'), false, 'receipts need pages')
 })
 
-t.test('no heap object stays per key, dirty or clean', async t => {
+t.test('no heap object stays per key, dirty or clean', SLOW, async t => {
   const KEYS = 10_000
   const node = await startNode(t, { checkpointReplayRecords: 0, checkpointInterval: 3600 })
   const fill = async (from: number): Promise<void> => {
@@ -184,7 +185,7 @@ t.test('no heap object stays per key, dirty or clean', async t => {
   t.equal(await node.say('DBSIZE'), String(4 * KEYS))
 })
 
-t.test('when writes pause after a burst, a checkpoint spares the next start their replay', async t => {
+t.test('when writes pause after a burst, a checkpoint spares the next start their replay', SLOW, async t => {
   const node = await startNode(t, { checkpointReplayRecords: 1000, checkpointInterval: 3600 })
   await node.say(...times(1000, i => `SET k${i} ${'v'.repeat(1000)}`))
   await until('a checkpoint', () => node.server.durability.figures().packedKeys === 1000)
@@ -193,7 +194,7 @@ t.test('when writes pause after a burst, a checkpoint spares the next start thei
   t.equal((await startNode(t, {}, node.dir)).server.replayedRecords, 0)
 })
 
-t.test('a higher bound packs what is below it, and nothing else', async t => {
+t.test('a higher bound packs what is below it, and nothing else', SLOW, async t => {
   const dir = tempDir(t)
   let node = await startNode(t, { packedMaxBytes: 0 }, dir)
   await node.say(...Object.values(GROW).flatMap(grow => times(3, i => grow(i, 'x'))), 'EXPIRE hash 1000')
@@ -214,7 +215,7 @@ t.test('a higher bound packs what is below it, and nothing else', async t => {
   )
 })
 
-t.test('a key with a very long name is not packed, and a small value may be renamed to one', async t => {
+t.test('a key with a very long name is not packed, and a small value may be renamed to one', SLOW, async t => {
   const node = await startNode(t)
   const name = 'n'.repeat(1025)
   await node.say('XADD s 1-0 f v', `RENAME s ${name}`, `SET ${name.slice(1)} v`, 'DEBUG RELOAD')

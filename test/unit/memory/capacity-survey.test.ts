@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { RespClient } from '../../support/resp-client.js'
 import { startInProcess } from '../../support/in-process.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 
 type Figures = Record<string, number>
@@ -34,7 +35,7 @@ async function fill(client: RespClient, streams: number): Promise<void> {
   await client.text('SET', 'other', 'value')
 }
 
-t.test('the sums of all streams are told, of what is kept and of what is delivered', async t => {
+t.test('the sums of all streams are told, of what is kept and of what is delivered', SLOW, async t => {
   const { connect } = await startInProcess(t, tempDir(t))
   const client = await connect()
   await fill(client, 5)
@@ -56,7 +57,7 @@ t.test('the sums of all streams are told, of what is kept and of what is deliver
   t.equal((await fresh(client)).streams, 5, 'a later walk sees what has changed')
 })
 
-t.test('streams that are not in memory are counted and stay where they are', async t => {
+t.test('streams that are not in memory are counted and stay where they are', SLOW, async t => {
   const dir = tempDir(t)
   const first = await startInProcess(t, dir)
   await fill(await first.connect(), 40)

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { IdleMemory } from '../../../src/memory/idle-memory.js'
+import '../../support/own-process.js'
 
 const MIB = 1024 * 1024
 

@@ -5,6 +5,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { startServer as startEmbedded } from '../../../src/index.js'
 import { RespClient } from '../../support/resp-client.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import type { StartOptions } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
@@ -47,7 +48,7 @@ async function start(t: Test, options: StartOptions) {
   return { server, client, info, visit, sample, assertWithinBudget }
 }
 
-t.test('memory stays within the budget as the number of streams grows', async t => {
+t.test('memory stays within the budget as the number of streams grows', SLOW, async t => {
   const options = { dir: tempDir(t), args: ['--memory-budget', '256mb'] }
   const { client, info, visit, sample, assertWithinBudget } = await start(t, options)
   await visit(STREAMS, deliver)
@@ -65,7 +66,7 @@ t.test('memory stays within the budget as the number of streams grows', async t 
   assertWithinBudget('after FLUSHALL')
 })
 
-t.test('a journal written under a large budget is replayed within a small heap', async t => {
+t.test('a journal written under a large budget is replayed within a small heap', SLOW, async t => {
   const dir = tempDir(t)
   const large = await start(t, { dir, args: ['--memory-budget', '8gb'] })
   await large.visit(STREAMS / 3, deliver)
@@ -76,7 +77,7 @@ t.test('a journal written under a large budget is replayed within a small heap',
   small.assertWithinBudget('after recovery')
 })
 
-t.test('maxmemory unloads streams instead of evicting them or refusing writes', async t => {
+t.test('maxmemory unloads streams instead of evicting them or refusing writes', SLOW, async t => {
   for (const policy of ['noeviction', 'allkeys-lru']) {
     const args = ['--maxmemory', '8mb', '--maxmemory-policy', policy]
     const { info, visit } = await start(t, { dir: tempDir(t), args })
@@ -86,7 +87,7 @@ t.test('maxmemory unloads streams instead of evicting them or refusing writes', 
   }
 })
 
-t.test('the budget has a minimum, and changes at run time', async t => {
+t.test('the budget has a minimum, and changes at run time', SLOW, async t => {
   for (const memoryBudget of [0, BUDGET - 1, NaN]) {
     await t.rejects(startEmbedded({ port: 0, dir: tempDir(t), memoryBudget }), /option memoryBudget/)
   }

@@ -174,9 +174,10 @@ t.test('a command waits for so many evictions as tenacity allows; the rest follo
   memory.bytesMax = 1
   t.equal(client.ask('set', 'a', 'v'), '+OK\r\n', 'eviction is under way: not refused')
   t.equal(size(), 100 - 16 + 1)
+  ticking += 5_000_000
   for (let i = 0; i < 10; i++) await new Promise(resolve => setImmediate(resolve))
   t.equal(size(), 0)
-  t.ok(memory.exceededTotalMs >= 0)
+  t.equal(memory.exceededTotalMs, 5000, 'the time above the limit is counted')
 })
 
 t.test('a negative maxmemory-clients is a share of maxmemory', async t => {

@@ -3,6 +3,7 @@
 import t from 'tap'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { RespClient } from '../../support/resp-client.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 
 const COUNT = Number(process.env.NAMED_SCHEDULES ?? 4000)
@@ -11,7 +12,7 @@ const BATCH = 1000
 t.setTimeout(120_000 + 5 * COUNT)
 
 for (const [shape, keyOf] of Object.entries({ 'one stream': () => 's', 'a stream each': (i: number) => `s:${i}` })) {
-  t.test(`${COUNT} named schedules on ${shape} are set and repeat within ${BUDGET_MIB}mb`, async t => {
+  t.test(`${COUNT} named schedules on ${shape} are set and repeat within ${BUDGET_MIB}mb`, SLOW, async t => {
     const server = await startServer({ args: ['--bind', '127.0.0.1', '--memory-budget', `${BUDGET_MIB}mb`] })
     t.teardown(() => server.stop())
     const client = await RespClient.connect(server.port)

@@ -4,6 +4,7 @@ import { runTool } from '../../server/cli/admin/tool-run.js'
 import { startNode, until } from '../../server/replication/harness.js'
 import type { Node } from '../../server/replication/harness.js'
 import { seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 
 const MIB = 1 << 20
 const rng = seeded()
@@ -16,46 +17,50 @@ async function inBatches({ client }: Node, commands: readonly string[]): Promise
   return replies.flat()
 }
 
-t.test('under scattered churn the blocks stay within twice the live records, and the file stops growing', async t => {
-  const KEYS = 20_000
-  const node = await startNode(t)
-  const model = Array.from({ length: KEYS }, text)
-  await inBatches(
-    node,
-    model.map((value, i) => `SET k${i} ${value}`),
-  )
-  const figures = () => node.server.durability.figures()
-  let fileBytes = 0
-  for (let round = 0; round < 40; round++) {
-    const changed = Array.from({ length: KEYS / 10 }, () => rng.below(KEYS))
+t.test(
+  'under scattered churn the blocks stay within twice the live records, and the file stops growing',
+  SLOW,
+  async t => {
+    const KEYS = 20_000
+    const node = await startNode(t)
+    const model = Array.from({ length: KEYS }, text)
     await inBatches(
       node,
-      changed.map(i => `SET k${i} ${(model[i] = text())}`),
+      model.map((value, i) => `SET k${i} ${value}`),
     )
-    await node.say('SAVE')
-    await until('the cleaner has caught up', () => {
-      const { packedDeadBytes, packedLiveBytes, dirtyBytes } = figures()
-      return packedDeadBytes <= 0.6 * (packedLiveBytes + dirtyBytes) + 4 * MIB
+    const figures = () => node.server.durability.figures()
+    let fileBytes = 0
+    for (let round = 0; round < 40; round++) {
+      const changed = Array.from({ length: KEYS / 10 }, () => rng.below(KEYS))
+      await inBatches(
+        node,
+        changed.map(i => `SET k${i} ${(model[i] = text())}`),
+      )
+      await node.say('SAVE')
+      await until('the cleaner has caught up', () => {
+        const { packedDeadBytes, packedLiveBytes, dirtyBytes } = figures()
+        return packedDeadBytes <= 0.6 * (packedLiveBytes + dirtyBytes) + 4 * MIB
+      })
+      fileBytes = Math.max(fileBytes, figures().fileBytes)
+    }
+    let { packedLiveBytes, packedKeys } = figures()
+    await until('the cleaner has stopped', async () => {
+      await node.say('SAVE')
+      ;({ packedLiveBytes, packedKeys } = figures())
+      return packedKeys === KEYS
     })
-    fileBytes = Math.max(fileBytes, figures().fileBytes)
-  }
-  let { packedLiveBytes, packedKeys } = figures()
-  await until('the cleaner has stopped', async () => {
-    await node.say('SAVE')
-    ;({ packedLiveBytes, packedKeys } = figures())
-    return packedKeys === KEYS
-  })
-  t.ok(fileBytes < 2 * packedLiveBytes + 16 * MIB, `${fileBytes} bytes of file for ${packedLiveBytes}`)
-  await node.say('DEBUG RELOAD')
-  const values = await inBatches(
-    node,
-    model.map((_, i) => `GET k${i}`),
-  )
-  t.ok(values.every((reply, i) => reply === `$900\r\n${model[i]}\r\n`))
-  t.equal((await runTool(checkTool, node.dir)).status, 0)
-})
+    t.ok(fileBytes < 2 * packedLiveBytes + 16 * MIB, `${fileBytes} bytes of file for ${packedLiveBytes}`)
+    await node.say('DEBUG RELOAD')
+    const values = await inBatches(
+      node,
+      model.map((_, i) => `GET k${i}`),
+    )
+    t.ok(values.every((reply, i) => reply === `$900\r\n${model[i]}\r\n`))
+    t.equal((await runTool(checkTool, node.dir)).status, 0)
+  },
+)
 
-t.test('on a full disk, consumers of scattered inboxes do not make the store outgrow the reserve', async t => {
+t.test('on a full disk, consumers of scattered inboxes do not make the store outgrow the reserve', SLOW, async t => {
   const node = await startNode(t, { maxDiskBytes: 16 * MIB })
   const figures = () => node.server.durability.figures()
   let inboxes = 0
@@ -82,7 +87,7 @@ t.test('on a full disk, consumers of scattered inboxes do not make the store out
   t.equal((await runTool(checkTool, node.dir)).status, 0)
 })
 
-t.test('on a full disk, deleting some keys of every block makes room again', async t => {
+t.test('on a full disk, deleting some keys of every block makes room again', SLOW, async t => {
   const node = await startNode(t, { maxDiskBytes: 24 * MIB })
   let keys = 0
   for (let isFull = false; !isFull;) {

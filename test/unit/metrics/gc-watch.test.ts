@@ -2,6 +2,7 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import t from 'tap'
 import { GcWatch } from '../../../src/metrics/gc-watch.js'
+import '../../support/own-process.js'
 
 setFlagsFromString('--expose-gc')
 const collect = runInNewContext('gc') as () => void

@@ -3,6 +3,7 @@ import { cpSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
@@ -13,7 +14,7 @@ t.test('the addon imports no C++ symbol of V8 or Node, so one build loads on eve
   t.notMatch(symbols, /\b(v8|node)::/)
 })
 
-t.test('without the addon the server fails with one message, and clients work', async t => {
+t.test('without the addon the server fails with one message, and clients work', SLOW, async t => {
   const cwd = tempDir(t)
   for (const name of ['dist', 'package.json']) cpSync(join(ROOT, name), join(cwd, name), { recursive: true })
   for (const name of ['node_modules', 'lua']) symlinkSync(join(ROOT, name), join(cwd, name))

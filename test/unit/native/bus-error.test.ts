@@ -9,6 +9,7 @@ import { checkDirectory } from '../../../src/cli/admin/directory-check.js'
 import { systemClock } from '../../../src/base/clock.js'
 import { addon } from '../../../src/native/addon.js'
 import { encodeCommand, RespClient } from '../../support/resp-client.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 
@@ -54,6 +55,7 @@ async function readAll(t: Test, client: RespClient): Promise<number> {
 
 t.test(
   'what the device does not give is refused by name, all else goes on, and comes back with the device',
+  SLOW,
   async t => {
     t.type(addon.guardMapped, 'function', 'the addon is of this version')
     const { dir, server, client, file } = await setUp(t)
@@ -76,7 +78,7 @@ t.test(
   },
 )
 
-t.test('whoever writes ends the process with a sentence, before it writes what is not there', async t => {
+t.test('whoever writes ends the process with a sentence, before it writes what is not there', SLOW, async t => {
   const { dir, server, client, file } = await setUp(t)
   truncateSync(file, 64 * 1024)
   t.equal(await client.text('SET', 'new', 'value'), '+OK\r\n')

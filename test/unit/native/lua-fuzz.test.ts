@@ -8,6 +8,7 @@ import { LuaState, Service } from '../../../src/native/lua.js'
 import { requestOf } from '../../../src/resp/request.js'
 import { ScriptGenerator } from '../../compatibility/differential/script-generator.js'
 import { Seeded, seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 
 const RUNS = Number(process.env.FUZZ_RUNS ?? 500)
 t.setTimeout(120_000 + RUNS * 200)
@@ -53,7 +54,7 @@ function reply(rng: Seeded, depth: number): string {
   return `${type}${count}\r\n${Array.from({ length: items }, () => reply(rng, depth + 1)).join('')}`
 }
 
-t.test('scripts without memory, and with replies of any kind, leave a working interpreter', async t => {
+t.test('scripts without memory, and with replies of any kind, leave a working interpreter', SLOW, async t => {
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
   for (let i = 0; i < RUNS; i++) {
@@ -80,7 +81,7 @@ t.test('scripts without memory, and with replies of any kind, leave a working in
   t.pass(`${RUNS} interpreters`)
 })
 
-t.test('decoders take any bytes', async t => {
+t.test('decoders take any bytes', SLOW, async t => {
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
   const state = LuaState.open(() => 0, 64 * KIB * KIB)!
@@ -115,7 +116,7 @@ t.test('decoders take any bytes', async t => {
   t.equal(run(state, 'return 1'), ':1\r\n')
 })
 
-t.test('the addon refuses references, places and buffers that make no sense', async t => {
+t.test('the addon refuses references, places and buffers that make no sense', SLOW, async t => {
   const wire = Buffer.from('*4\r\n$4\r\nEVAL\r\n$1\r\nx\r\n$1\r\n1\r\n$1\r\nk\r\n')
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)

@@ -4,6 +4,7 @@
 import t from 'tap'
 import { LuaState, Service } from '../../../src/native/lua.js'
 import { requestOf } from '../../../src/resp/request.js'
+import '../../support/own-process.js'
 
 const CALLS = Number(process.env.LEAK_CALLS ?? 200_000)
 t.setTimeout(120_000 + CALLS / 10)

@@ -5,6 +5,7 @@ import { LuaState, Service } from '../../../src/native/lua.js'
 import { InternTable } from '../../../src/resp/intern-table.js'
 import { Request, requestOf } from '../../../src/resp/request.js'
 import { parseOne } from '../../../src/resp/request-parser.js'
+import { SLOW } from '../../support/slow.js'
 
 const MIB = 1024 * 1024
 
@@ -39,7 +40,7 @@ t.test('arguments and results cross as RESP', async t => {
   t.equal(run(state, "\nerror('x')"), 'ERR user_script:2: x at @user_script:2')
 })
 
-t.test('interpreters that take turns get their own answers, also from compiled code', async t => {
+t.test('interpreters that take turns get their own answers, also from compiled code', SLOW, async t => {
   // The second is asked while the first stands in the middle of a call.
   const inner = stateOf(() => ':2\r\n')
   const outer = stateOf(() => run(inner, "return redis.call('PING') + redis.call('PING')"))

@@ -1,12 +1,13 @@
 import t from 'tap'
 import { hasRoomFor } from '../../../src/native/memory-room.js'
 import { outputOfLimited } from '../../support/limited-process.js'
+import { SLOW } from '../../support/slow.js'
 
 t.test('there is room while the system gives it', async t => {
   for (let i = 0; i < 64; i++) t.ok(hasRoomFor(1 << 20))
 })
 
-t.test('a process near its limit is told before it reaches it', async t => {
+t.test('a process near its limit is told before it reaches it', SLOW, async t => {
   const output = outputOfLimited(
     t,
     `const { hasRoomFor } = await load('src/native/memory-room.ts')

@@ -4,6 +4,7 @@ import { ListValue } from '../../../src/types/list/list-value.js'
 import { PayloadError } from '../../../src/rdb/payload-error.js'
 import { findRedisServer } from '../../support/redis-server.js'
 import { seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { edgeValue, startTwin } from '../types/stream/stream-fixture.js'
 import { bodyOf, damages, dumped, payloadOf, restored, rowCountOf } from './rdb-fixture.js'
 
@@ -13,7 +14,7 @@ function elementsOf(list: ListValue): string[] {
   return Array.from({ length: list.count }, (_, i) => list.at(i).toString('hex'))
 }
 
-t.test('lists go to redis-server and back', needsRedis, async t => {
+t.test('lists go to redis-server and back', { ...SLOW, ...needsRedis }, async t => {
   const twin = await startTwin()
   t.teardown(() => twin.stop())
   const random = seeded()

@@ -6,6 +6,7 @@ import { RdbWriter } from '../../../src/rdb/rdb-writer.js'
 import { SetValue } from '../../../src/types/set/set-value.js'
 import { findRedisServer } from '../../support/redis-server.js'
 import { seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { edgeInteger, edgeValue, startTwin } from '../types/stream/stream-fixture.js'
 import { bodyOf, damages, dumped, payloadOf, restored, rowCountOf } from './rdb-fixture.js'
 
@@ -17,7 +18,7 @@ function membersOf(set: SetValue): string[] {
   return members.sort()
 }
 
-t.test('sets go to redis-server and back', needsRedis, async t => {
+t.test('sets go to redis-server and back', { ...SLOW, ...needsRedis }, async t => {
   const twin = await startTwin()
   t.teardown(() => twin.stop())
   const random = seeded()

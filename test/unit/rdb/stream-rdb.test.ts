@@ -11,6 +11,7 @@ import type { Stream } from '../../../src/types/stream/stream.js'
 import { findRedisServer } from '../../support/redis-server.js'
 import { seeded } from '../../support/seeded.js'
 import type { Seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import {
   append,
   edgeInteger,
@@ -87,7 +88,7 @@ async function play(twin: RedisTwin, lines: readonly (string | number | Buffer)[
   await pipeline.exec()
 }
 
-t.test('a stream goes to redis-server and back', needsRedis, async t => {
+t.test('a stream goes to redis-server and back', { ...SLOW, ...needsRedis }, async t => {
   const twin = await startTwin()
   t.teardown(() => twin.stop())
   const random = seeded()
@@ -314,7 +315,7 @@ t.test('pending entries have one owner each and are in order', async t => {
   }
 })
 
-t.test('damage is refused, and leaves nothing; what is not refused is a whole stream', async t => {
+t.test('damage is refused, and leaves nothing; what is not refused is a whole stream', SLOW, async t => {
   let refused = 0
   for (const body of damages(bodyOf(otherVersion(27, [7, 8], [8])))) {
     const rows = new MemoryRows()

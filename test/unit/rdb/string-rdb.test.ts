@@ -3,12 +3,13 @@ import { MemoryRows } from '../../support/memory-rows.js'
 import type { StringValue } from '../../../src/types/string/string-value.js'
 import { findRedisServer } from '../../support/redis-server.js'
 import { seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { edgeValue, startTwin } from '../types/stream/stream-fixture.js'
 import { dumped, restored } from './rdb-fixture.js'
 
 const needsRedis = { skip: findRedisServer() === undefined ? 'no redis-server on this machine' : false }
 
-t.test('strings go to redis-server and back', needsRedis, async t => {
+t.test('strings go to redis-server and back', { ...SLOW, ...needsRedis }, async t => {
   const twin = await startTwin()
   t.teardown(() => twin.stop())
   const random = seeded()

@@ -5,6 +5,7 @@ import { PayloadError } from '../../../src/rdb/payload-error.js'
 import { ZsetValue } from '../../../src/types/zset/zset-value.js'
 import { findRedisServer } from '../../support/redis-server.js'
 import { seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { edgeInteger, edgeValue, startTwin } from '../types/stream/stream-fixture.js'
 import { bodyOf, damages, dumped, PACKING, payloadOf, restored, rowCountOf } from './rdb-fixture.js'
 
@@ -14,7 +15,7 @@ async function membersOf(redis: Redis, key: string): Promise<string[]> {
   return ((await redis.callBuffer('ZRANGE', key, 0, -1, 'WITHSCORES')) as Buffer[]).map(bytes => bytes.toString('hex'))
 }
 
-t.test('sorted sets go to redis-server and back', needsRedis, async t => {
+t.test('sorted sets go to redis-server and back', { ...SLOW, ...needsRedis }, async t => {
   const twin = await startTwin()
   t.teardown(() => twin.stop())
   const random = seeded()

@@ -6,6 +6,7 @@ import type { Test } from 'tap'
 import { checkTool } from '../../../src/cli/admin/check.js'
 import type { ConfigValues } from '../../../src/config/config.js'
 import { startInProcess } from '../../support/in-process.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 
 /** Each call starts a server in the same directory, runs commands and stops it without a checkpoint. */
@@ -23,7 +24,7 @@ function restarts(t: Test, dir = tempDir(t)) {
   }
 }
 
-t.test('database numbers beyond one and two bytes', async t => {
+t.test('database numbers beyond one and two bytes', SLOW, async t => {
   const start = restarts(t)
   const values = { databases: 65_537 }
   await start(values, 'SET k zero', 'SELECT 256', 'SET k 1', 'FLUSHDB', 'SELECT 65536', 'SET k high')

@@ -5,6 +5,7 @@ import { recoverJournal } from '../../../src/storage/wal/recovery.js'
 import type { Test } from 'tap'
 import { listSegments } from '../../../src/storage/wal/journal-segment.js'
 import type { Stream } from '../../../src/types/stream/stream-api.js'
+import { SLOW } from '../../support/slow.js'
 import { committed, openJournal, until } from '../storage/wal/journal-fixture.js'
 import { startInProcess } from '../../support/in-process.js'
 import { RespClient } from '../../support/resp-client.js'
@@ -28,7 +29,7 @@ async function crashed(t: Test, commands: readonly string[]) {
   return { twin: await connect(), dir: copy }
 }
 
-t.test('a start is over before the appends have run, and a stream has them all when it is asked for', async t => {
+t.test('a start is over before the appends have run, and a stream has them all when it is asked for', SLOW, async t => {
   const { dir } = await crashed(t, [...adds('a', 20_000), ...adds('b', 20_000)])
   const { server } = await startInProcess(t, dir)
   const { cache } = server.keyspace.rows
@@ -37,7 +38,7 @@ t.test('a start is over before the appends have run, and a stream has them all w
   t.ok(cache.bytesUsed > 800_000)
 })
 
-t.test('a checkpoint that is asked for at once has them all', async t => {
+t.test('a checkpoint that is asked for at once has them all', SLOW, async t => {
   const { dir } = await crashed(t, BALLAST)
   const first = await startInProcess(t, dir)
   await first.server.close({ save: true })
@@ -46,7 +47,7 @@ t.test('a checkpoint that is asked for at once has them all', async t => {
   t.equal(await (await connect()).text('XLEN', 'ballast'), ':50000\r\n')
 })
 
-t.test('they break no WATCH, and who comes back for them is counted once', async t => {
+t.test('they break no WATCH, and who comes back for them is counted once', SLOW, async t => {
   const { dir } = await crashed(t, [...BALLAST, ...adds('s', 2000)])
   const client = await (await startInProcess(t, dir)).connect()
   const replies = await client.lines(['WATCH s', 'XLEN s', 'MULTI', 'XLEN ballast', 'EXEC', 'INFO stats'])
@@ -54,7 +55,7 @@ t.test('they break no WATCH, and who comes back for them is counted once', async
   t.match(replies[5], /keyspace_hits:2\r/)
 })
 
-t.test('whatever happens to keys, databases and limits around them, all is as without the crashes', async t => {
+t.test('whatever happens to keys, databases and limits around them, all is as without the crashes', SLOW, async t => {
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   const KEYS = Array.from({ length: 12 }, (_, i) => `s${i}`)
@@ -97,7 +98,7 @@ t.test('whatever happens to keys, databases and limits around them, all is as wi
   }
 })
 
-t.test('small values of every type are deferred too, and are exact whatever meets them first', async t => {
+t.test('small values of every type are deferred too, and are exact whatever meets them first', SLOW, async t => {
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   let ms = 0
@@ -135,7 +136,7 @@ t.test('small values of every type are deferred too, and are exact whatever meet
   t.same(await (await connect()).lines(commands), await twin.lines(commands))
 })
 
-t.test('one that cannot be run stops the server by name, and the journal stays', async t => {
+t.test('one that cannot be run stops the server by name, and the journal stays', SLOW, async t => {
   const { dir } = await crashed(t, adds('s', 1))
   const folder = join(dir, 'journal')
   const { history } = recoverJournal(folder, 1, { warning: message => t.fail(message) }, () => undefined)

@@ -6,6 +6,7 @@ import { outcomeAsCommands } from '../../../src/commands/stream/stream-outcomes.
 import { argumentsOf } from '../../../src/exec/staged-arguments.js'
 import { viewCommand } from '../../../src/recovery/replay.js'
 import { Request } from '../../../src/resp/request.js'
+import { SLOW } from '../../support/slow.js'
 import { recover } from '../storage/wal/journal-fixture.js'
 import { startInProcess } from '../../support/in-process.js'
 import { findRedisServer, startRedisServer } from '../../support/redis-server.js'
@@ -90,7 +91,7 @@ t.test('Redis applies the translated outcomes', { skip: !findRedisServer() && 'n
   t.same(await portableState(follower), portable)
 })
 
-t.test('more arguments than fit on the call stack are journaled and replayed', async t => {
+t.test('more arguments than fit on the call stack are journaled and replayed', SLOW, async t => {
   const dir = tempDir(t)
   const { server, connect } = await startInProcess(t, dir)
   const client = await connect()

@@ -8,6 +8,7 @@ import { TransactionQueue } from '../../../src/exec/multi.js'
 import { requestOf } from '../../../src/resp/request.js'
 import { EFFECTS_BYTES_MAX, EFFECTS_TOO_LARGE, RecordBuffer } from '../../../src/storage/wal/journal-record.js'
 import { startInProcess } from '../../support/in-process.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 
 /** HUGE_EFFECTS=1 fills a real record, which needs about 5 GB of memory. */
@@ -33,7 +34,7 @@ t.test('a refused reservation leaves the record intact; a record that overflows 
   }
 })
 
-t.test('what a script wrote up to the limit is journaled, and nothing beyond it is visible', async t => {
+t.test('what a script wrote up to the limit is journaled, and nothing beyond it is visible', SLOW, async t => {
   limitRecords(t, ROOM_BYTES)
   const dir = tempDir(t)
   const first = await startInProcess(t, dir, { journalMaxBytes: 2 ** 33, checkpointDirtyBytes: 2 ** 33 })

@@ -1,8 +1,9 @@
 import t from 'tap'
 import { startInProcess } from '../../support/in-process.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 
-t.test('a reload brings back directory and journal, and the node limits stay as configured', async t => {
+t.test('a reload brings back directory and journal, and the node limits stay as configured', SLOW, async t => {
   const { connect, server } = await startInProcess(t, tempDir(t), { streamNodeMaxEntries: 10 })
   const client = await connect()
   await client.command('SET', 'saved', 'v')

@@ -21,6 +21,7 @@ import {
 } from '../../../src/storage/wal/journal-segment.js'
 import { startInProcess } from '../../support/in-process.js'
 import { RespClient } from '../../support/resp-client.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 
 const SILENT = { out: () => undefined, err: () => undefined }
@@ -75,7 +76,7 @@ async function stateOf(t: Test, dir: string) {
   return state
 }
 
-t.test('a crash after any checkpoint of a replay loses and repeats nothing', async t => {
+t.test('a crash after any checkpoint of a replay loses and repeats nothing', SLOW, async t => {
   const { dir, state } = await writeJournal(t)
   const crashed: string[] = []
   class Copying extends CheckpointThread {
@@ -103,7 +104,7 @@ t.test('a crash after any checkpoint of a replay loses and repeats nothing', asy
   }
 })
 
-t.test('replay completes when its checkpoint fails', async t => {
+t.test('replay completes when its checkpoint fails', SLOW, async t => {
   const { dir, state } = await writeJournal(t)
   let failures = 0
   class FailingOnce extends CheckpointThread {

@@ -5,6 +5,7 @@ import { LargeRequest } from '../../../src/resp/large-request.js'
 import { LARGE_BYTES_MIN, parseOne, RequestParser } from '../../../src/resp/request-parser.js'
 import { Request, requestOf } from '../../../src/resp/request.js'
 import { seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 
 function largeOf(bytes: Buffer): LargeArgument {
   const argument = new LargeArgument(bytes.length)
@@ -39,6 +40,7 @@ t.test('its arguments are those of the same command in one buffer', async t => {
 
 t.test(
   'the parser gives long arguments in pieces, however they are cut on the way, and what is around them',
+  SLOW,
   async t => {
     const random = seeded()
     t.comment(`SEED=${random.seed}`)

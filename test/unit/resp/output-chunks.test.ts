@@ -3,6 +3,7 @@ import { Holder, isPooled, PooledBuffer } from '../../../src/base/buffer-pool.js
 import { BY_REFERENCE_BYTES } from '../../../src/resp/output-chunks.js'
 import { ReplyWriter } from '../../../src/resp/reply-writer.js'
 import { seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 
 const LONG = Buffer.alloc(3 * BY_REFERENCE_BYTES, 'page')
 
@@ -166,32 +167,36 @@ t.test('what is drained makes room for the next reply, and what is not stays', a
   t.same([writer.drainTo(taking(Infinity)), writer.pendingBytes], [false, LONG.length + 5], 'none overtakes a piece')
 })
 
-t.test('output never refers to a pooled buffer that is used again, however much of it leaves at once', async t => {
-  const random = seeded()
-  t.comment(`SEED=${random.seed}`)
-  const writer = new ReplyWriter()
-  const sent: Buffer[] = []
-  let expected = ''
-  for (let tick = 0; tick < 400; tick++) {
-    for (let replies = random.between(1, 4); replies > 0; replies--) {
-      const length = random.below(random.pick([100, 6000, 60_000, 400_000]))
-      const page = PooledBuffer.take(length, Holder.Command)
-      const [position, count] = [writer.position, random.below(20)]
-      const array = writer.deferArray()
-      writer.wire(page.bytes.fill(97 + (tick % 26)), 0, length)
-      const isByReference = random.chance(0.1)
-      if (isByReference) writer.wire(LONG, 0, LONG.length)
-      writer.endArray(array, count)
-      if (random.chance(0.1)) writer.truncate(position)
-      else expected += `*${count}\r\n${page.bytes.latin1Slice(0, length)}${isByReference ? LONG.toString() : ''}`
-      page.bytes.fill(0)
-      page.release(Holder.Command)
+t.test(
+  'output never refers to a pooled buffer that is used again, however much of it leaves at once',
+  SLOW,
+  async t => {
+    const random = seeded()
+    t.comment(`SEED=${random.seed}`)
+    const writer = new ReplyWriter()
+    const sent: Buffer[] = []
+    let expected = ''
+    for (let tick = 0; tick < 400; tick++) {
+      for (let replies = random.between(1, 4); replies > 0; replies--) {
+        const length = random.below(random.pick([100, 6000, 60_000, 400_000]))
+        const page = PooledBuffer.take(length, Holder.Command)
+        const [position, count] = [writer.position, random.below(20)]
+        const array = writer.deferArray()
+        writer.wire(page.bytes.fill(97 + (tick % 26)), 0, length)
+        const isByReference = random.chance(0.1)
+        if (isByReference) writer.wire(LONG, 0, LONG.length)
+        writer.endArray(array, count)
+        if (random.chance(0.1)) writer.truncate(position)
+        else expected += `*${count}\r\n${page.bytes.latin1Slice(0, length)}${isByReference ? LONG.toString() : ''}`
+        page.bytes.fill(0)
+        page.release(Holder.Command)
+      }
+      const share = random.pick([0, 0.5, 1, 1])
+      const sendAtOnce = (bytes: Buffer, _view: DataView, from: number, to: number): number =>
+        sent[sent.push(Buffer.from(bytes.subarray(from, from + Math.floor((to - from) * share)))) - 1].length
+      if (!writer.drainTo({ sendAtOnce })) sent.push(...writer.take())
     }
-    const share = random.pick([0, 0.5, 1, 1])
-    const sendAtOnce = (bytes: Buffer, _view: DataView, from: number, to: number): number =>
-      sent[sent.push(Buffer.from(bytes.subarray(from, from + Math.floor((to - from) * share)))) - 1].length
-    if (!writer.drainTo({ sendAtOnce })) sent.push(...writer.take())
-  }
-  t.notOk(sent.some(isPooled))
-  t.ok(Buffer.concat(sent).latin1Slice() === expected)
-})
+    t.notOk(sent.some(isPooled))
+    t.ok(Buffer.concat(sent).latin1Slice() === expected)
+  },
+)

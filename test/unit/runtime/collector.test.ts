@@ -1,5 +1,6 @@
 import t from 'tap'
 import { collectGarbage } from '../../../src/runtime/collector.js'
+import '../../support/own-process.js'
 
 t.test('a collection frees unreachable objects and buffers, again and again', async t => {
   for (let round = 0; round < 3; round++) {

@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import t, { type Test } from 'tap'
+import { SLOW } from '../../support/slow.js'
 
 const MODULE = fileURLToPath(new URL('../../../src/runtime/heap-trim.ts', import.meta.url))
 
@@ -13,7 +14,7 @@ const BLOCKS = `
     blocks = blocks.filter((_, i) => i % 30 === 0)
     for (let i = 0; i < 5; i++) { gc(); await new Promise(resolve => setTimeout(resolve, 20)) }`
 
-t.test('what lies free between blocks in use goes back to the system', async t => {
+t.test('what lies free between blocks in use goes back to the system', SLOW, async t => {
   const program = `
     const { trimHeap } = await import(${JSON.stringify(MODULE)})
 ${BLOCKS}
@@ -53,12 +54,12 @@ async function passInSlices(t: Test, env: NodeJS.ProcessEnv): Promise<unknown> {
   return t.ok(whole)
 }
 
-t.test('a pass gives it back in slices, no more than is asked for, and can be made again', t =>
+t.test('a pass gives it back in slices, no more than is asked for, and can be made again', SLOW, t =>
   passInSlices(t, process.env),
 )
 
 // V8 puts its code there in about one start of a hundred.
-t.test('so it does when a mapping lies behind the program break, and the heap grows elsewhere', t => {
+t.test('so it does when a mapping lies behind the program break, and the heap grows elsewhere', SLOW, t => {
   const wall = `${t.testdir()}/wall.so`
   const input = `
     #include <sys/mman.h>
@@ -68,7 +69,7 @@ t.test('so it does when a mapping lies behind the program break, and the heap gr
   return passInSlices(t, { ...process.env, LD_PRELOAD: wall })
 })
 
-t.test('passes beside a program that allocates do not make the address space grow', async t => {
+t.test('passes beside a program that allocates do not make the address space grow', SLOW, async t => {
   const program = `
     const { readFileSync } = await import('node:fs')
     const { trimHeapEnds, trimHeapSome } = await import(${JSON.stringify(MODULE)})
@@ -94,7 +95,7 @@ t.test('passes beside a program that allocates do not make the address space gro
   t.ok(sizes.at(-1) < sizes[0] + 40e6, `bytes mapped after each pass: ${sizes}`)
 })
 
-t.test('a pass of another thread is its own', async t => {
+t.test('a pass of another thread is its own', SLOW, async t => {
   const program = `
     const { Worker } = await import('node:worker_threads')
     const { trimHeapSome } = await import(${JSON.stringify(MODULE)})
@@ -112,7 +113,7 @@ t.test('a pass of another thread is its own', async t => {
   t.ok(whole)
 })
 
-t.test('a heap gives back its free end, also after the allocator has seen large blocks', async t => {
+t.test('a heap gives back its free end, also after the allocator has seen large blocks', SLOW, async t => {
   const keptBytes = (before: string): number => {
     // zlib works on a thread of the pool, in whose heap Brotli's tables come and go as a compilation's zones do.
     const program = `

@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { availableParallelism, getPriority } from 'node:os'
 import t from 'tap'
+import '../../support/own-process.js'
 import { RespClient } from '../../support/resp-client.js'
 import { startServer } from '../../support/start-server.js'
 

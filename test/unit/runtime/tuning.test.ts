@@ -3,7 +3,9 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import type { Test } from 'tap'
+import '../../support/own-process.js'
 import { RespClient } from '../../support/resp-client.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 
@@ -39,11 +41,11 @@ async function tuningCalls(t: Test, args: string[]) {
   return [...new Set(readFileSync(join(dir, 'calls'), 'utf8').match(/.+/g))].sort()
 }
 
-t.test('the allocator and threads are tuned by default, and no V8 flag is set', async t => {
+t.test('the allocator and threads are tuned by default, and no V8 flag is set', SLOW, async t => {
   const calls = await tuningCalls(t, [])
   t.same(calls, ['main lowerThreadPriority', 'main trimHeapEnds', 'worker lowerThreadPriority'])
 })
 
-t.test('runtime-tuning no turns that off in every thread; the older directives are accepted', async t => {
+t.test('runtime-tuning no turns that off in every thread; the older directives are accepted', SLOW, async t => {
   t.same(await tuningCalls(t, ['--runtime-tuning', 'no', '--heap-side-by-side', 'yes', '--huge-pages', 'yes']), [])
 })

@@ -7,6 +7,7 @@ import { FakeClock } from '../../../src/base/clock.js'
 import { allocatedBytes } from '../../../src/storage/disk/holes.js'
 import { idKey, StoreObject, Table } from '../../../src/storage/row.js'
 import type { Store } from '../../../src/storage/store.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { until } from '../../support/until.js'
 import { NumberRow, numberIn, openStore } from './store-fixture.js'
@@ -19,41 +20,45 @@ async function tenPolls(store: Store): Promise<void> {
   await store.spaceReturn.idle()
 }
 
-t.test('the space of a dropped value goes back, unless a snapshot, the directive or corruption forbids it', async t => {
-  const [dir, clock] = [tempDir(t), new FakeClock(0)]
-  let isCorrupt = false
-  const store = openStore(dir, { clock, isCorrupt: () => isCorrupt })
-  t.teardown(() => store.close())
-  const allocatedMib = () => allocatedBytes(statSync(join(dir, 'store/data.mdb'))) / MIB
-  store.spaceReturn.configure(true)
-  const [object, survivor] = [new StoreObject(store.newId()), idKey(store.newId())]
-  const keyOf = (i: number) => Buffer.concat([idKey(object.id), Buffer.of(i)])
-  for (let i = 0; i < ROWS; i++) store.markDirty(new NumberRow(Table.Parts, keyOf(i), object, i, MIB))
-  store.markDirty(new NumberRow(Table.Metadata, survivor, undefined, 7))
-  const snapshot = await store.snapshot()
+t.test(
+  'the space of a dropped value goes back, unless a snapshot, the directive or corruption forbids it',
+  SLOW,
+  async t => {
+    const [dir, clock] = [tempDir(t), new FakeClock(0)]
+    let isCorrupt = false
+    const store = openStore(dir, { clock, isCorrupt: () => isCorrupt })
+    t.teardown(() => store.close())
+    const allocatedMib = () => allocatedBytes(statSync(join(dir, 'store/data.mdb'))) / MIB
+    store.spaceReturn.configure(true)
+    const [object, survivor] = [new StoreObject(store.newId()), idKey(store.newId())]
+    const keyOf = (i: number) => Buffer.concat([idKey(object.id), Buffer.of(i)])
+    for (let i = 0; i < ROWS; i++) store.markDirty(new NumberRow(Table.Parts, keyOf(i), object, i, MIB))
+    store.markDirty(new NumberRow(Table.Metadata, survivor, undefined, 7))
+    const snapshot = await store.snapshot()
 
-  store.drop(object, [])
-  clock.advance(15_000)
-  await until('the drop has started a checkpoint', () => store.figures().storeLiveBytes < MIB)
-  await tenPolls(store)
-  await tenPolls(store)
-  t.ok(allocatedMib() > ROWS, 'the snapshot holds the pages')
-  t.equal(numberIn(snapshot.read(Table.Parts, keyOf(100))), 100)
+    store.drop(object, [])
+    clock.advance(15_000)
+    await until('the drop has started a checkpoint', () => store.figures().storeLiveBytes < MIB)
+    await tenPolls(store)
+    await tenPolls(store)
+    t.ok(allocatedMib() > ROWS, 'the snapshot holds the pages')
+    t.equal(numberIn(snapshot.read(Table.Parts, keyOf(100))), 100)
 
-  store.spaceReturn.configure(false)
-  await store.spaceReturn.idle()
-  snapshot.close()
-  await tenPolls(store)
-  t.match(store.figures(), { spaceReturnEnabled: 0, storeReturnedBytes: 0 })
-  isCorrupt = true
-  store.spaceReturn.configure(true)
-  await tenPolls(store)
-  t.match(store.figures(), { spaceReturnEnabled: 0, storeReturnedBytes: 0 })
+    store.spaceReturn.configure(false)
+    await store.spaceReturn.idle()
+    snapshot.close()
+    await tenPolls(store)
+    t.match(store.figures(), { spaceReturnEnabled: 0, storeReturnedBytes: 0 })
+    isCorrupt = true
+    store.spaceReturn.configure(true)
+    await tenPolls(store)
+    t.match(store.figures(), { spaceReturnEnabled: 0, storeReturnedBytes: 0 })
 
-  isCorrupt = false
-  await until('the pages are returned', () => tenPolls(store).then(() => allocatedMib() < 10))
-  const { storeLiveBytes, storeFreeBytes, storeReturnedBytes, fileBytes, spaceReturnTotalBytes } = store.figures()
-  t.equal(storeLiveBytes + storeFreeBytes + storeReturnedBytes, fileBytes)
-  t.ok(Math.min(storeReturnedBytes, spaceReturnTotalBytes) > (ROWS - 10) * MIB)
-  t.equal(numberIn(store.read(Table.Metadata, survivor)), 7)
-})
+    isCorrupt = false
+    await until('the pages are returned', () => tenPolls(store).then(() => allocatedMib() < 10))
+    const { storeLiveBytes, storeFreeBytes, storeReturnedBytes, fileBytes, spaceReturnTotalBytes } = store.figures()
+    t.equal(storeLiveBytes + storeFreeBytes + storeReturnedBytes, fileBytes)
+    t.ok(Math.min(storeReturnedBytes, spaceReturnTotalBytes) > (ROWS - 10) * MIB)
+    t.equal(numberIn(store.read(Table.Metadata, survivor)), 7)
+  },
+)

@@ -5,6 +5,7 @@ import { syncBuiltinESMExports } from 'node:module'
 import { dirname, join } from 'node:path'
 import t from 'tap'
 import { beginSwap, commitSwap, recoverSwap } from '../../../src/storage/store-swap.js'
+import '../../support/own-process.js'
 import { tempDir } from '../../support/temp-dir.js'
 
 const OLD = {

@@ -5,8 +5,14 @@ import { FakeClock } from '../../../src/base/clock.js'
 import { CorruptionError } from '../../../src/base/errors.js'
 import { idKey, numberedKey, StoreObject, Table } from '../../../src/storage/row.js'
 import type { Store } from '../../../src/storage/store.js'
+import { SLOW } from '../../support/slow.js'
 import { segmentsIn, temporaryFolder, until } from './wal/journal-fixture.js'
 import { committedTick, NumberRow, numberIn, openStore } from './store-fixture.js'
+
+/** A small checkpoint can begin and end between two polls of `until`. */
+async function checkpointBegins(store: { checkpointRunning: boolean }): Promise<void> {
+  while (!store.checkpointRunning) await new Promise(setImmediate)
+}
 
 t.test('a checkpoint makes touched rows readable, after a restart as well, and deletes the journal', async t => {
   const folder = temporaryFolder(t)
@@ -79,7 +85,7 @@ t.test('the cut is consistent while rows change under the encoding checkpoint', 
   write(1)
   let over = false
   const checkpoint = store.checkpoint().then(() => (over = true))
-  await until(() => store.checkpointRunning)
+  await checkpointBegins(store)
   let value = 2
   while (!over) {
     write(
@@ -116,7 +122,7 @@ t.test(
     old.removed = true
     store.markDirty(next)
     const checkpoint = store.checkpoint()
-    await until(() => store.checkpointRunning)
+    await checkpointBegins(store)
     store.markDirty(next)
     next.value = 3
     store.markDirty(old)
@@ -126,14 +132,14 @@ t.test(
   },
 )
 
-t.test('rows of an object dropped before the cut are skipped, of one dropped after it still written', async t => {
+t.test('rows of an object dropped before the cut are skipped, of one dropped after it still written', SLOW, async t => {
   const store = openStore(temporaryFolder(t))
   const [before, after] = [new StoreObject(store.newId()), new StoreObject(store.newId())]
   const rows = [before, after].map(object => new NumberRow(Table.Metadata, idKey(object.id), object, object.id))
   for (const row of rows) store.markDirty(row)
   store.drop(before, [])
   const checkpoint = store.checkpoint()
-  await until(() => store.checkpointRunning)
+  await checkpointBegins(store)
   store.drop(after, [])
   await checkpoint
   t.equal(store.read(Table.Metadata, rows[0].key), undefined)

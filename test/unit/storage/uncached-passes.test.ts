@@ -14,6 +14,7 @@ import { UncachedEnvironment } from '../../../src/storage/lmdb/uncached-environm
 import { Table } from '../../../src/storage/row.js'
 import { archived, onlyTimeline } from '../../server/archive/support.js'
 import { runTool } from '../../server/cli/admin/tool-run.js'
+import '../../support/slow-setup.js'
 import { scrubbed, storeFile } from '../integrity/corrupt-store.js'
 import { caughtUp, until } from '../../server/replication/harness.js'
 import { cachedBytes, dropCache, whyNoCacheControl } from '../../support/file-cache.js'

@@ -17,6 +17,7 @@ import { specOf } from '../../../src/types/types.js'
 import { ZsetValue } from '../../../src/types/zset/zset-value.js'
 import { MemoryRows } from '../../support/memory-rows.js'
 import { seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { append } from './stream/stream-fixture.js'
 
 const LIMITS = { entriesMax: 128, valueBytesMax: 64, memberBytesMax: 64 }
@@ -81,7 +82,7 @@ const VALUES: Record<string, (rows: MemoryRows, n: number) => KeyValue> = {
 for (const [kind, add] of Object.entries(PARTS)) VALUES[kind] = (rows, n) => filled(streamOf(rows, n), n, add)
 
 for (const [name, make] of Object.entries(VALUES)) {
-  t.test(`${name}: unloads when clean and unpinned, leaves nothing behind, and comes back the same`, async t => {
+  t.test(`${name}: unloads when clean and unpinned, leaves nothing behind, and comes back the same`, SLOW, async t => {
     for (const size of [1, 1100]) {
       const rows = new MemoryRows()
       const value = make(rows, size)
@@ -102,7 +103,7 @@ for (const [name, make] of Object.entries(VALUES)) {
   })
 }
 
-t.test('a stream that was never read unloads', async t => {
+t.test('a stream that was never read unloads', SLOW, async t => {
   const rows = new MemoryRows()
   const stream = filled(Stream.create(rows), 40, (s, i) => {
     append(s, idOf(i), ['f', 'x'.repeat(9000)])
@@ -112,7 +113,7 @@ t.test('a stream that was never read unloads', async t => {
   t.same(books(rows), NOTHING)
 })
 
-t.test('a dirty consumer keeps its stream until a checkpoint with its last change has committed', async t => {
+t.test('a dirty consumer keeps its stream until a checkpoint with its last change has committed', SLOW, async t => {
   const rows = new MemoryRows()
   const stream = filled(streamOf(rows, 1), 2, PARTS.groups)
   rows.flush()
@@ -132,19 +133,23 @@ t.test('a dirty consumer keeps its stream until a checkpoint with its last chang
   t.ok(stream.object.unloadable)
 })
 
-t.test('a stream created with its group opens without a scan, and keeps a position beyond its entries', async t => {
-  const rows = new MemoryRows()
-  const stream = streamOf(rows, 2)
-  stream.createGroup('g', idOf(1), 2)
-  deliver(stream, 'g', 'c')
-  rows.scan = () => {
-    throw new Error('scanned')
-  }
-  const group = reloaded(rows, stream).group('g')!
-  t.same([group.position, group.consumer('c')?.pendingCount], [3, 1])
-})
+t.test(
+  'a stream created with its group opens without a scan, and keeps a position beyond its entries',
+  SLOW,
+  async t => {
+    const rows = new MemoryRows()
+    const stream = streamOf(rows, 2)
+    stream.createGroup('g', idOf(1), 2)
+    deliver(stream, 'g', 'c')
+    rows.scan = () => {
+      throw new Error('scanned')
+    }
+    const group = reloaded(rows, stream).group('g')!
+    t.same([group.position, group.consumer('c')?.pendingCount], [3, 1])
+  },
+)
 
-t.test('a long read outlives its value, and a pending load does nothing', async t => {
+t.test('a long read outlives its value, and a pending load does nothing', SLOW, async t => {
   const rows = new MemoryRows()
   const hash = hashOf(rows, 300)
   const read = hash.longRead()!
@@ -172,7 +177,7 @@ function missOf(work: () => unknown): PageMiss | undefined {
 }
 
 for (const [kind, add] of Object.entries(PARTS)) {
-  t.test(`a dirty stream sheds its clean ${kind}`, async t => {
+  t.test(`a dirty stream sheds its clean ${kind}`, SLOW, async t => {
     const COUNT = 1200
     const rows = new MemoryRows()
     const stream = filled(streamOf(rows, 3), COUNT, add)
@@ -196,7 +201,7 @@ for (const [kind, add] of Object.entries(PARTS)) {
   })
 }
 
-t.test('an abandoned search is not resumed after its groups were unloaded', async t => {
+t.test('an abandoned search is not resumed after its groups were unloaded', SLOW, async t => {
   const rows = new MemoryRows()
   const stream = filled(streamOf(rows, 1), 300, PARTS.groups)
   for (const group of stream.groups()) if (group.name !== 'g200') group.ack(idOf(1))
@@ -210,7 +215,7 @@ t.test('an abandoned search is not resumed after its groups were unloaded', asyn
   t.equal(found, 1)
 })
 
-t.test('deferred DELREF ranges do not pile up in a stream that is unloaded between commands', async t => {
+t.test('deferred DELREF ranges do not pile up in a stream that is unloaded between commands', SLOW, async t => {
   const rows = new MemoryRows()
   let stream = filled(streamOf(rows, 100), 70, PARTS.groups)
   for (let i = 1; i <= 100; i++) {
@@ -221,7 +226,7 @@ t.test('deferred DELREF ranges do not pile up in a stream that is unloaded betwe
   t.ok(stream.dropped.size <= 32)
 })
 
-t.test('random work gives the same stream with and without unloading', async t => {
+t.test('random work gives the same stream with and without unloading', SLOW, async t => {
   const random = seeded()
   const rows = new MemoryRows()
   const make = (rows: MemoryRows): Stream => filled(streamOf(rows, 300), 90, PARTS.groups)

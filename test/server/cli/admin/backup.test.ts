@@ -7,6 +7,7 @@ import { Table } from '../../../../src/storage/row.js'
 import { startInProcess } from '../../../support/in-process.js'
 import { RespClient } from '../../../support/resp-client.js'
 import { seeded } from '../../../support/seeded.js'
+import { SLOW } from '../../../support/slow.js'
 import { startServer } from '../../../support/start-server.js'
 import { tempDir } from '../../../support/temp-dir.js'
 import { damage, filledFolder, flip } from './damage.js'
@@ -14,7 +15,7 @@ import { runTool } from './tool-run.js'
 
 t.setTimeout(300_000)
 
-t.test('a folder comes back from its backup with everything', async t => {
+t.test('a folder comes back from its backup with everything', SLOW, async t => {
   const folder = await filledFolder(t)
   writeFileSync(join(folder, 'users.acl'), 'user default on nopass ~* &* +@all\n')
   const digest = async (dir: string) => {
@@ -34,6 +35,7 @@ t.test('a folder comes back from its backup with everything', async t => {
 
 t.test(
   'backups of a server that writes all the time are cuts through its history, and lose nothing acknowledged',
+  SLOW,
   async t => {
     const rng = seeded()
     t.comment(`SEED=${rng.seed}`)
@@ -89,7 +91,7 @@ t.test('a folder without a checkpoint is a journal alone', async t => {
   await server.close({ save: false })
 })
 
-t.test('nothing is overwritten, and a failure leaves nothing', async t => {
+t.test('nothing is overwritten, and a failure leaves nothing', SLOW, async t => {
   const folder = await filledFolder(t)
   const place = tempDir(t)
   const full = join(place, 'full')

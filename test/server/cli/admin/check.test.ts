@@ -8,6 +8,7 @@ import { quoted } from '../../../../src/integrity/finding-text.js'
 import { segmentEnd } from '../../../../src/storage/wal/journal-segment.js'
 import { Table } from '../../../../src/storage/row.js'
 import { startInProcess } from '../../../support/in-process.js'
+import { SLOW } from '../../../support/slow.js'
 import { startServer } from '../../../support/start-server.js'
 import { RespClient } from '../../../support/resp-client.js'
 import { segmentsIn } from '../../../unit/storage/wal/journal-fixture.js'
@@ -23,17 +24,19 @@ async function run(...argv: string[]): Promise<{ status: number; out: string; er
   return { status, ...said }
 }
 
-t.test('a whole folder is said to be whole, in words and as JSON', async t => {
+t.test('a whole folder is said to be whole, in words and as JSON', SLOW, async t => {
   const folder = await filledFolder(t)
   const words = await run(folder)
   t.equal(words.status, 0)
   t.match(words.out, / is whole \(checkpoint \d+: 11 keys, \d+ pages; 0 journal records behind it\)\n$/)
   const json = await run(folder, '--json')
   t.equal(json.status, 0)
-  t.match(JSON.parse(json.out), { folder, whole: true, inUse: false, findings: [], waste: [], keys: 11 })
+  const report = JSON.parse(json.out)
+  t.match(report, { folder, whole: true, inUse: false, keys: 11 })
+  t.same([report.findings, report.waste], [[], []])
 })
 
-t.test('damage is named with its key, and gives status 2', async t => {
+t.test('damage is named with its key, and gives status 2', SLOW, async t => {
   const folder = await filledFolder(t)
   await damage(join(folder, 'store'), Table.Pages, (_, place) => place === 0, flip)
   const { status, out } = await run(folder)
@@ -45,7 +48,7 @@ t.test('damage is named with its key, and gives status 2', async t => {
   t.match(json.findings, [{ database: 0, key: String, what: String }])
 })
 
-t.test('beside a server that writes and takes checkpoints it finds nothing wrong', async t => {
+t.test('beside a server that writes and takes checkpoints it finds nothing wrong', SLOW, async t => {
   const server = await startServer({ args: ['--checkpoint-dirty-bytes', '1mb', '--checkpoint-replay-records', '200'] })
   t.teardown(() => server.stop())
   const client = await RespClient.connect(server.port)

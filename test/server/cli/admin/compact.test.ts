@@ -11,6 +11,7 @@ import { DATA_FORMAT_VERSION } from '../../../../src/storage/data-directory.js'
 import { unpack } from '../../../compatibility/formats/archive.js'
 import { isSealed, pagesOf, zero } from '../../../support/lmdb-layout.js'
 import { RespClient } from '../../../support/resp-client.js'
+import { SLOW } from '../../../support/slow.js'
 import { ROOT } from '../../../support/sources.js'
 import { startServer } from '../../../support/start-server.js'
 import { tempDir } from '../../../support/temp-dir.js'
@@ -19,7 +20,7 @@ import { runTool } from './tool-run.js'
 
 t.setTimeout(300_000)
 
-t.test('compact returns space, keeps the store and the journal, and survives being killed', async t => {
+t.test('compact returns space, keeps the store and the journal, and survives being killed', SLOW, async t => {
   const dir = tempDir(t)
   const store = join(dir, 'store')
   const start = async () => {
@@ -62,41 +63,45 @@ t.test('compact returns space, keeps the store and the journal, and survives bei
   t.equal((await runTool(checkTool, dir)).status, 0)
 })
 
-t.test('a store of format 11 gains the protection of format 12, and is repaired with its older checksums', async t => {
-  const root = tempDir(t)
-  unpack('version-11.tar.br', root)
-  const [dir, broken] = [join(root, 'store'), join(root, 'journal')]
-  const protection = async () => {
-    const environment = new Environment(join(dir, 'store'), 'read')
-    const proofs = environment.tables.flatMap((rows, table) =>
-      Array.from(environment.keys(table), key => proofOf(table, key, rows.getBinary(key)!)),
-    )
-    await environment.close()
-    const file = readFileSync(join(dir, 'store/data.mdb'))
-    const seals = pagesOf(file).flatMap(page => (page.kind === 'large' ? [] : isSealed(file, page)))
-    return { proofs: new Set(proofs), seals: new Set(seals) }
-  }
-  const contents = async (folder: string) => {
-    const { whole, keys, pages } = JSON.parse((await runTool(checkTool, folder, '--json')).out)
-    return { whole, keys, pages }
-  }
-  const before = await contents(dir)
-  t.same(await protection(), { proofs: new Set([Proof.Value]), seals: new Set([false]) })
-  await runTool(compactTool, dir)
-  t.same(await protection(), { proofs: new Set([Proof.ValueAndPlace]), seals: new Set([true]) })
-  t.match(readFileSync(join(dir, 'FORMAT'), 'latin1'), `version ${DATA_FORMAT_VERSION}`)
-  t.same(await contents(dir), { ...before, whole: true })
+t.test(
+  'a store of format 11 gains the protection of format 12, and is repaired with its older checksums',
+  SLOW,
+  async t => {
+    const root = tempDir(t)
+    unpack('version-11.tar.br', root)
+    const [dir, broken] = [join(root, 'store'), join(root, 'journal')]
+    const protection = async () => {
+      const environment = new Environment(join(dir, 'store'), 'read')
+      const proofs = environment.tables.flatMap((rows, table) =>
+        Array.from(environment.keys(table), key => proofOf(table, key, rows.getBinary(key)!)),
+      )
+      await environment.close()
+      const file = readFileSync(join(dir, 'store/data.mdb'))
+      const seals = pagesOf(file).flatMap(page => (page.kind === 'large' ? [] : isSealed(file, page)))
+      return { proofs: new Set(proofs), seals: new Set(seals) }
+    }
+    const contents = async (folder: string) => {
+      const { whole, keys, pages } = JSON.parse((await runTool(checkTool, folder, '--json')).out)
+      return { whole, keys, pages }
+    }
+    const before = await contents(dir)
+    t.same(await protection(), { proofs: new Set([Proof.Value]), seals: new Set([false]) })
+    await runTool(compactTool, dir)
+    t.same(await protection(), { proofs: new Set([Proof.ValueAndPlace]), seals: new Set([true]) })
+    t.match(readFileSync(join(dir, 'FORMAT'), 'latin1'), `version ${DATA_FORMAT_VERSION}`)
+    t.same(await contents(dir), { ...before, whole: true })
 
-  const intact = await contents(broken)
-  const file = readFileSync(join(broken, 'store/data.mdb'))
-  writeFileSync(
-    join(broken, 'store/data.mdb'),
-    zero(
-      file,
-      pagesOf(file).find(({ kind }) => kind === 'branch')!,
-    ),
-  )
-  await t.rejects(runTool(compactTool, broken), /cannot be read|cannot be compacted/)
-  await runTool(checkTool, broken, '--repair', join(root, 'repaired'))
-  t.match(await contents(join(root, 'repaired')), { whole: true, keys: intact.keys })
-})
+    const intact = await contents(broken)
+    const file = readFileSync(join(broken, 'store/data.mdb'))
+    writeFileSync(
+      join(broken, 'store/data.mdb'),
+      zero(
+        file,
+        pagesOf(file).find(({ kind }) => kind === 'branch')!,
+      ),
+    )
+    await t.rejects(runTool(compactTool, broken), /cannot be read|cannot be compacted/)
+    await runTool(checkTool, broken, '--repair', join(root, 'repaired'))
+    t.match(await contents(join(root, 'repaired')), { whole: true, keys: intact.keys })
+  },
+)

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { checkTool } from '../../../../src/cli/admin/check.js'
 import { Environment } from '../../../../src/storage/lmdb/environment.js'
+import { SLOW } from '../../../support/slow.js'
 import { segmentsIn } from '../../../unit/storage/wal/journal-fixture.js'
 import { Table } from '../../../../src/storage/row.js'
 import { TABLE_NAMES } from '../../../../src/storage/lmdb/table-name.js'
@@ -39,7 +40,7 @@ async function countsOf(folder: string): Promise<{ counts: number[]; pending: nu
   return { counts, pending: Number(/^\*4\r\n:(\d+)/.exec(summary)?.[1] ?? -1) }
 }
 
-t.test('whatever row is damaged, a folder comes out that is whole and has the rest', async t => {
+t.test('whatever row is damaged, a folder comes out that is whole and has the rest', SLOW, async t => {
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
   const folder = await filledFolder(t)
@@ -72,7 +73,7 @@ t.test('whatever row is damaged, a folder comes out that is whole and has the re
   }
 })
 
-t.test('what is kept twice is lost by none', async t => {
+t.test('what is kept twice is lost by none', SLOW, async t => {
   const folder = await filledFolder(t)
   const before = await countsOf(folder)
   // Kinds of pages: records of a group, IDs of a consumer, fields by hash (also of the sorted set), members by score.
@@ -101,7 +102,7 @@ t.test('what is kept twice is lost by none', async t => {
   }
 })
 
-t.test('the journal is kept up to its damage, without commands on what is damaged', async t => {
+t.test('the journal is kept up to its damage, without commands on what is damaged', SLOW, async t => {
   const folder = await filledFolder(t)
   const { server, connect } = await startInProcess(t, folder)
   const client = await connect()
@@ -127,7 +128,7 @@ t.test('the journal is kept up to its damage, without commands on what is damage
   await again.server.close({ save: false })
 })
 
-t.test('journaled appends to a damaged stream are set aside, those to others are kept', async t => {
+t.test('journaled appends to a damaged stream are set aside, those to others are kept', SLOW, async t => {
   const folder = tempDir(t)
   const first = await startInProcess(t, folder, { packedMaxBytes: 0 })
   const client = await first.connect()

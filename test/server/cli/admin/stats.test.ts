@@ -3,13 +3,14 @@ import { join } from 'node:path'
 import t from 'tap'
 import { statsOf, statsTool } from '../../../../src/cli/admin/stats.js'
 import { startInProcess } from '../../../support/in-process.js'
+import { SLOW } from '../../../support/slow.js'
 import { tempDir } from '../../../support/temp-dir.js'
 import { ENTRIES, filledFolder } from './damage.js'
 import { runTool } from './tool-run.js'
 
 t.setTimeout(300_000)
 
-t.test('keys by database and type, streams, tables and bytes are told', async t => {
+t.test('keys by database and type, streams, tables and bytes are told', SLOW, async t => {
   const folder = await filledFolder(t)
   const stats = await statsOf(folder, 10)
   t.same(stats.keys, { 0: { stream: 1, hash: 2, set: 1, zset: 2, list: 1, string: 3 }, 3: { string: 1 } })
@@ -27,7 +28,9 @@ t.test('keys by database and type, streams, tables and bytes are told', async t 
 t.test('it follows SWAPDB and FLUSHDB, and needs no checkpoint', async t => {
   const folder = tempDir(t)
   const { server, connect } = await startInProcess(t, folder)
-  t.match(await statsOf(folder, 1), { inUse: true, keys: {}, streams: [], reclaimableBytes: Number })
+  const empty = await statsOf(folder, 1)
+  t.match(empty, { inUse: true, reclaimableBytes: Number })
+  t.same([empty.keys, empty.streams], [{}, []])
   const client = await connect()
   for (const command of ['SET a 1', 'SELECT 2', 'XADD s 1-0 f v', 'SELECT 1', 'SET gone 1', 'FLUSHDB', 'SWAPDB 0 2']) {
     await client.text(...command.split(' '))

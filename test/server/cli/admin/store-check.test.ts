@@ -5,6 +5,7 @@ import type { StoreReport } from '../../../../src/integrity/store-audit.js'
 import { findingText } from '../../../../src/integrity/finding-text.js'
 import { Environment } from '../../../../src/storage/lmdb/environment.js'
 import { Table } from '../../../../src/storage/row.js'
+import { SLOW } from '../../../support/slow.js'
 import { damage, filledFolder, flip, idIn, remove } from './damage.js'
 import type { Change } from './damage.js'
 
@@ -19,7 +20,7 @@ async function check(folder: string): Promise<StoreReport> {
 
 t.setTimeout(300_000)
 
-t.test('a store is whole until a row of it is not', async t => {
+t.test('a store is whole until a row of it is not', SLOW, async t => {
   const whole = await filledFolder(t)
   const before = await check(whole)
   t.same(before.findings, [])
@@ -83,7 +84,7 @@ t.test('a store is whole until a row of it is not', async t => {
   t.ok(new Set(pageRows.map(idIn)).size >= 9, 'the trees of all types took part')
 })
 
-t.test('rows that are whole but do not belong together are found', async t => {
+t.test('rows that are whole but do not belong together are found', SLOW, async t => {
   const folder = await filledFolder(t)
   const environment = new Environment(join(folder, 'store'))
   const rows = environment.tables[Table.Pages]

@@ -9,6 +9,7 @@ import { closingPort } from '../../../support/closing-port.js'
 import { startInProcess } from '../../../support/in-process.js'
 import { startRedisServer } from '../../../support/redis-server.js'
 import { RespClient } from '../../../support/resp-client.js'
+import { SLOW } from '../../../support/slow.js'
 import { tempDir } from '../../../support/temp-dir.js'
 import { damage, filledFolder, flip, idIn } from './damage.js'
 import { runTool } from './tool-run.js'
@@ -57,7 +58,7 @@ async function makeOdd(client: RespClient): Promise<void> {
 
 t.setTimeout(300_000)
 
-t.test('a stream is the same after its way through a file', async t => {
+t.test('a stream is the same after its way through a file', SLOW, async t => {
   const folder = await filledFolder(t)
   const { server, port, connect } = await startInProcess(t, folder)
   const client = await connect()
@@ -94,7 +95,7 @@ t.test('a stream is the same after its way through a file', async t => {
   await server.close({ save: false })
 })
 
-t.test('released entries come back as such, in the order of their release', async t => {
+t.test('released entries come back as such, in the order of their release', SLOW, async t => {
   const folder = await filledFolder(t)
   const { server, port, connect } = await startInProcess(t, folder)
   const client = await connect()
@@ -114,7 +115,7 @@ t.test('released entries come back as such, in the order of their release', asyn
   await server.close({ save: false })
 })
 
-t.test('what cannot be dumped or loaded is refused with one sentence, and changes nothing', async t => {
+t.test('what cannot be dumped or loaded is refused with one sentence, and changes nothing', SLOW, async t => {
   const folder = await filledFolder(t)
   const place = tempDir(t)
   const file = join(place, 'file')

@@ -7,11 +7,12 @@ import { checkTool } from '../../../../src/cli/admin/check.js'
 import { compactTool } from '../../../../src/cli/admin/compact.js'
 import { PAGE_BYTES, pagesOf, removeSeals } from '../../../support/lmdb-layout.js'
 import { RespClient } from '../../../support/resp-client.js'
+import { SLOW } from '../../../support/slow.js'
 import { startServer } from '../../../support/start-server.js'
 import { tempDir } from '../../../support/temp-dir.js'
 import { runTool } from './tool-run.js'
 
-t.test('check finds it, and compact drops it without losing a row', async t => {
+t.test('check finds it, and compact drops it without losing a row', SLOW, async t => {
   const dir = tempDir(t)
   const server = await startServer({ dir, args: ['--packed-max-bytes', '0'] })
   const client = await RespClient.connect(server.port)

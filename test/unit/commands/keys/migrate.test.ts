@@ -2,6 +2,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { startRedisServer } from '../../../support/redis-server.js'
 import { RespClient } from '../../../support/resp-client.js'
+import { SLOW } from '../../../support/slow.js'
 import { startServer } from '../../../support/start-server.js'
 
 // Servers are started one after another.
@@ -31,7 +32,7 @@ async function redis(t: Test): Promise<{ port: number; ask: Ask }> {
 
 const HOST = '127.0.0.1'
 
-t.test('keys of every type go to redis-server and come back', async t => {
+t.test('keys of every type go to redis-server and come back', SLOW, async t => {
   const [millrace, far] = [await ours(t), await redis(t)]
   await millrace.ask('SET', 'string', 'value', 'PX', 100_000_000)
   await millrace.ask('HSET', 'hash', 'f', 'v')
@@ -57,7 +58,7 @@ t.test('keys of every type go to redis-server and come back', async t => {
   for (const [i, key] of keys.entries()) t.equal(await millrace.ask('DUMP', key), digests[i], key)
 })
 
-t.test('what cannot move stays, and the reply says why, as redis-server says it', async t => {
+t.test('what cannot move stays, and the reply says why, as redis-server says it', SLOW, async t => {
   const far = await redis(t)
   await far.ask('CONFIG', 'SET', 'requirepass', 'secret')
   for (const near of [await ours(t), await redis(t)]) {
@@ -92,7 +93,7 @@ t.test('what cannot move stays, and the reply says why, as redis-server says it'
   }
 })
 
-t.test('arguments are judged as redis-server judges them', async t => {
+t.test('arguments are judged as redis-server judges them', SLOW, async t => {
   const [millrace, reference] = [await ours(t), await redis(t)]
   const lines = [
     'MIGRATE', 'MIGRATE h 1 k 0', 'MIGRATE h p k 0 10', 'MIGRATE h 1 k x 10', 'MIGRATE h 1 k 0 x', 'MIGRATE h 1 k x x',
@@ -114,36 +115,40 @@ t.test('arguments are judged as redis-server judges them', async t => {
   }
 })
 
-t.test('what moved is gone after kill -9, in transactions and scripts as well; passwords are not shown', async t => {
-  const far = await redis(t)
-  const server = await startServer()
-  const client = await RespClient.connect(server.port)
-  const watcher = await RespClient.connect(server.port)
-  await watcher.text('MONITOR')
-  await client.text('MSET', 'a', 1, 'b', 2, 'c', 3, 'd', 4)
-  t.match(
-    await client.text('MIGRATE', HOST, far.port, 'c', 0, 60_000, 'AUTH', 'hunter2'),
-    /^-ERR Target instance replied with error: ERR AUTH /,
-  )
-  await client.text('MULTI')
-  await client.text('MIGRATE', HOST, far.port, 'a', 0, 60_000)
-  await client.text('SET', 'e', 5)
-  t.equal(await client.text('EXEC'), '*2\r\n+OK\r\n+OK\r\n')
-  const script = "return redis.call('MIGRATE', ARGV[1], ARGV[2], KEYS[1], 0, 60000)"
-  t.equal(await client.text('EVAL', script, 1, 'b', HOST, far.port), '+OK\r\n')
-  await client.text('PING')
-  let seen = ''
-  while (!seen.includes('"PING"')) seen += (await watcher.reply()).toString('latin1')
-  t.match(seen, '"AUTH" "(redacted)"')
-  t.notMatch(seen, 'hunter2')
-  client.close()
-  watcher.close()
-  await server.kill9()
-  const again = await startServer({ dir: server.dir })
-  const after = await RespClient.connect(again.port)
-  t.equal(await after.text('EXISTS', 'a', 'b'), ':0\r\n')
-  t.equal(await after.text('EXISTS', 'c', 'd', 'e'), ':3\r\n')
-  after.close()
-  await again.stop()
-  t.equal(await far.ask('MGET', 'a', 'b'), '*2\r\n$1\r\n1\r\n$1\r\n2\r\n')
-})
+t.test(
+  'what moved is gone after kill -9, in transactions and scripts as well; passwords are not shown',
+  SLOW,
+  async t => {
+    const far = await redis(t)
+    const server = await startServer()
+    const client = await RespClient.connect(server.port)
+    const watcher = await RespClient.connect(server.port)
+    await watcher.text('MONITOR')
+    await client.text('MSET', 'a', 1, 'b', 2, 'c', 3, 'd', 4)
+    t.match(
+      await client.text('MIGRATE', HOST, far.port, 'c', 0, 60_000, 'AUTH', 'hunter2'),
+      /^-ERR Target instance replied with error: ERR AUTH /,
+    )
+    await client.text('MULTI')
+    await client.text('MIGRATE', HOST, far.port, 'a', 0, 60_000)
+    await client.text('SET', 'e', 5)
+    t.equal(await client.text('EXEC'), '*2\r\n+OK\r\n+OK\r\n')
+    const script = "return redis.call('MIGRATE', ARGV[1], ARGV[2], KEYS[1], 0, 60000)"
+    t.equal(await client.text('EVAL', script, 1, 'b', HOST, far.port), '+OK\r\n')
+    await client.text('PING')
+    let seen = ''
+    while (!seen.includes('"PING"')) seen += (await watcher.reply()).toString('latin1')
+    t.match(seen, '"AUTH" "(redacted)"')
+    t.notMatch(seen, 'hunter2')
+    client.close()
+    watcher.close()
+    await server.kill9()
+    const again = await startServer({ dir: server.dir })
+    const after = await RespClient.connect(again.port)
+    t.equal(await after.text('EXISTS', 'a', 'b'), ':0\r\n')
+    t.equal(await after.text('EXISTS', 'c', 'd', 'e'), ':3\r\n')
+    after.close()
+    await again.stop()
+    t.equal(await far.ask('MGET', 'a', 'b'), '*2\r\n$1\r\n1\r\n$1\r\n2\r\n')
+  },
+)

@@ -10,6 +10,7 @@ import { caughtUp, info, startNode, until, words } from '../../../server/replica
 import type { Node } from '../../../server/replication/harness.js'
 import { emptyKernelCache } from '../../../support/cold-device.js'
 import { SEED, Seeded } from '../../../support/seeded.js'
+import { SLOW } from '../../../support/slow.js'
 import { tempDir } from '../../../support/temp-dir.js'
 import { unloadEverything } from '../../../support/unload.js'
 
@@ -69,8 +70,8 @@ const HISTORY = [
 ]
 
 function inBothForms(name: string, run: (t: Test, node: Node) => Promise<void>): void {
-  t.test(`${name}, packed`, async t => run(t, await startNode(t)))
-  t.test(`${name}, paged`, async t => run(t, await startNode(t, { packedMaxBytes: 0 })))
+  t.test(`${name}, packed`, SLOW, async t => run(t, await startNode(t)))
+  t.test(`${name}, paged`, SLOW, async t => run(t, await startNode(t, { packedMaxBytes: 0 })))
 }
 
 inBothForms('a batch answers for each group, and STOP ends it at a refusal', async (t, { say }) => {
@@ -147,7 +148,7 @@ inBothForms('a replay gives the stream its expiry back, also in the journal', as
   t.equal(await say(append(2), 'DEBUG LOADAOF', 'EXPIRETIME box'), `replayed OK ${(TODAY + 8) * DAY_S}`)
 })
 
-t.test('the limit of a replacement counts the bytes after the group', async t => {
+t.test('the limit of a replacement counts the bytes after the group', SLOW, async t => {
   const { say, client } = await startNode(t)
   const group = (count: number, body: Buffer) => Array.from({ length: count }, (_, i) => [i, TODAY, body]).flat()
   const put = (offset: number, count: number, bytes: number) =>
@@ -190,7 +191,7 @@ inBothForms('XTRIM MINID is exact on a stream whose last ID was lowered below de
   t.equal(await say('XTRIM s MINID 4', 'XRANGE s - +', 'XTRIM s MAXLEN 1'), '3 4-0 f v 5-0 f v 1')
 })
 
-t.test('bad arguments are refused, and nothing is written', async t => {
+t.test('bad arguments are refused, and nothing is written', SLOW, async t => {
   const { say } = await startNode(t)
   const head = `MBAPPEND 2 state box 1 ${WEEK_S} GROUPS`
   for (const [command, error] of [
@@ -223,7 +224,7 @@ t.test('bad arguments are refused, and nothing is written', async t => {
   t.equal(await say('DBSIZE'), '0')
 })
 
-t.test('a stream with a policy, or under a prefix, takes no event', async t => {
+t.test('a stream with a policy, or under a prefix, takes no event', SLOW, async t => {
   const { say } = await startNode(t)
   await say(append(1), 'XCFGSET box MAXLEN 100', 'XPREFIXSET jobs: MAXLEN 1')
   t.match(await say(append(2)), /^-MBXMALFORMED .* policy/)
@@ -231,7 +232,7 @@ t.test('a stream with a policy, or under a prefix, takes no event', async t => {
   t.equal(await say('MBRANGE state box 1 -1 9', 'EXISTS s2 jobs:box'), `9 ${event(1)} 0`)
 })
 
-t.test('a mailbox grows out of its packed form, and a long page is whole', async t => {
+t.test('a mailbox grows out of its packed form, and a long page is whole', SLOW, async t => {
   const { say, client } = await startNode(t)
   const body = 'x'.repeat(3000)
   await say(...Array.from({ length: 600 }, (_, offset) => append(offset, body)))
@@ -265,7 +266,7 @@ inBothForms('MBMATERIALIZE passes each record once, in the journal and on a repl
   t.same([await replica.say('DEBUG DIGEST'), await say('DEBUG LOADAOF', 'DEBUG DIGEST')], [digest, `OK ${digest}`])
 })
 
-t.test('MBREAD gives nothing above the watermark of its lane', async t => {
+t.test('MBREAD gives nothing above the watermark of its lane', SLOW, async t => {
   const node = await startNode(t)
   await node.say(append(1), append(2), append(3))
   await setWatermark(node, 0, 1, [3, 1, ...Array<number>(62).fill(0)])
@@ -278,7 +279,7 @@ t.test('MBREAD gives nothing above the watermark of its lane', async t => {
   t.match(await read(0), /^-MBXWATERMARK/)
 })
 
-t.test('MBREAD waits until the watermark passes an event', async t => {
+t.test('MBREAD waits until the watermark passes an event', SLOW, async t => {
   const node = await startNode(t)
   await setWatermark(node, 0)
   const { reply } = await blockedRead(node, 0)
@@ -322,7 +323,7 @@ inBothForms('an advance of the watermark runs only the reads that it serves', as
   t.match(await idle.reply, /^-MBXWATERMARK/)
 })
 
-t.test('a wait for events that are gone ends when the watermark passes its position', async t => {
+t.test('a wait for events that are gone ends when the watermark passes its position', SLOW, async t => {
   const node = await startNode(t)
   await setWatermark(node, 0)
   await node.say(append(5), append(9))
@@ -332,21 +333,25 @@ t.test('a wait for events that are gone ends when the watermark passes its posit
   t.match(await reply, /^-MBXEXPIRED 5 /)
 })
 
-t.test('a wait ends with a new epoch, a timeout or the loss of access, and never begins in a transaction', async t => {
-  const node = await startNode(t)
-  await setWatermark(node, 0)
-  t.equal(await node.say('MULTI', 'MBREAD state box wm registry 1 0 0 BLOCK 0', 'EXEC'), 'OK QUEUED 1 0 0')
-  t.equal(await node.say('MBREAD state box wm registry 1 0 0 BLOCK 1'), 'nil')
-  const denied = await blockedRead(node, 0)
-  await node.say('ACL SETUSER default -mbread')
-  await setWatermark(node, 1)
-  await node.say(append(1), 'ACL SETUSER default +mbread')
-  t.match(await denied.reply, /^-NOPERM/)
-  const overtaken = await blockedRead(node, 1)
-  await setWatermark(node, 1, 2)
-  await node.say('HSET registry epoch 2')
-  t.equal(await overtaken.reply, '2 1 1')
-})
+t.test(
+  'a wait ends with a new epoch, a timeout or the loss of access, and never begins in a transaction',
+  SLOW,
+  async t => {
+    const node = await startNode(t)
+    await setWatermark(node, 0)
+    t.equal(await node.say('MULTI', 'MBREAD state box wm registry 1 0 0 BLOCK 0', 'EXEC'), 'OK QUEUED 1 0 0')
+    t.equal(await node.say('MBREAD state box wm registry 1 0 0 BLOCK 1'), 'nil')
+    const denied = await blockedRead(node, 0)
+    await node.say('ACL SETUSER default -mbread')
+    await setWatermark(node, 1)
+    await node.say(append(1), 'ACL SETUSER default +mbread')
+    t.match(await denied.reply, /^-NOPERM/)
+    const overtaken = await blockedRead(node, 1)
+    await setWatermark(node, 1, 2)
+    await node.say('HSET registry epoch 2')
+    t.equal(await overtaken.reply, '2 1 1')
+  },
+)
 
 inBothForms('the journal, a replica and an export have the same mailboxes', async (t, primary) => {
   const replica = await startNode(t)
@@ -368,7 +373,7 @@ inBothForms('the journal, a replica and an export have the same mailboxes', asyn
   t.equal(await primary.say(...look, append(8)), `${expected} appended`)
 })
 
-t.test('a new group is one effect, and a replayed one is none', async t => {
+t.test('a new group is one effect, and a replayed one is none', SLOW, async t => {
   const { say } = await startNode(t)
   await say(append(1))
   const add = t.capture(JournalSink.prototype, 'add', JournalSink.prototype.add)
@@ -379,7 +384,7 @@ t.test('a new group is one effect, and a replayed one is none', async t => {
   )
 })
 
-t.test('a Redis replica gets the same keys', { skip: REDIS7.skip }, async t => {
+t.test('a Redis replica gets the same keys', { ...SLOW, skip: REDIS7.skip }, async t => {
   const [primary, replica] = await Promise.all([startNode(t), startRedis(t, REDIS7)])
   await replica.client.text('REPLICAOF', '127.0.0.1', primary.port)
   await until('the link is up', async () => (await info(replica.client)).master_link_status === 'up')
@@ -393,7 +398,7 @@ t.test('a Redis replica gets the same keys', { skip: REDIS7.skip }, async t => {
   t.same(await differences(primary, replica), [])
 })
 
-t.test('an archive restores a mailbox to a moment', async t => {
+t.test('an archive restores a mailbox to a moment', SLOW, async t => {
   const archiveDir = tempDir(t)
   const node = await startNode(t, { archiveDir })
   await archived(node.client)

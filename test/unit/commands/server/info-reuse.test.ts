@@ -5,6 +5,7 @@ import type { MillraceServer } from '../../../../src/server/server.js'
 import { TimerFixture } from '../../../server/delivery/timer-fixture.js'
 import { startInProcess } from '../../../support/in-process.js'
 import { RespClient } from '../../../support/resp-client.js'
+import { SLOW } from '../../../support/slow.js'
 import { tempDir } from '../../../support/temp-dir.js'
 import { until } from '../../../support/until.js'
 
@@ -36,7 +37,7 @@ async function bothForms(
   return [bare, named]
 }
 
-t.test('a bare INFO shows everything that has happened since the last one', async t => {
+t.test('a bare INFO shows everything that has happened since the last one', SLOW, async t => {
   const f = await TimerFixture.start(t, { appendfsync: 'always' })
   let other = f.client
   const steps: Record<string, () => Promise<unknown>> = {

@@ -12,6 +12,7 @@ import { startInProcess } from '../../../support/in-process.js'
 import { findRedisServer, startRedisServer } from '../../../support/redis-server.js'
 import { encodeCommand, RespClient } from '../../../support/resp-client.js'
 import { seeded } from '../../../support/seeded.js'
+import { SLOW } from '../../../support/slow.js'
 import { tempDir } from '../../../support/temp-dir.js'
 
 const COMMANDS = 1500
@@ -83,7 +84,7 @@ async function keysOf(client: RespClient): Promise<Buffer[]> {
 /** A replica gets a group's corrected position, not Redis 7.0's counter, which can exceed entries-added. */
 const READ_COUNTERS = /\$"(entries-read|lag)" (null )?[:$]"-?\d+"/g
 
-t.test('snapshot and changes together are the data', { skip: findRedisServer() === undefined }, async t => {
+t.test('snapshot and changes together are the data', { ...SLOW, skip: findRedisServer() === undefined }, async t => {
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
   const generator = new Generator(rng)
@@ -142,7 +143,7 @@ t.test('snapshot and changes together are the data', { skip: findRedisServer() =
   }
 })
 
-t.test('who follows is no ordinary client', async t => {
+t.test('who follows is no ordinary client', SLOW, async t => {
   const { port, connect } = await startInProcess(t, tempDir(t))
   const speaker = await connect()
   const follower = new Follower(port)

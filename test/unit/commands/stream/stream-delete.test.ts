@@ -2,6 +2,7 @@
 
 import { StringValue } from '../../../../src/types/string/string-value.js'
 import t from '../../../support/both-forms.js'
+import { SLOW } from '../../../support/slow.js'
 import { Streams } from './stream-fixture.js'
 
 /** Three entries, read by group g; group h has read the first one only. */
@@ -132,7 +133,7 @@ t.test('without key or group every answer is -1', async t => {
   t.same(streams.ctx.effects, [])
 })
 
-t.test('very many IDs in one command', async t => {
+t.test('very many IDs in one command', SLOW, async t => {
   const streams = new Streams()
   const ids = Array.from({ length: 20_000 }, (_, i) => `${i + 1}-0`)
   for (const id of ids) streams.run('XADD', 's', id, 'f', 'v')

@@ -3,6 +3,7 @@
 import type { LongReply } from '../../../../src/commands/shared/long-reply.js'
 import { LISTED_AT_ONCE } from '../../../../src/commands/stream/stream-info-full.js'
 import t from '../../../support/both-forms.js'
+import { SLOW } from '../../../support/slow.js'
 import { Streams, valueOf } from './stream-fixture.js'
 
 const GROUPS = LISTED_AT_ONCE + 200
@@ -45,7 +46,7 @@ function streamed(
   return { value: valueOf(text), chunks: pieces }
 }
 
-t.test('what is told in pieces is what is told at once', async t => {
+t.test('what is told in pieces is what is told at once', SLOW, async t => {
   const streams = manyGroups()
   for (const line of ['XINFO STREAM s FULL', 'XINFO GROUPS s']) {
     const atOnce = streams.ask(line)
@@ -59,7 +60,7 @@ t.test('what is told in pieces is what is told at once', async t => {
   t.ok(consumers.chunks > 4)
 })
 
-t.paged('groups that go meanwhile leave their figures behind, and the reply stays whole', async t => {
+t.paged('groups that go meanwhile leave their figures behind, and the reply stays whole', SLOW, async t => {
   const changes: [name: string, change: (streams: Streams) => void, rowsLeft: number][] = [
     ['the group is destroyed', streams => void streams.ask('XGROUP DESTROY s g999'), 0],
     // It is dropped in slices, and none of them has come yet.
@@ -83,7 +84,7 @@ t.paged('groups that go meanwhile leave their figures behind, and the reply stay
   }
 })
 
-t.test('few groups are told at once', async t => {
+t.test('few groups are told at once', SLOW, async t => {
   const streams = new Streams('XGROUP CREATE s g 0 MKSTREAM')
   t.equal(streamed(streams, 'XINFO STREAM s FULL', () => {}).chunks, 0)
   t.equal(streamed(streams, 'XINFO GROUPS s', () => {}).chunks, 0)
@@ -101,7 +102,7 @@ function manyPending(): Streams {
   return streams
 }
 
-t.paged('very many pending entries are told in pieces as they are told at once', async t => {
+t.paged('very many pending entries are told in pieces as they are told at once', SLOW, async t => {
   const streams = manyPending()
   for (const count of [0, LISTED_AT_ONCE + 700]) {
     const line = `XINFO STREAM s FULL COUNT ${count}`
@@ -113,7 +114,7 @@ t.paged('very many pending entries are told in pieces as they are told at once',
   t.equal(streamed(streams, 'XINFO STREAM s FULL COUNT 100', () => {}).chunks, 0, 'few of many are told at once')
 })
 
-t.paged('a list of pending entries is that of one moment, whatever happens while it is told', async t => {
+t.paged('a list of pending entries is that of one moment, whatever happens while it is told', SLOW, async t => {
   const changes: [name: string, change: (streams: Streams) => void][] = [
     ['they are acknowledged', streams => streams.ask(`XACK s g ${IDS}`)],
     ['they change hands', streams => streams.ask(`XCLAIM s g cat 0 ${IDS} JUSTID`)],
@@ -140,7 +141,7 @@ t.paged('a list of pending entries is that of one moment, whatever happens while
   }
 })
 
-t.test('entries of more than a mebibyte are told in pieces, and stand before groups of that moment', async t => {
+t.test('entries of more than a mebibyte are told in pieces, and stand before groups of that moment', SLOW, async t => {
   const streams = new Streams()
   const value = 'x'.repeat(20_000)
   for (let i = 1; i <= 100; i++) streams.ask(`XADD s ${i}-0 f ${value}`)

@@ -6,6 +6,7 @@ import { streamCommands } from '../../../../src/commands/stream/stream-commands.
 import { LISTED_AT_ONCE } from '../../../../src/commands/stream/stream-info-full.js'
 import t from '../../../support/both-forms.js'
 import { FakeContext } from '../../../support/fake-context.js'
+import { SLOW } from '../../../support/slow.js'
 import { Streams, valueOf } from './stream-fixture.js'
 
 const ask = (ctx: FakeContext, line: string) => ctx.ask(...line.split(' '))
@@ -95,7 +96,7 @@ function streamed(streams: Streams, line: string, meanwhile: (piece: number) => 
   return { value: valueOf(text), chunks: pieces }
 }
 
-t.paged('very many rows are told in pieces, and are those that would be told at once', async t => {
+t.paged('very many rows are told in pieces, and are those that would be told at once', SLOW, async t => {
   const streams = manyPending()
   const first = { chunks: 3 }
   const ranges = ['- +', '200-0 +', '- (2500-0', '17 2900-5', '2999 3', '(18446744073709551615-18446744073709551614 +']
@@ -116,7 +117,7 @@ t.paged('very many rows are told in pieces, and are those that would be told at 
   t.ok(first.chunks > 8, `${first.chunks} pieces`)
 })
 
-t.paged('what is told in pieces is as it was at the command, whatever happens meanwhile', async t => {
+t.paged('what is told in pieces is as it was at the command, whatever happens meanwhile', SLOW, async t => {
   const changes = ['XGROUP DESTROY s g', 'XGROUP DELCONSUMER s g ann', 'XACKDEL s g IDS 3 1-0 2000-0 2900-0']
   for (const line of ['XPENDING s g - + 1000000', 'XPENDING s g IDLE 400 - + 1000000', 'XPENDING s g - + 100000 ann']) {
     for (const change of changes) {

@@ -5,10 +5,11 @@ import { combineBits, countBits, findBit } from '../../../../src/types/string/bi
 import { ChunkedString } from '../../../../src/types/string/chunked-string.js'
 import { StringValue } from '../../../../src/types/string/string-value.js'
 import { seeded } from '../../../support/seeded.js'
+import { SLOW } from '../../../support/slow.js'
 
 const OPERATIONS = ['and', 'or', 'xor', 'not'] as const
 
-t.test('strings in pieces are counted, searched and combined as whole ones are', async t => {
+t.test('strings in pieces are counted, searched and combined as whole ones are', SLOW, async t => {
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   const rows = new MemoryRows()

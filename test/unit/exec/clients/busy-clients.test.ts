@@ -5,6 +5,7 @@ import t, { type Test } from 'tap'
 import type { Line } from '../../../support/against-redis.js'
 import { RespClient } from '../../../support/resp-client.js'
 import { findRedisServer, startRedisServer } from '../../../support/redis-server.js'
+import { SLOW } from '../../../support/slow.js'
 import { startServer, type RunningServer } from '../../../support/start-server.js'
 import { within } from '../../../support/within.js'
 
@@ -52,7 +53,7 @@ async function untilBusy(client: RespClient): Promise<void> {
   for (;;) if ((await client.text('PING')).startsWith('-BUSY')) return
 }
 
-t.test('endless scripts of all kinds leave others -BUSY, and are killed', async t => {
+t.test('endless scripts of all kinds leave others -BUSY, and are killed', SLOW, async t => {
   const server = await startBusy(t)
   const running = await RespClient.connect(server.port)
   const early = await RespClient.connect(server.port)
@@ -72,7 +73,7 @@ t.test('endless scripts of all kinds leave others -BUSY, and are killed', async 
   }
 })
 
-t.test('many clients that queue commands meanwhile are answered, each in its order', async t => {
+t.test('many clients that queue commands meanwhile are answered, each in its order', SLOW, async t => {
   const server = await startBusy(t)
   const running = await RespClient.connect(server.port)
   const clients = await Promise.all(Array.from({ length: 20 }, () => RespClient.connect(server.port)))
@@ -152,7 +153,7 @@ async function play(port: number, { set = [], run, busy, after }: Scene): Promis
   return heard
 }
 
-t.test('what others are answered meanwhile is what redis-server says', async t => {
+t.test('what others are answered meanwhile is what redis-server says', SLOW, async t => {
   if (findRedisServer() === undefined) return void t.skip('no redis-server here: nothing to compare with')
   const redis = await startRedisServer(['--busy-reply-threshold', '10'])
   t.teardown(() => redis.stop())
@@ -160,7 +161,7 @@ t.test('what others are answered meanwhile is what redis-server says', async t =
   for (const scene of SCENES) t.same(await play(server.port, scene), await play(redis.port, scene), scene.name)
 })
 
-t.test('CLIENT REPLY OFF and SKIP silence -BUSY too', async t => {
+t.test('CLIENT REPLY OFF and SKIP silence -BUSY too', SLOW, async t => {
   const server = await startBusy(t)
   const [running, other, off, skip] = await Promise.all([1, 2, 3, 4].map(() => RespClient.connect(server.port)))
   off.send('PING\r\nCLIENT REPLY OFF\r\n')
@@ -179,7 +180,7 @@ t.test('CLIENT REPLY OFF and SKIP silence -BUSY too', async t => {
   t.equal(await within('PONG', skip.text('PING')), '+PONG\r\n')
 })
 
-t.test('FUNCTION STATS tells of the function that runs', async t => {
+t.test('FUNCTION STATS tells of the function that runs', SLOW, async t => {
   const server = await startBusy(t)
   const running = await RespClient.connect(server.port)
   const other = await RespClient.connect(server.port)
@@ -192,7 +193,7 @@ t.test('FUNCTION STATS tells of the function that runs', async t => {
   t.match(await within('the end', ended), /^-ERR Script killed by user with SCRIPT KILL\.\.\. script: f, on /)
 })
 
-t.test('a library that never ends loading is refused', async t => {
+t.test('a library that never ends loading is refused', SLOW, async t => {
   const server = await startBusy(t)
   const client = await RespClient.connect(server.port)
   const load = client.text('FUNCTION', 'LOAD', '#!lua name=l\nwhile true do end')
@@ -200,7 +201,7 @@ t.test('a library that never ends loading is refused', async t => {
   t.equal(await within('FUNCTION LIST', client.text('FUNCTION', 'LIST')), '*0\r\n')
 })
 
-t.test('a script that has written is ended by SHUTDOWN NOSAVE only, and nothing of it is kept', async t => {
+t.test('a script that has written is ended by SHUTDOWN NOSAVE only, and nothing of it is kept', SLOW, async t => {
   const server = await startBusy(t)
   const client = await RespClient.connect(server.port)
   const other = await RespClient.connect(server.port)

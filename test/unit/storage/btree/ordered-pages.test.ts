@@ -12,6 +12,7 @@ import { wireCodec, type WirePage } from '../../../../src/storage/pages/wire-pag
 import { MemoryRows } from '../../../support/memory-rows.js'
 import { idKey, Row, StoreObject, Table } from '../../../../src/storage/row.js'
 import { seeded, type Seeded } from '../../../support/seeded.js'
+import { SLOW } from '../../../support/slow.js'
 
 /** How the test puts items, which are a whole number and a value, into pages of one codec. */
 interface Driver<K, P extends Page<K>> {
@@ -325,7 +326,7 @@ function runModel<K, P extends Page<K>>(t: Test, driver: Driver<K, P>, cacheByte
 }
 
 for (const cacheBytesMax of [0, 20_000, 64 * 1024 * 1024]) {
-  t.test(`a sorted array and ordered pages agree, cache of ${cacheBytesMax} bytes`, async t => {
+  t.test(`a sorted array and ordered pages agree, cache of ${cacheBytesMax} bytes`, SLOW, async t => {
     t.test(wire.name, async t => runModel(t, wire, cacheBytesMax))
     t.test(pel.name, async t => runModel(t, pel, cacheBytesMax))
     t.test(ids.name, async t => runModel(t, ids, cacheBytesMax))

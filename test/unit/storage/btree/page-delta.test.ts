@@ -20,6 +20,7 @@ import { SteppedStorage } from '../../../fault/simulation/stepped-storage.js'
 import { MemoryRows } from '../../../support/memory-rows.js'
 import { seeded } from '../../../support/seeded.js'
 import type { Seeded } from '../../../support/seeded.js'
+import { SLOW } from '../../../support/slow.js'
 import { entryWire, textOf, wireOf } from '../../types/stream/stream-fixture.js'
 import { committedTick, openStore } from '../store-fixture.js'
 import { temporaryFolder } from '../wal/journal-fixture.js'
@@ -138,68 +139,72 @@ function cleanSome(store: Store): number {
   return blocks.length
 }
 
-t.test('contents, ranks and snapshots stay exact through checkpoints, failures, evictions and crashes', async t => {
-  const random = seeded()
-  t.comment(`SEED=${random.seed}`)
-  const folder = temporaryFolder(t)
-  let model = newModel()
-  const seen = { deltas: 0, failures: 0, snapshots: 0, cleaned: 0 }
-  for (let life = 0; life < 4; life++) {
-    let storage!: SteppedStorage
-    const cacheBytesMax = random.pick([64 << 10, 300 << 10, 64 << 20])
-    const store = openStore(folder, { cacheBytesMax, checkpointSink: files => (storage = new SteppedStorage(files)) })
-    Object.assign(store.triggers, { intervalMs: 0, dirtyBytes: 0, journalBytes: 0 })
-    loadBlocks(store)
-    const trees = new Trees(store)
-    if (life === 0) for (let i = 0; i < 8000; i++) change(trees, model, random, 1)
-    let [stored, inCheckpoint] = [life === 0 ? undefined : structuredClone(model), model]
-    const readers: (() => boolean)[] = [snapshot(trees, model)]
-    for (let step = 0; step < 250 || stored === undefined; step++) {
-      for (let i = random.below(40); i > 0; i--) change(trees, model, random, 0.75)
-      await committedTick(store)
-      if (random.chance(0.1)) store.cache.evictAll()
-      if (random.chance(0.1)) seen.cleaned += cleanSome(store)
-      if (random.chance(0.08)) readers.push(snapshot(trees, model))
-      if (random.chance(0.08) && readers.length > 0) seen.snapshots += Number(t.ok(readers.shift()!()))
-      const before = storage.phase
-      if (before === 'idle') store.checkpoint().catch(() => seen.failures++)
-      else if (random.chance(0.06)) storage.fail()
-      else storage.step(2000)
-      await (before === 'encoding' ? sleep(2) : nextTurn())
-      if (before === 'idle') {
-        while (storage.phase === 'idle') await nextTurn()
-        inCheckpoint = structuredClone(model)
-      } else if (storage.phase === 'committed') stored = inCheckpoint
+t.test(
+  'contents, ranks and snapshots stay exact through checkpoints, failures, evictions and crashes',
+  SLOW,
+  async t => {
+    const random = seeded()
+    t.comment(`SEED=${random.seed}`)
+    const folder = temporaryFolder(t)
+    let model = newModel()
+    const seen = { deltas: 0, failures: 0, snapshots: 0, cleaned: 0 }
+    for (let life = 0; life < 4; life++) {
+      let storage!: SteppedStorage
+      const cacheBytesMax = random.pick([64 << 10, 300 << 10, 64 << 20])
+      const store = openStore(folder, { cacheBytesMax, checkpointSink: files => (storage = new SteppedStorage(files)) })
+      Object.assign(store.triggers, { intervalMs: 0, dirtyBytes: 0, journalBytes: 0 })
+      loadBlocks(store)
+      const trees = new Trees(store)
+      if (life === 0) for (let i = 0; i < 8000; i++) change(trees, model, random, 1)
+      let [stored, inCheckpoint] = [life === 0 ? undefined : structuredClone(model), model]
+      const readers: (() => boolean)[] = [snapshot(trees, model)]
+      for (let step = 0; step < 250 || stored === undefined; step++) {
+        for (let i = random.below(40); i > 0; i--) change(trees, model, random, 0.75)
+        await committedTick(store)
+        if (random.chance(0.1)) store.cache.evictAll()
+        if (random.chance(0.1)) seen.cleaned += cleanSome(store)
+        if (random.chance(0.08)) readers.push(snapshot(trees, model))
+        if (random.chance(0.08) && readers.length > 0) seen.snapshots += Number(t.ok(readers.shift()!()))
+        const before = storage.phase
+        if (before === 'idle') store.checkpoint().catch(() => seen.failures++)
+        else if (random.chance(0.06)) storage.fail()
+        else storage.step(2000)
+        await (before === 'encoding' ? sleep(2) : nextTurn())
+        if (before === 'idle') {
+          while (storage.phase === 'idle') await nextTurn()
+          inCheckpoint = structuredClone(model)
+        } else if (storage.phase === 'committed') stored = inCheckpoint
+      }
+      for (const read of readers) t.ok(read())
+      t.equal(textOf(trees.entries.range(ID_MIN, ID_MAX, Infinity)), model.stream.join(''))
+      await store.close()
+      model = stored
+      const reopened = openStore(folder)
+      const findings: string[] = []
+      const inspection = new Inspection(
+        what => findings.push(what),
+        () => undefined,
+      )
+      const loaded = new Trees(reopened)
+      t.ok(loaded.hash.check(inspection) && loaded.zset.check(inspection) && loaded.entries.check(inspection, ID_MAX))
+      t.same(findings, [])
+      t.ok(snapshot(loaded, model)(), 'the last committed checkpoint')
+      const owned = [...inspection.trees.keys()].reduce((sum, id) => sum + inspection.trees.get(id)!.pages, 0)
+      t.equal([...reopened.scan(Table.Pages, Buffer.alloc(0))].length, owned, 'no record is left behind')
+      loadBlocks(reopened)
+      const { table } = reopened.packed
+      const runs = runsIn(reopened)
+      const deltas = [...inspection.trees.keys()].reduce((sum, id) => sum + inspection.trees.get(id)!.deltas!, 0)
+      t.equal(deltasIn(reopened).length, deltas, 'nor is a list of runs')
+      t.ok(runs.every(({ block, serial, place }) => table.holdsRun(block, serial, indexIn(place))))
+      const weight = runs.reduce((sum, run) => sum + weightOf(run.storedBytes, RUN_KEY_BYTES), 0)
+      t.equal(table.liveWeight, weight, 'the blocks count no other run as live')
+      seen.deltas += deltasIn(reopened).length
+      await reopened.close()
     }
-    for (const read of readers) t.ok(read())
-    t.equal(textOf(trees.entries.range(ID_MIN, ID_MAX, Infinity)), model.stream.join(''))
-    await store.close()
-    model = stored
-    const reopened = openStore(folder)
-    const findings: string[] = []
-    const inspection = new Inspection(
-      what => findings.push(what),
-      () => undefined,
-    )
-    const loaded = new Trees(reopened)
-    t.ok(loaded.hash.check(inspection) && loaded.zset.check(inspection) && loaded.entries.check(inspection, ID_MAX))
-    t.same(findings, [])
-    t.ok(snapshot(loaded, model)(), 'the last committed checkpoint')
-    const owned = [...inspection.trees.keys()].reduce((sum, id) => sum + inspection.trees.get(id)!.pages, 0)
-    t.equal([...reopened.scan(Table.Pages, Buffer.alloc(0))].length, owned, 'no record is left behind')
-    loadBlocks(reopened)
-    const { table } = reopened.packed
-    const runs = runsIn(reopened)
-    const deltas = [...inspection.trees.keys()].reduce((sum, id) => sum + inspection.trees.get(id)!.deltas!, 0)
-    t.equal(deltasIn(reopened).length, deltas, 'nor is a list of runs')
-    t.ok(runs.every(({ block, serial, place }) => table.holdsRun(block, serial, indexIn(place))))
-    const weight = runs.reduce((sum, run) => sum + weightOf(run.storedBytes, RUN_KEY_BYTES), 0)
-    t.equal(table.liveWeight, weight, 'the blocks count no other run as live')
-    seen.deltas += deltasIn(reopened).length
-    await reopened.close()
-  }
-  t.ok(seen.deltas > 100 && seen.failures > 5 && seen.snapshots > 20 && seen.cleaned > 20, JSON.stringify(seen))
-})
+    t.ok(seen.deltas > 100 && seen.failures > 5 && seen.snapshots > 20 && seen.cleaned > 20, JSON.stringify(seen))
+  },
+)
 
 function filledHash() {
   const rows = new MemoryRows()
@@ -209,7 +214,7 @@ function filledHash() {
   return { rows, hash }
 }
 
-t.test('new fields in evicted pages are written as small records, and few pages are read for them', async t => {
+t.test('new fields in evicted pages are written as small records, and few pages are read for them', SLOW, async t => {
   const { rows, hash } = filledHash()
   for (let i = 0; i < 200; i++) hash.set(`${i}-is-new`, 'v'.repeat(40))
   const allBytes = hash.memoryBytes
@@ -221,7 +226,7 @@ t.test('new fields in evicted pages are written as small records, and few pages 
   t.equal(hash.set('8-is-new', 'other'), false)
 })
 
-t.test('a delta that is missing, short or garbled is corruption, never an older page', async t => {
+t.test('a delta that is missing, short or garbled is corruption, never an older page', SLOW, async t => {
   const { rows, hash } = filledHash()
   // The hash function is seeded at random, and a page that is nearly full or empty takes no delta.
   let field = ''
@@ -247,7 +252,7 @@ t.test('a delta that is missing, short or garbled is corruption, never an older 
   t.equal(hash.get(field)?.toString(), 'new')
 })
 
-t.test('each checkpoint writes only the new changes, and the page takes them when the runs are many', async t => {
+t.test('each checkpoint writes only the new changes, and the page takes them when the runs are many', SLOW, async t => {
   const { rows, hash } = filledHash()
   const change = (field: string, value: string) => {
     hash.set(field, value)

@@ -14,6 +14,7 @@ import { recordCodec } from '../../../../src/storage/pages/record-page.js'
 import { wireCodec } from '../../../../src/storage/pages/wire-page.js'
 import { numberedKey, StoreObject, Table } from '../../../../src/storage/row.js'
 import type { BorrowedImage } from '../../../../src/storage/row.js'
+import { SLOW } from '../../../support/slow.js'
 
 const codec = recordCodec({ kind: PAGE_KIND.consumerPel, payloadBytes: 0 })
 const tree = { id: 77, codec, owner: new StoreObject(1) }
@@ -61,7 +62,7 @@ t.test('its row is the page’s; only a clean page can be evicted', async t => {
   t.equal(made.resident, undefined)
 })
 
-t.test('a stream page is handed out as it is, and as it was: whatever is done to the page later', async t => {
+t.test('a stream page is handed out as it is, and as it was: whatever is done to the page later', SLOW, async t => {
   const page = wireCodec.empty()
   const fields = Buffer.from('$1\r\nf\r\n$1\r\nv\r\n')
   const append = (ms: number) => page.append(idOf(ms), 1, fields, 0, fields.length)

@@ -6,6 +6,7 @@ import type { TreeSnapshot } from '../../../../src/storage/btree/tree-snapshot.j
 import { MemoryRows } from '../../../support/memory-rows.js'
 import { StoreObject } from '../../../../src/storage/row.js'
 import { seeded } from '../../../support/seeded.js'
+import { SLOW } from '../../../support/slow.js'
 
 const CODEC = itemCodec()
 type Tree = OrderedPages<Buffer, ItemPage>
@@ -50,6 +51,7 @@ async function rest(snapshot: TreeSnapshot<Buffer, ItemPage>, backwards: boolean
 
 t.test(
   'a snapshot gives the items of its moment, in any range and direction, whatever happens to the tree',
+  SLOW,
   async t => {
     const rng = seeded()
     t.comment(`SEED=${rng.seed}`)

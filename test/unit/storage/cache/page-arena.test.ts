@@ -5,6 +5,7 @@ import type { Slab } from '../../../../src/storage/cache/page-arena.js'
 import { ClockCache } from '../../../../src/storage/cache/page-cache.js'
 import { Stream } from '../../../../src/types/stream/stream.js'
 import { seeded } from '../../../support/seeded.js'
+import { SLOW } from '../../../support/slow.js'
 import { tempDir } from '../../../support/temp-dir.js'
 import { entryWire, textOf, wireOf } from '../../types/stream/stream-fixture.js'
 import { committedTick, openStore } from '../store-fixture.js'
@@ -22,14 +23,17 @@ function taken(arena: PageArena, bytes: number): Block {
 const bytesOf = ({ slab, at }: Block): Buffer => slab.bytes.subarray(at, at + slab.blockBytes)
 const newArena = (cacheBytes = 1 << 30) => new PageArena(new ClockCache(cacheBytes))
 
-t.test('a block is as small as can be, and nobody else gets its bytes until it is free and returned', async t => {
+t.test('a block is as small as can be, and nobody else gets its bytes until it is free and returned', SLOW, async t => {
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
   const arena = newArena()
   const held: (Block & { mark: number })[] = []
   let borrowed: typeof held | undefined
   let faults = 0
-  const check = (block: (typeof held)[0]) => void (bytesOf(block).every(byte => byte === block.mark) || faults++)
+  const marks = Buffer.alloc(BLOCK_BYTES_MAX)
+  const check = (block: (typeof held)[0]) => {
+    if (!bytesOf(block).equals(marks.subarray(0, block.slab.blockBytes).fill(block.mark))) faults++
+  }
   for (let step = 0; step < 20_000; step++) {
     if (step % 1000 === 300) {
       arena.lend()
@@ -80,6 +84,7 @@ function grow(stream: Stream, name: number, entries: number): Stream {
 
 t.test(
   'a checkpoint has the pages of its cut, whatever grows, is trimmed or dropped before they are copied',
+  SLOW,
   async t => {
     const folder = tempDir(t)
     const store = openStore(folder, { cacheBytesMax: 1 << 30 })
@@ -105,6 +110,7 @@ t.test(
 
 t.test(
   'after a burst the slabs leave a third of the cache to the checkpoint, though some pages would stay',
+  SLOW,
   async t => {
     const cacheBytesMax = 16 * SLAB_BYTES
     const store = openStore(tempDir(t), { cacheBytesMax })

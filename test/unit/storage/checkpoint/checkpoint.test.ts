@@ -10,6 +10,7 @@ import type { Reclaimed } from '../../../../src/storage/lmdb/pending-deletions.j
 import { readBatch } from '../../../../src/storage/checkpoint/write-batch.js'
 import type { Batch } from '../../../../src/storage/checkpoint/write-batch.js'
 import { idKey, Table } from '../../../../src/storage/row.js'
+import '../../../support/own-process.js'
 import { until } from '../wal/journal-fixture.js'
 import { NumberRow } from '../store-fixture.js'
 

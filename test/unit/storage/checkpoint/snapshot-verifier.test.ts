@@ -1,6 +1,7 @@
 import t from 'tap'
 import { DirtyRows } from '../../../../src/storage/checkpoint/dirty-rows.js'
 import { idKey, Table } from '../../../../src/storage/row.js'
+import '../../../support/own-process.js'
 import { NumberRow } from '../store-fixture.js'
 
 process.env.MILLRACE_VERIFY_CHECKPOINTS = '1'

@@ -6,6 +6,7 @@ import { CorruptionError } from '../../../../src/base/errors.js'
 import { Environment, firstAfter } from '../../../../src/storage/lmdb/environment.js'
 import { readError } from '../../../../src/storage/lmdb/lmdb-errors.js'
 import { Table } from '../../../../src/storage/row.js'
+import '../../../support/own-process.js'
 import { temporaryFolder } from '../wal/journal-fixture.js'
 import { putOldRow, putRow, sealed } from '../../../support/stored-row.js'
 

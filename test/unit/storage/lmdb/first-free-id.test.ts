@@ -12,6 +12,7 @@ import { decodePosition, POSITION, POSITION_KEY } from '../../../../src/storage/
 import { putU48, Table } from '../../../../src/storage/row.js'
 import { joinSections } from '../../../../src/types/stream/row-sections.js'
 import { startInProcess } from '../../../support/in-process.js'
+import { SLOW } from '../../../support/slow.js'
 import { tempDir } from '../../../support/temp-dir.js'
 import { putRow } from '../../../support/stored-row.js'
 
@@ -36,7 +37,7 @@ async function rewrite(dir: string, table: Table, prefix: Buffer, change: (value
   await environment.close()
 }
 
-t.test('ids that only a record refers to are reported, and never allocated again', async t => {
+t.test('ids that only a record refers to are reported, and never allocated again', SLOW, async t => {
   const dir = tempDir(t)
   // The last two ids go to the trees of the group and of its consumer, which end up without pages.
   await run(

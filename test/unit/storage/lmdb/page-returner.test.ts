@@ -12,6 +12,7 @@ import { PageReturner } from '../../../../src/storage/lmdb/page-returner.js'
 import { idKey, Table } from '../../../../src/storage/row.js'
 import { changedPages, PAGE_BYTES, pagesOf, reachableBytes, removeSeals } from '../../../support/lmdb-layout.js'
 import { noise, seeded } from '../../../support/seeded.js'
+import { SLOW } from '../../../support/slow.js'
 import { tempDir } from '../../../support/temp-dir.js'
 
 const MIB = 1 << 20
@@ -79,7 +80,7 @@ t.test('freed pages are returned once the previous commit no longer has them', a
   t.ok(statSync(rig.path).size < size + SMALL_BYTES, 'the holes are used again')
 })
 
-t.test('a reader in another process keeps its pages until it dies', async t => {
+t.test('a reader in another process keeps its pages until it dies', SLOW, async t => {
   const rig = new Rig(t)
   rig.commit([0, 256, ROW_BYTES])
   const pages = reachableBytes(readFileSync(rig.path))
@@ -102,7 +103,7 @@ t.test('a reader in another process keeps its pages until it dies', async t => {
   t.ok(rig.pass().returnedBytes > 3.9 * MIB)
 })
 
-t.test('steps between random commits change no page that a meta page or a reader reaches', async t => {
+t.test('steps between random commits change no page that a meta page or a reader reaches', SLOW, async t => {
   const [rig, rng] = [new Rig(t), seeded()]
   const readers: { done(): void; pages: Map<number, Buffer> }[] = []
   const changed: number[] = []

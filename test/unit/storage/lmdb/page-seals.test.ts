@@ -14,6 +14,7 @@ import { verifyMetaPages } from '../../../../src/storage/lmdb/meta-pages.js'
 import { Table } from '../../../../src/storage/row.js'
 import { isSealed, newerMeta, PAGE_BYTES, pagesOf, removeSeals, zero } from '../../../support/lmdb-layout.js'
 import { seeded } from '../../../support/seeded.js'
+import { SLOW } from '../../../support/slow.js'
 import { putRow } from '../../../support/stored-row.js'
 import { tempDir } from '../../../support/temp-dir.js'
 
@@ -86,7 +87,7 @@ t.test('no flipped bit in the roots or counts of a meta page opens another state
 })
 
 for (const hasSeals of [true, false]) {
-  t.test(`reads, writes and copies survive a corrupt page ${hasSeals ? 'with' : 'without'} seals`, async t => {
+  t.test(`reads, writes and copies survive a corrupt page ${hasSeals ? 'with' : 'without'} seals`, SLOW, async t => {
     const rng = seeded()
     const [dir, copy] = [tempDir(t), tempDir(t)]
     const original = hasSeals ? intact : removeSeals(Buffer.from(intact))

@@ -15,6 +15,7 @@ import { blockKey } from '../../../../src/storage/packed/block-format.js'
 import { Table } from '../../../../src/storage/row.js'
 import { emptyKernelCache } from '../../../support/cold-device.js'
 import { seeded } from '../../../support/seeded.js'
+import { SLOW } from '../../../support/slow.js'
 import { tempDir } from '../../../support/temp-dir.js'
 
 const rng = seeded()
@@ -69,7 +70,7 @@ function setUp(t: Test, cacheBytes = 64 << 20) {
   return { path, environment, reader, cache, reports, put, read, fetch }
 }
 
-t.test('rows of any size read as they were written, compressed or not, directly and by threads', async t => {
+t.test('rows of any size read as they were written, compressed or not, directly and by threads', SLOW, async t => {
   const { put, read, fetch, cache } = setUp(t, 128 << 20)
   const lengths = Array.from({ length: 3000 }, (_, i) => rng.below(i % 100 === 0 ? 200_000 : rng.pick([1, 300, 5000])))
   const values = lengths.map(valueOf)
@@ -216,7 +217,7 @@ t.test('a fetch that overlaps commits gives neither old bytes to a new reader no
   old.release()
 })
 
-t.test('buffers count as held memory, up to a bound, beyond which rows go to the kernel only', async t => {
+t.test('buffers count as held memory, up to a bound, beyond which rows go to the kernel only', SLOW, async t => {
   const { put, read, fetch, cache, reader } = setUp(t, 8 << 20)
   const values = Array.from({ length: 100 }, () => noise(30_000))
   put(Table.Pages, values)

@@ -2,6 +2,7 @@ import t from 'tap'
 import { CorruptionError } from '../../../../src/base/errors.js'
 import { itemCodec, type ItemPage } from '../../../../src/storage/pages/item-page.js'
 import { seeded } from '../../../support/seeded.js'
+import { SLOW } from '../../../support/slow.js'
 
 const codec = itemCodec()
 
@@ -12,7 +13,7 @@ function contentsOf(page: ItemPage): [string, string][] {
   ])
 }
 
-t.test('a page and a map agree, and views of it never change', async t => {
+t.test('a page and a map agree, and views of it never change', SLOW, async t => {
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   let page = codec.empty()

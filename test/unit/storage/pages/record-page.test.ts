@@ -4,6 +4,7 @@ import { compareIds, formatId, idOf, putId } from '../../../../src/base/stream-i
 import { recordCodec, type RecordPage } from '../../../../src/storage/pages/record-page.js'
 import { seeded } from '../../../support/seeded.js'
 import { probesOf, skewedLists } from '../../../support/skewed-ids.js'
+import { SLOW } from '../../../support/slow.js'
 
 const codec = recordCodec({ kind: 2, payloadBytes: 12, summaryAt: 4 })
 
@@ -12,7 +13,7 @@ function write(page: RecordPage, index: number, value: number): void {
   page.written(index)
 }
 
-t.test('a page and a sorted array agree', async t => {
+t.test('a page and a sorted array agree', SLOW, async t => {
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   let page = codec.empty()

@@ -11,6 +11,7 @@ import {
   segmentName,
   systemFiles,
 } from '../../../../src/storage/wal/journal-segment.js'
+import '../../../support/own-process.js'
 import { temporaryFolder } from './journal-fixture.js'
 
 t.test('names sort as their numbers, and other files are passed over', async t => {

@@ -6,6 +6,7 @@ import { crc32c } from '../../../../src/native/crc32c.js'
 import { newEpoch } from '../../../../src/storage/wal/history.js'
 import { SEGMENT, segmentEnd, segmentName } from '../../../../src/storage/wal/journal-segment.js'
 import { encodeSyncMark, readSyncMark, SYNC_MARK_NAME } from '../../../../src/storage/wal/sync-mark.js'
+import { SLOW } from '../../../support/slow.js'
 import { committed, openJournal, record, recover, segmentsIn, temporaryFolder } from './journal-fixture.js'
 
 const EPOCH = newEpoch()
@@ -32,6 +33,7 @@ async function write(
 
 t.test(
   'a journal cut at any byte gives every whole record before the cut, with one warning if it cut into one',
+  SLOW,
   async t => {
     const folder = temporaryFolder(t)
     const { bytes, starts } = await write(folder, ['one', 'two', 'three'])

@@ -7,6 +7,7 @@ import { newEpoch } from '../../../../src/storage/wal/history.js'
 import { RecordBuffer } from '../../../../src/storage/wal/journal-record.js'
 import { SEGMENT, ZEROS_BYTES } from '../../../../src/storage/wal/journal-segment.js'
 import { SegmentChain } from '../../../../src/storage/wal/segment-chain.js'
+import { SLOW } from '../../../support/slow.js'
 import { FaultyFiles, recover, temporaryFolder } from './journal-fixture.js'
 
 function setUp(t: Test) {
@@ -47,7 +48,7 @@ t.test('a segment is made by the first record that goes to it, and counts its by
   chain.close()
 })
 
-t.test('room written ahead is used before more is written, and holds no record', async t => {
+t.test('room written ahead is used before more is written, and holds no record', SLOW, async t => {
   const { folder, chain } = setUp(t)
   const size = () => statSync(join(folder, readdirSync(folder)[0])).size
   chain.writeAhead()

@@ -7,6 +7,7 @@ import { ExpiringFields } from '../../../../src/types/hash/expiring-fields.js'
 import { HashValue } from '../../../../src/types/hash/hash-value.js'
 import { FORM } from '../../../../src/types/hashed/fields.js'
 import { seeded } from '../../../support/seeded.js'
+import { SLOW } from '../../../support/slow.js'
 
 const LIMITS = { entriesMax: 40, valueBytesMax: 64 }
 
@@ -25,55 +26,59 @@ function compare(t: Test, hash: HashValue, model: Map<string, Modelled>): void {
   t.equal(hash.soonestExpiryMs, times.length === 0 ? 0 : Math.min(...times))
 }
 
-t.test('hashes of every size with expiries equal a model through flushes, evictions, reloads and copies', async t => {
-  const random = seeded()
-  t.comment(`SEED=${random.seed}`)
-  for (const names of [6, 60, 900]) {
-    const rows = new MemoryRows(names === 900 ? 20_000 : 1_000_000)
-    const model = new Map<string, Modelled>()
-    let hash = HashValue.create(rows)
-    hash.set('kept', '', LIMITS)
-    model.set('kept', { value: '', atMs: 0 })
-    for (let step = 0; step < 3000; step++) {
-      const field = `f${random.below(names)}`
-      const known = model.get(field)
-      const dice = random.below(100)
-      if (dice < 40) {
-        const value = 'v'.repeat(random.below(20))
-        const keeps = random.chance(0.3)
-        if (!t.equal(hash.set(field, value, LIMITS, keeps), known === undefined)) t.bailout()
-        model.set(field, { value, atMs: keeps ? (known?.atMs ?? 0) : 0 })
-      } else if (dice < 70 && known !== undefined) {
-        known.atMs = random.between(1, 1_000_000)
-        hash.setExpiry(field, known.atMs)
-      } else if (dice < 78) {
-        if (hash.persist(field) !== (known !== undefined && known.atMs !== 0)) t.fail(`persist of ${field}`)
-        if (known !== undefined) known.atMs = 0
-      } else if (dice < 86) {
-        if (hash.remove(field) !== model.delete(field)) t.fail(`removal of ${field}`)
-      } else if (dice < 88) {
-        const nowMs = random.between(1, 50_000)
-        const due = hash.dueFields(nowMs, Infinity)
-        const wanted = [...model].filter(([, { atMs }]) => atMs !== 0 && atMs <= nowMs)
-        t.same([...due].sort(), wanted.map(([name]) => name).sort())
-        for (const name of due) {
-          hash.remove(name)
-          model.delete(name)
+t.test(
+  'hashes of every size with expiries equal a model through flushes, evictions, reloads and copies',
+  SLOW,
+  async t => {
+    const random = seeded()
+    t.comment(`SEED=${random.seed}`)
+    for (const names of [6, 60, 900]) {
+      const rows = new MemoryRows(names === 900 ? 20_000 : 1_000_000)
+      const model = new Map<string, Modelled>()
+      let hash = HashValue.create(rows)
+      hash.set('kept', '', LIMITS)
+      model.set('kept', { value: '', atMs: 0 })
+      for (let step = 0; step < 3000; step++) {
+        const field = `f${random.below(names)}`
+        const known = model.get(field)
+        const dice = random.below(100)
+        if (dice < 40) {
+          const value = 'v'.repeat(random.below(20))
+          const keeps = random.chance(0.3)
+          if (!t.equal(hash.set(field, value, LIMITS, keeps), known === undefined)) t.bailout()
+          model.set(field, { value, atMs: keeps ? (known?.atMs ?? 0) : 0 })
+        } else if (dice < 70 && known !== undefined) {
+          known.atMs = random.between(1, 1_000_000)
+          hash.setExpiry(field, known.atMs)
+        } else if (dice < 78) {
+          if (hash.persist(field) !== (known !== undefined && known.atMs !== 0)) t.fail(`persist of ${field}`)
+          if (known !== undefined) known.atMs = 0
+        } else if (dice < 86) {
+          if (hash.remove(field) !== model.delete(field)) t.fail(`removal of ${field}`)
+        } else if (dice < 88) {
+          const nowMs = random.between(1, 50_000)
+          const due = hash.dueFields(nowMs, Infinity)
+          const wanted = [...model].filter(([, { atMs }]) => atMs !== 0 && atMs <= nowMs)
+          t.same([...due].sort(), wanted.map(([name]) => name).sort())
+          for (const name of due) {
+            hash.remove(name)
+            model.delete(name)
+          }
+        } else if (dice === 98) {
+          rows.flush()
+          rows.cache.evictAll()
+        } else if (dice === 99) {
+          rows.flush()
+          hash = random.chance(0.5) ? HashValue.stored(rows, hash.object.id) : hash.copy()
         }
-      } else if (dice === 98) {
-        rows.flush()
-        rows.cache.evictAll()
-      } else if (dice === 99) {
-        rows.flush()
-        hash = random.chance(0.5) ? HashValue.stored(rows, hash.object.id) : hash.copy()
+        if (step % 100 === 0) compare(t, hash, model)
       }
-      if (step % 100 === 0) compare(t, hash, model)
+      compare(t, hash, model)
+      t.equal(hash.encoding, names === 6 ? 'listpackex' : 'hashtable')
+      hash.drop()
     }
-    compare(t, hash, model)
-    t.equal(hash.encoding, names === 6 ? 'listpackex' : 'hashtable')
-    hash.drop()
-  }
-})
+  },
+)
 
 t.test('what is due comes in the order of time, not more than is asked for', async t => {
   const hash = HashValue.create(new MemoryRows())

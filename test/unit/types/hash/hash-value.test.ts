@@ -2,6 +2,7 @@ import t from 'tap'
 import { MemoryRows } from '../../../support/memory-rows.js'
 import { HashValue } from '../../../../src/types/hash/hash-value.js'
 import { seeded } from '../../../support/seeded.js'
+import { SLOW } from '../../../support/slow.js'
 
 const LIMITS = { entriesMax: 512, valueBytesMax: 64 }
 
@@ -57,7 +58,7 @@ t.test('limits that were lowered meet a hash at its next change', async t => {
   t.equal(hash.encoding, 'hashtable')
 })
 
-t.test('hashes of every size equal a model through flushes, evictions, reloads and copies', async t => {
+t.test('hashes of every size equal a model through flushes, evictions, reloads and copies', SLOW, async t => {
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
   for (const [universe, valueBytes] of [

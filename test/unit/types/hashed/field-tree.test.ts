@@ -5,6 +5,7 @@ import { StoreObject } from '../../../../src/storage/row.js'
 import { FieldTree } from '../../../../src/types/hashed/field-tree.js'
 import type { Fields } from '../../../../src/types/hashed/fields.js'
 import { seeded } from '../../../support/seeded.js'
+import { SLOW } from '../../../support/slow.js'
 
 function filled(rows: MemoryRows, count: number): FieldTree {
   const tree = FieldTree.create(rows, new StoreObject(rows.newId()), () => undefined)
@@ -85,7 +86,7 @@ t.test('a root that is cut off is refused', async t => {
   }
 })
 
-t.test('look-ups and changes in any order agree with a map, whatever was looked up before', async t => {
+t.test('look-ups and changes in any order agree with a map, whatever was looked up before', SLOW, async t => {
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   const rows = new MemoryRows()

@@ -4,6 +4,7 @@ import { MemoryRows } from '../../../support/memory-rows.js'
 import { Table } from '../../../../src/storage/row.js'
 import { ListValue, listType } from '../../../../src/types/list/list-value.js'
 import { seeded } from '../../../support/seeded.js'
+import { SLOW } from '../../../support/slow.js'
 
 function elementsOf(list: ListValue, from = 0, to = list.count): string[] {
   const elements: string[] = []
@@ -35,7 +36,7 @@ function removeEqual(model: string[], value: string, max: number, last: boolean)
   return removed
 }
 
-t.test('lists of every size equal an array through flushes, evictions, reloads and copies', async t => {
+t.test('lists of every size equal an array through flushes, evictions, reloads and copies', SLOW, async t => {
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
   for (const [size, growth, steps] of [
@@ -102,7 +103,7 @@ t.test('lists of every size equal an array through flushes, evictions, reloads a
   }
 })
 
-t.test('elements tiny and huge come and go at the ends as in an array', async t => {
+t.test('elements tiny and huge come and go at the ends as in an array', SLOW, async t => {
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
   const rows = new MemoryRows()

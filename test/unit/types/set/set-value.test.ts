@@ -2,6 +2,7 @@ import t from 'tap'
 import { MemoryRows } from '../../../support/memory-rows.js'
 import { SetValue } from '../../../../src/types/set/set-value.js'
 import { seeded } from '../../../support/seeded.js'
+import { SLOW } from '../../../support/slow.js'
 
 const INTEGERS_MAX = 512
 
@@ -47,7 +48,7 @@ t.test('one integer more than set-max-intset-entries makes a hashtable', async t
   t.same(membersOf(set).sort(), ['0', '1', '2', '3'])
 })
 
-t.test('sets of every size equal a model through flushes, evictions, reloads and copies', async t => {
+t.test('sets of every size equal a model through flushes, evictions, reloads and copies', SLOW, async t => {
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
   for (const [universe, make] of [

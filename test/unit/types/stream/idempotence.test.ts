@@ -5,11 +5,12 @@ import { MemoryRows } from '../../../support/memory-rows.js'
 import { digestOfId, digestOfPairs } from '../../../../src/types/stream/idempotence.js'
 import { Stream } from '../../../../src/types/stream/stream.js'
 import { seeded } from '../../../support/seeded.js'
+import { SLOW } from '../../../support/slow.js'
 import { reopened } from './stream-fixture.js'
 
 const DEFAULTS = { durationS: 1, sizeMax: 5 }
 
-t.test('what is known is that of a plain list of what was added, over reopening and copying', async t => {
+t.test('what is known is that of a plain list of what was added, over reopening and copying', SLOW, async t => {
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   const rows = new MemoryRows()

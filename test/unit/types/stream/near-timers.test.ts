@@ -6,6 +6,7 @@ import { packedTimer, TimerIndex } from '../../../../src/types/stream/policy/tim
 import type { Timer, TimerTarget } from '../../../../src/types/stream/policy/timer-index.js'
 import { MemoryRows } from '../../../support/memory-rows.js'
 import { seeded } from '../../../support/seeded.js'
+import { SLOW } from '../../../support/slow.js'
 
 const NOW_MS = 1_800_000_000_000
 const HOUR_MS = 3_600_000
@@ -19,7 +20,7 @@ function openIndex() {
 
 const packed = (number: number, key = `key${number}`): TimerTarget => packedTimer(number, { generation: 1, key })
 
-t.test('random moves and snapshots give the timers of a sorted list', async t => {
+t.test('random moves and snapshots give the timers of a sorted list', SLOW, async t => {
   const rng = seeded()
   const { index, snapshot, setRoom } = openIndex()
   // The numbers of packed timers overlap the ids of streams and groups.

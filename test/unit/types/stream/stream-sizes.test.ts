@@ -6,6 +6,7 @@ import { formatId, ID_MAX, ID_MIN, idOf, previousId } from '../../../../src/base
 import { MemoryRows } from '../../../support/memory-rows.js'
 import { referencedAmong } from '../../../../src/types/stream/groups/references.js'
 import { Stream } from '../../../../src/types/stream/stream.js'
+import { SLOW } from '../../../support/slow.js'
 import { append, entryWire, reopened, textOf } from './stream-fixture.js'
 
 const SIZE = Number(process.env.STREAM_SIZE ?? 300)
@@ -27,7 +28,7 @@ t.test('entries larger than a page are delivered, pending and deleted like any o
   t.equal(stream.group('g')!.dropPending(ID_MIN, idOf(2)), 2)
 })
 
-t.test(`${SIZE} groups on one stream, each with something pending`, async t => {
+t.test(`${SIZE} groups on one stream, each with something pending`, SLOW, async t => {
   const rows = new MemoryRows()
   let stream = Stream.create(rows)
   append(stream, idOf(1))

@@ -9,6 +9,7 @@ import { LATEST_NODES_MAX } from '../../../../src/types/stream/trim/closed-nodes
 import { Stream, streamType } from '../../../../src/types/stream/stream.js'
 import type { Trim } from '../../../../src/types/stream/trim/trim.js'
 import { Seeded, seeded } from '../../../support/seeded.js'
+import { SLOW } from '../../../support/slow.js'
 import { append, entryWire, reopened, textOf } from './stream-fixture.js'
 import {
   ModelGroup,
@@ -174,7 +175,7 @@ function keyOf(id: StreamId): Buffer {
   return key
 }
 
-t.test('a stream does what plain arrays would do, across reloads', async t => {
+t.test('a stream does what plain arrays would do, across reloads', SLOW, async t => {
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   for (let round = 0; round < 2; round++) {

@@ -6,11 +6,13 @@ import { idKey, numberedKey, Table } from '../../../../src/storage/row.js'
 import { ChunkedString, chunkedStringType, splitIntoChunks } from '../../../../src/types/string/chunked-string.js'
 import { outputOfLimited } from '../../../support/limited-process.js'
 import { seeded } from '../../../support/seeded.js'
+import { SLOW } from '../../../support/slow.js'
 
 const CHUNK_BYTES = 64
 
 t.test(
   'agrees with plain Buffers through changes, copies, checkpoints and evictions; what was handed out never changes',
+  SLOW,
   async t => {
     const random = seeded()
     t.comment(`SEED=${random.seed}`)
@@ -157,7 +159,7 @@ t.test('bytes are cut into pieces of their own', async t => {
   t.same(splitIntoChunks(Buffer.alloc(0), 8), [])
 })
 
-t.test('a change that gets no memory changes nothing', async t => {
+t.test('a change that gets no memory changes nothing', SLOW, async t => {
   const output = outputOfLimited(
     t,
     `const { ChunkedString } = await load('src/types/string/chunked-string.ts')

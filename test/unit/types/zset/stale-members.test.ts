@@ -4,6 +4,7 @@ import { StaleMembers } from '../../../../src/types/zset/stale-members.js'
 import { ZSET_FORM } from '../../../../src/types/zset/scored-members.js'
 import { ZsetValue } from '../../../../src/types/zset/zset-value.js'
 import { seeded } from '../../../support/seeded.js'
+import { SLOW } from '../../../support/slow.js'
 
 const LIMITS = { entriesMax: 128, memberBytesMax: 64 }
 const formOf = (zset: ZsetValue) => zset.encodeRow()[1]
@@ -24,7 +25,7 @@ t.test('the bytes are those of docs/format/zset.md', async t => {
   t.throws(() => StaleMembers.decode(Buffer.alloc(23), 'a head'), { name: 'CorruptionError' })
 })
 
-t.test('a large removal reads the pages at its ends only, and later writes sweep up', async t => {
+t.test('a large removal reads the pages at its ends only, and later writes sweep up', SLOW, async t => {
   const rows = new MemoryRows()
   const zset = ZsetValue.of(
     rows,
@@ -43,7 +44,7 @@ t.test('a large removal reads the pages at its ends only, and later writes sweep
   t.ok(zset.contentBytes < before / 2)
 })
 
-t.test('none is ever seen: among equal scores, added again, copied, stored and read', async t => {
+t.test('none is ever seen: among equal scores, added again, copied, stored and read', SLOW, async t => {
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   const rows = new MemoryRows()

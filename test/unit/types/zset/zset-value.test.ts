@@ -4,6 +4,7 @@ import { ZsetValue } from '../../../../src/types/zset/zset-value.js'
 import type { ZsetLimits } from '../../../../src/types/zset/zset-value.js'
 import { seeded } from '../../../support/seeded.js'
 import type { Seeded } from '../../../support/seeded.js'
+import { SLOW } from '../../../support/slow.js'
 import { agree, membersOf, ZsetModel } from './zset-model.js'
 
 const LIMITS: ZsetLimits = { entriesMax: 128, memberBytesMax: 64 }
@@ -66,7 +67,7 @@ function scoreFrom(rng: Seeded): number {
   return rng.chance(0.5) ? rng.between(-20, 20) : rng.fraction() * 1000 - 500
 }
 
-t.test('sorted sets of every size equal a model through flushes, evictions, reloads and copies', async t => {
+t.test('sorted sets of every size equal a model through flushes, evictions, reloads and copies', SLOW, async t => {
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
   for (const [universe, steps, make] of [

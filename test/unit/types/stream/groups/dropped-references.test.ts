@@ -12,6 +12,7 @@ import {
 } from '../../../../../src/types/stream/groups/references.js'
 import { Stream } from '../../../../../src/types/stream/stream.js'
 import { seeded } from '../../../../support/seeded.js'
+import { SLOW } from '../../../../support/slow.js'
 import { append, reopened } from '../stream-fixture.js'
 
 t.test('what is noted comes back from its bytes, which are checked', async t => {
@@ -56,7 +57,7 @@ t.test('a round has each group catch up once, and then what was noted before it 
 const GROUPS = GROUPS_AT_ONCE + 6
 
 /** Streams of many groups, and what is pending with each as a set of milliseconds. */
-t.test('every group has pending what a plain model says, whoever asks when, restarts or not', async t => {
+t.test('every group has pending what a plain model says, whoever asks when, restarts or not', SLOW, async t => {
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   for (let round = 0; round < 6; round++) {

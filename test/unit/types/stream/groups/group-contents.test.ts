@@ -7,6 +7,7 @@ import { Inspection } from '../../../../../src/storage/btree/inspection.js'
 import { StoreObject, Table } from '../../../../../src/storage/row.js'
 import { GroupContents } from '../../../../../src/types/stream/groups/group-contents.js'
 import { Stream } from '../../../../../src/types/stream/stream.js'
+import { SLOW } from '../../../../support/slow.js'
 import { append, reopened } from '../stream-fixture.js'
 
 const CONSUMERS = 700
@@ -31,7 +32,7 @@ t.test('a new one holds nothing, and says so to the row', async t => {
   t.equal(contents.dropSome(9), false)
 })
 
-t.test('a large group is not dropped by who destroys it, and goes piece by piece, over restarts', async t => {
+t.test('a large group is not dropped by who destroys it, and goes piece by piece, over restarts', SLOW, async t => {
   for (const isOpen of [true, false]) {
     const rows = new MemoryRows()
     let stream = filled(rows)

@@ -6,6 +6,7 @@ import { PageMiss } from '../../../../../src/storage/cache/page-misses.js'
 import { Table } from '../../../../../src/storage/row.js'
 import { Groups } from '../../../../../src/types/stream/groups/groups.js'
 import { Stream } from '../../../../../src/types/stream/stream.js'
+import { SLOW } from '../../../../support/slow.js'
 import { append, reopened } from '../stream-fixture.js'
 
 function setUp() {
@@ -99,6 +100,7 @@ t.test('very many rows are read in parts by commands that can come back, and at 
 
 t.test(
   'groups that nobody looked at are dropped in slices to the last one, whether they were written down or not',
+  SLOW,
   t => {
     for (const isWritten of [true, false]) {
       const { rows, stream } = setUp()
@@ -118,7 +120,7 @@ t.test(
   },
 )
 
-t.test('more groups than are looked at for it are dropped without being opened', t => {
+t.test('more groups than are looked at for it are dropped without being opened', SLOW, t => {
   const { rows, stream } = setUp()
   const GROUPS = 1_250
   for (let i = 0; i < GROUPS; i++) stream.createGroup(`g${i}`, ID_MIN, 0)

@@ -12,6 +12,7 @@ import type { StreamCounters } from '../../../../../src/types/stream/groups/read
 import { Stream } from '../../../../../src/types/stream/stream.js'
 import { findRedisServer } from '../../../../support/redis-server.js'
 import { seeded } from '../../../../support/seeded.js'
+import { SLOW } from '../../../../support/slow.js'
 import { append, pairsOf, startTwin } from '../stream-fixture.js'
 
 const noRedis = findRedisServer() === undefined ? 'no redis-server on this machine' : false
@@ -83,7 +84,7 @@ t.test('a run of entries counts as one step for each', async t => {
   }
 })
 
-t.test('entries-read and lag are those of Redis', { skip: noRedis, timeout: 60_000 }, async t => {
+t.test('entries-read and lag are those of Redis', { ...SLOW, skip: noRedis, timeout: 60_000 }, async t => {
   const twin = await startTwin()
   t.teardown(() => twin.stop())
   const random = seeded()

@@ -6,6 +6,7 @@ import { MemoryRows } from '../../../../support/memory-rows.js'
 import { PageMiss } from '../../../../../src/storage/cache/page-misses.js'
 import { referencedAmong } from '../../../../../src/types/stream/groups/references.js'
 import { Stream } from '../../../../../src/types/stream/stream.js'
+import { SLOW } from '../../../../support/slow.js'
 import { append, reopened } from '../stream-fixture.js'
 
 const GROUPS = 300
@@ -44,7 +45,7 @@ function search(stream: Stream, ids: number[], meanwhile: (rest: number) => void
   }
 }
 
-t.test('it rests between parts of the groups and finds what a look at all of them finds', async t => {
+t.test('it rests between parts of the groups and finds what a look at all of them finds', SLOW, async t => {
   const rows = new MemoryRows()
   for (const stream of [filled(rows), reopened(rows, filled(rows))]) {
     for (const ids of [[3], [1, 2, 3], [2], [5, 3, 5, 9], []]) {
@@ -65,7 +66,7 @@ t.test('it rests between parts of the groups and finds what a look at all of the
   t.same([...referencedAmong(stream, [idOf(2)], stream.group(last))], [])
 })
 
-t.test('what happens while it rests counts: it tells of the moment it ends', async t => {
+t.test('what happens while it rests counts: it tells of the moment it ends', SLOW, async t => {
   const at = (rest: number, what: () => void) => (now: number) => void (now === rest && what())
   const cases: [string, number[], (stream: Stream) => void, string[]][] = [
     [

@@ -10,6 +10,7 @@ import {
 import { Stream } from '../../../../../src/types/stream/stream.js'
 import type { Trim } from '../../../../../src/types/stream/trim/trim.js'
 import { seeded } from '../../../../support/seeded.js'
+import { SLOW } from '../../../../support/slow.js'
 import { append, reopened } from '../stream-fixture.js'
 
 const idsOf = (stream: Stream) => {
@@ -20,7 +21,7 @@ const idsOf = (stream: Stream) => {
   return ids
 }
 
-t.test('a trim that spares what is referred to does what one look at each entry does', async t => {
+t.test('a trim that spares what is referred to does what one look at each entry does', SLOW, async t => {
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   for (let round = 0; round < 60; round++) {

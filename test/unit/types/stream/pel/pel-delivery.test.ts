@@ -2,9 +2,10 @@ import t from 'tap'
 import { formatId, ID_MAX, ID_MIN, idOf } from '../../../../../src/base/stream-id.js'
 import { MemoryRows } from '../../../../support/memory-rows.js'
 import { Stream } from '../../../../../src/types/stream/stream.js'
+import { SLOW } from '../../../../support/slow.js'
 import { append, reopened } from '../stream-fixture.js'
 
-t.test('deliveries of any size fill both trees, whatever was delivered before', async t => {
+t.test('deliveries of any size fill both trees, whatever was delivered before', SLOW, async t => {
   const rows = new MemoryRows()
   let stream = Stream.create(rows)
   for (let n = 1; n <= 5_000; n++) append(stream, idOf(n))

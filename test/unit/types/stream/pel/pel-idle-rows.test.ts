@@ -6,6 +6,7 @@ import { MemoryRows } from '../../../../support/memory-rows.js'
 import type { IdleRows } from '../../../../../src/types/stream/pel/pel-idle-rows.js'
 import type { Pending } from '../../../../../src/types/stream/pel/pending.js'
 import { Stream } from '../../../../../src/types/stream/stream.js'
+import { SLOW } from '../../../../support/slow.js'
 import { append, reopened } from '../stream-fixture.js'
 
 const ROWS = 3000
@@ -31,7 +32,7 @@ function all(rows: IdleRows): string[] {
   return found
 }
 
-t.test('they are those of a walk, by owner, range and number, from memory and from the store', async t => {
+t.test('they are those of a walk, by owner, range and number, from memory and from the store', SLOW, async t => {
   const rows = new MemoryRows()
   for (const stream of [filled(rows), reopened(rows, filled(rows))]) {
     const group = stream.group('g')!

@@ -8,6 +8,7 @@ import type { ConsumerGroup } from '../../../../../src/types/stream/groups/group
 import type { Pending } from '../../../../../src/types/stream/pel/pending.js'
 import { Stream } from '../../../../../src/types/stream/stream.js'
 import { seeded } from '../../../../support/seeded.js'
+import { SLOW } from '../../../../support/slow.js'
 import { append, reopened } from '../stream-fixture.js'
 
 function groupOf(stream: Stream): ConsumerGroup {
@@ -67,7 +68,7 @@ t.test('released entries in the order of their release, then by time, then by ID
   }
 })
 
-t.test('the few that are old cost the pages they lie in, not those of the many that are young', async t => {
+t.test('the few that are old cost the pages they lie in, not those of the many that are young', SLOW, async t => {
   const rows = new MemoryRows()
   const reads = () => {
     let pages = 0
@@ -127,6 +128,7 @@ function first<T>(some: Iterable<T>, count: number): T[] {
 
 t.test(
   'what is idle in every page costs a look at the pages of what is taken, and no more when it is taken',
+  SLOW,
   async t => {
     const PAGE = 230
     const stream = Stream.create(new MemoryRows())

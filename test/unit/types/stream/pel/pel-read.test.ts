@@ -7,6 +7,7 @@ import type { LongRead } from '../../../../../src/types/long-read.js'
 import type { VisitPending } from '../../../../../src/types/stream/pel/pel-read.js'
 import type { Pending } from '../../../../../src/types/stream/pel/pending.js'
 import { Stream } from '../../../../../src/types/stream/stream.js'
+import { SLOW } from '../../../../support/slow.js'
 import { append, reopened } from '../stream-fixture.js'
 
 const ROWS = 2000
@@ -52,7 +53,7 @@ t.test('all of it, of each owner, and the first so many, from memory and from th
   }
 })
 
-t.test('it shows the moment it was begun in, with the owners of that time', async t => {
+t.test('it shows the moment it was begun in, with the owners of that time', SLOW, async t => {
   const changes: ((stream: Stream) => void)[] = [
     stream => void stream.group('g')!.dropPending(ID_MIN, ID_MAX),
     stream => OWNERS.forEach(name => stream.group('g')!.deleteConsumer(name)),

@@ -7,6 +7,7 @@ import type { ConsumerGroup } from '../../../../../src/types/stream/groups/group
 import type { PelSearch } from '../../../../../src/types/stream/pel/pel-search.js'
 import { Stream } from '../../../../../src/types/stream/stream.js'
 import { seeded } from '../../../../support/seeded.js'
+import { SLOW } from '../../../../support/slow.js'
 import { append, reopened, textOf } from '../stream-fixture.js'
 
 const NOW_MS = 1_000_000
@@ -38,7 +39,7 @@ function expected(stream: Stream, group: ConsumerGroup, query: PelSearch) {
 
 const named = (id: StreamId | undefined) => id && formatId(id)
 
-t.test('it finds what its contract says, wherever it begins and ends', async t => {
+t.test('it finds what its contract says, wherever it begins and ends', SLOW, async t => {
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   const rows = new MemoryRows()

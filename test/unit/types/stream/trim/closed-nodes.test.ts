@@ -4,6 +4,7 @@ import { MemoryRows } from '../../../../support/memory-rows.js'
 import { Table } from '../../../../../src/storage/row.js'
 import { CLOSED_NODE, ClosedNodes, LATEST_NODES_MAX } from '../../../../../src/types/stream/trim/closed-nodes.js'
 import { seeded } from '../../../../support/seeded.js'
+import { SLOW } from '../../../../support/slow.js'
 import { headIn } from '../stream-fixture.js'
 
 /** First ID in milliseconds, and live entries. */
@@ -23,7 +24,7 @@ function shown(nodes: ClosedNodes): Node[] {
   return all
 }
 
-t.test('they are one list, wherever the tree ends and the latest begin', async t => {
+t.test('they are one list, wherever the tree ends and the latest begin', SLOW, async t => {
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   const rows = new MemoryRows()

@@ -14,6 +14,7 @@ import { Stream } from '../../../../../src/types/stream/stream.js'
 import type { Trim } from '../../../../../src/types/stream/trim/trim.js'
 import { findRedisServer } from '../../../../support/redis-server.js'
 import { seeded, Seeded } from '../../../../support/seeded.js'
+import { SLOW } from '../../../../support/slow.js'
 import { append, edgeValue, headIn, lastListpackBytes, pairsOf, reopened, startTwin } from '../stream-fixture.js'
 import type { Fields, RedisTwin } from '../stream-fixture.js'
 
@@ -129,17 +130,21 @@ class Pair {
   }
 }
 
-t.test('node boundaries and approximate trims are those of Redis', { skip: noRedis, timeout: 60_000 }, async t => {
-  const twin = await startTwin()
-  t.teardown(() => twin.stop())
-  const random = seeded()
-  t.comment(`SEED=${random.seed}`)
-  for (let round = 0; round < 6; round++) {
-    const pair = new Pair(twin, `s${round}`, random)
-    await pair.configure()
-    for (let i = 0; i < 40 && t.passing(); i++) await pair.step(t)
-  }
-})
+t.test(
+  'node boundaries and approximate trims are those of Redis',
+  { ...SLOW, skip: noRedis, timeout: 60_000 },
+  async t => {
+    const twin = await startTwin()
+    t.teardown(() => twin.stop())
+    const random = seeded()
+    t.comment(`SEED=${random.seed}`)
+    for (let round = 0; round < 6; round++) {
+      const pair = new Pair(twin, `s${round}`, random)
+      await pair.configure()
+      for (let i = 0; i < 40 && t.passing(); i++) await pair.step(t)
+    }
+  },
+)
 
 t.test('a node of which only deleted entries are left below the cut stays, as in Redis', async t => {
   const stream = Stream.create(new MemoryRows())

@@ -9,6 +9,7 @@ import { findUnreferenced, trimUnreferenced } from '../../../../../src/types/str
 import { Stream } from '../../../../../src/types/stream/stream.js'
 import type { Trim } from '../../../../../src/types/stream/trim/trim.js'
 import { seeded } from '../../../../support/seeded.js'
+import { SLOW } from '../../../../support/slow.js'
 import { append, reopened } from '../stream-fixture.js'
 
 const GROUPS = 300
@@ -48,7 +49,7 @@ function trim(stream: Stream, what: Trim, meanwhile: (rest: number) => void = ()
   }
 }
 
-t.test('it rests between parts of the groups and removes what a trim in one go removes', async t => {
+t.test('it rests between parts of the groups and removes what a trim in one go removes', SLOW, async t => {
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   for (let round = 0; round < 8; round++) {
@@ -77,7 +78,7 @@ t.test('it rests between parts of the groups and removes what a trim in one go r
   }
 })
 
-t.test('what happens while it rests counts: it does what it would do at the moment it ends', async t => {
+t.test('what happens while it rests counts: it does what it would do at the moment it ends', SLOW, async t => {
   // Entry 1 is pending in one group, 2 in six, 3 in all, 4 and 5 in none.
   const plan = (g: number) => [...(g === 9 ? [1] : []), ...(g % 50 === 7 ? [2] : []), 3]
   const everywhere = (s: Stream, change: (g: number) => void) => s.groups().forEach((_, g) => change(g))

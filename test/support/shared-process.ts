@@ -1,0 +1,15 @@
+// The program that runs several test files in one process. TEST_FILES holds their names and modules as JSON, because
+// tap would put arguments into the name of every test and of its t.testdir().
+
+import { pathToFileURL } from 'node:url'
+import { runFile } from './tap.js'
+
+const files = JSON.parse(process.env.TEST_FILES!) as { name: string; path: string }[]
+delete process.env.TEST_FILES
+
+for (const { name, path } of files) {
+  // tap holds its own heading back until the first result, which a crash may prevent.
+  console.log(`# File: ${name}`)
+  // A failed file may leave anything behind, so the runner gives the remaining files a new process.
+  if (!(await runFile(name, pathToFileURL(path).href))) break
+}
