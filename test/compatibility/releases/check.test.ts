@@ -3,6 +3,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { checkTypes } from './old-types.js'
 import { publicUse } from './public-use.js'
@@ -25,7 +26,7 @@ const CHANGED = `
   export declare function add<Fields extends object>(fields: Fields): void
   export declare function finish(job: Job, added?: number): void`
 
-t.test('the probes find each kind of break, and accept additions', async t => {
+t.test('the probes find each kind of break, and accept additions', SLOW, async t => {
   const directory = tempDir(t)
   const [source, build] = [join(directory, 'index.ts'), join(directory, 'built.d.ts')]
   writeFileSync(source, RELEASED)
