@@ -43,6 +43,8 @@ interface Nack {
   readonly number: Count | undefined
   /** REASON, as latin1. */
   readonly error: string | undefined
+  /** UNSTARTED: no work was done, so the deliveries return their tokens of RATE and RATEPER. */
+  readonly isUnstarted: boolean
 }
 
 interface NackOptions {
@@ -57,6 +59,7 @@ function parseNack(a: Args): Nack {
   let block: IdBlock | undefined
   let deliveries: Count | undefined
   let force = false
+  let isUnstarted = false
   let delayMs: number | undefined
   let owner: string | undefined
   let number: Count | undefined
@@ -66,6 +69,9 @@ function parseNack(a: Args): Nack {
       block = takeIdBlock(a, IDS_ERRORS, IDS_MAX)
     } else if (a.take('FORCE')) {
       force = true
+    } else if (a.take('UNSTARTED')) {
+      if (mode !== 'silent') throw new ReplyError('ERR UNSTARTED needs the mode SILENT')
+      isUnstarted = true
     } else if (a.remaining > 1 && a.take('RETRYCOUNT')) {
       deliveries = a.int64()
       if (deliveries < 0) throw new ReplyError(streamErrors.nackRetryCount)
@@ -85,7 +91,7 @@ function parseNack(a: Args): Nack {
   if (block === undefined) throw new ReplyError(streamErrors.nackIdsMissing)
   if (force && owner !== undefined) throw new ReplyError('ERR OWNER contradicts FORCE, which needs no owner')
   if (force && number !== undefined) throw new ReplyError('ERR DELIVERY contradicts FORCE, which needs no delivery')
-  return { mode, ids: idsOfBlock(a, block), deliveries, force, delayMs, owner, number, error }
+  return { mode, ids: idsOfBlock(a, block), deliveries, force, delayMs, owner, number, error, isUnstarted }
 }
 
 function takeMode(a: Args): Mode {
@@ -170,7 +176,8 @@ function runNack(ctx: CommandContext, options: NackOptions): void {
   const others = cancelled.length === 0 ? nack : { ...nack, ids: nack.ids.filter(id => !isCancelled(id)) }
   const target = { key, stream, group }
   if (cancelled.length > 0) PolicyOutcome.record(ctx, target, outcome => cancelled.forEach(id => outcome.ack(id)))
-  ctx.reply.integer(cancelled.length + release(ctx, target, others, others !== asked || nack.error !== undefined))
+  const isRewritten = others !== asked || nack.error !== undefined || nack.isUnstarted
+  ctx.reply.integer(cancelled.length + release(ctx, target, others, isRewritten))
   if (cancelled.length > 0) afterAcknowledgement(ctx, key, stream, group, cancelled.length)
 }
 
@@ -209,7 +216,7 @@ export const xnack = defineCommand<NackOptions>({
   complexity: 'O(log N) per ID',
   syntax:
     'key group <SILENT | FAIL | FATAL> IDS numids id [id ...] [RETRYCOUNT count] [FORCE] [DELAY ms] [OWNER consumer]' +
-    ' [DELIVERY number:integer] [REASON text]',
+    ' [DELIVERY number:integer] [REASON text] [UNSTARTED]',
   parse: a => ({ key: a.key(), group: a.text(), nack: tryParse(a, parseNack) }),
   preload(db, options) {
     const found = openGroup(db, options.key, options.group)

@@ -178,7 +178,7 @@ function deliver(
 }
 
 /** How many of the next `max` entries may be delivered. */
-function upcoming(group: StreamGroup, max: number, budget: ReadBudget, extraBytes: number): number {
+export function upcoming(group: StreamGroup, max: number, budget: ReadBudget, extraBytes: number): number {
   let entries = 0
   for (const slice of budget.fitting(group.upcoming(max), extraBytes)) entries += slice.entries
   return entries

@@ -5,6 +5,7 @@ import type { StreamId } from '../../../base/stream-id.js'
 import { COUNT_MAX } from '../../../types/stream/count.js'
 import { Queue } from '../../../types/stream/scheduler/hold.js'
 import { unansweredMark } from '../../../types/stream/scheduler/marks.js'
+import { subQueueOf, tenantOf } from '../../../types/stream/scheduler/route.js'
 import { backoffMs } from '../../../types/stream/delivery/group-policy.js'
 import { PackedStream } from '../../../types/stream/stream-api.js'
 import type { Count, Pending, StreamGroup } from '../../../types/stream/stream-api.js'
@@ -85,6 +86,7 @@ export interface PolicyNack {
   readonly fatal: boolean
   readonly force: boolean
   readonly isRefunded: boolean
+  readonly isUnstarted: boolean
   readonly error: string | undefined
   readonly delayMs: number | undefined
   deliveriesAfter(before: Count | undefined): Count
@@ -107,7 +109,10 @@ export function nackWithPolicy(ctx: CommandContext, target: KeyedGroup, nack: Po
       const deliveries = nack.deliveriesAfter(row?.deliveries)
       const reason = nack.fatal ? 'fatal' : 'nack'
       const failure = { id, deliveries, consumer: row?.ownerName ?? '', reason, error, isRefunded }
+      const returnsTokens = nack.isUnstarted && row?.owner !== undefined && group.delivery !== undefined
+      const subQueue = returnsTokens ? subQueueOf(outcome.delivery.scheduler.survivingRouteOf(id)) : ''
       fail(outcome, failure, ctx.nowMs, nack.delayMs)
+      if (returnsTokens) outcome.returnToken(subQueue === '' ? undefined : tenantOf(subQueue))
       outcome.count('nacked')
       released++
     }

@@ -50,7 +50,7 @@ export type Change =
   | readonly [kind: 'cut', entries: number]
   | readonly [kind: 'serve', ids: Buffer, noAck: boolean]
   | readonly [kind: 'charge', deliveries: number]
-  | readonly [kind: 'refresh', tenants: readonly string[]]
+  | readonly [kind: 'refresh', tenants: readonly string[], returnedTokens?: number]
   | readonly [kind: 'pass', id: Buffer, entriesRead: Count | null]
 
 export type { RoutedEntry }
@@ -130,7 +130,7 @@ function applyTo(delivery: GroupDelivery, group: StreamGroup, change: Change, no
     case 'charge':
       return delivery.charge(change[1], nowMs)
     case 'refresh':
-      for (const tenant of change[1]) scheduler.tenants.refresh(tenant, nowMs)
+      for (const tenant of change[1]) scheduler.tenants.refresh(tenant, nowMs, change[2])
       return
     case 'pass':
       return group.passTo(getId(change[1], 0), change[2] ?? undefined)

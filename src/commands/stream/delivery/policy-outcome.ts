@@ -201,6 +201,14 @@ export class PolicyOutcome {
     if (deliveries > 0 && this.delivery.policy.rate !== undefined) this.#add(['charge', deliveries], 0)
   }
 
+  /** Puts the token of one delivery back into the bucket of RATE, and into the bucket of the entry's tenant. */
+  returnToken(tenant: string | undefined): void {
+    const { policy, scheduler } = this.delivery
+    if (policy.rate !== undefined) this.#add(['charge', -1], 0)
+    if (tenant === undefined || scheduler.limits.of(tenant).rate === undefined) return
+    this.#add(['refresh', [tenant], 1], CHANGE_BYTES)
+  }
+
   /** Brings the token bucket of RATE up to the current time. */
   refreshRate(): void {
     if (this.delivery.policy.rate !== undefined) this.#add(['charge', 0], 0)

@@ -25,7 +25,7 @@ import { advanceIndex, nextAdvanceMs, STEP_ENTRIES } from './indexing.js'
 import { raiseLowWaterMark } from './low-water-mark.js'
 import { hasDelivery, PolicyOutcome } from './policy-outcome.js'
 import type { KeyedGroup } from './policy-outcome.js'
-import { bypassesIndex, hasPendingAhead, nextTurns, ReadPlan } from './read-plan.js'
+import { bypassesIndex, hasPendingAhead, mayCutPlan, nextTurns, ReadPlan } from './read-plan.js'
 import { takeTurns } from './read-turns.js'
 import type { ReadTarget } from './read-turns.js'
 
@@ -89,7 +89,7 @@ export function prepareTargets<T extends ReadTarget>(
     if (target.id !== ID_NEW || !target.group.delivery!.isIndexed) continue
     if (targets.length === 1 && bypassesIndex(ctx, target.group, options)) continue
     catchUpWithIndex(ctx, target, Math.min(Math.max(options.count, STEP_ENTRIES), PRELOAD_MAX))
-    const isAlone = targets.length === 1 && (options.countMax ?? options.sizeMax) === undefined
+    const isAlone = targets.length === 1 && !mayCutPlan(options)
     if (!isAlone || ctx.keyspace.rows.misses.isCold) preloadNextTurns(ctx, target, options)
     // Now, while the read can still wait for pages.
     if (isAlone) return [{ ...target, plan: new ReadPlan(ctx, target.group, options) }]

@@ -31,13 +31,18 @@ export function hasPendingAhead(group: StreamGroup): boolean {
   return last !== undefined && compareIds(last, group.lastDeliveredId) > 0
 }
 
+/** Whether MAXCOUNT or MAXSIZE may end a reply before a plan's own limits do. A reply's framing is below BYTES_MAX. */
+export function mayCutPlan({ countMax, sizeMax, keys }: ReadOptions): boolean {
+  if (countMax !== undefined) return true
+  return sizeMax !== undefined && (keys.length > 1 || sizeMax < 2 * BYTES_MAX)
+}
+
 /** Whether this read of an indexed group takes all that waits, which then need not pass through the index. */
 export function bypassesIndex(ctx: CommandContext, group: StreamGroup, options: ReadOptions): boolean {
   const delivery = group.delivery!
   const { policy, scheduler } = delivery
   if (scheduler.backlog.indexedTo !== undefined || delivery.limitsTenants || policy.orderBy !== undefined) return false
-  if (policy.maxDeliver === 1 || (options.claimIdleMs ?? options.countMax ?? options.sizeMax) !== undefined)
-    return false
+  if (policy.maxDeliver === 1 || options.claimIdleMs !== undefined || mayCutPlan(options)) return false
   if (scheduler.length(Queue.New) > 0 || scheduler.hasDueRetry(ctx.nowMs)) return false
   if (scheduler.purges.from !== undefined) return false
   const room = Math.min(delivery.pendingRoom, delivery.tokensLeft(ctx.nowMs), newEntriesMax(ctx, group, options))

@@ -20,10 +20,11 @@ import { afterAcknowledgement } from '../stream-acknowledged.js'
 import { streamIfAny, withRoom } from '../stream-arguments.js'
 import { journalDelivery, reserveOutcomes } from '../stream-outcomes.js'
 import { preloadRead } from '../stream-preload.js'
+import { ReadBudget } from '../stream-read-budget.js'
 import { ID_NEW } from '../stream-read-options.js'
 import type { ReadOptions } from '../stream-read-options.js'
 import { EntriesReply, writeStreamReplies } from '../stream-read.js'
-import { useConsumer } from '../stream-readgroup.js'
+import { upcoming, useConsumer } from '../stream-readgroup.js'
 import { profileOf } from './adoption.js'
 import { settleMember } from './settling.js'
 
@@ -230,8 +231,10 @@ export class PrefixTurns {
   #takeNew({ key, stream, group }: KeyedGroup, count: number): readonly WireSlice[] {
     const ctx = this.#ctx
     const options = this.#options
-    const max = Math.min(count, newEntriesMax(ctx, group, options))
+    let max = Math.min(count, newEntriesMax(ctx, group, options))
     if (max <= 0 || !group.hasNew()) return NOTHING
+    // The count comes from the average size of the stream's entries, and the next entries may be far larger.
+    if (stream.entryBytes > this.#bytesLeft) max = upcoming(group, max, new ReadBudget(max, this.#bytesLeft), 0)
     // Corruption must show before a consumer is made, since only the delivery journals that.
     if (mayBeCold(stream) && group instanceof ConsumerGroup && group.consumer(options.consumer) === undefined) {
       preloadDelivery(stream, group, undefined, { count: max, noAck: options.noAck })

@@ -258,7 +258,7 @@ export class GroupDelivery implements PelObserver {
   charge(deliveries: number, nowMs: number): void {
     const rate = groupRate(this.policy)
     if (rate === undefined) return
-    this.record.setCounter(RATE_USED, usedAt(this.#usage, rate, nowMs) + deliveries)
+    this.record.setCounter(RATE_USED, Math.max(usedAt(this.#usage, rate, nowMs) + deliveries, 0))
     this.record.setCounter(RATE_USED_AT, nowMs)
   }
 

@@ -149,14 +149,14 @@ export class Tenants {
   charge(tenant: Tenant, tokens: number, nowMs: number): void {
     assert(this.#changed?.get(tenant.key) === tenant, 'flush() stores a tenant that was charged')
     const { rate } = this.#limits.of(tenant.key)
-    tenant.used = rate === undefined ? 0 : usedAt(tenant, rate, nowMs) + tokens
+    tenant.used = rate === undefined ? 0 : Math.max(usedAt(tenant, rate, nowMs) + tokens, 0)
     tenant.usedAtMs = nowMs
   }
 
   /** Brings the tenant up to date with the time and its limits. */
-  refresh(key: string, nowMs: number): void {
+  refresh(key: string, nowMs: number, returnedTokens = 0): void {
     const [tenant, own] = [this.change(key), this.#limits.own(key)]
-    this.charge(tenant, 0, nowMs)
+    this.charge(tenant, -returnedTokens, nowMs)
     this.#setRefill(tenant, 0)
     if (own?.pausedUntil !== undefined && own.pausedUntil <= nowMs) this.#limits.set({ ...own, pausedUntil: undefined })
   }
