@@ -33,6 +33,7 @@ export class Connection {
   readonly #order: ClusterOrder | undefined
   readonly #answering: AnsweringNodes | undefined
   readonly #prefix: ClientOptions['keyPrefix']
+  readonly #nodes = new WeakMap<Redis, Connection>()
   #isClosed = false
   #requestsInTick = 0
 
@@ -96,6 +97,21 @@ export class Connection {
     if (this.#answering === undefined) return this
     const node = this.#answering.of(this.#command('EXISTS', [key]).getSlot()!)
     return node && new Connection(node, false, this.#prefix)
+  }
+
+  /**
+   * In a cluster, the connection to the key's primary in the slot map, if that node takes commands. Its commands are
+   * neither redirected nor retried. Otherwise this connection.
+   */
+  primaryOf(key: string): Connection | undefined {
+    if (!this.isCluster) return this
+    const cluster = this.#client as Cluster
+    if (cluster.status !== 'ready') return undefined
+    const address = cluster.slots[this.#command('EXISTS', [key]).getSlot()!]?.[0]
+    const node = cluster.nodes('master').find(({ options }) => `${options.host}:${options.port}` === address)
+    if (node === undefined || (node.status !== 'ready' && !cluster.options.enableOfflineQueue)) return this.nodeOf(key)
+    if (!this.#nodes.has(node)) this.#nodes.set(node, new Connection(node, false, this.#prefix))
+    return this.#nodes.get(node)
   }
 
   /** As `send`, for a command that begins with its keys. ioredis would neither prefix nor route an unknown one. */

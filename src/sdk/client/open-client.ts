@@ -3,6 +3,7 @@
 
 import { Redis } from 'ioredis'
 import type { Cluster, RedisOptions } from 'ioredis'
+import { KnownNodes } from './known-nodes.js'
 import { checkTarget, isRedisClient } from './redis-client.js'
 import type { RedisTarget } from './redis-client.js'
 import { doubledMs } from './waiting.js'
@@ -14,8 +15,11 @@ export interface OpenOptions {
   readonly lazyConnect?: boolean
   /** The database, in place of the target's `db` option. */
   readonly db?: number
-  /** A cluster skips its ready check, which asks a random node and so may wait for one that hangs. */
-  readonly skipsClusterCheck?: boolean
+  /**
+   * The client gets past servers that hang. It listens to Sentinel's announcements, and a cluster skips its ready check,
+   * which asks a random node.
+   */
+  readonly followsFailovers?: boolean
 }
 
 /** The text that ioredis itself uses. */
@@ -23,6 +27,7 @@ export const CLOSED = 'Connection is closed.'
 
 const RECONNECT_FIRST_MS = 20
 const RECONNECT_MAX_MS = 1000
+const SENTINEL_TIMEOUT_MS = 2000
 
 /** The `slotsRefreshInterval` of the clusters opened here, for their own duplicates. */
 const refreshIntervals = new WeakMap<Cluster, number>()
@@ -39,6 +44,9 @@ export function openClient(target: RedisTarget = {}, options: OpenOptions = {}):
 /** Disconnects for good. ioredis would leave the requests that wait for a reconnection unsettled. */
 export function closeClient(client: Redis | Cluster): void {
   client.disconnect()
+  // A socket that still connected would start a failover detector, which nobody would end.
+  const { stream } = client as Partial<Redis>
+  if (stream?.connecting) stream.destroy()
   rejectUnsent(client)
 }
 
@@ -56,9 +64,12 @@ function unconnected(target: RedisOptions | string): Redis {
   return new Redis({ ...target, replyMapping: 'legacy', lazyConnect: true })
 }
 
-function openRedis(source: Redis, { blockMs = 0, lazyConnect = false, db = source.options.db }: OpenOptions): Redis {
+function openRedis(source: Redis, options: OpenOptions): Redis {
+  const { blockMs = 0, lazyConnect = false, db = source.options.db, followsFailovers } = options
+  const { sentinelCommandTimeout = SENTINEL_TIMEOUT_MS } = source.options
   const redis = source.duplicate({
     ...nodeOptions(source.options, blockMs),
+    ...(followsFailovers && { failoverDetector: true, sentinelCommandTimeout }),
     db,
     lazyConnect,
     enableOfflineQueue: true,
@@ -83,21 +94,24 @@ function isRefusedSelect(error: Error & { command?: { name: string } }): boolean
   return error.command?.name === 'select' && !error.message.includes('cluster mode')
 }
 
-function openCluster(source: Cluster, { blockMs = 0, lazyConnect = false, skipsClusterCheck }: OpenOptions): Cluster {
+function openCluster(source: Cluster, { blockMs = 0, lazyConnect = false, followsFailovers }: OpenOptions): Cluster {
   const { redisOptions = {} } = source.options
-  const cluster = source.duplicate([], {
+  const nodes = KnownNodes.of(source)
+  const cluster = source.duplicate(nodes.startupNodes, {
+    dnsLookup: nodes.dnsLookup,
     redisOptions: { ...redisOptions, ...nodeOptions(redisOptions, blockMs) },
     lazyConnect,
     enableOfflineQueue: true,
     enableAutoPipelining: false,
     scaleReads: 'master',
-    ...(skipsClusterCheck && { enableReadyCheck: false }),
+    ...(followsFailovers && { enableReadyCheck: false }),
     // Any other value resends a request whose connection broke.
     retryDelayOnFailover: 0,
     clusterNodeRetryStrategy: null,
     clusterRetryStrategy: reconnectMs,
     slotsRefreshInterval: undefined,
   })
+  nodes.follow(cluster)
   const refreshMs = source.options.slotsRefreshInterval ?? refreshIntervals.get(source)
   if (refreshMs) refreshSlotsEvery(cluster, refreshMs)
   cluster.on('error', () => undefined)

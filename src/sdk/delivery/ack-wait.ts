@@ -8,8 +8,9 @@ import { pairsOf } from '../client/replies.js'
 import { doubledMs, pause, waitAtMost } from '../client/waiting.js'
 import { isPassing } from './errors.js'
 import { statusOf } from './policies.js'
-import { findPrimaries, refuseClusterNode, RenewedConnection } from './primaries.js'
+import { findPrimaries, refuseClusterNode } from './primaries.js'
 import type { SourceOptions } from './reads.js'
+import { RenewedConnection, WAIT_MAX_MS } from './renewed-connection.js'
 
 const UNDEFINED = /^(NOGROUP |ERR no such prefix)/
 const RETRY_FIRST_MS = 50
@@ -17,7 +18,7 @@ const RETRY_MAX_MS = 1000
 
 /** As findAckWait, on a connection of its own. Retries for up to `timeoutMs` while the server is unavailable. */
 export async function awaitAckWait(source: SourceOptions, timeoutMs = 0): Promise<number> {
-  const connection = new RenewedConnection(source.redis)
+  const connection = new RenewedConnection(source.redis, timeoutMs === 0 ? () => WAIT_MAX_MS : undefined)
   const ended = new AbortController()
   let failure = new Error(`the server did not answer within ${timeoutMs} ms`)
   const keepTrying = async (): Promise<number> => {

@@ -1,251 +1,275 @@
-// Sends a consumer's answers to its deliveries: acknowledgements in batches, failures, extensions and the outcomes of
-// requests. An outcome is stored before its delivery ends, so a requester that sees the end can read the outcome.
+// Sends the request that each delivery's state calls for, and repeats it until the server has answered. The outcome of
+// a request is stored before its delivery ends, so a requester that sees the end can read the outcome.
 
 import { setMaxListeners } from 'node:events'
-import type { Argument } from '../client/connection.js'
 import { asError } from '../client/events.js'
-import type { RedisTarget } from '../client/redis-client.js'
+import { CLOSED } from '../client/open-client.js'
 import { doubledMs, pause } from '../client/waiting.js'
-import { nackArguments, REASON_MAX, reasonArguments } from './arguments.js'
 import type { Failure } from './arguments.js'
-import type { Answering, Delivery, Stream } from './entry.js'
-import { isPassing, isRefusal, reasonOf } from './errors.js'
-import { RenewedConnection } from './primaries.js'
-import { addressOf, encodeOutcome, storeOutcome, wakeRequester } from './results.js'
-import type { Outcome, ReplyAddress } from './results.js'
+import { streamAndNumberOf } from './consumer-commands.js'
+import type { ConsumerCommands } from './consumer-commands.js'
+import { grouped, isUnconfirmed } from './delivery.js'
+import type { Delivery, State } from './delivery.js'
+import type { Answering } from './entry.js'
+import { isGone, isPassing, isRefusal, lacksSpace } from './errors.js'
+import { Ledger } from './ledger.js'
+import { storeOutcome, wakeRequester } from './results.js'
 import { untraced } from './tracing.js'
 
-/** How long an answer is retried: long enough to outlast a failover. */
-export const RETRY_FOR_MS = 10_000
+/** How long a caller waits for an answer that keeps failing: long enough to outlast a failover. */
+export const WAIT_MS = 10_000
 const RETRY_FIRST_MS = 20
 const RETRY_MAX_MS = 1000
+/** Many requests fail for the same reason, which is reported once in this time. */
+const REPORT_GAP_MS = 1000
 
 export interface AnswerListener {
   /** A request that nobody waits for has failed. */
   error(error: Error): void
   /** The server has accepted a failure after which the entry gets no retry. */
   dead?(delivery: Delivery, error: Error): void
+  /** Some outcomes are confirmed, so a read that waited for them may be due. */
+  confirmed(): void
 }
 
-/** The unsent acknowledgements of one stream. */
-interface AckBatch {
-  readonly stream: Stream
-  readonly ids: string[]
-  readonly waiters: ((sent: Promise<unknown>) => void)[]
+interface Waiter {
+  /** A waiter of the library itself does not pass the error on to the application. */
+  readonly isQuiet: boolean
+  readonly end: (error?: Error) => void
 }
 
 export class Answers implements Answering {
-  readonly commands: RenewedConnection
-  readonly #listener: AnswerListener
+  readonly ledger: Ledger
   readonly #closed = new AbortController()
-  readonly #unsent = new Map<string, AckBatch>()
-  readonly #unconfirmed = new Set<Promise<unknown>>()
+  readonly #waiters = new Map<Delivery, Waiter[]>()
+  readonly #work = new Set<Promise<unknown>>()
+  /** The repeated requests in flight, with the identity of their stream. */
+  readonly #repeats = new Map<Promise<unknown>, string>()
+  #repeatedMs = -Infinity
+  #reported = { message: '', atMs: -Infinity }
+  #isFlushQueued = false
 
-  /** @throws UsageError */
+  /** @param keepsRunning see Ledger */
   constructor(
-    redis: RedisTarget,
-    readonly group: string,
-    readonly consumer: string,
-    listener: AnswerListener,
+    readonly commands: ConsumerCommands,
+    keepsRunning: boolean,
+    private readonly listener: AnswerListener,
   ) {
-    this.commands = new RenewedConnection(redis)
-    this.#listener = listener
+    this.ledger = new Ledger(commands.group, keepsRunning, {
+      due: () => void setImmediate(this.flush),
+      settled: delivery => this.#settled(delivery),
+    })
     setMaxListeners(0, this.#closed.signal)
   }
 
-  /** As succeed(), but only queues the acknowledgement where that is safe. The caller must then call flush() soon. */
-  succeedLater(delivery: Delivery, result: unknown): Promise<void> | undefined {
-    if (delivery.mayBeLast || this.#addressOf(delivery) !== undefined) return this.succeed(delivery, result)
-    delivery.isAnswered = true
-    this.#batchOf(delivery.stream).ids.push(delivery.id)
-    return undefined
+  /** The application's word counts even after a timeout. Calls that are made together share one XACK. */
+  succeed(delivery: Delivery, value: unknown): Promise<void> {
+    if (delivery.verdict === 'succeeded' && delivery.state !== 'settled') return this.#confirmation(delivery, false)
+    if (delivery.verdict === 'succeeded') return Promise.resolve()
+    const running = delivery.state === 'running' ? delivery : delivery.reopened()
+    running.finish({ kind: 'succeeded', outcome: { value } })
+    if (running.mayBeLast) this.flush()
+    else this.#flushSoon()
+    return this.#confirmation(running, false)
   }
 
-  succeed(delivery: Delivery, result: unknown): Promise<void> {
-    const address = delivery.isAnswered ? undefined : this.#addressOf(delivery)
-    delivery.isAnswered = true
-    return address === undefined ? this.acknowledge(delivery) : this.#track(this.#reply(delivery, address, result))
-  }
-
-  /** Stores no outcome. Calls that are made together share one XACK, but a last attempt is sent at once. */
-  async acknowledge(delivery: Delivery): Promise<void> {
-    const batch = this.#batchOf(delivery.stream)
-    batch.ids.push(delivery.id)
-    const sent = new Promise(resolve => batch.waiters.push(resolve))
-    if (delivery.mayBeLast) this.flush()
-    else if (batch.waiters.length === 1) queueMicrotask(() => this.flush())
-    await sent
-  }
-
-  /** @param error the cause of the failure, which the listener gets */
-  fail(delivery: Delivery, failure: Failure, error?: Error): Promise<void> {
-    const wasAnswered = delivery.isAnswered
-    delivery.isAnswered = true
-    // The nack of a lost delivery could end the next delivery, which has the same number after SILENT.
-    if (delivery.revoked === 'lost') return Promise.resolve()
-    const isFinal = failure.mode === 'fatal' || (delivery.isLast && failure.mode !== 'silent')
-    if (!isFinal || wasAnswered) return this.#track(this.#nack([delivery], failure)).then(() => undefined)
-    return this.#track(this.#failForGood(delivery, failure, error ?? new Error(failure.reason ?? 'the job failed')))
-  }
-
-  /** Releases deliveries without counting an attempt. Never rejects. */
-  async giveBack(deliveries: readonly Delivery[]): Promise<void> {
-    for (const delivery of deliveries) delivery.isAnswered = true
-    const send = (alike: Delivery[]): Promise<unknown> =>
-      this.#track(this.#nack(alike, { mode: 'silent', delayMs: 0 })).catch(this.report)
-    await Promise.all(this.commands.current.pipelined(() => byStreamAndNumber(deliveries).map(send)))
-  }
-
-  /**
-   * Settles a delivery that is in doubt. If the server still has it in flight, the delivery is acknowledged, or
-   * released without counting an attempt, because a timeout could turn a good job into a dead letter.
-   */
-  settleDoubt(delivery: Delivery, isDone: boolean, result: unknown): Promise<void> {
-    const settle = async (): Promise<void> => {
-      const [state] = await this.#repeat(() => this.extend([delivery]))
-      if (state === 1) await (isDone ? this.succeed(delivery, result) : this.giveBack([delivery]))
-    }
-    return this.#track(settle())
+  fail(delivery: Delivery, failure: Failure): Promise<void> {
+    if (delivery.state !== 'running') return Promise.resolve()
+    delivery.finish({ kind: 'failed', error: new Error(failure.reason ?? 'the job failed'), failure })
+    this.flush()
+    return this.#confirmation(delivery, false)
   }
 
   async isOwned(delivery: Delivery): Promise<boolean> {
-    return delivery.revoked === undefined && (await this.#repeat(() => this.extend([delivery])))[0] === 1
-  }
-
-  /** Sends one XEXTEND. The deliveries must have the same stream and delivery number. */
-  extend(alike: readonly Delivery[]): Promise<number[]> {
-    const [{ stream, number }] = alike
-    const args = [this.consumer, 'IDS', alike.length, ...alike.map(({ id }) => id)]
-    return this.#sendWithOptions('XEXTEND', stream, args, number === 0 ? [] : ['DELIVERY', number])
-  }
-
-  /** Sends the queued acknowledgements. */
-  flush(): void {
-    if (this.#unsent.size === 0) return
-    const batches = [...this.#unsent.values()]
-    this.#unsent.clear()
-    const send = ({ stream, ids, waiters }: AckBatch): void => {
-      const sent = this.#track(this.#repeat(() => this.#send('XACK', stream, ids)))
-      for (const resolve of waiters) resolve(sent)
-      if (waiters.length < ids.length) sent.catch(this.report)
+    const deadlineMs = performance.now() + WAIT_MS
+    for (let attempt = 1; delivery.lease === 'held'; attempt++) {
+      try {
+        return (await this.commands.extend([delivery]))[0] === 1
+      } catch (error) {
+        if (!isPassing(error as Error) || this.#closed.signal.aborted || performance.now() > deadlineMs) throw error
+      }
+      await this.#backOff(attempt)
     }
-    untraced(() => this.commands.current.pipelined(() => batches.forEach(send)))
+    return false
   }
 
-  /** Resolves when every answer is confirmed or has failed. */
+  /** Returns unstarted deliveries to the group, and resolves as confirmed() does. */
+  giveBack(deliveries: readonly Delivery[]): Promise<unknown> {
+    for (const delivery of deliveries) delivery.giveBack()
+    this.flush()
+    return this.confirmed(deliveries)
+  }
+
+  /** Resolves when the outcomes are confirmed, or have failed for WAIT_MS. Never rejects. */
+  confirmed(deliveries: readonly Delivery[]): Promise<unknown> {
+    return Promise.allSettled(deliveries.map(delivery => this.#confirmation(delivery, true)))
+  }
+
+  /** Whether a repeated request may have ended a delivery of a read that was sent at `sentMs`. */
+  hasRepeatedSince(sentMs: number): boolean {
+    return this.#repeats.size > 0 || this.#repeatedMs >= sentMs
+  }
+
+  /** Resolves when the repeated requests in flight to the streams of `deliveries` have ended. */
+  repeatsEnded(deliveries: readonly Delivery[]): Promise<unknown> {
+    const streams = new Set(deliveries.map(({ stream }) => stream.identity))
+    return Promise.allSettled([...this.#repeats].filter(([, stream]) => streams.has(stream)).map(([sent]) => sent))
+  }
+
+  /** Sends the requests that are due. Without this call, they are sent at the end of the event-loop iteration. */
+  readonly flush = (): void => {
+    this.#isFlushQueued = false
+    const due = this.ledger.takeOutbox()
+    if (due.length === 0) return
+    const sendAll = (): void => {
+      for (const alike of requestsOf(due)) this.#track(this.#deliver(alike))
+      this.#wake(due.filter(({ state, reply }) => state === 'acking' && reply !== undefined))
+    }
+    untraced(() => this.commands.connection.current.pipelined(sendAll))
+  }
+
+  /** Resolves when every outcome is confirmed. */
   async settled(): Promise<void> {
-    for (this.flush(); this.#unconfirmed.size > 0; this.flush()) await Promise.allSettled(this.#unconfirmed)
+    for (this.flush(); this.#work.size > 0; this.flush()) await Promise.all(this.#work)
   }
 
   close(): void {
+    if (this.#closed.signal.aborted) return
     this.#closed.abort()
-    this.commands.close()
+    this.commands.connection.close()
+    const { unconfirmed } = this.ledger
+    if (unconfirmed > 0)
+      this.report(new Error(`closed with ${unconfirmed} unconfirmed outcomes; those jobs may run again`))
   }
 
-  readonly report = (error: unknown): void => this.#listener.error(asError(error))
-
-  #addressOf(delivery: Delivery): ReplyAddress | undefined {
-    return delivery.revoked === 'cancelled' ? undefined : addressOf(delivery, delivery.stream.key, this.group)
+  readonly report = (thrown: unknown): void => {
+    const [error, nowMs] = [asError(thrown), performance.now()]
+    if (error.message === this.#reported.message && nowMs - this.#reported.atMs < REPORT_GAP_MS) return
+    this.#reported = { message: error.message, atMs: nowMs }
+    this.listener.error(error)
   }
 
-  #batchOf(stream: Stream): AckBatch {
-    let batch = this.#unsent.get(stream.identity)
-    if (batch === undefined) this.#unsent.set(stream.identity, (batch = { stream, ids: [], waiters: [] }))
-    return batch
+  #flushSoon(): void {
+    if (!this.#isFlushQueued) queueMicrotask(this.flush)
+    this.#isFlushQueued = true
   }
 
-  async #reply(delivery: Delivery, address: ReplyAddress, value: unknown): Promise<void> {
-    const isStored = await this.#store(address, { value })
-    await Promise.all([this.acknowledge(delivery), isStored && this.#wake(address)])
+  /** Sends one request for deliveries that are in the same state, until the server has answered it. */
+  async #deliver(all: readonly Delivery[]): Promise<void> {
+    const [{ state }] = all
+    const sinceMs = performance.now()
+    const unchanged = (): Delivery[] => all.filter(delivery => delivery.state === state)
+    for (let attempt = 1, alike = all; alike.length > 0; attempt++, alike = unchanged()) {
+      const error = await this.#send(alike).then(() => undefined, asError)
+      if (error !== undefined && this.#closed.signal.aborted) return void this.#reject(all, new Error(CLOSED))
+      if (error === undefined || !this.#mayRetry(unchanged(), state, error, performance.now() - sinceMs)) break
+      await this.#backOff(attempt)
+    }
+    for (const delivery of all) if (delivery.state === state) delivery.answered()
+    if (isStoring(state)) this.#flushSoon()
+    this.listener.confirmed()
   }
 
-  async #failForGood(delivery: Delivery, failure: Failure, error: Error): Promise<void> {
-    const address = this.#addressOf(delivery)
-    const isStored =
-      address !== undefined && (await this.#store(address, { error: reasonOf(error).slice(0, REASON_MAX) }))
-    if ((await this.#nack([delivery], failure)) === 0 || delivery.revoked !== undefined) return
-    this.#listener.dead?.(delivery, error)
-    if (isStored) await this.#wake(address)
+  #send(alike: readonly Delivery[]): Promise<unknown> {
+    const [{ state, stream, reply }] = alike
+    if (isStoring(state)) {
+      // An error never replaces the result of another delivery of the job.
+      const replaces = state === 'storing-result'
+      return this.commands.connection.request(current => storeOutcome(current, reply!.address, reply!.json, replaces))
+    }
+    const sent = state === 'acking' ? this.commands.ack(alike) : this.#nack(alike)
+    if (!alike.some(({ isOverdue, lease }) => isOverdue || lease !== 'held')) return sent
+    this.#repeats.set(sent, stream.identity)
+    return sent.finally(() => {
+      this.#repeats.delete(sent)
+      this.#repeatedMs = performance.now()
+    })
   }
 
-  /** Stores an outcome. False after a permanent refusal; the delivery should still end, as a retry would fail too. */
-  async #store(address: ReplyAddress, outcome: Outcome): Promise<boolean> {
-    const json = encodeOutcome(outcome)
-    try {
-      await this.#repeat(() => this.commands.request(connection => storeOutcome(connection, address, json)))
-      return true
-    } catch (error) {
-      if (isPassing(error as Error)) throw error
-      this.report(error)
-      return false
+  async #nack(alike: readonly Delivery[]): Promise<void> {
+    const [delivery] = alike
+    if ((await this.commands.nack(alike)) === 0 || !delivery.hasFailedForGood || delivery.lease === 'cancelled') return
+    if (!isDeadAnyway(delivery)) this.listener.dead?.(delivery, delivery.failure!.error)
+    if (delivery.reply !== undefined) this.#wake(alike)
+  }
+
+  /** Takes the failure of a request. False if the request will never succeed, or is no longer needed. */
+  #mayRetry(alike: readonly Delivery[], state: State, error: Error, failingMs: number): boolean {
+    const isTemporary = isPassing(error) || lacksSpace(error)
+    const endsWait = isTemporary ? failingMs > WAIT_MS : !isStoring(state)
+    const isTold = endsWait && this.#reject(alike, error)
+    if (!isTold && (endsWait || !isPassing(error))) this.report(error)
+    // The reads go on, because only finished jobs can free the space. No requester waits longer than the TTL.
+    if (isStoring(state) && lacksSpace(error)) return alike.some(({ reply }) => failingMs < reply!.address.ttlMs)
+    // An operator may yet grant a missing permission, and a success must outlast that.
+    if (!isTemporary && (state !== 'acking' || isGone(error))) return false
+    for (const delivery of alike) delivery.unanswered(!isStoring(state) && !isRefusal(error))
+    return true
+  }
+
+  #settled(delivery: Delivery): void {
+    if (isDeadAnyway(delivery)) this.listener.dead?.(delivery, delivery.failure!.error)
+    if (this.#waiters.size > 0) for (const { end } of this.#takeWaiters(delivery)) end()
+  }
+
+  #confirmation(delivery: Delivery, isQuiet: boolean): Promise<void> {
+    if (!isUnconfirmed(delivery.state)) return Promise.resolve()
+    if (this.#closed.signal.aborted) return Promise.reject(new Error(CLOSED))
+    return new Promise((resolve, reject) => {
+      const end = (error?: Error): void => (error === undefined ? resolve() : reject(error))
+      this.#waiters.set(delivery, [...this.#takeWaiters(delivery), { isQuiet, end }])
+    })
+  }
+
+  /** Ends the waits for these deliveries. True if the application has thereby got the error for each of them. */
+  #reject(deliveries: readonly Delivery[], error: Error): boolean {
+    const waiters = deliveries.map(delivery => this.#takeWaiters(delivery))
+    for (const { end } of waiters.flat()) end(error)
+    return waiters.every(ofOne => ofOne.some(({ isQuiet }) => !isQuiet))
+  }
+
+  #takeWaiters(delivery: Delivery): Waiter[] {
+    const waiters = this.#waiters.get(delivery) ?? []
+    this.#waiters.delete(delivery)
+    return waiters
+  }
+
+  /** A wake-up is not retried, and holds up no delivery, because the requester also polls. */
+  #wake(deliveries: readonly Delivery[]): void {
+    for (const alike of grouped(deliveries, ({ reply }) => reply!.address.list)) {
+      const addresses = alike.map(({ reply }) => reply!.address)
+      this.#track(this.commands.connection.request(current => wakeRequester(current, addresses)).catch(this.report))
     }
   }
 
-  /** The wake-up is not retried, because the requester also polls. */
-  #wake(address: ReplyAddress): Promise<void> {
-    return this.commands.request(connection => wakeRequester(connection, address)).catch(this.report)
+  #backOff(attempt: number): Promise<void> {
+    const maxMs = Math.min(RETRY_MAX_MS, this.commands.connection.patienceMs / 2)
+    return pause(doubledMs(attempt, RETRY_FIRST_MS, maxMs), this.#closed.signal)
   }
 
-  #nack(alike: readonly Delivery[], { reason, ...failure }: Failure): Promise<number> {
-    const [{ stream, number }] = alike
-    const ids = alike.map(({ id }) => id)
-    const args = nackArguments(ids, { ...failure, owner: this.consumer })
-    const options = number === 0 ? [] : ['DELIVERY', number, ...reasonArguments(reason)]
-    // A resend could end the entry's next delivery, unless its number differs. ACKWAIT makes up for a lost nack.
-    const isIdempotent = number > 0 && failure.mode !== 'silent'
-    return this.#repeat(() => this.#sendWithOptions('XNACK', stream, args, options), isIdempotent)
-  }
-
-  /** Resends without the options after ERR: after a failover during an upgrade, the new primary may not know them. */
-  async #sendWithOptions<Reply>(
-    name: Uppercase<string>,
-    stream: Stream,
-    args: Argument[],
-    options: Argument[],
-  ): Promise<Reply> {
-    try {
-      return await this.#send(name, stream, args.concat(options))
-    } catch (error) {
-      if (options.length === 0 || !(error as Error).message.startsWith('ERR ')) throw error
-      return this.#send(name, stream, args)
-    }
-  }
-
-  #send<Reply>(name: Uppercase<string>, { key }: Stream, args: readonly Argument[]): Promise<Reply> {
-    return this.commands.request(connection => connection.textWithStoredKey<Reply>(name, key, this.group, args))
-  }
-
-  async #repeat<Reply>(send: () => Promise<Reply>, isIdempotent = true): Promise<Reply> {
-    const { signal } = this.#closed
-    let deadlineMs: number | undefined
-    for (let attempt = 1; ; attempt++) {
-      try {
-        return await send()
-      } catch (error) {
-        const mayRepeat = isPassing(error as Error) && (isIdempotent || isRefusal(error as Error))
-        deadlineMs ??= performance.now() + RETRY_FOR_MS
-        if (!mayRepeat || signal.aborted || performance.now() > deadlineMs) throw error
-      }
-      await pause(doubledMs(attempt, RETRY_FIRST_MS, RETRY_MAX_MS), signal)
-    }
-  }
-
-  #track<Result>(work: Promise<Result>): Promise<Result> {
-    const forget = (): void => void this.#unconfirmed.delete(work)
-    this.#unconfirmed.add(work)
-    work.then(forget, forget)
-    return work
+  /** `work` rejects only for a broken invariant, which is left unhandled. */
+  #track(work: Promise<void>): void {
+    const tracked = work.finally(() => this.#work.delete(tracked))
+    this.#work.add(tracked)
   }
 }
 
-/** The sets of deliveries that one XEXTEND or XNACK can name. */
-export function byStreamAndNumber(deliveries: Iterable<Delivery>): Delivery[][] {
-  const sets = new Map<string, Delivery[]>()
-  for (const delivery of deliveries) {
-    const name = `${delivery.number} ${delivery.stream.identity}`
-    const alike = sets.get(name)
-    if (alike === undefined) sets.set(name, [delivery])
-    else alike.push(delivery)
-  }
-  return [...sets.values()]
+/** A repeated XNACK releases nothing if the first one has arrived, but a failed last attempt is final in either case. */
+function isDeadAnyway(delivery: Delivery): boolean {
+  return delivery.mayHaveArrived && delivery.isLast && delivery.hasFailedForGood && delivery.lease !== 'cancelled'
+}
+
+function isStoring(state: State): boolean {
+  return state === 'storing-result' || state === 'storing-error'
+}
+
+/** Divides deliveries into the sets that one request can serve. */
+function requestsOf(due: readonly Delivery[]): Delivery[][] {
+  const acks = due.filter(({ state }) => state === 'acking')
+  const returns = due.filter(({ state }) => state === 'returning')
+  return [
+    ...grouped(acks, ({ stream }) => stream.identity),
+    ...due.filter(({ state }) => state === 'nacking' || isStoring(state)).map(delivery => [delivery]),
+    ...grouped(returns, delivery => `${delivery.verdict} ${streamAndNumberOf(delivery)}`),
+  ]
 }

@@ -1,6 +1,9 @@
 // What several calls of millrace/delivery take, and its form on the wire.
 
 import { UsageError } from '../../base/errors.js'
+import type { Argument } from '../client/connection.js'
+import { textOf } from './payload.js'
+import { JOB_OPTIONS, reviewOptions } from './unknown-options.js'
 
 export type Fields = Readonly<Record<string, string | Buffer | number>>
 
@@ -24,14 +27,31 @@ export type NackOptions = Failure & {
 export const REASON_MAX = 1024
 
 /** @throws UsageError */
-export function idempotenceArguments(idempotence: Idempotence | undefined): string[] {
-  const words = idempotence === undefined ? [] : ['IDMP', idempotence.producer, idempotence.id]
+export function idempotenceArguments(idempotence: Idempotence | undefined, fields: object): Argument[] {
+  if (idempotence === undefined) return []
+  // A program may pass the job itself, whose fields are no options.
+  const isJobOption = (name: string, value: unknown): boolean =>
+    JOB_OPTIONS.test(name) && (fields as Record<string, unknown> | null)?.[name] !== value
+  reviewOptions('a new job', Object(idempotence), ['producer', 'id'], isJobOption)
+  const words: unknown[] = [idempotence?.producer, idempotence?.id]
   // ioredis sends undefined as an empty string, which would make different requests look like resends.
   if (words.some(word => word === undefined || word === null)) throw new UsageError('expected a producer and an id')
   if (words.some(word => String(word).startsWith('[object ') && typeof word === 'object')) {
     throw new UsageError('the producer and the id must be strings')
   }
-  return words
+  return ['IDMP', ...words.map(word => (Buffer.isBuffer(word) ? Buffer.from(word) : textOf(word)))]
+}
+
+/** Copies the options of a nack, and obeys `delay` as `delayMs`. @throws UsageError */
+export function failureOf(options: NackOptions & { delay?: number }): NackOptions {
+  const isOutcome = (name: string): boolean => /^(fatal|silent)$/.test(name)
+  // A handler may pass its error or a text, neither of which has options.
+  if (typeof options === 'object' && !(options instanceof Error)) {
+    reviewOptions('nack', options, ['mode', 'delayMs', 'delay', 'reason', 'owner'], isOutcome)
+  }
+  const mode = String(options.mode ?? 'fail').toLowerCase()
+  const { delayMs = mode === 'fatal' ? undefined : options.delay, reason, owner } = options
+  return { mode, delayMs, owner, reason: reason === undefined ? undefined : String(reason) } as NackOptions
 }
 
 /** Those of XNACK after the group. */

@@ -3,9 +3,11 @@
 // Invariants: (1) a last attempt is never in the buffer: it starts at once or is given back; (2) while a delivery runs
 // alone, nothing else starts and no read is sent; (3) the buffer is empty once the reads have stopped.
 
+import { assert } from '../../base/assert.js'
 import { Bell, waitAtMost } from '../client/waiting.js'
 import type { Answers } from './answers.js'
-import type { Delivery } from './entry.js'
+import type { Delivery } from './delivery.js'
+import type { Leases } from './leases.js'
 import { Pace } from './pace.js'
 import { BLOCK_MS, COUNT_MAX, Reads } from './reads.js'
 import type { Sink } from './reads.js'
@@ -20,12 +22,14 @@ const SLICE_MS = 2
 const HOLD_MS = 100
 /** How often a worker that is making room for a last attempt checks whether another worker has taken it. */
 const RECALL_MS = 2000
+/** The size of the entries that are prefetched. One read can exceed it, if its entries are larger than expected. */
+const PREFETCH_BYTES = 8 << 20
 
 export class Dispatcher implements Sink {
   readonly runs: Runs
   readonly #options: AnyWorkerOptions
   readonly #answers: Answers
-  readonly #ackWaitMs: () => number
+  readonly #leases: Leases
   readonly #pace: Pace
   readonly #reads: Reads
   /** The deliveries from `#next` on wait for a slot. */
@@ -33,6 +37,8 @@ export class Dispatcher implements Sink {
   #next = 0
   #holdTimer: NodeJS.Timeout | undefined
   #takenMs = 0
+  /** The average size of the entries in the last read. */
+  #entryBytes = 1
   #returnedMs = -Infinity
   #isReturning = false
   /** False after a read has brought a last attempt, since under MAXDELIVER 1 every delivery is a last attempt. */
@@ -47,18 +53,13 @@ export class Dispatcher implements Sink {
   #sliceMs: number | undefined
   #flushedMs = 0
 
-  constructor(
-    options: AnyWorkerOptions,
-    answers: Answers,
-    ackWaitMs: () => number,
-    listener: Omit<RunListener, 'released'>,
-  ) {
+  constructor(options: AnyWorkerOptions, answers: Answers, leases: Leases, listener: Omit<RunListener, 'released'>) {
     this.#options = options
     this.#answers = answers
-    this.#ackWaitMs = ackWaitMs
+    this.#leases = leases
     this.#pace = new Pace(options.prefetch ?? PREFETCH)
-    this.runs = new Runs(options, answers, this.#pace, { ...listener, released: this.#released })
-    this.#reads = new Reads(options, answers, this)
+    this.runs = new Runs(options, answers, leases, this.#pace, { ...listener, released: this.#released })
+    this.#reads = new Reads(options, answers, leases, this)
     this.#reads.start()
   }
 
@@ -71,9 +72,13 @@ export class Dispatcher implements Sink {
     return stopped
   }
 
+  confirmed(): void {
+    this.#reads.confirmed()
+  }
+
   wanted(): number {
     if (this.#isAlone || this.#isRecalling || this.#isReturning) return 0
-    const ahead = this.#mayPrefetch ? this.#pace.ahead : 0
+    const ahead = this.#mayPrefetch ? Math.min(this.#pace.ahead, Math.floor(PREFETCH_BYTES / this.#entryBytes)) : 0
     const missing = this.runs.room + ahead - this.#buffered
     // Half of the prefetch is read while the handlers work on the other half.
     if (missing <= 0 || (this.#buffered > 0 && missing < ahead / 2)) return 0
@@ -84,7 +89,7 @@ export class Dispatcher implements Sink {
     // After an idle period the next jobs may be of another kind, so the pace is measured anew.
     if (deliveries.length === 0) return this.#takenMs < sentMs ? this.#pace.reset() : undefined
     this.#takenMs = deliveries[0].receivedMs
-    for (const delivery of deliveries) this.runs.supersede(delivery)
+    this.#entryBytes = deliveries.reduce((sum, { bytes }) => sum + bytes, 1) / deliveries.length
     if (this.#reads.isStopped) return void this.#answers.giveBack(deliveries)
     this.#mayPrefetch = !deliveries.some(delivery => delivery.mayBeLast)
     const others = this.#mayPrefetch ? deliveries : deliveries.filter(delivery => !delivery.isLast)
@@ -110,7 +115,7 @@ export class Dispatcher implements Sink {
 
   /** When the buffer is given back. The limit is longer if every buffered delivery has a free slot. */
   get #expiryMs(): number {
-    const limitMs = Math.min(this.#ackWaitMs() / 3, this.#buffered > this.runs.room ? HOLD_MS : BLOCK_MS)
+    const limitMs = Math.min(this.#leases.ackWaitMs / 3, this.#buffered > this.runs.room ? HOLD_MS : BLOCK_MS)
     return this.#buffer[this.#next].receivedMs + limitMs
   }
 
@@ -118,6 +123,9 @@ export class Dispatcher implements Sink {
     if (this.#isDispatching) return
     this.#isDispatching = true
     while (this.#buffered > 0) {
+      assert(!this.#buffer[this.#next].isLast, 'a last attempt does not wait in the buffer')
+      assert(!this.#isAlone, 'nothing starts beside a delivery that runs alone')
+      assert(!this.#reads.isStopped, 'nothing starts after a stop')
       if (nowMs > this.#expiryMs) this.#returnBuffer()
       else if (this.runs.room === 0 || (nowMs - this.#beginSlice(nowMs) > SLICE_MS && !this.runs.isGathering)) break
       else this.runs.take(this.#buffer[this.#next++], nowMs)
@@ -186,7 +194,8 @@ export class Dispatcher implements Sink {
 
   /** A last attempt runs as a batch of its own, so that no other entry can make it fail. */
   #takeLast(delivery: Delivery): void {
-    if (!this.#canStart(delivery)) {
+    if (delivery.lease !== 'held') delivery.giveBack()
+    else if (!this.#canStart(delivery)) {
       void this.#answers.giveBack([delivery])
       this.#recalls.set(delivery.stream.identity, delivery)
       if (!this.#isRecalling) void this.#recall()
@@ -201,7 +210,7 @@ export class Dispatcher implements Sink {
     const run = (this.#alone = this.runs.open(delivery))
     this.#returnBuffer()
     const quiet = this.#reads.settled().then(() => this.#answers.settled())
-    await waitAtMost(quiet, Math.min(1.5 * BLOCK_MS, this.#ackWaitMs() / 2))
+    await waitAtMost(quiet, Math.min(1.5 * BLOCK_MS, this.#leases.ackWaitMs / 2))
     this.runs.start(run, performance.now())
   }
 

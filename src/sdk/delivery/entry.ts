@@ -1,84 +1,16 @@
-// One delivery to a consumer: the library's own record, and the Entry that the application sees.
+// A delivery as the application sees it.
 
+import { failureOf } from './arguments.js'
 import type { Failure } from './arguments.js'
+import type { Delivery } from './delivery.js'
 import type { AnyPayload, JsonName, JsonValue, TextFields } from './payload.js'
-
-/** The flags of WITHDELIVERY. */
-const LAST_ATTEMPT = 1
-const FOLLOWS_TIMEOUT = 2
-
-export interface Stream {
-  /** The key on the server, including the client's `keyPrefix`. */
-  readonly key: Buffer
-  /** `key` decoded as Latin-1, which is unique even for binary keys. */
-  readonly identity: string
-  /** Without the client's `keyPrefix`. */
-  readonly name: string
-}
+import { REQUEST_FIELDS } from './results.js'
 
 /** The requests that end or extend a delivery. */
 export interface Answering {
   succeed(delivery: Delivery, result: unknown): Promise<void>
   fail(delivery: Delivery, failure: Failure): Promise<void>
   isOwned(delivery: Delivery): Promise<boolean>
-}
-
-export class Delivery {
-  isAnswered = false
-  /** Why the consumer no longer has the delivery. */
-  revoked: 'lost' | 'cancelled' | undefined
-  /** The delivery counts as lost only because its extensions got no answer. The server may not have timed it out. */
-  isInDoubt = false
-  /** Identifies the entry across all streams. */
-  readonly identity: string
-  readonly #answering: Answering
-  readonly #flags: number
-  #entry: Entry | undefined
-
-  /**
-   * @param number the delivery count, or 0 from a server without WITHDELIVERY
-   * @param receivedMs by the monotonic clock
-   */
-  constructor(
-    answering: Answering,
-    readonly stream: Stream,
-    readonly id: string,
-    readonly rawFields: readonly Buffer[],
-    readonly number: number,
-    flags: number,
-    readonly receivedMs: number,
-  ) {
-    this.#answering = answering
-    this.#flags = flags
-    this.identity = `${id} ${stream.identity}`
-  }
-
-  get entry(): Entry {
-    return (this.#entry ??= new Entry(this.#answering, this))
-  }
-
-  get isLast(): boolean {
-    return (this.#flags & LAST_ATTEMPT) !== 0
-  }
-
-  /** Whether a crash of this process could make the entry a dead letter. */
-  get mayBeLast(): boolean {
-    return this.isLast || this.number === 0
-  }
-
-  /** True for a last attempt after a timeout: this entry, or one that ran beside it, may have crashed a process. */
-  get mustRunAlone(): boolean {
-    return this.isLast && (this.#flags & FOLLOWS_TIMEOUT) !== 0
-  }
-
-  /** Decodes only the value of the field `name`, which must be ASCII. */
-  field(name: string): string | undefined {
-    const words = this.rawFields
-    for (let i = words.length - 2; i >= 0; i -= 2) {
-      if (words[i].length === name.length && words[i].toString('latin1') === name) return words[i + 1].toString()
-    }
-    return undefined
-  }
 }
 
 export class Entry<Payload = AnyPayload> {
@@ -120,9 +52,14 @@ export class Entry<Payload = AnyPayload> {
     Object.defineProperty(this, 'fields', Entry.#lazyFields)
   }
 
-  /** ack() or nack() has been called. */
+  /** The handler and every event get the same object for a delivery. */
+  static of<Payload = AnyPayload>(answering: Answering, delivery: Delivery): Entry<Payload> {
+    return (delivery.view ??= new Entry(answering, delivery)) as Entry<Payload>
+  }
+
+  /** ack() or nack() has been called, or the handler has ended. */
   get isAnswered(): boolean {
-    return this.#delivery.isAnswered
+    return this.#delivery.verdict !== undefined
   }
 
   /** Parses a field as JSON. Returns undefined if the field is absent, and null if the field is empty. */
@@ -138,7 +75,7 @@ export class Entry<Payload = AnyPayload> {
 
   /** Does nothing if this delivery has ended, for example by a timeout. */
   async nack(failure: Failure = {}): Promise<void> {
-    await this.#answering.fail(this.#delivery, failure)
+    await this.#answering.fail(this.#delivery, failureOf(failure))
   }
 
   /** Restarts ACKWAIT. False if this delivery has ended or was cancelled. */
@@ -150,5 +87,9 @@ export class Entry<Payload = AnyPayload> {
 function decode(words: readonly Buffer[]): Record<string, string> {
   const pairs: [string, string][] = []
   for (let i = 0; i < words.length; i += 2) pairs.push([words[i].toString(), words[i + 1].toString()])
-  return Object.fromEntries(pairs)
+  const fields = Object.fromEntries(pairs)
+  if (fields['reply.key'] === undefined || !REQUEST_FIELDS.every(name => name in fields)) return fields
+  // A job that is made from a copy of these fields must not answer this job's requester.
+  for (const name of REQUEST_FIELDS) Object.defineProperty(fields, name, { enumerable: false })
+  return fields
 }

@@ -6,7 +6,7 @@ import type { Connection } from '../client/connection.js'
 import { CLOSED } from '../client/open-client.js'
 import { pause, waitAtMost } from '../client/waiting.js'
 import { CancelledError, isPassing, JobFailedError } from './errors.js'
-import { RenewedConnection } from './primaries.js'
+import { RenewedConnection } from './renewed-connection.js'
 import { decodeOutcome, newKey } from './results.js'
 import { untraced } from './tracing.js'
 
@@ -29,8 +29,13 @@ const POLL_IDS_MAX = 1000
 /** The timeout of a blocking read, and how long the connection stays open without a request. */
 const BLOCK_MS = 1000
 const WAKES_MAX = 1000
+const NO_OUTCOME = 'the job has ended without a result; it may be a dead letter'
 
 const inboxes = new WeakMap<Connection, Inbox>()
+
+function lacksGroup({ message }: Error): boolean {
+  return message.startsWith('NOGROUP ')
+}
 
 export class Inbox {
   readonly list: string
@@ -45,7 +50,7 @@ export class Inbox {
   private constructor(commands: Connection, stream: string) {
     this.list = newKey(commands.keyPrefix + stream, 'replies')
     this.#commands = commands
-    this.#blocking = new RenewedConnection(commands.client, BLOCK_MS)
+    this.#blocking = new RenewedConnection(commands.client, undefined, BLOCK_MS)
     this.#client.on('end', this.#close)
     void this.#listen()
     void this.#poll()
@@ -124,15 +129,12 @@ export class Inbox {
   async #check(all: readonly Waiting[]): Promise<void> {
     const [[, { stream, group }]] = all
     const ids = all.map(([, { id }]) => id!)
-    let why = 'the job has ended without a result; it may be a dead letter'
     const states = await this.#commands
       .textWithKey<string[]>('XSTATUS', stream, group, 'IDS', ids.length, ids)
       .catch((error: Error) => {
         if (isPassing(error)) return []
         // A server of an earlier release has no XSTATUS, and a user may lack the permission.
-        if (!error.message.startsWith('NOGROUP ')) return ids.map(() => 'unknown')
-        why = error.message
-        return ids.map(() => 'ended')
+        return ids.map(() => (lacksGroup(error) ? 'no group' : 'unknown'))
       })
     const settle = async (state: string, i: number): Promise<void> => {
       const [key, waiter] = all[i]
@@ -141,10 +143,25 @@ export class Inbox {
       if (state === 'waiting' || state === 'running' || (await this.#collect(key)) !== 'absent') return
       if (state === 'cancelled') waiter.reject(new CancelledError())
       // cancel() stores its outcome after the job has ended, so the first poll that sees the end may be too early.
-      if (state === 'ended' && hasEnded) waiter.reject(new JobFailedError(why))
-      waiter.hasEnded = state === 'ended'
+      if (state === 'ended' && hasEnded) waiter.reject(new JobFailedError(NO_OUTCOME))
+      if (state === 'no group' && hasEnded) await this.#withdraw(waiter)
+      waiter.hasEnded = state === 'ended' || state === 'no group'
     }
     await Promise.all(states.map(settle))
+  }
+
+  /**
+   * Fails a request to a missing group. The job is deleted first, or it would run once the group is created. If the
+   * user may not delete it, the request waits for the group. Never rejects.
+   */
+  async #withdraw({ stream, group, id, reject }: Waiter): Promise<void> {
+    try {
+      await this.#commands.textWithKey('XDEL', stream, id!)
+      // A group that has appeared meanwhile may have read the job.
+      await this.#commands.textWithKey('XSTATUS', stream, group, 'IDS', 1, id!)
+    } catch (error) {
+      if (lacksGroup(error as Error)) reject(new JobFailedError((error as Error).message))
+    }
   }
 
   /** Settles the request if its outcome is stored. Never rejects. */
@@ -156,7 +173,9 @@ export class Inbox {
       this.#commands.shareWrite()
       const text = await this.#commands.textWithStoredKey<string | null>('GET', name)
       if (text === null) return 'absent'
-      const { value, error, cancelled } = decodeOutcome(text)
+      const { value, error, cancelled, id = waiter.id } = decodeOutcome(text)
+      // A copy of the job has the same reply key, but another ID.
+      if (id !== waiter.id) return 'absent'
       // The key expires if the deletion fails.
       this.#commands.shareWrite()
       this.#commands.textWithStoredKey('DEL', name).catch(() => undefined)

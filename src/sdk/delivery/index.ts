@@ -5,7 +5,7 @@ import { GROUP_OPTIONS, policyArguments } from '../../base/policy-options.js'
 import type { GroupOptions } from '../../base/policy-options.js'
 import { Connection } from '../client/connection.js'
 import type { RedisClient } from '../client/redis-client.js'
-import { nackArguments } from './arguments.js'
+import { failureOf, nackArguments } from './arguments.js'
 import type { Failure, Fields, Idempotence, NackOptions } from './arguments.js'
 import { statusOf, STREAM_AND_WINDOW_OPTIONS } from './policies.js'
 import type { GroupPolicy, GroupStatus, IdempotenceWindow, StreamPolicy, StreamStatus, Tenant } from './policies.js'
@@ -97,7 +97,7 @@ export async function nack(
 ): Promise<number> {
   const list = typeof ids === 'string' ? [ids] : ids
   if (list.length === 0) return 0
-  return Connection.borrow(redis).textWithKey('XNACK', key, group, nackArguments(list, options))
+  return Connection.borrow(redis).textWithKey('XNACK', key, group, nackArguments(list, failureOf(options)))
 }
 
 /** Restarts ACKWAIT. Resolves with a flag for each ID: false if the consumer does not own that entry. */

@@ -1,96 +1,157 @@
-// Extends the deliveries that a worker holds. Revokes a delivery that has ended, or whose extensions get no answer.
+// Extends a consumer's deliveries, and tells each delivery what has become of its lease.
 
-import { byStreamAndNumber } from './answers.js'
+import * as v8 from 'node:v8'
 import type { Answers } from './answers.js'
-import type { Delivery } from './entry.js'
-import type { Runs } from './runs.js'
+import { streamAndNumberOf } from './consumer-commands.js'
+import { grouped } from './delivery.js'
+import type { Delivery } from './delivery.js'
+import { isPassing } from './errors.js'
+import { untraced } from './tracing.js'
 
 /** With three extensions per ACKWAIT, a delivery survives one failed extension. */
 const EXTENSIONS_PER_ACK_WAIT = 3
 /** Bounds the time until a handler learns of a cancellation. */
-const TICK_MAX_MS = 1000
-/** How long an extension may go unanswered before a lease expires, so that a pause of this process ends no lease. */
+const PERIOD_MAX_MS = 1000
+/** A failed extension is repeated at the next tick. */
+const TICKS_PER_PERIOD = 4
+const TICK_MIN_MS = 10
+/** How long an extension may go unanswered before a lease is doubted, so that a pause of this process ends no lease. */
 const ANSWER_MS = 500
 
-interface Lease {
-  /** When the lease was last renewed, by the monotonic clock. The server's ACKWAIT runs from about that time. */
-  renewedMs: number
-  /** The ticks since the first unconfirmed extension. Undefined if all extensions are confirmed. */
-  overdueTicks: number | undefined
-  isExtending: boolean
+/** The extensions of a delivery since the last confirmed one. */
+interface Unanswered {
+  ticks: number
+  inFlight: number
 }
 
 export class Leases {
-  readonly #leases = new WeakMap<Delivery, Lease>()
+  readonly #unanswered = new WeakMap<Delivery, Unanswered>()
   #ackWaitMs = Infinity
+  #periodMs = Infinity
   #tickMs = Infinity
-  #ticksPerExtension = 1
-  #ticks = 0
+  /** When all deliveries are extended next, by the monotonic clock. */
+  #dueMs = 0
   #timer: NodeJS.Timeout | undefined
+  #unhook: (() => void) | undefined
 
-  /** @param extendMs undefined to follow ACKWAIT */
+  /** @param extendMs undefined to follow ACKWAIT; Infinity to extend only the outcomes that the server has yet to take */
   constructor(
     private readonly answers: Answers,
-    private readonly runs: Runs,
     private readonly extendMs: number | undefined,
   ) {}
 
+  get ackWaitMs(): number {
+    return this.#ackWaitMs
+  }
+
+  get extendsHandlers(): boolean {
+    return this.extendMs !== Infinity
+  }
+
   follow(ackWaitMs: number): void {
     this.#ackWaitMs = ackWaitMs
-    const periodMs = this.extendMs ?? Math.min(Math.ceil(ackWaitMs / EXTENSIONS_PER_ACK_WAIT), TICK_MAX_MS)
-    if (periodMs === Infinity) return
-    this.#ticksPerExtension = Math.ceil(periodMs / TICK_MAX_MS)
-    const tickMs = Math.floor(periodMs / this.#ticksPerExtension)
-    if (tickMs === this.#tickMs) return
-    this.#tickMs = tickMs
+    const usualMs = Math.min(Math.ceil(ackWaitMs / EXTENSIONS_PER_ACK_WAIT), PERIOD_MAX_MS)
+    const periodMs = this.extendsHandlers ? (this.extendMs ?? usualMs) : usualMs
+    if (periodMs === this.#periodMs) return
+    this.#periodMs = periodMs
+    const shareMs = Math.floor(Math.min(periodMs, PERIOD_MAX_MS) / TICKS_PER_PERIOD)
+    this.#tickMs = Math.min(Math.max(shareMs, TICK_MIN_MS), periodMs)
     clearInterval(this.#timer)
-    this.#timer = setInterval(() => this.#tick(), tickMs)
+    this.#timer = setInterval(() => this.#tick(), this.#tickMs).unref()
+    this.#dueMs = 0
     this.#tick()
+  }
+
+  /**
+   * Call before a handler starts. Handlers that resume one after another keep every timer from running, so a hook
+   * checks the time after each continuation of a promise. Other runtimes than Node.js may lack that hook.
+   */
+  watchHandlers(): void {
+    if (this.extendsHandlers) this.#unhook ??= v8.promiseHooks?.onAfter(this.#betweenComputations) as () => void
   }
 
   stop(): void {
     clearInterval(this.#timer)
+    this.#stopWatching()
+  }
+
+  /** Asks the server whether waiting deliveries are still the consumer's. Without a reply they are doubted. */
+  async confirm(deliveries: readonly Delivery[]): Promise<void> {
+    const confirm = async (alike: Delivery[]): Promise<void> => {
+      const error = await this.#extend(alike, performance.now())
+      if (error === undefined || !isPassing(error)) return
+      for (const delivery of alike) if (delivery.state === 'waiting') delivery.revoke('doubted')
+    }
+    const held = deliveries.filter(({ lease }) => lease === 'held')
+    await Promise.all(grouped(held, streamAndNumberOf).map(confirm))
+  }
+
+  #stopWatching(): void {
+    this.#unhook?.()
+    this.#unhook = undefined
+  }
+
+  readonly #betweenComputations = (): void => {
+    const nowMs = performance.now()
+    if (nowMs < this.#dueMs + this.#tickMs) return
+    this.#dueMs = nowMs + this.#periodMs
+    this.answers.flush()
+    // No reply can be read until the computations end, so the extensions in flight do not count.
+    untraced(() => this.#extendAll(this.#leased(nowMs), nowMs))
   }
 
   #tick(): void {
     const nowMs = performance.now()
-    const isTime = ++this.#ticks % this.#ticksPerExtension === 0
-    const due: Delivery[] = []
-    for (const delivery of this.runs.held()) {
-      const lease = this.#leaseOf(delivery)
-      const isUnanswered = lease.overdueTicks !== undefined && ++lease.overdueTicks * this.#tickMs >= ANSWER_MS
-      const hasExpired = isUnanswered && nowMs - lease.renewedMs > this.#ackWaitMs
-      // Only a numbered delivery can be in doubt: without a number, the server cannot tell it from a later delivery.
-      if (hasExpired && !delivery.isInDoubt) this.runs.revoke(delivery, 'lost', delivery.number > 0)
-      else if (!lease.isExtending && (isTime || lease.overdueTicks !== undefined)) due.push(delivery)
-    }
-    this.answers.commands.current.pipelined(() => {
-      for (const alike of byStreamAndNumber(due)) void this.#extend(alike, nowMs)
+    const isTime = nowMs > this.#dueMs - this.#tickMs / 2
+    if (isTime) this.#dueMs = nowMs + this.#periodMs
+    if (isTime && this.answers.ledger.size === 0) this.#stopWatching()
+    const due = this.#leased(nowMs).filter(delivery => {
+      const unanswered = this.#unanswered.get(delivery)
+      if (unanswered === undefined) return isTime
+      const isLate = ++unanswered.ticks * this.#tickMs >= ANSWER_MS && nowMs - delivery.renewedMs > this.#ackWaitMs
+      if (isLate) delivery.revoke('doubted')
+      return unanswered.inFlight === 0
+    })
+    this.#extendAll(due, nowMs)
+  }
+
+  /** The deliveries that must not time out, without those that will have ended or started in a moment. */
+  #leased(nowMs: number): Delivery[] {
+    return [...this.answers.ledger.current()].filter(({ state, lease, holder, isOverdue, receivedMs }) => {
+      if (lease === 'lost' || lease === 'cancelled') return false
+      if (state === 'waiting') return this.extendsHandlers && nowMs - receivedMs >= this.#tickMs
+      if (state === 'running') return this.extendsHandlers && nowMs <= (holder?.deadlineMs ?? Infinity)
+      return isOverdue || state === 'storing-result' || state === 'storing-error'
     })
   }
 
-  #leaseOf(delivery: Delivery): Lease {
-    let lease = this.#leases.get(delivery)
-    if (lease === undefined) {
-      lease = { renewedMs: delivery.receivedMs, overdueTicks: undefined, isExtending: false }
-      this.#leases.set(delivery, lease)
-    }
-    return lease
+  #extendAll(deliveries: readonly Delivery[], nowMs: number): void {
+    if (deliveries.length === 0) return
+    this.answers.commands.connection.current.pipelined(() => {
+      for (const alike of grouped(deliveries, streamAndNumberOf)) void this.#extend(alike, nowMs)
+    })
   }
 
-  async #extend(alike: readonly Delivery[], sentMs: number): Promise<void> {
-    const leases = alike.map(delivery => this.#leaseOf(delivery))
-    for (const lease of leases) {
-      lease.isExtending = true
-      lease.overdueTicks ??= 0
-    }
-    const replies = await this.answers.extend(alike).catch(this.answers.report)
-    leases.forEach((lease, i) => {
-      lease.isExtending = false
-      if (replies === undefined) return
-      lease.renewedMs = sentMs
-      lease.overdueTicks = undefined
-      this.runs.extended(alike[i], replies[i])
+  /** Resolves with the error if the extension fails. */
+  async #extend(alike: readonly Delivery[], sentMs: number): Promise<Error | undefined> {
+    const [{ number }] = alike
+    const records = alike.map(delivery => {
+      const unanswered = this.#unanswered.get(delivery) ?? { ticks: 0, inFlight: 0 }
+      this.#unanswered.set(delivery, unanswered)
+      unanswered.inFlight++
+      return unanswered
     })
+    const replies = await this.answers.commands.extend(alike).catch((error: Error) => error)
+    for (const unanswered of records) unanswered.inFlight--
+    if (!Array.isArray(replies)) {
+      this.answers.report(replies)
+      return replies
+    }
+    alike.forEach((delivery, i) => {
+      this.#unanswered.delete(delivery)
+      // A success may have taken over a later delivery meanwhile.
+      if (delivery.number === number) delivery.extended(replies[i], sentMs)
+    })
+    return undefined
   }
 }

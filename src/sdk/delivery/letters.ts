@@ -3,7 +3,7 @@
 import { UsageError } from '../../base/errors.js'
 import { Connection } from '../client/connection.js'
 import type { RedisClient } from '../client/redis-client.js'
-import { checkNames } from './arguments.js'
+import { reviewOptions } from './unknown-options.js'
 
 /** A letter must meet every option that is given. */
 export interface PrefixRedriveOptions {
@@ -18,6 +18,11 @@ export interface PrefixRedriveOptions {
 export interface RedriveOptions extends PrefixRedriveOptions {
   /** The IDs of the letters themselves in the dead-letter stream. Up to 10,000. */
   letterIds?: string | readonly string[]
+}
+
+/** Whether an unknown option seems meant to select letters. Ignoring it would redrive them all. */
+export function maySelect(name: string): boolean {
+  return /^(co?u?nt|limit|max|ten+[ae]|letter|filter|where|only|dry)|ids?$/i.test(name)
 }
 
 /** @throws UsageError */
@@ -47,7 +52,7 @@ export async function redrive(
   group: string,
   options: RedriveOptions = {},
 ): Promise<number> {
-  checkNames(options, ['count', 'ids', 'tenant', 'letterIds'])
+  reviewOptions('redrive', options, ['count', 'ids', 'tenant', 'letterIds'], maySelect)
   const selection = selectionArguments(options)
   if (selection === undefined) return 0
   const limit = options.count === undefined ? [] : ['COUNT', options.count]

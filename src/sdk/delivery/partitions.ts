@@ -7,6 +7,7 @@ import type { RedisClient } from '../client/redis-client.js'
 import { checkWhole } from './arguments.js'
 import type { Idempotence } from './arguments.js'
 import { add } from './producer.js'
+import { reviewOptions } from './unknown-options.js'
 
 const PARTITIONS_MAX = 2 ** 32
 
@@ -31,7 +32,10 @@ export class PartitionedProducer<Payload extends object = object> {
   readonly #partitions: number
 
   /** @throws UsageError */
-  constructor({ redis, prefix, partitions }: ProducerOptions) {
+  constructor(options: ProducerOptions) {
+    const { redis, prefix, partitions } = options
+    if (new.target === PartitionedProducer)
+      reviewOptions('PartitionedProducer', options, ['redis', 'prefix', 'partitions'])
     if (typeof prefix !== 'string') throw new UsageError('prefix must be a string')
     checkWhole('partitions', partitions, PARTITIONS_MAX)
     this.#connection = Connection.borrow(redis)

@@ -40,17 +40,55 @@ export function fieldWords(fields: object): Argument[] {
   return words
 }
 
-/** As JSON.stringify, but throws for an object whose contents JSON would drop, such as a Map. */
+/** As JSON.stringify, but an object whose contents JSON would drop is stored in another form, or else throws. */
 export function toJson(value: unknown): string {
+  // An error maps to the same object each time, so that JSON.stringify notices a cycle.
+  let errors: Map<object, object> | undefined
   return JSON.stringify(value, (_, part: unknown) => {
-    const isOpaque = types.isMap(part) || types.isSet(part) || types.isPromise(part)
-    if (isOpaque) throw new TypeError('a Map, Set or Promise has no JSON form')
-    return part
+    if (typeof part !== 'object' || part === null || Array.isArray(part)) return part
+    if (part instanceof Error || types.isNativeError(part)) {
+      const { name, message, cause, errors: members } = part as AggregateError
+      errors ??= new Map()
+      if (!errors.has(part)) errors.set(part, { ...part, name, message, cause, errors: members })
+      return errors.get(part)
+    }
+    if (!hidesContents(part)) return part
+    const text = ownTextOf(part)
+    if (text === undefined) throw new TypeError(`a value of the class ${part.constructor?.name} has no JSON form`)
+    return text
   })
 }
 
+/** As String(), but the usual text of a Date lacks the milliseconds and depends on the time zone. */
+export function textOf(value: unknown): string {
+  const text = String(value)
+  return types.isDate(value) && text === Date.prototype.toString.call(value) ? (value.toJSON() ?? text) : text
+}
+
+/** The text of an object that has its own toString(), such as a Date, a URL or a database's ID. */
+function ownTextOf(value: object): string | undefined {
+  const text = Array.isArray(value) || typeof value.toString !== 'function' ? undefined : textOf(value)
+  return text?.startsWith('[object ') ? undefined : text
+}
+
+/** Whether an object keeps its contents elsewhere than in the enumerable properties that JSON takes. */
+function hidesContents(value: object): boolean {
+  if (Object.getPrototypeOf(value) !== Object.prototype) {
+    if (types.isTypedArray(value) || types.isBoxedPrimitive(value)) return false
+    if (types.isMap(value) || types.isSet(value) || types.isPromise(value) || value instanceof Blob) return true
+    if (Symbol.asyncIterator in value) return true
+  }
+  if (Object.keys(value).length > 0) return false
+  if (Reflect.ownKeys(value).length > 0) return true
+  // Only the members of a class can reach private fields, so an instance of a class without members is empty.
+  for (let base = Object.getPrototypeOf(value); base !== null; base = Object.getPrototypeOf(base)) {
+    if (!Object.hasOwn(base, 'isPrototypeOf') && Reflect.ownKeys(base).some(name => name !== 'constructor')) return true
+  }
+  return false
+}
+
 function wordOf(name: string, value: unknown): Argument {
-  if (typeof value === 'string' || Buffer.isBuffer(value)) return value
+  if (typeof value === 'string') return value
   if (value === null || value === undefined) return ''
   if (typeof value === 'function' || typeof value === 'symbol') {
     throw new UsageError(`the field '${name}' is a ${typeof value}, which cannot be stored`)
@@ -58,9 +96,7 @@ function wordOf(name: string, value: unknown): Argument {
   if (typeof value !== 'object') return String(value)
   if (ArrayBuffer.isView(value) || types.isAnyArrayBuffer(value)) return copyBytes(value, name)
   try {
-    // A Date, a URL or a database's ID is stored as the result of its own toString().
-    const text = Array.isArray(value) || typeof value.toString !== 'function' ? undefined : String(value)
-    return text === undefined || text.startsWith('[object ') ? toJson(value) : text
+    return ownTextOf(value) ?? toJson(value)
   } catch (cause) {
     throw new UsageError(`the field '${name}' cannot be stored as JSON: ${asError(cause).message}`)
   }

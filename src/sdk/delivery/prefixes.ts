@@ -7,12 +7,12 @@ import { Connection } from '../client/connection.js'
 import type { Argument } from '../client/connection.js'
 import type { RedisClient } from '../client/redis-client.js'
 import { pairsOf } from '../client/replies.js'
-import { checkNames } from './arguments.js'
-import { selectionArguments } from './letters.js'
+import { maySelect, selectionArguments } from './letters.js'
 import type { PrefixRedriveOptions } from './letters.js'
 import { inCamelCase, statusOf } from './policies.js'
 import type { GroupPolicy, StreamPolicy } from './policies.js'
 import { findPrimaries, refuseClusterNode } from './primaries.js'
+import { reviewOptions } from './unknown-options.js'
 
 export interface PrefixListing {
   prefix: string
@@ -112,7 +112,7 @@ export async function redrivePrefix(
   group: string,
   options: PrefixRedriveOptions = {},
 ): Promise<number> {
-  checkNames(options, ['count', 'ids', 'tenant'])
+  reviewOptions('redrivePrefix', options, ['count', 'ids', 'tenant'], maySelect)
   const { count } = options
   const selection = selectionArguments(options)
   if (selection === undefined) return 0

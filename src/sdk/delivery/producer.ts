@@ -5,13 +5,12 @@ import { Connection } from '../client/connection.js'
 import type { Argument } from '../client/connection.js'
 import { asError } from '../client/events.js'
 import type { RedisClient } from '../client/redis-client.js'
+import { sendAdd } from './add-queue.js'
+import type { Series } from './add-queue.js'
 import { idempotenceArguments } from './arguments.js'
 import type { Fields, Idempotence } from './arguments.js'
 import { fieldWords } from './payload.js'
 import { withActiveTrace } from './tracing.js'
-
-/** How many entries addMany sends before it waits for their replies. */
-const WINDOW = 1000
 
 /** The error of addMany. Its message comes from the first failure. */
 export class AddManyError extends Error {
@@ -33,7 +32,7 @@ export async function add<Payload extends object = Fields>(
   fields: Payload,
   idempotence?: Idempotence,
 ): Promise<string> {
-  return send(Connection.borrow(redis), key, addArguments(fields, idempotence))
+  return sendAdd(Connection.borrow(redis), key, addArguments(fields, idempotence))
 }
 
 /** Resolves with the IDs. The entries are added in order, but not atomically. @throws AddManyError */
@@ -49,22 +48,14 @@ export async function addMany<Payload extends object = Fields>(
   }
   const connection = Connection.borrow(redis)
   const commands = Array.from(entries, (fields, i) => addArguments(fields, idempotenceOf?.(fields, i)))
-  const ids = commands.map((): string | undefined => undefined)
-  for (let from = 0; from < commands.length; from += WINDOW) {
-    const sent = commands.slice(from, from + WINDOW).map(async (args, i) => {
-      ids[from + i] = await send(connection, key, args)
-    })
-    const failure = (await Promise.allSettled(sent)).find(result => result.status === 'rejected')
-    if (failure !== undefined) throw new AddManyError(ids, asError(failure.reason))
-  }
+  const series: Series = {}
+  const results = await Promise.allSettled(commands.map(args => sendAdd(connection, key, args, series)))
+  const ids = results.map(result => (result.status === 'fulfilled' ? result.value : undefined))
+  const failure = results.find(result => result.status === 'rejected')
+  if (failure !== undefined) throw new AddManyError(ids, asError(failure.reason))
   return ids as string[]
 }
 
 function addArguments(fields: object, idempotence: Idempotence | undefined): Argument[] {
-  return [...idempotenceArguments(idempotence), '*', ...withActiveTrace(fieldWords(fields))]
-}
-
-function send(connection: Connection, key: string, args: Argument[]): Promise<string> {
-  connection.shareWrite()
-  return connection.text<string>('XADD', key, args)
+  return [...idempotenceArguments(idempotence, fields), '*', ...withActiveTrace(fieldWords(fields))]
 }

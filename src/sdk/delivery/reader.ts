@@ -4,11 +4,16 @@
 import type { Connection } from '../client/connection.js'
 import { waitAtMost } from '../client/waiting.js'
 import { Answers } from './answers.js'
-import type { Delivery, Entry } from './entry.js'
+import { ConsumerCommands } from './consumer-commands.js'
+import type { Delivery } from './delivery.js'
+import { Entry } from './entry.js'
+import { Leases } from './leases.js'
 import type { AnyPayload } from './payload.js'
 import { checkSource, newConsumerName, Reads } from './reads.js'
 import type { ReaderOptions } from './reads.js'
+import { RenewedConnection } from './renewed-connection.js'
 import { untraced } from './tracing.js'
+import { reviewOptions } from './unknown-options.js'
 import { WarningEvents } from './warning-events.js'
 
 export interface ReaderEvents {
@@ -24,6 +29,7 @@ interface Batch {
 
 const COUNT = 16
 const CLOSE_MS = 3000
+const OPTION_NAMES = ['redis', 'key', 'prefix', 'group', 'consumer', 'count', 'refreshMs']
 
 export class PrefixReader<Payload = AnyPayload>
   extends WarningEvents<ReaderEvents>
@@ -31,6 +37,7 @@ export class PrefixReader<Payload = AnyPayload>
 {
   readonly consumer: string
   readonly #answers: Answers
+  readonly #leases: Leases
   readonly #reads: Reads
   readonly #batches: Batch[] = []
   readonly #takers: ((entry: Entry<Payload> | undefined) => void)[] = []
@@ -41,15 +48,25 @@ export class PrefixReader<Payload = AnyPayload>
   constructor(options: ReaderOptions) {
     super()
     checkSource(options)
+    if (new.target === PrefixReader) reviewOptions('PrefixReader', options, OPTION_NAMES)
     const { redis, group, consumer = newConsumerName(), count = COUNT } = options
     this.consumer = consumer
-    this.#answers = untraced(() => new Answers(redis, group, consumer, { error: error => this.emit('error', error) }))
-    this.#reads = new Reads({ ...options }, this.#answers, { wanted: () => count, take: read => this.#offer(read) })
+    const connection = untraced(() => new RenewedConnection(redis))
+    this.#answers = new Answers(new ConsumerCommands(connection, group, consumer), false, {
+      error: error => this.emit('error', error),
+      confirmed: () => this.#reads.confirmed(),
+    })
+    this.#leases = new Leases(this.#answers, Infinity)
+    untraced(() => this.#leases.follow(Infinity))
+    this.#reads = new Reads({ ...options }, this.#answers, this.#leases, {
+      wanted: () => count,
+      take: read => this.#offer(read),
+    })
   }
 
   /** The one on which entries are acknowledged. */
   get connection(): Connection {
-    return this.#answers.commands.current
+    return this.#answers.commands.connection.current
   }
 
   /** Waits for an entry. Undefined once the reader is stopped. Calls may overlap. */
@@ -80,6 +97,7 @@ export class PrefixReader<Payload = AnyPayload>
   async close(): Promise<void> {
     await this.stop()
     await waitAtMost(this.#answers.settled(), CLOSE_MS)
+    this.#leases.stop()
     this.#answers.close()
   }
 
@@ -98,7 +116,8 @@ export class PrefixReader<Payload = AnyPayload>
   #handOut(): void {
     while (this.#takers.length > 0 && this.#batches.length > 0) {
       const batch = this.#batches.shift()!
-      this.#takers.shift()!(batch.deliveries.pop()!.entry as Entry<Payload>)
+      const delivery = batch.deliveries.pop()!
+      if (delivery.start()) this.#takers.shift()!(Entry.of(this.#answers, delivery))
       if (batch.deliveries.length > 0) this.#batches.push(batch)
       else batch.taken()
     }

@@ -10,9 +10,14 @@ import type { RedisTarget } from '../client/redis-client.js'
 import { Bell, doubledMs, pause, waitAtMost } from '../client/waiting.js'
 import type { Answers } from './answers.js'
 import { checkWhole } from './arguments.js'
-import { Delivery } from './entry.js'
-import type { Stream } from './entry.js'
-import { findPrimaries, refuseClusterNode, RenewedConnection } from './primaries.js'
+import { Unconfirmed } from './delivery.js'
+import type { Delivery, Stream } from './delivery.js'
+import { isRefusal } from './errors.js'
+import { Intake } from './intake.js'
+import type { ReadReply } from './intake.js'
+import type { Leases } from './leases.js'
+import { findPrimaries, refuseClusterNode } from './primaries.js'
+import { RenewedConnection } from './renewed-connection.js'
 
 export interface ReaderOptions {
   /** The reader opens its own connections with these settings. */
@@ -42,8 +47,6 @@ export interface Sink {
   take(deliveries: Delivery[], sentMs: number): Promise<void> | void
 }
 
-type ReadReply = [key: Buffer, entries: [id: Buffer, fields: Buffer[] | null, number?: number, flags?: number][]][]
-
 export const COUNT_MAX = 10_000
 export const REFRESH_MS = 2000
 /** Bounds the time that stop() waits for a read. */
@@ -56,6 +59,11 @@ const REFRESH_GAP_MS = 250
 const REFRESH_MAX_MS = 3_600_000
 /** How long a primary that does not know WITHDELIVERY is read without that option. */
 const PLAIN_MS = 10_000
+/** The MAXSIZE of a read. The server limits XREADPREFIX to half of this by itself. */
+const READ_BYTES_MAX = 16 << 20
+/** A primary is not read while so many of its outcomes, or outcomes of this size, are unconfirmed. */
+const UNCONFIRMED_MAX = 1000
+const UNCONFIRMED_BYTES_MAX = 32 << 20
 
 /** @throws UsageError */
 export function checkSource(options: SourceOptions): void {
@@ -77,6 +85,8 @@ export class Reads {
   readonly #options: SourceOptions
   readonly #answers: Answers
   readonly #sink: Sink
+  readonly #intake: Intake
+  readonly #confirmation = new Bell()
   readonly #stopping = new AbortController()
   readonly #suspicion = new Bell()
   readonly #demand = new Bell()
@@ -86,7 +96,8 @@ export class Reads {
   #primaries: ReadonlyMap<string, RedisTarget> = new Map()
   #briefUntilMs = 0
 
-  constructor(options: SourceOptions, answers: Answers, sink: Sink) {
+  constructor(options: SourceOptions, answers: Answers, leases: Leases, sink: Sink) {
+    this.#intake = new Intake(answers, leases)
     this.#options = options
     this.#answers = answers
     this.#sink = sink
@@ -98,13 +109,19 @@ export class Reads {
   }
 
   start(): void {
+    const { isCluster } = this.#commands.current
     // A cluster client finds the node of one key by itself.
-    if (this.#answers.commands.current.isCluster && this.#options.key === undefined) void this.#followCluster()
-    else this.#follow(new Map([['', this.#options.redis]]))
+    if (!isCluster || this.#options.key !== undefined) this.#follow(new Map([['', this.#options.redis]]))
+    if (isCluster) void this.#followCluster()
   }
 
   wake(): void {
     this.#demand.ring()
+  }
+
+  /** Lets the reads go on that wait for the confirmation of outcomes. */
+  confirmed(): void {
+    this.#confirmation.ring()
   }
 
   /** Resolves when the reads in flight have ended. The next reads block only briefly, so that another call is quick. */
@@ -114,29 +131,35 @@ export class Reads {
   }
 
   /** Reads one entry of the given stream for the sink, without blocking. */
-  async readOne({ key }: Stream): Promise<void> {
-    const { commands, group, consumer } = this.#answers
+  readOne({ key, unconfirmed }: Stream): Promise<void> {
+    const { group, consumer } = this.#answers.commands
     const before = ['GROUP', group, consumer, 'COUNT', 1, 'WITHDELIVERY', 'STREAMS']
-    const sentMs = performance.now()
-    const reply = await this.#watch(
-      commands.request(node => node.sendAround<ReadReply>('XREADGROUP', before, key, '>')),
-    )
-    await this.#sink.take(this.#deliveriesOf(reply), sentMs)
+    return this.#receive(this.#commands, unconfirmed, node => node.sendAround('XREADGROUP', before, key, '>'))
   }
 
   /** The sink still gets the results of the reads in flight. */
   async stop(): Promise<void> {
     this.#stopping.abort()
     const loops = [...this.#loops.values()]
-    await waitAtMost(Promise.allSettled([...loops.map(loop => loop.ended), ...this.#inFlight]), STOP_MS)
+    const ended = Promise.allSettled([...loops.map(loop => loop.ended), ...this.#inFlight])
+    await waitAtMost(
+      ended.then(() => this.#intake.returnOrphans()),
+      STOP_MS,
+    )
     for (const { connection } of loops) connection.close()
   }
 
+  get #commands(): RenewedConnection {
+    return this.#answers.commands.connection
+  }
+
+  /** A reader of one key needs the slot map too, so that it knows other nodes when its primary fails. */
   async #followCluster(): Promise<void> {
     const { signal } = this.#stopping
     while (!signal.aborted) {
       try {
-        this.#follow(await findPrimaries(this.#answers.commands.current))
+        const primaries = await findPrimaries(this.#commands.current)
+        if (this.#options.key === undefined) this.#follow(primaries)
         await this.#suspicion.wait((this.#options.refreshMs ?? REFRESH_MS) - REFRESH_GAP_MS, signal)
       } catch (error) {
         if (!signal.aborted) this.#answers.report(error)
@@ -150,7 +173,7 @@ export class Reads {
     this.#primaries = primaries
     for (const [address, target] of primaries) {
       if (this.#loops.has(address)) continue
-      const connection = new RenewedConnection(target, BLOCK_MS)
+      const connection = new RenewedConnection(target, () => this.#commands.patienceMs, BLOCK_MS)
       const ended = this.#readFrom(address, connection).finally(() => {
         this.#loops.delete(address)
         connection.close()
@@ -161,20 +184,19 @@ export class Reads {
 
   async #readFrom(address: string, connection: RenewedConnection): Promise<void> {
     const { signal } = this.#stopping
-    let isSuitable = this.#answers.commands.current.isCluster || this.#options.key !== undefined
+    const unconfirmed = new Unconfirmed()
+    let isSuitable = this.#commands.current.isCluster || this.#options.key !== undefined
     let plainUntilMs = 0
     for (let failures = 0; !signal.aborted && this.#primaries.has(address);) {
-      const sentMs = performance.now()
-      const isPlain = sentMs < plainUntilMs
+      const isPlain = performance.now() < plainUntilMs
       try {
         if (!isSuitable) await connection.request(refuseClusterNode)
         isSuitable = true
-        const count = Math.ceil(this.#sink.wanted() / this.#primaries.size)
+        if (this.#intake.mayHaveOrphans) await this.#intake.returnOrphans()
+        const count = signal.aborted ? 0 : Math.ceil(this.#sink.wanted() / this.#primaries.size)
         if (count === 0) await this.#demand.wait(BLOCK_MS, signal)
-        else {
-          const reply = await this.#watch(connection.request(node => this.#read(node, count, isPlain, sentMs)))
-          await this.#sink.take(this.#deliveriesOf(reply), sentMs)
-        }
+        else if (isBehind(unconfirmed)) await this.#confirmation.wait(BLOCK_MS, signal)
+        else await this.#receive(connection, unconfirmed, node => this.#read(node, count, isPlain))
         failures = 0
       } catch (error) {
         if (signal.aborted) return
@@ -189,33 +211,43 @@ export class Reads {
     }
   }
 
-  #read(node: Connection, count: number, isPlain: boolean, nowMs: number): Promise<ReadReply | null> {
-    const { commands, group, consumer } = this.#answers
+  #read(node: Connection, count: number, isPlain: boolean): Promise<ReadReply> {
+    const { group, consumer } = this.#answers.commands
+    const nowMs = performance.now()
     const { key, prefix } = this.#options
     if (this.#briefUntilMs === Infinity) this.#briefUntilMs = nowMs + BLOCK_MS
     const blockMs = nowMs < this.#briefUntilMs ? BRIEF_BLOCK_MS : BLOCK_MS
     const args: Argument[] = [group, consumer, 'COUNT', count, 'BLOCK', blockMs, ...(isPlain ? [] : ['WITHDELIVERY'])]
-    if (key === undefined) return node.send('XREADPREFIX', commands.current.keyPrefix + prefix, args)
-    return node.send('XREADGROUP', 'GROUP', args, 'STREAMS', key, '>')
+    if (key === undefined) return node.send('XREADPREFIX', this.#commands.current.keyPrefix + prefix, args)
+    return node.send('XREADGROUP', 'GROUP', args, 'MAXSIZE', READ_BYTES_MAX, 'STREAMS', key, '>')
   }
 
-  #watch<Reply>(read: Promise<Reply>): Promise<Reply> {
-    const watched = read.finally(() => this.#inFlight.delete(watched))
-    this.#inFlight.add(watched)
-    return watched
-  }
-
-  #deliveriesOf(reply: ReadReply | null): Delivery[] {
-    const answers = this.#answers
-    const prefixBytes = Buffer.byteLength(answers.commands.current.keyPrefix)
-    const nowMs = performance.now()
-    const deliveries: Delivery[] = []
-    for (const [key, entries] of reply ?? []) {
-      const stream = { key, identity: key.toString('latin1'), name: key.toString('utf8', prefixBytes) }
-      for (const [id, fields, number = 0, flags = 0] of entries) {
-        deliveries.push(new Delivery(answers, stream, id.toString('latin1'), fields ?? [], number, flags, nowMs))
-      }
+  /** Sends one read, and hands its deliveries to the sink. */
+  async #receive(
+    connection: RenewedConnection,
+    unconfirmed: Unconfirmed,
+    send: (node: Connection) => Promise<ReadReply>,
+  ): Promise<void> {
+    const { key } = this.#options
+    const sentMs = performance.now()
+    const read = connection.request(send, late => this.#intake.returnLate(late, unconfirmed))
+    const admitted = read.then(reply => this.#intake.admit(reply, unconfirmed, sentMs))
+    this.#inFlight.add(admitted)
+    let deliveries: Delivery[]
+    try {
+      deliveries = await admitted
+    } catch (error) {
+      // The server may keep a blocked read until its timeout, and deliver to it even after the failure.
+      if (key !== undefined && !isRefusal(error as Error)) this.#intake.lost(key, unconfirmed, sentMs, BLOCK_MS)
+      throw error
+    } finally {
+      this.#inFlight.delete(admitted)
     }
-    return deliveries
+    await this.#sink.take(deliveries, sentMs)
   }
+}
+
+/** A consumer that cannot acknowledge stops reading, because each further job might run twice. */
+function isBehind({ count, bytes, overdue }: Unconfirmed): boolean {
+  return overdue > 0 || count >= UNCONFIRMED_MAX || bytes >= UNCONFIRMED_BYTES_MAX
 }

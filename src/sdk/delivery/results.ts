@@ -5,6 +5,7 @@ import { randomBytes } from 'node:crypto'
 import type { Connection } from '../client/connection.js'
 import { asError } from '../client/events.js'
 import { toJson } from './payload.js'
+import { inSlotOf, SLOT_DIGITS } from './slot-suffix.js'
 
 export interface ReplyAddress {
   /** The keys of the string for the outcome, and of the list that announces it. Both include the `keyPrefix`. */
@@ -17,14 +18,21 @@ export interface Outcome {
   readonly value?: unknown
   readonly error?: string
   readonly cancelled?: true
+  /** The ID of the job that has this outcome. A worker may leave it out. */
+  readonly id?: string
 }
 
 const KEY_SUFFIX = /^:reply:[0-9a-f]{32}$/
 const LIST_SUFFIX = /:replies:[0-9a-f]{32}$/
 
-/** The key begins with the stream's name, so that one ACL pattern covers the stream and its reply keys. */
+export const REQUEST_FIELDS = ['reply.group', 'reply.key', 'reply.list', 'reply.ttl']
+
+/**
+ * The key begins with the stream's name, so that one ACL pattern covers the stream and its reply keys. It has the
+ * stream's hash slot, so that an outcome depends on no other shard.
+ */
 export function newKey(stream: string, kind: 'reply' | 'replies'): string {
-  return `${stream}:${kind}:${randomBytes(16).toString('hex')}`
+  return inSlotOf(stream, `${stream}:${kind}:${randomBytes(16 - SLOT_DIGITS / 2).toString('hex')}`)
 }
 
 export function requestFields(group: string, { key, list, ttlMs }: ReplyAddress): string[] {
@@ -48,11 +56,11 @@ export function addressOf(
 }
 
 /** An outcome that JSON cannot hold becomes an error. */
-export function encodeOutcome(outcome: Outcome): string {
+export function encodeOutcome(outcome: Outcome, id: string): string {
   try {
-    return toJson(outcome)
+    return toJson({ ...outcome, id })
   } catch (error) {
-    return toJson({ error: `the result cannot be stored as JSON: ${asError(error).message}` })
+    return toJson({ error: `the result cannot be stored as JSON: ${asError(error).message}`, id })
   }
 }
 
@@ -66,15 +74,22 @@ export function decodeOutcome(text: string): Outcome {
   return { error: 'the stored result is not a JSON object' }
 }
 
-export async function storeOutcome(connection: Connection, { key, ttlMs }: ReplyAddress, json: string): Promise<void> {
-  await connection.textWithStoredKey('SET', Buffer.from(key), json, 'PX', ttlMs)
+/** @param replaces false keeps an outcome that is already stored */
+export async function storeOutcome(
+  connection: Connection,
+  { key, ttlMs }: ReplyAddress,
+  json: string,
+  replaces = true,
+): Promise<void> {
+  await connection.textWithStoredKey('SET', Buffer.from(key), json, 'PX', ttlMs, replaces ? [] : 'NX')
 }
 
-/** Tells the requester that the stored outcome is final. */
-export async function wakeRequester(connection: Connection, { key, list, ttlMs }: ReplyAddress): Promise<void> {
-  const name = Buffer.from(list)
+/** Tells a requester that the stored outcomes are final. The addresses must have the same list. */
+export async function wakeRequester(connection: Connection, addresses: readonly ReplyAddress[]): Promise<void> {
+  const list = Buffer.from(addresses[0].list)
+  const keys = addresses.map(({ key }) => key)
   await Promise.all([
-    connection.textWithStoredKey('RPUSH', name, key),
-    connection.textWithStoredKey('PEXPIRE', name, ttlMs),
+    connection.textWithStoredKey('RPUSH', list, keys),
+    connection.textWithStoredKey('PEXPIRE', list, addresses[0].ttlMs),
   ])
 }

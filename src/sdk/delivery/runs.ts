@@ -1,26 +1,45 @@
-// The calls of a worker's handler: their slots, batches, signals and timeouts, and the answer that each delivery gets.
+// The calls of a worker's handler: their slots, batches, signals and timeouts. Each call gives its deliveries a verdict.
 
+import { assert } from '../../base/assert.js'
 import { asError, isThenable } from '../client/events.js'
 import { HandlerTimeoutError } from '../client/handler-timeout.js'
 import { waitAtMost } from '../client/waiting.js'
-import { byStreamAndNumber } from './answers.js'
 import type { Answers } from './answers.js'
-import type { Delivery } from './entry.js'
-import { CancelledError, reasonOf } from './errors.js'
+import { verdictsOf } from './batch-results.js'
+import { INTERRUPTED } from './delivery.js'
+import type { Delivery, Holder, Verdict } from './delivery.js'
+import { Entry } from './entry.js'
+import { CancelledError } from './errors.js'
+import type { Leases } from './leases.js'
 import type { Pace } from './pace.js'
+import { StopSignal } from './stop-signal.js'
 import { inTraceOf } from './tracing.js'
 import { CONCURRENCY } from './worker-options.js'
 import type { AnyWorkerOptions } from './worker-options.js'
 
-/** One call of the handler. A run occupies a slot from open() until its deliveries are answered. */
-export class Run {
-  deliveries: Delivery[] = []
+/** One call of the handler. A run occupies a slot from open() until its deliveries have a verdict. */
+export class Run implements Holder {
+  deliveries: Delivery[]
   state: 'open' | 'running' | 'ended' = 'open'
-  isAborted = false
+  /** None of the deliveries is the worker's any more. */
+  isRevoked = false
   startMs = 0
-  controller: AbortController | undefined
+  deadlineMs = Infinity
+  readonly stop = new StopSignal()
   /** Ends the wait for a full batch, or later the wait for the handler. */
-  timer: NodeJS.Timeout | undefined
+  timer: NodeJS.Timeout | undefined = undefined
+
+  constructor(
+    first: Delivery,
+    private readonly onRevoked: (run: Run, delivery: Delivery) => void,
+  ) {
+    this.deliveries = [first]
+    first.holder = this
+  }
+
+  revoked(delivery: Delivery): void {
+    this.onRevoked(this, delivery)
+  }
 }
 
 export interface RunListener {
@@ -30,45 +49,27 @@ export interface RunListener {
   released(nowMs: number, ranMs: number): void
 }
 
-type Handler = (entries: unknown, signal?: AbortSignal) => unknown
+type Handler = (entries: unknown, signal: AbortSignal) => unknown
 
-/** Matches the source text of a function with no parameter, or with a single name or simple pattern. */
-const ONE_PARAMETER = /^[\w$\s]*(=>|\(\s*([\w$]*|\{[\w$\s,:{}]*\})\s*\))/
-/** Aborts the runs that outlast the grace period of a stop. */
-const STOPPED = new Error('the worker has stopped')
 /** A batch that took longer than this to fill first asks the server whether its entries are still wanted. */
 const UNCONFIRMED_MS = 50
 const CONFIRM_MS_MAX = 1000
-/** What XEXTEND answers for a cancelled entry. */
-const CANCELLED = -1
-
-/** Creating an AbortSignal costs more than the rest of a quick job, so a handler that cannot use one gets none. */
-export function mayUseSignal(handler: (...args: never[]) => unknown): boolean {
-  const source = Function.prototype.toString.call(handler)
-  return handler.length > 1 || !ONE_PARAMETER.test(source) || /\b(arguments|eval)\b|\[native code\]/.test(source)
-}
 
 export class Runs {
-  readonly #options: AnyWorkerOptions
-  readonly #answers: Answers
-  readonly #pace: Pace
-  readonly #listener: RunListener
   readonly #slots: number
-  readonly #usesSignal: boolean
   readonly #runs = new Set<Run>()
-  /** The runs, by the identity of each of their deliveries. */
-  readonly #byEntry = new Map<string, Run>()
   /** The batch that waits for more entries. */
   #gathering: Run | undefined
   #onEnded: (() => void) | undefined
 
-  constructor(options: AnyWorkerOptions, answers: Answers, pace: Pace, listener: RunListener) {
-    this.#options = options
-    this.#answers = answers
-    this.#pace = pace
-    this.#listener = listener
+  constructor(
+    private readonly options: AnyWorkerOptions,
+    private readonly answers: Answers,
+    private readonly leases: Leases,
+    private readonly pace: Pace,
+    private readonly listener: RunListener,
+  ) {
     this.#slots = options.concurrency ?? CONCURRENCY
-    this.#usesSignal = mayUseSignal(options.handler)
   }
 
   get hasFreeSlot(): boolean {
@@ -81,42 +82,36 @@ export class Runs {
 
   /** How many deliveries take() would accept now. */
   get room(): number {
-    const size = this.#options.batch?.size ?? 1
+    const size = this.options.batch?.size ?? 1
     const gathering = this.#gathering === undefined ? 0 : size - this.#gathering.deliveries.length
     return (this.#slots - this.#runs.size) * size + gathering
   }
 
-  /** Aborted handlers do not count, because they may never end. */
+  /** Revoked runs do not count, because their handlers may never end. */
   get isIdle(): boolean {
-    for (const run of this.#runs) if (!run.isAborted) return false
+    for (const run of this.#runs) if (!run.isRevoked) return false
     return true
   }
 
   isActive(run: Run): boolean {
-    return !run.isAborted && this.#runs.has(run)
-  }
-
-  /** The deliveries that must not time out. */
-  *held(): Generator<Delivery> {
-    const isHeld = (one: Delivery): boolean => !one.isAnswered && (one.revoked === undefined || one.isInDoubt)
-    for (const run of this.#runs) yield* run.deliveries.filter(isHeld)
+    return !run.isRevoked && this.#runs.has(run)
   }
 
   /** Starts the handler, or adds the delivery to a batch. There must be room. */
   take(delivery: Delivery, nowMs: number): void {
-    const { batch } = this.#options
+    const { batch } = this.options
     if (batch === undefined) return this.start(this.open(delivery), nowMs)
-    if (this.#gathering !== undefined) this.#add(this.#gathering, delivery)
-    const run = (this.#gathering ??= this.open(delivery))
+    this.#gathering?.deliveries.push(delivery)
+    const run = (delivery.holder = this.#gathering ??= this.open(delivery))
     if (run.deliveries.length === batch.size) this.startBatch()
     else run.timer ??= setTimeout(() => this.startBatch(), batch.waitMs ?? 0)
   }
 
   /** Takes a free slot for the delivery. */
   open(delivery: Delivery): Run {
-    const run = new Run()
+    assert(this.hasFreeSlot, 'no more handlers run than the concurrency allows')
+    const run = new Run(delivery, this.#revoked)
     this.#runs.add(run)
-    this.#add(run, delivery)
     return run
   }
 
@@ -127,81 +122,37 @@ export class Runs {
     this.#gathering = undefined
     clearTimeout(run.timer)
     const start = (): void => this.start(run, performance.now())
-    if (run.isAborted || performance.now() - run.deliveries[0].receivedMs < UNCONFIRMED_MS) return start()
-    void waitAtMost(this.#confirm(run), CONFIRM_MS_MAX).then(start)
-  }
-
-  /** Revokes the entries that were cancelled or lost while their batch filled. */
-  async #confirm({ deliveries }: Run): Promise<void> {
-    const confirm = async (alike: Delivery[]): Promise<void> => {
-      const replies = await this.#answers.extend(alike).catch(this.#answers.report)
-      replies?.forEach((reply, i) => this.extended(alike[i], reply))
-    }
-    await Promise.all(byStreamAndNumber(deliveries.filter(one => one.revoked === undefined)).map(confirm))
-  }
-
-  /** Takes the reply of XEXTEND for one delivery. */
-  extended(delivery: Delivery, reply: number): void {
-    if (reply !== 1) this.revoke(delivery, reply === CANCELLED ? 'cancelled' : 'lost')
+    if (performance.now() - run.deliveries[0].receivedMs < UNCONFIRMED_MS) return start()
+    void waitAtMost(this.leases.confirm(run.deliveries), CONFIRM_MS_MAX).then(start)
   }
 
   start(run: Run, nowMs: number): void {
     if (run.state !== 'open') return
-    const { handler, batch, timeoutMs = Infinity } = this.#options
-    if (run.isAborted) return this.#end(run, undefined, undefined)
-    if (batch !== undefined) this.#dropRevoked(run)
-    run.state = 'running'
+    const { batch, timeoutMs = Infinity } = this.options
     run.startMs = nowMs
-    this.#pace.started(nowMs)
-    if (this.#usesSignal) run.controller = new AbortController()
-    const { deliveries, controller } = run
-    const argument = batch === undefined ? deliveries[0].entry : deliveries.map(({ entry }) => entry)
-    let result: unknown
-    try {
-      const call = (): unknown => (handler as Handler)(argument, controller?.signal)
-      result = inTraceOf(batch === undefined ? deliveries[0] : undefined, call)
-      if (isThenable(result)) {
-        Promise.resolve(result).then(
-          value => this.#end(run, undefined, value),
-          error => this.#end(run, asError(error), undefined),
-        )
-        if (timeoutMs < Infinity) this.#limit(run, timeoutMs)
-        return
-      }
-    } catch (error) {
-      return this.#end(run, asError(error), undefined)
-    }
-    this.#end(run, undefined, result)
-  }
-
-  /** A new delivery of an entry proves that the earlier delivery has ended, whatever their numbers are. */
-  supersede({ identity }: Delivery): void {
-    const earlier = this.#byEntry.get(identity)?.deliveries.findLast(one => one.identity === identity)
-    if (earlier !== undefined) this.revoke(earlier, 'lost')
-  }
-
-  /** Aborts the handler once all its entries are revoked. The slot stays taken until the handler has ended. */
-  revoke(delivery: Delivery, why: 'lost' | 'cancelled', isInDoubt = false): void {
-    delivery.isInDoubt = isInDoubt
-    const run = this.#byEntry.get(delivery.identity)
-    if (run === undefined || run.state === 'ended' || delivery.isAnswered || delivery.revoked !== undefined) return
-    delivery.revoked = why
-    const isRunning = run.state === 'running'
-    if (run.deliveries.every(({ revoked }) => revoked !== undefined)) {
-      const lost = 'the entry has timed out or passed to another consumer'
-      this.#abort(run, why === 'lost' ? new Error(lost) : new CancelledError())
-      if (run === this.#gathering) this.startBatch()
-    }
-    if (why === 'lost' && isRunning) this.#listener.lost(delivery)
+    run.deliveries = run.deliveries.filter(delivery => delivery.start())
+    if (run.deliveries.length === 0) return this.#end(run, INTERRUPTED)
+    run.state = 'running'
+    this.pace.started(nowMs)
+    this.leases.watchHandlers()
+    if (timeoutMs < Infinity) run.deadlineMs = performance.now() + timeoutMs
+    if (batch === undefined) this.#call(run)
+    else void this.#callBatch(run)
+    if (timeoutMs === Infinity || run.state !== 'running') return
+    const leftMs = Math.max(Math.ceil(run.deadlineMs - performance.now()), 0)
+    run.timer = setTimeout(() => {
+      const error = new HandlerTimeoutError(timeoutMs)
+      this.#fail(run, error)
+      run.stop.abort(error)
+    }, leftMs)
   }
 
   /** Gives back the entries of the runs in `state`, without counting an attempt, and aborts their handlers. */
   giveUp(state: 'open' | 'running'): void {
     this.#gathering = undefined
     for (const run of [...this.#runs].filter(one => one.state === state)) {
-      void this.#answers.giveBack(run.deliveries.filter(one => !one.isAnswered && one.revoked === undefined))
-      this.#end(run, STOPPED, undefined)
-      this.#abort(run, STOPPED)
+      this.#end(run, INTERRUPTED)
+      run.stop.abort(new Error('the worker has stopped'))
     }
   }
 
@@ -212,81 +163,82 @@ export class Runs {
     }
   }
 
-  #add(run: Run, delivery: Delivery): void {
-    // An earlier delivery of the entry may still have been in the buffer when this delivery arrived.
-    if (this.#byEntry.size > 0 && this.#byEntry.get(delivery.identity) !== run) this.supersede(delivery)
-    run.deliveries.push(delivery)
-    this.#byEntry.set(delivery.identity, run)
-  }
-
-  #dropRevoked(run: Run): void {
-    const revoked = run.deliveries.filter(one => one.revoked !== undefined)
-    run.deliveries = run.deliveries.filter(one => one.revoked === undefined)
-    for (const delivery of revoked) {
-      if (!run.deliveries.some(one => one.identity === delivery.identity)) this.#forget(run, delivery)
-      this.#answer(delivery, undefined, undefined, false)?.catch(this.#answers.report)
+  #call(run: Run): void {
+    const [delivery] = run.deliveries
+    const handler = this.options.handler as Handler
+    const succeed = (value: unknown): void => this.#end(run, { kind: 'succeeded', outcome: { value } })
+    let result: unknown
+    try {
+      result = inTraceOf(delivery, () => handler(Entry.of(this.answers, delivery), run.stop.signal))
+      if (isThenable(result)) return void Promise.resolve(result).then(succeed, error => this.#fail(run, error))
+    } catch (error) {
+      return this.#fail(run, error)
     }
+    succeed(result)
   }
 
-  #limit(run: Run, timeoutMs: number): void {
-    run.timer = setTimeout(() => {
-      const error = new HandlerTimeoutError(timeoutMs)
-      this.#end(run, error, undefined)
-      this.#abort(run, error)
-    }, timeoutMs)
+  async #callBatch(run: Run): Promise<void> {
+    const handler = this.options.handler as Handler
+    const entries = run.deliveries.map(delivery => Entry.of(this.answers, delivery))
+    const given = [...entries]
+    let verdicts: Verdict[]
+    try {
+      verdicts = await verdictsOf(entries, given, await inTraceOf(undefined, () => handler(given, run.stop.signal)))
+    } catch (error) {
+      return this.#fail(run, error)
+    }
+    this.#end(run, verdicts)
   }
 
-  #abort(run: Run, reason: Error): void {
-    run.isAborted = true
-    run.controller?.abort(reason)
+  /** Aborts the handler once all its entries are revoked. The slot stays taken until the handler has ended. */
+  readonly #revoked = (run: Run, delivery: Delivery): void => {
+    const isWhole = run.deliveries.every(({ lease }) => lease !== 'held')
+    if (run.state === 'open') return isWhole && run === this.#gathering ? this.startBatch() : undefined
+    const isCancelled = delivery.lease === 'cancelled'
+    run.isRevoked ||= isWhole
+    // Without extensions, a job that outlasts ACKWAIT can end only by a late acknowledgement, so its handler goes on.
+    if (isWhole && this.leases.extendsHandlers) {
+      const lost = 'the entry has timed out or passed to another consumer'
+      run.stop.abort(isCancelled ? new CancelledError() : new Error(lost))
+    }
+    if (!isCancelled) this.listener.lost(delivery)
   }
 
-  #end(run: Run, error: Error | undefined, result: unknown): void {
+  #fail(run: Run, thrown: unknown): void {
+    this.#end(run, { kind: 'failed', error: asError(thrown) })
+  }
+
+  /** @param verdicts one for all deliveries, or one for each */
+  #end(run: Run, verdicts: Verdict | Verdict[]): void {
     if (run.state === 'ended') return
     const { deliveries } = run
+    const { hasTold } = run.stop
     const nowMs = performance.now()
-    const hasRun = run.state === 'running'
-    if (hasRun) this.#pace.finished(deliveries.length, run.startMs, nowMs)
+    if (run.state === 'running') this.pace.finished(deliveries.length, run.startMs, nowMs)
     run.state = 'ended'
     if (run.timer !== undefined) clearTimeout(run.timer)
-    const isBatch = this.#options.batch !== undefined
-    let confirmations: Promise<void>[] | undefined
+    let [isUrgent, mayBeLast] = [false, false]
     for (let i = 0; i < deliveries.length; i++) {
-      const value = isBatch ? (Array.isArray(result) ? (result[i] as unknown) : undefined) : result
-      const failure = error ?? (isBatch && value instanceof Error ? asError(value) : undefined)
-      const sent = this.#answer(deliveries[i], failure, value, hasRun)?.catch(this.#answers.report)
-      // The slot waits for the confirmation: if the next job crashed the process, a finished job would become a dead
-      // letter.
-      if (sent !== undefined && deliveries[i].mayBeLast) (confirmations ??= []).push(sent)
-      this.#forget(run, deliveries[i])
+      const delivery = deliveries[i]
+      const verdict = hasTold ? INTERRUPTED : Array.isArray(verdicts) ? verdicts[i] : verdicts
+      delivery.holder = undefined
+      // The listener may still answer the entry itself.
+      if (verdict.kind === 'failed' && delivery.lease !== 'cancelled') this.listener.failed(delivery, verdict.error)
+      if (delivery.state === 'running') delivery.finish(verdict)
+      else if (delivery.state === 'waiting') delivery.giveBack()
+      isUrgent ||= delivery.state !== 'acking'
+      mayBeLast ||= delivery.mayBeLast
     }
+    if (isUrgent || mayBeLast) this.answers.flush()
     this.#onEnded?.()
-    if (confirmations === undefined) this.#release(run, nowMs)
-    else void Promise.all(confirmations).then(() => this.#release(run, performance.now()))
-  }
-
-  #answer(delivery: Delivery, error: Error | undefined, result: unknown, hasRun: boolean): Promise<void> | undefined {
-    // The acknowledgement of a cancelled entry frees its ORDERBY value.
-    if (delivery.revoked === 'cancelled') return delivery.isAnswered ? undefined : this.#answers.acknowledge(delivery)
-    if (delivery.revoked === 'lost') {
-      // Without extensions, a job that outlasts ACKWAIT ends only by a late acknowledgement. A handler that takes no
-      // signal cannot have stopped early.
-      const isDone = hasRun && error === undefined && !this.#usesSignal
-      if (delivery.isInDoubt && !delivery.isAnswered) return this.#answers.settleDoubt(delivery, isDone, result)
-      if (!isDone || this.#options.extendMs !== Infinity) return undefined
-    }
-    if (error !== undefined && error !== STOPPED) this.#listener.failed(delivery, error)
-    if (delivery.isAnswered) return undefined
-    if (error === undefined) return this.#answers.succeedLater(delivery, result)
-    return this.#answers.fail(delivery, { reason: reasonOf(error) }, error)
-  }
-
-  #forget(run: Run, { identity }: Delivery): void {
-    if (this.#byEntry.get(identity) === run) this.#byEntry.delete(identity)
+    // The slot waits for the confirmation: if the next job crashed the process, a finished job would become a dead
+    // letter.
+    if (mayBeLast) void this.answers.confirmed(deliveries).then(() => this.#release(run, performance.now()))
+    else this.#release(run, nowMs)
   }
 
   #release(run: Run, nowMs: number): void {
     this.#runs.delete(run)
-    this.#listener.released(nowMs, nowMs - run.startMs)
+    this.listener.released(nowMs, nowMs - run.startMs)
   }
 }

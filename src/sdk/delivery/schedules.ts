@@ -9,6 +9,7 @@ import { checkNames, idempotenceArguments } from './arguments.js'
 import type { Fields, Idempotence } from './arguments.js'
 import { fieldWords } from './payload.js'
 import { withActiveTrace } from './tracing.js'
+import { JOB_OPTIONS, reviewOptions } from './unknown-options.js'
 
 /** A delay, or a time as a Date or in Unix ms. */
 export type DueTime = { inMs: number; at?: never } | { at: Date | number; inMs?: never }
@@ -48,7 +49,8 @@ export async function schedule<Payload extends object = Fields>(
   fields: Payload,
   idempotence?: Idempotence,
 ): Promise<string> {
-  const once = idempotenceArguments(idempotence)
+  const once = idempotenceArguments(idempotence, fields)
+  reviewOptions('schedule', due, ['inMs', 'at'], name => JOB_OPTIONS.test(name))
   const words = withActiveTrace(fieldWords(fields))
   return Connection.borrow(redis).textWithKey('XSCHEDULE', key, once, dueArguments(due), words)
 }

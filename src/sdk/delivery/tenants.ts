@@ -8,14 +8,17 @@ import { pairsOf } from '../client/replies.js'
 import { checkNames } from './arguments.js'
 import { inCamelCase, statusOf } from './policies.js'
 import type { Tenant, TenantLimits, TenantStatus } from './policies.js'
+import { reviewOptions } from './unknown-options.js'
 
 /** Those with the most waiting entries, or with the oldest: 10 by default, at most 100. Empty without `fairBy`. */
 export async function listTenants(
   redis: RedisClient,
   key: string,
   group: string,
-  { by = 'size', count }: { by?: 'size' | 'age'; count?: number } = {},
+  options: { by?: 'size' | 'age'; count?: number } = {},
 ): Promise<Tenant[]> {
+  reviewOptions('listTenants', options, ['by', 'count'])
+  const { by = 'size', count } = options
   const limit = count === undefined ? [] : ['COUNT', count]
   const reply = await Connection.borrow(redis).textWithKey<string[][]>('XTENANTS', key, group, 'BY', by, limit)
   return reply.map(fields => inCamelCase<Tenant>(pairsOf(fields)))

@@ -11,8 +11,11 @@ export class WarningEvents<Map extends { error: Error }> extends Events<Map> {
     if (name !== 'error' || this.hasListener(name)) return super.emit(name, event)
     if (performance.now() - this.#warnedMs < WARNING_GAP_MS) return
     this.#warnedMs = performance.now()
-    // The message may quote a key, whose control characters must not reach a terminal.
-    const message = (event as Error).message.replace(/\p{Cc}/gu, '?')
-    process.emitWarning(`millrace/delivery: ${message}`, { detail: "Listen for 'error' to get every error." })
+    warn((event as Error).message, "Listen for 'error' to get every error.")
   }
+}
+
+/** The message may quote the application's text, whose control characters must not reach a terminal. */
+export function warn(message: string, detail: string): void {
+  process.emitWarning(`millrace/delivery: ${message.replace(/\p{Cc}/gu, '?')}`, { detail })
 }

@@ -25,7 +25,7 @@ interface RunOptions {
 interface HandlerOptions<Payload> extends RunOptions {
   /**
    * The entry is acknowledged when the handler returns and nacked when the handler throws, unless the handler has
-   * already answered it. Once `signal` is aborted, the handler's result is ignored.
+   * already answered it. Once `signal` is aborted, the result of a handler that uses it is ignored.
    */
   readonly handler: (entry: Entry<Payload>, signal: AbortSignal) => unknown
   readonly batch?: undefined
@@ -38,7 +38,10 @@ export interface BatchLimits {
 }
 
 interface BatchHandlerOptions<Payload> extends RunOptions {
-  /** The handler may return an array with a result for each entry. An Error in the array fails its entry. */
+  /**
+   * The handler may return an array with a result or a promise for each entry, in the order that `entries` has by then.
+   * An Error or a rejection fails its entry.
+   */
   readonly handler: (entries: Entry<Payload>[], signal: AbortSignal) => unknown
   readonly batch: BatchLimits
 }

@@ -3,14 +3,18 @@
 
 import { TIMER_MAX_MS, waitAtMost } from '../client/waiting.js'
 import { awaitAckWait, findAckWait } from './ack-wait.js'
-import { Answers, RETRY_FOR_MS } from './answers.js'
+import { Answers, WAIT_MS } from './answers.js'
 import { checkNames } from './arguments.js'
+import { ConsumerCommands } from './consumer-commands.js'
+import type { Delivery } from './delivery.js'
 import { Dispatcher } from './dispatcher.js'
-import type { Delivery, Entry } from './entry.js'
+import { Entry } from './entry.js'
 import { Leases } from './leases.js'
 import type { AnyPayload } from './payload.js'
 import { newConsumerName, REFRESH_MS } from './reads.js'
+import { patienceFor, RenewedConnection } from './renewed-connection.js'
 import { untraced } from './tracing.js'
+import { reviewOptions } from './unknown-options.js'
 import { WarningEvents } from './warning-events.js'
 import { checkWorkerOptions, OPTION_NAMES } from './worker-options.js'
 import type { AnyWorkerOptions, BatchWorkerOptions, WorkerEvents, WorkerOptions } from './worker-options.js'
@@ -22,26 +26,26 @@ export class Worker<Payload = AnyPayload> extends WarningEvents<WorkerEvents<Pay
   readonly #answers: Answers
   readonly #dispatcher: Dispatcher
   readonly #leases: Leases
-  #ackWaitMs: number
   #refreshing: NodeJS.Timeout | undefined
   #finished: Promise<unknown> | undefined
 
   protected constructor(options: AnyWorkerOptions & { ackWaitMs?: number }) {
     super()
     const { redis, group, consumer = newConsumerName(), ackWaitMs = Infinity } = options
-    const entryOf = (delivery: Delivery): Entry<Payload> => delivery.entry as Entry<Payload>
-    this.#ackWaitMs = ackWaitMs
-    this.#answers = new Answers(redis, group, consumer, {
+    const entryOf = (delivery: Delivery): Entry<Payload> => Entry.of(this.#answers, delivery)
+    const connection = new RenewedConnection(redis, () => patienceFor(this.#leases.ackWaitMs))
+    this.#answers = new Answers(new ConsumerCommands(connection, group, consumer), true, {
+      confirmed: () => this.#dispatcher.confirmed(),
       error: error => this.emit('error', error),
       dead: (delivery, error) => this.emit('dead', { entry: entryOf(delivery), error }),
     })
-    this.#dispatcher = new Dispatcher(options, this.#answers, () => this.#ackWaitMs, {
+    this.#leases = new Leases(this.#answers, options.extendMs)
+    this.#leases.follow(ackWaitMs)
+    this.#dispatcher = new Dispatcher(options, this.#answers, this.#leases, {
       failed: (delivery, error) => this.emit('failed', { entry: entryOf(delivery), error }),
       lost: delivery => this.emit('lost', { entry: entryOf(delivery) }),
     })
-    this.#leases = new Leases(this.#answers, this.#dispatcher.runs, options.extendMs)
-    this.#leases.follow(ackWaitMs)
-    if (options.extendMs !== Infinity) this.#followAckWait(options)
+    this.#followAckWait(options)
   }
 
   /** Rejects if the server cannot be reached, or the group is not defined with ACKWAIT. */
@@ -54,13 +58,14 @@ export class Worker<Payload = AnyPayload> extends WarningEvents<WorkerEvents<Pay
     return untraced(async () => {
       // A subclass may have further options.
       if (this === Worker) checkNames(options, OPTION_NAMES)
+      else if (this === PrefixWorker) reviewOptions('PrefixWorker', options, OPTION_NAMES)
       checkWorkerOptions(options)
       return new this({ ...options, ackWaitMs: await awaitAckWait(options, options.startTimeoutMs) })
     })
   }
 
   get consumer(): string {
-    return this.#answers.consumer
+    return this.#answers.commands.consumer
   }
 
   /**
@@ -68,7 +73,10 @@ export class Worker<Payload = AnyPayload> extends WarningEvents<WorkerEvents<Pay
    * handlers end, even if the server does not answer.
    * @param graceMs after so long, the entries that still run are given back without counting an attempt
    */
-  async stop({ graceMs = Infinity }: { graceMs?: number } = {}): Promise<void> {
+  async stop(options: { graceMs?: number } = {}): Promise<void> {
+    // A signal's listener passes the signal's name.
+    if (typeof options === 'object') reviewOptions('stop', options, ['graceMs'])
+    const { graceMs = Infinity } = options
     const { runs } = this.#dispatcher
     const deadlineMs = performance.now() + graceMs + AFTER_GRACE_MS
     const timer = graceMs <= TIMER_MAX_MS ? setTimeout(() => runs.giveUp('running'), graceMs) : undefined
@@ -76,17 +84,19 @@ export class Worker<Payload = AnyPayload> extends WarningEvents<WorkerEvents<Pay
     clearTimeout(timer)
     clearTimeout(this.#refreshing)
     this.#refreshing = undefined
+    await waitAtMost(this.#answers.settled(), Math.max(Math.min(deadlineMs - performance.now(), WAIT_MS), 1000))
     this.#leases.stop()
-    await waitAtMost(this.#answers.settled(), Math.max(Math.min(deadlineMs - performance.now(), RETRY_FOR_MS), 1000))
     this.#answers.close()
   }
 
+  /** These requests also show whether an idle connection has become silent. */
   #followAckWait(options: AnyWorkerOptions): void {
     const refresh = async (): Promise<void> => {
       // Errors are ignored here, because the reads report an unreachable server or a missing group.
-      this.#ackWaitMs = await findAckWait(this.#answers.commands.current, options).catch(() => this.#ackWaitMs)
+      const found = this.#answers.commands.connection.request(current => findAckWait(current, options))
+      const ackWaitMs = await found.catch(() => this.#leases.ackWaitMs)
       if (this.#refreshing === undefined) return
-      this.#leases.follow(this.#ackWaitMs)
+      this.#leases.follow(ackWaitMs)
       this.#refreshing.refresh()
     }
     this.#refreshing = setTimeout(() => void refresh(), options.refreshMs ?? REFRESH_MS)

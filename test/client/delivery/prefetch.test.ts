@@ -4,7 +4,6 @@ import t from 'tap'
 import { add, addMany, cancel } from '../../../src/sdk/delivery/index.js'
 import type { Entry } from '../../../src/sdk/delivery/index.js'
 import { Pace } from '../../../src/sdk/delivery/pace.js'
-import { mayUseSignal } from '../../../src/sdk/delivery/runs.js'
 import { until } from '../../support/until.js'
 import { manualJobs, queue, relay } from './queue.js'
 
@@ -83,21 +82,6 @@ t.test('the prefetch is 10 ms of work, and none for slow jobs', async t => {
   const pace = new Pace(1000)
   aheadAfter(pace, 1, 0)
   t.equal(aheadAfter(pace, 64, 10, 1e6), 0)
-})
-
-t.test('only a handler that cannot receive a signal goes without', async t => {
-  const of = (source: string): boolean => mayUseSignal(new Function(`return ${source}`)() as () => void)
-  const without = ['() => 1', 'async e => f(e, 1)', 'async function f({ id, fields: { n } }) {}', '({ h(e) {} }).h']
-  const needing = [
-    '(e, s) => 1',
-    '(...all) => 1',
-    '(e, s = f()) => 1',
-    '({ id }, { aborted }) => 1',
-    '(e = f(), s) => 1',
-  ]
-  const hidden = ['function () { arguments }', '((e, s) => 1).bind()', 'new Proxy(() => 1, {})', '(e /* ) */, s) => 1']
-  t.same(without.filter(of), [])
-  t.same([...needing, ...hidden].filter(of), [...needing, ...hidden])
 })
 
 t.test('a batch handler gets full batches at once and the rest later, and can fail single entries', async t => {

@@ -1,0 +1,177 @@
+// Sends the XADDs of one client to one stream, so that a resend after a broken connection neither repeats nor reorders
+// an entry.
+//
+// Invariants: (1) entries are sent in the order of their calls; (2) no more idempotent entries are unconfirmed than the
+// stream remembers; (3) on a cluster, the entries in flight are all on one socket, or a single entry is finding the way.
+// ioredis would retry each of them at a random node.
+
+import type { Cluster } from 'ioredis'
+import { assert } from '../../base/assert.js'
+import type { Argument, Connection } from '../client/connection.js'
+import { asError } from '../client/events.js'
+import { CLOSED } from '../client/open-client.js'
+import { pairsOf } from '../client/replies.js'
+
+/** The entries of one addMany(). After an entry has failed, the unsent entries fail with the same error. */
+export interface Series {
+  error?: Error
+}
+
+interface Add {
+  /** The arguments after the key. */
+  readonly args: readonly Argument[]
+  readonly isIdempotent: boolean
+  readonly series: Series | undefined
+  readonly resolve: (id: string) => void
+  readonly reject: (error: Error) => void
+}
+
+const IN_FLIGHT_MAX = 1000
+/** The server's default for IDMP-MAXSIZE. */
+const DEFAULT_WINDOW = 100
+const REDIRECTED = /^(MOVED|ASK|CLUSTERDOWN|TRYAGAIN) /
+const UNCONFIRMED_RETRIES = 3
+
+const queues = new WeakMap<Connection, Map<string, AddQueue>>()
+
+/** Sends XADD with `args` after the key, and resolves with the entry's ID. */
+export function sendAdd(connection: Connection, key: string, args: Argument[], series?: Series): Promise<string> {
+  const isIdempotent = args[0] === 'IDMP'
+  const byKey = queues.get(connection) ?? queues.set(connection, new Map()).get(connection)!
+  const needsQueue = isIdempotent || series !== undefined || connection.isCluster || byKey.has(key)
+  if (!needsQueue) {
+    connection.shareWrite()
+    return connection.text('XADD', key, args)
+  }
+  if (!byKey.has(key)) byKey.set(key, new AddQueue(connection, key, () => byKey.delete(key)))
+  return new Promise((resolve, reject) => byKey.get(key)!.push({ args, isIdempotent, series, resolve, reject }))
+}
+
+class AddQueue {
+  /** The entries from `#next` on are unsent. */
+  #adds: Add[] = []
+  #next = 0
+  #inFlight = 0
+  #idempotentInFlight = 0
+  /** The stream's IDMP-MAXSIZE, once the server has told it. */
+  #window: number | undefined
+  #hasAsked = false
+  /** Where the entries in flight were sent. */
+  #route: Connection | undefined
+  /** The entries that a node of a cluster did not take. They are sent again once nothing is in flight. */
+  #bounced: { readonly add: Add; readonly error: Error }[] = []
+
+  constructor(
+    private readonly connection: Connection,
+    private readonly key: string,
+    private readonly onEmpty: () => void,
+  ) {}
+
+  push(add: Add): void {
+    this.#adds.push(add)
+    this.#advance()
+  }
+
+  #advance(): void {
+    if (this.#inFlight === 0) this.#chooseRoute()
+    while (this.#next < this.#adds.length) {
+      const add = this.#adds[this.#next]
+      if (add.isIdempotent && this.#idempotentInFlight > 0 && !this.#hasAsked) void this.#askWindow()
+      if (add.series?.error !== undefined) add.reject(add.series.error)
+      else if (this.#hasRoomFor(add)) this.#send(add)
+      else break
+      this.#next++
+    }
+    if (this.#next > this.#adds.length / 2) this.#adds = this.#takeUnsent()
+    if (this.#inFlight === 0) this.onEmpty()
+  }
+
+  #chooseRoute(): void {
+    const mustSearch = this.#bounced.length > 0
+    if (mustSearch) this.#adds = [...this.#bounced.splice(0).map(({ add }) => add), ...this.#takeUnsent()]
+    this.#route = (mustSearch ? undefined : this.connection.primaryOf(this.key)) ?? this.connection
+  }
+
+  #takeUnsent(): Add[] {
+    const unsent = this.#adds.slice(this.#next)
+    this.#adds = []
+    this.#next = 0
+    return unsent
+  }
+
+  #hasRoomFor({ isIdempotent, series }: Add): boolean {
+    if (this.#inFlight === 0) return true
+    if (this.#route!.isCluster || this.#bounced.length > 0 || this.#inFlight >= IN_FLIGHT_MAX) return false
+    // A single call does not wait for the server's figure, because its caller may send other commands right after it.
+    return !isIdempotent || this.#idempotentInFlight < (this.#window ?? (series === undefined ? DEFAULT_WINDOW : 1))
+  }
+
+  /** A user may lack the permission for XCFGGET, and Redis lacks the command. */
+  async #askWindow(): Promise<void> {
+    this.#hasAsked = true
+    const reply = await this.connection.textWithKey<unknown[]>('XCFGGET', this.key).catch(() => [])
+    this.#window = Number(new Map(pairsOf(reply)).get('idmp-maxsize') ?? DEFAULT_WINDOW)
+    if (this.#inFlight > 0) this.#advance()
+  }
+
+  #send(add: Add): void {
+    const route = this.#route!
+    assert(!route.isCluster || this.#inFlight === 0, 'a single entry finds the way')
+    assert(this.#bounced.length === 0, 'no entry overtakes an entry that will be sent again')
+    this.#count(add, 1)
+    route.shareWrite()
+    const succeed = (id: string): void => {
+      // A node has refused earlier entries and taken this one, so those entries can no longer be added in order.
+      for (const bounced of this.#bounced.splice(0)) this.#fail(bounced.add, bounced.error)
+      add.resolve(id)
+      this.#ended(add)
+    }
+    const sent = route.isCluster ? this.#search(add) : route.text<string>('XADD', this.key, add.args)
+    sent.then(succeed, thrown => {
+      const error = asError(thrown)
+      if (route !== this.connection && this.#mayResend(add, error)) this.#bounced.push({ add, error })
+      else this.#fail(add, error)
+      this.#ended(add)
+    })
+  }
+
+  /** Leaves the redirections and retries to the Cluster, which knows nothing of UNCONFIRMED. */
+  async #search(add: Add): Promise<string> {
+    for (let retries = 0; ; retries++) {
+      try {
+        return await this.connection.text<string>('XADD', this.key, add.args)
+      } catch (error) {
+        if (!add.isIdempotent || retries === UNCONFIRMED_RETRIES || !isUnconfirmed(error as Error)) throw error
+      }
+    }
+  }
+
+  /** An entry without idempotence is sent again only where the application's Cluster would do so. */
+  #mayResend({ isIdempotent }: Add, error: Error): boolean {
+    if (REDIRECTED.test(error.message) || (isIdempotent && isUnconfirmed(error))) return true
+    const { retryDelayOnFailover = 0 } = (this.connection.client as Cluster).options
+    return error.message === CLOSED && (isIdempotent || retryDelayOnFailover > 0)
+  }
+
+  #fail({ series, reject }: Add, error: Error): void {
+    if (series !== undefined) series.error ??= error
+    reject(error)
+    if (error.name === 'ReplyError' && !isUnconfirmed(error)) return
+    // The entry may have been added. Later entries would push its ID out of the window before the caller can retry.
+    for (const add of this.#takeUnsent()) add.reject(error)
+  }
+
+  #ended(add: Add): void {
+    this.#count(add, -1)
+    this.#advance()
+  }
+
+  #count({ isIdempotent }: Add, change: number): void {
+    this.#inFlight += change
+    if (isIdempotent) this.#idempotentInFlight += change
+  }
+}
+
+function isUnconfirmed({ message }: Error): boolean {
+  return message.startsWith('UNCONFIRMED ')
+}

@@ -1,0 +1,324 @@
+// The state machine of one delivery, from its read until the server has confirmed its outcome. It has no socket and no
+// timer: the state names the request that is due, and the caller reports the reply. See docs/internals/worker.md.
+//
+// Invariants: (1) the state changes only along NEXT, so a handler starts at most once and an outcome never changes;
+// (2) only a success or a cancellation is acknowledged; (3) a success is settled only by the reply to its
+// acknowledgement; (4) a handler starts only while the lease is held; (5) a lost delivery is neither nacked nor
+// returned, because that could end the entry's next delivery.
+
+import { assert } from '../../base/assert.js'
+import { REASON_MAX } from './arguments.js'
+import type { Failure } from './arguments.js'
+import { messageOf, reasonOf } from './errors.js'
+import { addressOf, encodeOutcome } from './results.js'
+import type { Outcome, ReplyAddress } from './results.js'
+
+export type State =
+  | 'waiting'
+  | 'running'
+  | 'storing-result'
+  | 'storing-error'
+  | 'acking'
+  | 'nacking'
+  | 'returning'
+  | 'settled'
+
+/** Whether the consumer still has the entry. A lease is doubted when its extensions got no reply for all of ACKWAIT. */
+export type Lease = 'held' | 'doubted' | 'lost' | 'cancelled'
+
+/** How a handler has ended for one entry. A success may have an outcome that says why it has no usable result. */
+export type Verdict =
+  | { readonly kind: 'succeeded'; readonly outcome: Outcome }
+  | { readonly kind: 'failed'; readonly error: Error; readonly failure?: Failure }
+  | { readonly kind: 'interrupted' }
+
+export const INTERRUPTED: Verdict = { kind: 'interrupted' }
+
+const NEXT: Record<State, readonly State[]> = {
+  waiting: ['running', 'returning', 'acking', 'settled'],
+  running: ['acking', 'storing-result', 'nacking', 'storing-error', 'returning', 'settled'],
+  'storing-result': ['acking'],
+  'storing-error': ['nacking', 'settled'],
+  acking: ['settled'],
+  nacking: ['settled'],
+  returning: ['settled'],
+  settled: [],
+}
+
+/** The flags of WITHDELIVERY. */
+const LAST_ATTEMPT = 1
+const FOLLOWS_TIMEOUT = 2
+/** The replies of XEXTEND, besides 0. */
+const EXTENDED = 1
+const CANCELLED = -1
+
+/** The outcomes that the server has not confirmed, for the deliveries of one primary. */
+export class Unconfirmed {
+  count = 0
+  bytes = 0
+  /** The outcomes whose request has failed. */
+  overdue = 0
+}
+
+export interface Stream {
+  /** The key on the server, including the client's `keyPrefix`. */
+  readonly key: Buffer
+  /** `key` decoded as Latin-1, which is unique even for binary keys. */
+  readonly identity: string
+  /** Without the client's `keyPrefix`. */
+  readonly name: string
+  readonly unconfirmed: Unconfirmed
+}
+
+export interface DeliveryOwner {
+  readonly group: string
+  moved(delivery: Delivery, from: State): void
+}
+
+/** The call of a handler that a delivery belongs to. */
+export interface Holder {
+  /** When `timeoutMs` expires, by the monotonic clock. */
+  readonly deadlineMs: number
+  /** The delivery's lease is no longer held. */
+  revoked(delivery: Delivery): void
+}
+
+/** Whether a delivery in this state has an outcome that the server has yet to confirm. */
+export function isUnconfirmed(state: State): boolean {
+  return state !== 'waiting' && state !== 'running' && state !== 'settled'
+}
+
+export class Delivery {
+  /** Identifies the entry across all streams. */
+  readonly identity: string
+  /** The size of the fields, and of the outcome of a request. */
+  bytes = 0
+  holder: Holder | undefined = undefined
+  /** The object that stands for this delivery in the application. */
+  view: object | undefined = undefined
+  #state: State = 'waiting'
+  #lease: Lease = 'held'
+  #number: number
+  #renewedMs: number
+  #verdict: Verdict['kind'] | undefined
+  #failure: { readonly options: Failure; readonly error: Error } | undefined
+  #reply: { readonly address: ReplyAddress; readonly json: string } | undefined
+  #isOverdue = false
+  #mayHaveArrived = false
+
+  /**
+   * @param number the delivery count, or 0 from a server without WITHDELIVERY
+   * @param receivedMs by the monotonic clock
+   */
+  constructor(
+    private readonly owner: DeliveryOwner,
+    readonly stream: Stream,
+    readonly id: string,
+    readonly rawFields: readonly Buffer[],
+    number: number,
+    private readonly flags: number,
+    readonly receivedMs: number,
+  ) {
+    this.identity = `${id} ${stream.identity}`
+    this.#number = number
+    this.#renewedMs = receivedMs
+    for (const word of rawFields) this.bytes += word.length
+  }
+
+  get state(): State {
+    return this.#state
+  }
+
+  get lease(): Lease {
+    return this.#lease
+  }
+
+  get number(): number {
+    return this.#number
+  }
+
+  /** The server's ACKWAIT runs from about this time, by the monotonic clock. */
+  get renewedMs(): number {
+    return this.#renewedMs
+  }
+
+  /** Undefined until the handler has ended, and for a delivery that never started. */
+  get verdict(): Verdict['kind'] | undefined {
+    return this.#verdict
+  }
+
+  get failure(): { readonly options: Failure; readonly error: Error } | undefined {
+    return this.#failure
+  }
+
+  /** What the requester is told. Undefined unless the entry is a request that has ended for good. */
+  get reply(): { readonly address: ReplyAddress; readonly json: string } | undefined {
+    return this.#reply
+  }
+
+  /** The request that is due has failed at least once. */
+  get isOverdue(): boolean {
+    return this.#isOverdue
+  }
+
+  /** The server may already have ended this delivery, so the request that is due could meet the next delivery. */
+  get mayHaveArrived(): boolean {
+    return this.#mayHaveArrived
+  }
+
+  get isLast(): boolean {
+    return (this.flags & LAST_ATTEMPT) !== 0
+  }
+
+  /** Whether a crash of this process could make the entry a dead letter. */
+  get mayBeLast(): boolean {
+    return this.isLast || this.#number === 0
+  }
+
+  /** True for a last attempt after a timeout: this entry, or one that ran beside it, may have crashed a process. */
+  get mustRunAlone(): boolean {
+    return this.isLast && (this.flags & FOLLOWS_TIMEOUT) !== 0
+  }
+
+  /** Whether the delivery has failed, and the entry gets no retry. */
+  get hasFailedForGood(): boolean {
+    const options = this.#failure?.options
+    return options !== undefined && (options.mode === 'fatal' || (this.isLast && options.mode !== 'silent'))
+  }
+
+  /** Decodes only the value of the field `name`, which must be ASCII. */
+  field(name: string): string | undefined {
+    const words = this.rawFields
+    for (let i = words.length - 2; i >= 0; i -= 2) {
+      if (words[i].length === name.length && words[i].toString('latin1') === name) return words[i + 1].toString()
+    }
+    return undefined
+  }
+
+  /** False if the handler must not run, because the lease has ended. The delivery is then disposed of. */
+  start(): boolean {
+    assert(this.#state === 'waiting', 'a delivery starts at most once')
+    if (this.#lease === 'held') this.#move('running')
+    else this.giveBack()
+    return this.#lease === 'held'
+  }
+
+  /** Returns a delivery to the group before its handler has started. */
+  giveBack(): void {
+    assert(this.#state === 'waiting', 'only an unstarted delivery is given back')
+    this.#move(this.#unlessRevoked('returning'))
+  }
+
+  finish(verdict: Verdict): void {
+    assert(this.#state === 'running', 'a delivery has one verdict')
+    this.#verdict = verdict.kind
+    if (verdict.kind === 'succeeded' && this.#lease !== 'cancelled') {
+      return this.#move(this.#replyWith(verdict.outcome) ? 'storing-result' : 'acking')
+    }
+    const next = this.#unlessRevoked(verdict.kind === 'failed' ? 'nacking' : 'returning')
+    if (verdict.kind !== 'failed' || next !== 'nacking') return this.#move(next)
+    const { error, failure = { reason: reasonOf(error) } } = verdict
+    this.#failure = { options: failure, error }
+    const replies = this.hasFailedForGood && this.#replyWith({ error: messageOf(error).slice(0, REASON_MAX) })
+    this.#move(replies ? 'storing-error' : 'nacking')
+  }
+
+  /** The server has carried out the request that was due, or will never do so. */
+  answered(): void {
+    assert(isUnconfirmed(this.#state), 'a reply belongs to a request')
+    if (this.#state === 'storing-result') this.#move('acking')
+    else this.#move(this.#state === 'storing-error' ? 'nacking' : 'settled')
+  }
+
+  /** The request that is due has failed, and will be sent again. */
+  unanswered(mayHaveArrived: boolean): void {
+    assert(isUnconfirmed(this.#state), 'a failure belongs to a request')
+    if (!this.#isOverdue) this.stream.unconfirmed.overdue++
+    this.#isOverdue = true
+    this.#mayHaveArrived ||= mayHaveArrived
+  }
+
+  /** Takes the reply of an XEXTEND that was sent at `sentMs`. */
+  extended(reply: number, sentMs: number): void {
+    if (reply !== EXTENDED) return this.revoke(reply === CANCELLED ? 'cancelled' : 'lost')
+    this.#renewedMs = Math.max(this.#renewedMs, sentMs)
+    if (this.#lease === 'doubted') this.#lease = 'held'
+  }
+
+  revoke(lease: Exclude<Lease, 'held'>): void {
+    const before = this.#lease
+    if (this.#state === 'settled' || before === 'lost' || before === 'cancelled') return
+    this.#lease = lease
+    if (!isUnconfirmed(this.#state)) return before === 'held' ? this.holder?.revoked(this) : undefined
+    if (lease === 'lost' && this.#verdict !== 'succeeded') this.#move('settled')
+  }
+
+  /** A success takes the lease of the entry's next delivery, which then need not run. */
+  takeOver(next: Delivery): void {
+    assert(this.#verdict === 'succeeded' && next.#state === 'waiting', 'only a success replaces a delivery')
+    this.#number = next.#number
+    this.#renewedMs = next.#renewedMs
+    this.#lease = next.#lease
+    next.revoke('lost')
+  }
+
+  /** A running copy, for the application's own answer to a delivery that already has a verdict. */
+  reopened(): Delivery {
+    const copy = new Delivery(
+      this.owner,
+      this.stream,
+      this.id,
+      this.rawFields,
+      this.#number,
+      this.flags,
+      this.receivedMs,
+    )
+    copy.#state = 'running'
+    copy.#lease = this.#lease
+    return copy
+  }
+
+  /** The acknowledgement of a cancelled entry frees its ORDERBY value. */
+  #unlessRevoked(state: State): State {
+    return this.#lease === 'cancelled' ? 'acking' : this.#lease === 'lost' ? 'settled' : state
+  }
+
+  /** False if the entry is no request. The outcome is encoded now, because the application may change its value. */
+  #replyWith(outcome: Outcome): boolean {
+    const address = addressOf(this, this.stream.key, this.owner.group)
+    if (address === undefined) return false
+    this.#reply = { address, json: encodeOutcome(outcome, this.id) }
+    this.bytes += this.#reply.json.length
+    return true
+  }
+
+  #move(to: State): void {
+    const from = this.#state
+    const hasSucceeded = this.#verdict === 'succeeded'
+    assert(NEXT[from].includes(to), 'a delivery changes its state only along NEXT')
+    if (to === 'running') assert(this.#lease === 'held', 'a handler starts under a lease')
+    else if (to === 'acking') assert(hasSucceeded || this.#lease === 'cancelled', 'a failed job is not acknowledged')
+    else if (to === 'settled') assert(!hasSucceeded || from === 'acking', 'a success is kept until the server has it')
+    else if (to !== 'storing-result') assert(this.#lease !== 'lost', 'a lost delivery is left to its next owner')
+    const { unconfirmed } = this.stream
+    const change = Number(isUnconfirmed(to)) - Number(isUnconfirmed(from))
+    unconfirmed.count += change
+    unconfirmed.bytes += change * this.bytes
+    if (this.#isOverdue) unconfirmed.overdue--
+    this.#isOverdue = false
+    this.#state = to
+    this.owner.moved(this, from)
+  }
+}
+
+/** The sets of deliveries that have the same name, each in the given order. */
+export function grouped(deliveries: Iterable<Delivery>, nameOf: (delivery: Delivery) => string): Delivery[][] {
+  const sets = new Map<string, Delivery[]>()
+  for (const delivery of deliveries) {
+    const name = nameOf(delivery)
+    const alike = sets.get(name)
+    if (alike === undefined) sets.set(name, [delivery])
+    else alike.push(delivery)
+  }
+  return [...sets.values()]
+}
