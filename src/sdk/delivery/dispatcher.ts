@@ -25,6 +25,10 @@ const RECALL_MS = 2000
 /** The size of the entries that are prefetched. One read can exceed it, if its entries are larger than expected. */
 const PREFETCH_BYTES = 8 << 20
 
+function bytesOf(deliveries: readonly Delivery[]): number {
+  return deliveries.reduce((sum, { bytes }) => sum + bytes, 0)
+}
+
 export class Dispatcher implements Sink {
   readonly runs: Runs
   readonly #options: AnyWorkerOptions
@@ -35,6 +39,7 @@ export class Dispatcher implements Sink {
   /** The deliveries from `#next` on wait for a slot. */
   #buffer: Delivery[] = []
   #next = 0
+  #bufferedBytes = 0
   #holdTimer: NodeJS.Timeout | undefined
   #takenMs = 0
   /** The average size of the entries in the last read. */
@@ -77,7 +82,7 @@ export class Dispatcher implements Sink {
   }
 
   wanted(): number {
-    if (this.#isAlone || this.#isRecalling || this.#isReturning) return 0
+    if (this.#isAlone || this.#isRecalling || this.#isReturning || this.#bufferedBytes >= PREFETCH_BYTES) return 0
     const ahead = this.#mayPrefetch ? Math.min(this.#pace.ahead, Math.floor(PREFETCH_BYTES / this.#entryBytes)) : 0
     const missing = this.runs.room + ahead - this.#buffered
     // Half of the prefetch is read while the handlers work on the other half.
@@ -89,7 +94,7 @@ export class Dispatcher implements Sink {
     // After an idle period the next jobs may be of another kind, so the pace is measured anew.
     if (deliveries.length === 0) return this.#takenMs < sentMs ? this.#pace.reset() : undefined
     this.#takenMs = deliveries[0].receivedMs
-    this.#entryBytes = deliveries.reduce((sum, { bytes }) => sum + bytes, 1) / deliveries.length
+    this.#entryBytes = (bytesOf(deliveries) + 1) / deliveries.length
     if (this.#reads.isStopped) return void this.#answers.giveBack(deliveries)
     this.#mayPrefetch = !deliveries.some(delivery => delivery.mayBeLast)
     const others = this.#mayPrefetch ? deliveries : deliveries.filter(delivery => !delivery.isLast)
@@ -99,6 +104,7 @@ export class Dispatcher implements Sink {
     // them.
     const isOutdated = sentMs < this.#returnedMs && (this.runs.room === 0 || this.#options.concurrency === 1)
     this.#buffer = this.#buffer.slice(this.#next).concat(others)
+    this.#bufferedBytes += bytesOf(others)
     this.#next = 0
     if (isOutdated || this.#isAlone || this.#reads.isStopped) return this.#returnBuffer()
     this.#beginSlice(performance.now())
@@ -128,7 +134,7 @@ export class Dispatcher implements Sink {
       assert(!this.#reads.isStopped, 'nothing starts after a stop')
       if (nowMs > this.#expiryMs) this.#returnBuffer()
       else if (this.runs.room === 0 || (nowMs - this.#beginSlice(nowMs) > SLICE_MS && !this.runs.isGathering)) break
-      else this.runs.take(this.#buffer[this.#next++], nowMs)
+      else this.runs.take(this.#shift(), nowMs)
       if (this.runs.room > 0) nowMs = performance.now()
     }
     this.#isDispatching = false
@@ -167,9 +173,14 @@ export class Dispatcher implements Sink {
     this.#answers.flush()
   }
 
+  #shift(): Delivery {
+    this.#bufferedBytes -= this.#buffer[this.#next].bytes
+    return this.#buffer[this.#next++]
+  }
+
   #clearBuffer(): void {
     this.#buffer = []
-    this.#next = 0
+    this.#next = this.#bufferedBytes = 0
     clearTimeout(this.#holdTimer)
     this.#holdTimer = undefined
   }

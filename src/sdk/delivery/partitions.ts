@@ -6,6 +6,7 @@ import { Connection } from '../client/connection.js'
 import type { RedisClient } from '../client/redis-client.js'
 import { checkWhole } from './arguments.js'
 import type { Idempotence } from './arguments.js'
+import type { AnyFields } from './payload.js'
 import { add } from './producer.js'
 import { reviewOptions } from './unknown-options.js'
 
@@ -26,7 +27,7 @@ export function partitionOf(key: string | Buffer, partitions: number): number {
   return createHash('sha256').update(key).digest().readUInt32BE(0) % partitions
 }
 
-export class PartitionedProducer<Payload extends object = object> {
+export class PartitionedProducer<Payload extends AnyFields = AnyFields> {
   readonly #connection: Connection
   readonly #prefix: string
   readonly #partitions: number

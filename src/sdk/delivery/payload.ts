@@ -9,6 +9,9 @@ import { asError } from '../client/events.js'
 /** The payload of a handler that names no type. */
 export type AnyPayload = Record<string, unknown>
 
+/** Takes any object, as `object` does. `Parameters<typeof add>` yields this type, which must also pass for `Fields`. */
+export type AnyFields = Record<string, any>
+
 /** A payload as a handler reads it: every value is text. */
 export type TextFields<Payload> = {
   [Name in keyof Payload]: NonNullable<Payload[Name]> extends string

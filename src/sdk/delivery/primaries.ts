@@ -2,7 +2,8 @@
 
 import type { Cluster, Redis } from 'ioredis'
 import { UsageError } from '../../base/errors.js'
-import type { Connection } from '../client/connection.js'
+import { Connection } from '../client/connection.js'
+import type { RedisClient } from '../client/redis-client.js'
 import { pairsOf } from '../client/replies.js'
 
 /** A cluster node knows only its own streams. HELLO needs no permission. @throws UsageError */
@@ -26,10 +27,32 @@ function connected(connection: Connection): Promise<void> {
   })
 }
 
+/** The client of the primary that has `key`, or else of the primary at `address`. Undefined if a cluster lacks it. */
+export function clientOfPrimary(
+  connection: Connection,
+  key: string | undefined,
+  address: string,
+): RedisClient | undefined {
+  if (!connection.isCluster) return connection.client
+  if (key !== undefined) return connection.primaryOf(key)?.client
+  return (connection.client as Cluster).nodes('master').find(node => addressOf(node) === address)
+}
+
+/** Waits until that client is connected, or fails as a request would. */
+export async function reachPrimary(connection: Connection, key: string | undefined, address: string): Promise<void> {
+  if (clientOfPrimary(connection, key, address) === undefined) await findPrimaries(connection)
+  const client = clientOfPrimary(connection, key, address)
+  if (client !== undefined) await Connection.borrow(client).send('HELLO')
+}
+
+function addressOf({ options }: Redis): string {
+  return `${options.host}:${options.port}`
+}
+
 /** Asks a node for the slot map. The result has the primaries that own slots, by address. */
 export async function findPrimaries(connection: Connection): Promise<Map<string, Redis>> {
   const cluster = connection.client as Cluster
   if (cluster.status !== 'ready') await connected(connection)
   await new Promise<void>((resolve, reject) => cluster.refreshSlotsCache(error => (error ? reject(error) : resolve())))
-  return new Map(cluster.nodes('master').map(node => [`${node.options.host}:${node.options.port}`, node]))
+  return new Map(cluster.nodes('master').map(node => [addressOf(node), node]))
 }

@@ -10,6 +10,7 @@ import type { Series } from './add-queue.js'
 import { idempotenceArguments } from './arguments.js'
 import type { Fields, Idempotence } from './arguments.js'
 import { fieldWords } from './payload.js'
+import type { AnyFields } from './payload.js'
 import { withActiveTrace } from './tracing.js'
 
 /** The error of addMany. Its message comes from the first failure. */
@@ -26,7 +27,7 @@ export class AddManyError extends Error {
 }
 
 /** Resolves with its ID. With `idempotence`, a resend resolves with the first ID and adds nothing. */
-export async function add<Payload extends object = Fields>(
+export async function add<Payload extends AnyFields = Fields>(
   redis: RedisClient,
   key: string,
   fields: Payload,
@@ -36,7 +37,7 @@ export async function add<Payload extends object = Fields>(
 }
 
 /** Resolves with the IDs. The entries are added in order, but not atomically. @throws AddManyError */
-export async function addMany<Payload extends object = Fields>(
+export async function addMany<Payload extends AnyFields = Fields>(
   redis: RedisClient,
   key: string,
   entries: readonly Payload[],

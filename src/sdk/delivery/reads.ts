@@ -16,7 +16,7 @@ import { isRefusal } from './errors.js'
 import { Intake } from './intake.js'
 import type { ReadReply } from './intake.js'
 import type { Leases } from './leases.js'
-import { findPrimaries, refuseClusterNode } from './primaries.js'
+import { clientOfPrimary, findPrimaries, reachPrimary, refuseClusterNode } from './primaries.js'
 import { RenewedConnection } from './renewed-connection.js'
 
 export interface ReaderOptions {
@@ -55,6 +55,8 @@ const BRIEF_BLOCK_MS = 20
 const STOP_MS = 5000
 const RETRY_FIRST_MS = 50
 const RETRY_MAX_MS = 1000
+/** ioredis takes several milliseconds to store a slot map, and a reader of one key misses no job without a new one. */
+const KEY_REFRESH_MS = 10_000
 const REFRESH_GAP_MS = 250
 const REFRESH_MAX_MS = 3_600_000
 /** How long a primary that does not know WITHDELIVERY is read without that option. */
@@ -156,11 +158,12 @@ export class Reads {
   /** A reader of one key needs the slot map too, so that it knows other nodes when its primary fails. */
   async #followCluster(): Promise<void> {
     const { signal } = this.#stopping
+    const { key, refreshMs = key === undefined ? REFRESH_MS : KEY_REFRESH_MS } = this.#options
     while (!signal.aborted) {
       try {
         const primaries = await findPrimaries(this.#commands.current)
-        if (this.#options.key === undefined) this.#follow(primaries)
-        await this.#suspicion.wait((this.#options.refreshMs ?? REFRESH_MS) - REFRESH_GAP_MS, signal)
+        if (key === undefined) this.#follow(primaries)
+        await this.#suspicion.wait(refreshMs - REFRESH_GAP_MS, signal)
       } catch (error) {
         if (!signal.aborted) this.#answers.report(error)
       }
@@ -184,14 +187,19 @@ export class Reads {
 
   async #readFrom(address: string, connection: RenewedConnection): Promise<void> {
     const { signal } = this.#stopping
+    const { key } = this.#options
     const unconfirmed = new Unconfirmed()
-    let isSuitable = this.#commands.current.isCluster || this.#options.key !== undefined
+    let isSuitable = this.#commands.current.isCluster || key !== undefined
     let plainUntilMs = 0
     for (let failures = 0; !signal.aborted && this.#primaries.has(address);) {
       const isPlain = performance.now() < plainUntilMs
       try {
         if (!isSuitable) await connection.request(refuseClusterNode)
         isSuitable = true
+        // A handshake takes several iterations of the event loop, which handlers could delay beyond ACKWAIT.
+        if (clientOfPrimary(this.#commands.current, key, address)?.status !== 'ready') {
+          await this.#commands.request(current => reachPrimary(current, key, address))
+        }
         if (this.#intake.mayHaveOrphans) await this.#intake.returnOrphans()
         const count = signal.aborted ? 0 : Math.ceil(this.#sink.wanted() / this.#primaries.size)
         if (count === 0) await this.#demand.wait(BLOCK_MS, signal)

@@ -19,6 +19,7 @@ const CHECKS_PER_PATIENCE = 4
 const CHECK_MAX_MS = 250
 /** A cluster is asked for its slot map after a node has been silent for this long. */
 const SUSPICION_MS = 1000
+const REFRESH_GAP_MS = 500
 const DEMOTED = /^(READONLY|UNBLOCKED) /
 
 /** How long a consumer bears silence. Enough of ACKWAIT remains to extend its entries on a new connection. */
@@ -44,6 +45,7 @@ export class RenewedConnection {
   /** By address: how often in a row a node was silent. Each time doubles the patience, for a server that is slow. */
   readonly #strikes = new Map<string, number>()
   #checkedMs = 0
+  #refreshedMs = -Infinity
   #timer: NodeJS.Timeout | undefined
   #isClosed = false
 
@@ -74,6 +76,8 @@ export class RenewedConnection {
   request<Reply>(send: (connection: Connection) => Promise<Reply>, onLate?: (reply: Reply) => void): Promise<Reply> {
     return new Promise((resolve, reject) => {
       if (this.#isClosed) throw new Error(CLOSED)
+      // ioredis ends a client for good if Sentinel announces a failover while the client is looking for the primary.
+      if (this.#connection.client.status === 'end') this.#renew(new Error(CLOSED))
       const sent = send(this.#connection)
       const request = { sinceMs: this.#checkedMs, sent, abandon: reject }
       this.#requests.add(request)
@@ -147,7 +151,10 @@ export class RenewedConnection {
 
   #refreshSlots(): void {
     const { client, isCluster } = this.#connection
-    if (isCluster && client.status === 'ready') (client as Cluster).refreshSlotsCache()
+    if (!isCluster || client.status !== 'ready' || performance.now() - this.#refreshedMs < REFRESH_GAP_MS) return
+    const cluster = client as Cluster
+    this.#refreshedMs = performance.now()
+    cluster.refreshSlotsCache()
   }
 
   /** @param mayReply keeps the old connection open for a while, because a late reply may hold deliveries */

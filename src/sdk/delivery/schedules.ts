@@ -8,6 +8,7 @@ import { pairsOf } from '../client/replies.js'
 import { checkNames, idempotenceArguments } from './arguments.js'
 import type { Fields, Idempotence } from './arguments.js'
 import { fieldWords } from './payload.js'
+import type { AnyFields } from './payload.js'
 import { withActiveTrace } from './tracing.js'
 import { JOB_OPTIONS, reviewOptions } from './unknown-options.js'
 
@@ -42,7 +43,7 @@ function dueArguments({ inMs, at }: AnyTime): Argument[] {
 }
 
 /** Resolves with the token that cancels the entry; for a resend with the same `idempotence`, with the first token. */
-export async function schedule<Payload extends object = Fields>(
+export async function schedule<Payload extends AnyFields = Fields>(
   redis: RedisClient,
   key: string,
   due: DueTime,
@@ -76,7 +77,7 @@ export async function* listScheduled(redis: RedisClient, key: string): AsyncGene
 }
 
 /** Replaces the schedule of that name; the same `Repeat` keeps its next time. Resolves with that, in Unix ms. */
-export async function setSchedule<Payload extends object = Fields>(
+export async function setSchedule<Payload extends AnyFields = Fields>(
   redis: RedisClient,
   key: string,
   name: string,

@@ -49,7 +49,12 @@ export class Worker<Payload = AnyPayload> extends WarningEvents<WorkerEvents<Pay
   }
 
   /** Rejects if the server cannot be reached, or the group is not defined with ACKWAIT. */
-  static start<Payload = AnyPayload>(options: BatchWorkerOptions<Payload>): Promise<Worker<Payload>>
+  static start(options: WorkerOptions): Promise<Worker>
+  // A wrapped handler takes its types from the first overload. TypeScript reads `Other` as `any` when it checks an
+  // override, so a subclass need not accept batches.
+  static start<Payload = AnyPayload, Other extends never = never>(
+    options: BatchWorkerOptions<Payload> | Other,
+  ): Promise<Worker<Payload>>
   static start<Payload = AnyPayload>(options: WorkerOptions<Payload>): Promise<Worker<Payload>>
   // `Parameters` and `ReturnType` read the last overload. If that were generic, the payload would be `unknown`.
   static start(options: WorkerOptions): Promise<Worker>
@@ -105,7 +110,10 @@ export class Worker<Payload = AnyPayload> extends WarningEvents<WorkerEvents<Pay
 
 /** A Worker that does not extend deliveries, unless `extendMs` is given. */
 export class PrefixWorker<Payload = AnyPayload> extends Worker<Payload> {
-  static override start<Payload = AnyPayload>(options: BatchWorkerOptions<Payload>): Promise<PrefixWorker<Payload>>
+  static override start(options: WorkerOptions): Promise<PrefixWorker>
+  static override start<Payload = AnyPayload, Other extends never = never>(
+    options: BatchWorkerOptions<Payload> | Other,
+  ): Promise<PrefixWorker<Payload>>
   static override start<Payload = AnyPayload>(options: WorkerOptions<Payload>): Promise<PrefixWorker<Payload>>
   static override start(options: WorkerOptions): Promise<PrefixWorker>
   static override start(options: AnyWorkerOptions): Promise<PrefixWorker> {
