@@ -7,6 +7,18 @@ import { isMainThread } from 'node:worker_threads'
 const REVERSIONS = {
   'tree-id': ['/btree/ordered-pages.ts', 'if (root === undefined) onRootChange()', ''],
   'producer-release': ['/stream/producer.ts', /(\n {2}release\(\): void \{\n.*\n)/, '$1this.#entries.clear()\n'],
+  'batch-order': ['/delivery/batch-results.ts', 'Array.from(given,', 'Array.from(entries,'],
+  'ack-retry': [
+    '/delivery/answers.ts',
+    'if (!isTemporary && (state',
+    'if (failingMs > WAIT_MS || !isTemporary && (state',
+  ],
+  'silent-connection': ['/delivery/renewed-connection.ts', 'this.patienceMs * 2 ** strikes', 'WAIT_MAX_MS'],
+  'extension-between-computations': ['/delivery/runs.ts', 'this.leases.watchHandlers()', ''],
+  'idempotence-window': ['/delivery/add-queue.ts', 'return !isIdempotent ||', 'return true ||'],
+  'result-on-full-disk': ['/delivery/answers.ts', 'failingMs < reply!.address.ttlMs', 'false'],
+  'returned-tokens': ['/delivery/consumer-commands.ts', "[numbered, ['UNSTARTED']]", '[numbered]'],
+  'known-nodes': ['/client/open-client.ts', 'duplicate(nodes.startupNodes,', 'duplicate([],'],
 }
 
 export async function load(url, context, nextLoad) {

@@ -4,8 +4,7 @@
 // Runs consecutive seeds, each on an empty directory, and prints counts of what happened as JSON.
 
 import { seedCrypto } from './seeded-crypto.js'
-import { existsSync, mkdtempSync, rmSync, statfsSync, writeSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdtempSync, rmSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { DeliveryModel } from './delivery-model.js'
@@ -13,6 +12,7 @@ import { EventLoop } from './event-loop.js'
 import { FairModel } from './fair-model.js'
 import { PrefixModel } from './prefix-model.js'
 import { ReadErrorSimulation } from './read-errors.js'
+import { scratchParent } from './scratch.js'
 import { Simulation } from './simulation.js'
 import { WallClock } from './wall-clock.js'
 import type { Command } from './workload.js'
@@ -23,7 +23,6 @@ const MODELS = [
   ['fair', FairModel],
   ['prefix', PrefixModel],
 ] as const
-const MEMORY_DISK = '/dev/shm'
 
 const { values } = parseArgs({
   options: {
@@ -50,12 +49,6 @@ function note(event: string, commands: readonly Command[] = []): void {
   if (values.trace !== true) return
   const show = (word: string): string => (/^[!-~]{1,30}$/.test(word) ? word : JSON.stringify(word.slice(0, 70)))
   console.log(event, commands.map(command => command.map(show).join(' ')).join(' & '))
-}
-
-/** LMDB syncs each commit, which costs nothing in memory. */
-function scratchParent(): string {
-  const space = existsSync(MEMORY_DISK) ? statfsSync(MEMORY_DISK) : undefined
-  return space !== undefined && space.bavail * space.bsize > 2 ** 31 ? MEMORY_DISK : tmpdir()
 }
 
 const root = mkdtempSync(join(scratchParent(), 'millrace-simulation-'))

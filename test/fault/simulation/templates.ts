@@ -46,14 +46,14 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       XREADGROUP GROUP $group $consumer COUNT $count STREAMS $stream $stream > >
       3x XACK $stream $group *$id; 2x XACKDEL $stream $group $policy IDS #$id; XTRIM $stream $trim $policy
       2x XNACK $stream $group SILENT|FAIL|FATAL IDS #$id ||FORCE|RETRYCOUNT,$count
-      XNACK $stream $group SILENT|FAIL|FATAL IDS #$id OWNER $consumer
+      XNACK $stream $group SILENT,UNSTARTED|FAIL|FATAL IDS #$id OWNER $consumer
       2x XEXTEND $stream $group $consumer IDS #$id |DELIVERY,1
       XNACK $stream $group SILENT|FAIL|FATAL IDS #$id |DELIVERY,1 REASON $member
       3x XCANCEL $stream $group IDS #$id; XSTATUS $stream $group IDS #$id
       3x XCLAIM $stream $group $consumer $idle *$id ||IDLE,$idle|RETRYCOUNT,$count|LASTID,$id |FORCE |JUSTID
       3x XAUTOCLAIM $stream $group $consumer $idle 0|$id COUNT $count|$many |JUSTID
       3x XCFGSET $stream GROUP $group $delivery DEADLETTER dead; XCFGGET $stream GROUP $group
-      XNACK $stream $group SILENT|FAIL IDS #$id DELAY $idle; XREDRIVE $stream $group |COUNT,$count
+      XNACK $stream $group SILENT,UNSTARTED|FAIL IDS #$id DELAY $idle; XREDRIVE $stream $group |COUNT,$count
       XDELLETTERS $stream $group LETTERS #$id; XREDRIVE $stream $group IDS #$id
       XPENDING $stream $group; 3x XPENDING $stream $group |IDLE,$idle - + $many |$consumer
       XINFO GROUPS $stream; XINFO CONSUMERS $stream $group; XINFO STREAM $stream FULL`,

@@ -1,0 +1,40 @@
+// Ways of using the types of millrace/delivery that earlier releases accepted. This file is compiled, and never run.
+
+import { add, PrefixWorker, Worker } from '../../../src/sdk/delivery/index.js'
+import type { Entry, Fields, RedisClient, schedule, WorkerOptions } from '../../../src/sdk/delivery/index.js'
+
+interface Mail {
+  to: string
+  tags: string[]
+}
+declare const redis: RedisClient
+declare const mail: Mail
+declare function logged<Args extends unknown[]>(handler: (...args: Args) => unknown): (...args: Args) => unknown
+const source = { redis, key: 'q', group: 'g' }
+
+await Worker.start({ ...source, handler: logged(entry => entry.fields.to) })
+await PrefixWorker.start({ ...source, handler: logged(entry => entry.fields.to) })
+await Worker.start({ ...source, batch: { size: 2 }, handler: entries => entries[0].fields.to })
+await Worker.start<Mail>({ ...source, batch: { size: 2 }, handler: logged(entries => entries[0].json('tags').length) })
+export const typed: Worker<Mail> = await Worker.start({ ...source, handler: (entry: Entry<Mail>) => entry.id })
+
+export class Named extends Worker {
+  name = ''
+  static override async start(options: WorkerOptions & { name: string }): Promise<Named> {
+    return (await super.start(options)) as Named
+  }
+}
+
+export class Prefixed extends PrefixWorker {
+  static override start(options: WorkerOptions): Promise<Prefixed> {
+    return super.start(options)
+  }
+}
+
+export const fieldsOf = (...args: Parameters<typeof add>): Fields => args[2]
+export const addressOf = (...args: Parameters<typeof schedule>) => args[3].to
+export const nested: Parameters<typeof add>[2] = mail
+export const addAny = <Payload extends object>(payload: Payload, other: object) => [
+  add<Payload>(redis, 'q', payload),
+  add(redis, 'q', other),
+]

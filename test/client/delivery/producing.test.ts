@@ -1,0 +1,112 @@
+// One call adds one job, with the values and options that the caller meant.
+
+import { once } from 'node:events'
+import { Readable } from 'node:stream'
+import { setImmediate } from 'node:timers/promises'
+import t from 'tap'
+import { hashSlot } from '../../../src/base/hash-slot.js'
+import * as delivery from '../../../src/sdk/delivery/index.js'
+import { add, addMany, cancel, schedule } from '../../../src/sdk/delivery/index.js'
+import { newKey } from '../../../src/sdk/delivery/results.js'
+import { until } from '../../support/until.js'
+import { queue } from './queue.js'
+
+const idempotenceOf = ({ n }) => ({ producer: 'p', id: String(n) })
+const CALLS = {
+  add: (redis, jobs) => Promise.all(jobs.map(job => add(redis, 'q', job, idempotenceOf(job)))),
+  addMany: (redis, jobs) => addMany(redis, 'q', jobs, idempotenceOf),
+  request: (redis, jobs) => Promise.all(jobs.map(job => delivery.request(redis, 'q', 'g', job))),
+}
+
+for (const [call, window] of [
+  ['add', 100],
+  ['request', 100],
+  ['addMany', 100],
+  ['addMany', 7],
+] as const) {
+  t.test(`${call} adds each job once and in order across lost replies, with a window of ${window}`, async t => {
+    const { f, redis, start } = await queue(t)
+    await delivery.setStreamPolicy(redis, 'q', { idmpMaxsize: window })
+    const jobs = Array.from({ length: 500 }, (_, n) => ({ n }))
+    const added = CALLS[call](redis, jobs)
+    while (redis.commandQueue.length < window) await once(redis.stream, 'data').then(() => setImmediate())
+    redis.stream.pause()
+    await until('the server has unconfirmed jobs', async () => (await f.run('XLEN app:q')) >= window)
+    redis.stream.destroy()
+    if (call === 'request') await start({ handler: () => 1 })
+    await added
+    t.equal(await f.contents('app:q'), jobs.map(({ n }) => n).join(' '))
+  })
+}
+
+t.test('a reply key has the slot of its stream, in the form that every worker accepts', async t => {
+  const slotOf = (key: string) => hashSlot(Buffer.from(key).toString('latin1'))
+  const streams = ['', 'é', '{a}b', '{}{a}', 'a{', '}{', ...Array.from({ length: 500 }, (_, i) => `q${i}`)]
+  const isRight = (stream: string, key = newKey(stream, 'reply')) =>
+    slotOf(key) === slotOf(stream) && /^:reply:[0-9a-f]{32}$/.test(key.slice(stream.length))
+  t.strictSame(
+    streams.filter(stream => !isRight(stream)),
+    [],
+  )
+})
+
+t.test('no value loses its content', async t => {
+  const { f, redis } = await queue(t)
+  const chunk = Buffer.alloc(1)
+  const client = redis.duplicate()
+  t.teardown(() => client.disconnect())
+  await Promise.all(
+    ['a', 'b'].map(letter => add(client, 'q', { chunk: chunk.fill(letter) }, { producer: 'p', id: chunk })),
+  )
+  const values = [new Date(1), [new RangeError('far')], [/a+/], [new URLSearchParams('a=1')], new (class {})()]
+  await addMany(
+    redis,
+    'q',
+    values.map(value => ({ value })),
+  )
+  const stored = 'a b 1970-01-01T00:00:00.001Z [{"name":"RangeError","message":"far"}] ["/a+/"] ["a=1"] {}'
+  t.equal(await f.contents('app:q'), stored)
+  class Secret {
+    #text = 'x'
+    get text() {
+      return this.#text
+    }
+  }
+  const opaque = [new Blob(['x']), new Headers({ a: 'x' }), new FormData(), new WeakMap(), new Secret(), [1].values()]
+  for (const value of [...opaque, Readable.from('x'), Object.create({ a: 1 }), { bytes: new ArrayBuffer(1) }]) {
+    for (const bad of [value, { nested: [value] }]) await t.rejects(add(redis, 'q', { bad }), /the field 'bad'/)
+  }
+})
+
+t.test("an option that would change a job's meaning is obeyed or refused, and another gets one warning", async t => {
+  const { f, redis } = await queue(t)
+  const warnings = t.capture(process, 'emitWarning')
+  const job = { n: 1 }
+  for (const name of ['delay', 'delayMs', 'priority', 'attempts', 'repeat', 'jobId', 'lifo']) {
+    const [options, refusal] = [{ ...idempotenceOf(job), [name]: 5 }, new RegExp(`unknown option '${name}'`)]
+    await t.rejects(add(redis, 'q', job, options), refusal)
+    await t.rejects(
+      addMany(redis, 'q', [job], () => options),
+      refusal,
+    )
+    await t.rejects(schedule(redis, 'q', { inMs: 1, [name]: 5 }, job), refusal)
+  }
+  t.equal(await redis.xlen('q'), 0)
+  for (const n of [1, 2]) await add(redis, 'q', { n }, { ...idempotenceOf({ n }), 'colour\x1b': 'red' })
+  t.equal(await delivery.redrive(redis, 'q', 'g', { verbose: true }), 0)
+  t.strictSame(
+    warnings.calls.map(({ args }) => /'(.*)'/.exec(args[0])?.[1]),
+    ['colour?', 'verbose'],
+  )
+  const [[, [[id]]]] = await f.run('XREADGROUP GROUP g c STREAMS app:q >')
+  await delivery.nack(redis, 'q', 'g', id, { delay: 1000 })
+  t.equal(await f.run('XREADGROUP GROUP g c STREAMS app:q >'), null)
+})
+
+t.test('cancel refuses the token of a scheduled job', async t => {
+  const { redis } = await queue(t)
+  for (const n of [1, 2]) {
+    await t.rejects(cancel(redis, 'q', 'g', await schedule(redis, 'q', { inMs: 60_000 }, { n })), /unschedule/)
+  }
+  t.equal(await cancel(redis, 'q', 'g', '1-0'), false)
+})

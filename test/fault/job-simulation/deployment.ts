@@ -1,0 +1,121 @@
+// Presents one real server as a single node, as a pair under Sentinel, or as a cluster of two shards. The primary and
+// its replica share that server, which models a failover that loses no write.
+
+import net from 'node:net'
+import { Cluster, Redis } from 'ioredis'
+import { hashSlot } from '../../../src/base/hash-slot.js'
+import type { MillraceServer } from '../../../src/server/server.js'
+import type { Seeded } from '../../support/seeded.js'
+import { Link } from './link.js'
+import type { Front } from './link.js'
+
+export type Topology = 'single' | 'sentinel' | 'cluster'
+
+const HOST = '127.0.0.1'
+/** No socket is opened on these ports. No fault touches ADMIN. */
+export const Port = { FIRST: 1, SECOND: 2, OTHER_SHARD: 3, SENTINEL: 4, ADMIN: 5 }
+const OTHER_SLOTS_FROM = 8192
+const KEYLESS = /^(HELLO|INFO|CLIENT|QUIT|XPREFIX\w+|XREADPREFIX)$/
+
+export function isOnFirstShard(key: string): boolean {
+  return hashSlot(key) < OTHER_SLOTS_FROM
+}
+
+function resp(value): string {
+  if (Array.isArray(value)) return `*${value.length}\r\n${value.map(resp).join('')}`
+  return typeof value === 'number' ? `:${value}\r\n` : `$${value.length}\r\n${value}\r\n`
+}
+
+export class Deployment implements Front {
+  primary = Port.FIRST
+  /** May start a fault, or refuse the command with an error. */
+  beforeCommand: (link: Link, command: string[]) => string | void = () => undefined
+  executed: Front['executed'] = () => undefined
+  #links: Link[] = []
+  readonly #subscribers: Link[] = []
+  readonly #states = new Map<number, 'up' | 'down' | 'frozen'>()
+
+  constructor(
+    readonly server: MillraceServer,
+    readonly topology: Topology,
+    readonly random: Seeded,
+  ) {
+    net.createConnection = ({ port }) => this.#links[this.#links.push(new Link(this, Number(port))) - 1]
+  }
+
+  get replica(): number {
+    return Port.FIRST + Port.SECOND - this.primary
+  }
+
+  linksTo(port: number): Link[] {
+    this.#links = this.#links.filter(link => link.isOpen || !link.destroyed)
+    return this.#links.filter(link => link.port === port)
+  }
+
+  /** A client whose only seed is the present primary. */
+  client(options: object, clusterOptions: object = {}): Redis | Cluster {
+    const seed = { host: HOST, port: this.primary }
+    const target = this.topology === 'single' ? seed : { name: 'm', sentinels: [{ host: HOST, port: Port.SENTINEL }] }
+    const client =
+      this.topology === 'cluster'
+        ? new Cluster([seed], { redisOptions: options, ...clusterOptions })
+        : new Redis({ ...target, ...options })
+    return client.on('error', () => undefined)
+  }
+
+  admin(): Redis {
+    return new Redis({ host: HOST, port: Port.ADMIN, protocol: 2 })
+  }
+
+  latencyMs(): number {
+    return this.random.pick([0.1, 0.1, 0.5, 3, 20])
+  }
+
+  stateOf(port: number) {
+    return this.#states.get(port) ?? 'up'
+  }
+
+  setState(port: number, state: 'up' | 'down' | 'frozen'): void {
+    this.#states.set(port, state)
+    for (const link of this.linksTo(port)) {
+      if (state === 'down') link.reset()
+      else link.proceed()
+    }
+  }
+
+  promoteReplica(): void {
+    this.primary = this.replica
+    for (const link of this.#subscribers) link.send(resp(['message', '+switch-master', 'm']))
+  }
+
+  intercept(link: Link, command: string[]) {
+    const [name, first = '', second] = command
+    const answer = value => ({ text: resp(value) })
+    if (link.port === Port.ADMIN) return undefined
+    if (name === 'CLIENT' && first.toLowerCase() === 'setname') link.name = second
+    if (/^(CLIENT|READONLY|READWRITE)$/.test(name)) return answer('OK')
+    if (name === 'INFO') return answer(`role:${link.port === this.replica ? 'slave' : 'master'}\r\nloading:0\r\n`)
+    if (name === 'SENTINEL') return answer(first === 'sentinels' ? [] : [HOST, String(this.primary)])
+    if (name === 'SUBSCRIBE') return (this.#subscribers.push(link), answer(['subscribe', first, 1]))
+    if (name === 'CLUSTER') return answer(first === 'SLOTS' ? this.#slots() : 'cluster_state:ok\r\n')
+    if (name === 'XREADPREFIX' && link.port === Port.OTHER_SHARD) return { text: '*-1\r\n', afterMs: 1000 }
+    const error = this.#redirection(link, command) ?? this.beforeCommand(link, command)
+    return error ? { text: `-${error}\r\n` } : undefined
+  }
+
+  #slots() {
+    return [
+      [0, OTHER_SLOTS_FROM - 1, [HOST, this.primary], [HOST, this.replica]],
+      [OTHER_SLOTS_FROM, 16383, [HOST, Port.OTHER_SHARD]],
+    ]
+  }
+
+  #redirection({ port }: Link, command: string[]): string | undefined {
+    if (this.topology !== 'cluster' || KEYLESS.test(command[0])) {
+      return port === this.replica && command[0] !== 'HELLO' ? 'READONLY This is a replica.' : undefined
+    }
+    const key = command.at(command[0] === 'XREADGROUP' ? -2 : 1)!
+    const owner = isOnFirstShard(key) ? this.primary : Port.OTHER_SHARD
+    return port === owner ? undefined : `MOVED ${hashSlot(key)} ${HOST}:${owner}`
+  }
+}
