@@ -133,7 +133,8 @@ export class Reads {
   }
 
   /** Reads one entry of the given stream for the sink, without blocking. */
-  readOne({ key, unconfirmed }: Stream): Promise<void> {
+  async readOne({ key, unconfirmed }: Stream): Promise<void> {
+    if (isBehind(unconfirmed)) return
     const { group, consumer } = this.#answers.commands
     const before = ['GROUP', group, consumer, 'COUNT', 1, 'WITHDELIVERY', 'STREAMS']
     return this.#receive(this.#commands, unconfirmed, node => node.sendAround('XREADGROUP', before, key, '>'))

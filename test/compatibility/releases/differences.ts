@@ -5,31 +5,6 @@ import type { Difference } from './verdict.js'
 
 const types = (entry: string, ...probes: string[]): string[] => probes.map(probe => `types > ${entry} > ${probe}`)
 
-/** These are defects, which break programs that a release accepted. */
-const KNOWN_BREAKS: readonly Difference[] = [
-  {
-    releases: ['1.1.0'],
-    names: types('millrace/delivery', 'Worker.start > wrapped handler', 'PrefixWorker.start > wrapped handler'),
-    reason: 'The generic overloads of start give no parameter types to a handler inside a generic wrapper.',
-  },
-  {
-    releases: ['1.1.0'],
-    names: types('millrace/delivery', 'Worker.start > overridden', 'PrefixWorker.start > overridden'),
-    reason: 'An override of start that takes WorkerOptions does not fit the overload for batches.',
-  },
-  {
-    releases: ['1.1.0'],
-    names: types(
-      'millrace/delivery',
-      'add > Parameters[2]',
-      'PartitionedProducer.add > Parameters[1]',
-      'schedule > Parameters[3]',
-      'setSchedule > Parameters[4]',
-    ),
-    reason: 'The fields have a type parameter, so Parameters yields object instead of Fields.',
-  },
-]
-
 const DELIBERATE: readonly Difference[] = [
   {
     releases: ['1.1.0'],
@@ -100,4 +75,4 @@ const OMITTED: readonly Difference[] = [
   },
 ]
 
-export const DIFFERENCES = [...KNOWN_BREAKS, ...DELIBERATE, ...OMITTED]
+export const DIFFERENCES = [...DELIBERATE, ...OMITTED]

@@ -52,13 +52,13 @@ export class Deployment implements Front {
     return this.#links.filter(link => link.port === port)
   }
 
-  /** A client whose only seed is the present primary. */
-  client(options: object, clusterOptions: object = {}): Redis | Cluster {
+  /** A client whose only seed is the present primary, unless it is made while faults may strike that seed. */
+  client(options: object, clusterOptions: object, meetsFaults = false): Redis | Cluster {
     const seed = { host: HOST, port: this.primary }
     const target = this.topology === 'single' ? seed : { name: 'm', sentinels: [{ host: HOST, port: Port.SENTINEL }] }
     const client =
       this.topology === 'cluster'
-        ? new Cluster([seed], { redisOptions: options, ...clusterOptions })
+        ? new Cluster(meetsFaults ? [seed, { host: HOST, port: this.replica }] : [seed], { redisOptions: options, ...clusterOptions })
         : new Redis({ ...target, ...options })
     return client.on('error', () => undefined)
   }

@@ -93,7 +93,7 @@ export class Scenario {
     const consumer = `worker-${++this.#workersStarted}`
     const handlers = new Handlers(this, consumer)
     const batch = random.chance(0.3) ? { size: random.between(2, 8), waitMs: random.pick([0, 200]) } : undefined
-    const redis = deployment.client({ connectionName: consumer, lazyConnect: true }, { lazyConnect: true })
+    const redis = deployment.client({ connectionName: consumer, lazyConnect: true }, { lazyConnect: true }, this.jobs.length > 0)
     const worker = await library.Worker.start({
       ...(this.#streams.length > 1 ? { prefix: 'q:' } : { key: STREAMS[0] }),
       redis,
