@@ -32,6 +32,7 @@ export class Intake {
     const { answers, leases } = this
     const deliveries = this.#deliveriesOf(reply, unconfirmed)
     for (const delivery of deliveries) answers.ledger.admit(delivery)
+    if (deliveries.length > 0) leases.watchHandlers()
     const isOld = leases.extendsHandlers && performance.now() - sentMs > leases.ackWaitMs / 2
     if (deliveries.length === 0 || !(isOld || answers.hasRepeatedSince(sentMs))) return deliveries
     return answers

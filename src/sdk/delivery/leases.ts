@@ -63,7 +63,7 @@ export class Leases {
   }
 
   /**
-   * Call before a handler starts. Handlers that resume one after another keep every timer from running, so a hook
+   * Call when deliveries arrive. Handlers that resume one after another keep every timer from running, so a hook
    * checks the time after each continuation of a promise. Other runtimes than Node.js may lack that hook.
    */
   watchHandlers(): void {

@@ -134,7 +134,6 @@ export class Runs {
     if (run.deliveries.length === 0) return this.#end(run, INTERRUPTED)
     run.state = 'running'
     this.pace.started(nowMs)
-    this.leases.watchHandlers()
     if (timeoutMs < Infinity) run.deadlineMs = performance.now() + timeoutMs
     if (batch === undefined) this.#call(run)
     else void this.#callBatch(run)

@@ -58,7 +58,10 @@ export class Deployment implements Front {
     const target = this.topology === 'single' ? seed : { name: 'm', sentinels: [{ host: HOST, port: Port.SENTINEL }] }
     const client =
       this.topology === 'cluster'
-        ? new Cluster(meetsFaults ? [seed, { host: HOST, port: this.replica }] : [seed], { redisOptions: options, ...clusterOptions })
+        ? new Cluster(meetsFaults ? [seed, { host: HOST, port: this.replica }] : [seed], {
+            redisOptions: options,
+            ...clusterOptions,
+          })
         : new Redis({ ...target, ...options })
     return client.on('error', () => undefined)
   }

@@ -39,7 +39,7 @@ export class Faults {
   }
 
   /** A mild round has one fault, which the manual says a worker outlasts. A harsh round has several long faults. */
-  arm(isHarsh: boolean): void {
+  arm(isHarsh: boolean): Set<string> {
     const { random, deployment, ackWaitMs, note } = this.scene
     const kinds = { ...this.#ofLinks, ...this.#ofServer, ...(deployment.topology !== 'single' && this.#ofFailover) }
     if (deployment.topology === 'cluster')
@@ -55,6 +55,7 @@ export class Faults {
         kinds[name](link, random.between(10, isHarsh ? 2 * ackWaitMs : ackWaitMs / 8))
       },
     }))
+    return names
   }
 
   disarm(): void {

@@ -15,6 +15,7 @@ const ROUND_MS_MAX = 1_000_000
 const LATE_MS = 60_000
 /** So long that the bucket gains no whole token during a seed. */
 const RATE = { count: 5000, periodMs: 30_000_000_000 }
+const BURST_SIZES = { quick: [3, 3, 10, 10, 10, 20, 60], slow: [1, 3, 8], computing: [4, 16, 16] }
 const STREAMS = Array.from({ length: 20 }, (_, i) => `q:${i}`).filter(isOnFirstShard)
 
 export class Scenario {
@@ -93,7 +94,11 @@ export class Scenario {
     const consumer = `worker-${++this.#workersStarted}`
     const handlers = new Handlers(this, consumer)
     const batch = random.chance(0.3) ? { size: random.between(2, 8), waitMs: random.pick([0, 200]) } : undefined
-    const redis = deployment.client({ connectionName: consumer, lazyConnect: true }, { lazyConnect: true }, this.jobs.length > 0)
+    const redis = deployment.client(
+      { connectionName: consumer, lazyConnect: true },
+      { lazyConnect: true },
+      this.jobs.length > 0,
+    )
     const worker = await library.Worker.start({
       ...(this.#streams.length > 1 ? { prefix: 'q:' } : { key: STREAMS[0] }),
       redis,
@@ -122,12 +127,12 @@ export class Scenario {
     this.#cutOff.clear()
     const work = random.pick(['quick', 'quick', 'quick', 'slow', 'slow', 'computing'])
     // Computations in a row are the fault of a mild round, since no connection can be replaced while they last.
-    if (isHarsh || work !== 'computing') this.#faults.arm(isHarsh)
+    const faults = isHarsh || work !== 'computing' ? this.#faults.arm(isHarsh) : new Set()
+    // Only results need disk space, and only a long burst can overrun the idempotence window.
+    const calls = faults.has('full disk') ? ['request'] : ['add', 'addMany', 'request']
+    const sizes = faults.has('lost replies') && work === 'quick' ? [10, 120] : BURST_SIZES[work]
     for (let bursts = work === 'computing' ? 1 : random.between(1, 3); bursts > 0; bursts--) {
-      this.#addBurst(
-        work,
-        work === 'quick' ? random.pick([3, 3, 10, 10, 10, 30, 110]) : random.between(1, work === 'slow' ? 8 : 16),
-      )
+      this.#addBurst(work, random.pick(calls), random.pick(sizes))
       await time.sleep(random.pick([0, 5, 700]))
     }
     for (let calm = 0; calm < 2; calm = (await this.#isDrained(first)) ? calm + 1 : 0) {
@@ -153,13 +158,9 @@ export class Scenario {
     return (await library.getStreamPolicy(this.admin, STREAMS[0])).backlog === 0
   }
 
-  #addBurst(work: string, count: number): void {
+  #addBurst(work: string, call: string, count: number): void {
     const { random } = this
-    const [redis, stream, call] = [
-      this.#producer,
-      random.pick(this.#streams),
-      random.pick(['add', 'addMany', 'request']),
-    ]
+    const [redis, stream] = [this.#producer, random.pick(this.#streams)]
     const kind = call === 'request' ? call : 'add'
     const jobs = Array.from({ length: count }, (_, i) => new Job(this.jobs.length + i, stream, kind, this.#plan(work)))
     const fieldsOf = ({ n }: Job) => ({ n, user: n % 7 })

@@ -14,7 +14,7 @@ const REVERSIONS = {
     'if (failingMs > WAIT_MS || !isTemporary && (state',
   ],
   'silent-connection': ['/delivery/renewed-connection.ts', 'this.patienceMs * 2 ** strikes', 'WAIT_MAX_MS'],
-  'extension-between-computations': ['/delivery/runs.ts', 'this.leases.watchHandlers()', ''],
+  'extension-between-computations': ['/delivery/intake.ts', 'leases.watchHandlers()', '{}'],
   'idempotence-window': ['/delivery/add-queue.ts', 'return !isIdempotent ||', 'return true ||'],
   'result-on-full-disk': ['/delivery/answers.ts', 'failingMs < reply!.address.ttlMs', 'false'],
   'returned-tokens': ['/delivery/consumer-commands.ts', "[numbered, ['UNSTARTED']]", '[numbered]'],
