@@ -4,6 +4,7 @@
 import { Redis } from 'ioredis'
 import type { Cluster, RedisOptions } from 'ioredis'
 import { KnownNodes } from './known-nodes.js'
+import { learnSentinels } from './known-sentinels.js'
 import { checkTarget, isRedisClient } from './redis-client.js'
 import type { RedisTarget } from './redis-client.js'
 import { doubledMs } from './waiting.js'
@@ -70,12 +71,14 @@ function openRedis(source: Redis, options: OpenOptions): Redis {
   const redis = source.duplicate({
     ...nodeOptions(source.options, blockMs),
     ...(followsFailovers && { failoverDetector: true, sentinelCommandTimeout }),
+    sentinels: learnSentinels(source),
     db,
     lazyConnect,
     enableOfflineQueue: true,
     retryStrategy: reconnectMs,
     sentinelRetryStrategy: reconnectMs,
   })
+  redis.on('connect', () => learnSentinels(redis))
   // Failures reach the caller with the request they ended. The search for a sentinel never counts as a retry.
   redis.on('error', error => {
     if (/^All sentinels are unreachable.*Last error/.test(error.message)) rejectUnsent(redis)

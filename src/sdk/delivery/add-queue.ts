@@ -14,6 +14,7 @@ import { pairsOf } from '../client/replies.js'
 
 /** The entries of one addMany(). After an entry has failed, the unsent entries fail with the same error. */
 export interface Series {
+  readonly length: number
   error?: Error
 }
 
@@ -102,8 +103,9 @@ class AddQueue {
   #hasRoomFor({ isIdempotent, series }: Add): boolean {
     if (this.#inFlight === 0) return true
     if (this.#route!.isCluster || this.#bounced.length > 0 || this.#inFlight >= IN_FLIGHT_MAX) return false
-    // A single call does not wait for the server's figure, because its caller may send other commands right after it.
-    return !isIdempotent || this.#idempotentInFlight < (this.#window ?? (series === undefined ? DEFAULT_WINDOW : 1))
+    // A call that fits the default does not wait for the server's figure, because its caller may send QUIT right away.
+    const assumed = (series?.length ?? 1) <= DEFAULT_WINDOW ? DEFAULT_WINDOW : 1
+    return !isIdempotent || this.#idempotentInFlight < (this.#window ?? assumed)
   }
 
   /** A user may lack the permission for XCFGGET, and Redis lacks the command. */

@@ -4,7 +4,7 @@
 import { setMaxListeners } from 'node:events'
 import { asError } from '../client/events.js'
 import { CLOSED } from '../client/open-client.js'
-import { doubledMs, pause } from '../client/waiting.js'
+import { doubledMs, pause, waitAtMost } from '../client/waiting.js'
 import type { Failure } from './arguments.js'
 import { streamAndNumberOf } from './consumer-commands.js'
 import type { ConsumerCommands } from './consumer-commands.js'
@@ -48,6 +48,7 @@ export class Answers implements Answering {
   #repeatedMs = -Infinity
   #reported = { message: '', atMs: -Infinity }
   #isFlushQueued = false
+  #dropsResults = false
 
   /** @param keepsRunning see Ledger */
   constructor(
@@ -133,6 +134,16 @@ export class Answers implements Answering {
     for (this.flush(); this.#work.size > 0; this.flush()) await Promise.all(this.#work)
   }
 
+  /**
+   * Waits at most `ms` for the outcomes. Near the end, a job whose result still finds no space is acknowledged without
+   * that result, since the job would otherwise run again.
+   */
+  async drain(ms: number): Promise<void> {
+    const timer = setTimeout(() => (this.#dropsResults = true), Math.max(ms - 2 * RETRY_MAX_MS, 0))
+    await waitAtMost(this.settled(), ms)
+    clearTimeout(timer)
+  }
+
   close(): void {
     if (this.#closed.signal.aborted) return
     this.#closed.abort()
@@ -200,7 +211,9 @@ export class Answers implements Answering {
     const isTold = endsWait && this.#reject(alike, error)
     if (!isTold && (endsWait || !isPassing(error))) this.report(error)
     // The reads go on, because only finished jobs can free the space. No requester waits longer than the TTL.
-    if (isStoring(state) && lacksSpace(error)) return alike.some(({ reply }) => failingMs < reply!.address.ttlMs)
+    if (isStoring(state) && lacksSpace(error)) {
+      return !this.#dropsResults && alike.some(({ reply }) => failingMs < reply!.address.ttlMs)
+    }
     // An operator may yet grant a missing permission, and a success must outlast that.
     if (!isTemporary && (state !== 'acking' || isGone(error))) return false
     for (const delivery of alike) delivery.unanswered(!isStoring(state) && !isRefusal(error))

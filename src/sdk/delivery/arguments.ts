@@ -3,7 +3,7 @@
 import { UsageError } from '../../base/errors.js'
 import type { Argument } from '../client/connection.js'
 import { textOf } from './payload.js'
-import { JOB_OPTIONS, reviewOptions } from './unknown-options.js'
+import { isJobOption, reviewOptions } from './unknown-options.js'
 
 export type Fields = Readonly<Record<string, string | Buffer | number>>
 
@@ -30,9 +30,9 @@ export const REASON_MAX = 1024
 export function idempotenceArguments(idempotence: Idempotence | undefined, fields: object): Argument[] {
   if (idempotence === undefined) return []
   // A program may pass the job itself, whose fields are no options.
-  const isJobOption = (name: string, value: unknown): boolean =>
-    JOB_OPTIONS.test(name) && (fields as Record<string, unknown> | null)?.[name] !== value
-  reviewOptions('a new job', Object(idempotence), ['producer', 'id'], isJobOption)
+  const isTheJob = (): boolean => Object.keys(Object(fields)).every(name => name in idempotence) && 'id' in fields
+  const changesJob = (name: string): boolean => isJobOption(name) && !(name in Object(fields) && isTheJob())
+  reviewOptions('a new job', Object(idempotence), ['producer', 'id'], changesJob)
   const words: unknown[] = [idempotence?.producer, idempotence?.id]
   // ioredis sends undefined as an empty string, which would make different requests look like resends.
   if (words.some(word => word === undefined || word === null)) throw new UsageError('expected a producer and an id')

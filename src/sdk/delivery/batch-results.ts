@@ -3,6 +3,7 @@
 
 import { types } from 'node:util'
 import { asError, isThenable } from '../client/events.js'
+import type { BatchArray } from './batch-array.js'
 import type { Verdict } from './delivery.js'
 
 /** How deeply nested lists are searched for promises and errors. A handler that works in chunks returns two levels. */
@@ -10,29 +11,52 @@ const DEPTH = 3
 const NO_RESULT: Verdict = { kind: 'succeeded', outcome: {} }
 const UNATTRIBUTED: Verdict = {
   kind: 'succeeded',
-  outcome: { error: 'the job has succeeded, but its batch handler did not return one result for each entry' },
+  outcome: { error: 'the job has succeeded, but the results of its batch cannot be matched to the entries' },
 }
 
-/**
- * Waits for the promises in `result`, and resolves with the verdicts in the order of `entries`.
- * @param given the handler's own array of the entries, whose present order is the order of the results
- */
-export async function verdictsOf<Item>(
-  entries: readonly Item[],
-  given: readonly Item[],
-  result: unknown,
-): Promise<Verdict[]> {
-  const positions = new Map(Array.from(given, (entry, i) => [entry, i]))
+/** Waits for the promises in `returned`, and resolves with the verdicts in the order of the batch's entries. */
+export async function verdictsOf<Item>(batch: BatchArray<Item>, returned: unknown): Promise<Verdict[]> {
+  const { entries } = batch
+  const result = types.isGeneratorObject(returned) ? await yieldsOf(returned) : returned
   const parts = partsOf(result) ?? (isRecord(result) && !isSettled(result) ? Object.values(result) : [result])
-  const verdicts = await Promise.all(parts.map(part => verdictOf(part, DEPTH)))
-  const isComplete = verdicts.length === entries.length && given.length === entries.length
-  if (Array.isArray(result) && isComplete && entries.every(entry => positions.has(entry))) {
-    return entries.map(entry => verdicts[positions.get(entry)!])
+  const verdicts = await verdictsOfParts(parts)
+  if (Array.isArray(result) && verdicts.length === entries.length) {
+    if (batch.isInOrder || verdicts.every(verdict => isSame(verdict, verdicts[0]))) return verdicts
+    const byEntry = await provenByMap(batch, verdicts)
+    if (byEntry !== undefined) return entries.map(entry => byEntry.get(entry)!)
   }
-  if (Array.isArray(result) && entries.length === 1 && verdicts.length === 1) return verdicts
   const hasResults = Array.isArray(result) && verdicts.some(verdict => valueOf(verdict) !== undefined)
   const shared = verdicts.find(isFailure) ?? (hasResults ? UNATTRIBUTED : NO_RESULT)
   return entries.map(() => shared)
+}
+
+/** The verdicts by entry, if one call of map() has made exactly these verdicts from the entries. */
+async function provenByMap<Item>(
+  batch: BatchArray<Item>,
+  verdicts: Verdict[],
+): Promise<Map<Item, Verdict> | undefined> {
+  // The promises that gave the verdicts are settled, while those of another call may never be.
+  const unsettled = new Promise<void>(resolve => setImmediate(resolve))
+  const mappings = batch.mappings
+  const made = await Promise.all(mappings.map(({ values }) => Promise.race([verdictsOfParts(values), unsettled])))
+  const source = mappings.find((_, i) => made[i]?.every((verdict, at) => isSame(verdict, verdicts[at])))
+  return source && new Map(source.order.map((entry, i) => [entry, verdicts[i]]))
+}
+
+/** A generator does its work only when it is read. */
+async function yieldsOf(generator: Iterable<unknown> | AsyncIterable<unknown>): Promise<unknown[]> {
+  const values: unknown[] = []
+  for await (const value of generator) values.push(value)
+  return values
+}
+
+function verdictsOfParts(parts: readonly unknown[]): Promise<Verdict[]> {
+  return Promise.all(parts.map(part => verdictOf(part, DEPTH)))
+}
+
+function isSame(a: Verdict, b: Verdict): boolean {
+  if (a.kind === 'failed' && b.kind === 'failed') return a.error.message === b.error.message
+  return a.kind === b.kind && Object.is(valueOf(a), valueOf(b))
 }
 
 function verdictOf(part: unknown, depth: number): Verdict | Promise<Verdict> {
@@ -40,7 +64,7 @@ function verdictOf(part: unknown, depth: number): Verdict | Promise<Verdict> {
   if (isError(part)) return failed(part)
   if (depth === 0) return succeeded(part)
   if (isSettled(part)) return part.status === 'rejected' ? failed(part.reason) : verdictOf(part.value, depth - 1)
-  if (isRecord(part) && isError(part.error)) return failed(part.error)
+  if (isRecord(part) && isError(part.error ?? part.err)) return failed(part.error ?? part.err)
   const inner = partsOf(part)
   if (inner === undefined) return succeeded(part)
   return Promise.all(inner.map(one => verdictOf(one, depth - 1))).then(
@@ -48,7 +72,7 @@ function verdictOf(part: unknown, depth: number): Verdict | Promise<Verdict> {
   )
 }
 
-/** The members of a list, or undefined for any other value. An iterator may do its work only when it is read. */
+/** The members of a list, or undefined for any other value. */
 function partsOf(value: unknown): unknown[] | undefined {
   if (types.isMap(value)) return [...value.values()]
   const isIterator = typeof value === 'object' && value !== null && Symbol.iterator in value && 'next' in value

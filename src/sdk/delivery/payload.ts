@@ -81,7 +81,8 @@ function hidesContents(value: object): boolean {
     if (types.isMap(value) || types.isSet(value) || types.isPromise(value) || value instanceof Blob) return true
     if (Symbol.asyncIterator in value) return true
   }
-  if (Object.keys(value).length > 0) return false
+  const names = Object.keys(value) as (keyof object)[]
+  if (names.some(name => typeof value[name] !== 'function')) return false
   if (Reflect.ownKeys(value).length > 0) return true
   // Only the members of a class can reach private fields, so an instance of a class without members is empty.
   for (let base = Object.getPrototypeOf(value); base !== null; base = Object.getPrototypeOf(base)) {

@@ -49,7 +49,7 @@ export async function addMany<Payload extends AnyFields = Fields>(
   }
   const connection = Connection.borrow(redis)
   const commands = Array.from(entries, (fields, i) => addArguments(fields, idempotenceOf?.(fields, i)))
-  const series: Series = {}
+  const series: Series = { length: commands.length }
   const results = await Promise.allSettled(commands.map(args => sendAdd(connection, key, args, series)))
   const ids = results.map(result => (result.status === 'fulfilled' ? result.value : undefined))
   const failure = results.find(result => result.status === 'rejected')

@@ -2,7 +2,6 @@
 // turns.
 
 import type { Connection } from '../client/connection.js'
-import { waitAtMost } from '../client/waiting.js'
 import { Answers } from './answers.js'
 import { ConsumerCommands } from './consumer-commands.js'
 import type { Delivery } from './delivery.js'
@@ -96,7 +95,7 @@ export class PrefixReader<Payload = AnyPayload>
   /** As stop(), and closes the connections. */
   async close(): Promise<void> {
     await this.stop()
-    await waitAtMost(this.#answers.settled(), CLOSE_MS)
+    await this.#answers.drain(CLOSE_MS)
     this.#leases.stop()
     this.#answers.close()
   }

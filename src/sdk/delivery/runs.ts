@@ -5,6 +5,7 @@ import { asError, isThenable } from '../client/events.js'
 import { HandlerTimeoutError } from '../client/handler-timeout.js'
 import { waitAtMost } from '../client/waiting.js'
 import type { Answers } from './answers.js'
+import { BatchArray } from './batch-array.js'
 import { verdictsOf } from './batch-results.js'
 import { INTERRUPTED } from './delivery.js'
 import type { Delivery, Holder, Verdict } from './delivery.js'
@@ -178,20 +179,19 @@ export class Runs {
 
   async #callBatch(run: Run): Promise<void> {
     const handler = this.options.handler as Handler
-    const entries = run.deliveries.map(delivery => Entry.of(this.answers, delivery))
-    const given = [...entries]
+    const batch = new BatchArray(run.deliveries.map(delivery => Entry.of(this.answers, delivery)))
     let verdicts: Verdict[]
     try {
-      verdicts = await verdictsOf(entries, given, await inTraceOf(undefined, () => handler(given, run.stop.signal)))
+      verdicts = await verdictsOf(batch, await inTraceOf(undefined, () => handler(batch.given, run.stop.signal)))
     } catch (error) {
       return this.#fail(run, error)
     }
     this.#end(run, verdicts)
   }
 
-  /** Aborts the handler once all its entries are revoked. The slot stays taken until the handler has ended. */
+  /** Aborts the handler once all its unanswered entries are revoked. The slot stays taken until the handler has ended. */
   readonly #revoked = (run: Run, delivery: Delivery): void => {
-    const isWhole = run.deliveries.every(({ lease }) => lease !== 'held')
+    const isWhole = run.deliveries.every(({ lease, verdict }) => lease !== 'held' || verdict !== undefined)
     if (run.state === 'open') return isWhole && run === this.#gathering ? this.startBatch() : undefined
     const isCancelled = delivery.lease === 'cancelled'
     run.isRevoked ||= isWhole

@@ -10,7 +10,7 @@ import type { Fields, Idempotence } from './arguments.js'
 import { fieldWords } from './payload.js'
 import type { AnyFields } from './payload.js'
 import { withActiveTrace } from './tracing.js'
-import { JOB_OPTIONS, reviewOptions } from './unknown-options.js'
+import { isJobOption, reviewOptions } from './unknown-options.js'
 
 /** A delay, or a time as a Date or in Unix ms. */
 export type DueTime = { inMs: number; at?: never } | { at: Date | number; inMs?: never }
@@ -51,7 +51,7 @@ export async function schedule<Payload extends AnyFields = Fields>(
   idempotence?: Idempotence,
 ): Promise<string> {
   const once = idempotenceArguments(idempotence, fields)
-  reviewOptions('schedule', due, ['inMs', 'at'], name => JOB_OPTIONS.test(name))
+  reviewOptions('schedule', due, ['inMs', 'at'], isJobOption)
   const words = withActiveTrace(fieldWords(fields))
   return Connection.borrow(redis).textWithKey('XSCHEDULE', key, once, dueArguments(due), words)
 }

@@ -3,13 +3,17 @@
 import { UsageError } from '../../base/errors.js'
 import { warn } from './warning-events.js'
 
-/** The options with which this and other queue libraries say when, how often or in which order a job runs. */
-export const JOB_OPTIONS = new RegExp(
-  `^(delay.*|in|at|due|(run|start|process)(at|in|after)|notbefore|schedule.*|repeat.*|every|interval|cron|pattern|priority
-  |lifo|attempts|max(attempts|retries|deliver)|retr(y.*|ies)|backoff|timeout|ttl|expir.*|deadline|jobid|dedup.*|debounce
-  |parent|tenant|order(key|by))(ms)?$`.replace(/\s/g, ''),
-  'i',
-)
+const JOB_OPTIONS = [
+  /^(delay.*|in|at|when|due|(run|start|process)(at|in|after)|notbefore|schedule.*|repeat.*|every|interval|cron|pattern)$/,
+  /^(priority|lifo|tenant|order(key|by)|parent|jobid|dedup.*|debounce)$/,
+  /^(attempts|max(attempts|retries|deliver)|retr(y.*|ies)|backoff|timeout|ttl|expir.*|deadline)$/,
+]
+
+/** Whether this or another queue library uses the name to say when, how often or in which order a job runs. */
+export function isJobOption(name: string): boolean {
+  const stem = name.toLowerCase().replace(/[-_]|ms$/g, '')
+  return JOB_OPTIONS.some(pattern => pattern.test(stem))
+}
 
 const WARNINGS_MAX = 100
 const warned = new Set<string>()
@@ -23,12 +27,12 @@ export function reviewOptions(
   call: string,
   options: object,
   known: readonly string[],
-  changesMeaning: (name: string, value: unknown) => boolean = () => false,
+  changesMeaning: (name: string) => boolean = () => false,
 ): void {
   for (const [name, value] of Object.entries(options)) {
     if (value === undefined || known.includes(name)) continue
     const message = `unknown option '${name}' of ${call}; expected ${known.join(', ')}`
-    if (value && changesMeaning(name, value)) throw new UsageError(message)
+    if (value && changesMeaning(name)) throw new UsageError(message)
     if (warned.has(message) || warned.size === WARNINGS_MAX) continue
     warned.add(message)
     warn(message, 'The option is ignored.')

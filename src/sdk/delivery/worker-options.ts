@@ -1,5 +1,6 @@
 // The options and events of a Worker.
 
+import { types } from 'node:util'
 import { UsageError } from '../../base/errors.js'
 import { TIMER_MAX_MS } from '../client/waiting.js'
 import { checkNames, checkWhole } from './arguments.js'
@@ -38,10 +39,7 @@ export interface BatchLimits {
 }
 
 interface BatchHandlerOptions<Payload> extends RunOptions {
-  /**
-   * The handler may return an array with a result or a promise for each entry, in the order that `entries` has by then.
-   * An Error or a rejection fails its entry.
-   */
+  /** The handler may return an array with a result or promise for each entry. An Error or rejection fails its entry. */
   readonly handler: (entries: Entry<Payload>[], signal: AbortSignal) => unknown
   readonly batch: BatchLimits
 }
@@ -77,6 +75,7 @@ export function checkWorkerOptions(options: AnyWorkerOptions): void {
   if (timeoutMs !== Infinity) checkWhole('timeoutMs', timeoutMs, TIMER_MAX_MS)
   if (startTimeoutMs !== Infinity) checkWhole('startTimeoutMs', startTimeoutMs, TIMER_MAX_MS, 0)
   checkSource(options)
+  if (batch === undefined && types.isGeneratorFunction(handler)) throw new UsageError('handler must not be a generator')
   if (batch === undefined) return
   if (typeof batch !== 'object' || batch === null) throw new UsageError('batch must be { size, waitMs }')
   checkNames(batch, ['size', 'waitMs'])

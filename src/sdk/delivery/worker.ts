@@ -1,7 +1,7 @@
 // Runs a handler for the entries of a group, and keeps them from timing out meanwhile. Retries, backoff and dead
 // letters are the server's.
 
-import { TIMER_MAX_MS, waitAtMost } from '../client/waiting.js'
+import { TIMER_MAX_MS } from '../client/waiting.js'
 import { awaitAckWait, findAckWait } from './ack-wait.js'
 import { Answers, WAIT_MS } from './answers.js'
 import { checkNames } from './arguments.js'
@@ -89,7 +89,7 @@ export class Worker<Payload = AnyPayload> extends WarningEvents<WorkerEvents<Pay
     clearTimeout(timer)
     clearTimeout(this.#refreshing)
     this.#refreshing = undefined
-    await waitAtMost(this.#answers.settled(), Math.max(Math.min(deadlineMs - performance.now(), WAIT_MS), 1000))
+    await this.#answers.drain(Math.max(Math.min(deadlineMs - performance.now(), WAIT_MS), 1000))
     this.#leases.stop()
     this.#answers.close()
   }

@@ -2,14 +2,15 @@
 
 import { runInNewContext } from 'node:vm'
 import t from 'tap'
+import { BatchArray } from '../../../src/sdk/delivery/batch-array.js'
 import { verdictsOf } from '../../../src/sdk/delivery/batch-results.js'
 
 const bad = new Error('bad')
 const save = async (name: string) => (name === 'a' ? Promise.reject(bad) : name)
 
 async function outcomesOf(handler: (entries: string[]) => unknown) {
-  const given = ['a', 'b', 'c']
-  const verdicts = await verdictsOf([...given], given, await handler(given))
+  const batch = new BatchArray(['a', 'b', 'c'])
+  const verdicts = await verdictsOf(batch, await handler(batch.given))
   return verdicts.map(one => (one.kind === 'failed' ? 'FAILED' : one.outcome.error ? 'UNKNOWN' : one.outcome.value))
 }
 
@@ -21,6 +22,11 @@ t.test('a failure at the position of an entry fails only that entry', async t =>
     () => [{ error: bad }, 'b', 'c'],
     () => [Promise.reject(undefined), 'b', 'c'],
     entries => entries.map(save),
+    entries => Promise.allSettled(entries.map(save)).finally(() => entries.reverse().map(() => new Promise(() => {}))),
+    entries => [entries.shift(), ...entries.splice(0, 2)].map(save),
+    async function* () {
+      yield* [bad, 'b', 'c']
+    },
     entries => entries.reverse().map(save),
     entries => Promise.allSettled(entries.map(save)),
     entries => Promise.allSettled(entries.reverse().map(name => save(name).catch(error => error))),
@@ -32,6 +38,7 @@ t.test('a failure at the position of an entry fails only that entry', async t =>
 t.test('a failure that belongs to no certain entry fails them all', async t => {
   for (const handler of [
     () => bad,
+    entries => (entries.reverse().map(String), [bad, 'b', 'c']),
     () => [bad],
     () => [1, 2, 3, bad],
     () => ({ errors: [bad] }),
@@ -45,7 +52,7 @@ t.test('a failure that belongs to no certain entry fails them all', async t => {
 })
 
 t.test('a result that belongs to no certain entry reaches no requester', async t => {
-  for (const handler of [entries => entries.slice(1), entries => entries.splice(0).reverse()]) {
+  for (const handler of [entries => entries.slice(1), entries => [...entries.reverse()]]) {
     t.strictSame(await outcomesOf(handler), ['UNKNOWN', 'UNKNOWN', 'UNKNOWN'], String(handler))
   }
 })

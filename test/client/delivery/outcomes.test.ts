@@ -6,6 +6,7 @@ import t from 'tap'
 import { add, addMany, ensureGroup, request } from '../../../src/sdk/delivery/index.js'
 import { reasonOf } from '../../../src/sdk/delivery/errors.js'
 import { StopSignal } from '../../../src/sdk/delivery/stop-signal.js'
+import { SLOW } from '../../support/slow.js'
 import { until } from '../../support/until.js'
 import { ACK_WAIT_MS, manualJobs, queue, relay } from './queue.js'
 
@@ -115,6 +116,17 @@ t.test('a result outlasts a lack of memory', async t => {
   t.equal(await result, 'paid')
 })
 
+t.test('a stop acknowledges a success whose result finds no space', SLOW, async t => {
+  const { f, redis, start, pending } = await queue(t)
+  const worker = await start({ handler: () => f.run('CONFIG SET maxmemory 1') })
+  const refused = new Promise(resolve => worker.on('error', resolve))
+  const failed = t.rejects(request(redis, 'q', 'g', { n: 1 }), /without a result/)
+  await refused
+  await worker.stop({ graceMs: 5000 })
+  t.strictSame(await pending(), [])
+  await failed
+})
+
 t.test('a success outlasts a missing permission', async t => {
   const { f, redis, start, pending } = await queue(t)
   let runs = 0
@@ -148,16 +160,20 @@ for (const limit of ['RATE 4 3600000', 'FAIRBY user RATEPER 4 3600000', 'a serve
 }
 
 for (const source of [{ key: 'q' }, { key: undefined, prefix: 'q' }]) {
-  t.test(`${JSON.stringify(source)}: the prefetch is bounded in bytes when large jobs follow small ones`, async t => {
-    const { redis, start, pending } = await queue(t)
-    await addMany(redis, 'q', [...numbered(3000), ...Array(48).fill({ large: Buffer.alloc(1 << 20) })])
-    const { runs, handler } = manualJobs()
-    await start({ ...source, concurrency: 1, handler: (entry, signal) => !entry.fields.n && handler(entry, signal) })
-    await until(
-      'the others have gone back',
-      async () => runs.length === 1 && (await pending()).filter(([, owner]) => owner).length === 1,
-    )
-    const fetchedMiB = (await pending()).length
-    t.ok(fetchedMiB <= 25, `${fetchedMiB} MiB`)
-  })
+  t.test(
+    `${JSON.stringify(source)}: the prefetch is bounded in bytes when large jobs follow small ones`,
+    SLOW,
+    async t => {
+      const { redis, start, pending } = await queue(t)
+      await addMany(redis, 'q', [...numbered(3000), ...Array(48).fill({ large: Buffer.alloc(1 << 20) })])
+      const { runs, handler } = manualJobs()
+      await start({ ...source, concurrency: 1, handler: (entry, signal) => !entry.fields.n && handler(entry, signal) })
+      await until(
+        'the others have gone back',
+        async () => runs.length === 1 && (await pending()).filter(([, owner]) => owner).length === 1,
+      )
+      const fetchedMiB = (await pending()).length
+      t.ok(fetchedMiB <= 25, `${fetchedMiB} MiB`)
+    },
+  )
 }

@@ -39,6 +39,13 @@ for (const [call, window] of [
   })
 }
 
+t.test('calls that fit the default window are sent before a QUIT that follows them', async t => {
+  const client = (await queue(t)).redis.duplicate()
+  const added = addMany(client, 'q', [{ n: 1 }, { n: 2 }, { n: 3 }], idempotenceOf)
+  await client.quit()
+  t.equal((await added).length, 3)
+})
+
 t.test('a reply key has the slot of its stream, in the form that every worker accepts', async t => {
   const slotOf = (key: string) => hashSlot(Buffer.from(key).toString('latin1'))
   const streams = ['', 'é', '{a}b', '{}{a}', 'a{', '}{', ...Array.from({ length: 500 }, (_, i) => `q${i}`)]
@@ -73,7 +80,13 @@ t.test('no value loses its content', async t => {
     }
   }
   const opaque = [new Blob(['x']), new Headers({ a: 'x' }), new FormData(), new WeakMap(), new Secret(), [1].values()]
-  for (const value of [...opaque, Readable.from('x'), Object.create({ a: 1 }), { bytes: new ArrayBuffer(1) }]) {
+  for (const value of [
+    ...opaque,
+    Readable.from('x'),
+    Object.create({ a: 1 }),
+    { run() {} },
+    { bytes: new ArrayBuffer(1) },
+  ]) {
     for (const bad of [value, { nested: [value] }]) await t.rejects(add(redis, 'q', { bad }), /the field 'bad'/)
   }
 })
@@ -82,7 +95,7 @@ t.test("an option that would change a job's meaning is obeyed or refused, and an
   const { f, redis } = await queue(t)
   const warnings = t.capture(process, 'emitWarning')
   const job = { n: 1 }
-  for (const name of ['delay', 'delayMs', 'priority', 'attempts', 'repeat', 'jobId', 'lifo']) {
+  for (const name of ['delay', 'delayMs', 'priority', 'attempts', 'repeat', 'jobId', 'lifo', 'run_at']) {
     const [options, refusal] = [{ ...idempotenceOf(job), [name]: 5 }, new RegExp(`unknown option '${name}'`)]
     await t.rejects(add(redis, 'q', job, options), refusal)
     await t.rejects(

@@ -13,7 +13,7 @@ export type Topology = 'single' | 'sentinel' | 'cluster'
 
 const HOST = '127.0.0.1'
 /** No socket is opened on these ports. No fault touches ADMIN. */
-export const Port = { FIRST: 1, SECOND: 2, OTHER_SHARD: 3, SENTINEL: 4, ADMIN: 5 }
+export const Port = { FIRST: 1, SECOND: 2, OTHER_SHARD: 3, SENTINEL: 4, OTHER_SENTINEL: 5, ADMIN: 6 }
 const OTHER_SLOTS_FROM = 8192
 const KEYLESS = /^(HELLO|INFO|CLIENT|QUIT|XPREFIX\w+|XREADPREFIX)$/
 
@@ -52,10 +52,11 @@ export class Deployment implements Front {
     return this.#links.filter(link => link.port === port)
   }
 
-  /** A client whose only seed is the present primary, unless it is made while faults may strike that seed. */
+  /** A client with one seed, unless it is made while faults may strike that seed. */
   client(options: object, clusterOptions: object, meetsFaults = false): Redis | Cluster {
     const seed = { host: HOST, port: this.primary }
-    const target = this.topology === 'single' ? seed : { name: 'm', sentinels: [{ host: HOST, port: Port.SENTINEL }] }
+    const sentinels = [Port.SENTINEL, ...(meetsFaults ? [Port.OTHER_SENTINEL] : [])].map(port => ({ host: HOST, port }))
+    const target = this.topology === 'single' ? seed : { name: 'm', sentinels }
     const client =
       this.topology === 'cluster'
         ? new Cluster(meetsFaults ? [seed, { host: HOST, port: this.replica }] : [seed], {
@@ -98,7 +99,10 @@ export class Deployment implements Front {
     if (name === 'CLIENT' && first.toLowerCase() === 'setname') link.name = second
     if (/^(CLIENT|READONLY|READWRITE)$/.test(name)) return answer('OK')
     if (name === 'INFO') return answer(`role:${link.port === this.replica ? 'slave' : 'master'}\r\nloading:0\r\n`)
-    if (name === 'SENTINEL') return answer(first === 'sentinels' ? [] : [HOST, String(this.primary)])
+    if (name === 'SENTINEL')
+      return answer(
+        first === 'sentinels' ? [['ip', HOST, 'port', String(Port.OTHER_SENTINEL)]] : [HOST, String(this.primary)],
+      )
     if (name === 'SUBSCRIBE') return (this.#subscribers.push(link), answer(['subscribe', first, 1]))
     if (name === 'CLUSTER') return answer(first === 'SLOTS' ? this.#slots() : 'cluster_state:ok\r\n')
     if (name === 'XREADPREFIX' && link.port === Port.OTHER_SHARD) return { text: '*-1\r\n', afterMs: 1000 }

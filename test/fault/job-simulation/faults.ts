@@ -122,6 +122,7 @@ export class Faults {
     const { deployment } = this.scene
     if (this.#lasting.length > 0) return
     this.#disable(deployment.primary, state)
+    if (deployment.topology === 'sentinel' && this.scene.random.chance(0.5)) this.#disable(Port.SENTINEL, 'down')
     this.#for(ms, () => deployment.promoteReplica())
   }
 

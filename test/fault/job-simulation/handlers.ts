@@ -45,8 +45,9 @@ export class Handlers {
     return async (entries: Entry[], signal: AbortSignal) => {
       if (random.chance(0.5)) entries.sort((a, b) => Number(b.fields.n) - Number(a.fields.n))
       const results = await this.#run(entries, signal)
-      const promised = () => results.map(one => (one instanceof Error ? Promise.reject(one) : Promise.resolve(one)))
-      return random.pick([() => results, promised, () => Promise.allSettled(promised())])()
+      const promised = () =>
+        entries.map(async (_, i) => (results[i] instanceof Error ? Promise.reject(results[i]) : results[i]))
+      return random.pick([() => entries.map((_, i) => results[i]), promised, () => Promise.allSettled(promised())])()
     }
   }
 

@@ -17,6 +17,8 @@ export class Job {
   isAcknowledged = false
   isCancelled = false
   isDead = false
+  /** Later jobs pass a job that the server has refused, even if a resend then adds that job. */
+  wasRefused = false
   /** The deliveries whose reply has not reached the worker. */
   lostReads = 0
   /** The deliveries whose reply lay unread for about ACKWAIT, because handlers blocked the event loop. */
@@ -71,7 +73,9 @@ export function checkJobs(jobs: readonly Job[], round: Round): void {
     if (job.kind === 'request') checkAnswer(job, isExcused)
   }
   for (const stream of new Set(jobs.map(job => job.stream))) {
-    const added = jobs.filter(job => job.stream === stream && job.kind !== 'child' && job.ids.size > 0)
+    const added = jobs.filter(
+      job => job.stream === stream && job.kind !== 'child' && job.ids.size > 0 && !job.wasRefused,
+    )
     const keys = added.map(({ ids: [id] }) => id.replace(/\d+$/, sequence => sequence.padStart(9, '0')))
     added.forEach((job, i) => rule(4, i === 0 || keys[i - 1] < keys[i], 'a job has overtaken an earlier job', job))
   }

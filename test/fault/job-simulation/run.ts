@@ -35,6 +35,8 @@ process.on('exit', code => {
   if (code === 1) writeSync(2, `Repeat with: npm run simulate:jobs -- --seed ${seed} --seeds 1 --trace\n`)
 })
 
+// ioredis prints the errors of its connections to sentinels.
+console.error = (...words) => note('printed error', words.join(' '))
 time.install()
 for (; counts.seeds < seeds; seed++, counts.seeds++) {
   const dir = join(root, String(seed))

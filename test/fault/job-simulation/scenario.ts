@@ -218,6 +218,7 @@ export class Scenario {
     if (client === '') return
     this.note('command', () => `${client} ${command.join(' ')} => ${reply.replaceAll(/(^|\r\n)([$*]\d+\r\n)*/g, ' ')}`)
     if (name === 'SET' && reply.startsWith('-')) this.note('refused result')
+    if (name === 'XADD' && reply.startsWith('-')) this.jobs[command[command.indexOf('n') + 1]].wasRefused = true
     if (reply.startsWith('-')) return
     if (command.includes('UNSTARTED')) this.note('unstarted return')
     if (name === 'XADD') {

@@ -7,7 +7,7 @@ import { isMainThread } from 'node:worker_threads'
 const REVERSIONS = {
   'tree-id': ['/btree/ordered-pages.ts', 'if (root === undefined) onRootChange()', ''],
   'producer-release': ['/stream/producer.ts', /(\n {2}release\(\): void \{\n.*\n)/, '$1this.#entries.clear()\n'],
-  'batch-order': ['/delivery/batch-results.ts', 'Array.from(given,', 'Array.from(entries,'],
+  'batch-order': ['/delivery/batch-results.ts', 'batch.isInOrder', 'true'],
   'ack-retry': [
     '/delivery/answers.ts',
     'if (!isTemporary && (state',
@@ -18,6 +18,7 @@ const REVERSIONS = {
   'idempotence-window': ['/delivery/add-queue.ts', 'return !isIdempotent ||', 'return true ||'],
   'result-on-full-disk': ['/delivery/answers.ts', 'failingMs < reply!.address.ttlMs', 'false'],
   'returned-tokens': ['/delivery/consumer-commands.ts', "[numbered, ['UNSTARTED']]", '[numbered]'],
+  'known-sentinels': ['/client/open-client.ts', 'sentinels: learnSentinels(source),', ''],
   'known-nodes': ['/client/open-client.ts', 'duplicate(nodes.startupNodes,', 'duplicate([],'],
 }
 
