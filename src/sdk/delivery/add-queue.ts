@@ -77,12 +77,12 @@ class AddQueue {
     if (this.#inFlight === 0) this.#chooseRoute()
     while (this.#next < this.#adds.length) {
       const add = this.#adds[this.#next]
-      if (add.isIdempotent && this.#idempotentInFlight > 0 && !this.#hasAsked) void this.#askWindow()
       if (add.series?.error !== undefined) add.reject(add.series.error)
       else if (this.#hasRoomFor(add)) this.#send(add)
       else break
       this.#next++
     }
+    if (this.#next < this.#adds.length && this.#idempotentInFlight > 0 && !this.#hasAsked) void this.#askWindow()
     if (this.#next > this.#adds.length / 2) this.#adds = this.#takeUnsent()
     if (this.#inFlight === 0) this.onEmpty()
   }

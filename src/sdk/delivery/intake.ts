@@ -86,7 +86,8 @@ export class Intake {
     const deliveries: Delivery[] = []
     for (const [key, entries] of reply ?? []) {
       const stream = this.#streamOf(key, unconfirmed)
-      for (const [id, fields, number = 0, flags = 0] of entries) {
+      // The reply outlives its jobs until a full garbage collection, so it must not keep their fields.
+      for (const [id, fields, number = 0, flags = 0] of entries.splice(0)) {
         deliveries.push(new Delivery(ledger, stream, id.toString('latin1'), fields ?? [], number, flags, nowMs))
       }
     }

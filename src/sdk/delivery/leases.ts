@@ -64,10 +64,16 @@ export class Leases {
 
   /**
    * Call when deliveries arrive. Handlers that resume one after another keep every timer from running, so a hook
-   * checks the time after each continuation of a promise. Other runtimes than Node.js may lack that hook.
+   * checks the time after each continuation of a promise.
    */
   watchHandlers(): void {
-    if (this.extendsHandlers) this.#unhook ??= v8.promiseHooks?.onAfter(this.#betweenComputations) as () => void
+    if (!this.extendsHandlers || this.#unhook !== undefined) return
+    try {
+      this.#unhook = v8.promiseHooks.onAfter(this.#betweenComputations) as () => void
+    } catch {
+      // Another runtime than Node.js may lack the hook, and then has only the timer.
+      this.#unhook = () => undefined
+    }
   }
 
   stop(): void {

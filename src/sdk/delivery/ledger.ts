@@ -14,9 +14,13 @@ export interface LedgerListener {
   settled(delivery: Delivery): void
 }
 
+/** For each entry that the copy of the map will have. */
+const REMOVALS_PER_COPY = 4
+
 export class Ledger implements DeliveryOwner {
   /** By the entry's identity. */
-  readonly #current = new Map<string, Delivery>()
+  #current = new Map<string, Delivery>()
+  #removals = 0
   #outbox: Delivery[] = []
   #unconfirmed = 0
 
@@ -89,6 +93,11 @@ export class Ledger implements DeliveryOwner {
   }
 
   #forget(delivery: Delivery): void {
-    if (this.#current.get(delivery.identity) === delivery) this.#current.delete(delivery.identity)
+    if (this.#current.get(delivery.identity) !== delivery) return
+    this.#current.delete(delivery.identity)
+    if (++this.#removals < REMOVALS_PER_COPY * (this.size + 64)) return
+    // A long-lived Map keeps removed deliveries and their fields in memory until a full garbage collection.
+    this.#current = new Map(this.#current)
+    this.#removals = 0
   }
 }

@@ -24,6 +24,7 @@ export class Run implements Holder {
   state: 'open' | 'running' | 'ended' = 'open'
   /** None of the deliveries is the worker's any more. */
   isRevoked = false
+  slot = 0
   startMs = 0
   deadlineMs = Infinity
   readonly stop = new StopSignal()
@@ -58,7 +59,8 @@ const CONFIRM_MS_MAX = 1000
 
 export class Runs {
   readonly #slots: number
-  readonly #runs = new Set<Run>()
+  /** In no order. A Set that changes with every job would cost more in garbage collection than the rest of a run. */
+  readonly #runs: Run[] = []
   /** The batch that waits for more entries. */
   #gathering: Run | undefined
   #onEnded: (() => void) | undefined
@@ -74,7 +76,7 @@ export class Runs {
   }
 
   get hasFreeSlot(): boolean {
-    return this.#runs.size < this.#slots
+    return this.#runs.length < this.#slots
   }
 
   get isGathering(): boolean {
@@ -85,7 +87,7 @@ export class Runs {
   get room(): number {
     const size = this.options.batch?.size ?? 1
     const gathering = this.#gathering === undefined ? 0 : size - this.#gathering.deliveries.length
-    return (this.#slots - this.#runs.size) * size + gathering
+    return (this.#slots - this.#runs.length) * size + gathering
   }
 
   /** Revoked runs do not count, because their handlers may never end. */
@@ -95,7 +97,7 @@ export class Runs {
   }
 
   isActive(run: Run): boolean {
-    return !run.isRevoked && this.#runs.has(run)
+    return !run.isRevoked && this.#runs[run.slot] === run
   }
 
   /** Starts the handler, or adds the delivery to a batch. There must be room. */
@@ -112,7 +114,7 @@ export class Runs {
   open(delivery: Delivery): Run {
     assert(this.hasFreeSlot, 'no more handlers run than the concurrency allows')
     const run = new Run(delivery, this.#revoked)
-    this.#runs.add(run)
+    run.slot = this.#runs.push(run) - 1
     return run
   }
 
@@ -150,7 +152,7 @@ export class Runs {
   /** Gives back the entries of the runs in `state`, without counting an attempt, and aborts their handlers. */
   giveUp(state: 'open' | 'running'): void {
     this.#gathering = undefined
-    for (const run of [...this.#runs].filter(one => one.state === state)) {
+    for (const run of this.#runs.filter(one => one.state === state)) {
       this.#end(run, INTERRUPTED)
       run.stop.abort(new Error('the worker has stopped'))
     }
@@ -158,7 +160,7 @@ export class Runs {
 
   /** Resolves when all runs have ended. Calls must not overlap. */
   async ended(): Promise<void> {
-    while ([...this.#runs].some(({ state }) => state !== 'ended')) {
+    while (this.#runs.some(({ state }) => state !== 'ended')) {
       await new Promise<void>(resolve => (this.#onEnded = resolve))
     }
   }
@@ -237,7 +239,9 @@ export class Runs {
   }
 
   #release(run: Run, nowMs: number): void {
-    this.#runs.delete(run)
+    assert(this.#runs[run.slot] === run, 'a run frees its own slot, once')
+    const last = this.#runs.pop()!
+    if (last !== run) this.#runs[(last.slot = run.slot)] = last
     this.listener.released(nowMs, nowMs - run.startMs)
   }
 }
