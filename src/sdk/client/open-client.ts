@@ -17,8 +17,8 @@ export interface OpenOptions {
   /** The database, in place of the target's `db` option. */
   readonly db?: number
   /**
-   * The client gets past servers that hang. It listens to Sentinel's announcements, and a cluster skips its ready check,
-   * which asks a random node.
+   * The client gets past servers that hang. It listens to Sentinel's announcements, and a cluster skips its ready
+   * check, which asks a random node.
    */
   readonly followsFailovers?: boolean
 }

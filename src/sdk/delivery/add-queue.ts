@@ -2,7 +2,7 @@
 // an entry.
 //
 // Invariants: (1) entries are sent in the order of their calls; (2) no more idempotent entries are unconfirmed than the
-// stream remembers; (3) on a cluster, the entries in flight are all on one socket, or a single entry is finding the way.
+// stream remembers; (3) on a cluster, the entries in flight are all on one socket, or a single entry finds the way.
 // ioredis would retry each of them at a random node.
 
 import type { Cluster } from 'ioredis'

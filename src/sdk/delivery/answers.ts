@@ -267,7 +267,7 @@ export class Answers implements Answering {
   }
 }
 
-/** A repeated XNACK releases nothing if the first one has arrived, but a failed last attempt is final in either case. */
+/** A repeated XNACK releases nothing if the first one has arrived, but a failed last attempt is final either way. */
 function isDeadAnyway(delivery: Delivery): boolean {
   return delivery.mayHaveArrived && delivery.isLast && delivery.hasFailedForGood && delivery.lease !== 'cancelled'
 }

@@ -34,7 +34,7 @@ export class Leases {
   #timer: NodeJS.Timeout | undefined
   #unhook: (() => void) | undefined
 
-  /** @param extendMs undefined to follow ACKWAIT; Infinity to extend only the outcomes that the server has yet to take */
+  /** @param extendMs undefined to follow ACKWAIT; Infinity to extend only deliveries with an unconfirmed outcome */
   constructor(
     private readonly answers: Answers,
     private readonly extendMs: number | undefined,

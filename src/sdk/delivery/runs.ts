@@ -1,4 +1,4 @@
-// The calls of a worker's handler: their slots, batches, signals and timeouts. Each call gives its deliveries a verdict.
+// The calls of a worker's handler: their slots, batches, signals and timeouts. A call gives its deliveries a verdict.
 
 import { assert } from '../../base/assert.js'
 import { asError, isThenable } from '../client/events.js'
@@ -191,7 +191,7 @@ export class Runs {
     this.#end(run, verdicts)
   }
 
-  /** Aborts the handler once all its unanswered entries are revoked. The slot stays taken until the handler has ended. */
+  /** Aborts the handler once all its unanswered entries are revoked. The slot stays taken until the handler ends. */
   readonly #revoked = (run: Run, delivery: Delivery): void => {
     const isWhole = run.deliveries.every(({ lease, verdict }) => lease !== 'held' || verdict !== undefined)
     if (run.state === 'open') return isWhole && run === this.#gathering ? this.startBatch() : undefined

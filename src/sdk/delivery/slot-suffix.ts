@@ -1,4 +1,4 @@
-// Moves a key into the hash slot of another key by appending digits, where the key's form leaves no room for a hash tag.
+// Moves a key into the hash slot of another key by appending digits, where the key's form allows no hash tag.
 //
 // The slot is a CRC, so flipping a bit at a given distance from a key's end always flips the same bits of the slot. The
 // characters 0 to 7 differ only in their three lowest bits.

@@ -4,7 +4,8 @@ import { UsageError } from '../../base/errors.js'
 import { warn } from './warning-events.js'
 
 const JOB_OPTIONS = [
-  /^(delay.*|in|at|when|due|(run|start|process)(at|in|after)|notbefore|schedule.*|repeat.*|every|interval|cron|pattern)$/,
+  /^(delay.*|in|at|when|due|(run|start|process)(at|in|after)|notbefore|schedule.*)$/,
+  /^(repeat.*|every|interval|cron|pattern)$/,
   /^(priority|lifo|tenant|order(key|by)|parent|jobid|dedup.*|debounce)$/,
   /^(attempts|max(attempts|retries|deliver)|retr(y.*|ies)|backoff|timeout|ttl|expir.*|deadline)$/,
 ]

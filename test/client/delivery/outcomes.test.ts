@@ -68,7 +68,7 @@ t.test('a worker that extends nothing does not abort a late job', async t => {
 
 t.test("timeoutMs includes the computation before the handler's first await", async t => {
   const { redis, start } = await queue(t, 'MAXDELIVER 1')
-  await start({ timeoutMs: 300, handler: async () => (block(300), await null, sleep(250, 'done')) })
+  await start({ timeoutMs: 300, handler: async () => (block(300), await Promise.resolve(), sleep(250, 'done')) })
   await t.rejects(request(redis, 'q', 'g', { n: 1 }), /did not finish within 300 ms/)
 })
 
