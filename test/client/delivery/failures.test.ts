@@ -6,6 +6,7 @@ import t from 'tap'
 import { add, addMany, request } from '../../../src/sdk/delivery/index.js'
 import type { Entry } from '../../../src/sdk/delivery/index.js'
 import { documentedRights } from '../../support/restricted-client.js'
+import { SLOW } from '../../support/slow.js'
 import { until } from '../../support/until.js'
 import { within } from '../../support/within.js'
 import { ACK_WAIT_MS, asEarlierRelease, manualJobs, queue, relay } from './queue.js'
@@ -115,7 +116,7 @@ t.test('no last attempt waits in the worker, and each is acknowledged before the
   t.same(held, ids)
 })
 
-t.test('while the server hangs, handlers are aborted after ACKWAIT and a stop ends', async t => {
+t.test('while the server hangs, handlers are aborted after ACKWAIT and a stop ends', SLOW, async t => {
   const { f, redis, start } = await queue(t)
   await f.run('XCFGSET app:q GROUP g ACKWAIT 300')
   const link = await relay(t, f.server.tcpPort)

@@ -7,13 +7,14 @@ import { NodeClient } from '../../cluster/client.js'
 import { until } from '../../cluster/harness.js'
 import { startSentinel } from '../../support/deployments.js'
 import { findRedisServer } from '../../support/redis-server.js'
+import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 
 const binary = findRedisServer()
 const host = '127.0.0.1'
 
-t.test('through a failover', { skip: binary === undefined && 'redis-server is not installed' }, async t => {
+t.test('through a failover', { ...SLOW, skip: binary === undefined && 'redis-server is not installed' }, async t => {
   const nodes = await Promise.all([startServer(), startServer()])
   const servers = [...nodes, await startSentinel(binary!, nodes[0].port, tempDir(t))]
   const [old, next, sentinel] = servers.map(({ port }) => new NodeClient(port))
