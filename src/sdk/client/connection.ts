@@ -24,6 +24,14 @@ type CommandName = Uppercase<string>
 
 const borrowed = new WeakMap<RedisClient, Connection>()
 
+function withAsciiEncoding(command: Command): Command {
+  // The constructor has turned numbers into strings.
+  command.toWritable = socket =>
+    encodeAsciiRequest([command.name, ...(command.args as (string | Buffer)[])]) ??
+    Command.prototype.toWritable.call(command, socket)
+  return command
+}
+
 export class Connection {
   /** The client's `keyPrefix`. Key arguments and KEYS get it automatically; channels, patterns and ARGV do not. */
   readonly keyPrefix: string
@@ -125,11 +133,7 @@ export class Connection {
   sendWithCountedKeys<Reply = unknown>(name: CommandName, keys: readonly string[], ...args: Arguments): Promise<Reply> {
     const command = new Command(name, [keys.length, keys.map(key => this.keyPrefix + key), ...args] as Argument[])
     command.getSlot = () => this.#command('EXISTS', [keys[0]]).getSlot()
-    // The constructor has turned numbers into strings.
-    command.toWritable = socket =>
-      encodeAsciiRequest([command.name, ...(command.args as (string | Buffer)[])]) ??
-      Command.prototype.toWritable.call(command, socket)
-    return this.#dispatch(command) as Promise<Reply>
+    return this.#dispatch(withAsciiEncoding(command)) as Promise<Reply>
   }
 
   /** As `sendWithKeys`, for one key, with strings in place of Buffers. */
@@ -163,7 +167,7 @@ export class Connection {
   ): Promise<Reply> {
     const command = new Command(name, [before, key, ...args] as Argument[])
     command.getSlot = () => hashSlotOfBytes(key, 0, key.length)
-    return this.#dispatch(command) as Promise<Reply>
+    return this.#dispatch(withAsciiEncoding(command)) as Promise<Reply>
   }
 
   /** Requests that `sendAll` makes synchronously share one write to each socket. */

@@ -63,7 +63,7 @@ export class Unconfirmed {
 export interface Stream {
   /** The key on the server, including the client's `keyPrefix`. */
   readonly key: Buffer
-  /** `key` decoded as Latin-1, which is unique even for binary keys. */
+  /** `key` decoded as Latin-1, which is unique even for binary keys. Empty if the consumer reads no other stream. */
   readonly identity: string
   /** Without the client's `keyPrefix`. */
   readonly name: string
@@ -119,7 +119,7 @@ export class Delivery {
     private readonly flags: number,
     readonly receivedMs: number,
   ) {
-    this.identity = `${id} ${stream.identity}`
+    this.identity = stream.identity === '' ? id : `${id} ${stream.identity}`
     this.#number = number
     this.#renewedMs = receivedMs
     for (const word of rawFields) this.bytes += word.length

@@ -21,6 +21,7 @@ export class Intake {
   constructor(
     private readonly answers: Answers,
     private readonly leases: Leases,
+    private readonly hasOneStream: boolean,
   ) {}
 
   get mayHaveOrphans(): boolean {
@@ -77,7 +78,7 @@ export class Intake {
 
   #streamOf(key: Buffer, unconfirmed: Unconfirmed): Stream {
     const name = key.toString('utf8', Buffer.byteLength(this.#keyPrefix))
-    return { key, identity: key.toString('latin1'), name, unconfirmed }
+    return { key, identity: this.hasOneStream ? '' : key.toString('latin1'), name, unconfirmed }
   }
 
   #deliveriesOf(reply: ReadReply, unconfirmed: Unconfirmed): Delivery[] {

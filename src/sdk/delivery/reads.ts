@@ -99,7 +99,7 @@ export class Reads {
   #briefUntilMs = 0
 
   constructor(options: SourceOptions, answers: Answers, leases: Leases, sink: Sink) {
-    this.#intake = new Intake(answers, leases)
+    this.#intake = new Intake(answers, leases, options.key !== undefined)
     this.#options = options
     this.#answers = answers
     this.#sink = sink
