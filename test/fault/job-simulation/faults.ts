@@ -26,7 +26,8 @@ export class Faults {
   active = 0
   hasFilledDisk = false
   #armed: { trigger: RegExp; skips: number; begin: (link: Link) => void }[] = []
-  #lasting: (() => void)[] = []
+  /** The nodes that stay away until the round ends. */
+  readonly #disabled = new Set<number>()
   /** While acknowledgements are refused: when each worker got its first refusal. */
   #refusals: Map<string, number> | undefined
   #isHarsh = false
@@ -64,7 +65,11 @@ export class Faults {
 
   /** Brings back the nodes without which the round had to finish. */
   heal(): void {
-    for (const end of this.#lasting.splice(0)) time.after('server', 0, end)
+    const { deployment } = this.scene
+    for (const port of this.#disabled) {
+      for (const state of ['down', 'up'] as const) time.after('server', 0, () => deployment.setState(port, state))
+    }
+    this.#disabled.clear()
   }
 
   readonly #ofLinks = {
@@ -115,12 +120,12 @@ export class Faults {
     const { deployment } = this.scene
     const { primary } = deployment
     deployment.setState(primary, state)
-    this.#for(ms, () => deployment.setState(primary, 'up'))
+    this.#for(ms, () => this.#disabled.has(primary) || deployment.setState(primary, 'up'))
   }
 
   #failOver(state: 'down' | 'frozen', ms: number): void {
     const { deployment } = this.scene
-    if (this.#lasting.length > 0) return
+    if (this.#disabled.size > 0) return
     this.#disable(deployment.primary, state)
     if (deployment.topology === 'sentinel' && this.scene.random.chance(0.5)) this.#disable(Port.SENTINEL, 'down')
     this.#for(ms, () => deployment.promoteReplica())
@@ -129,10 +134,7 @@ export class Faults {
   #disable(port: number, state: 'down' | 'frozen'): void {
     const { deployment } = this.scene
     deployment.setState(port, state)
-    this.#lasting.push(() => {
-      deployment.setState(port, 'down')
-      deployment.setState(port, 'up')
-    })
+    this.#disabled.add(port)
   }
 
   #refusal({ name: worker }: Link, command: string): string | void {

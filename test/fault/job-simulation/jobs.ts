@@ -108,7 +108,8 @@ function checkAnswer(job: Job, isExcused: boolean): void {
   const check = (holds: boolean) => rule(5, holds, 'a caller got another outcome than its job had', job)
   if (error === undefined) return check(value === `result ${job.n}` && job.count('succeeded') > 0)
   if (error.name === 'CancelledError') return check(job.isCancelled)
-  if (error.message.startsWith('MISCONF')) return check(isExcused)
+  // The manual says that a full server refuses even the resend of a job that it has.
+  if (error.message.startsWith('MISCONF')) return check(job.wasRefused)
   check(error.name === 'JobFailedError' && (job.isDead || job.isCancelled || isExcused))
   if (error.message === `failure ${job.n}`) return check(job.count('failed') > 0)
   check(

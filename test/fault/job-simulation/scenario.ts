@@ -1,5 +1,6 @@
 // One seed of the simulation: a deployment, a policy and some workers, and rounds of jobs that meet faults.
 
+import { once } from 'node:events'
 import type { Cluster, Redis } from 'ioredis'
 import * as library from '../../../src/sdk/delivery/index.js'
 import type { MillraceServer } from '../../../src/server/server.js'
@@ -66,6 +67,8 @@ export class Scenario {
     if (this.#streams.length > 1) await library.setPrefixGroup(admin, 'q:', 'g', policy)
     else await library.ensureGroup(admin, STREAMS[0], 'g', hasRate ? { ...policy, rate: RATE } : policy)
     for (let i = random.between(1, 2); i > 0; i--) await this.#startWorker()
+    // A client learns of other nodes only from its seed.
+    if (this.#producer.status !== 'ready') await once(this.#producer, 'ready')
     for (let i = random.pick([1, 1, 2]); i > 0; i--) await this.#round(ackWaitMs < 20_000 && random.chance(0.25))
     await Promise.all(this.#workers.map(({ worker }) => worker.stop()))
     if (hasRate && this.#isRateExact) await this.#checkRate()
