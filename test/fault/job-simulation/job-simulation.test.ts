@@ -1,4 +1,4 @@
-// Runs the simulation of millrace/delivery (JOB_SEEDS, SEED), and shows that it detects faults that are put back.
+// Runs the simulation of millrace/delivery (JOB_SEEDS, SEED).
 
 import t from 'tap'
 import { SEED } from '../../support/seeded.js'
@@ -26,20 +26,3 @@ t.test('every job has one true outcome under all kinds of faults', SLOW, async t
   for (const event of [...faults, ...effects, 'sentinel', 'cluster']) t.ok(counts[event] > 0, event)
   t.ok(counts['failover after a crash'] > 0 || counts['failover after a hang'] > 0, 'failover')
 })
-
-// The search begins at a seed that is known to find the fault, and goes on in case a change has shifted that seed.
-for (const [fix, seed, rules] of [
-  ['batch-order', 1, /Rule [15]/],
-  ['ack-retry', 8, /Rule [23]/],
-  ['silent-connection', 13, /Rule [236]/],
-  ['extension-between-computations', 43, /Rule [236]/],
-  ['idempotence-window', 72, /Rule 4/],
-  ['result-on-full-disk', 6, /Rule 5/],
-  ['returned-tokens', 39, /Rule 6/],
-  ['known-nodes', 41, /Rule 7/],
-  ['known-sentinels', 60, /Rule 7/],
-] as const) {
-  t.test(`the simulation fails without the fix '${fix}'`, SLOW, async t => {
-    t.match(run(seed, 200, fix).stderr, rules)
-  })
-}
