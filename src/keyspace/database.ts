@@ -31,6 +31,8 @@ import { isTracked, noteArrival, noteDeparture, noteKeyChange, notePacked, noteP
 import type { TimerIndex } from '../types/stream/policy/timer-index.js'
 import type { PrefixRegistry } from '../types/stream/prefix/prefix-registry.js'
 import type { PrefixSpace } from '../types/stream/prefix/prefix-space.js'
+import { compactFirstChunk } from '../types/stream/packed/sealed-entries.js'
+import { isSparse } from '../types/stream/packed/sealing.js'
 import { PackedStream } from '../types/stream/packed/packed-stream.js'
 import { Stream } from '../types/stream/stream.js'
 
@@ -194,9 +196,13 @@ export class Database {
     return paged
   }
 
-  /** Packs a paged value if it is small. False while it is in use. @throws PageMiss, CorruptionError */
+  /**
+   * Packs a paged value if it is small, and compacts a sparse packed stream. False while the value is in use.
+   * @throws PageMiss, CorruptionError
+   */
   pack(key: string): boolean {
     const entry = this.#generation.keys.find(key)
+    if (entry?.isPacked === true && this.#generation.ownsRows(entry.ref)) compactIfSparse(entry.value)
     if (entry === undefined || entry.isPacked || key.length > PACKED_NAME_BYTES_MAX) return true
     if (entry.loaded && entry.openValue?.object?.held !== false) return false
     const { value } = entry
@@ -391,6 +397,10 @@ export class Database {
     else entry.dropValue()
     if (entry.removed) entry.forgetValue()
   }
+}
+
+function compactIfSparse(value: KeyValue): void {
+  if (value instanceof PackedStream && isSparse(value.record)) compactFirstChunk(value)
 }
 
 /** For FSYNC ALWAYS, of a change to the key that leaves the stream itself alone. */

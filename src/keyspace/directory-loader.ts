@@ -133,6 +133,7 @@ export class DirectoryLoader {
       const { records } = directory
       const ref = records.addBytes(hashBytes(bytes, nameAt, nameBytes), bytes, nameAt, nameBytes)
       records.setStored(ref, typeCode, block.number, keys.place, keys.storedBytes)
+      if (keys.hasChunks) records.setStoredChunks(ref)
       if (keys.work !== StoredWork.Unknown) records.setReloadHint(ref, keys.work)
       records.set(ref, Field.Stamp, this.#stamp)
       directory.expiries.set(ref, keys.expireAtMs)

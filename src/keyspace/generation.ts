@@ -8,6 +8,8 @@
 // before they change a deadline.
 
 import { assert } from '../base/assert.js'
+import { unlessCorrupt } from '../base/errors.js'
+import { deleteChunks } from '../types/stream/packed/sealed-entries.js'
 import type { Clock } from '../base/clock.js'
 import type { RowRef } from '../storage/cache/page-misses.js'
 import { PACKED_NAME_BYTES_MAX, recordRow, StoredWork } from '../storage/packed/block-format.js'
@@ -138,9 +140,13 @@ export class Generation implements LookupHost {
     const ref = this.directory.findBytes(hashBytes(bytes, from, length), bytes, from, length)
     if (ref === NO_RECORD) return false
     if (this.deferred !== undefined) return true
-    return (
-      !this.directory.records.has(ref, Mark.Resident) && this.openEntry(ref)?.openValue?.object?.isResident !== true
-    )
+    if (this.directory.records.has(ref, Mark.Resident)) return this.packed.hasChunks(ref)
+    return this.openEntry(ref)?.openValue?.object?.isResident !== true
+  }
+
+  /** Whether the key's value owns anything outside a packed record, so that deleting it needs a read. */
+  ownsRows(ref: RecordRef): boolean {
+    return !this.directory.records.has(ref, Mark.Packed) || this.packed.hasChunks(ref)
   }
 
   /** The value of the key in the given bytes, if the value is already open. Does not open the key. */
@@ -179,6 +185,17 @@ export class Generation implements LookupHost {
    * @param keepsValue a packed value that is loaded stays usable, without a key
    */
   vacate(entry: KeyEntry, keepsValue = false): void {
+    if (!keepsValue && entry.isPacked && this.packed.hasChunks(entry.ref)) this.#deleteChunks(entry.ref)
+    this.#vacate(entry, keepsValue)
+  }
+
+  /** The chunks of a corrupt record are unknown. They stay behind, and `millrace check` reports them. */
+  #deleteChunks(ref: RecordRef): void {
+    const record = this.rows.misses.suspended(() => unlessCorrupt(() => this.packed.load(ref), undefined))
+    if (record !== undefined) deleteChunks(this.rows, record)
+  }
+
+  #vacate(entry: KeyEntry, keepsValue: boolean): void {
     assert(entry.isOpen, 'a closed or removed entry is not changed')
     this.deferred?.take(entry)
     if (!entry.isPacked || entry.quarantined) this.#deleteRow(entry)
@@ -200,7 +217,7 @@ export class Generation implements LookupHost {
   reform(entry: KeyEntry, value: KeyValue): void {
     // Clients see no change, so the running command can still be retried.
     this.rows.misses.suspended(() => {
-      this.vacate(entry)
+      this.#vacate(entry, false)
       this.replaceValue(entry, value)
     })
   }

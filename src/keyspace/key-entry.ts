@@ -160,6 +160,7 @@ export class KeyEntry implements RecordOwner {
 
   /** Reads what dropValue() will need. @throws PageMiss, CorruptionError */
   preloadDrop(): void {
+    if (this.isPacked && this.generation.ownsRows(this.ref)) this.generation.packed.load(this.ref)
     const needsValue = !this.isPacked && (this.loaded || this.spec.dropUnloaded === undefined)
     if (needsValue && this.#catchUp === undefined) this.value.preloadDrop?.()
   }

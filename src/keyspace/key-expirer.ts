@@ -8,7 +8,7 @@ import type { BackgroundReads } from './background-reads.js'
 import type { Database } from './database.js'
 import type { ExpiryHeap } from './expiry.js'
 import type { KeyEntry } from './key-entry.js'
-import { Mark, NO_RECORD } from './key-records.js'
+import { NO_RECORD } from './key-records.js'
 import type { RecordRef } from './key-records.js'
 import { DueSearch } from './key-scope.js'
 import type { Keyspace } from './keyspace.js'
@@ -71,12 +71,12 @@ export class KeyExpirer {
   expireSome(max: number, reads?: BackgroundReads): { removed: number; more: boolean } {
     const db = this.#db
     for (let removed = 0; ; removed++) {
-      const { expiries, records } = db.generation.directory
+      const { expiries } = db.generation.directory
       if (!this.isDue(expiries.soonestMs)) return { removed, more: false }
       if (removed === max) return { removed, more: true }
       const ref = this.#nextDue(expiries, (this.#dueKeys ??= new DueSearch()))
       if (ref === NO_RECORD) return { removed, more: false }
-      const needsRows = !records.has(ref, Mark.Packed) || db.prefixes !== undefined || db.hasOwnPolicies
+      const needsRows = db.generation.ownsRows(ref) || db.prefixes !== undefined || db.hasOwnPolicies
       if (needsRows && !this.#isReady(reads, expiries, ref, entry => db.preloadRemoval(entry))) {
         return { removed, more: true }
       }

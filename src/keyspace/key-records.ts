@@ -25,7 +25,7 @@ export const enum Field {
   FieldExpiry = 16,
   /** Of a packed key: its cell while it is resident, else its block. */
   Address = 20,
-  /** Of a packed key that is not resident: see placeOf(). */
+  /** Of a packed key that is not resident: see placeOf(). HAS_CHUNKS may be added. */
   Place = 28,
 }
 
@@ -43,6 +43,7 @@ export const NOT_IN_HEAP = -1
 /** An item of an expiry heap: a double (Unix ms) and a reference. */
 export const DEADLINE_BYTES = 12
 
+const HAS_CHUNKS = 1 << 29
 const OBJECT_LOW = 20
 /** Or the length of a packed record that is not resident. */
 const OBJECT_HIGH = 24
@@ -152,6 +153,15 @@ export class KeyRecords {
     chunk.view.setUint16(at + OBJECT_HIGH, length, true)
   }
 
+  /** Call after setStored(), for a stream whose record lists chunks. */
+  setStoredChunks(ref: RecordRef): void {
+    this.set(ref, Field.Place, this.get(ref, Field.Place) | HAS_CHUNKS)
+  }
+
+  hasStoredChunks(ref: RecordRef): boolean {
+    return (this.get(ref, Field.Place) & HAS_CHUNKS) !== 0
+  }
+
   /** What setStored() was given. */
   stored(ref: RecordRef): StoredPlace {
     const chunk = this.#chunkOf(ref)
@@ -159,7 +169,7 @@ export class KeyRecords {
     const at = offsetOf(chunk, ref)
     return {
       block: view.getInt32(at + Field.Address, true),
-      place: view.getInt32(at + Field.Place, true),
+      place: view.getInt32(at + Field.Place, true) & ~HAS_CHUNKS,
       length: view.getUint16(at + OBJECT_HIGH, true),
     }
   }

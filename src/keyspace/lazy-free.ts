@@ -3,7 +3,6 @@
 
 import { FETCHED_KEYS_MAX } from './background-reads.js'
 import type { BackgroundReads } from './background-reads.js'
-import { Mark } from './key-records.js'
 import type { Generation } from './generation.js'
 
 export class LazyFree {
@@ -57,6 +56,6 @@ export class LazyFree {
 /** Keys are freed from the last record backwards. */
 function isReady(generation: Generation, reads: BackgroundReads): boolean {
   const { records } = generation.directory
-  if (records.has(records.tail(), Mark.Packed) || generation.deferred !== undefined) return true
+  if (!generation.ownsRows(records.tail()) || generation.deferred !== undefined) return true
   return reads.isReady(generation.rows, FETCHED_KEYS_MAX, step => generation.entryAt(records.tail(step)).preloadDrop())
 }

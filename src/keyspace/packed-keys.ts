@@ -9,6 +9,7 @@ import type { Cell } from '../storage/packed/cell-arena.js'
 import { Header, HEADER_BYTES } from '../storage/packed/cell-header.js'
 import { PackedRecord } from '../storage/packed/packed-record.js'
 import type { PackedStore, RecordOwner, StoredPlace } from '../storage/packed/packed-store.js'
+import { chunkCount } from '../types/stream/packed/sealed-section.js'
 import { workOf } from '../types/stream/packed/settled.js'
 import { streamType } from '../types/stream/stream.js'
 import type { KeyDirectory } from './key-directory.js'
@@ -62,6 +63,19 @@ export class PackedKeys implements RecordOwner {
     return record
   }
 
+  /** As peek(), of any record. @throws PageMiss, CorruptionError */
+  load(ref: RecordRef): PackedRecord {
+    this.#residentCell(ref)
+    return this.peek(ref)
+  }
+
+  /** Whether the key is a stream with chunks. Reads nothing. */
+  hasChunks(ref: RecordRef): boolean {
+    const records = this.#records
+    if (records.typeCode(ref) !== streamType.code) return false
+    return records.has(ref, Mark.Resident) ? chunkCount(this.peek(ref)) > 0 : records.hasStoredChunks(ref)
+  }
+
   /** @throws PageMiss, CorruptionError: the record is rewritten with its key */
   markDirty(ref: RecordRef): void {
     this.#store.markDirty(this.#residentCell(ref))
@@ -110,13 +124,16 @@ export class PackedKeys implements RecordOwner {
 
   evicted(ref: RecordRef, { block, place, length }: StoredPlace): void {
     assert(block !== 0, 'a clean record is stored')
+    const hasChunks = this.hasChunks(ref)
     this.#records.setStored(ref, this.#records.typeCode(ref), block, place, length)
+    if (hasChunks) this.#records.setStoredChunks(ref)
   }
 
   describe(ref: RecordRef, key: ListedKey): void {
     key.generation = this.#generation
     key.typeCode = this.#records.typeCode(ref)
     key.work = key.typeCode === streamType.code ? workOf(this.peek(ref)) : StoredWork.Unknown
+    key.hasChunks = this.hasChunks(ref)
     key.expireAtMs = this.#directory.expiries.get(ref)
     key.fieldsExpireAtMs = this.#directory.fieldExpiries.get(ref)
     this.#records.borrowName(ref, key)

@@ -25,8 +25,6 @@ export interface PackingHost {
 type Steps = Generator<readonly RowRef[] | undefined, void, undefined>
 
 const IDLE_MS = 100
-/** Of PackedBound. Below IDLE_MS, since a timer may fire a little early. */
-const PROMOTION_INTERVAL_US = 90_000
 const SLICE_US = 1000
 /** The cleaner has to keep up with writers. The conversion is in no hurry. */
 const CLEANER_PAUSE_MS = 1
@@ -44,7 +42,6 @@ export class PackingCycle {
   #isFetching = false
   /** What moved in a round counts only after a checkpoint, so the next round waits for one. */
   #cleanedAt = -1
-  #intervalEndUs = 0
   #isStarted = false
   readonly #task: Task
 
@@ -67,19 +64,14 @@ export class PackingCycle {
   /** Values above a lower bound get rows of their own when they next grow. */
   setBytesMax(bytes: number): void {
     const { packed } = this.#host.store()
-    if (bytes > packed.bound.configured) {
+    if (bytes > packed.bound.bytes) {
       packed.table.converted = this.#hasPacked = false
       this.#packer = undefined
     }
-    packed.bound.configured = bytes
+    packed.bound.bytes = bytes
   }
 
   #runSlice(isOver: IsOver): number | undefined {
-    const nowUs = this.#host.clock.monotonicUs()
-    if (nowUs >= this.#intervalEndUs) {
-      this.#intervalEndUs = nowUs + PROMOTION_INTERVAL_US
-      this.#store?.packed.bound.beginInterval()
-    }
     const steps = this.#host.mayRun() ? this.#dueSteps() : undefined
     if (steps === undefined) return this.#store?.waitsForCleaner === true ? 1 : IDLE_MS
     const pauseMs = steps === this.#cleaner ? CLEANER_PAUSE_MS : PACKER_PAUSE_MS
@@ -104,7 +96,7 @@ export class PackingCycle {
     if (store.cleanedCheckpoints !== this.#cleanedAt) this.#cleaner ??= this.#clean(store)
     if (this.#cleaner !== undefined) return this.#cleaner
     const { table, bound } = store.packed
-    const bytesMax = bound.configured
+    const bytesMax = bound.bytes
     if (bytesMax === 0) table.converted = false
     const converts = !table.converted && !this.#hasPacked
     const hasWork =
@@ -121,7 +113,6 @@ export class PackingCycle {
     this.#hasPacked = false
     this.#cleanedAt = -1
     this.#pacing.reset()
-    store.packed.bound.beginInterval()
     store.packed.onCommitted = () => {
       this.#pacing.update(store.packed.table, slackOf(store))
       store.waitsForCleaner = this.#pacing.holdsWriters && this.#isStarted

@@ -34,7 +34,7 @@ export function openStore(
     readThreads: values.coldReadThreads,
   })
   store.limitMemory(limits)
-  store.packed.bound.configured = values.packedMaxBytes
+  store.packed.bound.bytes = values.packedMaxBytes
   store.triggers.intervalMs = values.checkpointInterval * 1000
   store.triggers.dirtyBytes = dirtyBytesMax
   store.triggers.journalBytes = values.journalMaxBytes

@@ -184,7 +184,6 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
     this.didChange(contents)
     this.rows.markNew(this)
     owner?.promoted()
-    if (owner !== undefined) this.rows.packed?.bound.countPromotion()
     return this
   }
 

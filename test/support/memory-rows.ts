@@ -57,7 +57,7 @@ export class MemoryRows implements Rows {
   epoch = 1
   takesDeltas = true
   #lastId = 0
-  #lastBlock = 0
+  #lastBlock = 1 << 30
   #dirty: Row[] = []
   /** Keys as latin1 text, which sorts as the bytes do. */
   readonly #tables: Map<string, Kept>[] = []
@@ -79,7 +79,7 @@ export class MemoryRows implements Rows {
       readRecord: ({ block, serial, place, storedBytes }) =>
         decodeRecord(this.#packedBlocks.get(block), serial, place, storedBytes)!,
     })
-    this.packed.bound.configured = packedMaxBytes
+    this.packed.bound.bytes = packedMaxBytes
   }
 
   newId(): number {
@@ -243,8 +243,11 @@ export class MemoryRows implements Rows {
 
   #keepPacked(packed: PackedStore): void {
     const steps = packed.takeSnapshot().encoding((table, key, value) => {
-      if (table !== Table.Records || value === undefined) return
-      this.#packedBlocks.set(key.readUInt32BE(), Buffer.from(value instanceof BorrowedImage ? value.whole() : value))
+      if ((table !== Table.Records && table !== Table.Deltas) || value === undefined) return
+      const whole = Buffer.from(value instanceof BorrowedImage ? value.whole() : value)
+      const bytes = table === Table.Deltas ? whole.subarray(0, RUN.BYTES) : whole
+      this.#tables[table].set(key.toString('latin1'), { given: bytes, bytes })
+      if (table === Table.Records) this.#packedBlocks.set(key.readUInt32BE(), bytes)
     })
     while (steps.next().done !== true);
     while (packed.settleSome(Infinity));

@@ -1,4 +1,5 @@
-// Repairs the shared blocks of a store. A packed record is whole or lost; no older one ever takes its place.
+// Repairs the shared blocks of a store. A packed record is whole or lost; no older one ever takes its place. A stream
+// whose record is whole loses only the entries of its corrupt chunks.
 
 import { CorruptionError, unlessCorrupt } from '../../base/errors.js'
 import { quoted } from '../../integrity/finding-text.js'
@@ -17,7 +18,16 @@ import { BorrowedImage, Table } from '../../storage/row.js'
 import type { KeyValue } from '../../types/key-value.js'
 import type { RepairRows } from './repair-rows.js'
 
+/** A stream that was taken out of its block because of a corrupt chunk. It needs a directory row. */
+export interface RescuedStream {
+  readonly generation: number
+  readonly name: string
+  readonly expireAtMs: number
+  readonly value: KeyValue
+}
+
 export class BlockRepair {
+  readonly rescued: RescuedStream[] = []
   /** The values that were taken out of their blocks, by generation and name. */
   readonly #taken = new Map<string, KeyValue>()
   readonly #environment: Environment
@@ -51,7 +61,8 @@ export class BlockRepair {
 
   /** What the block had of a key in quarantine, with rows of its own. */
   take(generation: number, name: string): KeyValue | undefined {
-    return this.#taken.get(`${generation}:${name}`)?.paged!()
+    const value = this.#taken.get(`${generation}:${name}`)
+    return value?.type === 'stream' ? value.salvaged(() => undefined) : value?.paged!()
   }
 
   /** Writes deltas again whose runs are intact, but lie in blocks that have lost their key list or their group. */
@@ -72,7 +83,7 @@ export class BlockRepair {
       count++
     }
     Array.from(blocks.finishing(put))
-    if (count > 0) this.#done.push(`the deltas of ${count} pages were moved out of damaged blocks`)
+    if (count > 0) this.#done.push(`${count} deltas and chunks were moved out of damaged blocks`)
   }
 
   #group(number: number): BlockGroup {
@@ -91,7 +102,11 @@ export class BlockRepair {
         if (block.hasRuns) continue
         const id = `${keys.generation}:${keys.name}`
         if (corrupt.has(`${number}:${keys.index}`)) {
-          if (!marked.has(id)) this.#done.push(`key ${quoted(keys.name)}: nothing could be saved`)
+          const { generation, name, expireAtMs, hasChunks } = keys
+          const value = hasChunks ? unlessCorrupt(packedValueOf(this.#rows, block, keys), undefined) : undefined
+          if (value !== undefined && marked.has(id)) this.#taken.set(id, value)
+          else if (value !== undefined) this.rescued.push({ generation, name, expireAtMs, value })
+          else if (!marked.has(id)) this.#done.push(`key ${quoted(name)}: nothing could be saved`)
         } else if (marked.has(id)) this.#taken.set(id, packedValueOf(this.#rows, block, keys)())
         else continue
         table.markDead(number, keys.index, weightOf(keys.storedBytes, keys.nameBytes))

@@ -7,7 +7,7 @@
 import { existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Clock } from '../../base/clock.js'
-import { CorruptionError, UsageError } from '../../base/errors.js'
+import { CorruptionError, unlessCorrupt, UsageError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
 import { readEvidence } from '../../cluster/evidence/shard-evidence.js'
 import { carriedEffects } from '../../recovery/carried-effects.js'
@@ -28,7 +28,7 @@ import { getU48, Table } from '../../storage/row.js'
 import { decodeDirectoryRow, encodeDirectoryKey, encodeDirectoryValue } from '../../keyspace/directory-row.js'
 import { PACKED } from '../../keyspace/key-entry.js'
 import type { KeyValue } from '../../types/key-value.js'
-import { Stream } from '../../types/stream/stream.js'
+import { Stream, streamType } from '../../types/stream/stream.js'
 import { TimerIndex } from '../../types/stream/policy/timer-index.js'
 import { PrefixRegistry } from '../../types/stream/prefix/prefix-registry.js'
 import { typeByCode } from '../../types/types.js'
@@ -36,6 +36,7 @@ import { findingText, quoted } from '../../integrity/finding-text.js'
 import { copyEvidence, copyOthers, buildDirectory } from './directory-copy.js'
 import { LostEffects } from './lost-effects.js'
 import { BlockRepair } from './repair-blocks.js'
+import type { RescuedStream } from './repair-blocks.js'
 import { RepairRows } from './repair-rows.js'
 import { rewriteStore } from './store-rewrite.js'
 import type { RewriteReport } from './store-rewrite.js'
@@ -121,6 +122,7 @@ class Repair {
     }
     this.#blocks.run(this.#report.findings.filter(({ recoverable }) => recoverable !== true))
     for (const directoryKey of directoryKeys) this.#key(Buffer.from(directoryKey, 'latin1'))
+    for (const stream of this.#blocks.rescued) this.#rescue(stream)
     // Salvaged streams have new ids, so the next server rebuilds the index.
     const timers = new TimerIndex(this.#rows)
     if (timers.load()) timers.reset()
@@ -158,6 +160,16 @@ class Repair {
       if (!(error instanceof CorruptionError)) throw error
       this.#lose(directoryKey, directoryKey.latin1Slice(5))
     }
+  }
+
+  #rescue({ generation, name, expireAtMs, value }: RescuedStream): void {
+    const directoryKey = encodeDirectoryKey(generation, name)
+    const twin = unlessCorrupt(() => value.salvaged(() => undefined), undefined)
+    if (twin === undefined) return this.#lose(directoryKey, name)
+    const row = { name, typeCode: streamType.code, objectId: twin.object!.id, expireAtMs, fieldsExpireAtMs: 0 }
+    this.#rows.put(Table.Directory, directoryKey, encodeDirectoryValue({ ...row, quarantined: false }))
+    this.#rows.flushIfLarge()
+    this.#done.push(`key ${quoted(name)}: what is whole was saved (stream)`)
   }
 
   #lose(directoryKey: Buffer, name: string): void {

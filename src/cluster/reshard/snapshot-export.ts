@@ -71,8 +71,8 @@ function* exportAnyStream(rows: Rows, key: string, stream: StreamValue): Generat
   const space = PrefixRegistry.of(rows).spaces.get(0)
   // One that is not adopted yet is adopted by a later effect, or by the target once it owns the slot.
   const isAdopted = space !== undefined && !space.awaitsPass(key) && !space.unadopted.has(key)
-  // The number of a shared policy is local to a server, so a record with its own policy is sent in parts.
-  const isPlainRecord = stream instanceof PackedStream && !stream.hasOwnPolicy
+  // The number of a shared policy is local to a server, as are chunks, so a record with either is sent in parts.
+  const isPlainRecord = stream instanceof PackedStream && !stream.hasOwnPolicy && !stream.hasChunks
   if (isPlainRecord && isAdopted && stream.isMember) {
     return yield [IMPORT_COMMAND, key, 'RECORD', stream.record.slice(0, stream.record.length)]
   }

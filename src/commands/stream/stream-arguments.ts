@@ -9,6 +9,7 @@ import { StreamIdList } from '../../base/stream-id-list.js'
 import type { Reply } from '../../resp/reply.js'
 import type { Request } from '../../resp/request.js'
 import { SECTION } from '../../types/stream/packed/layout.js'
+import { isSparse } from '../../types/stream/packed/sealing.js'
 import { MEMBERSHIP } from '../../types/stream/prefix/membership.js'
 import { createStream, PackedStream, Stream } from '../../types/stream/stream-api.js'
 import type { ConsumerGroup, NodeLimits, StreamGroup, StreamValue, WireSlice } from '../../types/stream/stream-api.js'
@@ -166,7 +167,7 @@ export function withRoom<S extends StreamValue | undefined>(
   bytes: number,
 ): S | StreamValue {
   const stream = adopted(ctx, key, found)
-  return stream instanceof PackedStream && !stream.hasRoom(bytes) ? inPages(ctx, key, stream) : stream
+  return stream instanceof PackedStream && !stream.makeRoom(bytes) ? inPages(ctx, key, stream) : stream
 }
 
 /** A new, empty stream behind the key, with room for `bytes`. */
@@ -207,9 +208,9 @@ export function policyGroup(ctx: CommandContext, key: string, name: string): Fou
   return groupOf(policyStream(ctx, key), key, name)
 }
 
-/** After entries were removed. A paged stream that has become short is packed again later. */
+/** After entries were removed. A short paged stream is packed again later, and a sparse packed one is compacted. */
 export function noteRemoval(ctx: CommandContext, key: string, stream: StreamValue): void {
-  if (stream.record !== undefined || stream.length > DRAINED_ENTRIES_MAX) return
+  if (stream.record === undefined ? stream.length > DRAINED_ENTRIES_MAX : !isSparse(stream.record)) return
   ctx.keyspace.drained.note(ctx.db.index, key, ctx.nowMs)
 }
 

@@ -75,7 +75,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     check(stream.isMember && !stream.hasOwnPolicy)
     // Profile numbers and tickets are the source's own.
     stream.setMembership(uncounted(ctx.db.prefixes?.profileOf(key)?.number ?? NO_PROFILE))
-    applyProfile(ctx, ctx.db, ctx.db.put(key, stream.copy()), [])
+    applyProfile(ctx, ctx.db, ctx.db.put(key, stream.detached()), [])
   },
 
   ENTRIES(ctx, key, a) {

@@ -8,6 +8,7 @@ import type { StreamId } from '../../base/stream-id.js'
 import type { Request } from '../../resp/request.js'
 import { getCount, putCount } from '../../types/stream/count.js'
 import type { GroupConsumer, StreamGroup, Count } from '../../types/stream/stream-api.js'
+import { PackedGroup } from '../../types/stream/packed/packed-group.js'
 import { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
@@ -118,6 +119,7 @@ export function deliverInBatches(
   nowMs: number,
   noAck: boolean,
 ): number {
+  if (group instanceof PackedGroup) return group.deliverUnread(consumer, count, nowMs, noAck)
   let done = 0
   while (done < count) {
     const slices = group.deliver(consumer, Math.min(count - done, DELIVERY_BATCH), nowMs, noAck)

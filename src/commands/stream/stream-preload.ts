@@ -4,6 +4,7 @@
 import { ID_MAX, nextId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import {
+  hasChunks,
   mayBeCold,
   preloadClaims,
   preloadDelivery,
@@ -11,7 +12,8 @@ import {
   preloadLimit,
   requestDelivery,
 } from '../../types/stream/preload.js'
-import type { ConsumerGroup, Pending, StreamValue } from '../../types/stream/stream-api.js'
+import type { PackedGroup } from '../../types/stream/packed/packed-group.js'
+import type { Consumer, ConsumerGroup, Pending, StreamValue } from '../../types/stream/stream-api.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import { preloadHeld } from './delivery/policy-read.js'
 import type { FoundGroup } from './stream-arguments.js'
@@ -43,9 +45,8 @@ export function waitsForEntries({ stream, group }: FoundGroup, id: StreamId, opt
 
 /** For one stream of an XREADGROUP. @param id ID_NEW, or where the history begins */
 export function preloadRead(found: FoundGroup, id: StreamId, options: ReadOptions, nowMs: number): void {
-  const { stream } = found
-  if (!mayBeCold(stream)) return
-  const group = found.group as ConsumerGroup
+  const { stream, group } = found
+  if (!mayBeCold(stream) && !hasChunks(stream)) return
   const consumer = group.consumer(options.consumer)
   let count = likelyCount(stream, options)
   if (id !== ID_NEW) {
@@ -53,8 +54,8 @@ export function preloadRead(found: FoundGroup, id: StreamId, options: ReadOption
     if (start === undefined || consumer === undefined || consumer.pendingCount === 0) return
     return void preloadEntriesOf(stream, group.pendingRange(start, ID_MAX, consumer), count)
   }
-  if (group.delivery?.isIndexed === true) return
-  if (group.delivery !== undefined) preloadHeld(stream, group, options, nowMs)
+  if (group.isIndexed) return
+  if ((mayBeCold(stream) || !stream.isQuiet) && group.delivery !== undefined) preloadHeld(stream, group, options, nowMs)
   const idleMsMin = options.claimIdleMs
   if (idleMsMin !== undefined) {
     if (stream.rows.misses.retrying) preloadEntriesOf(stream, group.oldestUnheld(nowMs - idleMsMin), count)
@@ -62,7 +63,9 @@ export function preloadRead(found: FoundGroup, id: StreamId, options: ReadOption
     preloadClaims(group, claims, consumer)
     count -= claims.length
   }
-  if (count > 0) preloadDelivery(stream, group, consumer, { count, noAck: options.noAck })
+  if (count <= 0) return
+  if (!mayBeCold(stream)) return (group as PackedGroup).preloadNext(count)
+  preloadDelivery(stream, group as ConsumerGroup, consumer as Consumer | undefined, { count, noAck: options.noAck })
 }
 
 /** COUNT, MAXCOUNT and MAXSIZE as a number of entries. */

@@ -8,7 +8,7 @@ import type { StreamId } from '../../base/stream-id.js'
 import type { Reply } from '../../resp/reply.js'
 import { oneMore } from '../../types/stream/count.js'
 import type { GroupConsumer, StreamGroup, Pending, StreamValue, WireSlice } from '../../types/stream/stream-api.js'
-import { mayBeCold, preloadAcks } from '../../types/stream/preload.js'
+import { hasChunks, mayBeCold, preloadAcks } from '../../types/stream/preload.js'
 import { letterTargetOf } from '../../types/stream/prefix/resolve.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext, Wait } from '../table/context.js'
@@ -285,7 +285,7 @@ function longHistory(ctx: CommandContext, { stream, group }: Target, rows: reado
 
 /** Replies with what is there for all streams. False when there is nothing to reply. */
 function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readonly Target[]): boolean {
-  if (targets.length > 1 || mayBeCold(targets[0].stream)) {
+  if (targets.length > 1 || mayBeCold(targets[0].stream) || hasChunks(targets[0].stream)) {
     ctx.keyspace.rows.misses.gather(targets.length, i => preloadRead(targets[i], targets[i].id, options, ctx.nowMs))
   }
   requireReadFits(ctx, options, targets)

@@ -11,7 +11,8 @@ import type { Database, Keyspace } from '../../keyspace/keyspace.js'
 import type { Request } from '../../resp/request.js'
 import type { PageMiss } from '../../storage/cache/page-misses.js'
 import { Requests } from '../../storage/cache/requests.js'
-import { preloadLikely } from '../../types/stream/preload.js'
+import { PackedStream } from '../../types/stream/packed/packed-stream.js'
+import { preloadLikely, preloadLikelyChunks } from '../../types/stream/preload.js'
 import { Stream } from '../../types/stream/stream-api.js'
 import type { ClientSession } from '../clients/session.js'
 
@@ -106,6 +107,7 @@ function preloadKeys({ rows }: Keyspace, command: CommandEntry, request: Request
     const value = db.findEvenExpired(db.nameOf(request.buffer, request.starts[at], request.lengths[at]))?.value
     value?.preload?.()
     if (value instanceof Stream && command.runsCommands) preloadLikely(value)
+    if (value instanceof PackedStream && command.runsCommands) preloadLikelyChunks(value)
   })
 }
 

@@ -7,6 +7,8 @@ import type { Executor } from '../../exec/executor.js'
 import { PACKED } from '../../keyspace/key-entry.js'
 import type { KeyInfo, Keyspace } from '../../keyspace/keyspace.js'
 import { PageMiss } from '../../storage/cache/page-misses.js'
+import { ChunkSnapshot } from '../../storage/chunks.js'
+import { chunkSpans } from '../../types/stream/packed/sealed-entries.js'
 import { PackedStream } from '../../types/stream/stream-api.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import { HttpError } from '../http-error.js'
@@ -89,7 +91,8 @@ export class StreamReader {
     const exists = (): boolean => isSameStream(this.find(db, key), info.objectId)
     const value = info.value as StreamValue
     // A cursor is closed between commands.
-    const stream = value instanceof PackedStream ? value.copy() : value
+    const chunks = value instanceof PackedStream && value.hasChunks ? snapshotOf(value) : undefined
+    const stream = value instanceof PackedStream ? value.detached(chunks) : value
     if (info.isPacked && afterwards === 'unload') info.release()
     const task = use(stream)
     stream.object?.pin(false)
@@ -102,10 +105,18 @@ export class StreamReader {
       return undefined
     } finally {
       cancel(task)
+      chunks?.close()
       stream.object?.unpin(false)
       if (afterwards === 'unload' && this.available && this.keyspace === keyspace && exists()) info.release()
     }
   }
+}
+
+function snapshotOf({ rows, record }: PackedStream): ChunkSnapshot {
+  return new ChunkSnapshot(
+    rows,
+    chunkSpans(record).map(({ id }) => id),
+  )
 }
 
 /** A packed stream has no id, and may be promoted, so it passes for any stream of its name. */

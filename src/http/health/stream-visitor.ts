@@ -160,7 +160,7 @@ export class StreamVisitor {
       const value = info.value as PackedStream
       // Replay has caught up with it, and promoted it: it is marked as changed.
       if (value.record === undefined) return undefined
-      stream = value.copy()
+      stream = value.detached()
       info.release()
     }
     const at = { db: db.index, key, stream }

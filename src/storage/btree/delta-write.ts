@@ -18,7 +18,7 @@ export function fitsDelta<K, P extends Page<K>>(
   bytes: number,
   growth: number,
 ): boolean {
-  if (node.dirtyEpoch === rows.epoch || rows.takesDeltas !== true) return false
+  if (node.dirtyEpoch === rows.epoch || rows.takesDeltas !== true || node.isChunk) return false
   const { codec } = node.tree
   const max = codec.bodyBytesMax
   const bytesAfter = node.bodyBytes + growth

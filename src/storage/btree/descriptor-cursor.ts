@@ -92,7 +92,7 @@ export class DescriptorCursor<K, P extends Page<K>> {
   /** The records that must be read to load the page; empty if the page is cached. */
   rows(): RowRef[] {
     const { node } = this
-    return node?.resident === undefined ? rowsOfPage(this.body.block.tree.id, this.page, node?.unstored) : []
+    return node?.resident === undefined ? rowsOfPage(this.body.block.tree, this.page, node?.unstored) : []
   }
 
   #open(at: number): BlockBody<K, P> | undefined {

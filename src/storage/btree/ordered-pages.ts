@@ -11,6 +11,8 @@
 // the indexes of items.
 
 import { assert } from '../../base/assert.js'
+import { deleteChunk } from '../chunks.js'
+import { NO_CHUNK } from '../deltas/stored-chunk.js'
 import { isOverfull } from '../pages/page-row.js'
 import { StoreObject } from '../row.js'
 import type { Rows } from '../rows.js'
@@ -30,6 +32,15 @@ import { FIRST_NO } from './tree-root.js'
 export type { PageNode } from './page-node.js'
 export type { Position } from './page-tree.js'
 
+/** A stored chunk whose last `bodyBytes` are the body of a page. */
+export interface ChunkPage<K> {
+  readonly id: number
+  readonly firstKey: K
+  readonly count: number
+  readonly bodyBytes: number
+}
+
+const CHUNK_ID_BYTES = 8
 /** Removed nodes kept to be used again. */
 const SPARE_NODES_MAX = 16
 /** What an empty tree takes in memory, as measured. */
@@ -64,7 +75,8 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   #charge(): void {
     const { blocks } = this.list
     const inlineBytes = blocks.length === 1 && blocks[0].inline ? blocks[0].memoryBytes : 0
-    const bytes = this.released ? 0 : TREE_BYTES + blocks.length * BLOCK_MEMORY_BYTES + inlineBytes
+    const chunkBytes = (this.tree.chunks?.length ?? 0) * CHUNK_ID_BYTES
+    const bytes = this.released ? 0 : TREE_BYTES + blocks.length * BLOCK_MEMORY_BYTES + inlineBytes + chunkBytes
     this.rows.cache.heldBytes += bytes - this.#heldBytes
     this.#heldBytes = bytes
   }
@@ -142,14 +154,35 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
 
   /** A new empty page at the end, whose separator is `firstKey`; the caller fills it and calls changed(). */
   appendNode(firstKey: K): PageNode<K, P> {
+    return this.#append(firstKey, this.codec.empty())
+  }
+
+  /** Appends a page that stays in its chunk until it changes. The tree owns the chunk from now on. */
+  adoptChunk({ id, firstKey, count, bodyBytes }: ChunkPage<K>): void {
+    assert(this.#spares.length === 0, 'only a tree that has lost no page adopts chunks')
+    const node = this.#append(firstKey, undefined)
+    const chunks = (this.tree.chunks ??= [])
+    while (chunks.length < node.pageNo) chunks.push(NO_CHUNK)
+    chunks.push(id)
+    const body = this.blockBodyOf(node)
+    this.#setSizes(body, node, count, bodyBytes)
+    body.block.summaryMin = body.block.visibleMin = 0
+  }
+
+  /** For an owner that is dropped whole. The list stays, because a running checkpoint may still encode the root. */
+  dropChunks(): void {
+    for (const id of this.chunkIds) deleteChunk(this.rows, id)
+  }
+
+  #append(firstKey: K, page: P | undefined): PageNode<K, P> {
     const last = this.last()
     assert(last === undefined || ascends(this.codec, last.firstKey, firstKey), 'a page is appended in order')
     if (last === undefined) this.#onRootChange()
     else this.#markDirty(this.blockBodyOf(last))
     const separator = this.codec.separator(undefined, firstKey)
     const isFull = last !== undefined && this.blockBodyOf(last).length >= nodesOfLastBlock(this.nodeCount)
-    if (!isFull) return this.#insert(last, separator, this.codec.empty())
-    return this.#insertAt(this.#newBlock(this.list.blocks.length, separator), 0, separator, this.codec.empty())
+    if (!isFull) return this.#insert(last, separator, page)
+    return this.#insertAt(this.#newBlock(this.list.blocks.length, separator), 0, separator, page)
   }
 
   /** As appendNode(), at the start; the tree has a page, and all its keys are above `firstKey`. */
@@ -191,6 +224,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     if (this.nextPageNo === FIRST_NO) return
     this.#onRootChange()
     this.#releasePages()
+    this.dropChunks()
     const { tree } = this
     // The tree's dirty rows move to an object of their own, which can be dropped.
     tree.owner = new StoreObject(tree.id, this.#owner)
@@ -238,10 +272,16 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     if (block.body === undefined) block.admit(body, this.rows.cache)
   }
 
-  /** The page will be written whole, or deleted, so its delta goes. Its block is dirty. */
+  /** The page will be written whole, or deleted, so its delta or chunk goes. Its block is dirty. */
   #markPageDirty(node: PageNode<K, P>): void {
     this.rows.markDirty(node)
     if (node.deltaBytes > 0) deleteDelta(this.rows, node)
+    if (!node.isChunk) return
+    const chunks = this.tree.chunks!
+    deleteChunk(this.rows, chunks[node.pageNo])
+    chunks[node.pageNo] = NO_CHUNK
+    while (chunks.at(-1) === NO_CHUNK) chunks.pop()
+    if (chunks.length === 0) this.tree.chunks = undefined
   }
 
   /** Replies that are being sent from the page get a copy before it changes. */
@@ -299,22 +339,24 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   }
 
   /** Makes the node of `page` and puts it behind `before`, whose block is dirty, or into an empty tree. */
-  #insert(before: PageNode<K, P> | undefined, firstKey: K, page: P): PageNode<K, P> {
+  #insert(before: PageNode<K, P> | undefined, firstKey: K, page: P | undefined): PageNode<K, P> {
     const body = before === undefined ? this.#firstBody(firstKey) : this.#bodyWithRoom(before)
     return this.#insertAt(body, before !== undefined && before.body === body ? before.index + 1 : 0, firstKey, page)
   }
 
-  /** Puts the node of a new page at place `at` of `body`, which is dirty and has room. */
-  #insertAt(body: BlockBody<K, P>, at: number, firstKey: K, page: P): PageNode<K, P> {
+  /** Puts the node of a new page at place `at` of `body`, which is dirty and has room. A chunk has no `page`. */
+  #insertAt(body: BlockBody<K, P>, at: number, firstKey: K, page: P | undefined): PageNode<K, P> {
     const node = this.#spares.pop() ?? this.#newNode(firstKey)
-    this.rows.markDirty(node)
+    if (page !== undefined) this.rows.markDirty(node)
     node.reuse(firstKey)
     body.insert(at, node)
     if (at === 0) body.block.firstKey = firstKey
     this.nodeCount++
     countNodes(this.rows, body.block, 1)
-    node.admit(page, this.rows.cache)
-    this.#account(node, page)
+    if (page !== undefined) {
+      node.admit(page, this.rows.cache)
+      this.#account(node, page)
+    }
     if (body.block.inline && body.length > NODES_INLINE_MAX) this.#moveOutOfRoot(body)
     this.#charge()
     return node

@@ -4,6 +4,7 @@
 // block is loaded; (3) count, bodyBytes and the sums above them agree, except between willChange() and changed().
 
 import { assert } from '../../base/assert.js'
+import { NO_CHUNK } from '../deltas/stored-chunk.js'
 import { numberedKey, Row, Table, type StoreObject } from '../row.js'
 import type { Evictable, PageCache } from '../rows.js'
 import type { ByteWriter } from '../pages/byte-writer.js'
@@ -20,6 +21,12 @@ export interface TreeIdentity<K, P extends Page<K>> {
   readonly id: number
   readonly codec: PageCodec<K, P>
   owner: StoreObject
+  /** By page number: the chunk whose last bytes are that page's body, or NO_CHUNK for a page with a row of its own. */
+  chunks?: number[] | undefined
+}
+
+export function chunkOfPage({ chunks }: { readonly chunks?: readonly number[] | undefined }, pageNo: number): number {
+  return chunks !== undefined && pageNo < chunks.length ? chunks[pageNo] : NO_CHUNK
 }
 
 export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
@@ -62,6 +69,10 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
 
   get owner(): StoreObject {
     return this.tree.owner
+  }
+
+  get isChunk(): boolean {
+    return chunkOfPage(this.tree, this.pageNo) !== NO_CHUNK
   }
 
   /** As DeltaRun.unstored. */

@@ -1,6 +1,8 @@
 // From the records of a page and of its delta to the page, checked against the descriptor.
 
 import { CorruptionError } from '../../base/errors.js'
+import { chunkRow, NO_CHUNK, readChunk } from '../deltas/stored-chunk.js'
+import type { BlockSource } from '../deltas/stored-delta.js'
 import { numberedKey, Table } from '../row.js'
 import type { PageArena } from '../cache/page-arena.js'
 import type { RowRef } from '../cache/page-misses.js'
@@ -8,20 +10,22 @@ import type { Rows } from '../rows.js'
 import type { Page } from '../pages/page.js'
 import { deltaRow, readDelta } from './delta-read.js'
 import type { Descriptor } from './encoded-descriptors.js'
-import { pageName } from './page-node.js'
+import { chunkOfPage, pageName } from './page-node.js'
 import type { PageNode, TreeIdentity } from './page-node.js'
-import { countIn, decodePageRow, PAGE_HEADER } from '../pages/page-row.js'
+import { countIn, decodePageRow, encodePageRow, PAGE_HEADER } from '../pages/page-row.js'
 
 /** The rows that must be fetched to load a page. @param unstored the part of the page's delta that is in memory */
 export function rowsOfPage(
-  treeId: number,
+  tree: { readonly id: number; readonly chunks?: readonly number[] | undefined },
   page: Readonly<Omit<Descriptor, 'count' | 'summary'>>,
   unstored: Buffer | undefined,
   load?: () => void,
 ): RowRef[] {
-  const key = numberedKey(treeId, page.pageNo)
+  const chunk = chunkOfPage(tree, page.pageNo)
+  if (chunk !== NO_CHUNK) return [{ ...chunkRow(chunk), load }]
+  const key = numberedKey(tree.id, page.pageNo)
   const row = { table: Table.Pages, key, from: undefined, bytes: PAGE_HEADER.BODY + page.bodyBytes, load }
-  const delta = deltaRow(treeId, page.pageNo, page, unstored)
+  const delta = deltaRow(tree.id, page.pageNo, page, unstored)
   return delta === undefined ? [row] : [row, delta]
 }
 
@@ -37,7 +41,9 @@ export function loadPage<K, P extends Page<K>>(
   arena?: PageArena,
 ): P {
   const changes = readDelta(node, node, rows)
-  const value = rows.read(Table.Pages, node.rowKey(), arena && 'borrowed', PAGE_HEADER.BODY + node.bodyBytes)
+  const value =
+    rowFromChunk(node.tree, node, rows) ??
+    rows.read(Table.Pages, node.rowKey(), arena && 'borrowed', PAGE_HEADER.BODY + node.bodyBytes)
   const page = decodePageOf(node.tree, node.pageNo, value, node.count, node.bodyBytes, changes, arena)
   node.resident = page
   node.filter = undefined
@@ -52,14 +58,28 @@ export function loadPage<K, P extends Page<K>>(
  */
 export function borrowPage<K, P extends Page<K>>(
   tree: TreeIdentity<K, P>,
-  { pageNo, count, bodyBytes }: Readonly<Descriptor>,
+  descriptor: Readonly<Descriptor>,
   rows: Rows,
 ): P {
-  const value = rows.read(Table.Pages, numberedKey(tree.id, pageNo), 'command', PAGE_HEADER.BODY + bodyBytes)
+  const { pageNo, count, bodyBytes } = descriptor
+  const value =
+    rowFromChunk(tree, descriptor, rows) ??
+    rows.read(Table.Pages, numberedKey(tree.id, pageNo), 'command', PAGE_HEADER.BODY + bodyBytes)
   const page = decodePageOf(tree, pageNo, value, count, bodyBytes)
   page.indexIn?.(rows.buffers)
   rows.buffers.keepPage(tree.id, pageNo, page)
   return page
+}
+
+/** The row that a page would have, if the page lies in a chunk. @throws what Rows.read() does */
+export function rowFromChunk<K, P extends Page<K>>(
+  tree: TreeIdentity<K, P>,
+  { pageNo, count, bodyBytes }: Readonly<Pick<Descriptor, 'pageNo' | 'count' | 'bodyBytes'>>,
+  source: BlockSource,
+): Buffer | undefined {
+  const chunk = chunkOfPage(tree, pageNo)
+  if (chunk === NO_CHUNK) return undefined
+  return encodePageRow(tree.codec.kind, count, readChunk(source, chunk).subarray(-bodyBytes))
 }
 
 /** Puts a copy of a borrowed page into the cache, without probation. */

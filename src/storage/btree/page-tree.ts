@@ -2,6 +2,7 @@
 // to ordered-pages.ts.
 
 import { assert } from '../../base/assert.js'
+import { NO_CHUNK } from '../deltas/stored-chunk.js'
 import { Table, type StoreObject } from '../row.js'
 import type { PageArena } from '../cache/page-arena.js'
 import { PageMiss } from '../cache/page-misses.js'
@@ -59,6 +60,11 @@ export abstract class PageTree<K, P extends Page<K>> {
 
   get treeId(): number {
     return this.tree.id
+  }
+
+  /** The chunks that hold some of its pages. */
+  get chunkIds(): number[] {
+    return this.tree.chunks?.filter(id => id !== NO_CHUNK) ?? []
   }
 
   /** Live items in all pages. */
@@ -404,7 +410,7 @@ export abstract class PageTree<K, P extends Page<K>> {
   #missOf(node: PageNode<K, P>, items: number, until: K | undefined): PageMiss | undefined {
     const { rows } = this
     const rowsOf = (one: PageNode<K, P>): RowRef[] =>
-      rowsOfPage(this.tree.id, one, one.unstored, () => this.#loadAhead(one))
+      rowsOfPage(this.tree, one, one.unstored, () => this.#loadAhead(one))
     const own = rowsOf(node)
     const isAtHand = (): boolean => own.every(row => rows.request(row))
     const mayBeScan = rows.misses.mayScan && Math.abs(items) > node.count && rows.misses.mayMiss(own[0])

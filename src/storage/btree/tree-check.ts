@@ -2,6 +2,7 @@
 // and summaries must agree, from the items up to the root. A corrupt page or block is noted with what is lost with it,
 // and the walk goes on behind it.
 
+import { CHUNK_ROWS } from '../deltas/stored-chunk.js'
 import type { DescriptorBlock } from './descriptor-block.js'
 import type { Inspection } from './inspection.js'
 import { ascends } from '../pages/page.js'
@@ -46,7 +47,9 @@ class TreeWalk<K, P extends Page<K>> {
   run(): boolean {
     const { blocks } = this.#tree
     const stored = blocks.filter(block => !block.inline).length
-    const size = { pages: this.#tree.pageCount, blocks: stored, deltas: 0 }
+    const { chunkIds } = this.#tree
+    for (const id of chunkIds) this.#inspection.ownsTree(id, CHUNK_ROWS)
+    const size = { pages: this.#tree.pageCount - chunkIds.length, blocks: stored, deltas: 0 }
     this.#inspection.ownsTree(this.#tree.treeId, size)
     const selected = this.#inspection.portion?.select(this.#tree.treeId, blocks)
     for (let i = 0; i < blocks.length; i++) {

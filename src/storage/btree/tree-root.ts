@@ -15,6 +15,8 @@ import type { TreeIdentity } from './page-node.js'
 const VERSION = 1
 const FORM_INLINE = 0
 const FORM_BLOCKS = 1
+/** Added to either form: the list of chunks precedes the entries. */
+const WITH_CHUNKS = 2
 /** Of pages, and of blocks. */
 export const FIRST_NO = 1
 
@@ -53,12 +55,21 @@ function rootWriter<K, P extends Page<K>>(
   const writer = new ByteWriter(20 + DESCRIPTOR_BYTES_EXPECTED * entries)
   writer.u8(VERSION)
   writer.u8(tree.codec.kind)
-  writer.u8(form)
+  writer.u8(tree.chunks === undefined ? form : form | WITH_CHUNKS)
   writer.u48(tree.id)
   writer.varint(nextPageNo)
   writer.varint(nextBlockNo)
   writer.varint(entries)
+  if (tree.chunks === undefined) return writer
+  writer.varint(tree.chunks.length)
+  for (const id of tree.chunks) writer.varint(id)
   return writer
+}
+
+function readChunkIds(reader: ByteReader): number[] {
+  const ids: number[] = []
+  for (let left = reader.varint(); left > 0; left--) ids.push(reader.varint())
+  return ids
 }
 
 /** @throws CorruptionError */
@@ -73,12 +84,13 @@ export function decodeRoot<K, P extends Page<K>>(
   const kind = reader.u8()
   if (kind !== codec.kind) throw new CorruptionError(`${reader.what} has pages of kind ${kind}, not ${codec.kind}`)
   const form = reader.u8()
-  if (form > FORM_BLOCKS) throw new CorruptionError(`${reader.what} has the unknown form ${form}`)
+  if (form > (FORM_BLOCKS | WITH_CHUNKS)) throw new CorruptionError(`${reader.what} has the unknown form ${form}`)
   const tree: TreeIdentity<K, P> = { id: reader.u48(), codec, owner }
   const nextPageNo = reader.varint()
   const nextBlockNo = reader.varint()
   const entries = reader.varint()
-  const blocks = form === FORM_INLINE ? readInline(reader, tree, entries) : readBlocks(reader, tree, entries)
+  if ((form & WITH_CHUNKS) !== 0) tree.chunks = readChunkIds(reader)
+  const blocks = (form & FORM_BLOCKS) === 0 ? readInline(reader, tree, entries) : readBlocks(reader, tree, entries)
   reader.end()
   const root = { tree, nextPageNo, nextBlockNo, blocks }
   checkNumbers(root, reader.what)

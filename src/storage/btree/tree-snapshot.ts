@@ -15,9 +15,9 @@ import { DescriptorBlock } from './descriptor-block.js'
 import type { Page } from '../pages/page.js'
 import { readDelta } from './delta-read.js'
 import type { DeltaState } from './delta-read.js'
-import type { PageNode } from './page-node.js'
+import type { PageNode, TreeIdentity } from './page-node.js'
 import { PagePin } from './page-pin.js'
-import { decodePageOf, rowsOfPage } from './page-read.js'
+import { decodePageOf, rowFromChunk, rowsOfPage } from './page-read.js'
 
 /** Bytes of pages that are fetched at a time, and how many pages at most. */
 const WINDOW_BYTES = 512 * 1024
@@ -66,6 +66,8 @@ export type PageFilter<K> = (first: K, next: K | undefined) => boolean
 
 export class TreeSnapshot<K, P extends Page<K>> {
   readonly #view: RowsView
+  /** With the chunks that the tree had at that moment. */
+  readonly #tree: TreeIdentity<K, P>
   readonly #blocks: BlockRef<K, P>[] = []
   readonly #backwards: boolean
   readonly #filter: PageFilter<K> | undefined
@@ -95,6 +97,7 @@ export class TreeSnapshot<K, P extends Page<K>> {
     filter?: PageFilter<K>,
   ) {
     this.#view = view
+    this.#tree = { ...blocks[0].tree, chunks: blocks[0].tree.chunks?.slice() }
     this.#backwards = backwards
     this.#filter = filter
     this.#skip = skip
@@ -193,7 +196,8 @@ export class TreeSnapshot<K, P extends Page<K>> {
   #readPage(ref: PageRef<K, P>): P {
     const { node, count, bodyBytes } = ref
     const changes = readDelta(node, ref, this.#view)
-    return decodePageOf(node.tree, node.pageNo, this.#view.read(Table.Pages, node.rowKey()), count, bodyBytes, changes)
+    const value = rowFromChunk(this.#tree, ref, this.#view) ?? this.#view.read(Table.Pages, node.rowKey())
+    return decodePageOf(node.tree, node.pageNo, value, count, bodyBytes, changes)
   }
 
   /** Takes the next spans, as many as are fetched at a time, and has those fetched that are not in memory. */
@@ -211,7 +215,7 @@ export class TreeSnapshot<K, P extends Page<K>> {
       }
       spans.push(span)
       bytes += ref.bodyBytes
-      if (this.#inMemory(ref) === undefined) rows.push(...rowsOfPage(ref.node.tree.id, ref, ref.unstored))
+      if (this.#inMemory(ref) === undefined) rows.push(...rowsOfPage(this.#tree, ref, ref.unstored))
     }
     return { spans, ready: rows.length === 0 ? undefined : this.#view.fetch(rows) }
   }

@@ -446,6 +446,7 @@ export class CheckpointCoordinator {
   #snapshot(): readonly ExtraRow[] {
     const { sink, arena, ids, onSnapshot, packed, disk } = this.#parts
     packed.singlePages = this.#needsSinglePages
+    packed.deltas.chunkBlockBytes = packed.blockBytesMax
     packed.padsBlocks = disk.fault !== undefined
     const point = this.#replayPoint
     sink.staging.snapshots++

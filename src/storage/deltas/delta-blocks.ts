@@ -1,4 +1,4 @@
-// Appends the runs of a checkpoint to shared blocks, and tells the block table which runs have died.
+// Appends the runs and chunks of a checkpoint to shared blocks, and tells the block table which of them have died.
 // Why: docs/internals/deltas.md.
 //
 // Invariant: a list of dead runs is deleted by the checkpoint that stores their deaths in the block table. So a crash
@@ -15,6 +15,7 @@ import { Table } from '../row.js'
 import { RUN_EDIT } from './run-index.js'
 import { DEAD_RUNS_PREFIX, RUN, RUN_KEY_BYTES, runsOf } from './run-list.js'
 import type { RunImage } from './run-row.js'
+import { isChunkKey } from './stored-chunk.js'
 
 /** A cold page reads a block for each of its runs. */
 const BLOCK_BYTES = bytesFilling(1)
@@ -22,14 +23,19 @@ const BLOCK_BYTES = bytesFilling(1)
 const RUN_BYTES_MAX = BLOCK_BYTES - CODE_BYTES - STORED_RECORD.BODY
 const DEAD_LISTS_PER_STEP = 4
 
+type Source = Pick<RunImage, 'bytes' | 'from' | 'to' | 'offset' | 'old'>
+
 export class DeltaBlocks {
+  /** The longest block that has several chunks. */
+  chunkBlockBytes = BLOCK_BYTES
   /** The memory of the runs that were made in this epoch. */
   dirtyBytes = 0
   #snapshotBytes = 0
   readonly #table: BlockTable
   readonly #store: Pick<Environment, 'keys' | 'read'>
   readonly #cache: { heldBytes: number }
-  #builder: BlockBuilder | undefined
+  #runBuilder: BlockBuilder | undefined
+  #chunkBuilder: BlockBuilder | undefined
   readonly #key = new ListedKey()
   readonly #edit = Buffer.alloc(RUN_EDIT.BYTES)
   /** Of the running checkpoint. */
@@ -61,39 +67,57 @@ export class DeltaBlocks {
 
   /** Hands the edit of its page's list to `put`, and any block that becomes full. */
   add(key: Buffer, run: RunImage, put: PutRow): void {
-    const builder = (this.#builder ??= new BlockBuilder(false))
+    if (isChunkKey(key)) {
+      this.addChunk(key, run, put)
+      return
+    }
+    const builder = (this.#runBuilder ??= new BlockBuilder(false))
+    for (let at = run.from; at < run.to; at += RUN_BYTES_MAX) {
+      this.#addRecord(builder, key, run, at, Math.min(run.to, at + RUN_BYTES_MAX), put)
+    }
+  }
+
+  /** Returns the chunk's stored size. Chunks are compressed and outlive most runs, so they have blocks of their own. */
+  addChunk(key: Buffer, chunk: Source, put: PutRow): number {
+    const builder = (this.#chunkBuilder ??= new BlockBuilder())
+    this.#addRecord(builder, key, chunk, chunk.from, chunk.to, put)
+    return builder.storedBytes
+  }
+
+  #addRecord(builder: BlockBuilder, key: Buffer, run: Source, from: number, to: number, put: PutRow): void {
+    const bytesMax = builder === this.#chunkBuilder ? this.chunkBlockBytes : BLOCK_BYTES
     const listed = this.#key
     listed.bytes = key
     listed.nameBytes = key.length
-    for (let at = run.from; at < run.to; at += RUN_BYTES_MAX) {
-      const length = Math.min(run.to - at, RUN_BYTES_MAX)
-      let place = builder.block === 0 ? NO_ROOM : builder.add(listed, run.bytes, at, length, BLOCK_BYTES)
-      if (place === NO_ROOM) {
-        this.#endBlock(put)
-        builder.begin(this.#table.allocate(), this.#table.nextSerial())
-        this.#blocks.push(builder.block)
-        place = builder.add(listed, run.bytes, at, length, BLOCK_BYTES)
-      }
-      const edit = this.#edit
-      edit.writeInt32BE(builder.block, RUN.BLOCK)
-      edit.writeInt32BE(builder.serial, RUN.SERIAL)
-      edit.writeInt32BE(place, RUN.PLACE)
-      edit.writeUInt16BE(builder.storedBytes, RUN.STORED_BYTES)
-      edit.writeInt32BE(run.offset + at - run.from, RUN_EDIT.OFFSET)
-      edit.writeInt32BE(run.old?.serial ?? 0, RUN_EDIT.OLD_SERIAL)
-      edit.writeInt32BE(run.old?.place ?? 0, RUN_EDIT.OLD_PLACE)
-      put(Table.Deltas, key, edit)
+    let place = builder.block === 0 ? NO_ROOM : builder.add(listed, run.bytes, from, to - from, bytesMax)
+    if (place === NO_ROOM) {
+      this.#endBlock(builder, put)
+      builder.begin(this.#table.allocate(), this.#table.nextSerial())
+      this.#blocks.push(builder.block)
+      place = builder.add(listed, run.bytes, from, to - from, bytesMax)
     }
+    const edit = this.#edit
+    edit.writeInt32BE(builder.block, RUN.BLOCK)
+    edit.writeInt32BE(builder.serial, RUN.SERIAL)
+    edit.writeInt32BE(place, RUN.PLACE)
+    edit.writeUInt16BE(builder.storedBytes, RUN.STORED_BYTES)
+    edit.writeInt32BE(run.offset + from - run.from, RUN_EDIT.OFFSET)
+    edit.writeInt32BE(run.old?.serial ?? 0, RUN_EDIT.OLD_SERIAL)
+    edit.writeInt32BE(run.old?.place ?? 0, RUN_EDIT.OLD_PLACE)
+    put(Table.Deltas, key, edit)
   }
 
   /** After the last add() of a checkpoint, and before the block table is encoded. */
   *finishing(put: PutRow): Generator<void, void, undefined> {
-    this.#endBlock(put)
+    for (const builder of this.#builders) this.#endBlock(builder, put)
     for (const key of this.#applied) yield put(Table.Deltas, key, undefined)
   }
 
   committed(): void {
-    assert((this.#builder?.block ?? 0) === 0, 'a checkpoint ends its last block of runs before it commits')
+    assert(
+      this.#builders.every(({ block }) => block === 0),
+      'a checkpoint ends its last block of runs before it commits',
+    )
     this.#cache.heldBytes -= this.#snapshotBytes
     this.#snapshotBytes = 0
     this.#blocks = []
@@ -102,7 +126,7 @@ export class DeltaBlocks {
 
   /** The checkpoint has failed: its blocks do not exist. */
   giveBack(): void {
-    if (this.#builder !== undefined) this.#builder.block = 0
+    for (const builder of this.#builders) builder.block = 0
     for (const block of this.#blocks.splice(0)) this.#table.remove(block)
     this.dirtyBytes += this.#snapshotBytes
     this.#snapshotBytes = 0
@@ -143,9 +167,12 @@ export class DeltaBlocks {
     }
   }
 
-  #endBlock(put: PutRow): void {
-    const builder = this.#builder
-    if (builder === undefined || builder.block === 0) return
+  get #builders(): BlockBuilder[] {
+    return [this.#runBuilder, this.#chunkBuilder].filter(builder => builder !== undefined)
+  }
+
+  #endBlock(builder: BlockBuilder, put: PutRow): void {
+    if (builder.block === 0) return
     const { block } = builder
     this.#table.add(block, builder.serial, builder.count, builder.weight, 0, true)
     const { records, list } = builder.end()

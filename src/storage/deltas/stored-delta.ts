@@ -9,7 +9,8 @@ import { listsDeadRuns, runsOf } from './run-list.js'
 import type { StoredRun } from './run-list.js'
 
 export interface BlockSource {
-  read(table: Table, key: Buffer): Buffer | undefined
+  /** `mode` and `bytes` are hints, as for Rows.read(). */
+  read(table: Table, key: Buffer, mode?: 'borrowed', bytes?: number): Buffer | undefined
   /** Without it, a run is taken out of its whole block. */
   readRecord?(stored: StoredRun): Buffer
 }

@@ -9,6 +9,7 @@ import {
   BLOCK_RECORDS_MAX,
   KEY_LIST,
   KEY_LIST_VERSION,
+  LISTED_CHUNKS,
   LISTED_FLAG,
   LISTED_KEY,
   LISTED_KEY_BYTES_MAX,
@@ -36,6 +37,7 @@ export class ListedKey {
   generation = 0
   typeCode = 0
   work = StoredWork.Unknown
+  hasChunks = false
   expireAtMs = 0
   fieldsExpireAtMs = 0
   bytes: Buffer = Buffer.alloc(0)
@@ -147,7 +149,7 @@ export class BlockBuilder {
     }
     view.setUint8(start + LISTED_KEY.FLAGS, flags)
     view.setUint16(start + LISTED_KEY.STORED_BYTES, this.storedBytes)
-    view.setUint16(start + LISTED_KEY.NAME_BYTES, key.nameBytes)
+    view.setUint16(start + LISTED_KEY.NAME_BYTES, key.hasChunks ? key.nameBytes | LISTED_CHUNKS : key.nameBytes)
     this.#listEnd = copyIntoView(key.bytes, key.nameAt, key.nameAt + key.nameBytes, this.#list, view, at)
   }
 }

@@ -26,6 +26,8 @@ export const LISTED_FLAG = {
   FIELDS_EXPIRE: 64,
   SETTLED: 128,
 } as const
+/** Added to NAME_BYTES for a stream that has chunks, so that deleting any other key needs no read. */
+export const LISTED_CHUNKS = 0x8000
 export const LISTED_KEY_BYTES_MAX = LISTED_KEY.REST + 4 + 8 + 8 + PACKED_NAME_BYTES_MAX
 
 /** What a key list says about the groups of a stream. The directory keeps it as the stream's reload hint. */
@@ -128,6 +130,7 @@ export class KeyListReader {
   generation = 0
   typeCode = 0
   work = StoredWork.Unknown
+  hasChunks = false
   place = 0
   storedBytes = 0
   nameAt = 0
@@ -163,7 +166,9 @@ export class KeyListReader {
     this.typeCode = flags & LISTED_FLAG.TYPE_MASK
     this.work = workIn(flags)
     this.storedBytes = (bytes[at + LISTED_KEY.STORED_BYTES] << 8) | bytes[at + LISTED_KEY.STORED_BYTES + 1]
-    this.nameBytes = (bytes[at + LISTED_KEY.NAME_BYTES] << 8) | bytes[at + LISTED_KEY.NAME_BYTES + 1]
+    const nameField = (bytes[at + LISTED_KEY.NAME_BYTES] << 8) | bytes[at + LISTED_KEY.NAME_BYTES + 1]
+    this.nameBytes = nameField & ~LISTED_CHUNKS
+    this.hasChunks = nameField >= LISTED_CHUNKS
     at += LISTED_KEY.REST
     const generationBytes = (flags & LISTED_FLAG.GENERATION) === 0 ? 0 : 4
     const expiryBytes = (flags & LISTED_FLAG.EXPIRES) === 0 ? 0 : 8

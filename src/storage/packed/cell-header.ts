@@ -34,3 +34,17 @@ export function storedBytesIn(sizes: number): number {
 export function nameBytesIn(sizes: number): number {
   return (sizes & 0xffff) >>> 1
 }
+
+/** The Owner of a chunk of stream entries. Key and Place hold its id, and Block only tells whether it is captured. */
+export const CHUNK_OWNER = -1
+export const CHUNK_CAPTURED = -1
+const CHUNK_ID_SPLIT = 2 ** 30
+
+export function setChunkId(words: Int32Array, at: number, id: number): void {
+  words[at + Header.Key] = 1 + (id % CHUNK_ID_SPLIT)
+  words[at + Header.Place] = Math.floor(id / CHUNK_ID_SPLIT)
+}
+
+export function chunkIdIn(words: Int32Array, at: number): number {
+  return words[at + Header.Place] * CHUNK_ID_SPLIT + words[at + Header.Key] - 1
+}

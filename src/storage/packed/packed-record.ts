@@ -18,6 +18,7 @@ export interface CellStore {
   markDirty(cell: Cell): void
   /** Sets the length, moving the record to a cell of another size if that fits better. */
   resize(record: PackedRecord, length: number): void
+  lastStoredBytes(cell: Cell): number
 }
 
 /** The key that a record in a cell belongs to. */
@@ -60,6 +61,11 @@ export class PackedRecord {
 
   get isClosed(): boolean {
     return this.bytes === NOTHING
+  }
+
+  /** What the last checkpoint that took this record wrote for it; 0 if none has. */
+  get lastStoredBytes(): number {
+    return this.store?.lastStoredBytes(this.cell) ?? 0
   }
 
   /**

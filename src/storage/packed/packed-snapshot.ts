@@ -1,5 +1,5 @@
-// The packed records of one checkpoint. Each is copied into a block when its turn comes, or earlier if it is about to
-// change again; their order does not matter.
+// The packed records and chunks of one checkpoint. Each is copied into a block when its turn comes, or earlier if it is
+// about to change again; their order does not matter.
 //
 // Invariant: from the snapshot point until the checkpoint's fate is known, the block table gains this snapshot's blocks
 // and changes in no other way. Records that die meanwhile wait here.
@@ -8,15 +8,15 @@ import { assert } from '../../base/assert.js'
 import { crc32c } from '../../native/crc32c.js'
 import { verifiesCheckpoints } from '../checkpoint/snapshot-verifier.js'
 import type { DeltaBlocks } from '../deltas/delta-blocks.js'
-import { Table } from '../row.js'
-import type { BorrowedImage } from '../row.js'
+import { chunkKey } from '../deltas/stored-chunk.js'
+import { BorrowedImage, Table } from '../row.js'
 import { ListedKey, NO_ROOM } from './block-builder.js'
 import type { BlockBuilder } from './block-builder.js'
 import { blockKey } from './block-format.js'
 import type { BlockTable, PutRow } from './block-table.js'
 import { byteOf, NO_CELL, wordOf } from './cell-arena.js'
 import type { Cell, CellArena } from './cell-arena.js'
-import { Header, HEADER_BYTES, REFERENCED, sizesOf } from './cell-header.js'
+import { CHUNK_CAPTURED, CHUNK_OWNER, chunkIdIn, Header, HEADER_BYTES, REFERENCED, sizesOf } from './cell-header.js'
 import { IntList } from './int-list.js'
 
 export interface SnapshotParts {
@@ -39,8 +39,8 @@ export class PackedSnapshot {
   readonly #parts: SnapshotParts
   /** Numbers of the blocks that it made. */
   readonly #blocks = new Set<number>()
-  /** Blocks that were filled between two steps. */
-  #waiting: { block: number; records: Buffer; list: Buffer }[] = []
+  /** Rows that were made between two steps. */
+  #waiting: Parameters<PutRow>[] = []
   /** Set during a step. */
   #put: PutRow | undefined
   /** Block, index and weight of each record that has died. */
@@ -86,6 +86,13 @@ export class PackedSnapshot {
     }
     const from = byteOf(cell) + HEADER_BYTES
     const length = words[at + Header.Length]
+    this.cellBytes += size.cellBytes
+    if (words[at + Header.Owner] === CHUNK_OWNER) {
+      const chunk = { bytes, from, to: from + length, offset: 0 }
+      this.weight += this.#parts.deltas.addChunk(chunkKey(chunkIdIn(words, at)), chunk, this.#emit)
+      words[at + Header.Block] = CHUNK_CAPTURED
+      return
+    }
     this.#parts.describeKey(cell, key)
     let place = builder.block === 0 ? NO_ROOM : builder.add(key, bytes, from, length, blockBytesMax)
     if (place === NO_ROOM) {
@@ -94,7 +101,6 @@ export class PackedSnapshot {
       this.#blocks.add(builder.block)
       place = builder.add(key, bytes, from, length, blockBytesMax)
     }
-    this.cellBytes += size.cellBytes
     words[at + Header.Block] = builder.block
     words[at + Header.Place] = place
     words[at + Header.Sizes] = sizesOf(builder.storedBytes, key.nameBytes) | (words[at + Header.Sizes] & REFERENCED)
@@ -139,7 +145,7 @@ export class PackedSnapshot {
 
   #flushWaiting(put: PutRow): void {
     if (this.#waiting.length === 0) return
-    for (const { block, records, list } of this.#waiting) putBlock(put, block, records, list)
+    for (const [table, rowKey, value] of this.#waiting) put(table, rowKey, value)
     this.#waiting = []
   }
 
@@ -150,21 +156,23 @@ export class PackedSnapshot {
     this.weight += builder.weight
     table.add(block, builder.serial, builder.count, builder.weight, pads ? builder.pad(this.#parts.blockBytesMax) : 0)
     const { records, list } = builder.end()
-    if (this.#put !== undefined) putBlock(this.#put, block, records, list)
-    else this.#waiting.push({ block, records: records.whole(), list: list.whole() })
+    this.#emit(Table.Records, blockKey(block), records)
+    this.#emit(Table.KeyLists, blockKey(block), list)
+  }
+
+  readonly #emit: PutRow = (table, rowKey, value) => {
+    if (this.#put !== undefined) return this.#put(table, rowKey, value)
+    this.#waiting.push([table, rowKey, value instanceof BorrowedImage ? value.whole() : Buffer.from(value!)])
   }
 
   #checksum(cell: Cell): number {
     if (cell === NO_CELL) return 0
     const { words, bytes } = this.#parts.arena.chunkOf(cell)
     const from = byteOf(cell) + HEADER_BYTES
+    const ofBytes = crc32c(bytes, from, from + words[wordOf(cell) + Header.Length])
+    if (words[wordOf(cell) + Header.Owner] === CHUNK_OWNER) return ofBytes >>> 0
     this.#parts.describeKey(cell, key)
     const ofKey = Math.imul(key.expireAtMs | 0, 31) ^ (key.fieldsExpireAtMs | 0) ^ key.typeCode
-    return (crc32c(bytes, from, from + words[wordOf(cell) + Header.Length]) ^ ofKey) >>> 0
+    return (ofBytes ^ ofKey) >>> 0
   }
-}
-
-function putBlock(put: PutRow, block: number, records: Buffer | BorrowedImage, list: Buffer | BorrowedImage): void {
-  put(Table.Records, blockKey(block), records)
-  put(Table.KeyLists, blockKey(block), list)
 }

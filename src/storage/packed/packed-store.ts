@@ -18,7 +18,19 @@ import { indexIn, PACKED_NAME_BYTES_MAX, weightOf } from './block-format.js'
 import { BlockTable } from './block-table.js'
 import { byteOf, CellArena, NO_CELL, wordOf } from './cell-arena.js'
 import type { Cell } from './cell-arena.js'
-import { Header, HEADER_BYTES, HEADER_WORDS, nameBytesIn, REFERENCED, sizesOf, storedBytesIn } from './cell-header.js'
+import {
+  CHUNK_CAPTURED,
+  CHUNK_OWNER,
+  Header,
+  HEADER_BYTES,
+  HEADER_WORDS,
+  nameBytesIn,
+  REFERENCED,
+  setChunkId,
+  sizesOf,
+  storedBytesIn,
+} from './cell-header.js'
+import { ChunkCells } from './chunk-cells.js'
 import { IntList } from './int-list.js'
 import { PackedBound } from './packed-bound.js'
 import { PackedSnapshot } from './packed-snapshot.js'
@@ -43,7 +55,7 @@ export interface StoredPlace {
 
 export interface PackedHost {
   /** Cells count as held bytes. */
-  readonly cache: { heldBytes: number }
+  readonly cache: { heldBytes: number; readonly tick: number }
   readonly misses: PageMisses
   readonly environment: Environment
   /** As Rows.readRecord(). */
@@ -78,6 +90,8 @@ export class PackedStore implements CellStore, SnapshotParts {
   readonly builder = new BlockBuilder()
   /** The other user of the blocks. */
   readonly deltas: DeltaBlocks
+  /** The other user of the arena. */
+  readonly chunks: ChunkCells
   readonly #host: PackedHost
   readonly #owners: (RecordOwner | undefined)[] = []
   /** What the records of the last checkpoint took in blocks, as a share of their cells. */
@@ -93,6 +107,7 @@ export class PackedStore implements CellStore, SnapshotParts {
   constructor(host: PackedHost) {
     this.#host = host
     this.deltas = new DeltaBlocks(this.table, host.environment, host.cache)
+    this.chunks = new ChunkCells(this, host.cache)
   }
 
   get hasChanges(): boolean {
@@ -162,6 +177,27 @@ export class PackedStore implements CellStore, SnapshotParts {
     return cell
   }
 
+  /** Copies a chunk of stream entries into a clean cell. */
+  addChunk(id: number, bytes: Buffer, from: number, length: number): Cell {
+    const cell = this.#fill(CHUNK_OWNER, 0, 0, bytes, from, length)
+    const { words } = this.arena.chunkOf(cell)
+    setChunkId(words, wordOf(cell), id)
+    words[wordOf(cell) + Header.Block] = CHUNK_CAPTURED
+    return cell
+  }
+
+  isClean(cell: Cell): boolean {
+    return this.arena.chunkOf(cell).words[wordOf(cell) + Header.Epoch] <= this.#cleanEpoch
+  }
+
+  isOfThisEpoch(cell: Cell): boolean {
+    return this.arena.chunkOf(cell).words[wordOf(cell) + Header.Epoch] === this.#epoch
+  }
+
+  lastStoredBytes(cell: Cell): number {
+    return storedBytesIn(this.arena.chunkOf(cell).words[wordOf(cell) + Header.Sizes])
+  }
+
   /** @param isReuse false right after load(), so that records which are read once are evicted first */
   open(cell: Cell, isReuse = true): PackedRecord {
     const record = new PackedRecord()
@@ -227,7 +263,8 @@ export class PackedStore implements CellStore, SnapshotParts {
     const at = wordOf(cell)
     if (words[at + Header.Epoch] > this.#cleanEpoch) return false
     assert(words[at + Header.Block] !== 0, 'a clean record has a stored copy')
-    this.#owners[words[at + Header.Owner]]!.evicted(words[at + Header.Key], this.storedPlaceOf(cell))
+    if (words[at + Header.Owner] === CHUNK_OWNER) this.chunks.evicted(cell)
+    else this.#owners[words[at + Header.Owner]]!.evicted(words[at + Header.Key], this.storedPlaceOf(cell))
     this.#free(cell)
     return true
   }
@@ -333,10 +370,10 @@ export class PackedStore implements CellStore, SnapshotParts {
       this.snapshotBytes -= size.cellBytes
     }
     const block = words[at + Header.Block]
-    if (block === 0) return
+    words[at + Header.Block] = 0
+    if (block === 0 || block === CHUNK_CAPTURED) return
     const sizes = words[at + Header.Sizes]
     this.#markDead(block, words[at + Header.Place], weightOf(storedBytesIn(sizes), nameBytesIn(sizes)))
-    words[at + Header.Block] = 0
   }
 
   #markDead(block: number, place: number, weight: number): void {
@@ -381,7 +418,8 @@ export class PackedStore implements CellStore, SnapshotParts {
     const epoch = words[at + Header.Epoch]
     if (epoch === this.#epoch) this.#dirty.set(words[at + Header.DirtyAt], cell)
     else if (epoch === this.#snapshot?.epoch) this.#snapshot.cells.set(words[at + Header.DirtyAt], cell)
-    this.#owners[words[at + Header.Owner]]!.moved(words[at + Header.Key], cell)
+    if (words[at + Header.Owner] === CHUNK_OWNER) this.chunks.moved(cell)
+    else this.#owners[words[at + Header.Owner]]!.moved(words[at + Header.Key], cell)
   }
 
   #point(record: PackedRecord, cell: Cell): void {

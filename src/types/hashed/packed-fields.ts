@@ -77,9 +77,7 @@ export class PackedFields implements Fields {
 
   /** True when it stays compact with another `bytes` of name and value. */
   hasRoom(bytes: number, bound = packedBound()): boolean {
-    return (
-      this.count < COUNT_MAX * bound.stretch && this.record.length + bytes + FIELD_BYTES <= compactBytesMax(bound.bytes)
-    )
+    return this.count < COUNT_MAX && this.record.length + bytes + FIELD_BYTES <= compactBytesMax(bound.bytes)
   }
 
   /** Of the field's name and value; 0 when there is no such field. */

@@ -48,7 +48,7 @@ export class PackedList implements ListContents {
   /** True when it stays compact with another element of `length` bytes. */
   hasRoom(length: number, bound = packedBound()): boolean {
     const bytes = this.record.length - ELEMENTS_AT + sizedBytes(length)
-    return this.count < COUNT_MAX * bound.stretch && bytes <= compactBytesMax(bound.bytes)
+    return this.count < COUNT_MAX && bytes <= compactBytesMax(bound.bytes)
   }
 
   at(index: number): Buffer {

@@ -3,7 +3,7 @@
 // prefetch the turns of later reads.
 
 import { Requests } from '../../storage/cache/requests.js'
-import { mayBeCold, preloadLimit } from './preload.js'
+import { hasChunks, mayBeCold, preloadEntries, preloadLimit } from './preload.js'
 import { Section } from './scheduler/scheduler.js'
 import type { Scheduler } from './scheduler/scheduler.js'
 import type { Turn } from './scheduler/turns.js'
@@ -37,6 +37,11 @@ const windows = new WeakMap<Scheduler, Window>()
 export function preloadTurns(stream: StreamValue, scheduler: Scheduler, count: number, nextTurns: NextTurns): void {
   const { rows } = stream
   const { misses } = rows
+  if (misses.armed && hasChunks(stream))
+    preloadEntries(
+      stream,
+      nextTurns(count).map(({ id }) => id),
+    )
   if (!misses.armed || !mayBeCold(stream)) return
   misses.limitDirectReads(DIRECT_READS_MAX)
   // A corrupt page may belong to a later turn, and must then not fail this read.

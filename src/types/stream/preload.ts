@@ -1,5 +1,5 @@
 // Reads what a change to a consumer group will need, while the command can still be retried. These functions
-// change nothing, and may throw PageMiss or CorruptionError. A packed stream is in memory as a whole.
+// change nothing, and may throw PageMiss or CorruptionError. Of a packed stream, only the chunks can be cold.
 
 import { compareIds, ID_MAX, ID_MIN, nextId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
@@ -10,6 +10,8 @@ import type { RecordPage } from '../../storage/pages/record-page.js'
 import type { Consumer } from './groups/consumer.js'
 import { ConsumerGroup } from './groups/group.js'
 import type { ReferencePolicy } from './groups/references.js'
+import { ABSENT, findEntry, preloadRanks, prepareRemoval } from './packed/packed-entries.js'
+import { PackedStream } from './packed/packed-stream.js'
 import type { Pending } from './pel/pending.js'
 import type { GroupConsumer, StreamGroup, StreamValue } from './stream-value.js'
 import type { Stream } from './stream.js'
@@ -27,6 +29,10 @@ const GUESSED_ENTRIES = 16
 
 export function mayBeCold(stream: StreamValue): stream is Stream {
   return stream.object?.isResident === false
+}
+
+export function hasChunks(stream: StreamValue): stream is PackedStream {
+  return stream instanceof PackedStream && stream.hasChunks
 }
 
 /** How many of `count` entries are worth preloading. */
@@ -66,8 +72,14 @@ export function preloadDelivery(
 }
 
 export function preloadEntries(stream: StreamValue, ids: readonly StreamId[]): void {
+  if (hasChunks(stream)) return stream.rows.misses.gather(ids.length, i => preloadChunkOf(stream, ids[i]))
   if (!mayBeCold(stream)) return
   stream.rows.misses.gather(preloadLimit(stream, ids.length), i => void stream.has(ids[i]))
+}
+
+function preloadChunkOf(stream: PackedStream, id: StreamId): void {
+  const rank = findEntry(stream.record, id)
+  if (rank !== ABSENT) preloadRanks(stream, rank, rank + 1)
 }
 
 /** Before the pending entries `ids` are removed, released, created or given to `newOwner`. */
@@ -137,6 +149,7 @@ function runLength(
 
 /** Before the entries `ids` are deleted. */
 export function preloadDeletion(stream: StreamValue, ids: readonly StreamId[], policy: ReferencePolicy): void {
+  if (hasChunks(stream)) prepareRemoval(stream, ids)
   if (!mayBeCold(stream)) return
   const { misses } = stream.rows
   misses.readFirst(preloadLimit(stream, ids.length), i => stream.preloadDelete(ids[i]))
@@ -159,11 +172,20 @@ function preloadReferences(stream: Stream, ids: readonly StreamId[]): void {
 
 /** Before the entries of [start, end] are read, up to `count` of them from either end. */
 export function preloadRange(stream: StreamValue, start: StreamId, end: StreamId, count: number): void {
-  if (!mayBeCold(stream)) return
+  if (!mayBeCold(stream) && !hasChunks(stream)) return
   const max = Math.min(Math.abs(count), Math.ceil((RANGE_BYTES_MAX * stream.length) / (stream.entryBytes + 1)))
   // A miss on the first page names the others too.
   const [first] = count < 0 ? stream.rangeReverse(start, end, max) : stream.range(start, end, max)
   void first
+}
+
+/** As preloadLikely(): the chunk that each group delivers next, and the first chunk of a cold stream. */
+export function preloadLikelyChunks(stream: PackedStream): void {
+  const { misses } = stream.rows
+  if (!stream.hasChunks || stream.groupCount > GUESSED_PARTS_MAX) return
+  const groups = stream.groups()
+  misses.gather(groups.length, i => groups[i].preloadNext(1))
+  if (misses.retrying) preloadRanks(stream, 0, 1)
 }
 
 /** What a script is likely to need of a stream: both ends if it is cold, and where its groups read and acknowledge. */

@@ -191,6 +191,7 @@ export abstract class StreamRecord extends Row implements MetadataRow {
     const treeIds = [this.entries.treeId]
     if (this.nodes.closed?.treeId !== undefined) treeIds.push(this.nodes.closed.treeId)
     this.policy?.drop()
+    this.entries.dropChunks()
     this.releaseRecord()
     this.rows.withdraw(this)
     this.rows.drop(this.object, treeIds)

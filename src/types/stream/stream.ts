@@ -6,6 +6,7 @@ import { assert } from '../../base/assert.js'
 import { CorruptionError, unlessCorrupt } from '../../base/errors.js'
 import { compareIds, equalIds, ID_MAX, ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
+import type { ChunkPage } from '../../storage/btree/ordered-pages.js'
 import type { Inspection } from '../../storage/btree/inspection.js'
 import { PageMiss } from '../../storage/cache/page-misses.js'
 import type { Requests } from '../../storage/cache/requests.js'
@@ -30,6 +31,7 @@ import { copyToPages, copyToRecord, isSmall } from './packed/conversion.js'
 import { HEADER } from './packed/layout.js'
 import { checkPackedStream } from './packed/packed-check.js'
 import { PackedStream } from './packed/packed-stream.js'
+import { chunkCount } from './packed/sealed-section.js'
 import { streamDueMs } from './policy/due-time.js'
 import type { PolicyRecord } from './policy/policy-record.js'
 import { addPart } from './stream-builder.js'
@@ -164,7 +166,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   }
 
   restoreEntries({ runs, nodes, isOpen }: StoredEntries): void {
-    for (const run of runs()) this.#addRun(run)
+    for (const run of runs()) this.addRun(run)
     this.markDirty()
     for (const node of nodes()) this.nodes.adopt(node)
     if (!isOpen) this.nodes.closeOpen()
@@ -177,7 +179,16 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     return copy
   }
 
-  #addRun(run: EncodedEntries): void {
+  /** Appends the entries of a stored chunk, as addRun() would, without reading them. */
+  adoptChunk(chunk: ChunkPage<StreamId>): void {
+    this.markDirty()
+    if (this.length === 0) this.#firstId = chunk.firstKey
+    this.object.noteEviction()
+    this.entries.adoptChunk(chunk)
+  }
+
+  /** Appends entries without their macro nodes and counters, which the caller restores afterwards. */
+  addRun(run: EncodedEntries): void {
     const { bytes, count } = run
     for (let next = 0; next < count;) {
       // One entry opens a page if necessary, and those that fit after it are copied together.
@@ -514,7 +525,6 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 }
 
 function promote(packed: PackedStream): Stream {
-  packed.rows.packed?.bound.countPromotion()
   return copyToPages(packed, Stream.create(packed.rows))
 }
 
@@ -531,6 +541,7 @@ export function createStream(rows: Rows, bytes = 0): StreamValue {
 export function packedStreamOf(rows: Rows, bytes: Buffer): PackedStream {
   const record = PackedRecord.copyOf(bytes)
   checkPackedStream(record)
+  if (chunkCount(record) > 0) throw new CorruptionError('packed stream refers to the chunks of another store')
   return new PackedStream(rows, record, promote)
 }
 

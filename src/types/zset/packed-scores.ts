@@ -83,10 +83,7 @@ export class PackedScores implements ScoredMembers {
 
   /** True when it stays compact with another member of `bytes`. */
   hasRoom(bytes: number, bound = packedBound()): boolean {
-    return (
-      this.count < COUNT_MAX * bound.stretch &&
-      this.record.length + bytes + MEMBER_BYTES <= compactBytesMax(bound.bytes)
-    )
+    return this.count < COUNT_MAX && this.record.length + bytes + MEMBER_BYTES <= compactBytesMax(bound.bytes)
   }
 
   scoreOf(member: string): number | undefined {

@@ -278,7 +278,7 @@ export class Simulation {
 
   /** Moves the bound, and converts what is below it as after an upgrade. */
   #repack(): void {
-    this.#packed.bound.configured = randomBound(this.#rng)
+    this.#packed.bound.bytes = randomBound(this.#rng)
     const before = this.#packed.dirtyBytes
     for (const db of this.#subject.server.keyspace.databases) {
       for (const { name } of Array.from(db.scanner.keys())) if (this.#rng.chance(0.7)) db.pack(name)

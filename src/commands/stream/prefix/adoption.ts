@@ -144,7 +144,7 @@ function fits(stream: PackedStream, profile: Profile | undefined, groups: readon
   if (profile === undefined) return true
   if (stream.groupCount + groups.length > PACKED_LIMITS.groups) return false
   const sectionBytes = SECTION.MEMBERSHIP + membershipBytes(profile.queues.length)
-  return stream.hasRoom(groups.reduce((sum, name) => sum + GROUP.NAME + name.length, sectionBytes))
+  return stream.makeRoom(groups.reduce((sum, name) => sum + GROUP.NAME + name.length, sectionBytes))
 }
 
 function bindInPages(db: Database, key: string, stream: Stream, profile: Profile | undefined, nowMs: number): void {

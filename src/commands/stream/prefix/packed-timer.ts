@@ -6,7 +6,6 @@ import { RETENTION_DELAY_MS } from '../../../types/stream/policy/stream-policy.j
 import type { Timer } from '../../../types/stream/policy/timer-index.js'
 import type { PackedGroup } from '../../../types/stream/packed/packed-group.js'
 import { idlePolicyOf } from '../../../types/stream/prefix/readiness.js'
-import { PACKED_LIMITS } from '../../../types/stream/packed/packed-stream.js'
 import type { PackedStream } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { nextAdvanceMs } from '../delivery/indexing.js'
@@ -78,7 +77,5 @@ function runGroup(ctx: CommandContext, key: string, stream: PackedStream, group:
 
 function hasRoomForSchedule(stream: PackedStream): boolean {
   const { count, bytes } = stream.policy!.schedule
-  return (
-    count === 0 || (stream.length + count <= PACKED_LIMITS.entries && stream.hasRoom(2 * bytes + count * ENTRY_BYTES))
-  )
+  return count === 0 || stream.makeRoom(2 * bytes + count * ENTRY_BYTES)
 }

@@ -6,7 +6,7 @@ import { profileInEffect, rebuildIfCorrupt } from '../../../types/stream/prefix/
 import type { Mark } from '../../../types/stream/prefix/membership.js'
 import { isPlain } from '../../../types/stream/prefix/readiness.js'
 import type { ReadyQueue, Ticket } from '../../../types/stream/prefix/ready-queue.js'
-import { mayBeCold, preloadDelivery } from '../../../types/stream/preload.js'
+import { hasChunks, mayBeCold, preloadDelivery } from '../../../types/stream/preload.js'
 import { ConsumerGroup } from '../../../types/stream/stream-api.js'
 import type { StreamGroup, StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
@@ -114,7 +114,7 @@ export class PrefixTurns {
       const entry = db.findEvenExpired(tickets[i].key)
       if (entry?.type !== 'stream' || entry.quarantined) return
       const stream = entry.value as StreamValue
-      const group = entry.isPacked ? undefined : stream.group(options.group)
+      const group = entry.isPacked && !hasChunks(stream) ? undefined : stream.group(options.group)
       if (group !== undefined) preloadRead({ stream, group }, ID_NEW, { ...options, count: share }, nowMs)
     })
   }
@@ -236,6 +236,7 @@ export class PrefixTurns {
     // The count comes from the average size of the stream's entries, and the next entries may be far larger.
     if (stream.entryBytes > this.#bytesLeft) max = upcoming(group, max, new ReadBudget(max, this.#bytesLeft), 0)
     // Corruption must show before a consumer is made, since only the delivery journals that.
+    if (hasChunks(stream) && group.consumer(options.consumer) === undefined) stream.group(group.name)!.preloadNext(max)
     if (mayBeCold(stream) && group instanceof ConsumerGroup && group.consumer(options.consumer) === undefined) {
       preloadDelivery(stream, group, undefined, { count: max, noAck: options.noAck })
     }

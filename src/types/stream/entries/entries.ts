@@ -10,7 +10,7 @@ import { compareIds, formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stre
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import { OrderedPages, TREE_BYTES } from '../../../storage/btree/ordered-pages.js'
-import type { PageNode } from '../../../storage/btree/ordered-pages.js'
+import type { ChunkPage, PageNode } from '../../../storage/btree/ordered-pages.js'
 import { checkTree } from '../../../storage/btree/tree-check.js'
 import { readRange } from '../../../storage/btree/range-read.js'
 import type { PageMiss } from '../../../storage/cache/page-misses.js'
@@ -104,6 +104,14 @@ export class Entries {
     this.#tree.release()
   }
 
+  adoptChunk(chunk: ChunkPage<StreamId>): void {
+    this.#tree.adoptChunk(chunk)
+  }
+
+  dropChunks(): void {
+    this.#pages.dropChunks()
+  }
+
   /** As KeyValue.check(); true when they are whole. @param lastId no entry may lie behind it */
   check(inspection: Inspection, lastId: StreamId): boolean {
     return checkTree(this.#tree, inspection, {
@@ -166,6 +174,7 @@ export class Entries {
   }
 
   #isSealed(last: Node): boolean {
+    if (last.isChunk) return true
     if (last.bodyBytes < SEALED_BYTES_MIN || last.deltaRuns > 0) return false
     if (last.resident === undefined) return true
     // Only dirty data takes a cache beyond its budget. A dirty metadata record belongs to this epoch.

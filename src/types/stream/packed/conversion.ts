@@ -2,7 +2,8 @@
 // of released entries.
 
 import { assert } from '../../../base/assert.js'
-import { packedBytesMax } from '../../key-value.js'
+import { deleteChunk } from '../../../storage/chunks.js'
+import { filledOrDropped, packedBytesMax } from '../../key-value.js'
 import type { ConsumerGroup } from '../groups/group.js'
 import type { IdempotenceWindow } from '../idempotence-window.js'
 import { PEL_RECORD_BYTES } from '../pel/pel-record.js'
@@ -11,21 +12,30 @@ import { LETTERS_EXPECTED_FROM, LETTERS_FROM } from '../prefix/letter-origins.js
 import { NO_PROFILE, uncounted } from '../prefix/membership.js'
 import { IDEMPOTENT_ENTRY } from '../producer.js'
 import { addPart } from '../stream-builder.js'
+import type { StoredEntries } from '../stream-value.js'
 import { partsOf } from '../stream-parts.js'
 import type { Stream } from '../stream.js'
 import { CONSUMER, GROUP, HEADER, INDEX, NODE, PACKED_PRODUCER, WINDOW } from './layout.js'
+import { runOf } from './packed-entries.js'
+import { sealNodes } from './packed-nodes.js'
 import { PackedPolicies } from './packed-policies.js'
 import { PACKED_LIMITS, PACKED_SCHEDULE } from './packed-stream.js'
 import type { PackedStream } from './packed-stream.js'
+import { appendSealed, chunkSpans } from './sealed-entries.js'
+import { sealedCount } from './sealed-section.js'
+import { entryBytesMax, TAIL_ENTRIES_MAX } from './sealing.js'
 
 const REPACKED_PRODUCERS_MAX = 32
+/** What a sealed entry may take in the record, with a chunk of its own and room to become pending. */
+const SEALED_ENTRY_BYTES = 48
 
-/** @param target new and empty */
+/** The target takes over the chunks, so `source` has no entries to read afterwards. @param target new and empty */
 export function copyToPages(source: PackedStream, target: Stream): Stream {
   assert(target.length === 0 && target.groupCount === 0, 'a stream is promoted into an empty one')
   const { membership } = source
   for (const part of partsOf(source)) {
-    if (part.kind !== 'policy') addPart(target, part)
+    if (part.kind === 'entries') moveEntries(source, part.entries, target)
+    else if (part.kind !== 'policy') addPart(target, part)
     else target.restorePolicy(part).share(source.policies!.base)
   }
   if (membership !== undefined && (!source.hasOwnPolicy || membership.profile !== NO_PROFILE)) {
@@ -34,18 +44,39 @@ export function copyToPages(source: PackedStream, target: Stream): Stream {
   return target
 }
 
+/** A stored chunk becomes a page without being read. The other entries are in memory and still have to be written. */
+function moveEntries(source: PackedStream, entries: StoredEntries, target: Stream): void {
+  const { rows, record, length } = source
+  for (const { id, from, to, liveBytes } of chunkSpans(record)) {
+    if (rows.packed?.chunks.isStored(id) === false) {
+      target.addRun(runOf(source, from, to))
+      deleteChunk(rows, id)
+    } else target.adoptChunk({ id, firstKey: source.idAtRank(from), count: to - from, bodyBytes: liveBytes })
+  }
+  const sealed = sealedCount(record)
+  target.restoreEntries({ ...entries, runs: () => (sealed < length ? [runOf(source, sealed, length)] : []) })
+}
+
+/** Whether the entries are too many or too long for the tail of a record. */
+function needsChunks({ rows, length, entryBytes, nodeCount }: Stream): boolean {
+  const bytes = HEADER.BYTES + entryBytes + length * INDEX.BYTES + nodeCount * NODE.BYTES
+  return length >= TAIL_ENTRIES_MAX || bytes > packedBytesMax(rows)
+}
+
 /** Whether a stream in pages would be packed, with room to grow. @throws PageMiss, CorruptionError */
 export function isSmall(stream: Stream): boolean {
   const bytesMax = packedBytesMax(stream.rows)
   if (stream.dropped.size > 0) return false
-  if (stream.length >= PACKED_LIMITS.entries || stream.groupCount >= PACKED_LIMITS.groups) return false
-  let bytes = HEADER.BYTES + stream.entryBytes + stream.length * INDEX.BYTES + stream.nodeCount * NODE.BYTES
+  if (stream.entryBytes > entryBytesMax(bytesMax) / 2 || stream.groupCount >= PACKED_LIMITS.groups) return false
+  let bytes = HEADER.BYTES + stream.nodeCount * NODE.BYTES
+  bytes += needsChunks(stream) ? stream.length * SEALED_ENTRY_BYTES : stream.entryBytes + stream.length * INDEX.BYTES
   if (bytes <= bytesMax && stream.usesIdempotence) bytes += windowBytes(stream.idempotence)
   if (bytes > bytesMax) return false
   const groups = stream.groups()
   const sum = (of: (group: ConsumerGroup) => number): number => groups.reduce((all, group) => all + of(group), 0)
   const pending = sum(group => group.pendingCount)
   if (pending >= PACKED_LIMITS.pending || sum(group => group.consumerCount) >= PACKED_LIMITS.consumers) return false
+  if (stream.length >= TAIL_ENTRIES_MAX && groups.some(group => group.isIndexed)) return false
   bytes += (stream.openNode?.masterFields.length ?? 0) + pending * PEL_RECORD_BYTES
   for (const group of groups) {
     bytes += GROUP.NAME + group.name.length
@@ -80,16 +111,42 @@ function hasSmallPolicies(stream: Stream, groups: readonly ConsumerGroup[]): boo
 }
 
 /**
- * Undefined if its policies do not fit after all. The result has no timer yet.
+ * Undefined if its entries or policies do not fit after all. The result has no timer yet.
  * @param source isSmall() @param target new and empty @throws PageMiss, CorruptionError
  */
 export function copyToRecord(source: Stream, target: PackedStream): PackedStream | undefined {
   assert(target.record.length === HEADER.BYTES, 'a stream is packed into an empty record')
-  // The policies of a packed stream share one section, which is written last.
-  for (const part of partsOf(source)) if (part.kind !== 'policy') addPart(target, part)
+  if (!needsChunks(source)) return copyParts(source, target, false)
+  const runs = [...source.entriesToCopy().runs()]
+  const bytesMax = packedBytesMax(source.rows)
+  if (
+    runs.some(run => Array.from({ length: run.count }).some((_, i) => run.startOf(i + 1) - run.startOf(i) > bytesMax))
+  ) {
+    return undefined
+  }
+  let packed: PackedStream | undefined
+  const fill = (): void => {
+    for (const run of runs) {
+      for (let i = 0; i < run.count; i++)
+        appendSealed(target, run.idAt(i), run.bytes, run.startOf(i), run.startOf(i + 1))
+    }
+    packed = copyParts(source, target, true)
+    if (packed === undefined) target.drop()
+    else if (packed.hasChunks) sealNodes(packed.record)
+  }
+  source.rows.misses.suspended(() => filledOrDropped(source.rows, () => target, fill))
+  return packed
+}
+
+function copyParts(source: Stream, target: PackedStream, hasEntries: boolean): PackedStream | undefined {
+  for (const part of partsOf(source)) {
+    if (part.kind === 'entries' && hasEntries) target.restoreEntries({ ...part.entries, runs: () => [] })
+    // The policies of a packed stream share one section, which is written last.
+    else if (part.kind !== 'policy') addPart(target, part)
+  }
   if (source.policy === undefined) return target
   // A new cursor, since the open policies do not expect to be filled.
-  return copyPolicies(source, target) ? target.copy() : undefined
+  return copyPolicies(source, target) ? target.detached() : undefined
 }
 
 function copyPolicies(source: Stream, target: PackedStream): boolean {

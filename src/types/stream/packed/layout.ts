@@ -1,8 +1,8 @@
 // The record of a packed stream, and access to the fields in it. Frozen; docs/format/packed.md draws it.
 //
-// The header is followed by the entries, their index, the macro nodes, the open node's field names, the idempotence
-// window, the policy section and the groups. The entries come first because they are most of it, and a change moves
-// what lies behind it.
+// The header is followed by the sealed section, the entries of the tail, their index, the newest macro nodes, the open
+// node's field names, the idempotence window, the policy section and the groups. The entries come early because they
+// are most of it, and a change moves what lies behind it.
 
 import { assert } from '../../../base/assert.js'
 import type { StreamId } from '../../../base/stream-id.js'
@@ -16,9 +16,9 @@ export const PACKED_STREAM_VERSION = 1
 export const WITH_WINDOW_VERSION = 2
 export const HEADER = {
   VERSION: 0,
-  /** 1 while the last macro node is open. */
-  OPEN: 1,
+  FLAGS: 1,
   GROUPS: 2,
+  /** LENGTH and NODES leave out what the sealed section lists. ENTRY_BYTES includes that section. */
   LENGTH: 4,
   ENTRY_BYTES: 6,
   NODES: 8,
@@ -30,6 +30,10 @@ export const HEADER = {
   ENTRIES_ADDED: 48,
   BYTES: 56,
 } as const
+/** OPEN: the last macro node is open. SEALED: the record has a sealed section. */
+export const FLAG = { OPEN: 1, SEALED: 2 } as const
+/** See sealed-section.ts. */
+export const SEALED = { SECTION_BYTES: 0, END: 2, TABLES: 8 } as const
 /** Of one entry. It ends so many bytes after the first one begins. */
 export const INDEX = { ID: 0, END: 16, BYTES: 18 } as const
 export const NODE = { FIRST_ID: 0, LAST_ID: 16, LIVE: 32, DELETED: 34, LISTPACK_BYTES: 38, BYTES: 42 } as const
@@ -74,6 +78,15 @@ export function addToField({ view, at }: PackedRecord, offset: number, delta: nu
   const sum = view.getUint16(at + offset) + delta
   assert(sum >>> 16 === 0, 'a count or length of a packed stream fits 16 bits')
   view.setUint16(at + offset, sum)
+}
+
+export function hasSealed({ bytes, at }: PackedRecord): boolean {
+  return (bytes[at + HEADER.FLAGS] & FLAG.SEALED) !== 0
+}
+
+/** The length of the sealed section, or 0. */
+export function sealedBytes(record: PackedRecord): number {
+  return hasSealed(record) ? record.view.getUint16(record.at + HEADER.BYTES + SEALED.SECTION_BYTES) : 0
 }
 
 export function indexOffset({ view, at }: PackedRecord): number {

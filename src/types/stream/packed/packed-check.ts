@@ -1,9 +1,12 @@
-// Verifies that the record of a packed stream agrees with itself. Its checksum has held, so a finding is our defect.
+// Verifies that the record of a packed stream agrees with itself and with its chunks.
 
 import { CorruptionError } from '../../../base/errors.js'
-import { compareIds, equalIds, ID_MIN } from '../../../base/stream-id.js'
+import { compareIds, equalIds, formatId, ID_MIN } from '../../../base/stream-id.js'
+import type { Inspection } from '../../../storage/btree/inspection.js'
+import { CHUNK_ROWS } from '../../../storage/deltas/stored-chunk.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
 import { EntryCursor } from '../../../storage/pages/wire-entry.js'
+import type { EncodedEntries } from '../entries/entry-run.js'
 import { PEL_RECORD_BYTES, RELEASED } from '../pel/pel-record.js'
 import { OwnPolicy } from '../policy/own-policies.js'
 import { MEMBERSHIP } from '../prefix/membership.js'
@@ -14,6 +17,7 @@ import {
   CONSUMER,
   GROUP,
   groupsOffset,
+  hasSealed,
   hasSection,
   hasWindow,
   HEADER,
@@ -24,6 +28,7 @@ import {
   PACKED_PRODUCER,
   PACKED_STREAM_VERSION,
   readId,
+  sealedBytes,
   SECTION,
   SECTION_FLAG,
   sectionOffset,
@@ -31,9 +36,13 @@ import {
   WINDOW,
   windowOffset,
 } from './layout.js'
-import { entryOffset, idAtRank, rankOf } from './packed-entries.js'
+import { entryCount, idAtRank, rankOf, runOf } from './packed-entries.js'
 import { nodesOf } from './packed-nodes.js'
 import { decodeStates } from './packed-policies.js'
+import { chunkSpans, deadBytes, positionOf } from './sealed-entries.js'
+import type { EntryHolder } from './sealed-entries.js'
+import { CHUNK, chunkTable, entryTable, sealedCount } from './sealed-section.js'
+import { tailCount, tailId, tailOffset } from './tail-entries.js'
 
 function expect(condition: boolean, what: string): void {
   if (!condition) throw new CorruptionError(`packed stream ${what}`)
@@ -45,13 +54,14 @@ export function checkPackedStream(record: PackedRecord): void {
   if (hasWindow(record)) checkWindow(record)
   else expect(record.bytes[record.at + HEADER.VERSION] === PACKED_STREAM_VERSION, 'has an unknown version')
   if (hasSection(record)) checkSection(record)
+  if (hasSealed(record)) checkSealed(record)
   checkEntries(record)
   let entries = 0
   for (const { firstId, live } of nodesOf(record)) {
     expect(rankOf(record, firstId) === entries, 'has macro nodes that miscount its entries')
     entries += live
   }
-  expect(entries === headerField(record, HEADER.LENGTH), 'has macro nodes that miscount its entries')
+  expect(entries === entryCount(record), 'has macro nodes that miscount its entries')
   let offset = groupsOffset(record)
   for (let left = headerField(record, HEADER.GROUPS); left > 0; left--) offset += checkGroup(record, offset)
   expect(offset === record.length, 'has bytes behind its groups')
@@ -81,18 +91,53 @@ function checkSection(record: PackedRecord): void {
   if (from < to) decodeStates(record.slice(from, to))
 }
 
+/** Reads every chunk of a record that checkPackedStream() has accepted. */
+export function checkChunks(holder: EntryHolder, inspection: Inspection): void {
+  const show = (rank: number): string => formatId(idAtRank(holder.record, rank))
+  for (const { id, from, to } of chunkSpans(holder.record)) {
+    inspection.ownsTree(id, CHUNK_ROWS)
+    const lost = `; ${to - from} entries from ${show(from)} to ${show(to - 1)} are lost`
+    inspection.attempt(() => checkRun(runOf(holder, from, to)), lost)
+    inspection.pageRead()
+  }
+}
+
+/** @throws CorruptionError unless the entries are those that their index names */
+export function checkRun(run: EncodedEntries): void {
+  const cursor = new EntryCursor(run.bytes, run.startOf(0), run.startOf(run.count))
+  for (let i = 0; i < run.count; i++) {
+    cursor.next()
+    expect(equalIds(cursor, run.idAt(i)) && cursor.at === run.startOf(i + 1), 'has a wrong index')
+  }
+}
+
+function checkSealed(record: PackedRecord): void {
+  const { end } = entryTable(record)
+  expect(end <= indexOffset(record) && end === HEADER.BYTES + sealedBytes(record), 'has a malformed sealed section')
+  for (let rank = sealedCount(record); rank > 0; rank--) {
+    expect(positionOf(record, rank - 1) < positionOf(record, rank), 'has positions out of order')
+  }
+  let next = 0
+  for (const [index, { from, to }] of chunkSpans(record).entries()) {
+    const position = positionOf(record, from)
+    const isAligned = index === 0 ? deadBytes(record) >= 0 : chunkTable(record).get(index, CHUNK.POSITION) === position
+    expect(from === next && to > from && isAligned, 'has a chunk that does not begin with an entry')
+    next = to
+  }
+  expect(next === sealedCount(record), 'has sealed entries outside its chunks')
+}
+
 function checkEntries(record: PackedRecord): void {
   const { bytes, view, at } = record
-  const cursor = new EntryCursor(bytes, at + HEADER.BYTES, at + indexOffset(record))
+  const count = tailCount(record)
+  expect(tailOffset(record, count) === indexOffset(record), 'has a wrong index')
+  checkRun({ bytes, count, startOf: rank => at + tailOffset(record, rank), idAt: rank => tailId(record, rank) })
   let before = ID_MIN
-  for (let rank = 0; rank < headerField(record, HEADER.LENGTH); rank++) {
-    cursor.next()
+  for (let rank = 0; rank < entryCount(record); rank++) {
     const id = idAtRank(record, rank)
-    expect(equalIds(cursor, id) && cursor.at === at + entryOffset(record, rank + 1), 'has a wrong index')
     expect(compareIds(before, id) < 0, 'has entries out of order')
     before = id
   }
-  expect(cursor.at === cursor.end, 'has a wrong index')
   expect(compareWith(view, at + HEADER.LAST_ID, before) >= 0, 'reaches beyond its last ID')
 }
 

@@ -1,31 +1,36 @@
-// The entries of a packed stream: the RESP that a reader receives, and an index of their IDs. An entry is known by its
-// rank.
+// Finds, reads and removes the entries of a packed stream: its sealed entries, then those of its tail. An entry is
+// known by its rank.
 
 import { assert } from '../../../base/assert.js'
-import { copyIntoView, viewOf } from '../../../base/copy-bytes.js'
+import { copyIntoView } from '../../../base/copy-bytes.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { CommandBuffers } from '../../../storage/cache/command-buffers.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
 import { scratchFor, SHARED_BYTES_MAX } from '../../../storage/packed/scratch.js'
-import { ENTRY_HEADER_BYTES_MAX, EntryCursor, putEntryHeader } from '../../../storage/pages/wire-entry.js'
+import { EntryCursor } from '../../../storage/pages/wire-entry.js'
 import { firstIdOf } from '../entries/entry-run.js'
-import type { WireSlice } from '../entries/entry-run.js'
+import type { EncodedEntries, WireSlice } from '../entries/entry-run.js'
+import { hasSealed } from './layout.js'
 import {
-  addToField,
-  compareWith,
-  HEADER,
-  headerField,
-  INDEX,
-  indexOffset,
-  rankAmong,
-  readId,
-  writeId,
-} from './layout.js'
+  chunkAtRank,
+  copySealed,
+  positionOf,
+  preloadRemoval,
+  preloadSealed,
+  removeSealed,
+  spanOf,
+} from './sealed-entries.js'
+import type { EntryHolder } from './sealed-entries.js'
+import { entryTable, SEALED_ENTRY, sealedCount } from './sealed-section.js'
+import { isTailId, removeFromTail, tailCount, tailId, tailOffset, tailRank } from './tail-entries.js'
 
 export const ABSENT = -1
 
-const header = Buffer.alloc(ENTRY_HEADER_BYTES_MAX)
-const headerView = viewOf(header)
+/** Entries [from, to). */
+export interface RankRun {
+  readonly from: number
+  to: number
+}
 
 /** A copy of some entries, since the record changes in place. */
 class CopiedSlice implements WireSlice {
@@ -60,83 +65,105 @@ class CopiedSlice implements WireSlice {
   }
 }
 
+export function entryCount(record: PackedRecord): number {
+  return sealedCount(record) + tailCount(record)
+}
+
 /** The number of entries below `id`; with `orEqual`, not above it. */
 export function rankOf(record: PackedRecord, id: StreamId, orEqual = false): number {
-  const count = headerField(record, HEADER.LENGTH)
-  return rankAmong(record.view, record.at + indexOffset(record), INDEX.BYTES, count, id, orEqual)
+  const inTail = tailRank(record, id, orEqual)
+  if (!hasSealed(record)) return inTail
+  return inTail > 0 ? sealedCount(record) + inTail : entryTable(record).rankOfId(id, orEqual)
 }
 
 /** The rank of the entry, or ABSENT. */
 export function findEntry(record: PackedRecord, id: StreamId): number {
   const rank = rankOf(record, id)
-  const isThere = rank < headerField(record, HEADER.LENGTH) && compareWith(record.view, indexAt(record, rank), id) === 0
+  const sealed = sealedCount(record)
+  const isThere = rank < sealed ? entryTable(record).compareId(rank, id) === 0 : isTailId(record, rank - sealed, id)
   return isThere ? rank : ABSENT
 }
 
 export function idAtRank(record: PackedRecord, rank: number): StreamId {
-  return readId(record.view, indexAt(record, rank))
+  const sealed = sealedCount(record)
+  return rank < sealed ? entryTable(record).getId(rank, SEALED_ENTRY.ID) : tailId(record, rank - sealed)
 }
 
-/** The offset in the record at which an entry begins, or after the last one ends. */
-export function entryOffset(record: PackedRecord, rank: number): number {
-  return HEADER.BYTES + (rank === 0 ? 0 : record.view.getUint16(indexAt(record, rank - 1) + INDEX.END))
+/** The bytes of the first `count` entries. */
+export function bytesBefore(record: PackedRecord, count: number): number {
+  const sealed = Math.min(sealedCount(record), count)
+  const inTail = tailOffset(record, count - sealed) - tailOffset(record, 0)
+  return sealed === 0 ? inTail : positionOf(record, sealed) - positionOf(record, 0) + inTail
 }
 
-/** Entries [from, to), which must not be empty. @param buffers for a slice that need not outlive the command */
-export function sliceOf(record: PackedRecord, from: number, to: number, buffers?: CommandBuffers): WireSlice {
-  assert(from < to && to <= headerField(record, HEADER.LENGTH), 'a slice holds entries that exist')
-  const start = record.at + entryOffset(record, from)
-  const end = record.at + entryOffset(record, to)
-  if (end - start > SHARED_BYTES_MAX && buffers?.hasRoom(end - start) === true) {
-    const { bytes, view } = buffers.take(end - start)
-    return new CopiedSlice(bytes, 0, copyIntoView(record.bytes, start, end, bytes, view, 0), to - from)
-  }
-  const slab = scratchFor(end - start)
-  const at = slab.take(end - start)
-  return new CopiedSlice(slab.bytes, at, copyIntoView(record.bytes, start, end, slab.bytes, slab.view, at), to - from)
+/**
+ * Entries [from, to), which must not be empty.
+ * @param buffers for a slice that need not outlive the command
+ * @throws PageMiss, CorruptionError
+ */
+export function sliceOf(holder: EntryHolder, from: number, to: number, buffers?: CommandBuffers): WireSlice {
+  const { record } = holder
+  const sealed = sealedCount(record)
+  assert(from < to && to <= sealed + tailCount(record), 'a slice holds entries that exist')
+  const start = record.at + tailOffset(record, Math.max(from - sealed, 0))
+  const end = record.at + tailOffset(record, Math.max(to - sealed, 0))
+  const sealedTo = Math.min(to, sealed)
+  const length = end - start + (from < sealed ? positionOf(record, sealedTo) - positionOf(record, from) : 0)
+  const slab = length > SHARED_BYTES_MAX && buffers?.hasRoom(length) === true ? undefined : scratchFor(length)
+  const { bytes, view } = slab ?? buffers!.take(length)
+  const at = slab?.take(length) ?? 0
+  const tailAt = from < sealed ? copySealed(holder, from, sealedTo, bytes, at) : at
+  return new CopiedSlice(bytes, at, copyIntoView(record.bytes, start, end, bytes, view, tailAt), to - from)
 }
 
-/** As StreamValue.append(), without the counts. */
-export function appendEntry(
-  record: PackedRecord,
-  id: StreamId,
-  pairs: number,
-  fields: Buffer,
-  from: number,
-  to: number,
-): void {
-  const headerBytes = putEntryHeader(header, 0, id, pairs, headerView)
-  const length = headerBytes + to - from
-  const offset = indexOffset(record)
-  const indexBytes = headerField(record, HEADER.LENGTH) * INDEX.BYTES
-  // One gap for the entry and its place in the index, so that the record grows once.
-  const at = record.splice(offset + indexBytes, 0, length + INDEX.BYTES) - indexBytes
-  const { bytes, view } = record
-  if (indexBytes > 0) bytes.copyWithin(at + length, at, at + indexBytes)
-  copyIntoView(fields, from, to, bytes, view, copyIntoView(header, 0, headerBytes, bytes, view, at))
-  writeId(view, at + length + indexBytes, id)
-  view.setUint16(at + length + indexBytes + INDEX.END, offset - HEADER.BYTES + length)
-  addToField(record, HEADER.ENTRY_BYTES, length)
-  addToField(record, HEADER.LENGTH, 1)
-}
-
-/** Removes entries [from, to), without the counts. */
-export function removeEntries(record: PackedRecord, from: number, to: number): void {
-  if (from === to) return
-  assert(from >= 0 && from < to && to <= headerField(record, HEADER.LENGTH), 'only entries that exist are removed')
-  const start = entryOffset(record, from)
-  const length = entryOffset(record, to) - start
-  record.splice(indexOffset(record) + from * INDEX.BYTES, (to - from) * INDEX.BYTES, 0)
-  record.splice(start, length, 0)
-  addToField(record, HEADER.ENTRY_BYTES, -length)
-  addToField(record, HEADER.LENGTH, from - to)
-  const { view } = record
-  const end = indexAt(record, headerField(record, HEADER.LENGTH))
-  for (let at = indexAt(record, from) + INDEX.END; at < end; at += INDEX.BYTES) {
-    view.setUint16(at, view.getUint16(at) - length)
+/** As sliceOf(), a chunk at a time, for a reader that may stop early. The entries must not change meanwhile. */
+export function* slicesOf(holder: EntryHolder, from: number, to: number): Generator<WireSlice> {
+  const { record } = holder
+  for (let rank = from, end; rank < to; rank = end) {
+    const isLast = rank + 1 === to || rank >= sealedCount(record)
+    end = isLast ? to : Math.min(spanOf(record, chunkAtRank(record, rank)).to, to)
+    yield sliceOf(holder, rank, end)
   }
 }
 
-function indexAt(record: PackedRecord, rank: number): number {
-  return record.at + indexOffset(record) + rank * INDEX.BYTES
+/** As sliceOf(), with an index. */
+export function runOf(holder: EntryHolder, from: number, to: number): EncodedEntries {
+  const { record } = holder
+  const slice = sliceOf(holder, from, to)
+  const base = slice.from - bytesBefore(record, from)
+  return {
+    bytes: slice.bytes,
+    count: to - from,
+    startOf: index => base + bytesBefore(record, from + index),
+    idAt: index => idAtRank(record, from + index),
+  }
+}
+
+/** Loads the chunks that hold any of entries [from, to). @throws PageMiss, CorruptionError */
+export function preloadRanks(holder: EntryHolder, from: number, to: number): void {
+  const sealedTo = Math.min(to, sealedCount(holder.record))
+  if (from < sealedTo) preloadSealed(holder, from, sealedTo)
+}
+
+/** Loads what removing the entries `ids` will read. Returns their ranks, ascending. @throws PageMiss, CorruptionError */
+export function prepareRemoval(holder: EntryHolder, ids: readonly StreamId[]): RankRun[] {
+  const runs: RankRun[] = []
+  for (const rank of ids.map(id => findEntry(holder.record, id)).sort((a, b) => a - b)) {
+    const last = runs.at(-1)
+    if (last !== undefined && rank <= last.to) last.to = rank + 1
+    else if (rank !== ABSENT) runs.push({ from: rank, to: rank + 1 })
+  }
+  const sealed = sealedCount(holder.record)
+  if (sealed === 0) return runs
+  holder.rows.misses.readFirst(runs.length, i => {
+    if (runs[i].from < sealed) preloadRemoval(holder, runs[i].from, Math.min(runs[i].to, sealed))
+  })
+  return runs
+}
+
+/** Removes entries [from, to), without the counts. From rank 0 on it reads nothing. */
+export function removeEntries(holder: EntryHolder, from: number, to: number): void {
+  const sealed = sealedCount(holder.record)
+  if (from < Math.min(to, sealed)) removeSealed(holder, from, Math.min(to, sealed))
+  removeFromTail(holder.record, Math.max(from - sealed, 0), Math.max(to - sealed, 0))
 }

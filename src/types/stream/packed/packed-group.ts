@@ -24,11 +24,14 @@ import {
   writeCount,
   writeId,
 } from './layout.js'
-import { idAtRank, rankOf, sliceOf } from './packed-entries.js'
+import { idAtRank, preloadRanks, rankOf, sliceOf, slicesOf } from './packed-entries.js'
 import { PackedPel } from './packed-pel.js'
 import type { PackedPolicies } from './packed-policies.js'
+import type { EntryHolder } from './sealed-entries.js'
 
-type GroupParent = StreamValue & GroupsParent & { readonly policies: PackedPolicies | undefined; assertRoom(): void }
+type GroupParent = StreamValue &
+  GroupsParent &
+  EntryHolder & { readonly policies: PackedPolicies | undefined; assertRoom(): void }
 
 export class PackedGroup extends PackedPel implements StreamGroup {
   readonly #stream: GroupParent
@@ -182,23 +185,45 @@ export class PackedGroup extends PackedPel implements StreamGroup {
     return pending
   }
 
+  entry(id: StreamId): WireSlice | undefined {
+    return this.#stream.get(id)
+  }
+
   deliver(consumer: GroupConsumer, max: number, nowMs: number, noAck: boolean): WireSlice[] {
+    const from = this.#deliveredRank
+    const to = Math.min(from + max, this.#stream.length)
+    if (to <= from) return []
+    const slice = sliceOf(this.#stream, from, to)
+    this.#advance(from, to, noAck ? undefined : consumer, nowMs)
+    return [slice]
+  }
+
+  /** As deliver(), without reading the entries. Returns their number. */
+  deliverUnread(consumer: GroupConsumer, max: number, nowMs: number, noAck: boolean): number {
+    const from = this.#deliveredRank
+    const to = Math.min(from + max, this.#stream.length)
+    if (to > from) this.#advance(from, to, noAck ? undefined : consumer, nowMs)
+    return to - from
+  }
+
+  #advance(from: number, to: number, owner: GroupConsumer | undefined, nowMs: number): void {
     const stream = this.#stream
     const { record, lastDeliveredId } = this
-    const from = rankOf(record, lastDeliveredId, true)
-    const to = Math.min(from + max, stream.length)
-    if (to <= from) return []
     const delivery = deliveryOf(stream, idAtRank(record, from), idAtRank(record, to - 1), to - from)
     const entriesRead = entriesReadAfter(stream, this.entriesRead, delivery)
     this.#setProgress(delivery.lastId, entriesRead, positionAfter(stream, this.position, lastDeliveredId, delivery))
-    if (!noAck) this.addDelivered(from, to, consumer.number, nowMs)
-    return [sliceOf(record, from, to)]
+    if (owner !== undefined) this.addDelivered(from, to, owner.number, nowMs)
   }
 
-  upcoming(max: number): WireSlice[] {
+  /** Loads the chunks that deliver() will read. @throws PageMiss, CorruptionError */
+  preloadNext(max: number): void {
     const from = this.#deliveredRank
-    const to = Math.min(from + max, this.#stream.length)
-    return to <= from ? [] : [sliceOf(this.record, from, to)]
+    preloadRanks(this.#stream, from, from + max)
+  }
+
+  upcoming(max: number): Iterable<WireSlice> {
+    const from = this.#deliveredRank
+    return slicesOf(this.#stream, from, Math.min(from + max, this.#stream.length))
   }
 
   get isIndexed(): boolean {

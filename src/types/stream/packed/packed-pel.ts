@@ -12,7 +12,7 @@ import type { Claimable, Located, PelObserver } from '../pel/pending.js'
 import type { GroupConsumer } from '../stream-value.js'
 import { GroupCursor, PENDING } from './group-cursor.js'
 import { addToField, compareWith, GROUP, rankAmong, readCount, readId, writeCount, writeId } from './layout.js'
-import { ABSENT, findEntry, idAtRank, sliceOf } from './packed-entries.js'
+import { ABSENT, findEntry, idAtRank } from './packed-entries.js'
 
 /** A pending entry is known by its rank. Methods are those of StreamGroup. */
 export abstract class PackedPel extends GroupCursor {
@@ -45,10 +45,7 @@ export abstract class PackedPel extends GroupCursor {
     eachPelRecord(records, (id, owner, timeOrPlace, deliveries) => this.put(id, owner, timeOrPlace, deliveries))
   }
 
-  entry(id: StreamId): WireSlice | undefined {
-    const rank = findEntry(this.record, id)
-    return rank === ABSENT ? undefined : sliceOf(this.record, rank, rank + 1)
-  }
+  abstract entry(id: StreamId): WireSlice | undefined
 
   pending(id: StreamId): Pending | undefined {
     const rank = this.#find(id)

@@ -1,11 +1,14 @@
-// A small stream with its groups, consumers and pending entries: a cursor over one record. It never changes form by
-// itself: a command that may add to it asks hasRoom() first, and promotes it if there is none.
+// A stream with its groups, consumers and pending entries in one record, and its older entries in chunks. It never
+// changes form by itself: a command that may add to it calls makeRoom() first, and promotes it if there is none.
 
 import { assert } from '../../../base/assert.js'
 import { latin1Of } from '../../../base/copy-bytes.js'
-import { compareIds, ID_MIN, idOf, nextId } from '../../../base/stream-id.js'
+import { unlessCorrupt } from '../../../base/errors.js'
+import { compareIds, equalIds, ID_MIN, idOf, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
+import { chunkReaderOf } from '../../../storage/chunks.js'
+import type { ChunkReader } from '../../../storage/chunks.js'
 import { NO_CELL } from '../../../storage/packed/cell-arena.js'
 import { PackedRecord } from '../../../storage/packed/packed-record.js'
 import type { Rows } from '../../../storage/rows.js'
@@ -16,7 +19,7 @@ import { addCounts } from '../count.js'
 import type { Count } from '../count.js'
 import { needsIndex } from '../delivery/group-policy.js'
 import { eachEntry } from '../entries/entry-run.js'
-import type { EncodedEntries, WireSlice } from '../entries/entry-run.js'
+import type { WireSlice } from '../entries/entry-run.js'
 import type { StreamPolicy, StreamSettings } from '../policy/stream-policy.js'
 import { NO_PROFILE, uncounted } from '../prefix/membership.js'
 import type { Membership, Profile } from '../prefix/membership.js'
@@ -43,15 +46,18 @@ import {
   writeCount,
   writeId,
 } from './layout.js'
-import { checkPackedStream } from './packed-check.js'
+import { checkChunks, checkPackedStream, checkRun } from './packed-check.js'
 import {
   ABSENT,
-  appendEntry,
-  entryOffset,
+  bytesBefore,
+  entryCount,
   findEntry,
   idAtRank,
+  preloadRanks,
+  prepareRemoval,
   rankOf,
   removeEntries,
+  runOf,
   sliceOf,
 } from './packed-entries.js'
 import { PackedGroup } from './packed-group.js'
@@ -65,21 +71,23 @@ import {
   countRemoved,
   dropNodesAbove,
   isOpen,
+  nodeCount,
   nodesOf,
   planTrim,
 } from './packed-nodes.js'
+import { chunkSpans, deleteChunks, duplicateChunks } from './sealed-entries.js'
+import { chunkCount } from './sealed-section.js'
+import { appendEntry, entriesFit, sealIfDue, TAIL_ENTRIES_MAX } from './sealing.js'
+import { tailBytes } from './tail-entries.js'
 
-/**
- * Beyond these, searches and moves in one record would cost more than pages do. One command can make every entry
- * pending after hasRoom(), so the first also bounds how far a record can exceed packed-max-bytes.
- */
-export const PACKED_LIMITS = { entries: 256, groups: 32, consumers: 128, pending: 512 } as const
+/** Beyond these, searches and moves in one record would cost more than pages do. */
+export const PACKED_LIMITS = { groups: 32, consumers: 128, pending: 512, entriesAndPending: 960 } as const
 /** Each command on the stream may decode all that is scheduled. */
 export const PACKED_SCHEDULE = { entries: 16, bytes: 4096 } as const
 const TWO_32 = 4294967296
 
 /** Makes the paged form, which in turn makes this one. */
-export type Promote = (stream: PackedStream) => KeyValue
+export type Promote = (stream: PackedStream) => StreamValue
 
 export class PackedStream implements StreamValue, GroupsParent {
   generation = 0
@@ -88,8 +96,9 @@ export class PackedStream implements StreamValue, GroupsParent {
   #firstGroup: PackedGroup | undefined = undefined
   #otherGroups: Map<string, PackedGroup> | undefined = undefined
   #policies: PackedPolicies | undefined = undefined
+  #chunks: ChunkReader | undefined = undefined
   #idempotence: PackedIdempotence | undefined = undefined
-  /** The PackedBound.command for which hasRoom() was last true. */
+  /** The PackedBound.command for which makeRoom() was last true. */
   #hadRoomIn: number
 
   constructor(
@@ -190,15 +199,23 @@ export class PackedStream implements StreamValue, GroupsParent {
   }
 
   get length(): number {
-    return headerField(this.record, HEADER.LENGTH)
+    return entryCount(this.record)
+  }
+
+  get hasChunks(): boolean {
+    return chunkCount(this.record) > 0
+  }
+
+  get chunks(): ChunkReader {
+    return (this.#chunks ??= chunkReaderOf(this.rows))
   }
 
   get entryBytes(): number {
-    return headerField(this.record, HEADER.ENTRY_BYTES)
+    return bytesBefore(this.record, this.length)
   }
 
   get nodeCount(): number {
-    return headerField(this.record, HEADER.NODES)
+    return nodeCount(this.record)
   }
 
   get groupCount(): number {
@@ -221,12 +238,15 @@ export class PackedStream implements StreamValue, GroupsParent {
     return readCount(this.record.view, this.record.at + HEADER.ENTRIES_ADDED)
   }
 
-  /** Whether it stays packed for a command that adds an entry, a group or a consumer of about `bytes`. */
-  hasRoom(bytes: number): boolean {
+  /** Prepares for a command that adds an entry, a group or a consumer of about `bytes`. False if it needs pages. */
+  makeRoom(bytes: number): boolean {
     const { record } = this
     const bound = packedBound(this.rows)
-    if (record.length + bytes > bound.bytes) return false
-    if (this.length >= PACKED_LIMITS.entries * bound.stretch || this.groupCount >= PACKED_LIMITS.groups) return false
+    const { length } = this
+    // Each command may decode the whole index of a group.
+    if (length >= TAIL_ENTRIES_MAX && this.isMember && this.groups().some(group => group.isIndexed)) return false
+    sealIfDue(this, bytes)
+    if (!entriesFit(record, bytes, bound.bytes) || this.groupCount >= PACKED_LIMITS.groups) return false
     const { view } = record
     let consumers = 0
     let pending = 0
@@ -236,6 +256,7 @@ export class PackedStream implements StreamValue, GroupsParent {
       pending += view.getUint16(at + GROUP.PENDING)
     }
     if (consumers >= PACKED_LIMITS.consumers || pending >= PACKED_LIMITS.pending) return false
+    if (length + pending >= PACKED_LIMITS.entriesAndPending) return false
     this.#hadRoomIn = bound.command
     return true
   }
@@ -255,22 +276,26 @@ export class PackedStream implements StreamValue, GroupsParent {
     const { record } = this
     assert(compareWith(record.view, record.at + HEADER.LAST_ID, id) < 0, 'an ID is above the last one')
     this.assertRoom()
-    countAppended(record, id, pairs, fields, from, limits)
-    appendEntry(record, id, pairs, fields, from, to)
+    countAppended(this, id, pairs, fields, from, limits)
+    appendEntry(this, id, pairs, fields, from, to)
     writeId(record.view, record.at + HEADER.LAST_ID, id)
     writeCount(record.view, record.at + HEADER.ENTRIES_ADDED, addCounts(this.entriesAdded, 1))
   }
 
   deleteAll(ids: readonly StreamId[]): boolean[] {
     const { record } = this
-    return ids.map(id => {
-      const rank = findEntry(record, id)
-      if (rank === ABSENT) return false
-      removeEntries(record, rank, rank + 1)
-      countRemoved(record, id)
+    const deleted = ids.map((id, i) => this.has(id) && (i === 0 || !equalIds(id, ids[i - 1])))
+    for (const { from, to } of prepareRemoval(this, ids).reverse()) {
+      const id = idAtRank(record, to - 1)
+      this.#remove(from, to)
       if (compareIds(id, this.maxDeletedId) > 0) writeId(record.view, record.at + HEADER.MAX_DELETED_ID, id)
-      return true
-    })
+    }
+    return deleted
+  }
+
+  #remove(from: number, to: number): void {
+    for (let rank = from; rank < to; rank++) countRemoved(this.record, idAtRank(this.record, rank))
+    removeEntries(this, from, to)
   }
 
   trim(trim: Trim): number {
@@ -278,7 +303,7 @@ export class PackedStream implements StreamValue, GroupsParent {
     const plan = planTrim(this.record, trim)
     const partial = partialOf(trim, plan, this)
     if (plan.closedNodes === 0 && partial === 0) return 0
-    removeEntries(this.record, 0, plan.entries + partial)
+    removeEntries(this, 0, plan.entries + partial)
     applyTrim(this.record, plan, partial)
     return plan.entries + partial
   }
@@ -300,15 +325,15 @@ export class PackedStream implements StreamValue, GroupsParent {
 
   get(id: StreamId): WireSlice | undefined {
     const rank = findEntry(this.record, id)
-    return rank === ABSENT ? undefined : sliceOf(this.record, rank, rank + 1)
+    return rank === ABSENT ? undefined : sliceOf(this, rank, rank + 1)
   }
 
   first(): WireSlice | undefined {
-    return this.length === 0 ? undefined : sliceOf(this.record, 0, 1)
+    return this.length === 0 ? undefined : sliceOf(this, 0, 1)
   }
 
   last(): WireSlice | undefined {
-    return this.length === 0 ? undefined : sliceOf(this.record, this.length - 1, this.length)
+    return this.length === 0 ? undefined : sliceOf(this, this.length - 1, this.length)
   }
 
   rank(id: StreamId): number {
@@ -321,7 +346,7 @@ export class PackedStream implements StreamValue, GroupsParent {
 
   countCovering(bytes: number): number {
     let count = 0
-    while (count < this.length && entryOffset(this.record, count) - HEADER.BYTES < bytes) count++
+    while (count < this.length && bytesBefore(this.record, count) < bytes) count++
     return count
   }
 
@@ -336,22 +361,22 @@ export class PackedStream implements StreamValue, GroupsParent {
   range(start: StreamId, end: StreamId, max: number): WireSlice[] {
     const from = this.rank(start)
     const to = Math.min(rankOf(this.record, end, true), from + max)
-    return to <= from ? [] : [sliceOf(this.record, from, to)]
+    return to <= from ? [] : [sliceOf(this, from, to)]
   }
 
   borrowRange(start: StreamId, end: StreamId, max: number, reverse: boolean): WireSlice[] | undefined {
     if (reverse) return undefined
     const from = this.rank(start)
     const to = Math.min(rankOf(this.record, end, true), from + max)
-    return to <= from ? [] : [sliceOf(this.record, from, to, this.rows.buffers)]
+    return to <= from ? [] : [sliceOf(this, from, to, this.rows.buffers)]
   }
 
   rangeReverse(start: StreamId, end: StreamId, max: number): WireSlice[] {
     const slices: WireSlice[] = []
-    const from = this.rank(start)
-    for (let to = rankOf(this.record, end, true); to > from && slices.length < max; to--) {
-      slices.push(sliceOf(this.record, to - 1, to))
-    }
+    const to = rankOf(this.record, end, true)
+    const from = Math.max(this.rank(start), to - max)
+    if (this.rows.misses.armed) preloadRanks(this, from, to)
+    for (let rank = to - 1; rank >= from; rank--) slices.push(sliceOf(this, rank, rank + 1))
     return slices
   }
 
@@ -367,20 +392,16 @@ export class PackedStream implements StreamValue, GroupsParent {
   }
 
   entriesToCopy(): StoredEntries {
-    const { record, length: count } = this
-    const run = (): EncodedEntries => {
-      const { bytes, from } = sliceOf(record, 0, count)
-      const startOf = (rank: number): number => from + entryOffset(record, rank) - HEADER.BYTES
-      return { bytes, count, startOf, idAt: rank => idAtRank(record, rank) }
-    }
-    return { runs: () => (count === 0 ? [] : [run()]), nodes: () => nodesOf(record), isOpen: isOpen(record) }
+    const { record, length } = this
+    const runs: StoredEntries['runs'] = () => (length === 0 ? [] : [runOf(this, 0, length)])
+    return { runs, nodes: () => nodesOf(record), isOpen: isOpen(record) }
   }
 
   restoreEntries(entries: StoredEntries): void {
     const { record } = this
     this.assertRoom()
     for (const run of entries.runs()) {
-      eachEntry(run, (id, pairs, fields, from, to) => appendEntry(record, id, pairs, fields, from, to))
+      eachEntry(run, (id, pairs, fields, from, to) => appendEntry(this, id, pairs, fields, from, to))
     }
     for (const node of entries.nodes()) addNode(record, node)
     if (!entries.isOpen) closeNode(record)
@@ -388,11 +409,12 @@ export class PackedStream implements StreamValue, GroupsParent {
 
   capacity(): StreamCapacity {
     const groups = this.groups()
+    const cached = chunkSpans(this.record).filter(({ id }) => this.rows.packed?.chunks.has(id) === true)
     const sum = (of: (group: PackedGroup) => number): number => groups.reduce((all, group) => all + of(group), 0)
     return {
       payloadEntries: this.length,
       payloadBytes: this.entryBytes,
-      payloadBytesCached: this.entryBytes,
+      payloadBytesCached: cached.reduce((all, { liveBytes }) => all + liveBytes, tailBytes(this.record)),
       groups: groups.length,
       consumers: sum(group => group.consumerCount),
       pending: sum(group => group.pendingCount),
@@ -461,11 +483,20 @@ export class PackedStream implements StreamValue, GroupsParent {
   }
 
   copy(): PackedStream {
-    return new PackedStream(this.rows, this.record.copy(), this.#promote)
+    const copy = this.detached()
+    duplicateChunks(copy)
+    return copy
+  }
+
+  /** A cursor over a copy of the record, which refers to the same chunks. @param chunks reads them in its own way */
+  detached(chunks?: ChunkReader): PackedStream {
+    const copy = new PackedStream(this.rows, this.record.copy(), this.#promote)
+    copy.#chunks = chunks
+    return copy
   }
 
   memoryUsage(): number {
-    return PACKED_VALUE_BYTES + this.record.length
+    return PACKED_VALUE_BYTES + this.record.length + this.entryBytes - tailBytes(this.record)
   }
 
   digest(feed: (bytes: Uint8Array) => void): void {
@@ -476,19 +507,29 @@ export class PackedStream implements StreamValue, GroupsParent {
     inspection.attempt(() => {
       checkPackedStream(this.record)
       void this.policies
+      checkChunks(this, inspection)
     })
   }
 
-  /** It is one record: whole or lost. */
+  /** The result is paged, and takes over the chunks that are intact. @throws CorruptionError for a corrupt record */
   salvaged(): KeyValue {
-    return this.copy()
+    checkPackedStream(this.record)
+    const rest = this.detached()
+    for (const { from, to } of chunkSpans(rest.record).reverse()) {
+      if (!unlessCorrupt(() => (checkRun(runOf(rest, from, to)), true), false)) rest.#remove(from, to)
+    }
+    const stream = this.#promote(rest)
+    if (stream.length < this.length) for (const group of stream.groups()) group.delivery?.rebuild()
+    return stream
   }
 
   unload(): boolean {
     return true
   }
 
-  drop(): void {}
+  drop(): void {
+    deleteChunks(this.rows, this.record)
+  }
 
   #remember(group: PackedGroup): PackedGroup {
     if (this.#firstGroup === undefined) this.#firstGroup = group

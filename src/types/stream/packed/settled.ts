@@ -11,10 +11,12 @@ import {
   INDEX,
   nodesOffset,
   ownOffset,
+  readId,
   SECTION,
   sectionBytes,
   sectionOffset,
 } from './layout.js'
+import { entryTable, sealedCount } from './sealed-section.js'
 
 const ID_BYTES = 16
 
@@ -37,12 +39,15 @@ export function isSettled(record: PackedRecord): boolean {
   const { view, at: start, length } = record
   if (length < HEADER.BYTES) return false
   if (sectionOffset(record) + (hasSection(record) ? SECTION.MEMBERSHIP : 0) > length) return false
-  const hasEntries = headerField(record, HEADER.LENGTH) > 0
+  const hasTail = headerField(record, HEADER.LENGTH) > 0
+  const lastSealed = hasTail ? -1 : sealedCount(record) - 1
   const lastEntry = start + nodesOffset(record) - INDEX.BYTES + INDEX.ID
   let at = start + groupsOffset(record)
   for (let left = groupCountOf(record); left > 0; left--) {
     if (at + GROUP.NAME > start + length || view.getUint16(at + GROUP.PENDING) > 0) return false
-    if (hasEntries && isBelow(view, at + GROUP.LAST_DELIVERED_ID, lastEntry)) return false
+    const delivered = at + GROUP.LAST_DELIVERED_ID
+    if (hasTail && isBelow(view, delivered, lastEntry)) return false
+    if (lastSealed >= 0 && entryTable(record).compareId(lastSealed, readId(view, delivered)) > 0) return false
     at += view.getUint16(at + GROUP.GROUP_BYTES)
   }
   return true

@@ -1,0 +1,102 @@
+// Decides when the entries of a packed stream leave its record for chunks, and when the stream outgrows the packed
+// form. Sizes are shares of packed-max-bytes. Why: docs/internals/packed.md#chunks.
+
+import { copyIntoView, viewOf } from '../../../base/copy-bytes.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import { CELL_BYTES_MAX, NO_CELL } from '../../../storage/packed/cell-arena.js'
+import type { PackedRecord } from '../../../storage/packed/packed-record.js'
+import { putEntryHeader } from '../../../storage/pages/wire-entry.js'
+import { packedBytesMax } from '../../key-value.js'
+import { PEL_RECORD_BYTES } from '../pel/pel-record.js'
+import { hasSealed } from './layout.js'
+import { bytesBefore, entryCount } from './packed-entries.js'
+import { sealNodes } from './packed-nodes.js'
+import { appendSealed, chunkId, deadBytes, hasOpenChunk } from './sealed-entries.js'
+import type { EntryHolder } from './sealed-entries.js'
+import { chunkCount, endPosition } from './sealed-section.js'
+import { appendToTail, removeFromTail, tailBytes, tailCount, tailId, tailOffset } from './tail-entries.js'
+
+/** A record has room beyond packed-max-bytes for this many entries to become pending in one command. */
+export const TAIL_ENTRIES_MAX = 256
+/** The tail of a stream that has chunks is sealed at this size. */
+const TAIL_SHARE = 3 / 64
+/** A stream without chunks is one read, so it is sealed later, and only once a checkpoint has written enough of it. */
+const FIRST_TAIL_SHARE = 1 / 16
+const REWRITTEN_SHARE = 1 / 32
+/** All entries together. No reply from a packed stream is streamed, so they also have a fixed limit. */
+const ENTRIES_FACTOR = 32
+const ENTRY_BYTES_MAX = 1024 * 1024
+/** About what a record gains with its first chunk. */
+const SECTION_BYTES = 96
+/** Positions rise for as long as a stream has chunks, and must stay below 2^48. */
+const POSITION_MAX = 2 ** 47
+
+const scratch = Buffer.allocUnsafeSlow(CELL_BYTES_MAX)
+const scratchView = viewOf(scratch)
+
+export function entryBytesMax(bound: number): number {
+  return Math.min(bound * ENTRIES_FACTOR, ENTRY_BYTES_MAX)
+}
+
+/** Seals the tail if that is due before the stream gains about `bytes`. Clients see no change. */
+export function sealIfDue(holder: EntryHolder, bytes: number): void {
+  if (isDue(holder, bytes)) holder.rows.misses.suspended(() => sealTail(holder))
+}
+
+function isDue({ rows, record }: EntryHolder, bytes: number): boolean {
+  const [bound, tail] = [packedBytesMax(rows), tailBytes(record)]
+  if (tail === 0 || record.cell === NO_CELL || record.length - tail + SECTION_BYTES + bytes > bound) return false
+  if (record.length + bytes > bound || tailCount(record) >= TAIL_ENTRIES_MAX) return true
+  if (hasSealed(record)) return tail + bytes >= bound * TAIL_SHARE
+  return tail + bytes >= bound * FIRST_TAIL_SHARE && record.lastStoredBytes >= bound * REWRITTEN_SHARE
+}
+
+function sealTail(holder: EntryHolder): void {
+  const { record } = holder
+  const count = tailCount(record)
+  for (let i = 0; i < count; i++) {
+    const { bytes, at } = record
+    appendSealed(holder, tailId(record, i), bytes, at + tailOffset(record, i), at + tailOffset(record, i + 1))
+  }
+  removeFromTail(record, 0, count)
+  sealNodes(record)
+}
+
+/** As StreamValue.append(), without the counts. An entry goes straight into a chunk while one is open. */
+export function appendEntry(
+  holder: EntryHolder,
+  id: StreamId,
+  pairs: number,
+  fields: Buffer,
+  from: number,
+  to: number,
+): void {
+  const { rows, record } = holder
+  const skipsTail =
+    hasSealed(record) &&
+    tailCount(record) === 0 &&
+    (to - from >= packedBytesMax(rows) * TAIL_SHARE || hasOpenChunk(holder))
+  if (!skipsTail) return appendToTail(record, id, pairs, fields, from, to)
+  const at = putEntryHeader(scratch, 0, id, pairs, scratchView)
+  appendSealed(holder, id, scratch, 0, copyIntoView(fields, from, to, scratch, scratchView, at))
+  sealNodes(record)
+}
+
+/** Whether the entries leave room for `bytes` more, and for all of them to become pending. */
+export function entriesFit(record: PackedRecord, bytes: number, bound: number): boolean {
+  if (tailCount(record) >= TAIL_ENTRIES_MAX || record.length + bytes > bound) return false
+  if (chunkCount(record) === 0) return true
+  const count = entryCount(record)
+  // Streams that grow in step would all be promoted at once, so each has a limit of its own.
+  const share = 1 - (Math.imul(chunkId(record, 0), 0x9e3779b1) >>> 24) / 2048
+  return (
+    record.length + bytes + Math.max(count - TAIL_ENTRIES_MAX, 0) * PEL_RECORD_BYTES <= bound * share &&
+    bytesBefore(record, count) + bytes <= entryBytesMax(bound) * share &&
+    endPosition(record) < POSITION_MAX
+  )
+}
+
+/** Whether the first chunk keeps more bytes of removed entries than the stream has of live ones. */
+export function isSparse(record: PackedRecord): boolean {
+  return hasSealed(record) && deadBytes(record) > bytesBefore(record, entryCount(record))
+}
