@@ -5,6 +5,7 @@ export const BENCHMARKS: readonly [name: string, file: string, summary: string][
   ['commands', 'commands/main.ts', 'single commands, growth curves and the regression check'],
   ['floor', 'commands/floor.ts', 'unpipelined commands against a server that makes only the system calls'],
   ['beyond-ram', 'beyond-ram/main.ts', 'data several times larger than memory, beside Kvrocks and the device'],
+  ['piles', 'piles/main.ts', 'the same backlog in few and in many streams, beside Kvrocks and Redis'],
   ['mailbox', 'mailbox/main.ts', 'mailbox delivery at rising rates'],
   ['worker', 'libraries/worker.ts', 'millrace/worker, end to end'],
   ['delivery', 'features/delivery.ts', 'delivery policies and scheduled entries'],

@@ -191,7 +191,7 @@ export class Generation implements LookupHost {
 
   /** The chunks of a corrupt record are unknown. They stay behind, and `millrace check` reports them. */
   #deleteChunks(ref: RecordRef): void {
-    const record = this.rows.misses.suspended(() => unlessCorrupt(() => this.packed.load(ref), undefined))
+    const record = this.rows.misses.suspended(() => unlessCorrupt(() => this.packed.load(ref).copy(), undefined))
     if (record !== undefined) deleteChunks(this.rows, record)
   }
 

@@ -1,11 +1,13 @@
 // Corrects the budget's plan by the measured memory of the process. As that nears the budget, free memory is returned
-// to the system, then less data is kept loaded, and as a last resort garbage is collected in one pause.
+// to the system, then less data is kept loaded and garbage is collected in steps. Only the last resort, a collection in
+// one pause, holds up clients.
 
 /** Measured memory as shares of the budget. */
 const GROW_BELOW = 0.78
 const TRIM_ABOVE = 0.82
 const SHRINK_ABOVE = 0.87
-const COLLECT_ABOVE = 0.93
+const ALWAYS_SHRINK_ABOVE = 0.93
+const COLLECT_ABOVE = 0.97
 /** Growth since a collection that makes another one worthwhile. */
 const COLLECT_GROWTH = 1.025
 const COLLECT_GROWTH_OVER_BUDGET = 1.25
@@ -28,7 +30,9 @@ export interface FeedbackHost {
   heapUsage(): number
   /** Starts returning the allocator's free memory. */
   trim(): void
-  /** Collects garbage and returns free memory. */
+  /** Collects garbage while clients are served. */
+  collectInSteps(): Promise<void>
+  /** Collects garbage in one pause and returns free memory. */
   collect(): Promise<void>
 }
 
@@ -47,6 +51,8 @@ export class BudgetFeedback {
   /** The lowest usage since the last forced collection. */
   #lowUsage = 0
   #isCollecting = false
+  /** The usage that starts the next collection in steps; Infinity while one runs. */
+  #stepsAbove = SHRINK_ABOVE
   #retryAtMs = 0
   #retryMs = RETRY_MS_MIN
 
@@ -69,6 +75,7 @@ export class BudgetFeedback {
     this.headroom = GROW_BELOW - highest
     this.#adjustScale(nowMs, highest, isFull)
     this.#lowUsage = Math.min(this.#lowUsage, usage)
+    this.#collectInStepsIfDue(usage)
     if (usage <= COLLECT_ABOVE) this.#retryMs = RETRY_MS_MIN
     else if (this.#mayCollect(nowMs, usage)) return void this.#collect(nowMs)
     if (usage <= TRIM_ABOVE || nowMs < this.#trimAtMs) return
@@ -79,7 +86,7 @@ export class BudgetFeedback {
   #adjustScale(nowMs: number, usage: number, isFull: boolean): void {
     if (usage < TRIM_ABOVE) this.#shrinkAbove = SHRINK_ABOVE
     if (usage > this.#shrinkAbove && nowMs >= this.#shrinkAtMs) {
-      this.#shrinkAbove = Math.min(usage * SHRINK_GROWTH, COLLECT_ABOVE)
+      this.#shrinkAbove = Math.min(usage * SHRINK_GROWTH, ALWAYS_SHRINK_ABOVE)
       this.scale = Math.max(this.scale * SHRINK_FACTOR, this.#scaleMin)
       this.#shrinkAtMs = nowMs + SHRINK_PAUSE_MS
     }
@@ -87,6 +94,14 @@ export class BudgetFeedback {
     if (!isFull || nowMs < this.#growAtMs) return
     this.scale = Math.min(this.scale * GROW_FACTOR, 1)
     this.#growAtMs = nowMs + (usage < GROW_BELOW / 2 ? SHRINK_PAUSE_MS : GROW_PAUSE_MS)
+  }
+
+  #collectInStepsIfDue(usage: number): void {
+    if (this.#stepsAbove === Infinity) return
+    this.#stepsAbove = Math.max(Math.min(this.#stepsAbove, usage * SHRINK_GROWTH), SHRINK_ABOVE)
+    if (usage <= this.#stepsAbove || usage > COLLECT_ABOVE) return
+    this.#stepsAbove = Infinity
+    void this.#host.collectInSteps().then(() => (this.#stepsAbove = usage * SHRINK_GROWTH))
   }
 
   /** Memory that is really in use, by a huge command for example, must not cause one pause after another. */

@@ -41,6 +41,7 @@ export interface BudgetHost {
   /** False while the store is being replaced or a script is running. */
   mayUnload(): boolean
   trim(): void
+  collectInSteps(): Promise<void>
   collect(): Promise<void>
 }
 
@@ -75,6 +76,7 @@ export class MemoryBudget {
         return bytes / this.#heapLimitBytes
       },
       trim: () => host.trim(),
+      collectInSteps: () => host.collectInSteps(),
       collect: () => {
         // Deleted values stay reachable until their checkpoint.
         host.store().wantCheckpoint()

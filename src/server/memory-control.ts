@@ -18,7 +18,7 @@ import type { Latency } from '../metrics/latency.js'
 import { MemoryBudget } from '../memory/memory-budget.js'
 import { MemoryBreakdown } from '../memory/memory-breakdown.js'
 import { PackingCycle } from '../memory/packing-cycle.js'
-import { collectGarbage } from '../runtime/collector.js'
+import { collectGarbage, collectInSteps } from '../runtime/collector.js'
 import { trimHeap } from '../runtime/heap-trim.js'
 import { MemoryGuard } from '../memory/memory-guard.js'
 import type { SessionRegistry } from '../exec/clients/session-registry.js'
@@ -119,6 +119,7 @@ export class MemoryControl {
       exemptBytes: () => this.#clientBytes() + host.scripts().memoryBytes,
       mayUnload: () => this.#isBetweenCommands,
       trim: () => this.#idle.trimSoon(),
+      collectInSteps,
       collect: async () => {
         await collectGarbage()
         trimHeap()

@@ -139,7 +139,10 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
    */
   protected willChange(contents: C, growth = 0): void {
     if (growth > 0 && this.record !== undefined && this.record.length + growth > packedBytesMax(this.rows)) this.paged()
-    if (this.record !== undefined) return this.record.willChange()
+    if (this.record !== undefined) {
+      this.rows.packed?.noteChange(this.record)
+      return this.record.willChange()
+    }
     if (contents.trees !== undefined) return
     this.rows.markDirty(this)
     this.#contents = contents // a full cache may have taken them back before they were dirty

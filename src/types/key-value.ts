@@ -79,13 +79,21 @@ export interface TypeSpec {
 
 const NOTHING_PACKED = new PackedBound()
 
-export function packedBound(rows?: Rows): PackedBound {
-  return rows?.packed?.bound ?? NOTHING_PACKED
+export function packedBound(rows: Rows): PackedBound {
+  return rows.packed?.bound ?? NOTHING_PACKED
 }
 
 /** The longest record that a value may have and be packed; 0 when none is. */
 export function packedBytesMax(rows: Rows): number {
   return packedBound(rows).bytes
+}
+
+/** Rewriting this many bytes of a record takes about as long as one change to a paged value that is not in memory. */
+const PAGED_CHANGE_BYTES = { list: 8 * 1024, hash: 14 * 1024, set: 14 * 1024, zset: 24 * 1024 } as const
+
+/** As packedBytesMax(), for a collection that grows. It is lower while rewriting large records costs too much. */
+export function growthBytesMax({ packed }: Rows, type: keyof typeof PAGED_CHANGE_BYTES): number {
+  return packed?.rewriteCost.limit(packed.bound.bytes, PAGED_CHANGE_BYTES[type]) ?? 0
 }
 
 /** The packed copy of a value that no key has yet, if it is small; it replaces the value. */

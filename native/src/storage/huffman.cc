@@ -12,6 +12,7 @@ namespace {
 
 constexpr unsigned kBitsMax = 12;
 constexpr unsigned kSymbols = 256;
+constexpr size_t kCodesKept = 8;
 // So many code words fit a 64-bit word beside the bits that are left of a byte.
 constexpr size_t kWordsAtOnce = 4;
 constexpr size_t kStepBytesMax = kWordsAtOnce * kBitsMax / 8;
@@ -21,7 +22,6 @@ constexpr size_t kParts = 4;
 constexpr size_t kPartedBytesMin = 640;
 constexpr size_t kPartSizesBytes = 2 * (kParts - 1);
 
-// Consecutive blocks mostly have the same code, so the tables of the last one are kept.
 struct Tables {
   uint8_t code[kHuffmanCodeBytes] = {};
   bool is_valid = false;
@@ -31,7 +31,6 @@ struct Tables {
   uint16_t symbols[1 << kBitsMax];
 
   bool Load(const uint8_t* wanted) {
-    if (std::memcmp(code, wanted, kHuffmanCodeBytes) == 0) return is_valid;
     std::memcpy(code, wanted, kHuffmanCodeBytes);
     is_valid = false;
     unsigned next[kBitsMax + 2] = {};
@@ -52,6 +51,21 @@ struct Tables {
     return is_valid = true;
   }
 };
+
+// Returns null for a code that is not complete. Records and chunks have different codes and are used in turns, so the
+// tables of the last few codes are kept.
+const Tables* TablesOf(const uint8_t* code) {
+  struct Kept {
+    Tables tables[kCodesKept];
+    size_t next = 0;
+  };
+  thread_local const auto kept = std::make_unique<Kept>();
+  for (const Tables& tables : kept->tables) {
+    if (tables.is_valid && std::memcmp(tables.code, code, kHuffmanCodeBytes) == 0) return &tables;
+  }
+  Tables& oldest = kept->tables[kept->next++ % kCodesKept];
+  return oldest.Load(code) ? &oldest : nullptr;
+}
 
 // Returns the bytes written, or `room` or more if it has stopped for lack of room.
 size_t EncodePart(const Tables& tables, const uint8_t* source, size_t length, uint8_t* target, size_t room) {
@@ -147,10 +161,9 @@ void TakeSideBySide(const Tables& tables, PartReader (&readers)[kParts], uint8_t
 }  // namespace
 
 size_t HuffmanEncode(const uint8_t* code, const uint8_t* source, size_t length, uint8_t* target) {
-  // On the heap, or the compiler would ask for the thread's storage in every loop.
-  thread_local const auto kept = std::make_unique<Tables>();
-  Tables& tables = *kept;
-  if (!tables.Load(code)) return 0;
+  const Tables* const found = TablesOf(code);
+  if (found == nullptr) return 0;
+  const Tables& tables = *found;
   const size_t parts = length < kPartedBytesMin ? 1 : kParts;
   const size_t each = length / parts;
   size_t written = parts == 1 ? 0 : kPartSizesBytes;
@@ -166,9 +179,9 @@ size_t HuffmanEncode(const uint8_t* code, const uint8_t* source, size_t length, 
 }
 
 bool HuffmanDecode(const uint8_t* code, const uint8_t* source, size_t source_bytes, uint8_t* target, size_t length) {
-  thread_local const auto kept = std::make_unique<Tables>();
-  Tables& tables = *kept;
-  if (!tables.Load(code)) return false;
+  const Tables* const found = TablesOf(code);
+  if (found == nullptr) return false;
+  const Tables& tables = *found;
   if (length < kPartedBytesMin) return PartReader{source, source_bytes}.TakeRest(tables, target, length);
   if (source_bytes < kPartSizesBytes) return false;
   PartReader readers[kParts] = {};

@@ -18,6 +18,8 @@ export interface StoredRun {
   readonly serial: number
   readonly place: number
   readonly storedBytes: number
+  /** It is the record of a key rather than a run or a chunk. */
+  readonly isKey?: boolean
 }
 
 export function listsDeadRuns(key: Buffer): boolean {

@@ -9,7 +9,7 @@ const SAMPLE_STEP = 31
 /** The first code comes early. Later ones need so many samples that chance does not make them look better. */
 const SAMPLES_FIRST = 1024
 const SAMPLES = 32_768
-/** Readers keep the tables of one code, so another must be clearly better. */
+/** Readers keep the tables of few codes, so another must be clearly better. */
 const GAIN_MIN = 0.015
 const SAVING_MIN = 0.05
 

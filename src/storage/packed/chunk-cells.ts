@@ -42,6 +42,10 @@ export class ChunkCells {
     this.#cache = cache
   }
 
+  get count(): number {
+    return this.#maps.reduce((sum, { size }) => sum + size, 0)
+  }
+
   has(id: number): boolean {
     return this.#mapOf(id).has(id)
   }

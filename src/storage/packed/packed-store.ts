@@ -37,6 +37,7 @@ import { PackedSnapshot } from './packed-snapshot.js'
 import type { SnapshotParts } from './packed-snapshot.js'
 import { PackedRecord } from './packed-record.js'
 import type { CellStore } from './packed-record.js'
+import { RewriteCost } from './rewrite-cost.js'
 
 /** A directory whose keys have packed records. `key` is its own reference to one of them. */
 export interface RecordOwner {
@@ -74,6 +75,7 @@ const STORED_SHARE_MIN = 0.8
 export class PackedStore implements CellStore, SnapshotParts {
   /** A value that grows beyond it gets rows of its own. */
   readonly bound = new PackedBound()
+  readonly rewriteCost = new RewriteCost()
   /** Of either row of a block that has several records. */
   blockBytes = bytesFilling(BLOCK_PAGES)
   /** Blocks of one page fit anywhere, but waste a sixth or so. */
@@ -163,7 +165,7 @@ export class PackedStore implements CellStore, SnapshotParts {
   load(owner: number, key: number, nameBytes: number, stored: StoredPlace): Cell {
     const { block, place, length } = stored
     const serial = this.table.groupOf(block).serialOf(block)
-    const record = this.#host.readRecord({ block, serial, place, storedBytes: length })
+    const record = this.#host.readRecord({ block, serial, place, storedBytes: length, isKey: true })
     return this.loadFrom(record, owner, key, nameBytes, stored)
   }
 
@@ -192,6 +194,11 @@ export class PackedStore implements CellStore, SnapshotParts {
 
   isOfThisEpoch(cell: Cell): boolean {
     return this.arena.chunkOf(cell).words[wordOf(cell) + Header.Epoch] === this.#epoch
+  }
+
+  /** Call before a collection changes. */
+  noteChange({ cell, length }: PackedRecord): void {
+    if (cell !== NO_CELL) this.rewriteCost.noteChange(length, this.bound.bytes, !this.isOfThisEpoch(cell))
   }
 
   lastStoredBytes(cell: Cell): number {
@@ -300,6 +307,7 @@ export class PackedStore implements CellStore, SnapshotParts {
     this.#snapshot = new PackedSnapshot(this, this.#epoch++, this.#dirty)
     this.#dirty = new IntList()
     this.deltas.takeSnapshot()
+    this.rewriteCost.endEpoch()
     this.snapshotBytes = this.dirtyBytes
     this.dirtyBytes = 0
     return this.#snapshot

@@ -15,7 +15,9 @@ const NO_CODE = Buffer.alloc(0)
 
 export class RecordReader {
   readonly #reader: RowReader
-  readonly #codes = new KnownCodes()
+  /** Blocks of keys and blocks of chunks are written in turns, each kind with a code of its own. */
+  readonly #keyCodes = new KnownCodes()
+  readonly #chunkCodes = new KnownCodes()
   #closed = false
 
   constructor(reader: RowReader) {
@@ -36,18 +38,19 @@ export class RecordReader {
 
   #decode(
     bytes: Buffer,
-    { block, serial, place }: StoredRun,
+    { block, serial, place, isKey }: StoredRun,
     read: (row: RowRef) => Buffer | undefined,
   ): Buffer | undefined {
     if (!isEncoded(bytes)) return decodeStored(bytes, NO_CODE, serial, place)
-    for (const guess of this.#codes.guesses(serial)) {
+    const codes = isKey === true ? this.#keyCodes : this.#chunkCodes
+    for (const guess of codes.guesses(serial)) {
       const record = decodeStored(bytes, guess, serial, place)
       if (record !== undefined) return record
     }
     const kept = Buffer.from(bytes)
     const code = read({ table: Table.Records, key: blockKey(block), from: 0, bytes: CODE_BYTES })
     const record = code && decodeStored(kept, code, serial, place)
-    if (record !== undefined) this.#codes.learn(serial, code!)
+    if (record !== undefined) codes.learn(serial, code!)
     return record
   }
 

@@ -13,7 +13,7 @@ import { FORM } from '../hashed/fields.js'
 import type { Content, Fields } from '../hashed/fields.js'
 import { FieldsValue } from '../hashed/fields-value.js'
 import { FIELD_BYTES, PackedFields } from '../hashed/packed-fields.js'
-import { packedBound, packedBytesMax } from '../key-value.js'
+import { growthBytesMax, packedBytesMax } from '../key-value.js'
 import type { TypeSpec } from '../key-value.js'
 import { ExpiringFields } from './expiring-fields.js'
 
@@ -170,7 +170,7 @@ export class HashValue extends FieldsValue {
   /** A hashtable in Redis' eyes, in the form that has room for another `bytes`. */
   #unlisted(fields: PackedFields, bytes: number): PackedFields | FieldTree {
     fields.form = FORM.packed
-    if (fields.hasRoom(bytes, packedBound(this.rows))) return fields
+    if (fields.hasRoom(bytes, growthBytesMax(this.rows, 'hash'))) return fields
     const tree = this.makeTree()
     fields.some((field, value) => {
       tree.set(field, value)

@@ -23,7 +23,6 @@ import {
   skipSized,
 } from '../compact-record.js'
 import type { BorrowedBytes } from '../compact-record.js'
-import { packedBound } from '../key-value.js'
 import type { FORM } from './fields.js'
 import type { Content, Fields } from './fields.js'
 
@@ -76,8 +75,8 @@ export class PackedFields implements Fields {
   }
 
   /** True when it stays compact with another `bytes` of name and value. */
-  hasRoom(bytes: number, bound = packedBound()): boolean {
-    return this.count < COUNT_MAX && this.record.length + bytes + FIELD_BYTES <= compactBytesMax(bound.bytes)
+  hasRoom(bytes: number, bytesMax = 0): boolean {
+    return this.count < COUNT_MAX && this.record.length + bytes + FIELD_BYTES <= compactBytesMax(bytesMax)
   }
 
   /** Of the field's name and value; 0 when there is no such field. */

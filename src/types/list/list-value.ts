@@ -9,7 +9,7 @@ import type { Rows } from '../../storage/rows.js'
 import { CollectionValue } from '../collection-value.js'
 import type { TreeParent } from '../collection-value.js'
 import { sizedBytes } from '../compact-record.js'
-import { packedBound } from '../key-value.js'
+import { growthBytesMax } from '../key-value.js'
 import type { TypeSpec } from '../key-value.js'
 import { LIST_FORM } from './list-contents.js'
 import type { ListContents, ChunkVisitor } from './list-contents.js'
@@ -192,7 +192,8 @@ export class ListValue extends CollectionValue<ListContents> implements Poppable
 
   /** `contents`, or the tree they must become to take an element of `length` bytes. */
   #withRoom(contents: ListContents, length: number): ListContents {
-    if (!(contents instanceof PackedList) || contents.hasRoom(length, packedBound(this.rows))) return contents
+    if (!(contents instanceof PackedList) || contents.hasRoom(length, growthBytesMax(this.rows, 'list')))
+      return contents
     const { rows, object, markMetadataDirty } = this.parent
     const tree = new ListTree(rows, object, markMetadataDirty)
     contents.visit(0, contents.count, false, (elements, from, to) => {

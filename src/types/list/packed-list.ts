@@ -7,7 +7,6 @@ import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import { ElementPage } from '../../storage/pages/element-page.js'
 import { skipLength } from '../../storage/pages/length-prefix.js'
 import { COLLECTION, compactBytesMax, putSized, recordOf, sizedBytes, skipSized } from '../compact-record.js'
-import { packedBound } from '../key-value.js'
 import { LIST_FORM } from './list-contents.js'
 import type { Elements, ListContents, ChunkVisitor } from './list-contents.js'
 
@@ -46,9 +45,9 @@ export class PackedList implements ListContents {
   }
 
   /** True when it stays compact with another element of `length` bytes. */
-  hasRoom(length: number, bound = packedBound()): boolean {
+  hasRoom(length: number, bytesMax = 0): boolean {
     const bytes = this.record.length - ELEMENTS_AT + sizedBytes(length)
-    return this.count < COUNT_MAX && bytes <= compactBytesMax(bound.bytes)
+    return this.count < COUNT_MAX && bytes <= compactBytesMax(bytesMax)
   }
 
   at(index: number): Buffer {

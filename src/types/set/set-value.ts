@@ -10,7 +10,7 @@ import { FORM } from '../hashed/fields.js'
 import type { Fields } from '../hashed/fields.js'
 import { FieldsValue } from '../hashed/fields-value.js'
 import { FIELD_BYTES, PackedFields } from '../hashed/packed-fields.js'
-import { packedBound } from '../key-value.js'
+import { growthBytesMax } from '../key-value.js'
 import type { TypeSpec } from '../key-value.js'
 import { INTEGER_BYTES, IntegerSet } from './integer-set.js'
 
@@ -72,7 +72,7 @@ export class SetValue extends FieldsValue {
   }
 
   #hasRoom(fields: PackedFields, member: string): boolean {
-    return fields.hasRoom(member.length, packedBound(this.rows))
+    return fields.hasRoom(member.length, growthBytesMax(this.rows, 'set'))
   }
 
   #moved(from: Fields, to: Fields): Fields {

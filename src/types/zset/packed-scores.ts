@@ -23,7 +23,6 @@ import {
   sizedText,
   skipSized,
 } from '../compact-record.js'
-import { packedBound } from '../key-value.js'
 import { ZSET_FORM } from './scored-members.js'
 import type { ScoredMembers, VisitMember } from './scored-members.js'
 
@@ -82,8 +81,8 @@ export class PackedScores implements ScoredMembers {
   }
 
   /** True when it stays compact with another member of `bytes`. */
-  hasRoom(bytes: number, bound = packedBound()): boolean {
-    return this.count < COUNT_MAX && this.record.length + bytes + MEMBER_BYTES <= compactBytesMax(bound.bytes)
+  hasRoom(bytes: number, bytesMax = 0): boolean {
+    return this.count < COUNT_MAX && this.record.length + bytes + MEMBER_BYTES <= compactBytesMax(bytesMax)
   }
 
   scoreOf(member: string): number | undefined {

@@ -8,7 +8,7 @@ import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import type { Rows } from '../../storage/rows.js'
 import { CollectionValue } from '../collection-value.js'
 import type { TreeParent } from '../collection-value.js'
-import { packedBound } from '../key-value.js'
+import { growthBytesMax } from '../key-value.js'
 import type { TypeSpec } from '../key-value.js'
 import type { LongRead } from '../long-read.js'
 import type { Poppable, RequestRelated } from '../pop-requests.js'
@@ -181,7 +181,7 @@ export class ZsetValue extends CollectionValue<ScoredMembers> implements Poppabl
       if (packed.count < entriesMax && member.length <= memberBytesMax) return packed
       packed.form = ZSET_FORM.packed
     }
-    if (packed.hasRoom(member.length, packedBound(this.rows))) return packed
+    if (packed.hasRoom(member.length, growthBytesMax(this.rows, 'zset'))) return packed
     const { rows, object, markMetadataDirty } = this.parent
     const tree = ScoreTree.create(rows, object, markMetadataDirty)
     packed.each(0, packed.count, (other, score) => tree.set(other, score, undefined))

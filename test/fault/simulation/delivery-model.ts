@@ -142,6 +142,8 @@ export class DeliveryModel implements Model {
       await this.#passSecond()
       for (const group of this.#groups) await this.#work(group)
     }
+    // An acknowledgement inside a transaction leaves its trim to the timer.
+    await this.#passSecond()
     await this.verify()
     this.#host.note('drained on a full disk')
   }

@@ -246,6 +246,7 @@ export class Simulation {
     const [rng, rates] = [this.#rng, this.#rates]
     const { storage } = this.#subject
     this.#holes.disturb(storage)
+    if (this.#packed.chunks.count > 0) this.#options.note(`chunks while ${storage.phase}`)
     if (rng.chance(rates.clean)) this.#cleanSome()
     if (this.#options.bound === undefined && rng.chance(0.05)) this.#repack()
     if (this.#options.unload) await this.#unloadEverything()

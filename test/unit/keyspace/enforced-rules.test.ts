@@ -25,7 +25,7 @@ await t.test('adding to a packed stream needs room that this command has asked f
   const forgot = { name: 'InvariantError', message: /withRoom/ }
   t.throws(() => stream.createGroup('h', ID_MIN, undefined), forgot)
   t.throws(() => stream.group('g')!.ensureConsumer('c', 1), forgot)
-  t.ok(stream.hasRoom(1))
+  t.ok(stream.makeRoom(1))
   t.equal(stream.createGroup('h', ID_MIN, undefined).name, 'h')
   await client.text('PING')
   t.throws(() => stream.createGroup('i', ID_MIN, undefined), forgot, 'the answer holds for one command')

@@ -13,11 +13,12 @@ function plan(given: Partial<BudgetSettings>, heapLimitBytes = 4096 * MIB) {
 }
 
 function feedback() {
-  const state = { usage: 0, afterCollection: 0, trims: 0, nowMs: 0 }
+  const state = { usage: 0, afterCollection: 0, trims: 0, steps: 0, nowMs: 0 }
   const control = new BudgetFeedback({
     usage: () => state.usage,
     heapUsage: () => 0,
     trim: () => state.trims++,
+    collectInSteps: async () => void state.steps++,
     collect: async () => void (state.usage = state.afterCollection),
   })
   const run = async (usage: number, seconds: number, isFull = true) => {

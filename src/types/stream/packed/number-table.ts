@@ -19,30 +19,37 @@ const HEADROOM = 1.25
 /** As PackedRecord.splice(). It also updates the lengths of the sections around the table. */
 type Splice = (record: PackedRecord, offset: number, removed: number, inserted: number) => number
 
-/** A cursor, which is valid until anything before its table changes in length. */
+export function tableRows({ view, at }: PackedRecord, offset: number): number {
+  return view.getUint16(at + offset + TABLE.ROWS)
+}
+
+/** The offset behind the table that begins at `offset`. */
+export function tableEnd(record: PackedRecord, offset: number, columns: number): number {
+  const rows = tableRows(record, offset)
+  if (rows === 0) return offset + TABLE.COLUMNS
+  const rowsOffset = offset + TABLE.COLUMNS + columns * COLUMN.BYTES
+  return rowsOffset + rows * record.bytes[record.at + rowsOffset - COLUMN.BYTES + COLUMN.END]
+}
+
+/** A cursor, which is valid until the record changes in any other way. */
 export class NumberTable {
-  rows = 0
+  rows: number
+  readonly #record: PackedRecord
+  readonly #offset: number
   readonly #columns: number
   readonly #headBytes: number
   readonly #splice: Splice
-  #record!: PackedRecord
-  #offset = 0
-  #rowBytes = 0
+  #rowBytes: number
 
-  constructor(columns: number, splice: Splice) {
+  constructor(record: PackedRecord, offset: number, columns: number, splice: Splice) {
+    this.#record = record
+    this.#offset = offset
     this.#columns = columns
     this.#headBytes = TABLE.COLUMNS + columns * COLUMN.BYTES
     this.#splice = splice
-  }
-
-  open(record: PackedRecord, offset: number): this {
-    const { bytes } = record
-    const at = record.at + offset
-    this.#record = record
-    this.#offset = offset
-    this.rows = (bytes[at] << 8) | bytes[at + 1]
-    this.#rowBytes = this.rows === 0 ? 0 : bytes[at + this.#headBytes - COLUMN.BYTES + COLUMN.END]
-    return this
+    this.rows = tableRows(record, offset)
+    this.#rowBytes =
+      this.rows === 0 ? 0 : record.bytes[record.at + offset + this.#headBytes - COLUMN.BYTES + COLUMN.END]
   }
 
   /** The offset behind the table. */

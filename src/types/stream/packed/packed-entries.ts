@@ -145,7 +145,7 @@ export function preloadRanks(holder: EntryHolder, from: number, to: number): voi
   if (from < sealedTo) preloadSealed(holder, from, sealedTo)
 }
 
-/** Loads what removing the entries `ids` will read. Returns their ranks, ascending. @throws PageMiss, CorruptionError */
+/** Loads what removing the entries `ids` will read, and returns their ranks. @throws PageMiss, CorruptionError */
 export function prepareRemoval(holder: EntryHolder, ids: readonly StreamId[]): RankRun[] {
   const runs: RankRun[] = []
   for (const rank of ids.map(id => findEntry(holder.record, id)).sort((a, b) => a - b)) {

@@ -6,13 +6,14 @@
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
 import { getU48, putU48 } from '../../../storage/row.js'
 import { addToField, FLAG, hasSealed, HEADER, SEALED, sealedBytes } from './layout.js'
-import { NumberTable, TABLE } from './number-table.js'
+import { NumberTable, TABLE, tableEnd, tableRows } from './number-table.js'
 
 /** The columns of each table. */
 export const CHUNK = { POSITION: 0, ID: 1, COLUMNS: 2 } as const
 export const SEALED_NODE = { FIRST_ID: 0, LAST_ID: 4, LIVE: 8, DELETED: 9, LISTPACK_BYTES: 10, COLUMNS: 11 } as const
 export const SEALED_ENTRY = { ID: 0, POSITION: 4, COLUMNS: 5 } as const
 
+const CHUNKS_AT = HEADER.BYTES + SEALED.TABLES
 const EMPTY_BYTES = SEALED.TABLES + 3 * TABLE.COLUMNS
 
 function spliceSection(record: PackedRecord, offset: number, removed: number, inserted: number): number {
@@ -22,33 +23,37 @@ function spliceSection(record: PackedRecord, offset: number, removed: number, in
   return at
 }
 
-const chunks = new NumberTable(CHUNK.COLUMNS, spliceSection)
-const nodes = new NumberTable(SEALED_NODE.COLUMNS, spliceSection)
-const entries = new NumberTable(SEALED_ENTRY.COLUMNS, spliceSection)
+function nodesAt(record: PackedRecord): number {
+  return tableEnd(record, CHUNKS_AT, CHUNK.COLUMNS)
+}
 
-/** The record must have the section. All records share the three cursors, so none is kept across a yield. */
+function entriesAt(record: PackedRecord): number {
+  return tableEnd(record, nodesAt(record), SEALED_NODE.COLUMNS)
+}
+
+/** The record must have the section, as for the other two tables. */
 export function chunkTable(record: PackedRecord): NumberTable {
-  return chunks.open(record, HEADER.BYTES + SEALED.TABLES)
+  return new NumberTable(record, CHUNKS_AT, CHUNK.COLUMNS, spliceSection)
 }
 
 export function nodeTable(record: PackedRecord): NumberTable {
-  return nodes.open(record, chunkTable(record).end)
+  return new NumberTable(record, nodesAt(record), SEALED_NODE.COLUMNS, spliceSection)
 }
 
 export function entryTable(record: PackedRecord): NumberTable {
-  return entries.open(record, nodeTable(record).end)
+  return new NumberTable(record, entriesAt(record), SEALED_ENTRY.COLUMNS, spliceSection)
 }
 
 export function chunkCount(record: PackedRecord): number {
-  return hasSealed(record) ? chunkTable(record).rows : 0
+  return hasSealed(record) ? tableRows(record, CHUNKS_AT) : 0
 }
 
 export function sealedNodeCount(record: PackedRecord): number {
-  return hasSealed(record) ? nodeTable(record).rows : 0
+  return hasSealed(record) ? tableRows(record, nodesAt(record)) : 0
 }
 
 export function sealedCount(record: PackedRecord): number {
-  return hasSealed(record) ? entryTable(record).rows : 0
+  return hasSealed(record) ? tableRows(record, entriesAt(record)) : 0
 }
 
 /** The position behind the last chunk. */

@@ -22,7 +22,7 @@ export const TAIL_ENTRIES_MAX = 256
 const TAIL_SHARE = 3 / 64
 /** A stream without chunks is one read, so it is sealed later, and only once a checkpoint has written enough of it. */
 const FIRST_TAIL_SHARE = 1 / 16
-const REWRITTEN_SHARE = 1 / 32
+const REWRITTEN_SHARE = 1 / 64
 /** All entries together. No reply from a packed stream is streamed, so they also have a fixed limit. */
 const ENTRIES_FACTOR = 32
 const ENTRY_BYTES_MAX = 1024 * 1024

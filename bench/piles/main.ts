@@ -1,0 +1,92 @@
+// npm run bench -- piles: what the same backlog costs in few and in many streams. Each point has a fresh server with
+// its default settings. After the fill, a tenth of the entries is read and acknowledged one at a time.
+
+import { writeFileSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
+import { Option } from 'commander'
+import { Client } from '../harness/client.js'
+import { deviceWrittenBytes, flushFileSystem } from '../harness/device.js'
+import type { Figures } from '../harness/figures.js'
+import { withProbe } from '../harness/load-generator.js'
+import { benchmarkCommand, positive, sectionsOption, whole, wholeList } from '../harness/options.js'
+import { printHead, printRow } from '../harness/output.js'
+import { Peer } from '../harness/peer.js'
+import { LOADS } from './loads.js'
+import type { Pile } from './loads.js'
+import { plotOf } from './plot.js'
+import type { Point } from './plot.js'
+
+const SERVERS = ['millrace', 'kvrocks', 'redis'] as const
+const COLUMNS = [
+  ['perS', 'adds/s'],
+  ['cpuUs', 'CPU µs'],
+  ['amplification', 'bytes written per byte'],
+  ['maxMs', 'longest wait ms'],
+  ['iterationMs', 'longest iteration ms'],
+  ['drainPerS', 'reads and acks/s'],
+  ['peakMib', 'peak MiB'],
+  ['done', 'done'],
+] as const
+
+interface Options {
+  readonly load: string
+  readonly keys: readonly number[]
+  readonly bytes: number
+  readonly gb: number
+  readonly seconds: number
+  readonly only: readonly (typeof SERVERS)[number][]
+  readonly plot?: string
+}
+
+class WatchedMillrace extends Peer {
+  constructor() {
+    super('millrace', 'everysec', [], process.execPath)
+  }
+
+  protected override environment(): NodeJS.ProcessEnv {
+    const watcher = fileURLToPath(new URL('longest-iteration.cjs', import.meta.url))
+    return { ...process.env, NODE_OPTIONS: `--require ${JSON.stringify(watcher)}` }
+  }
+}
+
+/** The bytes written include a last checkpoint, or what a peer compacts or rewrites until it is idle. */
+async function measure(name: string, pile: Pile): Promise<Figures> {
+  const [{ peer }, load] = [pile, LOADS[name]]
+  await load.prepare?.(pile)
+  flushFileSystem(peer.dir)
+  const before = deviceWrittenBytes(peer.dir)
+  const fill = await withProbe(pile, () => load.fill(pile))
+  if (peer.name === 'millrace') await (await Client.connect(peer.port)).call('SAVE')
+  else await peer.settle()
+  flushFileSystem(peer.dir)
+  const amplification = (deviceWrittenBytes(peer.dir) - before) / (fill.operations * pile.entryBytes)
+  const drain = await load.drain?.(pile, Math.ceil(fill.operations / 10))
+  const iterationMs = Number([...peer.log.matchAll(/longest iteration: ([\d.]+)/g)].at(-1)?.[1])
+  return { ...fill, amplification, iterationMs, drainPerS: drain?.perS ?? NaN }
+}
+
+const options = benchmarkCommand('piles')
+  .addOption(new Option('--load <name>', 'what piles up').choices(Object.keys(LOADS)).default('streams'))
+  .option('--keys <list>', 'numbers of streams or other keys', wholeList, [10, 2000, 20_000, 200_000])
+  .option('--bytes <n>', 'of one entry', whole, 1000)
+  .option('--gb <n>', 'of all entries', positive, 1)
+  .option('--seconds <n>', 'the longest time for a fill or a drain', positive, 120)
+  .addOption(sectionsOption(SERVERS))
+  .option('--plot <file>', 'write the curves as SVG')
+  .parse()
+  .opts<Options>()
+
+const points: Point[] = []
+printHead('server', 'keys', ...COLUMNS.map(([, title]) => title))
+for (const keys of options.keys) {
+  for (const server of options.only) {
+    const peer = server === 'millrace' ? new WatchedMillrace() : new Peer(server, 'everysec')
+    const entries = Math.ceil((options.gb * 1e9) / options.bytes)
+    const pile = { peer, keys, entries, entryBytes: options.bytes, scale: 1, phaseSeconds: options.seconds }
+    const [measured, peakBytes] = await peer.use(() => peer.withPeakMemory(() => measure(options.load, pile)))
+    const figures: Figures = { ...measured, peakMib: peakBytes / 2 ** 20 }
+    points.push({ server, keys, figures })
+    printRow(server, keys, ...COLUMNS.map(([name]) => (isNaN(figures[name]) ? '' : +figures[name].toPrecision(3))))
+  }
+}
+if (options.plot !== undefined) writeFileSync(options.plot, plotOf(points))
