@@ -214,7 +214,7 @@ const dataTypes = {
   'packed-max-bytes': option(
     memory(0, 48 * KIB),
     32 * KIB,
-    'Values up to this size, or a quarter more in a burst, are packed records; 0 packs none. At most 48kb.',
+    'The longest packed record; 0 packs none. A stream keeps its older entries outside the record. At most 48kb.',
   ),
   'string-row-max-bytes': option(
     memory(64, LONG_MAX),

@@ -139,6 +139,15 @@ t.test('slot moves', { skip: needsEtcd.skip || NEEDS_OPENSSL.skip }, async t => 
     round = undefined
   })
 
+  await t.test('a stream with chunks arrives whole, with those that it gains during the copy', async t => {
+    const add = () => source.run(...Array.from({ length: 60 }, (_, i) => `XADD {b}pile * b ${`${i}-`.repeat(300)}`))
+    await add()
+    await source.run('XGROUP CREATE {b}pile g 0', 'XREADGROUP GROUP g c COUNT 9 STREAMS {b}pile >')
+    t.ok(source.db().findEvenExpired('{b}pile')!.value.hasChunks)
+    const { sent, received } = await move(add)
+    t.same([received, await source.run('XLEN {b}pile')], [sent, 120])
+  })
+
   await t.test('values of many pages, and every part of a stream', async t => {
     const fill = `for i = 1, 600 do
       local m = string.rep('m', 30) .. i

@@ -20,6 +20,7 @@ import { startInProcess } from '../../support/in-process.js'
 import '../../support/slow-setup.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unpack } from './archive.js'
+import { chunkValuesOf } from './chunk-workload.js'
 import { deltaValuesOf } from './delta-workload.js'
 import { FAIR_PAUSE_MS, FAIR_REST, restOf, scheduleOnce } from './fair-workload.js'
 import { policiesOf, POLICY_DELAY_MS, POLICY_KEYS } from './policy-workload.js'
@@ -125,6 +126,17 @@ for (let version = FIRST; version <= LAST; version++) {
       await session(t, dir, async client => t.same(await deltaValuesOf(client), expected.deltas))
       await session(t, dir, async client => t.same(await deltaValuesOf(client), expected.deltas))
       t.equal(await checkTool([dir], QUIET), 0, 'the pages that the journal changed are converted')
+    })
+  }
+
+  if (version >= 13) {
+    t.test(`version ${version}: chunks open in packed and in paged streams`, async t => {
+      const dir = copyOf(t, 'chunks')
+      t.equal(await checkTool([dir], QUIET), 0)
+      await session(t, dir, async client => t.same(await chunkValuesOf(client), expected.chunks))
+      await session(t, dir, client => client.save())
+      await session(t, dir, async client => t.same(await chunkValuesOf(client), expected.chunks))
+      t.equal(await checkTool([dir], QUIET), 0)
     })
   }
 

@@ -10,6 +10,7 @@ import { Redis } from 'ioredis'
 import { startServer } from '../../support/start-server.js'
 import { pack } from './archive.js'
 import { writeAttempts } from './attempt-workload.js'
+import { chunkValuesOf, writeChunks } from './chunk-workload.js'
 import { deltaValuesOf, writeDeltas } from './delta-workload.js'
 import { scheduleOnce, writeFair } from './fair-workload.js'
 import { namedSchedulesOf, writeNamedSchedules } from './named-workload.js'
@@ -119,6 +120,11 @@ await session('named', async client => {
 await session('deltas', async client => {
   await writeDeltas(client)
   expected.deltas = await deltaValuesOf(client)
+})
+
+await session('chunks', async client => {
+  await writeChunks(client)
+  expected.chunks = await chunkValuesOf(client)
 })
 
 await session('prefixes', async client => {

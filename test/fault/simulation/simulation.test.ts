@@ -58,6 +58,21 @@ t.test('the same holds with everything unloaded after every command', SLOW, asyn
   for (const event of ['unloading', 'everything unloaded', 'cold read']) t.ok(counts[event] > counts.crashes, event)
 })
 
+t.test('the same holds with a bound at which most streams have chunks', SLOW, async t => {
+  const { status, stdout, stderr } = simulate([
+    '--prefix',
+    '--bound',
+    '1000',
+    '--crashes',
+    String(CRASHES),
+    '--seed',
+    String(SEED),
+  ])
+  if (!t.equal(status, 0, 'no difference and no finding', { stderr })) return
+  const counts = JSON.parse(stdout) as Record<string, number>
+  for (const event of ['chunks while idle', 'chunks while encoding']) t.ok(counts[event] > 0, event)
+})
+
 // Seeds are tried in turn, from the first that showed the fault. Both faults are in pages.
 for (const { fix, seeds, row, finding } of [
   { fix: 'tree-id', seeds: [28, 180], row: '(Stream|Consumer(Group)?)', finding: /in use before it was given out/ },

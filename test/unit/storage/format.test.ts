@@ -19,9 +19,11 @@ import {
   INDEX,
   NODE,
   PACKED_PRODUCER,
+  SEALED,
   SECTION,
   WINDOW,
 } from '../../../src/types/stream/packed/layout.js'
+import { COLUMN } from '../../../src/types/stream/packed/number-table.js'
 import { MARK, MEMBERSHIP } from '../../../src/types/stream/prefix/membership.js'
 import { TABLE_NAMES } from '../../../src/storage/lmdb/table-name.js'
 
@@ -79,6 +81,8 @@ t.test('the drawings of packed records are those the code uses', async t => {
     'Block group': BLOCK_ENTRY,
     Summary: SUMMARY,
     Stream: HEADER,
+    'Sealed section': SEALED,
+    Column: COLUMN,
     'Index item': INDEX,
     'Logical node': NODE,
     'Idempotence window': WINDOW,

@@ -18,10 +18,12 @@ import { appendToTail, removeFromTail, tailBytes, tailCount, tailId, tailOffset 
 
 /** A record has room beyond packed-max-bytes for this many entries to become pending in one command. */
 export const TAIL_ENTRIES_MAX = 256
-/** The tail of a stream that has chunks is sealed at this size. */
-const TAIL_SHARE = 3 / 64
-/** A stream without chunks is one read, so it is sealed later, and only once a checkpoint has written enough of it. */
-const FIRST_TAIL_SHARE = 1 / 16
+/** The size at which a tail is sealed. The first chunk comes later, because a stream without chunks is one read. */
+const TAIL_SHARES = { first: 1 / 8, next: 1 / 16 }
+/** Long entries are sealed after two or three, so that none is written more often than that. */
+const LONG_ENTRY_SHARE = 1 / 64
+const LONG_TAIL_SHARES = { first: 3 / 64, next: 1 / 32 }
+/** Until a checkpoint has written this much of a record, nothing of it is rewritten, and it may fill the bound. */
 const REWRITTEN_SHARE = 1 / 64
 /** All entries together. No reply from a packed stream is streamed, so they also have a fixed limit. */
 const ENTRIES_FACTOR = 32
@@ -47,8 +49,9 @@ function isDue({ rows, record }: EntryHolder, bytes: number): boolean {
   const [bound, tail] = [packedBytesMax(rows), tailBytes(record)]
   if (tail === 0 || record.cell === NO_CELL || record.length - tail + SECTION_BYTES + bytes > bound) return false
   if (record.length + bytes > bound || tailCount(record) >= TAIL_ENTRIES_MAX) return true
-  if (hasSealed(record)) return tail + bytes >= bound * TAIL_SHARE
-  return tail + bytes >= bound * FIRST_TAIL_SHARE && record.lastStoredBytes >= bound * REWRITTEN_SHARE
+  const shares = bytes >= bound * LONG_ENTRY_SHARE ? LONG_TAIL_SHARES : TAIL_SHARES
+  if (hasSealed(record)) return tail + bytes >= bound * shares.next
+  return tail + bytes >= bound * shares.first && record.lastStoredBytes >= bound * REWRITTEN_SHARE
 }
 
 function sealTail(holder: EntryHolder): void {
@@ -75,7 +78,7 @@ export function appendEntry(
   const skipsTail =
     hasSealed(record) &&
     tailCount(record) === 0 &&
-    (to - from >= packedBytesMax(rows) * TAIL_SHARE || hasOpenChunk(holder))
+    (to - from >= packedBytesMax(rows) * TAIL_SHARES.next || hasOpenChunk(holder))
   if (!skipsTail) return appendToTail(record, id, pairs, fields, from, to)
   const at = putEntryHeader(scratch, 0, id, pairs, scratchView)
   appendSealed(holder, id, scratch, 0, copyIntoView(fields, from, to, scratch, scratchView, at))
