@@ -1,4 +1,4 @@
-// Packed records and deltas on a real file system that is full: consumers go on, and removals free space.
+// Packed records, chunks and deltas on a real file system that is full: consumers go on, and removals free space.
 
 import { randomBytes } from 'node:crypto'
 import t from 'tap'
@@ -7,6 +7,7 @@ import { RespClient } from '../support/resp-client.js'
 import { SLOW } from '../support/slow.js'
 import { smallDisk } from '../support/small-disk.js'
 import { startServer } from '../support/start-server.js'
+import { until } from '../support/until.js'
 
 const BATCH = 100
 /** A prime, so that multiples of it visit every index, far from each other. */
@@ -16,8 +17,8 @@ const indexes = (from: number, count = BATCH) => Array.from({ length: count }, (
 const errorsIn = (replies: string[]) => replies.filter(reply => reply.startsWith('-'))
 
 /** Sends the commands of 0, 1, 2 … until writes are refused for good; returns how many were sent. */
-async function filled(t: Test, commandsOf: (i: number) => string[]) {
-  const disk = await smallDisk(t, 12)
+async function filled(t: Test, commandsOf: (i: number) => string[], mib = 12) {
+  const disk = await smallDisk(t, mib)
   if (disk === undefined) return undefined
   const server = await startServer({ dir: disk.inside, through: disk.through, args: ['--scrub-interval', '0'] })
   t.teardown(() => server.kill9())
@@ -51,6 +52,37 @@ t.test('inboxes drain in scattered order, and then take messages again', SLOW, a
   t.equal(acknowledged, waiting.length)
   t.same(await client.lines(['SAVE', 'SAVE', 'XADD i0 2-1 b v']), ['+OK\r\n', '+OK\r\n', '$3\r\n2-1\r\n'])
 })
+
+for (const [mib, streams] of [
+  [12, 100],
+  [200, 1000],
+]) {
+  t.test(
+    `half of the streams with chunks drain on a disk of ${mib} MiB, which then takes messages again`,
+    SLOW,
+    async t => {
+      const add = (i: number) =>
+        `XADD i${i % streams} ${1 + Math.floor(i / streams)} b ${randomBytes(750).toString('base64')}`
+      const full = await filled(t, i => [i < streams ? `XGROUP CREATE i${i} g 0 MKSTREAM` : add(i)], mib)
+      if (full === undefined) return t.skip('no small file system')
+      const { client, count } = full
+      t.ok(count * 1000 > mib * 2 ** 19, `${count} messages`)
+      const keys = indexes(0, streams / 2).map(i => `i${2 * i}`)
+      for (let isDrained = false; !isDrained;) {
+        const reads = await client.lines(keys.map(key => `XREADGROUP GROUP g c COUNT 5 STREAMS ${key} >`))
+        const acks = reads.flatMap((reply, i) => {
+          const ids = reply.match(/\d+-0/g)
+          return ids === null ? [] : `XACKDEL ${keys[i]} g IDS ${ids.length} ${ids.join(' ')}`
+        })
+        const [error] = errorsIn([...reads, ...(await client.lines(acks))])
+        if (error !== undefined) return t.fail(error)
+        isDrained = acks.length === 0
+      }
+      t.same(new Set(await client.lines(keys.map(key => `XLEN ${key}`))), new Set([':0\r\n']))
+      await until('a message is taken', async () => errorsIn(await client.lines(['XADD i0 * b v'])).length === 0)
+    },
+  )
+}
 
 t.test('scattered removals from a large hash make room', SLOW, async t => {
   const full = await filled(t, i => [`HSET h ${i}-field ${payload()}`])

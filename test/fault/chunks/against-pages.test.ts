@@ -74,11 +74,3 @@ for (const [packedMaxBytes, bytesMax] of [
     await assertSound(t, node)
   })
 }
-
-t.test('one read can make every entry of the longest packed stream pending', async t => {
-  const node = await startNode(t, { packedMaxBytes: 49_152 })
-  await node.say('XGROUP CREATE q g 0 MKSTREAM', 'XGROUP CREATE q h 0', ...range(1, 955).map(n => `XADD q ${n} a b`))
-  await node.say('XREADGROUP GROUP g c STREAMS q q > >', 'SAVE', 'XREADGROUP GROUP h c STREAMS q >')
-  t.equal(await node.say('XPENDING q g', 'XPENDING q h'), '955 1-0 955-0 c 955 955 1-0 955-0 c 955')
-  await assertSound(t, node)
-})

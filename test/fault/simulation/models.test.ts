@@ -22,7 +22,7 @@ t.test(
 )
 
 t.test('delivery policies follow their model through crashes', SLOW, async t => {
-  const crashes = String(Math.ceil(CRASHES / 2))
+  const crashes = String(CRASHES)
   const { status, stdout, stderr } = simulate(['--model', '--crashes', crashes, '--seed', String(SEED)])
   if (!t.equal(status, 0, 'every reply is the predicted one', { stderr })) return
   const counts = JSON.parse(stdout) as Record<string, number>

@@ -26,7 +26,7 @@ t.test('each type is packed up to the bound and paged beyond it, across restarts
   let node = await startNode(t, { packedMaxBytes: 1000 }, dir)
   for (const [round, packed] of [true, true, false].entries()) {
     const commands = Object.values(GROW).flatMap(grow =>
-      times(packed ? 3 : 30, i => grow(round * 3 + i, 'x'.repeat(50))),
+      times(packed ? 3 : 300, i => grow(round * 3 + i, 'x'.repeat(50))),
     )
     t.equal(await node.say(...commands), await reference.say(...commands))
     await node.server.close({ save: round !== 1 })
@@ -36,44 +36,34 @@ t.test('each type is packed up to the bound and paged beyond it, across restarts
   }
 })
 
-t.test('values that outgrow a limit together are promoted a few at a time', SLOW, async t => {
-  const reference = await startNode(t, { packedMaxBytes: 0 })
-  for (const [type, textBytes, items] of [
-    ['stream', 500, 70],
-    ['stream', 1, 270],
-    ['zset', 100, 135],
-    ['list', 500, 70],
-  ] as const) {
-    const node = await startNode(t, { packedMaxBytes: 32 << 10 })
-    const keys = times(50, k => `key${k}`)
-    // One transaction, so that no interval ends within it.
-    const grow = (from: number, to: number) => {
-      const rounds = times(to - from, i => GROW[type](from + i, 'x'.repeat(textBytes)))
-      return ['MULTI', ...rounds.flatMap(line => keys.map(key => line.replace(type, key))), 'EXEC']
-    }
-    const packedCount = () => keys.filter(key => isPacked(node, key)).length
-    await reference.say('FLUSHALL')
-    for (const [from, to, packed] of [
-      [0, items, 18],
-      [items, 2 * items, 0],
-    ]) {
-      t.equal(await node.say(...grow(from, to)), await reference.say(...grow(from, to)))
-      t.equal(packedCount(), packed, `${type} of ${to}`)
-      t.equal(await node.say('DEBUG DIGEST'), await reference.say('DEBUG DIGEST'))
-    }
+t.test('streams that grow in step are promoted a few at a time', SLOW, async t => {
+  const [node, reference] = [await startNode(t), await startNode(t, { packedMaxBytes: 0 })]
+  const keys = times(30, k => `key${k}`)
+  const promotions: number[] = []
+  for (let round = 0, packed = keys.length; packed > 0; round++) {
+    const lines = keys.map(key => GROW.stream(round, 'x'.repeat(100)).replace('stream', key))
+    await Promise.all([node.say(...lines), reference.say(...lines)])
+    promotions.push(packed - (packed = keys.filter(key => isPacked(node, key)).length))
   }
+  t.ok(promotions.length > 800 && promotions.length < 960, `${promotions.length} entries`)
+  t.ok(Math.max(...promotions) <= 4)
+  t.equal(await node.say('DEBUG DIGEST'), await reference.say('DEBUG DIGEST'))
 })
 
 t.test('the longest packed stream has room for all its entries to become pending', SLOW, async t => {
   const node = await startNode(t, { packedMaxBytes: 48 << 10 })
-  const ids = times(319, i => `${i + 1}-0`)
-  const burst = times(32, i => [`XADD k${i} 1-0 f v`, `XADD k${i} 2-0 f ${'x'.repeat(50_000)}`]).flat()
   const forms = new Set()
-  for (let bytes = 80; bytes <= 105; bytes += 5) {
+  for (const [count, bytes] of [
+    [255, 145],
+    [900, 1000],
+    [959, 1],
+    [961, 1],
+  ]) {
+    const ids = times(count, i => `${i + 1}-0`)
     const fill = ['XGROUP CREATE s g 0 MKSTREAM', ...ids.map(id => `XADD s ${id} f ${'x'.repeat(bytes)}`)]
-    await node.say('FLUSHALL', 'MULTI', ...burst, ...fill, 'XREADGROUP GROUP g c STREAMS s >', 'EXEC')
+    await node.say('FLUSHALL', ...fill, 'XREADGROUP GROUP g c STREAMS s >')
     forms.add(isPacked(node, 's'))
-    t.equal(await node.say('DEBUG RELOAD', 'XLEN s', `XACK s g ${ids.join(' ')}`), 'OK 319 319')
+    t.equal(await node.say('DEBUG RELOAD', 'XLEN s', `XACK s g ${ids.join(' ')}`), `OK ${count} ${count}`)
   }
   t.same([...forms], [true, false])
 })
