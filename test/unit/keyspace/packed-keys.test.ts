@@ -55,8 +55,8 @@ t.test('the longest packed stream has room for all its entries to become pending
   const forms = new Set()
   for (const [count, bytes] of [
     [255, 145],
-    [900, 1000],
-    [959, 1],
+    [820, 1000],
+    [820, 1],
     [961, 1],
   ]) {
     const ids = times(count, i => `${i + 1}-0`)

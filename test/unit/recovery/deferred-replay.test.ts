@@ -24,7 +24,8 @@ async function crashed(t: Test, commands: readonly string[]) {
   const [dir, copy] = [tempDir(t), tempDir(t)]
   const { connect } = await startInProcess(t, dir, { checkpointReplayRecords: 0 })
   await (await connect()).lines(commands)
-  cpSync(dir, copy, { recursive: true })
+  // Closing LMDB's lock file would drop this process's lock on it, and the scrub would then reset the twin's readers.
+  cpSync(dir, copy, { recursive: true, filter: path => !path.endsWith('lock.mdb') })
   rmSync(join(copy, 'LOCK'), { force: true })
   return { twin: await connect(), dir: copy }
 }

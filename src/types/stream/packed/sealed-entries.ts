@@ -182,6 +182,10 @@ export function deleteChunks(rows: Rows, record: PackedRecord, from = 0, to = ch
 
 function removeChunks({ rows, record }: EntryHolder, from: number, to: number): void {
   record.willChange()
+  for (let index = from; index < to; index++) {
+    const bytes = chunkBytes(record, index)
+    rows.noteRemoval?.(bytes, rows.packed?.chunks.isOpen(chunkId(record, index)) === true ? bytes : 0)
+  }
   deleteChunks(rows, record, from, to)
   chunkTable(record).remove(from, to)
 }

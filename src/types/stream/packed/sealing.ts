@@ -28,6 +28,7 @@ const REWRITTEN_SHARE = 1 / 64
 /** All entries together. No reply from a packed stream is streamed, so they also have a fixed limit. */
 const ENTRIES_FACTOR = 32
 const ENTRY_BYTES_MAX = 1024 * 1024
+const ENTRIES_MAX = 940
 /** About what a record gains with its first chunk. */
 const SECTION_BYTES = 96
 /** Positions rise for as long as a stream has chunks, and must stay below 2^48. */
@@ -93,6 +94,7 @@ export function entriesFit(record: PackedRecord, bytes: number, bound: number): 
   // Streams that grow in step would all be promoted at once, so each has a limit of its own.
   const share = 1 - (Math.imul(chunkId(record, 0), 0x9e3779b1) >>> 24) / 2048
   return (
+    count < ENTRIES_MAX * share &&
     record.length + bytes + Math.max(count - TAIL_ENTRIES_MAX, 0) * PEL_RECORD_BYTES <= bound * share &&
     bytesBefore(record, count) + bytes <= entryBytesMax(bound) * share &&
     endPosition(record) < POSITION_MAX
