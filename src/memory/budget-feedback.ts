@@ -7,7 +7,7 @@ const GROW_BELOW = 0.78
 const TRIM_ABOVE = 0.82
 const SHRINK_ABOVE = 0.87
 const ALWAYS_SHRINK_ABOVE = 0.93
-const COLLECT_ABOVE = 0.97
+const COLLECT_ABOVE = 0.95
 /** Growth since a collection that makes another one worthwhile. */
 const COLLECT_GROWTH = 1.025
 const COLLECT_GROWTH_OVER_BUDGET = 1.25

@@ -1,16 +1,14 @@
 // The changes in the delta of a page of stream entries: a byte that says what happened, an ID, and for an append the
-// entry behind its length.
+// entry behind its length. Only directories of versions 5 to 12 have appends.
 
-import { copyBytes } from '../../base/copy-bytes.js'
 import { CorruptionError } from '../../base/errors.js'
 import { getId, putId, STREAM_ID_BYTES } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
-import { ENTRY_HEADER_BYTES_MAX, putEntryHeader } from './wire-entry.js'
 
 export const WIRE_CHANGE = { APPEND: 1, TRIM: 2 } as const
 export const TRIM_BYTES = 1 + STREAM_ID_BYTES
 /** What precedes the entry of an append. */
-export const APPEND_HEAD_BYTES = TRIM_BYTES + 2
+const APPEND_HEAD_BYTES = TRIM_BYTES + 2
 
 interface Entries {
   readonly count: number
@@ -20,28 +18,6 @@ interface Entries {
   lowerBound(id: StreamId): number
   appendEncoded(entries: Buffer, from: number, to: number, count: number): void
   removeBelow(id: StreamId): void
-}
-
-export function appendBytesMax(fieldBytes: number): number {
-  return APPEND_HEAD_BYTES + ENTRY_HEADER_BYTES_MAX + fieldBytes
-}
-
-/** Of an entry whose fields and values are RESP in fields[from, to). Returns the offset behind it. */
-export function putAppend(
-  bytes: Buffer,
-  at: number,
-  id: StreamId,
-  pairs: number,
-  fields: Buffer,
-  from: number,
-  to: number,
-): number {
-  bytes[at] = WIRE_CHANGE.APPEND
-  putId(bytes, at + 1, id)
-  const entryAt = at + APPEND_HEAD_BYTES
-  const end = copyBytes(fields, from, to, bytes, putEntryHeader(bytes, entryAt, id, pairs))
-  bytes.writeUInt16BE(end - entryAt, at + TRIM_BYTES)
-  return end
 }
 
 /** The entries below `firstId` are gone. Returns the offset behind it. */

@@ -111,11 +111,11 @@ for (const [name, setUp] of [
     const f = await TimerFixture.start(t)
     while (!f.server.keyspace.rows.packed!.table.converted) await f.run('PING')
     await f.repeat(1, setUp)
-    await f.repeat(400, 'XADD q1 #-0 n #')
-    await f.run('XREADGROUP GROUP g c NOACK COUNT 399 STREAMS q1 >; XREADGROUP GROUP g c STREAMS q1 >')
+    await f.repeat(1000, 'XADD q1 #-0 n #')
+    await f.run('XREADGROUP GROUP g c NOACK COUNT 999 STREAMS q1 >; XREADGROUP GROUP g c STREAMS q1 >')
     f.pass(100)
     t.same([await f.run('XLEN q1'), isPacked(f, 'q1')], [1, false])
-    await f.run('XCLAIM q1 g c 0 400-0 JUSTID')
+    await f.run('XCLAIM q1 g c 0 1000-0 JUSTID')
     const digest = await f.run('DEBUG DIGEST')
     f.clock.advance(5000)
     while (!isPacked(f, 'q1')) await f.run('PING')
@@ -124,7 +124,7 @@ for (const [name, setUp] of [
     t.match(await f.config('q1 GROUP g'), { 'timed-out': 1 })
     await f.run('SAVE')
     await f.replay()
-    t.match(await f.config('q1'), { maxlen: 0, trimmed: 399 })
+    t.match(await f.config('q1'), { maxlen: 0, trimmed: 999 })
   })
 }
 

@@ -64,7 +64,7 @@ t.test('feedback trims, then shrinks, then collects, and recovers', async t => {
   await run(0.9, 1)
   t.ok(control.scale < 1 && control.collections === 0)
   t.equal(state.steps, 1, 'a usage that has stopped rising needs no second collection')
-  await run(0.95, 1)
+  await run(0.94, 1)
   t.same([state.steps, control.collections], [2, 0])
   await run(0.98, 1)
   t.equal(control.collections, 1)

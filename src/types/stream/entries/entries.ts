@@ -17,13 +17,7 @@ import type { PageMiss } from '../../../storage/cache/page-misses.js'
 import type { Requests } from '../../../storage/cache/requests.js'
 import { shareBelow } from '../../../storage/pages/stream-id-key.js'
 import { intactPages } from '../../../storage/btree/intact-pages.js'
-import {
-  APPEND_HEAD_BYTES,
-  appendBytesMax,
-  putAppend,
-  putTrim,
-  TRIM_BYTES,
-} from '../../../storage/pages/wire-changes.js'
+import { putTrim, TRIM_BYTES } from '../../../storage/pages/wire-changes.js'
 import { wireCodec } from '../../../storage/pages/wire-page.js'
 import type { WirePage } from '../../../storage/pages/wire-page.js'
 import type { MetadataRow } from '../metadata-row.js'
@@ -44,8 +38,6 @@ export type { WireSlice } from './entry-run.js'
  * would be read and written again for every few entries (docs/internals/streams.md).
  */
 const SEALED_BYTES_MIN = 1024
-/** Longer entries would fill a delta within one checkpoint, and the page would be written all the same. */
-const AMENDED_BYTES_MAX = 512
 
 export type Reader = 'forwards' | 'backwards' | 'queue'
 type Tree = OrderedPages<StreamId, WirePage>
@@ -154,14 +146,7 @@ export class Entries {
 
   /** Reads what append() will need for an entry of `bytes`, while a command can still be retried or refused. */
   prepareAppend(bytes = 0): void {
-    if (this.#tail?.fits(bytes) === true) return
-    const node = this.#tree.last()
-    if (node === undefined || !this.#goesIntoDelta(node, bytes)) this.#nodeToExtend()
-  }
-
-  #goesIntoDelta(last: Node, fieldBytes: number): boolean {
-    const bytes = appendBytesMax(fieldBytes)
-    return fieldBytes <= AMENDED_BYTES_MAX && this.#pages.canAmend(last, bytes, bytes)
+    if (this.#tail?.fits(bytes) !== true) this.#nodeToExtend()
   }
 
   /** The last node, with its page in memory; undefined when a new page is to begin whatever comes. */
@@ -175,7 +160,7 @@ export class Entries {
 
   #isSealed(last: Node): boolean {
     if (last.isChunk) return true
-    if (last.bodyBytes < SEALED_BYTES_MIN || last.deltaRuns > 0) return false
+    if (last.bodyBytes < SEALED_BYTES_MIN) return false
     if (last.resident === undefined) return true
     // Only dirty data takes a cache beyond its budget. A dirty metadata record belongs to this epoch.
     const { cache } = this.#metadata.rows
@@ -205,18 +190,8 @@ export class Entries {
 
   #appendInTree(id: StreamId, pairs: number, fields: Buffer, from: number, to: number): void {
     const { arena } = this.#metadata.rows
-    const amended = this.#tree.last()
-    if (amended !== undefined && this.#goesIntoDelta(amended, to - from)) {
-      const delta = this.#pages.willAmend(amended, appendBytesMax(to - from))
-      const at = delta.length
-      delta.length = putAppend(delta.bytes, at, id, pairs, fields, from, to)
-      amended.resident?.append(id, pairs, fields, from, to, arena)
-      return this.#pages.amended(amended, 1, delta.length - at - APPEND_HEAD_BYTES)
-    }
     const last = this.#nodeToExtend()
     const fits = last?.resident?.fits(to - from) === true
-    // A full page would keep its runs for ever, and each cold read would pay for them.
-    if (!fits && last !== undefined && last.deltaRuns > 0) this.#pages.willChange(last)
     const node = fits ? last : this.#pages.appendNode(id)
     const page = this.#pages.willChange(node)
     // A stream whose last page was filled or sealed is likely to fill the next one.

@@ -2,7 +2,6 @@ import t from 'tap'
 import { formatId, ID_MAX, ID_MIN, idOf } from '../../../../../src/base/stream-id.js'
 import { MemoryRows } from '../../../../support/memory-rows.js'
 import { BLOCK_BYTES_MAX, SLAB_BYTES } from '../../../../../src/storage/cache/page-arena.js'
-import { Table } from '../../../../../src/storage/row.js'
 import { Entries } from '../../../../../src/types/stream/entries/entries.js'
 import type { EntryRun } from '../../../../../src/types/stream/entries/entries.js'
 import { entryWire, headIn, textOf, wireOf } from '../stream-fixture.js'
@@ -118,7 +117,7 @@ t.test('an append reads a last page that has left the cache only when it is shor
     rows.flushAndEvict()
     return bytes
   }
-  t.same([2, 30, 1].map(residentAfter), [wires(2, 4).length, wires(2, 64).length, 0])
+  t.same([2, 30, 1].map(residentAfter), [wires(2, 4).length, wires(2, 64).length, wires(66, 66).length])
   t.equal(textOf(entries.range(ID_MIN, ID_MAX, Infinity)), wires(2, 66))
 })
 
@@ -141,9 +140,8 @@ t.test('the page after one that was sealed begins with room for as much as seals
 t.test(
   'beyond the budget of the cache, a last page that is being written takes no more unless it is short',
   async t => {
-    const pagesAfter = (cacheBytes: number, first: number, takesDeltas = false): number[] => {
+    const pagesAfter = (cacheBytes: number, first: number): number[] => {
       const rows = new MemoryRows(cacheBytes)
-      rows.takesDeltas = takesDeltas
       const head = headIn(rows)
       const entries = new Entries(head)
       const fields = wireOf(['f', 'x'.repeat(100)])
@@ -161,28 +159,8 @@ t.test(
       return runs.map(run => run.entries)
     }
     t.same([pagesAfter(100, 20), pagesAfter(100, 2), pagesAfter(1 << 20, 20)], [[20, 20], [22], [40]])
-    t.same(pagesAfter(100, 20, true), [40], 'its delta takes short entries')
   },
 )
-
-t.test('a slow stream grows by runs, and only its last page keeps any', async t => {
-  const rows = new MemoryRows()
-  const head = headIn(rows)
-  const entries = new Entries(head)
-  const fields = wireOf(['f', 'x'.repeat(100)])
-  let withRuns = 0
-  for (let i = 1; i <= 400; i++) {
-    head.markDirty()
-    entries.append(idOf(2 * i), 1, fields, 0, fields.length)
-    entries.encodeRoot()
-    rows.flushAndEvict()
-    t.ok(rows.rowCount(Table.Deltas) <= 1)
-    withRuns += rows.rowCount(Table.Deltas)
-  }
-  t.ok(withRuns > 300, `${withRuns} checkpoints left a delta`)
-  t.ok(rows.rowCount(Table.Pages) <= 5, `${rows.rowCount(Table.Pages)} pages`)
-  t.equal(textOf(entries.runsFrom(ID_MIN, Infinity)), wires(2, 800))
-})
 
 const ENDS: Readonly<Record<string, (entries: Entries, rows: MemoryRows) => void>> = {
   evicted: (_, rows) => rows.flushAndEvict(),
