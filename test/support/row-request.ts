@@ -64,6 +64,7 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
   xunschedule: 'K 1-1',
   xextend: 'K g c IDS 1 1-1',
   xcancel: 'K g IDS 1 1-1',
+  xjobset: 'K g job',
   xstatus: 'K g IDS 1 1-1',
   xtenants: 'K g',
   'xtenant|set': 'K g a PAUSE 1',

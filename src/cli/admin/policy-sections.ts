@@ -16,6 +16,8 @@ import { PAUSED_FOR, PAUSED_UNTIL } from '../../types/stream/delivery/group-deli
 import type { GroupDelivery } from '../../types/stream/delivery/group-delivery.js'
 import { optionsOf } from '../../types/stream/delivery/group-policy.js'
 import { PendingLists } from '../../types/stream/groups/pending-lists.js'
+import { JOB_STATE } from '../../types/stream/jobs/job-records.js'
+import type { JobRecords } from '../../types/stream/jobs/job-records.js'
 import { AGE_MARKS, ageMarkArguments, ageMarksOf } from '../../types/stream/policy/aging.js'
 import { IDLE_ACTIVITY, IDLE_SINCE } from '../../types/stream/policy/idle.js'
 import { decodeScheduled, ruleText, tokenOf, waitArguments } from '../../types/stream/policy/schedule.js'
@@ -33,6 +35,8 @@ const SECTION_BYTES = 1 << 16
 const IDS_PER_COMMAND = 1000
 /** The server that loads the stream finds these out by itself. */
 const DERIVED_STATE = [HAS_INDEXED_GROUPS, LETTERS_FROM, LETTERS_EXPECTED_FROM, IDLE_SINCE, IDLE_ACTIVITY]
+
+const JOB_NAMES: readonly string[] = [JOB_STATE.GROUP, JOB_STATE.FIELD, JOB_STATE.KEEP, JOB_STATE.ENDINGS]
 
 /** What follows the key. Strings are latin1. */
 type Arguments = readonly (Buffer | string | number)[]
@@ -57,7 +61,7 @@ export function writePolicies(file: StreamFileWriter, stream: StreamValue, onSec
   write(
     SECTION.policyState,
     Object.entries(policy.state)
-      .filter(([name]) => !DERIVED_STATE.includes(name) && name !== AGE_MARKS)
+      .filter(([name]) => !DERIVED_STATE.includes(name) && name !== AGE_MARKS && !JOB_NAMES.includes(name))
       .map(([name, value]) => ['COUNTER', name, value]),
   )
   const marks = ageMarksOf(policy)
@@ -66,6 +70,7 @@ export function writePolicies(file: StreamFileWriter, stream: StreamValue, onSec
     .filter(([name]) => name !== INHERITED)
     .flat()
   if (options.length > 0) write(SECTION.streamOptions, [options])
+  if (policy.jobs !== undefined) write(SECTION.policyState, jobRecords(policy.jobs))
   write(SECTION.policyState, scheduledEntries(policy))
   write(SECTION.groupOptions, groupOptions(stream))
 }
@@ -104,6 +109,13 @@ function optional<T>(value: T | undefined): T[] {
   return value === undefined ? [] : [value]
 }
 
+function* jobRecords(jobs: JobRecords): Generator<Arguments> {
+  yield ['JOBSETTINGS', jobs.group, jobs.field, jobs.keepMs]
+  for (const items of batches(jobs.items(), { bytes: SECTION_BYTES, bytesOf: ({ value }) => value.length })) {
+    yield ['JOBS', ...items.flatMap(({ key, value }) => [key, value])]
+  }
+}
+
 function* scheduledEntries(policy: StreamPolicy): Generator<Arguments> {
   const words = new Request()
   for (const { key, value } of policy.schedule.from()) {
@@ -122,7 +134,10 @@ function* groupState(group: StreamGroup, delivery: GroupDelivery, lists: Pending
   const [untilMs, pauseMs] = [record.counter(PAUSED_UNTIL), record.counter(PAUSED_FOR)]
   if (untilMs > 0) yield [...prefix, 'PAUSED-UNTIL', untilMs, ...optional(pauseMs || undefined)]
   for (const origin of originsOf(delivery)) yield [...prefix, 'ORIGIN', origin]
-  for (const { id } of lists.all(group).entries()) {
+  for (const row of lists.all(group).entries()) {
+    const { id } = row
+    const startedMs = delivery.scheduler.starts.of(row)
+    if (startedMs !== undefined) yield [...prefix, 'STARTED', formatId(id), startedMs]
     const payload = delivery.payloadOf(id)
     if (payload !== undefined) yield [...prefix, 'REDRIVEN', formatId(id), ...wordsOf(payload)]
     const mark = delivery.scheduler.marks.of(id)
@@ -131,7 +146,17 @@ function* groupState(group: StreamGroup, delivery: GroupDelivery, lists: Pending
     const hold = delivery.scheduler.holdOf(id)
     if (hold === undefined) continue
     const { queue, dueMs, consumer, reason, waitMs, error } = hold
-    yield [...prefix, 'HELD', formatId(id), QUEUE_NAMES[queue], dueMs, consumer, reason, ...optional(waitMs ?? error)]
+    yield [
+      ...prefix,
+      'HELD',
+      formatId(id),
+      QUEUE_NAMES[queue],
+      dueMs,
+      consumer,
+      reason,
+      ...optional(waitMs),
+      ...optional(error),
+    ]
   }
   const { backlog, limits, purges, skips } = delivery.scheduler
   for (const { value, pausedUntil = 0, pausedFor, rate, maxPending = 0, maxBacklog = 0 } of limits.all()) {

@@ -20,6 +20,7 @@ import { requireSkipRoom } from './delivery/disk-limits.js'
 import { advanceIndex, INDEXED_AT_ONCE } from './delivery/indexing.js'
 import { passSkipped, raiseLowWaterMark } from './delivery/low-water-mark.js'
 import { PolicyOutcome } from './delivery/policy-outcome.js'
+import { prepareGivenUp } from './jobs/job-changes.js'
 import { afterAcknowledgement } from './stream-acknowledged.js'
 import { groupOf, policyStream, streamAt } from './stream-arguments.js'
 import type { FoundGroup } from './stream-arguments.js'
@@ -111,14 +112,19 @@ function cancel(outcome: PolicyOutcome, id: StreamId): number {
   if (status === 'cancelled') return row === undefined ? Answer.Finished : Answer.InFlight
   if (status === 'ended') return Answer.Finished
   const skips = isAhead(target, id)
+  // An acknowledgement and a drop end the record themselves.
+  const isMarked = status === 'running' || (skips && row === undefined)
+  const saveJob = isMarked ? prepareGivenUp(outcome.ctx, target, [id], 'cancelled') : undefined
   if (skips) outcome.skip(id)
   if (status === 'running') outcome.mark(id, CANCELLED)
   else if (row !== undefined) outcome.ack(id)
   else if (!skips) outcome.drop([id])
+  saveJob?.()
   return status === 'running' ? Answer.InFlight : Answer.Waiting
 }
 
-function runCancel(ctx: CommandContext, options: GroupEntries): void {
+/** Returns XCANCEL's answer for each ID. */
+export function cancelEntries(ctx: CommandContext, options: GroupEntries): number[] {
   const { key, ids } = options
   const stream = policyStream(ctx, key)
   let answers: number[]
@@ -135,10 +141,9 @@ function runCancel(ctx: CommandContext, options: GroupEntries): void {
       if (group.delivery!.scheduler.skips.count > 0) advanceIndex(ctx, target, INDEXED_AT_ONCE)
     }
   }
-  ctx.reply.array(answers.length)
-  for (const answer of answers) ctx.reply.integer(answer)
   const ended = answers.filter(answer => answer === Answer.Waiting).length
   if (ended > 0) afterAcknowledgement(ctx, key, stream!, stream!.group(options.group)!, ended)
+  return answers
 }
 
 export const xcancel = defineCommand<GroupEntries>({
@@ -157,5 +162,9 @@ export const xcancel = defineCommand<GroupEntries>({
     const found = openGroup(db, key, group)
     if (found !== undefined) preloadCancel(found, ids)
   },
-  run: runCancel,
+  run(ctx, options) {
+    const answers = cancelEntries(ctx, options)
+    ctx.reply.array(answers.length)
+    for (const answer of answers) ctx.reply.integer(answer)
+  },
 })

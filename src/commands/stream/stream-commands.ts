@@ -3,6 +3,9 @@
 import type { CommandSpec } from '../table/spec.js'
 import { xdelletters } from './delivery/delete-letters.js'
 import { xredrive } from './delivery/redrive.js'
+import { xjobinfo, xjobset } from './jobs/job-config.js'
+import { xjobended, xjobfields, xjobget, xjobwait } from './jobs/job-read.js'
+import { xjobadd, xjobcancel, xjobdone } from './jobs/job-write.js'
 import { xprefixdel, xprefixget, xprefixlist, xprefixset } from './prefix/prefix-commands.js'
 import { xreadprefix } from './prefix/prefix-read.js'
 import { xredriveprefix } from './prefix/prefix-redrive.js'
@@ -42,6 +45,15 @@ export const streamCommands: readonly CommandSpec<never>[] = [
   xgroup,
   xidmprecord,
   xinfo,
+  xjobadd,
+  xjobcancel,
+  xjobdone,
+  xjobended,
+  xjobfields,
+  xjobget,
+  xjobinfo,
+  xjobset,
+  xjobwait,
   xlen,
   xnack,
   xpending,

@@ -3,6 +3,7 @@
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { compareIds, formatId, ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
+import { JOB_STATE } from '../../types/stream/jobs/job-records.js'
 import { Queue } from '../../types/stream/scheduler/hold.js'
 import { encodeWords } from '../../types/stream/delivery/entry-fields.js'
 import { reachOf } from '../../types/stream/groups/unread.js'
@@ -27,6 +28,7 @@ import type { PagedGroup } from './delivery/group-changes.js'
 import { errorText } from './delivery/letter-header.js'
 import { COUNTERS, PolicyOutcome } from './delivery/policy-outcome.js'
 import { takeName as takeTenant, takePolicyNumber } from './group-options.js'
+import { parseJobState } from './jobs/job-config.js'
 import { pagedGroup, streamToWrite, takeId } from './stream-arguments.js'
 import { streamNeeded } from './stream-idempotence.js'
 import { countersOf, ensureGroupPolicy, ensureStreamPolicy, STREAM_COUNTERS, takeInRange } from './stream-policy.js'
@@ -57,7 +59,7 @@ function receiptsOf(ctx: CommandContext, key: string): ScheduleReceipts {
 
 function parseStreamState(a: Args): Restore {
   if (a.take('COUNTER')) {
-    const { name, value } = takeCounter(a, ['sequence', ...STREAM_COUNTERS])
+    const { name, value } = takeCounter(a, ['sequence', ...STREAM_COUNTERS, JOB_STATE.DUPLICATES])
     return (ctx, key) => {
       const policy = countersOf(streamToWrite(ctx, key)) ?? ensureStreamPolicy(ctx, key, streamNeeded(ctx, key))
       // A repeated token would overwrite a scheduled entry.
@@ -161,6 +163,10 @@ function parseGroupChunk(a: Args): GroupRestore {
   if (a.take('REDRIVEN')) return parseRedriven(a)
   if (a.take('UNANSWERED')) return restoreMark(takeId(a), unansweredMark(a.int64()))
   if (a.take('CANCELLED')) return restoreMark(takeId(a), CANCELLED)
+  if (a.take('STARTED')) {
+    const [id, startedMs] = [takeId(a), takeInRange(a, 'the time', 0, TIME_MS_MAX)]
+    return outcome => outcome.keepStart(pendingToRestore(outcome, id).id, startedMs)
+  }
   if (a.take('SKIPPED')) return restoreSkip(takeId(a))
   if (a.take('INDEXED')) return parseIndexed(a)
   if (a.take('LIMITS')) return parseLimits(a)
@@ -190,15 +196,9 @@ function parseHeld(a: Args): GroupRestore {
   if (queue === undefined) throw new ReplyError(`ERR the queue must be one of RETRY, NEW, DEAD`)
   const dueMs = takeInRange(a, 'the due time', 0, queue === Queue.Retry ? TIME_MS_MAX : 0)
   const [consumer, reason] = [a.text(), a.text()]
-  const error = queue === Queue.Dead && a.remaining > 0 ? errorText(a.bytes()) : undefined
-  const hold = {
-    queue,
-    dueMs,
-    consumer,
-    reason,
-    error,
-    waitMs: queue === Queue.Dead ? undefined : takeOptionalWaitMs(a),
-  }
+  const waitMs = queue === Queue.Dead ? undefined : takeOptionalWaitMs(a)
+  const error = a.remaining > 0 ? errorText(a.bytes()) : undefined
+  const hold = { queue, dueMs, consumer, reason, error, waitMs }
   return outcome => outcome.hold(id, pendingToRestore(outcome, id).deliveries, hold, '')
 }
 
@@ -301,11 +301,16 @@ export const xcfgrestore = defineCommand({
     '[tenant-paused-ms:integer] | ' +
     'PURGED tenant-key last-purged-id | ' +
     'RECEIPT digest token expiry-ms:integer | FORGET receipts:integer | IDLE since-ms:integer | ' +
-    'HELD id <RETRY | NEW | DEAD> unix-time-milliseconds consumer reason [delay-ms:integer | error] | ' +
+    'HELD id <RETRY | NEW | DEAD> unix-time-milliseconds consumer reason [delay-ms:integer] [error] | ' +
+    'STARTED started-id started-ms:integer | JOBSETTINGS job-group job-field keep-ms:integer | ' +
+    'JOBS location record [location record ...] | FORGETJOBS records:integer | ' +
     'UNANSWERED unanswered-id delivery:integer | CANCELLED cancelled-id | SKIPPED skipped-id | ' +
     'REDRIVEN id field value [field value ...]>',
   parse(a) {
-    const options = { key: a.key(), restore: a.take('GROUP') ? parseGroupState(a) : parseStreamState(a) }
+    const options = {
+      key: a.key(),
+      restore: a.take('GROUP') ? parseGroupState(a) : (parseJobState(a) ?? parseStreamState(a)),
+    }
     a.end()
     return options
   },

@@ -11,6 +11,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { HeldEntries } from './delivery/deleted-entries.js'
+import { prepareDone } from './jobs/job-changes.js'
 import { afterAcknowledgement } from './stream-acknowledged.js'
 import { tryParse, unwrap, noteRemoval, streamToWrite } from './stream-arguments.js'
 import { openGroup } from './stream-preload.js'
@@ -159,7 +160,9 @@ export const xackdel = defineCommand<AckDeleteOptions>({
       const acked = [...ids.keys()].filter(i => isPending[i])
       const ackedIds = acked.map(i => ids[i])
       const referenced = policy === 'acked' ? referencedAmong(stream, ackedIds, group) : NONE
+      const saveJobs = prepareDone(ctx, { key, stream, group }, ackedIds)
       group.ackAll(group.pendingAmong(ascending(ackedIds)))
+      saveJobs?.()
       changes.references += acked.length
       const deleted = changes.deleteAll(stream, ackedIds, policy, referenced)
       for (const [k, i] of acked.entries()) {

@@ -3,12 +3,17 @@
 import { ReplyError } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
 import type { StreamId } from '../../base/stream-id.js'
+import type { Pending } from '../../types/stream/pel/pending.js'
 import { preloadMarks, preloadPending } from '../../types/stream/preload.js'
 import type { Count } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { takeDeliveryNumber } from './delivery/failures.js'
+import type { KeyedGroup } from './delivery/group-changes.js'
+import { PolicyOutcome } from './delivery/policy-outcome.js'
+import { takeProgress } from './jobs/job-arguments.js'
+import { prepareProgress } from './jobs/job-changes.js'
 import { groupOf, streamToWrite, withRoom } from './stream-arguments.js'
 import { ClaimOutcome } from './stream-outcomes.js'
 import { openGroup } from './stream-preload.js'
@@ -24,6 +29,8 @@ interface Extend {
   readonly ids: readonly StreamId[]
   /** DELIVERY: the command applies only to deliveries with this number. */
   readonly number: Count | undefined
+  /** PROGRESS: one value for each ID. */
+  readonly progress: readonly string[] | undefined
 }
 
 function parseExtend(a: Args): Extend {
@@ -31,17 +38,43 @@ function parseExtend(a: Args): Extend {
   if (!a.take('IDS')) throw new ReplyError(streamErrors.nackIdsMissing)
   const block = takeIdBlock(a, IDS_ERRORS)
   const number = a.remaining > 1 && a.take('DELIVERY') ? takeDeliveryNumber(a) : undefined
+  const hasProgress = a.take('PROGRESS')
+  if (hasProgress && a.remaining !== block.count) throw new ReplyError('ERR PROGRESS needs one value for each ID')
+  const progress = hasProgress ? Array.from({ length: block.count }, () => takeProgress(a)) : undefined
   if (a.remaining > 0) throw new ReplyError(IDS_ERRORS.mismatch)
-  return { ...names, number, ids: idsOfBlock(a, block) }
+  return { ...names, number, progress, ids: idsOfBlock(a, block) }
+}
+
+/** Keeps the start of each delivery that is extended for the first time, and stores the progress. */
+function noteAttempts(ctx: CommandContext, target: KeyedGroup, { ids, consumer, number, progress }: Extend): void {
+  const { group } = target
+  const starts = group.delivery?.scheduler.starts
+  if (starts === undefined && progress === undefined) return
+  const isOwned = (row?: Pending): boolean =>
+    row?.owner?.name === consumer && (number ?? row.deliveries) === row.deliveries
+  const rows = ids.map(id => group.pending(id)).map(row => (isOwned(row) ? row : undefined))
+  const keepsStarts = starts !== undefined && ctx.server.durability?.headroom?.overdrawn !== true
+  const first = keepsStarts ? rows.filter(row => row !== undefined && starts.of(row) === undefined) : []
+  if (progress !== undefined)
+    prepareProgress(
+      ctx,
+      target,
+      ids,
+      progress.map((value, i) => (rows[i] === undefined ? '' : value)),
+    )?.()
+  if (first.length === 0) return
+  PolicyOutcome.record(ctx, target, outcome => first.forEach(row => outcome.keepStart(row!.id, row!.deliveredMs)))
 }
 
 function runExtend(ctx: CommandContext, extend: Extend): void {
   const { key, ids, number } = extend
   const { nowMs, reply } = ctx
-  const { group } = groupOf(withRoom(ctx, key, streamToWrite(ctx, key), extend.consumer.length), key, extend.group)
+  const roomy = withRoom(ctx, key, streamToWrite(ctx, key), extend.consumer.length)
+  const { stream, group } = groupOf(roomy, key, extend.group)
   const consumer = group.consumer(extend.consumer)
   if (consumer !== undefined) preloadPending(group, ids, consumer)
   preloadMarks(group, ids)
+  noteAttempts(ctx, { key, stream, group }, extend)
   const outcome = new ClaimOutcome(ctx, key, extend, ids.length)
   consumer?.setSeen(nowMs)
   const marks = group.delivery?.scheduler.marks
@@ -70,7 +103,7 @@ export const xextend = defineCommand<Extend>({
   since: '8.8.0',
   summary: 'Restarts the idle time of the pending entries that a consumer owns, and tells which those are.',
   complexity: 'O(log N) per ID',
-  syntax: 'key group consumer IDS numids id [id ...] [DELIVERY number:integer]',
+  syntax: 'key group consumer IDS numids id [id ...] [DELIVERY number:integer] [PROGRESS progress [progress ...]]',
   parse: parseExtend,
   preload(db, { key, group, consumer, ids }) {
     const found = openGroup(db, key, group)?.group

@@ -16,6 +16,7 @@ import { errorText } from './delivery/letter-header.js'
 import { PolicyOutcome } from './delivery/policy-outcome.js'
 import type { KeyedGroup } from './delivery/policy-outcome.js'
 import { takePolicyNumber } from './group-options.js'
+import { noteJobFailures } from './jobs/job-changes.js'
 import { afterAcknowledgement } from './stream-acknowledged.js'
 import { tryParse, unwrap, groupOf, groupToWrite, policyGroup, withRoom } from './stream-arguments.js'
 import { EFFECT_FRAMING_BYTES } from './stream-policy.js'
@@ -190,6 +191,7 @@ function release(ctx: CommandContext, target: KeyedGroup, nack: Nack, isRewritte
   if (isRewritten) {
     ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length + group.name.length + nack.ids.length * ID_ARGUMENT_BYTES)
   }
+  if (nack.mode !== 'silent') noteJobFailures(ctx, target, nack.ids, nack.error || 'nack')
   let released = 0
   for (const id of nack.ids) {
     const row = group.pending(id)

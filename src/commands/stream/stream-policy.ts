@@ -126,7 +126,7 @@ export function addToCounter(
 /** Whether a journaled command changes only policy state, which Redis does not have. */
 export function isPolicyEffect(request: Request): boolean {
   if (request.is(0, 'XCFGSET')) return !request.is(2, 'IDMP-DURATION') && !request.is(2, 'IDMP-MAXSIZE')
-  return request.is(0, 'XSCHEDULE') || request.is(0, 'XUNSCHEDULE') || request.is(0, 'XCFGRESTORE')
+  return ['XSCHEDULE', 'XUNSCHEDULE', 'XCFGRESTORE', 'XJOBSET'].some(name => request.is(0, name))
 }
 
 /** As a map. Strings are latin1. */

@@ -7,6 +7,7 @@ import { equalIds, ID_MAX, nextId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { Reply } from '../../resp/reply.js'
 import { oneMore } from '../../types/stream/count.js'
+import { jobsOf } from '../../types/stream/jobs/job-status.js'
 import type { GroupConsumer, StreamGroup, Pending, StreamValue, WireSlice } from '../../types/stream/stream-api.js'
 import { mayBeCold, preloadAcks } from '../../types/stream/preload.js'
 import { letterTargetOf } from '../../types/stream/prefix/resolve.js'
@@ -26,6 +27,7 @@ import {
   skipsPolicy,
 } from './delivery/policy-read.js'
 import { hasDelivery } from './delivery/policy-outcome.js'
+import { prepareDone } from './jobs/job-changes.js'
 import { longNumberedReply, NumberedReply } from './numbered-reply.js'
 import { afterAcknowledgement } from './stream-acknowledged.js'
 import { listIds, pagedGroup, streamAt, streamIfAny, withRoom } from './stream-arguments.js'
@@ -459,7 +461,15 @@ export const xack = defineCommand<AckOptions>({
     const ids = listIds(options.ids)
     // Removing the first ID reads before it changes anything.
     if (ids.count > 1 && mayBeCold(stream!)) preloadAcks(group, ids)
+    const saveJobs =
+      jobsOf(stream) &&
+      prepareDone(
+        ctx,
+        { key: options.key, stream: stream!, group },
+        Array.from({ length: ids.count }, (_, i) => ids.at(i)),
+      )
     const acknowledged = group.ackAll(ids)
+    saveJobs?.()
     ctx.reply.integer(acknowledged)
     if (acknowledged === 0) return
     ctx.changed(acknowledged)

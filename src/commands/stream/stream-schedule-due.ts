@@ -21,6 +21,8 @@ import { TIME_MS_MAX } from '../../types/stream/policy/timer-index.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 import { movesThatFit, SPACE_POLL_MS } from './delivery/disk-limits.js'
+import { fieldsOfRun, preloadDue, prepareDue } from './jobs/job-arrival.js'
+import { jobsToChange } from './jobs/job-changes.js'
 import { nodeLimits } from './stream-arguments.js'
 import { addToCounter, backlogRoom, EFFECT_FRAMING_BYTES } from './stream-policy.js'
 import { repeatMs } from './stream-schedule-rules.js'
@@ -113,11 +115,13 @@ function addBatch(
   const batch = allowed.slice(0, movesThatFit(ctx, allowed, bytesOf))
   if (batch.length === 0) return nowMs + SPACE_POLL_MS
   ctx.keyspace.rows.misses.readFirst(batch.length, i => planNamed(policy, batch[i], nowMs))
+  const jobs = jobsToChange(ctx, key, stream)
+  if (jobs !== undefined) ctx.keyspace.rows.misses.readFirst(batch.length, i => preloadDue(jobs, batch[i].item))
   ctx.reserveEffects(batch.reduce((sum, one) => sum + bytesOf(one), effectBytes))
   const words = new Request()
   let added = 0
   for (const one of batch) {
-    const { fields } = one
+    const fields = jobs === undefined || one.name === undefined ? one.fields : fieldsOfRun(jobs, one.item, one.fields)
     const id = stream.idAt(nowMs)
     if (id === undefined) break
     if (parseOne(fields, 0, words) !== fields.length) {
@@ -125,8 +129,10 @@ function addBatch(
     }
     const effect: (string | Buffer)[] = ['XADD', key, formatId(id)]
     for (let i = 0; i < words.argc; i++) effect.push(words.bytes(i))
+    const saveJob = jobs && prepareDue(ctx, jobs, { item: one.item, words }, id)
     stream.append(id, words.argc / 2, fields, words.headerOf(0), fields.length, nodeLimits(ctx))
     const outcome = advance(ctx, key, policy, one, from === undefined)
+    saveJob?.()
     ctx.effect(effect)
     ctx.effect(outcome)
     ctx.notify('t', 'xadd', key)

@@ -2,6 +2,7 @@
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
+import { scheduleTokenOf, tokenLocation } from '../../types/stream/jobs/job-record.js'
 import { PACKED_SCHEDULE } from '../../types/stream/packed/packed-stream.js'
 import { SKEW_MS } from '../../types/stream/policy/clock-steps.js'
 import type { Item } from '../../types/stream/policy/item-tree.js'
@@ -25,6 +26,8 @@ import type { Stream, StreamValue } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { arrivalOf, countDuplicate, prepareArrival, prepareUnscheduled } from './jobs/job-arrival.js'
+import { jobsToChange } from './jobs/job-changes.js'
 import { inPages, policyStream, putStream, streamToWrite } from './stream-arguments.js'
 import { EFFECT_FRAMING_BYTES, ensureStreamPolicy, takeInRange } from './stream-policy.js'
 import { FULL_BATCH_BYTES } from './stream-schedule-due.js'
@@ -132,6 +135,54 @@ function newKey(policy: StreamPolicy | undefined, dueMs: number): Buffer {
   return scheduleKey(dueMs, sequence)
 }
 
+/** Returns the token. */
+export function scheduleEntry(ctx: CommandContext, options: ScheduleOptions): string {
+  const { key, digest, name, rule, fieldsAt } = options
+  const dueMs = dueMsFor(ctx, options)
+  let wait = options.time?.relative === true ? { ms: options.time.ms, firstDueMs: dueMs } : undefined
+  let value = encodeScheduled({ wait, name, rule, fields: options.fields })
+  // Receipts exist only in pages.
+  const bytes = digest === undefined ? value.length : Infinity
+  const stream = streamToSchedule(ctx, key, bytes)
+  if ((digest ?? name ?? wait) !== undefined) ctx.reserveEffects(2 * EFFECT_FRAMING_BYTES + key.length)
+  const known = digest && findReceipt(ctx, stream as Stream | undefined, digest)
+  if (known !== undefined) {
+    // As a write, the reply waits for the sync and the replicas that the first one may still be waiting for.
+    storeReceipt(ctx, key, stream!.policy!, known)
+    return tokenOf(known.token)
+  }
+  const arrival = name === undefined ? arrivalOf(ctx, key, stream, fieldsAt) : undefined
+  if (arrival?.known !== undefined) {
+    countDuplicate(ctx, arrival)
+    return tokenOf(scheduleTokenOf(arrival.known) ?? scheduleKey(0, 0))
+  }
+  if (stream !== undefined && stream.idAt(ctx.nowMs) === undefined) throw new ReplyError(streamErrors.exhausted)
+  const old = rule && sameRule(stream?.policy, name!, rule)
+  if (rule !== undefined && old === undefined) checkNewRule(rule)
+  const kept = old && !isTooFar(rule!, dueMsOf(old.key), dueMs, ctx.nowMs) ? old : undefined
+  wait ??= kept && decodeScheduled(kept.value).wait
+  if (kept !== undefined && wait !== undefined) value = encodeScheduled({ wait, name, rule, fields: options.fields })
+  const item = { key: kept?.key ?? newKey(stream?.policy, dueMs), value }
+  const isLarge = value.length > FULL_BATCH_BYTES
+  const refusal = isLarge ? ctx.server.durability.keepRoomForMove?.(value.length) : undefined
+  if (refusal !== undefined && !ctx.replaying) throw new ReplyError(refusal)
+  const saveJob = arrival && prepareArrival(ctx, arrival, tokenLocation(item.key))
+  const target = stream ?? createStream(ctx, key, bytes)
+  const policy = ensureStreamPolicy(ctx, key, target)
+  putScheduled(policy, item)
+  saveJob?.()
+  const token = tokenOf(item.key)
+  const fields = ctx.request.encoded(fieldsAt)
+  if (name !== undefined)
+    ctx.effect('XCFGRESTORE', key, ...waitArguments(wait), 'NAMED', token, name, ruleText(rule), fields)
+  else if (wait !== undefined) ctx.effect('XCFGRESTORE', key, ...waitArguments(wait), 'SCHEDULED', token, fields)
+  else ctx.effect(ctx.request.encoded(0, 2), 'AT', String(dueMs), fields)
+  if (digest !== undefined) storeReceipt(ctx, key, policy, newReceipt(ctx, target as Stream, digest, item.key))
+  ctx.signalModified(key)
+  ctx.notify('t', 'xschedule', key)
+  return token
+}
+
 export const xschedule = defineCommand({
   ...COMMON,
   name: 'xschedule',
@@ -146,46 +197,18 @@ export const xschedule = defineCommand({
     'field value [field value ...]',
   tips: ['nondeterministic_output'],
   parse: parseSchedule,
-  run(ctx, options) {
-    const { key, digest, name, rule, fieldsAt } = options
-    const dueMs = dueMsFor(ctx, options)
-    let wait = options.time?.relative === true ? { ms: options.time.ms, firstDueMs: dueMs } : undefined
-    let value = encodeScheduled({ wait, name, rule, fields: options.fields })
-    // Receipts exist only in pages.
-    const bytes = digest === undefined ? value.length : Infinity
-    const stream = streamToSchedule(ctx, key, bytes)
-    if ((digest ?? name ?? wait) !== undefined) ctx.reserveEffects(2 * EFFECT_FRAMING_BYTES + key.length)
-    const known = digest && findReceipt(ctx, stream as Stream | undefined, digest)
-    if (known !== undefined) {
-      // As a write, the reply waits for the sync and the replicas that the first one may still be waiting for.
-      storeReceipt(ctx, key, stream!.policy!, known)
-      return ctx.reply.latin1(tokenOf(known.token))
-    }
-    if (stream !== undefined && stream.idAt(ctx.nowMs) === undefined) throw new ReplyError(streamErrors.exhausted)
-    const old = rule && sameRule(stream?.policy, name!, rule)
-    if (rule !== undefined && old === undefined) checkNewRule(rule)
-    const kept = old && !isTooFar(rule!, dueMsOf(old.key), dueMs, ctx.nowMs) ? old : undefined
-    wait ??= kept && decodeScheduled(kept.value).wait
-    if (kept !== undefined && wait !== undefined) value = encodeScheduled({ wait, name, rule, fields: options.fields })
-    const item = { key: kept?.key ?? newKey(stream?.policy, dueMs), value }
-    const isLarge = value.length > FULL_BATCH_BYTES
-    const refusal = isLarge ? ctx.server.durability.keepRoomForMove?.(value.length) : undefined
-    if (refusal !== undefined && !ctx.replaying) throw new ReplyError(refusal)
-    const target = stream ?? createStream(ctx, key, bytes)
-    const policy = ensureStreamPolicy(ctx, key, target)
-    putScheduled(policy, item)
-    const token = tokenOf(item.key)
-    const fields = ctx.request.encoded(fieldsAt)
-    ctx.reply.latin1(token)
-    if (name !== undefined)
-      ctx.effect('XCFGRESTORE', key, ...waitArguments(wait), 'NAMED', token, name, ruleText(rule), fields)
-    else if (wait !== undefined) ctx.effect('XCFGRESTORE', key, ...waitArguments(wait), 'SCHEDULED', token, fields)
-    else ctx.effect(ctx.request.encoded(0, 2), 'AT', String(dueMs), fields)
-    if (digest !== undefined) storeReceipt(ctx, key, policy, newReceipt(ctx, target as Stream, digest, item.key))
-    ctx.signalModified(key)
-    ctx.notify('t', 'xschedule', key)
-  },
+  run: (ctx, options) => ctx.reply.latin1(scheduleEntry(ctx, options)),
 })
+
+/** The caller journals the removal. */
+export function unscheduleEntry(ctx: CommandContext, key: string, stream: StreamValue, item: Item): void {
+  const target = jobsToChange(ctx, key, stream)
+  const saveJob = target && prepareUnscheduled(ctx, target, item)
+  removeScheduled(stream.policy!, item)
+  saveJob?.()
+  ctx.signalModified(key)
+  ctx.notify('t', 'xunschedule', key)
+}
 
 export const xunschedule = defineCommand({
   ...COMMON,
@@ -203,13 +226,12 @@ export const xunschedule = defineCommand({
     return { key, byName, which: byName ? takeName(a) : takeToken(a) }
   },
   run(ctx, { key, byName, which }) {
-    const policy = streamToWrite(ctx, key)?.policy
+    const stream = streamToWrite(ctx, key)
+    const policy = stream?.policy
     const item = policy && (byName ? findNamed : findByToken)(policy, which)
     if (item === undefined) return ctx.reply.integer(0)
-    removeScheduled(policy!, item)
+    unscheduleEntry(ctx, key, stream!, item)
     ctx.reply.integer(1)
     ctx.changed()
-    ctx.signalModified(key)
-    ctx.notify('t', 'xunschedule', key)
   },
 })

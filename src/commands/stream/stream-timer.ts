@@ -6,6 +6,7 @@ import type { CommandContext } from '../table/context.js'
 import { retimeAll, retimeStream } from './clock/retiming.js'
 import { wakeIndexedGroups } from './delivery/indexing.js'
 import { runGroupTimer } from './group-timer.js'
+import { runJobTimer } from './jobs/job-timer.js'
 import { adoptStream } from './prefix/adoption.js'
 import { runPackedTimer } from './prefix/packed-timer.js'
 import { deleteIfIdle, noteIfIdle } from './stream-idle.js'
@@ -49,9 +50,11 @@ export function runTimer(ctx: CommandContext, key: string, timer: Timer): number
   if (needsRetiming && !retimeStream(ctx, key, stream)) return policy.fire(timer.dueMs, ctx.nowMs, () => ctx.nowMs)
   if (deleteIfIdle(ctx, key, stream)) return undefined
   return policy.fire(timer.dueMs, ctx.nowMs, () => {
+    // First, while the timer can still wait for the scattered pages of job IDs.
+    const jobsMs = runJobTimer(ctx, key, stream)
     const scheduleMs = addDueEntries(ctx, key, stream, policy)
     const retentionMs = runRetention(ctx, key, stream, policy)
     wakeIndexedGroups(ctx, stream)
-    return Math.min(scheduleMs, retentionMs, forgetReceipts(ctx, key, policy), noteIfIdle(ctx, key, stream))
+    return Math.min(jobsMs, scheduleMs, retentionMs, forgetReceipts(ctx, key, policy), noteIfIdle(ctx, key, stream))
   })
 }

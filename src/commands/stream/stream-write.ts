@@ -6,6 +6,8 @@ import { streamErrors } from '../../base/stream-errors.js'
 import { compareIds, equalIds, ID_MAX, ID_MIN, idOf, isZeroId, nextId, parseAutoSeqId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { Request } from '../../resp/request.js'
+import { entryIdOf, entryLocation } from '../../types/stream/jobs/job-record.js'
+import { jobsOf } from '../../types/stream/jobs/job-status.js'
 import { eachOnce } from '../../types/stream/stream-api.js'
 import type { Count, StreamValue } from '../../types/stream/stream-api.js'
 import { windowRoom } from '../../types/stream/packed/packed-idempotence.js'
@@ -16,6 +18,8 @@ import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { HeldEntries } from './delivery/deleted-entries.js'
 import { indexAdded, mayNeedIndexing } from './delivery/indexing.js'
 import { checkTenantBacklogs, mayLimitTenants } from './delivery/tenant-backlog.js'
+import { arrivalOf, countDuplicate, prepareArrival } from './jobs/job-arrival.js'
+import type { JobArrival } from './jobs/job-arrival.js'
 import {
   tryParse,
   unwrap,
@@ -167,6 +171,7 @@ function runAdd(ctx: CommandContext, options: AddOptions): void {
   const { key } = options
   const stream = withRoom(ctx, key, streamToWrite(ctx, key), roomFor(ctx.request, options))
   if (stream === undefined && !options.makeStream) return ctx.reply.nullBulk()
+  if (jobsOf(stream) !== undefined) return runAddWith(ctx, options)
   const id = newId(options, stream, ctx.nowMs)
   append(ctx, options, stream, id)
   ctx.reply.streamId(id)
@@ -184,11 +189,18 @@ function runAddWith(ctx: CommandContext, options: AddOptions): void {
   if (present === undefined && !options.makeStream) return ctx.reply.nullBulk()
   const digest = idempotence === undefined ? undefined : digestOfAdd(idempotence, request, idIndex + 1)
   if (digest !== undefined && answersDuplicate(ctx, options, present, digest)) return
+  const arrival = arrivalOf(ctx, key, present, idIndex + 1)
+  if (arrival?.known !== undefined) {
+    countDuplicate(ctx, arrival)
+    return ctx.reply.streamId(entryIdOf(arrival.known) ?? ID_MIN)
+  }
   const id = newId(options, present, ctx.nowMs)
   // This comes before any change, because with very many groups the command may yield and be retried.
   const trimmable = present && trim && planTrim(ctx, trim, present, 1)
   const held = trim && HeldEntries.of(ctx, key, present)
+  const saveJob = arrival && prepareArrival(ctx, arrival, entryLocation(id))
   const stream = append(ctx, options, present, id)
+  saveJob?.()
   if (digest !== undefined) {
     stream.idempotence.add(idempotence!.producer, digest, id, ctx.nowMs, idempotenceDefaults(ctx))
   }
@@ -202,6 +214,28 @@ function runAddWith(ctx: CommandContext, options: AddOptions): void {
     ctx.notify('t', 'xtrim', key)
     held?.releaseTrimmed()
   }
+  if (mayNeedIndexing(stream)) indexAdded(ctx, key, stream)
+}
+
+/** As XADD with `*`, for a request whose fields begin at `fieldsAt`. Writes no reply. */
+export function addJob(ctx: CommandContext, arrival: JobArrival, fieldsAt: number): void {
+  const { key, stream } = arrival.target
+  const options = {
+    key,
+    idIndex: fieldsAt - 1,
+    id: undefined,
+    autoSeq: false,
+    makeStream: false,
+    trim: undefined,
+    idempotence: undefined,
+  }
+  const id = newId(options, stream, ctx.nowMs)
+  const saveJob = prepareArrival(ctx, arrival, entryLocation(id))
+  append(ctx, options, stream, id)
+  saveJob()
+  ctx.effect('XADD', key, id, ctx.request.encoded(fieldsAt))
+  ctx.signalModified(key)
+  ctx.notify('t', 'xadd', key)
   if (mayNeedIndexing(stream)) indexAdded(ctx, key, stream)
 }
 

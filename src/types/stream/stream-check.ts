@@ -17,7 +17,10 @@ export function checkStream({ record, entries, nodes, groups }: CheckedStream, i
   inspection.owns(record.object.id)
   const entriesIntact = entries.check(inspection, record.lastId)
   nodes.check(inspection, entriesIntact ? entries : undefined)
-  record.policy?.check(inspection, 'scheduled entries')
+  record.policy?.check(
+    inspection,
+    record.policy.jobs === undefined ? 'scheduled entries' : 'job records or scheduled entries',
+  )
   inspection.attempt(() => {
     for (const group of groups.all()) group.check(inspection)
   })

@@ -69,6 +69,15 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       XTENANT PURGE $stream g0 $member |RETRIES
       XCFGSET $stream GROUP $group MAXBACKLOGPER $many|NONE; XDEL $stream *$id`,
   },
+  jobs: {
+    fill: `XGROUP CREATE $stream g0 0 MKSTREAM & XJOBSET $same g0 f & EVAL $xaddTenants 1 $same $many $many`,
+    commands: `
+      4x XJOBSET $stream g0 f|f|f|level |KEEP,1000|KEEP,4000; XJOBSET $stream NONE|g1,f|g0,f; XJOBINFO $stream
+      10x XJOBADD $stream 0|0|0|$count|2500 f $member v $value; 3x XJOBCANCEL $stream $member
+      6x XJOBDONE $stream g0 *$id,$value,$count; 3x XEXTEND $stream g0 $consumer IDS 1 $id PROGRESS $count
+      4x XJOBGET $stream *$member; XJOBFIELDS $stream $member; XJOBENDED $stream 0|$count|$
+      EVAL $call 0 XJOBWAIT $stream $member 0; XJOBWAIT $stream absent 0`,
+  },
   // A read names one stream as its prefix, since the order of turns need not survive a crash.
   prefix: {
     fill: `XPREFIXSET stream0|stream1 GROUP g0 $delivery & EVAL $xaddMany 1 $stream $count v`,

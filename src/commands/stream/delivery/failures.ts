@@ -11,16 +11,19 @@ import { PackedStream } from '../../../types/stream/stream-api.js'
 import type { Count, Pending, StreamGroup } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
+import { noteJobFailures } from '../jobs/job-changes.js'
 import { awaitsCheck, CHECK_POLL_MS } from '../prefix/unchecked.js'
 import { deadLetter } from './dead-letters.js'
 import type { Failure } from './dead-letters.js'
-import { requireNackRoom } from './disk-limits.js'
+import { limitsConsumers, requireNackRoom } from './disk-limits.js'
+import { errorText } from './letter-header.js'
 import { PolicyOutcome } from './policy-outcome.js'
 import type { KeyedGroup } from './policy-outcome.js'
 
 /** The values of `dead.reason`. */
 export type Reason = 'timeout' | 'nack' | 'fatal' | 'consumer-expired' | 'max-deliveries'
 
+const RETRY_ERROR_BYTES_MAX = 160
 const BAD_NUMBER = 'ERR DELIVERY must be a positive integer'
 
 /** The value of the option DELIVERY. @throws ReplyError */
@@ -43,12 +46,20 @@ export function fail(outcome: PolicyOutcome, failure: Failure, failedMs: number,
   if (delivery?.scheduler.marks.isCancelled(id) === true) return outcome.ack(id)
   const entry = group.entry(id)
   if (entry === undefined) return outcome.ack(id, 'deleted')
+  if (failure.isRefunded !== true) noteJobFailures(outcome.ctx, outcome.target, [id], error || reason)
   const retry = (sinceMs: number, waitMs: number): void => {
     const route = delivery?.routeFor(entry, true) ?? ''
     outcome.hold(
       id,
       deliveries,
-      { queue: Queue.Retry, dueMs: sinceMs + waitMs, waitMs, consumer: '', reason: '' },
+      {
+        queue: Queue.Retry,
+        dueMs: sinceMs + waitMs,
+        waitMs,
+        consumer: '',
+        reason: '',
+        error: retryError(outcome.ctx, error),
+      },
       route,
     )
     markAnswer(outcome, failure)
@@ -65,6 +76,11 @@ export function fail(outcome: PolicyOutcome, failure: Failure, failedMs: number,
   }
   if (delivery?.router.accepts(entry) === false) return outcome.ack(id, 'filtered')
   retry(failedMs, delayMs ?? backoffMs(delivery?.policy ?? {}, id, Number(deliveries), failedMs))
+}
+
+/** What a retry keeps of the error, for an operator to see. A full disk has no room for it. */
+function retryError(ctx: CommandContext, error: string | undefined): string | undefined {
+  return !error || limitsConsumers(ctx) ? undefined : errorText(Buffer.from(error, 'latin1'), RETRY_ERROR_BYTES_MAX)
 }
 
 /** Records, for the retry, whether the worker answered the last delivery that counted as an attempt. */

@@ -41,6 +41,7 @@ export type Change =
   | readonly [kind: 'value', name: string, text: string | null]
   | readonly [kind: 'pause', untilMs: number, waitMs?: number]
   | readonly [kind: 'restart', id: Buffer, deliveredMs: number]
+  | readonly [kind: 'start', id: Buffer, startedMs: number]
   | readonly [kind: 'weight', value: string | null, weight: number | null]
   | readonly [kind: 'limits', limits: Buffer | null]
   | readonly [kind: 'purge', tenant: string, firstAndLastId: Buffer]
@@ -82,6 +83,7 @@ function applyTo(delivery: GroupDelivery, group: StreamGroup, change: Change, no
     case 'hold': {
       const [id, hold] = [getId(change[1], 0), decodeHold(change[3])]
       group.hold(id, change[2])
+      scheduler.starts.delete(id)
       scheduler.set(id, hold, change[4]?.latin1Slice() ?? '')
       if (hold.queue === Queue.Dead) record.wakeAt(nowMs)
       return
@@ -135,12 +137,17 @@ function applyTo(delivery: GroupDelivery, group: StreamGroup, change: Change, no
     case 'pass':
       return group.passTo(getId(change[1], 0), change[2] ?? undefined)
     default:
-      return applyToMarksAndSkips(delivery, change)
+      return applyToEntryNotes(delivery, group, change)
   }
 }
 
-function applyToMarksAndSkips({ scheduler: { marks, skips } }: GroupDelivery, change: Change): void {
+function applyToEntryNotes({ scheduler }: GroupDelivery, group: StreamGroup, change: Change): void {
+  const { marks, skips, starts } = scheduler
   switch (change[0]) {
+    case 'start': {
+      const row = group.pending(getId(change[1], 0))
+      return row && starts.set(row, change[2])
+    }
     case 'mark':
       return marks.set(getId(change[1], 0), change[2] ?? undefined)
     case 'skip':
@@ -156,7 +163,12 @@ function applyToMarksAndSkips({ scheduler: { marks, skips } }: GroupDelivery, ch
 
 function restartDelivery(group: StreamGroup, id: StreamId, deliveredMs: number): void {
   const found = group.locatePending(id)
-  if (found?.row.owner !== undefined) group.setLocated(found, found.row.owner, deliveredMs, found.row.deliveries)
+  if (found?.row.owner === undefined) return
+  const { starts } = group.delivery!.scheduler
+  const startedMs = starts.of(found.row)
+  group.setLocated(found, found.row.owner, deliveredMs, found.row.deliveries)
+  // The attempt keeps the running time that it had at its last extension.
+  if (startedMs !== undefined) starts.set(found.row, startedMs + deliveredMs - found.row.deliveredMs)
 }
 
 export function encodeIds(ids: readonly StreamId[]): Buffer {

@@ -19,9 +19,10 @@ export interface LetterHeader {
 }
 
 /** The value of `dead.error` for a REASON, as latin1. */
-export function errorText(reason: Buffer): string {
-  let end = Math.min(reason.length, ERROR_BYTES_MAX)
-  while (end < reason.length && end > ERROR_BYTES_MAX - CONTINUATION_BYTES_MAX && (reason[end] & 0xc0) === 0x80) end--
+export function errorText(reason: Buffer, bytesMax = ERROR_BYTES_MAX): string {
+  const limit = Math.min(bytesMax, ERROR_BYTES_MAX)
+  let end = Math.min(reason.length, limit)
+  while (end < reason.length && end > limit - CONTINUATION_BYTES_MAX && (reason[end] & 0xc0) === 0x80) end--
   return reason.latin1Slice(0, end)
 }
 

@@ -20,6 +20,7 @@ import type { Count } from '../../../types/stream/stream-api.js'
 import { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { prepareGivenUp } from '../jobs/job-changes.js'
 import { pagedGroup, policyGroup } from '../stream-arguments.js'
 import { applyChange, encodeIds, encodeRouted, fitsPacked } from './group-changes.js'
 import type { Change, KeyedGroup, RoutedEntry } from './group-changes.js'
@@ -129,7 +130,10 @@ export class PolicyOutcome {
   }
 
   ack(id: StreamId, counter?: Counter): void {
+    const isDead = counter === 'dead-lettered' || counter === 'discarded'
+    const saveJob = prepareGivenUp(this.ctx, this.target, [id], isDead ? 'dead' : 'cancelled')
     this.#add(['ack', encodeIds([id])], 0)
+    saveJob?.()
     if (counter !== undefined) this.count(counter)
   }
 
@@ -140,6 +144,11 @@ export class PolicyOutcome {
   /** @param waitMs the duration of the pause; 0 if unknown */
   pauseUntil(unixMs: number, waitMs: number): void {
     this.#add(['pause', unixMs, waitMs], 0)
+  }
+
+  /** Remembers when a delivery in flight began. */
+  keepStart(id: StreamId, startedMs: number): void {
+    this.#add(['start', encodeIds([id]), startedMs], 0)
   }
 
   /** Gives an entry in flight another delivery time. */
@@ -174,7 +183,10 @@ export class PolicyOutcome {
 
   /** Takes entries out of the backlog that will never be delivered. */
   drop(ids: readonly StreamId[]): void {
-    if (ids.length > 0) this.#add(['drop', encodeIds(ids)], ids.length * STREAM_ID_BYTES)
+    if (ids.length === 0) return
+    const saveJobs = prepareGivenUp(this.ctx, this.target, ids, 'cancelled')
+    this.#add(['drop', encodeIds(ids)], ids.length * STREAM_ID_BYTES)
+    saveJobs?.()
   }
 
   /** As drop(), of the first entries of the backlog, without reading them. They must be unrouted. */

@@ -324,7 +324,8 @@ export class GroupDelivery implements PelObserver {
   }
 
   get tracksOwned(): boolean {
-    return this.scheduler.hasRoutes || this.scheduler.hasPayloads || this.scheduler.marks.count > 0
+    const { scheduler } = this
+    return scheduler.hasRoutes || scheduler.hasPayloads || scheduler.marks.count + scheduler.starts.count > 0
   }
 
   onDelivered(deliveredMs: number): void {
@@ -336,6 +337,7 @@ export class GroupDelivery implements PelObserver {
 
   onUnheld(id: StreamId): void {
     const { scheduler } = this
+    scheduler.starts.delete(id)
     if (scheduler.holdOf(id) === undefined) return
     scheduler.set(id, undefined, this.routeInFlight(scheduler.routeOf(id)))
     scheduler.tenants.flush()

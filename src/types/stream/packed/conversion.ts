@@ -37,7 +37,7 @@ export function copyToPages(source: PackedStream, target: Stream): Stream {
 /** Whether a stream in pages would be packed, with room to grow. @throws PageMiss, CorruptionError */
 export function isSmall(stream: Stream): boolean {
   const bytesMax = packedBytesMax(stream.rows)
-  if (stream.dropped.size > 0) return false
+  if (stream.dropped.size > 0 || stream.policy?.jobs !== undefined) return false
   if (stream.length >= PACKED_LIMITS.entries || stream.groupCount >= PACKED_LIMITS.groups) return false
   let bytes = HEADER.BYTES + stream.entryBytes + stream.length * INDEX.BYTES + stream.nodeCount * NODE.BYTES
   if (bytes <= bytesMax && stream.usesIdempotence) bytes += windowBytes(stream.idempotence)

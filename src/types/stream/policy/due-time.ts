@@ -6,6 +6,7 @@ import { REFRESH_FROM } from '../delivery/group-delivery.js'
 import type { GroupDelivery } from '../delivery/group-delivery.js'
 import { needsIndex } from '../delivery/group-policy.js'
 import type { GroupPolicy } from '../delivery/group-policy.js'
+import { JOB_TIMER_DELAY_MS } from '../jobs/job-records.js'
 import type { PackedGroup } from '../packed/packed-group.js'
 import type { Profile } from '../prefix/membership.js'
 import { Queue } from '../scheduler/hold.js'
@@ -46,13 +47,14 @@ export function streamDueMs(stream: StreamValue, limits: StreamSettings, nowMs: 
 
 /** An early estimate for work that a write may have created, where the exact time would need a read. */
 function estimatedDueMs({ policy, length }: StreamValue, limits: StreamSettings, nowMs: number): number {
-  const { scheduleBlocked, schedule, hasIndexedGroups } = policy!
+  const { scheduleBlocked, schedule, hasIndexedGroups, jobs } = policy!
   if (scheduleBlocked) return nowMs
   // `scheduleBlocked` does not survive unloading.
   const mayBeBlocked = limits.maxbacklog !== undefined && schedule.count > 0
   const mayBeIdle = limits.idlettl !== undefined && length === 0
   // The stream's timer wakes the timers of its indexed groups.
-  return mayBeBlocked || mayBeIdle || hasIndexedGroups ? nowMs + RETENTION_DELAY_MS : Infinity
+  if (mayBeBlocked || mayBeIdle || hasIndexedGroups) return nowMs + RETENTION_DELAY_MS
+  return jobs !== undefined && jobs.count > 0 ? nowMs + JOB_TIMER_DELAY_MS : Infinity
 }
 
 function retentionDueMs(stream: StreamValue, limits: StreamSettings, mayRead: boolean): number {

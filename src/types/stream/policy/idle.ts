@@ -17,6 +17,7 @@ function activityOf(stream: StreamValue): number {
 /** False without IDLETTL. @throws PageMiss */
 export function isIdle(stream: StreamValue): boolean {
   if (stream.limits?.idlettl === undefined || stream.length > 0) return false
+  if ((stream.policy!.jobs?.count ?? 0) > 0) return false
   return stream.policy!.schedule.count === 0 && stream.groups().every(group => group.pendingCount === 0)
 }
 

@@ -3,7 +3,7 @@
 import { Packr } from 'msgpackr'
 import { CorruptionError } from '../../../base/errors.js'
 
-export const TREES_MAX = 18
+export const TREES_MAX = 19
 
 /** Strings are latin1. */
 export type Scalars = Readonly<Record<string, number | string>>

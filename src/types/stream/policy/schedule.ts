@@ -6,7 +6,7 @@ import type { Item } from './item-tree.js'
 import { TIME_MS_MAX } from './timer-index.js'
 
 const SEQUENCE_AT = 6
-const KEY_BYTES = 12
+export const SCHEDULE_KEY_BYTES = 12
 const TOKEN = /^(\d{1,15})-(\d{1,15})$/
 const RULE = /^(?:EVERY ([1-9]\d*)|CRON (\S+) (.+))$/
 /** The value of a named entry. That of another begins with the `*` of its fields. */
@@ -39,7 +39,7 @@ export interface Scheduled {
 }
 
 export function scheduleKey(dueMs: number, sequence: number): Buffer {
-  const key = Buffer.allocUnsafe(KEY_BYTES)
+  const key = Buffer.allocUnsafe(SCHEDULE_KEY_BYTES)
   putU48(key, 0, dueMs)
   putU48(key, SEQUENCE_AT, sequence)
   return key

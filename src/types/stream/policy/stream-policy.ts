@@ -2,6 +2,7 @@
 // stream also has one when only its groups have policies, because their timers find the key through it.
 
 import type { StreamId } from '../../../base/stream-id.js'
+import { JOB_STATE, JobRecords } from '../jobs/job-records.js'
 import { decodeMembership, encodeMembership } from '../prefix/membership.js'
 import type { Membership } from '../prefix/membership.js'
 import type { ItemTree, TreeOwner } from './item-tree.js'
@@ -58,6 +59,7 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
   limitingGroups: Set<string> | undefined
   readonly #stream: PolicyStream
   #written = false
+  #jobs: JobRecords | undefined
   #membership: Membership | undefined
 
   constructor(stream: PolicyStream, stored?: Buffer | PackedPolicy) {
@@ -109,6 +111,11 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
   /** Maps the original token of each entry that a clock step has moved to the entry's current key in `schedule`. */
   get movedTokens(): ItemTree {
     return this.tree(4)
+  }
+
+  /** Undefined unless the stream keeps job records. */
+  get jobs(): JobRecords | undefined {
+    return this.state[JOB_STATE.GROUP] === undefined ? undefined : (this.#jobs ??= new JobRecords(this))
   }
 
   /** The stream is about to change, or one of its groups. @param group its name, if it has a policy */

@@ -16,7 +16,7 @@ export interface Hold {
   /** The last owner and why it failed, for a dead letter. */
   readonly consumer: string
   readonly reason: string
-  /** The REASON of the XNACK that made the dead letter. */
+  /** The REASON of the XNACK that made the dead letter, or its beginning for a retry. */
   readonly error?: string | undefined
 }
 
@@ -29,7 +29,7 @@ export function encodeHold({ queue, dueMs, waitMs, consumer, reason, error }: Ho
   writer.sizedText(consumer)
   writer.sizedText(reason)
   if (queue !== Queue.Dead && waitMs !== undefined) writer.varint(waitMs)
-  if (queue === Queue.Dead && error !== undefined) writer.sizedText(error)
+  if (error !== undefined && (queue === Queue.Dead || waitMs !== undefined)) writer.sizedText(error)
   return writer.done()
 }
 

@@ -19,6 +19,7 @@ export const TREE = {
   PURGES: 15,
   MARKS: 16,
   SKIPS: 17,
+  STARTS: 18,
 } as const
 export const NUMBER_BYTES = 6
 

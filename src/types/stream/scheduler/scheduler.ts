@@ -24,6 +24,7 @@ import type { Route } from './route.js'
 import { Routes } from './routes.js'
 import type { KeptParts } from './routes.js'
 import { Skips } from './skips.js'
+import { Starts } from './starts.js'
 import { SubQueues } from './sub-queues.js'
 import { TenantLimits } from './tenant-limits.js'
 import { Tenants } from './tenants.js'
@@ -50,6 +51,7 @@ export class Scheduler {
   readonly purges: Purges
   readonly marks: Marks
   readonly skips: Skips
+  readonly starts: Starts
   readonly subQueues: SubQueues
   readonly #record: PolicyRecord
   readonly #holds: ItemTree
@@ -69,6 +71,7 @@ export class Scheduler {
     this.limits = new TenantLimits(record)
     this.purges = new Purges(record)
     this.marks = new Marks(record)
+    this.starts = new Starts(record)
     this.skips = new Skips(record, reader, this.backlog)
     this.tenants = new Tenants(record, this.weights, this.limits)
   }
@@ -203,6 +206,7 @@ export class Scheduler {
     this.set(id, undefined, '')
     if (this.hasPayloads) this.#payloads.delete(keyOf('', id))
     this.marks.set(id, undefined)
+    this.starts.delete(id)
   }
 
   /** For an entry that is new to the backlog, or unrouted in it. */

@@ -37,7 +37,8 @@ function comparable(info: Info): unknown {
 const NEWER = new Set(['xackdel', 'xcfgset', 'xdelex', 'xidmprecord', 'xnack'])
 const OWN = new Set(
   `xcfgget xcfgrestore xextend xprefixdel xprefixget xprefixlist xprefixset xreadprefix xredrive xschedule xscheduled
-  xredriveprefix xtenant xtenants xunschedule xcancel xstatus xdelletters`.split(/\s+/),
+  xredriveprefix xtenant xtenants xunschedule xcancel xstatus xdelletters xjobadd xjobcancel xjobdone xjobended
+  xjobfields xjobget xjobinfo xjobset xjobwait`.split(/\s+/),
 )
 
 t.test('COMMAND INFO of each row is that of redis-server', { skip: findRedisServer() === undefined }, async t => {

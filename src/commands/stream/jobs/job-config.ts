@@ -1,0 +1,131 @@
+// XJOBSET and XJOBINFO: whether a stream keeps job records. Also the forms of XCFGRESTORE that store and remove them.
+
+import { quoting, ReplyError, replyErrors, unlessCorrupt } from '../../../base/errors.js'
+import { KEEP_MS_DEFAULT, KEEP_MS_MAX, KEEP_MS_MIN } from '../../../base/job-limits.js'
+import { decodeJob, RESTORED_ENDING_MAX } from '../../../types/stream/jobs/job-record.js'
+import type { JobRecord } from '../../../types/stream/jobs/job-record.js'
+import { JOB_STATE, JobRecords } from '../../../types/stream/jobs/job-records.js'
+import type { JobSettings } from '../../../types/stream/jobs/job-records.js'
+import { jobsOf } from '../../../types/stream/jobs/job-status.js'
+import type { StreamValue } from '../../../types/stream/stream-value.js'
+import type { Args } from '../../table/args.js'
+import type { CommandContext } from '../../table/context.js'
+import { Flag } from '../../table/metadata.js'
+import { defineCommand, keysAt } from '../../table/spec.js'
+import { groupOf, pagedStream, streamAt, streamToWrite } from '../stream-arguments.js'
+import { ensureStreamPolicy, takeInRange, writeFields } from '../stream-policy.js'
+import { takeBounded } from './job-arguments.js'
+import type { JobStream } from './job-changes.js'
+import { JOB_BATCH } from './job-timer.js'
+
+export const JOB_COMMAND = { categories: ['stream'], group: 'stream', since: '8.8.0' } as const
+
+const FIELD_BYTES_MAX = 256
+
+/** @throws ReplyError */
+export function jobsNeeded(key: string, stream: StreamValue | undefined): JobStream {
+  const jobs = jobsOf(stream)
+  if (jobs === undefined) throw new ReplyError('NOJOBS the key is no stream with job records; see XJOBSET')
+  return { key, stream: stream!, jobs }
+}
+
+function takeField(a: Args): string {
+  return takeBounded(a, 'the name of the field', FIELD_BYTES_MAX)
+}
+
+function takeKeepMs(a: Args): number {
+  return takeInRange(a, 'KEEP', KEEP_MS_MIN, KEEP_MS_MAX)
+}
+
+function configure(ctx: CommandContext, key: string, settings: JobSettings): void {
+  const stream = pagedStream(ctx, key)
+  if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
+  const jobs = jobsOf(stream)
+  if (jobs !== undefined && jobs.group !== settings.group && jobs.openCount > 0) {
+    throw new ReplyError(quoting`ERR the records follow the group '${jobs.group}' until all its jobs have ended`)
+  }
+  new JobRecords(ensureStreamPolicy(ctx, key, stream)).configure(settings)
+}
+
+export const xjobset = defineCommand({
+  ...JOB_COMMAND,
+  name: 'xjobset',
+  arity: -3,
+  flags: Flag.Write | Flag.Fast,
+  keys: keysAt(['RW', 'update'], 1),
+  summary: 'Makes a stream keep a record of each new job that has an ID in a field. NONE deletes all records.',
+  complexity: 'O(1)',
+  syntax: 'key <group field [KEEP keep-ms:integer] | NONE>',
+  parse(a) {
+    const key = a.key()
+    if (a.remaining === 1 && a.take('NONE')) return { key, settings: undefined }
+    const settings = { group: a.text(), field: takeField(a), keepMs: a.take('KEEP') ? takeKeepMs(a) : undefined }
+    a.end()
+    return { key, settings }
+  },
+  run(ctx, { key, settings }) {
+    const stream = streamToWrite(ctx, key)
+    const jobs = jobsOf(stream)
+    if (settings !== undefined) {
+      groupOf(stream, key, settings.group)
+      configure(ctx, key, { ...settings, keepMs: settings.keepMs ?? jobs?.keepMs ?? KEEP_MS_DEFAULT })
+    } else if (jobs === undefined) return ctx.reply.ok()
+    else jobs.clear()
+    ctx.reply.ok()
+    ctx.changed()
+    ctx.signalModified(key)
+    ctx.notify('t', 'xjobset', key)
+  },
+})
+
+export const xjobinfo = defineCommand({
+  ...JOB_COMMAND,
+  name: 'xjobinfo',
+  arity: 2,
+  flags: Flag.ReadOnly | Flag.Fast,
+  keys: keysAt(['RO', 'access'], 1),
+  summary: "The settings and counts of a stream's job records, or null if it keeps none.",
+  complexity: 'O(1)',
+  syntax: 'key',
+  parse: a => a.key(),
+  run(ctx, key) {
+    const stream = streamAt(ctx, key)
+    const jobs = jobsOf(stream)
+    if (jobs === undefined) return ctx.reply.nullArray()
+    writeFields(ctx.reply, [
+      ['group', jobs.group],
+      ['field', jobs.field],
+      ['keep', jobs.keepMs],
+      ['open', jobs.openCount],
+      ['ended', jobs.endedCount],
+      ['bytes', jobs.bytes],
+      ['duplicates', stream!.policy!.counter(JOB_STATE.DUPLICATES)],
+    ])
+  },
+})
+
+/** Undefined if the arguments of XCFGRESTORE concern something else. @throws ReplyError */
+export function parseJobState(a: Args): ((ctx: CommandContext, key: string) => void) | undefined {
+  if (a.take('JOBSETTINGS')) {
+    const settings = { group: a.text(), field: takeField(a), keepMs: takeKeepMs(a) }
+    return (ctx, key) => configure(ctx, key, settings)
+  }
+  if (a.take('FORGETJOBS')) {
+    const count = takeInRange(a, 'FORGETJOBS', 1, JOB_BATCH)
+    return (ctx, key) => jobsNeeded(key, streamToWrite(ctx, key)).jobs.forgetFirst(count)
+  }
+  if (!a.take('JOBS')) return undefined
+  const malformed = 'ERR a job record is malformed'
+  const records: [JobRecord, Buffer][] = []
+  while (a.remaining > 0) {
+    const [location, bytes] = [a.text(), a.bytes()]
+    const job = unlessCorrupt(() => decodeJob(location, bytes), undefined)
+    if (job === undefined) throw new ReplyError(malformed)
+    records.push([job, bytes])
+  }
+  return (ctx, key) => {
+    const { jobs } = jobsNeeded(key, streamToWrite(ctx, key))
+    if (!ctx.replaying && records.some(([job]) => job.ending > RESTORED_ENDING_MAX)) throw new ReplyError(malformed)
+    for (const [job, bytes] of records) jobs.put(job, bytes)
+  }
+}

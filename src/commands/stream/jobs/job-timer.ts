@@ -1,0 +1,99 @@
+// The background work on job records, in bounded batches: it removes expired ones, and ends those whose entries have
+// left the group wholesale, by a trim for example.
+
+import { entryIdOf } from '../../../types/stream/jobs/job-record.js'
+import type { JobRecord } from '../../../types/stream/jobs/job-record.js'
+import { JOB_TIMER_DELAY_MS } from '../../../types/stream/jobs/job-records.js'
+import type { JobRecords } from '../../../types/stream/jobs/job-records.js'
+import { jobStatusOf } from '../../../types/stream/jobs/job-status.js'
+import { STEP_MS } from '../../../types/stream/policy/clock-steps.js'
+import type { StreamValue } from '../../../types/stream/stream-value.js'
+import type { CommandContext } from '../../table/context.js'
+import { EFFECT_FRAMING_BYTES } from '../stream-policy.js'
+import { jobsToChange, prepareEndings, prepareJobs } from './job-changes.js'
+import type { JobStream } from './job-changes.js'
+
+/** Each may change a page of its own. */
+export const JOB_BATCH = 256
+const JOB_BATCH_BYTES = 1 << 20
+/** After a batch in which every job was still pending. */
+const SWEEP_PAUSE_MS = 250
+
+/** Returns when to run again, in Unix ms. */
+export function runJobTimer(ctx: CommandContext, key: string, stream: StreamValue): number {
+  const target = jobsToChange(ctx, key, stream)
+  return target === undefined ? Infinity : Math.min(expire(ctx, target), sweep(ctx, target))
+}
+
+function expire(ctx: CommandContext, target: JobStream): number {
+  const { key, stream, jobs } = target
+  const { nowMs } = ctx
+  const [first] = jobs.endingsAfter(0, 1)
+  if (first === undefined) return Infinity
+  const expiryMs = (job?: JobRecord): number =>
+    job === undefined ? 0 : ctx.server.timers!.steps.after(jobs.keepMs, job.endedMs)
+  const isAhead = (job?: JobRecord): boolean =>
+    job !== undefined && job.endedMs > nowMs + Math.max(jobs.keepMs, STEP_MS)
+  const oldest = jobs.endedAt(first)
+  if (isAhead(oldest)) {
+    // A wrong clock has dated these. They end again now, or they would keep all later records from expiring.
+    const redated = firstEnded(jobs, isAhead).map((job, i) => ({
+      ...job!,
+      ending: jobs.lastEnding + 1 + i,
+      endedMs: nowMs,
+    }))
+    prepareJobs(ctx, target, redated)?.()
+    return nowMs
+  }
+  if (expiryMs(oldest) > nowMs) return Math.max(expiryMs(oldest), nowMs + JOB_TIMER_DELAY_MS)
+  const expired = firstEnded(jobs, job => expiryMs(job) <= nowMs)
+  stream.rows.misses.readFirst(expired.length, i => expired[i] && jobs.preloadId(expired[i].id))
+  ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
+  jobs.forgetFirst(expired.length)
+  ctx.effect('XCFGRESTORE', key, 'FORGETJOBS', expired.length)
+  return nowMs
+}
+
+/** A batch of the jobs that ended first, up to one that fails `test`. Undefined stands for a lost record. */
+function firstEnded(jobs: JobRecords, test: (job?: JobRecord) => boolean): (JobRecord | undefined)[] {
+  const batch: (JobRecord | undefined)[] = []
+  let bytes = 0
+  for (const ending of jobs.endingsAfter(0, JOB_BATCH)) {
+    const job = jobs.endedAt(ending)
+    if (bytes >= JOB_BATCH_BYTES || !test(job)) break
+    bytes += job?.result.length ?? 0
+    batch.push(job)
+  }
+  return batch
+}
+
+/** A pass follows each write. It stops at the first unread job, so it never reads a backlog. */
+function sweep(ctx: CommandContext, target: JobStream): number {
+  const { stream, jobs } = target
+  const { nowMs } = ctx
+  const { from, atMs } = jobs.sweep
+  const { writes } = stream.policy!
+  if (jobs.openCount === 0 || (from === '' && jobs.sweep.writes === writes)) return Infinity
+  if (atMs > nowMs && atMs <= nowMs + JOB_TIMER_DELAY_MS) return atMs
+  const { removed, next } = findRemoved(target, from)
+  prepareEndings(ctx, target, removed, 'cancelled')?.()
+  const pauseMs = next === '' ? JOB_TIMER_DELAY_MS : removed.length === 0 ? SWEEP_PAUSE_MS : 0
+  jobs.sweep = { from: next, atMs: nowMs + pauseMs, writes: from === '' ? writes : jobs.sweep.writes }
+  return jobs.sweep.atMs
+}
+
+/** `next` is empty at the end of the pass. */
+function findRemoved({ stream, jobs }: JobStream, from: string): { removed: JobRecord[]; next: string } {
+  const group = stream.group(jobs.group)
+  const removed: JobRecord[] = []
+  let seen = 0
+  for (const job of jobs.openFrom(from)) {
+    if (seen++ === JOB_BATCH) return { removed, next: job.location }
+    const id = entryIdOf(job)
+    if (id === undefined) break
+    if (group?.pending(id) !== undefined) continue
+    if (jobStatusOf(stream, jobs, job).state !== 'cancelled') break
+    removed.push(job)
+  }
+  return { removed, next: '' }
+}
