@@ -2,6 +2,7 @@
 
 import { cpSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { isAbsolute, join, relative } from 'node:path'
+import { build } from 'esbuild'
 import { rollup } from 'rollup'
 
 /** @param entries module paths inside `dist`, without extension */
@@ -21,11 +22,22 @@ export async function buildCommonJs(dist, entries) {
       return `new URL(${path}, require('node:url').pathToFileURL(__filename)).href`
     },
   }
+  // devalue is published only as an ES module.
+  const inlined = join(dist, 'vendor/devalue.js')
+  const devalue = {
+    name: 'devalue',
+    resolveId: id => (id === 'devalue' ? inlined : null),
+    async load(id) {
+      if (id !== inlined) return null
+      const options = { entryPoints: ['devalue'], absWorkingDir: dist, bundle: true, format: 'esm', write: false }
+      return (await build(options)).outputFiles[0].text
+    },
+  }
   const bundle = await rollup({
     input: Object.fromEntries(entries.map(entry => [entry, join(dist, `${entry}.js`)])),
-    external: id => !isAbsolute(id) && !id.startsWith('.'),
+    external: id => !isAbsolute(id) && !id.startsWith('.') && id !== 'devalue',
     treeshake: false,
-    plugins: [moduleUrls],
+    plugins: [moduleUrls, devalue],
   })
   await bundle.write({ format: 'cjs', dir: directory, preserveModules: true, preserveModulesRoot: dist })
 }

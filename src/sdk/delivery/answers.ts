@@ -222,6 +222,7 @@ export class Answers implements Answering {
 
   #settled(delivery: Delivery): void {
     if (isDeadAnyway(delivery)) this.listener.dead?.(delivery, delivery.failure!.error)
+    if (delivery.verdict === 'succeeded' && delivery.lease !== 'cancelled') delivery.report?.completed()
     if (this.#waiters.size > 0) for (const { end } of this.#takeWaiters(delivery)) end()
   }
 

@@ -27,7 +27,12 @@ export class ConsumerCommands {
   ) {}
 
   ack(ofOneStream: readonly Delivery[]): Promise<number> {
-    return this.#send('XACK', ofOneStream[0].stream, idsOf(ofOneStream))
+    const [{ stream }] = ofOneStream
+    if (!ofOneStream.some(({ report }) => report?.result || report?.progress))
+      return this.#send('XACK', stream, idsOf(ofOneStream))
+    const words: string[] = []
+    for (const { id, report } of ofOneStream) words.push(id, report?.result ?? '', report?.progress ?? '')
+    return this.#send('XJOBDONE', stream, words)
   }
 
   /** Fails or returns deliveries that have the same verdict. Resolves with the number of entries that it released. */
@@ -43,7 +48,10 @@ export class ConsumerCommands {
   extend(alike: readonly Delivery[]): Promise<number[]> {
     const [{ stream, number }] = alike
     const args = [this.consumer, 'IDS', alike.length, ...idsOf(alike)]
-    return this.#sendWithOptions('XEXTEND', stream, args, number === 0 ? [] : [['DELIVERY', number]])
+    const additions: Argument[][] = number === 0 ? [] : [['DELIVERY', number]]
+    if (alike.some(({ report }) => report?.progress))
+      additions.push(['PROGRESS', ...alike.map(({ report }) => report?.progress ?? '')])
+    return this.#sendWithOptions('XEXTEND', stream, args, additions)
   }
 
   pending(stream: Stream, count: number): Promise<PendingEntry[]> {

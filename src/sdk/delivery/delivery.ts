@@ -83,6 +83,14 @@ export interface Holder {
   revoked(delivery: Delivery): void
 }
 
+/** What a delivery sends to its job's record. An empty text sends nothing. */
+export interface RecordReport {
+  result: string
+  progress: string
+  /** The server has confirmed the success. */
+  completed(): void
+}
+
 /** Whether a delivery in this state has an outcome that the server has yet to confirm. */
 export function isUnconfirmed(state: State): boolean {
   return state !== 'waiting' && state !== 'running' && state !== 'settled'
@@ -96,6 +104,7 @@ export class Delivery {
   holder: Holder | undefined = undefined
   /** The object that stands for this delivery in the application. */
   view: object | undefined = undefined
+  report: RecordReport | undefined = undefined
   #state: State = 'waiting'
   #lease: Lease = 'held'
   #number: number
@@ -213,6 +222,7 @@ export class Delivery {
     assert(this.#state === 'running', 'a delivery has one verdict')
     this.#verdict = verdict.kind
     if (verdict.kind === 'succeeded' && this.#lease !== 'cancelled') {
+      this.bytes += this.report?.result.length ?? 0
       return this.#move(this.#replyWith(verdict.outcome) ? 'storing-result' : 'acking')
     }
     const next = this.#unlessRevoked(verdict.kind === 'failed' ? 'nacking' : 'returning')

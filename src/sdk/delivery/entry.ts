@@ -57,6 +57,10 @@ export class Entry<Payload = AnyPayload> {
     return (delivery.view ??= new Entry(answering, delivery)) as Entry<Payload>
   }
 
+  static deliveryOf(entry: Entry): Delivery {
+    return entry.#delivery
+  }
+
   /** ack() or nack() has been called, or the handler has ended. */
   get isAnswered(): boolean {
     return this.#delivery.verdict !== undefined

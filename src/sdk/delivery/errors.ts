@@ -19,6 +19,20 @@ export class JobFailedError extends Error {
   override readonly name = 'JobFailedError'
 }
 
+/** A handler of a JobQueue throws it to make its job a dead letter at once, without retries. */
+export class UnrecoverableError extends Error {
+  override readonly name = 'UnrecoverableError'
+}
+
+/** No job with the ID was added, or its record has expired. */
+export class JobNotFoundError extends Error {
+  override readonly name = 'JobNotFoundError'
+
+  constructor(readonly id: string) {
+    super(`the job ${JSON.stringify(id)} has no record`)
+  }
+}
+
 /** The job of the request may still run. */
 export class RequestTimeoutError extends Error {
   override readonly name = 'RequestTimeoutError'

@@ -1,4 +1,4 @@
-// millrace/delivery: a worker, and typed calls of the policy commands. See docs/guides/delivery-library.md.
+// millrace/delivery: a job queue, a worker, and typed policy commands. See docs/guides/delivery-library.md.
 
 import { UsageError } from '../../base/errors.js'
 import { GROUP_OPTIONS, policyArguments } from '../../base/policy-options.js'
@@ -19,7 +19,15 @@ export type { AnyPayload, TextFields } from './payload.js'
 export { add, addMany, AddManyError } from './producer.js'
 export { cancel, request } from './requests.js'
 export type { RequestOptions } from './requests.js'
-export { CancelledError, JobFailedError, RequestTimeoutError } from './errors.js'
+export { CancelledError, JobFailedError, JobNotFoundError, RequestTimeoutError, UnrecoverableError } from './errors.js'
+export { UsageError }
+export type { JobState } from '../../base/job-limits.js'
+export { JobQueue } from './jobs/job-queue.js'
+export type { AddedJob, JobQueueEvents, JobSchedule, WorkOptions } from './jobs/job-queue.js'
+export type { JobOptions, NewJob } from './jobs/job-fields.js'
+export type { Job, JobHandler } from './jobs/job-run.js'
+export type { JobInfo } from './jobs/job-lookup.js'
+export type { JobQueueOptions } from './jobs/queue-setup.js'
 export type { Entry, Entry as PrefixEntry } from './entry.js'
 export { PrefixReader } from './reader.js'
 export type { ReaderEvents } from './reader.js'

@@ -1,0 +1,91 @@
+// Checks a new job, and turns it into the fields of an entry.
+
+import { randomUUID } from 'node:crypto'
+import { systemClock } from '../../../base/clock.js'
+import { UsageError } from '../../../base/errors.js'
+import { JOB_ID_BYTES_MAX } from '../../../base/job-limits.js'
+import type { Argument } from '../../client/connection.js'
+import { checkNames, checkWhole } from '../arguments.js'
+import { encodeValue } from './job-values.js'
+
+export interface JobOptions {
+  /** Adding an ID that has a record adds nothing. At most 256 bytes; a UUID by default. */
+  readonly id?: string | undefined
+  readonly delayMs?: number | undefined
+  /** From 0, the default, to 255. Higher ones run first. */
+  readonly priority?: number | undefined
+  /** Tenants take turns. */
+  readonly tenant?: string | undefined
+  /** Jobs with the same key run one at a time, in order. */
+  readonly orderKey?: string | undefined
+}
+
+export interface NewJob<Data> extends JobOptions {
+  readonly data: Data
+}
+
+/** The names of the fields, which are those that the queue's policy has. */
+export type JobFieldNames = Readonly<Record<'id' | Routing, string>>
+
+/** A job as it was when the application handed it over. */
+export interface EncodedJob extends Pick<JobOptions, Routing> {
+  readonly id: string
+  readonly hasOwnId: boolean
+  readonly delayMs: number
+  readonly data: string
+}
+
+type Routing = (typeof ROUTING_OPTIONS)[number]
+
+export const DATA_FIELD = 'data'
+export const DEFAULT_FIELDS: JobFieldNames = { id: 'job', priority: 'priority', tenant: 'tenant', orderKey: 'orderKey' }
+export const ROUTING_OPTIONS = ['priority', 'tenant', 'orderKey'] as const
+export const JOB_OPTION_NAMES = ['id', 'delayMs', ...ROUTING_OPTIONS]
+const PRIORITY_MAX = 255
+const DELAY_MS_MAX = 10 ** 13
+
+/** A UUID of version 7. It begins with the time, so new jobs share the pages of the server's index. */
+function newJobId(): string {
+  const time = systemClock.nowMs().toString(16).padStart(12, '0')
+  return `${time.slice(0, 8)}-${time.slice(8)}-7${randomUUID().slice(15)}`
+}
+
+/** Whether a job can have this ID. UTF-8 would give different IDs with lone surrogates the same bytes. */
+export function isJobId(id: string, bytesMax = JOB_ID_BYTES_MAX): boolean {
+  if (typeof id !== 'string') throw new UsageError('the ID of a job must be a string')
+  return id !== '' && Buffer.byteLength(id) <= bytesMax && !/\p{Cs}/u.test(id)
+}
+
+/** @throws UsageError */
+export function checkOptions(options: object, known: readonly string[]): void {
+  if (typeof options !== 'object' || options === null)
+    throw new UsageError(`expected an object with ${known.join(', ')}`)
+  checkNames(options, known)
+}
+
+/** @throws UsageError */
+export function encodeNewJob(data: unknown, options: JobOptions): EncodedJob {
+  const { id, delayMs = 0, priority, tenant, orderKey } = options
+  if (id !== undefined && !isJobId(id)) throw new UsageError(`id must have 1 to ${JOB_ID_BYTES_MAX} bytes of UTF-8`)
+  if (typeof delayMs !== 'number' || !(delayMs <= DELAY_MS_MAX))
+    throw new UsageError(`delayMs must be a number up to ${DELAY_MS_MAX}`)
+  if (priority !== undefined) checkWhole('priority', priority, PRIORITY_MAX, 0)
+  if ([tenant, orderKey].some(text => text !== undefined && typeof text !== 'string'))
+    throw new UsageError('tenant and orderKey must be strings')
+  return {
+    id: id ?? newJobId(),
+    hasOwnId: id !== undefined,
+    delayMs: Math.max(Math.ceil(delayMs), 0),
+    data: encodeValue(data, 'data'),
+    priority,
+    tenant,
+    orderKey,
+  }
+}
+
+/** Names and values in turn. */
+export function jobWords(job: EncodedJob, names: JobFieldNames): Argument[] {
+  const words: Argument[] = [names.id, job.id, DATA_FIELD, job.data]
+  for (const option of ROUTING_OPTIONS) if (job[option] !== undefined) words.push(names[option], job[option])
+  return words
+}

@@ -1,0 +1,126 @@
+// Waits for the ends of any number of jobs of one queue, over one blocking connection. The server announces the IDs of
+// ended jobs, and the records say how they have ended.
+
+import { isFinalState, JOBS_READ_MAX } from '../../../base/job-limits.js'
+import type { Connection } from '../../client/connection.js'
+import { asError } from '../../client/events.js'
+import { pause } from '../../client/waiting.js'
+import { CancelledError, isPassing, JobFailedError, JobNotFoundError, RequestTimeoutError } from '../errors.js'
+import { BLOCK_MS } from '../reads.js'
+import { RenewedConnection } from '../renewed-connection.js'
+import { untraced } from '../tracing.js'
+import { lookUpJobs } from './job-lookup.js'
+import type { JobInfo } from './job-lookup.js'
+import { isMissingQueue } from './queue-setup.js'
+
+const RETRY_MS = 100
+/** All awaited records are read this often, for the ends that nothing announces, such as a deleted entry. */
+const RECHECK_MS = 2000
+/** With very many of them, the rounds slow down to this pace. */
+const RECHECKS_PER_MS = 2
+
+interface Waiter<Result> {
+  readonly resolve: (result: Result) => void
+  readonly reject: (error: Error) => void
+}
+
+function failureOfJob(id: string, job: JobInfo | undefined): Error | undefined {
+  if (job === undefined) return new JobNotFoundError(id)
+  if (job.state === 'cancelled') return new CancelledError()
+  if (job.isResultLost) return new JobFailedError(`the job is done, but ${job.error}`)
+  return job.state === 'dead' ? new JobFailedError(job.error ?? 'the job has failed') : undefined
+}
+
+export class JobResults<Result> {
+  readonly #waiters = new Map<string, Set<Waiter<Result>>>()
+  /** The IDs whose records are read next. */
+  readonly #due = new Set<string>()
+  readonly #closed = new AbortController()
+  #feed: RenewedConnection | undefined
+  #isFollowing = false
+
+  constructor(
+    private readonly connection: Connection,
+    private readonly key: string,
+  ) {}
+
+  async wait(id: string, timeoutMs: number): Promise<Result> {
+    const waiters = this.#waiters.get(id) ?? new Set()
+    let waiter: Waiter<Result>
+    let timer: NodeJS.Timeout | undefined
+    try {
+      return await new Promise<Result>((resolve, reject) => {
+        this.#waiters.set(id, waiters.add((waiter = { resolve, reject })))
+        if (timeoutMs < Infinity) timer = setTimeout(() => reject(new RequestTimeoutError(timeoutMs)), timeoutMs)
+        this.#check(id)
+        if (!this.#isFollowing) untraced(() => void this.#follow())
+      })
+    } finally {
+      clearTimeout(timer)
+      waiters.delete(waiter!)
+      if (waiters.size === 0 && this.#waiters.get(id) === waiters) this.#waiters.delete(id)
+    }
+  }
+
+  close(error: Error): void {
+    this.#closed.abort()
+    this.#feed?.close()
+    for (const id of this.#waiters.keys()) this.#settle(id, error)
+  }
+
+  #settle(id: string, error: Error | undefined, result?: Result): void {
+    for (const { resolve, reject } of this.#waiters.get(id) ?? []) {
+      if (error === undefined) resolve(result as Result)
+      else reject(error)
+    }
+    this.#waiters.delete(id)
+  }
+
+  #check(id: string): void {
+    if (this.#due.size === 0) process.nextTick(() => untraced(() => void this.#readDue()))
+    this.#due.add(id)
+  }
+
+  async #readDue(): Promise<void> {
+    const all = [...this.#due]
+    this.#due.clear()
+    for (let at = 0; at < all.length && !this.#closed.signal.aborted; at += JOBS_READ_MAX) {
+      const ids = all.slice(at, at + JOBS_READ_MAX)
+      try {
+        for (const [i, job] of (await lookUpJobs<Result>(this.connection, this.key, ids)).entries()) {
+          if (job === undefined || isFinalState(job.state)) this.#settle(ids[i], failureOfJob(ids[i], job), job?.result)
+        }
+      } catch (error) {
+        if (!isPassing(asError(error))) for (const id of ids) this.#settle(id, asError(error))
+      }
+    }
+  }
+
+  /** Every record is read after the cursor was taken, so no end falls between the two. */
+  async #follow(): Promise<void> {
+    this.#isFollowing = true
+    const feed = (this.#feed ??= new RenewedConnection(this.connection.client, undefined, BLOCK_MS))
+    let cursor: number | undefined
+    for (let recheckMs = 0; this.#waiters.size > 0;) {
+      try {
+        const args = cursor === undefined ? ['$'] : [cursor, 'BLOCK', BLOCK_MS]
+        const [next, ids] = await feed.request(node =>
+          node.textWithKey<[number, string[]]>('XJOBENDED', this.key, args),
+        )
+        const isTime = cursor === undefined || next < cursor || performance.now() >= recheckMs
+        if (isTime) recheckMs = performance.now() + Math.max(RECHECK_MS, this.#waiters.size / RECHECKS_PER_MS)
+        for (const id of isTime ? this.#waiters.keys() : ids) if (this.#waiters.has(id)) this.#check(id)
+        cursor = next
+      } catch (thrown) {
+        const error = asError(thrown)
+        for (const id of this.#waiters.keys()) {
+          if (isMissingQueue(error)) this.#check(id)
+          else if (!isPassing(error) && !error.message.startsWith('UNBLOCKED ')) this.#settle(id, error)
+        }
+        cursor = undefined
+        await pause(RETRY_MS, this.#closed.signal)
+      }
+    }
+    this.#isFollowing = false
+  }
+}
