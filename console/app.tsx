@@ -18,6 +18,7 @@ import { toggleTheme } from './lib/theme.js'
 import { ClusterView } from './views/cluster.js'
 import { EntryView } from './views/entries.js'
 import { GroupView } from './views/group.js'
+import { JobSearchBox, JobSearchView, JobView } from './views/job.js'
 import { LoginView } from './views/login.js'
 import { OverviewView } from './views/overview.js'
 import { PrefixView } from './views/prefix.js'
@@ -28,7 +29,7 @@ import { StreamsView } from './views/streams.js'
 /** Each section links to the first of its views. */
 const SECTIONS = {
   Overview: [''],
-  Streams: ['streams', 'stream', 'group', 'entry'],
+  Streams: ['streams', 'stream', 'group', 'entry', 'jobs', 'job'],
   Prefixes: ['prefixes', 'prefix'],
   Cluster: ['cluster'],
 }
@@ -49,7 +50,9 @@ function viewOf({ view, params }: Route, session: SessionInfo): ReactNode {
   if (view === 'prefixes') return <PrefixesView clustered={isOneShard} />
   if (view === 'prefix' && prefix !== undefined)
     return <PrefixView target={{ db, prefix, group }} clustered={isOneShard} />
+  if (view === 'jobs' && id !== undefined) return <JobSearchView job={id} clustered={isOneShard} />
   if (stream !== undefined) {
+    if (view === 'job' && id !== undefined) return <JobView target={{ db, stream }} job={id} />
     if (view === 'stream') return <StreamView target={{ db, stream }} />
     if (view === 'group' && group !== undefined) return <GroupView target={{ db, stream, group }} />
     if (view === 'entry' && id !== undefined) return <EntryView target={{ db, stream }} id={id} />
@@ -90,6 +93,7 @@ function TopBar({ session, onLogin }: FrameProps): ReactNode {
           </a>
         ))}
       </nav>
+      <JobSearchBox />
       <div className="row">
         <button className="quiet" aria-label="Keyboard shortcuts" title="Keyboard shortcuts" onClick={showShortcuts}>
           <kbd>?</kbd>

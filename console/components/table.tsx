@@ -56,6 +56,7 @@ export function PagedTable<T>({ query, empty, ...table }: TableProps<T> & { quer
   const [previous, setPrevious] = useState(new Map<string | undefined, string | undefined>())
   const next = query.data?.next ?? undefined
   const isFirst = cursor === undefined
+  const note = next === undefined ? 'End of the list.' : 'No match so far. The next page searches further.'
   const forward = (): void => {
     setPrevious(new Map(previous).set(next, cursor))
     setParams({ cursor: next, live: undefined })
@@ -64,7 +65,11 @@ export function PagedTable<T>({ query, empty, ...table }: TableProps<T> & { quer
     <>
       <Loaded query={query}>
         {({ items }) => (
-          <Table {...table} rows={items} empty={isFirst ? empty : <p className="empty muted">End of the list.</p>} />
+          <Table
+            {...table}
+            rows={items}
+            empty={isFirst && next === undefined ? empty : <p className="empty muted">{note}</p>}
+          />
         )}
       </Loaded>
       {(!isFirst || next !== undefined) && (

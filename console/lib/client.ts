@@ -57,18 +57,20 @@ export function post<P extends keyof PostRoutes>(
   return request(path, { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(input) })
 }
 
-/** Joins the short pages of a filtered list. The result is empty only at the end of the list. */
+/** Joins the short pages of a filtered list. The result is empty only at the end of the list, or after `maxMs`. */
 export async function fillPage<T>(
   cursor: string | undefined,
   signal: AbortSignal,
   load: (paging: { cursor?: string; count: number }) => Promise<Page<T>>,
+  maxMs = Infinity,
 ): Promise<Page<T>> {
-  const deadline = performance.now() + PAGE_FILL_MS
+  const startMs = performance.now()
   let items: readonly T[] = []
   for (;;) {
     const { items: more, next } = await load({ cursor, count: PAGE_SIZE - items.length })
     items = items.concat(more)
-    const enough = items.length >= (performance.now() < deadline ? PAGE_SIZE : 1)
+    const tookMs = performance.now() - startMs
+    const enough = tookMs > maxMs || items.length >= (tookMs < PAGE_FILL_MS ? PAGE_SIZE : 1)
     if (next === null || enough || signal.aborted) return { items, next }
     cursor = next
   }

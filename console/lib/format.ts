@@ -33,6 +33,8 @@ export function duration(ms: number | null): string {
   return `${count(Math.max(0, Math.floor(ms / UNIT_MS[unit])))} ${unit}`
 }
 
+export const dueIn = (ms: number): string => (ms > 0 ? `in ${duration(ms)}` : 'now')
+
 /** The inverse of `parseDuration`. */
 export function exactDuration(ms: number): string {
   const unit = Object.keys(UNIT_MS).find(name => ms > 0 && ms % UNIT_MS[name] === 0) ?? 'ms'

@@ -3,6 +3,7 @@
 import type { ReactNode } from 'react'
 import type { Action, DeadLetter, GroupDetail, PrefixQueueDetail } from '../../src/http/api.js'
 import { ActionButton } from '../components/dialog.js'
+import { FieldSearchForm, NO_MATCH, searchMsOf, useFieldSearch } from '../components/field-search.js'
 import { Card, Name } from '../components/layout.js'
 import { EntryId, FieldPreview } from '../components/payload.js'
 import { Empty } from '../components/status.js'
@@ -96,10 +97,17 @@ export function PrefixLetters({ queue }: { queue: PrefixQueueDetail }): ReactNod
   const { cursor } = useRoute().params
   const target = prefixGroupRef(queue)
   const hasLetters = queue.deadLetters > 0
+  const search = useFieldSearch()
   const query = useQuery(
-    [target, cursor, hasLetters],
-    signal => fillPage(cursor, signal, paging => get('/api/prefix-letters', { ...target, ...paging })),
-    hasLetters ? POLL_MS : ONCE,
+    [target, cursor, hasLetters, search],
+    signal =>
+      fillPage(
+        cursor,
+        signal,
+        paging => get('/api/prefix-letters', { ...target, ...search, ...paging }),
+        searchMsOf(search),
+      ),
+    hasLetters && !search ? POLL_MS : ONCE,
   )
   const columns = columnsOf(queue, {
     label: 'Stream / original ID',
@@ -116,7 +124,13 @@ export function PrefixLetters({ queue }: { queue: PrefixQueueDetail }): ReactNod
   const empty = <Empty title="No dead letters">Entries appear here after their last attempt fails.</Empty>
   return (
     <Card title="Dead letters">
-      <PagedTable query={query} columns={columns} rowKey={row => `${row.id} ${row.storedIn}`} empty={empty} />
+      <FieldSearchForm />
+      <PagedTable
+        query={query}
+        columns={columns}
+        rowKey={row => `${row.id} ${row.storedIn}`}
+        empty={search ? NO_MATCH : empty}
+      />
     </Card>
   )
 }
@@ -127,10 +141,17 @@ export function DeadLetters({ group }: { group: GroupDetail }): ReactNode {
   const target = stream === null ? undefined : { db: group.db, stream }
   // Without letters of its own, each poll would walk those of all groups that share the stream.
   const hasLetters = group.deadLetters > 0
+  const search = useFieldSearch()
   const query = useQuery(
-    [cursor, hasLetters],
-    signal => fillPage(cursor, signal, paging => get('/api/dead-letters', { ...groupRef(group), ...paging })),
-    hasLetters ? POLL_MS : ONCE,
+    [cursor, hasLetters, search],
+    signal =>
+      fillPage(
+        cursor,
+        signal,
+        paging => get('/api/dead-letters', { ...groupRef(group), ...search, ...paging }),
+        searchMsOf(search),
+      ),
+    hasLetters && !search ? POLL_MS : ONCE,
   )
   const columns = columnsOf(group, { label: 'Original ID', kind: 'number', cell: row => <code>{row.originalId}</code> })
   const empty = (
@@ -159,7 +180,8 @@ export function DeadLetters({ group }: { group: GroupDetail }): ReactNode {
         )
       }
     >
-      <PagedTable query={query} columns={columns} rowKey={row => row.id} empty={empty} />
+      <FieldSearchForm />
+      <PagedTable query={query} columns={columns} rowKey={row => row.id} empty={search ? NO_MATCH : empty} />
     </Card>
   )
 }

@@ -1,25 +1,37 @@
 // A stream's entries: paged from an ID or a time, followed live, or one at a time.
 
 import type { ReactNode } from 'react'
-import type { Entry, StreamRef } from '../../src/http/api.js'
+import type { Entry, EntryQuery, FieldSearch, Page, Paging, StreamRef } from '../../src/http/api.js'
 import { Breadcrumb } from '../components/breadcrumb.js'
+import { FieldSearchForm, NO_MATCH, searchMsOf, useFieldSearch } from '../components/field-search.js'
 import { useSubmit } from '../components/form.js'
 import { Card, Heading } from '../components/layout.js'
 import { EntryId, FieldList, FieldPreview } from '../components/payload.js'
 import { Empty, ErrorNotice, Loaded } from '../components/status.js'
 import { PagedTable } from '../components/table.js'
 import type { Column } from '../components/table.js'
-import { PAGE_SIZE } from '../lib/client.js'
+import { fillPage, get, PAGE_SIZE } from '../lib/client.js'
 import { parsePosition, timeOfId } from '../lib/format.js'
-import { ONCE, useGet } from '../lib/query.js'
+import { ONCE, useGet, useQuery } from '../lib/query.js'
+import type { Query } from '../lib/query.js'
 import { setParams, streamHref, useRoute } from '../lib/route.js'
+
+function useEntries(input: EntryQuery, search: FieldSearch | undefined, live: boolean): Query<Page<Entry>> {
+  const load = (paging: Paging): Promise<Page<Entry>> => get('/api/entries', { ...input, ...search, ...paging })
+  return useQuery(
+    [input, search],
+    signal => (search && !live ? fillPage(input.cursor, signal, load, searchMsOf(search)) : load({ count: PAGE_SIZE })),
+    live ? 1000 : ONCE,
+  )
+}
 
 export function Entries({ target }: { target: StreamRef }): ReactNode {
   const { params } = useRoute()
   const { from, cursor } = params
   const live = params.live === '1'
   const order = params.order === 'asc' ? 'asc' : 'desc'
-  const query = useGet('/api/entries', { ...target, order, from, cursor, count: PAGE_SIZE }, live ? 1000 : ONCE)
+  const search = useFieldSearch()
+  const query = useEntries({ ...target, order, from, cursor }, search, live)
   const { error, onSubmit } = useSubmit(async ({ position }) =>
     setParams({ from: position.trim() === '' ? undefined : parsePosition(position), live: undefined }),
   )
@@ -69,7 +81,8 @@ export function Entries({ target }: { target: StreamRef }): ReactNode {
   return (
     <Card title="Entries" tools={tools}>
       <ErrorNotice error={error} />
-      <PagedTable query={query} columns={columns} rowKey={row => row.id} empty={empty} />
+      <FieldSearchForm />
+      <PagedTable query={query} columns={columns} rowKey={row => row.id} empty={search ? NO_MATCH : empty} />
     </Card>
   )
 }

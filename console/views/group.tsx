@@ -1,5 +1,6 @@
 // One consumer group: its diagnosis, figures and consumers, and tabs for its entries and policy.
 
+import { useEffect, useState } from 'react'
 import type { ReactNode } from 'react'
 import type { ConsumerInfo, GroupDetail, GroupRef } from '../../src/http/api.js'
 import { Breadcrumb } from '../components/breadcrumb.js'
@@ -10,7 +11,7 @@ import { Badge, Empty, Loaded, Notice } from '../components/status.js'
 import { Table } from '../components/table.js'
 import type { Column } from '../components/table.js'
 import { streamRef } from '../lib/client.js'
-import { bytes, capitalize, count, duration, plural } from '../lib/format.js'
+import { bytes, capitalize, compact, count, duration, MISSING, plural } from '../lib/format.js'
 import { useGet } from '../lib/query.js'
 import { groupHref, streamHref, useRoute } from '../lib/route.js'
 import { DeadLetters } from './dead-letters.js'
@@ -23,6 +24,28 @@ import { IndexingNotice, LimitNotice, Tenants } from './scheduling.js'
 
 const ago = (ms: number | null): string => (ms === null ? 'Never' : `${duration(ms)} ago`)
 const oldest = (ms: number | null): string => (ms === null ? 'none waiting' : `oldest ${duration(ms)}`)
+
+const RATE_WINDOW_MS = 60_000
+
+/** Measured between the page's own polls. */
+function CompletionRate({ group: { nowMs, completed } }: { group: GroupDetail }): ReactNode {
+  const [samples, setSamples] = useState<readonly Pick<GroupDetail, 'nowMs' | 'completed'>[]>([])
+  // A rewind or a step of the clock starts the measurement again.
+  const recent = samples.filter(
+    old => old.nowMs < nowMs && old.nowMs >= nowMs - RATE_WINDOW_MS && old.completed <= completed,
+  )
+  useEffect(() => setSamples([...recent, { nowMs, completed }]), [nowMs])
+  const first = recent.at(0)
+  if (first === undefined) return <Stat label="Completed" value={MISSING} note="measuring…" />
+  const [done, ms] = [completed - first.completed, nowMs - first.nowMs]
+  return (
+    <Stat
+      label="Completed"
+      value={`${compact((1000 * done) / ms)}/s`}
+      note={`${count(done)} in the last ${duration(ms)}`}
+    />
+  )
+}
 
 function Consumers({ group }: { group: GroupDetail }): ReactNode {
   const columns: Column<ConsumerInfo>[] = [
@@ -85,6 +108,7 @@ function Details({ group }: { group: GroupDetail }): ReactNode {
           note={group.lag > 0 ? <a href={unread}>{oldest(group.oldestUnreadMs)}</a> : 'up to date'}
         />
         <Stat label="Pending" value={count(group.pending)} note={oldest(group.oldestPendingMs)} />
+        <CompletionRate group={group} />
         <Stat
           label="Dead letters"
           value={count(group.deadLetters)}

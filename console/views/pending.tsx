@@ -5,26 +5,61 @@ import type { ReactNode } from 'react'
 import type { GroupDetail, PendingEntry } from '../../src/http/api.js'
 import { ActionButton } from '../components/dialog.js'
 import { Card, Name } from '../components/layout.js'
-import { EntryId } from '../components/payload.js'
+import { EntryId, FieldPreview } from '../components/payload.js'
 import { Badge, Empty, Notice } from '../components/status.js'
 import { PagedTable } from '../components/table.js'
 import type { Column } from '../components/table.js'
 import { fillPage, get, groupRef } from '../lib/client.js'
-import { count, duration } from '../lib/format.js'
+import { count, dueIn, duration, localTime } from '../lib/format.js'
 import { ONCE, useQuery } from '../lib/query.js'
-import { groupHref, useRoute } from '../lib/route.js'
+import { groupHref, jobHref, useRoute } from '../lib/route.js'
 import { AckDialog, AckTrimmedDialog, ReleaseDialog } from './group-actions.js'
 
-const STATE_COLUMNS: readonly Column<PendingEntry>[] = [
+function Contents({ group, row }: { group: GroupDetail; row: PendingEntry }): ReactNode {
+  return (
+    <>
+      {row.job !== null && (
+        <a href={jobHref(group, row.job)}>
+          <Name value={row.job} />
+        </a>
+      )}
+      {row.error !== null && (
+        <pre className="letter-error" tabIndex={0}>
+          {row.error}
+        </pre>
+      )}
+      {row.payload ? (
+        <FieldPreview entry={row.payload} />
+      ) : row.trimmed ? (
+        <Badge tone="warning">Trimmed</Badge>
+      ) : (
+        'Stored'
+      )}
+    </>
+  )
+}
+
+function Waiting({ dueAtMs, nowMs }: { dueAtMs: number | null; nowMs: number }): ReactNode {
+  if (dueAtMs === null) return <span className="muted">Waiting for delivery</span>
+  return (
+    <>
+      Retry due {dueIn(dueAtMs - nowMs)}
+      <small>{localTime(dueAtMs)}</small>
+    </>
+  )
+}
+
+const stateColumns = (group: GroupDetail): Column<PendingEntry>[] => [
   {
     label: 'Consumer',
-    kind: 'text',
+    kind: 'name',
     cell: row =>
-      row.consumer === null ? <span className="muted">Waiting for delivery</span> : <Name value={row.consumer} />,
+      row.consumer === null ? <Waiting dueAtMs={row.dueAtMs} nowMs={group.nowMs} /> : <Name value={row.consumer} />,
   },
-  { label: 'Payload', kind: 'text', cell: row => (row.trimmed ? <Badge tone="warning">Trimmed</Badge> : 'Stored') },
+  { label: 'Running for', kind: 'number', cell: row => duration(row.runningMs) },
   { label: 'Idle', kind: 'number', cell: row => duration(row.idleMs) },
   { label: 'Deliveries', kind: 'number', cell: row => count(row.deliveries) },
+  { label: 'Error and fields', kind: 'payload', cell: row => <Contents group={group} row={row} /> },
 ]
 const NONE_PENDING = (
   <Empty title="Nothing is pending">Entries appear here from their delivery until they are acknowledged.</Empty>
@@ -60,7 +95,7 @@ export function Pending({ group, trimmedOnly }: { group: GroupDetail; trimmedOnl
       ),
     },
     { label: 'ID', kind: 'name', cell: row => <EntryId id={row.id} stream={row.trimmed ? undefined : group} /> },
-    ...STATE_COLUMNS,
+    ...stateColumns(group),
   ]
   const hasTrimmed = trimmedOnly && visible.length > 0
   const selection = { group, ids, onDone: () => setChecked([]) }

@@ -3,6 +3,7 @@
 // GET takes its input as query parameters and POST as a JSON body. A failure has a 4xx or 5xx status and an ApiFailure.
 // `…AtMs` is Unix time by the server's clock; any other `…Ms` is a duration.
 
+import type { JobState } from '../base/job-limits.js'
 import type { GroupLimit, GroupOptions, StreamOptions, TenantLimit, TenantOptions } from '../base/policy-options.js'
 
 /**
@@ -211,6 +212,8 @@ export interface GroupDetail extends GroupHealth {
   readonly nowMs: number
   readonly lastDeliveredId: EntryId
   readonly deliveryBytes: number
+  /** The entries that the group is done with, apart from those that it gave up. Only its growth has a meaning. */
+  readonly completed: number
   /** Pending entries older than the stream's first entry. */
   readonly trimmedPending: number
   /** May be fewer than `consumers`. */
@@ -337,6 +340,43 @@ export interface PendingEntry {
   readonly deliveries: number
   /** Its payload was trimmed or deleted. */
   readonly trimmed: boolean
+  /** Since this delivery began, whatever has extended it. Null without a consumer. */
+  readonly runningMs: number | null
+  /** Of a retry. */
+  readonly dueAtMs: number | null
+  /** Why the last attempt failed. As `payload`, it is null if the user may not run XRANGE. */
+  readonly error: string | null
+  readonly payload: Fields | null
+  /** Its ID, if it has an open job record. */
+  readonly job: Name | null
+}
+
+export interface JobSummary extends GroupRef {
+  readonly job: Name
+  readonly state: JobState
+  readonly attempt: number
+  readonly addedAtMs: number
+}
+
+export interface JobDetail extends JobSummary {
+  readonly nowMs: number
+  readonly entry: EntryId | null
+  readonly consumer: Name | null
+  readonly dueAtMs: number | null
+  readonly startedAtMs: number | null
+  readonly endedAtMs: number | null
+  readonly progress: Payload | null
+  readonly error: Payload | null
+  readonly result: Payload | null
+  readonly resultLost: boolean
+  /** Null once the entry is deleted, and if the user may not run XJOBFIELDS. */
+  readonly payload: Fields | null
+}
+
+/** Keeps the entries with `contains` in the value of `field`, or of any field. A page reads up to 5,000 entries. */
+export interface FieldSearch {
+  readonly field?: Name
+  readonly contains?: Name
 }
 
 export interface ScheduledEntry extends Fields {
@@ -399,7 +439,7 @@ export interface ClusterView {
   readonly shards: readonly ClusterShard[]
 }
 
-export interface EntryQuery extends StreamRef, Paging {
+export interface EntryQuery extends StreamRef, Paging, FieldSearch {
   /** The default is 'desc'. To tail a stream, poll with 'asc' and the last ID seen as `cursor`. */
   readonly order?: 'asc' | 'desc'
   /** An ID or Unix ms to start at, inclusive. `cursor` is an ID too, exclusive, and takes precedence. */
@@ -437,6 +477,9 @@ export interface GetRoutes {
   '/api/entries': Route<EntryQuery, Page<Entry>>
   /** Cuts values at 256 KiB. */
   '/api/entry': Route<StreamRef & { id: EntryId }, Entry>
+  /** The streams of all databases that have a record of this job ID. */
+  '/api/jobs': Route<{ job: Name } & Paging, Page<JobSummary>>
+  '/api/job': Route<StreamRef & { job: Name }, JobDetail>
   '/api/scheduled': Route<StreamRef & Paging, Page<ScheduledEntry>>
   /** The named ones in the order of their names, from the name `from` on. */
   '/api/schedules': Route<StreamRef & Paging & { from?: Name }, Page<ScheduledEntry>>
@@ -447,9 +490,9 @@ export interface GetRoutes {
   '/api/tenant': Route<TenantRef, TenantDetail>
   '/api/pending': Route<GroupRef & Paging & { consumer?: Name; trimmedOnly?: boolean }, Page<PendingEntry>>
   /** Oldest first. Empty without a DEADLETTER policy. */
-  '/api/dead-letters': Route<GroupRef & Paging, Page<DeadLetter>>
+  '/api/dead-letters': Route<GroupRef & Paging & FieldSearch, Page<DeadLetter>>
   /** Ordered by dead-letter stream, and oldest first within each stream. */
-  '/api/prefix-letters': Route<PrefixGroupRef & Paging, Page<DeadLetter>>
+  '/api/prefix-letters': Route<PrefixGroupRef & Paging & FieldSearch, Page<DeadLetter>>
 }
 
 /** A body has at most 1 MiB, and a list at most 1,000 items. */

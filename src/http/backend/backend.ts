@@ -14,6 +14,7 @@ import type { Handlers, RequestContext } from './context.js'
 import { entryHandlers } from './entry-routes.js'
 import { HttpClient } from './http-client.js'
 import type { ClientHost } from './http-client.js'
+import { jobHandlers } from './job-routes.js'
 import { letterHandlers } from './letter-routes.js'
 import { Logins } from './logins.js'
 import { prefixHandlers } from './prefix-routes.js'
@@ -27,6 +28,7 @@ const HANDLERS: Handlers = {
   ...prefixHandlers,
   ...entryHandlers,
   ...letterHandlers,
+  ...jobHandlers,
   ...actionHandlers,
 }
 

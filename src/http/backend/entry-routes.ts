@@ -1,16 +1,20 @@
 // The routes that page through entries: stored, scheduled and pending.
 
 import { formatId, ID_MAX, previousId } from '../../base/stream-id.js'
+import { entryLocation } from '../../types/stream/jobs/job-record.js'
+import { attemptStartMs, jobsOfGroup } from '../../types/stream/jobs/job-status.js'
+import type { Pending } from '../../types/stream/pel/pending.js'
 import type { Item } from '../../types/stream/policy/item-tree.js'
 import { findNamed } from '../../types/stream/policy/named-schedules.js'
 import { decodeScheduled, dueMsOf, keyAfter, keyOfToken, tokenOf } from '../../types/stream/policy/schedule.js'
-import type { Name, ScheduledEntry } from '../api.js'
+import type { StreamGroup, StreamValue } from '../../types/stream/stream-value.js'
+import type { Name, PendingEntry, ScheduledEntry } from '../api.js'
 import { openGroup } from '../health/observation.js'
 import { stepwise } from '../health/stream-reader.js'
 import { bytesToName, fromName, toName } from '../names.js'
 import { notFound, readStream } from './context.js'
 import type { Handlers } from './context.js'
-import { entryFrom, entryUpTo, fieldsOf, idAfter, idFrom, invalid, paginate, visitEntry } from './paging.js'
+import { entryFrom, entryUpTo, fieldsOf, idAfter, idFrom, invalid, matcherOf, paginate, visitEntry } from './paging.js'
 import { FieldReader, IN_FULL, IN_LIST } from './payloads.js'
 
 function scheduledEntryOf({ key, value }: Item): ScheduledEntry {
@@ -26,11 +30,31 @@ function scheduledEntryOf({ key, value }: Item): ScheduledEntry {
   }
 }
 
+function attemptDetails(
+  stream: StreamValue,
+  group: StreamGroup,
+  row: Pending,
+  nowMs: number,
+): Pick<PendingEntry, 'runningMs' | 'dueAtMs' | 'error' | 'job'> {
+  const scheduler = group.delivery?.scheduler
+  const hold = scheduler?.holdOf(row.id)
+  const job = jobsOfGroup(stream, group)?.openAt(entryLocation(row.id))
+  const error =
+    job?.error || hold?.error || (hold && scheduler!.marks.wasUnanswered(row.id, row.deliveries) && 'timeout')
+  return {
+    runningMs: row.owner === undefined ? null : Math.max(nowMs - attemptStartMs(group, row), 0),
+    dueAtMs: hold?.dueMs || null,
+    error: error ? Buffer.from(error, 'latin1').toString() : null,
+    job: job === undefined ? null : toName(job.id),
+  }
+}
+
 export const entryHandlers = {
   '/api/entries'(ctx, input) {
     const { db, order, from } = input
     const key = fromName(input.stream)
     ctx.client.require(db, [order === 'asc' ? 'XRANGE' : 'XREVRANGE', key, '-', '+'])
+    const matches = matcherOf(input)
     const first = from === undefined ? undefined : idFrom(from, order === 'asc' ? 0 : 'max')
     return readStream(ctx, db, key, stream =>
       paginate(input, cursor => {
@@ -38,7 +62,7 @@ export const entryHandlers = {
           order === 'asc'
             ? entryFrom(stream, idAfter(cursor, first))
             : entryUpTo(stream, cursor === undefined ? (first ?? ID_MAX) : previousId(idFrom(cursor)))
-        return visitEntry(entry, (id, fields) => ({ id, ...fields.rest(IN_LIST) }))
+        return visitEntry(entry, (id, fields) => (matches(entry!) ? { id, ...fields.rest(IN_LIST) } : undefined))
       }),
     )
   },
@@ -84,6 +108,7 @@ export const entryHandlers = {
     const [key, name] = [fromName(input.stream), fromName(input.group)]
     const ownerName = input.consumer === undefined ? undefined : fromName(input.consumer)
     ctx.client.require(input.db, ['XPENDING', key, name])
+    const mayRead = ctx.client.may(['XRANGE', key, '-', '+'])
     return readStream(ctx, input.db, key, function* (stream) {
       yield* openGroup(stream, name)
       return yield* paginate(input, cursor => {
@@ -94,15 +119,18 @@ export const entryHandlers = {
         const [row] = group.pendingRange(start, ID_MAX, owner)
         if (row === undefined) return undefined
         const entry = group.entry(row.id)
+        const visit = { cursor: formatId(row.id), readBytes: entry?.bytesOf(1) ?? 0, item: undefined }
+        if (entry !== undefined && input.trimmedOnly === true) return visit
         const item = {
-          id: formatId(row.id),
+          id: visit.cursor,
           consumer: row.owner === undefined ? null : toName(row.ownerName),
           idleMs: row.owner === undefined ? null : row.idleMs(ctx.reader.nowMs()),
           deliveries: Number(row.deliveries),
           trimmed: entry === undefined,
+          ...attemptDetails(stream, group, row, ctx.reader.nowMs()),
+          payload: entry === undefined ? null : fieldsOf(entry).rest(IN_LIST),
         }
-        const isShown = item.trimmed || input.trimmedOnly !== true
-        return { cursor: item.id, readBytes: entry?.bytesOf(1) ?? 0, item: isShown ? item : undefined }
+        return { ...visit, item: mayRead ? item : { ...item, payload: null, error: null, job: null } }
       })
     })
   },

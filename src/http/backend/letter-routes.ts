@@ -5,13 +5,13 @@ import { HEADER, originalWords, takeHeader } from '../../commands/stream/deliver
 import { fieldOf, wordsOf } from '../../types/stream/delivery/entry-fields.js'
 import type { WireSlice } from '../../types/stream/entries/entry-run.js'
 import { letterTargetOf } from '../../types/stream/prefix/resolve.js'
-import type { DeadLetter, Name, Page, Paging } from '../api.js'
+import type { DeadLetter, FieldSearch, Name, Page, Paging } from '../api.js'
 import { openGroup } from '../health/observation.js'
 import { HttpError } from '../http-error.js'
 import { bytesToName, fromName, NAME_BYTES_MAX, toName } from '../names.js'
 import { notFound, PAGE_ITEMS, readStream } from './context.js'
 import type { Handlers, RequestContext } from './context.js'
-import { entryFrom, fieldsOf, idAfter, paginate, REPLY_BYTES_MAX, visitEntry } from './paging.js'
+import { entryFrom, fieldsOf, idAfter, matcherOf, paginate, REPLY_BYTES_MAX, visitEntry } from './paging.js'
 import { IN_LIST } from './payloads.js'
 import type { FieldReader } from './payloads.js'
 
@@ -68,13 +68,18 @@ function letterOf(id: string, entry: WireSlice, query: LetterQuery): DeadLetter 
   }
 }
 
-async function readLetters(ctx: RequestContext, query: LetterQuery, paging: Paging): Promise<Page<DeadLetter>> {
+async function readLetters(
+  ctx: RequestContext,
+  query: LetterQuery,
+  paging: Paging & FieldSearch,
+): Promise<Page<DeadLetter>> {
+  const matches = matcherOf(paging)
   const { client, reader } = ctx
   client.require(query.db, ['XRANGE', query.source, '-', '+'])
   const task = reader.open(query.db, query.source, 'keep', stream =>
     paginate(paging, cursor => {
       const entry = entryFrom(stream, idAfter(cursor))
-      return visitEntry(entry, id => letterOf(id, entry!, query))
+      return visitEntry(entry, id => (matches(entry!) ? letterOf(id, entry!, query) : undefined))
     }),
   )
   return (await reader.run(task)) ?? EMPTY
@@ -127,7 +132,7 @@ export const letterHandlers = {
     for (const [i, source] of sources.entries()) {
       const isFull = i === SOURCES_MAX || items.length === count || bytes >= REPLY_BYTES_MAX
       if (isFull) return { items, next: `0-0 ${toName(source)}` }
-      const paging = { cursor: source === from ? afterId : undefined, count: count - items.length }
+      const paging = { ...input, cursor: source === from ? afterId : undefined, count: count - items.length }
       const page = await readLetters(ctx, { db, source, group, recipientOf }, paging)
       items.push(...page.items)
       if (page.next !== null) return { items, next: `${page.next} ${toName(source)}` }

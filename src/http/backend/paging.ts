@@ -5,9 +5,10 @@ import type { StreamId } from '../../base/stream-id.js'
 import { firstIdText } from '../../types/stream/entries/entry-run.js'
 import type { WireSlice } from '../../types/stream/entries/entry-run.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
-import type { Page, Paging } from '../api.js'
+import type { FieldSearch, Page, Paging } from '../api.js'
 import type { Task } from '../health/stream-reader.js'
 import { HttpError } from '../http-error.js'
+import { fromName } from '../names.js'
 import { PAGE_ITEMS } from './context.js'
 import { FieldReader } from './payloads.js'
 
@@ -80,4 +81,18 @@ export function visitEntry<T>(
   if (entry === undefined) return undefined
   const cursor = firstIdText(entry)
   return { cursor, readBytes: entry.bytesOf(1), item: read(cursor, fieldsOf(entry)) }
+}
+
+/** Tests an entry against a search. Without terms, every entry passes. */
+export function matcherOf({ field, contains }: FieldSearch): (entry: WireSlice) => boolean {
+  if (field === undefined && contains === undefined) return () => true
+  const [wanted, text] = [field, contains].map(term => Buffer.from(fromName(term ?? ''), 'latin1'))
+  return entry => {
+    if (!entry.bytes.subarray(entry.from, entry.to).includes(text)) return false
+    for (const fields = fieldsOf(entry); fields.remaining > 0;) {
+      const [name, value] = fields.next()
+      if ((field === undefined || name.equals(wanted)) && value.includes(text)) return true
+    }
+    return false
+  }
 }

@@ -60,7 +60,7 @@ export class FieldReader {
   }
 }
 
-function payloadOf(value: Buffer, bytesMax: number): Payload {
+export function payloadOf(value: Buffer, bytesMax: number): Payload {
   let end = Math.min(value.length, bytesMax)
   // A cut must not split a UTF-8 sequence.
   while (end < value.length && end > bytesMax - 3 && (value[end] & 0xc0) === 0x80) end--

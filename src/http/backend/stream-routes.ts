@@ -117,6 +117,12 @@ function consumersOf(group: StreamGroup, nowMs: number): ConsumerInfo[] {
   }))
 }
 
+function givenUpBy({ policy }: StreamGroup): number {
+  if (policy === undefined) return 0
+  const counters = ['dead-lettered', 'discarded', 'deleted', 'filtered']
+  return counters.reduce((sum, name) => sum + policy.counter(name), -policy.counter('redriven'))
+}
+
 export const streamHandlers = {
   '/api/streams'(ctx, input) {
     ctx.client.require(input.db, ['SCAN', 0])
@@ -152,6 +158,7 @@ export const streamHandlers = {
         nowMs: observation.atMs,
         lastDeliveredId: formatId(group.lastDeliveredId),
         deliveryBytes: group.memoryUsage(),
+        completed: Number(stream.entriesAdded) - observation.lag - observation.pending - givenUpBy(group),
         trimmedPending: observation.trimmedPending,
         consumerList: client.may(['XINFO', 'CONSUMERS', key, name]) ? consumersOf(group, observation.atMs) : [],
       }

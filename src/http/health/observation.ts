@@ -6,6 +6,7 @@ import { formatId, ID_MAX, ID_MIN, previousId } from '../../base/stream-id.js'
 import { waitingLetters } from '../../commands/stream/delivery/letter-count.js'
 import { PACKED } from '../../keyspace/key-entry.js'
 import { Queue } from '../../types/stream/scheduler/hold.js'
+import type { Starts } from '../../types/stream/scheduler/starts.js'
 import { ConsumerGroup, PackedStream } from '../../types/stream/stream-api.js'
 import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import type { GroupDelivery } from '../../types/stream/delivery/group-delivery.js'
@@ -92,7 +93,7 @@ export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup
       ? ''
       : [formatId(group.lastDeliveredId), Number(stream.entriesAdded) - lag, identityOf(group)].join()
   const first = group.pendingCount === 0 ? undefined : group.pending(group.firstPendingId()!)
-  const deliveredMs = oldestDeliveryMs(group)
+  const deliveredMs = oldestStartMs(group, scheduler?.starts)
   const firstSeenMs = idMs <= atMs && waitingSinceMs < (deliveredMs ?? atMs) ? waitingSinceMs : atMs
   const readMs = lastReadMs(reader, at, group, atMs)
   const deadLettered = record?.counter('dead-lettered') ?? 0
@@ -152,6 +153,19 @@ function identityOf(group: StreamGroup): string {
 /** An entry whose ID is no past time ages from when it was first observed. */
 function observedSinceMs(previous: Observation | undefined, position: string, firstSeenMs: number): number {
   return previous?.position === position ? previous.atMs - (previous.oldestUnreadMs ?? 0) : firstSeenMs
+}
+
+/** A hung job is extended like any other, so its start counts. It soon has one of the lowest IDs in flight. */
+function oldestStartMs(group: StreamGroup, starts: Starts | undefined): number | undefined {
+  let oldestMs = oldestDeliveryMs(group)
+  let visits = 0
+  for (const id of starts?.ids() ?? []) {
+    const row = group.pending(id)
+    const startedMs = row && starts!.of(row)
+    if (startedMs !== undefined) oldestMs = Math.min(oldestMs ?? Infinity, startedMs)
+    if (++visits === VISITS_MAX) break
+  }
+  return oldestMs
 }
 
 function oldestDeliveryMs(group: StreamGroup): number | undefined {

@@ -116,6 +116,9 @@ const HANDLERS: Handlers = {
     return pageOf(order, input, (shard, paging) => shard.call('/api/streams', caller, { ...input, ...paging }))
   },
 
+  '/api/jobs': (shards, caller, input) =>
+    pageOf(serving(shards), input, (shard, paging) => shard.call('/api/jobs', caller, { ...input, ...paging })),
+
   '/api/prefix-letters': (shards, caller, input) =>
     pageOf(serving(shards), input, (shard, paging) =>
       shard.call('/api/prefix-letters', caller, { ...input, ...paging }),

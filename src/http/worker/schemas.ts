@@ -30,6 +30,7 @@ const stream = { db: whole, stream: name }
 const group = { ...stream, group: name }
 const tenant = { ...group, tenant: name }
 const prefixGroup = { db: whole, prefix: name, group: name }
+const fieldSearch = { field: name, contains: name }
 const paging = { cursor: id, count: integer(1, 200) }
 
 const OPTION_SCHEMAS: Record<OptionKind, Schema> = {
@@ -65,16 +66,22 @@ export const GET_SCHEMAS: Record<keyof GetRoutes, Schema> = {
   '/api/prefix': object({ db: whole, prefix: name }, { group: name }),
   '/api/streams': object({ db: whole }, { ...paging, cursor: { ...text, pattern: '^\\d{1,12}$' }, search: name }),
   '/api/stream': object(stream),
-  '/api/entries': object(stream, { ...paging, order: { enum: ['asc', 'desc'] }, from: id }),
+  '/api/entries': object(stream, { ...paging, ...fieldSearch, order: { enum: ['asc', 'desc'] }, from: id }),
   '/api/entry': object({ ...stream, id }),
+  '/api/jobs': object({ job: name }, { ...paging, cursor: { ...text, pattern: '^\\d{1,14}$' } }),
+  '/api/job': object({ ...stream, job: name }),
   '/api/scheduled': object(stream, paging),
   '/api/schedules': object(stream, { ...paging, cursor: name, from: name }),
   '/api/group': object(group),
   '/api/tenants': object(group, { by: { enum: ['size', 'age'] }, count: integer(1, 100) }),
   '/api/tenant': object(tenant),
   '/api/pending': object(group, { ...paging, consumer: name, trimmedOnly: flag }),
-  '/api/dead-letters': object(group, paging),
-  '/api/prefix-letters': object(prefixGroup, { ...paging, cursor: { ...text, maxLength: 4 * NAME_BYTES_MAX + 64 } }),
+  '/api/dead-letters': object(group, { ...paging, ...fieldSearch }),
+  '/api/prefix-letters': object(prefixGroup, {
+    ...paging,
+    ...fieldSearch,
+    cursor: { ...text, maxLength: 4 * NAME_BYTES_MAX + 64 },
+  }),
 }
 
 export const POST_SCHEMAS: Record<keyof PostRoutes, Schema> = {

@@ -8,7 +8,7 @@ import type { Reply } from '../../../resp/reply.js'
 import { WireCursor } from '../../../storage/pages/wire-cursor.js'
 import { STORED_HEAD_BYTES } from '../../../types/stream/delivery/entry-fields.js'
 import { entryIdOf } from '../../../types/stream/jobs/job-record.js'
-import { findJob, jobStatusOf, scheduledItemOf } from '../../../types/stream/jobs/job-status.js'
+import { entryOfJob, findJob, jobStatusOf, scheduledItemOf } from '../../../types/stream/jobs/job-status.js'
 import type { JobStatus } from '../../../types/stream/jobs/job-status.js'
 import { decodeScheduled } from '../../../types/stream/policy/schedule.js'
 import { TIME_MS_MAX } from '../../../types/stream/policy/timer-index.js'
@@ -94,8 +94,7 @@ export const xjobfields = defineCommand({
       const { fields } = decodeScheduled(item.value)
       return ctx.reply.wire(fields, 0, fields.length)
     }
-    const entryId = job && entryIdOf(job)
-    const entry = entryId && (stream.group(jobs.group)?.entry(entryId) ?? stream.get(entryId))
+    const entry = job && entryOfJob(stream, job)
     if (entry === undefined) return ctx.reply.nullArray()
     const cursor = new WireCursor(entry.bytes, entry.from + STORED_HEAD_BYTES)
     cursor.bulk()

@@ -3,6 +3,7 @@
 
 import type { JobState } from '../../../base/job-limits.js'
 import { statusOf } from '../delivery/entry-status.js'
+import type { WireSlice } from '../entries/entry-run.js'
 import type { Pending } from '../pel/pending.js'
 import type { Item } from '../policy/item-tree.js'
 import { findByToken } from '../policy/named-schedules.js'
@@ -46,6 +47,12 @@ export function findJob(stream: StreamValue, jobs: JobRecords, id: string, nowMs
 export function scheduledItemOf(stream: StreamValue, job: JobRecord): Item | undefined {
   const token = scheduleTokenOf(job)
   return token && findByToken(stream.policy!, token)
+}
+
+/** Undefined for a scheduled job, and once the entry has been deleted. */
+export function entryOfJob(stream: StreamValue, job: JobRecord): WireSlice | undefined {
+  const id = entryIdOf(job)
+  return id && (stream.group(jobsOf(stream)!.group)?.entry(id) ?? stream.get(id))
 }
 
 /** When the delivery in flight began, in Unix ms. Unlike its delivery time, no extension changes that. */

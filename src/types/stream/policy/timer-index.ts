@@ -260,6 +260,15 @@ export class TimerIndex extends Row {
     return value && { generation: value.readUInt32BE(0), key: value.latin1Slice(GENERATION_BYTES) }
   }
 
+  /** The paged stream with a policy that has the next higher object id. It may have lost its key. */
+  streamAfter(after: number): (StreamLocation & { readonly streamId: number }) | undefined {
+    const [next] = this.#locations.from(idKey(after + 1))
+    if (next === undefined) return undefined
+    const streamId = getU48(next.key, 0)
+    const location = this.locationOf({ streamId, groupId: 0, groupName: '' })
+    return location && { ...location, streamId }
+  }
+
   setLocation(streamId: number, { generation, key }: StreamLocation): void {
     const value = Buffer.allocUnsafe(GENERATION_BYTES + key.length)
     value.writeUInt32BE(generation)

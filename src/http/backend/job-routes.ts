@@ -1,0 +1,114 @@
+// The routes that find a job by its ID, in one stream or in all.
+
+import { CorruptionError } from '../../base/errors.js'
+import { formatId } from '../../base/stream-id.js'
+import { entryIdOf, isJobIdLength } from '../../types/stream/jobs/job-record.js'
+import type { JobRecord } from '../../types/stream/jobs/job-record.js'
+import { entryOfJob, findJob, jobsOf, jobStatusOf, scheduledItemOf } from '../../types/stream/jobs/job-status.js'
+import type { JobStatus } from '../../types/stream/jobs/job-status.js'
+import { decodeScheduled } from '../../types/stream/policy/schedule.js'
+import type { StreamValue } from '../../types/stream/stream-value.js'
+import type { Fields, JobSummary, Page, Paging, Payload } from '../api.js'
+import { openGroup } from '../health/observation.js'
+import type { OpenStream } from '../health/observation.js'
+import type { Task } from '../health/stream-reader.js'
+import { HttpError } from '../http-error.js'
+import { fromName, toName } from '../names.js'
+import { notFound, PAGE_ITEMS, readStream } from './context.js'
+import type { Handlers, RequestContext } from './context.js'
+import { fieldsOf } from './paging.js'
+import { FieldReader, IN_FULL, payloadOf } from './payloads.js'
+
+/** One page of a search opens at most so many streams. */
+const STREAMS_MAX = 500
+
+function summaryOf({ db, key, stream }: OpenStream, { job, state, attempt }: JobStatus): JobSummary {
+  return {
+    db,
+    stream: toName(key),
+    group: toName(jobsOf(stream)!.group),
+    job: toName(job.id),
+    state,
+    attempt,
+    addedAtMs: job.addedMs,
+  }
+}
+
+function* lookUp({ reader }: RequestContext, stream: StreamValue, id: string): Task<JobStatus | undefined> {
+  const find = (): JobRecord | undefined => {
+    const jobs = isJobIdLength(id.length) ? jobsOf(stream) : undefined
+    return jobs && findJob(stream, jobs, id, reader.nowMs())
+  }
+  if (find() === undefined) return undefined
+  yield* openGroup(stream, jobsOf(stream)!.group)
+  const job = find()
+  return job && jobStatusOf(stream, jobsOf(stream)!, job)
+}
+
+function fieldsOfJob(stream: StreamValue, job: JobRecord): Fields | null {
+  const item = scheduledItemOf(stream, job)
+  if (item !== undefined) return new FieldReader(decodeScheduled(item.value).fields, 0).rest(IN_FULL)
+  const entry = entryOfJob(stream, job)
+  return entry === undefined ? null : fieldsOf(entry).rest(IN_FULL)
+}
+
+/** Only a paged stream with a policy can have records, and the timer index lists those, so no other key is scanned. */
+function* search(ctx: RequestContext, id: string, { cursor, count = PAGE_ITEMS }: Paging): Task<Page<JobSummary>> {
+  const { client, reader } = ctx
+  const items: JobSummary[] = []
+  let after = Number(cursor ?? 0)
+  for (let opened = 0; opened < STREAMS_MAX && items.length < count; opened++) {
+    yield
+    const next = reader.keyspace.timers.streamAfter(after)
+    if (next === undefined) return { items, next: null }
+    after = next.streamId
+    const { key } = next
+    const db = reader.keyspace.databases.find(one => one.generationNumber === next.generation)?.index
+    if (db === undefined || reader.find(db, key)?.objectId !== after) continue
+    if (!client.may(['XJOBGET', key, id]) || (db !== 0 && !client.may(['SELECT', db]))) continue
+    try {
+      yield* reader.open(db, key, 'unload', function* (stream) {
+        const status = yield* lookUp(ctx, stream, id)
+        if (status !== undefined) items.push(summaryOf({ db, key, stream }, status))
+      })
+    } catch (error) {
+      // A corrupt stream must not hide the others. Its own page shows the error.
+      if (!(error instanceof CorruptionError)) throw error
+    }
+  }
+  return { items, next: String(after) }
+}
+
+export const jobHandlers = {
+  '/api/jobs'(ctx, input) {
+    const id = fromName(input.job)
+    if (!ctx.client.may(['XJOBGET', '', id], true)) throw new HttpError('forbidden', 'The search needs XJOBGET.')
+    return ctx.reader.run(search(ctx, id, input))
+  },
+
+  '/api/job'(ctx, input) {
+    const [db, key, id] = [input.db, fromName(input.stream), fromName(input.job)]
+    const shown = (text: string): Payload | null =>
+      text === '' ? null : payloadOf(Buffer.from(text, 'latin1'), IN_FULL.valueBytes)
+    ctx.client.require(db, ['XJOBGET', key, id])
+    return readStream(ctx, db, key, function* (stream) {
+      const status = (yield* lookUp(ctx, stream, id)) ?? notFound('job')
+      const { job, consumer } = status
+      const entryId = entryIdOf(job)
+      return {
+        ...summaryOf({ db, key, stream }, status),
+        nowMs: ctx.reader.nowMs(),
+        entry: entryId === undefined ? null : formatId(entryId),
+        consumer: consumer === undefined ? null : toName(consumer),
+        dueAtMs: status.dueMs || null,
+        startedAtMs: status.startedMs || null,
+        endedAtMs: job.endedMs || null,
+        progress: shown(job.progress),
+        error: shown(job.error),
+        result: shown(job.result),
+        resultLost: job.isResultLost,
+        payload: ctx.client.may(['XJOBFIELDS', key, id]) ? fieldsOfJob(stream, job) : null,
+      }
+    })
+  },
+} satisfies Partial<Handlers>
