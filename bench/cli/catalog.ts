@@ -7,6 +7,7 @@ export const BENCHMARKS: readonly [name: string, file: string, summary: string][
   ['beyond-ram', 'beyond-ram/main.ts', 'data several times larger than memory, beside Kvrocks and the device'],
   ['mailbox', 'mailbox/main.ts', 'mailbox delivery at rising rates'],
   ['worker', 'libraries/worker.ts', 'millrace/worker, end to end'],
+  ['jobs', 'libraries/job-queue.ts', 'JobQueue beside BullMQ: a backlog, and callers that wait for results'],
   ['delivery', 'features/delivery.ts', 'delivery policies and scheduled entries'],
   ['tenants', 'features/tenants.ts', 'fair delivery: latency during a flood, CPU and memory'],
   ['prefix', 'features/prefix.ts', 'memory with millions of streams under one prefix'],
