@@ -1,5 +1,5 @@
-// npm run release: writes release/millrace-VERSION.tgz, which runs on x86-64 and arm64, and release/SHA256SUMS. The
-// tarball is that of `npm pack` with the arm64 build appended. Nothing is published.
+// npm run release: writes release/millrace-VERSION.tgz, which runs on x86-64 and arm64, the client's tarball and
+// release/SHA256SUMS. The first is that of `npm pack` with the arm64 build appended. Nothing is published.
 
 import { createHash } from 'node:crypto'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -13,6 +13,7 @@ import { ARM64_FILES, buildArm64 } from './release/arm64.mjs'
 
 const OUTPUT = join(root, 'release')
 const TARBALL = `${manifest.name}-${manifest.version}.tgz`
+const CLIENT_TARBALL = `${manifest.name}-client-${manifest.version}.tgz`
 /** npm gives its files a fixed time too, so that equal contents have equal checksums. */
 const AS_NPM_PACKS = ['--transform=s,^,package/,', '--owner=0', '--group=0', '--numeric-owner', '--mtime=@499162500']
 
@@ -32,8 +33,13 @@ async function release() {
   const bytes = gzipSync(readFileSync(tar), { level: 9 })
   rmSync(tar)
   writeFileSync(join(OUTPUT, TARBALL), bytes)
-  writeFileSync(join(OUTPUT, 'SHA256SUMS'), `${createHash('sha256').update(bytes).digest('hex')}  ${TARBALL}\n`)
-  report(`wrote release/${TARBALL} and release/SHA256SUMS`)
+  await runStep('packing the client', process.execPath, ['scripts/pack-client.mjs', OUTPUT])
+  const sumOf = name =>
+    createHash('sha256')
+      .update(readFileSync(join(OUTPUT, name)))
+      .digest('hex')
+  writeFileSync(join(OUTPUT, 'SHA256SUMS'), [TARBALL, CLIENT_TARBALL].map(name => `${sumOf(name)}  ${name}\n`).join(''))
+  report(`wrote release/${TARBALL}, release/${CLIENT_TARBALL} and release/SHA256SUMS`)
 }
 
 await release().catch(error => {

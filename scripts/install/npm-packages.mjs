@@ -32,13 +32,14 @@ export async function requireDependencies() {
   await npmInstall(`installing ${names.join(', ')} with npm`, root, hasDevDependencies ? [] : ['--omit=dev'])
 }
 
-/** Calls `build` with these devDependencies in node_modules. Those that were missing are removed afterwards. */
+/** Calls `build` with these packages in node_modules. Those that were missing are removed afterwards. */
 export async function withBuildTools(tools, build) {
   const missing = [...new Set(tools)].filter(name => !fs.existsSync(localPath(name)))
   if (missing.length === 0) return build()
   const directory = fs.mkdtempSync(join(tmpdir(), 'millrace-tools-'))
   try {
-    const dependencies = Object.fromEntries(missing.map(name => [name, manifest.devDependencies[name]]))
+    const versions = { ...manifest.dependencies, ...manifest.devDependencies }
+    const dependencies = Object.fromEntries(missing.map(name => [name, versions[name]]))
     fs.writeFileSync(join(directory, 'package.json'), JSON.stringify({ dependencies }))
     const lockfile = join(root, 'package-lock.json')
     if (fs.existsSync(lockfile)) fs.copyFileSync(lockfile, join(directory, 'package-lock.json'))

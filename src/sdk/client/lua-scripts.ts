@@ -53,10 +53,19 @@ export class LuaScripts<Name extends string = string> {
    */
   static from<Name extends string = string>(folder: URL | string): LuaScripts<Name> {
     const path = typeof folder === 'string' ? folder : fileURLToPath(folder)
+    return LuaScripts.#assemble(readdirSync(path), file => readFileSync(join(path, file), 'utf8'))
+  }
+
+  /** As from(), with the texts by file name. scripts/pack-client.mjs turns each call of from() into this. */
+  static of<Name extends string = string>(files: Readonly<Record<string, string>>): LuaScripts<Name> {
+    return LuaScripts.#assemble(Object.keys(files), file => files[file])
+  }
+
+  static #assemble<Name extends string>(files: string[], read: (file: string) => string): LuaScripts<Name> {
     const sources = new Map<string, Source>()
-    for (const file of readdirSync(path).sort()) {
+    for (const file of files.sort()) {
       if (!file.endsWith('.lua') || file.startsWith('_')) continue
-      const text = included(path, file)
+      const text = included(read, file)
       sources.set(file.slice(0, -'.lua'.length), { text, sha1: createHash('sha1').update(text).digest('hex') })
     }
     return new LuaScripts<Name>(sources)
@@ -164,10 +173,10 @@ function isNoScript(error: unknown): boolean {
   return error instanceof Error && error.message.startsWith('NOSCRIPT')
 }
 
-function included(folder: string, file: string): string {
-  return readFileSync(join(folder, file), 'utf8').replace(INCLUDE, (_, part: string) => {
+function included(read: (file: string) => string, file: string): string {
+  return read(file).replace(INCLUDE, (_, part: string) => {
     try {
-      return readFileSync(join(folder, part), 'utf8').trimEnd()
+      return read(part).trimEnd()
     } catch (error) {
       throw new UsageError(`${file} includes ${part}, which cannot be read: ${String(error)}`)
     }

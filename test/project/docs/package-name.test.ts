@@ -7,7 +7,7 @@ const MANAGER = '(?:npm|pnpm|yarn|bun)'
 const FETCHING_VERB = '(?:install|i|add|update|up|upgrade|link|exec|x|dlx|create|init)'
 const WORDS = '(?: +[^\\s`"\'&|;]+)*?'
 const FETCH = `npx|pnpx|bunx|${MANAGER}(?: +(?:-\\S+|global))* +${FETCHING_VERB}`
-const BY_NAME = new RegExp(`\\b(?:${FETCH})${WORDS} +(?:--package=)?millrace(?![\\w/.-]*[\\w/])`)
+const BY_NAME = new RegExp(`\\b(?:${FETCH})${WORDS} +(?:--package=)?millrace(?:-client)?(?![\\w/.-]*[\\w/])`)
 /** `npm update -g` looks up by name what is installed under the default prefix. */
 const IN_DEFAULT_PREFIX = /\bnpm (?![^`&|;]*--prefix)(?=[^`&|;]*\b(?:install|i|add) )[^`&|;]*(?:-g|--global)\b/
 
@@ -24,12 +24,14 @@ t.test('the check tells unsafe commands from safe ones', async t => {
     'npm i --prefix /opt/millrace -g millrace',
     'yarn global add millrace',
     'pnpm dlx millrace',
+    'pnpm add ioredis millrace-client',
     'npm install [-g] ./millrace-1.1.0.tgz',
     'npm --global install .',
   ]
   const safe = [
     'npm install ./millrace-1.1.0.tgz',
     'npm install millrace-1.1.0.tgz',
+    'npm install ./millrace-client-1.2.0.tgz ioredis',
     'npm install -g --prefix /opt/millrace ./millrace-1.1.0.tgz',
     'npm install && millrace --port 7300',
     'After `npm install`, run `millrace`.',
