@@ -39,7 +39,7 @@ binary('set setnx getset append publish spublish lpos', at => at === 2)
 binary('setex psetex setrange restore lset lrem hsetnx', at => at === 3)
 binary('lpush rpush lpushx rpushx', at => at >= 2)
 binary('linsert', at => at >= 3)
-binary('xadd', (at, { argc }) => at >= 4 && (argc - at) % 2 === 1)
+binary('xadd xjobadd', (at, { argc }) => at >= 4 && (argc - at) % 2 === 1)
 binary(
   'eval evalsha eval_ro evalsha_ro fcall fcall_ro',
   (at, request) => at >= 3 && request.lengths[2] <= WORD_BYTES_MAX && at >= 3 + Number(request.text(2)),

@@ -61,7 +61,7 @@ export interface Health {
 export interface Sample {
   readonly atMs: number
   readonly commands: number
-  /** Calls of XADD, of XREAD and XREADGROUP, and of XACK and XACKDEL. */
+  /** Calls of XADD and XJOBADD, of XREAD and XREADGROUP, and of XACK, XACKDEL and XJOBDONE. */
   readonly adds: number
   readonly reads: number
   readonly acks: number

@@ -66,6 +66,7 @@ export class DestructiveEffects {
     if (!keys.some(({ written }, i) => written && isOurs(i))) return false
     if (this.#wantsAll) return true
     if (name === 'xadd') return trims(request)
+    if (name === 'xjobset') return request.argc === 3
     if (name === 'mbreplaced') return true
     if (ALSO.has(name) || name === 'move') return isOurs(0)
     const destroys = ({ flags }: (typeof command.spec.keys)[number]): boolean =>

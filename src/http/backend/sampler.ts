@@ -84,9 +84,9 @@ export class Sampler {
       atMs: sharedClockMs(),
       counts: {
         commands: stats.commandsProcessed,
-        adds: calls('xadd'),
+        adds: calls('xadd') + calls('xjobadd'),
         reads: calls('xread') + calls('xreadgroup'),
-        acks: calls('xack') + calls('xackdel'),
+        acks: calls('xack') + calls('xackdel') + calls('xjobdone'),
         errors: stats.totalErrorReplies,
         coldReads: figures.coldReadsFetched + figures.coldReadsBlocking,
         blockingColdReads: figures.coldReadsBlocking,

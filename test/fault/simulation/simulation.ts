@@ -205,12 +205,13 @@ export class Simulation {
     if (this.#waiting.length > 0) return
     this.#options.note('timers')
     this.#loop.advance(pauseMs)
-    this.#alignTimers()
+    this.#alignTimers(stream => keepsJobs(stream) || dependsOnTimerOrder(stream))
     for (const { server } of [this.#subject, this.#reference]) server.timers.runDue()
     await this.#loop.turn()
     if (this.#options.model !== undefined) return
     // What a group's timer finishes, retention removes in this run or the next, depending on whose timer was first.
     this.#loop.advance(RETENTION_DELAY_MS)
+    this.#alignTimers(keepsJobs)
     for (const { server } of [this.#subject, this.#reference]) server.timers.runDue()
     await this.#loop.turn()
   }
@@ -220,13 +221,15 @@ export class Simulation {
    * or lets others time out changes its turns and its dead letters. Where that can happen, both run all of a stream's
    * timers, in the order that a packed stream has.
    */
-  #alignTimers(): void {
+  #alignTimers(needsIt: (stream: StreamValue) => boolean): void {
     for (const db of this.#reference.server.keyspace.databases) {
       for (const { name, type, value } of db.scanner.keys()) {
-        if (type !== 'stream' || !dependsOnTimerOrder(value as StreamValue)) continue
+        if (type !== 'stream' || !needsIt(value as StreamValue)) continue
         const twin = this.#subject.server.keyspace.databases[db.index].findEvenExpired(name)?.value
         for (const stream of [value, twin] as (StreamValue | undefined)[]) {
           if (stream?.policy === undefined || stream.record !== undefined) continue
+          // The pace of this search is lost in a crash, and decides at what time a removed job ends.
+          if (stream.policy.jobs !== undefined) stream.policy.jobs.sweep = { from: '', atMs: 0, writes: -1 }
           // Unlike wakeAt(), this can also postpone the timer.
           stream.policy.fire(Infinity, stream.policy.hasIndexedGroups ? 0 : 1, () => 0)
           for (const { delivery } of stream.groups()) delivery?.record.wakeAt(0)
@@ -503,4 +506,8 @@ function randomConfig(rng: Seeded): Partial<ConfigValues> {
     streamIdmpDuration: rng.pick([2, 100]),
     streamIdmpMaxsize: rng.pick([2, 100]),
   }
+}
+
+function keepsJobs(stream: StreamValue): boolean {
+  return stream.record === undefined && stream.policy?.jobs !== undefined
 }

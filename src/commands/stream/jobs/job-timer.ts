@@ -79,7 +79,7 @@ function sweep(ctx: CommandContext, target: JobStream): number {
   prepareEndings(ctx, target, removed, 'cancelled')?.()
   const pauseMs = next === '' ? JOB_TIMER_DELAY_MS : removed.length === 0 ? SWEEP_PAUSE_MS : 0
   jobs.sweep = { from: next, atMs: nowMs + pauseMs, writes: from === '' ? writes : jobs.sweep.writes }
-  return jobs.sweep.atMs
+  return next === '' && jobs.sweep.writes === writes ? Infinity : jobs.sweep.atMs
 }
 
 /** `next` is empty at the end of the pass. */
