@@ -17,15 +17,27 @@ function redisCli(input: string): string {
     .replace(/^\(\d+\.\d+s\)\n/gm, '') // redis-cli reports the duration of a slow command
 }
 
-t.test('the worker in the README does one job and gives up on the other, also on a second run', SLOW, async t => {
-  const attempts = [1, 2, 3].map(attempt => `sending to bob, attempt ${attempt}`)
-  for (let run = 0; run < 2; run++) {
-    const { stdout } = await runProgramOf('README.md', [String(server.port)])
-    const lines = ['sending to ann@example.com, attempt 1', ...attempts, 'gave up on bob: no such address']
-    t.same(stdout.trim().split('\n'), lines)
-  }
-  t.match(redisCli('XRANGE emails:dead - +\n'), /"dead.error"\s+\d+\) "no such address"/)
-  t.equal(redisCli('XREDRIVE emails senders\n'), '(integer) 2\n')
+t.test(
+  'the job queues of the README and the guide add their job once, also with the ACL of the guide',
+  SLOW,
+  async t => {
+    const guide = 'docs/guides/job-queue.md'
+    redisCli(`ACL SETUSER app on >pw ${/needs `(~mail.*?)`/.exec(textOf(guide))![1]}\n`)
+    for (const isNew of [true, false]) {
+      t.equal(
+        (await runProgramOf('README.md', [String(server.port)])).stdout,
+        `${isNew} sent to ann@example.com\ndone\n`,
+      )
+      t.equal(
+        (await runProgramOf(guide, [`redis://app:pw@127.0.0.1:${server.port}`])).stdout,
+        `${isNew} ann@example.com done\n`,
+      )
+    }
+  },
+)
+
+t.test('the commands on job records end with the result', async t => {
+  t.match(redisCli(blocksOf('docs/reference/job-records.md', '')[0]), /"done".*"40".*"49"\n$/s)
 })
 
 t.test('the first queue retries its second job, and gets it back from the dead letters', async t => {
