@@ -1,4 +1,4 @@
-// The states and size limits of job records, for the server, the client library and the console.
+// The states and size limits of job records, which the server and its clients share.
 
 export type JobState = 'scheduled' | 'waiting' | 'running' | 'done' | 'dead' | 'cancelled'
 

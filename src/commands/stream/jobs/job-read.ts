@@ -5,8 +5,7 @@ import { isFinalState, JOBS_READ_MAX } from '../../../base/job-limits.js'
 import type { FieldValue } from '../../../base/policy-options.js'
 import { formatId } from '../../../base/stream-id.js'
 import type { Reply } from '../../../resp/reply.js'
-import { WireCursor } from '../../../storage/pages/wire-cursor.js'
-import { STORED_HEAD_BYTES } from '../../../types/stream/delivery/entry-fields.js'
+import { startOfFields } from '../../../types/stream/delivery/entry-fields.js'
 import { entryIdOf } from '../../../types/stream/jobs/job-record.js'
 import { entryOfJob, findJob, jobStatusOf, scheduledItemOf } from '../../../types/stream/jobs/job-status.js'
 import type { JobStatus } from '../../../types/stream/jobs/job-status.js'
@@ -96,9 +95,7 @@ export const xjobfields = defineCommand({
     }
     const entry = job && entryOfJob(stream, job)
     if (entry === undefined) return ctx.reply.nullArray()
-    const cursor = new WireCursor(entry.bytes, entry.from + STORED_HEAD_BYTES)
-    cursor.bulk()
-    ctx.reply.wire(entry.bytes, cursor.at, entry.to)
+    ctx.reply.wire(entry.bytes, startOfFields(entry), entry.to)
   },
 })
 

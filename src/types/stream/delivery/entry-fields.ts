@@ -28,6 +28,13 @@ export function* wordsOf({ bytes, from, to }: WireSlice): Generator<Buffer, unde
   }
 }
 
+/** Where the array of a single entry's fields begins. */
+export function startOfFields({ bytes, from }: WireSlice): number {
+  const cursor = new WireCursor(bytes, from + STORED_HEAD_BYTES)
+  cursor.bulk()
+  return cursor.at
+}
+
 /** Where the entry that begins at `from` ends. */
 export function endOfEntry(bytes: Buffer, from: number): number {
   const cursor = new WireCursor(bytes, from + STORED_HEAD_BYTES)
