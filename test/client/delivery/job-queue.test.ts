@@ -52,6 +52,15 @@ t.test('one ID makes one job across processes, and any of them gets its progress
   t.has(await other.get('order-1'), { state: 'done', attempt: 1, progress: 100, endedAt: new Date(START_MS) })
 })
 
+t.test('a caller that goes on gets small, large and earlier results', async t => {
+  const { mail } = await rig(t)
+  await mail.work(job => 'x'.repeat(Number(job.data)))
+  for (const length of [1, 2, 5000, 0, 2, 5000]) {
+    const { id } = await mail.add(length, { id: `of-${length}` })
+    t.equal(await mail.result(id), 'x'.repeat(length))
+  }
+})
+
 t.test('data and results arrive as they were sent', async t => {
   const { mail } = await rig(t)
   const cyclic: Record<string, unknown> = {}

@@ -1,6 +1,7 @@
 // Job records follow every command that changes their jobs.
 
 import t from 'tap'
+import { SLOW } from '../../support/slow.js'
 import { unloadEverything } from '../../support/unload.js'
 import { until } from '../../support/until.js'
 import { jobRig, KEEP_MS, objectOf } from './job-rig.js'
@@ -78,7 +79,7 @@ for (const policy of ['', 'FAIRBY k ORDERBY k']) {
     ['XGROUP DESTROY s g; XTRIM s MAXLEN 2', 'cancelled cancelled waiting waiting'],
     ['XCFGSET s GROUP g FAIRBY k; XTENANT PURGE s g d', 'running waiting waiting cancelled'],
   ]) {
-    t.test(`${under}: records are true right after ${commands}, and are then ended`, async t => {
+    t.test(`${under}: records are true right after ${commands}, and are then ended`, SLOW, async t => {
       const { f, add, read, states, info } = await jobRig(t, policy)
       await add('abcd')
       await read(2)
@@ -156,6 +157,8 @@ t.test('clients wait for one job, or for any', async t => {
       [2, []],
     ],
   )
+  t.strictSame(await f.run('XJOBENDED s 0 RESULTS 0'), [2, ['b', 'a'], ['', null]])
+  t.strictSame(await f.run('XJOBENDED s 1 RESULTS 1'), [2, ['a'], ['r']])
   await Promise.all([t.rejects(c, /NOJOBS/), f.run('DEL s')])
 })
 

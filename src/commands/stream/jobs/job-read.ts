@@ -1,12 +1,13 @@
 // XJOBGET, XJOBFIELDS, XJOBWAIT and XJOBENDED: they read job records, and wait for jobs to end.
 
 import { ReplyError } from '../../../base/errors.js'
-import { isFinalState, JOBS_READ_MAX } from '../../../base/job-limits.js'
+import { isFinalState, JOBS_READ_MAX, RESULT_BYTES_MAX } from '../../../base/job-limits.js'
 import type { FieldValue } from '../../../base/policy-options.js'
 import { formatId } from '../../../base/stream-id.js'
 import type { Reply } from '../../../resp/reply.js'
 import { startOfFields } from '../../../types/stream/delivery/entry-fields.js'
 import { entryIdOf } from '../../../types/stream/jobs/job-record.js'
+import type { JobRecord } from '../../../types/stream/jobs/job-record.js'
 import { entryOfJob, findJob, jobStatusOf, scheduledItemOf } from '../../../types/stream/jobs/job-status.js'
 import type { JobStatus } from '../../../types/stream/jobs/job-status.js'
 import { decodeScheduled } from '../../../types/stream/policy/schedule.js'
@@ -152,11 +153,23 @@ export const xjobwait = defineCommand({
   },
 })
 
-function writeEnded(reply: Reply, cursor: number, ids: readonly string[]): void {
-  reply.array(2)
+/** @param resultBytesMax undefined leaves the results out */
+function writeEnded(
+  reply: Reply,
+  cursor: number,
+  ended: readonly JobRecord[],
+  resultBytesMax: number | undefined,
+): void {
+  reply.array(resultBytesMax === undefined ? 2 : 3)
   reply.integer(cursor)
-  reply.array(ids.length)
-  for (const id of ids) reply.latin1(id)
+  reply.array(ended.length)
+  for (const { id } of ended) reply.latin1(id)
+  if (resultBytesMax === undefined) return
+  reply.array(ended.length)
+  for (const { outcome, result, isResultLost } of ended) {
+    if (outcome === 'done' && !isResultLost && result.length <= resultBytesMax) reply.latin1(result)
+    else reply.nullBulk()
+  }
 }
 
 class EndingsWait implements Wait {
@@ -167,6 +180,7 @@ class EndingsWait implements Wait {
   constructor(
     key: string,
     private readonly cursor: number,
+    private readonly resultBytesMax: number | undefined,
     readonly timeoutMs: number,
   ) {
     this.keys = [key]
@@ -177,18 +191,15 @@ class EndingsWait implements Wait {
     const { stream, jobs } = jobsNeeded(key, streamIfAny(ctx, key))
     if (jobs.lastEnding === this.cursor) return false
     const endings = this.cursor > jobs.lastEnding ? [] : jobs.endingsAfter(this.cursor, JOBS_READ_MAX)
-    const ids: (string | undefined)[] = []
-    stream.rows.misses.readFirst(endings.length, i => void (ids[i] = jobs.endedAt(endings[i])?.id))
-    writeEnded(
-      ctx.reply,
-      endings.at(-1)?.number ?? jobs.lastEnding,
-      ids.filter(id => id !== undefined),
-    )
+    const ended: (JobRecord | undefined)[] = []
+    stream.rows.misses.readFirst(endings.length, i => void (ended[i] = jobs.endedAt(endings[i])))
+    const found = ended.filter(job => job !== undefined)
+    writeEnded(ctx.reply, endings.at(-1)?.number ?? jobs.lastEnding, found, this.resultBytesMax)
     return true
   }
 
   onTimeout(reply: Reply): void {
-    writeEnded(reply, this.cursor, [])
+    writeEnded(reply, this.cursor, [], this.resultBytesMax)
   }
 }
 
@@ -199,17 +210,18 @@ export const xjobended = defineCommand({
   flags: Flag.ReadOnly | Flag.Blocking,
   summary: 'The IDs of the jobs that have ended since a cursor, and the next cursor. It can wait for the first.',
   complexity: 'O(log N) per ID returned',
-  syntax: 'key cursor [BLOCK milliseconds]',
+  syntax: 'key cursor [BLOCK milliseconds] [RESULTS bytes:integer]',
   parse(a) {
     const key = a.key()
     const cursor = a.take('$') ? undefined : takeInRange(a, 'the cursor', 0, Number.MAX_SAFE_INTEGER)
     const blockMs = a.take('BLOCK') ? takeInRange(a, 'BLOCK', 0, TIME_MS_MAX) : undefined
+    const resultBytesMax = a.take('RESULTS') ? takeInRange(a, 'RESULTS', 0, RESULT_BYTES_MAX) : undefined
     a.end()
-    return { key, cursor, blockMs }
+    return { key, cursor, blockMs, resultBytesMax }
   },
-  run(ctx, { key, cursor, blockMs }) {
+  run(ctx, { key, cursor, blockMs, resultBytesMax }) {
     const { jobs } = jobsNeeded(key, streamAt(ctx, key))
-    const wait = new EndingsWait(key, cursor ?? jobs.lastEnding, blockMs ?? 0)
+    const wait = new EndingsWait(key, cursor ?? jobs.lastEnding, resultBytesMax, blockMs ?? 0)
     if (wait.serve(ctx, key)) return
     if (blockMs !== undefined && ctx.mayBlock) ctx.block(wait)
     else wait.onTimeout(ctx.reply)

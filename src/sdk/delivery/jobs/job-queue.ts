@@ -271,8 +271,15 @@ export class JobQueue<Data = unknown, Result = unknown> extends WarningEvents<Jo
 
   async #send(job: EncodedJob, { fields }: QueueLayout, series?: Series): Promise<AddedJob> {
     const args = [job.delayMs, ...withActiveTrace(jobWords(job, fields))]
+    let isNew = false
+    this.#results.willAdd(job.id)
+    try {
+      isNew = await sendJobAdd(this.#connection, this.name, args, series)
+    } finally {
+      if (!isNew) this.#results.notAdded(job.id)
+    }
     // A generated ID can be known only from a resend of this very call.
-    return { id: job.id, isNew: (await sendJobAdd(this.#connection, this.name, args, series)) || !job.hasOwnId }
+    return { id: job.id, isNew: isNew || !job.hasOwnId }
   }
 
   async #startWorker(

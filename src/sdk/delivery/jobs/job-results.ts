@@ -1,5 +1,5 @@
 // Waits for the ends of any number of jobs of one queue, over one blocking connection. The server announces the IDs of
-// ended jobs, and the records say how they have ended.
+// ended jobs with their small results, and the records say how the others have ended.
 
 import { isFinalState, JOBS_READ_MAX } from '../../../base/job-limits.js'
 import type { Connection } from '../../client/connection.js'
@@ -11,6 +11,7 @@ import { RenewedConnection } from '../renewed-connection.js'
 import { untraced } from '../tracing.js'
 import { lookUpJobs } from './job-lookup.js'
 import type { JobInfo } from './job-lookup.js'
+import { decodeValue, UNSTORED } from './job-values.js'
 import { isMissingQueue } from './queue-setup.js'
 
 const RETRY_MS = 100
@@ -18,6 +19,12 @@ const RETRY_MS = 100
 const RECHECK_MS = 2000
 /** With very many of them, the rounds slow down to this pace. */
 const RECHECKS_PER_MS = 2
+
+/** Every waiting process gets the announced results of all jobs, so larger ones are fetched singly. */
+const ANNOUNCED_BYTES_MAX = 256
+const FRESH_MAX = 10_000
+
+type Announcement = [cursor: number, ids: string[], results?: (string | null)[]]
 
 interface Waiter<Result> {
   readonly resolve: (result: Result) => void
@@ -35,9 +42,12 @@ export class JobResults<Result> {
   readonly #waiters = new Map<string, Set<Waiter<Result>>>()
   /** The IDs whose records are read next. */
   readonly #due = new Set<string>()
+  /** Jobs that were added after the cursor was taken, and are not announced yet. A wait for one needs no read. */
+  readonly #fresh = new Set<string>()
   readonly #closed = new AbortController()
   #feed: RenewedConnection | undefined
   #isFollowing = false
+  #cursor: number | undefined
 
   constructor(
     private readonly connection: Connection,
@@ -52,7 +62,7 @@ export class JobResults<Result> {
       return await new Promise<Result>((resolve, reject) => {
         this.#waiters.set(id, waiters.add((waiter = { resolve, reject })))
         if (timeoutMs < Infinity) timer = setTimeout(() => reject(new RequestTimeoutError(timeoutMs)), timeoutMs)
-        this.#check(id)
+        if (!this.#fresh.has(id)) this.#check(id)
         if (!this.#isFollowing) untraced(() => void this.#follow())
       })
     } finally {
@@ -60,6 +70,16 @@ export class JobResults<Result> {
       waiters.delete(waiter!)
       if (waiters.size === 0 && this.#waiters.get(id) === waiters) this.#waiters.delete(id)
     }
+  }
+
+  /** Call before a job is sent. */
+  willAdd(id: string): void {
+    if (this.#cursor !== undefined && this.#fresh.size < FRESH_MAX) this.#fresh.add(id)
+  }
+
+  /** Call if the job was refused, or already had a record. */
+  notAdded(id: string): void {
+    if (this.#fresh.delete(id) && this.#waiters.has(id)) this.#check(id)
   }
 
   close(error: Error): void {
@@ -96,31 +116,49 @@ export class JobResults<Result> {
     }
   }
 
+  #announced(id: string, result: string | null): void {
+    this.#fresh.delete(id)
+    if (!this.#waiters.has(id)) return
+    if (result === null || result.startsWith(UNSTORED)) this.#check(id)
+    else this.#settle(id, undefined, decodeValue(result) as Result)
+  }
+
+  #forgetCursor(): void {
+    this.#cursor = undefined
+    this.#fresh.clear()
+  }
+
   /** Every record is read after the cursor was taken, so no end falls between the two. */
   async #follow(): Promise<void> {
     this.#isFollowing = true
     const feed = (this.#feed ??= new RenewedConnection(this.connection.client, undefined, BLOCK_MS))
-    let cursor: number | undefined
-    for (let recheckMs = 0; this.#waiters.size > 0;) {
+    // One more round follows the last wait, because its caller often has the next job.
+    for (let recheckMs = 0, lingers = false; lingers || this.#waiters.size > 0;) {
+      const cursor = this.#cursor
+      lingers = false
       try {
-        const args = cursor === undefined ? ['$'] : [cursor, 'BLOCK', BLOCK_MS]
-        const [next, ids] = await feed.request(node =>
-          node.textWithKey<[number, string[]]>('XJOBENDED', this.key, args),
+        const args = cursor === undefined ? ['$'] : [cursor, 'BLOCK', BLOCK_MS, 'RESULTS', ANNOUNCED_BYTES_MAX]
+        const [next, ids, results] = await feed.request(node =>
+          node.textWithKey<Announcement>('XJOBENDED', this.key, args),
         )
-        const isTime = cursor === undefined || next < cursor || performance.now() >= recheckMs
-        if (isTime) recheckMs = performance.now() + Math.max(RECHECK_MS, this.#waiters.size / RECHECKS_PER_MS)
-        for (const id of isTime ? this.#waiters.keys() : ids) if (this.#waiters.has(id)) this.#check(id)
-        cursor = next
+        lingers = this.#waiters.size > 0
+        this.#cursor = next
+        for (const [i, id] of ids.entries()) this.#announced(id, results![i])
+        if (cursor !== undefined && next >= cursor && performance.now() < recheckMs) continue
+        recheckMs = performance.now() + Math.max(RECHECK_MS, this.#waiters.size / RECHECKS_PER_MS)
+        this.#fresh.clear()
+        for (const id of this.#waiters.keys()) this.#check(id)
       } catch (thrown) {
         const error = asError(thrown)
         for (const id of this.#waiters.keys()) {
           if (isMissingQueue(error)) this.#check(id)
           else if (!isPassing(error) && !error.message.startsWith('UNBLOCKED ')) this.#settle(id, error)
         }
-        cursor = undefined
+        this.#forgetCursor()
         await pause(RETRY_MS, this.#closed.signal)
       }
     }
+    this.#forgetCursor()
     this.#isFollowing = false
   }
 }
