@@ -24,8 +24,8 @@ export const NO_MATCH = <Empty title="No match">The search is case-sensitive.</E
 
 export function FieldSearchForm(): ReactNode {
   const search = useFieldSearch()
-  const { onSubmit } = useSubmit(async ({ field, contains }) => {
-    setParams({ field: field || undefined, contains: field || contains ? contains : undefined, live: undefined })
+  const { onSubmit } = useSubmit(async ({ field, text }) => {
+    setParams({ field: field || undefined, contains: field || text ? text : undefined, live: undefined })
     refreshAll()
   })
   return (
@@ -38,7 +38,7 @@ export function FieldSearchForm(): ReactNode {
         defaultValue={search?.field}
       />
       <input
-        name="contains"
+        name="text"
         aria-label="Search for"
         placeholder="contains"
         autoComplete="off"

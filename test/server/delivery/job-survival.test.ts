@@ -7,6 +7,7 @@ import type { Test } from 'tap'
 import { checkTool } from '../../../src/cli/admin/check.js'
 import { dumpStreamTool } from '../../../src/cli/admin/stream-dump.js'
 import { loadStreamTool } from '../../../src/cli/admin/stream-load.js'
+import { isSmall } from '../../../src/types/stream/packed/conversion.js'
 import type { Stream } from '../../../src/types/stream/stream.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
@@ -66,6 +67,14 @@ t.test('a replica has the records, wakes its waiters, and goes on after a failov
   t.equal(await replica.run('XJOBADD s 0 job h'), 0)
   replica.pass(KEEP_MS + 1000)
   t.has(objectOf(await replica.run('XJOBINFO s')), { open: 4, ended: 0 })
+})
+
+t.test('a stream is not packed while it keeps records, even if it has none yet', async t => {
+  const { f } = await jobRig(t)
+  const fitsPacked = (): boolean => isSmall(f.server.keyspace.database(0).peek('s')!.value as Stream)
+  t.equal(fitsPacked(), false)
+  await f.run('XJOBSET s NONE')
+  t.equal(fitsPacked(), true)
 })
 
 for (const stepMs of [YEAR_MS, -YEAR_MS]) {

@@ -217,10 +217,12 @@ t.test('counters and plots follow the commands', async t => {
 t.test('every route needs a login, its command and its key', async t => {
   await run('CONFIG SET requirepass sé:cret', 'XGROUP CREATE own g 0 MKSTREAM', 'ACL SETUSER none on >p ~*')
   await run('ACL SETUSER other on >p ~own +@all', 'ACL SETUSER reader on >p %R~* +@all', 'XPREFIXSET p: GROUP g')
-  await run('XCFGSET jobs GROUP g FAIRBY tenant')
+  await run('XCFGSET jobs GROUP g FAIRBY tenant', 'XJOBSET jobs g job', 'XJOBADD jobs 0 job a')
   const values = { ...group, prefix: 'p:', id: '1-0', ids: ['1-0'], toMs: 1, fields: [{ name: 'a', value: 'b' }] }
   const extras: Record<string, object> = {
     '/api/trim': { maxLen: 0 },
+    '/api/jobs': { job: 'a' },
+    '/api/job': { job: 'a' },
     '/api/delete-letters': { letters: ['1-0'] },
     '/api/prefix-pause': { pauseMs: 1 },
     '/api/tenant': { tenant: 'a' },

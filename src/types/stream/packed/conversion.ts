@@ -37,7 +37,7 @@ export function copyToPages(source: PackedStream, target: Stream): Stream {
 /** Whether a stream in pages would be packed, with room to grow. @throws PageMiss, CorruptionError */
 export function isSmall(stream: Stream): boolean {
   const bytesMax = packedBytesMax(stream.rows)
-  if (stream.dropped.size > 0 || stream.policy?.jobs !== undefined) return false
+  if (stream.dropped.size > 0) return false
   if (stream.length >= PACKED_LIMITS.entries || stream.groupCount >= PACKED_LIMITS.groups) return false
   let bytes = HEADER.BYTES + stream.entryBytes + stream.length * INDEX.BYTES + stream.nodeCount * NODE.BYTES
   if (bytes <= bytesMax && stream.usesIdempotence) bytes += windowBytes(stream.idempotence)
@@ -64,11 +64,11 @@ function windowBytes(window: IdempotenceWindow): number {
   return bytes
 }
 
-/** Receipts, the origins of dead letters and redriven entries exist only in pages. */
+/** Receipts, job records, the origins of dead letters and redriven entries exist only in pages. */
 function hasSmallPolicies(stream: Stream, groups: readonly ConsumerGroup[]): boolean {
   const { schedule, scheduleNames, trees, state } = stream.policy!
   if (stream.membership?.isCounted === false || LETTERS_FROM in state || LETTERS_EXPECTED_FROM in state) return false
-  if (schedule.count > PACKED_SCHEDULE.entries) return false
+  if (schedule.count > PACKED_SCHEDULE.entries || stream.policy!.jobs !== undefined) return false
   if (trees.some(tree => tree !== schedule && tree !== scheduleNames && tree.count > 0)) return false
   let { bytes } = schedule
   for (const { policy, pendingCount, releasedCount } of groups) {
