@@ -95,11 +95,11 @@ function windowBytes(window: IdempotenceWindow): number {
   return bytes
 }
 
-/** Receipts, the origins of dead letters and redriven entries exist only in pages. */
+/** Receipts, job records, the origins of dead letters and redriven entries exist only in pages. */
 function hasSmallPolicies(stream: Stream, groups: readonly ConsumerGroup[]): boolean {
   const { schedule, scheduleNames, trees, state } = stream.policy!
   if (stream.membership?.isCounted === false || LETTERS_FROM in state || LETTERS_EXPECTED_FROM in state) return false
-  if (schedule.count > PACKED_SCHEDULE.entries) return false
+  if (schedule.count > PACKED_SCHEDULE.entries || stream.policy!.jobs !== undefined) return false
   if (trees.some(tree => tree !== schedule && tree !== scheduleNames && tree.count > 0)) return false
   let { bytes } = schedule
   for (const { policy, pendingCount, releasedCount } of groups) {
