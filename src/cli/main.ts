@@ -31,6 +31,9 @@ import { TOOLS, toolsUsage } from './tools.js'
 const UNREADABLE =
   'millrace: The file store/data.mdb of the data folder cannot be read: the device fails, or the file was cut short. ' +
   'Restore the data folder from a copy.\n'
+const UNWRITABLE =
+  'millrace: The file store/lock.mdb of the data folder cannot be written: the disk is full or fails, or the file ' +
+  'was cut short. It holds no data. Free some disk space, and start again.\n'
 
 /** These open no data directory, and run without the native addon. */
 const CLIENT_TOOLS: ReadonlySet<string> = new Set(['worker', 'mailbox', 'verify', 'cluster'])
@@ -46,7 +49,7 @@ async function main(): Promise<void> {
     process.stdout.write(asked === 'version' ? `millrace ${MILLRACE_VERSION}\n` : USAGE + toolsUsage())
     return
   }
-  if (!CLIENT_TOOLS.has(argv[0])) installBusErrorHandler(UNREADABLE)
+  if (!CLIENT_TOOLS.has(argv[0])) installBusErrorHandler(UNREADABLE, UNWRITABLE)
   const tool = TOOLS.get(argv[0])
   if (tool !== undefined) {
     const run = await tool.load()

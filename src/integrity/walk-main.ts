@@ -7,6 +7,7 @@ import { CorruptionError } from '../base/errors.js'
 import { childMain } from '../runtime/child-process.js'
 import { UncachedEnvironment } from '../storage/lmdb/uncached-environment.js'
 import { findingText } from './finding-text.js'
+import { scrubFreeList } from './free-list-scrub.js'
 import type { Finding } from './key-check.js'
 import { StoreWalk } from './store-walk.js'
 import type { WalkHost } from './store-walk.js'
@@ -57,7 +58,7 @@ class Walker implements WalkHost {
   async run(): Promise<void> {
     const rate = this.#job.bytesPerSecond ?? Infinity
     let [bytes, cpuUs, costSinceOpen, dueMs] = [0, cpuTimeUs(), 0, -Infinity]
-    for (const _ of this.#walk.steps()) {
+    for (const _ of this.#steps()) {
       if (this.#findings >= (this.#isLive ? FINDINGS_MAX : 1)) break
       const cost = Math.max(this.#bytes - bytes, (cpuTimeUs() - cpuUs) * BYTES_PER_CPU_US)
       dueMs = Math.max(dueMs, nowMs() - BURST_SECONDS * 1000) + (1000 * cost) / rate
@@ -71,6 +72,12 @@ class Walker implements WalkHost {
       cpuUs = cpuTimeUs()
     }
     this.#send({ fraction: 1, bytes: this.#bytes })
+  }
+
+  *#steps(): Generator<void, void, undefined> {
+    yield* this.#walk.steps()
+    // The free list can only be compared with intact trees.
+    if (this.#isLive && this.#findings === 0) yield* scrubFreeList(this)
   }
 
   async #pauseUntil(dueMs: number): Promise<void> {

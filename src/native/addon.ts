@@ -45,6 +45,8 @@ export interface Addon
   reserveRoom(fd: number, offset: number, bytes: number): number
   punchHole(fd: number, offset: number, bytes: number): number
   seekData(fd: number, offset: number): number
+  disableCopyOnWrite(fd: number): number
+  suspendedMs(): number
   sendBuffers(fd: number, buffers: readonly Uint8Array[]): number
   sendRange(fd: number, bytes: Uint8Array, from: number, to: number): number
   sendEach(bytes: Uint8Array, sends: Int32Array, count: number): number

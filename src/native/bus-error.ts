@@ -8,7 +8,7 @@ import { addon } from './addon.js'
 
 /** The addon's part. A number below zero is -errno. */
 export interface BusErrorAddon {
-  installBusErrorHandler(message: Uint8Array): number
+  installBusErrorHandler(message: Uint8Array, readerTableMessage: Uint8Array): number
   guardMapped(path: Uint8Array): number
   unguardMapped(): void
   readFaults(): number
@@ -16,9 +16,9 @@ export interface BusErrorAddon {
   makeBusErrorFatal(): void
 }
 
-/** A fault outside a guarded file then writes `text` to standard error and exits with status 1. */
-export function installBusErrorHandler(text: string): void {
-  addon.installBusErrorHandler(Buffer.from(text))
+/** A fault outside a guarded file then writes the text for its file to standard error and exits with status 1. */
+export function installBusErrorHandler(text: string, readerTableText: string): void {
+  addon.installBusErrorHandler(Buffer.from(text), Buffer.from(readerTableText))
 }
 
 /** Guards one mapped file, replacing the previous one. It needs the handler. Returns whether it could. */

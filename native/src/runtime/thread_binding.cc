@@ -1,4 +1,6 @@
-// Bindings that lower a thread's priority and measure its event loop.
+// Bindings that lower a thread's priority, and measure its event loop and the time in suspend.
+
+#include <time.h>
 
 #include "binding.h"
 #include "runtime/loop_cleanup.h"
@@ -53,12 +55,19 @@ napi_value StopMeter(napi_env env, napi_callback_info info) {
   return nullptr;
 }
 
+// suspendedMs(): how long the machine has been suspended since it booted
+napi_value Suspended(napi_env env, napi_callback_info) {
+  timespec awake = {}, total = {};
+  if (clock_gettime(CLOCK_MONOTONIC, &awake) != 0 || clock_gettime(CLOCK_BOOTTIME, &total) != 0) return Number(env, 0);
+  return Number(env, (total.tv_sec - awake.tv_sec) * 1000 + (total.tv_nsec - awake.tv_nsec) / 1000000);
+}
+
 }  // namespace
 
 bool ExportThreads(napi_env env, napi_value exports) {
   return Export(env, exports,
                 {{"lowerThreadPriority", LowerPriority}, {"loopCpuMeterStart", StartMeter},
-                 {"loopCpuMeterStop", StopMeter}});
+                 {"loopCpuMeterStop", StopMeter}, {"suspendedMs", Suspended}});
 }
 
 }  // namespace millrace

@@ -14,6 +14,8 @@ namespace millrace {
 struct Extent {
   uint64_t offset = 0;
   uint64_t bytes = 0;
+  // For a value in pages of its own: the transaction that wrote them.
+  uint64_t transaction = 0;
 };
 
 class BlockOffsets {

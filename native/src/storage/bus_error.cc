@@ -6,7 +6,6 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <atomic>
 #include <cerrno>
 #include <cstdio>
@@ -22,8 +21,13 @@ constexpr uintptr_t kPagesNeverReplaced = 2;
 constexpr size_t kReplacedMax = 256;
 
 // A signal handler may use nothing that allocates or locks.
-char fatal_message[4096];
-size_t fatal_message_length = 0;
+struct Message {
+  char text[4096];
+  size_t length = 0;
+
+  void Set(std::string_view from) { length = from.copy(text, sizeof(text)); }
+};
+Message fatal_message, fatal_reader_table_message;
 
 uintptr_t page_bytes = 4096;
 std::atomic<uintptr_t> map_from{0};
@@ -50,13 +54,38 @@ bool Replace(uintptr_t address) {
   return false;
 }
 
+// Whether the address lies in a mapping of lock.mdb. A line of the list begins with "from-to " and ends with the path.
+bool IsInReaderTable(uintptr_t address) {
+  constexpr std::string_view kName = "/lock.mdb";
+  const int fd = open("/proc/self/maps", O_RDONLY | O_CLOEXEC);
+  uintptr_t range[2] = {0, 0};
+  size_t field = 0, matched = 0;
+  bool is_found = false;
+  for (char byte = 0; !is_found && read(fd, &byte, 1) == 1;) {
+    if (byte == '\n') {
+      is_found = matched == kName.size() && range[0] <= address && address < range[1];
+      range[0] = range[1] = field = matched = 0;
+    } else if (field == 2) {
+      matched = matched < kName.size() && byte == kName[matched] ? matched + 1 : byte == '/';
+    } else if (byte == '-' || byte == ' ') {
+      field++;
+    } else {
+      range[field] = 16 * range[field] + static_cast<uintptr_t>(byte <= '9' ? byte - '0' : byte - 'a' + 10);
+    }
+  }
+  close(fd);
+  return is_found;
+}
+
 void OnBusError(int, siginfo_t* info, void*) {
   const int error = errno;
-  if (info->si_code > 0 && Replace(reinterpret_cast<uintptr_t>(info->si_addr))) {
+  const auto address = reinterpret_cast<uintptr_t>(info->si_addr);
+  if (info->si_code > 0 && Replace(address)) {
     errno = error;
     return;
   }
-  [[maybe_unused]] const ssize_t written = write(STDERR_FILENO, fatal_message, fatal_message_length);
+  const Message& message = IsInReaderTable(address) ? fatal_reader_table_message : fatal_message;
+  [[maybe_unused]] const ssize_t written = write(STDERR_FILENO, message.text, message.length);
   _exit(1);
 }
 
@@ -88,9 +117,9 @@ Range MappingOf(const char* path) {
 
 }  // namespace
 
-int InstallBusErrorHandler(const uint8_t* message, size_t length) {
-  fatal_message_length = std::min(length, sizeof(fatal_message));
-  std::memcpy(fatal_message, message, fatal_message_length);
+int InstallBusErrorHandler(std::string_view message, std::string_view reader_table_message) {
+  fatal_message.Set(message);
+  fatal_reader_table_message.Set(reader_table_message);
   struct sigaction action = {};
   action.sa_sigaction = OnBusError;
   action.sa_flags = SA_SIGINFO;
@@ -99,7 +128,7 @@ int InstallBusErrorHandler(const uint8_t* message, size_t length) {
 
 int GuardMapped(const char* path) {
   // An embedded server installs no handler.
-  if (fatal_message_length == 0) return -ENOTSUP;
+  if (fatal_message.length == 0) return -ENOTSUP;
   UnguardMapped();
   page_bytes = static_cast<uintptr_t>(sysconf(_SC_PAGESIZE));
   const Range range = MappingOf(path);

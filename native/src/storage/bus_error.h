@@ -8,11 +8,13 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string_view>
 
 namespace millrace {
 
 // A fatal fault then writes `message`, up to 4 KiB of it, to standard error and exits with status 1. 0, or -errno.
-int InstallBusErrorHandler(const uint8_t* message, size_t length);
+// A fault in LMDB's lock.mdb writes the other message.
+int InstallBusErrorHandler(std::string_view message, std::string_view reader_table_message);
 
 // Guards a file that is already mapped, except its first two pages. One file is guarded at a time. 0, or -errno.
 int GuardMapped(const char* path);

@@ -48,6 +48,13 @@ napi_value Seek(napi_env env, napi_callback_info info) {
   return Number(env, args.ok() ? SeekData(fd, offset) : -EINVAL);
 }
 
+// disableCopyOnWrite(fd)
+napi_value NoCopy(napi_env env, napi_callback_info info) {
+  Arguments<1> args(env, info);
+  const int fd = args.Int(0);
+  return Number(env, args.ok() ? DisableCopyOnWrite(fd) : -EINVAL);
+}
+
 // mapFile(fd, bytes): a private mapping as a Buffer, or undefined unless all of it could be read into memory
 napi_value Map(napi_env env, napi_callback_info info) {
   Arguments<2> args(env, info);
@@ -64,11 +71,11 @@ napi_value Map(napi_env env, napi_callback_info info) {
   return result;
 }
 
-// installBusErrorHandler(message)
+// installBusErrorHandler(message, readerTableMessage)
 napi_value InstallHandler(napi_env env, napi_callback_info info) {
-  Arguments<1> args(env, info);
-  const Bytes message = args.Buffer(0);
-  return Number(env, args.ok() ? InstallBusErrorHandler(message.data, message.length) : -EINVAL);
+  Arguments<2> args(env, info);
+  const std::string_view message = args.View(0), reader_table_message = args.View(1);
+  return Number(env, args.ok() ? InstallBusErrorHandler(message, reader_table_message) : -EINVAL);
 }
 
 // guardMapped(path)
@@ -97,7 +104,7 @@ bool ExportFiles(napi_env env, napi_value exports) {
                  {"installBusErrorHandler", InstallHandler}, {"guardMapped", Guard},
                  {"unguardMapped", Run<UnguardMapped>}, {"readFaults", Count<ReadFaults>},
                  {"restorePages", Count<RestorePages>}, {"makeBusErrorFatal", Run<MakeBusErrorFatal>},
-                 {"punchHole", Punch}, {"seekData", Seek}});
+                 {"punchHole", Punch}, {"seekData", Seek}, {"disableCopyOnWrite", NoCopy}});
 }
 
 }  // namespace millrace

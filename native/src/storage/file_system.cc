@@ -1,6 +1,8 @@
 #include "storage/file_system.h"
 
 #include <fcntl.h>
+#include <linux/fs.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/vfs.h>
 #include <unistd.h>
@@ -32,6 +34,17 @@ int PunchHole(int fd, int64_t offset, int64_t bytes) {
 int64_t SeekData(int fd, int64_t offset) {
   const off_t found = lseek(fd, offset, SEEK_DATA);
   return found < 0 ? -errno : found;
+}
+
+int DisableCopyOnWrite(int fd) {
+  int flags = 0;
+  if (ioctl(fd, FS_IOC_GETFLAGS, &flags) != 0) return -errno;
+  if ((flags & FS_NOCOW_FL) != 0) return 1;
+  // Btrfs refuses the attribute while one about compression is set.
+  const int plain = flags & ~(FS_COMPR_FL | FS_NOCOMP_FL), wanted = plain | FS_NOCOW_FL;
+  if (plain != flags && ioctl(fd, FS_IOC_SETFLAGS, &plain) != 0) return -errno;
+  if (ioctl(fd, FS_IOC_SETFLAGS, &wanted) != 0 || ioctl(fd, FS_IOC_GETFLAGS, &flags) != 0) return -errno;
+  return (flags & FS_NOCOW_FL) != 0;
 }
 
 }  // namespace millrace

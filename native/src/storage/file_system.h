@@ -19,4 +19,8 @@ int PunchHole(int fd, int64_t offset, int64_t bytes);
 // The first offset at or after `offset` that is not in a hole, or -errno: -ENXIO if there is none.
 int64_t SeekData(int fd, int64_t offset);
 
+// Asks Btrfs to overwrite an empty file in place, or the files that a directory gets later. Returns 1 if the attribute
+// is set afterwards, 0 if not, as for a file that has contents, or -errno.
+int DisableCopyOnWrite(int fd);
+
 }  // namespace millrace

@@ -47,6 +47,35 @@ static bool millrace_seals(const MDB_txn* txn) {
   return true;
 }
 
+// The reference to a page that this transaction writes.
+static pgno_t millrace_reference(const MDB_txn* txn, pgno_t number) {
+  return millrace_seals(txn) ? LmdbReference(number, LmdbVersion(txn->mt_txnid)) : number;
+}
+
+// A table's record keeps the version of its root in a field that only tables with duplicate keys use.
+static void millrace_set_root(MDB_cursor* cursor, pgno_t reference) {
+  cursor->mc_db->md_root = LmdbPageOf(reference);
+  if (cursor->mc_dbi >= CORE_DBS) cursor->mc_db->md_pad = LmdbVersionOf(reference);
+}
+
+// Makes the root's only child the root. The child may be older than the last commit, whatever the meta page says.
+static void millrace_promote_child(MDB_cursor* cursor, pgno_t reference) {
+  millrace_set_root(cursor, reference);
+  if (cursor->mc_dbi < CORE_DBS) cursor->mc_txn->mt_dbs[MAIN_DBI].md_pad = 0;
+}
+
+// Call before the commit writes its pages. Chooses the mark for the seal of the meta page.
+static void millrace_mark_roots(MDB_txn* txn) {
+  const MDB_ID2L dirty = txn->mt_u.dirty_list;
+  uint32_t mark = kMetaMarkOwnRoots;
+  for (MDB_dbi dbi = 0; dbi < CORE_DBS; dbi++) {
+    const pgno_t root = txn->mt_dbs[dbi].md_root;
+    const unsigned at = mdb_mid2l_search(dirty, root);
+    if (root != P_INVALID && (at > dirty[0].mid || dirty[at].mid != root)) mark = kMetaMark;
+  }
+  txn->mt_dbs[MAIN_DBI].md_pad = mark << 16;
+}
+
 // Call after the last change to the page.
 static void millrace_seal_page(const MDB_env* env, MDB_page* page, bool seals) {
   const uint8_t* const bytes = (const uint8_t*)page;
@@ -76,6 +105,7 @@ static int millrace_finish_copy(const MDB_env* env, HANDLE fd, MDB_page* page, c
   page->mp_flags = P_META;
   *meta = *predicted;
   meta->mm_last_pg = meta->mm_dbs[MAIN_DBI].md_root = root;
+  meta->mm_dbs[MAIN_DBI].md_pad = 0;
   millrace_seal_meta(meta, predicted->mm_dbs[MAIN_DBI].md_pad != 0);
   const ssize_t written = pwrite(fd, page, env->me_psize, env->me_psize);
   return written == (ssize_t)env->me_psize ? MDB_SUCCESS : written < 0 ? errno : EIO;
@@ -94,7 +124,8 @@ static bool millrace_is_dirty(const MDB_txn* txn, const MDB_page* page, pgno_t n
 
 // Gets and verifies a branch or a leaf. `level` is 0 for the root. The cursor of a compacting copy has no table (mc_db)
 // until the cursor reaches a leaf.
-static int millrace_tree_page(MDB_cursor* cursor, pgno_t number, unsigned level, MDB_page** found) {
+static int millrace_tree_page(MDB_cursor* cursor, pgno_t reference, unsigned level, MDB_page** found) {
+  const pgno_t number = LmdbPageOf(reference);
   const MDB_txn* const txn = cursor->mc_txn;
   MDB_page* page;
   if (number < NUM_METAS || number >= txn->mt_next_pgno) return MDB_CORRUPTED;
@@ -105,12 +136,26 @@ static int millrace_tree_page(MDB_cursor* cursor, pgno_t number, unsigned level,
   } else {
     const uint8_t* const bytes = (const uint8_t*)page;
     const bool in_free_list = cursor->mc_db == &txn->mt_dbs[FREE_DBI];
-    if (!LmdbIsTreePage(bytes, txn->mt_env->me_psize, number, txn->mt_next_pgno, in_free_list)) return MDB_CORRUPTED;
+    if (!LmdbIsTreePage(bytes, txn->mt_env->me_psize, reference, txn->mt_next_pgno, in_free_list)) return MDB_CORRUPTED;
     if (cursor->mc_db != NULL && IS_LEAF(page) != (level + 1 == cursor->mc_db->md_depth)) return MDB_CORRUPTED;
     // LMDB would change a recent page in place. Only a spilled page may carry this transaction's ID.
     const bool is_recent = LmdbIsSealed(bytes) ? IS_DIRTY_NW(txn, page) : IS_MUTABLE(txn, page);
     if (is_recent && !(txn->mt_flags & MDB_TXN_RDONLY)) return MDB_CORRUPTED;
   }
+  *found = page;
+  return MDB_SUCCESS;
+}
+
+// As millrace_tree_page(), for the root of the cursor's tree.
+static int millrace_root_page(MDB_cursor* cursor, const MDB_db* tree, MDB_page** found) {
+  const MDB_txn* const txn = cursor->mc_txn;
+  const bool is_table = cursor->mc_dbi >= CORE_DBS;
+  MDB_page* page;
+  const int rc = millrace_tree_page(cursor, LmdbReference(tree->md_root, is_table ? tree->md_pad : 0), 0, &page);
+  if (rc != MDB_SUCCESS) return rc;
+  const txnid_t commit = (txn->mt_flags & MDB_TXN_RDONLY) ? txn->mt_txnid : txn->mt_txnid - 1;
+  const bool has_own_roots = txn->mt_dbs[MAIN_DBI].md_pad >> 16 == kMetaMarkOwnRoots;
+  if (!is_table && has_own_roots && page->mp_txnid < commit) return MDB_CORRUPTED;
   *found = page;
   return MDB_SUCCESS;
 }
@@ -124,10 +169,15 @@ static bool millrace_is_large_value(const MDB_txn* txn, const MDB_page* page, co
 }
 
 // `named` and `page` are null for a value that is stored in its leaf. Only free-list records are verified here, because
-// all other values have checksums of their own.
-static int millrace_check_value(const MDB_cursor* cursor, const MDB_val* value, const MDB_ovpage* named,
+// all other values have checksums of their own. A stale value reads as empty, which fails that checksum and still lets
+// the row be replaced or deleted.
+static int millrace_check_value(const MDB_cursor* cursor, MDB_val* value, const MDB_ovpage* named,
                                 const MDB_page* page) {
   const MDB_txn* const txn = cursor->mc_txn;
+  if (page != NULL && LmdbIsStaleValue((const uint8_t*)page, named->op_pgno, named->op_txnid)) {
+    // The binding looks at the first byte even of an empty value.
+    *value = (MDB_val){0, ""};
+  }
   if (cursor->mc_dbi != FREE_DBI) return MDB_SUCCESS;
   const MDB_page* const leaf = cursor->mc_pg[cursor->mc_top];
   if (page == NULL ? millrace_is_dirty(txn, leaf, leaf->mp_pgno) : millrace_is_dirty(txn, page, named->op_pgno)) {

@@ -14,6 +14,7 @@
 
 enum {
   // A page: number (8), transaction (8), seal (2), flags (2), bytes of node offsets (2), start of the nodes (2).
+  kPageTransactionAt = 8,
   kPageSealAt = 16,
   kPageFlagsAt = 18,
   kOffsetBytesAt = 20,
@@ -27,7 +28,7 @@ enum {
   kSealedPage = 0x100,
   kFreeListPage = 0x200,
 
-  // A node: value length (4) and flags (2), which in a branch are the child's number; key length (2), key, value.
+  // A node: value length (4) and flags (2), which in a branch refer to the child; key length (2), key, value.
   kNodeHeaderBytes = 8,
   // A node with this flag has, in place of its value: first page (8), transaction (8), number of pages (8).
   kLargeValue = 1,
@@ -43,6 +44,12 @@ enum {
   kMetaTreesAt = 48,
   kMetaSealAt = 96,
   kMetaTreesEnd = 160,
+  // The upper half of a meta page's seal. The second mark says that the commit wrote both of its root pages.
+  kMetaMark = 0x5ea1,
+  kMetaMarkOwnRoots = 0x5ea2,
+
+  // A page's version is this flag and the low 15 bits of the transaction that wrote the page.
+  kVersionFlag = 0x8000,
 
   // The largest prime below 2^16. A flipped bit never changes a sum by a multiple of this prime.
   kSealModulus = 65521,
@@ -64,6 +71,26 @@ static inline uint64_t LmdbU64(const uint8_t* at) {
   uint64_t value;
   memcpy(&value, at, sizeof value);
   return value;
+}
+
+static inline uint16_t LmdbVersion(uint64_t transaction) { return (uint16_t)(transaction | kVersionFlag); }
+
+// A reference to a branch or a leaf has 48 bits: a version and a page number of 32 bits, or only a page number.
+static inline uint64_t LmdbReference(uint64_t number, uint16_t version) {
+  return number <= UINT32_MAX ? number | (uint64_t)version << 32 : number;
+}
+
+// 0 for a reference without a version.
+static inline uint16_t LmdbVersionOf(uint64_t reference) { return reference >> 47 == 1 ? reference >> 32 : 0; }
+
+static inline uint64_t LmdbPageOf(uint64_t reference) {
+  return LmdbVersionOf(reference) == 0 ? reference : (uint32_t)reference;
+}
+
+// Whether `header` begins an earlier large value than the one that `transaction` wrote to page `number`. Any other
+// wrong content fails the value's checksum.
+static inline bool LmdbIsStaleValue(const uint8_t* header, uint64_t number, uint64_t transaction) {
+  return LmdbU64(header) == number && LmdbU64(header + kPageTransactionAt) < transaction;
 }
 
 // Fletcher's sums over 16-bit words.
@@ -158,10 +185,12 @@ static inline bool LmdbKeysAscend(const uint8_t* page, bool has_integer_keys) {
   return true;
 }
 
-// Whether `page` is an intact branch or leaf with that number, in a file of `page_count` pages.
-static inline bool LmdbIsTreePage(const uint8_t* page, size_t page_bytes, uint64_t number, uint64_t page_count,
+// Whether `page` is the intact branch or leaf that `reference` names, in a file of `page_count` pages.
+static inline bool LmdbIsTreePage(const uint8_t* page, size_t page_bytes, uint64_t reference, uint64_t page_count,
                                   bool in_free_list) {
-  if (LmdbU64(page) != number) return false;
+  if (LmdbU64(page) != LmdbPageOf(reference)) return false;
+  const uint16_t version = LmdbVersionOf(reference);
+  if (version != 0 && version != LmdbVersion(LmdbU64(page + kPageTransactionAt))) return false;
   const int32_t seal = LmdbTreeSeal(page, page_bytes, page_count);
   if (seal < 0) return false;
   const bool is_lone_child = (LmdbU16(page + kPageFlagsAt) & kBranchPage) != 0 && LmdbU16(page + kOffsetBytesAt) == 2;
@@ -202,5 +231,6 @@ static inline uint32_t LmdbMetaSeal(const uint8_t* trees) {
   LmdbSum sum = {0, 0};
   LmdbSumAdd(&sum, trees, kMetaSealAt - kMetaTreesAt);
   LmdbSumAdd(&sum, trees + kMetaSealAt + 4 - kMetaTreesAt, kMetaTreesEnd - kMetaSealAt - 4);
-  return 0x5ea10000 | (uint32_t)(sum.weighted % kSealModulus);
+  const bool has_own_roots = LmdbU16(trees + kMetaSealAt + 2 - kMetaTreesAt) == kMetaMarkOwnRoots;
+  return (uint32_t)(has_own_roots ? kMetaMarkOwnRoots : kMetaMark) << 16 | (uint32_t)(sum.weighted % kSealModulus);
 }

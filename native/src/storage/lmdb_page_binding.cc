@@ -9,13 +9,13 @@ namespace {
 
 constexpr size_t kPageBytesMin = 512;
 
-// isLmdbTreePage(page, number, pageCount, inFreeList)
+// isLmdbTreePage(page, reference, pageCount, inFreeList)
 napi_value IsTreePage(napi_env env, napi_callback_info info) {
   Arguments<4> args(env, info);
   const Bytes page = args.Buffer(0);
-  const size_t number = args.Size(1), page_count = args.Size(2), in_free_list = args.Size(3);
+  const size_t reference = args.Size(1), page_count = args.Size(2), in_free_list = args.Size(3);
   if (!args.ok() || page.length < kPageBytesMin) return Number(env, -EINVAL);
-  return Number(env, LmdbIsTreePage(page.data, page.length, number, page_count, in_free_list != 0));
+  return Number(env, LmdbIsTreePage(page.data, page.length, reference, page_count, in_free_list != 0));
 }
 
 // isLmdbFreeRecord(record, ownPages, pageBytes, pageCount)

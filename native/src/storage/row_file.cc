@@ -67,10 +67,11 @@ struct TreePage {
     return NodeAt(low);
   }
 
-  // Locates the value of one of this leaf's nodes, given the leaf's page number.
-  Extent ExtentOf(const Node& node, uint64_t number) const {
-    if (node.flags != kLargeValue) return {number * length + node.value_at, node.value_bytes};
-    return {LmdbU64(bytes + node.value_at) * length + kPageHeaderBytes, node.value_bytes};
+  // Locates the value of one of this leaf's nodes, given the reference to the leaf.
+  Extent ExtentOf(const Node& node, uint64_t leaf) const {
+    if (node.flags != kLargeValue) return {LmdbPageOf(leaf) * length + node.value_at, node.value_bytes};
+    const uint8_t* const place = bytes + node.value_at;
+    return {LmdbU64(place) * length + kPageHeaderBytes, node.value_bytes, LmdbU64(place + 8)};
   }
 };
 
@@ -142,50 +143,66 @@ int64_t RowFile::ReadAt(uint64_t offset, size_t bytes, uint8_t* target, Mode mod
   return 0;
 }
 
-int64_t RowFile::ReadTreePage(uint64_t transaction, uint64_t number, Mode mode, Scratch& scratch,
+int64_t RowFile::ReadLargeValue(const Extent& extent, uint8_t* target, Mode mode, Scratch& scratch,
+                                const uint8_t** value) const {
+  // Copying a small value costs less than a second system call for its header.
+  const bool is_split = target != nullptr && kPageHeaderBytes + extent.bytes > kScratchBytes;
+  const uint64_t start = extent.offset - kPageHeaderBytes, bytes = kPageHeaderBytes + (is_split ? 0 : extent.bytes);
+  uint8_t* const header = scratch.Room(bytes);
+  if (header == nullptr) return kRowNoMemory;
+  if (const int64_t status = is_split ? ReadAt(extent.offset, extent.bytes, target, mode) : 0; status < 0) {
+    return status;
+  }
+  if (const int64_t status = ReadAt(start, bytes, header, mode); status < 0) return status;
+  *value = is_split ? target : header + kPageHeaderBytes;
+  return LmdbIsStaleValue(header, start / page_bytes_, extent.transaction) ? int64_t{kRowBadChecksum} : 0;
+}
+
+int64_t RowFile::ReadTreePage(uint64_t transaction, uint64_t reference, Mode mode, Scratch& scratch,
                               const uint8_t** page) {
+  const uint64_t number = LmdbPageOf(reference);
   if (number < kMetaPages || number >= kPagesMax) return kRowBadTree;
   uint8_t* const slots = IsWorker(mode) ? nullptr : pages_.Room((kBranchSlots + kLeafSlots) * page_bytes_);
   const size_t branch_slot = number % kBranchSlots, leaf_slot = kBranchSlots + number % kLeafSlots;
   for (const size_t slot : {branch_slot, leaf_slot}) {
-    if (slots == nullptr || tags_[slot].page != number || tags_[slot].transaction != transaction) continue;
+    if (slots == nullptr || tags_[slot].reference != reference || tags_[slot].transaction != transaction) continue;
     *page = slots + slot * page_bytes_;
     return 0;
   }
   uint8_t* const bytes = scratch.Room(page_bytes_);
   if (bytes == nullptr) return kRowNoMemory;
   if (const int64_t status = ReadAt(number * page_bytes_, page_bytes_, bytes, mode); status < 0) return status;
-  if (!LmdbIsTreePage(bytes, page_bytes_, number, kPagesMax, false)) return kRowBadTree;
+  if (!LmdbIsTreePage(bytes, page_bytes_, reference, kPagesMax, false)) return kRowBadTree;
   if (slots != nullptr) {
     const size_t slot = TreePage{bytes, page_bytes_}.IsBranch() ? branch_slot : leaf_slot;
     std::memcpy(slots + slot * page_bytes_, bytes, page_bytes_);
-    tags_[slot] = {transaction, number};
+    tags_[slot] = {transaction, reference};
   }
   *page = bytes;
   return 0;
 }
 
-int64_t RowFile::Locate(RowQuery& query, Mode mode, Scratch& scratch, const uint8_t** value, uint64_t& number) {
+int64_t RowFile::Locate(RowQuery& query, Mode mode, Scratch& scratch, const uint8_t** value, uint64_t& reference) {
   const bool is_block = !IsWorker(mode) && (query.flags & kRowPart) != 0;
   if (is_block) query.extent = blocks_.Find(query.transaction, query.root, query.key);
   if (query.extent.offset != 0) return 0;
-  number = query.root;
+  reference = query.root;
   for (unsigned depth = 0; depth < kDepthMax; depth++) {
     TreePage page = {nullptr, page_bytes_};
-    if (const int64_t status = ReadTreePage(query.transaction, number, mode, scratch, &page.bytes); status < 0) {
+    if (const int64_t status = ReadTreePage(query.transaction, reference, mode, scratch, &page.bytes); status < 0) {
       return status;
     }
     const Node node = page.Search(query.key);
     if (page.IsBranch()) {
-      number = node.Child();
+      reference = node.Child();
       continue;
     }
     for (size_t i = 0; is_block && i < page.Count(); i++) {
       const Node block = page.NodeAt(i);
-      blocks_.Add(query.transaction, query.root, block.key, page.ExtentOf(block, number));
+      blocks_.Add(query.transaction, query.root, block.key, page.ExtentOf(block, reference));
     }
     if (node.key != query.key) return kRowMissing;
-    query.extent = page.ExtentOf(node, number);
+    query.extent = page.ExtentOf(node, reference);
     // A leaf's seal does not cover its values, so a cached leaf supplies only the location of a value.
     if (node.flags != kLargeValue && page.bytes == scratch.data()) *value = page.bytes + node.value_at;
     return 0;
@@ -211,10 +228,16 @@ int64_t RowFile::Read(RowQuery& query, Mode mode, Scratch& scratch) {
     // Read straight into the target unless the value is probably compressed. One that fills it exactly seldom is.
     const bool is_direct = may_be_compressed ? bytes == query.capacity : bytes <= query.capacity;
     if (!is_direct && !may_be_compressed && !IsWorker(mode)) return static_cast<int64_t>(bytes);
-    uint8_t* const into = is_direct ? query.target : scratch.Room(bytes);
-    if (into == nullptr) return kRowNoMemory;
-    if (const int64_t status = ReadAt(query.extent.offset + from, bytes, into, mode); status < 0) return status;
-    stored = into;
+    // The checksums of packed records name the version of their block, so a block's header is not needed.
+    if (query.extent.transaction != 0 && (query.flags & kRowChecksummed) != 0 && !is_part) {
+      const int64_t status = ReadLargeValue(query.extent, is_direct ? query.target : nullptr, mode, scratch, &stored);
+      if (status < 0) return status;
+    } else {
+      uint8_t* const into = is_direct ? query.target : scratch.Room(bytes);
+      if (into == nullptr) return kRowNoMemory;
+      if (const int64_t status = ReadAt(query.extent.offset + from, bytes, into, mode); status < 0) return status;
+      stored = into;
+    }
   }
   if (may_be_compressed && stored[0] >= kCompressedMark) {
     if (stored == query.target) {
@@ -268,7 +291,7 @@ void RowFile::ReadTreeAhead(uint64_t root, unsigned depth, bool has_large_values
   if (ReadTreePage(0, root, Mode::kWorker, scratch, &page.bytes) < 0) return;
   for (size_t i = 0; i < page.Count(); i++) {
     const Node node = page.NodeAt(i);
-    if (page.IsBranch()) Advise(node.Child() * page_bytes_, page_bytes_);
+    if (page.IsBranch()) Advise(LmdbPageOf(node.Child()) * page_bytes_, page_bytes_);
     else if (node.flags == kLargeValue) Advise(page.ExtentOf(node, root).offset, node.value_bytes);
   }
   for (size_t i = 0; page.IsBranch() && i < page.Count(); i++) {

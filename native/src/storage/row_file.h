@@ -42,6 +42,7 @@ int64_t DecompressRow(ByteSpan stored, ByteSpan dictionary, uint8_t* target, siz
 
 struct RowQuery {
   uint64_t transaction;
+  // A reference; see LmdbReference().
   uint64_t root;
   std::string_view key;
   uint32_t flags;
@@ -107,14 +108,17 @@ class RowFile {
   static constexpr size_t kLeafSlots = 64;
   struct PageTag {
     uint64_t transaction = 0;
-    uint64_t page = 0;
+    uint64_t reference = 0;
   };
 
   int64_t ReadAt(uint64_t offset, size_t bytes, uint8_t* target, Mode mode) const;
-  int64_t ReadTreePage(uint64_t transaction, uint64_t number, Mode mode, Scratch& scratch, const uint8_t** page);
-  // Sets the query's extent, and `value` too if the value lies in a leaf that was just read. `number` is the page
+  // Reads a whole value that has pages of its own, into `target` or else into the scratch buffer.
+  int64_t ReadLargeValue(const Extent& extent, uint8_t* target, Mode mode, Scratch& scratch,
+                         const uint8_t** value) const;
+  int64_t ReadTreePage(uint64_t transaction, uint64_t reference, Mode mode, Scratch& scratch, const uint8_t** page);
+  // Sets the query's extent, and `value` too if the value lies in a leaf that was just read. `reference` names the page
   // that the search has reached.
-  int64_t Locate(RowQuery& query, Mode mode, Scratch& scratch, const uint8_t** value, uint64_t& number);
+  int64_t Locate(RowQuery& query, Mode mode, Scratch& scratch, const uint8_t** value, uint64_t& reference);
   void Advise(uint64_t offset, uint64_t bytes) const;
 
   const pthread_t owner_ = pthread_self();

@@ -1,51 +1,83 @@
-// Proves that LMDB's free list names no page that is in use, by following every tree of one commit. It reads branches
-// and leaves, but not the pages of large values.
+// Proves that the free list of one commit names no page that is in use, by following every tree. It reads branches and
+// leaves, but not the pages of large values.
+//
+// Each step resumes at a key, so it may follow the trees of a later commit: a page that is in use then, and is not
+// newer than the list, was also in use when the list was written.
 
 import { CorruptionError } from '../../base/errors.js'
 import type { IsOver } from '../../base/task.js'
 import { eachFreeRun, readFreeRecords } from './free-list.js'
 import type { Meta } from './meta-pages.js'
-import { eachReference, NO_PAGE, PageFile, PageSet } from './page-file.js'
+import { childrenOf, eachLargeValue, hasFlag, integerAt, NO_PAGE, nodesOf, PAGE, PAGE_FLAG } from './page-file.js'
+import { PageFile, pageNumberOf, PageSet, treeRecordAt } from './page-file.js'
+
+/** Pages without a seal could form a cycle. */
+const DEPTH_MAX = 32
 
 export class FreeListCheck {
+  bytesRead = 0
   readonly #meta: Meta
+  readonly #isDirect: boolean
   readonly #free: PageSet
-  /** Branches and leaves that are still to be read. */
-  readonly #unread: number[] = []
-  #pagesRead = 0
+  /** The position in the list of tables, and the key below which that table has been checked. */
+  #table = 0
+  #from: Buffer | undefined
 
-  /** The caller keeps the pages of `meta` in place until the check is done. @throws CorruptionError */
-  constructor(fd: number, meta: Meta) {
+  /** @param isDirect as for PageFile @throws CorruptionError */
+  constructor(fd: number, meta: Meta, isDirect = false) {
     this.#meta = meta
+    this.#isDirect = isDirect
     this.#free = new PageSet(meta.pageCount)
     const own: [number, number][] = []
-    const file = new PageFile(fd, meta.pageBytes, meta.pageCount)
+    const file = new PageFile(fd, meta.pageBytes, meta.pageCount, isDirect)
     for (const record of readFreeRecords(file, meta.freeList, (first, count) => own.push([first, count]))) {
       eachFreeRun(record, (first, count) => this.#free.addRun(first, count))
     }
     for (const [first, count] of own) this.#requireUsed(first, count)
-    if (meta.tableList.root !== NO_PAGE) this.#unread.push(meta.tableList.root)
   }
 
-  /** True once the check has read all pages. @throws CorruptionError */
-  advance(fd: number, isOver: IsOver): boolean {
-    const { pageBytes, pageCount } = this.#meta
-    const file = new PageFile(fd, pageBytes, pageCount)
-    do {
-      const number = this.#unread.pop()
-      if (number === undefined) return true
-      this.#requireUsed(number, 1)
-      const page = file.page(number)
-      // Pages without a seal could form a cycle.
-      if (page === undefined || !file.isTreePage(page, number) || ++this.#pagesRead > pageCount) {
-        throw new CorruptionError(`Page ${number} of the store is corrupt.`)
+  /**
+   * True once the check has read all pages.
+   * @param meta a commit whose pages the caller keeps in place
+   * @throws CorruptionError
+   */
+  advance(fd: number, isOver: IsOver, meta = this.#meta): boolean {
+    if (meta.tableList.root === NO_PAGE) return true
+    const file = new PageFile(fd, meta.pageBytes, meta.pageCount, this.#isDirect)
+    const visit = (first: number, count: number, transaction: number): void => {
+      if (meta === this.#meta || transaction <= this.#meta.transaction) this.#requireUsed(first, count)
+    }
+    const read = (reference: number, depth: number): Buffer => {
+      const page = file.page(reference)
+      if (page === undefined || !file.isTreePage(page, reference) || depth > DEPTH_MAX) {
+        throw new CorruptionError(`Page ${pageNumberOf(reference)} of the store is corrupt.`)
       }
-      eachReference(page, child => this.#unread.push(child), this.#requireUsed)
-    } while (!isOver())
-    return false
+      this.bytesRead += page.length
+      visit(pageNumberOf(reference), 1, integerAt(page, PAGE.TXN))
+      if (hasFlag(page, PAGE_FLAG.LEAF)) eachLargeValue(page, visit)
+      return page
+    }
+    const finishes = (reference: number, depth: number): boolean => {
+      const page = read(reference, depth)
+      const children = hasFlag(page, PAGE_FLAG.LEAF) ? [] : childrenOf(page)
+      return children.every((child, i) => {
+        const end = children.at(i + 1)?.key
+        if (end !== undefined && this.#from !== undefined && end.compare(this.#from) <= 0) return true
+        if (!finishes(child.reference, depth + 1)) return false
+        this.#from = end ?? this.#from
+        return end === undefined || !isOver()
+      })
+    }
+    // The records of all tables fit in one leaf.
+    const tables = nodesOf(read(meta.tableList.root, 0)).filter(node => node.isTableRecord)
+    for (; this.#table < tables.length; this.#table++, this.#from = undefined) {
+      const { root } = treeRecordAt(tables[this.#table].contents, 0)
+      if (root !== NO_PAGE && !finishes(root, 0)) return false
+    }
+    return true
   }
 
-  readonly #requireUsed = (first: number, count: number): void => {
+  #requireUsed(first: number, count: number): void {
     const end = Math.min(first + count, this.#meta.pageCount)
     const listed = this.#free.nextPresent(first, end)
     if (listed < end) throw new CorruptionError(`The list of free pages names page ${listed}, which is in use.`)

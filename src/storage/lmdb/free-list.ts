@@ -3,7 +3,7 @@
 import { CorruptionError } from '../../base/errors.js'
 import { addon } from '../../native/addon.js'
 import { childrenOf, hasFlag, integerAt, largeValuePlace, NO_PAGE, nodesOf } from './page-file.js'
-import { PAGE, PAGE_FLAG, PageSet } from './page-file.js'
+import { PAGE, PAGE_FLAG, pageNumberOf, PageSet } from './page-file.js'
 import type { LeafNode, PageFile, TreeRecord } from './page-file.js'
 
 const ENTRY_BYTES = 8
@@ -37,12 +37,13 @@ export function readFreeList(file: PageFile, tree: TreeRecord): PageSet {
  */
 export function readFreeRecords(file: PageFile, { root, depth }: TreeRecord, visitOwn?: VisitRun): FreeRecord[] {
   const records: FreeRecord[] = []
-  const visit = (number: number, level: number): void => {
+  const visit = (reference: number, level: number): void => {
+    const number = pageNumberOf(reference)
     const page = file.page(number)
-    const isIntact = page !== undefined && file.isTreePage(page, number, true)
+    const isIntact = page !== undefined && file.isTreePage(page, reference, true)
     if (!isIntact || level > depth || hasFlag(page, PAGE_FLAG.LEAF) !== (level === depth)) throw corrupt(number)
     visitOwn?.(number, 1)
-    if (level < depth) return childrenOf(page).forEach(child => visit(child.number, level + 1))
+    if (level < depth) return childrenOf(page).forEach(child => visit(child.reference, level + 1))
     for (const node of nodesOf(page)) {
       if (node.key.length !== ENTRY_BYTES) throw corrupt(number)
       records.push({ commit: integerAt(node.key, 0), entries: entriesOf(file, node, number) })
@@ -64,7 +65,7 @@ export function eachFreeRun({ entries }: FreeRecord, visit: VisitRun): void {
 
 function entriesOf(file: PageFile, node: LeafNode, leaf: number): Buffer {
   const pages = node.isLarge ? file.pagesOf(node) : NO_PAGES
-  if (pages === undefined) throw corrupt(leaf)
+  if (pages === undefined || file.isStale(node)) throw corrupt(leaf)
   const record = node.isLarge ? pages.subarray(PAGE.BODY, PAGE.BODY + node.valueBytes) : node.contents
   if (addon.isLmdbFreeRecord(record, pages, file.pageBytes, file.pageCount) !== 1) throw corrupt(leaf)
   return record

@@ -5,13 +5,15 @@ import { fstatSync, readSync } from 'node:fs'
 import { withFile } from '../../base/durable-file.js'
 import { CorruptionError } from '../../base/errors.js'
 import { addon } from '../../native/addon.js'
-import { integerAt, META_PAGES, NO_PAGE, PAGE, PAGE_FLAG, TREE, treeRecordAt } from './page-file.js'
+import { integerAt, META_PAGES, NO_PAGE, PAGE, PAGE_FLAG, TREE, treeRecordAt, versionOf } from './page-file.js'
 import type { TreeRecord } from './page-file.js'
 
 const META = { MAGIC: 24, VERSION: 28, FREE_TREE: 48, MAIN_TREE: 96, LAST_PAGE: 144, TXN: 152, BYTES: 168 } as const
 const MAGIC = 0xbeefc0de
 const DATA_VERSION = 2
 const INTEGER_KEYS = 8
+/** In the upper half of the seal: the meta page's transaction wrote both root pages. */
+const OWN_ROOTS_MARK = 0x5ea2
 /** Pages that were allocated and freed in one transaction are never written, so a sound file can end early. */
 const UNWRITTEN_PAGES_MAX = 1 << 18
 /** A running server may commit between two reads. */
@@ -68,13 +70,18 @@ export function corruptStore(path: string, reason: string): CorruptionError {
   return new CorruptionError(`The file ${path} is damaged: ${reason}. ${remedy}`)
 }
 
+function hasOwnRoots(meta: Buffer): boolean {
+  return meta.readUInt32LE(META.MAIN_TREE + TREE.SPARE) >>> 16 === OWN_ROOTS_MARK
+}
+
 function decodeMeta(meta: Buffer, pageBytes: number): Meta {
+  const version = hasOwnRoots(meta) ? versionOf(integerAt(meta, META.TXN)) : 0
   return {
     transaction: integerAt(meta, META.TXN),
     pageBytes,
     pageCount: integerAt(meta, META.LAST_PAGE) + 1,
-    freeList: treeRecordAt(meta, META.FREE_TREE),
-    tableList: treeRecordAt(meta, META.MAIN_TREE),
+    freeList: treeRecordAt(meta, META.FREE_TREE, version),
+    tableList: treeRecordAt(meta, META.MAIN_TREE, version),
   }
 }
 
@@ -109,6 +116,9 @@ function findCorruption(fd: number): string | undefined {
     if (page === undefined) return `it was cut short before root page ${root}`
     const kind = newer.readUInt16LE(tree + TREE.DEPTH) === 1 ? PAGE_FLAG.LEAF : PAGE_FLAG.BRANCH
     if (!isPage(page, root, kind)) return `root page ${root} is invalid`
+    if (hasOwnRoots(newer) && integerAt(page, PAGE.TXN) < integerAt(newer, META.TXN)) {
+      return `root page ${root} is older than its meta page`
+    }
   }
   return undefined
 }

@@ -7,16 +7,24 @@ import { addon } from '../../native/addon.js'
 
 export const PAGE = { NUMBER: 0, TXN: 8, FLAGS: 18, OFFSET_BYTES: 20, NODES_START: 22, PAGES: 20, BODY: 24 } as const
 export const PAGE_FLAG = { BRANCH: 1, LEAF: 2, OVERFLOW: 4, META: 8, KIND: 0xff, SEALED: 0x100 } as const
-/** LMDB's record of a tree. In a meta page, SPARE is the page size in the first record and the seal in the second. */
+/**
+ * LMDB's record of a tree. SPARE is the version of a table's root. In a meta page, it is the page size in the first
+ * record and the seal in the second.
+ */
 export const TREE = { SPARE: 0, FLAGS: 4, DEPTH: 6, LARGE_VALUE_PAGES: 24, ROWS: 32, ROOT: 40, BYTES: 48 } as const
 export const META_PAGES = 2
 export const NO_PAGE = -1
 
 const NODE = { VALUE_BYTES: 0, FLAGS: 4, KEY_BYTES: 6, KEY: 8 } as const
 const NODE_FLAG = { LARGE_VALUE: 1, TABLE_RECORD: 2 } as const
-const LARGE_VALUE = { FIRST_PAGE: 0, PAGES: 16, BYTES: 24 } as const
+const LARGE_VALUE = { FIRST_PAGE: 0, TXN: 8, PAGES: 16, BYTES: 24 } as const
+const VERSION_FLAG = 0x8000
+const VERSION_UNIT = 2 ** 32
+/** Direct I/O needs buffers that are aligned to the blocks of the device. */
+const DIRECT_ALIGNMENT = 4096
 
 export interface TreeRecord {
+  /** A reference, or NO_PAGE. */
   readonly root: number
   readonly depth: number
   readonly rows: number
@@ -35,9 +43,23 @@ export function integerAt(bytes: Buffer, at: number): number {
   return bytes.readInt32LE(at + 4) * 2 ** 32 + bytes.readUInt32LE(at)
 }
 
-export function treeRecordAt(bytes: Buffer, at: number): TreeRecord {
+/** The version of the pages that a transaction writes. */
+export function versionOf(transaction: number): number {
+  return VERSION_FLAG + (transaction % VERSION_FLAG)
+}
+
+/** A reference names a branch or a leaf by its number, and by its version unless that is 0. */
+export function referenceTo(number: number, version: number): number {
+  return number >= 0 && number < VERSION_UNIT ? version * VERSION_UNIT + number : number
+}
+
+export function pageNumberOf(reference: number): number {
+  return Math.floor(reference / VERSION_UNIT / VERSION_FLAG) === 1 ? reference % VERSION_UNIT : reference
+}
+
+export function treeRecordAt(bytes: Buffer, at: number, version = bytes.readUInt16LE(at + TREE.SPARE)): TreeRecord {
   const [root, rows] = [integerAt(bytes, at + TREE.ROOT), integerAt(bytes, at + TREE.ROWS)]
-  return { root, rows, depth: bytes.readUInt16LE(at + TREE.DEPTH) }
+  return { root: referenceTo(root, version), rows, depth: bytes.readUInt16LE(at + TREE.DEPTH) }
 }
 
 export function hasFlag(page: Buffer, flag: number): boolean {
@@ -45,10 +67,10 @@ export function hasFlag(page: Buffer, flag: number): boolean {
 }
 
 /** The children of an intact branch. The first child's key is meaningless. */
-export function childrenOf(page: Buffer): { key: Buffer; number: number }[] {
+export function childrenOf(page: Buffer): { key: Buffer; reference: number }[] {
   return listedOffsets(page).map(at => ({
     key: page.subarray(at + NODE.KEY, at + NODE.KEY + page.readUInt16LE(at + NODE.KEY_BYTES)),
-    number: page.readUIntLE(at, 6),
+    reference: page.readUIntLE(at, 6),
   }))
 }
 
@@ -57,21 +79,13 @@ export function largeValuePlace(bytes: Buffer, at: number): [first: number, coun
   return [integerAt(bytes, at + LARGE_VALUE.FIRST_PAGE), integerAt(bytes, at + LARGE_VALUE.PAGES)]
 }
 
-/** Visits what an intact branch or leaf refers to: children, the roots of tables, and the pages of large values. */
-export function eachReference(
-  page: Buffer,
-  visitTree: (number: number) => void,
-  visitValue: (first: number, count: number) => void,
-): void {
-  const isLeaf = hasFlag(page, PAGE_FLAG.LEAF)
-  for (const at of listedOffsets(page)) {
-    const flags = page.readUInt16LE(at + NODE.FLAGS)
-    const valueAt = at + NODE.KEY + page.readUInt16LE(at + NODE.KEY_BYTES)
-    if (!isLeaf) visitTree(page.readUIntLE(at, 6))
-    else if ((flags & NODE_FLAG.LARGE_VALUE) !== 0) visitValue(...largeValuePlace(page, valueAt))
-    else if (flags === NODE_FLAG.TABLE_RECORD && treeRecordAt(page, valueAt).root !== NO_PAGE) {
-      visitTree(treeRecordAt(page, valueAt).root)
-    }
+/** Visits the pages of each large value of an intact leaf, with the transaction that wrote them. */
+export function eachLargeValue(leaf: Buffer, visit: (first: number, count: number, transaction: number) => void): void {
+  for (const at of listedOffsets(leaf)) {
+    if ((leaf.readUInt16LE(at + NODE.FLAGS) & NODE_FLAG.LARGE_VALUE) === 0) continue
+    const valueAt = at + NODE.KEY + leaf.readUInt16LE(at + NODE.KEY_BYTES)
+    const [first, count] = largeValuePlace(leaf, valueAt)
+    visit(first, count, integerAt(leaf, valueAt + LARGE_VALUE.TXN))
   }
 }
 
@@ -116,23 +130,37 @@ export class PageFile {
   readonly pageCount: number
   readonly #fd: number
 
-  /** The caller keeps the descriptor open. @param pageCount the pages up to the last used page, if known */
+  /**
+   * The caller keeps the descriptor open.
+   * @param pageCount the pages up to the last used page, if known
+   * @param isDirect the descriptor has O_DIRECT, which rules out valueOf()
+   */
   constructor(
     fd: number,
     readonly pageBytes: number,
     pageCount?: number,
+    readonly isDirect = false,
   ) {
     this.#fd = fd
     this.pageCount = pageCount ?? Math.floor(fstatSync(fd).size / pageBytes)
   }
 
   /** Undefined for a page that is not in the file, or whose read fails with EIO. */
-  page(number: number): Buffer | undefined {
-    return this.#read(number, 0, this.pageBytes)
+  page(reference: number): Buffer | undefined {
+    return this.#read(pageNumberOf(reference), 0, this.pageBytes)
   }
 
-  isTreePage(page: Buffer, number: number, inFreeList = false): boolean {
-    return addon.isLmdbTreePage(page, number, this.pageCount, inFreeList ? 1 : 0) === 1
+  isTreePage(page: Buffer, reference: number, inFreeList = false): boolean {
+    return addon.isLmdbTreePage(page, reference, this.pageCount, inFreeList ? 1 : 0) === 1
+  }
+
+  /** Whether the pages of a large value hold an earlier value, as after a lost write. */
+  isStale({ isLarge, contents }: LeafNode): boolean {
+    if (!isLarge) return false
+    const first = integerAt(contents, LARGE_VALUE.FIRST_PAGE)
+    const page = this.page(first)
+    if (page === undefined || integerAt(page, PAGE.NUMBER) !== first) return false
+    return page.readBigUInt64LE(PAGE.TXN) < contents.readBigUInt64LE(LARGE_VALUE.TXN)
   }
 
   /** The node's value as stored, without decompression. Undefined as for page(). */
@@ -149,7 +177,9 @@ export class PageFile {
   #read(number: number, from: number, length: number): Buffer | undefined {
     const position = number * this.pageBytes + from
     if (number < META_PAGES || position + length > this.pageCount * this.pageBytes) return undefined
-    const bytes = Buffer.allocUnsafe(length)
+    const room = Buffer.allocUnsafe(length + (this.isDirect ? DIRECT_ALIGNMENT : 0))
+    const start = this.isDirect ? addon.bytesToAlignment(room, DIRECT_ALIGNMENT) : 0
+    const bytes = room.subarray(start, start + length)
     try {
       for (let done = 0, count = 0; done < length; done += count) {
         count = readSync(this.#fd, bytes, done, Math.min(length - done, 1 << 30), position + done)

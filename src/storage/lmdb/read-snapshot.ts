@@ -6,7 +6,7 @@ import { CorruptionError } from '../../base/errors.js'
 import type { Tree } from '../../native/row-file.js'
 import type { Table } from '../row.js'
 import type { Environment, ReadTransaction } from './environment.js'
-import { TREE } from './page-file.js'
+import { referenceTo, TREE } from './page-file.js'
 import { TABLE_NAMES } from './table-name.js'
 
 const NO_ROOT = -1n
@@ -63,7 +63,7 @@ export class ReadSnapshot {
     return {
       transaction: this.#commit,
       // An impossible number becomes that of a meta page, which no tree has.
-      root: root > 0 && root <= Number.MAX_SAFE_INTEGER ? Number(root) : 0,
+      root: root > 0 && root <= Number.MAX_SAFE_INTEGER ? referenceTo(Number(root), record.readUInt16LE(TREE.SPARE)) : 0,
       depth: record.readUInt16LE(TREE.DEPTH),
       hasLargeValues: record.readBigInt64LE(TREE.LARGE_VALUE_PAGES) > 0,
     }

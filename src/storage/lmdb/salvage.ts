@@ -2,7 +2,7 @@
 // as far as the tree is intact. The leaves under a lost branch are then found among the pages that are not free, and
 // the checksums of their rows tell their table.
 //
-// Invariant: no row comes from a free page, where it could be an older version or a deleted row.
+// Invariant: no row comes from a free or stale page, where it could be an older version or a deleted row.
 
 import { unlessCorrupt } from '../../base/errors.js'
 import { addon } from '../../native/addon.js'
@@ -11,7 +11,7 @@ import { compressionDictionary } from './binding.js'
 import { readFreeList } from './free-list.js'
 import { intactMetas } from './meta-pages.js'
 import { childrenOf, hasFlag, integerAt, likelyNodesOf, META_PAGES, NO_PAGE, nodesOf } from './page-file.js'
-import { PAGE, PAGE_FLAG, PageFile, PageSet, treeRecordAt } from './page-file.js'
+import { PAGE, PAGE_FLAG, PageFile, pageNumberOf, PageSet, treeRecordAt } from './page-file.js'
 import type { LeafNode, TreeRecord } from './page-file.js'
 import { COMPRESSED_MARK } from './page-writer.js'
 import { Proof, proofOf } from './row-checksum.js'
@@ -29,7 +29,7 @@ export interface SalvagedRow {
 
 /** A page, and what its parent says about the page. */
 interface Subtree {
-  readonly number: number
+  readonly reference: number
   /** 1 for a leaf. */
   readonly height: number
   /** The keys lie in [low, high). */
@@ -68,6 +68,8 @@ export class Salvage {
     this.#visited = new PageSet(file.pageCount)
     const root = newer ?? meta.tableList.root
     this.#trees = root === NO_PAGE ? [] : treesIn(file, root)
+    // After a lost write, an earlier leaf of any table can lie in the place of the list.
+    if (root !== NO_PAGE) this.#visited.add(pageNumberOf(root))
     this.rowCounts = this.#trees && TABLES.map(table => this.#trees![table]?.rows ?? 0)
   }
 
@@ -77,19 +79,26 @@ export class Salvage {
       const tree = this.#trees?.[table]
       if (this.#trees === undefined) this.#incomplete.add(table)
       if (tree === undefined || tree.root === NO_PAGE) continue
-      yield* this.#walk(table, { number: tree.root, height: tree.depth, isCertain: false })
+      yield* this.#walk(table, { reference: tree.root, height: tree.depth, isCertain: false })
     }
     if (this.#incomplete.size > 0 && this.#unused !== undefined) yield* this.#strayRows(this.#unused)
   }
 
   *#walk(table: Table, subtree: Subtree): Generator<SalvagedRow> {
-    const { number, height, low, high, isCertain } = subtree
+    const { reference, height, low, high, isCertain } = subtree
+    const number = pageNumberOf(reference)
     // Where a sealed parent and the free list contradict each other, the list is wrong.
     const isFree = !isCertain && this.#unused?.has(number) === true
     const page = this.#visited.has(number) || isFree ? undefined : this.#file.page(number)
     if (page === undefined || !this.#file.isTreePage(page, number)) {
       if (height > 1 || !isCertain) this.#incomplete.add(table)
       if (height === 1 && page !== undefined) yield* this.#provenRows(table, page)
+      return
+    }
+    if (!this.#file.isTreePage(page, reference)) {
+      // The page is intact but stale, so the search for stray leaves must pass it over too.
+      this.#visited.add(number)
+      if (height > 1) this.#incomplete.add(table)
       return
     }
     const nodes = hasFlag(page, PAGE_FLAG.LEAF) ? nodesOf(page) : undefined
@@ -102,7 +111,7 @@ export class Salvage {
     for (const [i, child] of children.entries()) {
       const range = { low: i === 0 ? low : child.key, high: children.at(i + 1)?.key ?? high }
       const isSealed = hasFlag(page, PAGE_FLAG.SEALED)
-      yield* this.#walk(table, { number: child.number, height: height - 1, ...range, isCertain: isSealed })
+      yield* this.#walk(table, { reference: child.reference, height: height - 1, ...range, isCertain: isSealed })
     }
   }
 
@@ -147,7 +156,9 @@ export class Salvage {
   }
 
   #rowOf(table: Table, node: LeafNode, isStray: boolean): SalvagedRow {
-    const stored = this.#file.valueOf(node) ?? NO_VALUE
+    // The checksum of each packed record names the version of its block.
+    const isStale = table !== Table.Records && this.#file.isStale(node)
+    const stored = isStale ? NO_VALUE : (this.#file.valueOf(node) ?? NO_VALUE)
     const value = table === Table.Pages && stored[0] >= COMPRESSED_MARK ? this.#decompressed(stored) : stored
     return { table, key: node.key, value, proof: proofOf(table, node.key, value), isStray }
   }
@@ -160,8 +171,8 @@ export class Salvage {
   }
 }
 
-function isLeaf(file: PageFile, page: Buffer, number: number): boolean {
-  return hasFlag(page, PAGE_FLAG.LEAF) && file.isTreePage(page, number)
+function isLeaf(file: PageFile, page: Buffer, reference: number): boolean {
+  return hasFlag(page, PAGE_FLAG.LEAF) && file.isTreePage(page, reference)
 }
 
 function isWithin(nodes: readonly LeafNode[], low: Buffer | undefined, high: Buffer | undefined): boolean {
@@ -170,10 +181,10 @@ function isWithin(nodes: readonly LeafNode[], low: Buffer | undefined, high: Buf
   )
 }
 
-/** Reads the records of all tables, which fit in one leaf. Undefined if page `number` is not such a leaf. */
-function treesIn(file: PageFile, number: number): (TreeRecord | undefined)[] | undefined {
-  const page = file.page(number)
-  const nodes = page !== undefined && isLeaf(file, page, number) ? nodesOf(page) : []
+/** Reads the records of all tables, which fit in one leaf. Undefined if the page is not such a leaf. */
+function treesIn(file: PageFile, reference: number): (TreeRecord | undefined)[] | undefined {
+  const page = file.page(reference)
+  const nodes = page !== undefined && isLeaf(file, page, reference) ? nodesOf(page) : []
   const tables = nodes.map(({ key }) => TABLE_NAMES.findIndex(name => key.latin1Slice() === `${name}\0`))
   if (nodes.length === 0 || tables.includes(-1) || !nodes.every(node => node.isTableRecord)) return undefined
   return TABLES.map(table =>
