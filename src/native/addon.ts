@@ -46,6 +46,7 @@ export interface Addon
   punchHole(fd: number, offset: number, bytes: number): number
   seekData(fd: number, offset: number): number
   disableCopyOnWrite(fd: number): number
+  lockReaderTable(fd: number): number
   suspendedMs(): number
   sendBuffers(fd: number, buffers: readonly Uint8Array[]): number
   sendRange(fd: number, bytes: Uint8Array, from: number, to: number): number

@@ -1,11 +1,21 @@
 // A file system of a few megabytes for one test: a tmpfs in a mount namespace of its own, so that it needs no rights
 // outside and goes with the process that holds it. The test reaches it from outside through /proc.
+// With SMALL_DISK=ext4, xfs or btrfs, it is an image of that file system instead, which needs root.
 
-import { appendFileSync, statfsSync, rmSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { appendFileSync, mkdirSync, rmSync, statfsSync } from 'node:fs'
 import { join } from 'node:path'
+import { isOutOfSpace } from '../../src/base/durable-file.js'
+import { defaultReserve } from '../../src/storage/disk/space-policy.js'
 import { mountNamespace } from './mount-namespace.js'
 import { tempDir } from './temp-dir.js'
 import type { Teardown } from './temp-dir.js'
+
+export const FILE_SYSTEM = process.env.SMALL_DISK || 'tmpfs'
+const MIB = 1 << 20
+/** XFS and Btrfs cannot be much smaller than this, so an image has a hidden file that takes the surplus. */
+const IMAGE_EXTRA_MIB = 320
+const MKFS_FLAGS: Readonly<Record<string, string>> = { ext4: '-m 0 -b 4096' }
 
 export interface SmallDisk {
   /** The folder as programs on the inside name it. */
@@ -32,21 +42,58 @@ export async function smallDisk(
 ): Promise<SmallDisk | undefined> {
   const options = process.getuid?.() === 0 ? [] : ['-r']
   const stay = `exec tail --pid=${process.pid} -f /dev/null`
-  const script = `mount -t tmpfs -o size=${megabytes}m tmpfs "$1" && echo mounted && ${stay}`
-  const space = await mountNamespace(t, 'small disk', options, script, inside)
+  const home = FILE_SYSTEM === 'tmpfs' ? undefined : tempDir(t)
+  const mount = home === undefined ? `mount -t tmpfs -o size=${megabytes}m tmpfs "$1"` : mountImage(home, megabytes)
+  const space = await mountNamespace(t, 'small disk', options, `${mount} && echo mounted && ${stay}`, inside)
   if (space === undefined) return undefined
-  const { through } = space
   const outside = join(`/proc/${space.pid}/root`, inside)
   const filler = join(outside, 'filler')
+  const through = [...space.through]
+  if (home !== undefined) {
+    space.run('fallocate', '-l', String(freeBytes(outside) - megabytes * MIB), join(home, 'root/surplus'))
+    through.push('env', `MILLRACE_DEFAULT_DISK_RESERVE_BYTES=${defaultReserve(megabytes * MIB)}`)
+  }
   return {
     inside,
     outside,
     through,
     fill(bytes) {
-      const { bavail, bsize } = statfsSync(outside)
-      appendFileSync(filler, Buffer.alloc(Math.max(0, bavail * bsize - bytes)))
+      // A file system may refuse a write that its count of free blocks allows, and take a smaller one.
+      for (let most = Infinity, left = freeBytes(outside) - bytes; most >= 4096; left = freeBytes(outside) - bytes) {
+        try {
+          appendFileSync(filler, Buffer.alloc(Math.max(Math.min(left, most), 0)))
+          if (left <= most) break
+        } catch (error) {
+          if (!isOutOfSpace(error)) throw error
+          most = Math.floor(Math.min(left, most) / 2)
+        }
+      }
+      freeBytes(outside)
     },
-    release: () => rmSync(filler),
+    release() {
+      rmSync(filler)
+      freeBytes(outside)
+    },
     remount: mountOptions => space.run('mount', '-o', `remount,${mountOptions}`, inside),
   }
+}
+
+/** The shell commands that put an empty directory of a new image at $1. The loop device ends with the namespace. */
+function mountImage(home: string, megabytes: number): string {
+  mkdirSync(join(home, 'root'))
+  return [
+    `cd "${home}"`,
+    `truncate -s ${megabytes + IMAGE_EXTRA_MIB}M image`,
+    `mkfs.${FILE_SYSTEM} -q ${MKFS_FLAGS[FILE_SYSTEM] ?? ''} image`,
+    'mount -o loop image root',
+    'mkdir root/disk',
+    'mount --bind root/disk "$1"',
+  ].join(' && ')
+}
+
+/** Syncs an image first, which settles its count and makes the next write to a mapped page fault again. */
+function freeBytes(path: string): number {
+  if (FILE_SYSTEM !== 'tmpfs') execFileSync('sync', ['-f', path])
+  const { bavail, bsize } = statfsSync(path)
+  return bavail * bsize
 }

@@ -10,11 +10,12 @@
 namespace millrace {
 namespace {
 
-// lockFile(fd)
-napi_value Lock(napi_env env, napi_callback_info info) {
+// lockFile(fd), lockReaderTable(fd), disableCopyOnWrite(fd)
+template <int (*kFunction)(int)>
+napi_value OnFile(napi_env env, napi_callback_info info) {
   Arguments<1> args(env, info);
   const int fd = args.Int(0);
-  return Number(env, args.ok() ? LockFile(fd) : -EINVAL);
+  return Number(env, args.ok() ? kFunction(fd) : -EINVAL);
 }
 
 // fragmentBytes(path)
@@ -46,13 +47,6 @@ napi_value Seek(napi_env env, napi_callback_info info) {
   const int fd = args.Int(0);
   const size_t offset = args.Size(1);
   return Number(env, args.ok() ? SeekData(fd, offset) : -EINVAL);
-}
-
-// disableCopyOnWrite(fd)
-napi_value NoCopy(napi_env env, napi_callback_info info) {
-  Arguments<1> args(env, info);
-  const int fd = args.Int(0);
-  return Number(env, args.ok() ? DisableCopyOnWrite(fd) : -EINVAL);
 }
 
 // mapFile(fd, bytes): a private mapping as a Buffer, or undefined unless all of it could be read into memory
@@ -100,11 +94,12 @@ napi_value Run(napi_env, napi_callback_info) {
 
 bool ExportFiles(napi_env env, napi_value exports) {
   return Export(env, exports,
-                {{"lockFile", Lock}, {"fragmentBytes", Fragment}, {"probeFileMap", Probe}, {"mapFile", Map},
+                {{"lockFile", OnFile<LockFile>}, {"lockReaderTable", OnFile<LockReaderTable>},
+                 {"fragmentBytes", Fragment}, {"probeFileMap", Probe}, {"mapFile", Map},
                  {"installBusErrorHandler", InstallHandler}, {"guardMapped", Guard},
                  {"unguardMapped", Run<UnguardMapped>}, {"readFaults", Count<ReadFaults>},
                  {"restorePages", Count<RestorePages>}, {"makeBusErrorFatal", Run<MakeBusErrorFatal>},
-                 {"punchHole", Punch}, {"seekData", Seek}, {"disableCopyOnWrite", NoCopy}});
+                 {"punchHole", Punch}, {"seekData", Seek}, {"disableCopyOnWrite", OnFile<DisableCopyOnWrite>}});
 }
 
 }  // namespace millrace

@@ -1,5 +1,6 @@
 #include "storage/file_lock.h"
 
+#include <fcntl.h>
 #include <sys/file.h>
 
 #include <cerrno>
@@ -11,6 +12,13 @@ int LockFile(int fd) {
     if (errno != EINTR) return -errno;
   }
   return 0;
+}
+
+int LockReaderTable(int fd) {
+  struct flock first_byte = {};
+  first_byte.l_type = F_WRLCK;
+  first_byte.l_len = 1;
+  return fcntl(fd, F_OFD_SETLK, &first_byte) == 0 ? 0 : -errno;
 }
 
 }  // namespace millrace

@@ -3,7 +3,7 @@
 
 import { closeSync, truncateSync, unlinkSync } from 'node:fs'
 import { join } from 'node:path'
-import { isOutOfSpace, withFile } from '../../base/durable-file.js'
+import { withFile } from '../../base/durable-file.js'
 import { DATA_FILE } from '../lmdb/store-files.js'
 import type { JournalFiles } from '../wal/journal-segment.js'
 import { ReserveFile } from './reserve-file.js'
@@ -48,8 +48,9 @@ export class DiskReserve {
     // Allocating waits for the file system's own journal, so small changes of the target are not followed.
     if (Math.abs(targetBytes - bytes) >= (this.frugal ? STEP_BYTES : targetBytes / 4)) {
       const reachable = wholeSteps(Math.min(targetBytes, bytes + volumeOf(this.#dir).freeBytes))
+      this.#file.resize(reachable)
       // The file system may need some of its free blocks to describe the others.
-      if (!this.#file.resize(reachable)) this.#file.resize(wholeSteps((bytes + reachable) / 2))
+      if (this.#file.length < reachable) this.#file.resize(wholeSteps((this.bytes + reachable) / 2))
     }
     this.peakBytes = Math.max(this.peakBytes, this.bytes)
   }
@@ -116,13 +117,7 @@ export class DiskReserve {
   }
 
   #retrying<T>(operation: () => T): T {
-    for (;;) {
-      try {
-        return operation()
-      } catch (error) {
-        if (!isOutOfSpace(error) || !this.#release(0)) throw error
-      }
-    }
+    return this.#coversJournal ? this.#file.drawFor(operation) : operation()
   }
 
   #release(bytes: number): boolean {

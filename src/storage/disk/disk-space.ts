@@ -7,6 +7,7 @@ import type { Environment } from '../lmdb/environment.js'
 import { DATA_FILE } from '../lmdb/store-files.js'
 import { Table } from '../row.js'
 import { isSpaceFailure, MAP_FULL } from '../system-error.js'
+import { isOnBtrfs, overwriteInPlace } from './copy-on-write.js'
 import { DiskReserve } from './disk-reserve.js'
 import { SPARSE_BYTES_MIN, unallocatedBytes } from './holes.js'
 import { allowingForHoles, clamp, defaultReserve, hardAllowance, headroomOf, judge } from './space-policy.js'
@@ -36,6 +37,9 @@ const DISK_FULL = 'The disk is full: no space left on device (ENOSPC) beyond the
 const DOES_NOT_FIT =
   "MISCONF This write does not fit in the disk space that is left (see INFO storage and 'max-disk-bytes')."
 const QUOTA_REACHED = "The disk quota 'max-disk-bytes' is reached"
+const COPY_ON_WRITE =
+  'Btrfs copies store/data.mdb on each write, so deleting data may not make room on a full disk. ' +
+  'To turn that off, stop the server and run "millrace compact".'
 
 export interface DiskSpaceParts {
   readonly dir: { readonly store: string; readonly journal: string }
@@ -56,6 +60,8 @@ interface View {
 
 export class DiskSpace {
   readonly reserve: DiskReserve
+  /** A hole frees no blocks while another part of their extent is used. */
+  readonly freesWholeExtents: boolean
   /** Why writes that add data are refused, as an error reply. */
   fault: string | undefined = undefined
   headroom: Headroom = headroomOf(false, [])
@@ -74,6 +80,8 @@ export class DiskSpace {
 
   readonly #parts: DiskSpaceParts
   readonly #sameVolume: boolean
+  /** Each page that a checkpoint writes needs a new block, as if it were a hole. */
+  readonly #isCopyOnWrite: boolean
   #quotaBytes = 0
   #configuredReserve = 0
   /** As of the last commit. */
@@ -108,6 +116,9 @@ export class DiskSpace {
     this.#parts = parts
     this.#sameVolume = statSync(store).dev === statSync(journal).dev
     this.reserve = new DiskReserve(store, this.#sameVolume)
+    this.freesWholeExtents = isOnBtrfs(store)
+    this.#isCopyOnWrite = !overwriteInPlace(join(store, DATA_FILE))
+    if (this.#isCopyOnWrite) parts.log.warning(COPY_ON_WRITE)
     this.#readStoreUsage()
   }
 
@@ -177,7 +188,7 @@ export class DiskSpace {
     const estimate = isUnknown ? Infinity : 2 * this.#latestCost + TRANSACTION_BYTES
     // The journal keeps a part: a small one for deletions, a larger one while producers are writing.
     const share = this.fault === undefined ? 1 / 3 : 3 / 4
-    const holeBytes = this.#holeBytes
+    const holeBytes = this.#isCopyOnWrite ? Infinity : this.#holeBytes
     const neededBytes = estimate - (holeBytes === 0 ? this.#reusableBytes / 4 : 0)
     ignoringSystemErrors(() => this.reserve.lendToStore(neededBytes, share, holeBytes))
   }

@@ -12,6 +12,7 @@ import type { SpaceFigures } from './return-policy.js'
 
 /** The pause between two steps of a pass, so that cold reads have the file half of the time. */
 const PAUSE_MS = 20
+const USELESS_HOLES = 'on Btrfs, a hole seldom frees any space'
 
 export interface SpaceReturnHost {
   readonly log: Log
@@ -121,7 +122,9 @@ export class SpaceReturn {
 
   #probe(): void {
     this.#isProbed = true
-    if (!this.#host.disk.reserve.canPunchHoles()) this.#fail(NO_HOLES)
+    const { disk } = this.#host
+    if (disk.freesWholeExtents) this.#fail(USELESS_HOLES)
+    else if (!disk.reserve.canPunchHoles()) this.#fail(NO_HOLES)
   }
 
   async #runPass(request: ReturnRequest): Promise<void> {
@@ -143,7 +146,7 @@ export class SpaceReturn {
 
   #fail(reason: string): void {
     this.#hasFailed = true
-    const remedy = reason === NO_HOLES ? '"millrace compact" returns them offline' : 'run "millrace check"'
+    const remedy = [NO_HOLES, USELESS_HOLES].includes(reason) ? '"millrace compact" returns them offline' : 'run "millrace check"'
     this.#host.log.warning(
       `Free space is not returned to the file system: ${reason.replace(/\.$/, '')}. Free pages are reused; ${remedy}.`,
     )

@@ -1,10 +1,13 @@
 // What must hold before LMDB opens a store. lmdb crashes instead of reporting an open that fails, so each cause is
 // ruled out here: permissions, disk space, corrupt meta pages and address space.
 
-import { accessSync, constants, existsSync, rmSync, statSync } from 'node:fs'
+import { accessSync, constants, existsSync, ftruncateSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { copyPermissions, hasCode, syncPath, withFile } from '../../base/durable-file.js'
+import { copyPermissions, hasCode, syncPath, withFile, writeAll } from '../../base/durable-file.js'
 import { UsageError } from '../../base/errors.js'
+import { addon } from '../../native/addon.js'
+import { overwriteInPlace } from '../disk/copy-on-write.js'
+import { ReserveFile } from '../disk/reserve-file.js'
 import { allocate, fileBytes, volumeOf } from '../disk/volume.js'
 import { LMDB_PAGE_BYTES } from '../row.js'
 import { mapSizeFor } from './map-size.js'
@@ -32,6 +35,7 @@ export function prepareStoreFiles(dir: string, writable: boolean): number {
   if (!writable || existsSync(data)) verifyMetaPages(data)
   else {
     if (volumeOf(dir).freeBytes < NEW_STORE_BYTES + READERS_FILE_BYTES) throw noSpace(data)
+    overwriteInPlace(dir)
     withFile(marker, 'w', () => syncPath(dir))
   }
   try {
@@ -50,16 +54,34 @@ export function commitStoreFiles(dir: string): void {
 }
 
 /**
- * LMDB leaves its reader table sparse and writes it through a mapping, which raises SIGBUS on a full disk. Must not be
- * called while this process has the store open: closing the file would drop LMDB's POSIX locks.
- * @returns false when the disk is full
+ * LMDB writes its reader table through a mapping, which raises SIGBUS on a full disk unless the file has blocks that
+ * are overwritten in place. Must not be called while this process has the store open: closing the file would drop
+ * LMDB's POSIX locks.
  */
-export function allocateReaderTable(dir: string): boolean {
+export function secureReaderTable(dir: string): void {
+  const path = join(dir, READERS_FILE)
+  const reserve = new ReserveFile(dir)
+  if (existsSync(path) && !overwriteInPlace(path)) {
+    withFile(path, 'r+', fd => {
+      // Only an empty file can stop copying on write, and a tool may be using the table.
+      if (addon.lockReaderTable(fd) !== 0) return
+      const table = readFileSync(fd)
+      ftruncateSync(fd)
+      overwriteInPlace(path)
+      reserve.drawFor(() => writeAll(fd, table, 0))
+    })
+  }
+  while (!allocateReaderTable(dir) && reserve.resize(Math.max(reserve.bytes - READERS_FILE_BYTES, 0)));
+}
+
+/** As secureReaderTable(), with only the free space of the disk. False when that is too little. */
+function allocateReaderTable(dir: string): boolean {
   const path = join(dir, READERS_FILE)
   const bytes = fileBytes(path)
   const data = statSync(join(dir, DATA_FILE), { throwIfNoEntry: false })
   return withFile(path, constants.O_RDWR | constants.O_CREAT, fd => {
     if (bytes === 0 && data !== undefined) copyPermissions(data, fd)
+    if (bytes === 0) overwriteInPlace(path)
     return allocate(fd, 0, bytes || READERS_FILE_BYTES)
   })
 }
