@@ -7,6 +7,7 @@ import type { Executor } from '../exec/executor.js'
 import { TimerDriver } from '../exec/timers/timer-driver.js'
 import { ExpireCycle } from '../memory/expire-cycle.js'
 import type { ServerStats } from '../metrics/stats.js'
+import { addon } from '../native/addon.js'
 import type { Dataset } from './dataset.js'
 import type { MemoryControl } from './memory-control.js'
 
@@ -34,6 +35,7 @@ export class AutonomousChanges {
       counters: server.stats.delivery,
       mayRun: () => this.#mayWrite && !server.replication.isReplica,
       congested: () => dataset.store.congested,
+      suspendedMs: () => addon.suspendedMs(),
       enforceBudget: () => void memory.budget.enforce(),
       onCorruption: error => void corruptionLog.refuse(error, 'stream timer', undefined),
       took: ms => took('stream-timers', ms),

@@ -93,10 +93,11 @@ function expireDeliveries(ctx: CommandContext, target: KeyedGroup): number {
   if (delivery.timeoutsDueMs > nowMs) return delivery.timeoutsDueMs
   if (!delivery.hasPolicy) return (delivery.timeoutsDueMs = Infinity)
   const { ackWait = Infinity } = policy
-  const time = ctx.server.timers!.workerTime
-  const overdueMs = ackWait === Infinity ? -1 : time.overdueUpTo(ackWait, nowMs)
+  const { workerTime: time, steps } = ctx.server.timers!
+  const { timeline } = steps
+  const overdueMs = ackWait === Infinity ? -1 : timeline.readingAt(time.overdueUpTo(ackWait, nowMs))
   // From the deadline, so that a late timer or a restart does not lengthen the backoff.
-  const failedMs = (row: Pending): number => time.deadline(row.deliveredMs, ackWait)
+  const failedMs = (row: Pending): number => time.deadline(timeline.translate(row.deliveredMs), ackWait)
   const retryAtMs = (row: Pending): number =>
     row.owner === undefined ? 0 : failedMs(row) + backoffMs(policy, row.id, Number(row.deliveries), failedMs(row))
   // A read comes here each time, so the first entry is asked before a batch is loaded.

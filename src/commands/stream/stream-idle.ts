@@ -12,7 +12,7 @@ const HELD_MS_MIN = 1000
 
 /** Before the timer's other work. Returns whether the stream is gone. */
 export function deleteIfIdle(ctx: CommandContext, key: string, stream: StreamValue): boolean {
-  if (!isIdle(stream) || (idleExpiryMs(stream) ?? Infinity) > ctx.nowMs || awaitsCheck(ctx, key)) return false
+  if (!isIdle(stream) || (expiryOf(ctx, stream) ?? Infinity) > ctx.nowMs || awaitsCheck(ctx, key)) return false
   if (isHeld(ctx, key, stream)) return false
   ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
   ctx.db.preloadRemoval(ctx.db.findEvenExpired(key)!)
@@ -26,13 +26,17 @@ export function deleteIfIdle(ctx: CommandContext, key: string, stream: StreamVal
 /** After the timer's other work. Returns when to run again, in Unix ms. */
 export function noteIfIdle(ctx: CommandContext, key: string, stream: StreamValue): number {
   if (!isIdle(stream)) return Infinity
-  const expiryMs = idleExpiryMs(stream)
+  const expiryMs = expiryOf(ctx, stream)
   if (expiryMs === undefined) mark(ctx, key, stream, ctx.nowMs)
   else if (expiryMs <= ctx.nowMs && isHeld(ctx, key, stream)) {
     // A stream is not notified when its letters are trimmed, so IDLETTL restarts and the check is repeated later.
     mark(ctx, key, stream, ctx.nowMs + Math.max(HELD_MS_MIN - stream.limits!.idlettl!, 0))
   }
-  return Math.max(idleExpiryMs(stream) ?? Infinity, awaitsCheck(ctx, key) ? ctx.nowMs + CHECK_POLL_MS : 0)
+  return Math.max(expiryOf(ctx, stream) ?? Infinity, awaitsCheck(ctx, key) ? ctx.nowMs + CHECK_POLL_MS : 0)
+}
+
+function expiryOf(ctx: CommandContext, stream: StreamValue): number | undefined {
+  return idleExpiryMs(stream, ctx.server.timers!.steps.timeline)
 }
 
 function mark(ctx: CommandContext, key: string, stream: StreamValue, sinceMs: number): void {

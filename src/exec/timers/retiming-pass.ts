@@ -42,7 +42,7 @@ export class RetimingPass {
   /** Decides whether a pass is needed. A pass after a backward step also ends once the clock has caught up. */
   check(nowMs: number): void {
     const steps = this.#steps
-    const isBehind = nowMs + SKEW_MS < this.#keyspace.timers.latestMs
+    const isBehind = nowMs + SKEW_MS < Math.max(this.#keyspace.timers.latestMs, steps.highestMs)
     if (steps.count !== this.#began.count || (isBehind && !steps.isBehind)) this.#pass = this.#restedAtMs = undefined
     steps.isBehind = isBehind
     if (steps.isPending || this.#pass === undefined) return

@@ -49,6 +49,16 @@ export class ServiceTime implements WorkerTime {
     this.#heardMs = heardMs
   }
 
+  /** Call when the wall clock has stepped, before the next observe(). */
+  shift(stepMs: number): void {
+    for (const gap of this.#gaps) {
+      gap.fromMs += stepMs
+      gap.toMs += stepMs
+    }
+    if (this.#last !== undefined) this.#last.nowMs += stepMs
+    this.#heardMs += stepMs
+  }
+
   overdueUpTo(durationMs: number, nowMs: number): number {
     let sinceMs = Math.min(this.#heardMs, nowMs)
     let leftMs = durationMs

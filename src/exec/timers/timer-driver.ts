@@ -34,6 +34,7 @@ const SLICES: SliceLimits = { minUs: 1000, catchUp: { share: 1, maxUs: 5000 } }
 const POLL_MS = 100
 const CONGESTED_POLL_MS = 5
 const RETRY_MS = 1000
+const STEP_LOG_PAUSE_US = 600_000_000
 const BATCH = 32
 /** Timers that fell due within this time do not queue behind a backlog of older ones. */
 const RECENT_MS = 250
@@ -50,6 +51,8 @@ export interface TimerHost {
   mayRun(): boolean
   /** Checkpoints lag so far behind that writes wait. */
   congested(): boolean
+  /** How long the machine has been suspended since it booted. */
+  suspendedMs(): number
   enforceBudget(): void
   onCorruption(error: CorruptionError): void
   took(ms: number): void
@@ -67,7 +70,8 @@ export class TimerDriver implements PolicyTimers {
   readonly counters: Map<string, number>
   readonly workerTime = new ServiceTime()
   readonly #host: TimerHost
-  readonly #steps = new ClockSteps()
+  readonly #steps = new ClockSteps(() => this.#host.suspendedMs())
+  #stepLoggedUs = -Infinity
   #retiming: RetimingPass | undefined
   /** Stands for no client, so that CLIENT TRACKING NOLOOP hides a timer's changes from nobody. */
   readonly #session: ClientSession
@@ -131,9 +135,19 @@ export class TimerDriver implements PolicyTimers {
     const { runner, server } = this.#host.executor
     this.#follow()
     if (runner.clock.nowMs === 0) return
-    this.#steps.observe(runner.clock.nowMs, runner.clock.lastUs / 1000)
+    const stepMs = this.#steps.observe(runner.clock.nowMs, runner.clock.lastUs / 1000)
+    if (stepMs !== 0) this.#noteStep(stepMs)
     if (server.replication.isReplica) this.#steps.forget()
     else this.#retiming!.check(runner.clock.nowMs)
+  }
+
+  #noteStep(stepMs: number): void {
+    const { runner, server } = this.#host.executor
+    this.workerTime.shift(stepMs)
+    if (runner.clock.lastUs - this.#stepLoggedUs < STEP_LOG_PAUSE_US) return
+    this.#stepLoggedUs = runner.clock.lastUs
+    const step = `${stepMs > 0 ? 'forward' : 'back'} by ${Math.abs(stepMs)} ms`
+    server.log?.notice(`The clock has stepped ${step} (step ${this.#steps.count} since the start)`)
   }
 
   #readClock(): void {
@@ -189,8 +203,9 @@ export class TimerDriver implements PolicyTimers {
   }
 
   #observe(): void {
-    const { clock } = this.#host
-    if (!this.manual) this.workerTime.observe(clock.nowMs(), clock.monotonicUs() / 1000, this.#service, this.#sleepMs)
+    const { clock } = this.#host.executor.runner
+    this.#readClock()
+    if (!this.manual) this.workerTime.observe(clock.nowMs, clock.lastUs / 1000, this.#service, this.#sleepMs)
     this.#sleepMs = 0
   }
 
@@ -199,7 +214,6 @@ export class TimerDriver implements PolicyTimers {
     const { clock } = this.#host
     const keyspace = this.#follow()
     this.#wakeMs = -Infinity
-    this.#readClock()
     let nextMs = this.#hasScan(keyspace) ? 0 : keyspace.timers.soonestMs
     if (this.manual || !this.mayRun) {
       this.#forgetRuns()

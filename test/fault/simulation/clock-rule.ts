@@ -4,6 +4,8 @@
 export interface ClockStep {
   readonly fromMs: number
   readonly toMs: number
+  /** Timeouts that began after this time restart. The others keep their age. */
+  readonly restartsAfterMs: number
 }
 
 /** The end of a wait after the step, and how long before that it counts as begun. */
@@ -12,10 +14,18 @@ export function waitAfter({ fromMs, toMs }: ClockStep, dueMs: number, waitMs: nu
   return dueMs > fromMs ? [dueMs + toMs - fromMs, dueMs - fromMs] : [dueMs, waitMs]
 }
 
-/** Applies the step to a delivery, whose time is its start, or to a retry, whose time is its end. */
-export function stepPending(step: ClockStep, one: { state: string; atMs: number; waitMs?: number }): void {
-  if (one.state === 'flight') one.atMs = step.toMs > step.fromMs ? step.toMs : Math.min(one.atMs, step.toMs)
-  else if (one.state === 'retry') [one.atMs, one.waitMs] = waitAfter(step, one.atMs, one.waitMs ?? 0)
+/**
+ * Applies the step to a delivery, whose time is its start, or to a retry, whose time is its end. `steppedMs` is the sum
+ * of the steps since a delivery's start.
+ */
+export function stepPending(
+  step: ClockStep,
+  one: { state: string; atMs: number; waitMs?: number; steppedMs?: number },
+): void {
+  if (one.state === 'retry') [one.atMs, one.waitMs] = waitAfter(step, one.atMs, one.waitMs ?? 0)
+  if (one.state !== 'flight') return
+  if (one.atMs > step.restartsAfterMs) [one.atMs, one.steppedMs] = [step.toMs, 0]
+  else one.steppedMs = (one.steppedMs ?? 0) + step.toMs - step.fromMs
 }
 
 /** MAXAGE: IDs tell the age, without the times that steps have skipped. IDs in the future age by marks. */

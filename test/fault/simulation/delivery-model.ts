@@ -297,7 +297,7 @@ export class DeliveryModel implements Model {
       return this.#client.expect(`XACK jobs ${group.name} ${id}`, 1)
     }
     if (one.state === 'flight' && group.exists(one) && rng.chance(0.3)) {
-      one.atMs = nowMs
+      Object.assign(one, { atMs: nowMs, steppedMs: 0 })
       return this.#client.expect(`XCLAIM jobs ${group.name} ${one.owner} 0 ${id} JUSTID`, [id])
     }
     const mode = rng.pick(['FAIL', 'FAIL', 'SILENT', 'FATAL'])

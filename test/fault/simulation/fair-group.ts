@@ -43,6 +43,7 @@ export interface Item {
   deliveries: number
   /** When it was delivered, or when its retry is due. */
   atMs: number
+  steppedMs?: number
   /** How long before that a retry began to wait. */
   waitMs?: number
   isRedriven?: boolean
@@ -208,7 +209,7 @@ export class FairGroup {
   expire(): void {
     const { ACKWAIT = Infinity } = this.options
     for (const item of this.inFlight) {
-      const lateMs = this.host.nowMs() - item.atMs - ACKWAIT
+      const lateMs = this.host.nowMs() - item.atMs - (item.steppedMs ?? 0) - ACKWAIT
       if (lateMs >= 0) this.fail(item, false, undefined, lateMs)
     }
   }
@@ -328,7 +329,10 @@ export class FairGroup {
     assert.ok(!this.#isExhausted(item.deliveries), `${job.rank} is beyond MAXDELIVER`)
     if (item.state === 'retry') this.host.note('redelivered')
     if (!this.pending.has(job)) this.unread.delete(job)
-    this.pending.set(job, Object.assign(item, { state: 'flight', owner, atMs: nowMs, deliveries: item.deliveries + 1 }))
+    this.pending.set(
+      job,
+      Object.assign(item, { state: 'flight', owner, atMs: nowMs, steppedMs: 0, deliveries: item.deliveries + 1 }),
+    )
     this.#rate.take('', nowMs)
     const { tenant } = this.#queueOf(job)
     this.#bucketsOf(tenant).take(tenant, nowMs)

@@ -330,7 +330,7 @@ export class FairModel implements Model {
       return this.#checkRetention('acknowledgement')
     }
     if (rng.chance(0.2)) {
-      if (isOwner) item.atMs = this.#host.nowMs()
+      if (isOwner) Object.assign(item, { atMs: this.#host.nowMs(), steppedMs: 0 })
       return this.#client.expect(`XEXTEND jobs ${group.name} ${worker} IDS 1 ${rank}`, [Number(isOwner)])
     }
     const mode = rng.pick(['FAIL', 'FAIL', 'SILENT', 'FATAL'])

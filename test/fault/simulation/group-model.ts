@@ -14,6 +14,7 @@ export interface Pending {
   deliveries: number
   /** When it was delivered, or when its retry is due. */
   atMs: number
+  steppedMs?: number
   /** How long before that a retry began to wait. */
   waitMs?: number
   value: string | undefined
@@ -101,7 +102,8 @@ export class GroupModel {
   }
 
   expire(nowMs: number): void {
-    for (const one of this.pending.filter(({ state, atMs }) => state === 'flight' && atMs + this.ackWait <= nowMs)) {
+    const isOverdue = ({ atMs, steppedMs = 0 }: Pending): boolean => atMs + steppedMs + this.ackWait <= nowMs
+    for (const one of this.pending.filter(one => one.state === 'flight' && isOverdue(one))) {
       this.count('timed-out')
       this.fail(one, 'timeout', nowMs, this.backoff)
     }
@@ -129,7 +131,7 @@ export class GroupModel {
     const deliver = (one: Pending): void => {
       if (one.state === 'new') room--
       else this.count('redelivered')
-      Object.assign(one, { state: 'flight', owner, atMs: nowMs, deliveries: one.deliveries + 1 })
+      Object.assign(one, { state: 'flight', owner, atMs: nowMs, steppedMs: 0, deliveries: one.deliveries + 1 })
       open = batch.push(one.entry) < count && one.deliveries < this.maxDeliver
     }
     for (const one of [...retries.filter(({ atMs }) => atMs <= nowMs), ...waiting('new')]) {

@@ -31,6 +31,8 @@ interface StreamModel {
   group: GroupModel
   /** Whole seconds for which it has had no entry and no pending entry. */
   idleSeconds: number
+  /** A step of the clock may have restarted IDLETTL, depending on when the server noticed the idleness. */
+  mayBeOlder?: boolean
 }
 
 export class PrefixModel implements Model {
@@ -80,12 +82,13 @@ export class PrefixModel implements Model {
 
   async clockStepped(step: ClockStep): Promise<void> {
     for (const stream of this.#streams.values()) {
-      // No step is shorter than IDLETTL.
+      stream.mayBeOlder = stream.idleSeconds > 0
       stream.idleSeconds = 0
       for (const one of stream.group.pending) stepPending(step, one)
     }
     // The step may make the timer due that notices an idle stream, but a restart would set that timer anew.
     if ([...this.#streams.values()].some(({ entries }) => entries.length === 0)) await this.#host.pass(0)
+    if ([...this.#streams.values()].some(isInDoubt)) await this.#passSecond()
   }
 
   async verify(): Promise<void> {
@@ -275,10 +278,12 @@ export class PrefixModel implements Model {
       for (const [key, stream] of this.#streams) {
         const isIdle = stream.entries.length + stream.group.pending.length === 0
         stream.group.expire(this.#host.nowMs())
-        if (isIdle && ++stream.idleSeconds !== IDLE_SECONDS) await this.#checkIdle(key, stream)
+        if (isIdle) stream.idleSeconds++
+        else stream.mayBeOlder = false
+        if (isIdle && !isInDoubt(stream)) await this.#checkIdle(key, stream)
       }
       this.#collectLetters()
-    } while ([...this.#streams.values()].some(({ idleSeconds }) => idleSeconds === IDLE_SECONDS))
+    } while ([...this.#streams.values()].some(isInDoubt))
   }
 
   async #checkIdle(key: string, { idleSeconds }: StreamModel): Promise<void> {
@@ -294,4 +299,8 @@ export class PrefixModel implements Model {
       this.#letters.get(key)!.push(...group.letters.splice(0).map(({ entry }) => entry))
     }
   }
+}
+
+function isInDoubt({ idleSeconds, mayBeOlder }: StreamModel): boolean {
+  return idleSeconds === IDLE_SECONDS || (mayBeOlder === true && idleSeconds < IDLE_SECONDS)
 }

@@ -8,14 +8,16 @@ import type { EventLoop } from './event-loop.js'
 
 /** Whole seconds, on which the models depend. */
 const STEPS_MS = [3000, 3000, 7000, 60_000, 3_600_000, 365 * 86_400_000]
+const LONG_STEP_MS = 60_000
 const { observe } = ClockSteps.prototype
 
 export class WallClock {
   readonly #loop: EventLoop
   readonly #rng: Seeded
-  /** Readings of the wall clock and the elapsed time: at the start, and after each step. */
+  /** Readings of the wall clock and the elapsed time: at the start, and around each step. */
   readonly #readings: [number, number][]
   #lastStepMs = 0
+  #restartedAtMs = 0
 
   constructor(loop: EventLoop, rng: Seeded) {
     this.#loop = loop
@@ -26,7 +28,7 @@ export class WallClock {
   /** The monotonic clock of each server also counts its own readings, which would look like steps. */
   static install(loop: EventLoop): void {
     ClockSteps.prototype.observe = function (nowMs) {
-      observe.call(this, nowMs, loop.elapsedMs)
+      return observe.call(this, nowMs, loop.elapsedMs)
     }
   }
 
@@ -36,14 +38,19 @@ export class WallClock {
     const takesBack = this.#lastStepMs !== 0 && rng.chance(0.4)
     this.#lastStepMs = takesBack ? -this.#lastStepMs : rng.pick(STEPS_MS) * rng.pick([1, -1])
     for (const server of servers) server.keyspace.timers.noteTime(fromMs)
+    this.#readings.push([fromMs, loop.elapsedMs])
     loop.wallMs += this.#lastStepMs
     this.#readings.push([loop.wallMs, loop.elapsedMs])
     correct(servers)
-    return { fromMs, toMs: loop.wallMs }
+    const toMs = loop.wallMs
+    if (toMs < fromMs + LONG_STEP_MS) return { fromMs, toMs, restartsAfterMs: toMs < fromMs ? toMs - 1 : Infinity }
+    const restartsAfterMs = this.#restartedAtMs
+    this.#restartedAtMs = Math.max(restartsAfterMs, toMs)
+    return { fromMs, toMs, restartsAfterMs }
   }
 
   /**
-   * A restart forgets the steps, which MAXAGE leaves out of an age, so the subject is told them again. Its journal may
+   * A restart forgets the steps, which are no part of any age, so the subject is told them again. Its journal may
    * also make it correct its deadlines once more, which must change nothing that the reference would not change.
    */
   restarted(subject: MillraceServer, reference: MillraceServer): void {
@@ -53,7 +60,6 @@ export class WallClock {
       if (i === 0) steps.forget()
     }
     steps.settle()
-    steps.lastStepMs = reference.timers.steps.lastStepMs
     if (this.#readings.length === 1) return
     reference.keyspace.timers.noteTime(subject.keyspace.timers.latestMs)
     correct([subject, reference])

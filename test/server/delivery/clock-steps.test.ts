@@ -201,6 +201,34 @@ for (const packedMaxBytes of FORMS) {
   })
 }
 
+const TIMEOUTS = Object.entries(WAITS).filter(([name]) => /ackwait|ttl/.test(name))
+/** The steps that follow each other, two seconds apart, and the second by which a timeout of 10 s has ended. */
+const PATTERNS: [steps: number[], seconds: number][] = [
+  [[3000], 10],
+  [[-1500], 10],
+  [[3000, -3000], 10],
+  [[-3000, 3000], 13],
+  [[HOUR], 12],
+  [[HOUR, -HOUR], 14],
+  [[-HOUR, HOUR], 16],
+]
+for (const [steps, seconds] of PATTERNS) {
+  t.test(`timeouts end although the clock keeps stepping by ${steps.join(' and ')}`, SLOW, async t => {
+    for (const packedMaxBytes of FORMS) {
+      const f = await PrefixFixture.start(t, { packedMaxBytes })
+      await startWaits(f)
+      f.pass(100)
+      for (let second = 1; second <= seconds; second++) {
+        f.pass(1000)
+        if (second === 9) t.same(await ended(f, TIMEOUTS), [], 'none ends early')
+        if (second % 2 === 0) step(f, steps[(second / 2 - 1) % steps.length])
+      }
+      f.pass(200)
+      t.same(await ended(f, TIMEOUTS), keysOf(TIMEOUTS))
+    }
+  })
+}
+
 t.test('trees of many batches are corrected whole, and nothing in them comes early meanwhile', SLOW, async t => {
   const f = await PrefixFixture.start(t)
   await f.run('XGROUP CREATE s g 0 MKSTREAM; XCFGSET s GROUP g BACKOFF 5000 5000')

@@ -31,7 +31,7 @@ export function expireConsumers(ctx: CommandContext, target: KeyedGroup): number
   // Empty polls are not journaled, and nobody can poll a replica or a server that is down.
   const acquiredAtMs = ctx.keyspace.scope?.acquiredAtMs ?? 0
   const { workerTime, steps } = server.timers!
-  const starts = [server.startedAtMs, server.replication.promotedAtMs, acquiredAtMs, steps.lastStepMs]
+  const starts = [server.startedAtMs, server.replication.promotedAtMs, acquiredAtMs]
   const servingSinceMs = Math.max(0, ...starts.filter(ms => ms <= nowMs + STEP_MS))
   const overdueMs = workerTime.overdueUpTo(consumerTtl, nowMs)
   const scan = (delivery.consumerScan ??= { numbers: group.consumerNumbers(), at: 0, oldestSeenMs: nowMs })
@@ -43,7 +43,7 @@ export function expireConsumers(ctx: CommandContext, target: KeyedGroup): number
     if (found === undefined) continue
     const isAhead = found.seenMs > nowMs + SKEW_MS
     if (isAhead) group.consumer(found.name)?.setSeen(nowMs)
-    const seenMs = Math.max(isAhead ? nowMs : found.seenMs, servingSinceMs)
+    const seenMs = steps.timeline.translate(Math.max(isAhead ? nowMs : found.seenMs, servingSinceMs))
     if (seenMs > overdueMs) {
       scan.oldestSeenMs = Math.min(scan.oldestSeenMs, seenMs)
       continue

@@ -5,7 +5,7 @@ import { hasRetention } from '../../../types/stream/policy/retention.js'
 import { RETENTION_DELAY_MS } from '../../../types/stream/policy/stream-policy.js'
 import type { Timer } from '../../../types/stream/policy/timer-index.js'
 import type { PackedGroup } from '../../../types/stream/packed/packed-group.js'
-import { idlePolicyOf } from '../../../types/stream/prefix/readiness.js'
+import { firstTimeoutMs, idlePolicyOf } from '../../../types/stream/prefix/readiness.js'
 import { PACKED_LIMITS } from '../../../types/stream/packed/packed-stream.js'
 import type { PackedStream } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
@@ -59,7 +59,8 @@ function runGroupsAndRetention(ctx: CommandContext, key: string, stream: PackedS
   const unfinished = (): number => groups.reduce((sum, group) => sum + group.pendingCount + group.lag(), 0)
   // Timeouts come before DROP ANY, but entries that retention removes at once are never indexed.
   const dropsLast = policy.limits.drop === 'any' && !policy.hasIndexedGroups
-  const isIdle = groups.every(group => idlePolicyOf(stream, group, ctx.nowMs) !== undefined)
+  const { timeline } = ctx.server.timers!.steps
+  const isIdle = groups.every(group => idlePolicyOf(stream, group, ctx.nowMs, timeline) !== undefined)
   let dueMs = dropsLast || isIdle ? Infinity : runRetention(ctx, key, stream, policy)
   const before = isIdle ? 0 : unfinished()
   // The lag already leaves out what a FILTER rejects, but retention waits until the index has passed it.
@@ -71,8 +72,9 @@ function runGroupsAndRetention(ctx: CommandContext, key: string, stream: PackedS
 }
 
 function runGroup(ctx: CommandContext, key: string, stream: PackedStream, group: PackedGroup): number {
-  const idle = idlePolicyOf(stream, group, ctx.nowMs)
-  if (idle !== undefined && idle.consumerTtl === undefined) return group.oldestDeliveryMs + (idle.ackWait ?? Infinity)
+  const { timeline } = ctx.server.timers!.steps
+  const idle = idlePolicyOf(stream, group, ctx.nowMs, timeline)
+  if (idle !== undefined && idle.consumerTtl === undefined) return firstTimeoutMs(group, idle, timeline)
   return group.delivery === undefined ? Infinity : runGroupTimer(ctx, key, stream, group)
 }
 

@@ -1,6 +1,7 @@
 // Detects steps of the wall clock, and corrects deadlines for them. Deadlines are stored as Unix times, so a step has
 // to move each deadline that stands for a duration. Every correction here is idempotent. See docs/internals/timers.md.
 
+import { Timeline } from './timeline.js'
 import { TIME_MS_MAX } from './timer-index.js'
 import type { StreamLocation } from './timer-index.js'
 
@@ -8,12 +9,16 @@ import type { StreamLocation } from './timer-index.js'
 export const SKEW_MS = 100
 /** A smaller difference between the wall clock and the monotonic one is not taken for a step. */
 export const STEP_MS = 1000
+/** A timeout is restarted after a step forward of this size, because a restart of the server forgets the timeline. */
+const LONG_STEP_MS = 60_000
 const SKIPS_MAX = 64
 
 /** The range of Unix ms that a forward step has skipped. */
 interface Skip {
   readonly fromMs: number
   toMs: number
+  /** Only a timeout that began after this time restarts. */
+  readonly restartsAfterMs: number
 }
 
 /** A wait that ends at the Unix ms `dueMs`, and began `waitMs` before. */
@@ -25,8 +30,9 @@ export interface Deadline {
 export class ClockSteps {
   /** Steps in either direction so far. */
   count = 0
-  /** Unix ms right after the last step. */
-  lastStepMs = 0
+  readonly timeline = new Timeline()
+  /** What the clock showed before it stepped back, until the timers are corrected. */
+  highestMs = 0
   /** The clock has stepped back, so the waits of stored deadlines may begin in the future. */
   isBehind = false
   /** The pauses of prefixes have been corrected since the last step. */
@@ -39,27 +45,55 @@ export class ClockSteps {
   #skips: Skip[] = []
   /** The skips for which stored deadlines may not be corrected yet. */
   #pending: Skip[] = []
+  /** The latest time to which a step forward has moved timeouts. No later step forward moves those again. */
+  #restartedAtMs = -Infinity
   #offsetMs: number | undefined
+  #observedMs = 0
+  #suspendedMs = 0
+  readonly #readSuspendedMs: () => number
 
-  /** Takes simultaneous readings of both clocks. */
-  observe(nowMs: number, monotonicMs: number): void {
+  /** @param readSuspendedMs the time in suspend so far, which the monotonic clock leaves out */
+  constructor(readSuspendedMs: () => number) {
+    this.#readSuspendedMs = readSuspendedMs
+  }
+
+  /** Takes simultaneous readings of both clocks. Returns the step since the last readings, or 0. */
+  observe(nowMs: number, monotonicMs: number): number {
     const offsetMs = nowMs - monotonicMs
-    const stepMs = offsetMs - (this.#offsetMs ?? offsetMs)
+    const passedMs = Math.ceil(monotonicMs - this.#observedMs)
+    const jumpMs = offsetMs - (this.#offsetMs ?? offsetMs)
+    if (this.#offsetMs === undefined) this.#takeSuspend()
     this.#offsetMs = offsetMs
-    if (Math.abs(stepMs) >= STEP_MS) this.#stepped(nowMs, Math.round(stepMs))
+    this.#observedMs = monotonicMs
+    const stepMs = Math.abs(jumpMs) < SKEW_MS ? 0 : Math.round(jumpMs - this.#takeSuspend())
+    if (Math.abs(stepMs) < STEP_MS) return 0
+    // Commands may have read the clock between the step and these readings.
+    this.timeline.stepped(stepMs, stepMs > 0 ? nowMs : nowMs - passedMs)
+    this.#stepped(nowMs, stepMs)
+    return stepMs
+  }
+
+  /** The time in suspend since the last call. */
+  #takeSuspend(): number {
+    const addedMs = this.#readSuspendedMs() - this.#suspendedMs
+    if (addedMs < SKEW_MS) return 0
+    this.#suspendedMs += addedMs
+    return addedMs
   }
 
   #stepped(nowMs: number, stepMs: number): void {
     this.count++
-    this.lastStepMs = nowMs
     this.hasPrefixesChecked = false
     this.cursors.clear()
     if (stepMs > 0) {
-      const skip = { fromMs: nowMs - stepMs, toMs: nowMs }
+      const isLong = stepMs >= LONG_STEP_MS
+      const skip = { fromMs: nowMs - stepMs, toMs: nowMs, restartsAfterMs: isLong ? this.#restartedAtMs : Infinity }
+      if (isLong) this.#restartedAtMs = Math.max(this.#restartedAtMs, nowMs)
       this.#skips = [...this.#skips.slice(1 - SKIPS_MAX), skip]
       this.#pending = [...this.#pending.slice(1 - SKIPS_MAX), skip]
       return
     }
+    this.highestMs = Math.max(this.highestMs, nowMs - stepMs)
     for (const skip of this.#skips) skip.toMs = Math.min(skip.toMs, nowMs)
     const remains = ({ fromMs, toMs }: Skip): boolean => toMs - fromMs > SKEW_MS
     this.#skips = this.#skips.filter(remains)
@@ -78,6 +112,7 @@ export class ClockSteps {
   /** Call once no stored deadline needs a correction. */
   settle(): void {
     this.isBehind = false
+    this.highestMs = 0
     this.#pending = []
     this.missed = []
     this.cursors.clear()
@@ -87,6 +122,8 @@ export class ClockSteps {
   forget(): void {
     this.settle()
     this.#skips = []
+    this.#restartedAtMs = -Infinity
+    this.timeline.clear()
   }
 
   /** Call when a stream is renamed, moved or copied to `key`, which the running pass may already have visited. */
@@ -106,11 +143,10 @@ export class ClockSteps {
     return dueMs === before ? undefined : { dueMs, waitMs }
   }
 
-  /** The new start time of a timeout that began at `sinceMs`; undefined if the clock has not stepped since. */
+  /** The new start time of a timeout that began at `sinceMs`; undefined if the timeline accounts for the steps. */
   restarted(sinceMs: number, nowMs: number): number | undefined {
     if (sinceMs > nowMs + SKEW_MS) return nowMs
-    const skip = this.#pending.at(-1)
-    return skip !== undefined && sinceMs <= skip.fromMs + SKEW_MS ? skip.toMs : undefined
+    return this.#pending.find(skip => sinceMs > skip.restartsAfterMs && sinceMs <= skip.fromMs + SKEW_MS)?.toMs
   }
 
   /** Whether a deadline may have passed only because it is not yet corrected for a forward step. */

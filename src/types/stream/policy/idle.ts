@@ -3,6 +3,7 @@
 
 import type { StreamValue } from '../stream-value.js'
 import { RETENTION_DELAY_MS } from './stream-policy.js'
+import type { Timeline } from './timeline.js'
 
 /** Counters in the state of the stream's policy. */
 export const IDLE_SINCE = 'idle-since'
@@ -21,10 +22,11 @@ export function isIdle(stream: StreamValue): boolean {
 }
 
 /** Of an idle stream: the Unix ms from which it is deleted; undefined until it is marked. */
-export function idleExpiryMs(stream: StreamValue): number | undefined {
+export function idleExpiryMs(stream: StreamValue, timeline?: Timeline): number | undefined {
   const policy = stream.policy!
-  const isMarked = policy.counter(IDLE_SINCE) > 0 && policy.counter(IDLE_ACTIVITY) === activityOf(stream)
-  return isMarked ? policy.counter(IDLE_SINCE) + policy.limits.idlettl! : undefined
+  const sinceMs = policy.counter(IDLE_SINCE)
+  const isMarked = sinceMs > 0 && policy.counter(IDLE_ACTIVITY) === activityOf(stream)
+  return isMarked ? (timeline?.translate(sinceMs) ?? sinceMs) + policy.limits.idlettl! : undefined
 }
 
 /** When the timer has to mark or to delete the stream; Infinity for not until it changes. @throws PageMiss */

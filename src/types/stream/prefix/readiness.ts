@@ -6,6 +6,7 @@ import { needsIndex } from '../delivery/group-policy.js'
 import type { GroupPolicy } from '../delivery/group-policy.js'
 import type { PackedGroup } from '../packed/packed-group.js'
 import type { PackedStream } from '../packed/packed-stream.js'
+import type { Timeline } from '../policy/timeline.js'
 import { Queue } from '../scheduler/hold.js'
 import type { StreamGroup, StreamValue } from '../stream-value.js'
 
@@ -19,10 +20,20 @@ export function isPlain(stream: StreamValue, group: StreamGroup, policy: GroupPo
 }
 
 /** The policy of a packed group that is plain, and has no delivery that is overdue. Opening it would be wasted work. */
-export function idlePolicyOf(stream: StreamValue, group: StreamGroup, nowMs: number): GroupPolicy | undefined {
+export function idlePolicyOf(
+  stream: StreamValue,
+  group: StreamGroup,
+  nowMs: number,
+  timeline?: Timeline,
+): GroupPolicy | undefined {
   const policy = stream.record && (stream as PackedStream).policies?.profile?.groups.get(group.name)
   if (policy === undefined || !isPlain(stream, group, policy)) return undefined
-  return (group as PackedGroup).oldestDeliveryMs + (policy.ackWait ?? Infinity) > nowMs ? policy : undefined
+  return firstTimeoutMs(group as PackedGroup, policy, timeline) > nowMs ? policy : undefined
+}
+
+/** When the ACKWAIT of the oldest delivery ends. */
+export function firstTimeoutMs({ oldestDeliveryMs }: PackedGroup, policy: GroupPolicy, timeline?: Timeline): number {
+  return (timeline?.translate(oldestDeliveryMs) ?? oldestDeliveryMs) + (policy.ackWait ?? Infinity)
 }
 
 /**
