@@ -9,10 +9,12 @@ import { DATA_FILE, READERS_FILE } from './lmdb/store-files.js'
 import { systemFiles } from './wal/journal-segment.js'
 import { BACKLOG_NAME } from './wal/replication-backlog.js'
 import { SYNC_MARK_NAME } from './wal/sync-mark.js'
+import { TRIM_MARK_NAME } from './wal/trim-mark.js'
 
 const DATA = join('store', DATA_FILE)
 const OLD_DATA = 'store/replaced.mdb'
 const OLD_JOURNAL = 'journal/replaced'
+const MARKS = [SYNC_MARK_NAME, TRIM_MARK_NAME]
 const RECURSIVE = { recursive: true, force: true } as const
 
 /** Where a full sync keeps its files: `data` is laid out as a data directory, of which only the store is used. */
@@ -44,7 +46,7 @@ export function commitSwap(dir: string): void {
 export function recoverSwap(dir: string): void {
   if (isSwapping(dir)) {
     if (existsSync(join(dir, DATA))) {
-      rmSync(join(dir, 'journal', SYNC_MARK_NAME), { force: true })
+      for (const name of MARKS) rmSync(join(dir, 'journal', name), { force: true })
       syncPath(join(dir, 'journal'))
       rmSync(join(dir, DATA))
       syncPath(join(dir, 'store'))
@@ -63,7 +65,7 @@ function install(dir: string, file: string): void {
 
 function moveJournal(from: string, to: string): void {
   for (const name of readdirSync(from)) {
-    if (name.endsWith('.seg') || name === SYNC_MARK_NAME || name === BACKLOG_NAME) {
+    if (name.endsWith('.seg') || MARKS.includes(name) || name === BACKLOG_NAME) {
       renameSync(join(from, name), join(to, name))
     }
   }

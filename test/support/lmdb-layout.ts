@@ -69,7 +69,12 @@ export const isSealed = (file: Buffer, { at }: Page) => (file.readUInt16LE(at + 
 
 /** Makes the pages those of a release before format 12. */
 export function removeSeals(file: Buffer): Buffer {
-  for (const { at } of pagesOf(file)) file.fill(0, at + 16, at + 18).fill(0, at + 19, at + 20)
+  for (const { at, tree, kind, nodes } of pagesOf(file)) {
+    file.fill(0, at + 16, at + 18).fill(0, at + 19, at + 20)
+    // The references of such a release have no versions.
+    if (kind === 'branch') for (const node of nodes) file.writeUInt16LE(0, node.at + 4)
+    else if (tree === 'tables') for (const node of nodes) file.writeUInt32LE(0, node.valueAt)
+  }
   for (const meta of [0, PAGE_BYTES]) file.fill(0, meta + 96, meta + 100)
   return file
 }

@@ -36,6 +36,7 @@ import { overwriteInPlace } from '../../storage/disk/copy-on-write.js'
 import { allocatedBytes } from '../../storage/disk/holes.js'
 import { dropFile } from '../../storage/disk/uncached-file.js'
 import { listSegments } from '../../storage/wal/journal-segment.js'
+import { lostCheckpoint, readTrimMark } from '../../storage/wal/trim-mark.js'
 import { LOCK_NAME } from '../../storage/lock.js'
 import { Table } from '../../storage/row.js'
 import { decodePosition, EMPTY_POSITION, POSITION_KEY } from '../../storage/lmdb/store-position.js'
@@ -119,6 +120,7 @@ async function copyInto(draft: string, places: DirectoryPaths, output: ToolOutpu
       overwriteInPlace(copy.store)
       mkdirSync(copy.journal)
       held.poll()
+      const trimMark = readTrimMark(places.journal)
       await copyStore(places.store, copy.store, output, clock)
       held.poll()
       const position = await positionOf(copy.store)
@@ -126,6 +128,7 @@ async function copyInto(draft: string, places: DirectoryPaths, output: ToolOutpu
       const journalBytes = held.copyTo(copy.journal, position)
       const slots = slotsOf(evidence)
       const { findings, records } = checkJournal(copy.journal, () => position, true)
+      if (position + records < trimMark) throw new CorruptionError(lostCheckpoint(position, trimMark))
       const hasMoved = slots !== slotsOf(readEvidence(places.path))
       if (findings.length === 0 && !hasMoved) {
         for (const { path } of listSegments(copy.journal)) await dropFile(path)

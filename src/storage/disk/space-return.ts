@@ -146,7 +146,9 @@ export class SpaceReturn {
 
   #fail(reason: string): void {
     this.#hasFailed = true
-    const remedy = [NO_HOLES, USELESS_HOLES].includes(reason) ? '"millrace compact" returns them offline' : 'run "millrace check"'
+    const remedy = [NO_HOLES, USELESS_HOLES].includes(reason)
+      ? '"millrace compact" returns them offline'
+      : 'run "millrace check"'
     this.#host.log.warning(
       `Free space is not returned to the file system: ${reason.replace(/\.$/, '')}. Free pages are reused; ${remedy}.`,
     )

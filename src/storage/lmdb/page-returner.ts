@@ -24,6 +24,8 @@ import { DATA_FILE } from './store-files.js'
 
 /** Limits each hole, because disk reads of the file block while a hole is punched. */
 const HOLE_BYTES_MAX = 4 << 20
+/** Seeking in a changed file makes ZFS sync its pool, so this many runs are examined before the first is punched. */
+const RUNS_PER_BATCH = 256
 
 export interface ReturnRequest {
   /** This many of the most recently freed bytes keep their blocks, because LMDB takes them first. */
@@ -48,6 +50,13 @@ interface Pass {
   check?: { readonly walk: FreeListCheck; readonly transaction: ReadTransaction } | undefined
   /** The pages to punch; valid only until the next commit. */
   plan?: { readonly meta: Meta; readonly pages: PageSet }
+}
+
+/** The free pages [first, end), and the first page from there on that has blocks. */
+interface Run {
+  readonly first: number
+  readonly end: number
+  readonly dataPage: number
 }
 
 export class PageReturner {
@@ -140,15 +149,13 @@ export class PageReturner {
   }
 
   /** True at the end of the file. Stops before the first hole if the free list is not checked yet. */
-  #punchSome(fd: number, pass: Pass, { pageBytes, pageCount }: Meta, pages: PageSet, isOver: IsOver): boolean {
-    // Punching part of a block would rewrite the block, whose other pages may be in use.
-    const unit = Math.max(Math.ceil(addon.fragmentBytes(Buffer.from(this.#path)) / pageBytes), 1)
-    const pagesMax = unit * Math.ceil(HOLE_BYTES_MAX / pageBytes / unit)
+  #punchSome(fd: number, pass: Pass, meta: Meta, pages: PageSet, isOver: IsOver): boolean {
+    const { pageBytes, pageCount } = meta
+    let runs: Run[] = []
     do {
-      const first = Math.ceil(pages.nextPresent(pass.nextPage, pageCount) / unit) * unit
-      if (first >= pageCount) return true
-      const end = Math.floor(pages.nextAbsent(first, Math.min(first + pagesMax, pageCount)) / unit) * unit
-      const dataPage = end > first ? Math.floor(nextData(fd, first * pageBytes) / pageBytes) : first + 1
+      if (runs.length === 0) runs = this.#runsFrom(fd, pass.nextPage, meta, pages)
+      if (runs.length === 0) return true
+      const { first, end, dataPage } = runs.shift()!
       if (dataPage < end) {
         if (!this.#isChecked) return false
         assert(first >= META_PAGES && pages.nextAbsent(first, end) === end, 'a hole covers only planned pages')
@@ -157,6 +164,22 @@ export class PageReturner {
       pass.nextPage = Math.min(Math.max(end, dataPage), pageCount)
     } while (!isOver())
     return false
+  }
+
+  #runsFrom(fd: number, from: number, { pageBytes, pageCount }: Meta, pages: PageSet): Run[] {
+    // Punching part of a block would rewrite the block, whose other pages may be in use.
+    const unit = Math.max(Math.ceil(addon.fragmentBytes(Buffer.from(this.#path)) / pageBytes), 1)
+    const pagesMax = unit * Math.ceil(HOLE_BYTES_MAX / pageBytes / unit)
+    const runs: Run[] = []
+    while (runs.length < RUNS_PER_BATCH) {
+      const first = Math.ceil(pages.nextPresent(from, pageCount) / unit) * unit
+      if (first >= pageCount) break
+      const end = Math.floor(pages.nextAbsent(first, Math.min(first + pagesMax, pageCount)) / unit) * unit
+      const dataPage = end > first ? Math.floor(nextData(fd, first * pageBytes) / pageBytes) : first + 1
+      runs.push({ first, end, dataPage })
+      from = Math.max(end, dataPage)
+    }
+    return runs
   }
 
   #beginCheck(fd: number, pass: Pass): void {

@@ -63,7 +63,8 @@ export class ReadSnapshot {
     return {
       transaction: this.#commit,
       // An impossible number becomes that of a meta page, which no tree has.
-      root: root > 0 && root <= Number.MAX_SAFE_INTEGER ? referenceTo(Number(root), record.readUInt16LE(TREE.SPARE)) : 0,
+      root:
+        root > 0 && root <= Number.MAX_SAFE_INTEGER ? referenceTo(Number(root), record.readUInt16LE(TREE.SPARE)) : 0,
       depth: record.readUInt16LE(TREE.DEPTH),
       hasLargeValues: record.readBigInt64LE(TREE.LARGE_VALUE_PAGES) > 0,
     }

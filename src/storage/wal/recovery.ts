@@ -19,6 +19,7 @@ import { decodeSegmentHeader, listSegments, SEGMENT_VERSION, segmentEnd, systemF
 import { RecordReader } from './record-reader.js'
 import type { FoundSegment } from './segment-chain.js'
 import { encodeSyncMark, readSyncMark, SYNC_MARK_NAME } from './sync-mark.js'
+import { lostCheckpoint, readTrimMark } from './trim-mark.js'
 
 export interface Recovered {
   /** Sequence number of the next record. */
@@ -109,6 +110,12 @@ export function* recoveryOf(
   const position = typeof start === 'number' ? start : start.sequence
   let history = typeof start === 'number' ? [] : (start.history ?? [])
   const found = listSegments(dir)
+  const trimMark = readTrimMark(dir)
+  if (position < Math.min(trimMark, found.at(0)?.first ?? Infinity)) {
+    const loss = lostCheckpoint(position, trimMark)
+    if (options.syncedTo === 0) log.warning(loss)
+    else throw new CorruptionError(`${loss} Restore a backup, or save the earlier data with "millrace check --repair".`)
+  }
   // These are left by a crash between a checkpoint and their deletion.
   for (const { path } of takeBefore(found, options.keepFrom ?? position)) {
     if (options.retain?.(path) !== true) removeSegment(path, options)

@@ -12,6 +12,7 @@ import type { RecordBuffer } from './journal-record.js'
 import { encodeSegmentHeader, SEGMENT, segmentName, ZEROS_BYTES } from './journal-segment.js'
 import type { JournalFiles } from './journal-segment.js'
 import { encodeSyncMark, SYNC_MARK_NAME } from './sync-mark.js'
+import { TRIM_MARK_NAME, writeTrimMark } from './trim-mark.js'
 import { systemErrorText } from '../system-error.js'
 
 /** Preallocation doubles the segment's size, within these bounds. */
@@ -266,6 +267,11 @@ export class SegmentChain {
       segment.dirty = false
       this.#close(segment)
       if (this.retain?.(segment.path) !== true) this.#remove(segment)
+    }
+    try {
+      if (passed.length > 0) writeTrimMark(this.#dir, position)
+    } catch (error) {
+      this.#log.verbose(`Writing ${TRIM_MARK_NAME} failed: ${String(error)}`)
     }
   }
 

@@ -25,10 +25,10 @@ export function encodeSyncMark(sequence: number): Buffer {
 }
 
 /** Undefined if the file is missing or corrupt. */
-export function readSyncMark(dir: string): number | undefined {
+export function readSyncMark(dir: string, name = SYNC_MARK_NAME): number | undefined {
   let bytes: Buffer
   try {
-    bytes = readFileSync(join(dir, SYNC_MARK_NAME))
+    bytes = readFileSync(join(dir, name))
   } catch {
     return undefined
   }

@@ -1,6 +1,6 @@
 // A free list that is well formed but names a page in use: the next checkpoint may overwrite that page.
 
-import { readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { checkTool } from '../../../../src/cli/admin/check.js'
@@ -10,9 +10,10 @@ import { RespClient } from '../../../support/resp-client.js'
 import { SLOW } from '../../../support/slow.js'
 import { startServer } from '../../../support/start-server.js'
 import { tempDir } from '../../../support/temp-dir.js'
+import { until } from '../../../support/until.js'
 import { runTool } from './tool-run.js'
 
-t.test('check finds it, and compact drops it without losing a row', SLOW, async t => {
+t.test('check and the scrub find it, and compact drops it without losing a row', SLOW, async t => {
   const dir = tempDir(t)
   const server = await startServer({ dir, args: ['--packed-max-bytes', '0'] })
   const client = await RespClient.connect(server.port)
@@ -33,6 +34,12 @@ t.test('check finds it, and compact drops it without losing a row', SLOW, async 
   writeFileSync(path, file)
 
   t.match(await runTool(checkTool, dir), { status: 2, out: new RegExp(`names page ${leaf}, which is in use`) })
+  const copy = tempDir(t)
+  cpSync(dir, copy, { recursive: true })
+  const scrubbed = await startServer({ dir: copy, args: ['--scrub-interval', '1'] })
+  t.teardown(() => scrubbed.kill9())
+  await until(() => scrubbed.output().includes('The scrub found'))
+  t.match(scrubbed.output(), `names page ${leaf}, which is in use`)
   await runTool(compactTool, dir)
   t.match(await runTool(checkTool, dir), { status: 0, out: /500 keys/ })
 })

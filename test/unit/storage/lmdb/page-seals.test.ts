@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
 import { CorruptionError, unlessCorrupt } from '../../../../src/base/errors.js'
+import { scrubFreeList } from '../../../../src/integrity/free-list-scrub.js'
 import { addon } from '../../../../src/native/addon.js'
 import { lmdb } from '../../../../src/storage/lmdb/binding.js'
 import { Environment } from '../../../../src/storage/lmdb/environment.js'
@@ -206,4 +207,34 @@ t.test('a program that uses lmdb itself gets another copy of it, which seals not
   await database.close()
   const file = readFileSync(join(dir, 'data.mdb'))
   t.equal(file.readUInt32LE(newerMeta(file) + 96), 0)
+})
+
+t.test('every reference keeps the version of its page through splits and merges', async t => {
+  const rng = seeded()
+  t.comment(`SEED=${rng.seed}`)
+  const dir = storeOf(t, intact)
+  const environment = open(dir)
+  const scrub = scrubFreeList({ environment }, 1)
+  const wrong: number[] = []
+  for (const share of [0.3, 0.9, 0.1, 0.02, 0.5, 0.002, 0, 0.7]) {
+    environment.root.transactionSync(() => {
+      for (let i = 0, end = rng.pick([ROWS / 2, ROWS]); i < end; i++) {
+        if (rng.chance(share)) putRow(environment, Table.Metadata, keyOf(i), valueOf(i))
+        else environment.tables[Table.Metadata].removeSync(keyOf(i))
+      }
+    })
+    scrub.next()
+    const file = readFileSync(join(dir, 'data.mdb'))
+    for (const { tree, kind, nodes } of pagesOf(file)) {
+      for (const { at, valueAt } of kind === 'branch' || tree === 'tables' ? nodes : []) {
+        const [numberAt, versionAt] = kind === 'branch' ? [at, at + 4] : [valueAt + 40, valueAt]
+        const number = file.readInt32LE(numberAt)
+        if (number < 0) continue
+        if (file.readUInt16LE(versionAt) !== (file.readUInt16LE(number * PAGE_BYTES + 8) | 0x8000)) wrong.push(number)
+      }
+    }
+  }
+  t.same(wrong, [])
+  t.doesNotThrow(() => Array.from(scrub), 'the scrub does not mistake reused pages for a wrong free list')
+  await environment.close()
 })
