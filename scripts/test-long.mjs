@@ -11,7 +11,7 @@ import { resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { exitOnInstallError } from './install/steps.mjs'
-import { CONFORMANCE_TOOLS, requirePackages } from './install/system-packages.mjs'
+import { CONFORMANCE_TOOLS, IMAGE_TOOLS, requirePackages } from './install/system-packages.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const SEED = process.env.SEED || String(randomInt(2 ** 32))
@@ -103,6 +103,11 @@ const CONFORMANCE = [
   'unit/type/string',
   'unit/type/zset',
 ]
+const FILE_SYSTEMS = ['ext4', 'xfs', 'btrfs']
+const FULL_DISK_TESTS = [
+  ...['disk-full', 'disk-reserve', 'small-records-full', 'sparse-store'].map(name => `test/fault/${name}.test.ts`),
+  'test/cluster/host/full-disk.test.ts',
+]
 
 const { LONG_SEEDS = '20', LONG_FAILOVERS = '300' } = process.env
 const suiteFiles = process.env.LONG_SUITE_FILES?.split(',') ?? CONFORMANCE
@@ -116,6 +121,10 @@ const PARTS = new Map([
     'image',
     [['scripts/test.mjs', 'test/project/deploy/built-image.test.ts'], { BUILD_IMAGE: '1', TEST_TIMEOUT_S: '7200' }],
   ],
+  ...FILE_SYSTEMS.map(name => [
+    name,
+    [['scripts/test.mjs', '--all', ...FULL_DISK_TESTS], { SMALL_DISK: name, TEST_TIMEOUT_S: '1800' }],
+  ]),
   ['arm64', [['test/project/arm64/run.mjs'], {}]],
   ['conformance', [suite()]],
   ['conformance-paged', [suite(), { PACKED_BOUND: '0' }]],
@@ -152,6 +161,9 @@ if (unknown !== undefined) {
 }
 if (asked.some(name => name.startsWith('conformance'))) {
   await requirePackages(CONFORMANCE_TOOLS, 'to run the Redis suite').catch(exitOnInstallError)
+}
+if (asked.some(name => FILE_SYSTEMS.includes(name))) {
+  await requirePackages(IMAGE_TOOLS, 'to make disk images').catch(exitOnInstallError)
 }
 if (paths.length > 0) await part(paths.join(' '), ['scripts/test.mjs', ...paths])
 for (const name of asked) if (PARTS.has(name)) await part(name, ...PARTS.get(name))

@@ -51,6 +51,7 @@ jobs:
           - seeds:3/4
           - seeds:4/4
           - checker
+          - ext4 xfs btrfs
           - conformance conformance-paged conformance-mixed conformance-spawn
     # As root on Debian 12, the tests install what they need. Some mount small file systems.
     container:

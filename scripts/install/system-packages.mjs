@@ -39,6 +39,12 @@ export const CONFORMANCE_TOOLS = {
   tcl: () => spawnSync('tclsh', { input: 'exit\n' }).status === 0,
 }
 
+export const IMAGE_TOOLS = {
+  e2fsprogs: () => spawnSync('mkfs.ext4', ['-V']).status === 0,
+  xfsprogs: () => spawnSync('mkfs.xfs', ['-V']).status === 0,
+  'btrfs-progs': () => runs('mkfs.btrfs'),
+}
+
 /** @param purpose as in 'to run the tests' */
 export async function requirePackages(packages, purpose) {
   const missing = () => Object.keys(packages).filter(name => !packages[name]())

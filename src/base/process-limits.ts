@@ -3,6 +3,11 @@
 import { readFileSync } from 'node:fs'
 import { freemem, totalmem } from 'node:os'
 import { CgroupMemory } from './cgroup-memory.js'
+import { UsageError } from './errors.js'
+
+const MIB = 1 << 20
+/** What an empty server maps for its threads, heaps and buffers. */
+const START_BYTES = 128 * MIB
 
 const cgroup = new CgroupMemory(readText)
 
@@ -11,10 +16,24 @@ export function openFilesLimit(): number {
   return softLimit(readProc('limits'), 'open files')
 }
 
-/** The least of the machine's memory, the limits of the cgroups and `ulimit -d`. */
+/** The least of the machine's memory, the limits of the cgroups, and what `ulimit -d` leaves for memory in use. */
 export function memoryLimit(): number {
   const cgroups = cgroup.limits(process.constrainedMemory()).map(({ limitBytes }) => limitBytes)
-  return Math.min(totalmem(), ...cgroups, softLimit(readProc('limits'), 'data size'))
+  const status = readProc('status')
+  // `ulimit -d` also counts unused mappings, such as the 512 MiB that Node 24 reserves for compiled code.
+  const unusedBytes = Math.max(statusBytes(status, 'VmData') - statusBytes(status, 'RssAnon'), 0)
+  return Math.min(totalmem(), ...cgroups, softLimit(readProc('limits'), 'data size') - unusedBytes)
+}
+
+/** @throws UsageError if a server would crash at its start under `ulimit -d` */
+export function requireDataRoom(): void {
+  const [limit, mapped] = [softLimit(readProc('limits'), 'data size'), statusBytes(readProc('status'), 'VmData')]
+  if (limit - mapped >= START_BYTES) return
+  const [limitMib, mappedMib] = [limit, mapped].map(bytes => Math.round(bytes / MIB))
+  throw new UsageError(
+    `The data limit (ulimit -d) of ${limitMib} MiB is too low, because Node ${process.versions.node} already maps ` +
+      `${mappedMib} MiB. Allow that much plus twice the memory-budget.`,
+  )
 }
 
 /** Bytes the process can still allocate within the machine's memory, its cgroup, `ulimit -d` and `ulimit -v`. */

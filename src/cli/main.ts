@@ -14,6 +14,7 @@ import { CorruptionError, UsageError } from '../base/errors.js'
 import { createLog } from '../base/log.js'
 import type { Log } from '../base/log.js'
 import { printableJson, printableLines } from '../base/printable.js'
+import { requireDataRoom } from '../base/process-limits.js'
 import { MILLRACE_VERSION } from '../base/version.js'
 import { installBusErrorHandler } from '../native/bus-error.js'
 import { withRuntimeTuning } from '../runtime/tuning.js'
@@ -51,6 +52,7 @@ async function main(): Promise<void> {
   }
   if (!CLIENT_TOOLS.has(argv[0])) installBusErrorHandler(UNREADABLE, UNWRITABLE)
   const tool = TOOLS.get(argv[0])
+  if (tool === undefined || (argv[0] === 'cluster' && ['host', 'dev'].includes(argv[1]))) requireDataRoom()
   if (tool !== undefined) {
     const run = await tool.load()
     process.stdout.on('error', error => {
@@ -96,6 +98,7 @@ async function serve(config: Config, supervisor: SupervisorChannel | undefined):
       config,
       log,
       measuresProcess: true,
+      isSupervised: supervisor !== undefined,
       httpLink: supervisor?.httpLink,
       onListening: listening => {
         supervisor?.attach(listening)

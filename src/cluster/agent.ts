@@ -10,6 +10,7 @@ import type { ConfigValues } from '../config/config.js'
 import type { ReplicationManager } from '../replication/manager.js'
 import type { ReplicationParts } from '../replication/parts.js'
 import { positionIn } from '../replication/position.js'
+import { conversionObstacle } from './conversion.js'
 import type { NodeAccount } from './evidence/account.js'
 import type { JournalExtent } from './evidence/claim.js'
 import { EvidenceGuard, RECOVER_ADVICE } from './evidence/guard.js'
@@ -130,16 +131,30 @@ export class ClusterAgent implements LocalNode {
 
   // --- lifecycle
 
-  /** Call once the data is loaded. @throws UsageError */
-  start(): void {
+  /**
+   * Call once the data is loaded.
+   * @param isSupervised the node is about to join a cluster without a further step of the operator
+   * @throws UsageError
+   */
+  start(isSupervised: boolean, freeMemory: () => void): void {
     if (this.#parts.executor.keyspace.databases.slice(1).some(({ size }) => size > 0)) {
       throw new UsageError('Cluster mode has only database 0, but this data directory has keys in others')
     }
+    if (this.#identity.isNew && this.#guard.evidence === undefined) this.#checkConversion(isSupervised, freeMemory)
     if (!this.#values.clusterTestFencing || !this.#values.clusterTestEvidence) {
       this.#parts.log.warning('A safety rule is off for a test: acknowledged writes can be lost')
     }
     this.store.follow()
     this.#scheduleBeat()
+  }
+
+  #checkConversion(refuses: boolean, freeMemory: () => void): void {
+    const { executor, log } = this.#parts
+    const obstacle = conversionObstacle(executor.keyspace.database(0), freeMemory)
+    if (obstacle === undefined) return
+    const text = `${obstacle}. Change that on a single server with --dir ${this.#values.dir}, and start again`
+    if (refuses) throw new UsageError(text)
+    log.warning(text)
   }
 
   /** At shutdown, once commands are held: lets the last replies leave and hands the shard over. */

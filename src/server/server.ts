@@ -54,6 +54,8 @@ export interface ServerOptions extends StoreOverrides {
   readonly measuresProcess?: boolean
   /** Carries the requests of http-port when another process listens on that port. */
   readonly httpLink?: HttpLink
+  /** `millrace cluster host` or `dev` has started the process. */
+  readonly isSupervised?: boolean
   /** Called when clients can connect. Loading begins when its result has settled. */
   readonly onListening?: (server: MillraceServer) => void | Promise<void>
   /** An orderly shutdown has begun. */
@@ -109,7 +111,7 @@ export class MillraceServer implements Server {
         await server.#network.http.start()
       })
       if (server.archiver === undefined) removeOutbox(server.#dataset.store.replayStart.dir)
-      server.clusterNode?.start()
+      server.clusterNode?.start(options.isSupervised === true, () => void server.#memory.budget.enforce())
     } catch (error) {
       await server.#shutdown.startupFailed()
       throw error

@@ -1,5 +1,6 @@
 // A real server at the end of its disk or quota: producers are refused, consumers and deletions run, writes resume.
 
+import { execFileSync } from 'node:child_process'
 import { createCipheriv } from 'node:crypto'
 import { cpSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,9 +10,11 @@ import type { Test } from 'tap'
 import { systemClock } from '../../src/base/clock.js'
 import { isWhole } from '../../src/cli/admin/check.js'
 import { checkDirectory } from '../../src/cli/admin/directory-check.js'
+import { compactTool } from '../../src/cli/admin/compact.js'
+import { runTool } from '../server/cli/admin/tool-run.js'
 import { RespClient } from '../support/resp-client.js'
 import { SLOW } from '../support/slow.js'
-import { smallDisk } from '../support/small-disk.js'
+import { FILE_SYSTEM, smallDisk } from '../support/small-disk.js'
 import { startServer } from '../support/start-server.js'
 import type { StartOptions } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
@@ -151,6 +154,36 @@ t.test('another program fills the disk, and the log is on it', SLOW, async t => 
   t.ok((await fill(t, client)) > 200)
 })
 
+t.test('the reserve works after a sparse copy', SLOW, async t => {
+  const disk = await smallDisk(t, 16)
+  if (disk === undefined) return
+  const original = tempDir(t)
+  const first = await serve(t, { dir: original, args: ['--max-disk-bytes', '32mb'] })
+  for (let i = 0; i < 100; i++) await first.client.text('XADD', 's', '*', 'f', incompressible(10_000))
+  await first.server.stop()
+  execFileSync('cp', ['-a', '--sparse=always', `${original}/.`, disk.outside])
+  const reserve = join(disk.outside, 'store/reserve')
+  execFileSync('truncate', ['-s', '2M', reserve])
+  t.equal(statSync(reserve).blocks, 0)
+
+  const options = { dir: disk.inside, through: disk.through }
+  const { server, client } = await serve(t, options)
+  await untilInfo(client, `disk_reserve_file_bytes:${2 * MIB}`)
+  t.ok(statSync(reserve).blocks * 512 >= 2 * MIB)
+  t.equal(server.output().includes('Btrfs copies store/data.mdb'), FILE_SYSTEM === 'btrfs')
+  disk.fill(0)
+  await untilInfo(client, 'disk_full:1')
+  await drain(t, client, 100)
+  t.equal(await client.text('SAVE'), OK)
+  t.equal(await server.stop(), 0)
+
+  disk.release()
+  await runTool(compactTool, disk.outside)
+  const compacted = await serve(t, options)
+  await untilInfo(compacted.client, `space_return_enabled:${FILE_SYSTEM === 'btrfs' ? 0 : 1}`)
+  t.notMatch(compacted.server.output(), 'Btrfs copies')
+})
+
 t.test('max-disk-bytes', SLOW, async t => {
   const dir = tempDir(t)
   const { server, client } = await serve(t, { dir, args: ['--max-disk-bytes', '4mb'] })
@@ -205,6 +238,8 @@ t.test('on a full disk, a move that does not fit changes nothing, and smaller on
   const members = Array.from({ length: 5000 }, () => incompressible(400))
   for (let i = 0; i < members.length; i += 100) {
     await client.text('ZADD', 'zset', ...members.slice(i, i + 100).flatMap((member, j) => [i + j, member]))
+    // Where checkpoints lag, the journal would leave no room for the last members.
+    if (i % 1000 === 0) await client.text('SAVE')
   }
   await client.text('SET', 'number', 1)
   t.equal(await client.text('SAVE'), OK)

@@ -23,7 +23,7 @@ import { preload } from '../support/preload.js'
 import { RespClient } from '../support/resp-client.js'
 import { noise } from '../support/seeded.js'
 import '../support/slow-setup.js'
-import { smallDisk } from '../support/small-disk.js'
+import { FILE_SYSTEM, smallDisk } from '../support/small-disk.js'
 import { startServer } from '../support/start-server.js'
 import type { StartOptions } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
@@ -125,7 +125,9 @@ t.test('the quota counts blocks, and not the length of the file', async t => {
   t.ok(allocatedMib(storeOf(dir)) < 8)
 })
 
-t.test('a disk that is smaller than the holes is filled, drained and filled again', async t => {
+const NEEDS_HOLES = { skip: FILE_SYSTEM === 'btrfs' && 'the server punches no holes on Btrfs' }
+
+t.test('a disk that is smaller than the holes is filled, drained and filled again', NEEDS_HOLES, async t => {
   const disk = await smallDisk(t, 12)
   if (disk === undefined) return
   sparseCopy(disk.outside)

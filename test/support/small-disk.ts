@@ -58,23 +58,29 @@ export async function smallDisk(
     outside,
     through,
     fill(bytes) {
-      // A file system may refuse a write that its count of free blocks allows, and take a smaller one.
-      for (let most = Infinity, left = freeBytes(outside) - bytes; most >= 4096; left = freeBytes(outside) - bytes) {
-        try {
-          appendFileSync(filler, Buffer.alloc(Math.max(Math.min(left, most), 0)))
-          if (left <= most) break
-        } catch (error) {
-          if (!isOutOfSpace(error)) throw error
-          most = Math.floor(Math.min(left, most) / 2)
-        }
+      append(filler, Math.max(freeBytes(outside) - bytes, 0))
+      // The count of free blocks is inexact, and a sync can free blocks that were set aside for pending writes.
+      for (let round = 0; round < 2; round++) {
+        while (bytes === 0 && append(filler, 4096));
+        freeBytes(outside)
       }
-      freeBytes(outside)
     },
     release() {
-      rmSync(filler)
+      rmSync(filler, { force: true })
       freeBytes(outside)
     },
     remount: mountOptions => space.run('mount', '-o', `remount,${mountOptions}`, inside),
+  }
+}
+
+/** False if the disk is full. */
+function append(path: string, bytes: number): boolean {
+  try {
+    appendFileSync(path, Buffer.alloc(bytes))
+    return true
+  } catch (error) {
+    if (isOutOfSpace(error)) return false
+    throw error
   }
 }
 

@@ -13,7 +13,7 @@ import { parsed, toolCommand } from '../admin/tool-arguments.js'
 import { ClusterAdmin } from './admin.js'
 import { createCluster, REPLICAS_MAX, untilServing } from './create.js'
 import { isHostDirectory } from './host/directory.js'
-import { ETCD_READY, etcdArguments, findOnPath, listenFault, LOOPBACK } from './local-process.js'
+import { ETCD_READY, etcdArguments, etcdVersionFault, findOnPath, listenFault, LOOPBACK } from './local-process.js'
 import { formatStatus, readStatus } from './status.js'
 import { stopCluster, supervisedNode, SupervisedProcess } from './supervisor.js'
 
@@ -55,6 +55,8 @@ export const devTool: ToolRun = async (argv, output) => {
   if (etcdProgram === undefined) {
     throw new UsageError('cluster dev: etcd is not on the PATH. On Debian or Ubuntu: apt-get install etcd-server')
   }
+  const fault = etcdVersionFault(etcdProgram)
+  if (fault !== undefined) throw new UsageError(`cluster dev: ${fault}`)
   const port = await findPorts(wholeNumber('--port', flags.port ?? '0', PORT_MAX - nodes - 1), nodes + 2)
   if (existing.some(home => DirectoryLock.isHeld(home)))
     throw new UsageError(`cluster dev: the cluster in ${flags.dir} is already running`)

@@ -1,6 +1,6 @@
 // The child processes of a cluster on this machine: how etcd and nodes are started, watched and stopped.
 
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import type { ChildProcess, Serializable, StdioOptions } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { createServer } from 'node:net'
@@ -19,6 +19,9 @@ const LOG_LINES_IN_ERROR = 5
  * settings and passwords, or would let a child tell systemd that the service is ready.
  */
 const NOT_INHERITED = /^(ETCD_|MILLRACE_DEFAULT_|MILLRACE_(ETCD_)?PASS$|NOTIFY_SOCKET$)/
+/** etcd would send even its connections to itself through a proxy. */
+const PROXY_VARIABLE = /^(https?|all)_proxy$/i
+const VERSION_TIMEOUT_MS = 30_000
 
 export interface ProcessOptions {
   readonly cwd?: string
@@ -34,6 +37,21 @@ export interface ProcessOptions {
 export function findOnPath(name: string): string | undefined {
   const dirs = (process.env.PATH ?? '').split(delimiter).filter(dir => dir !== '')
   return dirs.map(dir => join(dir, name)).find(path => existsSync(path))
+}
+
+/** Why this etcd cannot be used. An etcd that does not tell its version gets its chance to start. */
+export function etcdVersionFault(program: string): string | undefined {
+  const { stdout } = spawnSync(program, ['--version'], { env: childEnvironment(), timeout: VERSION_TIMEOUT_MS })
+  const [, version, major, minor] = /etcd Version: ((\d+)\.(\d+)\S*)/i.exec(String(stdout)) ?? []
+  const isOld = Number(major) < 3 || (Number(major) === 3 && Number(minor) < 4)
+  return isOld ? `${program} has version ${version}, which is too old. Put etcd 3.4 or later on the PATH` : undefined
+}
+
+function childEnvironment(): NodeJS.ProcessEnv {
+  const inherited = Object.entries(process.env).filter(
+    ([name]) => !NOT_INHERITED.test(name) && !PROXY_VARIABLE.test(name),
+  )
+  return { ...Object.fromEntries(inherited), ETCD_UNSUPPORTED_ARCH: process.arch }
 }
 
 /** Resolves with the error of listening on the port, or with undefined if the port is free. */
@@ -100,8 +118,7 @@ export class LocalProcess {
     const [program, ...args] = setpriv === undefined ? this.command : [setpriv, '--pdeathsig', 'KILL', ...this.command]
     const { cwd, onLine, channel } = this.processOptions
     const detached = this.processOptions.detached === true && setpriv !== undefined
-    const inherited = Object.entries(process.env).filter(([name]) => !NOT_INHERITED.test(name))
-    const env = { ...Object.fromEntries(inherited), ETCD_UNSUPPORTED_ARCH: process.arch, ...this.processOptions.env }
+    const env = { ...childEnvironment(), ...this.processOptions.env }
     const stdio: StdioOptions = channel === undefined ? ['ignore', 'pipe', 'pipe'] : ['ignore', 'pipe', 'pipe', 'ipc']
     this.ending = undefined
     const child = spawn(program, args, { stdio, env, cwd, detached, serialization: 'advanced' })

@@ -6,7 +6,7 @@ import { systemClock } from '../../base/clock.js'
 import { UsageError } from '../../base/errors.js'
 import { RECOVER_ADVICE } from '../../cluster/evidence/guard.js'
 import { SLOTS_KEY } from '../../cluster/records.js'
-import { actorOf, formatSpans, PLAN_KEY, planOf, slotsIn, spansOf } from '../../cluster/reshard/plan.js'
+import { actorOf, formatSpans, NO_ROOM, PLAN_KEY, planOf, slotsIn, spansOf } from '../../cluster/reshard/plan.js'
 import type { Move, Plan } from '../../cluster/reshard/plan.js'
 import type { Topology } from '../../cluster/topology.js'
 import type { ClusterAdmin } from './admin.js'
@@ -31,6 +31,8 @@ export interface ReshardingStatus {
 }
 
 export class MovesCancelled extends UsageError {}
+/** The nodes have cancelled the moves, because one did not fit its target. */
+export class MovesStopped extends MovesCancelled {}
 
 type Choice = (topology: Topology) => Move[]
 
@@ -49,7 +51,7 @@ export async function readResharding(admin: ClusterAdmin, topology: Topology): P
   const reply = await admin
     .call<unknown[]>(shardName(admin, topology, actorOf(plan)), ['SLOTMOVE', 'STATUS'])
     .catch((error: Error): unknown[] => ['state', 'unreachable', 'last-error', error.message])
-  const field = (name: string): unknown => reply.find((_, i) => i % 2 === 1 && reply[i - 1] === name)
+  const field = (name: string): unknown => fieldOf(reply, name)
   return {
     movedSlots: plan.movedSlots,
     totalSlots: plan.movedSlots + countSlots(plan.moves),
@@ -133,5 +135,15 @@ export async function untilMade(admin: ClusterAdmin, moves: readonly Move[]): Pr
     admin.output.err(`${formatResharding(status)}\n`)
   }
   const left = moves.filter(({ slots, target }) => admin.store.topology.shardOfSlot(slots[0][0])?.id !== target)
-  if (left.length > 0) throw new MovesCancelled(`the moves were cancelled with ${countSlots(left)} slots left`)
+  if (left.length === 0) return
+  const source = shardName(admin, admin.store.topology, left[0].source)
+  const reason = fieldOf(await admin.call<unknown[]>(source, ['SLOTMOVE', 'STATUS']).catch(() => []), 'last-error')
+  if (!String(reason).includes(NO_ROOM)) {
+    throw new MovesCancelled(`the moves were cancelled with ${countSlots(left)} slots left`)
+  }
+  throw new MovesStopped(`the moves were stopped with ${countSlots(left)} slots left. ${reason}`)
+}
+
+function fieldOf(status: readonly unknown[], name: string): unknown {
+  return status.find((_, i) => i % 2 === 1 && status[i - 1] === name)
 }

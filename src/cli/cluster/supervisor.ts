@@ -19,14 +19,15 @@ export interface Supervision extends ProcessOptions {
   report(message: string): void
   /** Sets `refusesToStart` even when a signal ends the process before its first ready line. */
   readonly mustStart?: boolean
-  /** Runs before each start. */
-  readonly prepare?: () => void
+  /** Why the process must not start yet. It starts as soon as there is no such reason. */
+  readonly obstacle?: () => string | undefined
   readonly onExit?: () => void
 }
 
 export class SupervisedProcess extends LocalProcess {
   /** The process is running, and has reported that it is ready. */
   isUp = false
+  wasReady = false
   /** The process has never been ready, and has exited by itself, as with a bad option. */
   refusesToStart = false
   readonly #supervision: Supervision
@@ -35,6 +36,10 @@ export class SupervisedProcess extends LocalProcess {
   constructor(name: string, command: readonly string[], ready: RegExp, supervision: Supervision) {
     super(name, command, ready, { ...supervision, detached: true })
     this.#supervision = supervision
+  }
+
+  protected get isStopping(): boolean {
+    return this.#stopping.signal.aborted
   }
 
   /**
@@ -53,17 +58,27 @@ export class SupervisedProcess extends LocalProcess {
     return !wasUp || this.ending === 0
   }
 
-  async #keepRunning(onReady: () => void, givesUp: () => boolean): Promise<void> {
-    const { backoff, report, mustStart = false, prepare, onExit } = this.#supervision
+  async #untilUnblocked(): Promise<void> {
+    const { obstacle, backoff, report } = this.#supervision
     const { signal } = this.#stopping
-    let wasReady = false
+    const reason = obstacle?.()
+    if (reason !== undefined) report(`Waiting: ${reason}. ${this.name} starts when it is back`)
+    while (!signal.aborted && obstacle?.() !== undefined) {
+      await sleep(backoff.firstMs, undefined, { signal }).catch(() => undefined)
+    }
+  }
+
+  async #keepRunning(onReady: () => void, givesUp: () => boolean): Promise<void> {
+    const { backoff, report, mustStart = false, onExit } = this.#supervision
+    const { signal } = this.#stopping
     for (let pauseMs = backoff.firstMs; !signal.aborted; pauseMs = Math.min(2 * pauseMs, backoff.maxMs)) {
       let reason: string
       try {
-        prepare?.()
+        await this.#untilUnblocked()
+        if (signal.aborted) return
         await this.start()
-        if (wasReady) report(`${this.name} is running again, process id ${this.pid}`)
-        this.isUp = wasReady = true
+        if (this.wasReady) report(`${this.name} is running again, process id ${this.pid}`)
+        this.isUp = this.wasReady = true
         this.refusesToStart = false
         onReady()
         const readyUs = systemClock.monotonicUs()
@@ -71,7 +86,7 @@ export class SupervisedProcess extends LocalProcess {
         if (systemClock.monotonicUs() - readyUs >= STABLE_US) pauseMs = backoff.firstMs
         reason = `${this.name} exited with ${this.ending}`
       } catch (error) {
-        this.refusesToStart = !wasReady && (mustStart || typeof this.ending !== 'string')
+        this.refusesToStart = !this.wasReady && (mustStart || typeof this.ending !== 'string')
         if (this.refusesToStart && givesUp()) throw error
         reason = (error as Error).message
       }

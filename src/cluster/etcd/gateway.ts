@@ -175,7 +175,8 @@ function connectTo(path: string): Socket {
 /** Adds the remedy where etcd's own words do not lead to it. */
 function explained(url: URL, message: string, status: number | undefined): string {
   if (CERTIFICATE_ALERT.test(message)) return 'it requires a client certificate that it trusts and that has not expired'
-  if (NO_GATEWAY.test(message)) return `${message}. An etcd with a configuration file needs enable-grpc-gateway: true`
+  if (NO_GATEWAY.test(message))
+    return `${message}. etcd must have version 3.4 or later. An etcd with a configuration file needs enable-grpc-gateway: true`
   if (url.protocol !== 'https:' || status === undefined || !GATEWAY_REFUSED.test(message)) return message
   return `${message}. With client-cert-auth, etcd's own certificate needs the extended key usage clientAuth`
 }

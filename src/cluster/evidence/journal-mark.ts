@@ -5,6 +5,8 @@ import { closeSync, constants, fdatasync, fdatasyncSync, openSync, readFileSync 
 import { join } from 'node:path'
 import { FILE_MODE, hasCode, syncPath, writeAll } from '../../base/durable-file.js'
 import { crc32c } from '../../native/crc32c.js'
+import { reserveOf } from '../../storage/disk/reserve-file.js'
+import type { ReserveFile } from '../../storage/disk/reserve-file.js'
 
 export const MARK_FILE = 'journal.mark'
 const MAGIC = 'MJM1'
@@ -22,10 +24,11 @@ export interface Mark {
 
 export const NO_MARK: Mark = { promised: 0, confirmed: 0, epoch: 0 }
 
-/** Methods throw the system's error. The file is overwritten in place, which needs no disk space. */
+/** Methods throw the system's error. The file is overwritten in place, which needs disk space only on Btrfs. */
 export class JournalMark {
   value: Mark
   readonly #dir: string
+  readonly #reserve: ReserveFile
   readonly #bytes = Buffer.alloc(AT.END)
   #fd: number | undefined
   #isSynced = true
@@ -33,6 +36,7 @@ export class JournalMark {
 
   constructor(dir: string) {
     this.#dir = dir
+    this.#reserve = reserveOf(dir)
     this.value = read(join(dir, MARK_FILE))
   }
 
@@ -50,7 +54,7 @@ export class JournalMark {
       this.#fd = openSync(join(this.#dir, MARK_FILE), constants.O_WRONLY | constants.O_CREAT, FILE_MODE)
       syncPath(this.#dir)
     }
-    writeAll(this.#fd, bytes, 0)
+    this.#reserve.drawFor(() => writeAll(this.#fd!, bytes, 0))
     this.#isSynced = false
     // After a power loss, the higher mark would claim too much.
     if (isLower) fdatasyncSync(this.#fd)

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { hasCode, syncPath, writeFileAtomically } from '../../base/durable-file.js'
 import { UsageError } from '../../base/errors.js'
+import { reserveOf } from '../../storage/disk/reserve-file.js'
 import { encodeRecord, nodeKey, shardKey, SLOTS_KEY } from '../records.js'
 import type { NodeRecord, ShardRecord, SlotRange } from '../records.js'
 import { isMove, isSpan, moveOf } from '../reshard/plan.js'
@@ -119,7 +120,8 @@ export function readEvidence(dir: string): ShardEvidence | undefined {
 export function writeEvidence(dir: string, evidence: ShardEvidence | undefined): void {
   const path = join(dir, EVIDENCE_FILE)
   if (evidence !== undefined) {
-    return writeFileAtomically(path, Buffer.from(`${JSON.stringify({ version: VERSION, ...evidence })}\n`))
+    const bytes = Buffer.from(`${JSON.stringify({ version: VERSION, ...evidence })}\n`)
+    return reserveOf(dir).drawFor(() => writeFileAtomically(path, bytes))
   }
   rmSync(path, { force: true })
   syncPath(dir)

@@ -6,11 +6,13 @@ import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { writeFileAtomically } from '../../base/durable-file.js'
 import { UsageError } from '../../base/errors.js'
+import { reserveOf } from '../../storage/disk/reserve-file.js'
 import { DATA_FILE } from '../../storage/lmdb/store-files.js'
 import type { NodeRecord } from '../records.js'
 
 export const IDENTITY_FILE = 'cluster.json'
 const VERSION = 1
+const DATA_PATHS = ['journal', join('store', DATA_FILE)]
 const BOOT_ID_PATH = '/proc/sys/kernel/random/boot_id'
 
 interface Saved {
@@ -100,7 +102,14 @@ export class Identity {
     if (this.revision !== 0) this.#save({ ...this.#saved!, revision: undefined })
   }
 
-  /** After a full sync. */
+  /** The directory is a copy of one whose node crashed, or was running. */
+  get isUncleanCopy(): boolean {
+    const saved = this.#saved
+    if (saved === undefined || saved.stoppedAt !== undefined) return false
+    return DATA_PATHS.every(name => existsSync(join(this.#dir, name))) && !this.#hasFiles(saved.files)
+  }
+
+  /** After a full sync, or once a copy is known to be the node's latest data. */
   filesReplaced(): void {
     this.#save({ ...this.#saved!, files: this.#files() })
   }
@@ -120,7 +129,7 @@ export class Identity {
 
   /** Inode numbers are reused, hence the creation times. */
   #files(): string {
-    const files = ['journal', join('store', DATA_FILE)].map(name => statSync(join(this.#dir, name), { bigint: true }))
+    const files = DATA_PATHS.map(name => statSync(join(this.#dir, name), { bigint: true }))
     return files.map(({ ino, birthtimeNs }) => `${ino}@${birthtimeNs}`).join(' ')
   }
 
@@ -132,7 +141,8 @@ export class Identity {
   }
 
   #save(saved: Saved): void {
-    writeFileAtomically(join(this.#dir, IDENTITY_FILE), Buffer.from(`${JSON.stringify(saved)}\n`))
+    const bytes = Buffer.from(`${JSON.stringify(saved)}\n`)
+    reserveOf(this.#dir).drawFor(() => writeFileAtomically(join(this.#dir, IDENTITY_FILE), bytes))
     this.#saved = saved
     this.id = saved.id
   }

@@ -34,6 +34,11 @@ export class FrameReader {
   #bytes = 0
   #header: Buffer | undefined
 
+  /** Received, and not yet part of a whole frame. */
+  get bytes(): number {
+    return this.#bytes
+  }
+
   /** Takes `chunk` over. */
   feed(chunk: Buffer): void {
     if (chunk.length > 0) this.#chunks.push(chunk)

@@ -6,6 +6,8 @@ import type { SlotRange, SlotsRecord } from '../records.js'
 import type { Topology } from '../topology.js'
 
 export const PLAN_KEY = 'reshard'
+/** In the target's error, these words make the source cancel the plan instead of trying again. */
+export const NO_ROOM = 'the slots do not fit on this shard'
 
 /** Both ends are included. */
 export type Span = readonly [from: number, to: number]

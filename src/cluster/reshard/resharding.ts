@@ -12,7 +12,7 @@ import { shardKey } from '../records.js'
 import { newProgress } from './parts.js'
 import type { ReshardParts } from './parts.js'
 import { PeerLink } from './peer-link.js'
-import { actorOf, formatSpans, PLAN_KEY, planOf, slotsIn, withoutFirstMove } from './plan.js'
+import { actorOf, cancelled, formatSpans, NO_ROOM, PLAN_KEY, planOf, slotsIn, withoutFirstMove } from './plan.js'
 import type { Plan } from './plan.js'
 import { SlotSender } from './slot-sender.js'
 import { SlotWriter } from './slot-writer.js'
@@ -39,6 +39,8 @@ export class Resharding implements SlotMoves, KeyScope {
   #importedRevision = 0
   #progress = newProgress('idle')
   #error = ''
+  /** The latest plan, if this node has cancelled it. */
+  #stopped: { readonly id: string; readonly reason: string } | undefined
 
   constructor(parts: ReshardParts) {
     this.#parts = parts
@@ -70,7 +72,7 @@ export class Resharding implements SlotMoves, KeyScope {
       'copied-keys': copiedKeys,
       'sent-bytes': sentBytes,
       'backlog-bytes': backlogBytes,
-      'last-error': this.#error,
+      'last-error': this.#error || (this.#stopped?.reason ?? ''),
     }
   }
 
@@ -140,6 +142,7 @@ export class Resharding implements SlotMoves, KeyScope {
   #follow(): void {
     const { node, clock } = this.#parts
     const plan = this.#currentPlan()
+    if (plan !== undefined && plan.id !== this.#stopped?.id) this.#stopped = undefined
     if (this.#import && (plan === undefined || node.topology.revisionOf(PLAN_KEY) !== this.#import.revision)) {
       this.#import.abort.abort(new Error('the move was superseded'))
       this.#import = undefined
@@ -193,7 +196,14 @@ export class Resharding implements SlotMoves, KeyScope {
     const members = start.shards.get(planOf(start)!.moves[0].target)?.nodes ?? []
     const old = stampIn(start) > 0 ? members.find(id => !knowsPrefixes(start.nodes.get(id))) : undefined
     if (old !== undefined) throw new Error(`node ${old} runs an earlier release, which has no prefix groups`)
-    await new SlotSender(this.#parts, { start, progress, signal, closing: this.#closing.signal }).run()
+    const sender = new SlotSender(this.#parts, { start, progress, signal, closing: this.#closing.signal })
+    await sender.run().catch(async (error: Error) => {
+      if (!error.message.includes(NO_ROOM)) throw error
+      const { id, moves } = planOf(start)!
+      this.#stopped = { id, reason: error.message }
+      await this.#changePlan(signal, cancelled)
+      this.#parts.log.warning(`The move of slots ${formatSpans(moves[0].slots)} is cancelled: ${error.message}`)
+    })
   }
 
   async #cleanUp({ moves: [move] }: Plan, signal: AbortSignal): Promise<void> {

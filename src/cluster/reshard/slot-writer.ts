@@ -14,10 +14,13 @@ import type { Request } from '../../resp/request.js'
 import { keysInSlots } from './change-backlog.js'
 import { FrameReader } from './frames.js'
 import type { ReshardParts } from './parts.js'
+import { NO_ROOM } from './plan.js'
 
 /** Waiting for the replicas after so many keeps clients' writes from queuing behind a long cleanup. */
 const DELETIONS_PER_ROUND = 1024
 const UNWRITABLE_POLL_MS = 10
+/** A margin for what imported bytes take in the store. */
+const STORED_BYTES_FACTOR = 2
 
 /** One call at a time, and none after one has failed. */
 export class SlotWriter {
@@ -29,6 +32,8 @@ export class SlotWriter {
   readonly #db: Database
   /** Changes when the database is flushed. */
   readonly #generation: number
+  /** Imported since this writer last made a checkpoint. */
+  #unstoredBytes = 0
 
   /** @param signal must abort before the shard can own any of the slots */
   constructor(parts: ReshardParts, slots: readonly number[], signal: AbortSignal) {
@@ -74,9 +79,11 @@ export class SlotWriter {
   /** Takes the next bytes of a move's stream. */
   async import(chunk: Buffer): Promise<void> {
     const { dataset, executor } = this.#parts
+    await this.#requireDiskRoom(chunk.length)
     const refusal = dataset.store.growthRefusal(chunk.length)
     if (refusal !== undefined) throw new Error(refusal)
-    if (executor.memory.bytesMax > 0 && executor.memory.makeRoom()) throw new Error("OOM 'maxmemory' is reached")
+    if (executor.memory.bytesMax > 0 && executor.memory.makeRoom())
+      throw new Error(`OOM 'maxmemory' is reached, so ${NO_ROOM}`)
     this.#frames.feed(chunk)
     await this.#run(() => {
       const frame = this.#frames.next()
@@ -92,6 +99,28 @@ export class SlotWriter {
     this.#check()
     await Promise.all([this.#parts.dataset.store.synced(), this.#parts.node.confirmed()])
     this.#check()
+  }
+
+  /** Gives up before the disk is full, so that the shard's own slots keep taking writes. */
+  async #requireDiskRoom(chunkBytes: number): Promise<void> {
+    const { store } = this.#parts.dataset
+    const bytes = this.#frames.bytes + chunkBytes
+    const fits = (): boolean =>
+      STORED_BYTES_FACTOR * (this.#unstoredBytes + bytes) <= store.disk.figures().diskAvailableBytes &&
+      store.disk.refusal(bytes) === undefined
+    // A checkpoint makes the figures exact. The first may have begun earlier, and later ones may free deleted values.
+    for (let count = 0, usedBytes = Infinity; !fits(); count++) {
+      if (count >= 2 && store.disk.usage.usedBytes >= usedBytes) {
+        throw new Error(`MISCONF Too little is left of the disk or of 'max-disk-bytes', so ${NO_ROOM}`)
+      }
+      usedBytes = store.disk.usage.usedBytes
+      await store.checkpoint().catch((error: Error) => {
+        if (store.disk.fault === undefined) throw error
+      })
+      this.#check()
+      this.#unstoredBytes = 0
+    }
+    this.#unstoredBytes += chunkBytes
   }
 
   *#keys(): Generator<string, void> {
@@ -127,7 +156,7 @@ export class SlotWriter {
       throw new Error('a command is not confined to the moving slots')
     }
     const refusal = newKeyRefusal(keyspace, 0, command, effect)
-    if (refusal !== undefined) throw new Error(refusal)
+    if (refusal !== undefined) throw new Error(`${refusal}, so ${NO_ROOM}`)
   }
 
   #write(nowMs: number, effect: Request): void {

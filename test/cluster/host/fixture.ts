@@ -37,7 +37,7 @@ export class TestHost {
 
   private constructor(
     t: Teardown,
-    readonly dir: string,
+    public dir: string,
     readonly port: number,
     /** For every start. */
     public args: readonly string[],

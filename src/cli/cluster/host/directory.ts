@@ -5,6 +5,8 @@ import { dirname, join } from 'node:path'
 import { writeFileAtomically } from '../../../base/durable-file.js'
 import { UsageError } from '../../../base/errors.js'
 import { FORMAT_NAME } from '../../../storage/data-directory.js'
+import { reserveOf } from '../../../storage/disk/reserve-file.js'
+import type { ReserveFile } from '../../../storage/disk/reserve-file.js'
 import { LOCK_NAME } from '../../../storage/lock.js'
 
 export const SHARDS_MAX = 64
@@ -54,7 +56,22 @@ export function readHostRecord(dir: string): HostRecord {
 
 /** @throws the system's error */
 export function writeHostRecord(dir: string, { shards, balanced }: HostRecord): void {
-  writeFileAtomically(join(dir, HOST_FILE), Buffer.from(`${JSON.stringify({ version: VERSION, shards, balanced })}\n`))
+  const bytes = Buffer.from(`${JSON.stringify({ version: VERSION, shards, balanced })}\n`)
+  withReserve(dir, () => writeFileAtomically(join(dir, HOST_FILE), bytes))
+}
+
+/** The largest reserve among the shards on the file system of the host's directory. */
+export function hostReserve(dir: string): ReserveFile | undefined {
+  const shards = presentShards(dir).map(index => join(dir, shardName(index)))
+  const reserves = shards.filter(shard => statSync(shard).dev === statSync(dir).dev).map(reserveOf)
+  return reserves.sort((a, b) => b.bytes - a.bytes).at(0)
+}
+
+/** Runs a small write in the host's directory, and repeats it on a full disk with the reserve of a shard. */
+export function withReserve(dir: string, write: () => void): void {
+  const reserve = hostReserve(dir)
+  if (reserve === undefined) write()
+  else reserve.drawFor(write)
 }
 
 /** The names of the data directories in a host's directory. @throws UsageError */

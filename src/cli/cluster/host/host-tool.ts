@@ -16,7 +16,7 @@ import { isMissingAddress } from '../../../net/bind-address.js'
 import { DirectoryLock } from '../../../storage/lock.js'
 import { launchDaemon, receiveFromLauncher, reportToLauncher } from '../../daemon.js'
 import { removePidFile, writePidFile } from '../../pid-file.js'
-import { findOnPath, listenFault } from '../local-process.js'
+import { etcdVersionFault, findOnPath, listenFault } from '../local-process.js'
 import {
   isHostDirectory,
   presentShards,
@@ -76,6 +76,8 @@ async function run(settings: HostSettings): Promise<number> {
   // Without setpriv, etcd and a shard that is busy would outlive a supervisor that is killed.
   requireProgram('setpriv', 'util-linux')
   const etcdProgram = settings.hasOwnEtcd ? requireProgram('etcd', 'etcd-server') : undefined
+  const fault = etcdProgram && etcdVersionFault(etcdProgram)
+  if (fault) throw new UsageError(fault)
   const lock = await takeDirectory(settings)
   try {
     makeOutputDirectories(values)

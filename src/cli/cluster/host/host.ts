@@ -19,7 +19,8 @@ import { systemdNotifier } from '../../systemd.js'
 import { NODE_READY } from '../local-process.js'
 import { stopCluster, supervisedNode } from '../supervisor.js'
 import type { SupervisedProcess, Supervision } from '../supervisor.js'
-import { shardName } from './directory.js'
+import { presentShards, shardName } from './directory.js'
+import { lacksSpace } from './etcd-space.js'
 import { HostAdmin } from './host-admin.js'
 import { HostLayout } from './layout.js'
 import { etcdHomeOf, OwnEtcd } from './own-etcd.js'
@@ -85,7 +86,9 @@ export class Host {
     this.#tls.start()
     await this.#startEtcd()
     const read = () => this.#admin.store.refresh()
-    this.#layout.checkStart(await (isNew && this.#etcd === undefined ? read() : this.#repeat(read)))
+    const topology = await (isNew && this.#etcd === undefined ? read() : this.#repeat(read))
+    this.#layout.checkStart(topology)
+    if (this.#etcd !== undefined) this.#layout.acceptCopy(topology)
     this.#notify('STATUS=Loading the data')
     const givesUp = (): boolean => isNew || this.#shards.every(shard => shard.refusesToStart)
     await Promise.all(
@@ -141,7 +144,13 @@ export class Host {
     const onLine = (line: string): void => {
       if (!NODE_READY.test(line)) logDestination.write(`${name}: ${line}\n`)
     }
-    return supervisedNode(name, setup, { ...supervision, onLine, onExit: () => link.closed() })
+    // An empty node in the shard's place would make the shard's data obsolete.
+    const isPresent = (): boolean => presentShards(settings.values.dir).includes(index)
+    const wasPresent = isPresent()
+    const obstacle = (): string | undefined =>
+      (wasPresent || shard.wasReady) && !isPresent() ? `the data of ${settings.dirOf(index)} is missing` : undefined
+    const shard = supervisedNode(name, setup, { ...supervision, obstacle, onLine, onExit: () => link.closed() })
+    return shard
   }
 
   #send(index: number, message: ToNode): void {
@@ -161,6 +170,7 @@ export class Host {
   async #startEtcd(): Promise<void> {
     await this.#etcd?.supervise().catch(({ message }: Error) => {
       const home = etcdHomeOf(this.#settings.values.dir)
+      if (lacksSpace(message)) throw new UsageError(`${message}\nFree some disk space for ${home}.`)
       throw new UsageError(`${message}\nIf etcd's data is corrupt, delete ${home}. The shards know all that it holds.`)
     })
   }

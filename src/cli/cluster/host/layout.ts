@@ -5,7 +5,7 @@
 
 import { UsageError } from '../../../base/errors.js'
 import type { Log } from '../../../base/log.js'
-import { compareVersions, readEvidence } from '../../../cluster/evidence/shard-evidence.js'
+import { compareVersions, mapVersionOf, readEvidence } from '../../../cluster/evidence/shard-evidence.js'
 import type { ShardEvidence } from '../../../cluster/evidence/shard-evidence.js'
 import { Identity } from '../../../cluster/failover/identity.js'
 import { DEFAULT_CLUSTER_NAME } from '../../../cluster/records.js'
@@ -16,12 +16,12 @@ import { createCluster } from '../create.js'
 import { carryOut } from '../recover.js'
 import { formatPlan, planRecovery } from '../recovery-plan.js'
 import type { Copy } from '../recovery-shards.js'
-import { makeMoves, MovesCancelled } from '../slot-moves.js'
+import { makeMoves, MovesCancelled, MovesStopped } from '../slot-moves.js'
 import { isUncreated } from '../status.js'
 import { missingShard, presentShards, readHostRecord, shardName, writeHostRecord } from './directory.js'
 import type { HostRecord } from './directory.js'
 import type { HostAdmin } from './host-admin.js'
-import { etcdHomeOf } from './own-etcd.js'
+import { etcdHomeOf, isEtcdCopied, notePlace } from './own-etcd.js'
 import type { HostSettings } from './settings.js'
 
 /** Methods reject with UsageError or EtcdError. */
@@ -85,6 +85,23 @@ export class HostLayout {
     }
   }
 
+  /**
+   * Call before the shards start, if the host runs its own etcd. A node distrusts files that were replaced after a
+   * crash, because they may be older than etcd's records. If those records were copied too, the whole host has moved.
+   */
+  acceptCopy(topology: Topology): void {
+    const { dir } = this.#settings.values
+    for (const [index, evidence] of isEtcdCopied(dir) ? this.#evidence : []) {
+      const identity = new Identity(this.#settings.dirOf(index))
+      if (!identity.isUncleanCopy || topology.shardOfNode(identity.id)?.nodes.length !== 1) continue
+      // A copy that was taken while slots moved may lack their keys.
+      if (evidence === undefined || compareVersions(evidence.map, mapVersionOf(topology)) !== 0) continue
+      identity.filesReplaced()
+      this.#log.warning(`${shardName(index)} was copied with its host after a crash, and continues from the copy`)
+    }
+    notePlace(dir)
+  }
+
   /** Call once all shards run. Resolves when the shards serve, or have registered in a cluster with other hosts. */
   async form(): Promise<void> {
     const admin = this.#admin
@@ -128,6 +145,8 @@ export class HostLayout {
     } catch (error) {
       if (!(error instanceof MovesCancelled)) throw error
       this.#log.warning(`The rebalance is over: ${error.message}`)
+      // The old shards keep their larger limits, and the next start tries again.
+      if (error instanceof MovesStopped) return
     }
     this.#save({ balanced: shards })
   }
