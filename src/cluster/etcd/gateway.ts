@@ -176,7 +176,7 @@ function connectTo(path: string): Socket {
 function explained(url: URL, message: string, status: number | undefined): string {
   if (CERTIFICATE_ALERT.test(message)) return 'it requires a client certificate that it trusts and that has not expired'
   if (NO_GATEWAY.test(message))
-    return `${message}. etcd must have version 3.4 or later. An etcd with a configuration file needs enable-grpc-gateway: true`
+    return `${message}. etcd must be 3.4 or later, and its configuration file, if any, needs enable-grpc-gateway: true`
   if (url.protocol !== 'https:' || status === undefined || !GATEWAY_REFUSED.test(message)) return message
   return `${message}. With client-cert-auth, etcd's own certificate needs the extended key usage clientAuth`
 }

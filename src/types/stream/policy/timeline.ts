@@ -5,7 +5,7 @@
 
 const PERIODS_MAX = 256
 
-/** The readings from `fromMs` up to the next period. The clock has stepped by `shiftMs` in all since they were taken. */
+/** The readings from `fromMs` up to the next period. The clock has stepped by `shiftMs` since they were taken. */
 interface Period {
   readonly fromMs: number
   shiftMs: number

@@ -14,7 +14,7 @@ function setUp(t: Test) {
   const folder = temporaryFolder(t)
   const files = new FaultyFiles()
   const chain = new SegmentChain(folder, files, silentLog(), [], newEpoch())
-  const names = () => readdirSync(folder).map(name => Number(name.slice(0, 20)))
+  const names = () => readdirSync(folder).flatMap(name => (name.endsWith('.seg') ? Number(name.slice(0, 20)) : []))
   const sync = () => new Promise<Error | null>(resolve => chain.sync(false, resolve))
   return { folder, files, chain, names, sync }
 }
