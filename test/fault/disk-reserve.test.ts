@@ -227,9 +227,10 @@ t.test('max-disk-bytes', SLOW, async t => {
 })
 
 t.test('on a full disk, a move that does not fit changes nothing, and smaller ones lose nothing', SLOW, async t => {
-  const disk = await smallDisk(t, 16)
+  const disk = await smallDisk(t, 24)
   if (disk === undefined) return
-  const options = { dir: disk.inside, through: disk.through, args: ['--appendfsync', 'always'] }
+  const args = ['--appendfsync', 'always', '--disk-reserve-bytes', '2mb']
+  const options = { dir: disk.inside, through: disk.through, args }
   const { server, client } = await serve(t, options)
   const sizes = (reader = client) => reader.lines(['LLEN list', 'LLEN list2', 'ZCARD zset', 'ZCARD zset2'])
   const counts = (...numbers: number[]) => numbers.map(count => `:${count}\r\n`)
@@ -238,8 +239,6 @@ t.test('on a full disk, a move that does not fit changes nothing, and smaller on
   const members = Array.from({ length: 5000 }, () => incompressible(400))
   for (let i = 0; i < members.length; i += 100) {
     await client.text('ZADD', 'zset', ...members.slice(i, i + 100).flatMap((member, j) => [i + j, member]))
-    // Where checkpoints lag, the journal would leave no room for the last members.
-    if (i % 1000 === 0) await client.text('SAVE')
   }
   await client.text('SET', 'number', 1)
   t.equal(await client.text('SAVE'), OK)

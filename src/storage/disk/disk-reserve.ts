@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { withFile } from '../../base/durable-file.js'
 import { DATA_FILE } from '../lmdb/store-files.js'
 import type { JournalFiles } from '../wal/journal-segment.js'
+import { isOnBtrfs } from './copy-on-write.js'
 import { ReserveFile } from './reserve-file.js'
 import { allocate, fileBytes, isNoSpaceResult, volumeOf } from './volume.js'
 
@@ -19,6 +20,8 @@ export class DiskReserve {
   frugal = false
   /** The most that the file has held in this process. */
   peakBytes = 0
+  /** Btrfs frees no blocks while another part of their extent is used. */
+  readonly freesWholeExtents: boolean
   readonly #dir: string
   readonly #file: ReserveFile
   readonly #coversJournal: boolean
@@ -28,6 +31,7 @@ export class DiskReserve {
   /** @param coversJournal whether the journal is on the same file system as `directory` */
   constructor(dir: string, coversJournal: boolean) {
     this.#dir = dir
+    this.freesWholeExtents = isOnBtrfs(dir)
     this.#file = new ReserveFile(dir)
     this.#coversJournal = coversJournal
   }
@@ -65,7 +69,8 @@ export class DiskReserve {
     const { freeBytes } = volumeOf(this.#dir)
     const wanted = wholeSteps(Math.min(neededBytes - freeBytes / 2, this.bytes * shareMax))
     if (freeBytes > 2 * this.#targetBytes || wanted <= 0) return
-    const forHoles = Math.min(wanted, wholeSteps(holeBytes))
+    // Cutting off the unused part of a loan would leave it in the extent of the used part.
+    const forHoles = this.freesWholeExtents ? wanted : Math.min(wanted, wholeSteps(holeBytes))
     this.#file.resize(this.bytes - forHoles)
     const { bytes } = this
     const loan = wanted - forHoles
@@ -91,6 +96,12 @@ export class DiskReserve {
       truncateSync(path, length)
       this.hold(this.#targetBytes)
     }
+    this.#regain()
+  }
+
+  /** Btrfs counts freed blocks as free only after its next commit, but commits at once for an allocation. */
+  #regain(): void {
+    if (this.freesWholeExtents && this.frugal && !this.#lent) this.#file.resize(this.#targetBytes)
   }
 
   /** The same operations, drawing on the reserve when the disk is full. */
@@ -111,6 +122,7 @@ export class DiskReserve {
       remove: path => {
         if (!this.frugal) return files.remove(path)
         unlinkSync(path)
+        this.#regain()
         this.hold(this.#targetBytes)
       },
     }

@@ -7,7 +7,7 @@ import type { Environment } from '../lmdb/environment.js'
 import { DATA_FILE } from '../lmdb/store-files.js'
 import { Table } from '../row.js'
 import { isSpaceFailure, MAP_FULL } from '../system-error.js'
-import { isOnBtrfs, overwriteInPlace } from './copy-on-write.js'
+import { overwriteInPlace } from './copy-on-write.js'
 import { DiskReserve } from './disk-reserve.js'
 import { SPARSE_BYTES_MIN, unallocatedBytes } from './holes.js'
 import { allowingForHoles, clamp, defaultReserve, hardAllowance, headroomOf, judge } from './space-policy.js'
@@ -60,8 +60,6 @@ interface View {
 
 export class DiskSpace {
   readonly reserve: DiskReserve
-  /** A hole frees no blocks while another part of their extent is used. */
-  readonly freesWholeExtents: boolean
   /** Why writes that add data are refused, as an error reply. */
   fault: string | undefined = undefined
   headroom: Headroom = headroomOf(false, [])
@@ -116,7 +114,6 @@ export class DiskSpace {
     this.#parts = parts
     this.#sameVolume = statSync(store).dev === statSync(journal).dev
     this.reserve = new DiskReserve(store, this.#sameVolume)
-    this.freesWholeExtents = isOnBtrfs(store)
     this.#isCopyOnWrite = !overwriteInPlace(join(store, DATA_FILE))
     if (this.#isCopyOnWrite) parts.log.warning(COPY_ON_WRITE)
     this.#readStoreUsage()

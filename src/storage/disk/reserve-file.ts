@@ -1,14 +1,14 @@
 // A file without contents that holds disk blocks, so that another program cannot take the last of them.
 
 import { constants, fstatSync, ftruncateSync, statSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { isOutOfSpace, withFile } from '../../base/durable-file.js'
 import { isOnBtrfs } from './copy-on-write.js'
 import { allocatedBytes, canPunchHoles } from './holes.js'
 import { allocate, fileBytes } from './volume.js'
 
 export const RESERVE_NAME = 'reserve'
-/** Btrfs frees only whole extents, so there the file grows by extents of this size. */
+/** Btrfs frees only whole extents, so there the file grows and shrinks by extents of this size. */
 const EXTENT_BYTES = 64 * 1024
 const DRAWN_BYTES_MIN = 4096
 
@@ -37,15 +37,17 @@ export class ReserveFile {
     return canPunchHoles(this.#path)
   }
 
-  /** Best effort: returns whether the file has changed to that size. */
-  resize(target: number): boolean {
+  /** Best effort: returns whether the file has changed to that size, or on Btrfs to the whole extents below it. */
+  resize(bytes: number): boolean {
     try {
+      const step = isOnBtrfs(dirname(this.#path)) ? EXTENT_BYTES : undefined
+      const target = bytes - (bytes % (step ?? 1))
       const { length } = this
       const kept = this.#canHoldBlocks && this.bytes < length ? 0 : Math.min(length, target)
       if (kept === length && target === length) return false
       return withFile(this.#path, constants.O_WRONLY | constants.O_CREAT, fd => {
         if (kept < length) ftruncateSync(fd, kept)
-        return kept === target || this.#grow(fd, kept, target)
+        return kept === target || this.#grow(fd, kept, target, step)
       })
     } catch {
       // The journal and the checkpoints report a disk that fails.
@@ -64,8 +66,7 @@ export class ReserveFile {
     }
   }
 
-  #grow(fd: number, from: number, to: number): boolean {
-    const step = isOnBtrfs(this.#path) ? EXTENT_BYTES : Infinity
+  #grow(fd: number, from: number, to: number, step = Infinity): boolean {
     for (let at = from; at < to; at += step) if (!allocate(fd, at, Math.min(at + step, to))) return false
     this.#canHoldBlocks = allocatedBytes(fstatSync(fd)) >= to
     return true

@@ -123,7 +123,7 @@ export class SpaceReturn {
   #probe(): void {
     this.#isProbed = true
     const { disk } = this.#host
-    if (disk.freesWholeExtents) this.#fail(USELESS_HOLES)
+    if (disk.reserve.freesWholeExtents) this.#fail(USELESS_HOLES)
     else if (!disk.reserve.canPunchHoles()) this.#fail(NO_HOLES)
   }
 
