@@ -14,6 +14,7 @@ import { CorruptionError, UsageError } from '../base/errors.js'
 import { createLog } from '../base/log.js'
 import type { Log } from '../base/log.js'
 import { printableJson, printableLines } from '../base/printable.js'
+import { requireDataRoom } from '../base/process-limits.js'
 import { MILLRACE_VERSION } from '../base/version.js'
 import { installBusErrorHandler } from '../native/bus-error.js'
 import { withRuntimeTuning } from '../runtime/tuning.js'
@@ -31,6 +32,9 @@ import { TOOLS, toolsUsage } from './tools.js'
 const UNREADABLE =
   'millrace: The file store/data.mdb of the data folder cannot be read: the device fails, or the file was cut short. ' +
   'Restore the data folder from a copy.\n'
+const UNWRITABLE =
+  'millrace: The file store/lock.mdb of the data folder cannot be written: the disk is full or fails, or the file ' +
+  'was cut short. It holds no data. Free some disk space, and start again.\n'
 
 /** These open no data directory, and run without the native addon. */
 const CLIENT_TOOLS: ReadonlySet<string> = new Set(['worker', 'mailbox', 'verify', 'cluster'])
@@ -46,8 +50,9 @@ async function main(): Promise<void> {
     process.stdout.write(asked === 'version' ? `millrace ${MILLRACE_VERSION}\n` : USAGE + toolsUsage())
     return
   }
-  if (!CLIENT_TOOLS.has(argv[0])) installBusErrorHandler(UNREADABLE)
+  if (!CLIENT_TOOLS.has(argv[0])) installBusErrorHandler(UNREADABLE, UNWRITABLE)
   const tool = TOOLS.get(argv[0])
+  if (tool === undefined || (argv[0] === 'cluster' && ['host', 'dev'].includes(argv[1]))) requireDataRoom()
   if (tool !== undefined) {
     const run = await tool.load()
     process.stdout.on('error', error => {
@@ -93,6 +98,7 @@ async function serve(config: Config, supervisor: SupervisorChannel | undefined):
       config,
       log,
       measuresProcess: true,
+      isSupervised: supervisor !== undefined,
       httpLink: supervisor?.httpLink,
       onListening: listening => {
         supervisor?.attach(listening)

@@ -10,11 +10,12 @@
 namespace millrace {
 namespace {
 
-// lockFile(fd)
-napi_value Lock(napi_env env, napi_callback_info info) {
+// lockFile(fd), lockReaderTable(fd), disableCopyOnWrite(fd)
+template <int (*kFunction)(int)>
+napi_value OnFile(napi_env env, napi_callback_info info) {
   Arguments<1> args(env, info);
   const int fd = args.Int(0);
-  return Number(env, args.ok() ? LockFile(fd) : -EINVAL);
+  return Number(env, args.ok() ? kFunction(fd) : -EINVAL);
 }
 
 // fragmentBytes(path)
@@ -64,11 +65,11 @@ napi_value Map(napi_env env, napi_callback_info info) {
   return result;
 }
 
-// installBusErrorHandler(message)
+// installBusErrorHandler(message, readerTableMessage)
 napi_value InstallHandler(napi_env env, napi_callback_info info) {
-  Arguments<1> args(env, info);
-  const Bytes message = args.Buffer(0);
-  return Number(env, args.ok() ? InstallBusErrorHandler(message.data, message.length) : -EINVAL);
+  Arguments<2> args(env, info);
+  const std::string_view message = args.View(0), reader_table_message = args.View(1);
+  return Number(env, args.ok() ? InstallBusErrorHandler(message, reader_table_message) : -EINVAL);
 }
 
 // guardMapped(path)
@@ -93,11 +94,12 @@ napi_value Run(napi_env, napi_callback_info) {
 
 bool ExportFiles(napi_env env, napi_value exports) {
   return Export(env, exports,
-                {{"lockFile", Lock}, {"fragmentBytes", Fragment}, {"probeFileMap", Probe}, {"mapFile", Map},
+                {{"lockFile", OnFile<LockFile>}, {"lockReaderTable", OnFile<LockReaderTable>},
+                 {"fragmentBytes", Fragment}, {"probeFileMap", Probe}, {"mapFile", Map},
                  {"installBusErrorHandler", InstallHandler}, {"guardMapped", Guard},
                  {"unguardMapped", Run<UnguardMapped>}, {"readFaults", Count<ReadFaults>},
                  {"restorePages", Count<RestorePages>}, {"makeBusErrorFatal", Run<MakeBusErrorFatal>},
-                 {"punchHole", Punch}, {"seekData", Seek}});
+                 {"punchHole", Punch}, {"seekData", Seek}, {"disableCopyOnWrite", OnFile<DisableCopyOnWrite>}});
 }
 
 }  // namespace millrace

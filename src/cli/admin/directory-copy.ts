@@ -32,9 +32,11 @@ import { formatSpans } from '../../cluster/reshard/plan.js'
 import { FORMAT_NAME, isRedisFile, makePrivate, placesIn } from '../../storage/data-directory.js'
 import type { DirectoryPaths } from '../../storage/data-directory.js'
 import { UncachedEnvironment } from '../../storage/lmdb/uncached-environment.js'
+import { overwriteInPlace } from '../../storage/disk/copy-on-write.js'
 import { allocatedBytes } from '../../storage/disk/holes.js'
 import { dropFile } from '../../storage/disk/uncached-file.js'
 import { listSegments } from '../../storage/wal/journal-segment.js'
+import { lostCheckpoint, readTrimMark } from '../../storage/wal/trim-mark.js'
 import { LOCK_NAME } from '../../storage/lock.js'
 import { Table } from '../../storage/row.js'
 import { decodePosition, EMPTY_POSITION, POSITION_KEY } from '../../storage/lmdb/store-position.js'
@@ -115,8 +117,10 @@ async function copyInto(draft: string, places: DirectoryPaths, output: ToolOutpu
     const timer = setInterval(() => held.poll(), POLL_MS)
     try {
       mkdirSync(copy.store)
+      overwriteInPlace(copy.store)
       mkdirSync(copy.journal)
       held.poll()
+      const trimMark = readTrimMark(places.journal)
       await copyStore(places.store, copy.store, output, clock)
       held.poll()
       const position = await positionOf(copy.store)
@@ -124,6 +128,7 @@ async function copyInto(draft: string, places: DirectoryPaths, output: ToolOutpu
       const journalBytes = held.copyTo(copy.journal, position)
       const slots = slotsOf(evidence)
       const { findings, records } = checkJournal(copy.journal, () => position, true)
+      if (position + records < trimMark) throw new CorruptionError(lostCheckpoint(position, trimMark))
       const hasMoved = slots !== slotsOf(readEvidence(places.path))
       if (findings.length === 0 && !hasMoved) {
         for (const { path } of listSegments(copy.journal)) await dropFile(path)

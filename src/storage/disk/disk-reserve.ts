@@ -3,9 +3,10 @@
 
 import { closeSync, truncateSync, unlinkSync } from 'node:fs'
 import { join } from 'node:path'
-import { isOutOfSpace, withFile } from '../../base/durable-file.js'
+import { withFile } from '../../base/durable-file.js'
 import { DATA_FILE } from '../lmdb/store-files.js'
 import type { JournalFiles } from '../wal/journal-segment.js'
+import { isOnBtrfs } from './copy-on-write.js'
 import { ReserveFile } from './reserve-file.js'
 import { allocate, fileBytes, isNoSpaceResult, volumeOf } from './volume.js'
 
@@ -19,6 +20,8 @@ export class DiskReserve {
   frugal = false
   /** The most that the file has held in this process. */
   peakBytes = 0
+  /** Btrfs frees no blocks while another part of their extent is used. */
+  readonly freesWholeExtents: boolean
   readonly #dir: string
   readonly #file: ReserveFile
   readonly #coversJournal: boolean
@@ -28,6 +31,7 @@ export class DiskReserve {
   /** @param coversJournal whether the journal is on the same file system as `directory` */
   constructor(dir: string, coversJournal: boolean) {
     this.#dir = dir
+    this.freesWholeExtents = isOnBtrfs(dir)
     this.#file = new ReserveFile(dir)
     this.#coversJournal = coversJournal
   }
@@ -48,8 +52,9 @@ export class DiskReserve {
     // Allocating waits for the file system's own journal, so small changes of the target are not followed.
     if (Math.abs(targetBytes - bytes) >= (this.frugal ? STEP_BYTES : targetBytes / 4)) {
       const reachable = wholeSteps(Math.min(targetBytes, bytes + volumeOf(this.#dir).freeBytes))
+      this.#file.resize(reachable)
       // The file system may need some of its free blocks to describe the others.
-      if (!this.#file.resize(reachable)) this.#file.resize(wholeSteps((bytes + reachable) / 2))
+      if (this.#file.length < reachable) this.#file.resize(wholeSteps((this.bytes + reachable) / 2))
     }
     this.peakBytes = Math.max(this.peakBytes, this.bytes)
   }
@@ -64,7 +69,8 @@ export class DiskReserve {
     const { freeBytes } = volumeOf(this.#dir)
     const wanted = wholeSteps(Math.min(neededBytes - freeBytes / 2, this.bytes * shareMax))
     if (freeBytes > 2 * this.#targetBytes || wanted <= 0) return
-    const forHoles = Math.min(wanted, wholeSteps(holeBytes))
+    // Cutting off the unused part of a loan would leave it in the extent of the used part.
+    const forHoles = this.freesWholeExtents ? wanted : Math.min(wanted, wholeSteps(holeBytes))
     this.#file.resize(this.bytes - forHoles)
     const { bytes } = this
     const loan = wanted - forHoles
@@ -90,6 +96,12 @@ export class DiskReserve {
       truncateSync(path, length)
       this.hold(this.#targetBytes)
     }
+    this.#regain()
+  }
+
+  /** Btrfs counts freed blocks as free only after its next commit, but commits at once for an allocation. */
+  #regain(): void {
+    if (this.freesWholeExtents && this.frugal && !this.#lent) this.#file.resize(this.#targetBytes)
   }
 
   /** The same operations, drawing on the reserve when the disk is full. */
@@ -110,19 +122,14 @@ export class DiskReserve {
       remove: path => {
         if (!this.frugal) return files.remove(path)
         unlinkSync(path)
+        this.#regain()
         this.hold(this.#targetBytes)
       },
     }
   }
 
   #retrying<T>(operation: () => T): T {
-    for (;;) {
-      try {
-        return operation()
-      } catch (error) {
-        if (!isOutOfSpace(error) || !this.#release(0)) throw error
-      }
-    }
+    return this.#coversJournal ? this.#file.drawFor(operation) : operation()
   }
 
   #release(bytes: number): boolean {
