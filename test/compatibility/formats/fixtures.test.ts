@@ -23,6 +23,7 @@ import { unpack } from './archive.js'
 import { chunkValuesOf } from './chunk-workload.js'
 import { deltaValuesOf } from './delta-workload.js'
 import { FAIR_PAUSE_MS, FAIR_REST, restOf, scheduleOnce } from './fair-workload.js'
+import { jobsOf } from './job-workload.js'
 import { policiesOf, POLICY_DELAY_MS, POLICY_KEYS } from './policy-workload.js'
 import { PREFIX_DELAY_MS, PREFIX_READY_STREAMS, PREFIXES } from './prefix-workload.js'
 import { NAMED_DELAY_MS, NAMED_KEYS, namedSchedulesOf } from './named-workload.js'
@@ -130,6 +131,19 @@ for (let version = FIRST; version <= LAST; version++) {
   }
 
   if (version >= 13) {
+    t.test(`version ${version}: job records open from the store, the journal and a backup`, async t => {
+      const restored = join(tempDir(t), 'restored')
+      t.equal(await restoreTool([join(root, 'jobs-backup'), restored], QUIET), 0)
+      t.match(String(expected.jobs), /^(state,done,.*state,running,.*state,waiting,.*state,scheduled,.*){2}$/)
+      for (const dir of [copyOf(t, 'jobs'), restored]) {
+        t.equal(await checkTool([dir], QUIET), 0)
+        await session(t, dir, async client => {
+          t.same(await jobsOf(client), expected.jobs)
+          for (const key of ['stored', 'journaled']) t.equal(await run(client, `XJOBADD ${key} 0 job a`), 0)
+        })
+      }
+    })
+
     t.test(`version ${version}: chunks open in packed and in paged streams`, async t => {
       const dir = copyOf(t, 'chunks')
       t.equal(await checkTool([dir], QUIET), 0)

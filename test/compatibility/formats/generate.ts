@@ -13,6 +13,7 @@ import { writeAttempts } from './attempt-workload.js'
 import { chunkValuesOf, writeChunks } from './chunk-workload.js'
 import { deltaValuesOf, writeDeltas } from './delta-workload.js'
 import { scheduleOnce, writeFair } from './fair-workload.js'
+import { jobsOf, writeJobs } from './job-workload.js'
 import { namedSchedulesOf, writeNamedSchedules } from './named-workload.js'
 import { ownPoliciesOf, writeOwnPolicies } from './own-workload.js'
 import { policiesOf, POLICY_KEYS, writePolicies } from './policy-workload.js'
@@ -125,6 +126,14 @@ await session('deltas', async client => {
 await session('chunks', async client => {
   await writeChunks(client)
   expected.chunks = await chunkValuesOf(client)
+})
+
+await session('jobs', async client => {
+  await writeJobs(client, 'stored')
+  await client.save()
+  await writeJobs(client, 'journaled')
+  expected.jobs = await jobsOf(client)
+  execFileSync(main, ['backup', join(root, 'jobs'), join(root, 'jobs-backup')])
 })
 
 await session('prefixes', async client => {

@@ -56,7 +56,7 @@ t.test('a pause or a new value takes effect at once in a large database, and wri
   const f = await PrefixFixture.start(t)
   await f.run('XPREFIXSET h: MAXLEN 5; XPREFIXSET h: GROUP g MAXDELIVER 5')
   await f.client.eval(FILL, 0, 1100)
-  await f.repeat(300, 'XADD h:1 * k a')
+  await f.repeat(1000, 'XADD h:1 * k a')
   f.pass(100)
   await f.run('XTRIM h:1 MAXLEN 2; SAVE')
   const packedWrites = t.capture(PackedRecord.prototype, 'willChange', PackedRecord.prototype.willChange)
