@@ -8,7 +8,7 @@ import type { StreamId } from '../../base/stream-id.js'
 import type { Reply } from '../../resp/reply.js'
 import { oneMore } from '../../types/stream/count.js'
 import type { Count, PelMatches, WireSlice } from '../../types/stream/stream-api.js'
-import { preloadClaims, preloadEntries, preloadPending } from '../../types/stream/preload.js'
+import { preloadClaims, preloadPending, requireEntries } from '../../types/stream/preload.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
@@ -97,7 +97,7 @@ function groupToClaim(ctx: CommandContext, { key, group, consumer }: ClaimOption
 function preloadClaim({ stream, group }: FoundGroup, { consumer, claim }: ClaimOptions): void {
   const { ids } = unwrap(claim)
   preloadPending(group, ids, group.consumer(consumer))
-  preloadEntries(stream, ids)
+  requireEntries(stream, ids)
 }
 
 function runClaim(ctx: CommandContext, options: ClaimOptions): void {

@@ -6,7 +6,7 @@ import { formatId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { ascending, dropReferences, eachAmong, eachOnce, referencedAmong } from '../../types/stream/stream-api.js'
 import type { ReferencePolicy, StreamValue } from '../../types/stream/stream-api.js'
-import { preloadDeletion, preloadPending } from '../../types/stream/preload.js'
+import { hasChunks, preloadDeletion, preloadPending } from '../../types/stream/preload.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
@@ -160,6 +160,10 @@ export const xackdel = defineCommand<AckDeleteOptions>({
       const acked = [...ids.keys()].filter(i => isPending[i])
       const ackedIds = acked.map(i => ids[i])
       const referenced = policy === 'acked' ? referencedAmong(stream, ackedIds, group) : NONE
+      if (hasChunks(stream)) {
+        const free = ackedIds.filter(id => !referenced.has(formatId(id)))
+        if (free.length < ids.length) preloadDeletion(stream, free, policy)
+      }
       const saveJobs = prepareDone(ctx, { key, stream, group }, ackedIds)
       group.ackAll(group.pendingAmong(ascending(ackedIds)))
       saveJobs?.()

@@ -9,7 +9,7 @@ import type { Reply } from '../../resp/reply.js'
 import { oneMore } from '../../types/stream/count.js'
 import { jobsOf } from '../../types/stream/jobs/job-status.js'
 import type { GroupConsumer, StreamGroup, Pending, StreamValue, WireSlice } from '../../types/stream/stream-api.js'
-import { hasChunks, mayBeCold, preloadAcks } from '../../types/stream/preload.js'
+import { hasChunks, mayBeCold, preloadAcks, requireEntries } from '../../types/stream/preload.js'
 import { letterTargetOf } from '../../types/stream/prefix/resolve.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext, Wait } from '../table/context.js'
@@ -230,6 +230,8 @@ function historyOf(
     rows.push(row)
     if (isLast || rows.length === max) break
   }
+  const ids = rows.map(row => row.id)
+  requireEntries(target.stream, ids)
   return rows
 }
 

@@ -6,7 +6,7 @@ import { ReplyError } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
 import { ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
-import { mayBeCold, preloadTrimWithReferences } from '../../types/stream/preload.js'
+import { hasChunks, mayBeCold, preloadDeletion, preloadTrimWithReferences } from '../../types/stream/preload.js'
 import { findUnreferenced, trimUnreferenced, trimWithReferences } from '../../types/stream/stream-api.js'
 import type { NodeLimits, ReferencePolicy, StreamValue, Trim, Trimmable } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
@@ -85,10 +85,14 @@ export class TrimClause {
 
   /**
    * What has to be known before `added` entries are added to `stream`, for apply(); undefined when nothing has.
-   * @throws PageMiss among very many groups
+   * @throws PageMiss, CorruptionError
    */
   find(stream: StreamValue, limits: NodeLimits, added: number): Trimmable | undefined {
-    return this.#sparesReferences(stream) ? findUnreferenced(stream, this.trim(limits), added) : undefined
+    if (!this.#sparesReferences(stream)) return undefined
+    const found = findUnreferenced(stream, this.trim(limits), added)
+    // The search reads no chunk, but a hole rewrites one.
+    if (hasChunks(stream)) preloadDeletion(stream, found.free.slice(0, found.removable), 'keep')
+    return found
   }
 
   /** Reads what apply() will need after `added` more entries. @throws PageMiss, CorruptionError */

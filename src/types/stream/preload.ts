@@ -77,6 +77,12 @@ export function preloadEntries(stream: StreamValue, ids: readonly StreamId[]): v
   stream.rows.misses.gather(preloadLimit(stream, ids.length), i => void stream.has(ids[i]))
 }
 
+/** As preloadEntries(), for a command that reads all of them, and so must meet a corrupt one before any change. */
+export function requireEntries(stream: StreamValue, ids: readonly StreamId[]): void {
+  if (hasChunks(stream)) return stream.rows.misses.readFirst(ids.length, i => preloadChunkOf(stream, ids[i]))
+  if (mayBeCold(stream)) stream.rows.misses.readFirst(preloadLimit(stream, ids.length), i => void stream.has(ids[i]))
+}
+
 function preloadChunkOf(stream: PackedStream, id: StreamId): void {
   const rank = findEntry(stream.record, id)
   if (rank !== ABSENT) preloadRanks(stream, rank, rank + 1)
@@ -147,7 +153,7 @@ function runLength(
   return run
 }
 
-/** Before the entries `ids` are deleted. */
+/** Before the entries `ids` are deleted. Deleting only some of them may read other chunks. */
 export function preloadDeletion(stream: StreamValue, ids: readonly StreamId[], policy: ReferencePolicy): void {
   if (hasChunks(stream)) prepareRemoval(stream, ids)
   if (!mayBeCold(stream)) return

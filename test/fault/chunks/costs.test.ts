@@ -141,3 +141,16 @@ t.test(
     t.same([keys.some(key => isPacked(node, key)), await node.say('LLEN l1')], [false, '9'])
   },
 )
+
+t.test('an add to a full record has room for the field names of a sealed entry', async t => {
+  const node = await startNode(t, { packedMaxBytes: 48 * 1024 })
+  await node.say(
+    `XADD k 1 ${'n'.repeat(24_000)} v`,
+    `XADD k 2 a ${'v'.repeat(2000)}`,
+    'XDEL k 2',
+    'XGROUP CREATE k g 0',
+  )
+  await node.say(...range(1, 42).map(n => `XGROUP CREATECONSUMER k g ${String(n).padEnd(1000, 'c')}`))
+  t.equal(await node.say('XADD k 3 a b', 'XLEN k'), '3-0 2')
+  await assertSound(t, node)
+})

@@ -57,6 +57,35 @@ for (const isPaged of [false, true]) {
   }
 }
 
+for (const isPaged of [false, true]) {
+  t.test(
+    `a command that meets a corrupt chunk of a ${isPaged ? 'paged' : 'packed'} stream changes nothing`,
+    async t => {
+      const first = await withChunks(t)
+      await first.say('XGROUP CREATE q h 0', 'XREADGROUP GROUP g c STREAMS q >', 'XREADGROUP GROUP h c STREAMS q >')
+      await first.say('XACK q g 1 3 9', 'XACK q h 1 3 9 11')
+      if (isPaged) promote(first, 'q')
+      await first.server.close({ save: true })
+      await damage(join(first.dir, 'store'), Table.Records, key => key.readUInt32BE() === 2, inSecondChunk)
+      const node = await startNode(t, { scrubInterval: 0 }, first.dir)
+      for (const line of [
+        'XTRIM q MAXLEN 0 ACKED',
+        'XADD q ACKED MAXLEN 1 99 a b',
+        `XACKDEL q g ACKED IDS 70 ${range(1, 70).join(' ')}`,
+        `XACKDEL q g IDS 70 ${range(1, 70).join(' ')}`,
+        `XDELEX q ACKED IDS 70 ${range(1, 70).join(' ')}`,
+        'XCLAIM q g d 0 2 10',
+        'XAUTOCLAIM q g d 0 0',
+        'XREADGROUP GROUP g c STREAMS q 0',
+        'XREADGROUP GROUP g c CLAIM 0 STREAMS q >',
+      ]) {
+        t.match(await node.say(line), /^-CORRUPT/, line)
+        t.equal(await node.say('XLEN q', 'XPENDING q g'), '70 67 2-0 70-0 c 67', line)
+      }
+    },
+  )
+}
+
 t.test('repair loses no entry with the key list of a block of chunks', SLOW, async t => {
   const node = await withChunks(t)
   await node.server.close({ save: true })

@@ -23,7 +23,7 @@ import {
   readId,
   writeId,
 } from './layout.js'
-import { entryCount, rankOf, sliceOf } from './packed-entries.js'
+import { bytesBefore, entryCount, rankOf, sliceOf } from './packed-entries.js'
 import type { EntryHolder } from './sealed-entries.js'
 import { nodeTable, removeSectionIfEmpty, SEALED_NODE, sealedNodeCount } from './sealed-section.js'
 
@@ -217,6 +217,13 @@ function removeNodes(record: PackedRecord, from: number, to: number): void {
 function removeUnsealed(record: PackedRecord, from: number, to: number): void {
   record.splice(nodesOffset(record) + from * NODE.BYTES, (to - from) * NODE.BYTES, 0)
   addToField(record, HEADER.NODES, from - to)
+}
+
+/** At least the bytes of the field names that the next append copies from a chunk into the record. */
+export function reopenBytes(record: PackedRecord): number {
+  if (isOpen(record) || !hasSealed(record) || nodeCount(record) === 0) return 0
+  const first = rankOf(record, nodeOf(record, nodeCount(record) - 1).firstId)
+  return first < entryCount(record) ? bytesBefore(record, first + 1) - bytesBefore(record, first) : 0
 }
 
 /** Opens the last node, which must lie outside the sealed section then. @throws PageMiss, CorruptionError */

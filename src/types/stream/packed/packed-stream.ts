@@ -74,6 +74,7 @@ import {
   nodeCount,
   nodesOf,
   planTrim,
+  reopenBytes,
 } from './packed-nodes.js'
 import { chunkSpans, deleteChunks, duplicateChunks } from './sealed-entries.js'
 import { chunkCount } from './sealed-section.js'
@@ -246,7 +247,8 @@ export class PackedStream implements StreamValue, GroupsParent {
     // Each command may decode the whole index of a group.
     if (length >= TAIL_ENTRIES_MAX && this.isMember && this.groups().some(group => group.isIndexed)) return false
     sealIfDue(this, bytes)
-    if (!entriesFit(record, bytes, bound.bytes) || this.groupCount >= PACKED_LIMITS.groups) return false
+    if (!entriesFit(record, bytes + reopenBytes(record), bound.bytes)) return false
+    if (this.groupCount >= PACKED_LIMITS.groups) return false
     const { view } = record
     let consumers = 0
     let pending = 0
