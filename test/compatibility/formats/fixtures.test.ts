@@ -121,7 +121,8 @@ for (let version = FIRST; version <= LAST; version++) {
       const dir = copyOf(t, 'deltas')
       const store = new Environment(join(dir, 'store'), 'read')
       const leafDeltas = [...store.keys(Table.Pages)].filter(key => key.length > 10).length
-      t.ok((version >= 7 ? store.countOf(Table.Deltas) : leafDeltas) >= 6)
+      // The fixture of version 13 has one delta in each of its four trees, and none for an append to a stream.
+      t.ok((version >= 7 ? store.countOf(Table.Deltas) : leafDeltas) >= (version >= 13 ? 4 : 6))
       await store.close()
       t.equal(await checkTool([dir], QUIET), 0)
       await session(t, dir, async client => t.same(await deltaValuesOf(client), expected.deltas))

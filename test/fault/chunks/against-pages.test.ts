@@ -43,7 +43,8 @@ class Commands {
     const { rng } = this
     this.#ms += BigInt(rng.chance(0.005) ? 2 ** 50 : rng.between(1, 300))
     const count = this.#ids.push(`${this.#ms}-${rng.chance(0.005) ? 2n ** 64n - 1n : rng.below(3)}`)
-    return `XADD ${key} ${this.#ids.at(-1)} ${rng.pick(['b', 'b', 'c'])} ${body(count).slice(0, rng.between(1, this.bytesMax))}`
+    const field = rng.pick(['b', 'b', 'c'])
+    return `XADD ${key} ${this.#ids.at(-1)} ${field} ${body(count).slice(0, rng.between(1, this.bytesMax))}`
   }
 }
 

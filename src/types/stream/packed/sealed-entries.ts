@@ -1,7 +1,7 @@
 // The older entries of a packed stream, whose bytes lie in chunks. The record keeps the ID and position of each, so
 // only a command that needs an entry's fields reads a chunk.
 //
-// Invariants: (1) every chunk has a live entry; (2) only the first chunk has removed entries, and they are at its front.
+// Invariants: (1) every chunk has a live entry; (2) only the first chunk has removed entries, at its front.
 
 import { assert } from '../../../base/assert.js'
 import { copyIntoView } from '../../../base/copy-bytes.js'
