@@ -47,7 +47,9 @@ export function preloadTurns(stream: StreamValue, scheduler: Scheduler, count: n
   // A corrupt page may belong to a later turn, and must then not fail this read.
   misses.gather(1, () => {
     const requests = new Requests(rows)
-    const taken = requestSubQueues(scheduler, count, requests) === count ? nextTurns(count) : []
+    const areKnown = requestSubQueues(scheduler, count, requests) === count
+    if (areKnown && misses.retrying) openSubQueues(stream, scheduler, count)
+    const taken = areKnown ? nextTurns(count) : []
     const own = taken.slice(0, preloadLimit(stream, taken.length))
     requestPages(stream, scheduler, own.slice(0, BORROWED_MAX), requests)
     const { miss } = requests
@@ -91,6 +93,16 @@ function requestSubQueues({ tenants, subQueues }: Scheduler, turns: number, requ
     if (++names >= Math.min(turns, TURNS_AHEAD_MAX)) break
   }
   return known
+}
+
+/** A turn may step onto the page after the requested one. This waits once for all such pages. @throws PageMiss */
+function openSubQueues({ rows }: Stream, { tenants, subQueues }: Scheduler, turns: number): void {
+  const names: string[] = []
+  for (const name of tenants.ready()) if (names.push(name) >= Math.min(turns, TURNS_AHEAD_MAX)) break
+  rows.misses.gather(names.length, i => {
+    const members = subQueues.open(names[i])
+    if (members.id !== undefined) members.next()
+  })
 }
 
 function requestPages(stream: Stream, { backlog }: Scheduler, turns: readonly Turn[], requests: Requests): void {

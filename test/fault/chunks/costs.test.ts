@@ -5,6 +5,7 @@ import { Table } from '../../../src/storage/row.js'
 import { startNode, until } from '../../server/replication/harness.js'
 import { emptyKernelCache } from '../../support/cold-device.js'
 import { SLOW } from '../../support/slow.js'
+import { unloadEverything } from '../../support/unload.js'
 import {
   adds,
   assertSound,
@@ -85,7 +86,7 @@ for (const isPaged of [false, true]) {
     ]) {
       await node.say('SAVE')
       await until('the checkpoint has ended', () => !storeOf(node).checkpointRunning)
-      node.server.keyspace.unloadAll()
+      await unloadEverything(node.server)
       device.clear()
       t.notMatch(await node.say(...line.split(';')), /^-/)
       t.same([device.blocking, device.fetched.length > 0], [[], true], line)

@@ -7,7 +7,7 @@ import { isChunkKey } from '../../../src/storage/deltas/stored-chunk.js'
 import { Table } from '../../../src/storage/row.js'
 import type { Store } from '../../../src/storage/store.js'
 import { runTool } from '../../server/cli/admin/tool-run.js'
-import { startNode } from '../../server/replication/harness.js'
+import { startNode, until } from '../../server/replication/harness.js'
 import type { Node } from '../../server/replication/harness.js'
 
 export const storeOf = (node: Node) => node.server.keyspace.rows as Store
@@ -28,6 +28,8 @@ export function storedChunks(node: Node): string[] {
 /** The stream q has the group g, and entries 1 to 70 in ten chunks. */
 export async function withChunks(t: Test): Promise<Node> {
   const node = await startNode(t)
+  // That pass would pack a stream again that a test has promoted.
+  await until('the first packing pass has ended', () => storeOf(node).packed.table.converted)
   await node.say('XGROUP CREATE q g 0 MKSTREAM', ...adds('q', 1, 70), 'SAVE')
   t.same([isPacked(node, 'q'), storedChunks(node).length], [true, 10])
   return node
