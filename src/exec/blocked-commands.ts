@@ -128,7 +128,7 @@ export class BlockedCommands {
     host.keyspace.lookups.begin()
     try {
       served = waiter.wait.serve(context, key)
-      const miss = host.keyspace.rows.misses.takeSuspension()
+      const miss = host.keyspace.rows.attempt.takeSuspension()
       if (miss !== undefined) throw miss
     } catch (error) {
       if (error instanceof PageMiss) {

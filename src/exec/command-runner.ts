@@ -152,12 +152,12 @@ export class CommandRunner implements ContextParts {
     const { lookups } = this.keyspace
     lookups.begin()
     this.cold.begin(session, command)
-    const { reads } = this.keyspace.rows.misses
+    const reads = this.keyspace.rows.attempt.reads.count
     const startUs = this.clock.lastUs
     const us = this.#call(command, session, request)
-    const { misses } = this.keyspace.rows
+    const { attempt, misses } = this.keyspace.rows
     misses.disarm()
-    const hasRead = misses.reads !== reads
+    const hasRead = attempt.reads.count !== reads
     this.cold.ended(session, hasRead, hasRead ? this.clock.read() - startUs : 0)
     lookups.commit()
     this.running = false
@@ -252,7 +252,7 @@ export class CommandRunner implements ContextParts {
    */
   #perform(command: CommandEntry, session: ClientSession, request: Request): PageMiss | undefined {
     const { context, keyspace } = this
-    const { misses, buffers } = keyspace.rows
+    const { attempt, misses, buffers } = keyspace.rows
     const unread = misses.isCold && misses.armed ? requestRecords(context.db, command, request) : undefined
     if (unread !== undefined) return unread
     if (command.runsCommands) preloadDeclared(keyspace, session, command, request)
@@ -265,7 +265,7 @@ export class CommandRunner implements ContextParts {
     if ((command.flags & Flag.Write) !== 0) context.reserveRequest()
     if (command.isData) buffers.open((command.flags & Flag.ReadOnly) !== 0)
     command.perform(context, request)
-    const miss = misses.takeSuspension()
+    const miss = attempt.takeSuspension()
     if (miss === undefined) context.settle(false)
     return miss
   }
@@ -282,7 +282,7 @@ export class CommandRunner implements ContextParts {
     assert(!this.running, 'background work runs between commands')
     this.running = true
     this.keyspace.releaseCursors()
-    this.keyspace.rows.misses.journaled()
+    this.keyspace.rows.attempt.changes.journaled()
     work()
     this.keyspace.timers.settleWrites(this.context.nowMs)
     this.keyspace.prefixes.needsSync = false

@@ -99,7 +99,7 @@ export class ExecContext implements CommandContext {
     this.#commandDirty = 0
     this.#explicitEffects = 0
     this.#reservedBytes = 0
-    this.keyspace.rows.misses.journaled()
+    this.keyspace.rows.attempt.changes.journaled()
     this.keyspace.rows.packed?.bound.beginCommand()
   }
 
@@ -151,7 +151,7 @@ export class ExecContext implements CommandContext {
   }
 
   #addRequest(): void {
-    this.keyspace.rows.misses.journaled()
+    this.keyspace.rows.attempt.changes.journaled()
     if (this.#commandDirty === 0 || this.#explicitEffects > 0 || this.replaying) return
     const request = this.request
     assert(request.argc > 0, 'a command without a request of its own names its effects')
@@ -187,7 +187,7 @@ export class ExecContext implements CommandContext {
     this.#explicitEffects++
     this.changed()
     this.keyspace.rows.misses.disarm()
-    this.keyspace.rows.misses.journaled()
+    this.keyspace.rows.attempt.changes.journaled()
     if (!this.replaying) this.#record(args)
   }
 

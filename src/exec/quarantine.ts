@@ -38,10 +38,11 @@ export function fenceIfTorn(
   request: Request,
   database: number,
 ): void {
-  const { misses } = keyspace.rows
-  if (!(error instanceof CorruptionError) || !misses.hasUnjournaled || (command.flags & Flag.Write) === 0) return
+  const { attempt } = keyspace.rows
+  if (!(error instanceof CorruptionError) || !attempt.changes.hasUnjournaled || (command.flags & Flag.Write) === 0)
+    return
   for (const key of namedKeys(command, request, database)) {
     if (key.written && keyspace.hasDatabase(key.database)) keyspace.database(key.database).fence(key.name, error)
   }
-  misses.journaled()
+  attempt.changes.journaled()
 }

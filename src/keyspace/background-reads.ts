@@ -25,13 +25,13 @@ export class BackgroundReads {
   isReady(rows: Rows, steps: number, preload: (step: number) => void): boolean {
     if (this.isFetching) return false
     const retry = this.#retry
-    const { misses } = rows
-    const miss = retry.attempt(misses, () => misses.gather(1, preload))
+    const { attempt, misses } = rows
+    const miss = retry.run(attempt, () => misses.gather(1, preload))
     if (miss === undefined) {
       retry.runs = 0
       return true
     }
-    const wanted = (retry.attempt(misses, () => misses.gather(steps, preload)) ?? miss).rows
+    const wanted = (retry.run(attempt, () => misses.gather(steps, preload)) ?? miss).rows
     retry.missed(wanted)
     this.isFetching = true
     void rows.fetch(wanted).then(() => {

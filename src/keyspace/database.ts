@@ -186,13 +186,13 @@ export class Database {
   promote(entry: KeyEntry): KeyValue {
     const { value } = entry
     if (value.record === undefined) return value
-    const paged = this.#generation.rows.misses.suspended(() => {
+    const paged = this.#generation.rows.misses.blocking(() => {
       const copy = value.paged!()
       if (value instanceof PackedStream) notePromotion(this, entry.name, value)
       return copy
     })
     if (entry.isPacked) this.#generation.reform(entry, paged)
-    if (paged instanceof Stream) this.#generation.rows.misses.suspended(() => this.indexStream(entry.name, paged))
+    if (paged instanceof Stream) this.#generation.rows.misses.blocking(() => this.indexStream(entry.name, paged))
     return paged
   }
 
@@ -211,7 +211,7 @@ export class Database {
     this.#generation.reform(entry, packed)
     value.drop()
     if (packed instanceof PackedStream && packed.isMember) {
-      this.#generation.rows.misses.suspended(() => notePacked(this, entry, this.#keyspace.nowMs))
+      this.#generation.rows.misses.blocking(() => notePacked(this, entry, this.#keyspace.nowMs))
     }
     return true
   }
@@ -334,10 +334,10 @@ export class Database {
    * so that nothing serves that change or builds on it.
    */
   fenceIfTorn(error: unknown, key: string): void {
-    const { misses } = this.#generation.rows
-    if (!(error instanceof CorruptionError) || !misses.hasUnjournaled) return
+    const { attempt } = this.#generation.rows
+    if (!(error instanceof CorruptionError) || !attempt.changes.hasUnjournaled) return
     this.fence(key, error)
-    misses.journaled()
+    attempt.changes.journaled()
   }
 
   fence(key: string, error: CorruptionError): void {
@@ -349,16 +349,16 @@ export class Database {
    * See fenceIfTorn().
    */
   fenced<T>(key: string, work: () => T): T {
-    const { misses } = this.#generation.rows
-    const { hasUnjournaled } = misses
-    misses.hasUnjournaled = false
+    const { attempt } = this.#generation.rows
+    const { hasUnjournaled } = attempt.changes
+    attempt.changes.hasUnjournaled = false
     try {
       return work()
     } catch (error) {
       this.fenceIfTorn(error, key)
       throw error
     } finally {
-      misses.hasUnjournaled = hasUnjournaled
+      attempt.changes.hasUnjournaled = hasUnjournaled
     }
   }
 

@@ -191,7 +191,7 @@ export class Generation implements LookupHost {
 
   /** The chunks of a corrupt record are unknown. They stay behind, and `millrace check` reports them. */
   #deleteChunks(ref: RecordRef): void {
-    const record = this.rows.misses.suspended(() => unlessCorrupt(() => this.packed.load(ref).copy(), undefined))
+    const record = this.rows.misses.blocking(() => unlessCorrupt(() => this.packed.load(ref).copy(), undefined))
     if (record !== undefined) deleteChunks(this.rows, record)
   }
 
@@ -216,7 +216,7 @@ export class Generation implements LookupHost {
   /** Gives the key the same value in its other form. The caller drops the rows of the former one. */
   reform(entry: KeyEntry, value: KeyValue): void {
     // Clients see no change, so the running command can still be retried.
-    this.rows.misses.suspended(() => {
+    this.rows.misses.blocking(() => {
       this.#vacate(entry, false)
       this.replaceValue(entry, value)
     })

@@ -5,7 +5,7 @@
 // Invariant: the log is empty between commands.
 
 import { assert } from '../base/assert.js'
-import type { PageMisses } from '../storage/cache/page-misses.js'
+import type { ColdAccess } from '../storage/cache/cold-access.js'
 import type { Database } from './database.js'
 import type { KeyEntry } from './key-entry.js'
 
@@ -28,7 +28,7 @@ class Savepoint {
 
 export class LookupLog {
   readonly #counts: LookupCounts
-  readonly #pageMisses: PageMisses
+  readonly #pageMisses: ColdAccess
   readonly #run = new Savepoint()
   readonly #call = new Savepoint()
   #isOpen = false
@@ -38,7 +38,7 @@ export class LookupLog {
   #accesses = 0
   readonly #events: { readonly db: Database; readonly key: string }[] = []
 
-  constructor(counts: LookupCounts, pageMisses: PageMisses) {
+  constructor(counts: LookupCounts, pageMisses: ColdAccess) {
     this.#counts = counts
     this.#pageMisses = pageMisses
   }

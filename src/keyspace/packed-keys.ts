@@ -140,10 +140,10 @@ export class PackedKeys implements RecordOwner {
   }
 
   #isFirstRead({ ref, generation }: KeyEntry): boolean {
-    const { buffers, misses, cache } = generation.rows
+    const { buffers, attempt, cache } = generation.rows
     if (!buffers.isReadOnly) return false
     const { block, place, length } = this.#records.stored(ref)
-    return !misses.recent.isRepeated(~block, place, length, cache.bytesMax)
+    return !attempt.reads.recent.isRepeated(~block, place, length, cache.bytesMax)
   }
 
   #residentCell(ref: RecordRef): Cell {

@@ -33,7 +33,7 @@ export function isTracked(db: Database, entry: KeyEntry): boolean {
 /** Before the key is removed or gets another value. A stream that cannot be read stays in the totals. */
 export function noteDeparture(db: Database, entry: KeyEntry): void {
   if (!isTracked(db, entry)) return
-  db.generation.rows.misses.suspended(() => {
+  db.generation.rows.misses.blocking(() => {
     db.prefixes?.removeUnadopted(entry.name)
     unlessCorrupt(() => {
       const stream = entry.value as StreamValue

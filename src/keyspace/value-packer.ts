@@ -52,7 +52,7 @@ function* packKey(keyspace: Keyspace, db: Database, name: string): Steps<boolean
   for (let isDone = true; ;) {
     yield
     keyspace.releaseCursors()
-    const miss = retry.attempt(keyspace.rows.misses, () => void (isDone = unlessCorrupt(() => db.pack(name), true)))
+    const miss = retry.run(keyspace.rows.attempt, () => void (isDone = unlessCorrupt(() => db.pack(name), true)))
     if (miss === undefined) return isDone
     retry.missed(miss.rows)
     if (miss.rows.length > 0) yield miss.rows

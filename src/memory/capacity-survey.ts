@@ -109,7 +109,7 @@ export class CapacitySurvey {
     const walk = this.#walk!
     if (walk.keyspace !== this.#host.keyspace()) return this.stop()
     // A miss must not make the command that asks run again.
-    walk.keyspace.rows.misses.suspended(() => this.#scan(walk, isOver))
+    walk.keyspace.rows.misses.blocking(() => this.#scan(walk, isOver))
   }
 
   #scan(walk: Walk, isOver: IsOver): void {

@@ -172,7 +172,7 @@ export class DeferredReplay implements DeferredSizes {
       this.#runSome(entry, EFFECTS_AT_ONCE)
       assert(!executor.runner.dead, 'the journal can be replayed')
       if (!entry.generation.deferred!.chains.has(entry.ref)) return
-      if (store.misses.armed) store.misses.rest()
+      if (store.misses.armed) store.misses.yield()
     }
   }
 
@@ -211,7 +211,7 @@ export class DeferredReplay implements DeferredSizes {
     keyspace.replaying = true
     keyspace.notesAccess = false
     try {
-      store.misses.suspended(work)
+      store.misses.blocking(work)
     } catch (error) {
       // At startup this error would have been fatal. Going on would lose acknowledged writes.
       this.#failure = error

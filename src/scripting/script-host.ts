@@ -296,11 +296,11 @@ export class ScriptHost implements Scripts {
       if (outOfMemory && (flags & ScriptFlag.AllowOom) === 0) throw new ReplyError(OUT_OF_MEMORY)
     }
     const { db, request, keyspace } = executor.runner.context
-    const { misses } = keyspace.rows
+    const { attempt, misses } = keyspace.rows
     const requestHinted = (): PageMiss | undefined =>
       this.#hints.request(code, { db, request, at: LEADING_ARGUMENTS, count: keys })
     if (misses.isCold && misses.waitsFor(requestHinted)) return
-    const { readsUnarmed } = misses
+    const { blockingCount } = attempt.reads
     const { rules } = this.#calls
     this.#calls.rules.script = code
     rules.flags = flags
@@ -309,7 +309,7 @@ export class ScriptHost implements Scripts {
     this.#calls.rules.wrote = false
     const errors = this.#parts.stats.totalErrorReplies
     const result = this.#runInside(executor.runner.context, code, keys)
-    this.#hints.ended(code, misses.readsUnarmed > readsUnarmed)
+    this.#hints.ended(code, attempt.reads.blockingCount > blockingCount)
     const failed = typeof result !== 'number' && result.counted
     if (!failed) executor.runner.context.caughtErrors += this.#parts.stats.totalErrorReplies - errors
     if (typeof result === 'number' && this.#retry.miss === undefined) this.#answer(ctx, result)
@@ -327,11 +327,11 @@ export class ScriptHost implements Scripts {
     context.session = script
     context.reply = script.reply
     context.mayBlock = false
-    const { misses } = context.keyspace.rows
+    const { attempt, misses } = context.keyspace.rows
     // The deprecated functions let a script keep state too.
     const mayRetry = misses.armed && !this.#parts.deprecatedApi && (code.kind === 'script' || code.isStateless === true)
     context.enterGroup()
-    if (mayRetry) misses.rearm()
+    if (mayRetry) attempt.armed = true
     this.#retry.begin(session)
     const run = (this.#lastRun ??= { code, client: session, request, busy: false, killed: false })
     run.code = code

@@ -1,6 +1,6 @@
 // Lets a script wait for a cold read off the main thread: it is aborted, and runs again from its start after the fetch.
 //
-// Invariant: a run is aborted only while nobody could tell that it took place. PageMisses stays armed exactly that
+// Invariant: a run is aborted only while nobody could tell that it took place. The attempt stays armed exactly that
 // long, so any change to the data ends it as well.
 
 import { assert } from '../base/assert.js'
@@ -52,10 +52,10 @@ export class ScriptRetry {
   call(command: CommandEntry, session: ClientSession, request: Request): boolean | undefined {
     const runner = this.#runner
     const { lookups, rows } = runner.keyspace
-    const { misses } = rows
+    const { attempt, misses } = rows
     if (misses.armed && this.#calls < COMMANDS_MAX && (command.isData || HARMLESS.has(command.name))) {
       lookups.beginCall()
-      misses.kept = undefined
+      attempt.kept = undefined
       const outcome = runner.callUntimed(command, session, request)
       if (!(outcome instanceof PageMiss)) {
         // A failed command is already counted in the statistics, so the run must not be repeated.

@@ -5,7 +5,8 @@ import { assert } from '../base/assert.js'
 import { CommandBuffers } from './cache/command-buffers.js'
 import { PageArena } from './cache/page-arena.js'
 import { ClockCache } from './cache/page-cache.js'
-import { PageMisses } from './cache/page-misses.js'
+import { Attempt } from './cache/attempt.js'
+import { ColdAccess } from './cache/cold-access.js'
 import type { Table } from './row.js'
 import type { BorrowedRow, Rows, RowsView } from './rows.js'
 
@@ -16,7 +17,8 @@ export class ReadRows implements Rows {
   readonly cache = new ClockCache(CACHE_BYTES_MAX)
   readonly arena = new PageArena(this.cache)
   readonly buffers = new CommandBuffers()
-  readonly misses = new PageMisses()
+  readonly attempt = new Attempt()
+  readonly misses = new ColdAccess(this.attempt)
   readonly #source: Pick<Rows, 'read' | 'scan'>
 
   /** @param source an environment, or a store */

@@ -3,7 +3,9 @@
 
 import type { CommandBuffers } from './cache/command-buffers.js'
 import type { PageArena } from './cache/page-arena.js'
-import type { PageMisses, RowRef } from './cache/page-misses.js'
+import type { Attempt } from './cache/attempt.js'
+import type { ColdAccess } from './cache/cold-access.js'
+import type { RowRef } from './cache/page-misses.js'
 import type { StoredRun } from './deltas/run-list.js'
 import type { PackedStore } from './packed/packed-store.js'
 import type { Row, StoreObject, Table } from './row.js'
@@ -47,13 +49,15 @@ export interface Rows {
    * @param mode 'pooled' is cheaper, for a caller that keeps no view of the bytes: one would retain a whole slab;
    * 'borrowed' bytes may change with the next read, and 'command' bytes lie in `buffers`
    * @param bytes its likely length, which spares a copy
-   * @throws CorruptionError when its checksum does not hold; PageMiss when `misses` is armed
+   * @throws CorruptionError when its checksum does not hold; PageMiss when `attempt` is armed
    */
   read(table: Table, key: Buffer, mode?: 'pooled' | 'borrowed' | 'command', bytes?: number): Buffer | undefined
   /** One record of a shared block, valid until the next is read. @throws as read() */
   readRecord?(stored: StoredRun): Buffer
   /** Decides at each read whether to block, or to throw a PageMiss so that the command is retried. */
-  readonly misses: PageMisses
+  readonly attempt: Attempt
+  /** What commands use of the attempt. */
+  readonly misses: ColdAccess
   /**
    * Whether read() would give the row without a miss. If not, its fetch has usually begun. Errors are left to read().
    * @param isAhead nobody needs the row yet, so the answer is also false where read() would block

@@ -35,7 +35,9 @@ import type { JournalFiles } from './wal/journal-segment.js'
 import { CommandBuffers } from './cache/command-buffers.js'
 import { PageArena } from './cache/page-arena.js'
 import { ClockCache } from './cache/page-cache.js'
-import { PageMiss, PageMisses } from './cache/page-misses.js'
+import { Attempt } from './cache/attempt.js'
+import { ColdAccess } from './cache/cold-access.js'
+import { PageMiss } from './cache/page-misses.js'
 import type { RowRef } from './cache/page-misses.js'
 import { recoveryBytes, recoveryOf } from './wal/recovery.js'
 import type { ApplyInPlace, ReplayPoint } from './wal/recovery.js'
@@ -91,7 +93,8 @@ export class Store implements Rows {
   readonly cache: ClockCache
   readonly arena: PageArena
   readonly packed: PackedStore
-  readonly misses = new PageMisses()
+  readonly attempt = new Attempt()
+  readonly misses = new ColdAccess(this.attempt)
   readonly buffers = new CommandBuffers()
   readonly reader: RowReader
   /** False where the file system refuses RWF_NOWAIT, so that even a cached row is read by a thread. */
@@ -142,7 +145,7 @@ export class Store implements Rows {
     this.#ids = new ObjectIds(firstFreeId(environment), environment.countOf(Table.PendingDeletions))
     this.cache = new ClockCache(options.cacheBytesMax)
     this.arena = new PageArena(this.cache)
-    const { sink, cache, arena, misses } = this
+    const { sink, cache, arena, attempt } = this
     const { pageBytes } = environment
     const file = new NativeRowFile({
       path: join(dir.store, DATA_FILE),
@@ -165,7 +168,7 @@ export class Store implements Rows {
     this.#records = new RecordReader(this.reader)
     this.#views = new ReadViews(this.reader, this.#records)
     const readRecord = (stored: StoredRun): Buffer => this.readRecord(stored)
-    const packed = (this.packed = new PackedStore({ cache, misses, environment, readRecord }))
+    const packed = (this.packed = new PackedStore({ cache, attempt, environment, readRecord }))
     packed.table.canStore = block =>
       options.isCorrupt?.() !== true ||
       ![Table.Records, Table.KeyLists].some(table => environment.isBehindCorruptPage(table, blockKey(block)))
@@ -308,17 +311,17 @@ export class Store implements Rows {
 
   newId(): number {
     const id = this.#ids.allocate()
-    this.misses.created(id)
+    this.attempt.changes.created(id)
     return id
   }
 
   markDirty(row: Row): void {
-    this.misses.changing(row.owner)
+    this.attempt.changing(row.owner)
     this.#dirty.markDirty(row)
   }
 
   markNew(row: Row): void {
-    this.misses.changing(row.owner)
+    this.attempt.changing(row.owner)
     this.#dirty.markNew(row)
   }
 
@@ -350,7 +353,7 @@ export class Store implements Rows {
 
   withdraw(row: Row): boolean {
     // It stands in for markDirty(): the command is changing something and must not be retried.
-    this.misses.changing(row.owner)
+    this.attempt.changing(row.owner)
     return this.#dirty.withdraw(row)
   }
 
@@ -365,19 +368,19 @@ export class Store implements Rows {
   readonly #borrow = (row: RowRef): Buffer | undefined => this.#read(row, 'borrowed')
 
   #read(row: RowRef, ownership: Ownership): Buffer | undefined {
-    const { misses } = this
-    misses.noteRead()
-    const source = !misses.mayMiss(row) ? Source.Device : misses.takeDirectRead() ? Source.Kernel : Source.Fetched
+    const { attempt } = this
+    attempt.noteRead()
+    const source = !attempt.mayMiss(row) ? Source.Device : attempt.takeDirectRead() ? Source.Kernel : Source.Fetched
     const value = this.reader.read(row, source, ownership)
     if (value === NOT_CACHED) throw new PageMiss([row])
     return value
   }
 
   request(row: RowRef, isAhead = false): boolean {
-    const { misses } = this
+    const { attempt } = this
     if (isAhead) return this.#records.request(row, true)
-    misses.noteRead()
-    return !misses.mayMiss(row) || this.#records.request(row, misses.takeDirectRead())
+    attempt.noteRead()
+    return !attempt.mayMiss(row) || this.#records.request(row, attempt.takeDirectRead())
   }
 
   fetch(rows: readonly RowRef[]): Promise<void> {
@@ -405,7 +408,7 @@ export class Store implements Rows {
   }
 
   drop(object: StoreObject, treeIds: readonly number[]): void {
-    this.misses.changing(object)
+    this.attempt.changing(object)
     assert(object.droppedEpoch === 0, 'an object is dropped once')
     object.droppedEpoch = this.#dirty.epoch
     this.#dirty.freedBytes = Infinity

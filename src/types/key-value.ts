@@ -104,15 +104,15 @@ export function packedIfSmall(value: KeyValue): KeyValue {
 }
 
 /** Fills a new value that no key has yet. If that fails, the value is dropped, and nothing has changed. */
-export function filledOrDropped<V extends KeyValue>({ misses }: Rows, make: () => V, fill: (value: V) => void): V {
-  const { hasUnjournaled } = misses
+export function filledOrDropped<V extends KeyValue>({ attempt }: Rows, make: () => V, fill: (value: V) => void): V {
+  const { hasUnjournaled } = attempt.changes
   const value = make()
   try {
     fill(value)
     return value
   } catch (error) {
     value.drop()
-    misses.hasUnjournaled = hasUnjournaled
+    attempt.changes.hasUnjournaled = hasUnjournaled
     throw error
   }
 }

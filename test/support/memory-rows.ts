@@ -6,7 +6,9 @@ import { assert } from '../../src/base/assert.js'
 import { CommandBuffers } from '../../src/storage/cache/command-buffers.js'
 import { PageArena } from '../../src/storage/cache/page-arena.js'
 import { ClockCache } from '../../src/storage/cache/page-cache.js'
-import { PageMiss, PageMisses } from '../../src/storage/cache/page-misses.js'
+import { Attempt } from '../../src/storage/cache/attempt.js'
+import { ColdAccess } from '../../src/storage/cache/cold-access.js'
+import { PageMiss } from '../../src/storage/cache/page-misses.js'
 import type { RowRef } from '../../src/storage/cache/page-misses.js'
 import { RUN } from '../../src/storage/deltas/run-list.js'
 import type { RunImage } from '../../src/storage/deltas/run-row.js'
@@ -35,7 +37,7 @@ const KEY_BYTES_MAX = 511
 const NO_DEAD_RUNS = { keys: () => [] } as unknown as PackedHost['environment']
 const builder = new BlockBuilder(false)
 
-/** For PageMisses.arm(): no read misses, but long work still yields. */
+/** For ColdAccess.arm(): no read misses, but long work still yields. */
 export const ALL_FETCHED = { has: () => true }
 
 /** What the fixtures of commands are made with now; see both-forms.ts. */
@@ -51,7 +53,8 @@ interface Kept {
 export class MemoryRows implements Rows {
   readonly cache: ClockCache
   readonly arena: PageArena
-  readonly misses = new PageMisses()
+  readonly attempt = new Attempt()
+  readonly misses = new ColdAccess(this.attempt)
   readonly buffers = new CommandBuffers()
   readonly packed: PackedStore | undefined
   epoch = 1
@@ -74,7 +77,7 @@ export class MemoryRows implements Rows {
     if (packedMaxBytes === 0) return
     this.packed = new PackedStore({
       cache: this.cache,
-      misses: this.misses,
+      attempt: this.attempt,
       environment: NO_DEAD_RUNS,
       readRecord: ({ block, serial, place, storedBytes }) =>
         decodeRecord(this.#packedBlocks.get(block), serial, place, storedBytes)!,
@@ -108,7 +111,7 @@ export class MemoryRows implements Rows {
 
   read(table: Table, key: Buffer): Buffer | undefined {
     const dirty = this.#dirty.find(row => row.table === table && !isDropped(row) && row.rowKey().equals(key))
-    if (this.misses.mayMiss({ table, key })) throw new PageMiss([{ table, key }])
+    if (this.attempt.mayMiss({ table, key })) throw new PageMiss([{ table, key }])
     // A delta's stored runs are read while a later one is dirty.
     assert(dirty === undefined || table === Table.Deltas, `read of ${rowName(table, key)}, which is dirty in memory`)
     const kept = this.#tables[table].get(key.toString('latin1'))
@@ -144,7 +147,7 @@ export class MemoryRows implements Rows {
   }
 
   request(row: RowRef): boolean {
-    return !this.misses.mayMiss(row)
+    return !this.attempt.mayMiss(row)
   }
 
   fetch(): Promise<void> {

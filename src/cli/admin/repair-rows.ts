@@ -12,7 +12,8 @@ import { RunIndex } from '../../storage/deltas/run-index.js'
 import { DeletionKind } from '../../storage/lmdb/pending-deletions.js'
 import { idKey, isDropped, Table } from '../../storage/row.js'
 import type { Row, StoreObject } from '../../storage/row.js'
-import { PageMisses } from '../../storage/cache/page-misses.js'
+import { Attempt } from '../../storage/cache/attempt.js'
+import { ColdAccess } from '../../storage/cache/cold-access.js'
 import type { BorrowedRow, Rows, RowsView } from '../../storage/rows.js'
 import { firstFreeId } from '../../storage/lmdb/first-free-id.js'
 import { sealValue, VALUE_CRC_BYTES } from '../../storage/lmdb/row-checksum.js'
@@ -27,7 +28,8 @@ export class RepairRows implements Rows {
   readonly cache = new ClockCache(CACHE_BYTES_MAX)
   readonly arena = new PageArena(this.cache)
   readonly buffers = new CommandBuffers()
-  readonly misses = new PageMisses()
+  readonly attempt = new Attempt()
+  readonly misses = new ColdAccess(this.attempt)
   readonly #environment: Environment
   readonly #position: StorePosition
   #nextId: number

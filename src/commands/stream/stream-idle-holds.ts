@@ -16,7 +16,7 @@ import { profileOf } from './prefix/adoption.js'
 export function isHeld(ctx: CommandContext, key: string, stream: StreamValue): boolean {
   if (stream instanceof PackedStream && stream.policies?.isEmpty === true) return false
   const inherited = profileOf(ctx, stream)?.groups
-  return ctx.keyspace.rows.misses.suspended(() =>
+  return ctx.keyspace.rows.misses.blocking(() =>
     stream.groups().some(({ name, delivery }) => {
       return (
         delivery !== undefined && (hasPause(ctx, delivery) || hasOwnLetters(ctx, key, delivery, inherited?.get(name)))

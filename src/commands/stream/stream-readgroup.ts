@@ -106,11 +106,11 @@ function withLettersInPages(ctx: CommandContext, targets: readonly Target[]): Ta
 export function useConsumer(ctx: CommandContext, key: string, group: StreamGroup, name: string): UsedConsumer {
   const used = group.ensureConsumer(name, ctx.nowMs)
   if (used.created) ctx.notify('t', 'xgroup-createconsumer', key)
-  const { misses } = ctx.keyspace.rows
-  const { hasUnjournaled } = misses
+  const { attempt } = ctx.keyspace.rows
+  const { hasUnjournaled } = attempt.changes
   used.consumer.setSeen(ctx.nowMs)
   // The journal may lack a seen time anyway, as it does after a poll that finds nothing.
-  misses.hasUnjournaled = hasUnjournaled
+  attempt.changes.hasUnjournaled = hasUnjournaled
   return used
 }
 

@@ -53,16 +53,16 @@ function isAbsent(ctx: CommandContext, key: string, group: string): boolean {
 
 /** @throws PageMiss between the steps of a long one */
 function survey(ctx: CommandContext, group: StreamGroup, key: string, listedMax = 0): TenantSurvey {
-  const { misses } = ctx.keyspace.rows
+  const { attempt, misses } = ctx.keyspace.rows
   // The commands of a transaction or script would share what is kept.
   if (!ctx.mayBlock) misses.disarm()
-  const kept = misses.armed ? misses.kept : undefined
+  const kept = misses.armed ? attempt.kept : undefined
   const isResumed =
     kept instanceof TenantSurvey && kept.delivery === group.delivery && kept.field === kept.delivery.policy.fairBy
   const figures = isResumed ? kept : new TenantSurvey(group, key, listedMax)
-  if (misses.armed) misses.kept = figures
+  if (misses.armed) attempt.kept = figures
   // Blocking reads, since a command that has missed too many pages may no longer yield.
-  while (misses.suspended(() => figures.step())) misses.rest()
+  while (misses.blocking(() => figures.step())) misses.yield()
   misses.disarm()
   return figures
 }

@@ -35,7 +35,7 @@ function ofParts(
 ): number[] {
   if (!(value instanceof ChunkedString)) return [work(from, to)]
   const bitsOf = (first: number, end: number) => [Math.max(first * 8, from), Math.min(end * 8, to)] as const
-  return inParts(value.rows.misses, {
+  return inParts(value.rows, {
     from: Math.floor(from / 8),
     to: Math.ceil(to / 8),
     partBytes: CHUNKS_PER_PART * value.chunkBytes,
@@ -107,7 +107,7 @@ export function combinedChunks(
   const long = wholes.find(whole => whole instanceof ChunkedString)
   if (long === undefined) return work(0, length)
   const partBytes = CHUNKS_PER_PART * chunkBytes
-  return inParts(long.rows.misses, { from: 0, to: length, partBytes, stateOf, work }).flat()
+  return inParts(long.rows, { from: 0, to: length, partBytes, stateOf, work }).flat()
 }
 
 /** Bytes [from, to) as far as there are any, for reading. */

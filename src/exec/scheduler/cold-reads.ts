@@ -43,7 +43,7 @@ export interface ColdRead {
   readonly hasMissed: boolean
   /** Whether the command has yielded to other clients in the middle of long work. */
   readonly hasYielded: boolean
-  /** See PageMisses. */
+  /** See Attempt. */
   readonly kept: unknown
   /** Once it has missed a long range, it stays throttled. */
   readonly isScan: boolean
@@ -81,7 +81,11 @@ export class ColdReads {
   begin(session: ClientSession, command: CommandEntry): void {
     if (!this.mayRetry(session)) return
     const { cold } = session
-    this.#host.keyspace.rows.misses.arm(cold?.hasMissed === true ? cold.retry : undefined, cold?.kept, mayScan(command))
+    this.#host.keyspace.rows.attempt.arm(
+      cold?.hasMissed === true ? cold.retry : undefined,
+      cold?.kept,
+      mayScan(command),
+    )
   }
 
   /** A command of a client has run for `us`, and has read the store if `hasRead`. */
@@ -112,7 +116,7 @@ export class ColdReads {
     const arrival = this.#suspend(session, command, request, {
       rows,
       lane,
-      kept: keyspace.rows.misses.kept,
+      kept: keyspace.rows.attempt.kept,
       isMiss: true,
     })
     const resume = (): void => arrival.queue()
@@ -147,7 +151,7 @@ export class ColdReads {
   #isOutOfTime(session: ClientSession): boolean {
     const { scheduler, keyspace } = this.#host
     // A resumed pipeline goes on once its data is in memory, or it would never leave the queue of the cold ones.
-    if (scheduler.isInTurn) return scheduler.isTurnOver && keyspace.rows.misses.hasReadDirectly
+    if (scheduler.isInTurn) return scheduler.isTurnOver && keyspace.rows.attempt.hasReadDirectly
     // A pipeline that has begun goes on, because suspending it would send its cached rows to the reader threads.
     return this.#readingUs >= READING_US_PER_TICK && session.id !== this.#lastReaderId
   }

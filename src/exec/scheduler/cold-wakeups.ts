@@ -61,7 +61,7 @@ export class ColdWakeups {
     }
     // Other waits can change further keys, which nothing would protect meanwhile.
     const mayMiss = wait.kind === 'stream' && !this.#flushing && own?.retry.mayMiss !== false
-    if (mayMiss) this.#host.keyspace.rows.misses.arm(own?.retry)
+    if (mayMiss) this.#host.keyspace.rows.attempt.arm(own?.retry)
     return true
   }
 

@@ -78,7 +78,7 @@ export class Lookahead {
     const { keyspace } = this.#host
     keyspace.releaseCursors()
     try {
-      return retry.attempt(keyspace.rows.misses, () => preloadCall(keyspace, call))?.rows ?? []
+      return retry.run(keyspace.rows.attempt, () => preloadCall(keyspace, call))?.rows ?? []
     } catch (error) {
       // The command reports the same error when it runs.
       if (isReadError(error)) return []

@@ -341,13 +341,13 @@ export class TimerDriver implements PolicyTimers {
 
   #fire(keyspace: Keyspace, timer: Timer, mayFetch: boolean): void {
     const { context, failures } = this.#host.executor.runner
-    const { misses } = keyspace.rows
+    const { attempt, misses } = keyspace.rows
     const name = timerName(timer)
     const cold = this.#cold.get(name)
     let found: { db: Database; key: string } | undefined
     assert(!context.recordIsOpen, 'each run of a timer is a journal record of its own')
     keyspace.timers.noteTime(context.nowMs)
-    if (mayFetch && cold?.retry.mayMiss !== false) misses.arm(cold?.retry)
+    if (mayFetch && cold?.retry.mayMiss !== false) attempt.arm(cold?.retry)
     try {
       found = this.#locate(keyspace, timer)
       if (found !== undefined) this.#bind(keyspace, found.db)

@@ -60,7 +60,7 @@ export function* openGroup(stream: StreamValue, name: string): Task<StreamGroup 
   return yield* stepwise(stream, () => {
     const group = stream.group(name)
     // This may change the group, so it must not be interrupted.
-    stream.rows.misses.suspended(() => group?.catchUp())
+    stream.rows.misses.blocking(() => group?.catchUp())
     group?.consumer('')
     return group
   })

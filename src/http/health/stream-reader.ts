@@ -133,7 +133,7 @@ export function cancel(task: Task<unknown>): void {
 export function* stepwise<T>({ rows }: StreamValue, read: () => T): Task<T> {
   for (;;) {
     try {
-      return rows.misses.suspended(read, true)
+      return rows.misses.blocking(read, true)
     } catch (error) {
       if (!(error instanceof PageMiss)) throw error
     }

@@ -53,7 +53,7 @@ export function readAhead<K, P extends Page<K>>(
   pagesPerRead: number,
   hasWaited: boolean,
 ): void {
-  const { sequential } = tree.rows.misses
+  const { sequential } = tree.rows.attempt.reads
   const [treeId, nextPageNo] = [body.block.tree.id, body.pageNoAfter(index)]
   const window = sequential.claim(treeId, nextPageNo, pagesPerRead, hasWaited)
   if (window === undefined) return

@@ -395,13 +395,13 @@ export abstract class PageTree<K, P extends Page<K>> {
     assert(!this.tree.owner.unloaded, 'an unloaded value is not read')
     // A resident page keeps its block resident: without this a later look-up would make a second node for the page.
     const body = this.bodyOf(this.blockBodyOf(node).block)
-    const { misses, buffers } = this.rows
+    const { attempt, misses, buffers } = this.rows
     const borrowed = node.deltaBytes > 0 ? undefined : (buffers.pageOf(this.tree.id, node.pageNo) as P | undefined)
     if (borrowed !== undefined) return admitCopy(node, borrowed, this.rows)
     const miss = misses.armed ? this.#missOf(node, items, until) : undefined
     if (miss !== undefined) throw miss
     const page = loadPage(node, this.rows, this.bodyBytes, arena)
-    misses.sequential.passed(this.tree.id, node.pageNo, body.pageNoAfter(node.index))
+    attempt.reads.sequential.passed(this.tree.id, node.pageNo, body.pageNoAfter(node.index))
     if (buffers.isOpen && items >= 0 && arena === undefined) readAhead(this, body, node.index, 0, false)
     return page
   }
@@ -413,7 +413,7 @@ export abstract class PageTree<K, P extends Page<K>> {
       rowsOfPage(this.tree, one, one.unstored, () => this.#loadAhead(one))
     const own = rowsOf(node)
     const isAtHand = (): boolean => own.every(row => rows.request(row))
-    const mayBeScan = rows.misses.mayScan && Math.abs(items) > node.count && rows.misses.mayMiss(own[0])
+    const mayBeScan = rows.attempt.mayScan && Math.abs(items) > node.count && rows.attempt.mayMiss(own[0])
     if (!mayBeScan && isAtHand()) return undefined
     const bytesMax = Math.min(AHEAD_BYTES_MAX, rows.cache.bytesMax * AHEAD_OF_CACHE_MAX)
     const others = nodesBeside(node, items, until, bytesMax)

@@ -125,7 +125,7 @@ class RangeRead<K, P extends Page<K>> {
       // The estimate may reach into a corrupt block that the range does not need.
     } while (items > 0 && unlessCorrupt(() => this.#step(ahead), false))
     // Pages in memory count too, so that a scan stays a scan when most of its pages have arrived.
-    if (this.#pages + pages >= SCAN_PAGES_MIN && this.#rows.misses.mayScan) return false
+    if (this.#pages + pages >= SCAN_PAGES_MIN && this.#rows.attempt.mayScan) return false
     for (const rows of cold) this.#requests.add(rows)
     this.#requested = pages
     return true
@@ -153,13 +153,15 @@ class RangeRead<K, P extends Page<K>> {
     }
     const page = borrowPage(body.block.tree, descriptor, rows)
     const span = this.#spanOf(page)
-    if (!this.#query.backwards) rows.misses.sequential.passed(tree.treeId, pageNo, body.pageNoAfter(index))
+    if (!this.#query.backwards) rows.attempt.reads.sequential.passed(tree.treeId, pageNo, body.pageNoAfter(index))
     if (span.to <= span.from) return span
     // Reading the rest of a page is tracked separately, because a reader that resumes there repeats no item.
     const isRest = this.#query.backwards
       ? span.from === 0 && span.to < page.count
       : span.from > 0 && span.to === page.count
-    if (rows.misses.recent.isRepeated(tree.treeId, 2 * pageNo + Number(isRest), bodyBytes, rows.cache.bytesMax)) {
+    if (
+      rows.attempt.reads.recent.isRepeated(tree.treeId, 2 * pageNo + Number(isRest), bodyBytes, rows.cache.bytesMax)
+    ) {
       // The tree caches a copy of the borrowed page, and keeps its block loaded.
       tree.page(tree.nodeAt(body.block, index))
     }

@@ -5,7 +5,8 @@
 // block.
 
 import { hashOfRow, PageMiss } from './page-misses.js'
-import type { ArrivedRows, PageMisses, RowRef } from './page-misses.js'
+import type { ArrivedRows, Attempt } from './attempt.js'
+import type { RowRef } from './page-misses.js'
 
 const RUNS_MAX = 32
 /** A long operation forgets its fetched records beyond this number, which can only cost further misses. */
@@ -28,8 +29,8 @@ export class Retry implements ArrivedRows {
   }
 
   /** Runs `work`, and returns the PageMiss that `work` throws, if any. */
-  attempt(misses: PageMisses, work: () => void): PageMiss | undefined {
-    if (this.mayMiss) misses.arm(this)
+  run(attempt: Attempt, work: () => void): PageMiss | undefined {
+    if (this.mayMiss) attempt.arm(this)
     try {
       work()
       return undefined
@@ -37,7 +38,7 @@ export class Retry implements ArrivedRows {
       if (error instanceof PageMiss) return error
       throw error
     } finally {
-      misses.disarm()
+      attempt.armed = false
     }
   }
 

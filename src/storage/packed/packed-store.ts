@@ -7,7 +7,7 @@
 
 import { assert } from '../../base/assert.js'
 import { copyIntoView } from '../../base/copy-bytes.js'
-import type { PageMisses } from '../cache/page-misses.js'
+import type { Attempt } from '../cache/attempt.js'
 import { verifiesCheckpoints } from '../checkpoint/snapshot-verifier.js'
 import { DeltaBlocks } from '../deltas/delta-blocks.js'
 import type { StoredRun } from '../deltas/run-list.js'
@@ -57,7 +57,7 @@ export interface StoredPlace {
 export interface PackedHost {
   /** Cells count as held bytes. */
   readonly cache: { heldBytes: number; readonly tick: number }
-  readonly misses: PageMisses
+  readonly attempt: Attempt
   readonly environment: Environment
   /** As Rows.readRecord(). */
   readRecord(stored: StoredRun): Buffer
@@ -226,7 +226,7 @@ export class PackedStore implements CellStore, SnapshotParts {
 
   /** Call before the record, or what the directory says about its key, changes. */
   markDirty(cell: Cell): void {
-    this.#host.misses.changing()
+    this.#host.attempt.changing()
     const { words, size } = this.arena.chunkOf(cell)
     const at = wordOf(cell)
     if (words[at + Header.Epoch] === this.#epoch) return
@@ -245,7 +245,7 @@ export class PackedStore implements CellStore, SnapshotParts {
 
   /** Deletes a record. The directory must still describe its key. */
   remove(cell: Cell): void {
-    this.#host.misses.changing()
+    this.#host.attempt.changing()
     const { words, size } = this.arena.chunkOf(cell)
     const at = wordOf(cell)
     if (words[at + Header.Epoch] === this.#epoch) {
@@ -260,7 +260,7 @@ export class PackedStore implements CellStore, SnapshotParts {
 
   /** Deletes a record that is not in the arena, without reading it. */
   removeStored({ block, place, length }: StoredPlace, nameBytes: number): void {
-    this.#host.misses.changing()
+    this.#host.attempt.changing()
     this.#markDead(block, place, weightOf(length, nameBytes))
   }
 

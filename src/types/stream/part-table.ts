@@ -134,7 +134,7 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
     this.open()
     for (const part of this.#loaded.values()) visit(part)
     for (const id of this.#unloaded?.ids() ?? []) {
-      const part = this.parent.rows.misses.suspended(() => this.#read(id))
+      const part = this.parent.rows.misses.blocking(() => this.#read(id))
       if (part === undefined) throw this.#missing()
       visit(part)
       part.unload()
@@ -190,7 +190,7 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
     const { misses } = this.parent.rows
     for (const ids of lists) {
       for (const id of ids) {
-        const part = misses.suspended(() => unlessCorrupt(() => this.withId(id), undefined))
+        const part = misses.blocking(() => unlessCorrupt(() => this.withId(id), undefined))
         if (part !== undefined) yield part
       }
     }
@@ -312,7 +312,7 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
       for (const { key, value } of rows.scan(Table.Parts, this.#prefix, this.#scannedUpTo)) {
         this.#scanned(this.decode(key, value), loadsMax)
         this.#scannedUpTo = key
-        if (++count % READ_AT_ONCE === 0) rows.misses.rest()
+        if (++count % READ_AT_ONCE === 0) rows.misses.yield()
       }
     }
     this.#checkCount(this.#loaded.size + (this.#unloaded?.size ?? 0))
@@ -336,10 +336,10 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
     for (const id of ids) {
       // A read that fails must be repeated by the next attempt.
       this.#toLoad = undefined
-      misses.suspended(() => this.withId(id))
+      misses.blocking(() => this.withId(id))
       if (this.#unloaded === undefined) return
       this.#toLoad = ids
-      if (++count % READ_AT_ONCE === 0) misses.rest()
+      if (++count % READ_AT_ONCE === 0) misses.yield()
     }
     this.#toLoad = undefined
     throw this.#missing()

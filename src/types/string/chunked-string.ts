@@ -306,7 +306,7 @@ export class ChunkedString extends Row implements KeyValue, ChunkOwner {
     } catch (error) {
       if (!(error instanceof PageMiss) || last === number) throw error
       const rows = this.#rowsOf(number, last)
-      throw new PageMiss(rows, this.rows.misses.mayScan && rows.length > SHORT_CHUNKS_MAX)
+      throw new PageMiss(rows, this.rows.attempt.mayScan && rows.length > SHORT_CHUNKS_MAX)
     }
   }
 
@@ -380,7 +380,7 @@ export class ChunkedString extends Row implements KeyValue, ChunkOwner {
 
   /** Both have the same bytes in memory, until one changes a chunk. */
   copy(): ChunkedString {
-    const parts = inParts(this.rows.misses, {
+    const parts = inParts(this.rows, {
       from: 0,
       to: this.length,
       partBytes: CHUNKS_PER_PART * this.chunkBytes,

@@ -1,7 +1,7 @@
 // Processes a long string one part per event-loop iteration, by retrying the command. The result reflects the moment at
 // which the command ends: parts that have changed meanwhile are processed again then.
 
-import type { PageMisses } from '../../storage/cache/page-misses.js'
+import type { Rows } from '../../storage/rows.js'
 
 /** A mebibyte, of chunks of the usual size. */
 export const CHUNKS_PER_PART = 16
@@ -30,15 +30,15 @@ interface Part<T> {
  * The results of the parts, in order. Once in a command.
  * @throws PageMiss from a command that may come back; others do all parts in one go
  */
-export function inParts<T>(misses: PageMisses, task: PartsWork<T>): T[] {
+export function inParts<T>({ attempt, misses }: Rows, task: PartsWork<T>): T[] {
   const endOf = (from: number): number => Math.min(from - (from % task.partBytes) + task.partBytes, task.to)
-  const done = misses.armed ? ((misses.kept ??= []) as Part<T>[]) : []
+  const done = misses.armed ? ((attempt.kept ??= []) as Part<T>[]) : []
   const last = done.at(-1)
   const next = last?.to ?? task.from
   if (misses.armed && endOf(next) < task.to && (last === undefined || task.isLast?.(last.result) !== true)) {
     const to = endOf(next)
     done.push({ from: next, to, state: task.stateOf(next, to), result: task.work(next, to) })
-    misses.rest()
+    misses.yield()
   }
   const results: T[] = []
   for (let from = task.from; from < task.to; from = endOf(from)) {
@@ -50,6 +50,6 @@ export function inParts<T>(misses: PageMisses, task: PartsWork<T>): T[] {
     results.push(result)
     if (task.isLast?.(result) === true) break
   }
-  misses.kept = undefined
+  attempt.kept = undefined
   return results
 }

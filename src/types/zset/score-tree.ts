@@ -5,7 +5,7 @@
 
 import { assert } from '../../base/assert.js'
 import { CorruptionError, unlessCorrupt } from '../../base/errors.js'
-import type { PageMisses } from '../../storage/cache/page-misses.js'
+import type { ColdAccess } from '../../storage/cache/cold-access.js'
 import type { Requests } from '../../storage/cache/requests.js'
 import { ByteReader } from '../../storage/pages/byte-reader.js'
 import { ByteWriter } from '../../storage/pages/byte-writer.js'
@@ -165,7 +165,7 @@ export class ScoreTree implements ScoredMembers, Trees {
   }
 
   /** Reads the pages that removeRange() needs. */
-  readRange(from: number, to: number, misses: PageMisses): void {
+  readRange(from: number, to: number, misses: ColdAccess): void {
     if (to - from > REMOVED_AT_ONCE_MAX) {
       for (const rank of [from, to - 1]) this.each(rank, rank + 1, () => undefined)
       return

@@ -8,7 +8,7 @@ import { CommandEntry } from '../../../src/commands/table/table.js'
 import { ColdReads } from '../../../src/exec/scheduler/cold-reads.js'
 import { OpenKeys } from '../../../src/keyspace/open-keys.js'
 import { splitInline } from '../../../src/resp/inline-request.js'
-import { PageMisses } from '../../../src/storage/cache/page-misses.js'
+import { ColdAccess } from '../../../src/storage/cache/cold-access.js'
 import { Table } from '../../../src/storage/row.js'
 import { emptyKernelCache } from '../../support/cold-device.js'
 import { startInProcess } from '../../support/in-process.js'
@@ -55,7 +55,7 @@ async function fillCold(commands: readonly string[]): Promise<void> {
 /** The waits of commands from now on, and how many of them began with an exception. */
 function countWaits(t: Test): () => { waits: number; thrown: number } {
   const missed = t.capture(ColdReads.prototype, 'missed', ColdReads.prototype.missed)
-  const suspended = t.capture(PageMisses.prototype, 'suspend', PageMisses.prototype.suspend)
+  const suspended = t.capture(ColdAccess.prototype, 'suspend', ColdAccess.prototype.suspend)
   return () => {
     const waits = missed().length
     return { waits, thrown: waits - suspended().length }

@@ -384,7 +384,7 @@ await t.test('what the kernel has cached is read without a retry, however long t
   await makeCold()
   device.holdsAll = true
   t.teardown(() => void (device.holdsAll = false))
-  const runs = t.capture(server.keyspace.rows.misses, 'arm', server.keyspace.rows.misses.arm)
+  const runs = t.capture(server.keyspace.rows.attempt, 'arm', server.keyspace.rows.attempt.arm)
   const commands = INBOXES.flatMap(key => [`XADD ${key} 2-0 f v`, `${READ} a STREAMS ${key} >`, `XACK ${key} g 2-0`])
   await run(client, commands)
   t.same([runs.calls.length, device.fetched.length], [commands.length, 0])

@@ -36,9 +36,9 @@ t.test('deliveries and acknowledgements write no chunk, and a trim drops whole o
   t.equal(await node.say('XREADGROUP GROUP g c COUNT 9 STREAMS q >'), `q ${entries(range(1, 9))}`)
   await node.say('XACK q g 1 5', 'XDEL q 1', 'DEBUG RELOAD', 'XLEN q')
   t.same(storedChunks(node), before)
-  const { reads } = storeOf(node).misses
+  const reads = storeOf(node).attempt.reads.count
   t.equal(await node.say('XTRIM q MINID 17', 'XINFO GROUPS q').then(text => text.replace(/ .* lag/, '')), '15 54')
-  t.equal(storeOf(node).misses.reads, reads)
+  t.equal(storeOf(node).attempt.reads.count, reads)
   await node.say('SAVE')
   t.same(storedChunks(node), before.slice(2))
 })
@@ -55,7 +55,7 @@ t.test('a promotion neither reads nor copies stored chunks, and the pages free t
   await node.say('XTRIM q MINID 3', 'DEBUG RELOAD', 'XLEN q')
   const [before, { reads }] = [storedChunks(node), storeOf(node).misses]
   await node.say(...adds('q', 71, 1500), 'SAVE')
-  t.same([isPacked(node, 'q'), storeOf(node).misses.reads, storedChunks(node)], [false, reads, before])
+  t.same([isPacked(node, 'q'), storeOf(node).attempt.reads.count, storedChunks(node)], [false, reads, before])
   await node.say('DEBUG RELOAD')
   t.ok((await node.say('XRANGE q - +')) === entries(range(3, 1500)))
   await node.say('XDEL q 30', 'XTRIM q MINID 10', 'DEBUG RELOAD')

@@ -9,7 +9,7 @@ import type { ClientSession } from '../../../src/exec/clients/session.js'
 import { ColdWakeups } from '../../../src/exec/scheduler/cold-wakeups.js'
 import { RequestParser } from '../../../src/resp/request-parser.js'
 import { MillraceServer } from '../../../src/server/server.js'
-import { PageMisses } from '../../../src/storage/cache/page-misses.js'
+import { ColdAccess } from '../../../src/storage/cache/cold-access.js'
 import { systemFiles } from '../../../src/storage/wal/journal-segment.js'
 import type { JournalFiles } from '../../../src/storage/wal/journal-segment.js'
 import { FakeTransport } from '../../support/exec-harness.js'
@@ -39,8 +39,8 @@ ColdWakeups.prototype.missed = function (...args) {
 }
 
 // An acknowledgement trims only what is in memory. Here it reads the rest, so that both servers trim at the same time.
-const { ifResident } = PageMisses.prototype
-PageMisses.prototype.ifResident = function <T>(read: () => T): T {
+const { ifResident } = ColdAccess.prototype
+ColdAccess.prototype.ifResident = function <T>(read: () => T): T {
   return (ifResident.call(this, read) as T | undefined) ?? read()
 }
 

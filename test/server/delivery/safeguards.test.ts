@@ -1,7 +1,7 @@
 // Policies must not lose, strand or expose entries where they meet other features.
 
 import t from 'tap'
-import { PageMisses } from '../../../src/storage/cache/page-misses.js'
+import { ColdAccess } from '../../../src/storage/cache/cold-access.js'
 import { findRedisServer, startRedisServer } from '../../support/redis-server.js'
 import { RespClient } from '../../support/resp-client.js'
 import { groupRig } from './group-rig.js'
@@ -94,10 +94,10 @@ t.test('concurrent redrives yield in a long shared target, and take each letter 
   }
   const other = connect()
   await other('PING')
-  const yields = t.capture(PageMisses.prototype, 'resting', PageMisses.prototype.resting)
+  const yields = t.capture(ColdAccess.prototype, 'yield', ColdAccess.prototype.yield)
   const counts = (await Promise.all([call, other].map(send => send('XREDRIVE s g COUNT 2')))) as number[]
   t.same([counts.sort(), await call('XLEN dead'), await read()], [[1, 2], 300, [1, 2, 3]])
-  t.ok(yields().length > 2)
+  t.ok(yields().filter(({ threw }) => threw).length > 2)
 })
 
 const skip = findRedisServer() === undefined && 'no redis-server'

@@ -24,7 +24,14 @@ function setUp() {
     failures.answer(error, session, 0, 'set', NO_REQUEST)
     return Buffer.concat(session.reply.take()).toString()
   }
-  return { answer, host, panics, stats, misses: harness.executor.keyspace.rows.misses }
+  return {
+    answer,
+    host,
+    panics,
+    stats,
+    attempt: harness.executor.keyspace.rows.attempt,
+    misses: harness.executor.keyspace.rows.misses,
+  }
 }
 
 const NO_MEMORY = new RangeError('Array buffer allocation failed')
@@ -39,8 +46,8 @@ t.test('the mistake of a client and damaged data are answered in place of what w
 })
 
 t.test('a command that gets no memory is refused while it has changed nothing', async t => {
-  const { answer, host, panics, misses } = setUp()
-  misses.arm(undefined)
+  const { answer, host, panics, attempt, misses } = setUp()
+  attempt.arm(undefined)
   t.equal(answer(NO_MEMORY), '-OOM the system gives no memory for this command\r\n')
   t.same([host.dead, panics], [false, []])
   misses.disarm()
@@ -49,8 +56,8 @@ t.test('a command that gets no memory is refused while it has changed nothing', 
 })
 
 t.test('anything else is a defect', async t => {
-  const { answer, host, panics, misses } = setUp()
-  misses.arm(undefined)
+  const { answer, host, panics, attempt } = setUp()
+  attempt.arm(undefined)
   const defect = new TypeError('x is undefined')
   answer(defect)
   t.same([host.dead, panics], [true, [defect]])

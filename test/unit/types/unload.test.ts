@@ -159,7 +159,7 @@ t.test('a long read outlives its value, and a pending load does nothing', SLOW, 
   t.equal(old, 300)
 
   const stream = reloaded(rows, streamOf(rows, 300))
-  rows.misses.arm(undefined)
+  rows.attempt.arm(undefined)
   const miss = missOf(() => stream.runsFrom(ID_MIN, 300))
   rows.misses.disarm()
   t.ok(stream.unload())
@@ -208,7 +208,7 @@ t.test('an abandoned search is not resumed after its groups were unloaded', SLOW
   rows.flush()
   let found = 0
   const search = (): number => (found = referencedAmong(stream, [idOf(1)]).size)
-  rows.misses.arm(undefined)
+  rows.attempt.arm(undefined)
   t.ok(missOf(search))
   rows.cache.unloadParts(Infinity)
   while (missOf(search) !== undefined);

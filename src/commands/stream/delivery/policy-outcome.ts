@@ -246,12 +246,12 @@ export class PolicyOutcome {
     const neededBytes = this.#unwrittenBytes + CHANGE_BYTES + bytes
     // The context adds up all reservations, so they grow geometrically.
     if (neededBytes > this.#reservedBytes) this.#reserveChanges(neededBytes + this.#unwrittenBytes)
-    const { misses } = this.ctx.keyspace.rows
-    const { hasUnjournaled } = misses
+    const { attempt, misses } = this.ctx.keyspace.rows
+    const { hasUnjournaled } = attempt.changes
     misses.disarm()
     applyChange(this.ctx, this.target, change)
     // A change that is complete will be journaled, whatever follows.
-    misses.hasUnjournaled = hasUnjournaled
+    attempt.changes.hasUnjournaled = hasUnjournaled
     this.#changes.push(change)
     this.#unwrittenBytes = neededBytes
   }

@@ -116,19 +116,19 @@ function findLetters(ctx: CommandContext, letters: GroupLetters, source: Stream,
     const isTaken = original && isSelected(selection, policy, original) && takesBack(group, policy, original)
     return isTaken ? original : undefined
   }
-  const { misses } = ctx.keyspace.rows
+  const { attempt, misses } = ctx.keyspace.rows
   // The commands of a transaction or script would share what is kept.
   if (!ctx.mayBlock) misses.disarm()
-  for (let kept = misses.armed ? misses.kept : undefined; ; kept = undefined) {
+  for (let kept = misses.armed ? attempt.kept : undefined; ; kept = undefined) {
     const isResumed = kept instanceof LetterSearch && kept.sourceId === source.object.id
     // Blocking reads, since a command that has missed too many pages may no longer yield.
     const search = isResumed
       ? (kept as LetterSearch)
-      : misses.suspended(() => new LetterSearch(source, origin, selection))
-    if (misses.armed) misses.kept = search
-    while (misses.suspended(() => search.step(source, read))) misses.rest()
+      : misses.blocking(() => new LetterSearch(source, origin, selection))
+    if (misses.armed) attempt.kept = search
+    while (misses.blocking(() => search.step(source, read))) misses.yield()
     // Other clients may have taken letters meanwhile. A reply of 0 must still mean that none is left.
-    const found = misses.suspended(() =>
+    const found = misses.blocking(() =>
       Array.from(search.found).flatMap(([id, letterId]) => {
         const original = read(source.get(letterId))
         return original !== undefined && formatId(original.id) === id ? [{ ...original, letterId }] : []

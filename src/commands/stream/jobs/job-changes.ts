@@ -55,7 +55,7 @@ export function prepareJobs(
   records: readonly JobRecord[],
 ): SaveJobs | undefined {
   if (records.length === 0) return undefined
-  const { misses } = stream.rows
+  const { attempt, misses } = stream.rows
   if (mayBeCold(stream)) misses.readFirst(records.length, i => jobs.preload(records[i]))
   const values = records.map(encodeJob)
   const bytes = values.reduce(
@@ -64,7 +64,7 @@ export function prepareJobs(
   )
   if (!ctx.reserveSideEffect(bytes)) throw new ReplyError('OOM the journal has no room for the job records')
   return () => {
-    const { hasUnjournaled } = misses
+    const { hasUnjournaled } = attempt.changes
     const words: BulkValue[] = []
     misses.disarm()
     for (let i = 0; i < records.length; i++) {
@@ -72,7 +72,7 @@ export function prepareJobs(
       words.push(records[i].location, values[i])
     }
     ctx.sideEffect(ctx.db.index, ['XCFGRESTORE', key, 'JOBS', words])
-    misses.hasUnjournaled = hasUnjournaled
+    attempt.changes.hasUnjournaled = hasUnjournaled
     if (records[0].outcome !== 'open') ctx.wake(key)
   }
 }

@@ -104,7 +104,7 @@ function ifReadable(ctx: CommandContext, key: string, adopt: () => boolean): boo
     if (ctx.db.mayChange(key) && !isExhausted(ctx.server)) ctx.db.pack(key)
     return adopt()
   }
-  return ctx.keyspace.rows.misses.suspended(() => unlessCorrupt(packAndAdopt, true))
+  return ctx.keyspace.rows.misses.blocking(() => unlessCorrupt(packAndAdopt, true))
 }
 
 /** Keys that could not be changed may be now: they are served and adopted again. */

@@ -71,7 +71,7 @@ class PrefixWait implements Wait {
     this.retryMs = undefined
     if ((ctx.firstWaitOn?.(queue.waitKey) ?? this) !== this) return
     const { nowMs } = ctx
-    const dueMs = ctx.keyspace.rows.misses.suspended(() => (queue.readyCount(nowMs) > 0 ? nowMs : queue.nextDueMs))
+    const dueMs = ctx.keyspace.rows.misses.blocking(() => (queue.readyCount(nowMs) > 0 ? nowMs : queue.nextDueMs))
     const ms = queue.pausedUntilMs > nowMs ? queue.pausedUntilMs - nowMs : Math.max(dueMs - nowMs, 1)
     if (ms !== Infinity) this.retryMs = ms
   }

@@ -197,18 +197,18 @@ function findLetters(
   targets: Targets,
   selection: LetterSelection,
 ): PrefixLetter[] {
-  const { misses } = ctx.keyspace.rows
+  const { attempt, misses } = ctx.keyspace.rows
   // The commands of a transaction or script would share what is kept.
   if (!ctx.mayBlock) misses.disarm()
-  for (let kept = misses.armed ? misses.kept : undefined; ; kept = undefined) {
+  for (let kept = misses.armed ? attempt.kept : undefined; ; kept = undefined) {
     const search =
       kept instanceof PrefixSearch && kept.queue === queue ? kept : new PrefixSearch(queue, targets, selection)
-    if (misses.armed) misses.kept = search
+    if (misses.armed) attempt.kept = search
     // Blocking reads, since a command that has missed too many pages may no longer yield.
-    while (misses.suspended(() => search.step(ctx))) misses.rest()
+    while (misses.blocking(() => search.step(ctx))) misses.yield()
     if (search.walk.passed >= STEP_ITEMS) walks.set(queue, search.walk)
     // Other clients may have taken letters meanwhile. A reply of 0 must still mean that none is left.
-    const letters = misses.suspended(() =>
+    const letters = misses.blocking(() =>
       Array.from(search.found).flatMap(([name, { sourceKey, letterId }]) => {
         const slice = streamOf(ctx, sourceKey)?.get(letterId)
         const letter = slice && readLetter(ctx, search, sourceKey, slice)

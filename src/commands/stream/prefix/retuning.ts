@@ -40,7 +40,7 @@ export function recheckSome(ctx: CommandContext, max: number): void {
     for (const { name, type } of found.entries) {
       if (type !== 'stream' || !pass.prefixes.some(prefix => name.startsWith(prefix))) continue
       names -= NAMES_PER_STREAM
-      keyspace.rows.misses.suspended(() => unlessCorrupt(() => recheck(ctx, name), undefined))
+      keyspace.rows.misses.blocking(() => unlessCorrupt(() => recheck(ctx, name), undefined))
     }
   } while (pass.cursor !== 0n && names > 0)
   if (pass.cursor === 0n) space.endRecheck(pass)

@@ -83,7 +83,7 @@ export function searchGroups<S extends GroupSearch>({ stream, mayLast, name, mak
   // catches up is no change that the command makes.
   let isOver = false
   try {
-    isOver = misses.suspended(() => attempt(current, of.changes), true)
+    isOver = misses.blocking(() => attempt(current, of.changes), true)
   } catch (error) {
     // One that meets a corrupt group is over: it would go on behind it.
     if (!(error instanceof PageMiss)) {
@@ -100,7 +100,7 @@ export function searchGroups<S extends GroupSearch>({ stream, mayLast, name, mak
     current.name = name()
     wait(stream, of, current)
   }
-  throw misses.resting()
+  throw new PageMiss([])
 }
 
 function wait(stream: Searched, of: Waiting, current: Try): void {

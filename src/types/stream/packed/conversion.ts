@@ -134,7 +134,7 @@ export function copyToRecord(source: Stream, target: PackedStream): PackedStream
     if (packed === undefined) target.drop()
     else if (packed.hasChunks) sealNodes(packed.record)
   }
-  source.rows.misses.suspended(() => filledOrDropped(source.rows, () => target, fill))
+  source.rows.misses.blocking(() => filledOrDropped(source.rows, () => target, fill))
   return packed
 }
 

@@ -160,7 +160,7 @@ export function removeSealed(holder: EntryHolder, from: number, to: number): voi
 /** Rewrites the first chunk without its removed entries. @throws PageMiss, CorruptionError */
 export function compactFirstChunk(holder: EntryHolder): void {
   const live = copyOf(holder, 0, spanOf(holder.record, 0).to)
-  holder.rows.misses.suspended(() => replaceChunks(holder, 0, 1, [live], positionOf(holder.record, 0)))
+  holder.rows.misses.blocking(() => replaceChunks(holder, 0, 1, [live], positionOf(holder.record, 0)))
 }
 
 /** Gives the copy of a record chunks of its own. @throws PageMiss, CorruptionError before any change */

@@ -43,7 +43,7 @@ export function entryBytesMax(bound: number): number {
 
 /** Seals the tail if that is due before the stream gains about `bytes`. Clients see no change. */
 export function sealIfDue(holder: EntryHolder, bytes: number): void {
-  if (isDue(holder, bytes)) holder.rows.misses.suspended(() => sealTail(holder))
+  if (isDue(holder, bytes)) holder.rows.misses.blocking(() => sealTail(holder))
 }
 
 function isDue({ rows, record }: EntryHolder, bytes: number): boolean {

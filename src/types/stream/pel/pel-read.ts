@@ -51,7 +51,7 @@ export class OwnersThen {
   constructor(consumers: Consumers) {
     this.#consumers = consumers
     // The caller may hold snapshots already, which a retry would leak.
-    this.#all = consumers.parent.rows.misses.suspended(() => consumers.all())
+    this.#all = consumers.parent.rows.misses.blocking(() => consumers.all())
   }
 
   /** A record of that time. @throws CorruptionError when its owner is nobody's number */

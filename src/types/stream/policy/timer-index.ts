@@ -91,7 +91,7 @@ export class TimerIndex extends Row {
     const index = new TimerIndex(rows)
     indexes.set(rows, index)
     if (rows.beforeSnapshot === undefined) return index
-    rows.beforeSnapshot(() => rows.misses.suspended(() => index.#spill(Infinity)))
+    rows.beforeSnapshot(() => rows.misses.blocking(() => index.#spill(Infinity)))
     index.#nowMs = nowMs
     return index
   }

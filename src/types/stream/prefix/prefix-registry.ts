@@ -35,7 +35,7 @@ export class PrefixRegistry extends Row implements SpaceOwner {
   readonly spaces = new Map<number, PrefixSpace>()
   readonly queues = new Map<number, ReadyQueue>()
   readonly profiles = new Map<number, CountedProfile>()
-  readonly ownPolicies = new OwnPolicies(() => this.rows.misses.suspended(() => this.markDirty()))
+  readonly ownPolicies = new OwnPolicies(() => this.rows.misses.blocking(() => this.markDirty()))
   /** The running command has changed the key of a packed stream with FSYNC ALWAYS. */
   needsSync = false
   #lastNumber = 0
@@ -118,7 +118,7 @@ export class PrefixRegistry extends Row implements SpaceOwner {
   /** For a queue or a profile. */
   newNumber(): number {
     // A profile is made on demand, also for a command that only reads.
-    this.rows.misses.suspended(() => this.markDirty())
+    this.rows.misses.blocking(() => this.markDirty())
     return ++this.#lastNumber
   }
 

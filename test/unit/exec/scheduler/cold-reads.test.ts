@@ -110,10 +110,10 @@ t.test('a change before a read keeps the command going: it reads for itself', t 
 
 t.test('a command whose rows never stay runs in the end', async t => {
   const { harness, fetches, client } = setUp(t)
-  const { misses } = harness.rows
-  const arm = misses.arm.bind(misses)
+  const { attempt } = harness.rows
+  const arm = attempt.arm.bind(attempt)
   // What was fetched is gone again, each time.
-  misses.arm = () => arm(undefined)
+  attempt.arm = () => arm(undefined)
   client.send('GET', 'k1')
   harness.endTick()
   for (let i = 0; client.transport.sent === '' && i < 100; i++) {
@@ -192,7 +192,7 @@ t.test('a command may rest as often as it has to; others go on, and nothing is f
   const read = rows.read.bind(rows)
   let rests = 0
   rows.read = (table, key) => {
-    if (++rests <= 40) rows.misses.rest()
+    if (++rests <= 40) rows.misses.yield()
     rows.misses.disarm()
     return read(table, key)
   }
@@ -212,16 +212,16 @@ t.test('a command may rest as often as it has to; others go on, and nothing is f
 t.test('clients that read the store share a tick, and a client whose data is in memory does not wait', async t => {
   const { harness, client, other } = setUp(t)
   const hot = harness.client()
-  const { misses } = harness.rows
+  const { attempt, misses } = harness.rows
   const { read } = harness.rows
   let retries = 0
   // The kernel has every row, and a read takes 300 µs.
   harness.rows.request = () => true
   harness.rows.read = (table, key) => {
-    misses.noteRead()
+    attempt.noteRead()
     retries += Number(misses.retrying)
     harness.clock.advance(0.3)
-    return misses.suspended(() => read.call(harness.rows, table, key))
+    return misses.blocking(() => read.call(harness.rows, table, key))
   }
   t.equal(other.ask('GET', 'k0'), '$7\r\nvalue 0\r\n')
 

@@ -269,7 +269,7 @@ t.test('an append misses its last page, and that of the macro nodes, before it c
     const stream = Stream.create(rows)
     for (let ms = 1; ms <= count; ms++) append(stream, idOf(ms))
     rows.flushAndEvict()
-    rows.misses.arm(undefined)
+    rows.attempt.arm(undefined)
     let missed: unknown
     try {
       append(stream, idOf(count + 1))

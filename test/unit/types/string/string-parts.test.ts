@@ -23,14 +23,14 @@ const WORKS: Record<string, [(value: ChunkedString) => unknown, (bytes: Buffer) 
 }
 
 /** Runs `command` again and again as the executor does, `others` between two runs. */
-function comingBack({ misses }: MemoryRows, command: () => unknown, others: () => void): unknown {
+function comingBack({ attempt, misses }: MemoryRows, command: () => unknown, others: () => void): unknown {
   for (let kept: unknown; ; others()) {
-    misses.arm(undefined, kept)
+    attempt.arm(undefined, kept)
     try {
       return command()
     } catch (error) {
       if (!(error instanceof PageMiss)) throw error
-      kept = misses.kept
+      kept = attempt.kept
     } finally {
       misses.disarm()
     }

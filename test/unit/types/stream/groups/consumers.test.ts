@@ -65,7 +65,7 @@ t.test(
     }
     const contents = new GroupContents(rows, home.object, stored)
     const run = (): number | undefined => {
-      rows.misses.arm(ALL_FETCHED)
+      rows.attempt.arm(ALL_FETCHED)
       try {
         return contents.consumers().size
       } catch (error) {
@@ -82,7 +82,7 @@ t.test(
 
     const before = rows.cache.heldBytes
     const dropped = new GroupContents(rows, home.object, stored)
-    rows.misses.arm(ALL_FETCHED)
+    rows.attempt.arm(ALL_FETCHED)
     t.throws(() => dropped.consumers())
     rows.misses.disarm()
     t.ok(rows.cache.heldBytes > before)

@@ -32,7 +32,7 @@ class Counted implements GroupSearch {
 
 /** One run of a command; undefined when it rests. */
 function run(stream: Stream, name: string, make: () => Counted, mayLast = true): Counted | undefined {
-  stream.rows.misses.arm(undefined)
+  stream.rows.attempt.arm(undefined)
   try {
     return searchGroups({ stream, mayLast, name: () => name, make })
   } catch (error) {
@@ -148,7 +148,7 @@ t.test(
     let reads = 0
     const some = search.some.bind(search)
     search.some = max => {
-      if (reads++ < 2) stream.rows.misses.rest()
+      if (reads++ < 2) stream.rows.misses.yield()
       return some(max)
     }
     for (let i = 0; i < 3; i++)
@@ -164,6 +164,6 @@ t.test(
     t.ok(run(stream, 'a', () => new Counted(1)))
     t.equal(stream.rows.misses.armed, true)
     stream.rows.misses.disarm()
-    t.doesNotThrow(() => stream.rows.misses.rest())
+    t.doesNotThrow(() => stream.rows.misses.yield())
   },
 )

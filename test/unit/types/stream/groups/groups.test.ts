@@ -63,7 +63,7 @@ t.test('very many rows are read in parts by commands that can come back, and at 
   const again = new Groups(stream, COUNT)
   let rests = 0
   const search = (): unknown => {
-    rows.misses.arm(ALL_FETCHED)
+    rows.attempt.arm(ALL_FETCHED)
     try {
       return again.get('g650')?.lastDeliveredId
     } catch (error) {
@@ -84,14 +84,14 @@ t.test('very many rows are read in parts by commands that can come back, and at 
   const bytes = rows.cache.heldBytes - held
 
   const begun = new Groups(stream, COUNT)
-  rows.misses.arm(ALL_FETCHED)
+  rows.attempt.arm(ALL_FETCHED)
   t.throws(() => begun.all(), PageMiss)
   rows.misses.disarm()
   t.equal(begun.all().length, COUNT, 'who cannot come back reads what is left')
   t.equal(rows.cache.heldBytes - held, 2 * bytes, 'none was read twice')
 
   const dropped = new Groups(stream, COUNT)
-  rows.misses.arm(ALL_FETCHED)
+  rows.attempt.arm(ALL_FETCHED)
   t.throws(() => dropped.all(), PageMiss)
   rows.misses.disarm()
   dropped.drop()

@@ -28,9 +28,9 @@ function filled(rows: MemoryRows): Stream {
 
 /** As a command that comes back does; `meanwhile` is called when it rests. */
 function search(stream: Stream, ids: number[], meanwhile: (rest: number) => void = () => undefined, except?: string) {
-  const { misses } = stream.rows
+  const { attempt, misses } = stream.rows
   for (let rests = 0; ; rests++) {
-    misses.arm(undefined)
+    attempt.arm(undefined)
     try {
       const of = ids.map(ms => idOf(ms))
       const found = referencedAmong(stream, of, except === undefined ? undefined : stream.group(except))

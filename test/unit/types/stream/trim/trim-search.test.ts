@@ -34,9 +34,9 @@ function filled(entries: number, pending: (group: number) => readonly number[], 
 
 /** As a command that comes back does; `meanwhile` is called when it rests. */
 function trim(stream: Stream, what: Trim, meanwhile: (rest: number) => void = () => undefined) {
-  const { misses } = stream.rows
+  const { attempt, misses } = stream.rows
   for (let rests = 0; ; rests++) {
-    misses.arm(undefined)
+    attempt.arm(undefined)
     try {
       return { removed: trimUnreferenced(stream, what), rests }
     } catch (error) {

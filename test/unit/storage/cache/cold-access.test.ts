@@ -1,50 +1,56 @@
 import t from 'tap'
 import { CorruptionError } from '../../../../src/base/errors.js'
-import { PageMiss, PageMisses } from '../../../../src/storage/cache/page-misses.js'
-import type { ArrivedRows } from '../../../../src/storage/cache/page-misses.js'
+import { ColdAccess } from '../../../../src/storage/cache/cold-access.js'
+import { PageMiss } from '../../../../src/storage/cache/page-misses.js'
+import { Attempt, type ArrivedRows } from '../../../../src/storage/cache/attempt.js'
 import { Retry } from '../../../../src/storage/cache/retry.js'
 import { Table } from '../../../../src/storage/row.js'
 
 const rowOf = (i: number) => ({ table: Table.Pages, key: Buffer.from([i]) })
 
-function armed(arrived?: ArrivedRows): PageMisses {
-  const misses = new PageMisses()
-  misses.arm(arrived)
-  return misses
+function disarmed() {
+  const attempt = new Attempt()
+  return { attempt, misses: new ColdAccess(attempt) }
 }
 
-function readOf(misses: PageMisses) {
+function armed(arrived?: ArrivedRows) {
+  const both = disarmed()
+  both.attempt.arm(arrived)
+  return both
+}
+
+function readOf(attempt: Attempt) {
   return (i: number): void => {
-    if (misses.mayMiss(rowOf(i))) throw new PageMiss([rowOf(i)])
+    if (attempt.mayMiss(rowOf(i))) throw new PageMiss([rowOf(i)])
   }
 }
 
 t.test('a row may be missed until it has arrived, and none after a change', async t => {
   const retry = new Retry()
   retry.missed([rowOf(1)])
-  const misses = armed(retry)
-  t.same([misses.mayMiss(rowOf(1)), misses.mayMiss(rowOf(2))], [false, true])
-  t.ok(misses.mayMiss({ ...rowOf(1), table: Table.Blocks }), 'of another table')
-  t.ok(misses.mayMiss({ ...rowOf(1), from: 0 }), 'a part of it')
+  const { attempt, misses } = armed(retry)
+  t.same([attempt.mayMiss(rowOf(1)), attempt.mayMiss(rowOf(2))], [false, true])
+  t.ok(attempt.mayMiss({ ...rowOf(1), table: Table.Blocks }), 'of another table')
+  t.ok(attempt.mayMiss({ ...rowOf(1), from: 0 }), 'a part of it')
   misses.disarm()
-  t.notOk(misses.mayMiss(rowOf(2)))
+  t.notOk(attempt.mayMiss(rowOf(2)))
 })
 
 t.test('direct reads are bounded per run', async t => {
-  const misses = armed()
+  const { attempt, misses } = armed()
   let reads = 0
-  while (misses.takeDirectRead()) reads++
+  while (attempt.takeDirectRead()) reads++
   t.equal(reads, 64)
-  misses.arm(undefined)
-  t.ok(misses.takeDirectRead())
+  attempt.arm(undefined)
+  t.ok(attempt.takeDirectRead())
   misses.limitDirectReads(2)
   misses.limitDirectReads(5)
-  t.same([misses.takeDirectRead(), misses.takeDirectRead(), misses.takeDirectRead()], [true, true, false])
+  t.same([attempt.takeDirectRead(), attempt.takeDirectRead(), attempt.takeDirectRead()], [true, true, false])
 })
 
 t.test('gather() combines misses, but throws none after a change', async t => {
-  const misses = armed()
-  const read = readOf(misses)
+  const { attempt, misses } = armed()
+  const read = readOf(attempt)
   let rows = 0
   try {
     misses.gather(10, read)
@@ -59,18 +65,18 @@ t.test('readFirst() reads for a command that cannot be retried too, and fails it
   const corrupt = (i: number): void => {
     if (i === 2) throw new CorruptionError('bad')
   }
-  for (const misses of [armed(), new PageMisses()]) {
+  for (const { misses } of [armed(), disarmed()]) {
     t.doesNotThrow(() => misses.gather(3, corrupt))
     t.throws(() => misses.readFirst(3, corrupt), CorruptionError)
   }
 })
 
 t.test('work that keeps missing new rows ends with blocking reads', async t => {
-  const [misses, retry] = [new PageMisses(), new Retry(3)]
+  const [attempt, retry] = [new Attempt(), new Retry(3)]
   const missed: number[] = []
-  for (let miss; (miss = retry.attempt(misses, () => [0, 1, 2, 3, 4].forEach(readOf(misses)))) !== undefined;) {
+  for (let miss; (miss = retry.run(attempt, () => [0, 1, 2, 3, 4].forEach(readOf(attempt)))) !== undefined;) {
     missed.push(miss.rows[0].key[0])
     retry.missed(miss.rows)
   }
-  t.same([missed, misses.armed], [[0, 1, 2], false])
+  t.same([missed, attempt.armed], [[0, 1, 2], false])
 })
