@@ -1,5 +1,5 @@
 // npm run build: compiles src/ and console/ into dist/, and joins the server's modules into one function with its
-// bytecode, which dist/millrace.js runs (docs/internals/runtime.md). An installation passes --no-check, which leaves
+// bytecode, which dist/millrace.js runs (docs/internals/execution.md). An installation passes --no-check, which leaves
 // out the type check.
 
 import { spawnSync } from 'node:child_process'

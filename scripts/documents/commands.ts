@@ -2,18 +2,21 @@
 
 import { commandTable } from '../../src/commands/all-commands.js'
 import { Flag } from '../../src/commands/table/spec.js'
-import type { CommandGroup, CommandSpec, KeySpec } from '../../src/commands/table/spec.js'
+import type { CommandGroup, CommandSpec } from '../../src/commands/table/spec.js'
 import { syntaxOf } from '../../src/commands/table/redis-syntax.js'
 
 const HEAD = `# Commands
 
-Every supported command, generated from the command table by \`npm run docs\`. Syntax, replies and errors match Redis
-except as listed in [Compatibility](compatibility.md).
-
-- *Arity*: the number of arguments, including the command name. A negative number is a minimum.
-- *Since*: the Redis version that introduced the command.
-- *Keys*: argument positions of keys. The command name is position 0; negative positions count from the end.
+This page is generated from the command table by \`npm run docs\`. On a server, \`COMMAND DOCS name\` gives the syntax
+and complexity of any command, and \`COMMAND INFO name\` its arity, flags and keys.
 `
+
+/** The table's `since` cannot tell these apart, because clients expect a version of Redis there. */
+const OWN = new RegExp(
+  '^(mb|xcancel|xcfgget|xcfgrestore|xdelletters|xextend|xjob|xprefix|xreadprefix|xredrive|xschedule|xstatus|xtenant|' +
+    String.raw`xunschedule|scrub|slotmove|cluster\|(evidence|relay))`,
+)
+const EXTENDED = new Set(['xcfgset', 'xnack', 'xreadgroup'])
 
 /** Titles in the order of the document. */
 const GROUPS: Record<CommandGroup, string> = {
@@ -36,43 +39,47 @@ const GROUPS: Record<CommandGroup, string> = {
 }
 
 export function commandsDocument(): string {
-  const rows = commandTable().commands.flatMap(leavesOf)
-  rows.sort((a, b) => (a.name < b.name ? -1 : 1))
-  const parts = Object.entries(GROUPS).map(([group, title]) => {
-    const lines = rows.filter(row => row.group === group).map(lineOf)
-    if (lines.length === 0) return ''
-    const head = '| Command | Arity | Since | Keys | Complexity | Description |\n|---|---|---|---|---|---|\n'
-    return `\n## ${title}\n\n${head}${lines.join('')}`
+  const commands = commandTable().commands.filter(isPublic).sort(byName)
+  const rows = commands.flatMap(spec => (spec.subcommands?.length ? subcommandsOf(spec) : [spec]))
+  const lists = Object.entries(GROUPS).map(([group, title]) => {
+    const names = commands.filter(spec => spec.group === group && !OWN.test(spec.name)).map(namesOf)
+    return `| ${title} | ${names.join(', ')} |\n`
   })
-  return HEAD + parts.join('')
+  return `${HEAD}
+## Millrace's own commands
+
+${tableOf(rows.filter(row => OWN.test(row.name)))}
+## Redis commands with more options
+
+${tableOf(rows.filter(row => EXTENDED.has(row.name)))}
+## Commands of Redis and Valkey
+
+Their syntax, replies and errors differ only as listed in [Compatibility](compatibility.md).
+
+| Group | Commands |
+|---|---|
+${lists.join('')}`
 }
 
-/** A container is told by its subcommands; some, such as COMMAND, do something without one as well. */
-function leavesOf(spec: CommandSpec<never>): CommandSpec<never>[] {
-  const children = spec.subcommands ?? []
-  const own = children.length === 0 || Math.abs(spec.arity) === 1 ? [spec] : []
-  return [...own, ...children].filter(row => (row.flags & Flag.Internal) === 0)
+type Spec = CommandSpec<never>
+
+const isPublic = (spec: Spec): boolean => (spec.flags & Flag.Internal) === 0 && !spec.name.endsWith('|help')
+const byName = (a: Spec, b: Spec): number => (a.name < b.name ? -1 : 1)
+const subcommandsOf = (spec: Spec): Spec[] => (spec.subcommands ?? []).filter(isPublic).sort(byName)
+
+/** The command's name, with its subcommands in parentheses. */
+function namesOf(spec: Spec): string {
+  const [name, ...children] = [spec, ...subcommandsOf(spec).filter(row => !OWN.test(row.name))].map(
+    row => `\`${row.name.replace(/.*\|/, '').toUpperCase()}\``,
+  )
+  return children.length === 0 ? name : `${name} (${children.join(', ')})`
 }
 
-function lineOf(spec: CommandSpec<never>): string {
-  const name = spec.name.replace('|', ' ').toUpperCase()
-  const keys = spec.keys.map(keysText).join('; ')
-  const usage = `${name} ${syntaxOf(spec).replaceAll(/:[\w-]+/g, '')}`.trim()
-  const cells = [`\`${usage}\``, spec.arity, spec.since, keys || '–', spec.complexity ?? '–', spec.summary]
-  return `| ${cells.map(cell => String(cell).replaceAll('|', String.raw`\|`)).join(' | ')} |\n`
-}
-
-function keysText({ begin, find }: KeySpec): string {
-  if (begin === 'unknown' || find === 'unknown') return 'depend on the arguments'
-  const place = 'keyword' in begin ? `after ${begin.keyword}` : undefined
-  if ('keyNumIndex' in find) {
-    const at = 'index' in begin ? `at ${begin.index + find.keyNumIndex}` : place
-    return `count given ${at}`
-  }
-  const { lastKey, step, limit } = find
-  const steps = step > 1 ? `, step ${step}` : ''
-  if (place !== undefined) return limit > 1 ? `${place}, the first of ${limit} equal parts${steps}` : `${place}${steps}`
-  const first = (begin as { index: number }).index
-  if (lastKey === 0) return String(first)
-  return `${first} to ${lastKey < 0 ? lastKey : first + lastKey}${steps}`
+function tableOf(rows: readonly Spec[]): string {
+  const lines = rows.map(spec => {
+    const usage = `${spec.name.replace('|', ' ').toUpperCase()} ${syntaxOf(spec).replaceAll(/:[\w-]+/g, '')}`.trim()
+    const cells = [`\`${usage}\``, spec.summary]
+    return `| ${cells.map(cell => cell.replaceAll('|', String.raw`\|`)).join(' | ')} |\n`
+  })
+  return `| Command | Description |\n|---|---|\n${lines.join('')}`
 }

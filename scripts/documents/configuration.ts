@@ -23,12 +23,12 @@ millrace /etc/millrace.conf --port 7300 --appendfsync always --client-output-buf
 - \`include path\` reads another file. The last path component may be a glob pattern.
 - \`user\` lines define ACL users. \`user\`, \`save\` and \`client-output-buffer-limit\` may be repeated.
 - \`--name=value\` is the same as \`--name value\`.
-- Sizes accept \`kb\`, \`mb\`, \`gb\` (powers of 1024) and \`k\`, \`m\`, \`g\` (powers of 1000).
+- A size is in bytes, or has the unit \`kb\`, \`mb\`, \`gb\` (powers of 1024) or \`k\`, \`m\`, \`g\` (powers of 1000).
 - An invalid setting stops startup with an error that names the line or option.
 - \`CONFIG SET\` applies all of its changes or none. Directives marked *fixed* can only be set at startup; those marked
   *protected* need \`enable-protected-configs\`. \`CONFIG REWRITE\` preserves the file's comments and order.
 
-[Directives in a redis.conf](details/operating.md#directives-in-a-redisconf) lists the few settings that are rejected.
+[Using a redis.conf](../guides/migration.md#using-a-redisconf) lists the few settings that are rejected.
 `
 
 const INERT_HEAD = `
@@ -36,6 +36,9 @@ const INERT_HEAD = `
 
 These directives are accepted so that existing files and tools keep working. \`CONFIG GET\` and \`CONFIG REWRITE\`
 preserve their values, but they do not change the server's behaviour.
+
+| Area | Directives |
+|---|---|
 `
 
 export function configurationDocument(): string {
@@ -44,13 +47,10 @@ export function configurationDocument(): string {
       `\n## ${title}\n\n| Directive | Value | Default | Description |\n|---|---|---|---|\n` +
       rowsOf(rows, option => describe(option)),
   )
-  const inert = Object.entries(INERT_PARTS).map(
-    ([title, rows]) =>
-      `\n### ${title}\n\n| Directive | Default | Reason |\n|---|---|---|\n` +
-      shown(rows)
-        .map(([name, option]) => `| ${names(name, option)} | ${defaultOf(option)} | ${option.text} |\n`)
-        .join(''),
-  )
+  const inert = Object.entries(INERT_PARTS).map(([title, rows]) => {
+    const list = shown(rows).map(([name, option]) => names(name, option, ', '))
+    return `| ${title} | ${list.join(', ')} |\n`
+  })
   return HEAD + parts.join('') + INERT_HEAD + inert.join('')
 }
 
@@ -59,7 +59,7 @@ type Rows = Readonly<Record<string, Option>>
 function rowsOf(rows: Rows, text: (option: Option) => string): string {
   return shown(rows)
     .map(([name, option]) => {
-      return `| ${names(name, option)} | ${option.type.description} | ${defaultOf(option)} | ${text(option)} |\n`
+      return `| ${names(name, option)} | ${valueOf(option)} | ${defaultOf(option)} | ${text(option)} |\n`
     })
     .join('')
 }
@@ -68,8 +68,17 @@ function shown(rows: Rows): [string, Option][] {
   return Object.entries(rows).filter(([, option]) => !option.hidden || option.documented === true)
 }
 
-function names(name: string, option: Option): string {
-  return [name, ...option.aliases].map(word => `\`${word}\``).join('<br>')
+function names(name: string, option: Option, separator = '<br>'): string {
+  return [name, ...option.aliases].map(word => `\`${word}\``).join(separator)
+}
+
+/** Leaves out the units, which the page gives once, and bounds that are only those of the integer's width. */
+function valueOf({ type }: Option): string {
+  return type.description
+    .replace(/^bytes(, or a number.*| as above)/, 'size')
+    .replace(/^integer from (-?\d+) to (2147483647|4294967295|9223372036854775807)$/, '≥ $1')
+    .replace(/^(integer from|one of) /, '')
+    .replace(/^yes or no$/, 'yes/no')
 }
 
 function defaultOf(option: Option): string {

@@ -90,7 +90,7 @@ export async function buildLmdb(title, directory, variables = {}) {
   writeLicense('node-addon-api', [read(addonApi, 'LICENSE.md')])
 }
 
-/** lmdb's prebuilt binary neither seals pages nor verifies them (docs/internals/durability.md). */
+/** lmdb's prebuilt binary neither seals pages nor verifies them (docs/internals/storage.md#lmdb). */
 export const lmdbTarget = {
   tools: LMDB_TOOLS,
   stamp: () => new Stamp(join(LMDB, 'build/Release/lmdb.node'), LMDB_INPUTS, manifest.dependencies.lmdb),

@@ -140,7 +140,7 @@ const memoryOptions = {
   maxmemory: option(
     memory(0, 2 ** 64),
     0,
-    'Limit on `used_memory`; 0 for none. See [Memory](../operations/memory.md).',
+    'Limit on `used_memory`; 0 for none. See [Memory](../operations/memory-and-disk.md#maxmemory).',
   ),
   'maxmemory-policy': option(
     oneOf(
@@ -186,7 +186,7 @@ const memoryOptions = {
   'memory-budget': option(
     memory(MEMORY_BUDGET_MIN, LONG_MAX),
     defaultMemoryBudget(memoryLimit()),
-    'Memory to stay within, apart from the key directory; at least 256mb. See [Memory](../operations/memory.md).',
+    '[Memory](../operations/memory-and-disk.md) to stay within, apart from the key directory; at least 256mb.',
     { defaultText: "1 GiB, or half of the container's or machine's memory if that is less" },
   ),
   'repl-redis-version': option(
@@ -202,7 +202,7 @@ const memoryOptions = {
   'runtime-tuning': option(
     yesNo(),
     true,
-    'Whether the allocator and background threads are tuned for the server; see [Runtime](../internals/runtime.md).',
+    'Whether the allocator and background threads are [tuned](../internals/execution.md#runtime) for the server.',
     { ...FIXED, hidden: true, documented: true },
   ),
   'heap-side-by-side': option(yesNo(), true, 'Accepted for compatibility; has no effect.', INERT),
@@ -330,7 +330,7 @@ const observability = {
   daemonize: option(
     yesNo(),
     false,
-    'Whether to [run in the background](details/operating.md#directives-in-a-redisconf).',
+    'Whether to [run in the background](../guides/migration.md#using-a-redisconf).',
     FIXED,
   ),
   supervised: option(

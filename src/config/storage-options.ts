@@ -58,7 +58,7 @@ export const durability = {
   'return-free-space': option(
     yesNo(),
     true,
-    'Whether the space of deleted data [goes back](../operations/disk-space.md#giving-space-back) to the file system.',
+    'Whether free space [goes back](../operations/memory-and-disk.md#giving-space-back) to the file system.',
   ),
   'scrub-interval': option(
     integer(0, INT32_MAX),
@@ -84,7 +84,7 @@ export const archive = {
   'archive-dir': option(
     path(),
     '',
-    'Directory for [point-in-time recovery](../operations/point-in-time-recovery.md); empty for none.',
+    'Directory for [point-in-time recovery](../operations/durability.md#point-in-time-recovery); empty for none.',
     { ...FIXED, protected: true },
   ),
   'archive-retention': option(integer(0, INT32_MAX), 604_800, 'Seconds back that can be restored; 0 keeps everything.'),

@@ -1,6 +1,6 @@
 // What is known about the streams of one generation without opening them, in typed arrays beside the directory's
 // records: a mark for each stream, and a few lines for one with unfinished work. The keyspace only marks a stream when
-// it is used; whoever watches reads it later and writes its lines. See docs/internals/http.md.
+// it is used; whoever watches reads it later and writes its lines. See docs/internals/execution.md#http.
 
 import type { DirectoryMemory } from './directory-memory.js'
 import { CELL_BITS, CELL_MASK, NO_RECORD } from './key-records.js'

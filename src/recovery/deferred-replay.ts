@@ -1,5 +1,5 @@
 // Defers the effects that change only the value of one existing key. They are chained by key at startup, and run when
-// the value is first used, or in the background. See docs/internals/recovery.md.
+// the value is first used, or in the background. See docs/internals/storage.md#recovery.
 //
 // Invariants: (1) a key's effects run in order, under the settings that they were journaled with; (2) no checkpoint
 // starts while any is left, since it would delete their journal; (3) a command that they interrupt finds its clock and

@@ -1,5 +1,5 @@
 // Handles an effect that cannot be replayed because it needs corrupt data. The effect is saved in a file, the keys that
-// it writes are quarantined, and replay goes on. See docs/internals/recovery.md.
+// it writes are quarantined, and replay goes on. See docs/internals/storage.md#recovery.
 //
 // Invariant: meetsQuarantine() decides for both clients and replay, so a command that was acknowledged after a startup
 // has the same result in the next replay.

@@ -1,5 +1,5 @@
 // The server's replication role. Joins the link to a primary, the replicas, WAIT and FAILOVER, and presents them to
-// commands. See docs/internals/replication.md.
+// commands. See docs/internals/cluster.md#replication.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ReplyError } from '../base/errors.js'

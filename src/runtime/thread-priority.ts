@@ -1,5 +1,5 @@
 // The thread that serves clients goes first. V8 wakes other threads to compile and to collect whatever the number
-// of cores, and where those are few they took the main thread's for tens of milliseconds (docs/internals/runtime.md).
+// of cores, and where those are few they took the main thread's for tens of milliseconds (docs/internals/execution.md).
 // Only on Linux has each thread a priority of its own.
 
 import { readdirSync } from 'node:fs'

@@ -1,4 +1,4 @@
-// The entry point for allocator and thread tuning. Results never depend on it; docs/internals/runtime.md says what
+// The entry point for allocator and thread tuning. Results never depend on it; docs/internals/execution.md says what
 // each part gains.
 
 import type { ResourceLimits } from 'node:worker_threads'

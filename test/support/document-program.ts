@@ -6,9 +6,28 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { ROOT, textOf } from './sources.js'
 
+/** A heading's anchor, as GitHub derives it. */
+export function anchorOf(heading: string): string {
+  return heading
+    .toLowerCase()
+    .replace(/[^\p{L}\p{N} _-]/gu, '')
+    .replaceAll(' ', '-')
+}
+
+/** A page, or with `page#anchor` only the section under that second-level heading. */
+export function sectionOf(path: string): string {
+  const [page, anchor] = path.split('#')
+  if (anchor === undefined) return textOf(page)
+  const section = textOf(page)
+    .split(/^## /m)
+    .find(text => anchorOf(text.split('\n')[0]) === anchor)
+  if (section === undefined) throw new Error(`${page} has no section #${anchor}`)
+  return section
+}
+
 /** The fenced blocks of `language`, without the indentation of a list item. */
 export function blocksOf(path: string, language: string): string[] {
-  return Array.from(textOf(path).matchAll(/^( *)```(\w*)\n([\s\S]*?)^\1```$/gm))
+  return Array.from(sectionOf(path).matchAll(/^( *)```(\w*)\n([\s\S]*?)^\1```$/gm))
     .filter(block => block[2] === language)
     .map(([, indent, , text]) => text.replace(new RegExp(`^${indent}`, 'gm'), ''))
 }

@@ -22,7 +22,8 @@ memoryBudget: 1gb
 config: ''
 
 persistence:
-  # A full sync needs twice the data, plus repl-backlog-size. To raise it later, see docs/operations/deployment.md.
+  # Allow twice the data plus 5 GiB, and in a cluster as much again for a full sync: docs/operations/memory-and-disk.md.
+  # To raise it later, see docs/operations/containers.md.
   size: 100Gi
   # Empty for the default class. Use local or block storage, not a network file system.
   storageClass: ''
@@ -34,7 +35,7 @@ archive:
 
 cluster:
   enabled: false
-  # The install forms these shards. Later changes only start or stop pods: see docs/operations/deployment.md.
+  # The install forms these shards. Later changes only start or stop pods: see docs/operations/containers.md.
   shards: 1
   # Besides each shard's primary.
   replicas: 2

@@ -1,6 +1,6 @@
 // The sockets of all clients, on Node's event loop but without Node's streams. They are in an epoll set of their own,
 // which the loop watches as one descriptor. What arrives in one iteration of the loop is received into one buffer and
-// reported in one call; input that would make the iteration long waits for the next. See docs/internals/networking.md.
+// reported in one call; input that would make the iteration long waits for the next. See docs/internals/execution.md.
 //
 // Invariants: (1) a slot is reused only in a later iteration, so events of a closed socket never reach its successor;
 // (2) a slot is in queue_ exactly while it is `queued`; (3) watched_count_ sockets are watched for something.

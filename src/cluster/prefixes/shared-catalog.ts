@@ -1,6 +1,6 @@
 // Keeps the prefix definitions the same on all shards. A change is a compare-and-swap of one record in etcd, which each
 // primary then journals. Of two catalogs the one with the higher stamp is the later, so shards also repair an etcd
-// that has lost theirs. See docs/internals/shared-prefixes.md.
+// that has lost theirs. See docs/internals/cluster.md#shared-prefixes.
 
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { stopIfInvariantBroken } from '../../base/assert.js'

@@ -1,5 +1,5 @@
 // A node's part in slot moves. It follows the plan in etcd and keeps no state of its own, so whichever node is a
-// shard's primary carries on after a crash. See docs/internals/resharding.md.
+// shard's primary carries on after a crash. See docs/internals/cluster.md#slot-moves.
 
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { stopIfInvariantBroken } from '../../base/assert.js'

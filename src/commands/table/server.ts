@@ -94,7 +94,7 @@ export interface PolicyTimers {
   count(name: string, delta: number): void
 }
 
-/** The states of docs/operations/disk-space.md. Each includes those before it. */
+/** The states of docs/operations/memory-and-disk.md#a-full-disk. Each includes those before it. */
 export interface DiskHeadroom {
   readonly full: boolean
   readonly exhausted: boolean

@@ -1,5 +1,5 @@
 // Visits every stream with a policy after a step of the clock, to correct the stream's deadlines. No pass runs unless
-// the clock has stepped. See docs/internals/timers.md.
+// the clock has stepped. See docs/internals/delivery.md#timers.
 
 import { ReplyError, unlessCorrupt } from '../../base/errors.js'
 import { visitKey, visitPrefixes } from '../../commands/stream/clock/retiming-visits.js'

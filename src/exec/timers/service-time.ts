@@ -1,5 +1,5 @@
 // The time during which the server could hear its workers. ACKWAIT and CONSUMERTTL count only this, so that a stall or
-// a pause is not charged to them. See docs/internals/timers.md.
+// a pause is not charged to them. See docs/internals/delivery.md#timers.
 
 import type { WorkerTime } from '../../commands/table/server.js'
 

@@ -1,5 +1,5 @@
 // Runs the due timers of stream policies between commands, in short slices. Each run is one journal record. A timer
-// that needs cold pages steps aside while they are fetched. See docs/internals/timers.md.
+// that needs cold pages steps aside while they are fetched. See docs/internals/delivery.md#timers.
 
 import { isAllocationFailure } from '../../base/allocation.js'
 import { assert } from '../../base/assert.js'

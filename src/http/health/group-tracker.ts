@@ -1,5 +1,5 @@
 // Tasks that keep the ledgers and the health index of one keyspace up to date. Each opens only streams that the ledger
-// points to. See docs/internals/http.md.
+// points to. See docs/internals/execution.md#http.
 
 import type { ConfigValues } from '../../config/config.js'
 import { HTTP_GROUPS_MAX } from '../../config/config-options.js'

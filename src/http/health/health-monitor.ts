@@ -1,4 +1,4 @@
-// Schedules the work behind the health index, in the background and before a request. See docs/internals/http.md.
+// Schedules the work behind the health index, in the background and before a request. See docs/internals/execution.md.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Log } from '../../base/log.js'

@@ -1,5 +1,5 @@
 // Counts the waiting dead letters of the prefix groups of one database. The letters are counted in the dead-letter
-// streams, since the stream that a letter comes from may be gone. See docs/internals/http.md.
+// streams, since the stream that a letter comes from may be gone. See docs/internals/execution.md#http.
 
 import { isDeadLetterKey } from '../../base/dead-letter-key.js'
 import { CorruptionError } from '../../base/errors.js'

@@ -1,5 +1,5 @@
 // The state machine of one delivery, from its read until the server has confirmed its outcome. It has no socket and no
-// timer: the state names the request that is due, and the caller reports the reply. See docs/internals/worker.md.
+// timer: the state names the request that is due, and the caller reports the reply. See docs/internals/delivery.md.
 //
 // Invariants: (1) the state changes only along NEXT, so a handler starts at most once and an outcome never changes;
 // (2) only a success or a cancellation is acknowledged; (3) a success is settled only by the reply to its

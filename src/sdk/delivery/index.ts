@@ -1,4 +1,4 @@
-// millrace/delivery: a job queue, a worker, and typed policy commands. See docs/guides/delivery-library.md.
+// millrace/delivery: a job queue, a worker, and typed policy commands. See docs/reference/node-api.md.
 
 import { UsageError } from '../../base/errors.js'
 import { GROUP_OPTIONS, policyArguments } from '../../base/policy-options.js'

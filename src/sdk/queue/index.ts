@@ -1,4 +1,5 @@
-// millrace/queue: a message queue over a server that speaks Redis' protocol, or in memory. See docs/guides/queue.md.
+// millrace/queue: a message queue over a server that speaks Redis' protocol, or in memory.
+// See docs/guides/redis-libraries.md.
 
 export type { Payload } from '../client/bytes.js'
 export { HandlerTimeoutError } from '../client/handler-timeout.js'

@@ -1,7 +1,7 @@
 // A consumer-group worker: the entrance of millrace/worker. Reads and claims entries, keeps alive what it holds, looks
 // after the group.
 //
-// The three stories (docs/guides/worker.md): a job is done, recorded by the authority, then acknowledged; done and
+// The three stories: a job is done, recorded by the authority, then acknowledged; done and
 // recorded, and its worker died: whoever claims it finds the record and acknowledges; not done, and its payload was
 // trimmed: the authority's unfinished jobs are dispatched anew.
 

@@ -1,5 +1,5 @@
 // The changes of one page since its own record was written. While a page has few of them, each checkpoint writes only
-// the new ones, as a run in a shared block, and the page may leave memory at any time. Why: docs/internals/deltas.md.
+// the new ones, as a run in a shared block, and the page may leave memory at any time. Why: docs/internals/storage.md.
 //
 // Invariants: (1) changes are only appended, so a view of them never changes; (2) applying them to a page that has
 // them already changes nothing, since a failed checkpoint may write both; (3) a run is in memory until it is stored.

@@ -1,6 +1,6 @@
 // Memory for stream pages that were only written: blocks of a few sizes in large slabs, given back by hand. A Buffer of
 // its own for each size that a page grows through is two objects and three allocations, which the collector frees late
-// and in pauses that grow with their number (docs/internals/streams.md).
+// and in pauses that grow with their number (docs/internals/storage.md#paged-streams).
 //
 // Invariants: (1) no reply refers to a slab: a page moves out before it is read; (2) a changed block that is freed
 // while a checkpoint is encoded keeps its bytes until that is over, since the snapshot borrows them; (3) a page that

@@ -1,4 +1,4 @@
-// Decides whether so much has changed that a checkpoint starts before its interval. See docs/internals/durability.md.
+// Decides whether so much has changed that a checkpoint starts before its interval. See docs/internals/storage.md.
 
 /** What starts a checkpoint; may be changed at any time. 0 switches a trigger off. */
 export interface CheckpointTriggers {

@@ -1,5 +1,5 @@
 // Appends the runs and chunks of a checkpoint to shared blocks, and tells the block table which of them have died.
-// Why: docs/internals/deltas.md.
+// Why: docs/internals/storage.md#deltas.
 //
 // Invariant: a list of dead runs is deleted by the checkpoint that stores their deaths in the block table. So a crash
 // loses no death, and a failed checkpoint has none to undo.

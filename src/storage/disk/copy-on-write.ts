@@ -1,5 +1,5 @@
 // Btrfs writes every change to new blocks, and frees an extent only when no part of it is used. A full disk can be
-// drained only if the server's files are overwritten in place there. See docs/internals/returning-space.md.
+// drained only if the server's files are overwritten in place there. See docs/internals/storage.md#returning-space.
 
 import { statfsSync } from 'node:fs'
 import { withFile } from '../../base/durable-file.js'

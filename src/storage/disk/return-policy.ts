@@ -1,5 +1,5 @@
 // Decides when free pages go back to the file system, and when a deletion brings the next checkpoint forward. Time is
-// counted in polls, of which there is one a second. docs/internals/returning-space.md explains the thresholds.
+// counted in polls, of which there is one a second. docs/internals/storage.md#returning-space explains the thresholds.
 
 const MIB = 1 << 20
 /** The allowance for free pages and the reserve file together. A smaller data directory is left alone. */

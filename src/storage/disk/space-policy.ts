@@ -1,5 +1,5 @@
 // The arithmetic of the disk reserve: what a store may still accept under one limit on its size.
-// docs/operations/disk-space.md explains the thresholds.
+// docs/operations/memory-and-disk.md#a-full-disk explains the thresholds.
 
 const KIB = 1 << 10
 const MIB = 1 << 20

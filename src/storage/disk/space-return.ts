@@ -1,5 +1,5 @@
 // Gives the disk space of deleted data back while the server runs: asks for the checkpoint that frees the pages, and
-// paces the passes in which the checkpoint thread punches them. See docs/internals/returning-space.md.
+// paces the passes in which the checkpoint thread punches them. See docs/internals/storage.md#returning-space.
 
 import type { Log } from '../../base/log.js'
 import type { CheckpointSink } from '../checkpoint/checkpoint.js'

@@ -1,5 +1,5 @@
 // Returns free pages of data.mdb to the file system by punching holes. It runs in steps on the thread that writes to
-// LMDB, between its transactions. See docs/internals/returning-space.md.
+// LMDB, between its transactions. See docs/internals/storage.md#returning-space.
 //
 // Invariants: (1) a page is punched only if LMDB's next transaction may overwrite it, so no reader and neither meta
 // page reaches it; (2) from reading the free list to the punch there is no commit, and the punch holds LMDB's write

@@ -1,5 +1,5 @@
 // The server's reads of single rows. A row comes from a fetch that has completed, or from the kernel's cache, or else
-// from the device: on a reader thread if the caller can wait elsewhere. See docs/internals/cold-reads.md.
+// from the device: on a reader thread if the caller can wait elsewhere. See docs/internals/execution.md#cold-reads.
 //
 // Invariants: (1) a snapshot stays open while a thread reads from it; (2) fetched bytes are given out once, and only
 // for the very tree that they were read from; (3) every read goes into a pooled buffer, which has one holder at a time.

@@ -1,5 +1,5 @@
 // The chunks of stream entries that are in memory. They lie in cells of the arena, so they are counted, checkpointed
-// and evicted together with packed records. Why: docs/internals/packed.md#chunks.
+// and evicted together with packed records. Why: docs/internals/storage.md#chunks.
 //
 // Invariants: (1) a chunk grows only until the snapshot point of its checkpoint, and never changes otherwise; (2) the
 // bytes of a cell are used only until the next call on this object.

@@ -1,5 +1,5 @@
 // Keeps packed records: in the arena while they are dirty or in use, and in shared blocks from their checkpoint on. The
-// key directory points to one or the other. Why: docs/internals/packed.md.
+// key directory points to one or the other. Why: docs/internals/storage.md#packed-records.
 //
 // Invariants: (1) a dirty record is in the arena, and in the dirty list of its epoch; (2) a record's stored copy dies
 // in the epoch of its first change, so one checkpoint stores both facts; (3) cells move or are evicted only while no

@@ -1,4 +1,4 @@
-// Group commit: decides when the next sync begins under `always`. See docs/internals/durability.md.
+// Group commit: decides when the next sync begins under `always`. See docs/internals/storage.md#the-journal.
 //
 // A sync costs about the same for one record as for a thousand, and clients that are answered together send their next
 // commands together. Syncing as soon as the first arrives would split them into two alternating groups. So a sync is

@@ -1,5 +1,5 @@
 // A stream as a sequence of parts. partsOf() reads either form, for a conversion, a repair or an encoder, and
-// stream-builder.ts builds either form from parts. See docs/internals/streams.md#copying-a-stream.
+// stream-builder.ts builds either form from parts. See docs/internals/storage.md#copying-a-stream.
 
 import type { StreamId } from '../../base/stream-id.js'
 import { PendingLists } from './groups/pending-lists.js'

@@ -228,7 +228,7 @@ t.test('without a listener, an error becomes a warning', async t => {
 
 t.test('the rights in the guide suffice, and a refused SELECT fails the start', async t => {
   const { f, start } = await queue(t)
-  const rights = documentedRights('docs/guides/delivery-library.md').filter(right => right.startsWith('+'))
+  const rights = documentedRights('docs/reference/node-api.md').filter(right => right.startsWith('+'))
   await f.run(`ACL SETUSER w on >pw ~app:q* ${rights.join(' ')}`)
   const user = { host: '127.0.0.1', port: f.server.tcpPort, keyPrefix: 'app:', username: 'w', password: 'pw' }
   const worker = await start({ redis: user, key: undefined, prefix: 'q', handler: () => 'done' })

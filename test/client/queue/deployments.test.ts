@@ -123,7 +123,7 @@ const CASES: Record<string, (t: Test, deployment: Deployment) => Promise<void>> 
     }
   },
   'the documented rights suffice, also without channels': async (t, deployment) => {
-    const rules = />secret([^`]+)/.exec(textOf('docs/guides/queue.md'))![1].trim().split(/\s+/)
+    const rules = /SETUSER app on >secret([^`]+)/.exec(textOf('docs/guides/redis-libraries.md'))![1].trim().split(/\s+/)
     if (deployment.name.endsWith('cluster')) rules.push('+eval', '+cluster|slots', '+cluster|info')
     await deployment.onEveryNode('SCRIPT', 'FLUSH')
     for (const [i, fewer] of [[], ['resetchannels'], ['-@pubsub', '-type']].entries()) {

@@ -63,7 +63,7 @@ export const clientCases: Cases = {
     await useEverything(
       t,
       at,
-      await restrictedClient(at.deployment, documentedRights('docs/guides/worker.md')),
+      await restrictedClient(at.deployment, documentedRights('docs/guides/redis-libraries.md')),
       at.redis,
     )
   },

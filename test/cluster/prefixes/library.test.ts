@@ -111,11 +111,11 @@ t.test('one queue over all shards', { ...SLOW, ...needsEtcd, ...LONG }, async t 
     const script = join(ROOT, 'examples/webhooks/run.mjs')
     const { stdout } = await promisify(execFile)(process.execPath, [script, String(first.port), '10', '2'])
     t.match(stdout, /2 dead letters in hooks-dead-\w+:\{hooks-\w+:shop-0\}\nshop-0 is back and got its 2 events/)
-    const guide = await runProgramOf('docs/guides/prefix-groups-cluster.md', [String(added.port)])
+    const guide = await runProgramOf('docs/guides/prefix-groups.md', [String(added.port)])
     t.equal(guide.stdout, 'created\npaid\nshipped\n')
   })
   await t.test('with the rights in the guide, a worker starts while a shard hangs, and answers requests', async t => {
-    const rights = documentedRights('docs/guides/delivery-library.md').filter(right => right.startsWith('+'))
+    const rights = documentedRights('docs/reference/node-api.md').filter(right => right.startsWith('+'))
     for (const node of [first, second, added])
       await node.call('ACL', 'SETUSER', 'w', 'on', '>pw', '~app:ask:*', ...rights)
     await setPrefixGroup(redis, 'ask:', 'g', { ackWaitMs: 3_600_000 })

@@ -85,7 +85,7 @@ t.test('a single server', { skip, ...LONG }, async t => {
   await restored.kill()
 
   moveAside(t, restored)
-  const [commands] = /^mkdir "\$BEFORE".*\n.*/m.exec(textOf('docs/operations/operating.md'))!
+  const [commands] = /^mkdir "\$BEFORE".*\n.*/m.exec(textOf('docs/operations/upgrades.md'))!
   const variables = { ARCHIVE: archive, BEFORE: before, DIR: old.dir, UPGRADE: new Date(upgradeMs).toISOString() }
   const script = `node=$1 main=$2; millrace() { "$node" "$main" "$@"; }; ${commands}`
   await run('bash', ['-ec', script, 'bash', process.execPath, release], { env: { ...process.env, ...variables } })

@@ -1,5 +1,5 @@
 // npm run test:releases [-- [--release VERSION] [--verbose] [types | path under the release's test/] …]
-// Holds the build in dist/ against each release's own use of the package. See docs/internals/releases.md.
+// Holds the build in dist/ against each release's own use of the package. See docs/internals/testing.md.
 
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,4 @@
-// The rule of docs/operations/clock.md, for the models. It shares no code with the server.
+// The rule of docs/guides/retention.md#when-the-clock-steps, for the models. It shares no code with the server.
 
 /** The wall clock has jumped between two Unix times. */
 export interface ClockStep {

@@ -231,7 +231,7 @@ t.test("a password that is changed in the manual's order stalls no update", { sk
   t.match(await release.runHook('post-install'), { status: 0 })
   t.equal(await call(0, password, 'INCR', 'n'), 1)
 
-  const steps = textOf('docs/operations/deployment.md').match(/(?<=redis-cli -h "\$node" ).*(?=; done)/g)!
+  const steps = textOf('docs/operations/containers.md').match(/(?<=redis-cli -h "\$node" ).*(?=; done)/g)!
   for (const step of steps) {
     const [name, ...args] = step.split(' ').map(word => word.replaceAll('"', '').replace('$NEW', next))
     for (const i of pods.keys()) t.equal(await call(i, password, name, ...args), 'OK')

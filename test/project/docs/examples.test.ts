@@ -8,6 +8,9 @@ import { textOf } from '../../support/sources.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 
+const API = 'docs/reference/node-api.md'
+const STREAMS = 'docs/guides/streams.md'
+
 const server = await startServer()
 t.teardown(async () => void (await server.stop()))
 
@@ -17,27 +20,20 @@ function redisCli(input: string): string {
     .replace(/^\(\d+\.\d+s\)\n/gm, '') // redis-cli reports the duration of a slow command
 }
 
-t.test(
-  'the job queues of the README and the guide add their job once, also with the ACL of the guide',
-  SLOW,
-  async t => {
-    const guide = 'docs/guides/job-queue.md'
-    redisCli(`ACL SETUSER app on >pw ${/needs `(~mail.*?)`/.exec(textOf(guide))![1]}\n`)
-    for (const isNew of [true, false]) {
-      t.equal(
-        (await runProgramOf('README.md', [String(server.port)])).stdout,
-        `${isNew} sent to ann@example.com\ndone\n`,
-      )
-      t.equal(
-        (await runProgramOf(guide, [`redis://app:pw@127.0.0.1:${server.port}`])).stdout,
-        `${isNew} ann@example.com done\n`,
-      )
-    }
-  },
-)
+t.test('the job queues of the README and the guide add their job once, also with the documented ACL', SLOW, async t => {
+  const guide = 'docs/guides/job-queue.md'
+  redisCli(`ACL SETUSER app on >pw ${/needs `(~mail.*?)`/.exec(textOf(API))![1]}\n`)
+  for (const isNew of [true, false]) {
+    t.equal((await runProgramOf('README.md', [String(server.port)])).stdout, `${isNew} sent to ann@example.com\ndone\n`)
+    t.equal(
+      (await runProgramOf(guide, [`redis://app:pw@127.0.0.1:${server.port}`])).stdout,
+      `${isNew} ann@example.com done\n`,
+    )
+  }
+})
 
 t.test('the commands on job records end with the result', async t => {
-  t.match(redisCli(blocksOf('docs/reference/job-records.md', '')[0]), /"done".*"40".*"49"\n$/s)
+  t.match(redisCli(blocksOf(`${STREAMS}#job-records`, '')[0]), /"done".*"40".*"49"\n$/s)
 })
 
 t.test('the first queue retries its second job, and gets it back from the dead letters', async t => {
@@ -56,24 +52,26 @@ t.test('the fair delivery example runs', async t => {
 
 t.test('the examples on the delivery page run', SLOW, async t => {
   t.notMatch(redisCli(`DEL jobs\n${blocksOf('docs/guides/delivery.md', '')[0]}`), '(error)')
-  const outputOf = async (index: number) =>
-    (await runProgramOf('docs/guides/delivery-library.md', [String(server.port)], index)).stdout
-  t.same([await outputOf(0), await outputOf(1)], ['6\n', 'true 5\n'])
+  const outputOf = async (path: string) => (await runProgramOf(path, [String(server.port)])).stdout
+  t.same([await outputOf('docs/guides/jobs.md#requests'), await outputOf(`${API}#functions`)], ['6\n', 'true 5\n'])
 })
 
 t.test('the server accepts every command on the streams page', async t => {
-  const [setup, ...examples] = blocksOf('docs/guides/streams.md', '').map(block => block.replace(/ +#.*/g, ''))
-  for (const example of examples) t.notMatch(redisCli(`DEL jobs\n${setup}${example}`), '(error)', example.split(' ')[0])
+  const examples = ['redis-8s-stream-commands', 'add-an-entry-only-once'].flatMap(anchor =>
+    blocksOf(`${STREAMS}#${anchor}`, ''),
+  )
+  redisCli('DEL jobs\n')
+  for (const example of examples) t.notMatch(redisCli(example), '(error)', example.split(' ')[0])
 })
 
 t.test('the producer on the streams page adds each entry once', SLOW, async t => {
-  t.equal((await runProgramOf('docs/guides/streams.md', [String(server.port)])).stdout, '5000\n')
+  t.equal((await runProgramOf(STREAMS, [String(server.port)])).stdout, '5000\n')
 })
 
 t.test('the embedded server keeps its data between runs', SLOW, async t => {
   const dir = tempDir(t)
-  t.equal((await runProgramOf('docs/guides/embedding.md', [dir])).stdout, '1\n')
-  t.equal((await runProgramOf('docs/guides/embedding.md', [dir])).stdout, '2\n')
+  t.equal((await runProgramOf(`${API}#startserver`, [dir])).stdout, '1\n')
+  t.equal((await runProgramOf(`${API}#startserver`, [dir])).stdout, '2\n')
 })
 
 t.test('the command definition on the architecture page is the real one', async t => {

@@ -35,6 +35,8 @@ t.test('the worker runs a repeated job once, and stops on SIGTERM', SLOW, async 
 })
 
 t.test('the README and the first two guides have at most 2,500 words', async t => {
-  const words = ['README.md', 'docs/guides/first-queue.md', PAGE].flatMap(path => textOf(path).match(/\S*\w\S*/g))
+  const words = ['README.md', 'docs/guides/job-queue.md', 'docs/guides/first-queue.md'].flatMap(path =>
+    textOf(path).match(/\S*\w\S*/g),
+  )
   t.ok(words.length <= 2500, `${words.length} words`)
 })

@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
+import { anchorOf } from '../../support/document-program.js'
 import { filesIn, ROOT, textOf } from '../../support/sources.js'
 
 const SOURCE_DIRECTORIES = ['src', 'native', 'lua', 'scripts', 'test', 'bench', 'examples']
@@ -21,10 +22,7 @@ const proseOf = (page: string): string => textOf(page).replace(/^ *```[\s\S]*?^ 
 function anchorsOf(page: string): Set<string> {
   const anchors = new Set<string>()
   for (const [, heading] of proseOf(page).matchAll(/^#+ (.+)$/gm)) {
-    const slug = heading
-      .toLowerCase()
-      .replace(/[^\p{L}\p{N} _-]/gu, '')
-      .replaceAll(' ', '-')
+    const slug = anchorOf(heading)
     let anchor = slug
     for (let n = 1; anchors.has(anchor); n++) anchor = `${slug}-${n}`
     anchors.add(anchor)
@@ -83,5 +81,6 @@ t.test('npm scripts named in the manual exist', async t => {
 
 t.test('pages named in the source exist', async t => {
   const sources = SOURCE_DIRECTORIES.flatMap(directory => filesIn(directory, ['.ts', '.mjs', '.cc', '.h', '.lua']))
+  sources.push(...filesIn('deploy', ['.yaml', '.yml', '.conf', '.service', '.txt']))
   t.same(broken(sources, matching(/(?<![\w/])docs\/[\w./#-]*\w/g)), [])
 })

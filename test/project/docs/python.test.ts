@@ -10,7 +10,7 @@ import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { startProgram } from './running-program.js'
 
-const PAGE = 'docs/guides/python.md'
+const PAGE = 'docs/guides/streams.md'
 // Debian's package is seen only by Debian's interpreter, which need not be the first on the PATH.
 const PYTHON = ['python3', '/usr/bin/python3'].find(name => spawnSync(name, ['-c', 'import redis']).status === 0)
 const skip = PYTHON === undefined && 'redis-py is not installed'

@@ -1,4 +1,4 @@
-// Deadlines when the wall clock steps: docs/operations/clock.md.
+// Deadlines when the wall clock steps: docs/guides/retention.md#when-the-clock-steps.
 
 import t from 'tap'
 import type { Test } from 'tap'

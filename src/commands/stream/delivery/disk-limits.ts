@@ -1,5 +1,5 @@
 // How much delivery state consumers may store when disk space is short. Work that frees space, or that needs none,
-// always runs. Work that needs some shrinks to a window, so every queue drains. See docs/operations/disk-space.md.
+// always runs. Work that needs some shrinks to a window, so every queue drains. See docs/operations/memory-and-disk.md.
 
 import { ReplyError } from '../../../base/errors.js'
 import { Queue } from '../../../types/stream/scheduler/hold.js'

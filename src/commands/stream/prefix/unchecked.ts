@@ -1,5 +1,5 @@
 // Holds back removals from streams under prefixes while another shard may have changed the definitions.
-// See docs/internals/shared-prefixes.md.
+// See docs/internals/cluster.md#shared-prefixes.
 
 import type { CommandContext } from '../../table/context.js'
 

@@ -35,7 +35,7 @@ export type { WireSlice } from './entry-run.js'
 
 /**
  * When the cache cannot hold the last page of every stream, a checkpointed page of this size is sealed. Otherwise it
- * would be read and written again for every few entries (docs/internals/streams.md).
+ * would be read and written again for every few entries (docs/internals/storage.md#paged-streams).
  */
 const SEALED_BYTES_MIN = 1024
 

@@ -1,5 +1,5 @@
 // Decides when the entries of a packed stream leave its record for chunks, and when the stream outgrows the packed
-// form. Sizes are shares of packed-max-bytes. Why: docs/internals/packed.md#chunks.
+// form. Sizes are shares of packed-max-bytes. Why: docs/internals/storage.md#chunks.
 
 import { copyIntoView, viewOf } from '../../../base/copy-bytes.js'
 import type { StreamId } from '../../../base/stream-id.js'

@@ -1,5 +1,6 @@
 // Detects steps of the wall clock, and corrects deadlines for them. Deadlines are stored as Unix times, so a step has
-// to move each deadline that stands for a duration. Every correction here is idempotent. See docs/internals/timers.md.
+// to move each deadline that stands for a duration. Every correction here is idempotent.
+// See docs/internals/delivery.md#clock-steps.
 
 import { Timeline } from './timeline.js'
 import { TIME_MS_MAX } from './timer-index.js'

@@ -1,5 +1,5 @@
 // Translates what the wall clock showed at some moment into what the clock, as it is set now, would have shown. So the
-// stored start of a timeout keeps its true age, however often the clock steps. See docs/internals/timers.md.
+// stored start of a timeout keeps its true age, however often the clock steps. See docs/internals/delivery.md#timers.
 //
 // Invariant: a later reading never translates to an earlier time, and a doubt is resolved towards the later time.
 

@@ -1,5 +1,5 @@
 // The timers of all streams and groups, ordered by due time, and the key of each stream that has a policy. Both are
-// paged trees that checkpoints write together with the streams. See docs/internals/timers.md.
+// paged trees that checkpoints write together with the streams. See docs/internals/delivery.md#timers.
 //
 // A timer that is due soon stays in memory until the next checkpoint, so a timer removed before then touches no page.
 //

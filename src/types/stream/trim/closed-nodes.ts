@@ -1,6 +1,6 @@
 // The closed macro nodes of a stream, as records in order: a tree, and behind it the latest few, which are part of the
 // stream's metadata. So a stream of some hundred entries needs no tree, and that of a longer one is not read, changed
-// and written for each node (docs/internals/streams.md).
+// and written for each node (docs/internals/storage.md#paged-streams).
 //
 // A page that is handed out is good until the next call.
 
