@@ -15,6 +15,12 @@ export class StreamIdList {
   /** Four halves per ID, most significant first. */
   #halves = NOTHING
 
+  static of(ids: readonly StreamId[]): StreamIdList {
+    const list = new StreamIdList()
+    for (const id of ids) list.push(id)
+    return list
+  }
+
   clear(): void {
     this.count = 0
     if (this.#halves.length > IDS_KEPT_MAX * HALVES) this.#halves = new Uint32Array(IDS_MIN * HALVES)

@@ -61,7 +61,7 @@ export interface Health {
 export interface Sample {
   readonly atMs: number
   readonly commands: number
-  /** Calls of XADD and XJOBADD, of XREAD and XREADGROUP, and of XACK, XACKDEL and XJOBDONE. */
+  /** Calls of XADD and XJOBADD, of XREAD and XREADGROUP, and of XACK, XACKDEL, XJOBDONE and XMACK. */
   readonly adds: number
   readonly reads: number
   readonly acks: number

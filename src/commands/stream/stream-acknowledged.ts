@@ -1,11 +1,20 @@
 // Applies a stream's policies inside the command that acknowledges its entries, so that no timer has to run. Only a
 // primary decides to trim. Replay and replicas find the trim among the command's effects.
 
+import { StreamIdList } from '../../base/stream-id-list.js'
+import { formatId } from '../../base/stream-id.js'
+import type { StreamId } from '../../base/stream-id.js'
 import { groupDueMs, streamDueMs } from '../../types/stream/policy/due-time.js'
 import { hasRetention } from '../../types/stream/policy/retention.js'
+import { mayBeCold, preloadAcks } from '../../types/stream/preload.js'
 import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
+import { wakeLimitedReaders } from './delivery/failures.js'
+import { prepareDone } from './jobs/job-changes.js'
+import type { JobReport } from './jobs/job-changes.js'
 import { awaitsCheck } from './prefix/unchecked.js'
+import { streamToWrite } from './stream-arguments.js'
+import { EFFECT_FRAMING_BYTES, ID_ARGUMENT_BYTES } from './stream-policy.js'
 import { trimFinished } from './stream-retention.js'
 
 /** A stream with more entries than this, besides the ones just acknowledged, is trimmed in batches by its timer. */
@@ -13,8 +22,32 @@ const OTHER_ENTRIES_MAX = 256
 /** A stream with more groups is left to its timer, because a trim must check every group. */
 const GROUPS_MAX = 8
 
+/** Does what XACK does, for another command, and journals an XACK. @param reports one for each ID */
+export function acknowledge(
+  ctx: CommandContext,
+  key: string,
+  name: string,
+  ids: readonly StreamId[],
+  reports?: readonly JobReport[],
+): number {
+  const stream = streamToWrite(ctx, key)
+  const group = stream?.group(name)
+  if (stream === undefined || group === undefined) return 0
+  const list = StreamIdList.of(ids)
+  if (mayBeCold(stream)) preloadAcks(group, list)
+  ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length + name.length + ids.length * ID_ARGUMENT_BYTES)
+  const saveJobs = prepareDone(ctx, { key, stream, group }, ids, reports)
+  const count = group.ackAll(list)
+  if (count === 0) return 0
+  saveJobs?.()
+  ctx.effect('XACK', key, name, ids.map(formatId))
+  wakeLimitedReaders(ctx, key, group)
+  afterAcknowledgement(ctx, key, stream, group, count)
+  return count
+}
+
 /**
- * Call as the last change of a command, after its reply.
+ * Call as a command's last change to the stream.
  * @param count how many entries the group has just finished; 0 if the caller has not counted them
  */
 export function afterAcknowledgement(

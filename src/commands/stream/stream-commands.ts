@@ -18,6 +18,7 @@ import { xextend } from './stream-extend.js'
 import { xgroup } from './stream-group.js'
 import { xidmprecord } from './stream-idempotence.js'
 import { xinfo } from './stream-info.js'
+import { xmack, xmnack } from './stream-multi-answers.js'
 import { xnack } from './stream-nack.js'
 import { xpending } from './stream-pending.js'
 import { xlen, xrange, xread, xrevrange } from './stream-read.js'
@@ -55,6 +56,8 @@ export const streamCommands: readonly CommandSpec<never>[] = [
   xjobset,
   xjobwait,
   xlen,
+  xmack,
+  xmnack,
   xnack,
   xpending,
   xprefixdel,

@@ -3,7 +3,7 @@
 
 import { ReplyError } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
-import { formatId, STREAM_ID_TEXT_BYTES_MAX } from '../../base/stream-id.js'
+import { formatId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { addCounts, COUNT_MAX } from '../../types/stream/count.js'
 import type { Count, StreamGroup } from '../../types/stream/stream-api.js'
@@ -11,7 +11,8 @@ import { preloadEntries, preloadMarks, preloadPending } from '../../types/stream
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
-import { nackWithPolicy, takeDeliveryNumber } from './delivery/failures.js'
+import { failOwned, nackWithPolicy, takeDeliveryNumber } from './delivery/failures.js'
+import type { FailedDelivery } from './delivery/failures.js'
 import { errorText } from './delivery/letter-header.js'
 import { PolicyOutcome } from './delivery/policy-outcome.js'
 import type { KeyedGroup } from './delivery/policy-outcome.js'
@@ -19,7 +20,7 @@ import { takePolicyNumber } from './group-options.js'
 import { noteJobFailures } from './jobs/job-changes.js'
 import { afterAcknowledgement } from './stream-acknowledged.js'
 import { tryParse, unwrap, groupOf, groupToWrite, policyGroup, withRoom } from './stream-arguments.js'
-import { EFFECT_FRAMING_BYTES } from './stream-policy.js'
+import { EFFECT_FRAMING_BYTES, ID_ARGUMENT_BYTES } from './stream-policy.js'
 import { openGroup } from './stream-preload.js'
 import type { FoundGroup } from './stream-arguments.js'
 import { idsOfBlock, takeIdBlock } from './stream-reference-policy.js'
@@ -28,7 +29,6 @@ import type { IdBlock } from './stream-reference-policy.js'
 const IDS_ERRORS = { notPositive: streamErrors.nackIdsNotPositive, mismatch: streamErrors.nackIdsMismatch }
 /** Redis counts them in an int. */
 const IDS_MAX = 2 ** 31 - 1
-const ID_ARGUMENT_BYTES = STREAM_ID_TEXT_BYTES_MAX + '$41\r\n\r\n'.length
 
 type Mode = 'silent' | 'fail' | 'fatal'
 
@@ -145,14 +145,15 @@ function journalPlainly(ctx: CommandContext, { key, group }: KeyedGroup, nack: N
   ctx.effect('XNACK', key, group.name, mode.toUpperCase(), 'IDS', ids.length, ids.map(formatId), options)
 }
 
-function runNack(ctx: CommandContext, options: NackOptions): void {
+/** Returns the number of entries that it has released. */
+function runNack(ctx: CommandContext, options: NackOptions): number {
   const { key } = options
   const found = groupToWrite(ctx, key, options.group)
   const asked = unwrap(options.nack)
   const { stream, group } = asked.force ? groupOf(withRoom(ctx, key, found.stream, 0), key, options.group) : found
   preloadNack({ stream, group }, asked)
   const nack = narrowed(group, asked)
-  if (nack.ids.length === 0) return ctx.reply.integer(0)
+  if (nack.ids.length === 0) return 0
   if (nack.delayMs !== undefined || (!ctx.replaying && group.delivery?.hasPolicy === true)) {
     const [fatal, isRefunded] = [nack.mode === 'fatal', nack.mode === 'silent']
     // A dead letter shows the true count.
@@ -164,12 +165,7 @@ function runNack(ctx: CommandContext, options: NackOptions): void {
       deliveriesAfter: (before?: Count) => deliveriesAfter(counted, before),
     }
     const target = { key, ...policyGroup(ctx, key, options.group) }
-    const { pendingCount } = target.group
-    ctx.reply.integer(nackWithPolicy(ctx, target, request))
-    // A dead letter or a discarded entry is finished.
-    const finished = pendingCount - target.group.pendingCount
-    if (finished > 0) afterAcknowledgement(ctx, key, target.stream, target.group, finished)
-    return
+    return withFinished(ctx, target, () => nackWithPolicy(ctx, target, request))
   }
   const marks = group.delivery?.scheduler.marks
   const isCancelled = (id: StreamId): boolean => marks?.isCancelled(id) === true
@@ -178,8 +174,37 @@ function runNack(ctx: CommandContext, options: NackOptions): void {
   const target = { key, stream, group }
   if (cancelled.length > 0) PolicyOutcome.record(ctx, target, outcome => cancelled.forEach(id => outcome.ack(id)))
   const isRewritten = others !== asked || nack.error !== undefined || nack.isUnstarted
-  ctx.reply.integer(cancelled.length + release(ctx, target, others, isRewritten))
+  const released = release(ctx, target, others, isRewritten)
   if (cancelled.length > 0) afterAcknowledgement(ctx, key, stream, group, cancelled.length)
+  return cancelled.length + released
+}
+
+/** Runs `work`, and treats the entries that became dead letters or were discarded as acknowledged. */
+function withFinished(ctx: CommandContext, { key, stream, group }: KeyedGroup, work: () => number): number {
+  const { pendingCount } = group
+  const released = work()
+  const finished = pendingCount - group.pendingCount
+  if (finished > 0) afterAcknowledgement(ctx, key, stream, group, finished)
+  return released
+}
+
+/** As one XNACK FAIL with OWNER and DELIVERY for each failure. Returns the number of entries that it has released. */
+export function failDeliveries(
+  ctx: CommandContext,
+  target: KeyedGroup,
+  owner: string,
+  failures: readonly FailedDelivery[],
+): number {
+  const { key, group } = target
+  if (group.delivery?.hasPolicy === true)
+    return withFinished(ctx, target, () => failOwned(ctx, target, owner, failures))
+  const common = { mode: 'fail', owner, deliveries: undefined, force: false, isUnstarted: false } as const
+  let released = 0
+  for (const { id, ...own } of failures) {
+    released += runNack(ctx, { key, group: group.name, nack: { ...common, ...own, ids: [id] } })
+    ctx.settlePrefixes?.()
+  }
+  return released
 }
 
 /**
@@ -224,5 +249,5 @@ export const xnack = defineCommand<NackOptions>({
     const found = openGroup(db, options.key, options.group)
     if (found !== undefined) preloadNack(found, unwrap(options.nack))
   },
-  run: runNack,
+  run: (ctx, options) => ctx.reply.integer(runNack(ctx, options)),
 })

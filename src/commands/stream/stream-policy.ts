@@ -1,6 +1,7 @@
 // What commands share about policies: their records, their counters and the MAXBACKLOG check.
 
 import { ReplyError, unlessCorrupt } from '../../base/errors.js'
+import { STREAM_ID_TEXT_BYTES_MAX } from '../../base/stream-id.js'
 import type { FieldValue } from '../../base/policy-options.js'
 import type { Reply } from '../../resp/reply.js'
 import type { Request } from '../../resp/request.js'
@@ -18,6 +19,7 @@ import type { CommandContext } from '../table/context.js'
 export const STREAM_COUNTERS = ['scheduled-added', 'trimmed', 'dropped-unfinished'] as const
 /** An upper bound for a journaled command without its key, names and entries. */
 export const EFFECT_FRAMING_BYTES = 160
+export const ID_ARGUMENT_BYTES = STREAM_ID_TEXT_BYTES_MAX + '$41\r\n\r\n'.length
 export const QUOTED_NAME_MAX = 128
 
 /** Before the stream gets settings or scheduled entries of its own. */

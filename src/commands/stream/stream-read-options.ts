@@ -8,6 +8,7 @@ import type { StreamId } from '../../base/stream-id.js'
 import type { Args } from '../table/args.js'
 import { COUNT_ALL, idAt, takeCount } from './stream-arguments.js'
 import { ReadBudget } from './stream-read-budget.js'
+import { takeSliceMs } from './time-slice.js'
 
 // Stand-ins, told apart by identity: each is an object of its own.
 /** '$': what is last now. */
@@ -37,6 +38,8 @@ export interface ReadOptions {
   countMax: number | undefined
   /** MAXSIZE: bytes of the reply after which no further entry is begun. */
   sizeMax: number | undefined
+  /** TIMESLICE: about how long the read may keep the server busy. */
+  sliceMs: number | undefined
   keys: string[]
   /** One per key: an ID after which is read, or a stand-in. */
   ids: StreamId[]
@@ -53,6 +56,7 @@ export function defaultReadOptions(group: string, consumer: string): ReadOptions
     claimIdleMs: undefined,
     countMax: undefined,
     sizeMax: undefined,
+    sliceMs: undefined,
     keys: [],
     ids: [],
   }
@@ -101,6 +105,8 @@ function takeNewerOption(a: Args, options: ReadOptions, grouped: boolean): boole
     options.countMax = takePositive(a, streamErrors.maxCountNotPositive)
   } else if (a.take('MAXSIZE')) {
     options.sizeMax = takePositive(a, streamErrors.maxSizeNotPositive)
+  } else if (grouped && a.take('TIMESLICE')) {
+    options.sliceMs = takeSliceMs(a)
   } else if (a.take('CLAIM')) {
     if (!grouped) throw new ReplyError(streamErrors.claimInRead)
     // Bounded, so that the journal can spell it: nothing is idle for so long.

@@ -40,6 +40,7 @@ import type { StreamReply } from './stream-read.js'
 import { BLOCK_NOT, budgetOf, ID_DOLLAR, ID_LAST, ID_MALFORMED, ID_NEW, parseRead } from './stream-read-options.js'
 import type { ReadOptions } from './stream-read-options.js'
 import { requireReadFits } from './stream-reply-size.js'
+import { TimeSlice } from './time-slice.js'
 import type { Request } from '../../resp/request.js'
 
 function parseReadGroup(a: Args): ReadOptions {
@@ -416,7 +417,7 @@ export const xreadgroup = defineCommand<ReadOptions>({
   complexity: 'O(log N) per stream, then a copy of the bytes of the entries and a record per entry',
   syntax:
     'GROUP group consumer [COUNT count] [MAXCOUNT maxcount:integer] [MAXSIZE maxsize:integer] [BLOCK milliseconds] ' +
-    '[CLAIM min-idle-time:integer] [NOACK] [WITHDELIVERY] STREAMS key [key ...] id [id ...]',
+    '[CLAIM min-idle-time:integer] [NOACK] [WITHDELIVERY] [TIMESLICE ms] STREAMS key [key ...] id [id ...]',
   parse: parseReadGroup,
   preload(db, options, nowMs) {
     for (const [i, key] of options.keys.entries()) {
@@ -425,9 +426,13 @@ export const xreadgroup = defineCommand<ReadOptions>({
     }
   },
   run(ctx, options) {
+    const slice = TimeSlice.begin(ctx, options)
     const targets = targetsOf(ctx, options)
     if (targets.length === 1 && waitsForEntries(targets[0], targets[0].id, options)) return
-    if (serveTargets(ctx, options, targets)) return options.noAck ? afterNoAck(ctx, targets) : undefined
+    if (serveTargets(ctx, options, targets)) {
+      if (options.noAck) afterNoAck(ctx, targets)
+      return slice?.end()
+    }
     if (ctx.mayBlock) for (const { group } of targets) requireNothingWithheld(ctx, group, options)
     if (options.blockMs === BLOCK_NOT || !ctx.mayBlock) ctx.reply.nullArray()
     else ctx.block(new ReadGroupWait(options, ctx, targets.some(hasDelivery)))

@@ -3,7 +3,7 @@
 
 import { assert } from '../../base/assert.js'
 import { unlessCorrupt } from '../../base/errors.js'
-import { formatId, STREAM_ID_TEXT_BYTES_MAX } from '../../base/stream-id.js'
+import { formatId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { exceedsLimitsAtMs, finishedExcess, hasRetention, planRetention } from '../../types/stream/policy/retention.js'
 import type { RetentionStep } from '../../types/stream/policy/retention.js'
@@ -17,12 +17,11 @@ import { advanceAging } from './clock/stream-aging.js'
 import { HeldEntries } from './delivery/deleted-entries.js'
 import { awaitsCheck, CHECK_POLL_MS } from './prefix/unchecked.js'
 import { noteRemoval } from './stream-arguments.js'
-import { addToCounter, EFFECT_FRAMING_BYTES } from './stream-policy.js'
+import { addToCounter, EFFECT_FRAMING_BYTES, ID_ARGUMENT_BYTES } from './stream-policy.js'
 
 /** A pass is followed by a pause in proportion to the work that the next one repeats. */
 const SPARED_PER_PAUSE_MS = 50
 const GROUPS_PER_PAUSE_MS = 10
-const ID_ARGUMENT_BYTES = STREAM_ID_TEXT_BYTES_MAX + '$41\r\n\r\n'.length
 
 /** Runs one step. Returns when to run again, in Unix ms. */
 export function runRetention(ctx: CommandContext, key: string, stream: StreamValue, policy: StreamPolicy): number {

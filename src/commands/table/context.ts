@@ -59,6 +59,8 @@ export interface CommandContext {
   reserveSideEffect(bytes: number): boolean
   /** The command may change this stream, which is under a prefix: its place in the ready set is settled afterwards. */
   noteMember(key: string): void
+  /** Settles the noted streams now, for a command that is done with them and goes on to other streams. */
+  settlePrefixes?(): void
 
   /** The key's value changed, appeared or went: wakes WATCH and the blocked. `db` defaults to the selected one. */
   signalModified(key: string, db?: Database): void

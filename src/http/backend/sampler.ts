@@ -86,7 +86,7 @@ export class Sampler {
         commands: stats.commandsProcessed,
         adds: calls('xadd') + calls('xjobadd'),
         reads: calls('xread') + calls('xreadgroup'),
-        acks: calls('xack') + calls('xackdel') + calls('xjobdone'),
+        acks: calls('xack') + calls('xackdel') + calls('xjobdone') + calls('xmack'),
         errors: stats.totalErrorReplies,
         coldReads: figures.coldReadsFetched + figures.coldReadsBlocking,
         blockingColdReads: figures.coldReadsBlocking,

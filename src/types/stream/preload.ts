@@ -6,7 +6,9 @@ import type { StreamId } from '../../base/stream-id.js'
 import type { StreamIdList } from '../../base/stream-id-list.js'
 import type { Position } from '../../storage/btree/page-tree.js'
 import type { PageMiss } from '../../storage/cache/page-misses.js'
+import { Requests } from '../../storage/cache/requests.js'
 import type { RecordPage } from '../../storage/pages/record-page.js'
+import type { Rows } from '../../storage/rows.js'
 import type { Consumer } from './groups/consumer.js'
 import { ConsumerGroup } from './groups/group.js'
 import type { ReferencePolicy } from './groups/references.js'
@@ -39,6 +41,15 @@ export function hasChunks(stream: StreamValue): stream is PackedStream {
 export function preloadLimit({ rows, length, entryBytes }: StreamValue, count: number): number {
   const bytes = Math.min(BYTES_MAX, rows.cache.bytesMax * CACHE_SHARE_MAX)
   return entryBytes <= bytes ? count : Math.min(count, Math.ceil((bytes * length) / entryBytes))
+}
+
+/** If data are likely to be cold, calls `request` for each index, and waits once for all that is missing. */
+export function requestTogether(rows: Rows, count: number, request: (i: number, requests: Requests) => void): void {
+  if (!rows.misses.isCold) return
+  const requests = new Requests(rows)
+  rows.misses.gather(count, i => request(i, requests))
+  const { miss } = requests
+  if (miss !== undefined && rows.misses.armed) throw miss
 }
 
 /** Requests the entries that the group delivers next. */

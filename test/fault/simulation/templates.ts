@@ -49,10 +49,12 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       XNACK $stream $group SILENT,UNSTARTED|FAIL|FATAL IDS #$id OWNER $consumer
       2x XEXTEND $stream $group $consumer IDS #$id |DELIVERY,1
       XNACK $stream $group SILENT|FAIL|FATAL IDS #$id |DELIVERY,1 REASON $member
+      2x XMACK 2 $stream $stream $group IDS #$id IDS #$id; 2x XMNACK $group $consumer *$stream,$id,1,-1,$member
       3x XCANCEL $stream $group IDS #$id; XSTATUS $stream $group IDS #$id
       3x XCLAIM $stream $group $consumer $idle *$id ||IDLE,$idle|RETRYCOUNT,$count|LASTID,$id |FORCE |JUSTID
       3x XAUTOCLAIM $stream $group $consumer $idle 0|$id COUNT $count|$many |JUSTID
       3x XCFGSET $stream GROUP $group $delivery DEADLETTER dead; XCFGGET $stream GROUP $group
+      XMNACK $group $consumer *$stream,$id,1,$idle,$member
       XNACK $stream $group SILENT,UNSTARTED|FAIL IDS #$id DELAY $idle; XREDRIVE $stream $group |COUNT,$count
       XDELLETTERS $stream $group LETTERS #$id; XREDRIVE $stream $group IDS #$id
       XPENDING $stream $group; 3x XPENDING $stream $group |IDLE,$idle - + $many |$consumer

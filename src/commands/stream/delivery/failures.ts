@@ -136,6 +136,39 @@ export function nackWithPolicy(ctx: CommandContext, target: KeyedGroup, nack: Po
   })
 }
 
+export interface FailedDelivery {
+  readonly id: StreamId
+  /** The delivery count that the entry must still have. */
+  readonly number: Count
+  readonly delayMs: number | undefined
+  readonly error: string | undefined
+}
+
+/** Fails the deliveries that `consumer` still has, under a policy. Returns their number. */
+export function failOwned(
+  ctx: CommandContext,
+  target: KeyedGroup,
+  consumer: string,
+  failures: readonly FailedDelivery[],
+): number {
+  const inFlight = ({ id, number }: FailedDelivery): Pending | undefined => {
+    const row = target.group.pending(id)
+    return row?.owner?.name === consumer && row.deliveries === number ? row : undefined
+  }
+  requireNackRoom(ctx, () => failures.flatMap(failure => inFlight(failure) ?? []))
+  return PolicyOutcome.record(ctx, target, outcome => {
+    let released = 0
+    for (const failure of failures) {
+      if (inFlight(failure) === undefined) continue
+      const { id, number: deliveries, error, delayMs } = failure
+      fail(outcome, { id, deliveries, consumer, reason: 'nack', error, isRefunded: false }, ctx.nowMs, delayMs)
+      outcome.count('nacked')
+      released++
+    }
+    return released
+  })
+}
+
 /** Ends entries that a claim or a read must not deliver, because they are cancelled or have reached MAXDELIVER. */
 export function failExhausted(ctx: CommandContext, target: KeyedGroup, rows: readonly Pending[]): void {
   if (rows.length === 0) return

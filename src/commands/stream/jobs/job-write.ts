@@ -3,18 +3,14 @@
 
 import { quoting, ReplyError, replyErrors } from '../../../base/errors.js'
 import { RESULT_BYTES_MAX } from '../../../base/job-limits.js'
-import { StreamIdList } from '../../../base/stream-id-list.js'
-import { formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { entryIdOf } from '../../../types/stream/jobs/job-record.js'
 import { findJob, scheduledItemOf } from '../../../types/stream/jobs/job-status.js'
 import { tokenOf } from '../../../types/stream/policy/schedule.js'
 import { TIME_MS_MAX } from '../../../types/stream/policy/timer-index.js'
-import { mayBeCold, preloadAcks } from '../../../types/stream/preload.js'
 import { Flag } from '../../table/metadata.js'
 import { defineCommand, keysAt } from '../../table/spec.js'
-import { wakeLimitedReaders } from '../delivery/failures.js'
-import { afterAcknowledgement } from '../stream-acknowledged.js'
+import { acknowledge } from '../stream-acknowledged.js'
 import { streamToWrite, takeId } from '../stream-arguments.js'
 import { cancelEntries } from '../stream-cancel.js'
 import { EFFECT_FRAMING_BYTES, takeInRange } from '../stream-policy.js'
@@ -22,7 +18,6 @@ import { scheduleEntry, takeScheduledFields, unscheduleEntry } from '../stream-s
 import { addJob } from '../stream-write.js'
 import { takeBounded, takeJobId, takeProgress } from './job-arguments.js'
 import { arrivalOf, countDuplicate } from './job-arrival.js'
-import { prepareDone } from './job-changes.js'
 import type { JobReport } from './job-changes.js'
 import { JOB_COMMAND, jobsNeeded } from './job-config.js'
 
@@ -82,22 +77,7 @@ export const xjobdone = defineCommand({
     }
     return options
   },
-  run(ctx, { key, name, ids, reports }) {
-    const stream = streamToWrite(ctx, key)
-    const group = stream?.group(name)
-    if (stream === undefined || group === undefined) return ctx.reply.integer(0)
-    const list = new StreamIdList()
-    for (const id of ids) list.push(id)
-    if (mayBeCold(stream)) preloadAcks(group, list)
-    const saveJobs = prepareDone(ctx, { key, stream, group }, ids, reports)
-    const acknowledged = group.ackAll(list)
-    ctx.reply.integer(acknowledged)
-    if (acknowledged === 0) return
-    saveJobs?.()
-    ctx.effect('XACK', key, name, ids.map(formatId))
-    wakeLimitedReaders(ctx, key, group)
-    afterAcknowledgement(ctx, key, stream, group, acknowledged)
-  },
+  run: (ctx, { key, name, ids, reports }) => ctx.reply.integer(acknowledge(ctx, key, name, ids, reports)),
 })
 
 export const xjobcancel = defineCommand({

@@ -1,4 +1,5 @@
-// One XREADPREFIX: the ready streams take turns until the reply is full. Each round shares what is left of COUNT.
+// One XREADPREFIX: the ready streams take turns until the reply is full. Each round shares what is left of COUNT,
+// but a share is at least the quantum.
 
 import { CorruptionError, ReplyError } from '../../../base/errors.js'
 import type { KeyEntry } from '../../../keyspace/keyspace.js'
@@ -19,13 +20,13 @@ import type { Attempt } from '../numbered-reply.js'
 import { afterAcknowledgement } from '../stream-acknowledged.js'
 import { streamIfAny, withRoom } from '../stream-arguments.js'
 import { journalDelivery, reserveOutcomes } from '../stream-outcomes.js'
-import { preloadRead } from '../stream-preload.js'
 import { ReadBudget } from '../stream-read-budget.js'
 import { ID_NEW } from '../stream-read-options.js'
 import type { ReadOptions } from '../stream-read-options.js'
 import { EntriesReply, writeStreamReplies } from '../stream-read.js'
 import { upcoming, useConsumer } from '../stream-readgroup.js'
 import { profileOf } from './adoption.js'
+import { preloadStreams, turnSize } from './prefix-preload.js'
 import { settleMember } from './settling.js'
 
 /** The reply is not streamed, and others wait for it. */
@@ -45,25 +46,30 @@ export class PrefixTurns {
   readonly #options: ReadOptions
   readonly #replies = new Map<string, readonly WireSlice[]>()
   #attempts: Map<WireSlice, Attempt> | undefined
+  readonly #quantum: number
+  #turns = 0
   #entriesLeft: number
   #bytesLeft = BYTES_MAX
   #idleTurnsLeft = IDLE_TURNS_MAX
   /** Why a stream could not be served; the reply, unless another one was. */
   #failure: Error | undefined
 
-  constructor(ctx: CommandContext, queue: ReadyQueue, options: ReadOptions) {
+  constructor(ctx: CommandContext, queue: ReadyQueue, options: ReadOptions, quantum: number) {
     this.#ctx = ctx
     this.#queue = queue
     this.#options = { ...options }
     this.#entriesLeft = Math.min(options.count, ENTRIES_MAX)
+    this.#quantum = Math.min(quantum, this.#entriesLeft)
   }
 
   /** False, and nothing is written, when there is nothing to deliver. @throws PageMiss, ReplyError, CorruptionError */
   serve(): boolean {
     const ctx = this.#ctx
+    const count = this.#entriesLeft
     while (this.#hasRoom && this.#round());
     if (this.#replies.size === 0 && this.#failure !== undefined) throw this.#failure
     if (this.#replies.size === 0) return false
+    this.#queue.entriesPerTurn = Math.max((count - this.#entriesLeft) / this.#turns, 1)
     const replies: EntriesReply[] = []
     const { withDelivery } = this.#options
     this.#replies.forEach((slices, key) => {
@@ -88,18 +94,19 @@ export class PrefixTurns {
     return this.#entriesLeft > 0 && this.#bytesLeft > 0 && this.#idleTurnsLeft > 0 && isCurrent
   }
 
-  /** One turn for each stream that is ready now. False if there is none. */
+  /** One turn for each stream that is ready now. False if the read ends. */
   #round(): boolean {
     const { db, keyspace, nowMs } = this.#ctx
     let turns = 0
     rebuildIfCorrupt(db, () => (turns = Math.min(this.#queue.readyCount(nowMs), this.#entriesLeft)))
     if (turns === 0) return false
-    const share = Math.floor(this.#entriesLeft / turns)
+    const share = Math.max(Math.floor(this.#entriesLeft / turns), this.#quantum)
+    const perTurn = Math.min(this.#queue.entriesPerTurn, this.#quantum)
     while (turns > 0 && this.#hasRoom) {
       let tickets: Ticket[] = []
-      rebuildIfCorrupt(db, () => (tickets = this.#queue.next(nowMs, Math.min(turns, TICKETS_AT_ONCE))))
-      if (tickets.length === 0) return false
-      this.#preload(tickets, share)
+      const likely = Math.min(turns, Math.ceil(this.#entriesLeft / perTurn), TICKETS_AT_ONCE)
+      rebuildIfCorrupt(db, () => (tickets = this.#queue.next(nowMs, likely)))
+      if (tickets.length === 0 || !this.#preload(tickets, share)) return false
       keyspace.rows.misses.disarm()
       for (const ticket of tickets) if (this.#hasRoom) this.#turn(ticket, share)
       turns -= tickets.length
@@ -107,16 +114,12 @@ export class PrefixTurns {
     return true
   }
 
-  #preload(tickets: readonly Ticket[], share: number): void {
-    const { db, keyspace, nowMs } = this.#ctx
-    const options = this.#options
-    keyspace.rows.misses.gather(tickets.length, i => {
-      const entry = db.findEvenExpired(tickets[i].key)
-      if (entry?.type !== 'stream' || entry.quarantined) return
-      const stream = entry.value as StreamValue
-      const group = entry.isPacked && !hasChunks(stream) ? undefined : stream.group(options.group)
-      if (group !== undefined) preloadRead({ stream, group }, ID_NEW, { ...options, count: share }, nowMs)
-    })
+  /** False if the streams are left to the next read, because loading them would now block the server. */
+  #preload(tickets: readonly Ticket[], share: number): boolean {
+    const ctx = this.#ctx
+    const preload = (): boolean => (preloadStreams(ctx, tickets, { ...this.#options, count: share }), true)
+    const mayEnd = this.#quantum > 1 && this.#replies.size > 0
+    return mayEnd ? ctx.keyspace.rows.misses.ifResident(preload) === true : preload()
   }
 
   #turn(ticket: Ticket, share: number): void {
@@ -199,6 +202,10 @@ export class PrefixTurns {
     const ctx = this.#ctx
     const options = this.#options
     const { key, stream, group } = target
+    // A turn that the end of the reply cut short could hit the same streams in every round.
+    if (share > this.#entriesLeft && turnSize(ctx, target, share) > this.#entriesLeft)
+      return void (this.#idleTurnsLeft = 0)
+    this.#turns++
     const fitting = Math.ceil((this.#bytesLeft * stream.length) / (stream.entryBytes + 1))
     options.count = Math.max(Math.min(share, this.#entriesLeft, fitting), 1)
     requireConsumerRoom(ctx, group, options.consumer)

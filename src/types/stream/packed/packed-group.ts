@@ -2,6 +2,7 @@
 
 import { putLatin1 } from '../../../base/copy-bytes.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import type { Requests } from '../../../storage/cache/requests.js'
 import type { Rows } from '../../../storage/rows.js'
 import type { Count } from '../count.js'
 import type { GroupDelivery } from '../delivery/group-delivery.js'
@@ -27,6 +28,7 @@ import {
 import { idAtRank, preloadRanks, rankOf, sliceOf, slicesOf } from './packed-entries.js'
 import { PackedPel } from './packed-pel.js'
 import type { PackedPolicies } from './packed-policies.js'
+import { requestSealed } from './sealed-entries.js'
 import type { EntryHolder } from './sealed-entries.js'
 
 type GroupParent = StreamValue &
@@ -219,6 +221,12 @@ export class PackedGroup extends PackedPel implements StreamGroup {
   preloadNext(max: number): void {
     const from = this.#deliveredRank
     preloadRanks(this.#stream, from, from + max)
+  }
+
+  /** Requests those chunks, and loads none. */
+  requestNext(max: number, requests: Requests): void {
+    const from = this.#deliveredRank
+    requestSealed(this.#stream, from, from + max, requests)
   }
 
   upcoming(max: number): Iterable<WireSlice> {

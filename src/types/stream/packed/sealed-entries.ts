@@ -7,8 +7,10 @@ import { assert } from '../../../base/assert.js'
 import { copyIntoView } from '../../../base/copy-bytes.js'
 import { CorruptionError } from '../../../base/errors.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import type { Requests } from '../../../storage/cache/requests.js'
 import { createChunk, deleteChunk } from '../../../storage/chunks.js'
 import type { ChunkReader } from '../../../storage/chunks.js'
+import { chunkRow } from '../../../storage/deltas/stored-chunk.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
 import type { Rows } from '../../../storage/rows.js'
 import { packedBytesMax } from '../../key-value.js'
@@ -88,6 +90,16 @@ export function preloadSealed(holder: EntryHolder, from: number, to: number): vo
   const first = chunkAtRank(holder.record, from)
   const count = to - from === 1 ? 1 : chunkAtRank(holder.record, to - 1) + 1 - first
   holder.rows.misses.readFirst(count, i => void readChunkAt(holder, first + i))
+}
+
+/** Requests the chunks of the sealed entries among [from, to), unless the chunks are in memory. */
+export function requestSealed({ rows, record }: EntryHolder, from: number, to: number, requests: Requests): void {
+  const end = Math.min(to, sealedCount(record))
+  if (from >= end) return
+  for (let index = chunkAtRank(record, from), last = chunkAtRank(record, end - 1); index <= last; index++) {
+    const id = chunkId(record, index)
+    if (!rows.packed!.chunks.has(id)) requests.add([chunkRow(id)])
+  }
 }
 
 /** Copies sealed entries [from, to) to target[at], and returns their end there. @throws PageMiss, CorruptionError */

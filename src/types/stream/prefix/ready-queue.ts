@@ -58,6 +58,8 @@ export class ReadyQueue {
   pending = 0
   /** Unix ms of the latest XREADPREFIX; 0 if there was none since the start. */
   lastReadMs = 0
+  /** The average of the latest read, from which the next read estimates how many streams to load. */
+  entriesPerTurn = 1
   /** The end of its definition's PAUSE. Until then no ticket is served, and all count as waiting. */
   pausedUntilMs = 0
   readonly #owner: TreeOwner
