@@ -6,6 +6,8 @@ import { asError } from '../client/events.js'
 import { CLOSED } from '../client/open-client.js'
 import { doubledMs, pause, waitAtMost } from '../client/waiting.js'
 import type { Failure } from './arguments.js'
+import { CombinedAnswers } from './combined-answers.js'
+import type { Alike } from './combined-answers.js'
 import { streamAndNumberOf } from './consumer-commands.js'
 import type { ConsumerCommands } from './consumer-commands.js'
 import { grouped, isUnconfirmed } from './delivery.js'
@@ -40,6 +42,7 @@ interface Waiter {
 
 export class Answers implements Answering {
   readonly ledger: Ledger
+  readonly #combined: CombinedAnswers
   readonly #closed = new AbortController()
   readonly #waiters = new Map<Delivery, Waiter[]>()
   readonly #work = new Set<Promise<unknown>>()
@@ -60,6 +63,7 @@ export class Answers implements Answering {
       due: () => void setImmediate(this.flush),
       settled: delivery => this.#settled(delivery),
     })
+    this.#combined = new CombinedAnswers(commands)
     setMaxListeners(0, this.#closed.signal)
   }
 
@@ -77,7 +81,8 @@ export class Answers implements Answering {
   fail(delivery: Delivery, failure: Failure): Promise<void> {
     if (delivery.state !== 'running') return Promise.resolve()
     delivery.finish({ kind: 'failed', error: new Error(failure.reason ?? 'the job failed'), failure })
-    this.flush()
+    if (delivery.awaitsRetry) this.#flushSoon()
+    else this.flush()
     return this.#confirmation(delivery, false)
   }
 
@@ -123,7 +128,9 @@ export class Answers implements Answering {
     const due = this.ledger.takeOutbox()
     if (due.length === 0) return
     const sendAll = (): void => {
-      for (const alike of requestsOf(due)) this.#track(this.#deliver(alike))
+      for (const set of this.#combined.combine(requestsOf(due))) {
+        this.#track(set.length === 1 ? this.#deliver(set[0]) : this.#deliverTogether(set))
+      }
       this.#wake(due.filter(({ state, reply }) => state === 'acking' && reply !== undefined))
     }
     untraced(() => this.commands.connection.current.pipelined(sendAll))
@@ -165,17 +172,37 @@ export class Answers implements Answering {
     this.#isFlushQueued = true
   }
 
-  /** Sends one request for deliveries that are in the same state, until the server has answered it. */
-  async #deliver(all: readonly Delivery[]): Promise<void> {
+  /** Tries one command for all requests. After a failure each goes on alone, so that one stream holds up no other. */
+  async #deliverTogether(requests: readonly Alike[]): Promise<void> {
+    const [[{ state }]] = requests
+    const sentMs = performance.now()
+    const error = await this.#combined.send(requests).then(() => undefined, asError)
+    if (error === undefined) return this.#answered(requests.flat(), state, sentMs)
+    const open = requests.map(alike => alike.filter(one => one.state === state)).filter(alike => alike.length > 0)
+    const sendAll = (): Promise<void>[] => open.map(alike => this.#deliver(alike, isPassing(error) ? error : undefined))
+    await Promise.all(this.commands.connection.current.pipelined(sendAll))
+    this.listener.confirmed()
+  }
+
+  /**
+   * Sends one request for deliveries that are in the same state, until the server has answered it.
+   * @param failure stands for the first attempt
+   */
+  async #deliver(all: Alike, failure?: Error): Promise<void> {
     const [{ state }] = all
     const sinceMs = performance.now()
     const unchanged = (): Delivery[] => all.filter(delivery => delivery.state === state)
     for (let attempt = 1, alike = all; alike.length > 0; attempt++, alike = unchanged()) {
-      const error = await this.#send(alike).then(() => undefined, asError)
+      const error = attempt === 1 && failure ? failure : await this.#send(alike).then(() => undefined, asError)
       if (error !== undefined && this.#closed.signal.aborted) return void this.#reject(all, new Error(CLOSED))
       if (error === undefined || !this.#mayRetry(unchanged(), state, error, performance.now() - sinceMs)) break
       await this.#backOff(attempt)
     }
+    this.#answered(all, state, sinceMs)
+  }
+
+  #answered(all: readonly Delivery[], state: State, sentMs: number): void {
+    all[0].stream.unconfirmed.roundTrip.note(sentMs, performance.now())
     for (const delivery of all) if (delivery.state === state) delivery.answered()
     if (isStoring(state)) this.#flushSoon()
     this.listener.confirmed()
@@ -189,7 +216,7 @@ export class Answers implements Answering {
       return this.commands.connection.request(current => storeOutcome(current, reply!.address, reply!.json, replaces))
     }
     const sent = state === 'acking' ? this.commands.ack(alike) : this.#nack(alike)
-    if (!alike.some(({ isOverdue, lease }) => isOverdue || lease !== 'held')) return sent
+    if (!alike.some(({ mayMeetNext }) => mayMeetNext)) return sent
     this.#repeats.set(sent, stream.identity)
     return sent.finally(() => {
       this.#repeats.delete(sent)

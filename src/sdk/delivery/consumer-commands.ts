@@ -15,6 +15,11 @@ export function streamAndNumberOf({ stream, number }: Delivery): string {
   return `${number} ${stream.identity}`
 }
 
+/** Whether the acknowledgement has something for the job's record. */
+export function hasReport({ report }: Delivery): boolean {
+  return Boolean(report?.result || report?.progress)
+}
+
 function idsOf(deliveries: readonly Delivery[]): string[] {
   return deliveries.map(({ id }) => id)
 }
@@ -28,8 +33,7 @@ export class ConsumerCommands {
 
   ack(ofOneStream: readonly Delivery[]): Promise<number> {
     const [{ stream }] = ofOneStream
-    if (!ofOneStream.some(({ report }) => report?.result || report?.progress))
-      return this.#send('XACK', stream, idsOf(ofOneStream))
+    if (!ofOneStream.some(hasReport)) return this.#send('XACK', stream, idsOf(ofOneStream))
     const words: string[] = []
     for (const { id, report } of ofOneStream) words.push(id, report?.result ?? '', report?.progress ?? '')
     return this.#send('XJOBDONE', stream, words)

@@ -12,6 +12,7 @@ import type { Failure } from './arguments.js'
 import { messageOf, reasonOf } from './errors.js'
 import { addressOf, encodeOutcome } from './results.js'
 import type { Outcome, ReplyAddress } from './results.js'
+import { RoundTrip } from './round-trip.js'
 
 export type State =
   | 'waiting'
@@ -58,6 +59,7 @@ export class Unconfirmed {
   bytes = 0
   /** The outcomes whose request has failed. */
   overdue = 0
+  readonly roundTrip = new RoundTrip()
 }
 
 export interface Stream {
@@ -175,6 +177,11 @@ export class Delivery {
     return this.#mayHaveArrived
   }
 
+  /** Whether the request that is due is repeated or late, so that the entry may have been delivered again. */
+  get mayMeetNext(): boolean {
+    return this.#isOverdue || this.#lease !== 'held'
+  }
+
   get isLast(): boolean {
     return (this.flags & LAST_ATTEMPT) !== 0
   }
@@ -193,6 +200,11 @@ export class Delivery {
   get hasFailedForGood(): boolean {
     const options = this.#failure?.options
     return options !== undefined && (options.mode === 'fatal' || (this.isLast && options.mode !== 'silent'))
+  }
+
+  /** Whether an ordinary failure is due, which leads to a retry. It can wait to share a request with others. */
+  get awaitsRetry(): boolean {
+    return this.#state === 'nacking' && !this.mayBeLast && (this.#failure!.options.mode ?? 'fail') === 'fail'
   }
 
   /** Decodes only the value of the field `name`, which must be ASCII. */
@@ -321,14 +333,14 @@ export class Delivery {
   }
 }
 
-/** The sets of deliveries that have the same name, each in the given order. */
-export function grouped(deliveries: Iterable<Delivery>, nameOf: (delivery: Delivery) => string): Delivery[][] {
-  const sets = new Map<string, Delivery[]>()
-  for (const delivery of deliveries) {
-    const name = nameOf(delivery)
+/** The sets of items that have the same name, each in the given order. */
+export function grouped<Item>(items: Iterable<Item>, nameOf: (item: Item) => string): Item[][] {
+  const sets = new Map<string, Item[]>()
+  for (const item of items) {
+    const name = nameOf(item)
     const alike = sets.get(name)
-    if (alike === undefined) sets.set(name, [delivery])
-    else alike.push(delivery)
+    if (alike === undefined) sets.set(name, [item])
+    else alike.push(item)
   }
   return [...sets.values()]
 }

@@ -10,7 +10,7 @@ import type { Delivery } from './delivery.js'
 import type { Leases } from './leases.js'
 import { Pace } from './pace.js'
 import { BLOCK_MS, COUNT_MAX, Reads } from './reads.js'
-import type { Sink } from './reads.js'
+import type { ReadShape, Sink } from './reads.js'
 import { Runs } from './runs.js'
 import type { Run, RunListener } from './runs.js'
 import { PREFETCH } from './worker-options.js'
@@ -24,6 +24,9 @@ const HOLD_MS = 100
 const RECALL_MS = 2000
 /** The size of the entries that are prefetched. One read can exceed it, if its entries are larger than expected. */
 const PREFETCH_BYTES = 8 << 20
+/** A stream's turn is at most this share of the prefetch, which is about half a millisecond of the worker's time. */
+const QUANTUM_SHARE = 1 / 16
+const QUANTUM_MAX = 16
 
 function bytesOf(deliveries: readonly Delivery[]): number {
   return deliveries.reduce((sum, { bytes }) => sum + bytes, 0)
@@ -88,6 +91,14 @@ export class Dispatcher implements Sink {
     // Half of the prefetch is read while the handlers work on the other half.
     if (missing <= 0 || (this.#buffered > 0 && missing < ahead / 2)) return 0
     return Math.min(missing, this.runs.room + Math.ceil(ahead / 2), this.#options.count ?? COUNT_MAX)
+  }
+
+  /** Only quick handlers make the server the bottleneck. A slice would keep a batch from filling. */
+  shape(): ReadShape | undefined {
+    const { ahead } = this.#pace
+    if (ahead === 0) return undefined
+    const quantum = Math.min(Math.floor(ahead * QUANTUM_SHARE), QUANTUM_MAX)
+    return { quantum, maySlice: this.#options.batch === undefined }
   }
 
   take(deliveries: Delivery[], sentMs: number): void {

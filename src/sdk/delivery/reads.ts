@@ -39,10 +39,22 @@ export type Source =
 
 export type SourceOptions = Omit<ReaderOptions, 'prefix'> & Source
 
+export interface ReadShape {
+  /** The QUANTUM of a prefix read. */
+  readonly quantum: number
+  /** Whether the server may return fewer entries, to serve its other clients sooner. */
+  readonly maySlice: boolean
+}
+
+/** The options that a primary is expected to know. Each level includes those before it. */
+const Level = { Plain: 0, Numbered: 1, Shaped: 2 } as const
+
 /** Decides how much is read, and receives the deliveries. */
 export interface Sink {
   /** How many entries to request from all primaries together. After 0, the reads wait for wake(). */
   wanted(): number
+  /** How the server may shape a read. Without a shape, a read takes all that it can, in equal shares. */
+  shape?(): ReadShape | undefined
   /** The same primary is not read again until the result resolves. @param sentMs when the read was sent */
   take(deliveries: Delivery[], sentMs: number): Promise<void> | void
 }
@@ -59,8 +71,12 @@ const RETRY_MAX_MS = 1000
 const KEY_REFRESH_MS = 10_000
 const REFRESH_GAP_MS = 250
 const REFRESH_MAX_MS = 3_600_000
-/** How long a primary that does not know WITHDELIVERY is read without that option. */
-const PLAIN_MS = 10_000
+/** How long a primary that has refused an option is read without that option. */
+const DOWNGRADE_MS = 10_000
+const SLICE_MS = 2
+/** On a slow link a slice lasts for this many round trips, so that the extra round trips cost little. */
+const SLICE_ROUND_TRIPS = 4
+const SLICE_MAX_MS = 1000
 /** The MAXSIZE of a read. The server limits XREADPREFIX to half of this by itself. */
 const READ_BYTES_MAX = 16 << 20
 /** A primary is not read while so many of its outcomes, or outcomes of this size, are unconfirmed. */
@@ -191,9 +207,12 @@ export class Reads {
     const { key } = this.#options
     const unconfirmed = new Unconfirmed()
     let isSuitable = this.#commands.current.isCluster || key !== undefined
-    let plainUntilMs = 0
+    let downgrade = { level: 0, untilMs: 0 }
     for (let failures = 0; !signal.aborted && this.#primaries.has(address);) {
-      const isPlain = performance.now() < plainUntilMs
+      const shape = this.#shapeArguments(unconfirmed)
+      const wanted = shape.length > 0 ? Level.Shaped : Level.Numbered
+      const level = performance.now() < downgrade.untilMs ? downgrade.level : wanted
+      const options = level === Level.Plain ? [] : ['WITHDELIVERY', ...(level === Level.Shaped ? shape : [])]
       try {
         if (!isSuitable) await connection.request(refuseClusterNode)
         isSuitable = true
@@ -205,13 +224,13 @@ export class Reads {
         const count = signal.aborted ? 0 : Math.ceil(this.#sink.wanted() / this.#primaries.size)
         if (count === 0) await this.#demand.wait(BLOCK_MS, signal)
         else if (isBehind(unconfirmed)) await this.#confirmation.wait(BLOCK_MS, signal)
-        else await this.#receive(connection, unconfirmed, node => this.#read(node, count, isPlain))
+        else await this.#receive(connection, unconfirmed, node => this.#read(node, count, options))
         failures = 0
       } catch (error) {
         if (signal.aborted) return
-        const lacksOption = !isPlain && (error as Error).message.startsWith('ERR syntax')
-        // After any other failure WITHDELIVERY is tried again, since the server may have been upgraded.
-        plainUntilMs = lacksOption ? performance.now() + PLAIN_MS : 0
+        const lacksOption = level > Level.Plain && (error as Error).message.startsWith('ERR syntax')
+        // After any other failure all options are tried again, since the server may have been upgraded.
+        downgrade = { level: level - 1, untilMs: lacksOption ? performance.now() + DOWNGRADE_MS : 0 }
         if (lacksOption) continue
         this.#answers.report(error)
         this.#suspicion.ring()
@@ -220,13 +239,20 @@ export class Reads {
     }
   }
 
-  #read(node: Connection, count: number, isPlain: boolean): Promise<ReadReply> {
+  #shapeArguments({ roundTrip }: Unconfirmed): Argument[] {
+    const { quantum = 1, maySlice = false } = this.#sink.shape?.() ?? {}
+    const sliceMs = Math.min(Math.max(Math.floor(roundTrip.ms) * SLICE_ROUND_TRIPS, SLICE_MS), SLICE_MAX_MS)
+    const turns = quantum > 1 && this.#options.key === undefined ? ['QUANTUM', quantum] : []
+    return maySlice ? [...turns, 'TIMESLICE', sliceMs] : turns
+  }
+
+  #read(node: Connection, count: number, options: readonly Argument[]): Promise<ReadReply> {
     const { group, consumer } = this.#answers.commands
     const nowMs = performance.now()
     const { key, prefix } = this.#options
     if (this.#briefUntilMs === Infinity) this.#briefUntilMs = nowMs + BLOCK_MS
     const blockMs = nowMs < this.#briefUntilMs ? BRIEF_BLOCK_MS : BLOCK_MS
-    const args: Argument[] = [group, consumer, 'COUNT', count, 'BLOCK', blockMs, ...(isPlain ? [] : ['WITHDELIVERY'])]
+    const args: Argument[] = [group, consumer, 'COUNT', count, 'BLOCK', blockMs, ...options]
     if (key === undefined) return node.send('XREADPREFIX', this.#commands.current.keyPrefix + prefix, args)
     return node.send('XREADGROUP', 'GROUP', args, 'MAXSIZE', READ_BYTES_MAX, 'STREAMS', key, '>')
   }

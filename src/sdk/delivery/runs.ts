@@ -227,7 +227,7 @@ export class Runs {
       if (verdict.kind === 'failed' && delivery.lease !== 'cancelled') this.listener.failed(delivery, verdict.error)
       if (delivery.state === 'running') delivery.finish(verdict)
       else if (delivery.state === 'waiting') delivery.giveBack()
-      isUrgent ||= delivery.state !== 'acking'
+      isUrgent ||= delivery.state !== 'acking' && !delivery.awaitsRetry
       mayBeLast ||= delivery.mayBeLast
     }
     if (isUrgent || mayBeLast) this.answers.flush()

@@ -121,7 +121,7 @@ export class Deployment implements Front {
     if (this.topology !== 'cluster' || KEYLESS.test(command[0])) {
       return port === this.replica && command[0] !== 'HELLO' ? 'READONLY This is a replica.' : undefined
     }
-    const key = command.at(command[0] === 'XREADGROUP' ? -2 : 1)!
+    const key = command.at({ XREADGROUP: -2, XMACK: 2, XMNACK: 3 }[command[0]] ?? 1)!
     const owner = isOnFirstShard(key) ? this.primary : Port.OTHER_SHARD
     return port === owner ? undefined : `MOVED ${hashSlot(key)} ${HOST}:${owner}`
   }

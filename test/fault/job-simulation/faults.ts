@@ -8,7 +8,7 @@ import { rule } from './jobs.js'
 import type { Link } from './link.js'
 import { time } from './virtual-time.js'
 
-const TRIGGERS = [/^XADD/, /^XREAD/, /^XACK/, /^XNACK/, /^(XEXTEND|XNACK)/, /^(SET|XACK)/, /^X/]
+const TRIGGERS = [/^XADD/, /^XREAD/, /^XM?ACK/, /^XM?NACK/, /^(XEXTEND|XM?NACK)/, /^(SET|XM?ACK)/, /^X/]
 /** Enough for a refusal to reach a worker, and for the reads that were under way to arrive. */
 const REFUSAL_KNOWN_MS = 1500
 
@@ -143,7 +143,7 @@ export class Faults {
     const sinceMs = this.#refusals.get(worker) ?? idleMs
     const mayRead = this.#isHarsh || idleMs - sinceMs < REFUSAL_KNOWN_MS
     rule(3, mayRead || !command.startsWith('XREAD'), `${worker} reads although it cannot acknowledge`)
-    if (command !== 'XACK') return
+    if (command !== 'XACK' && command !== 'XMACK') return
     this.#refusals.set(worker, sinceMs)
     return 'NOREPLICAS Not enough good replicas to write.'
   }

@@ -223,6 +223,7 @@ export class Scenario {
     if (name === 'SET' && reply.startsWith('-')) this.note('refused result')
     if (name === 'XADD' && reply.startsWith('-')) this.jobs[command[command.indexOf('n') + 1]].wasRefused = true
     if (reply.startsWith('-')) return
+    if (name === 'XMACK' || name === 'XMNACK') this.note(name)
     if (command.includes('UNSTARTED')) this.note('unstarted return')
     if (name === 'XADD') {
       const [job, id] = [this.jobs[command[command.indexOf('n') + 1]], reply.split('\r\n')[1]]
@@ -230,8 +231,8 @@ export class Scenario {
       job.ids.add(id)
       this.#byId.set(`${stream} ${id}`, job)
     }
-    for (const id of name === 'XACK' ? command.slice(3) : []) {
-      const job = this.#byId.get(`${stream} ${id}`)!
+    for (const entry of acknowledgedBy(command)) {
+      const job = this.#byId.get(entry)!
       rule(1, job.isCancelled || job.count('succeeded') > 0, 'a job was acknowledged without a success', job)
       job.isAcknowledged = true
     }
@@ -262,4 +263,11 @@ export class Scenario {
 
 function idempotenceOf({ n }: { n: number }) {
   return { producer: 'shop', id: String(n) }
+}
+
+/** Each entry as its stream and ID. */
+function acknowledgedBy([name, first, ...words]: string[]): string[] {
+  if (name !== 'XMACK') return name === 'XACK' ? words.slice(1).map(id => `${first} ${id}`) : []
+  const blocks = words.join(' ').split(/ IDS \d+ /)
+  return blocks.slice(1).flatMap((ids, i) => ids.split(' ').map(id => `${words[i]} ${id}`))
 }

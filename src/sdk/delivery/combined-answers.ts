@@ -1,0 +1,81 @@
+// Sends the answers of several requests as one XMACK or XMNACK. A server of an earlier release lacks those commands,
+// and an ACL user may lack the permission, so a refusal leaves each request to its own XACK or XNACK.
+
+import { hashSlotOfBytes } from '../../base/hash-slot.js'
+import type { Argument } from '../client/connection.js'
+import { REASON_MAX } from './arguments.js'
+import { hasReport } from './consumer-commands.js'
+import type { ConsumerCommands } from './consumer-commands.js'
+import { grouped } from './delivery.js'
+import type { Delivery } from './delivery.js'
+
+/** Deliveries of one stream that one XACK or XNACK can serve. */
+export type Alike = readonly Delivery[]
+
+/** Keeps one command to a few milliseconds of the server. */
+const REQUESTS_MAX = 64
+/** How long a command is avoided once it is known to be unavailable. Each denial adds to the server's ACL LOG. */
+const AVOID_MS = 600_000
+const UNAVAILABLE = /^(ERR unknown command|NOPERM) /
+const BACKOFF = -1
+
+type Name = 'XMACK' | 'XMNACK'
+
+/** Undefined for a request that must be sent alone. */
+function commandFor(alike: Alike): Name | undefined {
+  const [{ state, awaitsRetry, failure }] = alike
+  if (alike.some(({ mayMeetNext }) => mayMeetNext)) return undefined
+  if (state === 'acking') return alike.some(hasReport) ? undefined : 'XMACK'
+  // XNACK refuses a negative delay, which XMNACK could take for the backoff.
+  return awaitsRetry && (failure!.options.delayMs ?? 0) >= 0 ? 'XMNACK' : undefined
+}
+
+export class CombinedAnswers {
+  readonly #avoidedUntilMs = { XMACK: 0, XMNACK: 0 }
+
+  constructor(private readonly commands: ConsumerCommands) {}
+
+  /** Divides requests into the sets that one command can serve. */
+  combine(requests: readonly Alike[]): Alike[][] {
+    const { isCluster } = this.commands.connection.current
+    const nowMs = performance.now()
+    const counts = new Map<string, number>()
+    let singles = 0
+    return grouped(requests, alike => {
+      const [name, { key }] = [commandFor(alike), alike[0].stream]
+      if (name === undefined || nowMs < this.#avoidedUntilMs[name]) return String(singles++)
+      const kind = isCluster ? `${name} ${hashSlotOfBytes(key, 0, key.length)}` : name
+      const count = counts.get(kind) ?? 0
+      counts.set(kind, count + 1)
+      return `${kind} ${Math.floor(count / REQUESTS_MAX)}`
+    })
+  }
+
+  /** Sends one set of combine(), once. */
+  send(requests: readonly Alike[]): Promise<unknown> {
+    const { group, consumer } = this.commands
+    const words: Argument[] = []
+    if (requests[0][0].state === 'nacking') {
+      for (const [{ stream, id, number, failure }] of requests) {
+        const { delayMs = BACKOFF, reason = '' } = failure!.options
+        words.push(stream.key, id, number, Math.ceil(delayMs), reason.slice(0, REASON_MAX))
+      }
+      return this.#send('XMNACK', [group, consumer], words)
+    }
+    words.push(...requests.map(([{ stream }]) => stream.key), group)
+    for (const alike of requests) {
+      words.push('IDS', alike.length)
+      for (const { id } of alike) words.push(id)
+    }
+    return this.#send('XMACK', [requests.length], words)
+  }
+
+  async #send(name: Name, before: Argument[], [key, ...after]: Argument[]): Promise<unknown> {
+    try {
+      return await this.commands.connection.request(current => current.sendAround(name, before, key as Buffer, after))
+    } catch (error) {
+      if (UNAVAILABLE.test((error as Error).message)) this.#avoidedUntilMs[name] = performance.now() + AVOID_MS
+      throw error
+    }
+  }
+}

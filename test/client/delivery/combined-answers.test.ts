@@ -1,0 +1,67 @@
+// A worker with a backlog in many streams: combined answers, shaped reads, and servers that refuse them.
+
+import t from 'tap'
+import { RoundTrip } from '../../../src/sdk/delivery/round-trip.js'
+import { until } from '../../support/until.js'
+import { queue, relay } from './queue.js'
+
+const [STREAMS, DEPTH] = [40, 20]
+const PREFIX = { key: undefined, prefix: 'q' }
+
+for (const server of ['is current', 'lacks the commands and options', 'denies the commands']) {
+  t.test(`each job gets its outcome from a server that ${server}`, async t => {
+    const { f, start, calls, letters } = await queue(t, 'MAXDELIVER 3')
+    for (let n = 0; n < DEPTH; n++) await f.repeat(STREAMS, `XADD app:q# * n ${n}`)
+    const link = await relay(t, f.server.tcpPort)
+    const sent = new Set<string>()
+    link.edit = text =>
+      text.replace(/XMN?ACK|QUANTUM|TIMESLICE/g, word => {
+        sent.add(word)
+        return server.startsWith('lacks') ? `?${word.slice(1)}` : word
+      })
+    if (server.startsWith('denies')) await f.run('ACL SETUSER default -xmack -xmnack')
+    const [errors, counts] = [[] as Error[], { runs: 0, dead: 0 }]
+    const worker = await start({
+      ...PREFIX,
+      redis: link.options,
+      handler({ fields: { n }, attempt }) {
+        counts.runs++
+        if (n === '9' || (n === '0' && attempt === 1)) throw new Error(`échec ${attempt}`)
+      },
+    })
+    worker.on('error', error => errors.push(error))
+    worker.on('dead', () => counts.dead++)
+    const isEmpty = async () => String(await f.run('XPREFIXGET app:q GROUP g')).includes('backlog,0')
+    await until('all have ended', async () => counts.dead === STREAMS && (await isEmpty()))
+    t.same([counts.runs, errors], [STREAMS * (DEPTH + 3), []])
+    t.same(
+      (await letters()).map(letter => letter['dead.error']),
+      Array(STREAMS).fill('échec 3'),
+    )
+    t.ok(['XMACK', 'XMNACK', 'TIMESLICE'].every(word => sent.has(word)))
+    t.equal((await calls('xmack')) > 0 && (await calls('xmnack')) > 0, server === 'is current')
+  })
+}
+
+t.test('a stream that refuses its answer holds up no other stream', async t => {
+  const { f, startBatches } = await queue(t)
+  await f.repeat(3, 'XADD app:q# * n #')
+  const worker = await startBatches({ ...PREFIX, batch: { size: 3 }, handler: () => f.run('SET app:q2 text') })
+  t.match(await new Promise(resolve => worker.on('error', resolve)), { message: /^WRONGTYPE/ })
+  await until('the others are done', async () => String(await f.run('XPREFIXGET app:q GROUP g')).includes('backlog,0'))
+})
+
+t.test('without prefetch, the streams take turns of one entry', async t => {
+  const { f, start } = await queue(t)
+  for (let n = 0; n < 5; n++) await f.repeat(STREAMS, `XADD app:q# * n ${n}`)
+  const seen: string[] = []
+  await start({ ...PREFIX, prefetch: 0, handler: ({ fields }) => seen.push(fields.n) })
+  await until('all have run', () => seen.length === 5 * STREAMS)
+  t.same(seen, seen.toSorted())
+})
+
+t.test('the round trip ignores queueing, and follows a link that has become slower', async t => {
+  const trip = new RoundTrip()
+  const after = (atMs: number, ms: number): number => (trip.note(atMs, atMs + ms), trip.ms)
+  t.same([after(0, 9), after(10, 1), after(20, 30), after(6000, 20), after(12_000, 25)], [9, 1, 1, 1, 20])
+})
