@@ -8,6 +8,7 @@ export const BENCHMARKS: readonly [name: string, file: string, summary: string][
   ['piles', 'piles/main.ts', 'the same backlog in few and in many streams, beside Kvrocks and Redis'],
   ['mailbox', 'mailbox/main.ts', 'mailbox delivery at rising rates'],
   ['worker', 'libraries/worker.ts', 'millrace/worker, end to end'],
+  ['backlog', 'libraries/backlog.ts', 'a Worker empties a backlog under each delivery option, and after an outage'],
   ['jobs', 'libraries/job-queue.ts', 'JobQueue beside BullMQ: a backlog, and callers that wait for results'],
   ['delivery', 'features/delivery.ts', 'delivery policies and scheduled entries'],
   ['tenants', 'features/tenants.ts', 'fair delivery: latency during a flood, CPU and memory'],

@@ -37,6 +37,12 @@ t.test('a failing peer does not end the run, and --resume repeats only its steps
   t.same(readRun(join(out, 'run.json')).steps[0], steps[0])
 })
 
+t.test('the backlog benchmark runs every job of the chosen cases', SLOW, async t => {
+  const { status, stdout, stderr } = bench(...'backlog --scale 0.002 --whole --only failing outage-prefix'.split(' '))
+  t.equal(status, 0, stderr)
+  t.same(stdout.match(/(?<=^\| )\S+(?=.* 1 \|$)/gm), ['failing', 'outage-prefix'])
+})
+
 t.test('the options of the single-command benchmark select it', SLOW, async t => {
   t.match(bench('--dir', tempDir(t), '--row', 'queue'), { status: 1, stderr: /no row's name contains queue/ })
 })
