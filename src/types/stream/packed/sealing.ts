@@ -49,7 +49,9 @@ export function sealIfDue(holder: EntryHolder, bytes: number): void {
 function isDue({ rows, record }: EntryHolder, bytes: number): boolean {
   const [bound, tail] = [packedBytesMax(rows), tailBytes(record)]
   if (tail === 0 || record.cell === NO_CELL || record.length - tail + SECTION_BYTES + bytes > bound) return false
-  if (record.length + bytes > bound || tailCount(record) >= TAIL_ENTRIES_MAX) return true
+  // Streams that grow in step would all be sealed at once, so each has a limit of its own.
+  const share = 1 - (Math.imul(record.cell, 0x9e3779b1) >>> 24) / 1024
+  if (record.length + bytes > bound || tail > bound * share || tailCount(record) >= TAIL_ENTRIES_MAX * share) return true
   const shares = bytes >= bound * LONG_ENTRY_SHARE ? LONG_TAIL_SHARES : TAIL_SHARES
   if (hasSealed(record)) return tail + bytes >= bound * shares.next
   return tail + bytes >= bound * shares.first && record.lastStoredBytes >= bound * REWRITTEN_SHARE
@@ -58,11 +60,12 @@ function isDue({ rows, record }: EntryHolder, bytes: number): boolean {
 function sealTail(holder: EntryHolder): void {
   const { record } = holder
   const count = tailCount(record)
-  for (let i = 0; i < count; i++) {
-    const { bytes, at } = record
-    appendSealed(holder, tailId(record, i), bytes, at + tailOffset(record, i), at + tailOffset(record, i + 1))
-  }
+  const ids = Array.from({ length: count }, (_, i) => tailId(record, i))
+  const offsets = Array.from({ length: count + 1 }, (_, i) => tailOffset(record, i))
+  // The tail leaves first, because each new row of the sealed section would move it.
+  record.bytes.copy(scratch, offsets[0], record.at + offsets[0], record.at + offsets[count])
   removeFromTail(record, 0, count)
+  for (let i = 0; i < count; i++) appendSealed(holder, ids[i], scratch, offsets[i], offsets[i + 1])
   sealNodes(record)
 }
 
