@@ -21,10 +21,7 @@ export interface Rows {
   readonly takesDeltas?: boolean
   /** Call before a dirty row changes without markDirty(): a running checkpoint takes it as it is now. */
   capture?(row: Row): void
-  /**
-   * Sets the one function that runs right before each snapshot point. The function may still change rows for that
-   * checkpoint.
-   */
+  /** Adds a function that runs right before each snapshot point, and may still change rows for that checkpoint. */
   beforeSnapshot?(prepare: () => void): void
   /** Without it, every value has rows of its own. */
   readonly packed?: PackedStore | undefined

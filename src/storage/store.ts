@@ -335,7 +335,7 @@ export class Store implements Rows {
   }
 
   beforeSnapshot(prepare: () => void): void {
-    this.#dirty.prepareSnapshot = prepare
+    this.#dirty.preparations.push(prepare)
   }
 
   capture(row: Row): void {

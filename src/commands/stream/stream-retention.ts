@@ -9,6 +9,7 @@ import { exceedsLimitsAtMs, finishedExcess, hasRetention, planRetention } from '
 import type { RetentionStep } from '../../types/stream/policy/retention.js'
 import { RETENTION_DELAY_MS } from '../../types/stream/policy/stream-policy.js'
 import type { StreamPolicy, StreamSettings } from '../../types/stream/policy/stream-policy.js'
+import { delaysSweep } from '../../types/stream/policy/sweep-delay.js'
 import { mayBeCold, preloadDeletion } from '../../types/stream/preload.js'
 import type { Stream, StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import type { Trim } from '../../types/stream/trim/trim.js'
@@ -38,12 +39,14 @@ function trimSome(ctx: CommandContext, key: string, stream: StreamValue, policy:
   if (dueMs > nowMs) return Math.max(dueMs, nowMs + RETENTION_DELAY_MS)
   if (awaitsCheck(ctx, key)) return nowMs + CHECK_POLL_MS
   const pass = (policy.retentionPass ??= { cursor: undefined, spared: 0, writes: policy.writes })
-  const step = planRetention(stream, policy.limits, { nowMs, steps: ctx.server.timers!.steps }, pass.cursor)
+  const isDelayed = delaysSweep(stream, policy, nowMs)
+  const step = planRetention(stream, policy.limits, { nowMs, steps: ctx.server.timers!.steps }, pass.cursor, isDelayed)
   if (step.prefix + step.holes.length > 0) apply(ctx, key, stream, step)
   pass.cursor = step.cursor
   pass.spared += step.spared
   if (step.more) return nowMs
-  policy.retentionPass = undefined
+  if (isDelayed) return (policy.retentionPausedUntilMs = nowMs + RETENTION_DELAY_MS)
+  policy.retentionPass = policy.sweepDelay = undefined
   const pauseMs = Math.floor(pass.spared / SPARED_PER_PAUSE_MS + stream.groupCount / GROUPS_PER_PAUSE_MS)
   policy.retentionPausedUntilMs = pauseMs > 0 ? nowMs + pauseMs : 0
   // An entry behind the cursor may have been acknowledged during the pass.

@@ -37,7 +37,7 @@ export class DirtyRows {
   /** The bytes removed from paged values of any type in this epoch. Infinity after a drop, whose size is unknown. */
   freedBytes = 0
   /** See Rows.beforeSnapshot. */
-  prepareSnapshot: (() => void) | undefined = undefined
+  readonly preparations: (() => void)[] = []
   #list = new LongList<Row>()
   /** The snapshot whose rows are not all encoded yet. */
   #encoding: CheckpointSnapshot | undefined
@@ -91,7 +91,7 @@ export class DirtyRows {
 
   /** Ends the epoch. The snapshot before must have been finished or given back. */
   takeSnapshot(): CheckpointSnapshot {
-    this.prepareSnapshot?.()
+    for (const prepare of this.preparations) prepare()
     const snapshot = new CheckpointSnapshot(this.epoch, this.#list, this.bytes)
     this.epoch++
     this.#list = new LongList()

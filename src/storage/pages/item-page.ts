@@ -42,8 +42,6 @@ const OFFSET = 1
 const PLACES_MIN = 8
 /** A page that moves takes its waste along unless that is more than one part in so many. */
 const WASTE_PARTS = 4
-/** Bytes of a separator's prefix: as many as a double holds exactly. */
-const SEPARATOR_PREFIX_BYTES = 6
 /** Of the bytes that all keys of a page share, so many are kept beside the page's fields: two words. */
 const SHARED_BYTES_KEPT = 2 * PREFIX_BYTES
 /** First step away from where a key was expected: as many places as a cache line holds. */
@@ -197,7 +195,8 @@ export class ItemPage implements Page<Buffer> {
   textAt(index: number): string {
     const at = this.#offset(index)
     const value = valueOffset(this.#bytes, at)
-    return this.#bytes.latin1Slice(value, value + valueLength(this.#bytes, at))
+    const length = valueLength(this.#bytes, at)
+    return length === 0 ? '' : this.#bytes.latin1Slice(value, value + length)
   }
 
   /** With keyStart() and keyEnd(), reads keys without allocating. Valid until the page changes. */
@@ -515,11 +514,9 @@ function shortestAbove(before: Buffer | undefined, key: Buffer): Buffer {
   return separator
 }
 
-/** The first bytes, a shorter key's with zeros behind it, as one number. */
+/** The first eight bytes, which are the time of a stream ID. A double may round them, but never reverses two keys. */
 function separatorPrefix(key: Buffer): number {
-  let prefix = prefixOf(key, 0, key.length, 0)
-  for (let i = PREFIX_BYTES; i < SEPARATOR_PREFIX_BYTES; i++) prefix = prefix * 256 + (i < key.length ? key[i] : 0)
-  return prefix
+  return prefixOf(key, 0, key.length, 0) * 2 ** 32 + prefixOf(key, 0, key.length, PREFIX_BYTES)
 }
 
 /** `kind` tells the trees of different types apart; PAGE_KIND.items and above. */

@@ -18,10 +18,28 @@ import { dropFirstItems } from '../tree-truncate.js'
 const CODEC = itemCodec()
 const EMPTY: Buffer = Buffer.alloc(0)
 
+type Node = PageNode<Buffer, ItemPage>
+
 /** Views of a page's bytes, which never change. */
 export interface Item {
   readonly key: Buffer
   readonly value: Buffer
+}
+
+/** An item as latin1. */
+export interface TextItem {
+  readonly key: string
+  readonly value: string
+  readonly isStored: boolean
+  /** The page from which it was read. */
+  readonly page: { readonly dirtyEpoch: number } | undefined
+}
+
+/** See TreeBuffer. */
+interface AttachedBuffer {
+  readonly hasWrites: boolean
+  writeBack(): void
+  discard(): void
 }
 
 export interface TreeOwner {
@@ -32,7 +50,10 @@ export interface TreeOwner {
 }
 
 export class ItemTree {
+  /** While it is set, only that buffer may read or change the items. */
+  buffer: AttachedBuffer | undefined = undefined
   readonly #owner: TreeOwner
+  #isCatchingUp = false
   #pages: ItemPages | undefined
 
   /** @param root the result of encodeRoot() @throws CorruptionError */
@@ -43,7 +64,32 @@ export class ItemTree {
 
   #open(root?: Buffer): ItemPages {
     const owner = this.#owner
-    return (this.#pages ??= new ItemPages(owner.rows, owner.object, CODEC, () => owner.markDirty(), root))
+    return (this.#pages ??= new ItemPages(owner.rows, owner.object, CODEC, () => this.markOwnerDirty(), root))
+  }
+
+  get rows(): Rows {
+    return this.#owner.rows
+  }
+
+  get isPaged(): boolean {
+    return true
+  }
+
+  markOwnerDirty(): void {
+    if (!this.#isCatchingUp) this.#owner.markDirty()
+  }
+
+  /** Keeps the page for `key` in memory until the next checkpoint, and returns it. The tree must have items. */
+  markPageDirty(key: Buffer): ItemPage {
+    return this.#pages!.willChange(this.#pages!.nodeFor(key)!)
+  }
+
+  /** Makes changes for which the owner is dirty already, so that they count as no further write to it. */
+  catchUp(change: () => void): void {
+    if (this.#owner.object.droppedEpoch !== 0) return
+    this.#isCatchingUp = true
+    this.rows.misses.suspended(change)
+    this.#isCatchingUp = false
   }
 
   get count(): number {
@@ -100,7 +146,58 @@ export class ItemTree {
     const pages = this.#pages
     const found = pages?.find(key)
     if (pages === undefined || found === undefined) return false
+    if (found.node.count === 1) this.#beforeEmptying(found.node)
     pages.removeAt(found.node, found.index)
+    return true
+  }
+
+  /** Deletes the items from `from` up to the item `to`, which must exist. Both are latin1. */
+  deleteRange(from: string, to: string, includesTo: boolean): void {
+    const [pages, end] = [this.#pages!, Buffer.from(to, 'latin1')]
+    for (let start: Buffer | undefined = Buffer.from(from, 'latin1'); start !== undefined;) {
+      const node: Node = pages.nodeFor(start)!
+      const page = pages.page(node)
+      const first = page.lowerBound(start)
+      const last: number = page.lowerBound(end)
+      start = last < page.count ? undefined : pages.next(node)!.firstKey
+      const stop = start === undefined && includesTo ? last + 1 : last
+      if (stop - first === page.count) this.#beforeEmptying(node)
+      pages.willChange(node).removeRange(first, stop)
+      pages.changed(node)
+    }
+  }
+
+  /** A neighbour inherits the keys of an empty page, and with them the buffered writes, whose page must be dirty. */
+  #beforeEmptying(node: Node): void {
+    if (this.#isCatchingUp || this.buffer?.hasWrites !== true) return
+    const pages = this.#pages!
+    for (const neighbour of [pages.previous(node), pages.next(node)]) {
+      if (neighbour !== undefined) pages.willChange(neighbour)
+    }
+  }
+
+  /**
+   * Appends up to `max` items from `start` on whose keys begin with its first `prefixBytes`, without that prefix. Once
+   * it has an item, it reads no further page from the store. Returns true only if no such item is left.
+   */
+  readPrefixed(start: Buffer, prefixBytes: number, max: number, into: TextItem[]): boolean {
+    const [pages, { length }] = [this.#pages, into]
+    const found = pages?.seek(start)
+    if (pages === undefined || found === undefined) return true
+    let node: Node | undefined = found.node
+    for (let { index } = found; node !== undefined; node = pages.next(node), index = 0) {
+      if (index === 0 && !hasPrefix(node.firstKey, 0, start, prefixBytes) && node.firstKey.compare(start) > 0) break
+      if (into.length > length && node.resident === undefined) return false
+      const page: ItemPage = pages.page(node)
+      for (const { bytes } = page; index < page.count; index++) {
+        const at = page.keyStart(index)
+        if (!hasPrefix(bytes, at, start, prefixBytes)) return true
+        if (into.length === length + max) return false
+        const key = bytes.latin1Slice(at + prefixBytes, page.keyEnd(index))
+        into.push({ key, value: page.textAt(index), isStored: true, page: node })
+      }
+      if (node.index + 1 === node.body!.length && node !== pages.lastIfLoaded()) return false
+    }
     return true
   }
 
@@ -151,6 +248,8 @@ export class ItemTree {
 
   /** Removes everything without reading it. */
   clear(): void {
+    if (this.buffer?.hasWrites === true) this.#owner.markDirty()
+    this.buffer?.discard()
     if (this.#pages === undefined) return
     this.#owner.markDirty()
     this.#pages.clear()
@@ -160,6 +259,7 @@ export class ItemTree {
 
   /** Frees its memory when the owner is unloaded. */
   release(): void {
+    this.buffer?.discard()
     this.#pages?.release()
   }
 
@@ -214,6 +314,11 @@ export class ItemCursor implements KeyCursor {
     this.page = this.#node && this.#pages!.page(this.#node)
     this.index = 0
   }
+}
+
+function hasPrefix(bytes: Buffer, at: number, prefix: Buffer, length: number): boolean {
+  for (let i = 0; i < length; i++) if (bytes[at + i] !== prefix[i]) return false
+  return true
 }
 
 function itemAt(page: ItemPage, index: number): Item {

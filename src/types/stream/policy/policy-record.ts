@@ -157,13 +157,17 @@ export class PolicyRecord {
     else this.#state[name] = value
   }
 
+  /** The tree is complete until its buffer, if it has one, is used again. */
   tree(number: number): ItemTree {
     assert(number < TREES_MAX, 'a policy has few trees')
     while (this.#trees.length <= number) this.#trees.push(new (this.#isPacked ? SmallTree : ItemTree)(this.#owner))
+    this.#trees[number].buffer?.writeBack()
     return this.#trees[number]
   }
 
+  /** As tree(), for all of them. */
   get trees(): readonly ItemTree[] {
+    for (const tree of this.#trees) tree.buffer?.writeBack()
     return this.#trees
   }
 
@@ -251,7 +255,7 @@ export class PolicyRecord {
   copyFrom(source: PolicyRecord, salvageStep?: () => void): void {
     this.configure(source.settings)
     this.#state = { ...source.#state }
-    for (const [number, tree] of source.#trees.entries()) {
+    for (const [number, tree] of source.trees.entries()) {
       if (source.#isPacked || this.#isPacked)
         for (const { key, value } of tree.from()) this.tree(number).set(key, value)
       else if (salvageStep === undefined) this.tree(number).copyFrom(tree)
@@ -269,7 +273,7 @@ export class PolicyRecord {
   digest(feed: (bytes: Uint8Array) => void): void {
     const scalars = Object.entries(this.settings).concat(Object.entries(this.#state).filter(([, value]) => value !== 0))
     for (const text of scalars.map(pair => pair.join('=')).sort()) feed(Buffer.from(text, 'latin1'))
-    for (const [number, tree] of this.#trees.entries()) {
+    for (const [number, tree] of this.trees.entries()) {
       if (tree.count > 0) feed(Buffer.of(number))
       for (const { key, value } of tree.from()) {
         feed(key)
@@ -279,6 +283,6 @@ export class PolicyRecord {
   }
 
   memoryUsage(): number {
-    return this.#trees.reduce((bytes, tree) => bytes + tree.bytes, RECORD_BYTES)
+    return this.trees.reduce((bytes, tree) => bytes + tree.bytes, RECORD_BYTES)
   }
 }

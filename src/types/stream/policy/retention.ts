@@ -54,16 +54,21 @@ export function ageMarksDueMs(stream: StreamValue, maxAgeMs: number | undefined)
   return maxAgeMs === undefined || stream.isQuiet ? Infinity : marksDueMs(stream.policy!, stream.firstId, maxAgeMs)
 }
 
-/** @param cursor that of the previous step @throws PageMiss */
+/**
+ * @param cursor that of the previous step
+ * @param isFrontOnly leaves the entries behind the first one that a group needs
+ * @throws PageMiss
+ */
 export function planRetention(
   stream: StreamValue,
   limits: StreamSettings,
   { nowMs, steps }: { readonly nowMs: number; readonly steps: ClockSteps },
   cursor?: StreamId,
+  isFrontOnly = false,
 ): RetentionStep {
   const excess = excessEntries(stream, limits, steps.before(limits.maxage ?? Infinity, nowMs))
   const [read, finished] = [readCount(stream), finishedCount(stream)]
-  const eligible = limits.drop === 'any' ? stream.length : read
+  const eligible = limits.drop === 'any' ? stream.length : isFrontOnly ? finished : read
   const end = Math.min(excess, eligible)
   const step: RetentionStep = {
     prefix: 0,
@@ -75,7 +80,7 @@ export function planRetention(
     more: false,
     nextExpiryMs: Infinity,
   }
-  const from = cursor === undefined ? 0 : stream.rank(cursor)
+  const from = cursor === undefined || isFrontOnly ? 0 : stream.rank(cursor)
   const start = limits.drop === 'any' || finished > 0 || from >= end ? from : skipUnread(stream, from)
   if (end > 0 && finished > 0) {
     step.prefix = Math.min(end, finished, batchSize(stream, PREFIX_ENTRIES_MAX, PREFIX_BYTES_MAX))

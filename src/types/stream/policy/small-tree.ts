@@ -2,7 +2,7 @@
 
 import type { Content } from '../../../storage/pages/item-bytes.js'
 import { ItemTree } from './item-tree.js'
-import type { Item, KeyCursor, TreeOwner } from './item-tree.js'
+import type { Item, KeyCursor, TextItem, TreeOwner } from './item-tree.js'
 
 const NOTHING: readonly string[] = []
 
@@ -19,6 +19,10 @@ export class SmallTree extends ItemTree {
 
   get items(): readonly string[] {
     return this.#items
+  }
+
+  override get isPaged(): boolean {
+    return false
   }
 
   override get count(): number {
@@ -60,6 +64,15 @@ export class SmallTree extends ItemTree {
     const text = this.text(key)
     if (text !== undefined) this.#splice(this.rank(key), 1)
     return text
+  }
+
+  override readPrefixed(start: Buffer, prefixBytes: number, max: number, into: TextItem[]): boolean {
+    const [items, prefix] = [this.#items, start.latin1Slice(0, prefixBytes)]
+    for (let at = 2 * this.rank(start), left = max; at < items.length && items[at].startsWith(prefix); at += 2) {
+      if (left-- === 0) return false
+      into.push({ key: items[at].slice(prefixBytes), value: items[at + 1], isStored: true, page: undefined })
+    }
+    return true
   }
 
   override first(): Item | undefined {

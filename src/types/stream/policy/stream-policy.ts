@@ -53,6 +53,8 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
   writes = 0
   retentionPass: RetentionPass | undefined
   retentionPausedUntilMs = 0
+  /** See sweep-delay.ts. */
+  sweepDelay: { readonly sinceMs: number; unread: number; changedMs: number } | undefined
   /** The groups that may hold or index entries, so that a write need not ask all; undefined when unknown. */
   holdingGroups: Set<string> | undefined
   /** Likewise, in pages, the groups that may limit the backlog of a tenant. */

@@ -2,9 +2,10 @@
 // epoch. They are kept, since an entry that was deleted in flight has no other record of its lane and its tenant.
 
 import type { StreamId } from '../../../base/stream-id.js'
-import type { ItemTree } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
-import { keyOf, NUMBER_BYTES, numberKey, TREE } from './keys.js'
+import { BufferedMap } from './buffered-map.js'
+import type { ValueCodec } from './buffered-map.js'
+import { idKey, NUMBER_BYTES, numberKey, TREE } from './keys.js'
 import { laneOf, NO_VALUE, subQueueOf } from './route.js'
 import type { Route } from './route.js'
 
@@ -15,6 +16,11 @@ const TENANTS_SINCE = 'tenants-since'
 /** Precedes the epoch of a stored route, unless that is 0. No route begins with it. */
 const TAG = '\xfe'
 const TAG_BYTES = TAG.length + NUMBER_BYTES
+const TEXT: ValueCodec<string> = {
+  encode: text => text,
+  decode: bytes => bytes.latin1Slice(),
+  memoryBytes: text => text.length,
+}
 
 /** The parts of a route that a change of the policy leaves true. */
 export interface KeptParts {
@@ -24,11 +30,11 @@ export interface KeptParts {
 
 export class Routes {
   readonly #record: PolicyRecord
-  readonly #tree: ItemTree
+  readonly #tree: BufferedMap<string>
 
   constructor(record: PolicyRecord) {
     this.#record = record
-    this.#tree = record.tree(TREE.ROUTES)
+    this.#tree = new BufferedMap(record.tree(TREE.ROUTES), TEXT)
   }
 
   /** Including outdated ones. */
@@ -59,8 +65,8 @@ export class Routes {
   }
 
   set(id: StreamId, route: Route): void {
-    if (route !== '') this.#tree.set(keyOf('', id), this.mayBeOutdated ? this.#tag(EPOCH) + route : route)
-    else if (this.#tree.delete(keyOf('', id)) && this.count === 0) this.#resetEpochs()
+    if (route !== '') this.#tree.set(idKey(id), this.mayBeOutdated ? this.#tag(EPOCH) + route : route)
+    else if (this.#tree.delete(idKey(id)) && this.count === 0) this.#resetEpochs()
   }
 
   outdate({ lanes, tenants }: KeptParts): void {
@@ -80,7 +86,7 @@ export class Routes {
   }
 
   #stored(id: StreamId): string {
-    return this.count === 0 ? '' : (this.#tree.text(keyOf('', id)) ?? '')
+    return this.count === 0 ? '' : (this.#tree.get(idKey(id)) ?? '')
   }
 
   #tag(counter: string): string {

@@ -7,7 +7,6 @@ import { compareIds, equalIds, ID_MAX, ID_MIN } from '../../../base/stream-id.js
 import type { StreamId } from '../../../base/stream-id.js'
 import type { StreamGroup } from '../stream-value.js'
 import { Queue } from './hold.js'
-import { TREE } from './keys.js'
 import { laneOf, subQueueOf, tenantOf } from './route.js'
 import { sectionOf } from './scheduler.js'
 import type { EntryState, Scheduler } from './scheduler.js'
@@ -23,7 +22,7 @@ interface Entry extends EntryState {
 export function verifyScheduler(group: StreamGroup): void {
   const { delivery } = group
   if (delivery === undefined) return
-  const { scheduler, record } = delivery
+  const { scheduler } = delivery
   const { backlog, tenants } = scheduler
   assert(tenants.isFlushed, 'whoever changes entries flushes the tenants')
   const hasOutdatedRoutes = (delivery.reindexFrom ?? backlog.unroutedFrom) !== undefined
@@ -34,7 +33,7 @@ export function verifyScheduler(group: StreamGroup): void {
   assert(held.length === queued, 'only eligible entries are in the queues of their holds')
   for (const { id, hold } of held) assert(scheduler.isQueued(id, hold!), 'an eligible held entry is in its queue')
   const members = eligible.filter(entry => subQueueOf(entry.route) !== '' && sectionOf(entry) !== undefined)
-  assert(members.length === record.tree(TREE.SUB_QUEUES).count, 'only entries that await a turn are in sub-queues')
+  assert(members.length === scheduler.subQueues.count, 'only entries that await a turn are in sub-queues')
   for (const member of members) {
     const { id } = scheduler.subQueues.open(subQueueOf(member.route), sectionOf(member), member.id)
     assert(id !== undefined && equalIds(id, member.id), 'an entry that awaits its turn is in its sub-queue')

@@ -8,15 +8,18 @@
 // a sub-queue is in it exactly when it is eligible and needs only its turn. So queues, lanes and sub-queues depend on
 // the holds and routes alone, whatever the order of changes. Whoever changes entries calls tenants.flush() afterwards.
 
-import { compareIds, equalIds, getId, ID_MAX, nextId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
+import { compareIds, equalIds, ID_MAX, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { ItemTree } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
 import { Backlog } from './backlog.js'
 import type { Reader } from './backlog.js'
+import { BufferedMap } from './buffered-map.js'
+import type { ValueCodec } from './buffered-map.js'
+import { BufferedQueues, LONG_FRONT } from './buffered-queues.js'
 import { decodeHold, encodeHold, Queue } from './hold.js'
 import type { Hold } from './hold.js'
-import { keyOf, NUMBER_BYTES, numberKey, TREE } from './keys.js'
+import { idIn, idKey, keyOf, NUMBER_BYTES, numberIn, numberKey, TREE } from './keys.js'
 import { Marks } from './marks.js'
 import { Purges } from './purges.js'
 import { laneOf, subQueueOf, tenantOf } from './route.js'
@@ -42,6 +45,12 @@ export interface EntryState {
 }
 
 const UNKNOWN: EntryState = { hold: undefined, isUnread: false, route: '' }
+const HOLD_BYTES = 128
+const HOLDS: ValueCodec<Hold> = {
+  encode: encodeHold,
+  decode: decodeHold,
+  memoryBytes: ({ consumer, error = '' }) => HOLD_BYTES + consumer.length + error.length,
+}
 
 export class Scheduler {
   readonly backlog: Backlog
@@ -54,14 +63,15 @@ export class Scheduler {
   readonly starts: Starts
   readonly subQueues: SubQueues
   readonly #record: PolicyRecord
-  readonly #holds: ItemTree
+  readonly #holds: BufferedMap<Hold>
+  readonly #queues: BufferedQueues[] = []
   readonly #routes: Routes
   readonly #payloads: ItemTree
   readonly #lanes: SubQueues
 
   constructor(record: PolicyRecord, reader: Reader) {
     this.#record = record
-    this.#holds = record.tree(TREE.HOLDS)
+    this.#holds = new BufferedMap(record.tree(TREE.HOLDS), HOLDS)
     this.#routes = new Routes(record)
     this.#payloads = record.tree(TREE.PAYLOADS)
     this.#lanes = new SubQueues(record.tree(TREE.LANES))
@@ -99,12 +109,16 @@ export class Scheduler {
   }
 
   length(queue: Queue): number {
-    return this.#record.tree(queue).count
+    return (this.#queues[queue] ?? this.#record.tree(queue)).count
+  }
+
+  #queue(queue: Queue): BufferedQueues {
+    return (this.#queues[queue] ??= new BufferedQueues(this.#record.tree(queue), LONG_FRONT))
   }
 
   /** Infinity when the queue is empty. */
   firstDueMs(queue: Queue): number {
-    return this.#record.tree(queue).first()?.key.readUIntBE(0, NUMBER_BYTES) ?? Infinity
+    return this.length(queue) === 0 ? Infinity : numberIn(this.#queue(queue).open('').item!.key)
   }
 
   hasDueRetry(nowMs: number): boolean {
@@ -113,24 +127,23 @@ export class Scheduler {
 
   /** By due time, then by ID. Nothing may change during the iteration. */
   *due(queue: Queue, nowMs: number): Generator<StreamId, undefined> {
-    for (const { key } of this.#record.tree(queue).from()) {
-      if (queue !== Queue.Due && key.readUIntBE(0, NUMBER_BYTES) > nowMs) return
-      yield getId(key, key.length - STREAM_ID_BYTES)
+    for (const items = this.#queue(queue).open(''); items.item !== undefined; items.next()) {
+      if (queue !== Queue.Due && numberIn(items.item.key) > nowMs) return
+      yield idIn(items.item.key, NUMBER_BYTES)
     }
   }
 
   /** Ascending. Nothing may change during the iteration. */
   *heldFrom(id: StreamId): Generator<StreamId, undefined> {
-    for (const { key } of this.#holds.from(Buffer.from(keyOf('', id)))) yield getId(key, 0)
+    for (const key of this.#holds.keysFrom(idKey(id))) yield idIn(key, 0)
   }
 
   holdOf(id: StreamId): Hold | undefined {
-    const value = this.heldCount === 0 ? undefined : this.#holds.get(keyOf('', id))
-    return value && decodeHold(value)
+    return this.heldCount === 0 ? undefined : this.#holds.get(idKey(id))
   }
 
   isQueued(id: StreamId, { queue, dueMs }: Hold): boolean {
-    return this.#record.tree(queue).has(keyOf(numberKey(dueMs), id))
+    return this.#queue(queue).has('', numberKey(dueMs) + idKey(id))
   }
 
   /** Of a pending entry. */
@@ -243,7 +256,7 @@ export class Scheduler {
     this.outdateRoutes({ lanes: false, tenants: false })
     this.backlog.clear()
     this.#holds.clear()
-    for (const queue of Object.values(Queue)) this.#record.tree(queue).clear()
+    for (const queue of Object.values(Queue)) this.#queue(queue).clear()
   }
 
   /** For #change(), which expects an entry that stops being unread to have left the backlog. */
@@ -266,8 +279,8 @@ export class Scheduler {
     if (oldLane === '') this.#setEligible(id, before, false)
     else if (oldLane !== lane) this.#changeLane(oldLane, id, before, undefined)
     if (after.isUnread) this.backlog.set(id, after.route)
-    if (after.hold !== undefined) this.#holds.set(keyOf('', id), encodeHold(after.hold))
-    else if (before.hold !== undefined) this.#holds.delete(keyOf('', id))
+    if (after.hold !== undefined) this.#holds.set(idKey(id), after.hold)
+    else if (before.hold !== undefined) this.#holds.delete(idKey(id))
     const [oldRoute, route] = [before.isUnread ? '' : before.route, after.isUnread ? '' : after.route]
     if (route !== oldRoute || (route === '' && !after.isUnread && this.#routes.mayBeOutdated))
       this.#routes.set(id, route)
@@ -298,9 +311,9 @@ export class Scheduler {
   #setEligible(id: StreamId, state: EntryState, isEligible: boolean): void {
     const { hold, route } = state
     if (hold !== undefined) {
-      const [tree, key] = [this.#record.tree(hold.queue), keyOf(numberKey(hold.dueMs), id)]
-      if (isEligible) tree.set(key)
-      else tree.delete(key)
+      const key = numberKey(hold.dueMs) + idKey(id)
+      if (isEligible) this.#queue(hold.queue).add('', key)
+      else this.#queue(hold.queue).delete('', key)
       if (isEligible && hold.queue === Queue.Retry && subQueueOf(route) !== '') this.#record.wakeAt(hold.dueMs)
     }
     const section = sectionOf(state)

@@ -1,56 +1,68 @@
 // Many queues of entry IDs in one tree. A key is the queue's name, a section and an ID, so a queue's members lie
 // together: by section, then by ID. No name may be a prefix of another.
 
-import { getId, ID_MIN, STREAM_ID_BYTES } from '../../../base/stream-id.js'
+import { ID_MIN } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Requests } from '../../../storage/cache/requests.js'
-import type { ItemTree, KeyCursor } from '../policy/item-tree.js'
-import { keyOf } from './keys.js'
+import type { ItemTree } from '../policy/item-tree.js'
+import { BufferedQueues, SHORT_FRONTS } from './buffered-queues.js'
+import type { QueueCursor } from './buffered-queues.js'
+import { idIn, sectionKey } from './keys.js'
 
 export class SubQueues {
-  constructor(private readonly tree: ItemTree) {}
+  readonly #queues: BufferedQueues
+
+  constructor(tree: ItemTree) {
+    this.#queues = new BufferedQueues(tree, SHORT_FRONTS)
+  }
+
+  /** The members of all queues. */
+  get count(): number {
+    return this.#queues.count
+  }
 
   set(name: string, section: number, id: StreamId, isMember: boolean): void {
-    const key = keyOf(name + String.fromCharCode(section), id)
-    if (isMember) this.tree.set(key)
-    else this.tree.delete(key)
+    if (isMember) this.#queues.add(name, sectionKey(section, id))
+    else this.#queues.delete(name, sectionKey(section, id))
   }
 
   /** At the queue's first member from this place on. */
-  open(name: string, section = 0, id: StreamId = ID_MIN): SubQueueCursor {
-    return new SubQueueCursor(name, this.tree.cursor(keyOf(name + String.fromCharCode(section), id)))
+  open(name: string, section?: number, id: StreamId = ID_MIN): SubQueueCursor {
+    return new SubQueueCursor(this.#queues.open(name, section === undefined ? '' : sectionKey(section, id)))
   }
 
   /** The members of a section that precede `id`. */
   countBelow(name: string, section: number, id: StreamId): number {
-    const prefix = name + String.fromCharCode(section)
-    return this.tree.rank(keyOf(prefix, id)) - this.tree.rank(keyOf(prefix, ID_MIN))
+    return this.#queues.rank(name, sectionKey(section, id)) - this.#queues.rank(name, sectionKey(section, ID_MIN))
+  }
+
+  /** The member that has `rank` members before it. */
+  idAt(name: string, rank: number): StreamId | undefined {
+    const key = this.#queues.keyAt(name, rank)
+    return key === undefined ? undefined : idIn(key, 1)
   }
 
   preload(name: string, section: number, id: StreamId): void {
-    this.tree.preload(keyOf(name + String.fromCharCode(section), id))
+    this.#queues.preload(name, sectionKey(section, id))
   }
 
   /** Requests the page that open() begins with. */
   request(name: string, requests: Requests): void {
-    this.tree.request(keyOf(name + String.fromCharCode(0), ID_MIN), requests)
+    this.#queues.request(name, requests)
   }
 
   clear(): void {
-    this.tree.clear()
+    this.#queues.clear()
   }
 }
 
-/** Void once the tree changes. */
+/** Void once the queues change. */
 export class SubQueueCursor {
   section = 0
   /** Undefined after the last member. */
   id: StreamId | undefined = undefined
 
-  constructor(
-    private readonly name: string,
-    private readonly items: KeyCursor,
-  ) {
+  constructor(private readonly items: QueueCursor) {
     this.#read()
   }
 
@@ -60,15 +72,8 @@ export class SubQueueCursor {
   }
 
   #read(): void {
-    const { name } = this
-    const { page, index } = this.items
-    this.id = undefined
-    if (page === undefined) return
-    const { bytes } = page
-    const at = page.keyStart(index)
-    if (page.keyEnd(index) - at !== name.length + 1 + STREAM_ID_BYTES) return
-    for (let i = 0; i < name.length; i++) if (bytes[at + i] !== name.charCodeAt(i)) return
-    this.section = bytes[at + name.length]
-    this.id = getId(bytes, at + name.length + 1)
+    const { item } = this.items
+    this.id = item && idIn(item.key, 1)
+    if (item !== undefined) this.section = item.key.charCodeAt(0)
   }
 }

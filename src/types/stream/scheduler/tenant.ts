@@ -11,6 +11,8 @@ export type Limit = (typeof Limit)[keyof typeof Limit]
 /** Which of the optional parts follow. Stored. */
 const HAS_BUCKET = 1
 const HAS_EPOCH = 2
+/** An estimate for a tenant, and for each of its levels. */
+const OBJECT_BYTES = 192
 
 /** A tenant's sub-queue of one priority. */
 export interface Level {
@@ -89,6 +91,20 @@ export class Tenant implements Usage {
     }
     if (this.epoch > 0) writer.varint(this.epoch)
     return writer.done()
+  }
+
+  /** Makes it what decode() would return, so that the time of a checkpoint changes no result. */
+  normalize(): this {
+    const { levels } = this
+    if (this.used + this.refillMs === 0) this.usedAtMs = 0
+    if (levels.every(({ count }) => count > 0)) return this
+    const suspended = levels.filter(({ count, place }) => count <= 0 && place !== '')
+    this.levels = levels.filter(({ count }) => count > 0).concat(suspended)
+    return this
+  }
+
+  get memoryBytes(): number {
+    return (1 + this.levels.length) * OBJECT_BYTES
   }
 
   get isEmpty(): boolean {

@@ -8,6 +8,8 @@ import { assert } from '../../../base/assert.js'
 import type { GroupPolicy } from '../delivery/group-policy.js'
 import type { ItemTree } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
+import { BufferedMap } from './buffered-map.js'
+import { BufferedQueues, LONG_FRONT } from './buffered-queues.js'
 import { keyOf, NUMBER_BYTES, numberKey, TREE } from './keys.js'
 import { Limit, Tenant } from './tenant.js'
 import type { Level } from './tenant.js'
@@ -31,8 +33,8 @@ const PEEKED_MAX = 1024
 
 export class Tenants {
   readonly #record: PolicyRecord
-  readonly #states: ItemTree
-  readonly #ready: ItemTree
+  readonly #states: BufferedMap<Tenant>
+  readonly #ready: BufferedQueues
   readonly #refills: ItemTree
   readonly #weights: Weights
   readonly #limits: TenantLimits
@@ -43,8 +45,12 @@ export class Tenants {
 
   constructor(record: PolicyRecord, weights: Weights, limits: TenantLimits) {
     this.#record = record
-    this.#states = record.tree(TREE.TENANTS)
-    this.#ready = record.tree(TREE.READY)
+    this.#states = new BufferedMap(record.tree(TREE.TENANTS), {
+      encode: tenant => tenant.encode(),
+      decode: (bytes, key) => Tenant.decode(key, record.counter(EPOCH), bytes),
+      memoryBytes: tenant => tenant.memoryBytes,
+    })
+    this.#ready = new BufferedQueues(record.tree(TREE.READY), LONG_FRONT)
     this.#refills = record.tree(TREE.REFILLS)
     this.#weights = weights
     this.#limits = limits
@@ -72,16 +78,14 @@ export class Tenants {
     return this.#record.counter(LIMITED[limit])
   }
 
-  /** A copy. */
+  /** For reading, and valid until the next change. */
   get(key: string): Tenant {
-    const bytes = this.#states.get(keyOf(key))
-    const epoch = this.#record.counter(EPOCH)
-    return bytes === undefined ? new Tenant(key, epoch) : Tenant.decode(key, epoch, bytes)
+    return this.#states.get(key) ?? new Tenant(key, this.#record.counter(EPOCH))
   }
 
   /** As get(), for a tenant that is likely to change next, which then need not be decoded again. */
   peek(key: string): Tenant {
-    const tenant = this.get(key)
+    const tenant = this.#peeked?.get(key) ?? this.get(key)
     if ((this.#peeked ??= new Map()).size < PEEKED_MAX) this.#peeked.set(key, tenant)
     return tenant
   }
@@ -89,17 +93,14 @@ export class Tenants {
   /** The first `max` keys from `key` on. */
   keysFrom(key: string, max: number): string[] {
     const keys: string[] = []
-    for (const item of this.#states.from(Buffer.from(key, 'latin1'))) {
-      if (keys.push(item.key.latin1Slice()) === max) break
-    }
+    for (const found of this.#states.keysFrom(key)) if (keys.push(found) === max) break
     return keys
   }
 
   /** The names of the ready sub-queues: by priority, then by turn. Nothing may change during the iteration. */
   *ready(): Generator<string, undefined> {
-    for (const items = this.#ready.cursor(keyOf('\0')); items.page !== undefined; items.next()) {
-      const { page, index } = items
-      yield String.fromCharCode(page.bytes[page.keyStart(index)]) + page.textAt(index)
+    for (const items = this.#ready.open(''); items.item !== undefined; items.next()) {
+      yield items.item.key[0] + items.item.value
     }
   }
 
@@ -189,8 +190,8 @@ export class Tenants {
     else if (lacksToken) this.#setRefill(tenant, refilledAtMs(tenant, rate, 1))
     // The state can be forgotten once the bucket is full.
     else if (tenant.refillMs === 0) this.#setRefill(tenant, refilledAtMs(tenant, rate, rate.count))
-    if (tenant.isEmpty) this.#states.delete(keyOf(tenant.key))
-    else this.#states.set(keyOf(tenant.key), tenant.encode())
+    if (tenant.isEmpty) this.#states.delete(tenant.key)
+    else this.#states.set(tenant.key, tenant.normalize())
   }
 
   #place({ key }: Tenant, level: Level, isReady: boolean): void {
@@ -205,8 +206,8 @@ export class Tenants {
     }
     const place = isReady ? level.place : ''
     if (place === level.storedPlace) return
-    if (isReady) this.#ready.set(keyOf(level.level + place), key)
-    if (level.storedPlace !== '') this.#ready.delete(keyOf(level.level + level.storedPlace))
+    if (isReady) this.#ready.add('', level.level + place, key)
+    if (level.storedPlace !== '') this.#ready.delete('', level.level + level.storedPlace)
     level.storedPlace = place
   }
 
@@ -230,6 +231,7 @@ export class Tenants {
   clear(keepsBuckets: boolean): void {
     this.#peeked = undefined
     this.#ready.clear()
+    this.#states.writeBack()
     if (keepsBuckets && this.#refills.count > 0) this.#record.count(EPOCH)
     else for (const tree of [this.#states, this.#refills]) tree.clear()
     for (const name of Object.values(LIMITED)) this.#record.count(name, -this.#record.counter(name))

@@ -1,0 +1,24 @@
+// An indexed group finishes entries all over its stream. Sweeping them out one by one rewrites each page many times,
+// although most pages would soon leave at the front, unread. A work queue therefore delays the sweep during a backlog.
+
+import type { StreamValue } from '../stream-value.js'
+import type { StreamPolicy } from './stream-policy.js'
+
+const UNREAD_MIN = 4096
+/** The sweep starts once the backlog has stood still for this long, and at the latest after DELAY_MS_MAX. */
+const STILL_MS = 500
+const DELAY_MS_MAX = 60_000
+
+/** Whether retention trims only the front for now. A sweep that has ended resets `policy.sweepDelay`. */
+export function delaysSweep(stream: StreamValue, policy: StreamPolicy, nowMs: number): boolean {
+  const { maxlen, maxage, maxbytes, drop } = policy.limits
+  if (maxlen !== 0 || (maxage ?? maxbytes) !== undefined || drop === 'any') return false
+  const isDiskShort = stream.rows.takesDeltas !== true
+  if (isDiskShort || stream.length < UNREAD_MIN || !policy.hasIndexedGroups) return false
+  const unread = stream.groups().reduce((max, { delivery }) => Math.max(max, delivery?.scheduler.backlog.count ?? 0), 0)
+  if (unread < UNREAD_MIN) return false
+  const delay = (policy.sweepDelay ??= { sinceMs: nowMs, unread, changedMs: nowMs })
+  if (unread !== delay.unread) [delay.unread, delay.changedMs] = [unread, nowMs]
+  // The clock may have stepped back.
+  return Math.abs(nowMs - delay.changedMs) < STILL_MS && Math.abs(nowMs - delay.sinceMs) < DELAY_MS_MAX
+}
