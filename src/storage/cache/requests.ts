@@ -15,6 +15,7 @@ export class Requests {
   readonly #missing: RowRef[] = []
   /** Neighbouring items often lie in the same record. */
   #lastHash: number | undefined = undefined
+  #isLastThere = false
 
   /** @param isAhead the records are for later commands, so they are only brought into the kernel's cache */
   constructor(
@@ -33,13 +34,16 @@ export class Requests {
     return this.#missing.length === 0 ? undefined : new PageMiss(this.#missing)
   }
 
-  /** Requests records that the command will read: one packed record, or the records of one page. */
-  add(rows: readonly RowRef[]): void {
-    const hash = rows.length === 0 ? this.#lastHash : hashOfRow(rows[0])
-    if (hash === this.#lastHash) return
+  /** Requests one packed record, or the records of one page. False if the command must wait for them. */
+  add(rows: readonly RowRef[]): boolean {
+    if (rows.length === 0) return true
+    const hash = hashOfRow(rows[0])
+    if (hash === this.#lastHash) return this.#isLastThere
     this.#lastHash = hash
+    const { missingCount } = this
     if (this.isAhead) this.#source.readAhead?.(rows)
     else for (const row of rows) this.need(row)
+    return (this.#isLastThere = this.missingCount === missingCount)
   }
 
   /** Requests a record that the caller must read to find further records. False if the record cannot be read yet. */

@@ -1,111 +1,177 @@
-// Preloads the pages for an indexed group's next turns, while the read can still be retried. Tenants' entries are
-// scattered, so each turn may need different pages. After a read has had to wait, the following reads therefore also
-// prefetch the turns of later reads.
+// Loads what an indexed group's next turns need, while the read can still be retried. Tenants' entries are scattered,
+// so each turn may need another page. A cold page therefore also gives up the entries of the coming rounds, which then
+// wait in the stream's entry cache. A read that has to wait for the device has the pages of later reads fetched too.
 
+import { compareIds } from '../../base/stream-id.js'
+import type { StreamId } from '../../base/stream-id.js'
+import { PageMiss } from '../../storage/cache/page-misses.js'
+import type { RowRef } from '../../storage/cache/page-misses.js'
 import { Requests } from '../../storage/cache/requests.js'
+import type { WirePage } from '../../storage/pages/wire-page.js'
+import { CACHED_ENTRY_BYTES } from './entries/entry-cache.js'
 import { hasChunks, mayBeCold, preloadEntries, preloadLimit } from './preload.js'
+import { Horizon } from './scheduler/horizon.js'
+import { subQueueOf, tenantOf } from './scheduler/route.js'
 import { Section } from './scheduler/scheduler.js'
 import type { Scheduler } from './scheduler/scheduler.js'
-import type { Turn } from './scheduler/turns.js'
+import type { Turn, Turns } from './scheduler/turns.js'
 import type { StreamValue } from './stream-value.js'
 import type { Stream } from './stream.js'
 
-const READS_AHEAD = 4
-/** A command extends the window by only this many reads, because other clients wait while it finds their turns. */
-const STEP_READS = 2
-/** Reading ahead ends this many reads after the last wait, so a group whose pages are cached stops paying for it. */
-const READS_AFTER_WAIT = 256
-const TURNS_AHEAD_MAX = 256
-/** Lower than for other commands, because each turn also decodes pages. The reader threads fetch further rows. */
-const DIRECT_READS_MAX = 16
-/** A command has room to borrow this many pages. The entries of further turns are loaded into the cache. */
-const BORROWED_MAX = 64
+const READS_AHEAD = 8
+/** Other clients wait while these turns are found. */
+const TURNS_AHEAD_MAX = 512
+/** Until the entry cache is this full, it takes entries without asking when they are due. */
+const UNSELECTED_SHARE = 1 / 4
 
 /** Returns the turns that a read of `count` entries would take, without changing anything. */
-type NextTurns = (count: number) => readonly Turn[]
+type NextTurns = (count: number) => Turns
 
-interface Window {
-  /** The number of upcoming turns whose pages were read ahead. */
-  turns: number
-  readsLeft: number
-}
+const loaders = new WeakMap<Scheduler, TurnLoader>()
 
-/** Has an entry for each group that is being read ahead of. */
-const windows = new WeakMap<Scheduler, Window>()
-
-/** @param count how many entries the read asks for @throws PageMiss */
-export function preloadTurns(stream: StreamValue, scheduler: Scheduler, count: number, nextTurns: NextTurns): void {
-  const { rows } = stream
-  const { misses } = rows
-  if (misses.armed && hasChunks(stream))
-    preloadEntries(
-      stream,
-      nextTurns(count).map(({ id }) => id),
-    )
-  if (!misses.armed || !mayBeCold(stream)) return
-  misses.limitDirectReads(DIRECT_READS_MAX)
-  // A corrupt page may belong to a later turn, and must then not fail this read.
-  misses.gather(1, () => {
-    const requests = new Requests(rows)
-    const areKnown = requestSubQueues(scheduler, count, requests) === count
-    if (areKnown && misses.retrying) openSubQueues(stream, scheduler, count)
-    const taken = areKnown ? nextTurns(count) : []
-    const own = taken.slice(0, preloadLimit(stream, taken.length))
-    requestPages(stream, scheduler, own.slice(0, BORROWED_MAX), requests)
-    const { miss } = requests
-    if (miss !== undefined)
-      windows.set(scheduler, { turns: windows.get(scheduler)?.turns ?? 0, readsLeft: READS_AFTER_WAIT })
-    const window = windows.get(scheduler)
-    if (window !== undefined) extend(window, stream, scheduler, count, nextTurns)
-    if (miss !== undefined) throw miss.at(scheduler)
-    misses.gather(own.length, i => {
-      if (i >= BORROWED_MAX) stream.has(own[i].id)
-      if (own[i].section === Section.Unread) scheduler.backlog.has(own[i].id)
-    })
-    if (window === undefined) return
-    window.turns = Math.max(window.turns - own.length, 0)
-    if (--window.readsLeft === 0) windows.delete(scheduler)
-  })
-}
-
-/** Reads ahead for one more step of turns, if the window has room for it. @throws PageMiss */
-function extend(window: Window, stream: Stream, scheduler: Scheduler, count: number, nextTurns: NextTurns): void {
-  const turnsMax = Math.min(count * READS_AHEAD, TURNS_AHEAD_MAX)
-  const step = Math.min(count * STEP_READS, turnsMax - count)
-  const from = Math.max(window.turns, count)
-  if (step <= 0 || from + step > turnsMax) return
-  // A turn is known only once its sub-queue is at hand, so sub-queues are fetched a step early. Nobody waits for them.
-  const known = Math.min(requestSubQueues(scheduler, from + 2 * step, new Requests(stream.rows)), from + step)
-  if (known <= from) return
-  const ahead = new Requests(stream.rows, true)
-  requestPages(stream, scheduler, nextTurns(known).slice(from), ahead)
-  // A page whose index block is still on its way has not been read ahead, so the next read tries again.
-  if (ahead.missingCount === 0) window.turns = known
-}
-
-/** Requests the first page of each sub-queue that the next turns come from. Returns how many turns are known. */
-function requestSubQueues({ tenants, subQueues }: Scheduler, turns: number, requests: Requests): number {
-  const missing = requests.missingCount
-  let [names, known] = [0, turns]
-  for (const name of tenants.ready()) {
-    subQueues.request(name, requests)
-    if (requests.missingCount > missing) known = Math.min(known, names)
-    if (++names >= Math.min(turns, TURNS_AHEAD_MAX)) break
+/**
+ * @param count how many entries the read asks for
+ * @returns the read's turns, if it had to find them
+ * @throws PageMiss
+ */
+export function preloadTurns(
+  stream: StreamValue,
+  scheduler: Scheduler,
+  count: number,
+  nextTurns: NextTurns,
+): Turns | undefined {
+  if (!stream.rows.misses.armed) return undefined
+  if (hasChunks(stream)) {
+    const turns = nextTurns(count)
+    preloadEntries(stream, sortedIds(turns.taken))
+    return turns
   }
-  return known
+  if (!mayBeCold(stream)) return undefined
+  let loader = loaders.get(scheduler)
+  if (loader === undefined) loaders.set(scheduler, (loader = new TurnLoader(stream, scheduler)))
+  let turns: Turns | undefined
+  try {
+    // A corrupt page may belong to a later turn, and must then not fail this read.
+    stream.rows.misses.gather(1, () => void (turns = loader.load(count, nextTurns)))
+  } catch (error) {
+    throw error instanceof PageMiss ? error.at(scheduler) : error
+  }
+  return turns
 }
 
-/** A turn may step onto the page after the requested one. This waits once for all such pages. @throws PageMiss */
-function openSubQueues({ rows }: Stream, { tenants, subQueues }: Scheduler, turns: number): void {
-  const names: string[] = []
-  for (const name of tenants.ready()) if (names.push(name) >= Math.min(turns, TURNS_AHEAD_MAX)) break
-  rows.misses.gather(names.length, i => {
-    const members = subQueues.open(names[i])
-    if (members.id !== undefined) members.next()
-  })
+function sortedIds(turns: readonly Turn[]): StreamId[] {
+  return turns.map(({ id }) => id).sort(compareIds)
 }
 
-function requestPages(stream: Stream, { backlog }: Scheduler, turns: readonly Turn[], requests: Requests): void {
-  for (const { id } of turns) stream.request(id, requests)
-  for (const { id, section } of turns) if (section === Section.Unread) backlog.request(id, requests)
+class TurnLoader {
+  #horizon: Horizon | undefined
+  /** The number of upcoming turns whose pages were read ahead. */
+  #turnsAhead = 0
+  /** The sub-queues that the last attempt waited for. */
+  #unopened: string[] = []
+
+  constructor(
+    private readonly stream: Stream,
+    private readonly scheduler: Scheduler,
+  ) {}
+
+  load(count: number, nextTurns: NextTurns): Turns {
+    const { stream } = this
+    const reach = preloadLimit(stream, Math.min(count * READS_AHEAD, TURNS_AHEAD_MAX))
+    this.#openSubQueues()
+    const turns = this.#find(count, reach, nextTurns)
+    const own = turns.taken.slice(0, preloadLimit(stream, turns.taken.length))
+    const miss = this.#loadUnread(sortedIds(own.filter(({ section }) => section === Section.Unread)))
+    if (miss !== undefined && this.#turnsAhead <= count && reach > count) {
+      this.#readAhead(sortedIds(this.#find(reach, reach, nextTurns).taken.slice(count)), reach)
+    }
+    if (miss !== undefined) throw miss
+    preloadEntries(stream, sortedIds(own.filter(({ section }) => section !== Section.Unread)))
+    this.#turnsAhead -= own.length
+    if (stream.entryCache.bytes === 0) this.#horizon = undefined
+    this.#horizon?.advance(own.length)
+    return turns
+  }
+
+  /** When one sub-queue is cold, the read loads those of the next `reach` turns together. */
+  #find(count: number, reach: number, nextTurns: NextTurns): Turns {
+    try {
+      return nextTurns(count)
+    } catch (error) {
+      if (!(error instanceof PageMiss)) throw error
+    }
+    const names: string[] = []
+    for (const name of this.scheduler.tenants.ready()) if (names.push(name) >= reach) break
+    this.#unopened = names
+    this.#openSubQueues()
+    return nextTurns(count)
+  }
+
+  #openSubQueues(): void {
+    const { tenants, subQueues } = this.scheduler
+    const missing: RowRef[] = []
+    for (const name of this.#unopened.splice(0)) {
+      try {
+        // A turn may step onto the next page.
+        subQueues.open(name).next()
+        tenants.peek(tenantOf(name))
+      } catch (error) {
+        if (!(error instanceof PageMiss)) throw error
+        missing.push(...error.rows)
+        this.#unopened.push(name)
+      }
+    }
+    if (this.#unopened.length > 0) throw new PageMiss(missing)
+  }
+
+  /** Reads the pages that are at hand, in the order of the stream. Returns the miss of the others. */
+  #loadUnread(ids: readonly StreamId[]): PageMiss | undefined {
+    const [{ stream }, { backlog }] = [this, this.scheduler]
+    const requests = new Requests(stream.rows)
+    const cold = ids.filter(id => !backlog.isResident(id))
+    for (const id of cold) backlog.request(id, requests)
+    if (requests.missingCount > 0) {
+      for (const id of ids) if (!stream.entryCache.has(id)) stream.request(id, requests)
+      return requests.miss
+    }
+    stream.rows.misses.gather(cold.length, i => void backlog.has(cold[i]))
+    for (const id of ids) {
+      const page = stream.entryCache.has(id) ? undefined : stream.peekColdPage(id, requests)
+      if (page !== undefined) stream.entryCache.add(page, this.#dueSoon(page, id))
+    }
+    return requests.miss
+  }
+
+  /** The indexes of the page's entries that are worth keeping. The page was read for `ownId`. */
+  #dueSoon(page: WirePage, ownId: StreamId): number[] {
+    const { stream, scheduler } = this
+    const { bytes, bytesMax } = stream.entryCache
+    const turns = bytesMax / (page.bodyBytes / page.count + CACHED_ENTRY_BYTES)
+    const horizon = (this.#horizon ??= new Horizon(scheduler, stream.rows))
+    const [own, indexes] = [page.lowerBound(ownId), [] as number[]]
+    if (own === page.count) return indexes
+    // The read does not wait for a page of the backlog that only other entries need.
+    stream.rows.misses.ifResident(() => {
+      const level = subQueueOf(scheduler.backlog.routeOf(ownId) ?? '').charCodeAt(0)
+      let index = 0
+      for (const { id, route } of scheduler.backlog.routesFrom(page.keyAt(0))) {
+        while (index < page.count && page.compareAt(index, id) < 0) index++
+        if (index === page.count) break
+        const subQueue = subQueueOf(route)
+        if (!page.isAt(index, id) || !(subQueue.charCodeAt(0) <= level)) continue
+        if (bytes < bytesMax * UNSELECTED_SHARE || horizon.includes(subQueue, id, turns)) indexes.push(index)
+      }
+    })
+    return indexes.includes(own) ? indexes : [...indexes, own].sort((a, b) => a - b)
+  }
+
+  #readAhead(ids: readonly StreamId[], reach: number): void {
+    const { stream, scheduler } = this
+    const ahead = new Requests(stream.rows, true)
+    const uncached = ids.filter(id => !stream.entryCache.has(id))
+    for (const id of uncached) stream.request(id, ahead)
+    for (const id of uncached) scheduler.backlog.request(id, ahead)
+    // A page whose index block is still on its way has not been read ahead, so the next miss tries again.
+    if (ahead.missingCount === 0) this.#turnsAhead = reach
+  }
 }

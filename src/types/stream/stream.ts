@@ -19,6 +19,8 @@ import type { LongRead } from '../long-read.js'
 import { addCounts } from './count.js'
 import type { Count } from './count.js'
 import { catchUp } from './groups/dropped-references.js'
+import type { WirePage } from '../../storage/pages/wire-page.js'
+import type { EntryCache } from './entries/entry-cache.js'
 import type { EntryFinder } from './entries/entry-finder.js'
 import { fieldsOfEntry } from './entries/entry-run.js'
 import type { EncodedEntries, EntryRun, WireSlice } from './entries/entry-run.js'
@@ -296,7 +298,18 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     this.entries.request(id, requests)
   }
 
+  get entryCache(): EntryCache {
+    return this.entries.cache
+  }
+
+  /** See Entries.peekColdPage(). */
+  peekColdPage(id: StreamId, requests: Requests): WirePage | undefined {
+    return this.entries.peekColdPage(id, requests)
+  }
+
   borrow(id: StreamId): WireSlice | undefined {
+    const cached = this.object.isResident ? undefined : this.entryCache.get(id)
+    if (cached !== undefined && compareIds(id, this.firstId) >= 0) return cached
     const slices = this.borrowRange(id, id, 1, false)
     if (slices instanceof PageMiss) throw slices
     return slices?.[0]

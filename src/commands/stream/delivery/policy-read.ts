@@ -4,9 +4,11 @@ import { oneMore } from '../../../types/stream/count.js'
 import { HOLD_NEW, Queue } from '../../../types/stream/scheduler/hold.js'
 import { Allowance } from '../../../types/stream/scheduler/allowance.js'
 import { laneOf } from '../../../types/stream/scheduler/route.js'
+import type { Turns } from '../../../types/stream/scheduler/turns.js'
 import { idlePolicyOf } from '../../../types/stream/prefix/readiness.js'
-import { preloadEntries, preloadPending } from '../../../types/stream/preload.js'
+import { mayBeCold, preloadEntries, preloadPending } from '../../../types/stream/preload.js'
 import { preloadTurns } from '../../../types/stream/preload-turns.js'
+import { compareIds } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { GroupConsumer, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
@@ -90,9 +92,11 @@ export function prepareTargets<T extends ReadTarget>(
     if (targets.length === 1 && bypassesIndex(ctx, target.group, options)) continue
     catchUpWithIndex(ctx, target, Math.min(Math.max(options.count, STEP_ENTRIES), PRELOAD_MAX))
     const isAlone = targets.length === 1 && !mayCutPlan(options)
-    if (!isAlone || ctx.keyspace.rows.misses.isCold) preloadNextTurns(ctx, target, options)
+    const turns = !isAlone || ctx.keyspace.rows.misses.isCold ? preloadNextTurns(ctx, target, options) : undefined
+    // Claims come first, and use up tokens.
+    const decided = options.claimIdleMs === undefined ? turns : undefined
     // Now, while the read can still wait for pages.
-    if (isAlone) return [{ ...target, plan: new ReadPlan(ctx, target.group, options) }]
+    if (isAlone) return [{ ...target, plan: new ReadPlan(ctx, target.group, options, undefined, decided) }]
   }
   return targets.length === 1 || options.noAck ? targets : takeTurns(ctx, options, targets)
 }
@@ -107,10 +111,10 @@ function catchUpWithIndex(ctx: CommandContext, target: KeyedGroup, max: number):
   }
 }
 
-function preloadNextTurns(ctx: CommandContext, { stream, group }: KeyedGroup, options: ReadOptions): void {
+function preloadNextTurns(ctx: CommandContext, { stream, group }: KeyedGroup, options: ReadOptions): Turns | undefined {
   const delivery = group.delivery!
-  preloadTurns(stream, delivery.scheduler, options.count, count => {
-    return nextTurns(ctx, group, { ...options, count }, new Allowance(delivery, ctx.nowMs, options.noAck)).taken
+  return preloadTurns(stream, delivery.scheduler, options.count, count => {
+    return nextTurns(ctx, group, { ...options, count }, new Allowance(delivery, ctx.nowMs, options.noAck))
   })
 }
 
@@ -160,7 +164,7 @@ function carryOut(
   consumer: GroupConsumer,
   plan: ReadPlan,
 ): void {
-  const { key, group } = target
+  const { key, stream, group } = target
   const { nowMs } = ctx
   // All at once: entries that the group has moved past must become pending.
   const entries = plan.count + plan.cleanups
@@ -172,6 +176,7 @@ function carryOut(
   if (plan.usesIndex) {
     const ids = plan.deliveries.map(({ id }) => id)
     PolicyOutcome.record(ctx, target, outcome => outcome.serve(ids, options.noAck))
+    if (mayBeCold(stream)) for (const id of ids) stream.entryCache.delete(id)
   } else if (plan.advance > 0) {
     const read = { group: group.name, consumer: consumer.name, noAck: options.noAck || skips }
     deliverInBatches(group, consumer, plan.advance, nowMs, read.noAck)
@@ -179,7 +184,8 @@ function carryOut(
   }
   if (!options.noAck && plan.count > 0) {
     const assigned = plan.usesIndex || skips ? plan.deliveries : plan.deliveries.filter(({ row }) => row !== undefined)
-    for (const { id, row } of assigned) {
+    // In the order of the PEL, most entries are appended. `serve` has already made the moves that depend on the order.
+    for (const { id, row } of plan.usesIndex ? assigned.toSorted((a, b) => compareIds(a.id, b.id)) : assigned) {
       const deliveries = oneMore(row?.deliveries ?? 0)
       group.setPending(id, consumer, nowMs, deliveries)
       claims.assigned(id, deliveries)

@@ -97,20 +97,21 @@ export class ReadPlan {
   #entries = 0
   #bytes = 0
 
-  constructor(ctx: CommandContext, group: StreamGroup, options: ReadOptions, budget?: ReadBudget) {
+  /** @param turns the result of nextTurns(), if the caller has it */
+  constructor(ctx: CommandContext, group: StreamGroup, options: ReadOptions, budget?: ReadBudget, turns?: Turns) {
     const { nowMs } = ctx
     const delivery = (this.#delivery = group.delivery!)
     this.#group = group
     this.#options = options
     this.#budget = budget
-    this.#allowance = new Allowance(delivery, nowMs, options.noAck)
+    this.#allowance = turns?.allowance ?? new Allowance(delivery, nowMs, options.noAck)
     this.#room = options.noAck ? Infinity : delivery.pendingRoom
     this.usesIndex = delivery.isIndexed && !bypassesIndex(ctx, group, options)
-    if (delivery.reindexFrom !== undefined || this.#allowance.tokens < 1) return
+    if (delivery.reindexFrom !== undefined || delivery.tokensLeft(nowMs) < 1) return
     if (!this.usesIndex) for (const queue of [Queue.Due, Queue.Retry]) this.#addQueue(queue, nowMs)
     if (options.claimIdleMs !== undefined) this.#addIdle(nowMs, options.claimIdleMs)
     if (this.usesIndex) {
-      this.#addTurns(nextTurns(ctx, group, options, this.#allowance), nowMs)
+      this.#addTurns(turns ?? nextTurns(ctx, group, options, this.#allowance), nowMs)
       return
     }
     this.#addQueue(Queue.New, nowMs)

@@ -8,6 +8,8 @@
 import { assert } from '../../../base/assert.js'
 import { compareIds, formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { DescriptorCursor } from '../../../storage/btree/descriptor-cursor.js'
+import { borrowPage } from '../../../storage/btree/page-read.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import { OrderedPages, TREE_BYTES } from '../../../storage/btree/ordered-pages.js'
 import type { ChunkPage, PageNode } from '../../../storage/btree/ordered-pages.js'
@@ -24,6 +26,7 @@ import type { MetadataRow } from '../metadata-row.js'
 import { fieldNamesOfEntry } from '../trim/listpack-size.js'
 import { TreeRead } from '../../long-read.js'
 import type { LongRead } from '../../long-read.js'
+import { EntryCache } from './entry-cache.js'
 import { EntryFinder } from './entry-finder.js'
 import { EntryRun } from './entry-run.js'
 import { FoundEntries, showEntries, showEntriesBackwards } from './entry-read.js'
@@ -48,6 +51,7 @@ export class Entries {
   #tail: WirePage | undefined = undefined
   #tailNode: Node | undefined = undefined
   #unflushed = 0
+  #cache: EntryCache | undefined = undefined
   readonly #pages: Tree
   readonly #metadata: MetadataRow
 
@@ -93,6 +97,7 @@ export class Entries {
 
   /** Lets go of all pages in memory: the stream is being dropped or unloaded. */
   release(): void {
+    this.#cache?.clear()
     this.#tree.release()
   }
 
@@ -297,6 +302,29 @@ export class Entries {
     this.#tree.requestKey(id, requests)
   }
 
+  get cache(): EntryCache {
+    return (this.#cache ??= new EntryCache(this.#metadata.rows.cache))
+  }
+
+  /**
+   * The page that holds the entry, valid until the command ends, if that page stays outside the page cache. A page that
+   * cannot be read yet is added to `requests`.
+   */
+  peekColdPage(id: StreamId, requests: Requests): WirePage | undefined {
+    const [tree, { rows }] = [this.#tree, this.#metadata]
+    const cursor = new DescriptorCursor(tree, requests)
+    if (!cursor.seek(id) || cursor.node?.resident !== undefined) return undefined
+    const { page, body, index } = cursor
+    const borrowed = page.deltaBytes > 0 ? undefined : rows.buffers.pageOf(tree.treeId, page.pageNo)
+    if (borrowed !== undefined) return borrowed as WirePage
+    if (!requests.add(cursor.rows())) return undefined
+    if (page.deltaBytes === 0 && page.count > 1 && rows.buffers.hasRoom(page.bodyBytes)) {
+      return borrowPage(body.block.tree, page, rows)
+    }
+    tree.page(tree.nodeAt(body.block, index))
+    return undefined
+  }
+
   #runsInTree(start: StreamId, max: number): EntryRun[] {
     const runs: EntryRun[] = []
     const position = this.#tree.seek(start, max)
@@ -382,14 +410,16 @@ export class Entries {
   }
 
   /** Removes what runOf() gave. */
-  deleteRun({ firstId, index, entries }: EntryRun): void {
+  deleteRun({ page, firstId, index, entries }: EntryRun): void {
     const position = this.#tree.find(firstId)
     assert(position !== undefined && position.index === index, 'the entries to remove are there')
     const { rows } = this.#metadata
     const isDirty = position.node.dirtyEpoch === rows.epoch
     const before = this.bodyBytes
+    if (this.#cache !== undefined) for (let i = 0; i < entries; i++) this.#cache.delete(page.keyAt(index + i))
     this.#tree.willChange(position.node).removeRange(index, index + entries)
     this.#tree.changed(position.node)
+    this.#forgetIfEmpty()
     rows.noteRemoval?.(before - this.bodyBytes, isDirty ? before - this.bodyBytes : 0)
   }
 
@@ -411,7 +441,13 @@ export class Entries {
     const before = this.bodyBytes
     const { rows } = this.#metadata
     const discarded = dropFirstItems(this.#tree, count, (node, entries) => this.#trimByDelta(node, entries), rows.epoch)
+    this.#forgetIfEmpty()
     rows.noteRemoval?.(before - this.bodyBytes, discarded)
+  }
+
+  /** After XSETID, an empty stream may reuse the IDs of trimmed entries. */
+  #forgetIfEmpty(): void {
+    if (this.count === 0) this.#cache?.clear()
   }
 
   #trimByDelta(node: Node, entries: number): boolean {

@@ -88,7 +88,7 @@ export class ItemTree {
   catchUp(change: () => void): void {
     if (this.#owner.object.droppedEpoch !== 0) return
     this.#isCatchingUp = true
-    this.rows.misses.suspended(change)
+    this.rows.misses.blocking(change)
     this.#isCatchingUp = false
   }
 
@@ -119,6 +119,14 @@ export class ItemTree {
   preload(key: Buffer): void {
     const node = this.#pages?.nodeFor(key)
     if (node !== undefined) this.#pages!.page(node)
+  }
+
+  /** Whether the page that holds `key` or would take it is in memory. */
+  isResident(key: Buffer): boolean {
+    const blocks = this.#pages?.list
+    if (blocks === undefined || this.count === 0) return true
+    const { body } = blocks.blocks[blocks.indexFor(key, CODEC)]
+    return body?.nodeIfAny(body.indexFor(key))?.resident !== undefined
   }
 
   /** Requests the page that holds `key` or would take it. */

@@ -65,9 +65,9 @@ export abstract class TreeBuffer {
   writeBack(): void {
     const { tree } = this
     if (this.hasWrites) {
-      const { reads } = tree.rows.misses
+      const reads = tree.rows.attempt.reads.count
       tree.catchUp(() => this.write())
-      assert(!IS_VERIFYING || tree.rows.misses.reads === reads, 'a write-back reads nothing')
+      assert(!IS_VERIFYING || tree.rows.attempt.reads.count === reads, 'a write-back reads nothing')
     }
     this.discard()
   }

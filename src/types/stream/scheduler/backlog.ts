@@ -88,6 +88,11 @@ export class Backlog {
     return this.count > 0 && this.#tree.has(keyOf('', id))
   }
 
+  /** Whether has() reads nothing. */
+  isResident(id: StreamId): boolean {
+    return this.#tree.isResident(keyOf('', id))
+  }
+
   request(id: StreamId, requests: Requests): void {
     this.#tree.request(keyOf('', id), requests)
   }

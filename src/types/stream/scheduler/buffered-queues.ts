@@ -6,7 +6,6 @@
 // first ones in the tree.
 
 import { assert } from '../../../base/assert.js'
-import type { Requests } from '../../../storage/cache/requests.js'
 import type { ItemTree, TextItem } from '../policy/item-tree.js'
 import { TreeBuffer } from '../policy/tree-buffer.js'
 import { joinedKey } from './keys.js'
@@ -201,11 +200,6 @@ export class BufferedQueues extends TreeBuffer {
   /** Reads what adding or deleting the item will need. */
   preload(name: string, key: string): void {
     this.tree.preload(joinedKey(name, key))
-  }
-
-  /** Requests the page that open() begins with. */
-  request(name: string, requests: Requests): void {
-    this.tree.request(joinedKey(name, this.#fronts?.get(name)?.loadedTo ?? ''), requests)
   }
 
   #isAbsent(name: string): boolean {

@@ -3,7 +3,6 @@
 
 import { ID_MIN } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import type { Requests } from '../../../storage/cache/requests.js'
 import type { ItemTree } from '../policy/item-tree.js'
 import { BufferedQueues, SHORT_FRONTS } from './buffered-queues.js'
 import type { QueueCursor } from './buffered-queues.js'
@@ -44,11 +43,6 @@ export class SubQueues {
 
   preload(name: string, section: number, id: StreamId): void {
     this.#queues.preload(name, sectionKey(section, id))
-  }
-
-  /** Requests the page that open() begins with. */
-  request(name: string, requests: Requests): void {
-    this.#queues.request(name, requests)
   }
 
   clear(): void {

@@ -40,7 +40,7 @@ export class Turns {
   /** @param firstDeliveriesMax beyond them it takes only retries */
   constructor(
     private readonly scheduler: Scheduler,
-    private readonly allowance: Allowance,
+    readonly allowance: Allowance,
     private readonly max: number,
     private firstDeliveriesMax: number,
   ) {
