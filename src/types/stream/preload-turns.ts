@@ -18,7 +18,7 @@ import type { Turn, Turns } from './scheduler/turns.js'
 import type { StreamValue } from './stream-value.js'
 import type { Stream } from './stream.js'
 
-const READS_AHEAD = 8
+const READS_AHEAD = 16
 /** Other clients wait while these turns are found. */
 const TURNS_AHEAD_MAX = 512
 /** Until the entry cache is this full, it takes entries without asking when they are due. */

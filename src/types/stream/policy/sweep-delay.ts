@@ -17,7 +17,7 @@ export function delaysSweep(stream: StreamValue, policy: StreamPolicy, nowMs: nu
   if (isDiskShort || stream.length < UNREAD_MIN || !policy.hasIndexedGroups) return false
   const unread = stream.groups().reduce((max, { delivery }) => Math.max(max, delivery?.scheduler.backlog.count ?? 0), 0)
   if (unread < UNREAD_MIN) return false
-  const delay = (policy.sweepDelay ??= { sinceMs: nowMs, unread, changedMs: nowMs })
+  const delay = (policy.sweepDelay ??= { sinceMs: nowMs, unread, changedMs: -Infinity })
   if (unread !== delay.unread) [delay.unread, delay.changedMs] = [unread, nowMs]
   // The clock may have stepped back.
   return Math.abs(nowMs - delay.changedMs) < STILL_MS && Math.abs(nowMs - delay.sinceMs) < DELAY_MS_MAX
