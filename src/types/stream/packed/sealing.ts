@@ -51,7 +51,8 @@ function isDue({ rows, record }: EntryHolder, bytes: number): boolean {
   if (tail === 0 || record.cell === NO_CELL || record.length - tail + SECTION_BYTES + bytes > bound) return false
   // Streams that grow in step would all be sealed at once, so each has a limit of its own.
   const share = 1 - (Math.imul(record.cell, 0x9e3779b1) >>> 24) / 1024
-  if (record.length + bytes > bound || tail > bound * share || tailCount(record) >= TAIL_ENTRIES_MAX * share) return true
+  if (record.length + bytes > bound || tail > bound * share || tailCount(record) >= TAIL_ENTRIES_MAX * share)
+    return true
   const shares = bytes >= bound * LONG_ENTRY_SHARE ? LONG_TAIL_SHARES : TAIL_SHARES
   if (hasSealed(record)) return tail + bytes >= bound * shares.next
   return tail + bytes >= bound * shares.first && record.lastStoredBytes >= bound * REWRITTEN_SHARE

@@ -38,6 +38,8 @@ export class Horizon {
   #limitOf(subQueue: string, turns: number): StreamId {
     const { tenants, weights, subQueues } = this.scheduler
     const rounds = Math.ceil(turns / Math.max(tenants.readyCount, 1))
-    return this.rows.misses.ifResident(() => subQueues.idAt(subQueue, rounds * weights.of(tenantOf(subQueue)))) ?? ID_MAX
+    return (
+      this.rows.misses.ifResident(() => subQueues.idAt(subQueue, rounds * weights.of(tenantOf(subQueue)))) ?? ID_MAX
+    )
   }
 }

@@ -1,0 +1,90 @@
+// The write-back buffers of a scheduler behave as sorted maps, whatever is in memory, and a write-back reads nothing.
+
+import t from 'tap'
+import { StoreObject } from '../../../../src/storage/row.js'
+import { ItemTree } from '../../../../src/types/stream/policy/item-tree.js'
+import { BufferedMap } from '../../../../src/types/stream/scheduler/buffered-map.js'
+import { BufferedQueues } from '../../../../src/types/stream/scheduler/buffered-queues.js'
+import { MemoryRows } from '../../../support/memory-rows.js'
+import { seeded } from '../../../support/seeded.js'
+import { strict as assert } from 'node:assert'
+
+/** About five items fill a page, so that pages often split and empty. */
+const valueOf = (key: string): string => key.padEnd(1500, '.')
+
+function openTree(cacheBytes: number) {
+  let prepare = (): void => undefined
+  const rows = Object.assign(new MemoryRows(cacheBytes), { beforeSnapshot: (given: () => void) => (prepare = given) })
+  const tree = new ItemTree({ rows, object: new StoreObject(rows.newId()), markDirty: () => undefined })
+  /** Returns the stored keys. */
+  const checkpoint = (): string[] => {
+    rows.cache.evictAll()
+    rows.read = () => assert.fail('a write-back has read the store')
+    prepare()
+    rows.read = MemoryRows.prototype.read
+    const keys = Array.from(tree.from(), ({ key }) => key.toString())
+    rows.flushAndEvict()
+    return keys
+  }
+  return { rows, tree, checkpoint }
+}
+
+for (const cacheBytes of [32 << 10, 64 << 20]) {
+  t.test(`queues follow their model in a cache of ${cacheBytes} bytes`, async t => {
+    const rng = seeded()
+    const { rows, tree, checkpoint } = openTree(cacheBytes)
+    const queues = new BufferedQueues(tree, { loadedAtOnce: 8, itemsMax: 24 })
+    const model = Array.from('abcdef', name => ({ name, keys: [] as string[] }))
+    for (let step = 0; step < 30_000; step++) {
+      const { name, keys } = rng.pick(model)
+      const key = String(rng.between(100, 160))
+      if (rng.chance(step % 2000 < 1000 ? 0.7 : 0.3)) {
+        queues.add(name, key, valueOf(key))
+        if (!keys.includes(key)) keys.splice(keys.filter(other => other < key).length, 0, key)
+      } else {
+        const removed = (rng.chance(0.8) && keys[0]) || key
+        queues.delete(name, removed)
+        if (keys.includes(removed)) keys.splice(keys.indexOf(removed), 1)
+      }
+      const [start, count] = [rng.chance(0.5) ? '' : key, rng.pick([0, 1, 2, 40])]
+      const [cursor, expected] = [queues.open(name, start), keys.filter(other => other >= start)]
+      for (let i = 0; i < count; i++, cursor.next()) assert.equal(cursor.item?.key, expected[i])
+      assert.equal(queues.has(name, key), keys.includes(key))
+      assert.equal(queues.rank(name, key), keys.filter(other => other < key).length)
+      assert.equal(queues.keyAt(name, step % 20), keys[step % 20])
+      const all = model.flatMap(queue => queue.keys.map(own => queue.name + own))
+      assert.equal(queues.count, all.length)
+      if (rng.chance(0.02)) rows.takesDeltas = rng.chance(0.8)
+      if (rng.chance(0.01)) assert.deepEqual(checkpoint(), all)
+    }
+    tree.release()
+    t.equal(rows.cache.heldBytes, 0, `SEED=${rng.seed}`)
+  })
+
+  t.test(`a map follows its model in a cache of ${cacheBytes} bytes`, async t => {
+    const rng = seeded()
+    const { rows, tree, checkpoint } = openTree(cacheBytes)
+    const map = new BufferedMap<string>(tree, { encode: text => text, decode: String, memoryBytes: () => 0 })
+    const model = new Map<string, string>()
+    for (let step = 0; step < 20_000; step++) {
+      const key = String(rng.between(100, 300))
+      assert.equal(map.get(key), model.get(key))
+      if (rng.chance(step % 2000 < 1000 ? 0.8 : 0.1)) for (const one of [map, model]) one.set(key, valueOf(`${step}`))
+      else assert.equal(map.delete(key), model.delete(key))
+      assert.equal(map.count, model.size)
+      if (rng.chance(0.002)) assert.deepEqual([...map.keysFrom('')], [...model.keys()].sort())
+      if (rng.chance(0.01)) assert.deepEqual(checkpoint(), [...model.keys()].sort())
+    }
+    tree.release()
+    t.equal(rows.cache.heldBytes, 0, `SEED=${rng.seed}`)
+  })
+}
+
+t.test('taking the first items changes no page until the checkpoint', async t => {
+  const { tree, checkpoint } = openTree(64 << 20)
+  const queues = new BufferedQueues(tree, { loadedAtOnce: 8, itemsMax: 1000 })
+  for (let i = 100; i < 200; i++) queues.add('q', `${i}`, valueOf(''))
+  checkpoint()
+  for (let i = 0; i < 98; i++) queues.delete('q', queues.open('q').item!.key)
+  t.strictSame([queues.count, tree.count, checkpoint()], [2, 100, ['q198', 'q199']])
+})
