@@ -8,7 +8,6 @@ import type { Turns } from '../../../types/stream/scheduler/turns.js'
 import { idlePolicyOf } from '../../../types/stream/prefix/readiness.js'
 import { mayBeCold, preloadEntries, preloadPending } from '../../../types/stream/preload.js'
 import { preloadTurns } from '../../../types/stream/preload-turns.js'
-import { compareIds } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { GroupConsumer, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
@@ -184,8 +183,7 @@ function carryOut(
   }
   if (!options.noAck && plan.count > 0) {
     const assigned = plan.usesIndex || skips ? plan.deliveries : plan.deliveries.filter(({ row }) => row !== undefined)
-    // In the order of the PEL, most entries are appended. `serve` has already made the moves that depend on the order.
-    for (const { id, row } of plan.usesIndex ? assigned.toSorted((a, b) => compareIds(a.id, b.id)) : assigned) {
+    for (const { id, row } of assigned) {
       const deliveries = oneMore(row?.deliveries ?? 0)
       group.setPending(id, consumer, nowMs, deliveries)
       claims.assigned(id, deliveries)

@@ -22,12 +22,14 @@ const AFTER = '\0'
 
 export interface FrontSizes {
   readonly loadedAtOnce: number
+  /** An item that is appended behind this many waits long, so it goes to the tree. */
+  readonly appendedMax: number
   readonly itemsMax: number
 }
 
 /** For a tree with many queues, and for a tree that is one queue with an empty name. */
-export const SHORT_FRONTS: FrontSizes = { loadedAtOnce: 16, itemsMax: 1024 }
-export const LONG_FRONT: FrontSizes = { loadedAtOnce: 2048, itemsMax: 4096 }
+export const SHORT_FRONTS: FrontSizes = { loadedAtOnce: 16, appendedMax: 4, itemsMax: 1024 }
+export const LONG_FRONT: FrontSizes = { loadedAtOnce: 2048, appendedMax: 4096, itemsMax: 4096 }
 
 class Front {
   readonly items: TextItem[] = []
@@ -45,6 +47,11 @@ class Front {
     readonly name: string,
     public loadedTo: string,
   ) {}
+
+  endAt(key: string): void {
+    this.isComplete = false
+    this.loadedTo = key
+  }
 
   covers(key: string): boolean {
     return this.isComplete || key < this.loadedTo
@@ -163,8 +170,11 @@ export class BufferedQueues extends TreeBuffer {
     if (front?.covers(key) !== true) return void tree.set(joinedKey(name, key), value)
     const [index, { items }] = [front.rank(key), front]
     if (front.isAt(index, key)) return
-    if (!this.mayDefer || !this.hasMemory || items.length >= this.#sizes.itemsMax) {
-      this.#evict(front)
+    const hasRoom = this.mayDefer && this.hasMemory && items.length < this.#sizes.itemsMax
+    const isAppended = index === items.length && key > front.lastPassed
+    if (!hasRoom || (isAppended && index >= this.#sizes.appendedMax)) {
+      if (isAppended) front.endAt(key)
+      else this.#evict(front)
       return void tree.set(joinedKey(name, key), value)
     }
     if (tree.count > 0) tree.markPageDirty(joinedKey(name, key))

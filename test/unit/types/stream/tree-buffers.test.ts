@@ -33,7 +33,7 @@ for (const cacheBytes of [32 << 10, 64 << 20]) {
   t.test(`queues follow their model in a cache of ${cacheBytes} bytes`, async t => {
     const rng = seeded()
     const { rows, tree, checkpoint } = openTree(cacheBytes)
-    const queues = new BufferedQueues(tree, { loadedAtOnce: 8, itemsMax: 24 })
+    const queues = new BufferedQueues(tree, { loadedAtOnce: 8, appendedMax: 4, itemsMax: 24 })
     const model = Array.from('abcdef', name => ({ name, keys: [] as string[] }))
     for (let step = 0; step < 30_000; step++) {
       const { name, keys } = rng.pick(model)
@@ -82,7 +82,7 @@ for (const cacheBytes of [32 << 10, 64 << 20]) {
 
 t.test('taking the first items changes no page until the checkpoint', async t => {
   const { tree, checkpoint } = openTree(64 << 20)
-  const queues = new BufferedQueues(tree, { loadedAtOnce: 8, itemsMax: 1000 })
+  const queues = new BufferedQueues(tree, { loadedAtOnce: 8, appendedMax: 4, itemsMax: 1000 })
   for (let i = 100; i < 200; i++) queues.add('q', `${i}`, valueOf(''))
   checkpoint()
   for (let i = 0; i < 98; i++) queues.delete('q', queues.open('q').item!.key)
