@@ -1,13 +1,14 @@
 // The write-ahead log. It collects effects during a tick, writes them with one call at its end, and reports when they
 // are as durable as the policy requires. journal-record.ts encodes records, segment-chain.ts manages the files,
-// acknowledgements.ts holds the waiting callbacks, and recovery.ts reads the journal back.
+// acknowledgements.ts holds the waiting callbacks, journal-health.ts has the states of a write fault, and recovery.ts
+// reads the journal back.
 //
 // Invariants:
 // (1) sequence numbers on disk have no gaps from the checkpoint's position on;
 // (2) ticks are acknowledged in order, and under `always` only after a sync that covers them;
 // (3) under `always`, every record that may not be durable is in #syncing or `records`. After a failed sync the kernel
 //     may have dropped its pages, so it is written again to a new segment before anything is acknowledged;
-// (4) while `writeFault` is set, ticks with records are not acknowledged, and their write is retried.
+// (4) during a write fault, ticks with records are held until a retry has synced them or a checkpoint contains them.
 
 import { assert } from '../../base/assert.js'
 import type { Clock } from '../../base/clock.js'
@@ -16,6 +17,7 @@ import { Acknowledgements } from './acknowledgements.js'
 import type { Done } from './acknowledgements.js'
 import { newEpoch, withEpoch } from './history.js'
 import type { Epoch, History } from './history.js'
+import { JournalHealth } from './journal-health.js'
 import { RecordBuffer, sequenceAt } from './journal-record.js'
 import type { JournalFiles } from './journal-segment.js'
 import { SegmentChain } from './segment-chain.js'
@@ -47,8 +49,9 @@ const EVERYSEC_MS = 1000
 /** Under `always`, the file SYNCED lags by at most this many syncs, and this long. */
 const SYNCS_PER_MARK = 32
 const MARK_DELAY_MS = 100
-const RETRY_MS_MIN = 100
-const RETRY_MS_MAX = 1000
+
+/** A sync is due if it was asked for while another ran. The next sync begins once that one's waiters are released. */
+type SyncState = 'idle' | 'running' | 'running-and-due' | 'due'
 
 export class Journal {
   /** The epoch of the next record, and the history that ends with it. */
@@ -57,8 +60,6 @@ export class Journal {
   policy: FsyncPolicy
   /** Sequence number of the next record. */
   nextSequence: number
-  /** The error reply for writes while the journal cannot be written. */
-  writeFault: string | undefined = undefined
   /** Syncs that succeeded. */
   syncs = 0
   /** As nextSequence, but goes up for each command, also when it shares a record. */
@@ -66,7 +67,7 @@ export class Journal {
   /** Records of this tick, and in `always` those of earlier ticks that the running sync does not cover. */
   records = new RecordBuffer()
 
-  readonly #log: Log
+  readonly #health: JournalHealth
   readonly #onRecordsLost: () => void
   readonly #segments: SegmentChain
   readonly #waiting = new Acknowledgements()
@@ -76,25 +77,22 @@ export class Journal {
   /** Under `always`, the records of the running sync, or of one that failed. */
   #syncing = new RecordBuffer()
   #sequenceAtCommit: number
-  /** Records were written and acknowledged that are neither synced nor kept in memory. */
-  #unretained = false
-  /** The last sync failed, so its segments must be abandoned. */
-  #mustRewrite = false
-  /** If not 0, the write fault lasts until a checkpoint at this position or later is committed. */
-  #checkpointNeeded = 0
-  #syncRunning = false
-  #syncAgain = false
+  /** The records below it were written. */
+  #writtenBelow: number
+  /** The records below it are no longer in memory, whether they were synced or not. */
+  #discardedBelow = 0
+  /** The records below it need no further sync: they are durable, or only a checkpoint can make them so. */
+  #settledBelow: number
+  #sync: SyncState = 'idle'
   #everysecTimer: NodeJS.Timeout | undefined
   /** The records below it are durable. */
   #syncedSequence = 0
   #markTimer: NodeJS.Timeout | undefined
-  #retryTimer: NodeJS.Timeout | undefined
-  #retryMs = RETRY_MS_MIN
   #closing = false
   #ownsEpoch = true
 
   constructor(options: JournalOptions) {
-    this.#log = options.log
+    this.#health = new JournalHealth(options.log, () => this.#retry())
     this.#onRecordsLost = options.onRecordsLost
     this.epoch = newEpoch(options.history.at(-1))
     this.history = withEpoch(options.history, this.epoch, options.nextSequence)
@@ -103,7 +101,7 @@ export class Journal {
     this.#group = new SyncGroup(options.clock, () => this.#syncForWaiting())
     this.policy = options.policy
     this.nextSequence = this.commands = options.nextSequence
-    this.#sequenceAtCommit = options.nextSequence
+    this.#sequenceAtCommit = this.#writtenBelow = this.#settledBelow = options.nextSequence
   }
 
   // --- replication
@@ -129,7 +127,7 @@ export class Journal {
 
   /** The records below it can be read from the segments. */
   get writtenSequence(): number {
-    return this.#firstUnwritten()
+    return this.#writtenBelow
   }
 
   // --- recording
@@ -165,10 +163,20 @@ export class Journal {
     const bytes = this.records.used - this.#written
     this.#sequenceAtCommit = this.nextSequence
     // A tick without records queues too, since it may have read data that is not durable yet.
-    if (!recorded) this.#waiting.needsNoSync(done)
-    else if (this.writeFault !== undefined || !this.#write()) this.#waiting.hold(done)
-    else if (this.policy !== 'always') this.#waiting.needsNoSync(done)
-    else this.#awaitSync(done, clients, bytes)
+    if (!recorded) return this.#waiting.needsNoSync(done)
+    if (this.writeFault !== undefined || !this.#write()) return this.#waiting.hold(this.#whenDurable(done))
+    assert(!this.#waiting.anyHeld, 'no tick with records overtakes a held tick')
+    if (this.policy !== 'always') this.#waiting.needsNoSync(done)
+    else this.#awaitSync(this.#whenDurable(done), clients, bytes)
+  }
+
+  /** Wraps the callback of a tick that must wait, so that its release checks invariants 2 and 4. */
+  #whenDurable(done: Done): Done {
+    const end = this.nextSequence
+    return fault => {
+      assert(fault !== undefined || end <= this.#settledBelow, 'a sync or checkpoint covers an acknowledged tick')
+      done(fault)
+    }
   }
 
   #awaitSync(done: Done, clients: number, bytes: number): void {
@@ -182,7 +190,7 @@ export class Journal {
   }
 
   #syncForWaiting(): void {
-    if (!this.#syncRunning && this.#waiting.pending) this.#startSync(true)
+    if (!this.#syncRunning && this.#waiting.pending && this.#health.state !== 'sync-failed') this.#startSync(true)
   }
 
   /** Resolves when all committed records are durable. Rejects if the journal is closed first. */
@@ -194,33 +202,51 @@ export class Journal {
     })
   }
 
-  /** Writes `records` to the current segment. On failure it keeps them, sets the write fault and returns false. */
+  /** Writes `records`, and retains or discards them as the policy says. False if the write has failed. */
   #write(): boolean {
-    try {
-      this.#segments.write(this.records, this.#written)
-    } catch (error) {
-      this.#fail('Errors writing to the journal', error)
-      return false
-    }
+    assert(this.#health.state === 'healthy', 'during a fault, only a retry writes')
+    if (!this.#writeRecords()) return false
     if (this.policy === 'always') {
       this.#segments.writeAhead()
-      this.#written = this.records.used
       return true
     }
     this.records.clear()
     this.#written = 0
-    this.#unretained = true
+    this.#discardedBelow = this.nextSequence
     this.#segments.reserveAhead()
     if (this.policy === 'everysec') this.#scheduleSync()
     return true
   }
 
-  #firstUnwritten(): number {
-    if (this.records.used === this.#written) return this.nextSequence
-    return sequenceAt(this.records.bytes, this.#written)
+  /** On failure the records stay in memory, and the write fault is set. */
+  #writeRecords(): boolean {
+    const { records } = this
+    const first = records.used === this.#written ? this.nextSequence : sequenceAt(records.bytes, this.#written)
+    assert(first === this.#writtenBelow, 'records are written without a gap')
+    try {
+      if (this.#health.state === 'sync-failed') this.#rewriteRecords()
+      else this.#segments.write(records, this.#written)
+    } catch (error) {
+      this.#health.writeFailed(error)
+      this.#retryOrGiveUp()
+      return false
+    }
+    this.#written = records.used
+    this.#writtenBelow = this.nextSequence
+    return true
+  }
+
+  /** The oldest record in memory. */
+  get #firstRetained(): number {
+    const older = this.#syncing.used > 0 ? this.#syncing : this.records
+    return older.used > 0 ? sequenceAt(older.bytes, 0) : this.nextSequence
   }
 
   // --- syncing
+
+  get #syncRunning(): boolean {
+    return this.#sync === 'running' || this.#sync === 'running-and-due'
+  }
 
   #scheduleSync(): void {
     if (this.#closing) return
@@ -236,27 +262,22 @@ export class Journal {
    */
   #startSync(mayEnd = false): void {
     if (this.#syncRunning) {
-      this.#syncAgain = true
+      this.#sync = 'running-and-due'
       return
     }
-    this.#syncRunning = true
-    this.#syncAgain = false
-    const covered = this.#firstUnwritten()
+    assert(this.#health.state !== 'sync-failed', 'the records of a failed sync are written again before the next')
+    const neededFrom = Math.max(this.#settledBelow, this.#discardedBelow)
+    assert(this.#firstRetained <= neededFrom, 'a record that awaits its sync stays in memory')
+    this.#sync = 'running'
+    const covered = this.#writtenBelow
     const blocks = mayEnd && this.policy === 'always' && this.#group.light
     this.#waiting.syncStarted()
     this.#group.syncStarted()
     if (this.#written > 0) this.#swapBuffers()
-    const unretained = this.#unretained
-    this.#unretained = false
     this.#segments.sync(blocks, error => {
-      this.#syncRunning = false
-      if (error === null) {
-        // A later sync does not make the records of a failed one durable.
-        if (this.#checkpointNeeded === 0) this.#mark(covered)
-        return this.#syncSucceeded()
-      }
-      this.#unretained ||= unretained
-      this.#syncFailed(error)
+      this.#sync = this.#sync === 'running-and-due' ? 'due' : 'idle'
+      if (error === null) this.#syncSucceeded(covered)
+      else this.#syncFailed(error)
     })
   }
 
@@ -289,56 +310,44 @@ export class Journal {
     this.#written = 0
   }
 
-  #syncSucceeded(): void {
+  #syncSucceeded(covered: number): void {
+    this.#settledBelow = covered
+    // A later sync does not make the records of a failed one durable.
+    if (!this.#health.needsCheckpoint) this.#mark(covered)
     this.syncs++
     this.#syncing.clear()
     this.#group.syncEnded()
     this.#waiting.syncSucceeded()
     if (this.writeFault !== undefined) this.#endFault()
     if (this.writeFault !== undefined) return
-    if (this.#syncAgain || (this.#waiting.pending && this.#group.complete)) this.#startSync(true)
+    if (this.#sync === 'due' || (this.#waiting.pending && this.#group.complete)) this.#startSync(true)
     else if (this.policy === 'everysec' && this.#segments.dirty) this.#scheduleSync()
   }
 
   #syncFailed(error: Error): void {
-    this.#mustRewrite = true
-    if (this.#unretained) {
-      this.#checkpointNeeded = this.nextSequence
-      this.#unretained = false
-    }
+    const hasLostRecords = this.#discardedBelow > this.#settledBelow
+    if (hasLostRecords) this.#settledBelow = this.#discardedBelow
     this.#waiting.syncFailed()
-    this.#fail('Errors syncing the journal', error)
-    if (this.#checkpointNeeded > 0 && !this.#closing) this.#onRecordsLost()
+    this.#health.syncFailed(error, hasLostRecords ? this.nextSequence : undefined)
+    this.#retryOrGiveUp()
+    if (this.#health.needsCheckpoint && !this.#closing) this.#onRecordsLost()
   }
 
   // --- write faults
 
-  #fail(what: string, error: unknown): void {
-    const reason = error instanceof Error ? error.message : String(error)
-    const fault = `MISCONF ${what}: ${reason}`
-    if (this.writeFault !== fault) this.#log.warning(`${what}: ${reason}. Writes are refused until it works again.`)
-    this.writeFault = fault
-    if (this.#closing) this.#waiting.releaseAll(fault)
-    else this.#scheduleRetry()
+  /** The error reply for writes while the journal cannot be written. */
+  get writeFault(): string | undefined {
+    return this.#health.fault
   }
 
-  #scheduleRetry(): void {
-    this.#retryTimer ??= setTimeout(() => {
-      this.#retryTimer = undefined
-      if (this.writeFault !== undefined && !this.#syncRunning) this.#retry()
-    }, this.#retryMs)
-    this.#retryMs = Math.min(this.#retryMs * 2, RETRY_MS_MAX)
+  #retryOrGiveUp(): void {
+    if (this.#closing) this.#waiting.releaseAll(this.writeFault)
+    else this.#health.scheduleRetry()
   }
 
   #retry(): void {
-    try {
-      if (this.#mustRewrite) this.#rewriteRecords()
-      else this.#segments.write(this.records, this.#written)
-    } catch (error) {
-      this.#fail('Errors writing to the journal', error)
-      return
-    }
-    this.#written = this.records.used
+    if (this.#syncRunning || !this.#writeRecords()) return
+    this.#health.rewritten()
     this.#waiting.heldWritten()
     // Only a sync proves that the device takes writes again, whatever the policy.
     this.#startSync()
@@ -346,22 +355,15 @@ export class Journal {
 
   /** After a failed sync: abandons its segments, and writes the records that are still in memory to a new one. */
   #rewriteRecords(): void {
-    const older = this.#syncing.used > 0 ? this.#syncing : this.records
-    const first = older.used > 0 ? sequenceAt(older.bytes, 0) : this.nextSequence
     // Segments with older records keep their tails; recovery stops reading them where the new one begins.
-    this.#segments.abandon(first)
+    this.#segments.abandon(this.#firstRetained)
     this.#segments.write(this.#syncing, 0)
     this.#segments.write(this.records, 0)
-    this.#mustRewrite = false
   }
 
   /** Call after a successful sync, or a checkpoint that contains every record. */
   #endFault(): void {
-    if (this.#closing) return this.#waiting.releaseAll(this.writeFault)
-    if (this.#mustRewrite || this.#checkpointNeeded > 0) return this.#scheduleRetry()
-    this.writeFault = undefined
-    this.#retryMs = RETRY_MS_MIN
-    this.#log.notice('The journal takes writes again.')
+    if (this.#closing || !this.#health.recover()) return this.#retryOrGiveUp()
     // These ticks added records during that sync.
     if (this.#waiting.anyHeld && this.#write()) this.#waiting.heldWritten()
   }
@@ -383,7 +385,7 @@ export class Journal {
   checkpointed(position: number): void {
     // After a fault, a segment may hold records that count as unwritten again.
     this.#segments.deleteBelow(position, this.writeFault === undefined ? this.writtenSequence : this.nextSequence)
-    if (position >= this.#checkpointNeeded) this.#checkpointNeeded = 0
+    this.#health.checkpointed(position)
     if (this.writeFault !== undefined && position === this.nextSequence && !this.#syncRunning) this.#restartEmpty()
   }
 
@@ -394,8 +396,8 @@ export class Journal {
     this.records.clear()
     this.#syncing.clear()
     this.#written = 0
-    this.#mustRewrite = false
-    this.#unretained = false
+    this.#writtenBelow = this.#settledBelow = this.nextSequence
+    this.#health.rewritten()
     this.#waiting.releaseAll()
     this.#endFault()
   }
@@ -426,12 +428,12 @@ export class Journal {
     this.#closing = true
     clearTimeout(this.#everysecTimer)
     clearTimeout(this.#markTimer)
-    clearTimeout(this.#retryTimer)
+    this.#health.close()
     this.#group.close()
     const fault = this.writeFault
     if (fault !== undefined && !this.#syncRunning) this.#waiting.releaseAll(fault)
     else {
-      const mark = () => this.#segments.mark(this.#firstUnwritten())
+      const mark = () => this.#segments.mark(this.#writtenBelow)
       await this.synced().then(mark, () => undefined) // A failure is already reported and logged.
     }
     this.#segments.close()
