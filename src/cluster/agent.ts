@@ -381,7 +381,7 @@ export class ClusterAgent implements LocalNode {
     this.#changed()
     for (const session of this.#parts.sessions) {
       // The new role cannot confirm what an unfinished command has done. Redirections need no confirmation.
-      if (session.showsData && session.busy > 0) session.close('now')
+      if (session.showsData && session.waitsFor('task')) session.close('now')
       session.showsData &&= session.waiter !== undefined
     }
   }

@@ -69,9 +69,10 @@ export class BlockedCommands {
   block(session: ClientSession, command: CommandEntry, request: Request, us: number): void {
     const wait = this.#requested!
     this.#requested = undefined
-    session.waiter = new Waiter(session, wait, session.databaseIndex, { command, request: request.detach(), us })
+    const waiter = new Waiter(session, wait, session.databaseIndex, { command, request: request.detach(), us })
+    session.beginWait({ kind: 'keys', waiter })
     this.#host.blocked.add(
-      session.waiter,
+      waiter,
       late => this.#timeOut(late),
       late => (this.#host.server.cluster?.router.isHandingOver ? 'later' : this.#host.wakeups.flushFor(late)),
     )
@@ -178,7 +179,7 @@ export class BlockedCommands {
   }
 
   #resume(session: ClientSession, position: number): void {
-    session.waiter = undefined
+    session.endWait('keys')
     if (session.replyMode === 'off') session.reply.truncate(position)
     this.#host.tick.enlist(session)
     this.#host.tick.resume(session)

@@ -24,6 +24,7 @@ import { Pause } from './clients/pause.js'
 import { PubSub } from './clients/pubsub.js'
 import { ReplyStreams } from './scheduler/reply-streams.js'
 import type { ClientSession, SessionHost } from './clients/session.js'
+import { WAIT_RULES } from './clients/session-wait.js'
 import type { ServerStats } from '../metrics/stats.js'
 import { Tick } from './tick.js'
 import { Tracking } from './clients/tracking.js'
@@ -123,7 +124,7 @@ export class Executor implements SessionHost, AdmissionState {
     if (this.runner.dead) return
     if (this.busyClients.active) return this.busyClients.execute(session, request)
     this.runner.beginTick()
-    if (--this.#untilBudgetCheck <= 0 && session.cold === undefined) this.#checkBudget()
+    if (--this.#untilBudgetCheck <= 0 && session.retried === undefined) this.#checkBudget()
     if (this.#clientMemory.over) this.#clientMemory.enforce()
     if (session.closing) return
     this.tick.enlist(session)
@@ -131,8 +132,7 @@ export class Executor implements SessionHost, AdmissionState {
     if (this.tracking.active) this.tracking.enter(session)
     if (session.replyMode === 'on') this.#admit(session, request)
     else this.#admitQuietly(session, request)
-    if (session.cold?.ready === true) session.cold = undefined
-    else if (session.cold !== undefined) this.lookAhead(session)
+    if (session.waitsFor('records')) this.lookAhead(session)
     // CLIENT REPLY SKIP silences the command after it, not itself.
     if (session.replyMode === 'skip-next') session.replyMode = 'skip'
     session.endReply()
@@ -157,7 +157,7 @@ export class Executor implements SessionHost, AdmissionState {
     const position = session.reply.position
     const before = session.replyMode
     this.#admit(session, request)
-    if (session.postponed !== undefined) return
+    if (session.waitsFor('admission')) return
     // CLIENT REPLY ON is itself answered, even when the command before it was SKIP.
     const silenced = before === 'skip' && session.replyMode !== 'on'
     if (silenced || session.replyMode === 'off') session.reply.truncate(position)
@@ -186,7 +186,7 @@ export class Executor implements SessionHost, AdmissionState {
     if (refusal !== undefined) return this.refuse(session, command, refusal)
     if (this.mustWait(session, command, request)) {
       session.lastCommand = command.name
-      session.postponed = request.detach()
+      session.beginWait({ kind: 'admission', request: request.detach() })
       return
     }
     if (session.multi !== undefined && !command.unqueued) {
@@ -245,8 +245,9 @@ export class Executor implements SessionHost, AdmissionState {
   }
 
   stopWaiting(session: ClientSession): void {
-    if (session.waiter !== undefined) this.runner.blocked.remove(session.waiter)
-    session.waiter = session.postponed = session.cold = undefined
+    const { wait } = session
+    if (wait?.kind === 'keys') this.runner.blocked.remove(wait.waiter)
+    if (wait !== undefined && WAIT_RULES[wait.kind].endsAtClose) session.endWait(wait.kind)
   }
 
   serveIfWoken({ waiter }: ClientSession): void {
@@ -275,7 +276,7 @@ export class Executor implements SessionHost, AdmissionState {
   }
 
   isReading(session: ClientSession): boolean {
-    const isWriting = session.isScript || (session.isWritingReply && session.streaming === undefined)
+    const isWriting = session.isScript || (session.isWritingReply && !session.waitsFor('output'))
     return this.runner.running && isWriting && onlyReads(this.table, session.lastCommand)
   }
 
@@ -299,6 +300,6 @@ export class Executor implements SessionHost, AdmissionState {
 
   /** Commands that had to wait are tried again. */
   releasePostponed(): void {
-    for (const session of this.#parts.sessions) if (session.postponed !== undefined) this.tick.resume(session)
+    for (const session of this.#parts.sessions) if (session.waitsFor('admission')) this.tick.resume(session)
   }
 }

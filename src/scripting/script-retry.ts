@@ -39,7 +39,7 @@ export class ScriptRetry {
 
   begin(client: ClientSession): void {
     this.#calls = 0
-    this.#runs = (client.cold?.attempts ?? 0) + 1
+    this.#runs = (client.retried?.attempts ?? 0) + 1
     this.#isTracked = client.tracking !== undefined
   }
 

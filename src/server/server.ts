@@ -214,7 +214,7 @@ export class MillraceServer implements Server {
   }
   get blockedCount(): number {
     let postponed = 0
-    for (const session of this.#sessions) if (session.postponed !== undefined) postponed++
+    for (const session of this.#sessions) if (session.waitsFor('admission')) postponed++
     return this.#executor.runner.blocked.count + postponed
   }
   get blockedKeyCount(): number {

@@ -110,8 +110,8 @@ export class HeldReplies implements ReplyGate {
   /** Whether the session's new output must wait. A command that has yet to reply keeps its mark. */
   #showsData(session: ClientSession): boolean {
     const { showsData } = session
-    if (session.waiter === undefined && session.busy === 0) session.showsData = false
-    if (session.reply.position === 0 && session.streaming?.awaited !== false) return false
+    if (!session.waitsFor('keys') && !session.waitsFor('task')) session.showsData = false
+    if (session.reply.position === 0 && session.longReply?.awaited !== false) return false
     if (showsData) return true
     return getsMessages(session) && this.role.availability !== 'down' && this.role.hasUnconfirmed
   }

@@ -1,5 +1,5 @@
 // CLIENT PAUSE: until when commands wait, and which. While it lasts, whoever sends such a command keeps it (see
-// ClientSession.postponed); at its end all of them go on.
+// session-wait.ts); at its end all of them go on.
 
 import type { Deadline, Deadlines } from '../scheduler/deadlines.js'
 

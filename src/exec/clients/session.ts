@@ -1,10 +1,11 @@
 // One client, as commands see it (Session) and as its connection calls it (ClientHandler). Its output is collected in
 // `reply`, sealed at the end of the tick, and released when the tick's journal write is durable enough.
 //
-// Invariants: (1) while `waiter`, `busy`, `postponed` or `closing` is set, no further command runs; the transport is
-// stopped, and resumed at the end of the tick in which the reason ends; (2) output is sent in the order in which it was
-// sealed; (3) after a client hangs up, its commands still run, up to the first command that waits for other clients.
+// Invariants: (1) while the session waits (session-wait.ts) or is closing, no further command runs, and the transport
+// is stopped; (2) output is sent in the order in which it was sealed; (3) after a client hangs up, its commands still
+// run, up to the first command that waits for other clients.
 
+import { assert } from '../../base/assert.js'
 import { replyErrors } from '../../base/errors.js'
 import type { CommandRenames } from '../../commands/table/renames.js'
 import type { AclUser } from '../../commands/acl/acl-user.js'
@@ -17,6 +18,8 @@ import { ClientReply } from './client-reply.js'
 import type { ColdRead } from '../scheduler/cold-reads.js'
 import type { TransactionQueue } from '../multi.js'
 import type { RunningReply } from '../scheduler/reply-streams.js'
+import { WAIT_RULES } from './session-wait.js'
+import type { SessionWait, WaitKind } from './session-wait.js'
 import type { ClientHandler, Transport } from './transport.js'
 import type { WatchedKey, Watcher } from './watched-keys.js'
 import { sizeRefusal, UNCHECKED_REQUEST_BYTES } from '../request-size.js'
@@ -90,18 +93,10 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   replyMode: 'on' | 'off' | 'skip-next' | 'skip' = 'on'
 
   readonly reply: ClientReply
-  /** Set while the client waits for keys. */
-  waiter: Waiter<ClientSession> | undefined = undefined
-  /** The number of unfinished Server.later() calls. */
-  busy = 0
-  /** A command that CLIENT PAUSE or a reload keeps back. */
-  postponed: Request | undefined = undefined
-  /** A command that waits for rows to be fetched, or is being run again after that. */
-  cold: ColdRead | undefined = undefined
+  /** Set while a command runs again after a wait for records. */
+  retried: ColdRead | undefined = undefined
   /** Above 0 if one of the last few commands has read the store; cold-reads.ts counts it down. */
   readerCommandsLeft = 0
-  /** A reply that is sent as the client takes it. */
-  streaming: RunningReply | undefined = undefined
   /** Set from MULTI to EXEC. */
   multi: TransactionQueue | undefined = undefined
   /** Stands for a running script. */
@@ -140,6 +135,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   closed = false
 
   readonly #host: SessionHost
+  #wait: SessionWait<ClientSession> | undefined = undefined
   #authenticated: boolean
   /** Its connection was given up: what was buffered is gone. */
   #ended = false
@@ -200,7 +196,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     return this.subscribed.shard.size
   }
   get blocked(): boolean {
-    return this.waiter !== undefined || this.postponed !== undefined
+    return this.#wait !== undefined && WAIT_RULES[this.#wait.kind].isBlocked
   }
   get inMulti(): boolean {
     return this.multi !== undefined
@@ -237,8 +233,32 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   }
   /** True while no further command may be executed. */
   get halted(): boolean {
-    if (this.closing || this.waiter !== undefined || this.busy > 0) return true
-    return this.postponed !== undefined || this.streaming !== undefined || this.cold !== undefined
+    return this.closing || this.#wait !== undefined
+  }
+
+  get wait(): SessionWait<ClientSession> | undefined {
+    return this.#wait
+  }
+  get waiter(): Waiter<ClientSession> | undefined {
+    return this.#wait?.kind === 'keys' ? this.#wait.waiter : undefined
+  }
+  get longReply(): RunningReply | undefined {
+    return this.#wait?.kind === 'output' ? this.#wait.reply : undefined
+  }
+
+  waitsFor(kind: WaitKind): boolean {
+    return this.#wait?.kind === kind
+  }
+
+  beginWait(wait: SessionWait<ClientSession>): void {
+    assert(this.#wait === undefined, 'a session has one wait at a time')
+    this.#wait = wait
+  }
+
+  /** Does nothing if closing the session has cancelled the wait. */
+  endWait(kind: WaitKind): void {
+    assert(this.#wait === undefined || this.#wait.kind === kind, 'a wait is ended by its owner')
+    this.#wait = undefined
   }
 
   onRequest(received: Request): 'go-on' | 'stop' {
@@ -281,20 +301,20 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     this.#ended = true
     this.#sealed = []
     this.#sealedBytes = 0
-    this.streaming?.end()
+    this.longReply?.end()
     this.link?.close()
     this.#host.closed(this)
   }
 
   onDrain(): void {
-    this.streaming?.drained()
+    this.longReply?.drained()
     this.link?.drained()
     this.#host.noteMemory(this)
     if (!this.closing) this.#host.overOutputLimit(this)
   }
 
   onPartialInput(): void {
-    if (this.cold !== undefined) this.#host.lookAhead?.(this)
+    if (this.waitsFor('records')) this.#host.lookAhead?.(this)
     this.#host.noteMemory(this)
   }
 
@@ -304,15 +324,15 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     if (this.transport.isOutputLost) {
       // A replica's link would otherwise go on sending.
       if (this.following) return this.close('now')
-      this.streaming?.drained()
-    } else if (this.waiter !== undefined) this.#host.serveIfWoken?.(this)
+      this.longReply?.drained()
+    } else if (this.waitsFor('keys')) this.#host.serveIfWoken?.(this)
     this.#endIfBlocked()
   }
 
   /** As in Redis, the end of input cancels a wait for other clients, and the client's later commands do not run. */
   #endIfBlocked(): void {
-    const isPaused = this.postponed !== undefined && this.#hungUpInPause && this.#host.isPaused === true
-    if (this.waiter !== undefined || isPaused) this.onInputEnd()
+    const isPaused = this.waitsFor('admission') && this.#hungUpInPause && this.#host.isPaused === true
+    if (this.waitsFor('keys') || isPaused) this.onInputEnd()
   }
 
   onInputEnd(): void {
@@ -320,13 +340,12 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   }
 
   waitsForServer(): boolean {
-    return this.waiter === undefined && !(this.postponed !== undefined && this.#host.isPaused === true)
+    return !this.waitsFor('keys') && !(this.waitsFor('admission') && this.#host.isPaused === true)
   }
 
   mayIdle(): boolean {
-    return (
-      this.blocked || this.busy > 0 || this.cold !== undefined || this.subscriber || this.monitoring || this.following
-    )
+    if (this.#wait !== undefined && WAIT_RULES[this.#wait.kind].mayIdle) return true
+    return this.subscriber || this.monitoring || this.following
   }
 
   /** Sends what is no reply: a message, a confirmation, a line of MONITOR. The bytes must never change afterwards. */
@@ -334,7 +353,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     if (this.closing) return
     if (this.isWritingReply) {
       for (const chunk of chunks) this.#hold(chunk)
-      if (this.streaming !== undefined) this.#host.overOutputLimit(this)
+      if (this.waitsFor('output')) this.#host.overOutputLimit(this)
       return
     }
     for (const chunk of chunks) this.reply.wire(chunk, 0, chunk.length)
@@ -349,7 +368,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
 
   /** Its command has ended, and what was written of it is final. */
   endReply(): void {
-    if (this.streaming !== undefined) return
+    if (this.waitsFor('output')) return
     this.isWritingReply = false
     if (this.#heldMessages.length === 0) return
     const held = this.#heldMessages
@@ -365,7 +384,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     this.closing = true
     if (when === 'now') {
       this.#ended = true
-      this.streaming?.end()
+      this.longReply?.end()
       this.transport.destroy()
       this.#host.noteMemory(this)
     } else if (!already) this.#host.enlist(this)
@@ -390,18 +409,25 @@ export class ClientSession implements Session, ClientHandler, Watcher {
 
   /** Runs the postponed command, and those that the client has sent meanwhile. Between commands only. */
   resume(): void {
-    if (this.closing || this.waiter !== undefined || this.busy > 0 || this.streaming !== undefined) return
-    const { cold } = this
-    if (cold !== undefined && !cold.ready) return
-    const request = cold?.request ?? this.postponed
-    if (request !== undefined) {
-      this.postponed = undefined
-      if (isToBeStaged(request)) this.#host.executeLarge(this, request)
-      else this.#host.execute(this, request)
-      if (this.#hasHungUp) this.#endIfBlocked()
-      if (this.halted) return
-    }
-    this.transport.resume()
+    if (this.closing) return
+    if (this.#wait === undefined) this.transport.resume()
+    else if (this.#wait.kind === 'admission') this.#runAgain(this.#wait.request, undefined)
+  }
+
+  /** As resume(), for the command whose records have arrived. */
+  retry(): void {
+    assert(this.#wait?.kind === 'records', 'only a command that waits for records is retried')
+    if (!this.closing) this.#runAgain(this.#wait.read.request, this.#wait.read)
+  }
+
+  #runAgain(request: Request, retried: ColdRead | undefined): void {
+    this.#wait = undefined
+    this.retried = retried
+    if (isToBeStaged(request)) this.#host.executeLarge(this, request)
+    else this.#host.execute(this, request)
+    this.retried = undefined
+    if (this.#hasHungUp) this.#endIfBlocked()
+    if (!this.halted) this.transport.resume()
   }
 
   /** Whether nothing waits to leave, so that a reply may leave at once. */
@@ -423,7 +449,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
 
   /** End of a tick that waits for nothing: true when all its output has left, so that nothing is to be sealed. */
   sendAtOnce(): boolean {
-    if (this.#sealed.length > 0 || this.closing || this.streaming !== undefined) return false
+    if (this.#sealed.length > 0 || this.closing || this.waitsFor('output')) return false
     if (!this.reply.drainTo(this.transport)) return false
     this.enlisted = false
     this.#host.noteMemory(this)
@@ -434,10 +460,10 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   seal(): SealedOutput {
     this.enlisted = false
     this.#sealedBytes += this.reply.position
-    const { streaming } = this
-    const starts = streaming?.awaited === true ? undefined : streaming
+    const { longReply } = this
+    const starts = longReply?.awaited === true ? undefined : longReply
     if (starts !== undefined) starts.awaited = true
-    const last = this.closing && streaming === undefined
+    const last = this.closing && longReply === undefined
     const sealed = { chunks: this.reply.take(), released: false, last, starts }
     this.#sealed.push(sealed)
     return sealed

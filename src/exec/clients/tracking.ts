@@ -17,6 +17,7 @@ import type { CommandTable, CommandEntry } from '../../commands/table/table.js'
 import { ReplyWriter } from '../../resp/reply-writer.js'
 import type { Request } from '../../resp/request.js'
 import type { ClientSession } from './session.js'
+import { WAIT_RULES } from './session-wait.js'
 
 export interface TrackingHost {
   readonly table: CommandTable
@@ -122,7 +123,7 @@ export class Tracking implements TrackingCommands {
     this.#current = undefined
     const state = session.tracking
     if (state === undefined || !state.caching || session.multi !== undefined) return
-    if (session.postponed !== undefined || session.cold !== undefined) return
+    if (session.wait !== undefined && WAIT_RULES[session.wait.kind].runsAgain) return
     if (!this.#host.table.lookup(request)?.name.startsWith('client')) state.caching = false
   }
 

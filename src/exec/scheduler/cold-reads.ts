@@ -48,8 +48,6 @@ export interface ColdRead {
   /** Once it has missed a long range, it stays throttled. */
   readonly isScan: boolean
   convoy: Convoy | undefined
-  /** The rows have arrived, so the command can be retried. */
-  ready: boolean
 }
 
 export interface ColdHost {
@@ -73,19 +71,16 @@ export class ColdReads {
   }
 
   /** False for a client that gets no replies, and for a command that was retried too often. */
-  mayRetry({ cold, replyMode }: ClientSession): boolean {
-    return replyMode === 'on' && (cold === undefined || (cold.retry.mayMiss && cold.attempts < ATTEMPTS_MAX))
+  mayRetry({ retried, replyMode }: ClientSession): boolean {
+    return replyMode === 'on' && (retried === undefined || (retried.retry.mayMiss && retried.attempts < ATTEMPTS_MAX))
   }
 
   /** A command of a client begins. */
   begin(session: ClientSession, command: CommandEntry): void {
     if (!this.mayRetry(session)) return
-    const { cold } = session
-    this.#host.keyspace.rows.attempt.arm(
-      cold?.hasMissed === true ? cold.retry : undefined,
-      cold?.kept,
-      mayScan(command),
-    )
+    const { retried } = session
+    const arrived = retried?.hasMissed === true ? retried.retry : undefined
+    this.#host.keyspace.rows.attempt.arm(arrived, retried?.kept, mayScan(command))
   }
 
   /** A command of a client has run for `us`, and has read the store if `hasRead`. */
@@ -106,9 +101,9 @@ export class ColdReads {
     const { keyspace } = this.#host
     keyspace.lookups.rollBack()
     session.reply.truncate(position)
-    const isScan = miss.isScan || session.cold?.isScan === true
+    const isScan = miss.isScan || session.retried?.isScan === true
     const lane = miss.rows.length === 0 ? 'background' : isScan ? 'scan' : 'foreground'
-    const before = session.cold
+    const before = session.retried
     const isContested = lane === 'foreground' && (command.flags & Flag.ReadOnly) === 0
     const contested = isContested ? (miss.queue ?? hashOfRow(miss.rows[0])) : undefined
     const ahead = contested === undefined ? undefined : this.#convoys.ahead(contested, before)
@@ -131,7 +126,7 @@ export class ColdReads {
     const arrival = this.#suspend(session, command, request, {
       rows: [],
       lane: 'foreground',
-      kept: session.cold?.kept,
+      kept: session.retried?.kept,
       isMiss: false,
     })
     return () => arrival.queue()
@@ -142,7 +137,7 @@ export class ColdReads {
    * data is in memory are served in between. A read from the kernel's cache does not wait, but still costs CPU time.
    */
   yields(session: ClientSession, command: CommandEntry, request: Request): boolean {
-    if (session.readerCommandsLeft === 0 || !command.isData || session.cold !== undefined) return false
+    if (session.readerCommandsLeft === 0 || !command.isData || session.retried !== undefined) return false
     if (!this.#isOutOfTime(session) || !this.mayRetry(session)) return false
     this.postpone(session, command, request)()
     return true
@@ -162,7 +157,7 @@ export class ColdReads {
     request: Request,
     { rows, lane, kept, isMiss }: Suspension,
   ): Arrival {
-    const before = session.cold
+    const before = session.retried
     const hasYielded = lane === 'background' || before?.hasYielded === true
     const pins = new Pins()
     for (const call of callsOf(this.#host.keyspace, session, command, request, DECLARED_MAX)) {
@@ -186,9 +181,8 @@ export class ColdReads {
       kept,
       isScan: lane === 'scan' || before?.isScan === true,
       convoy: undefined,
-      ready: false,
     }
-    session.cold = cold
+    session.beginWait({ kind: 'records', read: cold })
     this.waiting++
     return new Arrival(this.#host, session, cold, rows, lane, () => {
       this.waiting--
@@ -263,13 +257,12 @@ class Arrival {
 
   readonly #work = (isOver: () => boolean): void => {
     const { session, cold, refs, host } = this
-    if (session.cold !== cold) return this.onEnd()
+    if (session.wait?.kind !== 'records' || session.wait.read !== cold) return this.onEnd()
     while (this.#next < refs.length && !host.held && host.keyspace.rows === this.#rows) {
       load(refs[this.#next++])
       if (isOver()) return this.queue()
     }
-    cold.ready = true
-    session.resume()
+    session.retry()
     // Only now: admitting the command may unload values.
     this.onEnd()
   }

@@ -49,7 +49,7 @@ export class LargeRequests {
     if (command?.spec.takesLarge !== true || staging === undefined || alone) return this.#executeWhole(session, request)
     if (host.runner.dead || session.closing) return
     if (host.refusal(session, command, request) !== undefined) return host.execute(session, request)
-    if (host.mustWait(session, command, request)) session.postponed = request
+    if (host.mustWait(session, command, request)) session.beginWait({ kind: 'admission', request })
     else new Stage(host, session, command, request, staging, () => ++this.#lastId).begin()
   }
 
@@ -83,7 +83,7 @@ class Stage {
   }
 
   begin(): void {
-    this.session.busy++
+    this.session.beginWait({ kind: 'task' })
     this.staging.holders++
     this.host.scheduler.add(this.#work)
   }
@@ -96,9 +96,9 @@ class Stage {
       host.runner.background(() => this.#writePart(this.#arguments[0]))
       return host.scheduler.add(this.#work)
     }
-    session.busy--
+    session.endWait('task')
     if (!session.closing && !host.runner.dead) {
-      session.postponed = request
+      session.beginWait({ kind: 'admission', request })
       session.resume()
     }
     staging.holders--

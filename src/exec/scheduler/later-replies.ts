@@ -25,12 +25,13 @@ export class LaterReplies {
 
   /** See Server.later. In a transaction nobody can wait: the answer is that of now. */
   begin(session: ClientSession, work: Promise<unknown>, done: (reply: Reply) => void): void {
-    if (this.#host.context.inGroup) {
+    // A session that applies a primary's commands goes on during a wait, and its replies are discarded.
+    if (this.#host.context.inGroup || session.wait !== undefined) {
       work.catch(() => undefined)
       done(session.reply)
       return
     }
-    session.busy++
+    session.beginWait({ kind: 'task' })
     work.then(
       () => this.#finish(session, () => done(session.reply)),
       (error: unknown) =>
@@ -43,7 +44,7 @@ export class LaterReplies {
 
   #finish(session: ClientSession, answer: () => void): void {
     const host = this.#host
-    session.busy--
+    session.endWait('task')
     if (session.closed || host.dead) return
     const position = session.reply.position
     host.background(() => {

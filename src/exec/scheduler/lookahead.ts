@@ -31,7 +31,7 @@ export class Lookahead {
   /** Between commands, while the session's command waits. Each later command is looked at once. */
   advance(session: ClientSession): void {
     const { keyspace, held } = this.#host
-    if (held || session.cold === undefined) return
+    if (held || !session.waitsFor('records')) return
     const rows: RowRef[] = []
     let db = keyspace.database(session.databaseIndex)
     while (keyspace.rows.mayPrefetch === true) {

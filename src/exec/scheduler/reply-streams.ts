@@ -62,7 +62,7 @@ export class ReplyStreams {
     const running = new RunningReply(this.#host, session, reply, request, () => this.#running.delete(running))
     this.#running.add(running)
     this.started++
-    session.streaming = running
+    session.beginWait({ kind: 'output', reply: running })
   }
 
   /** Ends all, and the connections of their clients: the data they read are about to be closed. */
@@ -109,7 +109,7 @@ export class RunningReply {
     this.#ended = true
     if (this.#deadline !== undefined) this.host.deadlines.cancel(this.#deadline)
     this.reply.close()
-    this.session.streaming = undefined
+    this.session.endWait('output')
     this.onEnd()
   }
 

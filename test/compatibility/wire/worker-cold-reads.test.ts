@@ -364,7 +364,7 @@ await t.test('a long XINFO reply keeps its stream loaded until it ends', async t
   const open = new Set<number>()
   t.capture(ScanThrottle.prototype, 'scanned', () => {
     server.keyspace.unloadAll()
-    if (Array.from(server.sessions()).some(session => session.streaming)) open.add(server.keyspace.openKeys)
+    if (Array.from(server.sessions()).some(session => session.longReply)) open.add(server.keyspace.openKeys)
   })
   await makeCold()
   const replies = await run(client, ['XINFO CONSUMERS crowd g8', 'XINFO STREAM crowd FULL'])

@@ -379,10 +379,10 @@ export class Simulation {
     const { fetches } = this.#subject.device
     const alone = commands.length === 1 && commands[0][0] !== 'SPOP'
     subject.send(commands)
-    if (alone && mayBeOvertaken && subject.session.cold !== undefined && fetches.length > 0)
+    if (alone && mayBeOvertaken && subject.session.waitsFor('records') && fetches.length > 0)
       await this.#overtake(subject)
-    if (alone) await this.#until(() => subject.session.cold === undefined)
-    const stalls = alone && subject.session.streaming !== undefined
+    if (alone) await this.#until(() => !subject.session.waitsFor('records'))
+    const stalls = alone && subject.session.waitsFor('output')
     if (stalls) subject.stall(true)
     else await this.#answered(subject, commands.length)
     if (isWakeupPending()) this.#options.note('cold wake-up')

@@ -71,12 +71,12 @@ function setUp(passwordRequired = false) {
 t.test('parsing goes on until a command makes the client wait or end', async t => {
   const { host, session } = setUp()
   t.equal(session.onRequest(requestOf(['ping'])), 'go-on')
-  host.onExecute = each => each.busy++
+  host.onExecute = each => each.beginWait({ kind: 'task' })
   t.equal(session.onRequest(requestOf(['save'])), 'stop')
-  session.busy = 0
-  host.onExecute = each => (each.postponed = requestOf(['set']))
+  session.endWait('task')
+  host.onExecute = each => each.beginWait({ kind: 'admission', request: requestOf(['set']) })
   t.equal(session.onRequest(requestOf(['set'])), 'stop')
-  session.postponed = undefined
+  session.endWait('admission')
   host.onExecute = each => each.close('after-reply')
   t.equal(session.onRequest(requestOf(['quit'])), 'stop')
   t.equal(session.onRequest(requestOf(['ping'])), 'stop', 'and executes nothing')
@@ -85,12 +85,14 @@ t.test('parsing goes on until a command makes the client wait or end', async t =
 
 t.test('going on runs what was kept back before what the client sent meanwhile', async t => {
   const { host, transport, session } = setUp()
-  session.postponed = requestOf(['set'])
-  session.busy = 1
+  session.beginWait({ kind: 'task' })
   session.resume()
   t.same([host.events, transport.resumes], [[], 0], 'not while something else holds it')
-  session.busy = 0
-  host.onExecute = each => (each.postponed = requestOf(['again']))
+  t.throws(() => session.beginWait({ kind: 'task' }), /one wait at a time/)
+  t.throws(() => session.endWait('keys'), /by its owner/)
+  session.endWait('task')
+  session.beginWait({ kind: 'admission', request: requestOf(['set']) })
+  host.onExecute = each => each.beginWait({ kind: 'admission', request: requestOf(['again']) })
   session.resume()
   t.same([host.events, transport.resumes], [['set'], 0], 'kept back again')
   host.onExecute = () => undefined
@@ -189,7 +191,7 @@ t.test('a request in pieces takes its own way until the journal has its bytes', 
   const request = new LargeRequest(requestOf(['set', 'k', '']), new Map([[2, argument]]))
   session.onRequest(request)
   argument.staged = { id: 1, snapshots: 0 }
-  session.postponed = request
+  session.beginWait({ kind: 'admission', request })
   session.resume()
   t.same(host.events, ['large set', 'set'])
 })

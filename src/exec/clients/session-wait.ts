@@ -1,0 +1,43 @@
+// Why a session runs no further command. A session has at most one wait, from ClientSession.beginWait() to endWait().
+// Whoever ends a wait also resumes the session, between commands.
+//
+// A new kind needs a row in WAIT_RULES. If its end depends on other clients, ClientSession must also cancel it when the
+// client hangs up.
+
+import type { Request } from '../../resp/request.js'
+import type { ColdRead } from '../scheduler/cold-reads.js'
+import type { RunningReply } from '../scheduler/reply-streams.js'
+import type { Waiter } from './blocked-clients.js'
+
+export type SessionWait<Session> =
+  /** A blocking command waits for its keys or its timeout (blocked-commands.ts). */
+  | { readonly kind: 'keys'; readonly waiter: Waiter<Session> }
+  /** The command may not begin yet, as during CLIENT PAUSE or a reload. Each resume() tries it again. */
+  | { readonly kind: 'admission'; readonly request: Request }
+  /** The command waits for cold records or for a time slice (cold-reads.ts). */
+  | { readonly kind: 'records'; readonly read: ColdRead }
+  /** The server is working for the command (later-replies.ts, large-requests.ts). */
+  | { readonly kind: 'task' }
+  /** A long reply is written as fast as the client reads it (reply-streams.ts). */
+  | { readonly kind: 'output'; readonly reply: RunningReply }
+
+export type WaitKind = SessionWait<unknown>['kind']
+
+interface WaitRules {
+  /** CLIENT LIST and INFO show the client as blocked. */
+  readonly isBlocked: boolean
+  /** The `timeout` directive does not close the client. */
+  readonly mayIdle: boolean
+  /** The command runs from its start after the wait. */
+  readonly runsAgain: boolean
+  /** Closing the session cancels the wait. Otherwise the wait's owner ends it. */
+  readonly endsAtClose: boolean
+}
+
+export const WAIT_RULES: Record<WaitKind, WaitRules> = {
+  keys: { isBlocked: true, mayIdle: true, runsAgain: false, endsAtClose: true },
+  admission: { isBlocked: true, mayIdle: true, runsAgain: true, endsAtClose: true },
+  records: { isBlocked: false, mayIdle: true, runsAgain: true, endsAtClose: true },
+  task: { isBlocked: false, mayIdle: true, runsAgain: false, endsAtClose: false },
+  output: { isBlocked: false, mayIdle: false, runsAgain: false, endsAtClose: false },
+}
