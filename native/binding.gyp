@@ -58,7 +58,7 @@
         "src/storage/journal_verify.cc",
         "src/storage/journal_write.cc",
         "src/storage/lmdb_page_binding.cc",
-        "src/storage/lz4_decode.cc",
+        "src/storage/lz4.cc",
         "src/storage/page_items.cc",
         "src/storage/read_pool.cc",
         "src/storage/row_file.cc",

@@ -7,13 +7,14 @@ import { existsSync, readdirSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { lz4IncludePath } from './install/native.mjs'
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..')
 const gyp = createRequire(import.meta.url).resolve('node-gyp/bin/node-gyp.js')
 const args = [gyp, 'configure', 'build', '--debug', '--directory=native']
 const nodeRoot = join(dirname(process.execPath), '..')
 if (existsSync(join(nodeRoot, 'include', 'node', 'node_api.h'))) args.push(`--nodedir=${nodeRoot}`)
-const built = spawnSync(process.execPath, args, { cwd: root, encoding: 'utf8' })
+const built = spawnSync(process.execPath, args, { cwd: root, env: { ...process.env, ...lz4IncludePath() }, encoding: 'utf8' })
 if (built.status !== 0) {
   console.error(built.stdout + built.stderr)
   console.error('build:debug: the addon could not be built; the reason is above')

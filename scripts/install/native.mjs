@@ -22,6 +22,12 @@ export const LMDB_TOOLS = ['node-gyp', 'diff']
 /** A newer compiler's warnings must not fail an installation. */
 export const WARNINGS = process.env.MILLRACE_WERROR ? {} : { CXXFLAGS: '-Wno-error' }
 
+/** The variable that lets the addon compile lmdb's copy of LZ4, whose warnings a system directory also silences. */
+export function lz4IncludePath() {
+  const directories = [join(packageDirectory('lmdb'), 'dependencies/lz4/lib'), process.env.CPLUS_INCLUDE_PATH]
+  return { CPLUS_INCLUDE_PATH: directories.filter(Boolean).join(':') }
+}
+
 /** @param variables for the environment; compiler and linker flags add to those of the user */
 export function nodeGyp(title, directory, variables) {
   const gyp = join(packageDirectory('node-gyp'), 'bin/node-gyp.js')
@@ -51,11 +57,11 @@ function licenseComment(header) {
 
 export const addonTarget = {
   tools: ['node-gyp'],
-  stamp: () => new Stamp(ADDON, ADDON_INPUTS),
+  stamp: () => new Stamp(ADDON, ADDON_INPUTS, manifest.dependencies.lmdb),
   async build() {
     const copy = join(dirname(ADDON), LUAJIT)
     rmSync(copy, { force: true })
-    await nodeGyp('compiling the native addon', 'native', WARNINGS)
+    await nodeGyp('compiling the native addon', 'native', { ...WARNINGS, ...lz4IncludePath() })
     const library = /libluajit\S* => (\/.*) \(/.exec(spawnSync('ldd', [ADDON], { encoding: 'utf8' }).stdout)?.[1]
     if (library === undefined) throw new InstallError(`ldd does not find ${LUAJIT}; run ldconfig and try again`)
     copyFileSync(library, copy)

@@ -5,7 +5,7 @@ import { execFileSync } from 'node:child_process'
 import { copyFileSync, cpSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { availableParallelism, tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { ADDON_INPUTS, buildLmdb, LMDB_INPUTS, LMDB_TOOLS, LUAJIT, nodeGyp, WARNINGS } from '../install/native.mjs'
+import { ADDON_INPUTS, buildLmdb, LMDB_INPUTS, LMDB_TOOLS, LUAJIT, lz4IncludePath, nodeGyp, WARNINGS } from '../install/native.mjs'
 import { manifest, withBuildTools } from '../install/npm-packages.mjs'
 import { Stamp } from '../install/stamp.mjs'
 import { buildTarget, InstallError, root, runStep } from '../install/steps.mjs'
@@ -50,14 +50,14 @@ const luaJitTarget = {
 }
 
 const addonTarget = {
-  stamp: () => new Stamp(ADDON, [THIS_FILE, ...ADDON_INPUTS], luaJitVersion()),
+  stamp: () => new Stamp(ADDON, [THIS_FILE, ...ADDON_INPUTS], `${luaJitVersion()} ${manifest.dependencies.lmdb}`),
   build: () =>
     compileApart(ADDON, async directory => {
       for (const name of ['binding.gyp', 'src']) {
         cpSync(join(root, 'native', name), join(directory, name), { recursive: true })
       }
       copyFileSync(join(root, LIBRARY), join(directory, 'libluajit-5.1.so'))
-      await nodeGyp('compiling the native addon for arm64', directory, { ...CROSS, ...WARNINGS, LDFLAGS: '-L..' })
+      await nodeGyp('compiling the native addon for arm64', directory, { ...CROSS, ...WARNINGS, ...lz4IncludePath(), LDFLAGS: '-L..' })
       return join(directory, 'build/Release/millrace.node')
     }),
 }

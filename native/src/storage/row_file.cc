@@ -1,6 +1,7 @@
 #include "storage/row_file.h"
 
 #include <fcntl.h>
+#include <lz4.h>
 #include <linux/magic.h>
 #include <sys/mman.h>
 #include <sys/uio.h>
@@ -266,8 +267,12 @@ int64_t DecompressRow(ByteSpan stored, ByteSpan dictionary, uint8_t* target, siz
   for (size_t i = header == 4 ? 1 : 4; i < header; i++) length = length << 8 | stored.data[i];
   if (length > stored.length * kCompressionRatioMax) return kRowBadChecksum;
   if (length > capacity) return static_cast<int64_t>(length);
-  const bool is_decoded = Lz4Decode({stored.data + header, stored.length - header}, dictionary, target, length);
-  return is_decoded ? static_cast<int64_t>(length) : kRowBadChecksum;
+  if (length > LZ4_MAX_INPUT_SIZE || stored.length > INT32_MAX) return kRowBadChecksum;
+  const int decoded = LZ4_decompress_safe_usingDict(
+      reinterpret_cast<const char*>(stored.data + header), reinterpret_cast<char*>(target),
+      static_cast<int>(stored.length - header), static_cast<int>(length),
+      reinterpret_cast<const char*>(dictionary.data), static_cast<int>(dictionary.length));
+  return decoded == static_cast<int>(length) ? int64_t{decoded} : kRowBadChecksum;
 }
 
 void RowFile::Advise(uint64_t offset, uint64_t bytes) const {

@@ -12,9 +12,13 @@
 #include <string_view>
 
 #include "storage/block_offsets.h"
-#include "storage/lz4_decode.h"
 
 namespace millrace {
+
+struct ByteSpan {
+  const uint8_t* data;
+  size_t length;
+};
 
 // src/native/row-file.ts repeats these numbers and the flags.
 enum RowStatus : int64_t {
