@@ -14,7 +14,11 @@ const gyp = createRequire(import.meta.url).resolve('node-gyp/bin/node-gyp.js')
 const args = [gyp, 'configure', 'build', '--debug', '--directory=native']
 const nodeRoot = join(dirname(process.execPath), '..')
 if (existsSync(join(nodeRoot, 'include', 'node', 'node_api.h'))) args.push(`--nodedir=${nodeRoot}`)
-const built = spawnSync(process.execPath, args, { cwd: root, env: { ...process.env, ...lz4IncludePath() }, encoding: 'utf8' })
+const built = spawnSync(process.execPath, args, {
+  cwd: root,
+  env: { ...process.env, ...lz4IncludePath() },
+  encoding: 'utf8',
+})
 if (built.status !== 0) {
   console.error(built.stdout + built.stderr)
   console.error('build:debug: the addon could not be built; the reason is above')

@@ -2,7 +2,6 @@
 
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import os from 'node:os'
 import { Script } from 'node:vm'
 import threads from 'node:worker_threads'
 
@@ -11,11 +10,9 @@ const filename = require.resolve('./reused-program.js')
 const script = new Script(readFileSync(filename, 'latin1'), { filename, cachedData: readFileSync(`${filename}.v8`) })
 const program = script.runInThisContext()
 const { exit } = process
-// Every run lowers the thread's priority, and must do so from the same start.
-const priority = os.getPriority()
 
 threads.parentPort.on('message', run => {
-  const builtins = { 'node:worker_threads': { ...threads, ...run }, 'node:os': { ...os, getPriority: () => priority } }
+  const builtins = { 'node:worker_threads': { ...threads, ...run } }
   process.exit = code => (code === 0 ? threads.parentPort.postMessage('ended') : exit(code))
   program(name => builtins[name] ?? require(name), {}, import.meta.url)
 })

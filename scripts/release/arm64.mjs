@@ -5,7 +5,16 @@ import { execFileSync } from 'node:child_process'
 import { copyFileSync, cpSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { availableParallelism, tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { ADDON_INPUTS, buildLmdb, LMDB_INPUTS, LMDB_TOOLS, LUAJIT, lz4IncludePath, nodeGyp, WARNINGS } from '../install/native.mjs'
+import {
+  ADDON_INPUTS,
+  buildLmdb,
+  LMDB_INPUTS,
+  LMDB_TOOLS,
+  LUAJIT,
+  lz4IncludePath,
+  nodeGyp,
+  WARNINGS,
+} from '../install/native.mjs'
 import { manifest, withBuildTools } from '../install/npm-packages.mjs'
 import { Stamp } from '../install/stamp.mjs'
 import { buildTarget, InstallError, root, runStep } from '../install/steps.mjs'
@@ -57,7 +66,12 @@ const addonTarget = {
         cpSync(join(root, 'native', name), join(directory, name), { recursive: true })
       }
       copyFileSync(join(root, LIBRARY), join(directory, 'libluajit-5.1.so'))
-      await nodeGyp('compiling the native addon for arm64', directory, { ...CROSS, ...WARNINGS, ...lz4IncludePath(), LDFLAGS: '-L..' })
+      await nodeGyp('compiling the native addon for arm64', directory, {
+        ...CROSS,
+        ...WARNINGS,
+        ...lz4IncludePath(),
+        LDFLAGS: '-L..',
+      })
       return join(directory, 'build/Release/millrace.node')
     }),
 }

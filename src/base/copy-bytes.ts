@@ -103,7 +103,7 @@ export function copyIntoView(
 }
 
 /** Of eight bytes or more, as doubles. False at a NaN, whose bits JavaScript need not keep: the copy is unfinished. */
-export function copyWords(read: DataView, from: number, to: number, write: DataView, at: number): boolean {
+function copyWords(read: DataView, from: number, to: number, write: DataView, at: number): boolean {
   const shift = at - from
   const last = to - 8
   let i = from

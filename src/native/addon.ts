@@ -58,7 +58,6 @@ export interface Addon
   sendDatagram(address: Buffer, message: Buffer): number
   tuneSocket(fd: number, keepAliveS: number): void
   socketAddress(fd: number, ofPeer: 0 | 1): string
-  lowerThreadPriority(threadId: number): number
   trimHeap(): number
   allocatorUsage(): { usedBytes: number; freeBytes: number }
   trimHeapSome(bytesMax: number, usMax: number): number

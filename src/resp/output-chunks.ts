@@ -161,7 +161,7 @@ export class OutputChunks {
   /** As a bulk string. */
   streamId(id: StreamId): void {
     this.#room(ID_BULK_BYTES_MAX)
-    this.#at = putIdBulk(this.#chunk, this.#at, id, this.#view)
+    this.#at = putIdBulk(this.#chunk, this.#at, id)
   }
 
   /** Writes bytes[from, to) verbatim. Long bytes that are not pooled are kept by reference, and must never change. */

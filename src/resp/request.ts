@@ -6,7 +6,6 @@ import { copyBytes, latin1Of } from '../base/copy-bytes.js'
 import { digitsOf } from '../base/decimal.js'
 import type { InternedString, InternTable } from './intern-table.js'
 import type { LargeArgument } from './large-argument.js'
-import { shortText } from './short-text.js'
 
 declare global {
   // Node has these since ever; its type package names only the slower toString() and write().
@@ -19,8 +18,6 @@ declare global {
 /** Up to so many V8 keeps in its own heap, where they are cheap to make. */
 const ARGS_ROOM = 16
 const ARGS_KEPT = 4096
-/** The arguments of longer commands are bulk data, which would only flush the cache of names. */
-const CACHED_ARGS_MAX = 128
 
 export class Request {
   /** Bytes that hold the command. */
@@ -76,8 +73,7 @@ export class Request {
   text(i: number): string {
     if (this.internTable !== undefined) return this.internTable.text(i, this)
     const start = this.starts[i]
-    if (this.argc > CACHED_ARGS_MAX) return latin1Of(this.buffer, start, start + this.lengths[i])
-    return shortText(this.buffer, start, this.lengths[i])
+    return latin1Of(this.buffer, start, start + this.lengths[i])
   }
 
   /** A copy of argument `i` that may be kept. */

@@ -1,9 +1,8 @@
-// The entry point for allocator and thread tuning. Results never depend on it; docs/internals/execution.md says what
+// The entry point for allocator and heap tuning. Results never depend on it; docs/internals/execution.md says what
 // each part gains.
 
 import type { ResourceLimits } from 'node:worker_threads'
 import { trimHeapEnds } from './heap-trim.js'
-import { lowerV8Threads } from './thread-priority.js'
 import { disableTuning, isTuningEnabled } from './tuning-switch.js'
 
 /** Runs `start` in a tuned process. Call once, and only where the server owns the process. */
@@ -13,8 +12,7 @@ export async function withRuntimeTuning<T>(enabled: boolean, start: () => Promis
     return start()
   }
   const started = await start()
-  // These would slow recovery, which has no clients to yield to.
-  lowerV8Threads()
+  // Trimming would slow recovery, which has no clients to yield to.
   trimHeapEnds()
   return started
 }

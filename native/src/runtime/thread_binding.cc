@@ -1,22 +1,13 @@
-// Bindings that lower a thread's priority, and measure its event loop and the time in suspend.
+// Bindings that measure a thread's event loop and the time in suspend.
 
 #include <time.h>
 
 #include "binding.h"
 #include "runtime/loop_cleanup.h"
 #include "runtime/loop_cpu_meter.h"
-#include "runtime/thread_cores.h"
 
 namespace millrace {
 namespace {
-
-// lowerThreadPriority(threadId): 0, or -errno
-napi_value LowerPriority(napi_env env, napi_callback_info info) {
-  Arguments<1> args(env, info);
-  const int id = args.Int(0);
-  const int status = args.ok() ? LeaveOneCore(id) : -EINVAL;
-  return Number(env, status < 0 ? status : UseBatchScheduling(id));
-}
 
 // A meter, and the Buffer that it counts in.
 struct MeterHandle {
@@ -66,8 +57,7 @@ napi_value Suspended(napi_env env, napi_callback_info) {
 
 bool ExportThreads(napi_env env, napi_value exports) {
   return Export(env, exports,
-                {{"lowerThreadPriority", LowerPriority}, {"loopCpuMeterStart", StartMeter},
-                 {"loopCpuMeterStop", StopMeter}, {"suspendedMs", Suspended}});
+                {{"loopCpuMeterStart", StartMeter}, {"loopCpuMeterStop", StopMeter}, {"suspendedMs", Suspended}});
 }
 
 }  // namespace millrace

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "check.h"
-#include "runtime/thread_cores.h"
+#include "runtime/batch_scheduling.h"
 
 namespace millrace {
 namespace {

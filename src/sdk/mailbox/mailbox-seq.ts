@@ -7,8 +7,6 @@ import { Malformed, SeqOverflow } from './mailbox-error.js'
 
 export type MailboxSeq = bigint & { readonly unit: 'mailbox-seq' }
 
-/** First epoch a registry gives out. */
-export const SHARD_EPOCH_FIRST = 1
 export const SHARD_EPOCH_MAX = 0xffff
 /** A shard that reaches this many events in one epoch must raise its epoch. */
 export const LOG_OFFSET_MAX = 2 ** 48 - 1

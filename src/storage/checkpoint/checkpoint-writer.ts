@@ -10,7 +10,6 @@ import { systemClock } from '../../base/clock.js'
 import { sliceFromNow } from '../../base/task.js'
 import { makeBusErrorFatal, readFaults, restorePages } from '../../native/bus-error.js'
 import { trimHeapSome } from '../../runtime/heap-trim.js'
-import { lowerThisThread } from '../../runtime/thread-priority.js'
 import { RunIndex } from '../deltas/run-index.js'
 import { volumeOf } from '../disk/volume.js'
 import { lmdb } from '../lmdb/binding.js'
@@ -237,7 +236,6 @@ class Writer {
   }
 }
 
-lowerThisThread()
 const writer = new Writer(workerData as WriterData)
 parentPort?.on('message', (command: WriterCommand) => {
   if (command.kind === 'run') {

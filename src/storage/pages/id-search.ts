@@ -1,4 +1,4 @@
-// The search among the ascending stream IDs of one page. It begins where the ID should be (place-guess), and knows the
+// The search among the ascending stream IDs of one page. It begins where the ID should be, and knows the
 // page's span of time without a look at its ends: in a large tree each of those is a cache miss.
 // Extended by: record-page, wire-index.
 

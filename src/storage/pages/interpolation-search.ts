@@ -1,5 +1,5 @@
 // Interpolation search: a search begins where the wanted number would be if all numbers were evenly spread. Each probe
-// is a cache miss in a large tree, and IDs, hashes and separators are mostly spread evenly. Where they are not, an
+// is a cache miss in a large tree, and stream IDs are mostly spread evenly. Where they are not, an
 // exponential search from the first guess costs twice the probes of a binary search.
 
 /** Fewer are searched by halves. */

@@ -44,8 +44,6 @@ const PLACES_MIN = 8
 const WASTE_PARTS = 4
 /** Of the bytes that all keys of a page share, so many are kept beside the page's fields: two words. */
 const SHARED_BYTES_KEPT = 2 * PREFIX_BYTES
-/** First step away from where a key was expected: as many places as a cache line holds. */
-const STEP = 8
 /** So many items are gone through by the addon: its call costs as much as a few of them here. */
 const AT_ONCE_MIN = 16
 const NO_BYTES = Buffer.alloc(0)
@@ -64,9 +62,6 @@ export class ItemPage implements Page<Buffer> {
   /** The first SHARED_BYTES_KEPT bytes of a key, of which those that are skipped count; int32: V8 keeps them here. */
   #shared = 0
   #sharedMore = 0
-  /** About the lowest and the highest prefix, as int32: where a search begins depends on them, its outcome does not. */
-  #lowest = 0
-  #highest = 0
   #bytes: Buffer
   #used: number
   /** Bytes of [0, used) that no place refers to. */
@@ -128,18 +123,6 @@ export class ItemPage implements Page<Buffer> {
     const places = this.#places
     let low = 0
     let high = count
-    if (count > STEP) {
-      let at = this.#guess(prefix)
-      for (let step = STEP; at >= low && at < high; step *= 2) {
-        if (places[at * WORDS] < prefix) {
-          low = at + 1
-          at += step
-        } else {
-          high = at
-          at -= step
-        }
-      }
-    }
     while (low < high) {
       const middle = (low + high) >>> 1
       if (places[middle * WORDS] < prefix) low = middle + 1
@@ -265,8 +248,7 @@ export class ItemPage implements Page<Buffer> {
     this.count = count + 1
     // Between two keys that share their first bytes every key does.
     if (index !== 0 && index !== count) return
-    if (count > 0 && index === count && (this.#skip === 0 || this.#sideOf(key) === 0)) this.#setEnds()
-    else this.#sharesLess()
+    if (index === 0 || (this.#skip > 0 && this.#sideOf(key) !== 0)) this.#sharesLess()
   }
 
   /** @param inPlace `value` is bytes of the same length, and nobody was given a view of the old one */
@@ -291,9 +273,7 @@ export class ItemPage implements Page<Buffer> {
     if (from >= to) return
     for (let i = from; i < to; i++) this.#waste(i)
     this.#places.copyWithin(from * WORDS, to * WORDS, this.count * WORDS)
-    const isEnd = from === 0 || to === this.count
     this.count -= to - from
-    if (isEnd) this.#setEnds()
   }
 
   splitOff(at: number): ItemPage {
@@ -346,16 +326,6 @@ export class ItemPage implements Page<Buffer> {
     return compareKeyAt(this.#bytes, this.#offset(index), key)
   }
 
-  /** The item where a key of this prefix would be, were all prefixes evenly spread. There are items. */
-  #guess(prefix: number): number {
-    const { count } = this
-    const lowest = this.#lowest >>> 0
-    const span = (this.#highest >>> 0) - lowest
-    if (span <= 0) return count >>> 1
-    if (prefix <= lowest) return 0
-    return Math.min(Math.floor(((prefix - lowest) / span) * count), count - 1)
-  }
-
   /** Where `key` lies beside all keys of the page by the bytes these share: 0 when it shares them too. */
   #sideOf(key: Buffer): number {
     const skip = this.#skip
@@ -386,7 +356,6 @@ export class ItemPage implements Page<Buffer> {
   #sharesLess(): void {
     const shared = commonKeyBytes(this.#bytes, this.#offset(0), this.#offset(this.count - 1))
     if (this.count === 1 || shared < this.#skip) this.#setPrefixes()
-    else this.#setEnds()
   }
 
   #setPrefixes(): void {
@@ -410,14 +379,6 @@ export class ItemPage implements Page<Buffer> {
   #setShared(): void {
     this.#shared = prefixAt(this.#bytes, this.#offset(0), 0) | 0
     this.#sharedMore = prefixAt(this.#bytes, this.#offset(0), PREFIX_BYTES) | 0
-    this.#setEnds()
-  }
-
-  /** The first or the last item is another one. */
-  #setEnds(): void {
-    if (this.count === 0) return
-    this.#lowest = this.#places[0] | 0
-    this.#highest = this.#places[(this.count - 1) * WORDS] | 0
   }
 
   #growPlaces(): void {

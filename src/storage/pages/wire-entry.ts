@@ -23,8 +23,8 @@ const PAIR_COUNT_DIGITS_MAX = 10
 export const ENTRY_HEADER_BYTES_MAX = 4 + ID_BULK_BYTES_MAX + (1 + PAIR_COUNT_DIGITS_MAX + 2)
 
 /** Writes everything of an entry before its first field; returns the offset behind it. */
-export function putEntryHeader(bytes: Uint8Array, at: number, id: StreamId, pairs: number, view?: DataView): number {
-  return putHeader(bytes, putIdBulk(bytes, putHeader(bytes, at, ARRAY, 2), id, view), ARRAY, pairs * 2)
+export function putEntryHeader(bytes: Uint8Array, at: number, id: StreamId, pairs: number): number {
+  return putHeader(bytes, putIdBulk(bytes, putHeader(bytes, at, ARRAY, 2), id), ARRAY, pairs * 2)
 }
 
 /** Walks over entries in bytes that may be corrupt. After next() the four halves are the ID of the entry passed. */

@@ -101,7 +101,7 @@ export class WirePage implements Page<StreamId> {
     if (this.used + needed > this.#limit) this.#grow(needed, arena)
     const bytes = this.#bytes
     const slab = this.#slab
-    const at = putEntryHeader(bytes, this.used, id, pairs, slab?.view)
+    const at = putEntryHeader(bytes, this.used, id, pairs)
     if (this.#index !== undefined) this.#index.push(this.used, id)
     if (slab === undefined) this.used = copyBytes(fields, from, to, bytes, at)
     else this.used = copyIntoView(fields, from, to, bytes, slab.view, at)

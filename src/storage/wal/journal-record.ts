@@ -202,7 +202,7 @@ export class RecordBuffer {
 
   #addId(id: StreamId): void {
     this.#reserve(this.#at, ID_BULK_BYTES_MAX)
-    this.#at = putIdBulk(this.bytes, this.#at, id, this.#view)
+    this.#at = putIdBulk(this.bytes, this.#at, id)
   }
 
   #reserve(at: number, more: number): void {

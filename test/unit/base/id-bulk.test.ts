@@ -1,5 +1,4 @@
 import t from 'tap'
-import { viewOf } from '../../../src/base/copy-bytes.js'
 import { ID_BULK_BYTES_MAX, putIdBulk } from '../../../src/base/id-bulk.js'
 import { parseId } from '../../../src/base/stream-id.js'
 
@@ -19,10 +18,8 @@ const TEXTS = NUMBERS.flatMap(ms => NUMBERS.map(seq => `${ms}-${seq}`))
 
 t.test('an ID is written the same whichever came before it', async t => {
   const target = Buffer.alloc(1 + ID_BULK_BYTES_MAX)
-  let calls = 0
   const isRight = (text: string): boolean => {
-    const view = calls++ % 3 === 0 ? undefined : viewOf(target)
-    const end = putIdBulk(target, 1, parseId(Buffer.from(text), 0, text.length)!, view)
+    const end = putIdBulk(target, 1, parseId(Buffer.from(text), 0, text.length)!)
     return target.toString('latin1', 1, end) === `$${text.length}\r\n${text}\r\n`
   }
   for (const before of TEXTS)

@@ -24,7 +24,7 @@ const SPY = `
     constructor(file, options) { super(file, { ...options, execArgv: ['--require', __filename] }) }
   }
   spy(require('node:v8'), 'setFlagsFromString')
-  for (const name of ['trimHeapEnds', 'lowerThreadPriority']) spy(require(${JSON.stringify(ADDON)}), name)`
+  spy(require(${JSON.stringify(ADDON)}), 'trimHeapEnds')`
 
 /** The kinds of tuning call that a server makes on the way through a script and a checkpoint. */
 async function tuningCalls(t: Test, args: string[]) {
@@ -41,9 +41,9 @@ async function tuningCalls(t: Test, args: string[]) {
   return [...new Set(readFileSync(join(dir, 'calls'), 'utf8').match(/.+/g))].sort()
 }
 
-t.test('the allocator and threads are tuned by default, and no V8 flag is set', SLOW, async t => {
+t.test('the allocator is tuned by default, and no V8 flag is set', SLOW, async t => {
   const calls = await tuningCalls(t, [])
-  t.same(calls, ['main lowerThreadPriority', 'main trimHeapEnds', 'worker lowerThreadPriority'])
+  t.same(calls, ['main trimHeapEnds'])
 })
 
 t.test('runtime-tuning no turns that off in every thread; the older directives are accepted', SLOW, async t => {

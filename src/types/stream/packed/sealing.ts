@@ -85,7 +85,7 @@ export function appendEntry(
     tailCount(record) === 0 &&
     (to - from >= packedBytesMax(rows) * TAIL_SHARES.next || hasOpenChunk(holder))
   if (!skipsTail) return appendToTail(record, id, pairs, fields, from, to)
-  const at = putEntryHeader(scratch, 0, id, pairs, scratchView)
+  const at = putEntryHeader(scratch, 0, id, pairs)
   appendSealed(holder, id, scratch, 0, copyIntoView(fields, from, to, scratch, scratchView, at))
   sealNodes(record)
 }
