@@ -6,7 +6,6 @@ import { compareIds, ID_MAX, ID_MIN, nextId, parseId, previousId } from '../../b
 import type { StreamId } from '../../base/stream-id.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import type { Reply } from '../../resp/reply.js'
-import { PageMiss } from '../../storage/cache/page-misses.js'
 import { preloadRange } from '../../types/stream/preload.js'
 import { Stream } from '../../types/stream/stream-api.js'
 import type { StreamValue, WireSlice } from '../../types/stream/stream-api.js'
@@ -291,7 +290,7 @@ function serveRead(ctx: CommandContext, sources: readonly ReadSource[], options:
   }
   if (missed.length > 0) {
     closeReplies(replies)
-    ctx.keyspace.rows.misses.suspend(new PageMiss(missed.flatMap(({ rows }) => rows)))
+    ctx.keyspace.rows.misses.suspendForAll(missed)
     return true
   }
   if (replies.length === 0) return false

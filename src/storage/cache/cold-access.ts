@@ -94,6 +94,10 @@ export class ColdAccess {
     this.#attempt.suspension = miss
   }
 
+  suspendForAll(misses: readonly PageMiss[]): void {
+    this.suspend(new PageMiss(misses.flatMap(({ rows }) => rows)))
+  }
+
   /** Lets the running command read at most `count` more rows from the kernel's cache. */
   limitDirectReads(count: number): void {
     this.#attempt.directReadsLeft = Math.min(this.#attempt.directReadsLeft, count)
