@@ -313,7 +313,7 @@ export class Simulation {
   /** @throws when a key stays open although no client can have pinned it */
   async #unloadEverything(): Promise<void> {
     const { server, storage } = this.#subject
-    const mayBePinned = Array.from(server.sessions()).some(({ cold, streaming }) => (cold ?? streaming) !== undefined)
+    const mayBePinned = Array.from(server.sessions()).some(one => one.waitsFor('records') || one.waitsFor('output'))
     for (let checkpoints = 0; this.#unload() > 0; checkpoints++) {
       if (mayBePinned && checkpoints === 2) return
       if (checkpoints === 50) throw new Error(`${server.keyspace.openKeys} keys do not unload`)
@@ -401,15 +401,16 @@ export class Simulation {
   async #overtake({ session }: Client): Promise<void> {
     const { fetches } = this.#subject.device
     // Another command may need the same fetch, and must still run first.
-    const gate = Object.assign(session, { resume: () => undefined }) as { resume?: unknown }
+    let hasArrived = false
+    const gate = Object.assign(session, { retry: () => (hasArrived = true) }) as { retry?: unknown }
     this.#heldFetches = fetches.splice(0)
     this.#options.note('cold read')
     await this.#disturb()
     if (this.#rng.chance(0.5)) await this.#exchange(this.#workload.next(), false)
     this.#options.note('cold read done')
     fetches.push(...this.#heldFetches.splice(0))
-    delete gate.resume
-    session.resume()
+    delete gate.retry
+    if (hasArrived) session.retry()
   }
 
   #finish({ commands, subject, reference }: Exchange): void {
