@@ -154,7 +154,9 @@ export class Dispatcher implements Sink {
   readonly #released = (nowMs: number, ranMs: number): void => {
     // Handlers that are already running may keep this iteration of the event loop from ending.
     const busySinceMs = Math.min(this.#beginSlice(nowMs), nowMs - ranMs)
-    if (nowMs - Math.max(busySinceMs, this.#flushedMs) > SLICE_MS) this.#flush(nowMs)
+    // Quick jobs get longer, because the end of their slice is about to flush anyway.
+    const limitMs = ranMs < SLICE_MS ? 2 * SLICE_MS : SLICE_MS
+    if (nowMs - Math.max(busySinceMs, this.#flushedMs) > limitMs) this.#flush(nowMs)
     // After a slow job, the next job starts only after the flush, because it may block the event loop.
     if (ranMs < SLICE_MS) this.#dispatch(nowMs)
   }
