@@ -202,7 +202,8 @@ export class Answers implements Answering {
   }
 
   #answered(all: readonly Delivery[], state: State, sentMs: number): void {
-    all[0].stream.unconfirmed.roundTrip.note(sentMs, performance.now())
+    const { unconfirmed } = all[0].stream
+    unconfirmed.quickestMs = Math.min(unconfirmed.quickestMs, performance.now() - sentMs)
     for (const delivery of all) if (delivery.state === state) delivery.answered()
     if (isStoring(state)) this.#flushSoon()
     this.listener.confirmed()

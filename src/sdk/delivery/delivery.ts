@@ -12,7 +12,6 @@ import type { Failure } from './arguments.js'
 import { messageOf, reasonOf } from './errors.js'
 import { addressOf, encodeOutcome } from './results.js'
 import type { Outcome, ReplyAddress } from './results.js'
-import { RoundTrip } from './round-trip.js'
 
 export type State =
   | 'waiting'
@@ -59,7 +58,8 @@ export class Unconfirmed {
   bytes = 0
   /** The outcomes whose request has failed. */
   overdue = 0
-  readonly roundTrip = new RoundTrip()
+  /** The quickest confirmation since the last failed read. Slower ones have also waited in queues. */
+  quickestMs = Infinity
 }
 
 export interface Stream {

@@ -77,6 +77,8 @@ const SLICE_MS = 2
 /** On a slow link a slice lasts for this many round trips, so that the extra round trips cost little. */
 const SLICE_ROUND_TRIPS = 4
 const SLICE_MAX_MS = 1000
+/** The part of a quick request that is not spent on the network. */
+const PROCESSING_MS = 1
 /** The MAXSIZE of a read. The server limits XREADPREFIX to half of this by itself. */
 const READ_BYTES_MAX = 16 << 20
 /** A primary is not read while so many of its outcomes, or outcomes of this size, are unconfirmed. */
@@ -232,6 +234,7 @@ export class Reads {
         // After any other failure all options are tried again, since the server may have been upgraded.
         downgrade = { level: level - 1, untilMs: lacksOption ? performance.now() + DOWNGRADE_MS : 0 }
         if (lacksOption) continue
+        unconfirmed.quickestMs = Infinity
         this.#answers.report(error)
         this.#suspicion.ring()
         await pause(doubledMs(++failures, RETRY_FIRST_MS, RETRY_MAX_MS), signal)
@@ -239,11 +242,10 @@ export class Reads {
     }
   }
 
-  #shapeArguments({ roundTrip }: Unconfirmed): Argument[] {
+  #shapeArguments({ quickestMs }: Unconfirmed): Argument[] {
     const { quantum = 1, maySlice = false } = this.#sink.shape?.() ?? {}
-    const sliceMs = Math.min(Math.max(Math.floor(roundTrip.ms) * SLICE_ROUND_TRIPS, SLICE_MS), SLICE_MAX_MS)
     const turns = quantum > 1 && this.#options.key === undefined ? ['QUANTUM', quantum] : []
-    return maySlice ? [...turns, 'TIMESLICE', sliceMs] : turns
+    return maySlice ? [...turns, 'TIMESLICE', sliceMsFor(quickestMs)] : turns
   }
 
   #read(node: Connection, count: number, options: readonly Argument[]): Promise<ReadReply> {
@@ -280,6 +282,11 @@ export class Reads {
     }
     await this.#sink.take(deliveries, sentMs)
   }
+}
+
+/** The TIMESLICE for a primary that has answered a request in `quickestMs`. */
+export function sliceMsFor(quickestMs: number): number {
+  return Math.min(Math.max(Math.floor((quickestMs - PROCESSING_MS) * SLICE_ROUND_TRIPS), SLICE_MS), SLICE_MAX_MS)
 }
 
 /** A consumer that cannot acknowledge stops reading, because each further job might run twice. */

@@ -1,7 +1,7 @@
 // A worker with a backlog in many streams: combined answers, shaped reads, and servers that refuse them.
 
 import t from 'tap'
-import { RoundTrip } from '../../../src/sdk/delivery/round-trip.js'
+import { sliceMsFor } from '../../../src/sdk/delivery/reads.js'
 import { until } from '../../support/until.js'
 import { queue, relay } from './queue.js'
 
@@ -60,8 +60,6 @@ t.test('without prefetch, the streams take turns of one entry', async t => {
   t.same(seen, seen.toSorted())
 })
 
-t.test('the round trip ignores queueing, and follows a link that has become slower', async t => {
-  const trip = new RoundTrip()
-  const after = (atMs: number, ms: number): number => (trip.note(atMs, atMs + ms), trip.ms)
-  t.same([after(0, 9), after(10, 1), after(20, 30), after(6000, 20), after(12_000, 25)], [9, 1, 1, 1, 20])
+t.test('a slice is 2 ms on a quick link, and grows with the round trip', async t => {
+  t.same([0.2, 1.5, 3, 21, Infinity].map(sliceMsFor), [2, 2, 8, 80, 1000])
 })
