@@ -96,6 +96,23 @@ t.test('one queue over all shards', { ...SLOW, ...needsEtcd, ...LONG }, async t 
     for (const key of keys)
       t.match(String(await redis.xreadgroup('GROUP', 'g', 'c', 'STREAMS', key, '>')), `key,${key}`)
   })
+  await t.test('a worker combines only the answers of one slot', async t => {
+    await setPrefixGroup(redis, 'tagged:', 'g', { ackWaitMs: 60_000 })
+    await Promise.all(USERS.map((user, i) => add(redis, `tagged:{${i % 4}}${user}`, { user })))
+    const tagged = await Worker.start({
+      redis,
+      prefix: 'tagged:',
+      group: 'g',
+      batch: { size: USERS.length },
+      handler: entries => entries.map(({ attempt }) => attempt === 1 && new Error('not yet')),
+    })
+    t.teardown(() => tagged.stop())
+    await until('all are done', async () => (await getPrefixGroup(redis, 'tagged:', 'g'))!.backlog === 0)
+    const info = String(await Promise.all(redis.nodes('master').map(node => node.info('all'))))
+    for (const name of ['xmack', 'xmnack']) t.match(info, new RegExp(`cmdstat_${name}:calls=[1-9]`))
+    t.notMatch(info, /errorstat_CROSSSLOT/)
+  })
+
   await t.test('a client of one node is refused, since it would miss the other shards', async t => {
     const [url, refusal] = [`redis://${added.address}`, /is a node of a cluster; pass an ioredis Cluster/]
     await t.rejects(PrefixWorker.start({ redis: url, prefix: 'app:q:', group: 'g', handler }), refusal)
