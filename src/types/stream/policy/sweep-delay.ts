@@ -1,7 +1,8 @@
-// An indexed group finishes entries all over its stream. Sweeping them out one by one rewrites each page many times,
-// although most pages would soon leave at the front, unread. A work queue therefore delays the sweep during a backlog.
+// A group with an index, lanes or retries finishes entries out of order. Sweeping them out one by one rewrites each
+// page many times, although most pages would soon leave at the front, unread. A work queue therefore delays the sweep
+// during a backlog.
 
-import type { StreamValue } from '../stream-value.js'
+import type { StreamGroup, StreamValue } from '../stream-value.js'
 import type { StreamPolicy } from './stream-policy.js'
 
 const UNREAD_MIN = 4096
@@ -14,11 +15,18 @@ export function delaysSweep(stream: StreamValue, policy: StreamPolicy, nowMs: nu
   const { maxlen, maxage, maxbytes, drop } = policy.limits
   if (maxlen !== 0 || (maxage ?? maxbytes) !== undefined || drop === 'any') return false
   const isDiskShort = stream.rows.takesDeltas !== true
-  if (isDiskShort || stream.length < UNREAD_MIN || !policy.hasIndexedGroups) return false
-  const unread = stream.groups().reduce((max, { delivery }) => Math.max(max, delivery?.scheduler.backlog.count ?? 0), 0)
+  if (isDiskShort || stream.length < UNREAD_MIN) return false
+  const unread = stream.groups().reduce((max, group) => Math.max(max, scatteredBacklog(group)), 0)
   if (unread < UNREAD_MIN) return false
   const delay = (policy.sweepDelay ??= { sinceMs: nowMs, unread, changedMs: -Infinity })
   if (unread !== delay.unread) [delay.unread, delay.changedMs] = [unread, nowMs]
   // The clock may have stepped back.
   return Math.abs(nowMs - delay.changedMs) < STILL_MS && Math.abs(nowMs - delay.sinceMs) < DELAY_MS_MAX
+}
+
+/** The unread entries of a group whose policy now delivers out of order. */
+function scatteredBacklog(group: StreamGroup): number {
+  const scheduler = group.delivery?.scheduler
+  if (scheduler === undefined) return 0
+  return scheduler.backlog.count > 0 || scheduler.heldCount === 0 ? scheduler.backlog.count : group.lag()
 }
