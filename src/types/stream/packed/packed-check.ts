@@ -38,7 +38,7 @@ import {
 } from './layout.js'
 import { entryCount, idAtRank, rankOf, runOf } from './packed-entries.js'
 import { nodesOf } from './packed-nodes.js'
-import { decodeStates } from './packed-policies.js'
+import { decodeStates } from './stored-states.js'
 import { chunkSpans, deadBytes, positionOf } from './sealed-entries.js'
 import type { EntryHolder } from './sealed-entries.js'
 import { CHUNK, chunkTable, entryTable, sealedCount } from './sealed-section.js'

@@ -2,9 +2,7 @@
 // scheduled entries are in the record's policy section. They are ordinary policy records while a cursor uses them, and
 // save() writes them back.
 
-import { Packr } from 'msgpackr'
 import { assert } from '../../../base/assert.js'
-import { CorruptionError } from '../../../base/errors.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
 import { StoreObject } from '../../../storage/row.js'
 import type { Rows } from '../../../storage/rows.js'
@@ -39,11 +37,9 @@ import {
   stateOffset,
 } from './layout.js'
 import { findCounter, fitsCounter, NOT_FOUND, readCounter, writeCounter } from './stored-counters.js'
+import { decodeStates, encodeStates } from './stored-states.js'
+import type { StoredState } from './stored-states.js'
 
-/** The name is the group's, or null for the stream. */
-type StoredState = [name: string | null, state: Scalars, trees: (readonly string[])[]]
-
-const packr = new Packr({ useRecords: false, variableMapSize: true })
 const NO_OBJECT = new StoreObject(0)
 const NO_TIMER = { streamId: 0, groupId: 0, groupName: '' }
 const NO_SETTINGS: Scalars = {}
@@ -170,7 +166,7 @@ export class PackedPolicies {
     }
     const { state, trees } = this.#contentsOf(null)
     this.markDirty()
-    this.#stored = [[null, { ...state, [name]: value }, [...trees]], ...this.#states.filter(([of]) => of !== null)]
+    this.#stored = [[null, { ...state, [name]: value }, trees], ...this.#states.filter(([of]) => of !== null)]
   }
 
   #findCounter(name: string): number {
@@ -235,7 +231,7 @@ export class PackedPolicies {
       // findCounter() looks only at the first state.
       states.splice(name === null ? 0 : states.length, 0, stored)
     }
-    const bytes = states.length === 0 ? NOTHING : packr.pack(states)
+    const bytes = states.length === 0 ? NOTHING : encodeStates(states)
     const { record } = this.#parent
     const own = this.#own === this.#storedOwn ? undefined : this.#encodeOwn()
     const [from, to] = [own === undefined ? stateOffset(record) : ownOffset(record), sectionBytes(record)]
@@ -342,15 +338,4 @@ function stateOf(name: string | null, policy: PolicyRecord): StoredState {
   const trees = policy.trees.map(tree => (tree as SmallTree).items)
   while (trees.at(-1)?.length === 0) trees.pop()
   return [name, policy.state, trees]
-}
-
-/** @throws CorruptionError */
-export function decodeStates(bytes: Buffer): StoredState[] {
-  try {
-    const states = packr.unpack(bytes) as StoredState[]
-    if (states.every(([, state, trees]) => typeof state === 'object' && trees.every(Array.isArray))) return states
-  } catch {
-    // Reported below.
-  }
-  throw new CorruptionError('packed stream has a malformed policy')
 }

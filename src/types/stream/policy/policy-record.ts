@@ -13,6 +13,7 @@ import type { TreeOwner } from './item-tree.js'
 import { decodePolicy, encodePolicy, TREES_MAX } from './policy-codec.js'
 import type { Scalars } from './policy-codec.js'
 import { SmallTree } from './small-tree.js'
+import type { TextList } from './text-list.js'
 import { TIME_MS_MAX, TimerIndex } from './timer-index.js'
 import type { TimerTarget } from './timer-index.js'
 
@@ -26,7 +27,7 @@ export interface PackedPolicy {
   readonly settings: Scalars
   readonly state: Record<string, number | string>
   /** See SmallTree. */
-  readonly trees: readonly (readonly string[])[]
+  readonly trees: readonly TextList[]
 }
 
 export class PolicyRecord {

@@ -3,21 +3,23 @@
 import type { Content } from '../../../storage/pages/item-bytes.js'
 import { ItemTree } from './item-tree.js'
 import type { Item, KeyCursor, TextItem, TreeOwner } from './item-tree.js'
-
-const NOTHING: readonly string[] = []
+import { TextList } from './text-list.js'
 
 export class SmallTree extends ItemTree {
   readonly #owner: TreeOwner
   /** Keys and values in turn, as latin1. */
-  #items: readonly string[]
+  #items: TextList
+  /** Nobody else refers to the items, so they may change in place. */
+  #isPrivate = false
 
-  constructor(owner: TreeOwner, items = NOTHING) {
+  constructor(owner: TreeOwner, items = TextList.EMPTY) {
     super(owner)
     this.#owner = owner
     this.#items = items
   }
 
-  get items(): readonly string[] {
+  get items(): TextList {
+    this.#isPrivate = false
     return this.#items
   }
 
@@ -30,7 +32,9 @@ export class SmallTree extends ItemTree {
   }
 
   override get bytes(): number {
-    return this.#items.reduce((bytes, text) => bytes + text.length, 0)
+    let bytes = 0
+    for (let i = 0; i < this.#items.length; i++) bytes += this.#items.at(i).length
+    return bytes
   }
 
   override get(key: Buffer): Buffer | undefined {
@@ -39,18 +43,23 @@ export class SmallTree extends ItemTree {
   }
 
   override has(key: Buffer): boolean {
-    return this.text(key) !== undefined
+    return this.#isAt(this.rank(key), key)
+  }
+
+  #isAt(rank: number, key: Buffer): boolean {
+    return rank < this.count && this.#items.compare(2 * rank, key) === 0
   }
 
   override text(key: Buffer): string | undefined {
-    const at = 2 * this.rank(key)
-    return at < this.#items.length && this.#items[at] === key.latin1Slice() ? this.#items[at + 1] : undefined
+    const rank = this.rank(key)
+    return this.#isAt(rank, key) ? this.#items.at(2 * rank + 1) : undefined
   }
 
   override set(key: Buffer, value: Content = ''): boolean {
-    const isNew = !this.has(key)
+    const rank = this.rank(key)
+    const isNew = !this.#isAt(rank, key)
     const text = typeof value === 'string' ? value : value.latin1Slice()
-    this.#splice(this.rank(key), Number(!isNew), key.latin1Slice(), text)
+    this.#splice(rank, Number(!isNew), key.latin1Slice(), text)
     return isNew
   }
 
@@ -68,9 +77,9 @@ export class SmallTree extends ItemTree {
 
   override readPrefixed(start: Buffer, prefixBytes: number, max: number, into: TextItem[]): boolean {
     const [items, prefix] = [this.#items, start.latin1Slice(0, prefixBytes)]
-    for (let at = 2 * this.rank(start), left = max; at < items.length && items[at].startsWith(prefix); at += 2) {
+    for (let at = 2 * this.rank(start), left = max; at < items.length && items.at(at).startsWith(prefix); at += 2) {
       if (left-- === 0) return false
-      into.push({ key: items[at].slice(prefixBytes), value: items[at + 1], isStored: true, page: undefined })
+      into.push({ key: items.at(at).slice(prefixBytes), value: items.at(at + 1), isStored: true, page: undefined })
     }
     return true
   }
@@ -86,7 +95,7 @@ export class SmallTree extends ItemTree {
   override cursor(key: Buffer): KeyCursor {
     const pageAt = (rank: number): KeyCursor['page'] => {
       const bytes = this.at(rank)?.key
-      return bytes && { bytes, keyStart: () => 0, keyEnd: () => bytes.length, textAt: () => this.#items[2 * rank + 1] }
+      return bytes && { bytes, keyStart: () => 0, keyEnd: () => bytes.length, textAt: () => this.#items.at(2 * rank + 1) }
     }
     const index = this.rank(key)
     const cursor = { page: pageAt(index), index, next: () => void (cursor.page = pageAt(++cursor.index)) }
@@ -96,17 +105,16 @@ export class SmallTree extends ItemTree {
   override at(rank: number): Item | undefined {
     if (rank >= this.count) return undefined
     return {
-      key: Buffer.from(this.#items[2 * rank], 'latin1'),
-      value: Buffer.from(this.#items[2 * rank + 1], 'latin1'),
+      key: Buffer.from(this.#items.at(2 * rank), 'latin1'),
+      value: Buffer.from(this.#items.at(2 * rank + 1), 'latin1'),
     }
   }
 
   override rank(key: Buffer): number {
     let [low, high] = [0, this.count]
-    const text = high === 0 ? '' : key.latin1Slice()
     while (low < high) {
       const middle = (low + high) >>> 1
-      if (this.#items[2 * middle] < text) low = middle + 1
+      if (this.#items.compare(2 * middle, key) < 0) low = middle + 1
       else high = middle
     }
     return low
@@ -122,6 +130,8 @@ export class SmallTree extends ItemTree {
 
   #splice(rank: number, removed: number, ...inserted: string[]): void {
     this.#owner.markDirty()
-    this.#items = this.#items.toSpliced(2 * rank, 2 * removed, ...inserted)
+    if (!this.#isPrivate) this.#items = this.#items.copy()
+    this.#isPrivate = true
+    this.#items.splice(2 * rank, 2 * removed, ...inserted)
   }
 }
