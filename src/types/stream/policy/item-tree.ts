@@ -1,6 +1,7 @@
 // An ordered map of byte strings in pages, whose root lives in its owner's record. It allocates nothing until the first
 // insert.
 
+import { unlessCorrupt } from '../../../base/errors.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import { ItemPages } from '../../../storage/btree/item-pages.js'
 import type { PageNode, Position } from '../../../storage/btree/ordered-pages.js'
@@ -32,7 +33,7 @@ export interface TextItem {
   readonly value: string
   readonly isStored: boolean
   /** The page from which it was read. */
-  readonly page: { readonly dirtyEpoch: number } | undefined
+  readonly page: { readonly dirtyEpoch: number; readonly resident: unknown } | undefined
 }
 
 /** See TreeBuffer. */
@@ -88,8 +89,11 @@ export class ItemTree {
   catchUp(change: () => void): void {
     if (this.#owner.object.droppedEpoch !== 0) return
     this.#isCatchingUp = true
-    this.rows.misses.blocking(change)
-    this.#isCatchingUp = false
+    try {
+      this.rows.misses.blocking(change)
+    } finally {
+      this.#isCatchingUp = false
+    }
   }
 
   get count(): number {
@@ -150,16 +154,21 @@ export class ItemTree {
     return isNew
   }
 
+  /** May write back the buffer, which must therefore be consistent. */
   delete(key: Buffer): boolean {
     const pages = this.#pages
     const found = pages?.find(key)
     if (pages === undefined || found === undefined) return false
-    if (found.node.count === 1) this.#beforeEmptying(found.node)
+    if (found.node.count === 1 && this.buffer?.hasWrites === true && !this.#markNeighboursDirty(found.node)) {
+      const kept = Buffer.from(key)
+      this.buffer.writeBack()
+      return this.delete(kept)
+    }
     pages.removeAt(found.node, found.index)
     return true
   }
 
-  /** Deletes the items from `from` up to the item `to`, which must exist. Both are latin1. */
+  /** For a write-back. Deletes the items from `from` up to the item `to`, which must exist. Both are latin1. */
   deleteRange(from: string, to: string, includesTo: boolean): void {
     const [pages, end] = [this.#pages!, Buffer.from(to, 'latin1')]
     for (let start: Buffer | undefined = Buffer.from(from, 'latin1'); start !== undefined;) {
@@ -169,19 +178,22 @@ export class ItemTree {
       const last: number = page.lowerBound(end)
       start = last < page.count ? undefined : pages.next(node)!.firstKey
       const stop = start === undefined && includesTo ? last + 1 : last
-      if (stop - first === page.count) this.#beforeEmptying(node)
       pages.willChange(node).removeRange(first, stop)
       pages.changed(node)
     }
   }
 
-  /** A neighbour inherits the keys of an empty page, and with them the buffered writes, whose page must be dirty. */
-  #beforeEmptying(node: Node): void {
-    if (this.#isCatchingUp || this.buffer?.hasWrites !== true) return
+  /**
+   * A neighbour inherits the keys of an emptied page, and with them buffered writes, whose page must be dirty. Returns
+   * false if a neighbour is not in memory.
+   */
+  #markNeighboursDirty(node: Node): boolean {
     const pages = this.#pages!
-    for (const neighbour of [pages.previous(node), pages.next(node)]) {
-      if (neighbour !== undefined) pages.willChange(neighbour)
-    }
+    const find = (): Node[] => [pages.previous(node), pages.next(node)].filter(other => other !== undefined)
+    const neighbours = unlessCorrupt(() => this.rows.misses.ifResident(find), undefined)
+    if (neighbours === undefined || neighbours.some(({ resident }) => resident === undefined)) return false
+    for (const neighbour of neighbours) pages.willChange(neighbour)
+    return true
   }
 
   /**

@@ -62,10 +62,10 @@ export class BufferedMap<V> extends TreeBuffer {
     const changed = this.#changed?.get(key)
     if (changed === undefined) return tree.count > 0 && tree.delete(keyOf(key))
     tree.markOwnerDirty()
-    if (changed.isStored) tree.delete(keyOf(key))
-    else this.extraCount--
     this.#changed!.delete(key)
     this.charge(-changed.bytes, -1)
+    if (changed.isStored) tree.delete(keyOf(key))
+    else this.extraCount--
     return true
   }
 

@@ -48,6 +48,10 @@ class Front {
     public loadedTo: string,
   ) {}
 
+  get hasWrites(): boolean {
+    return this.passedCount > 0 || this.items.some(({ isStored }) => !isStored)
+  }
+
   endAt(key: string): void {
     this.isComplete = false
     this.loadedTo = key
@@ -174,7 +178,8 @@ export class BufferedQueues extends TreeBuffer {
     const isAppended = index === items.length && key > front.lastPassed
     if (!hasRoom || (isAppended && index >= this.#sizes.appendedMax)) {
       if (isAppended) front.endAt(key)
-      else this.#evict(front)
+      else if (front.hasWrites) this.writeBack()
+      else this.#drop(front)
       return void tree.set(joinedKey(name, key), value)
     }
     if (tree.count > 0) tree.markPageDirty(joinedKey(name, key))
@@ -193,18 +198,20 @@ export class BufferedQueues extends TreeBuffer {
     const [index, { items }] = [front.rank(key), front]
     if (!front.isAt(index, key)) return
     const item = items[index]
+    const isPassed = item.isStored && front.isFirstStored(index) && (front.passedCount > 0 || this.mayDefer)
+    // A read may fail, so it comes before the front changes.
+    if (item.isStored && item.page!.resident === undefined) this.preload(name, key)
     tree.markOwnerDirty()
-    if (!item.isStored) this.extraCount--
-    else if (front.isFirstStored(index) && (front.passedCount > 0 || this.mayDefer)) this.#pass(front, item)
-    else tree.delete(joinedKey(name, key))
+    if (isPassed) this.#pass(front, item)
+    else if (!item.isStored) this.extraCount--
     if (index === 0) items.shift()
     else items.splice(index, 1)
     this.charge(-ITEM_BYTES, item.isStored ? 0 : -1)
-    if (front.passedCount >= this.#sizes.itemsMax) this.#evict(front)
-    else if (items.length + front.passedCount === 0 && front.isComplete) {
+    if (items.length + front.passedCount === 0 && front.isComplete) {
       this.#drop(front)
       this.#emptyName = name
     }
+    if (item.isStored && !isPassed) tree.delete(joinedKey(name, key))
   }
 
   /** Reads what adding or deleting the item will need. */
@@ -258,18 +265,10 @@ export class BufferedQueues extends TreeBuffer {
     this.extraCount--
   }
 
-  #evict(front: Front): void {
-    const { count } = this.tree
-    this.#storeAdded(front)
-    this.#deletePassed(front)
-    this.extraCount -= this.tree.count - count
-    this.#drop(front)
-  }
-
-  #drop({ name, items, passedCount }: Front): void {
-    const added = items.reduce((sum, { isStored }) => sum + Number(!isStored), 0)
+  /** The front must have no buffered write. */
+  #drop({ name, items }: Front): void {
     this.#fronts!.delete(name)
-    this.charge(-FRONT_BYTES - items.length * ITEM_BYTES, -added - Math.sign(passedCount))
+    this.charge(-FRONT_BYTES - items.length * ITEM_BYTES, 0)
   }
 
   #storeAdded({ name, items }: Front): void {

@@ -88,3 +88,14 @@ t.test('taking the first items changes no page until the checkpoint', async t =>
   for (let i = 0; i < 98; i++) queues.delete('q', queues.open('q').item!.key)
   t.strictSame([queues.count, tree.count, checkpoint()], [2, 100, ['q198', 'q199']])
 })
+
+t.test('emptying a page reads no neighbour, which may be corrupt', async t => {
+  const { rows, tree, checkpoint } = openTree(64 << 20)
+  const map = new BufferedMap<string>(tree, { encode: text => text, decode: String, memoryBytes: () => 0 })
+  for (const key of 'abc') map.set(key, key.repeat(6000))
+  checkpoint()
+  map.set('bb', '')
+  rows.read = () => assert.fail('a neighbour was read')
+  map.delete('b')
+  t.strictSame(checkpoint(), ['a', 'bb', 'c'])
+})
