@@ -1,5 +1,5 @@
 // A group with an index, lanes or retries finishes entries out of order. Sweeping them out one by one rewrites each
-// page many times, although most pages would soon leave at the front, unread. A work queue therefore delays the sweep
+// page many times, although most pages would soon leave at the front, unread. Retention therefore delays the sweep
 // during a backlog.
 
 import type { StreamGroup, StreamValue } from '../stream-value.js'
@@ -12,8 +12,7 @@ const DELAY_MS_MAX = 60_000
 
 /** Whether retention trims only the front for now. A sweep that has ended resets `policy.sweepDelay`. */
 export function delaysSweep(stream: StreamValue, policy: StreamPolicy, nowMs: number): boolean {
-  const { maxlen, maxage, maxbytes, drop } = policy.limits
-  if (maxlen !== 0 || (maxage ?? maxbytes) !== undefined || drop === 'any') return false
+  if (policy.limits.drop === 'any') return false
   const isDiskShort = stream.rows.takesDeltas !== true
   if (isDiskShort || stream.length < UNREAD_MIN) return false
   const unread = stream.groups().reduce((max, group) => Math.max(max, scatteredBacklog(group)), 0)
