@@ -20,6 +20,7 @@ export { add, addMany, AddManyError } from './producer.js'
 export { cancel, request } from './requests.js'
 export type { RequestOptions } from './requests.js'
 export { CancelledError, JobFailedError, JobNotFoundError, RequestTimeoutError, UnrecoverableError } from './errors.js'
+export { HandlerTimeoutError } from '../client/handler-timeout.js'
 export { UsageError }
 export type { JobState } from '../../base/job-limits.js'
 export { JobQueue } from './jobs/job-queue.js'

@@ -121,6 +121,20 @@ t.test('priorities, tenants, order keys, delays and schedules need no set-up', a
   t.equal(await mail.deleteSchedule('digest'), true)
 })
 
+t.test('one dead job is retried by its ID', async t => {
+  const { mail } = await rig(t, { maxDeliver: 1 })
+  let isFixed = false
+  await mail.work(({ id }) => (isFixed ? id : Promise.reject(new Error('boom'))))
+  await mail.addMany(['12', 'other'].map(id => ({ id, data: null })))
+  for (const id of ['12', 'other']) await t.rejects(mail.result(id), { name: 'JobFailedError' })
+  isFixed = true
+  t.strictSame(
+    [await mail.retry('12'), await mail.result('12'), (await mail.get('other'))?.state],
+    [true, '12', 'dead'],
+  )
+  t.strictSame(await Promise.all(['12', 'unknown', ''].map(id => mail.retry(id))), [false, false, false])
+})
+
 t.test('a wait ends with the reason why there is no result', async t => {
   const { mail } = await rig(t, { maxDeliver: 2, backoff: null })
   const events: string[] = []

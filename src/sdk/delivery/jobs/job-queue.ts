@@ -183,6 +183,18 @@ export class JobQueue<Data = unknown, Result = unknown> extends WarningEvents<Jo
     )
   }
 
+  /** Gives a dead job all its attempts again. False if the job is not dead, or its dead letter is gone. */
+  async retry(id: string): Promise<boolean> {
+    if (!isJobId(id)) return false
+    return this.#withLayout(async ({ group }) => {
+      const [record] = await this.#connection.textWithKey<(string[] | null)[]>('XJOBGET', this.name, id)
+      const { state, entry } = Object.fromEntries(pairsOf(record ?? []))
+      return (
+        state === 'dead' && (await this.#connection.textWithKey('XREDRIVE', this.name, group, 'IDS', 1, entry)) !== 0
+      )
+    })
+  }
+
   /** Replaces the schedule of that name, and resolves with its next time. A run has the ID `name@time`, in Unix ms. */
   async setSchedule(
     name: string,

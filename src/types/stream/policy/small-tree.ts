@@ -95,7 +95,9 @@ export class SmallTree extends ItemTree {
   override cursor(key: Buffer): KeyCursor {
     const pageAt = (rank: number): KeyCursor['page'] => {
       const bytes = this.at(rank)?.key
-      return bytes && { bytes, keyStart: () => 0, keyEnd: () => bytes.length, textAt: () => this.#items.at(2 * rank + 1) }
+      return (
+        bytes && { bytes, keyStart: () => 0, keyEnd: () => bytes.length, textAt: () => this.#items.at(2 * rank + 1) }
+      )
     }
     const index = this.rank(key)
     const cursor = { page: pageAt(index), index, next: () => void (cursor.page = pageAt(++cursor.index)) }

@@ -5,7 +5,9 @@ import { pack } from 'msgpackr'
 
 const NO_BYTES: Buffer = Buffer.alloc(0)
 /** MessagePack's first bytes. A packed record has no room for a longer array. */
-const [FIX_ARRAY, FIX_STRING, NIL, STRING_8, STRING_16, STRING_32, ARRAY_16] = [0x90, 0xa0, 0xc0, 0xd9, 0xda, 0xdb, 0xdc]
+const [FIX_ARRAY, FIX_STRING, NIL, STRING_8, STRING_16, STRING_32, ARRAY_16] = [
+  0x90, 0xa0, 0xc0, 0xd9, 0xda, 0xdb, 0xdc,
+]
 
 /** @throws RangeError unless a string begins at `at` */
 export function stringEnd(bytes: Buffer, at: number): number {
@@ -66,7 +68,8 @@ export class TextList {
     const [item, { bytes }] = [this.items[index], this]
     let i = 0
     if (typeof item === 'string') {
-      for (; i < item.length && i < key.length; i++) if (item.charCodeAt(i) !== key[i]) return item.charCodeAt(i) - key[i]
+      for (; i < item.length && i < key.length; i++)
+        if (item.charCodeAt(i) !== key[i]) return item.charCodeAt(i) - key[i]
       return item.length - key.length
     }
     for (let at = stringStart(bytes, item), end = stringEnd(bytes, item); at < end; at++, i++) {

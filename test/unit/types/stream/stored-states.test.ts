@@ -25,7 +25,10 @@ t.test('random states read, compare and change as plain arrays do', async t => {
         for (const one of [list, texts]) one.splice(index, round % 3, added)
         for (const [i, own] of texts.entries()) {
           const key = Buffer.from(own.slice(0, rng.below(20)) + rng.pick(['', text()]), 'latin1')
-          assert.deepEqual([list.at(i), Math.sign(list.compare(i, key))], [own, Buffer.from(own, 'latin1').compare(key)])
+          assert.deepEqual(
+            [list.at(i), Math.sign(list.compare(i, key))],
+            [own, Buffer.from(own, 'latin1').compare(key)],
+          )
         }
         return list
       })
