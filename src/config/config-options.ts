@@ -186,7 +186,7 @@ const memoryOptions = {
   'memory-budget': option(
     memory(MEMORY_BUDGET_MIN, LONG_MAX),
     defaultMemoryBudget(memoryLimit()),
-    '[Memory](../operations/memory-and-disk.md) to stay within, apart from the key directory; at least 256mb.',
+    'The [memory](../operations/memory-and-disk.md) to stay within, apart from the key directory; at least 256mb.',
     { defaultText: "1 GiB, or half of the container's or machine's memory if that is less" },
   ),
   'repl-redis-version': option(

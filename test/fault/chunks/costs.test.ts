@@ -53,7 +53,7 @@ t.test('a small inbox stays one record', async t => {
 t.test('a promotion neither reads nor copies stored chunks, and the pages free them later', async t => {
   const node = await withChunks(t)
   await node.say('XTRIM q MINID 3', 'DEBUG RELOAD', 'XLEN q')
-  const [before, { reads }] = [storedChunks(node), storeOf(node).misses]
+  const [before, reads] = [storedChunks(node), storeOf(node).attempt.reads.count]
   await node.say(...adds('q', 71, 1500), 'SAVE')
   t.same([isPacked(node, 'q'), storeOf(node).attempt.reads.count, storedChunks(node)], [false, reads, before])
   await node.say('DEBUG RELOAD')
