@@ -45,6 +45,7 @@ const BOUNDED: Record<string, readonly string[]> = {
   'storage/lmdb/page-file': ['largeValuePlace'],
   'storage/watched-environment': ['range'],
   'types/stream/policy/small-tree': ['inserted'],
+  'types/stream/policy/text-list': ['inserted'],
   'types/stream/prefix/prefix-space': ['chain'],
   'types/stream/prefix/profile-content': ['chain'],
 }

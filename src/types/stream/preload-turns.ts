@@ -117,7 +117,7 @@ class TurnLoader {
         tenants.peek(tenantOf(name))
       } catch (error) {
         if (!(error instanceof PageMiss)) throw error
-        missing.push(...error.rows)
+        for (const row of error.rows) missing.push(row)
         this.#unopened.push(name)
       }
     }

@@ -26,6 +26,9 @@ export const UNSENT: ReadonlyMap<string, string> = new Map([
   ...['xprefixset', 'xprefixget', 'xprefixdel', 'xprefixlist', 'xreadprefix', 'xredriveprefix'].map(
     name => [name, 'no row of the reference takes a prefix in place of keys; test/server/prefix proves it'] as const,
   ),
+  ...['xmack', 'xmnack'].map(
+    name => [name, 'the reference has no such command; test/server/prefix proves it'] as const,
+  ),
   ...['xprefixapply', 'xprefixadopted', 'xprefixload'].map(name => [name, 'internal: unknown to clients'] as const),
   ...['mbappend', 'mbmaterialize', 'mbrange', 'mbread', 'mbtrim', 'mbinfo'].map(
     name => [name, 'no row of the reference takes keys of two types; test/unit/commands/mailbox proves it'] as const,
