@@ -51,7 +51,8 @@ t.test('a prefix group follows its model through crashes', SLOW, async t => {
 })
 
 t.test('fair delivery keeps its shares, order and caps through crashes, and makes progress', SLOW, async t => {
-  const crashes = String(CRASHES)
+  // Only some seeds lead to a dead letter.
+  const crashes = String(Math.max(Math.ceil(CRASHES / 2), 120))
   const { status, stdout, stderr } = simulate(['--fair', '--crashes', crashes, '--seed', String(SEED)])
   if (!t.equal(status, 0, 'no rule is broken', { stderr })) return
   t.comment(stdout)
