@@ -38,6 +38,7 @@ import type { SnapshotParts } from './packed-snapshot.js'
 import { PackedRecord } from './packed-record.js'
 import type { CellStore } from './packed-record.js'
 import { RewriteCost } from './rewrite-cost.js'
+import { RewriteCredit } from './rewrite-credit.js'
 
 /** A directory whose keys have packed records. `key` is its own reference to one of them. */
 export interface RecordOwner {
@@ -76,6 +77,7 @@ export class PackedStore implements CellStore, SnapshotParts {
   /** A value that grows beyond it gets rows of its own. */
   readonly bound = new PackedBound()
   readonly rewriteCost = new RewriteCost()
+  readonly rewriteCredit = new RewriteCredit()
   /** Of either row of a block that has several records. */
   blockBytes = bytesFilling(BLOCK_PAGES)
   /** Blocks of one page fit anywhere, but waste a sixth or so. */
@@ -231,6 +233,7 @@ export class PackedStore implements CellStore, SnapshotParts {
     const at = wordOf(cell)
     if (words[at + Header.Epoch] === this.#epoch) return
     this.#supersede(cell)
+    this.rewriteCredit.noteRewrite(storedBytesIn(words[at + Header.Sizes]))
     words[at + Header.Epoch] = this.#epoch
     words[at + Header.DirtyAt] = this.#dirty.push(cell)
     this.dirtyBytes += size.cellBytes
@@ -308,6 +311,7 @@ export class PackedStore implements CellStore, SnapshotParts {
     this.#dirty = new IntList()
     this.deltas.takeSnapshot()
     this.rewriteCost.endEpoch()
+    this.rewriteCredit.endEpoch()
     this.snapshotBytes = this.dirtyBytes
     this.dirtyBytes = 0
     return this.#snapshot

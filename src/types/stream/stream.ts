@@ -124,6 +124,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     this.nodes.prepareAppend(to - from, limits)
     this.markDirty()
     this.nodes.append(id, pairs, fields, from, limits, this.entries)
+    this.rows.packed?.rewriteCredit.noteAdded(to - from)
     this.#addEntry(id, pairs, fields, from, to)
     this.addedCount = addCounts(this.addedCount, 1)
     if (this.policy !== undefined && this.policy.backlogHeadroom > 0) this.policy.backlogHeadroom--

@@ -280,6 +280,7 @@ export class PackedStream implements StreamValue, GroupsParent {
     this.assertRoom()
     countAppended(this, id, pairs, fields, from, limits)
     appendEntry(this, id, pairs, fields, from, to)
+    this.rows.packed?.rewriteCredit.noteAdded(to - from)
     writeId(record.view, record.at + HEADER.LAST_ID, id)
     writeCount(record.view, record.at + HEADER.ENTRIES_ADDED, addCounts(this.entriesAdded, 1))
   }

@@ -28,7 +28,7 @@ import {
 } from './sealed-section.js'
 
 /** A chunk of several entries is at most this share of packed-max-bytes, because it is read whole for one entry. */
-const CHUNK_SHARE = 1 / 4
+export const CHUNK_SHARE = 1 / 4
 
 /** A packed stream, as far as its entries need it. */
 export interface EntryHolder {

@@ -11,14 +11,14 @@ import { PEL_RECORD_BYTES } from '../pel/pel-record.js'
 import { hasSealed } from './layout.js'
 import { bytesBefore, entryCount } from './packed-entries.js'
 import { sealNodes } from './packed-nodes.js'
-import { appendSealed, chunkId, deadBytes, hasOpenChunk } from './sealed-entries.js'
+import { appendSealed, CHUNK_SHARE, chunkId, deadBytes, hasOpenChunk } from './sealed-entries.js'
 import type { EntryHolder } from './sealed-entries.js'
 import { chunkCount, endPosition } from './sealed-section.js'
 import { appendToTail, removeFromTail, tailBytes, tailCount, tailId, tailOffset } from './tail-entries.js'
 
 /** A record has room beyond packed-max-bytes for this many entries to become pending in one command. */
 export const TAIL_ENTRIES_MAX = 256
-/** The size at which a tail is sealed. The first chunk comes later, because a stream without chunks is one read. */
+/** Without credit, a tail is sealed at this size. The first chunk comes later, because it adds a second read. */
 const TAIL_SHARES = { first: 1 / 8, next: 1 / 16 }
 /** Long entries are sealed after two or three, so that none is written more often than that. */
 const LONG_ENTRY_SHARE = 1 / 64
@@ -53,6 +53,8 @@ function isDue({ rows, record }: EntryHolder, bytes: number): boolean {
   const share = 1 - (Math.imul(record.cell, 0x9e3779b1) >>> 24) / 1024
   if (record.length + bytes > bound || tail > bound * share || tailCount(record) >= TAIL_ENTRIES_MAX * share)
     return true
+  const fillsChunk = hasSealed(record) && tail + 2 * bytes > bound * CHUNK_SHARE
+  if (!fillsChunk && rows.packed!.rewriteCredit.affords(tail + bytes)) return false
   const shares = bytes >= bound * LONG_ENTRY_SHARE ? LONG_TAIL_SHARES : TAIL_SHARES
   if (hasSealed(record)) return tail + bytes >= bound * shares.next
   return tail + bytes >= bound * shares.first && record.lastStoredBytes >= bound * REWRITTEN_SHARE

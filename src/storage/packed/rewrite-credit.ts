@@ -1,0 +1,36 @@
+// A token bucket that bounds the write amplification of packed streams. A stream whose entries stay in its record is
+// one read, but each checkpoint that finds it changed writes them again. Added entries earn credit, and rewritten
+// records spend it. Why: docs/internals/storage.md#chunks.
+
+/** The journal and the first copy take about two of the four bytes that an added byte may cost. */
+const CREDIT_PER_BYTE = 1.25
+/** A fast fill has no processor time for rewrites, so it earns no more than this between two checkpoints. */
+const EPOCH_CREDIT_MAX = 16 << 20
+/** Bounds both credit and debt, so that an earlier load is soon forgotten. */
+const BALANCE_MAX = 64 << 20
+/** A record needs this many times its size, so the largest records are the first to go without. */
+const RESERVE_FACTOR = 64
+
+export class RewriteCredit {
+  #balance = 0
+  #earnable = EPOCH_CREDIT_MAX
+
+  noteAdded(entryBytes: number): void {
+    const earned = Math.min(Math.floor(entryBytes * CREDIT_PER_BYTE), this.#earnable)
+    this.#earnable -= earned
+    this.#balance = Math.min(this.#balance + earned, BALANCE_MAX)
+  }
+
+  noteRewrite(storedBytes: number): void {
+    this.#balance = Math.max(this.#balance - storedBytes, -BALANCE_MAX)
+  }
+
+  endEpoch(): void {
+    this.#earnable = EPOCH_CREDIT_MAX
+  }
+
+  /** Whether a record may keep this many bytes of entries for further checkpoints. */
+  affords(bytes: number): boolean {
+    return this.#balance >= bytes * RESERVE_FACTOR
+  }
+}
