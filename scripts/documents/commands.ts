@@ -17,6 +17,12 @@ const OWN = new RegExp(
     String.raw`xmn?ack|xunschedule|scrub|slotmove|cluster\|(evidence|relay))`,
 )
 const EXTENDED = new Set(['xcfgset', 'xnack', 'xreadgroup'])
+/** Own commands that this page only names, because another page has their syntax or applications do not send them. */
+const NAMED_ONLY: readonly (readonly [introduction: string, names: RegExp])[] = [
+  ['[Job records](../guides/streams.md#job-records) describes', /^xjob/],
+  ['[Mailbox commands](mailbox-commands.md) describes', /^mb/],
+  ["Cluster nodes and Millrace's tools use", /^(xcfgrestore|slotmove|cluster)/],
+]
 
 /** Titles in the order of the document. */
 const GROUPS: Record<CommandGroup, string> = {
@@ -45,10 +51,16 @@ export function commandsDocument(): string {
     const names = commands.filter(spec => spec.group === group && !OWN.test(spec.name)).map(namesOf)
     return `| ${title} | ${names.join(', ')} |\n`
   })
+  const own = rows.filter(row => OWN.test(row.name))
+  const named = NAMED_ONLY.map(([introduction, pattern]) => {
+    const names = own.filter(row => pattern.test(row.name)).map(row => `\`${fullNameOf(row)}\``)
+    return `- ${introduction} ${names.join(', ')}.\n`
+  })
   return `${HEAD}
 ## Millrace's own commands
 
-${tableOf(rows.filter(row => OWN.test(row.name)))}
+${tableOf(own.filter(row => !NAMED_ONLY.some(([, pattern]) => pattern.test(row.name))))}
+${named.join('')}
 ## Redis commands with more options
 
 ${tableOf(rows.filter(row => EXTENDED.has(row.name)))}
@@ -64,6 +76,7 @@ ${lists.join('')}`
 type Spec = CommandSpec<never>
 
 const isPublic = (spec: Spec): boolean => (spec.flags & Flag.Internal) === 0 && !spec.name.endsWith('|help')
+const fullNameOf = (spec: Spec): string => spec.name.replace('|', ' ').toUpperCase()
 const byName = (a: Spec, b: Spec): number => (a.name < b.name ? -1 : 1)
 const subcommandsOf = (spec: Spec): Spec[] => (spec.subcommands ?? []).filter(isPublic).sort(byName)
 
@@ -77,7 +90,7 @@ function namesOf(spec: Spec): string {
 
 function tableOf(rows: readonly Spec[]): string {
   const lines = rows.map(spec => {
-    const usage = `${spec.name.replace('|', ' ').toUpperCase()} ${syntaxOf(spec).replaceAll(/:[\w-]+/g, '')}`.trim()
+    const usage = `${fullNameOf(spec)} ${syntaxOf(spec).replaceAll(/:[\w-]+/g, '')}`.trim()
     const cells = [`\`${usage}\``, spec.summary]
     return `| ${cells.map(cell => cell.replaceAll('|', String.raw`\|`)).join(' | ')} |\n`
   })

@@ -17,16 +17,11 @@ A variable such as \`MILLRACE_DEFAULT_MEMORY_BUDGET=4gb\` sets a directive befor
 millrace /etc/millrace.conf --port 7300 --appendfsync always --client-output-buffer-limit normal 0 0 0
 \`\`\`
 
-- A file has one directive per line; lines end in LF, CRLF or CR.
-  Lines starting with \`#\` are comments. Values may be quoted; double quotes
-  support escapes such as \`\\n\` and \`\\xff\`.
-- \`include path\` reads another file. The last path component may be a glob pattern.
-- \`user\` lines define ACL users. \`user\`, \`save\` and \`client-output-buffer-limit\` may be repeated.
 - \`--name=value\` is the same as \`--name value\`.
 - A size is in bytes, or has the unit \`kb\`, \`mb\`, \`gb\` (powers of 1024) or \`k\`, \`m\`, \`g\` (powers of 1000).
-- An invalid setting stops startup with an error that names the line or option.
-- \`CONFIG SET\` applies all of its changes or none. Directives marked *fixed* can only be set at startup; those marked
-  *protected* need \`enable-protected-configs\`. \`CONFIG REWRITE\` preserves the file's comments and order.
+- Directives marked *fixed* can only be set at startup. \`CONFIG SET\` changes those marked *protected* only under
+  \`enable-protected-configs\`.
+- Directives listed under *As in Redis* have the meaning and default of Redis 8.8. \`CONFIG GET\` shows their values.
 
 [Using a redis.conf](../guides/migration.md#using-a-redisconf) lists the few settings that are rejected.
 `
@@ -41,12 +36,27 @@ preserve their values, but they do not change the server's behaviour.
 |---|---|
 `
 
+/** These have the meaning and default of Redis 8.8, so the page only names them. */
+const AS_IN_REDIS = new Set(
+  `protected-mode unixsocket unixsocketperm tcp-backlog tcp-keepalive timeout maxclients requirepass tls-port
+  tls-cert-file tls-key-file tls-key-file-pass tls-ca-cert-file tls-ca-cert-dir tls-auth-clients tls-replication
+  tls-client-cert-file tls-client-key-file tls-client-key-file-pass tls-protocols tls-prefer-server-ciphers
+  tls-session-caching tls-session-cache-size tls-session-cache-timeout proto-max-bulk-len
+  client-query-buffer-limit client-output-buffer-limit maxmemory-samples maxmemory-eviction-tenacity
+  maxmemory-clients lfu-log-factor lfu-decay-time shutdown-on-sigint shutdown-on-sigterm replicaof masterauth
+  masteruser min-replicas-to-write min-replicas-max-lag repl-timeout replica-announce-ip replica-announce-port
+  replica-announced replica-ignore-maxmemory replica-read-only replica-serve-stale-data shutdown-timeout
+  cluster-announce-hostname cluster-announce-port cluster-announce-tls-port cluster-preferred-endpoint-type
+  databases stream-node-max-entries stream-node-max-bytes stream-idmp-duration stream-idmp-maxsize
+  hash-max-listpack-entries hash-max-listpack-value set-max-intset-entries hll-sparse-max-bytes
+  zset-max-listpack-entries zset-max-listpack-value aclfile acl-pubsub-default acllog-max-len hz
+  active-expire-effort busy-reply-threshold notify-keyspace-events enable-debug-command enable-protected-configs
+  loglevel logfile pidfile slowlog-log-slower-than slowlog-max-len latency-monitor-threshold
+  tracking-table-max-keys latency-tracking latency-tracking-info-percentiles`.split(/\s+/),
+)
+
 export function configurationDocument(): string {
-  const parts = Object.entries(OPTION_PARTS).map(
-    ([title, rows]) =>
-      `\n## ${title}\n\n| Directive | Value | Default | Description |\n|---|---|---|---|\n` +
-      rowsOf(rows, option => describe(option)),
-  )
+  const parts = Object.entries(OPTION_PARTS).map(([title, rows]) => `\n## ${title}\n${tableOf(rows)}${listOf(rows)}`)
   const inert = Object.entries(INERT_PARTS).map(([title, rows]) => {
     const list = shown(rows).map(([name, option]) => names(name, option, ', '))
     return `| ${title} | ${list.join(', ')} |\n`
@@ -56,12 +66,21 @@ export function configurationDocument(): string {
 
 type Rows = Readonly<Record<string, Option>>
 
-function rowsOf(rows: Rows, text: (option: Option) => string): string {
-  return shown(rows)
-    .map(([name, option]) => {
-      return `| ${names(name, option)} | ${valueOf(option)} | ${defaultOf(option)} | ${text(option)} |\n`
-    })
-    .join('')
+function tableOf(rows: Rows): string {
+  const lines = shown(rows)
+    .filter(([name]) => !AS_IN_REDIS.has(name))
+    .map(([name, option]) => [names(name, option), valueOf(option), defaultOf(option), marked(option.text, option)])
+    .map(cells => `| ${cells.join(' | ')} |\n`)
+  return lines.length === 0
+    ? ''
+    : `\n| Directive | Value | Default | Description |\n|---|---|---|---|\n${lines.join('')}`
+}
+
+function listOf(rows: Rows): string {
+  const list = shown(rows)
+    .filter(([name]) => AS_IN_REDIS.has(name))
+    .map(([name, option]) => marked(names(name, option, ' or '), option))
+  return list.length === 0 ? '' : `\nAs in Redis: ${list.join(', ')}.\n`
 }
 
 function shown(rows: Rows): [string, Option][] {
@@ -87,7 +106,7 @@ function defaultOf(option: Option): string {
   return text === '' ? 'empty' : `\`${text}\``
 }
 
-function describe(option: Option): string {
+function marked(text: string, option: Option): string {
   const marks = [option.immutable ? '*fixed*' : '', option.protected ? '*protected*' : ''].filter(mark => mark !== '')
-  return [option.text, ...marks].join(' ')
+  return [text, ...marks].join(' ')
 }
