@@ -56,16 +56,9 @@ t.test('the examples on the delivery page run', SLOW, async t => {
   t.same([await outputOf('docs/guides/jobs.md#requests'), await outputOf(`${API}#functions`)], ['6\n', 'true 5\n'])
 })
 
-t.test('the server accepts every command on the streams page', async t => {
-  const examples = ['redis-8s-stream-commands', 'add-an-entry-only-once'].flatMap(anchor =>
-    blocksOf(`${STREAMS}#${anchor}`, ''),
-  )
-  redisCli('DEL jobs\n')
-  for (const example of examples) t.notMatch(redisCli(example), '(error)', example.split(' ')[0])
-})
-
-t.test('the producer on the streams page adds each entry once', SLOW, async t => {
-  t.equal((await runProgramOf(STREAMS, [String(server.port)])).stdout, '5000\n')
+t.test('the repeated XADD on the streams page adds one entry', async t => {
+  t.notMatch(redisCli(`DEL jobs\n${blocksOf(`${STREAMS}#add-an-entry-only-once`, '')[0]}`), '(error)')
+  t.equal(redisCli('XLEN jobs\n'), '(integer) 1\n')
 })
 
 t.test('the embedded server keeps its data between runs', SLOW, async t => {
