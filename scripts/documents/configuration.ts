@@ -23,7 +23,7 @@ millrace /etc/millrace.conf --port 7300 --appendfsync always --client-output-buf
   \`enable-protected-configs\`.
 - Directives listed under *As in Redis* have the meaning and default of Redis 8.8. \`CONFIG GET\` shows their values.
 
-[Using a redis.conf](../guides/migration.md#using-a-redisconf) lists the few settings that are rejected.
+[Using a redis.conf](../guides/migration.md#using-a-redisconf) lists the few differences and rejected settings.
 `
 
 const INERT_HEAD = `
