@@ -25,6 +25,7 @@ export { UsageError }
 export type { JobState } from '../../base/job-limits.js'
 export { JobQueue } from './jobs/job-queue.js'
 export type { AddedJob, JobQueueEvents, JobSchedule, WorkOptions } from './jobs/job-queue.js'
+export type { DeadJob } from './jobs/dead-jobs.js'
 export type { JobOptions, NewJob } from './jobs/job-fields.js'
 export type { Job, JobHandler } from './jobs/job-run.js'
 export type { JobInfo } from './jobs/job-lookup.js'

@@ -135,6 +135,40 @@ t.test('one dead job is retried by its ID', async t => {
   t.strictSame(await Promise.all(['12', 'unknown', ''].map(id => mail.retry(id))), [false, false, false])
 })
 
+for (const keyPrefix of ['', 'app:']) {
+  t.test(`dead jobs are listed and retried after their records have expired, with prefix '${keyPrefix}'`, async t => {
+    const { f, open } = await rig(t)
+    const mail = open({ redis: { host: '127.0.0.1', port: f.server.tcpPort, keyPrefix }, maxDeliver: 1, keepMs: 1000 })
+    const listed = async () => {
+      const dead = []
+      for await (const job of mail.deadJobs()) dead.push(job)
+      return dead
+    }
+    t.strictSame(await listed(), [])
+    await f.run(`XADD ${keyPrefix}mail:dead * dead.stream other dead.id 1-0 dead.group workers job é39`)
+    const jobs = Array.from({ length: 40 }, (_, n) => ({ id: `é${n}`, data: { n } }))
+    let isFixed = false
+    await mail.work(({ data }) => (isFixed ? data : Promise.reject(new Error('boom'))), { concurrency: 1 })
+    await mail.addMany(jobs)
+    await t.rejects(mail.result('é39'), { name: 'JobFailedError' })
+    const retried: boolean[] = []
+    for await (const { id } of mail.deadJobs()) retried.push(await mail.retry(id))
+    t.strictSame(retried, Array(40).fill(true), 'a job that dies again is not listed again')
+    await t.rejects(mail.result('é39'), { name: 'JobFailedError' })
+    await until(async () => (f.pass(1000), (await mail.get('é39')) === undefined))
+    t.strictSame(
+      await listed(),
+      jobs.map(job => ({ ...job, error: 'boom', endedAt: new Date(START_MS) })),
+    )
+    isFixed = true
+    t.strictSame([await mail.retry('é39'), await mail.result('é39')], [true, { n: 39 }])
+    await mail.add('new', { id: 'é0' })
+    t.strictSame([await mail.retry('é0'), await mail.retry('unknown'), (await listed()).length], [false, false, 39])
+    await f.run('FLUSHALL')
+    t.strictSame(await listed(), [])
+  })
+}
+
 t.test('a wait ends with the reason why there is no result', async t => {
   const { mail } = await rig(t, { maxDeliver: 2, backoff: null })
   const events: string[] = []

@@ -43,6 +43,7 @@ t.test('records, waits and dead letters follow the queue', { ...SLOW, ...needsEt
   t.match(await added.call('XJOBINFO', 'app:mail'), { 7: 1, 9: results.length + 1 })
   t.strictSame([await queue.add(9, { id: 'j1' }), await queue.result('j1')], [{ id: 'j1', isNew: false }, -1])
   t.strictSame([await queue.cancel('later'), await later], [true, 'CancelledError'])
+  t.has((await queue.deadJobs().next()).value, { id: 'bad', data: 1, error: 'no' })
   isBroken = false
   t.strictSame([await redrive(redis, 'mail', 'workers'), await queue.result('bad')], [1, -1])
 })

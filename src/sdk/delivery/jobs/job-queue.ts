@@ -25,6 +25,8 @@ import { WarningEvents } from '../warning-events.js'
 import { checkWorkerOptions } from '../worker-options.js'
 import type { WorkerOptions } from '../worker-options.js'
 import { Worker } from '../worker.js'
+import { listDeadJobs, retryDeadJob } from './dead-jobs.js'
+import type { DeadJob } from './dead-jobs.js'
 import {
   checkOptions,
   DATA_FIELD,
@@ -185,14 +187,17 @@ export class JobQueue<Data = unknown, Result = unknown> extends WarningEvents<Jo
 
   /** Gives a dead job all its attempts again. False if the job is not dead, or its dead letter is gone. */
   async retry(id: string): Promise<boolean> {
-    if (!isJobId(id)) return false
-    return this.#withLayout(async ({ group }) => {
-      const [record] = await this.#connection.textWithKey<(string[] | null)[]>('XJOBGET', this.name, id)
-      const { state, entry } = Object.fromEntries(pairsOf(record ?? []))
-      return (
-        state === 'dead' && (await this.#connection.textWithKey('XREDRIVE', this.name, group, 'IDS', 1, entry)) !== 0
-      )
+    return isJobId(id) && this.#withLayout(layout => retryDeadJob(this.#connection, this.name, layout, id))
+  }
+
+  /** The jobs that have a dead letter, oldest first, also after their records have expired. */
+  async *deadJobs(): AsyncGenerator<DeadJob<Data>> {
+    const layout = await this.#withLayout(async found => {
+      // The error for a deleted queue has it set up again.
+      await this.#connection.textWithKey('XJOBENDED', this.name, '$')
+      return found
     })
+    for await (const { job } of listDeadJobs<Data>(this.#connection, this.name, layout)) yield job
   }
 
   /** Replaces the schedule of that name, and resolves with its next time. A run has the ID `name@time`, in Unix ms. */
