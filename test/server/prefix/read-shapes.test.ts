@@ -1,7 +1,10 @@
 // The options QUANTUM and TIMESLICE: how much one stream, and one read, delivers.
 
 import t from 'tap'
+import { RowStatus } from '../../../src/native/row-file.js'
+import type { Store } from '../../../src/storage/store.js'
 import { emptyKernelCache } from '../../support/cold-device.js'
+import { until } from '../../support/until.js'
 import { assertPrefixesRight } from './invariants.js'
 import { PrefixFixture } from './prefix-fixture.js'
 import type { ReadReply } from './prefix-fixture.js'
@@ -59,6 +62,32 @@ for (const policy of ['ACKWAIT 60000', 'MAXPENDING 1']) {
     t.ok(device.inFlightMax > 8)
   })
 }
+
+t.test('a cold read fetches the coming turns, whose deletion or unreadable data harm no other turn', async t => {
+  const f = await PrefixFixture.start(t)
+  await f.run('XPREFIXSET h: GROUP g')
+  for (let i = 0; i < 12; i++) await f.repeat(40, `XADD h:${i} # n # body ${'x'.repeat(1000)}`)
+  await f.close(true)
+  const device = emptyKernelCache(t)
+  await f.open()
+  const store = f.server.keyspace.rows as Store
+  const waits = t.capture(store, 'fetch', store.fetch)
+  const read = async (): Promise<string> => {
+    await until(() => store.reader.stats.inFlight === 0)
+    return f.read('ann COUNT 2 QUANTUM 2')
+  }
+  for (let i = 0; i < 4; i++) t.equal(await read(), `h:${i}=1,2`)
+  t.ok(waits().length > 0)
+  t.same([await read(), waits().length], ['h:4=1,2', 0], 'the read waits for no fetch')
+  await until(() => store.reader.stats.inFlight === 0)
+  device.holdsAll = true
+  device.failure = () => RowStatus.BadChecksum
+  t.equal(await read(), 'h:5=1,2')
+  device.failure = () => undefined
+  await f.run('XDEL h:6 2; DEL h:7')
+  t.same([await read(), await read(), await read()], ['h:6=1,3', 'h:8=1,2', 'h:9=1,2'])
+  assertPrefixesRight(f.server.keyspace)
+})
 
 for (const read of ['XREADPREFIX h: g ann #', 'XREADGROUP GROUP g ann # STREAMS h:a >']) {
   t.test(`TIMESLICE follows the duration of the connection's reads: ${read}`, async t => {

@@ -1,8 +1,10 @@
 // Loads what the turns of an XREADPREFIX will deliver, while the command can still wait off the main thread.
 
+import { unlessCorrupt } from '../../../base/errors.js'
+import { Requests } from '../../../storage/cache/requests.js'
 import { PackedGroup } from '../../../types/stream/packed/packed-group.js'
 import { profileInEffect } from '../../../types/stream/prefix/counting.js'
-import type { Ticket } from '../../../types/stream/prefix/ready-queue.js'
+import type { ReadyQueue, Ticket } from '../../../types/stream/prefix/ready-queue.js'
 import { hasChunks, requestTogether } from '../../../types/stream/preload.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
@@ -10,6 +12,9 @@ import type { FoundGroup } from '../stream-arguments.js'
 import { preloadRead } from '../stream-preload.js'
 import { ID_NEW } from '../stream-read-options.js'
 import type { ReadOptions } from '../stream-read-options.js'
+
+/** A cold chunk takes two fetches in a row, and each read starts one of them. */
+const READS_AHEAD = 2
 
 /** About how many entries a turn of `share` delivers. */
 export function turnSize(ctx: CommandContext, { stream, group }: FoundGroup, share: number): number {
@@ -22,19 +27,43 @@ export function turnSize(ctx: CommandContext, { stream, group }: FoundGroup, sha
 /** @param options has the count of one turn @throws PageMiss */
 export function preloadStreams(ctx: CommandContext, tickets: readonly Ticket[], options: ReadOptions): void {
   const { rows } = ctx.keyspace
-  // The chunks of a packed stream are known only once its record has arrived.
-  requestTogether(rows, tickets.length, (i, requests) => {
-    const { key } = tickets[i]
-    const record = ctx.db.generation.storedRecord(Buffer.from(key, 'latin1'), 0, key.length)
-    if (record !== undefined && !requests.need(record)) return
-    const found = ctx.db.findEvenExpired(key)?.isPacked === true ? groupToLoad(ctx, key, options.group) : undefined
-    if (found?.group instanceof PackedGroup) found.group.requestNext(turnSize(ctx, found, options.count), requests)
-  })
+  requestTogether(rows, tickets.length, (i, requests) => requestTurn(ctx, tickets[i], options, requests))
   rows.misses.gather(tickets.length, i => {
     const found = groupToLoad(ctx, tickets[i].key, options.group)
     if (found === undefined) return
     preloadRead(found, ID_NEW, { ...options, count: turnSize(ctx, found, options.count) }, ctx.nowMs)
   })
+}
+
+/**
+ * Fetches the chunks of the next reads, and the records of one further read, while the consumer works. It waits for
+ * nothing, and leaves corrupt data to the read that needs them.
+ * @param turns those of one read
+ * @param options has the count of one turn
+ */
+export function readAhead(ctx: CommandContext, queue: ReadyQueue, turns: number, options: ReadOptions): void {
+  const { rows } = ctx.keyspace
+  const requests = new Requests(rows, true)
+  unlessCorrupt(() => {
+    const tickets = rows.misses.ifResident(() => queue.next(ctx.nowMs, (READS_AHEAD + 1) * turns)) ?? []
+    for (let i = 0; i < tickets.length && rows.mayPrefetch === true; i++) {
+      if (i < READS_AHEAD * turns) requestTurn(ctx, tickets[i], options, requests)
+      else requestRecord(ctx, tickets[i], requests)
+    }
+  }, undefined)
+}
+
+/** The chunks of a packed stream are known only once its record has arrived. */
+function requestTurn(ctx: CommandContext, ticket: Ticket, options: ReadOptions, requests: Requests): void {
+  if (!requestRecord(ctx, ticket, requests) || ctx.db.findEvenExpired(ticket.key)?.isPacked !== true) return
+  const found = groupToLoad(ctx, ticket.key, options.group)
+  if (found?.group instanceof PackedGroup) found.group.requestNext(turnSize(ctx, found, options.count), requests)
+}
+
+/** False if the stream's record cannot be read yet. */
+function requestRecord({ db }: CommandContext, { key }: Ticket, requests: Requests): boolean {
+  const record = db.generation.storedRecord(Buffer.from(key, 'latin1'), 0, key.length)
+  return record === undefined || requests.need(record)
 }
 
 /** Undefined if the key's record has all that a read needs. */

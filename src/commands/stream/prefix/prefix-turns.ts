@@ -26,7 +26,7 @@ import type { ReadOptions } from '../stream-read-options.js'
 import { EntriesReply, writeStreamReplies } from '../stream-read.js'
 import { upcoming, useConsumer } from '../stream-readgroup.js'
 import { profileOf } from './adoption.js'
-import { preloadStreams, turnSize } from './prefix-preload.js'
+import { preloadStreams, readAhead, turnSize } from './prefix-preload.js'
 import { settleMember } from './settling.js'
 
 /** The reply is not streamed, and others wait for it. */
@@ -35,6 +35,8 @@ const BYTES_MAX = 8 << 20
 /** Turns of streams that deliver nothing after all. */
 const IDLE_TURNS_MAX = 1000
 const TICKETS_AT_ONCE = 256
+/** Bounds the time for which the read-ahead delays a reply. */
+const TURNS_AHEAD_MAX = 32
 const CORRUPT_RETRY_MS = 10_000
 
 const NOTHING: readonly WireSlice[] = []
@@ -77,6 +79,9 @@ export class PrefixTurns {
     })
     writeStreamReplies(ctx, replies)
     if (this.#options.noAck) for (const key of this.#replies.keys()) this.#afterNoAck(key)
+    if (this.#quantum > 1 && ctx.keyspace.rows.misses.isCold && this.#isCurrent) {
+      readAhead(ctx, this.#queue, Math.min(this.#turns, TURNS_AHEAD_MAX), { ...this.#options, count: this.#quantum })
+    }
     return true
   }
 
@@ -88,10 +93,13 @@ export class PrefixTurns {
     if (group !== undefined) afterAcknowledgement(this.#ctx, key, stream!, group, 0)
   }
 
+  /** Corruption replaces the queue. */
+  get #isCurrent(): boolean {
+    return this.#ctx.keyspace.prefixes.queues.has(this.#queue.id)
+  }
+
   get #hasRoom(): boolean {
-    // Corruption replaces the queue.
-    const isCurrent = this.#ctx.keyspace.prefixes.queues.has(this.#queue.id)
-    return this.#entriesLeft > 0 && this.#bytesLeft > 0 && this.#idleTurnsLeft > 0 && isCurrent
+    return this.#entriesLeft > 0 && this.#bytesLeft > 0 && this.#idleTurnsLeft > 0 && this.#isCurrent
   }
 
   /** One turn for each stream that is ready now. False if the read ends. */

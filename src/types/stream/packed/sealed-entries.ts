@@ -98,7 +98,7 @@ export function requestSealed({ rows, record }: EntryHolder, from: number, to: n
   if (from >= end) return
   for (let index = chunkAtRank(record, from), last = chunkAtRank(record, end - 1); index <= last; index++) {
     const id = chunkId(record, index)
-    if (!rows.packed!.chunks.has(id)) requests.add([chunkRow(id)])
+    if (!rows.packed!.chunks.has(id)) requests.need(chunkRow(id))
   }
 }
 
