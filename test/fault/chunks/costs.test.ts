@@ -50,6 +50,26 @@ t.test('a small inbox stays one record', async t => {
   t.same(storedChunks(node), [])
 })
 
+for (const [length, others] of [
+  [3, 0],
+  [20, 8],
+]) {
+  t.test(`a cold inbox that slowly gained ${length} KB, beside ${others} times that, is one read`, SLOW, async t => {
+    const node = await startNode(t)
+    await node.say(...adds('busy', 1, 300))
+    for (const n of range(1, length)) {
+      const busy = range(1, others).map(k => `XADD busy * b ${body(k)}`)
+      await node.say(...range(1, 100).flatMap(k => [...busy, ...adds(`q${k}`, n, n)]), 'SAVE')
+    }
+    await until('the checkpoint has ended', () => !storeOf(node).checkpointRunning)
+    await unloadEverything(node.server)
+    const device = emptyKernelCache(t)
+    for (const k of range(1, 100)) t.ok((await node.say(`XRANGE q${k} - +`)) === entries(range(1, length)))
+    // The start of a block has the Huffman code, which the records share.
+    t.same([device.fetched.filter(name => !name.endsWith('+0')).length, device.blocking], [100, []])
+  })
+}
+
 t.test('a promotion neither reads nor copies stored chunks, and the pages free them later', async t => {
   const node = await withChunks(t)
   await node.say('XTRIM q MINID 3', 'DEBUG RELOAD', 'XLEN q')

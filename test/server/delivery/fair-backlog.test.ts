@@ -2,6 +2,7 @@
 
 import t from 'tap'
 import { RowReader } from '../../../src/storage/lmdb/row-reader.js'
+import type { StreamValue } from '../../../src/types/stream/stream-api.js'
 import { seeded } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { unloadEverything } from '../../support/unload.js'
@@ -88,9 +89,14 @@ t.test('finished entries leave a moving backlog within a minute, and a still one
   const f = await TimerFixture.start(t)
   await fill(f, 'FAIRBY t', 12_000, 500, 0.5)
   let unread = 12_000 - (await finish(f, 3000))
+  // A sweep is delayed once the backlog has moved between two of its steps.
+  f.clock.advance(100)
+  const stream = f.server.keyspace.databases[0].peek('s')!.value as StreamValue
+  f.server.timers.runDue(() => stream.length < 12_000)
   for (let i = 0; i < 650; i++) {
     unread -= await finish(f, 1)
     f.pass(100)
+    if (i === 300) t.ok((await f.client.xlen('s')) > unread + 200, 'the sweep is delayed')
   }
   t.ok((await f.client.xlen('s')) <= 9000)
   for (let i = 0; i < 10; i++) f.pass(100)
