@@ -97,6 +97,8 @@ export type Served = boolean | 'later'
 type GaugesOf<S> = (waiter: Waiter<S>) => Gauges
 
 const POSTPONED_MS = 50
+/** The retryMs of a wait that has more work to do at once. */
+const NEXT_STEP_MS = 1
 
 interface ReadyKey {
   readonly database: number
@@ -111,6 +113,11 @@ export class BlockedClients<S> {
   readonly #onDue: (waiter: Waiter<S>) => void
   /** Counts the queues served. */
   #turn = 0
+  /**
+   * The waiters that this call of serveReady() leaves to their timers. A step of a long search changes the key, so the
+   * waiter would otherwise wake itself until the search ends, and no other client would run.
+   */
+  readonly #yielded = new Set<Waiter<S>>()
   /** Clients that wait. */
   count = 0
   /** Keys somebody waits for. */
@@ -241,6 +248,7 @@ export class BlockedClients<S> {
         this.#serveQueue(queue, queue.candidates(gaugesOf), key, serve)
       }
     }
+    if (this.#yielded.size > 0) this.#yielded.clear()
   }
 
   #serveQueue(
@@ -257,7 +265,7 @@ export class BlockedClients<S> {
       if (emptyPools?.has(waiter.pool) === true) continue
       // Serving an earlier one may have sent this one away.
       if (!waiter.waiting) continue
-      const served = serve(waiter, key)
+      const served = this.#try(waiter, key, serve)
       if (served === 'later') return
       if (served) {
         this.remove(waiter)
@@ -271,11 +279,19 @@ export class BlockedClients<S> {
     }
   }
 
+  #try(waiter: Waiter<S>, key: string, serve: (waiter: Waiter<S>, key: string) => Served): Served {
+    if (this.#yielded.has(waiter)) return false
+    const served = serve(waiter, key)
+    if (served === false && waiter.wait.retryMs === NEXT_STEP_MS) this.#yielded.add(waiter)
+    return served
+  }
+
   #serveDue(waiter: Waiter<S>, serve: (waiter: Waiter<S>, key: string) => Served): void {
     for (const key of waiter.wait.keys) {
       if (!waiter.waiting) return
       if (serve(waiter, key) === true) this.remove(waiter)
     }
+    if (waiter.waiting && waiter.wait.retryMs === NEXT_STEP_MS) this.#yielded.add(waiter)
     this.#noteThreshold(waiter)
     this.#arm(waiter)
   }

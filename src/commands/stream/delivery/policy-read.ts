@@ -150,7 +150,7 @@ export function readWithPolicy(
     // The reply is built first, because it needs the entries' marks, which a read with NOACK removes.
     const reply = plan.count > 0 ? replyOf(target, plan, options, ctx.nowMs) : undefined
     carryOut(ctx, options, target, consumer, plan)
-    if (reply !== undefined) return reply
+    if (reply !== undefined || (options.sliceMs !== undefined && plan.blocked.length > 0)) return reply
     cleanups += plan.cleanups
   }
   return undefined

@@ -24,6 +24,8 @@ const ENTRIES_MAX = 10_000
 const BYTES_MAX = 8 << 20
 /** Longer tails are indexed even if one read could take them. */
 const BYPASSED_MAX = 1000
+/** Under TIMESLICE, a read sets aside at most as many entries as it may deliver, or this many if that is more. */
+const SLICE_BLOCKED = 128
 
 /** Whether entries after the last delivered ID are pending. */
 export function hasPendingAhead(group: StreamGroup): boolean {
@@ -200,7 +202,11 @@ export class ReadPlan {
 
   #addNew(blockedMax: number): void {
     const { scheduler, policy, router, isIndexed } = this.#delivery
-    const lookAhead = Math.min(policy.lookAhead ?? LOOK_AHEAD_DEFAULT, blockedMax) - scheduler.blockedCount
+    const { sliceMs, count } = this.#options
+    const lookAhead = Math.min(
+      Math.min(policy.lookAhead ?? LOOK_AHEAD_DEFAULT, blockedMax) - scheduler.blockedCount,
+      sliceMs === undefined ? Infinity : Math.max(count, SLICE_BLOCKED),
+    )
     const taken = new Set<string>()
     if (this.#isOver || this.#room === 0 || !this.#group.hasNew()) return
     const isRewound = hasPendingAhead(this.#group)
