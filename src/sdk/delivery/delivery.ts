@@ -58,7 +58,7 @@ export class Unconfirmed {
   bytes = 0
   /** The outcomes whose request has failed. */
   overdue = 0
-  /** The quickest confirmation since the last failed read. Slower ones have also waited in queues. */
+  /** The quickest confirmation or probe since the last failed read. Slower ones have also waited in queues. */
   quickestMs = Infinity
 }
 

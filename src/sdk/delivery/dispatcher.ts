@@ -93,11 +93,9 @@ export class Dispatcher implements Sink {
     return Math.min(missing, this.runs.room + Math.ceil(ahead / 2), this.#options.count ?? COUNT_MAX)
   }
 
-  /** Only quick handlers make the server the bottleneck. A slice would keep a batch from filling. */
-  shape(): ReadShape | undefined {
-    const { ahead } = this.#pace
-    if (ahead === 0) return undefined
-    const quantum = Math.min(Math.floor(ahead * QUANTUM_SHARE), QUANTUM_MAX)
+  /** Only quick handlers gain from longer turns. A slice would keep a batch from filling. */
+  shape(): ReadShape {
+    const quantum = Math.min(Math.floor(this.#pace.ahead * QUANTUM_SHARE), QUANTUM_MAX)
     return { quantum, maySlice: this.#options.batch === undefined }
   }
 

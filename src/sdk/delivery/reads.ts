@@ -18,6 +18,7 @@ import type { ReadReply } from './intake.js'
 import type { Leases } from './leases.js'
 import { clientOfPrimary, findPrimaries, reachPrimary, refuseClusterNode } from './primaries.js'
 import { RenewedConnection } from './renewed-connection.js'
+import { RoundTripProbe, sliceMsFor } from './time-slice.js'
 
 export interface ReaderOptions {
   /** The reader opens its own connections with these settings. */
@@ -54,7 +55,7 @@ export interface Sink {
   /** How many entries to request from all primaries together. After 0, the reads wait for wake(). */
   wanted(): number
   /** How the server may shape a read. Without a shape, a read takes all that it can, in equal shares. */
-  shape?(): ReadShape | undefined
+  shape?(): ReadShape
   /** The same primary is not read again until the result resolves. @param sentMs when the read was sent */
   take(deliveries: Delivery[], sentMs: number): Promise<void> | void
 }
@@ -73,12 +74,6 @@ const REFRESH_GAP_MS = 250
 const REFRESH_MAX_MS = 3_600_000
 /** How long a primary that has refused an option is read without that option. */
 const DOWNGRADE_MS = 10_000
-const SLICE_MS = 2
-/** On a slow link a slice lasts for this many round trips, so that the extra round trips cost little. */
-const SLICE_ROUND_TRIPS = 4
-const SLICE_MAX_MS = 1000
-/** The part of a quick request that is not spent on the network. */
-const PROCESSING_MS = 1
 /** The MAXSIZE of a read. The server limits XREADPREFIX to half of this by itself. */
 const READ_BYTES_MAX = 16 << 20
 /** A primary is not read while so many of its outcomes, or outcomes of this size, are unconfirmed. */
@@ -209,6 +204,7 @@ export class Reads {
     const { key } = this.#options
     const unconfirmed = new Unconfirmed()
     let isSuitable = this.#commands.current.isCluster || key !== undefined
+    const probe = new RoundTripProbe(() => connection.request(node => reachPrimary(node, key, address)), unconfirmed)
     let downgrade = { level: 0, untilMs: 0 }
     for (let failures = 0; !signal.aborted && this.#primaries.has(address);) {
       const shape = this.#shapeArguments(unconfirmed)
@@ -223,6 +219,7 @@ export class Reads {
           await this.#commands.request(current => reachPrimary(current, key, address))
         }
         if (this.#intake.mayHaveOrphans) await this.#intake.returnOrphans()
+        if (level === Level.Shaped && probe.isDue(this.#sink.wanted())) await probe.send()
         const count = signal.aborted ? 0 : Math.ceil(this.#sink.wanted() / this.#primaries.size)
         if (count === 0) await this.#demand.wait(BLOCK_MS, signal)
         else if (isBehind(unconfirmed)) await this.#confirmation.wait(BLOCK_MS, signal)
@@ -282,11 +279,6 @@ export class Reads {
     }
     await this.#sink.take(deliveries, sentMs)
   }
-}
-
-/** The TIMESLICE for a primary that has answered a request in `quickestMs`. */
-export function sliceMsFor(quickestMs: number): number {
-  return Math.min(Math.max(Math.floor((quickestMs - PROCESSING_MS) * SLICE_ROUND_TRIPS), SLICE_MS), SLICE_MAX_MS)
 }
 
 /** A consumer that cannot acknowledge stops reading, because each further job might run twice. */

@@ -1,7 +1,7 @@
 // A worker with a backlog in many streams: combined answers, shaped reads, and servers that refuse them.
 
 import t from 'tap'
-import { sliceMsFor } from '../../../src/sdk/delivery/reads.js'
+import { RoundTripProbe, sliceMsFor } from '../../../src/sdk/delivery/time-slice.js'
 import { until } from '../../support/until.js'
 import { queue, relay } from './queue.js'
 
@@ -62,4 +62,19 @@ t.test('without prefetch, the streams take turns of one entry', async t => {
 
 t.test('a slice is 2 ms on a quick link, and grows with the round trip', async t => {
   t.same([0.2, 1.5, 3, 21, Infinity].map(sliceMsFor), [2, 2, 8, 80, 1000])
+})
+
+t.test('a probe shortens the slice of a link that only seemed slow, and is rare on a slow link', async t => {
+  const time = { nowMs: 0, tripMs: 20 }
+  t.capture(performance, 'now', () => time.nowMs)
+  const link = { quickestMs: 50 }
+  const probe = new RoundTripProbe(async () => (time.nowMs += time.tripMs), link)
+  t.same([probe.isDue(16), probe.isDue(500)], [false, true])
+  await probe.send()
+  t.same([link.quickestMs, probe.isDue(500)], [20, false])
+  Object.assign(time, { nowMs: 1000, tripMs: 0.5 })
+  t.ok(probe.isDue(500))
+  await probe.send()
+  time.nowMs += 60_000
+  t.same([sliceMsFor(link.quickestMs), probe.isDue(500)], [2, false])
 })
