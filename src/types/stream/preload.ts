@@ -1,6 +1,7 @@
 // Reads what a change to a consumer group will need, while the command can still be retried. These functions
 // change nothing, and may throw PageMiss or CorruptionError. Of a packed stream, only the chunks can be cold.
 
+import { unlessCorrupt } from '../../base/errors.js'
 import { compareIds, ID_MAX, ID_MIN, nextId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { StreamIdList } from '../../base/stream-id-list.js'
@@ -18,6 +19,8 @@ import type { Pending } from './pel/pending.js'
 import type { GroupConsumer, StreamGroup, StreamValue } from './stream-value.js'
 import type { Stream } from './stream.js'
 import type { Trim } from './trim/trim.js'
+
+export type { Requests }
 
 /** More would be evicted again before it is used. */
 const BYTES_MAX = 16 << 20
@@ -50,6 +53,12 @@ export function requestTogether(rows: Rows, count: number, request: (i: number, 
   rows.misses.gather(count, i => request(i, requests))
   const { miss } = requests
   if (miss !== undefined && rows.misses.armed) throw miss
+}
+
+/** As requestTogether(), for later commands. It waits for nothing, and ignores corrupt data. */
+export function requestAhead(rows: Rows, count: number, request: (i: number, requests: Requests) => void): void {
+  const requests = new Requests(rows, true)
+  for (let i = 0; i < count && rows.mayPrefetch === true; i++) unlessCorrupt(() => request(i, requests), undefined)
 }
 
 /** Requests the entries that the group delivers next. */

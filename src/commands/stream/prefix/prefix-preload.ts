@@ -1,11 +1,11 @@
 // Loads what the turns of an XREADPREFIX will deliver, while the command can still wait off the main thread.
 
 import { unlessCorrupt } from '../../../base/errors.js'
-import { Requests } from '../../../storage/cache/requests.js'
 import { PackedGroup } from '../../../types/stream/packed/packed-group.js'
 import { profileInEffect } from '../../../types/stream/prefix/counting.js'
 import type { ReadyQueue, Ticket } from '../../../types/stream/prefix/ready-queue.js'
-import { hasChunks, requestTogether } from '../../../types/stream/preload.js'
+import { hasChunks, requestAhead, requestTogether } from '../../../types/stream/preload.js'
+import type { Requests } from '../../../types/stream/preload.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import type { FoundGroup } from '../stream-arguments.js'
@@ -43,14 +43,12 @@ export function preloadStreams(ctx: CommandContext, tickets: readonly Ticket[], 
  */
 export function readAhead(ctx: CommandContext, queue: ReadyQueue, turns: number, options: ReadOptions): void {
   const { rows } = ctx.keyspace
-  const requests = new Requests(rows, true)
-  unlessCorrupt(() => {
-    const tickets = rows.misses.ifResident(() => queue.next(ctx.nowMs, (READS_AHEAD + 1) * turns)) ?? []
-    for (let i = 0; i < tickets.length && rows.mayPrefetch === true; i++) {
-      if (i < READS_AHEAD * turns) requestTurn(ctx, tickets[i], options, requests)
-      else requestRecord(ctx, tickets[i], requests)
-    }
-  }, undefined)
+  const next = (): Ticket[] => queue.next(ctx.nowMs, (READS_AHEAD + 1) * turns)
+  const tickets = unlessCorrupt(() => rows.misses.ifResident(next), undefined) ?? []
+  requestAhead(rows, tickets.length, (i, requests) => {
+    if (i < READS_AHEAD * turns) requestTurn(ctx, tickets[i], options, requests)
+    else requestRecord(ctx, tickets[i], requests)
+  })
 }
 
 /** The chunks of a packed stream are known only once its record has arrived. */
