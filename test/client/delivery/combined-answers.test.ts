@@ -61,7 +61,7 @@ t.test('without prefetch, the streams take turns of one entry', async t => {
 })
 
 t.test('a slice is 2 ms on a quick link, and grows with the round trip', async t => {
-  t.same([0.2, 1.5, 3, 21, Infinity].map(sliceMsFor), [2, 2, 8, 80, 1000])
+  t.same([0.2, 1.5, 3, 21, 500, Infinity].map(sliceMsFor), [2, 2, 8, 80, 1000, 2])
 })
 
 t.test('a probe shortens the slice of a link that only seemed slow, and is rare on a slow link', async t => {

@@ -31,3 +31,20 @@ for (const [read, length, stepMax] of [
     t.ok(longest <= stepMax, `${longest} entries in one step`)
   })
 }
+
+for (const read of ['XREADPREFIX p: g d #', 'XREADGROUP GROUP g d # STREAMS p:a p:b > >']) {
+  for (const sliceMs of [2, 1000]) {
+    t.test(`a last attempt behind a busy lane is delivered alone by ${read} in slices of ${sliceMs} ms`, async t => {
+      const f = await TimerFixture.start(t)
+      const options = `COUNT 1000 TIMESLICE ${sliceMs}`
+      await f.run('XPREFIXSET p: GROUP g ORDERBY o; XADD p:b 1 o busy; XCFGSET p:b GROUP g MAXDELIVER 1')
+      // Quick reads raise the connection's count.
+      for (let i = 0; i < 12; i++) await f.run(`XADD p:c * n 1; XREADPREFIX p: g c ${options}`)
+      await f.run('XADD p:a 1 o x')
+      for (let i = 2; i <= 200; i++) await f.run(`XADD p:b ${i} o ${i < 200 ? 'busy' : 'free'}`)
+      const replies: string[] = []
+      for (let i = 0; i < 4; i++, f.pass(1)) replies.push(String(await f.run(read.replace('#', options))))
+      t.same(replies.toSorted(), ['null', 'null', 'p:a,1-0,o,x', 'p:b,200-0,o,free'])
+    })
+  }
+}

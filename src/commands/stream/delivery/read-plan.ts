@@ -24,8 +24,8 @@ const ENTRIES_MAX = 10_000
 const BYTES_MAX = 8 << 20
 /** Longer tails are indexed even if one read could take them. */
 const BYPASSED_MAX = 1000
-/** Under TIMESLICE, a read sets aside at most as many entries as it may deliver, or this many if that is more. */
-const SLICE_BLOCKED = 128
+/** The most entries that a read with TIMESLICE sets aside. COUNT has no say, so that probe() looks as far. */
+const SLICE_BLOCKED_MAX = 128
 
 /** Whether entries after the last delivered ID are pending. */
 export function hasPendingAhead(group: StreamGroup): boolean {
@@ -202,10 +202,9 @@ export class ReadPlan {
 
   #addNew(blockedMax: number): void {
     const { scheduler, policy, router, isIndexed } = this.#delivery
-    const { sliceMs, count } = this.#options
     const lookAhead = Math.min(
       Math.min(policy.lookAhead ?? LOOK_AHEAD_DEFAULT, blockedMax) - scheduler.blockedCount,
-      sliceMs === undefined ? Infinity : Math.max(count, SLICE_BLOCKED),
+      this.#options.sliceMs === undefined ? Infinity : SLICE_BLOCKED_MAX,
     )
     const taken = new Set<string>()
     if (this.#isOver || this.#room === 0 || !this.#group.hasNew()) return
