@@ -151,21 +151,23 @@ for (const keyPrefix of ['', 'app:']) {
     await mail.work(({ data }) => (isFixed ? data : Promise.reject(new Error('boom'))), { concurrency: 1 })
     await mail.addMany(jobs)
     await t.rejects(mail.result('é39'), { name: 'JobFailedError' })
-    const retried: boolean[] = []
-    for await (const { id } of mail.deadJobs()) retried.push(await mail.retry(id))
-    t.strictSame(retried, Array(40).fill(true), 'a job that dies again is not listed again')
+    await until(async () => (f.pass(1000), (await mail.get('é39')) === undefined))
+    t.strictSame(await listed(), jobs.map(job => ({ ...job, error: 'boom', endedAt: new Date(START_MS) })).toReversed())
+    await mail.add('again', { id: 'é39' })
     await t.rejects(mail.result('é39'), { name: 'JobFailedError' })
     await until(async () => (f.pass(1000), (await mail.get('é39')) === undefined))
-    t.strictSame(
-      await listed(),
-      jobs.map(job => ({ ...job, error: 'boom', endedAt: new Date(START_MS) })),
-    )
     isFixed = true
-    t.strictSame([await mail.retry('é39'), await mail.result('é39')], [true, { n: 39 }])
+    t.strictSame([await mail.retry('é39'), await mail.result('é39')], [true, 'again'])
+    t.strictSame([await mail.retry('é2'), await mail.result('é2')], [true, { n: 2 }])
     await mail.add('new', { id: 'é0' })
     t.strictSame([await mail.retry('é0'), await mail.retry('unknown'), (await listed()).length], [false, false, 39])
+    t.strictSame(
+      [await mail.deleteDead('é0'), await mail.deleteDead('é0'), (await listed()).at(-1)?.id],
+      [true, false, 'é1'],
+    )
+    t.equal(await mail.result('é0'), 'new')
     await f.run('FLUSHALL')
-    t.strictSame(await listed(), [])
+    t.strictSame([await mail.deleteDead('é1'), await listed()], [false, []])
   })
 }
 

@@ -1,8 +1,9 @@
-// Lists and retries the dead jobs of a JobQueue. A dead letter outlasts its job's record, so the list comes from the
-// dead-letter stream, which other queues may share.
+// Lists, retries and deletes the dead jobs of a JobQueue. A dead letter outlasts its job's record, so the list comes
+// from the dead-letter stream, which other queues may share.
 
 import type { Connection } from '../../client/connection.js'
 import { pairsOf } from '../../client/replies.js'
+import { deleteLetters } from '../letters.js'
 import { DATA_FIELD } from './job-fields.js'
 import { decodeValue } from './job-values.js'
 import type { QueueLayout } from './queue-setup.js'
@@ -20,7 +21,7 @@ type Entry = [id: Buffer, words: Buffer[]]
 /** A page is small, because each letter has its job's data. */
 const PAGE_LETTERS = 32
 
-/** Oldest first, with each letter's ID. Jobs that die meanwhile are left out, so a loop that retries them ends. */
+/** Newest first, with each letter's ID. Jobs that die meanwhile are left out, so a loop that retries them ends. */
 export async function* listDeadJobs<Data>(
   connection: Connection,
   name: string,
@@ -30,9 +31,8 @@ export async function* listDeadJobs<Data>(
   const target = new Map(pairsOf(policy)).get('deadletter')
   if (typeof target !== 'string') return
   const key = Buffer.from(target)
-  const [last] = await connection.sendAround<Entry[]>('XREVRANGE', [], key, '+', '-', 'COUNT', 1)
-  for (let start = '-', hasMore = last !== undefined; hasMore;) {
-    const page = await connection.sendAround<Entry[]>('XRANGE', [], key, start, last[0], 'COUNT', PAGE_LETTERS)
+  for (let start = '+', hasMore = true; hasMore;) {
+    const page = await connection.sendAround<Entry[]>('XREVRANGE', [], key, start, '-', 'COUNT', PAGE_LETTERS)
     hasMore = page.length === PAGE_LETTERS
     for (const [entryId, words] of page) {
       const letterId = entryId.toString()
@@ -51,7 +51,7 @@ export async function* listDeadJobs<Data>(
   }
 }
 
-/** Without a record of that ID, it searches the dead letters. */
+/** Without a record of that ID, it searches for the ID's newest dead letter. */
 export async function retryDeadJob(
   connection: Connection,
   name: string,
@@ -69,4 +69,18 @@ export async function retryDeadJob(
     if (job.id === id) return redrive('LETTERS', letterId)
   }
   return false
+}
+
+/** Searches all dead letters, because a reused ID may have several. */
+export async function deleteDeadJob(
+  connection: Connection,
+  name: string,
+  layout: QueueLayout,
+  id: string,
+): Promise<boolean> {
+  let deleted = 0
+  for await (const { letterId, job } of listDeadJobs(connection, name, layout)) {
+    if (job.id === id) deleted += Number(await deleteLetters(connection.client, name, layout.group, letterId))
+  }
+  return deleted > 0
 }

@@ -25,7 +25,7 @@ import { WarningEvents } from '../warning-events.js'
 import { checkWorkerOptions } from '../worker-options.js'
 import type { WorkerOptions } from '../worker-options.js'
 import { Worker } from '../worker.js'
-import { listDeadJobs, retryDeadJob } from './dead-jobs.js'
+import { deleteDeadJob, listDeadJobs, retryDeadJob } from './dead-jobs.js'
 import type { DeadJob } from './dead-jobs.js'
 import {
   checkOptions,
@@ -190,14 +190,16 @@ export class JobQueue<Data = unknown, Result = unknown> extends WarningEvents<Jo
     return isJobId(id) && this.#withLayout(layout => retryDeadJob(this.#connection, this.name, layout, id))
   }
 
-  /** The jobs that have a dead letter, oldest first, also after their records have expired. */
+  /** The jobs that have a dead letter, newest first, also after their records have expired. */
   async *deadJobs(): AsyncGenerator<DeadJob<Data>> {
-    const layout = await this.#withLayout(async found => {
-      // The error for a deleted queue has it set up again.
-      await this.#connection.textWithKey('XJOBENDED', this.name, '$')
-      return found
-    })
+    const layout = await this.#existingLayout()
     for await (const { job } of listDeadJobs<Data>(this.#connection, this.name, layout)) yield job
+  }
+
+  /** Deletes the dead letters of that ID for good, but no record. False if there was none. */
+  async deleteDead(id: string): Promise<boolean> {
+    if (!isJobId(id)) return false
+    return this.#call(async () => deleteDeadJob(this.#connection, this.name, await this.#existingLayout(), id))
   }
 
   /** Replaces the schedule of that name, and resolves with its next time. A run has the ID `name@time`, in Unix ms. */
@@ -276,6 +278,11 @@ export class JobQueue<Data = unknown, Result = unknown> extends WarningEvents<Jo
         return this.#setUp(layout).then(request)
       })
     })
+  }
+
+  /** For commands whose errors do not tell that the queue has been deleted. */
+  #existingLayout(): Promise<QueueLayout> {
+    return this.#withLayout(layout => this.#connection.textWithKey('XJOBENDED', this.name, '$').then(() => layout))
   }
 
   /** @param outdated a result that is not to be used again */
