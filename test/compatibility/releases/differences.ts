@@ -73,6 +73,18 @@ const OMITTED: readonly Difference[] = [
     reason: 'The case reads the data of the case before it, which needs a private name.',
     omit: true,
   },
+  {
+    releases: ['1.3.0'],
+    names: [
+      'test/client/queue/chaos.test.ts',
+      'test/client/worker/chaos.test.ts',
+      'test/client/mailbox/watermark-blob.test.ts',
+      'test/project/docs/examples.test.ts > the command definition on the architecture page is the real one',
+      'test/client/mailbox/convert-watermarks.test.ts > as a program',
+    ],
+    reason: 'These are the omissions above, under the paths that this release has.',
+    omit: true,
+  },
 ]
 
 export const DIFFERENCES = [...DELIBERATE, ...OMITTED]
