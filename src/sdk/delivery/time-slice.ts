@@ -13,7 +13,7 @@ const PROBED_COUNT_MIN = 128
 /** The round trips between two probes. */
 const PROBE_GAP = 30
 
-/** The TIMESLICE for a primary that has answered a request in `quickestMs`, which is Infinity until it has. */
+/** The TIMESLICE for a primary. @param quickestMs its quickest answer, or Infinity before its first answer */
 export function sliceMsFor(quickestMs: number): number {
   if (quickestMs === Infinity) return SLICE_MS
   return Math.min(Math.max(Math.floor((quickestMs - PROCESSING_MS) * SLICE_ROUND_TRIPS), SLICE_MS), SLICE_MAX_MS)

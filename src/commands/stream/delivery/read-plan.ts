@@ -24,7 +24,7 @@ const ENTRIES_MAX = 10_000
 const BYTES_MAX = 8 << 20
 /** Longer tails are indexed even if one read could take them. */
 const BYPASSED_MAX = 1000
-/** The most entries that a read with TIMESLICE sets aside. COUNT has no say, so that probe() looks as far. */
+/** The most entries that a read with TIMESLICE sets aside. A read and its probe() must have the same limit. */
 const SLICE_BLOCKED_MAX = 128
 
 /** Whether entries after the last delivered ID are pending. */
