@@ -9,6 +9,7 @@ import { randomReadsPerS } from '../harness/device.js'
 import type { Figures } from '../harness/figures.js'
 import { connectAll, metered, withProbe } from '../harness/load-generator.js'
 import type { Context } from '../harness/load-generator.js'
+import { memInfoMib, withMemoryLeft } from '../harness/memory-holder.js'
 import { benchmarkCommand, executable, positive, sectionsOption, whole } from '../harness/options.js'
 import { printFigures, table } from '../harness/output.js'
 import { Peer } from '../harness/peer.js'
@@ -18,7 +19,6 @@ import type { Server } from '../suite/setup.js'
 import { formatNumber } from '../suite/tables.js'
 import { datasetsOf } from './datasets.js'
 import type { Case, Dataset } from './datasets.js'
-import { memInfoMib, withMemoryLeft } from './memory-holder.js'
 
 interface Options {
   readonly gib: number

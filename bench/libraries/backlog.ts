@@ -8,7 +8,8 @@ import { Client } from '../harness/client.js'
 import type { Figures } from '../harness/figures.js'
 import { check, metered, payload, saturate, scaled, withProbe } from '../harness/load-generator.js'
 import type { Context } from '../harness/load-generator.js'
-import { benchmarkCommand, positive, sectionsOption } from '../harness/options.js'
+import { withMemoryLeft } from '../harness/memory-holder.js'
+import { benchmarkCommand, positive, sectionsOption, whole } from '../harness/options.js'
 import { printHead, printRow } from '../harness/output.js'
 import { Peer } from '../harness/peer.js'
 import type { Drain } from './backlog-process.js'
@@ -70,7 +71,7 @@ async function fill(context: Context, { jobs, jobBytes, tenants, policy, hasPref
   })
 }
 
-async function measure(context: Context, full: Case, seconds: number): Promise<Figures> {
+async function measure(context: Context, full: Case, seconds: number, leaveMib?: number): Promise<Figures> {
   const { peer } = context
   const { jobBytes, hasPrefix, failsEvery = 0 } = full
   const jobs = scaled(full.jobs, context)
@@ -82,18 +83,21 @@ async function measure(context: Context, full: Case, seconds: number): Promise<F
   if (full.isCold) {
     await peer.end('SIGTERM')
     peer.dropFileCache()
-    await peer.start()
   }
   const source = hasPrefix ? { prefix: 'q:' } : { key: 'q' }
   const drain = (): Promise<number> => {
     worker.send({ port: peer.port, source, jobs, failsEvery, seconds } satisfies Drain)
     return nextMessage()
   }
-  const bytesBefore = peer.readBytes()
-  const figures = await withProbe(context, () => metered(peer, jobs, drain))
-  const amplification = (peer.readBytes() - bytesBefore) / (figures.operations * jobBytes)
-  await exited
-  return { ...figures, amplification }
+  const run = async (): Promise<Figures> => {
+    if (full.isCold) await peer.start()
+    const bytesBefore = peer.readBytes()
+    const figures = await withProbe(context, () => metered(peer, jobs, drain))
+    const amplification = (peer.readBytes() - bytesBefore) / (figures.operations * jobBytes)
+    await exited
+    return { ...figures, amplification }
+  }
+  return full.isCold && leaveMib !== undefined ? withMemoryLeft(leaveMib, run) : run()
 }
 
 const options = benchmarkCommand('backlog')
@@ -101,15 +105,17 @@ const options = benchmarkCommand('backlog')
   .option('--scale <x>', 'multiply the numbers of jobs and of tenants by this', positive, 1)
   .option('--seconds <n>', 'measure only the beginning of a longer drain', positive, 20)
   .addOption(new Option('--whole', 'measure until the backlog is empty').conflicts('seconds'))
+  .option('--leave <mib>', 'after an outage, leave this much memory to the server and the file cache', whole)
   .parse()
-  .opts<{ only: string[]; scale: number; seconds: number; whole?: true }>()
+  .opts<{ only: string[]; scale: number; seconds: number; whole?: true; leave?: number }>()
 
 const rates = new Map<Case, number>()
 printHead('case', ...COLUMNS.map(([, title]) => title))
 for (const [name, one] of Object.entries(CASES)) {
   if (!options.only.includes(name)) continue
   const context = { peer: Peer.millrace(), scale: options.scale, phaseSeconds: Infinity }
-  const measured = await context.peer.use(() => measure(context, one, options.whole ? 0 : options.seconds))
+  const seconds = options.whole ? 0 : options.seconds
+  const measured = await context.peer.use(() => measure(context, one, seconds, options.leave))
   rates.set(one, measured.perS)
   const plain = rates.get(one.isCold && one !== OUTAGE ? OUTAGE : WARM) ?? NaN
   const figures: Figures = { ...measured, share: measured.perS / plain }
