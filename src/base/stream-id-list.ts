@@ -55,6 +55,25 @@ export class StreamIdList {
     return equalIdAt(bytes, at, this.#halves, index * HALVES)
   }
 
+  includes({ msHi, msLo, seqHi, seqLo }: StreamId): boolean {
+    const halves = this.#halves
+    for (let at = (this.count - 1) * HALVES; at >= 0; at -= HALVES) {
+      if (halves[at + 3] === seqLo && halves[at + 1] === msLo && halves[at] === msHi && halves[at + 2] === seqHi)
+        return true
+    }
+    return false
+  }
+
+  /** The list need not be sorted. */
+  countBelow({ msHi, msLo, seqHi, seqLo }: StreamId): number {
+    const halves = this.#halves
+    let below = 0
+    for (let at = 0; at < this.count * HALVES; at += HALVES) {
+      if ((halves[at] - msHi || halves[at + 1] - msLo || halves[at + 2] - seqHi || halves[at + 3] - seqLo) < 0) below++
+    }
+    return below
+  }
+
   /** Where the halves of the next ID go. */
   #room(): number {
     const at = this.count * HALVES

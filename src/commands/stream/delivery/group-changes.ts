@@ -66,13 +66,31 @@ export function fitsPacked([kind]: Change): boolean {
 
 const NO_ROUTE = (): Route => ''
 
-export function applyChange(ctx: CommandContext, target: KeyedGroup, change: Change): void {
+/** @param turns the entries of a 'serve' with the routes that the read knows, which replay has to look up */
+export function applyChange(
+  ctx: CommandContext,
+  target: KeyedGroup,
+  change: Change,
+  turns?: readonly RoutedEntry[],
+): void {
   const { key, stream, group } = target
   if (group.policy === undefined || OWN_KINDS.has(change[0])) ensureGroupPolicy(ctx, key, stream, group)
   const delivery = group.delivery!
-  applyTo(delivery, group, change, ctx.nowMs)
+  if (change[0] === 'serve') serve(delivery, turns ?? withoutRoutes(change[1]), change[2], ctx.nowMs)
+  else applyTo(delivery, group, change, ctx.nowMs)
   delivery.scheduler.tenants.flush()
   if (!stream.policy!.hasIndexedGroups && delivery.isIndexed) stream.policy!.setValue(HAS_INDEXED_GROUPS, '1')
+}
+
+function serve(delivery: GroupDelivery, turns: readonly RoutedEntry[], noAck: boolean, nowMs: number): void {
+  const inFlight = noAck ? NO_ROUTE : delivery.routeInFlight
+  for (const { id, route } of turns) delivery.scheduler.serve(id, inFlight, nowMs, route)
+}
+
+function withoutRoutes(ids: Buffer): RoutedEntry[] {
+  const entries: RoutedEntry[] = []
+  eachId(ids, id => entries.push({ id, route: '' }))
+  return entries
 }
 
 function applyTo(delivery: GroupDelivery, group: StreamGroup, change: Change, nowMs: number): void {
@@ -127,8 +145,6 @@ function applyTo(delivery: GroupDelivery, group: StreamGroup, change: Change, no
       return eachId(change[1], id =>
         scheduler.set(id, { ...scheduler.holdOf(id)!, queue: Queue.Due }, scheduler.routeOf(id)),
       )
-    case 'serve':
-      return eachId(change[1], id => scheduler.serve(id, change[2] ? NO_ROUTE : delivery.routeInFlight, nowMs))
     case 'charge':
       return delivery.charge(change[1], nowMs)
     case 'refresh':

@@ -200,12 +200,12 @@ export class PolicyOutcome {
   }
 
   /** Counts deliveries against their tenants, and takes the entries out of their sub-queues. */
-  serve(ids: readonly StreamId[], noAck: boolean): void {
-    if (ids.length === 0) return
+  serve(turns: readonly RoutedEntry[], noAck: boolean): void {
+    if (turns.length === 0) return
     const { limitsTenants, policy, scheduler } = this.delivery
     if ((limitsTenants || policy.orderBy !== undefined) && !scheduler.tenants.keepsTurns)
       this.setValue(KEEPS_TURNS, '1')
-    this.#add(['serve', encodeIds(ids), noAck], ids.length * STREAM_ID_BYTES)
+    this.#add(['serve', encodeIds(turns.map(({ id }) => id)), noAck], turns.length * STREAM_ID_BYTES, turns)
   }
 
   /** Counts deliveries against RATE. */
@@ -241,7 +241,7 @@ export class PolicyOutcome {
     if (delta > 0) this.#counts.set(counter, (this.#counts.get(counter) ?? 0) + delta)
   }
 
-  #add(change: Change, bytes: number): void {
+  #add(change: Change, bytes: number, turns?: readonly RoutedEntry[]): void {
     if (this.#changes.length === CHANGES_PER_EFFECT) this.#flush()
     const neededBytes = this.#unwrittenBytes + CHANGE_BYTES + bytes
     // The context adds up all reservations, so they grow geometrically.
@@ -249,7 +249,7 @@ export class PolicyOutcome {
     const { attempt, misses } = this.ctx.keyspace.rows
     const { hasUnjournaled } = attempt.changes
     misses.disarm()
-    applyChange(this.ctx, this.target, change)
+    applyChange(this.ctx, this.target, change, turns)
     // A change that is complete will be journaled, whatever follows.
     attempt.changes.hasUnjournaled = hasUnjournaled
     this.#changes.push(change)

@@ -173,9 +173,8 @@ function carryOut(
   const fresh = plan.usesIndex ? [] : plan.deliveries.filter(({ row }) => row === undefined)
   const skips = plan.advance > fresh.length
   if (plan.usesIndex) {
-    const ids = plan.deliveries.map(({ id }) => id)
-    PolicyOutcome.record(ctx, target, outcome => outcome.serve(ids, options.noAck))
-    if (mayBeCold(stream)) for (const id of ids) stream.entryCache.delete(id)
+    PolicyOutcome.record(ctx, target, outcome => outcome.serve(plan.deliveries, options.noAck))
+    if (mayBeCold(stream)) for (const { id } of plan.deliveries) stream.entryCache.delete(id)
   } else if (plan.advance > 0) {
     const read = { group: group.name, consumer: consumer.name, noAck: options.noAck || skips }
     deliverInBatches(group, consumer, plan.advance, nowMs, read.noAck)

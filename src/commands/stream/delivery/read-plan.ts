@@ -7,7 +7,7 @@ import type { GroupDelivery } from '../../../types/stream/delivery/group-deliver
 import { LOOK_AHEAD_DEFAULT } from '../../../types/stream/delivery/group-policy.js'
 import { Allowance } from '../../../types/stream/scheduler/allowance.js'
 import { Queue } from '../../../types/stream/scheduler/hold.js'
-import { laneOf } from '../../../types/stream/scheduler/route.js'
+import { laneOf, NO_VALUE } from '../../../types/stream/scheduler/route.js'
 import type { Route } from '../../../types/stream/scheduler/route.js'
 import { Section } from '../../../types/stream/scheduler/scheduler.js'
 import { inTurns, Turns } from '../../../types/stream/scheduler/turns.js'
@@ -68,7 +68,7 @@ export interface Planned {
   /** Undefined unless it is pending already. */
   readonly row: Pending | undefined
   readonly isRetry: boolean
-  /** Only of an entry that is read directly from the stream. */
+  /** Empty for a pending entry, and for an indexed one whose lane only the backlog knows. */
   readonly route: Route
 }
 
@@ -148,7 +148,8 @@ export class ReadPlan {
   }
 
   #addTurns({ taken, lacksRoom }: Turns, nowMs: number): void {
-    for (const { id, section } of taken) {
+    const hasLanes = this.#delivery.policy.orderBy !== undefined
+    for (const { id, section, subQueue } of taken) {
       if (this.#closed) return
       if (section !== Section.Unread) {
         this.#addHeld(id, section === Section.Retry)
@@ -156,7 +157,7 @@ export class ReadPlan {
       }
       const entry = this.#group.borrowEntry?.(id) ?? this.#group.entry(id)
       if (entry === undefined) this.dropped.push(id)
-      else this.#admit({ id, entry, row: undefined, isRetry: false, route: '' })
+      else this.#admit({ id, entry, row: undefined, isRetry: false, route: hasLanes ? '' : NO_VALUE + subQueue })
       this.#spend(entry)
     }
     // Retries need no room, and must not wait behind more tenants that do than the turns look at.

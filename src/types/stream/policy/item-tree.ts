@@ -183,6 +183,19 @@ export class ItemTree {
     }
   }
 
+  /** For a write-back. Deletes `count` items, most of which share a page with the one before. */
+  deleteEach(count: number, keyAt: (i: number) => Buffer): void {
+    const pages = this.#pages!
+    for (let i = 0; i < count;) {
+      const found = pages.find(keyAt(i++))
+      if (found === undefined) continue
+      const page = pages.willChange(found.node)
+      page.removeRange(found.index, found.index + 1)
+      while (i < count && page.remove(keyAt(i))) i++
+      pages.changed(found.node)
+    }
+  }
+
   /**
    * A neighbour inherits the keys of an emptied page, and with them buffered writes, whose page must be dirty. Returns
    * false if a neighbour is not in memory.

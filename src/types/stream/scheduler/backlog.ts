@@ -2,17 +2,21 @@
 // delivered ID is a low-water mark, which is safe for whoever knows nothing of the index. Above it, up to `indexedTo`,
 // an entry is unread exactly when it is here. Beyond that, all are.
 
-import { compareIds, getId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
+import { assert } from '../../../base/assert.js'
+import { compareIds, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Requests } from '../../../storage/cache/requests.js'
+import { verifiesCheckpoints } from '../../../storage/checkpoint/snapshot-verifier.js'
 import type { GroupStream } from '../groups/group-stream.js'
 import type { ItemTree } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
 import { keyOf, TREE } from './keys.js'
 import type { Route, RoutedEntry } from './route.js'
+import { UnreadRows } from './unread-rows.js'
 
 export const INDEXED_TO = 'indexed-to'
 export const UNROUTED_FROM = 'unrouted-from'
+const IS_VERIFYING = verifiesCheckpoints()
 
 export type ReadStream = Pick<
   GroupStream,
@@ -29,16 +33,18 @@ export class Backlog {
   readonly #record: PolicyRecord
   readonly #reader: Reader
   readonly #tree: ItemTree
+  readonly #rows: UnreadRows
 
   constructor(record: PolicyRecord, reader: Reader) {
     this.#record = record
     this.#reader = reader
     this.#tree = record.tree(TREE.UNREAD)
+    this.#rows = new UnreadRows(this.#tree)
   }
 
   /** Including stale ones. */
   get count(): number {
-    return this.#tree.count
+    return this.#rows.count
   }
 
   /** Undefined while it is empty. */
@@ -81,11 +87,11 @@ export class Backlog {
   }
 
   rank(id: StreamId): number {
-    return this.#tree.rank(keyOf('', id))
+    return this.#rows.rank(id)
   }
 
   has(id: StreamId): boolean {
-    return this.count > 0 && this.#tree.has(keyOf('', id))
+    return this.#rows.has(id)
   }
 
   /** Whether has() reads nothing. */
@@ -99,12 +105,18 @@ export class Backlog {
 
   /** Undefined unless the entry is here; empty while it is unrouted. */
   routeOf(id: StreamId): Route | undefined {
-    return this.#unlessOutdated(id, this.count === 0 ? undefined : this.#tree.text(keyOf('', id)))
+    return this.#unlessOutdated(id, this.#rows.get(id))
   }
 
   /** As routeOf(), and removes the entry. */
   take(id: StreamId): Route | undefined {
-    return this.#unlessOutdated(id, this.count === 0 ? undefined : this.#tree.take(keyOf('', id)))
+    return this.#unlessOutdated(id, this.#rows.take(id))
+  }
+
+  /** Removes an entry that is here with this route, without looking it up. */
+  remove(id: StreamId, route: Route): void {
+    assert(!IS_VERIFYING || this.routeOf(id) === route, 'an unread entry has the route that its turn names')
+    this.#rows.remove(id)
   }
 
   #unlessOutdated(id: StreamId, route: Route | undefined): Route | undefined {
@@ -115,36 +127,31 @@ export class Backlog {
   /** The first `max` from `start` on. */
   idsFrom(start: StreamId, max: number): StreamId[] {
     const ids: StreamId[] = []
-    for (const items = this.#tree.cursor(keyOf('', start)); items.page !== undefined; items.next()) {
-      if (ids.push(getId(items.page.bytes, items.page.keyStart(items.index))) >= max) break
-    }
+    for (const { id } of this.#rows.from(start)) if (ids.push(id) >= max) break
     return ids
   }
 
   /** As routeOf(), from `start` on. Nothing may change during the iteration. */
   *routesFrom(start: StreamId): Generator<RoutedEntry, undefined> {
-    for (const items = this.#tree.cursor(keyOf('', start)); items.page !== undefined; items.next()) {
-      const id = getId(items.page.bytes, items.page.keyStart(items.index))
-      yield { id, route: this.#unlessOutdated(id, items.page.textAt(items.index))! }
-    }
+    for (const { id, route } of this.#rows.from(start)) yield { id, route: this.#unlessOutdated(id, route)! }
   }
 
   /** `rank` must be below `count`. */
   idAt(rank: number): StreamId {
-    return getId(this.#tree.at(rank)!.key, 0)
+    return this.#rows.idAt(rank)
   }
 
   set(id: StreamId, route: Route): void {
-    this.#tree.set(keyOf('', id), route)
+    this.#rows.set(id, route)
   }
 
   dropFirst(count: number): void {
-    this.#tree.dropFirst(count)
+    this.#rows.dropFirst(count)
   }
 
   /** Every entry after the last delivered ID is then unread. */
   clear(): void {
-    this.#tree.clear()
+    this.#rows.clear()
     this.#record.setValue(INDEXED_TO, undefined)
     this.#record.setValue(UNROUTED_FROM, undefined)
   }

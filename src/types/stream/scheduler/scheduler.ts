@@ -230,9 +230,11 @@ export class Scheduler {
   /**
    * The entry is delivered, which uses its tenant's turn and a token.
    * @param inFlight what stays of its route
+   * @param known the route of an unread entry, if its turn has told it
    */
-  serve(id: StreamId, inFlight: (route: Route) => Route, nowMs: number): void {
-    const before = this.#takeState(id)
+  serve(id: StreamId, inFlight: (route: Route) => Route, nowMs: number, known: Route = ''): void {
+    const before = known === '' ? this.#stateOf(id) : this.#stateWith(id, known)
+    if (before.isUnread) this.backlog.remove(id, before.route)
     this.#change(id, before, { hold: undefined, isUnread: false, route: inFlight(before.route) })
     const subQueue = subQueueOf(before.route)
     if (subQueue === '') return

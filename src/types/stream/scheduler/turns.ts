@@ -1,5 +1,5 @@
 // The order in which an indexed group delivers: by priority, and within one, a weighted round robin of the tenants.
-// Nothing here changes the group. Tenants.served() makes the same moves for the entries that are then delivered.
+// Nothing here changes the group. Scheduler.serve() carries out the turns that the reply has room for.
 
 import { compareIds } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
@@ -19,6 +19,7 @@ export interface Turn {
   readonly id: StreamId
   /** A value of Section. */
   readonly section: number
+  readonly subQueue: string
 }
 
 interface OpenQueue {
@@ -90,7 +91,7 @@ export class Turns {
         return false
       }
       this.allowance.take(queue.share, true)
-      this.taken.push({ id, section })
+      this.taken.push({ id, section, subQueue: queue.name })
       queue.members.next()
     }
     return queue.members.id !== undefined

@@ -5,12 +5,21 @@ import { StoreObject } from '../../../../src/storage/row.js'
 import { ItemTree } from '../../../../src/types/stream/policy/item-tree.js'
 import { BufferedMap } from '../../../../src/types/stream/scheduler/buffered-map.js'
 import { BufferedQueues } from '../../../../src/types/stream/scheduler/buffered-queues.js'
+import { idKey } from '../../../../src/types/stream/scheduler/keys.js'
+import { UnreadRows } from '../../../../src/types/stream/scheduler/unread-rows.js'
 import { MemoryRows } from '../../../support/memory-rows.js'
 import { seeded } from '../../../support/seeded.js'
 import { strict as assert } from 'node:assert'
 
 /** About five items fill a page, so that pages often split and empty. */
 const valueOf = (key: string): string => key.padEnd(1500, '.')
+/** Ascends with `n`, and varies in all four halves. */
+const idOf = (n: number) => ({
+  msHi: n >> 6,
+  msLo: ((n >> 4) & 3) * 2 ** 30,
+  seqHi: (n >> 2) & 3,
+  seqLo: (n & 3) * 2 ** 30,
+})
 
 function openTree(cacheBytes: number) {
   let prepare = (): void => undefined
@@ -22,7 +31,7 @@ function openTree(cacheBytes: number) {
     rows.read = () => assert.fail('a write-back has read the store')
     prepare()
     rows.read = MemoryRows.prototype.read
-    const keys = Array.from(tree.from(), ({ key }) => key.toString())
+    const keys = Array.from(tree.from(), ({ key }) => key.toString('latin1'))
     rows.flushAndEvict()
     return keys
   }
@@ -61,6 +70,40 @@ for (const cacheBytes of [32 << 10, 64 << 20]) {
     t.equal(rows.cache.heldBytes, 0, `SEED=${rng.seed}`)
   })
 
+  for (const routeBytes of [60, 900]) {
+    t.test(`unread rows of ${routeBytes} bytes follow their model in a cache of ${cacheBytes} bytes`, async t => {
+      const rng = seeded()
+      const { rows, tree, checkpoint } = openTree(cacheBytes)
+      const unread = new UnreadRows(tree)
+      const model: number[] = []
+      const routeOf = (n: number) => (model.includes(n) ? `${n}`.padEnd(routeBytes) : undefined)
+      const rankOf = (n: number) => model.filter(other => other < n).length
+      for (let step = 0; step < 20_000; step++) {
+        const [n, asked] = [rng.between(0, 600), rng.between(0, 600)]
+        if (model.length === 0 || rng.chance(step % 1200 < 800 ? 0.9 : 0.02)) {
+          if (!model.includes(n)) model.splice(rankOf(n), 0, n)
+          unread.set(idOf(n), routeOf(n)!)
+        } else if (rng.chance(0.9)) unread.remove(idOf(model.splice(n % model.length, 1)[0]))
+        else {
+          assert.equal(unread.take(idOf(n)), routeOf(n))
+          if (model.includes(n)) model.splice(rankOf(n), 1)
+        }
+        const [id, rank] = [idOf(asked), rankOf(asked)]
+        const next = rank < model.length ? { id: idOf(model[rank]), route: routeOf(model[rank]) } : undefined
+        assert.deepEqual(
+          [unread.count, unread.has(id), unread.get(id), unread.rank(id), unread.from(id).next().value],
+          [model.length, model.includes(asked), routeOf(asked), rank, next],
+        )
+        if (next !== undefined && rng.chance(0.001)) assert.deepEqual(unread.idAt(rank), next.id)
+        if (rng.chance(0.001)) unread.dropFirst(model.splice(0, 20).length)
+        if (rng.chance(0.02)) rows.takesDeltas = rng.chance(0.8)
+        if (rng.chance(0.004)) assert.deepEqual(checkpoint(), model.map(idOf).map(idKey))
+      }
+      tree.release()
+      t.equal(rows.cache.heldBytes, 0, `SEED=${rng.seed}`)
+    })
+  }
+
   t.test(`a map follows its model in a cache of ${cacheBytes} bytes`, async t => {
     const rng = seeded()
     const { rows, tree, checkpoint } = openTree(cacheBytes)
@@ -87,6 +130,20 @@ t.test('taking the first items changes no page until the checkpoint', async t =>
   checkpoint()
   for (let i = 0; i < 98; i++) queues.delete('q', queues.open('q').item!.key)
   t.strictSame([queues.count, tree.count, checkpoint()], [2, 100, ['q198', 'q199']])
+})
+
+t.test('delivered rows stay in their page until it can be dropped whole', async t => {
+  const { rows, tree, checkpoint } = openTree(64 << 20)
+  const unread = new UnreadRows(tree)
+  for (let n = 0; n < 3000; n++) unread.set(idOf(n), 'route')
+  checkpoint()
+  for (let n = 0; n < 3000; n += 2) unread.remove(idOf(n))
+  t.strictSame([unread.count, tree.count], [1500, 3000])
+  tree.take = tree.deleteEach = () => assert.fail('a single row was deleted')
+  for (let n = 1; n < 3000; n += 2) unread.remove(idOf(n))
+  t.strictSame([unread.count, tree.count, unread.hasWrites], [0, 0, false])
+  tree.release()
+  t.equal(rows.cache.heldBytes, 0)
 })
 
 t.test('emptying a page reads no neighbour, which may be corrupt', async t => {
