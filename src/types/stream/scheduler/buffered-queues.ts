@@ -198,7 +198,9 @@ export class BufferedQueues extends TreeBuffer {
     const [index, { items }] = [front.rank(key), front]
     if (!front.isAt(index, key)) return
     const item = items[index]
-    const isPassed = item.isStored && front.isFirstStored(index) && (front.passedCount > 0 || this.mayDefer)
+    // Deferring the deletion of a queue's only item would save nothing, and take budget from the queues that gain.
+    const mayPass = front.passedCount > 0 || (this.mayDefer && !(front.isComplete && items.length === 1))
+    const isPassed = item.isStored && front.isFirstStored(index) && mayPass
     // A read may fail, so it comes before the front changes.
     if (item.isStored && item.page!.resident === undefined) this.preload(name, key)
     tree.markOwnerDirty()
