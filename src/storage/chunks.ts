@@ -49,15 +49,26 @@ class StoredChunks implements ChunkReader {
   }
 }
 
+/** As ChunkReader.read(), but keeps no stored chunk in memory. */
+export function peekChunk(rows: Rows, id: number): Buffer {
+  const chunks = rows.packed?.chunks
+  return chunks?.isStored(id) === false ? chunks.read(rows, id) : readChunk(rows, id)
+}
+
+/** Copies those of the chunks that a view of the store would lack. */
+export function copyUnstored(rows: Rows, ids: readonly number[]): Map<number, Buffer> {
+  const unstored = ids.filter(id => rows.packed?.chunks.isStored(id) === false)
+  return new Map(unstored.map(id => [id, Buffer.from(peekChunk(rows, id))]))
+}
+
 /** Keeps some chunks readable as they are now, until close(). */
 export class ChunkSnapshot implements ChunkReader {
-  readonly #unstored = new Map<number, Buffer>()
+  readonly #unstored: Map<number, Buffer>
   readonly #view: RowsView
   readonly #stored: StoredChunks
 
   constructor(rows: Rows, ids: readonly number[]) {
-    const { chunks } = rows.packed!
-    for (const id of ids) if (!chunks.isStored(id)) this.#unstored.set(id, Buffer.from(chunks.read(rows, id)))
+    this.#unstored = copyUnstored(rows, ids)
     this.#view = rows.view()
     this.#stored = new StoredChunks(this.#view)
   }

@@ -1,8 +1,8 @@
 // From the records of a page and of its delta to the page, checked against the descriptor.
 
 import { CorruptionError } from '../../base/errors.js'
-import { chunkRow, NO_CHUNK, readChunk } from '../deltas/stored-chunk.js'
-import type { BlockSource } from '../deltas/stored-delta.js'
+import { peekChunk } from '../chunks.js'
+import { chunkRow, NO_CHUNK } from '../deltas/stored-chunk.js'
 import { numberedKey, Table } from '../row.js'
 import type { PageArena } from '../cache/page-arena.js'
 import type { RowRef } from '../cache/page-misses.js'
@@ -42,7 +42,7 @@ export function loadPage<K, P extends Page<K>>(
 ): P {
   const changes = readDelta(node, node, rows)
   const value =
-    rowFromChunk(node.tree, node, rows) ??
+    rowFromChunk(node.tree, node, id => peekChunk(rows, id)) ??
     rows.read(Table.Pages, node.rowKey(), arena && 'borrowed', PAGE_HEADER.BODY + node.bodyBytes)
   const page = decodePageOf(node.tree, node.pageNo, value, node.count, node.bodyBytes, changes, arena)
   node.resident = page
@@ -63,7 +63,7 @@ export function borrowPage<K, P extends Page<K>>(
 ): P {
   const { pageNo, count, bodyBytes } = descriptor
   const value =
-    rowFromChunk(tree, descriptor, rows) ??
+    rowFromChunk(tree, descriptor, id => peekChunk(rows, id)) ??
     rows.read(Table.Pages, numberedKey(tree.id, pageNo), 'command', PAGE_HEADER.BODY + bodyBytes)
   const page = decodePageOf(tree, pageNo, value, count, bodyBytes)
   page.indexIn?.(rows.buffers)
@@ -75,11 +75,11 @@ export function borrowPage<K, P extends Page<K>>(
 export function rowFromChunk<K, P extends Page<K>>(
   tree: TreeIdentity<K, P>,
   { pageNo, count, bodyBytes }: Readonly<Pick<Descriptor, 'pageNo' | 'count' | 'bodyBytes'>>,
-  source: BlockSource,
+  readChunk: (id: number) => Buffer,
 ): Buffer | undefined {
   const chunk = chunkOfPage(tree, pageNo)
   if (chunk === NO_CHUNK) return undefined
-  return encodePageRow(tree.codec.kind, count, readChunk(source, chunk).subarray(-bodyBytes))
+  return encodePageRow(tree.codec.kind, count, readChunk(chunk).subarray(-bodyBytes))
 }
 
 /** Puts a copy of a borrowed page into the cache, without probation. */

@@ -286,7 +286,7 @@ export abstract class PageTree<K, P extends Page<K>> {
     const last = list.indexAtRank(to - 1)
     const blocks = list.blocks.slice(first, last + 1)
     const skip = backwards ? list.countBefore(last) + list.blocks[last].count - to : from - list.countBefore(first)
-    return new TreeSnapshot(this.rows.view(), blocks, skip, to - from, backwards, filter)
+    return new TreeSnapshot(this.rows, blocks, skip, to - from, backwards, filter)
   }
 
   /**

@@ -8,8 +8,10 @@
 
 import { assert } from '../../base/assert.js'
 import type { RowRef } from '../cache/page-misses.js'
+import { copyUnstored } from '../chunks.js'
+import { readChunk } from '../deltas/stored-chunk.js'
 import { Table } from '../row.js'
-import type { RowsView } from '../rows.js'
+import type { Rows, RowsView } from '../rows.js'
 import { BlockBody } from './block-body.js'
 import { DescriptorBlock } from './descriptor-block.js'
 import type { Page } from '../pages/page.js'
@@ -68,6 +70,7 @@ export class TreeSnapshot<K, P extends Page<K>> {
   readonly #view: RowsView
   /** With the chunks that the tree had at that moment. */
   readonly #tree: TreeIdentity<K, P>
+  readonly #unstoredChunks: Map<number, Buffer>
   readonly #blocks: BlockRef<K, P>[] = []
   readonly #backwards: boolean
   readonly #filter: PageFilter<K> | undefined
@@ -89,15 +92,16 @@ export class TreeSnapshot<K, P extends Page<K>> {
    * @param skip items of the first block (the last, when going backwards) before the range
    */
   constructor(
-    view: RowsView,
+    rows: Rows,
     blocks: readonly DescriptorBlock<K, P>[],
     skip: number,
     items: number,
     backwards: boolean,
     filter?: PageFilter<K>,
   ) {
-    this.#view = view
     this.#tree = { ...blocks[0].tree, chunks: blocks[0].tree.chunks?.slice() }
+    this.#unstoredChunks = copyUnstored(rows, this.#tree.chunks ?? [])
+    this.#view = rows.view()
     this.#backwards = backwards
     this.#filter = filter
     this.#skip = skip
@@ -196,7 +200,8 @@ export class TreeSnapshot<K, P extends Page<K>> {
   #readPage(ref: PageRef<K, P>): P {
     const { node, count, bodyBytes } = ref
     const changes = readDelta(node, ref, this.#view)
-    const value = rowFromChunk(this.#tree, ref, this.#view) ?? this.#view.read(Table.Pages, node.rowKey())
+    const chunkOf = (id: number): Buffer => this.#unstoredChunks.get(id) ?? readChunk(this.#view, id)
+    const value = rowFromChunk(this.#tree, ref, chunkOf) ?? this.#view.read(Table.Pages, node.rowKey())
     return decodePageOf(node.tree, node.pageNo, value, count, bodyBytes, changes)
   }
 

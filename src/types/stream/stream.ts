@@ -182,7 +182,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     return copy
   }
 
-  /** Appends the entries of a stored chunk, as addRun() would, without reading them. */
+  /** Appends the entries of a chunk, as addRun() would, without reading them. */
   adoptChunk(chunk: ChunkPage<StreamId>): void {
     this.markDirty()
     if (this.length === 0) this.#firstId = chunk.firstKey

@@ -5,7 +5,7 @@ import t from 'tap'
 import { startNode } from '../../server/replication/harness.js'
 import { SEED, Seeded } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
-import { assertSound, body, range, storeOf } from './piles.js'
+import { assertSound, body, promote, range, storeOf } from './piles.js'
 
 class Commands {
   readonly #ids = ['1-1']
@@ -64,6 +64,7 @@ for (const [packedMaxBytes, bytesMax] of [
       const lines = commands.next()
       assert.equal(await node.say(...lines), await paged.say(...lines), `step ${step}: ${lines[0]}`)
       if (storeOf(node).packed.chunks.count > 0) withChunks++
+      if (rng.chance(0.03) && (await node.say('EXISTS a')) === '1') promote(node, 'a')
       if (rng.chance(0.06)) await node.say(rng.pick(['SAVE', 'BGSAVE']))
       if (rng.chance(0.05)) node.server.keyspace.unloadAll()
       if (rng.chance(0.05)) node.server.keyspace.databases[0].pack('a')

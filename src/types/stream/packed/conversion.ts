@@ -2,7 +2,6 @@
 // of released entries.
 
 import { assert } from '../../../base/assert.js'
-import { deleteChunk } from '../../../storage/chunks.js'
 import { filledOrDropped, packedBytesMax } from '../../key-value.js'
 import type { ConsumerGroup } from '../groups/group.js'
 import type { IdempotenceWindow } from '../idempotence-window.js'
@@ -44,14 +43,11 @@ export function copyToPages(source: PackedStream, target: Stream): Stream {
   return target
 }
 
-/** A stored chunk becomes a page without being read. The other entries are in memory and still have to be written. */
+/** Each chunk becomes a page without being read. Only the entries in the record are copied. */
 function moveEntries(source: PackedStream, entries: StoredEntries, target: Stream): void {
-  const { rows, record, length } = source
+  const { record, length } = source
   for (const { id, from, to, liveBytes } of chunkSpans(record)) {
-    if (rows.packed?.chunks.isStored(id) === false) {
-      target.addRun(runOf(source, from, to))
-      deleteChunk(rows, id)
-    } else target.adoptChunk({ id, firstKey: source.idAtRank(from), count: to - from, bodyBytes: liveBytes })
+    target.adoptChunk({ id, firstKey: source.idAtRank(from), count: to - from, bodyBytes: liveBytes })
   }
   const sealed = sealedCount(record)
   target.restoreEntries({ ...entries, runs: () => (sealed < length ? [runOf(source, sealed, length)] : []) })

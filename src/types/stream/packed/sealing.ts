@@ -53,6 +53,8 @@ function isDue({ rows, record }: EntryHolder, bytes: number): boolean {
   const share = 1 - (Math.imul(record.cell, 0x9e3779b1) >>> 24) / 1024
   if (record.length + bytes > bound || tail > bound * share || tailCount(record) >= TAIL_ENTRIES_MAX * share)
     return true
+  // A tail must not bring a promotion forward, because all tails begin to grow at the same checkpoint.
+  if (!leavesPelRoom(record, bytes, bound * promotionShare(record))) return true
   const fillsChunk = hasSealed(record) && tail + 2 * bytes > bound * CHUNK_SHARE
   if (!fillsChunk && rows.packed!.rewriteCredit.affords(tail + bytes)) return false
   const shares = bytes >= bound * LONG_ENTRY_SHARE ? LONG_TAIL_SHARES : TAIL_SHARES
@@ -96,15 +98,22 @@ export function appendEntry(
 export function entriesFit(record: PackedRecord, bytes: number, bound: number): boolean {
   if (tailCount(record) >= TAIL_ENTRIES_MAX || record.length + bytes > bound) return false
   if (chunkCount(record) === 0) return true
-  const count = entryCount(record)
-  // Streams that grow in step would all be promoted at once, so each has a limit of its own.
-  const share = 1 - (Math.imul(chunkId(record, 0), 0x9e3779b1) >>> 24) / 2048
+  const [count, share] = [entryCount(record), promotionShare(record)]
   return (
     count < ENTRIES_MAX * share &&
-    record.length + bytes + Math.max(count - TAIL_ENTRIES_MAX, 0) * PEL_RECORD_BYTES <= bound * share &&
+    leavesPelRoom(record, bytes, bound * share) &&
     bytesBefore(record, count) + bytes <= entryBytesMax(bound) * share &&
     endPosition(record) < POSITION_MAX
   )
+}
+
+/** Streams that grow in step would all be promoted at once, so each has this share of the limits. */
+function promotionShare(record: PackedRecord): number {
+  return chunkCount(record) === 0 ? 1 : 1 - (Math.imul(chunkId(record, 0), 0x9e3779b1) >>> 24) / 2048
+}
+
+function leavesPelRoom(record: PackedRecord, bytes: number, bound: number): boolean {
+  return record.length + bytes + Math.max(entryCount(record) - TAIL_ENTRIES_MAX, 0) * PEL_RECORD_BYTES <= bound
 }
 
 /** Whether the first chunk keeps more bytes of removed entries than the stream has of live ones. */
