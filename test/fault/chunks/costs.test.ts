@@ -1,5 +1,6 @@
 // What a stream with chunks writes and reads, and that its space comes back.
 
+import { createHash } from 'node:crypto'
 import t from 'tap'
 import { Table } from '../../../src/storage/row.js'
 import { startNode, until } from '../../server/replication/harness.js'
@@ -28,6 +29,21 @@ t.test('streams that gain one entry between checkpoints are written less than th
     await node.say(...range(1, 50).map(k => `XADD q:${k} * b ${body(50 * n + k).slice(500)}`), 'SAVE')
   const factor = added().reduce((sum, { args }) => sum + args[3], 0) / (40 * 50 * 500)
   t.ok(factor > 0.75 && factor < 2.8, `${factor} bytes for each byte`)
+})
+
+t.test('incompressible entries keep that bound after every round, although sealing copies them', SLOW, async t => {
+  const node = await startNode(t)
+  const { table } = storeOf(node).packed
+  const added = t.capture(table, 'add', table.add)
+  const noise = (n: number) =>
+    createHash('shake256', { outputLength: 500 }).update(`${n}`).digest('hex').replace(/../g, '\\x$&')
+  let written = 0
+  for (const n of range(1, 8)) {
+    await node.say(...range(1, 2000).map(k => `XADD q${k} * b "${noise(2000 * n + k)}"`), 'SAVE')
+    written += added().reduce((sum, { args }) => sum + args[3], 0)
+    const factor = written / (n * 2000 * 500)
+    t.ok(factor > 1 && factor < 2.8, `${factor} bytes for each byte after ${n} rounds`)
+  }
 })
 
 t.test('deliveries and acknowledgements write no chunk, and a trim drops whole ones without a read', async t => {
