@@ -6,6 +6,9 @@ import { NO_CHUNK, readChunk, RemovedChunk } from './deltas/stored-chunk.js'
 import type { BlockSource } from './deltas/stored-delta.js'
 import type { Rows, RowsView } from './rows.js'
 
+/** The rows of a server or of a tool, or a view. */
+export type ChunkSource = BlockSource & Pick<Rows, 'packed'>
+
 export interface ChunkReader {
   /** Valid until the next chunk is read or changed. @throws PageMiss, CorruptionError */
   read(id: number): Buffer
@@ -50,25 +53,24 @@ class StoredChunks implements ChunkReader {
 }
 
 /** As ChunkReader.read(), but keeps no stored chunk in memory. */
-export function peekChunk(rows: Rows, id: number): Buffer {
-  const chunks = rows.packed?.chunks
-  return chunks?.isStored(id) === false ? chunks.read(rows, id) : readChunk(rows, id)
+export function peekChunk(source: ChunkSource, id: number): Buffer {
+  return isUnstored(source, id) ? source.packed!.chunks.read(source, id) : readChunk(source, id)
 }
 
-/** Copies those of the chunks that a view of the store would lack. */
-export function copyUnstored(rows: Rows, ids: readonly number[]): Map<number, Buffer> {
-  const unstored = ids.filter(id => rows.packed?.chunks.isStored(id) === false)
-  return new Map(unstored.map(id => [id, Buffer.from(peekChunk(rows, id))]))
+/** Whether the chunk is only in memory, where a view of the store does not find it. */
+export function isUnstored({ packed }: ChunkSource, id: number): boolean {
+  return packed?.chunks.isStored(id) === false
 }
 
 /** Keeps some chunks readable as they are now, until close(). */
 export class ChunkSnapshot implements ChunkReader {
-  readonly #unstored: Map<number, Buffer>
+  readonly #unstored = new Map<number, Buffer>()
   readonly #view: RowsView
   readonly #stored: StoredChunks
 
   constructor(rows: Rows, ids: readonly number[]) {
-    this.#unstored = copyUnstored(rows, ids)
+    const { chunks } = rows.packed!
+    for (const id of ids) if (!chunks.isStored(id)) this.#unstored.set(id, Buffer.from(chunks.read(rows, id)))
     this.#view = rows.view()
     this.#stored = new StoredChunks(this.#view)
   }

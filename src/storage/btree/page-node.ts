@@ -166,7 +166,7 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
 
   /** Its tree needs the page no more. Where replies have pinned it, the last of them releases it. */
   releasePage(isClean = false): void {
-    if (this.pin === undefined) this.resident?.release?.(isClean)
+    if (this.pin?.page !== this.resident) this.resident?.release?.(isClean)
     this.pin = undefined
   }
 }

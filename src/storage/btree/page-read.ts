@@ -2,6 +2,7 @@
 
 import { CorruptionError } from '../../base/errors.js'
 import { peekChunk } from '../chunks.js'
+import type { ChunkSource } from '../chunks.js'
 import { chunkRow, NO_CHUNK } from '../deltas/stored-chunk.js'
 import { numberedKey, Table } from '../row.js'
 import type { PageArena } from '../cache/page-arena.js'
@@ -42,7 +43,7 @@ export function loadPage<K, P extends Page<K>>(
 ): P {
   const changes = readDelta(node, node, rows)
   const value =
-    rowFromChunk(node.tree, node, id => peekChunk(rows, id)) ??
+    rowFromChunk(node.tree, node, rows) ??
     rows.read(Table.Pages, node.rowKey(), arena && 'borrowed', PAGE_HEADER.BODY + node.bodyBytes)
   const page = decodePageOf(node.tree, node.pageNo, value, node.count, node.bodyBytes, changes, arena)
   node.resident = page
@@ -63,7 +64,7 @@ export function borrowPage<K, P extends Page<K>>(
 ): P {
   const { pageNo, count, bodyBytes } = descriptor
   const value =
-    rowFromChunk(tree, descriptor, id => peekChunk(rows, id)) ??
+    rowFromChunk(tree, descriptor, rows) ??
     rows.read(Table.Pages, numberedKey(tree.id, pageNo), 'command', PAGE_HEADER.BODY + bodyBytes)
   const page = decodePageOf(tree, pageNo, value, count, bodyBytes)
   page.indexIn?.(rows.buffers)
@@ -75,11 +76,11 @@ export function borrowPage<K, P extends Page<K>>(
 export function rowFromChunk<K, P extends Page<K>>(
   tree: TreeIdentity<K, P>,
   { pageNo, count, bodyBytes }: Readonly<Pick<Descriptor, 'pageNo' | 'count' | 'bodyBytes'>>,
-  readChunk: (id: number) => Buffer,
+  source: ChunkSource,
 ): Buffer | undefined {
   const chunk = chunkOfPage(tree, pageNo)
   if (chunk === NO_CHUNK) return undefined
-  return encodePageRow(tree.codec.kind, count, readChunk(chunk).subarray(-bodyBytes))
+  return encodePageRow(tree.codec.kind, count, peekChunk(source, chunk).subarray(-bodyBytes))
 }
 
 /** Puts a copy of a borrowed page into the cache, without probation. */

@@ -8,8 +8,7 @@
 
 import { assert } from '../../base/assert.js'
 import type { RowRef } from '../cache/page-misses.js'
-import { copyUnstored } from '../chunks.js'
-import { readChunk } from '../deltas/stored-chunk.js'
+import { isUnstored } from '../chunks.js'
 import { Table } from '../row.js'
 import type { Rows, RowsView } from '../rows.js'
 import { BlockBody } from './block-body.js'
@@ -17,6 +16,7 @@ import { DescriptorBlock } from './descriptor-block.js'
 import type { Page } from '../pages/page.js'
 import { readDelta } from './delta-read.js'
 import type { DeltaState } from './delta-read.js'
+import { chunkOfPage } from './page-node.js'
 import type { PageNode, TreeIdentity } from './page-node.js'
 import { PagePin } from './page-pin.js'
 import { decodePageOf, rowFromChunk, rowsOfPage } from './page-read.js'
@@ -70,7 +70,6 @@ export class TreeSnapshot<K, P extends Page<K>> {
   readonly #view: RowsView
   /** With the chunks that the tree had at that moment. */
   readonly #tree: TreeIdentity<K, P>
-  readonly #unstoredChunks: Map<number, Buffer>
   readonly #blocks: BlockRef<K, P>[] = []
   readonly #backwards: boolean
   readonly #filter: PageFilter<K> | undefined
@@ -99,18 +98,17 @@ export class TreeSnapshot<K, P extends Page<K>> {
     backwards: boolean,
     filter?: PageFilter<K>,
   ) {
-    this.#tree = { ...blocks[0].tree, chunks: blocks[0].tree.chunks?.slice() }
-    this.#unstoredChunks = copyUnstored(rows, this.#tree.chunks ?? [])
     this.#view = rows.view()
+    this.#tree = { ...blocks[0].tree, chunks: blocks[0].tree.chunks?.slice() }
     this.#backwards = backwards
     this.#filter = filter
     this.#skip = skip
     this.#rest = items
-    for (const block of blocks) this.#blocks.push(this.#take(block))
+    for (const block of blocks) this.#blocks.push(this.#take(block, rows))
     if (backwards) this.#blocks.reverse()
   }
 
-  #take(block: DescriptorBlock<K, P>): BlockRef<K, P> {
+  #take(block: DescriptorBlock<K, P>, rows: Rows): BlockRef<K, P> {
     const { count, body } = block
     if (!block.inline && block.dirtyEpoch === 0) {
       const twin = new DescriptorBlock<K, P>(block.tree, block.number, block.firstKey)
@@ -120,14 +118,18 @@ export class TreeSnapshot<K, P extends Page<K>> {
       return { live: block, count, pages: undefined, twin }
     }
     assert(body !== undefined, 'a changed block is resident')
-    return { live: block, count, pages: this.#ordered(nodesOf(body).map(node => this.#hold(node))), twin: undefined }
+    const pages = this.#ordered(nodesOf(body).map(node => this.#hold(node, rows)))
+    return { live: block, count, pages, twin: undefined }
   }
 
-  #hold(node: PageNode<K, P>): PageRef<K, P> {
-    const { bodyBytes, resident } = node
-    if (node.dirtyEpoch === 0) return refOf(node)
-    assert(resident !== undefined, 'a changed page is resident')
-    const pin = (node.pin ??= new PagePin(resident))
+  /** Pins a page that the view lacks: a changed one, or one whose chunk no checkpoint has stored yet. */
+  #hold(node: PageNode<K, P>, rows: Rows): PageRef<K, P> {
+    const { tree, pageNo, count, bodyBytes, resident } = node
+    const isUnstoredChunk = node.isChunk && isUnstored(rows, chunkOfPage(tree, pageNo))
+    if (node.dirtyEpoch === 0 && !isUnstoredChunk) return refOf(node)
+    assert(resident !== undefined || isUnstoredChunk, 'a changed page is resident')
+    const read = (): P => decodePageOf(tree, pageNo, rowFromChunk(tree, node, rows), count, bodyBytes)
+    const pin = (node.pin ??= new PagePin(resident ?? read()))
     pin.holders++
     this.pinnedBytes += bodyBytes
     return refOf(node, pin)
@@ -200,8 +202,7 @@ export class TreeSnapshot<K, P extends Page<K>> {
   #readPage(ref: PageRef<K, P>): P {
     const { node, count, bodyBytes } = ref
     const changes = readDelta(node, ref, this.#view)
-    const chunkOf = (id: number): Buffer => this.#unstoredChunks.get(id) ?? readChunk(this.#view, id)
-    const value = rowFromChunk(this.#tree, ref, chunkOf) ?? this.#view.read(Table.Pages, node.rowKey())
+    const value = rowFromChunk(this.#tree, ref, this.#view) ?? this.#view.read(Table.Pages, node.rowKey())
     return decodePageOf(node.tree, node.pageNo, value, count, bodyBytes, changes)
   }
 
