@@ -90,7 +90,10 @@ export class ClaimRules {
       for (const id of this.#forced) outcome.setRoute(id, delivery.routeFor(target.group.entry(id), false))
       if (this.#forced.length > 0) raiseLowWaterMark(outcome)
       if (delivery.policy.ratePer !== undefined || delivery.scheduler.limits.count > 0)
-        outcome.serve(this.#charged, false)
+        outcome.serve(
+          this.#charged.map(id => ({ id, route: '' })),
+          false,
+        )
       outcome.charge(this.#charged.length)
     })
     failExhausted(ctx, target, this.#exhausted)
