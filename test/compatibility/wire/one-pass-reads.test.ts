@@ -65,7 +65,7 @@ function countWaits(t: Test): () => { waits: number; thrown: number } {
 const LOG = times(3200, i => `XADD log ${i + 1}-0 f ${text(i, 2000)}`)
 
 await t.test('a cold range waits once for its pages, throws nothing, and leaves only index bytes', async t => {
-  await fillCold(LOG)
+  await fillCold(['CONFIG SET packed-max-bytes 0', ...LOG, 'CONFIG SET packed-max-bytes 32kb'])
   await run(client, ['XLEN log'])
   const [waitsOf, before] = [countWaits(t), cache.bytesUsed]
   const ranges = times(100, i => `XRANGE log ${1 + ((i * 37) % 100) * 32 + (i % 8)} + COUNT 10`)
@@ -82,6 +82,20 @@ await t.test('a cold range waits once for its pages, throws nothing, and leaves 
   const reads = server.durability.figures().coldReadsAtOnce
   t.same(await differing(ranges), [])
   t.equal(server.durability.figures().coldReadsAtOnce, reads)
+})
+
+await t.test('a cold range also waits once for the chunks that a promotion took over', async t => {
+  await fillCold(LOG)
+  await run(client, ['XLEN log'])
+  const waitsOf = countWaits(t)
+  const ranges = times(10, i => `XRANGE log ${20 + ((i * 7) % 10) * 32} + COUNT 10`)
+  t.same(await differing(ranges), [])
+  // The start of a block has its Huffman code, which takes another wait when it is new.
+  const codes = ofTable(Table.Records, device.fetched).filter(name => name.endsWith('+0')).length
+  const { waits, thrown } = waitsOf()
+  const blocks = ofTable(Table.Blocks, device.fetched).length
+  t.same([waits - thrown, thrown <= codes, device.blocking], [ranges.length + blocks, true, []])
+  t.same(ofTable(Table.Pages, device.fetched), [])
 })
 
 await t.test('cold ranges are right however the IDs are spread, with deletions, deltas and long replies', async t => {
