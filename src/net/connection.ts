@@ -77,7 +77,9 @@ export class Connection implements Transport, SocketHandler, Sender {
   #endsAfterSend = false
   #inputEnded = false
   #paused = false
-  /** The input is over its limit, so no more is read until the handler has caught up. */
+  /** Buffered commands wait for the next event-loop iteration. */
+  #isCatchingUp = false
+  /** No more is read until the handler has caught up with the buffered input. */
   #isFull = false
   /** What `traffic.requests` will be after the last command that peek() has given. */
   #peekedRequests = 0
@@ -164,8 +166,16 @@ export class Connection implements Transport, SocketHandler, Sender {
     this.#resumed = true
     if (!this.#stopped) return
     this.#stopped = false
-    this.#parse()
-    if (this.#isFull) this.#checkInputLimit()
+    this.#catchUp()
+  }
+
+  /** Handles the input that arrived during a wait. That can be any amount, so other clients run between its batches. */
+  #catchUp(): void {
+    this.#isCatchingUp = false
+    this.lastActiveSecond = this.#host.second
+    this.#parse(true)
+    if (this.#isCatchingUp) setImmediate(() => this.#catchUp())
+    if (this.#isFull || this.#isCatchingUp) this.#checkInputLimit()
   }
 
   peek(aheadMax: number): Request | undefined {
@@ -219,6 +229,7 @@ export class Connection implements Transport, SocketHandler, Sender {
   }
 
   pauseReading(paused = true): void {
+    if (paused === this.#paused) return
     this.#paused = paused
     this.#watch()
   }
@@ -241,7 +252,7 @@ export class Connection implements Transport, SocketHandler, Sender {
    * @param buffer is overwritten
    */
   receiveNow(buffer: Buffer): void {
-    if (this.#parsing || this.#ending || this.#stopped || this.#slot < 0) return
+    if (this.#parsing || this.#ending || this.#stopped || this.#isCatchingUp || this.#slot < 0) return
     const length = tryReceive(this.fd, buffer)
     // An end or a failure is left to the event loop, which meets it as well.
     if (length > 0) this.received(buffer, 0, length)
@@ -260,7 +271,7 @@ export class Connection implements Transport, SocketHandler, Sender {
     } catch (error) {
       return this.#noMemory(error)
     }
-    if (!this.#stopped) this.#parse()
+    if (!this.#stopped && !this.#isCatchingUp) this.#parse(false)
     try {
       this.#parser.settle()
     } catch (error) {
@@ -273,20 +284,21 @@ export class Connection implements Transport, SocketHandler, Sender {
 
   #checkInputLimit(): void {
     const isOver = this.#parser.bufferedBytes > this.#queryBytesMax
-    if (isOver && !(this.#stopped && this.#handler.waitsForServer?.() === true)) {
+    if (isOver && !this.#isCatchingUp && !(this.#stopped && this.#handler.waitsForServer?.() === true)) {
       if (this.#slot !== GONE) this.#host.counters.queryLimitDisconnections++
       return this.destroy()
     }
-    if (isOver === this.#isFull) return
-    this.#isFull = isOver
+    const isFull = isOver || this.#isCatchingUp
+    if (isFull === this.#isFull) return
+    this.#isFull = isFull
     this.#watch()
-    if (!isOver && this.isOutputLost) setImmediate(() => this.#receiveRest())
+    if (!isFull && this.isOutputLost) setImmediate(() => this.#receiveRest())
   }
 
   /** There is no memory for this client's input, so it alone is closed. */
   #noMemory(error: unknown): void {
     if (!isAllocationFailure(error)) throw error
-    if (this.#stopped) return this.destroy()
+    if (this.#stopped || this.#isCatchingUp) return this.destroy()
     this.#ending = true
     this.#watch()
     this.#handler.onFault('the system gives no memory for the rest of this command')
@@ -301,13 +313,18 @@ export class Connection implements Transport, SocketHandler, Sender {
     }
   }
 
-  #parse(): void {
+  #parse(isOneBatch: boolean): void {
     if (this.#parsing) return
     this.#parsing = true
     const parser = this.#parser
     const { traffic } = this
     const before = traffic.requests
+    const bytesLeftMin = parser.bufferedBytes - BATCH_BYTES
     while (!this.#stopped && !this.#ending) {
+      if (isOneBatch && (traffic.requests - before >= BATCH_REQUESTS || parser.bufferedBytes <= bytesLeftMin)) {
+        this.#isCatchingUp = parser.bufferedBytes > 0
+        break
+      }
       const request = this.#nextRequest()
       if (request === undefined) break
       if (traffic.requests++ === before) traffic.batches++
@@ -335,7 +352,7 @@ export class Connection implements Transport, SocketHandler, Sender {
   }
 
   #endIfHandled(): void {
-    if (this.#stopped || this.#parsing || this.#ending) return
+    if (this.#stopped || this.#isCatchingUp || this.#parsing || this.#ending) return
     if (this.#handler.onInputEnd !== undefined) this.#handler.onInputEnd()
     else setImmediate(() => this.endAfterSend())
   }
@@ -367,6 +384,10 @@ export class Connection implements Transport, SocketHandler, Sender {
 /** Slots of a connection that has not begun, and of one whose descriptor is closed. */
 const NO_SLOT = -1
 const GONE = -2
+
+/** A connection that catches up handles at most about this much in one event-loop iteration. */
+const BATCH_REQUESTS = 256
+const BATCH_BYTES = 256 * 1024
 
 const REST_BYTES = 64 * 1024
 let restBuffer: Buffer | undefined

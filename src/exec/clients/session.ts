@@ -315,7 +315,14 @@ export class ClientSession implements Session, ClientHandler, Watcher {
 
   onPartialInput(): void {
     if (this.waitsFor('records')) this.#host.lookAhead?.(this)
+    this.#applyBackPressure()
     this.#host.noteMemory(this)
+  }
+
+  /** Other waits keep reading, because their end may depend on this client's hang-up or on its reading of replies. */
+  #applyBackPressure(): void {
+    const isDelayed = this.#wait !== undefined && WAIT_RULES[this.#wait.kind].runsAgain && this.waitsForServer()
+    this.transport.pauseReading(isDelayed && this.transport.bufferedInputBytes > DELAYED_INPUT_BYTES_MAX)
   }
 
   onHangUp(): void {
@@ -428,6 +435,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     this.retried = undefined
     if (this.#hasHungUp) this.#endIfBlocked()
     if (!this.halted) this.transport.resume()
+    this.#applyBackPressure()
   }
 
   /** Whether nothing waits to leave, so that a reply may leave at once. */
@@ -518,3 +526,5 @@ function isToBeStaged(request: Request): request is LargeRequest {
 const SESSION_BYTES = 2048
 /** A watched key or a subscription, its name included. */
 const NAME_BYTES = 120
+/** While a command waits for the disk, input beyond this stays in the socket. */
+const DELAYED_INPUT_BYTES_MAX = 1024 * 1024

@@ -67,7 +67,7 @@ export interface Transport {
   sendAtOnce?(bytes: Buffer, view: DataView, from: number, to: number): number
   /** Follows sendAtOnce() before any other call: until then it may gather what it takes with what others do. */
   endSends?(): void
-  /** Goes on parsing after 'stop'. What has been buffered is parsed at once, from inside this call. */
+  /** Goes on parsing after 'stop'. The first batch of buffered commands is handled from inside this call. */
   resume(): void
   /** The next received command that was neither handled nor peeked at, unless `aheadMax` such wait before it. */
   peek?(aheadMax: number): Request | undefined

@@ -118,6 +118,44 @@ await t.test('a pipeline beyond client-query-buffer-limit waits in the socket wh
   t.equal((await blocked.closed()).length, 0, 'the limit still closes a blocked client')
 })
 
+await t.test('a cold command buffers 1 MiB of its pipeline, and the rest once the command blocks', async t => {
+  const { admin, open, chill, server } = await start(t)
+  await admin.command('XADD', 'cold', '1', 'f', 'v')
+  const client = await open()
+  await chill()
+  const release = holdFetches()
+  const appends = String(encodeCommand(['APPEND', 's', 'x'.repeat(10_000)])).repeat(300)
+  client.send(`XREAD BLOCK 0 STREAMS cold 1\r\n${appends}`)
+  const buffered = () => Math.max(...Array.from(server.sessions(), session => session.queryBufferBytes))
+  await until(() => buffered() > MIB)
+  await turns()
+  t.ok(buffered() <= MIB + 64 * 1024)
+  release()
+  await until(() => buffered() === appends.length)
+  await admin.command('XADD', 'cold', '2', 'f', 'v')
+  for (let i = 0; i < 300; i++) await client.reply()
+  t.equal(String(await client.reply()), ':3000000\r\n')
+})
+
+for (const ending of ENDINGS) {
+  await t.test(`other clients run within a long pipeline that has waited, and all of it runs: ${ending}`, async t => {
+    const { admin, open, chill, gone } = await start(t)
+    await admin.command('SET', 'cold', 'x')
+    const client = await open()
+    await chill()
+    const release = holdFetches()
+    const sent = sendAndHangUp(client, `GET cold\r\n${'INCR n\r\n'.repeat(4000)}`, ending)
+    await until(() => device.inFlightMax > 0)
+    await turns()
+    release()
+    const counts = new Set<string>()
+    while (!counts.has(':4000\r\n')) counts.add(await admin.text('INCRBY', 'n', '0'))
+    t.ok(counts.size > 3, `${counts.size} counts were seen`)
+    await sent
+    await gone()
+  })
+}
+
 await t.test('the commands behind a reply that nobody reads run when it is given up', async t => {
   const { admin, open, gone } = await start(t, { replyStallTimeout: 1 })
   await addLongStream(admin)

@@ -97,11 +97,29 @@ t.test('a stopped client is not parsed until it is resumed, and nothing it sent 
   }
   t.equal(handler.seen.at(-1), 'HOLD')
   handler.transport.resume()
-  t.equal(handler.seen.length, 2 + 500, 'parsed from inside resume()')
+  t.equal(handler.seen.length, 2 + 256, 'one batch is parsed from inside resume()')
+  await turn()
+  t.equal(handler.seen.length, 2 + 500)
   t.equal(handler.transport.bufferedInputBytes, 0)
   for (let i = 0; i < 500; i++) await client.reply()
   client.send(Buffer.concat([encodeCommand(['BRIEFLY']), encodeCommand(['ECHO', 'on'])]))
   t.equal((await client.reply()).toString(), '$2\r\non\r\n', 'resume() from inside onRequest')
+})
+
+t.test('large commands make shorter batches, and later input stays in the socket until they are handled', async t => {
+  const { client, handler } = await start(t)
+  const { transport } = handler
+  transport.setParserLimits({ queryBytesMax: 2 ** 30 })
+  const held = Buffer.concat(Array(12).fill(encodeCommand(['ECHO', Buffer.alloc(100_000), 'x'])))
+  client.send(Buffer.concat([encodeCommand(['HOLD']), held]))
+  await until(() => transport.bufferedInputBytes === held.length)
+  client.send(encodeCommand(['QUIT']))
+  transport.resume()
+  for (const left of [9, 6, 3]) {
+    t.same([handler.seen.length, transport.bufferedInputBytes], [2 + 12 - left, (held.length / 12) * left])
+    await turn()
+  }
+  t.equal(String(await client.closed()), `${'$1\r\nx\r\n'.repeat(12)}$4\r\nQUIT\r\n`)
 })
 
 t.test('a stopped client that sends more than its limit is disconnected', async t => {
