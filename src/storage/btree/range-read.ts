@@ -7,6 +7,7 @@ import type { PageMiss } from '../cache/page-misses.js'
 import { Requests } from '../cache/requests.js'
 import type { Page } from '../pages/page.js'
 import type { Rows } from '../rows.js'
+import type { DescriptorBlock } from './descriptor-block.js'
 import { DescriptorCursor } from './descriptor-cursor.js'
 import { readAhead, SCAN_PAGES_MIN } from './page-fetch.js'
 import { borrowPage } from './page-read.js'
@@ -41,12 +42,22 @@ export function readRange<K, P extends Page<K>>(
   return tree.rows.buffers.isOpen ? new RangeRead(tree, query).run() : undefined
 }
 
+/** A page that was read without being cached. */
+interface PageUse<K, P extends Page<K>> {
+  readonly block: DescriptorBlock<K, P>
+  readonly index: number
+  /** Identifies the page, and whether only its rest was read. */
+  readonly part: number
+  readonly bodyBytes: number
+}
+
 class RangeRead<K, P extends Page<K>> {
   readonly #tree: PageTree<K, P>
   readonly #rows: Rows
   readonly #query: RangeQuery<K>
   readonly #requests: Requests
   readonly #cursor: DescriptorCursor<K, P>
+  readonly #uses: PageUse<K, P>[] = []
   #itemsLeft: number
   /** The number and total size of the pages read so far. */
   #pages = 0
@@ -85,7 +96,9 @@ class RangeRead<K, P extends Page<K>> {
       this.#requested--
     }
     const { miss } = this.#requests
-    if (miss !== undefined || !hasRead || query.backwards) return miss ?? spans
+    if (miss !== undefined || !hasRead) return miss ?? spans
+    this.#cacheRepeatedPages()
+    if (query.backwards) return spans
     const pagesPerRead = query.isQueue ? Math.min(Math.ceil(query.itemsMax / cursor.page.count), PAGES_MAX) : 0
     readAhead(this.#tree, cursor.body, cursor.index, pagesPerRead, this.#rows.misses.retrying)
     return spans
@@ -159,13 +172,18 @@ class RangeRead<K, P extends Page<K>> {
     const isRest = this.#query.backwards
       ? span.from === 0 && span.to < page.count
       : span.from > 0 && span.to === page.count
-    if (
-      rows.attempt.reads.recent.isRepeated(tree.treeId, 2 * pageNo + Number(isRest), bodyBytes, rows.cache.bytesMax)
-    ) {
-      // The tree caches a copy of the borrowed page, and keeps its block loaded.
-      tree.page(tree.nodeAt(body.block, index))
-    }
+    this.#uses.push({ block: body.block, index, part: 2 * pageNo + Number(isRest), bodyBytes })
     return span
+  }
+
+  /** Only a complete read counts as a use, because a read that misses runs again over the same pages. */
+  #cacheRepeatedPages(): void {
+    const [tree, { attempt, cache }] = [this.#tree, this.#rows]
+    for (const { block, index, part, bodyBytes } of this.#uses) {
+      const isRepeated = attempt.reads.recent.isRepeated(tree.treeId, part, bodyBytes, cache.bytesMax)
+      // The tree caches a copy of the borrowed page, and keeps its block loaded.
+      if (isRepeated) tree.page(tree.nodeAt(block, index))
+    }
   }
 
   /** The items of the page that belong to the rest of the range. */

@@ -98,6 +98,17 @@ await t.test('a cold range also waits once for the chunks that a promotion took 
   t.same(ofTable(Table.Pages, device.fetched), [])
 })
 
+await t.test('a range that waits twice does not count its second run as a second use of its pages', async t => {
+  // The gap after each page's IDs makes its last entry look like its first, so the next page is requested late.
+  const adds = times(400, i => `XADD log ${1000 * (i >> 3) + (i % 8) + 1} f ${text(i, 2000)}`)
+  await fillCold(['CONFIG SET packed-max-bytes 0', ...adds, 'CONFIG SET packed-max-bytes 32kb'])
+  await run(client, ['XLEN log'])
+  const [waitsOf, before] = [countWaits(t), cache.bytesUsed]
+  t.same(await differing(times(10, i => `XRANGE log ${4000 * (10 - i) + 8} + COUNT 2`)), [])
+  t.ok(waitsOf().waits >= 20)
+  t.ok(cache.bytesUsed - before < 16_000, `${cache.bytesUsed - before} bytes are cached`)
+})
+
 await t.test('cold ranges are right however the IDs are spread, with deletions, deltas and long replies', async t => {
   let [ms, sequence] = [1, 0]
   const ids = times(2500, () => {
