@@ -15,6 +15,7 @@ import { tryReceive } from '../native/nonblocking-socket.js'
 import { sendRange, shutDown } from '../native/socket-send.js'
 import type { Request } from '../resp/request.js'
 import { RequestParser } from '../resp/request-parser.js'
+import { queueBatch } from './catch-up-queue.js'
 import { flushPosted, post, type Sender } from './outbox.js'
 import { OutputQueue } from './output-queue.js'
 
@@ -77,7 +78,7 @@ export class Connection implements Transport, SocketHandler, Sender {
   #endsAfterSend = false
   #inputEnded = false
   #paused = false
-  /** Buffered commands wait for the next event-loop iteration. */
+  /** Buffered commands wait for a later event-loop iteration. */
   #isCatchingUp = false
   /** No more is read until the handler has caught up with the buffered input. */
   #isFull = false
@@ -120,7 +121,7 @@ export class Connection implements Transport, SocketHandler, Sender {
   }
   /** True when Redis' `timeout` may end this connection. */
   get idle(): boolean {
-    return this.#handler.mayIdle?.() !== true
+    return !this.#isCatchingUp && this.#handler.mayIdle?.() !== true
   }
 
   send(chunks: Buffer[]): void {
@@ -169,12 +170,11 @@ export class Connection implements Transport, SocketHandler, Sender {
     this.#catchUp()
   }
 
-  /** Handles the input that arrived during a wait. That can be any amount, so other clients run between its batches. */
+  /** Handles one batch of buffered input. Any amount may arrive during a wait, so other clients run between batches. */
   #catchUp(): void {
     this.#isCatchingUp = false
     this.lastActiveSecond = this.#host.second
     this.#parse(true)
-    if (this.#isCatchingUp) setImmediate(() => this.#catchUp())
     if (this.#isFull || this.#isCatchingUp) this.#checkInputLimit()
   }
 
@@ -313,7 +313,8 @@ export class Connection implements Transport, SocketHandler, Sender {
     }
   }
 
-  #parse(isOneBatch: boolean): void {
+  /** One read of the socket is handled whole, unless its commands are slow. */
+  #parse(isBuffered: boolean): void {
     if (this.#parsing) return
     this.#parsing = true
     const parser = this.#parser
@@ -321,8 +322,10 @@ export class Connection implements Transport, SocketHandler, Sender {
     const before = traffic.requests
     const bytesLeftMin = parser.bufferedBytes - BATCH_BYTES
     while (!this.#stopped && !this.#ending) {
-      if (isOneBatch && (traffic.requests - before >= BATCH_REQUESTS || parser.bufferedBytes <= bytesLeftMin)) {
-        this.#isCatchingUp = parser.bufferedBytes > 0
+      const isBatchFull = traffic.requests - before >= BATCH_REQUESTS || parser.bufferedBytes <= bytesLeftMin
+      if (isBatchFull && parser.bufferedBytes > 0 && (isBuffered || this.#handler.readsStore?.() === true)) {
+        this.#isCatchingUp = true
+        queueBatch(() => this.#catchUp())
         break
       }
       const request = this.#nextRequest()

@@ -350,6 +350,10 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     return !this.waitsFor('keys') && !(this.waitsFor('admission') && this.#host.isPaused === true)
   }
 
+  readsStore(): boolean {
+    return this.readerCommandsLeft > 0
+  }
+
   mayIdle(): boolean {
     if (this.#wait !== undefined && WAIT_RULES[this.#wait.kind].mayIdle) return true
     return this.subscriber || this.monitoring || this.following

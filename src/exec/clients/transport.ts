@@ -31,6 +31,8 @@ export interface ClientHandler {
    * instead of ending the connection.
    */
   waitsForServer?(): boolean
+  /** True while the client's commands read the store, which makes a long run of them too slow for one iteration. */
+  readsStore?(): boolean
   /** Bytes came that are no whole command yet and are kept. */
   onPartialInput?(): void
   /** Some of the output left; `unsentBytes` has become smaller. For streaming replies and output limits. */

@@ -106,6 +106,32 @@ t.test('a stopped client is not parsed until it is resumed, and nothing it sent 
   t.equal((await client.reply()).toString(), '$2\r\non\r\n', 'resume() from inside onRequest')
 })
 
+t.test('one read of the socket is split into batches only if its commands read the store', async t => {
+  const { client, handler } = await start(t)
+  for (const readsStore of [false, true]) {
+    Object.assign(handler, { readsStore: () => readsStore })
+    const { batches } = handler.transport.traffic
+    client.send(Array.from({ length: 600 }, (_, i) => `ECHO ${i}\r\n`).join(''))
+    const replies: number[] = []
+    while (replies.length < 600) replies.push(Number(String(await client.reply()).split('\r\n')[1]))
+    t.same([replies, handler.transport.traffic.batches - batches], [[...replies.keys()], readsStore ? 3 : 1])
+  }
+})
+
+t.test('connections that catch up take turns, one batch in each iteration', async t => {
+  const { client, handlers, listener } = await start(t)
+  const other = await RespClient.connect(listener.port)
+  t.teardown(() => other.close())
+  await other.command('ECHO', 'ready')
+  for (const one of [client, other]) one.send(`HOLD\r\n${'ECHO\r\n'.repeat(600)}`)
+  await until(() => handlers.every(({ transport }) => transport.bufferedInputBytes === 3600))
+  for (const { transport } of handlers) transport.resume()
+  for (const expected of ['256 256', '512 256', '512 512', '600 512', '600 600']) {
+    t.equal(handlers.map(({ seen }) => seen.length - 2).join(' '), expected)
+    await turn()
+  }
+})
+
 t.test('large commands make shorter batches, and later input stays in the socket until they are handled', async t => {
   const { client, handler } = await start(t)
   const { transport } = handler
