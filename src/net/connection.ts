@@ -9,6 +9,7 @@
 import { constants } from 'node:os'
 import { isAllocationFailure } from '../base/allocation.js'
 import type { Traffic } from '../commands/table/session.js'
+import { DELAYED_INPUT_BYTES_MAX } from '../exec/clients/session-wait.js'
 import type { ClientHandler, ParserLimits, Transport } from '../exec/clients/transport.js'
 import { Watch, type Reactor, type SocketHandler } from '../native/reactor.js'
 import { tryReceive } from '../native/nonblocking-socket.js'
@@ -175,7 +176,7 @@ export class Connection implements Transport, SocketHandler, Sender {
     this.#isCatchingUp = false
     this.lastActiveSecond = this.#host.second
     this.#parse(true)
-    if (this.#isFull || this.#isCatchingUp) this.#checkInputLimit()
+    if (this.#isFull) this.#checkInputLimit()
   }
 
   peek(aheadMax: number): Request | undefined {
@@ -288,7 +289,8 @@ export class Connection implements Transport, SocketHandler, Sender {
       if (this.#slot !== GONE) this.#host.counters.queryLimitDisconnections++
       return this.destroy()
     }
-    const isFull = isOver || this.#isCatchingUp
+    // Reading stops only when more input arrives, so that a hang-up is noticed between two batches.
+    const isFull = isOver || (this.#isCatchingUp && this.#parser.bufferedBytes > DELAYED_INPUT_BYTES_MAX)
     if (isFull === this.#isFull) return
     this.#isFull = isFull
     this.#watch()

@@ -9,6 +9,9 @@ import type { ColdRead } from '../scheduler/cold-reads.js'
 import type { RunningReply } from '../scheduler/reply-streams.js'
 import type { Waiter } from './blocked-clients.js'
 
+/** While a client's commands wait for the disk or for their turn, input beyond this stays in the socket. */
+export const DELAYED_INPUT_BYTES_MAX = 1024 * 1024
+
 export type SessionWait<Session> =
   /** A blocking command waits for its keys or its timeout (blocked-commands.ts). */
   | { readonly kind: 'keys'; readonly waiter: Waiter<Session> }

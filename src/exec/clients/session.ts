@@ -18,7 +18,7 @@ import { ClientReply } from './client-reply.js'
 import type { ColdRead } from '../scheduler/cold-reads.js'
 import type { TransactionQueue } from '../multi.js'
 import type { RunningReply } from '../scheduler/reply-streams.js'
-import { WAIT_RULES } from './session-wait.js'
+import { DELAYED_INPUT_BYTES_MAX, WAIT_RULES } from './session-wait.js'
 import type { SessionWait, WaitKind } from './session-wait.js'
 import type { ClientHandler, Transport } from './transport.js'
 import type { WatchedKey, Watcher } from './watched-keys.js'
@@ -530,5 +530,3 @@ function isToBeStaged(request: Request): request is LargeRequest {
 const SESSION_BYTES = 2048
 /** A watched key or a subscription, its name included. */
 const NAME_BYTES = 120
-/** While a command waits for the disk, input beyond this stays in the socket. */
-const DELAYED_INPUT_BYTES_MAX = 1024 * 1024

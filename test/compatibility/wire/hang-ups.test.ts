@@ -156,6 +156,23 @@ for (const ending of ENDINGS) {
   })
 }
 
+await t.test('a pause that begins after a hang-up between two batches drops no command', async t => {
+  const { admin, open, server } = await start(t)
+  const client = await open()
+  const increments = 'INCR n\r\n'.repeat(150_000)
+  client.send(`BLPOP go 0\r\n${increments}`)
+  await until(() => Array.from(server.sessions()).some(session => session.queryBufferBytes === increments.length))
+  await admin.command('RPUSH', 'go', '1')
+  const sent = sendAndHangUp(client, '', 'half-close')
+  await turns()
+  await admin.command('CLIENT', 'PAUSE', '100000', 'WRITE')
+  await turns()
+  t.notMatch(await admin.text('GET', 'n'), '150000')
+  await admin.command('CLIENT', 'UNPAUSE')
+  await sent
+  t.match(await admin.text('GET', 'n'), '150000')
+})
+
 await t.test('the commands behind a reply that nobody reads run when it is given up', async t => {
   const { admin, open, gone } = await start(t, { replyStallTimeout: 1 })
   await addLongStream(admin)

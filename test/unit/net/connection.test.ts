@@ -132,20 +132,21 @@ t.test('connections that catch up take turns, one batch in each iteration', asyn
   }
 })
 
-t.test('large commands make shorter batches, and later input stays in the socket until they are handled', async t => {
+t.test('large commands make shorter batches, and later input stays in the socket while much is buffered', async t => {
   const { client, handler } = await start(t)
   const { transport } = handler
   transport.setParserLimits({ queryBytesMax: 2 ** 30 })
-  const held = Buffer.concat(Array(12).fill(encodeCommand(['ECHO', Buffer.alloc(100_000), 'x'])))
+  const held = Buffer.concat(Array(30).fill(encodeCommand(['ECHO', Buffer.alloc(100_000), 'x'])))
   client.send(Buffer.concat([encodeCommand(['HOLD']), held]))
   await until(() => transport.bufferedInputBytes === held.length)
-  client.send(encodeCommand(['QUIT']))
+  const { reads } = transport.traffic
+  client.send(Buffer.concat([held, encodeCommand(['QUIT'])]))
   transport.resume()
-  for (const left of [9, 6, 3]) {
-    t.same([handler.seen.length, transport.bufferedInputBytes], [2 + 12 - left, (held.length / 12) * left])
+  for (const handled of [3, 6, 9, 12, 15]) {
+    t.same([handler.seen.length, transport.traffic.reads - reads <= 1], [2 + handled, true])
     await turn()
   }
-  t.equal(String(await client.closed()), `${'$1\r\nx\r\n'.repeat(12)}$4\r\nQUIT\r\n`)
+  t.equal(String(await client.closed()), `${'$1\r\nx\r\n'.repeat(60)}$4\r\nQUIT\r\n`)
 })
 
 t.test('a stopped client that sends more than its limit is disconnected', async t => {
