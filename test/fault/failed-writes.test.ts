@@ -54,9 +54,9 @@ t.test('a write that meets a corrupt page changes nothing, and a healthy replica
   const fields = [...FEW, mark].join(' ')
   const counted = `FIELDS ${FEW.length + 1} ${fields}`
   for (const write of [
-    'XADD q MAXLEN 1000 * n 1',
-    'XTRIM q MAXLEN 1000',
-    `XDEL q ${ids[0]} ${ids[1000]}`,
+    'XADD q MAXLEN 600 * n 1',
+    'XTRIM q MAXLEN 600',
+    `XDEL q ${ids[0]} ${ids[600]}`,
     `HDEL hash ${fields}`,
     `HSET hash ${[...FEW, mark].map(field => `${field} 2`).join(' ')}`,
     `HSET expiring ${mark} 2`,
@@ -81,7 +81,7 @@ t.test('a write that meets a corrupt page changes nothing, and a healthy replica
   for (const heal of undo) heal()
   forgetPages(primary)
   t.equal(await primary.say('DEBUG DIGEST'), await replica.say('DEBUG DIGEST'))
-  t.equal(await primary.say('XLEN q', 'HLEN hash', 'ZCARD zset', 'LLEN list', 'GET target'), '2001 3001 3001 3001 1')
+  t.equal(await primary.say('XLEN q', 'HLEN hash', 'ZCARD zset', 'LLEN list', 'GET target'), '1201 3001 3001 3001 1')
 })
 
 t.test('DEL removes a hash whose due fields are corrupt, and the keys beside it', async t => {

@@ -65,7 +65,7 @@ function countWaits(t: Test): () => { waits: number; thrown: number } {
 const LOG = times(3200, i => `XADD log ${i + 1}-0 f ${text(i, 2000)}`)
 
 await t.test('a cold range waits once for its pages, throws nothing, and leaves only index bytes', async t => {
-  await fillCold(['CONFIG SET packed-max-bytes 0', ...LOG, 'CONFIG SET packed-max-bytes 32kb'])
+  await fillCold(LOG)
   await run(client, ['XLEN log'])
   const [waitsOf, before] = [countWaits(t), cache.bytesUsed]
   const ranges = times(100, i => `XRANGE log ${1 + ((i * 37) % 100) * 32 + (i % 8)} + COUNT 10`)
@@ -85,7 +85,7 @@ await t.test('a cold range waits once for its pages, throws nothing, and leaves 
 })
 
 await t.test('a cold range also waits once for the chunks that a promotion took over', async t => {
-  await fillCold(LOG)
+  await fillCold(LOG.toSpliced(100, 0, 'SAVE'))
   await run(client, ['XLEN log'])
   const waitsOf = countWaits(t)
   const ranges = times(10, i => `XRANGE log ${20 + ((i * 7) % 10) * 32} + COUNT 10`)

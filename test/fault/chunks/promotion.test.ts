@@ -23,17 +23,6 @@ t.test('a promotion copies no unwritten chunk, and a long reply has all entries'
   await assertSound(t, node)
 })
 
-t.test('a promotion before the first checkpoint copies no chunk either', async t => {
-  const node = await startNode(t)
-  await node.say(...adds('q', 1, 200))
-  const before = storeOf(node).packed.chunks.count
-  t.same([before >= 25, storedChunks(node)], [true, []])
-  promote(node, 'q')
-  t.ok((await node.say('DEBUG RELOAD', 'XRANGE q - +')) === `OK ${entries(range(1, 200))}`)
-  t.equal(storedChunks(node).length, before)
-  await assertSound(t, node)
-})
-
 t.test('stalled replies share the unwritten chunks, and keep them through a deletion', SLOW, async t => {
   const node = await withChunks(t)
   await node.say(...adds('q', 71, 1500))

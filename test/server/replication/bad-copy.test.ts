@@ -30,7 +30,7 @@ t.test('a corrupt page of the primary does not replace the data, and the primary
   await until('the primary has found it', async () => (await storage(primary)).data_corrupt === '1')
   repair()
   await caughtUp(primary.client, replica.client)
-  t.equal(await replica.say('XLEN q', 'EXISTS stored'), '2001 0')
+  t.equal(await replica.say('XLEN q', 'EXISTS stored'), '1201 0')
 })
 
 for (const isSealed of [true, false]) {

@@ -42,8 +42,7 @@ export function breakLeaf(dir: string, text: string, isSealed = true): void {
 /** Saves a stream with a page in its middle that holds the returned text, which does not compress. */
 export async function markedStream(node: Node, key: string): Promise<string> {
   const text = randomBytes(40).toString('hex')
-  // Up to 940 entries lie in chunks, where the text would be Huffman-encoded.
-  const filler = Array.from({ length: 1000 }, () => `XADD ${key} * v ${'x'.repeat(200)}`)
+  const filler = Array.from({ length: 600 }, () => `XADD ${key} * v ${'x'.repeat(200)}`)
   await node.say(...filler, `XADD ${key} * v ${text}`, ...filler, 'SAVE')
   return text.slice(20, 36)
 }

@@ -58,8 +58,7 @@ function checkCold(t: Test, path: string): void {
 }
 
 function readAll(environment: Environment): number {
-  const rows = [Table.Pages, Table.Records].flatMap(table => [...environment.scan(table, Buffer.alloc(0))])
-  return rows.reduce((sum, { value }) => sum + value.length, 0)
+  return Array.from(environment.scan(Table.Pages, Buffer.alloc(0))).reduce((sum, { value }) => sum + value.length, 0)
 }
 
 /** The built server starts its child processes much faster than one from source. */

@@ -2,6 +2,7 @@
 // of released entries.
 
 import { assert } from '../../../base/assert.js'
+import { deleteChunk, isUnstored } from '../../../storage/chunks.js'
 import { filledOrDropped, packedBytesMax } from '../../key-value.js'
 import type { ConsumerGroup } from '../groups/group.js'
 import type { IdempotenceWindow } from '../idempotence-window.js'
@@ -43,11 +44,19 @@ export function copyToPages(source: PackedStream, target: Stream): Stream {
   return target
 }
 
-/** Each chunk becomes a page without being read. Only the tail is copied. */
+/**
+ * Each chunk becomes a page without being read. Only a stream that has no stored chunk yet is copied: it grows fast,
+ * and its readers gain from full pages that are all in memory.
+ */
 function moveEntries(source: PackedStream, entries: StoredEntries, target: Stream): void {
-  const { record, length } = source
-  for (const { id, from, to, liveBytes } of chunkSpans(record)) {
-    target.adoptChunk({ id, firstKey: source.idAtRank(from), count: to - from, bodyBytes: liveBytes })
+  const { rows, record, length } = source
+  const spans = chunkSpans(record)
+  const isCopied = spans.every(({ id }) => isUnstored(rows, id))
+  for (const { id, from, to, liveBytes } of spans) {
+    if (isCopied) {
+      target.addRun(runOf(source, from, to))
+      deleteChunk(rows, id)
+    } else target.adoptChunk({ id, firstKey: source.idAtRank(from), count: to - from, bodyBytes: liveBytes })
   }
   const sealed = sealedCount(record)
   target.restoreEntries({ ...entries, runs: () => (sealed < length ? [runOf(source, sealed, length)] : []) })

@@ -16,8 +16,7 @@ t.test('keys by database and type, streams, tables and bytes are told', SLOW, as
   t.same(stats.keys, { 0: { stream: 1, hash: 2, set: 1, zset: 2, list: 1, string: 3 }, 3: { string: 1 } })
   t.match(stats.streams, [{ database: 0, key: 'stream', entries: ENTRIES - 2, groups: 2, pending: 1798 }])
   t.equal(stats.fileBytes, statSync(join(folder, 'store', 'data.mdb')).size)
-  // One block has the packed keys, and two have the stream's chunks.
-  t.same([stats.tables.directory.rows, stats.tables.records.rows], [5, 3])
+  t.same([stats.tables.directory.rows, stats.tables.records.rows], [5, 1])
   t.ok(stats.tables.pages.bytes > 0 && stats.tables.pages.bytes + stats.reclaimableBytes < stats.fileBytes)
   t.same(JSON.parse((await runTool(statsTool, folder, '--json')).out), JSON.parse(JSON.stringify(stats)))
   const { out } = await runTool(statsTool, folder, '--top', '0')
