@@ -1,5 +1,5 @@
-// Connections with buffered commands take turns, one batch in each event-loop iteration. So another client waits for
-// one batch, however many connections are behind.
+// Connections with buffered commands take turns, one batch in each event-loop iteration. A connection's first batch
+// runs at once, without this queue.
 
 const batches: (() => void)[] = []
 

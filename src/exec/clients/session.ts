@@ -319,7 +319,10 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     this.#host.noteMemory(this)
   }
 
-  /** Other waits keep reading, because their end may depend on this client's hang-up or on its reading of replies. */
+  /**
+   * Bounds the input behind a command that the server has delayed. During other waits the socket is still read, because
+   * a hang-up must cancel a blocked command, and a client may send everything before it reads a reply.
+   */
   #applyBackPressure(): void {
     const isDelayed = this.#wait !== undefined && WAIT_RULES[this.#wait.kind].runsAgain && this.waitsForServer()
     this.transport.pauseReading(isDelayed && this.transport.bufferedInputBytes > DELAYED_INPUT_BYTES_MAX)
