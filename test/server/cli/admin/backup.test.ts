@@ -109,3 +109,22 @@ t.test('nothing is overwritten, and a failure leaves nothing', SLOW, async t => 
   t.equal((await runTool(checkTool, join(place, 'new'))).status, 2)
   t.same(readdirSync(place).sort(), ['damaged', 'full', 'new'])
 })
+
+t.test('the first checkpoint of a restored directory may free most of its pages', SLOW, async t => {
+  const rng = seeded()
+  const [original, backup, restored] = [tempDir(t), join(tempDir(t), 'backup'), join(tempDir(t), 'restored')]
+  const session = async (dir: string, commands: string[][]) => {
+    const { server, connect } = await startInProcess(t, dir)
+    const client = await connect()
+    const replies = await Promise.all(commands.map(command => client.text(...command)))
+    await server.close({ save: false })
+    return replies
+  }
+  const adds = Array.from({ length: 900 }, () => ['XADD', 'q', '*', 'v', rng.bytes(6750).toString('base64')])
+  await session(original, [...adds, ['SAVE']])
+  t.equal((await runTool(backupTool, original, backup)).status, 0)
+  t.equal((await runTool(restoreTool, backup, restored)).status, 0)
+  t.same(await session(restored, [['XTRIM', 'q', 'MAXLEN', '1']]), [':899\r\n'])
+  t.same(await session(restored, [['XLEN', 'q'], ['SAVE']]), [':1\r\n', '+OK\r\n'], 'the replayed trim is stored')
+  t.equal((await runTool(checkTool, restored)).status, 0)
+})
