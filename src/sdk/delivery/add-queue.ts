@@ -3,7 +3,7 @@
 //
 // Invariants: (1) entries are sent in the order of their calls; (2) no more idempotent entries are unconfirmed than the
 // stream remembers; (3) on a cluster, the entries in flight are all on one socket, or a single entry finds the way.
-// ioredis would retry each of them at a random node.
+// ioredis would retry each of them at a random node. (4) The client's quit() overtakes no entry.
 
 import type { Cluster } from 'ioredis'
 import { assert } from '../../base/assert.js'
@@ -11,6 +11,8 @@ import type { Argument, Connection } from '../client/connection.js'
 import { asError } from '../client/events.js'
 import { CLOSED } from '../client/open-client.js'
 import { pairsOf } from '../client/replies.js'
+import { delayQuit } from './delayed-quit.js'
+import { isRefusal } from './errors.js'
 
 /** The entries of one addMany(). After an entry has failed, the unsent entries fail with the same error. */
 export interface Series {
@@ -59,9 +61,16 @@ export function sendJobAdd(connection: Connection, key: string, args: Argument[]
 }
 
 function queueOf(connection: Connection, key: string): AddQueue {
-  const byKey = queues.get(connection) ?? queues.set(connection, new Map()).get(connection)!
+  const byKey = queues.get(connection) ?? newQueues(connection)
   if (!byKey.has(key)) byKey.set(key, new AddQueue(connection, key, () => byKey.delete(key)))
   return byKey.get(key)!
+}
+
+function newQueues(connection: Connection): Map<string, AddQueue> {
+  const byKey = new Map<string, AddQueue>()
+  queues.set(connection, byKey)
+  delayQuit(connection.client, () => [...byKey.values()].flatMap(queue => queue.handedOver() ?? []))
+  return byKey
 }
 
 class AddQueue {
@@ -77,6 +86,9 @@ class AddQueue {
   #route: Connection | undefined
   /** The entries that a node of a cluster did not take. They are sent again once nothing is in flight. */
   #bounced: { readonly add: Add; readonly error: Error }[] = []
+  #pushed = 0
+  /** Each call of quit() waits for the entries that had been pushed by then. */
+  readonly #quits: { readonly pushed: number; readonly resume: () => void }[] = []
 
   constructor(
     private readonly connection: Connection,
@@ -86,7 +98,18 @@ class AddQueue {
 
   push(add: Add): void {
     this.#adds.push(add)
+    this.#pushed++
     this.#advance()
+  }
+
+  /** Resolves once a QUIT can no longer overtake the entries so far. Undefined if that is already so. */
+  handedOver(): Promise<void> | undefined {
+    return this.#held === 0 ? undefined : new Promise(resume => this.#quits.push({ pushed: this.#pushed, resume }))
+  }
+
+  /** How many entries may still have to be sent. In a cluster, an entry in flight can be redirected. */
+  get #held(): number {
+    return this.#adds.length - this.#next + (this.connection.isCluster ? this.#inFlight + this.#bounced.length : 0)
   }
 
   #advance(): void {
@@ -100,6 +123,7 @@ class AddQueue {
     }
     if (this.#next < this.#adds.length && this.#idempotentInFlight > 0 && !this.#hasAsked) void this.#askWindow()
     if (this.#next > this.#adds.length / 2) this.#adds = this.#takeUnsent()
+    while (this.#quits.length > 0 && this.#quits[0].pushed <= this.#pushed - this.#held) this.#quits.shift()!.resume()
     if (this.#inFlight === 0) this.onEmpty()
   }
 
@@ -119,7 +143,7 @@ class AddQueue {
   #hasRoomFor({ isIdempotent, isJob, series }: Add): boolean {
     if (this.#inFlight === 0) return true
     if (this.#route!.isCluster || this.#bounced.length > 0 || this.#inFlight >= IN_FLIGHT_MAX) return false
-    // A call that fits the default does not wait for the server's figure, because its caller may send QUIT right away.
+    // A call that fits the default does not wait for the server's figure, which would cost it a round trip.
     const assumed = (series?.length ?? 1) <= DEFAULT_WINDOW ? DEFAULT_WINDOW : 1
     return !isIdempotent || isJob || this.#idempotentInFlight < (this.#window ?? assumed)
   }
@@ -178,7 +202,7 @@ class AddQueue {
   #fail({ series, reject }: Add, error: Error): void {
     if (series !== undefined) series.error ??= error
     reject(error)
-    if (error.name === 'ReplyError' && !isUnconfirmed(error)) return
+    if (isRefusal(error)) return
     // The entry may have been added. Later entries would push its ID out of the window before the caller can retry.
     for (const add of this.#takeUnsent()) add.reject(error)
   }

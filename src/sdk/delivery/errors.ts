@@ -5,6 +5,8 @@ import { asError } from '../client/events.js'
 import { REASON_MAX } from './arguments.js'
 
 const PASSING = /^(CLUSTERDOWN|TRYAGAIN|UNCONFIRMED|NOREPLICAS|LOADING|MASTERDOWN|READONLY|BUSY) /
+const ERROR_CODE = /^[A-Z]{2,}\b/
+const UNRECOVERABLE_STACK = /^UnrecoverableError(:|\n|$)/
 const CAUSES_MAX = 8
 
 export class CancelledError extends Error {
@@ -22,6 +24,13 @@ export class JobFailedError extends Error {
 /** A handler of a JobQueue throws it to make its job a dead letter at once, without retries. */
 export class UnrecoverableError extends Error {
   override readonly name = 'UnrecoverableError'
+
+  constructor(message?: string, options?: { cause?: unknown }) {
+    super(message, options)
+    // An error that passes to another thread loses its class and its name, but keeps its stack.
+    const stack = String(this.stack).replace(/^Error\b/, this.name)
+    this.stack = UNRECOVERABLE_STACK.test(stack) ? stack : `${this.name}: ${stack}`
+  }
 }
 
 /** No job with the ID was added, or its record has expired. */
@@ -71,6 +80,31 @@ export function reasonOf(error: Error): string {
   return messages.map(message => message.slice(0, new TextEncoder().encodeInto(message, share).read)).join(': ')
 }
 
+/** Whether a handler threw an UnrecoverableError, of any subclass, thread or copy of this library. Never throws. */
+export function isUnrecoverable(error: Error): boolean {
+  try {
+    if (hasUnrecoverableMark(error)) return true
+    // asError() has wrapped an error of another context, or the plain object that a child process sends for an error.
+    const { cause, message } = error
+    return !(cause instanceof Error) && hasUnrecoverableMark(Object(cause)) && asError(cause).message === message
+  } catch {
+    return false
+  }
+}
+
+function hasUnrecoverableMark(error: Partial<Error>): boolean {
+  if (error instanceof UnrecoverableError) return true
+  return error.name === 'UnrecoverableError' || UNRECOVERABLE_STACK.test(String(error.stack))
+}
+
+/**
+ * Whether the error is a server's reply. ioredis 5 names an error after its class, which a minifier renames, and the
+ * class may belong to another copy of ioredis. Every version attaches the command to a reply, which begins with a code.
+ */
+export function isReplyError(error: Error): boolean {
+  return error.name === 'ReplyError' || ('command' in error && ERROR_CODE.test(error.message))
+}
+
 /** Whether the server has refused a write for lack of disk space or memory. */
 export function lacksSpace({ message }: Error): boolean {
   return /^(MISCONF|OOM) /.test(message)
@@ -83,10 +117,10 @@ export function isGone({ message }: Error): boolean {
 
 /** Whether the same request may succeed later. */
 export function isPassing(error: Error): boolean {
-  return error.name === 'ReplyError' ? PASSING.test(error.message) : !(error instanceof UsageError)
+  return isReplyError(error) ? PASSING.test(error.message) : !(error instanceof UsageError)
 }
 
 /** Whether the server has answered that it did not run the request. */
 export function isRefusal(error: Error): boolean {
-  return error.name === 'ReplyError' && !error.message.startsWith('UNCONFIRMED ')
+  return isReplyError(error) && !error.message.startsWith('UNCONFIRMED ')
 }
