@@ -32,6 +32,9 @@ export type JsonName<Payload> = Payload extends unknown
 /** The type of a field, in those members of a union that have the field. */
 export type JsonValue<Payload, Name> = Payload extends unknown ? Payload[Name & keyof Payload] : never
 
+/** Only the source of a class reveals private state: a private field, a WeakMap in its place, or native code. */
+const PRIVATE_STATE = /this\.#[\w$]+(?![\w$(])|get\(this[,)]|\[native code\]/i
+
 /** Returns alternating names and values. @throws UsageError */
 export function fieldWords(fields: object): Argument[] {
   if (typeof fields !== 'object' || fields === null || Symbol.iterator in fields) {
@@ -49,17 +52,27 @@ export function toJson(value: unknown): string {
   let errors: Map<object, object> | undefined
   return JSON.stringify(value, (_, part: unknown) => {
     if (typeof part !== 'object' || part === null || Array.isArray(part)) return part
-    if (part instanceof Error || types.isNativeError(part)) {
-      const { name, message, cause, errors: members } = part as AggregateError
+    if (isError(part)) {
       errors ??= new Map()
-      if (!errors.has(part)) errors.set(part, { ...part, name, message, cause, errors: members })
+      if (!errors.has(part)) errors.set(part, membersOf(part))
       return errors.get(part)
     }
-    if (!hidesContents(part)) return part
+    if (showsContents(part)) return part
     const text = ownTextOf(part)
-    if (text === undefined) throw new TypeError(`a value of the class ${part.constructor?.name} has no JSON form`)
-    return text
+    if (text !== undefined || isEmpty(part)) return text ?? part
+    throw new TypeError(`a value of the class ${part.constructor?.name} has no JSON form`)
   })
+}
+
+/** Also true for an error of another context. */
+export function isError(value: unknown): value is Error {
+  return value instanceof Error || types.isNativeError(value)
+}
+
+/** The members of an error that are stored. The standard ones are not enumerable. */
+export function membersOf(error: Error): object {
+  const { name, message, cause, errors } = error as AggregateError
+  return { ...error, name, message, cause, errors }
 }
 
 /** As String(), but the usual text of a Date lacks the milliseconds and depends on the time zone. */
@@ -74,21 +87,32 @@ function ownTextOf(value: object): string | undefined {
   return text?.startsWith('[object ') ? undefined : text
 }
 
-/** Whether an object keeps its contents elsewhere than in the enumerable properties that JSON takes. */
-function hidesContents(value: object): boolean {
+/** Whether an object has its contents in the enumerable properties that JSON takes. */
+function showsContents(value: object): boolean {
   if (Object.getPrototypeOf(value) !== Object.prototype) {
-    if (types.isTypedArray(value) || types.isBoxedPrimitive(value)) return false
-    if (types.isMap(value) || types.isSet(value) || types.isPromise(value) || value instanceof Blob) return true
-    if (Symbol.asyncIterator in value) return true
+    if (types.isTypedArray(value) || types.isBoxedPrimitive(value)) return true
+    if (isContainer(value)) return false
   }
-  const names = Object.keys(value) as (keyof object)[]
-  if (names.some(name => typeof value[name] !== 'function')) return false
-  if (Reflect.ownKeys(value).length > 0) return true
-  // Only the members of a class can reach private fields, so an instance of a class without members is empty.
+  return (Object.keys(value) as (keyof object)[]).some(name => typeof value[name] !== 'function')
+}
+
+function isContainer(value: object): boolean {
+  if (types.isMap(value) || types.isSet(value) || types.isPromise(value)) return true
+  return value instanceof Blob || Symbol.asyncIterator in value
+}
+
+/** Whether an object that shows no contents has none elsewhere either. The methods of an instance are no contents. */
+function isEmpty(value: object): boolean {
+  if (isContainer(value) || Object.prototype.toString.call(value) !== '[object Object]') return false
+  const bases: object[] = []
   for (let base = Object.getPrototypeOf(value); base !== null; base = Object.getPrototypeOf(base)) {
-    if (!Object.hasOwn(base, 'isPrototypeOf') && Reflect.ownKeys(base).some(name => name !== 'constructor')) return true
+    if (!Object.hasOwn(base, 'isPrototypeOf')) bases.push(base)
   }
-  return false
+  const keys = Reflect.ownKeys(value)
+  if (bases.length === 0) return keys.length === 0
+  for (const inherited in value) keys.push(inherited)
+  if (keys.some(key => typeof Reflect.get(value, key) !== 'function')) return false
+  return !bases.some(base => Object.hasOwn(base, 'constructor') && PRIVATE_STATE.test(String(base.constructor)))
 }
 
 function wordOf(name: string, value: unknown): Argument {

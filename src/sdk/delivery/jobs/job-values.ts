@@ -4,6 +4,7 @@
 import { parse, stringify } from 'devalue'
 import { UsageError } from '../../../base/errors.js'
 import { asError } from '../../client/events.js'
+import { isPlain, PlainCopy, setOwn } from './plain-copy.js'
 
 const RICH = 'devalue:'
 /** In place of a result, followed by the reason. */
@@ -11,16 +12,30 @@ export const UNSTORED = 'unstored:'
 /** A deeper value may be cyclic, which devalue can store. */
 const DEPTH_MAX = 64
 
+type ProtoKeys = [owner: object, value: unknown][]
+
+/** It is stored under the tag View, so that a reader of release 1.3.0 gets the value and misses only those keys. */
+class WithProtoKeys {
+  constructor(readonly parts: [value: unknown, keys: ProtoKeys]) {}
+}
+
 const REDUCERS = {
   Buffer: (value: unknown) => Buffer.isBuffer(value) && [value.toString('base64')],
-  // A view must not take along the other bytes of its buffer, which may be Node's shared pool.
   View(value: unknown) {
+    if (value instanceof WithProtoKeys) return value.parts
+    // A view must not take along the other bytes of its buffer, which may be Node's shared pool.
     if (!ArrayBuffer.isView(value) || value.byteLength === value.buffer.byteLength) return false
     const bytes = new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice().buffer
     return [Reflect.construct(value.constructor, [bytes])]
   },
 }
-const REVIVERS = { Buffer: ([text]: [string]) => Buffer.from(text, 'base64'), View: ([view]: [unknown]) => view }
+const REVIVERS = {
+  Buffer: ([text]: [string]) => Buffer.from(text, 'base64'),
+  View([value, keys = []]: [unknown, ProtoKeys?]) {
+    for (const [owner, item] of keys) setOwn(owner, '__proto__', item)
+    return value
+  },
+}
 
 /** A property that is undefined counts as absent, as it does for JSON. */
 function isJson(value: unknown, depth: number): boolean {
@@ -28,17 +43,27 @@ function isJson(value: unknown, depth: number): boolean {
   if (typeof value === 'string' || typeof value === 'boolean' || value === null) return true
   if (typeof value !== 'object' || depth === DEPTH_MAX) return false
   if (Array.isArray(value)) return value.findIndex(item => !isJson(item, depth + 1)) < 0
-  // The prototype of a plain object may be that of another context, as under a test runner.
-  const prototype = Object.getPrototypeOf(value)
-  if (prototype !== null && Object.getPrototypeOf(prototype) !== null) return false
-  return Object.values(value).every(item => item === undefined || isJson(item, depth + 1))
+  return isPlain(value) && Object.values(value).every(item => item === undefined || isJson(item, depth + 1))
+}
+
+function textOf(value: unknown): string {
+  if (isJson(value, 0)) return JSON.stringify(value)
+  try {
+    return RICH + stringify(value, REDUCERS)
+  } catch {
+    // Only a value that devalue refuses pays for a copy.
+    const copy = new PlainCopy(value)
+    if (isJson(copy.value, 0)) return JSON.stringify(copy.value)
+    const keys = copy.takeProtoKeys()
+    return RICH + stringify(keys.length === 0 ? copy.value : new WithProtoKeys([copy.value, keys]), REDUCERS)
+  }
 }
 
 /** Empty for undefined. @throws UsageError naming `what` */
 export function encodeValue(value: unknown, what: string, bytesMax = Infinity): string {
   let text: string
   try {
-    text = value === undefined ? '' : isJson(value, 0) ? JSON.stringify(value) : RICH + stringify(value, REDUCERS)
+    text = value === undefined ? '' : textOf(value)
   } catch (cause) {
     const { message, path = '' } = asError(cause) as Error & { path?: string }
     throw new UsageError(`${what}${path} cannot be stored: ${message}`)
@@ -47,12 +72,23 @@ export function encodeValue(value: unknown, what: string, bytesMax = Infinity): 
   throw new UsageError(`${what} has more than ${bytesMax} bytes`)
 }
 
-/** Any other text, which a program in another language may have stored, stands for itself. */
-export function decodeValue(text: string | undefined): unknown {
-  if (text === undefined || text === '') return undefined
+/**
+ * Any other text, which a program in another language may have stored, stands for itself. So does text of devalue that
+ * is damaged or has a type that this runtime lacks, but it comes with an error that names `what`.
+ */
+export function readValue(text: string | undefined, what: string): { value: unknown; error?: Error } {
+  if (text === undefined || text === '') return { value: undefined }
+  const isRich = text.startsWith(RICH)
   try {
-    return text.startsWith(RICH) ? parse(text.slice(RICH.length), REVIVERS) : JSON.parse(text)
-  } catch {
-    return text
+    return { value: isRich ? parse(text.slice(RICH.length), REVIVERS) : JSON.parse(text) }
+  } catch (cause) {
+    if (!isRich) return { value: text }
+    const problem = `${what} cannot be decoded, because it is damaged or has a type that this runtime lacks`
+    return { value: text, error: new UsageError(`${problem}: ${asError(cause).message}`) }
   }
+}
+
+/** For lists and look-ups, which one bad value must not break. */
+export function decodeValue(text: string | undefined): unknown {
+  return readValue(text, 'a value').value
 }
