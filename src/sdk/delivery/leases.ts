@@ -1,7 +1,7 @@
 // Extends a consumer's deliveries, and tells each delivery what has become of its lease.
 
-import * as v8 from 'node:v8'
 import type { Answers } from './answers.js'
+import { betweenComputations } from './between-computations.js'
 import { streamAndNumberOf } from './consumer-commands.js'
 import { grouped } from './delivery.js'
 import type { Delivery } from './delivery.js'
@@ -32,7 +32,7 @@ export class Leases {
   /** When all deliveries are extended next, by the monotonic clock. */
   #dueMs = 0
   #timer: NodeJS.Timeout | undefined
-  #unhook: (() => void) | undefined
+  #isWatching = false
 
   /** @param extendMs undefined to follow ACKWAIT; Infinity to extend only deliveries with an unconfirmed outcome */
   constructor(
@@ -59,6 +59,7 @@ export class Leases {
     clearInterval(this.#timer)
     this.#timer = setInterval(() => this.#tick(), this.#tickMs).unref()
     this.#dueMs = 0
+    if (this.#isWatching) betweenComputations().watch(this.#extendIfLate)
     this.#tick()
   }
 
@@ -67,17 +68,14 @@ export class Leases {
    * checks the time after each continuation of a promise.
    */
   watchHandlers(): void {
-    if (!this.extendsHandlers || this.#unhook !== undefined) return
-    try {
-      this.#unhook = v8.promiseHooks.onAfter(this.#betweenComputations) as () => void
-    } catch {
-      // Another runtime than Node.js may lack the hook, and then has only the timer.
-      this.#unhook = () => undefined
-    }
+    if (!this.extendsHandlers || this.#isWatching || this.#timer === undefined) return
+    this.#isWatching = true
+    betweenComputations().watch(this.#extendIfLate)
   }
 
   stop(): void {
     clearInterval(this.#timer)
+    this.#timer = undefined
     this.#stopWatching()
   }
 
@@ -93,24 +91,31 @@ export class Leases {
   }
 
   #stopWatching(): void {
-    this.#unhook?.()
-    this.#unhook = undefined
+    this.#isWatching = false
+    betweenComputations().unwatch(this.#extendIfLate)
   }
 
-  readonly #betweenComputations = (): void => {
-    const nowMs = performance.now()
-    if (nowMs < this.#dueMs + this.#tickMs) return
-    this.#dueMs = nowMs + this.#periodMs
-    this.answers.flush()
-    // No reply can be read until the computations end, so the extensions in flight do not count.
-    untraced(() => this.#extendAll(this.#leased(nowMs), nowMs))
+  readonly #extendIfLate = (nowMs: number): number => {
+    if (nowMs >= this.#dueMs + this.#tickMs) {
+      this.#dueMs = nowMs + this.#periodMs
+      this.answers.flush()
+      // No reply can be read until the computations end, so the extensions in flight do not count.
+      untraced(() => this.#extendAll(this.#leased(nowMs), nowMs))
+    }
+    return this.#dueMs + this.#tickMs
+  }
+
+  /** A handler may go on for ever after its delivery was lost or cancelled, and then nothing is left to extend. */
+  #hasLease(): boolean {
+    for (const { lease } of this.answers.ledger.current()) if (lease !== 'lost' && lease !== 'cancelled') return true
+    return false
   }
 
   #tick(): void {
     const nowMs = performance.now()
     const isTime = nowMs > this.#dueMs - this.#tickMs / 2
     if (isTime) this.#dueMs = nowMs + this.#periodMs
-    if (isTime && this.answers.ledger.size === 0) this.#stopWatching()
+    if (this.#isWatching && !this.#hasLease()) this.#stopWatching()
     const due = this.#leased(nowMs).filter(delivery => {
       const unanswered = this.#unanswered.get(delivery)
       if (unanswered === undefined) return isTime
