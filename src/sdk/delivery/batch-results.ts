@@ -5,6 +5,7 @@ import { types } from 'node:util'
 import { asError, isThenable } from '../client/events.js'
 import type { BatchArray } from './batch-array.js'
 import type { Verdict } from './delivery.js'
+import { isError } from './payload.js'
 
 /** How deeply nested lists are searched for promises and errors. A handler that works in chunks returns two levels. */
 const DEPTH = 3
@@ -14,20 +15,50 @@ const UNATTRIBUTED: Verdict = {
   outcome: { error: 'the job has succeeded, but the results of its batch cannot be matched to the entries' },
 }
 
-/** Waits for the promises in `returned`, and resolves with the verdicts in the order of the batch's entries. */
-export async function verdictsOf<Item>(batch: BatchArray<Item>, returned: unknown): Promise<Verdict[]> {
+/**
+ * Waits for the promises in `returned`, and resolves with the verdicts in the order of the batch's entries.
+ * @param onAmbiguous is told how a result was read that the handler may have meant otherwise
+ */
+export async function verdictsOf<Item>(
+  batch: BatchArray<Item>,
+  returned: unknown,
+  onAmbiguous: (reading: string) => void = () => undefined,
+): Promise<Verdict[]> {
   const { entries } = batch
   const result = types.isGeneratorObject(returned) ? await yieldsOf(returned) : returned
   const parts = partsOf(result) ?? (isRecord(result) && !isSettled(result) ? Object.values(result) : [result])
+  // Only assignments by index leave holes, and such an array ends at the last index that was assigned.
+  if (hasHoles(result)) while (parts.length < entries.length) parts.push(undefined)
   const verdicts = await verdictsOfParts(parts)
-  if (Array.isArray(result) && verdicts.length === entries.length) {
-    if (batch.isInOrder || verdicts.every(verdict => isSame(verdict, verdicts[0]))) return verdicts
-    const byEntry = await provenByMap(batch, verdicts)
-    if (byEntry !== undefined) return entries.map(entry => byEntry.get(entry)!)
+  const isComplete = Array.isArray(result) && verdicts.length === entries.length
+  const matched = isComplete ? await matchToEntries(batch, verdicts) : undefined
+  if (matched !== undefined) {
+    const isInferred = verdicts.some((verdict, i) => isFailure(verdict) && mayBeData(parts[i]))
+    if (isInferred) onAmbiguous('an element that contains a failure, so its entry fails')
+    return matched
   }
   const hasResults = Array.isArray(result) && verdicts.some(verdict => valueOf(verdict) !== undefined)
   const shared = verdicts.find(isFailure) ?? (hasResults ? UNATTRIBUTED : NO_RESULT)
+  if (isFailure(shared)) onAmbiguous('a failure that cannot be matched to one entry, so all entries fail')
+  else if (hasResults) onAmbiguous('results that cannot be matched to the entries, so all succeed without a result')
   return entries.map(() => shared)
+}
+
+function hasHoles(value: unknown): boolean {
+  return Array.isArray(value) && value.findIndex((_, i) => !(i in value)) >= 0
+}
+
+/** Whether an element that counts as a failure could also be an ordinary result of the application. */
+function mayBeData(part: unknown): boolean {
+  if (isSettled(part)) return !isError(part.status === 'rejected' ? part.reason : part.value)
+  return !isError(part) && !isThenable(part)
+}
+
+/** Puts one verdict for each entry into the entries' order, if that order is certain. */
+async function matchToEntries<Item>(batch: BatchArray<Item>, verdicts: Verdict[]): Promise<Verdict[] | undefined> {
+  if (batch.isInOrder || verdicts.every(verdict => isSame(verdict, verdicts[0]))) return verdicts
+  const byEntry = await provenByMap(batch, verdicts)
+  return byEntry && batch.entries.map(entry => byEntry.get(entry)!)
 }
 
 /** The verdicts by entry, if one call of map() has made exactly these verdicts from the entries. */
@@ -81,10 +112,6 @@ function partsOf(value: unknown): unknown[] | undefined {
 
 function isRecord(value: unknown): value is Record<string, unknown> {
   return Object.prototype.toString.call(value) === '[object Object]' && !isError(value)
-}
-
-function isError(value: unknown): boolean {
-  return value instanceof Error || types.isNativeError(value)
 }
 
 /** Whether the value has exactly the form of an element of Promise.allSettled(). */

@@ -15,6 +15,7 @@ import type { Leases } from './leases.js'
 import type { Pace } from './pace.js'
 import { StopSignal } from './stop-signal.js'
 import { inTraceOf } from './tracing.js'
+import { warn } from './warning-events.js'
 import { CONCURRENCY } from './worker-options.js'
 import type { AnyWorkerOptions } from './worker-options.js'
 
@@ -64,6 +65,7 @@ export class Runs {
   /** The batch that waits for more entries. */
   #gathering: Run | undefined
   #onEnded: (() => void) | undefined
+  #hasWarned = false
 
   constructor(
     private readonly options: AnyWorkerOptions,
@@ -184,11 +186,21 @@ export class Runs {
     const batch = new BatchArray(run.deliveries.map(delivery => Entry.of(this.answers, delivery)))
     let verdicts: Verdict[]
     try {
-      verdicts = await verdictsOf(batch, await inTraceOf(undefined, () => handler(batch.given, run.stop.signal)))
+      const returned = await inTraceOf(undefined, () => handler(batch.given, run.stop.signal))
+      verdicts = await verdictsOf(batch, returned, this.#warnOnce)
     } catch (error) {
       return this.#fail(run, error)
     }
     this.#end(run, verdicts)
+  }
+
+  readonly #warnOnce = (reading: string): void => {
+    if (this.#hasWarned) return
+    this.#hasWarned = true
+    warn(
+      `a batch handler of the group '${this.options.group}' returned ${reading}`,
+      'Call entry.nack() to fail one entry, and make results with entries.map(). The worker warns only once.',
+    )
   }
 
   /** Aborts the handler once all its unanswered entries are revoked. The slot stays taken until the handler ends. */
