@@ -40,7 +40,7 @@ const MANIFEST = {
 const README = `# ${NAME}
 
 The client libraries of Millrace: ${LIBRARIES.map(library => `\`${NAME}/${library}\``).join(', ')}.
-They need ioredis 5 or 6. The manual comes with the server: start with \`docs/guides/job-queue.md\`.
+They need ioredis 6, or 5 from 5.11.1. The manual comes with the server: start with \`docs/guides/job-queue.md\`.
 `
 
 function luaFiles(directory, prefix = '') {

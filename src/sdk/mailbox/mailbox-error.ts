@@ -11,7 +11,7 @@ export abstract class MailboxError extends Error {
   /** One sentence for whoever reads the log: what to do about it. */
   abstract readonly next: string
   override get name(): string {
-    return this.constructor.name
+    return NAMES.get(this.constructor) ?? this.constructor.name
   }
 }
 
@@ -188,6 +188,37 @@ export class Malformed extends MailboxError {
   readonly code = 'MALFORMED'
   readonly next = 'mend the caller'
 }
+
+/** A minifier renames classes, but not the keys of an object. */
+const NAMES = new Map<unknown, string>(
+  Object.entries({
+    CursorExpired,
+    CursorRebased,
+    UnknownEpoch,
+    ForeignEpoch,
+    BadToken,
+    CorruptEntry,
+    Rebuilding,
+    CorruptWatermark,
+    LegacyLayout,
+    UnknownFormat,
+    Conflict,
+    FutureWindow,
+    DaySpan,
+    BadGroup,
+    Fenced,
+    ShardNotOpen,
+    NotFenced,
+    WatermarkGap,
+    SeqOverflow,
+    KeyHashRefused,
+    NotDrained,
+    LogLost,
+    WrongShard,
+    NotDurable,
+    Malformed,
+  }).map(([name, kind]) => [kind, name]),
+)
 
 const KINDS: Readonly<Record<string, new (message: string) => MailboxError>> = {
   MBXCORRUPT: CorruptEntry,
