@@ -95,7 +95,9 @@ function expireDeliveries(ctx: CommandContext, target: KeyedGroup): number {
   const { ackWait = Infinity } = policy
   const { workerTime: time, steps } = ctx.server.timers!
   const { timeline } = steps
-  const overdueMs = ackWait === Infinity ? -1 : timeline.readingAt(time.overdueUpTo(ackWait, nowMs))
+  const graceEndMs = time.graceEndMs(ackWait, nowMs)
+  const mayTimeOut = ackWait !== Infinity && graceEndMs === undefined
+  const overdueMs = mayTimeOut ? timeline.readingAt(time.overdueUpTo(ackWait, nowMs)) : -1
   // From the deadline, so that a late timer or a restart does not lengthen the backoff.
   const failedMs = (row: Pending): number => time.deadline(timeline.translate(row.deliveredMs), ackWait)
   const retryAtMs = (row: Pending): number =>
@@ -125,7 +127,7 @@ function expireDeliveries(ctx: CommandContext, target: KeyedGroup): number {
     return (delivery.timeoutsDueMs = 0)
   }
   const isOverdue = next.owner === undefined || next.deliveredMs <= overdueMs
-  return (delivery.timeoutsDueMs = isOverdue ? 0 : Math.max(failedMs(next), nowMs + 1))
+  return (delivery.timeoutsDueMs = isOverdue ? 0 : Math.max(failedMs(next), graceEndMs ?? nowMs + 1))
 }
 
 function retryDeadLetters(outcome: PolicyOutcome): number {

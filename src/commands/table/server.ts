@@ -76,6 +76,10 @@ export interface MemoryParts {
 
 /** Measures a worker's time without the stalls and pauses of the server. All times are Unix ms. */
 export interface WorkerTime {
+  /** When the server finished its recovery, or last was a replica. Clock steps are already applied. */
+  readonly servingSinceMs: number
+  /** The end of the grace period in which workers reconnect and no delivery times out; undefined once it is over. */
+  graceEndMs(timeoutMs: number, nowMs: number): number | undefined
   /** Whoever began at the returned time or earlier has had `durationMs`, and what it sent in time has been read. */
   overdueUpTo(durationMs: number, nowMs: number): number
   /** When `durationMs` from `sinceMs` end, if the server does not stall again. */

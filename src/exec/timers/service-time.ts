@@ -8,6 +8,8 @@ const LATE_MS = 100
 /** What a stall counts for, so that timeouts still pass on a server that stalls all the time. */
 const STALL_CHARGE_MS = 50
 const GAPS_MAX = 256
+/** How long workers get to reconnect after a start or a promotion. */
+const GRACE_MS = 10_000
 
 /** 'congested': writes wait for a checkpoint. 'suspended': they cannot run at all. */
 export type Service = 'serving' | 'congested' | 'suspended'
@@ -19,11 +21,19 @@ interface Gap {
 }
 
 export class ServiceTime implements WorkerTime {
+  servingSinceMs = 0
+  #hasGrace = false
   /** Ascending and disjoint. */
   readonly #gaps: Gap[] = []
   #last: { nowMs: number; monotonicMs: number; service: Service } | undefined
   /** Requests that arrived before this have been read. */
   #heardMs = Infinity
+
+  /** Call when workers can first connect. @param hasGrace whether they may hold deliveries from before */
+  begin(nowMs: number, hasGrace: boolean): void {
+    this.servingSinceMs = nowMs
+    this.#hasGrace = hasGrace
+  }
 
   /**
    * Call regularly, with a poll of the sockets between two calls.
@@ -57,6 +67,13 @@ export class ServiceTime implements WorkerTime {
     }
     if (this.#last !== undefined) this.#last.nowMs += stepMs
     this.#heardMs += stepMs
+    this.servingSinceMs += stepMs
+  }
+
+  graceEndMs(timeoutMs: number, nowMs: number): number | undefined {
+    const graceMs = Math.min(timeoutMs, GRACE_MS)
+    if (!this.#hasGrace || this.servingSinceMs <= this.overdueUpTo(graceMs, nowMs)) return undefined
+    return Math.max(this.deadline(this.servingSinceMs, graceMs), nowMs + 1)
   }
 
   overdueUpTo(durationMs: number, nowMs: number): number {

@@ -101,9 +101,11 @@ export class TimerDriver implements PolicyTimers {
 
   start(): void {
     this.#started = true
-    const { timers } = this.#follow()
-    this.#readClock()
-    this.#wakeAt(this.#steps.isPending ? 0 : timers.soonestMs)
+    const keyspace = this.#follow()
+    this.#observe()
+    const hasData = [...keyspace.allDatabases()].some(db => db.size > 0)
+    this.workerTime.begin(this.#host.executor.runner.clock.nowMs, hasData)
+    this.#wakeAt(this.#steps.isPending ? 0 : keyspace.timers.soonestMs)
   }
 
   stop(): void {
@@ -137,8 +139,10 @@ export class TimerDriver implements PolicyTimers {
     if (runner.clock.nowMs === 0) return
     const stepMs = this.#steps.observe(runner.clock.nowMs, runner.clock.lastUs / 1000)
     if (stepMs !== 0) this.#noteStep(stepMs)
-    if (server.replication.isReplica) this.#steps.forget()
-    else this.#retiming!.check(runner.clock.nowMs)
+    if (!server.replication.isReplica) return this.#retiming!.check(runner.clock.nowMs)
+    this.#steps.forget()
+    // A promotion may come at any moment, and workers must then find this server.
+    this.workerTime.begin(runner.clock.nowMs, true)
   }
 
   #noteStep(stepMs: number): void {

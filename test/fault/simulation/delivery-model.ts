@@ -325,7 +325,7 @@ export class DeliveryModel implements Model {
     await host.pass(399)
     this.#trim()
     await host.pass(1)
-    for (const group of this.#groups) group.expire(host.nowMs())
+    for (const group of this.#groups) group.expire(host.nowMs(), host.uptimeMs())
   }
 
   /** @param entries an entry and all later ones */

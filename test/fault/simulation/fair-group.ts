@@ -208,6 +208,7 @@ export class FairGroup {
 
   expire(): void {
     const { ACKWAIT = Infinity } = this.options
+    if (this.host.uptimeMs() < ACKWAIT) return
     for (const item of this.inFlight) {
       const lateMs = this.host.nowMs() - item.atMs - (item.steppedMs ?? 0) - ACKWAIT
       if (lateMs >= 0) this.fail(item, false, undefined, lateMs)

@@ -101,11 +101,12 @@ export class GroupModel {
     this.count('dead-lettered')
   }
 
-  expire(nowMs: number): void {
-    const isOverdue = ({ atMs, steppedMs = 0 }: Pending): boolean => atMs + steppedMs + this.ackWait <= nowMs
-    for (const one of this.pending.filter(one => one.state === 'flight' && isOverdue(one))) {
+  expire(nowMs: number, uptimeMs: number): void {
+    if (uptimeMs < this.ackWait) return
+    const deadlineOf = ({ atMs, steppedMs = 0 }: Pending): number => atMs + steppedMs + this.ackWait
+    for (const one of this.pending.filter(one => one.state === 'flight' && deadlineOf(one) <= nowMs)) {
       this.count('timed-out')
-      this.fail(one, 'timeout', nowMs, this.backoff)
+      this.fail(one, 'timeout', deadlineOf(one), this.backoff)
     }
   }
 

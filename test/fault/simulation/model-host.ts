@@ -9,6 +9,8 @@ import type { Command } from './workload.js'
 
 export interface ModelHost {
   nowMs(): number
+  /** The time since the last restart. The models' ACKWAITs are so short that each is also the grace period. */
+  uptimeMs(): number
   /** Resolves with the raw reply to the last command. */
   send(commands: readonly Command[]): Promise<string>
   /** Advances the clock and runs the timers. */

@@ -277,7 +277,7 @@ export class PrefixModel implements Model {
       await this.#host.pass(1)
       for (const [key, stream] of this.#streams) {
         const isIdle = stream.entries.length + stream.group.pending.length === 0
-        stream.group.expire(this.#host.nowMs())
+        stream.group.expire(this.#host.nowMs(), this.#host.uptimeMs())
         if (isIdle) stream.idleSeconds++
         else stream.mayBeOlder = false
         if (isIdle && !isInDoubt(stream)) await this.#checkIdle(key, stream)

@@ -65,6 +65,7 @@ export class Simulation {
   #subject!: Instance
   #reference!: Instance
   #crashes = 0
+  #restartedMs = -Infinity
   #lastReply = ''
   #heldFetches: (() => void)[] = []
   /** Blocked, or stalled in a long reply. */
@@ -112,6 +113,7 @@ export class Simulation {
       }
       await this.#crash()
       await this.#start()
+      this.#shareGrace()
       this.#wallClock.restarted(this.#subject.server, this.#reference.server)
       await loop.turn()
       if (model !== undefined && (rng.chance(0.5) || this.#crashes === this.#options.crashes)) await model.verify()
@@ -124,10 +126,19 @@ export class Simulation {
     await loop.settle(Promise.all([this.#subject.close(), this.#reference.close()]))
   }
 
+  /** The reference does not restart, so it is given the subject's grace period. */
+  #shareGrace(): void {
+    const { workerTime } = this.#subject.server.timers
+    const hasGrace = workerTime.graceEndMs(Infinity, this.#loop.wallMs) !== undefined
+    this.#reference.server.timers.workerTime.begin(workerTime.servingSinceMs, hasGrace)
+    this.#restartedMs = this.#loop.elapsedMs
+  }
+
   async #startModel(): Promise<Model | undefined> {
     if (this.#options.model === undefined) return undefined
     const model = new this.#options.model(this.#rng, {
       nowMs: () => this.#loop.wallMs,
+      uptimeMs: () => this.#loop.elapsedMs - this.#restartedMs,
       note: this.#options.note,
       send: async commands => {
         await this.#disturb()

@@ -19,7 +19,7 @@ export function expireConsumers(ctx: CommandContext, target: KeyedGroup): number
   const { key, group } = target
   const { nowMs, server } = ctx
   const delivery = group.delivery!
-  const { consumerTtl } = delivery.policy
+  const { consumerTtl, ackWait } = delivery.policy
   if (consumerTtl === undefined || group.consumerCount === 0) {
     delivery.consumerScan = undefined
     return Infinity
@@ -31,9 +31,10 @@ export function expireConsumers(ctx: CommandContext, target: KeyedGroup): number
   // Empty polls are not journaled, and nobody can poll a replica or a server that is down.
   const acquiredAtMs = ctx.keyspace.scope?.acquiredAtMs ?? 0
   const { workerTime, steps } = server.timers!
-  const starts = [server.startedAtMs, server.replication.promotedAtMs, acquiredAtMs]
-  const servingSinceMs = Math.max(0, ...starts.filter(ms => ms <= nowMs + STEP_MS))
+  const starts = [server.replication.promotedAtMs, acquiredAtMs]
+  const takenOverMs = Math.max(0, ...starts.filter(ms => ms <= nowMs + STEP_MS))
   const overdueMs = workerTime.overdueUpTo(consumerTtl, nowMs)
+  const graceEndMs = workerTime.graceEndMs(ackWait ?? consumerTtl, nowMs)
   const scan = (delivery.consumerScan ??= { numbers: group.consumerNumbers(), at: 0, oldestSeenMs: nowMs })
   scan.waitsForRoom = false
   const end = Math.min(scan.at + SCAN_CONSUMERS_MAX, scan.numbers.length)
@@ -43,13 +44,16 @@ export function expireConsumers(ctx: CommandContext, target: KeyedGroup): number
     if (found === undefined) continue
     const isAhead = found.seenMs > nowMs + SKEW_MS
     if (isAhead) group.consumer(found.name)?.setSeen(nowMs)
-    const seenMs = steps.timeline.translate(Math.max(isAhead ? nowMs : found.seenMs, servingSinceMs))
+    const heardMs = steps.timeline.translate(isAhead ? nowMs : found.seenMs)
+    const seenMs = Math.max(heardMs, steps.timeline.translate(takenOverMs), workerTime.servingSinceMs)
     if (seenMs > overdueMs) {
       scan.oldestSeenMs = Math.min(scan.oldestSeenMs, seenMs)
       continue
     }
     const consumer = group.consumer(found.name)
     if (consumer?.number !== number) continue
+    const mayReconnect = graceEndMs !== undefined && heardMs <= workerTime.servingSinceMs
+    if (mayReconnect && consumer.pendingCount > 0) continue
     const released = releaseBatch(ctx, target, consumer)
     if (consumer.pendingCount > 0) {
       scan.waitsForRoom = released === 0
@@ -60,7 +64,8 @@ export function expireConsumers(ctx: CommandContext, target: KeyedGroup): number
   }
   if (scan.at < scan.numbers.length) return nowMs
   delivery.consumerScan = undefined
-  const nextMs = Math.min(workerTime.deadline(scan.oldestSeenMs, consumerTtl), nowMs + Math.ceil(consumerTtl / 2))
+  const expiryMs = workerTime.deadline(scan.oldestSeenMs, consumerTtl)
+  const nextMs = Math.min(expiryMs, graceEndMs ?? Infinity, nowMs + Math.ceil(consumerTtl / 2))
   return Math.max(nextMs, nowMs + Math.max(Math.floor(group.consumerCount / CONSUMERS_PER_MS), 1))
 }
 
