@@ -6,7 +6,7 @@ import { assert } from '../base/assert.js'
 import { DIRECTORY_MODE, FILE_MODE, syncPath, withFile, writeAll } from '../base/durable-file.js'
 import { CorruptionError } from '../base/errors.js'
 import type { ShardEvidence } from '../cluster/evidence/shard-evidence.js'
-import { overwriteInPlace } from '../storage/disk/copy-on-write.js'
+import { chooseCopyOnWrite } from '../storage/disk/copy-on-write.js'
 import { writeSparseSync } from '../storage/disk/sparse-copy.js'
 import { DATA_FILE } from '../storage/lmdb/store-files.js'
 import type { Epoch } from '../storage/wal/history.js'
@@ -88,7 +88,7 @@ export function extractJournal(
 /** @throws ArchiveFault */
 export function extractStore(dir: string, { path }: Base, onProgress: (bytes: number, of: number) => void): void {
   mkdirSync(dir, DIRECTORY_MODE)
-  overwriteInPlace(dir)
+  chooseCopyOnWrite(dir)
   let file: ArchiveFile<BaseHeader> | undefined
   try {
     file = new ArchiveFile(path)

@@ -46,6 +46,9 @@ export interface Addon
   punchHole(fd: number, offset: number, bytes: number): number
   seekData(fd: number, offset: number): number
   disableCopyOnWrite(fd: number): number
+  enableCopyOnWrite(fd: number): number
+  isCopyOnWrite(fd: number): number
+  hasRedundantData(fd: number): number
   lockReaderTable(fd: number): number
   suspendedMs(): number
   sendBuffers(fd: number, buffers: readonly Uint8Array[]): number

@@ -9,7 +9,7 @@ import { chmodSync, existsSync, fsyncSync, readdirSync, readFileSync, rmSync, st
 import { join } from 'node:path'
 import { hasCode, makeDirectory, withFile, writeAll, writeFileAtomically } from '../base/durable-file.js'
 import { UsageError } from '../base/errors.js'
-import { overwriteInPlace } from './disk/copy-on-write.js'
+import { chooseCopyOnWrite } from './disk/copy-on-write.js'
 import { fileBytes } from './disk/volume.js'
 import { DATA_FILE, secureReaderTable } from './lmdb/store-files.js'
 import { DirectoryLock, LOCK_NAME } from './lock.js'
@@ -76,7 +76,7 @@ export class DataDirectory {
         if (!isFormatted(path)) writeFileAtomically(join(path, FORMAT_NAME), FORMAT_LINE)
         makeDirectory(this.journal)
         makeDirectory(this.store)
-        for (const dir of [this.journal, this.store]) overwriteInPlace(dir)
+        for (const dir of [this.journal, this.store]) chooseCopyOnWrite(dir)
         rmSync(join(this.store, COMPACTION_NAME), { recursive: true, force: true })
         if (swap) beginSwap(path)
         else recoverSwap(path)

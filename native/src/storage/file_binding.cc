@@ -10,7 +10,8 @@
 namespace millrace {
 namespace {
 
-// lockFile(fd), lockReaderTable(fd), disableCopyOnWrite(fd)
+// lockFile(fd), lockReaderTable(fd), disableCopyOnWrite(fd), enableCopyOnWrite(fd), isCopyOnWrite(fd),
+// hasRedundantData(fd)
 template <int (*kFunction)(int)>
 napi_value OnFile(napi_env env, napi_callback_info info) {
   Arguments<1> args(env, info);
@@ -99,7 +100,9 @@ bool ExportFiles(napi_env env, napi_value exports) {
                  {"installBusErrorHandler", InstallHandler}, {"guardMapped", Guard},
                  {"unguardMapped", Run<UnguardMapped>}, {"readFaults", Count<ReadFaults>},
                  {"restorePages", Count<RestorePages>}, {"makeBusErrorFatal", Run<MakeBusErrorFatal>},
-                 {"punchHole", Punch}, {"seekData", Seek}, {"disableCopyOnWrite", OnFile<DisableCopyOnWrite>}});
+                 {"punchHole", Punch}, {"seekData", Seek}, {"disableCopyOnWrite", OnFile<DisableCopyOnWrite>},
+                 {"enableCopyOnWrite", OnFile<EnableCopyOnWrite>}, {"isCopyOnWrite", OnFile<IsCopyOnWrite>},
+                 {"hasRedundantData", OnFile<HasRedundantData>}});
 }
 
 }  // namespace millrace

@@ -1,6 +1,8 @@
 #include "storage/file_system.h"
 
 #include <fcntl.h>
+#include <linux/btrfs.h>
+#include <linux/btrfs_tree.h>
 #include <linux/fs.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
@@ -45,6 +47,35 @@ int DisableCopyOnWrite(int fd) {
   if (plain != flags && ioctl(fd, FS_IOC_SETFLAGS, &plain) != 0) return -errno;
   if (ioctl(fd, FS_IOC_SETFLAGS, &wanted) != 0 || ioctl(fd, FS_IOC_GETFLAGS, &flags) != 0) return -errno;
   return (flags & FS_NOCOW_FL) != 0;
+}
+
+int EnableCopyOnWrite(int fd) {
+  int flags = 0;
+  if (ioctl(fd, FS_IOC_GETFLAGS, &flags) != 0) return -errno;
+  flags &= ~FS_NOCOW_FL;
+  return ioctl(fd, FS_IOC_SETFLAGS, &flags) == 0 ? 0 : -errno;
+}
+
+int IsCopyOnWrite(int fd) {
+  int flags = 0;
+  if (ioctl(fd, FS_IOC_GETFLAGS, &flags) != 0) return -errno;
+  return (flags & FS_NOCOW_FL) == 0;
+}
+
+int HasRedundantData(int fd) {
+  // The reply has a slot for each pair of block type and profile in use, of which fewer than 40 exist.
+  constexpr size_t kSlots = 64;
+  constexpr size_t kBytes = sizeof(btrfs_ioctl_space_args) + kSlots * sizeof(btrfs_ioctl_space_info);
+  alignas(btrfs_ioctl_space_args) unsigned char buffer[kBytes] = {};
+  auto* const reply = reinterpret_cast<btrfs_ioctl_space_args*>(buffer);
+  reply->space_slots = kSlots;
+  if (ioctl(fd, BTRFS_IOC_SPACE_INFO, reply) != 0) return -errno;
+  uint64_t flags = 0;
+  for (size_t i = 0; i < reply->total_spaces; i++) {
+    if ((reply->spaces[i].flags & BTRFS_BLOCK_GROUP_DATA) != 0) flags |= reply->spaces[i].flags;
+  }
+  if (flags == 0) return -ENODATA;
+  return (flags & ~(BTRFS_BLOCK_GROUP_TYPE_MASK | BTRFS_BLOCK_GROUP_RAID0)) != 0;
 }
 
 }  // namespace millrace

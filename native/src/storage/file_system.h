@@ -23,4 +23,14 @@ int64_t SeekData(int fd, int64_t offset);
 // is set afterwards, 0 if not, as for a file that has contents, or -errno.
 int DisableCopyOnWrite(int fd);
 
+// Clears that attribute of a directory. Returns 0 or -errno.
+int EnableCopyOnWrite(int fd);
+
+// Returns 1 if the attribute is clear, 0 if it is set, or -errno.
+int IsCopyOnWrite(int fd);
+
+// Returns 1 if any data of the Btrfs that holds the file has a profile other than single and RAID 0, 0 if none has, or
+// -errno. It needs no privileges.
+int HasRedundantData(int fd);
+
 }  // namespace millrace

@@ -32,7 +32,7 @@ import { formatSpans } from '../../cluster/reshard/plan.js'
 import { FORMAT_NAME, isRedisFile, makePrivate, placesIn } from '../../storage/data-directory.js'
 import type { DirectoryPaths } from '../../storage/data-directory.js'
 import { UncachedEnvironment } from '../../storage/lmdb/uncached-environment.js'
-import { overwriteInPlace } from '../../storage/disk/copy-on-write.js'
+import { chooseCopyOnWrite } from '../../storage/disk/copy-on-write.js'
 import { allocatedBytes } from '../../storage/disk/holes.js'
 import { dropFile } from '../../storage/disk/uncached-file.js'
 import { listSegments } from '../../storage/wal/journal-segment.js'
@@ -117,7 +117,7 @@ async function copyInto(draft: string, places: DirectoryPaths, output: ToolOutpu
     const timer = setInterval(() => held.poll(), POLL_MS)
     try {
       mkdirSync(copy.store)
-      overwriteInPlace(copy.store)
+      chooseCopyOnWrite(copy.store)
       mkdirSync(copy.journal)
       held.poll()
       const trimMark = readTrimMark(places.journal)

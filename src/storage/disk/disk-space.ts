@@ -7,7 +7,7 @@ import type { Environment } from '../lmdb/environment.js'
 import { DATA_FILE } from '../lmdb/store-files.js'
 import { Table } from '../row.js'
 import { isSpaceFailure, MAP_FULL } from '../system-error.js'
-import { overwriteInPlace } from './copy-on-write.js'
+import { copyOnWriteWarning, isCopyOnWrite } from './copy-on-write.js'
 import { DiskReserve } from './disk-reserve.js'
 import { SPARSE_BYTES_MIN, unallocatedBytes } from './holes.js'
 import { allowingForHoles, clamp, defaultReserve, hardAllowance, headroomOf, judge } from './space-policy.js'
@@ -37,9 +37,6 @@ const DISK_FULL = 'The disk is full: no space left on device (ENOSPC) beyond the
 const DOES_NOT_FIT =
   "MISCONF This write does not fit in the disk space that is left (see INFO storage and 'max-disk-bytes')."
 const QUOTA_REACHED = "The disk quota 'max-disk-bytes' is reached"
-const COPY_ON_WRITE =
-  'Btrfs copies store/data.mdb on each write, so deleting data may not make room on a full disk. ' +
-  'To turn that off, stop the server and run "millrace compact".'
 
 export interface DiskSpaceParts {
   readonly dir: { readonly store: string; readonly journal: string }
@@ -114,8 +111,9 @@ export class DiskSpace {
     this.#parts = parts
     this.#sameVolume = statSync(store).dev === statSync(journal).dev
     this.reserve = new DiskReserve(store, this.#sameVolume)
-    this.#isCopyOnWrite = !overwriteInPlace(join(store, DATA_FILE))
-    if (this.#isCopyOnWrite) parts.log.warning(COPY_ON_WRITE)
+    this.#isCopyOnWrite = isCopyOnWrite(join(store, DATA_FILE))
+    const warning = copyOnWriteWarning(join(store, DATA_FILE))
+    if (warning !== undefined) parts.log.warning(warning)
     this.#readStoreUsage()
   }
 

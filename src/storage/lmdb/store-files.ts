@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { copyPermissions, hasCode, syncPath, withFile, writeAll } from '../../base/durable-file.js'
 import { UsageError } from '../../base/errors.js'
 import { addon } from '../../native/addon.js'
-import { overwriteInPlace } from '../disk/copy-on-write.js'
+import { chooseCopyOnWrite, overwriteInPlace } from '../disk/copy-on-write.js'
 import { ReserveFile } from '../disk/reserve-file.js'
 import { allocate, fileBytes, volumeOf } from '../disk/volume.js'
 import { LMDB_PAGE_BYTES } from '../row.js'
@@ -35,7 +35,7 @@ export function prepareStoreFiles(dir: string, writable: boolean): number {
   if (!writable || existsSync(data)) verifyMetaPages(data)
   else {
     if (volumeOf(dir).freeBytes < NEW_STORE_BYTES + READERS_FILE_BYTES) throw noSpace(data)
-    overwriteInPlace(dir)
+    chooseCopyOnWrite(dir)
     withFile(marker, 'w', () => syncPath(dir))
   }
   try {

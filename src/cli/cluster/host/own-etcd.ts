@@ -5,7 +5,7 @@ import { chmodSync, existsSync, readFileSync, rmSync, statSync, symlinkSync } fr
 import { join } from 'node:path'
 import { makeDirectory, writeFileAtomically } from '../../../base/durable-file.js'
 import type { Log } from '../../../base/log.js'
-import { overwriteInPlace } from '../../../storage/disk/copy-on-write.js'
+import { chooseCopyOnWrite } from '../../../storage/disk/copy-on-write.js'
 import { ETCD_READY, etcdArguments } from '../local-process.js'
 import { SupervisedProcess } from '../supervisor.js'
 import type { Supervision } from '../supervisor.js'
@@ -84,7 +84,7 @@ function prepare(dir: string): void {
   const home = etcdHomeOf(dir)
   makeDirectory(home)
   chmodSync(home, 0o700)
-  overwriteInPlace(home)
+  chooseCopyOnWrite(home)
   // If etcd's first start was interrupted, it may never elect itself. Its data has no records yet, so nothing is lost.
   if (!existsSync(join(home, STARTED))) rmSync(join(home, DATA), { recursive: true, force: true })
   guardLog(join(home, DATA))
