@@ -150,6 +150,10 @@ export class ExecContext implements CommandContext {
     this.#explicitEffects++
   }
 
+  syncBeforeReply(): void {
+    if (!this.replaying) this.#parts.syncBeforeReply()
+  }
+
   #addRequest(): void {
     this.keyspace.rows.attempt.changes.journaled()
     if (this.#commandDirty === 0 || this.#explicitEffects > 0 || this.replaying) return

@@ -41,9 +41,9 @@ function accessOf(access: Access, isPrefix: boolean): KeyAccess {
 function requireAccess(ctx: CommandContext, command: string, key: string, access: Access, isPrefix: boolean): void {
   const { server, session } = ctx
   if (ctx.replaying || session.account.unrestricted) return
-  const request = requestOf([command, key])
+  const request = requestOf([...command.split(' '), key])
   const row = server.table.lookup(request)!
-  const denial = session.account.check(row, request, [accessOf(access, isPrefix)])
+  const denial = session.account.check(row, request, [{ ...accessOf(access, isPrefix), at: request.argc - 1 }])
   if (denial === undefined) return
   const context = session.isScript === true ? 'lua' : 'toplevel'
   logDenial(server, session, context, { denial, command: row, request, username: session.account.name })

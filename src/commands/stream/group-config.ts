@@ -23,14 +23,13 @@ import { nextPolicyOf, profileOf } from './prefix/adoption.js'
 import { groupAt, policyGroup } from './stream-arguments.js'
 import { writeFields } from './stream-policy.js'
 
-const OWN_TARGET = 'ERR DEADLETTER must name another stream'
+export const OWN_TARGET = 'ERR DEADLETTER must name another stream'
 const WEIGHTS_LISTED_MAX = 1000
 const WEIGHT_BYTES_LISTED_MAX = 256 << 10
 /** Clients may know fields by their position, so XCFGGET lists the options in three runs, with counters between. */
 const LEADING_OPTIONS = 8
 const MIDDLE_OPTIONS = 16
 
-/** Replies too. */
 export function setGroupConfig(ctx: CommandContext, key: string, config: GroupConfig): void {
   const { deadLetter = null, pauseMs } = config.changes
   // Whoever chooses the target can read the stream's entries there.
@@ -64,7 +63,6 @@ export function setGroupConfig(ctx: CommandContext, key: string, config: GroupCo
     ctx.signalModified(key)
     ctx.notify('t', 'xcfgset', key)
   }
-  ctx.reply.ok()
 }
 
 export function replyGroupConfig(ctx: CommandContext, key: string, name: string): void {

@@ -3,13 +3,10 @@
 import { quoting, ReplyError } from '../../base/errors.js'
 import { GROUP_OPTIONS, optionsIn, TENANT_OPTIONS } from '../../base/policy-options.js'
 import type { GroupOptions, PolicyOption, TenantOptions } from '../../base/policy-options.js'
-import type { Request } from '../../resp/request.js'
 import { optionsOf, policyOf } from '../../types/stream/delivery/group-policy.js'
 import type { GroupPolicy, SettingOptions } from '../../types/stream/delivery/group-policy.js'
 import { inherit } from '../../types/stream/prefix/resolve.js'
-import { Args } from '../table/args.js'
-import type { KeySpec } from '../table/spec.js'
-import { tryParse } from './stream-arguments.js'
+import type { Args } from '../table/args.js'
 import { takeInRange } from './stream-policy.js'
 
 /** About 317 years: a due time still fits in 48 bits. */
@@ -20,8 +17,8 @@ const FILTER_VALUES_MAX = 1000
 const FILTER_BYTES_MAX = 64 << 10
 const WEIGHT_MAX = 1_000_000
 const WEIGHTS_PER_COMMAND_MAX = 10_000
-const GROUP_NAME_AT = 3
 const OPTIONS = optionsIn(GROUP_OPTIONS)
+const KEYWORDS = OPTIONS.map(([, { keyword }]) => keyword)
 
 export interface GroupConfig {
   readonly group: string
@@ -47,18 +44,24 @@ export function parseGroupConfig(a: Args): GroupConfig {
 export function parseGroupOptions(a: Args): GroupConfig {
   const config: GroupConfig = { group: a.text(), changes: {}, weights: [] }
   while (a.remaining > 0) {
-    const found = OPTIONS.find(([, { keyword }]) => a.take(keyword))
-    if (found === undefined) throw new ReplyError(quoting`ERR unknown group option '${a.text()}'`)
-    const [name, option] = found
-    if (name in config.changes) throw new ReplyError(`ERR ${option.keyword} is given twice`)
-    if (a.remaining === 0) throw new ReplyError(`ERR ${option.keyword} needs a value, or NONE`)
-    if (name === 'deadLetter' && !a.peekIs('NONE')) config.deadLetterAt = a.at
-    if (name !== 'weights') Object.assign(config.changes, { [name]: takeValue(a, option) })
-    else if (config.weights.push(takeWeight(a)) > WEIGHTS_PER_COMMAND_MAX) {
-      throw new ReplyError(`ERR one command sets at most ${WEIGHTS_PER_COMMAND_MAX} weights`)
-    }
+    if (!takeGroupOption(a, config)) throw new ReplyError(quoting`ERR unknown group option '${a.text()}'`)
   }
   return config
+}
+
+/** False if no group option comes next. @param keywords all that may follow the option @throws ReplyError */
+export function takeGroupOption(a: Args, config: Omit<GroupConfig, 'group'>, keywords = KEYWORDS): boolean {
+  const found = OPTIONS.find(([, { keyword }]) => a.take(keyword))
+  if (found === undefined) return false
+  const [name, option] = found
+  if (name in config.changes) throw new ReplyError(`ERR ${option.keyword} is given twice`)
+  if (a.remaining === 0) throw new ReplyError(`ERR ${option.keyword} needs a value, or NONE`)
+  if (name === 'deadLetter' && !a.peekIs('NONE')) config.deadLetterAt = a.at
+  if (name !== 'weights') Object.assign(config.changes, { [name]: takeValue(a, option, keywords) })
+  else if (config.weights.push(takeWeight(a, keywords)) > WEIGHTS_PER_COMMAND_MAX) {
+    throw new ReplyError(`ERR one command sets at most ${WEIGHTS_PER_COMMAND_MAX} weights`)
+  }
+  return true
 }
 
 /** All arguments that are left. @throws ReplyError */
@@ -75,8 +78,8 @@ export function parseTenantOptions(a: Args): Partial<TenantOptions> {
   return changes
 }
 
-function takeValue(a: Args, { keyword, kind }: PolicyOption): unknown {
-  if (kind === 'filter') return takeClear(a) ? null : takeFilter(a)
+function takeValue(a: Args, { keyword, kind }: PolicyOption, keywords = KEYWORDS): unknown {
+  if (kind === 'filter') return takeClear(a, keywords) ? null : takeFilter(a)
   if (a.take('NONE')) return null
   if (kind === 'name') return takeName(a, keyword)
   if (kind === 'range') {
@@ -95,8 +98,8 @@ function takeValue(a: Args, { keyword, kind }: PolicyOption): unknown {
 }
 
 /** NONE is a name if what follows is no option. */
-function takeClear(a: Args): boolean {
-  const isLast = a.remaining === 1 || OPTIONS.some(([, { keyword }]) => a.request.is(a.at + 1, keyword))
+function takeClear(a: Args, keywords: readonly string[]): boolean {
+  const isLast = a.remaining === 1 || keywords.some(keyword => a.request.is(a.at + 1, keyword))
   return isLast && a.take('NONE')
 }
 
@@ -106,8 +109,8 @@ export function takeName(a: Args, keyword: string): string {
   throw new ReplyError(`ERR ${keyword} takes a name of at most ${NAME_BYTES_MAX} bytes`)
 }
 
-function takeWeight(a: Args): GroupConfig['weights'][number] {
-  if (takeClear(a)) return [null, null]
+function takeWeight(a: Args, keywords: readonly string[]): GroupConfig['weights'][number] {
+  if (takeClear(a, keywords)) return [null, null]
   if (a.remaining < 2) throw new ReplyError('ERR WEIGHT needs a value and a number of turns, or NONE')
   return [takeName(a, 'WEIGHT'), takeTurns(a)]
 }
@@ -159,16 +162,4 @@ export function ownAfter(own: GroupPolicy, defaults: GroupPolicy | undefined, co
     .filter(name => before[name] !== null && after[name] === null)
     .map(name => [name, null])
   return policyOf({ ...optionsOf(own), ...(Object.fromEntries(cleared) as Partial<SettingOptions>), ...changes })
-}
-
-/** Found by parsing, since a group or a field may be named DEADLETTER too. */
-export const DEAD_LETTER_KEY: KeySpec = {
-  flags: ['RW', 'insert'],
-  begin: { keyword: 'DEADLETTER', startFrom: GROUP_NAME_AT + 1 },
-  find: { lastKey: 0, step: 1, limit: 0 },
-  locate(request: Request) {
-    if (request.argc <= GROUP_NAME_AT || !request.is(GROUP_NAME_AT - 1, 'GROUP')) return []
-    const config = tryParse(new Args(request, GROUP_NAME_AT), parseGroupConfig)
-    return config instanceof ReplyError || config.deadLetterAt === undefined ? [] : [config.deadLetterAt]
-  },
 }

@@ -21,7 +21,7 @@ import { TIME_MS_MAX } from '../../types/stream/policy/timer-index.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 import { movesThatFit, SPACE_POLL_MS } from './delivery/disk-limits.js'
-import { fieldsOfRun, preloadDue, prepareDue } from './jobs/job-arrival.js'
+import { fieldsOfRun, isKnownRun, preloadDue, prepareDue } from './jobs/job-arrival.js'
 import { jobsToChange } from './jobs/job-changes.js'
 import { nodeLimits } from './stream-arguments.js'
 import { addToCounter, backlogRoom, EFFECT_FRAMING_BYTES } from './stream-policy.js'
@@ -119,8 +119,14 @@ function addBatch(
   if (jobs !== undefined) ctx.keyspace.rows.misses.readFirst(batch.length, i => preloadDue(jobs, batch[i].item))
   ctx.reserveEffects(batch.reduce((sum, one) => sum + bytesOf(one), effectBytes))
   const words = new Request()
-  let added = 0
+  let [added, skipped] = [0, 0]
   for (const one of batch) {
+    if (jobs !== undefined && one.name !== undefined && isKnownRun(ctx, jobs, one.fields, dueMsOf(one.item.key))) {
+      ctx.keyspace.rows.misses.disarm()
+      ctx.effect(advance(ctx, key, policy, one, from === undefined))
+      skipped++
+      continue
+    }
     const fields = jobs === undefined || one.name === undefined ? one.fields : fieldsOfRun(jobs, one.item, one.fields)
     const id = stream.idAt(nowMs)
     if (id === undefined) break
@@ -138,13 +144,13 @@ function addBatch(
     ctx.notify('t', 'xadd', key)
     added++
   }
-  if (added === 0) return nowMs + RETRY_MS
+  if (added + skipped === 0) return nowMs + RETRY_MS
   addToCounter(ctx, key, stream, 'scheduled-added', added)
   ctx.signalModified(key)
   return nextDueMs(policy, from)
 }
 
-/** Removes an entry that was added, or moves it to its next time. Returns the effect. */
+/** Removes an entry that was due, or moves it to its next time. Returns the effect. */
 function advance(ctx: CommandContext, key: string, policy: StreamPolicy, due: Due, isFirst: boolean): string[] {
   const { item, next } = due
   // Only XCFGRESTORE can have given two entries the same sequence number.

@@ -2,6 +2,8 @@
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
+import { parseOne } from '../../resp/request-parser.js'
+import { Request } from '../../resp/request.js'
 import { scheduleTokenOf, tokenLocation } from '../../types/stream/jobs/job-record.js'
 import { PACKED_SCHEDULE } from '../../types/stream/packed/packed-stream.js'
 import { SKEW_MS } from '../../types/stream/policy/clock-steps.js'
@@ -23,10 +25,11 @@ import type { Rule, Scheduled } from '../../types/stream/policy/schedule.js'
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
 import { TIME_MS_MAX } from '../../types/stream/policy/timer-index.js'
 import type { Stream, StreamValue } from '../../types/stream/stream-api.js'
+import { requireDiskRoom, requireMemoryRoom } from '../shared/room.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
-import { arrivalOf, countDuplicate, prepareArrival, prepareUnscheduled } from './jobs/job-arrival.js'
+import { arrivalOf, countDuplicate, isKnownRun, prepareArrival, prepareUnscheduled } from './jobs/job-arrival.js'
 import { jobsToChange } from './jobs/job-changes.js'
 import { inPages, policyStream, putStream, streamToWrite } from './stream-arguments.js'
 import { EFFECT_FRAMING_BYTES, ensureStreamPolicy, takeInRange } from './stream-policy.js'
@@ -39,6 +42,7 @@ const ENTRY_BYTES_MAX = 64 << 20
 /** A named one is also read to be replaced or listed, and rewritten each time it repeats. */
 const NAMED_BYTES_MAX = 1 << 20
 const TOKEN_LENGTH_MAX = 31
+const TRACE_FIELDS = ['traceparent', 'tracestate']
 const COMMON = { categories: ['stream'], group: 'stream', since: '8.8.0' } as const
 
 interface ScheduleOptions extends Scheduled {
@@ -108,10 +112,13 @@ function takeTime(a: Args, name: Buffer | undefined, digest: Buffer | undefined)
 }
 
 /** @throws ReplyError */
-function dueMsFor(ctx: CommandContext, { rule, time }: ScheduleOptions): number {
+function dueMsFor(ctx: CommandContext, { key, name, rule, time, fields }: ScheduleOptions): number {
   // The command's time was read after the previous command, which may be before the client sent this one.
   const nowMs = time?.relative === false ? 0 : ctx.server.clock.nowMs()
-  const dueMs = rule === undefined ? nowMs + time!.ms : firstDueMs(rule, nowMs)
+  let dueMs = rule === undefined ? nowMs + time!.ms : firstDueMs(rule, nowMs)
+  // Each IN asks for another run, so the ID that the due time gives it must be free.
+  const target = name !== undefined && time?.relative ? jobsToChange(ctx, key, streamToWrite(ctx, key)) : undefined
+  if (target !== undefined) while (isKnownRun(ctx, target, fields, dueMs)) dueMs++
   if (dueMs > TIME_MS_MAX) throw new ReplyError(`ERR the due time must not be after ${TIME_MS_MAX}`)
   return dueMs
 }
@@ -135,10 +142,55 @@ function newKey(policy: StreamPolicy | undefined, dueMs: number): Buffer {
   return scheduleKey(dueMs, sequence)
 }
 
-/** Returns the token. */
-export function scheduleEntry(ctx: CommandContext, options: ScheduleOptions): string {
-  const { key, digest, name, rule, fieldsAt } = options
+/** The fields without the trace context at their end, which differs each time a client sends them. */
+function withoutTrace(fields: Buffer): Buffer {
+  const words = new Request()
+  if (parseOne(fields, 0, words) !== fields.length) return fields
+  let end = words.argc
+  while (end > 2 && TRACE_FIELDS.includes(words.text(end - 2))) end -= 2
+  return fields.subarray(words.headerOf(0), end === words.argc ? fields.length : words.headerOf(end))
+}
+
+/** Whether the waiting entry `old` is what the request asks for. */
+function isUnchanged(old: Item, { rule, fields }: ScheduleOptions, dueMs: number, nowMs: number): boolean {
+  const [stored, storedMs] = [decodeScheduled(old.value), dueMsOf(old.key)]
+  if (ruleText(stored.rule) !== ruleText(rule)) return false
+  if (rule === undefined) {
+    return stored.wait === undefined && storedMs === dueMs && withoutTrace(stored.fields).equals(withoutTrace(fields))
+  }
+  return stored.fields.equals(fields) && storedMs !== TIME_MS_MAX && !isTooFar(rule, storedMs, dueMs, nowMs)
+}
+
+/** Returns the token. A schedule that is unchanged, or whose only run has a record, is not stored and needs no room. */
+function setNamed(ctx: CommandContext, options: ScheduleOptions, name: Buffer): string {
+  const { key, time, fields } = options
   const dueMs = dueMsFor(ctx, options)
+  const stream = streamToWrite(ctx, key)
+  if (stream?.policy !== undefined && time?.relative !== true) {
+    const old = findNamed(stream.policy, name)
+    const target = time && jobsToChange(ctx, key, stream)
+    const isSame = old !== undefined && isUnchanged(old, options, dueMs, ctx.nowMs)
+    if (isSame || (target !== undefined && isKnownRun(ctx, target, fields, dueMs))) {
+      if (old !== undefined && !isSame) {
+        ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
+        unscheduleEntry(ctx, key, stream, old)
+        ctx.effect('XUNSCHEDULE', key, tokenOf(old.key))
+      }
+      if (stream.limits?.fsync !== undefined) ctx.syncBeforeReply?.()
+      return tokenOf(isSame ? old.key : scheduleKey(dueMs, 0))
+    }
+  }
+  // Transactions and scripts are judged before they begin.
+  if (ctx.mayBlock) {
+    requireMemoryRoom(ctx)
+    requireDiskRoom(ctx)
+  }
+  return scheduleEntry(ctx, options, dueMs)
+}
+
+/** Returns the token. */
+export function scheduleEntry(ctx: CommandContext, options: ScheduleOptions, dueMs = dueMsFor(ctx, options)): string {
+  const { key, digest, name, rule, fieldsAt } = options
   let wait = options.time?.relative === true ? { ms: options.time.ms, firstDueMs: dueMs } : undefined
   let value = encodeScheduled({ wait, name, rule, fields: options.fields })
   // Receipts exist only in pages.
@@ -196,8 +248,12 @@ export const xschedule = defineCommand({
     '<IN ms | AT unix-time-milliseconds | EVERY period-ms:integer | CRON expression [TZ zone]> ' +
     'field value [field value ...]',
   tips: ['nondeterministic_output'],
+  checksRoom: request => request.large === undefined && request.is(2, 'NAME'),
   parse: parseSchedule,
-  run: (ctx, options) => ctx.reply.latin1(scheduleEntry(ctx, options)),
+  run(ctx, options) {
+    const { name } = options
+    ctx.reply.latin1(name === undefined ? scheduleEntry(ctx, options) : setNamed(ctx, options, name))
+  },
 })
 
 /** The caller journals the removal. */

@@ -49,6 +49,8 @@ export interface CommandContext {
   reserveEffects(bytes: number): void
   /** Journals the request now, if changed() called for that, so that further effects can follow it. */
   journalRequest?(): void
+  /** Holds the reply until the journal is synced, for a command that confirms what an earlier one wrote. */
+  syncBeforeReply?(): void
 
   /**
    * Journals a change that the command did not ask for, in the selected or the given database. It leaves the request to

@@ -96,6 +96,11 @@ export interface CommandMetadata {
   readonly tips?: readonly string[]
   /** It accepts arguments in chunks (resp/large-request.ts). Other commands get them joined. */
   readonly takesLarge?: boolean
+  /**
+   * Whether this request may turn out to change nothing. Outside transactions and scripts it is then admitted despite
+   * DenyOom, and the command checks for memory and disk space itself.
+   */
+  checksRoom?(request: Request): boolean
   /** Indices of arguments that MONITOR and SLOWLOG must not show: passwords. */
   secrets?(request: Request): readonly number[]
   readonly subcommands?: readonly CommandMetadata[]

@@ -66,6 +66,8 @@ export interface Stats {
 
 /** Memory management, as INFO and MEMORY see it. */
 export interface MemoryParts {
+  /** Under `maxmemory`: whether memory was short when the running command was admitted. */
+  readonly guard: { readonly full: boolean }
   /** Sums over all streams, for INFO capacity. */
   readonly capacity: { infoFields(): Readonly<Record<string, number>> }
   /** Looks for garbage now, and gives what is free back to the system soon after. */

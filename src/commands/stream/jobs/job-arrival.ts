@@ -88,13 +88,25 @@ export function preloadDue({ jobs }: JobStream, item: Item): void {
   if (job !== undefined) jobs.preloadId(job.id)
 }
 
+function runIdOf(words: Request, at: number, dueMs: number): string {
+  return `${words.text(at)}@${dueMs}`
+}
+
+/** Whether the run of a named schedule with these fields and this due time has a record. @throws PageMiss */
+export function isKnownRun(ctx: CommandContext, { stream, jobs }: JobStream, fields: Buffer, dueMs: number): boolean {
+  const words = new Request()
+  const at = parseOne(fields, 0, words) === fields.length ? valueIndex(words, 0, jobs.field) : undefined
+  const id = at === undefined ? '' : runIdOf(words, at, dueMs)
+  return isJobIdLength(id.length) && findJob(stream, jobs, id, ctx.nowMs) !== undefined
+}
+
 /** The fields for one run of a named schedule. The due time is appended to the job ID, so each run has a record. */
 export function fieldsOfRun({ jobs }: JobStream, item: Item, fields: Buffer): Buffer {
   const words = new Request()
   const at = parseOne(fields, 0, words) === fields.length ? valueIndex(words, 0, jobs.field) : undefined
   if (at === undefined) return fields
   const values: BulkValue[] = Array.from({ length: words.argc }, (_, i) => words.bytes(i))
-  values[at] = `${words.text(at)}@${dueMsOf(item.key)}`
+  values[at] = runIdOf(words, at, dueMsOf(item.key))
   return scheduleValue(values.length, encodeWords(values))
 }
 

@@ -1,7 +1,7 @@
 // XJOBSET and XJOBINFO: whether a stream keeps job records. Also the forms of XCFGRESTORE that store and remove them.
 
 import { quoting, ReplyError, replyErrors, unlessCorrupt } from '../../../base/errors.js'
-import { KEEP_MS_DEFAULT, KEEP_MS_MAX, KEEP_MS_MIN } from '../../../base/job-limits.js'
+import { KEEP_MS_DEFAULT } from '../../../base/job-limits.js'
 import { decodeJob, RESTORED_ENDING_MAX } from '../../../types/stream/jobs/job-record.js'
 import type { JobRecord } from '../../../types/stream/jobs/job-record.js'
 import { JOB_STATE, JobRecords } from '../../../types/stream/jobs/job-records.js'
@@ -13,10 +13,13 @@ import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/metadata.js'
 import { defineCommand, keysAt } from '../../table/spec.js'
 import { groupOf, pagedStream, streamAt, streamToWrite } from '../stream-arguments.js'
-import { ensureStreamPolicy, takeInRange, writeFields } from '../stream-policy.js'
+import { setPolicy } from '../stream-options.js'
+import { EFFECT_FRAMING_BYTES, ensureStreamPolicy, takeInRange, writeFields } from '../stream-policy.js'
 import { takeBounded } from './job-arguments.js'
 import type { JobStream } from './job-changes.js'
 import { JOB_BATCH } from './job-timer.js'
+import { withChoices } from './open-defaults.js'
+import { takeKeepMs } from './queue-options.js'
 
 export const JOB_COMMAND = { categories: ['stream'], group: 'stream', since: '8.8.0' } as const
 
@@ -33,11 +36,8 @@ function takeField(a: Args): string {
   return takeBounded(a, 'the name of the field', FIELD_BYTES_MAX)
 }
 
-function takeKeepMs(a: Args): number {
-  return takeInRange(a, 'KEEP', KEEP_MS_MIN, KEEP_MS_MAX)
-}
-
-function configure(ctx: CommandContext, key: string, settings: JobSettings): void {
+/** The caller journals the change. @throws ReplyError */
+export function configureJobs(ctx: CommandContext, key: string, settings: JobSettings): void {
   const stream = pagedStream(ctx, key)
   if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
   const jobs = jobsOf(stream)
@@ -45,6 +45,19 @@ function configure(ctx: CommandContext, key: string, settings: JobSettings): voi
     throw new ReplyError(quoting`ERR the records follow the group '${jobs.group}' until all its jobs have ended`)
   }
   new JobRecords(ensureStreamPolicy(ctx, key, stream)).configure(settings)
+}
+
+/** A queue's default MAXAGE follows KEEP. */
+function setRecords(ctx: CommandContext, key: string, settings: JobSettings): void {
+  ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
+  withChoices(ctx, { key, group: settings.group, keywords: [] }, open => {
+    configureJobs(ctx, key, settings)
+    ctx.effect(ctx.request.encoded())
+    const stream = pagedStream(ctx, key)!
+    const { keepMs } = settings
+    const { maxage = keepMs } = stream.limits!
+    if (open.includes('MAXAGE') && maxage !== keepMs) setPolicy(ctx, key, stream, new Map([['MAXAGE', keepMs]]))
+  })
 }
 
 export const xjobset = defineCommand({
@@ -68,11 +81,13 @@ export const xjobset = defineCommand({
     const jobs = jobsOf(stream)
     if (settings !== undefined) {
       groupOf(stream, key, settings.group)
-      configure(ctx, key, { ...settings, keepMs: settings.keepMs ?? jobs?.keepMs ?? KEEP_MS_DEFAULT })
+      setRecords(ctx, key, { ...settings, keepMs: settings.keepMs ?? jobs?.keepMs ?? KEEP_MS_DEFAULT })
     } else if (jobs === undefined) return ctx.reply.ok()
-    else jobs.clear()
+    else {
+      jobs.clear()
+      ctx.changed()
+    }
     ctx.reply.ok()
-    ctx.changed()
     ctx.signalModified(key)
     ctx.notify('t', 'xjobset', key)
   },
@@ -108,7 +123,7 @@ export const xjobinfo = defineCommand({
 export function parseJobState(a: Args): ((ctx: CommandContext, key: string) => void) | undefined {
   if (a.take('JOBSETTINGS')) {
     const settings = { group: a.text(), field: takeField(a), keepMs: takeKeepMs(a) }
-    return (ctx, key) => configure(ctx, key, settings)
+    return (ctx, key) => configureJobs(ctx, key, settings)
   }
   if (a.take('FORGETJOBS')) {
     const count = takeInRange(a, 'FORGETJOBS', 1, JOB_BATCH)

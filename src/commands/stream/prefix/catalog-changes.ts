@@ -8,8 +8,8 @@ import type { Catalog, Definition } from '../../../types/stream/prefix/catalog.j
 import { inherit, overlay } from '../../../types/stream/prefix/resolve.js'
 import { ownAfter } from '../group-options.js'
 import type { GroupConfig } from '../group-options.js'
-import { withChanges } from '../stream-config.js'
-import type { StreamConfig } from '../stream-config.js'
+import { withChanges } from '../stream-options.js'
+import type { StreamConfig } from '../stream-options.js'
 
 export const PREFIX_LIMITS = {
   /** Of a prefix, and of the names of a group and a consumer, which every stream stores. */

@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto'
 import { systemClock } from '../../../base/clock.js'
 import { UsageError } from '../../../base/errors.js'
 import { JOB_ID_BYTES_MAX } from '../../../base/job-limits.js'
+import { QUEUE_ID_FIELD, QUEUE_POLICY } from '../../../base/queue-defaults.js'
 import type { Argument } from '../../client/connection.js'
 import { checkNames, checkWhole } from '../arguments.js'
 import { encodeValue } from './job-values.js'
@@ -25,7 +26,10 @@ export interface NewJob<Data> extends JobOptions {
 }
 
 /** The names of the fields, which are those that the queue's policy has. */
-export type JobFieldNames = Readonly<Record<'id' | Routing, string>>
+export interface JobFieldNames extends Readonly<Record<'id' | Routing, string>> {
+  /** The options for which the policy reads no field. */
+  readonly unused: readonly Routing[]
+}
 
 /** A job as it was when the application handed it over. */
 export interface EncodedJob extends Pick<JobOptions, Routing> {
@@ -38,9 +42,16 @@ export interface EncodedJob extends Pick<JobOptions, Routing> {
 type Routing = (typeof ROUTING_OPTIONS)[number]
 
 export const DATA_FIELD = 'data'
-export const DEFAULT_FIELDS: JobFieldNames = { id: 'job', priority: 'priority', tenant: 'tenant', orderKey: 'orderKey' }
+export const DEFAULT_FIELDS: JobFieldNames = {
+  id: QUEUE_ID_FIELD,
+  priority: QUEUE_POLICY.priorityBy,
+  tenant: QUEUE_POLICY.fairBy,
+  orderKey: QUEUE_POLICY.orderBy,
+  unused: [],
+}
 export const ROUTING_OPTIONS = ['priority', 'tenant', 'orderKey'] as const
 export const JOB_OPTION_NAMES = ['id', 'delayMs', ...ROUTING_OPTIONS]
+const ROUTED_BY = { priority: 'priorityBy', tenant: 'fairBy', orderKey: 'orderBy' } as const
 const PRIORITY_MAX = 255
 const DELAY_MS_MAX = 10 ** 13
 
@@ -83,8 +94,26 @@ export function encodeNewJob(data: unknown, options: JobOptions): EncodedJob {
   }
 }
 
-/** Names and values in turn. */
+/** @throws UsageError if an option of the job cannot take effect in a queue with these fields */
+export function checkRouting(job: EncodedJob, names: JobFieldNames): void {
+  for (const option of ROUTING_OPTIONS) {
+    const value = job[option]
+    if (value === undefined) continue
+    if (names.unused.includes(option) && value !== 0) {
+      throw new UsageError(`${option} would have no effect, because the queue's ${ROUTED_BY[option]} is not set`)
+    }
+    const field = names[option]
+    const conflicts = (other: 'id' | Routing): boolean =>
+      names[other] === field && String(job[other] ?? value) !== String(value)
+    if (field === DATA_FIELD || conflicts('id') || ROUTING_OPTIONS.some(conflicts)) {
+      throw new UsageError(`${option} cannot be stored, because the field '${field}' has another value of the job`)
+    }
+  }
+}
+
+/** Names and values in turn. @throws UsageError as checkRouting() */
 export function jobWords(job: EncodedJob, names: JobFieldNames): Argument[] {
+  checkRouting(job, names)
   const words: Argument[] = [names.id, job.id, DATA_FIELD, job.data]
   for (const option of ROUTING_OPTIONS) if (job[option] !== undefined) words.push(names[option], job[option])
   return words

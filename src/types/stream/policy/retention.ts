@@ -4,6 +4,7 @@ import { compareIds, ID_MAX, idOf } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { isUnread, reachOf, skipUnread } from '../groups/unread.js'
 import { eachAmong } from '../id-order.js'
+import { jobsOf } from '../jobs/job-status.js'
 import type { StreamGroup, StreamValue } from '../stream-value.js'
 import { ageMarksOf, marksDueMs, timeOf } from './aging.js'
 import type { ClockSteps } from './clock-steps.js'
@@ -130,8 +131,15 @@ function excessEntries(
   )
 }
 
+/** Whether open jobs wait for their group to be created again. That group counts as having read nothing. */
+function awaitsJobGroup(stream: StreamValue): boolean {
+  const jobs = jobsOf(stream)
+  return jobs !== undefined && jobs.openCount > 0 && stream.group(jobs.group) === undefined
+}
+
 /** How many entries at the front all groups have looked at. */
 function readCount(stream: StreamValue): number {
+  if (awaitsJobGroup(stream)) return 0
   let lastRead = ID_MAX
   for (const group of stream.groups()) if (compareIds(reachOf(group), lastRead) < 0) lastRead = reachOf(group)
   return stream.length - stream.countAfter(lastRead)
@@ -139,6 +147,7 @@ function readCount(stream: StreamValue): number {
 
 /** How many entries at the front precede the first entry that any group needs. */
 function finishedCount(stream: StreamValue): number {
+  if (awaitsJobGroup(stream)) return 0
   if (stream.groupCount === 0) return stream.length
   let lowWaterMark = ID_MAX
   let firstPending = ID_MAX
