@@ -69,10 +69,7 @@ t.test('what was set or cleared stays, and only the default age follows KEEP', a
     [`${SET_UP}; XCFGSET q DROP ANY`, { maxage: DAY_MS }],
     [`${SET_UP} KEEP 1000 MAXBYTES NONE CONSUMERTTL NONE`, { maxbytes: null, consumerttl: null }],
     [`${BY_SCRIPT}; ${clear}; XJOBSET q workers job`, { orderby: null, deadletter: null }],
-    [
-      `${BY_HAND}; XCFGSET q GROUP workers ORDERBY k LOOKAHEAD 5`,
-      { orderby: 'k', fairby: null, priorityby: null },
-    ],
+    [`${BY_HAND}; XCFGSET q GROUP workers ORDERBY k LOOKAHEAD 5`, { orderby: 'k', fairby: null, priorityby: null }],
     ['XADD q 1 n 1; XGROUP CREATE q workers $', { maxage: null, maxbytes: null }],
     [
       `${SET_UP}; ${clear} FAIRBY NONE PRIORITYBY NONE CONSUMERTTL NONE`,
@@ -108,7 +105,8 @@ t.test('a refused set-up changes nothing', async t => {
   }
   for (const before of ['PING', SET_UP]) {
     const digest = await f.run(`${before}; DEBUG DIGEST`)
-    for (const [options, error] of Object.entries(refusals)) await t.rejects(f.run(`${SET_UP} MAXLEN 1 ${options}`), error)
+    for (const [options, error] of Object.entries(refusals))
+      await t.rejects(f.run(`${SET_UP} MAXLEN 1 ${options}`), error)
     t.equal(await f.run('DEBUG DIGEST'), digest)
   }
   await t.rejects(f.run(`${SET_UP} GROUP other`), /belongs to the group 'workers'/)
@@ -137,7 +135,8 @@ t.test('on a cluster the default dead letters are in the slot of their queue', a
 for (const [limit, refusal] of LIMITS) {
   t.test(`an unchanged set-up writes nothing, and works at ${limit}`, async t => {
     const f = await TimerFixture.start(t)
-    const setUp = () => f.run(`${SET_UP} KEEP 5000 MAXLEN 0 FSYNC ALWAYS WEIGHT a 2 WEIGHT b NONE FILTER f 1 v RATE 1 2`)
+    const setUp = () =>
+      f.run(`${SET_UP} KEEP 5000 MAXLEN 0 FSYNC ALWAYS WEIGHT a 2 WEIGHT b NONE FILTER f 1 v RATE 1 2`)
     t.strictSame([await writes(f, setUp), await writes(f, setUp)], [true, false])
     const reply = await setUp()
     await fill(f, limit)

@@ -5,14 +5,19 @@ import { START_MS, TimerFixture } from './timer-fixture.js'
 import { writes } from './write-probes.js'
 
 const DUE_MS = START_MS + 1000
-const RULES = [['CRON', '0 3 * * *'], ['EVERY', 1000], ['AT', DUE_MS]]
+const RULES = [
+  ['CRON', '0 3 * * *'],
+  ['EVERY', 1000],
+  ['AT', DUE_MS],
+]
 
 t.test('an unchanged schedule writes nothing, and a changed one is stored', async t => {
   const f = await TimerFixture.start(t)
   await f.run('XCFGSET queue QUEUE')
   for (const key of ['queue', 'plain']) {
     for (const rule of RULES) {
-      const set = (data: number) => writes(f, () => f.client.call('XSCHEDULE', key, 'NAME', 'n', ...rule, 'job', 'n', 'data', data))
+      const set = (data: number) =>
+        writes(f, () => f.client.call('XSCHEDULE', key, 'NAME', 'n', ...rule, 'job', 'n', 'data', data))
       t.strictSame([await set(1), await set(1), await set(2)], [true, false, true], `${key} ${rule[0]}`)
     }
   }
