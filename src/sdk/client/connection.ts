@@ -60,7 +60,7 @@ export class Connection {
     return new Connection(openClient(target, options), true)
   }
 
-  /** Sends over the application's client, which is neither changed nor closed. @throws UsageError */
+  /** Sends over the application's client, which it never closes. @throws UsageError */
   static borrow(client: RedisClient | Connection): Connection {
     if (client instanceof Connection) return client
     if (!isRedisClient(client)) throw new UsageError('expected an ioredis 5 or 6 client (Redis or Cluster)')

@@ -6,8 +6,10 @@ import type { Cluster, RedisOptions } from 'ioredis'
 import { KnownNodes } from './known-nodes.js'
 import { learnSentinels } from './known-sentinels.js'
 import { checkTarget, isRedisClient } from './redis-client.js'
-import type { RedisTarget } from './redis-client.js'
+import type { ClientOptions, RedisTarget } from './redis-client.js'
 import { doubledMs } from './waiting.js'
+
+export type RetryOptions = Pick<RedisOptions, 'maxRetriesPerRequest' | 'retryStrategy' | 'sentinelRetryStrategy'>
 
 export interface OpenOptions {
   /** The longest BLOCK that will be sent; it is added to the target's `commandTimeout` and `socketTimeout`. */
@@ -21,6 +23,10 @@ export interface OpenOptions {
    * check, which asks a random node.
    */
   readonly followsFailovers?: boolean
+  /** In place of the library's own. Not for a cluster. */
+  readonly retries?: RetryOptions
+  /** Gets the errors of the socket, which say more than those of the requests. Not for a cluster. */
+  readonly onError?: (error: Error) => void
 }
 
 /** The text that ioredis itself uses. */
@@ -29,6 +35,8 @@ export const CLOSED = 'Connection is closed.'
 const RECONNECT_FIRST_MS = 20
 const RECONNECT_MAX_MS = 1000
 const SENTINEL_TIMEOUT_MS = 2000
+/** After a disconnect, ioredis keeps the process alive for this long if the socket is silent or already closed. */
+const DISCONNECT_MS = 200
 
 /** The `slotsRefreshInterval` of the clusters opened here, for their own duplicates. */
 const refreshIntervals = new WeakMap<Cluster, number>()
@@ -38,7 +46,7 @@ type RequestQueue = { shift(): { command: { reject(error: Error): void } } | und
 /** @throws UsageError when `target` names no server */
 export function openClient(target: RedisTarget = {}, options: OpenOptions = {}): Redis | Cluster {
   checkTarget(target)
-  const source = isRedisClient(target) ? (target as Redis | Cluster) : unconnected(target as RedisOptions | string)
+  const source = isRedisClient(target) ? (target as Redis | Cluster) : unconnected(target)
   return source.isCluster ? openCluster(source as Cluster, options) : openRedis(source as Redis, options)
 }
 
@@ -60,9 +68,10 @@ export function selectedDb(target: RedisTarget | undefined): number | undefined 
   return db === options.db ? undefined : db
 }
 
-function unconnected(target: RedisOptions | string): Redis {
+/** A client that only holds the settings, for its duplicates. */
+export function unconnected(target: ClientOptions | string): Redis {
   if (typeof target === 'string') return new Redis(target, { lazyConnect: true })
-  return new Redis({ ...target, replyMapping: 'legacy', lazyConnect: true })
+  return new Redis({ ...(target as RedisOptions), replyMapping: 'legacy', lazyConnect: true })
 }
 
 function openRedis(source: Redis, options: OpenOptions): Redis {
@@ -70,17 +79,19 @@ function openRedis(source: Redis, options: OpenOptions): Redis {
   const { sentinelCommandTimeout = SENTINEL_TIMEOUT_MS } = source.options
   const redis = source.duplicate({
     ...nodeOptions(source.options, blockMs),
-    ...(followsFailovers && { failoverDetector: true, sentinelCommandTimeout }),
+    ...(followsFailovers && { failoverDetector: true, sentinelCommandTimeout, disconnectTimeout: DISCONNECT_MS }),
     sentinels: learnSentinels(source),
     db,
     lazyConnect,
     enableOfflineQueue: true,
     retryStrategy: reconnectMs,
     sentinelRetryStrategy: reconnectMs,
+    ...options.retries,
   })
   redis.on('connect', () => learnSentinels(redis))
   // Failures reach the caller with the request they ended. The search for a sentinel never counts as a retry.
   redis.on('error', error => {
+    options.onError?.(error)
     if (/^All sentinels are unreachable.*Last error/.test(error.message)) rejectUnsent(redis)
     if (!isRefusedSelect(error)) return
     // ioredis would otherwise continue in database 0.

@@ -24,8 +24,6 @@ interface Add {
   /** The arguments after the key. */
   readonly args: readonly Argument[]
   readonly isIdempotent: boolean
-  /** XJOBADD, whose resend the job's record recognizes however many others are in flight. */
-  readonly isJob: boolean
   readonly series: Series | undefined
   readonly resolve: (reply: string) => void
   readonly reject: (error: Error) => void
@@ -48,16 +46,8 @@ export function sendAdd(connection: Connection, key: string, args: Argument[], s
     return connection.text('XADD', key, args)
   }
   return new Promise((resolve, reject) =>
-    queueOf(connection, key).push({ args, isIdempotent, isJob: false, series, resolve, reject }),
+    queueOf(connection, key).push({ args, isIdempotent, series, resolve, reject }),
   )
-}
-
-/** Sends XJOBADD with `args` after the key, and resolves with whether the job is new. */
-export function sendJobAdd(connection: Connection, key: string, args: Argument[], series?: Series): Promise<boolean> {
-  return new Promise((settle, reject) => {
-    const resolve = (reply: string): void => settle(Number(reply) === 1)
-    queueOf(connection, key).push({ args, isIdempotent: true, isJob: true, series, resolve, reject })
-  })
 }
 
 function queueOf(connection: Connection, key: string): AddQueue {
@@ -140,12 +130,12 @@ class AddQueue {
     return unsent
   }
 
-  #hasRoomFor({ isIdempotent, isJob, series }: Add): boolean {
+  #hasRoomFor({ isIdempotent, series }: Add): boolean {
     if (this.#inFlight === 0) return true
     if (this.#route!.isCluster || this.#bounced.length > 0 || this.#inFlight >= IN_FLIGHT_MAX) return false
     // A call that fits the default does not wait for the server's figure, which would cost it a round trip.
     const assumed = (series?.length ?? 1) <= DEFAULT_WINDOW ? DEFAULT_WINDOW : 1
-    return !isIdempotent || isJob || this.#idempotentInFlight < (this.#window ?? assumed)
+    return !isIdempotent || this.#idempotentInFlight < (this.#window ?? assumed)
   }
 
   /** A user may lack the permission for XCFGGET, and Redis lacks the command. */
@@ -168,7 +158,7 @@ class AddQueue {
       add.resolve(id)
       this.#ended(add)
     }
-    const sent = route.isCluster ? this.#search(add) : this.#request(route, add)
+    const sent = route.isCluster ? this.#search(add) : route.text<string>('XADD', this.key, add.args)
     sent.then(succeed, thrown => {
       const error = asError(thrown)
       if (route !== this.connection && this.#mayResend(add, error)) this.#bounced.push({ add, error })
@@ -177,15 +167,11 @@ class AddQueue {
     })
   }
 
-  #request(route: Connection, { isJob, args }: Add): Promise<string> {
-    return isJob ? route.sendWithKeys('XJOBADD', [this.key], args) : route.text('XADD', this.key, args)
-  }
-
   /** Leaves the redirections and retries to the Cluster, which knows nothing of UNCONFIRMED. */
   async #search(add: Add): Promise<string> {
     for (let retries = 0; ; retries++) {
       try {
-        return await this.#request(this.connection, add)
+        return await this.connection.text('XADD', this.key, add.args)
       } catch (error) {
         if (!add.isIdempotent || retries === UNCONFIRMED_RETRIES || !isUnconfirmed(error as Error)) throw error
       }
@@ -212,9 +198,9 @@ class AddQueue {
     this.#advance()
   }
 
-  #count({ isIdempotent, isJob }: Add, change: number): void {
+  #count({ isIdempotent }: Add, change: number): void {
     this.#inFlight += change
-    if (isIdempotent && !isJob) this.#idempotentInFlight += change
+    if (isIdempotent) this.#idempotentInFlight += change
   }
 }
 

@@ -2,6 +2,7 @@
 // a request is stored before its delivery ends, so a requester that sees the end can read the outcome.
 
 import { setMaxListeners } from 'node:events'
+import type { Connection } from '../client/connection.js'
 import { asError } from '../client/events.js'
 import { CLOSED } from '../client/open-client.js'
 import { doubledMs, pause, waitAtMost } from '../client/waiting.js'
@@ -34,6 +35,14 @@ export interface AnswerListener {
   confirmed(): void
 }
 
+/** Follows the requests that end deliveries. */
+export interface AnswerObserver {
+  /** @param reply how many of the deliveries the request has ended */
+  sent(deliveries: readonly Delivery[], reply: Promise<number>): void
+  /** Their request will not be repeated. A stop waits for the result, which must not reject. */
+  ended(deliveries: readonly Delivery[]): Promise<void>
+}
+
 interface Waiter {
   /** A waiter of the library itself does not pass the error on to the application. */
   readonly isQuiet: boolean
@@ -42,6 +51,7 @@ interface Waiter {
 
 export class Answers implements Answering {
   readonly ledger: Ledger
+  observer: AnswerObserver | undefined
   readonly #combined: CombinedAnswers
   readonly #closed = new AbortController()
   readonly #waiters = new Map<Delivery, Waiter[]>()
@@ -99,6 +109,18 @@ export class Answers implements Answering {
     return false
   }
 
+  /** Repeats a read until the server has answered it, or the connection is closed for good. */
+  async ask<Reply>(send: (connection: Connection) => Promise<Reply>): Promise<Reply> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await this.commands.connection.request(send)
+      } catch (error) {
+        if (!isPassing(error as Error) || this.#closed.signal.aborted) throw error
+      }
+      await this.#backOff(attempt)
+    }
+  }
+
   /** Returns unstarted deliveries to the group, and resolves as confirmed() does. */
   giveBack(deliveries: readonly Delivery[]): Promise<unknown> {
     for (const delivery of deliveries) delivery.giveBack()
@@ -129,7 +151,9 @@ export class Answers implements Answering {
     if (due.length === 0) return
     const sendAll = (): void => {
       for (const set of this.#combined.combine(requestsOf(due))) {
-        this.#track(set.length === 1 ? this.#deliver(set[0]) : this.#deliverTogether(set))
+        const { observer } = this
+        const delivered = set.length === 1 ? this.#deliver(set[0]) : this.#deliverTogether(set)
+        this.#track(observer === undefined ? delivered : delivered.then(() => observer.ended(set.flat())))
       }
       this.#wake(due.filter(({ state, reply }) => state === 'acking' && reply !== undefined))
     }
@@ -176,7 +200,7 @@ export class Answers implements Answering {
   async #deliverTogether(requests: readonly Alike[]): Promise<void> {
     const [[{ state }]] = requests
     const sentMs = performance.now()
-    const error = await this.#combined.send(requests).then(() => undefined, asError)
+    const error = await this.#observed(requests.flat(), this.#combined.send(requests)).then(() => undefined, asError)
     if (error === undefined) return this.#answered(requests.flat(), state, sentMs)
     const open = requests.map(alike => alike.filter(one => one.state === state)).filter(alike => alike.length > 0)
     const sendAll = (): Promise<void>[] => open.map(alike => this.#deliver(alike, isPassing(error) ? error : undefined))
@@ -216,7 +240,7 @@ export class Answers implements Answering {
       const replaces = state === 'storing-result'
       return this.commands.connection.request(current => storeOutcome(current, reply!.address, reply!.json, replaces))
     }
-    const sent = state === 'acking' ? this.commands.ack(alike) : this.#nack(alike)
+    const sent = state === 'acking' ? this.#ack(alike) : this.#nack(alike)
     if (!alike.some(({ mayMeetNext }) => mayMeetNext)) return sent
     this.#repeats.set(sent, stream.identity)
     return sent.finally(() => {
@@ -225,9 +249,25 @@ export class Answers implements Answering {
     })
   }
 
+  /** A reply only counts, so an observer needs a request for each delivery that may have ended otherwise. */
+  #ack(alike: readonly Delivery[]): Promise<unknown> {
+    if (this.observer === undefined) return this.commands.ack(alike)
+    const staleMs = performance.now() - this.commands.connection.patienceMs
+    const isDoubtful = alike.some(({ mayMeetNext, renewedMs }) => mayMeetNext || renewedMs < staleMs)
+    const sets = isDoubtful ? alike.map(delivery => [delivery]) : [alike]
+    const replies = sets.map(set => this.#observed(set, this.commands.ack(set)))
+    return Promise.allSettled(replies).then(() => Promise.all(replies))
+  }
+
+  #observed(deliveries: readonly Delivery[], reply: Promise<number>): Promise<number> {
+    this.observer?.sent(deliveries, reply)
+    return reply
+  }
+
   async #nack(alike: readonly Delivery[]): Promise<void> {
     const [delivery] = alike
-    if ((await this.commands.nack(alike)) === 0 || !delivery.hasFailedForGood || delivery.lease === 'cancelled') return
+    const released = await this.#observed(alike, this.commands.nack(alike))
+    if (released === 0 || !delivery.hasFailedForGood || delivery.lease === 'cancelled') return
     if (!isDeadAnyway(delivery)) this.listener.dead?.(delivery, delivery.failure!.error)
     if (delivery.reply !== undefined) this.#wake(alike)
   }
@@ -250,7 +290,6 @@ export class Answers implements Answering {
 
   #settled(delivery: Delivery): void {
     if (isDeadAnyway(delivery)) this.listener.dead?.(delivery, delivery.failure!.error)
-    if (delivery.verdict === 'succeeded' && delivery.lease !== 'cancelled') delivery.report?.completed()
     if (this.#waiters.size > 0) for (const { end } of this.#takeWaiters(delivery)) end()
   }
 

@@ -52,7 +52,7 @@ export class CombinedAnswers {
   }
 
   /** Sends one set of combine(), once. */
-  send(requests: readonly Alike[]): Promise<unknown> {
+  send(requests: readonly Alike[]): Promise<number> {
     const { group, consumer } = this.commands
     const words: Argument[] = []
     if (requests[0][0].state === 'nacking') {
@@ -70,7 +70,7 @@ export class CombinedAnswers {
     return this.#send('XMACK', [requests.length], words)
   }
 
-  async #send(name: Name, before: Argument[], [key, ...after]: Argument[]): Promise<unknown> {
+  async #send(name: Name, before: Argument[], [key, ...after]: Argument[]): Promise<number> {
     try {
       return await this.commands.connection.request(current => current.sendAround(name, before, key as Buffer, after))
     } catch (error) {

@@ -7,13 +7,15 @@
 import type { Cluster, Redis } from 'ioredis'
 import { Connection } from '../client/connection.js'
 import { CLOSED, selectedDb } from '../client/open-client.js'
-import type { RedisTarget } from '../client/redis-client.js'
+import type { OpenOptions } from '../client/open-client.js'
+import type { RedisClient, RedisTarget } from '../client/redis-client.js'
 import { waitAtMost } from '../client/waiting.js'
+import { isReplyError } from './errors.js'
 
 /** No request waits longer than this beyond its BLOCK, even while the server sends bytes or loads its data. */
 export const WAIT_MAX_MS = 30_000
 const PATIENCE_MIN_MS = 300
-const PATIENCE_MAX_MS = 3000
+export const PATIENCE_MAX_MS = 3000
 const HANDSHAKE_MAX_MS = 5000
 const CHECKS_PER_PATIENCE = 4
 const CHECK_MAX_MS = 250
@@ -27,6 +29,11 @@ export function patienceFor(ackWaitMs: number): number {
   return Math.min(Math.max(Math.floor(ackWaitMs / 4), PATIENCE_MIN_MS), PATIENCE_MAX_MS)
 }
 
+export interface RenewalOptions extends Pick<OpenOptions, 'retries' | 'onError'> {
+  /** Sends over the target itself, which cannot be replaced. Silence then only refreshes a cluster's slot map. */
+  readonly isBorrowed?: boolean
+}
+
 interface Request {
   readonly sinceMs: number
   readonly sent: Promise<unknown>
@@ -35,6 +42,7 @@ interface Request {
 
 export class RenewedConnection {
   readonly #open: () => Connection
+  readonly #isBorrowed: boolean
   #connection: Connection
   /** Replaced connections that may still bring a reply. */
   readonly #retired = new Set<Connection>()
@@ -58,10 +66,12 @@ export class RenewedConnection {
     target: RedisTarget,
     private readonly patience: () => number = () => PATIENCE_MAX_MS,
     private readonly blockMs = 0,
+    { isBorrowed = false, ...own }: RenewalOptions = {},
   ) {
-    const options = { blockMs, db: selectedDb(target), followsFailovers: true }
+    const options = { ...own, blockMs, db: selectedDb(target), followsFailovers: true }
     this.#open = () => Connection.open(target, options)
-    this.#connection = this.#open()
+    this.#isBorrowed = isBorrowed
+    this.#connection = isBorrowed ? Connection.borrow(target as RedisClient) : this.#open()
   }
 
   get current(): Connection {
@@ -91,9 +101,14 @@ export class RenewedConnection {
         reject(error)
         if (!this.#requests.delete(request)) return
         if (DEMOTED.test(error.message)) this.#renew(new Error(CLOSED))
-        else if (error.name !== 'ReplyError') this.#refreshSlots()
+        else if (!isReplyError(error)) this.#refreshSlots()
       })
     })
+  }
+
+  /** Replaces the connection, and fails its requests. */
+  renew(): void {
+    if (!this.#isClosed) this.#renew(new Error(CLOSED))
   }
 
   close(): void {
@@ -116,11 +131,13 @@ export class RenewedConnection {
   #check(): void {
     const [oldest] = this.#requests
     if (oldest === undefined) return
-    if (this.#checkedMs - oldest.sinceMs > this.blockMs + WAIT_MAX_MS) return this.#renew(silence(WAIT_MAX_MS))
+    const isOverdue = this.#checkedMs - oldest.sinceMs > this.blockMs + WAIT_MAX_MS
+    if (isOverdue && !this.#isBorrowed) return this.#renew(silence(WAIT_MAX_MS))
     const { client, isCluster } = this.#connection
     for (const node of isCluster ? (client as Cluster).nodes('all') : [client as Redis]) {
       const silentMs = this.#silentMs(node)
       if (silentMs >= SUSPICION_MS) this.#refreshSlots()
+      if (this.#isBorrowed) continue
       const address = `${node.options.host}:${node.options.port}`
       const strikes = this.#strikes.get(address) ?? 0
       const isReplica = isCluster && node.options.readOnly === true
@@ -159,6 +176,7 @@ export class RenewedConnection {
 
   /** @param mayReply keeps the old connection open for a while, because a late reply may hold deliveries */
   #renew(error: Error, mayReply = false): void {
+    if (this.#isBorrowed) return this.#refreshSlots()
     const old = this.#connection
     const replies = Promise.allSettled(Array.from(this.#requests, ({ sent }) => sent))
     this.#connection = this.#open()

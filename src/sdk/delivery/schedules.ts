@@ -42,6 +42,18 @@ function dueArguments({ inMs, at }: AnyTime): Argument[] {
   return inMs === undefined ? ['AT', Math.ceil(Number(at))] : ['IN', Math.ceil(inMs)]
 }
 
+/** The time of a named schedule. @throws UsageError */
+export function timeArguments(when: DueTime | Repeat): { time: Argument[]; repeats: boolean } {
+  const { inMs, at, everyMs, cron, timeZone = 'UTC' } = when as AnyTime
+  if ([inMs, at, everyMs, cron].filter(value => value !== undefined).length !== 1) {
+    throw new UsageError('expected one of inMs, at, everyMs and cron')
+  }
+  checkNames(when, cron === undefined ? ['inMs', 'at', 'everyMs'] : ['cron', 'timeZone'])
+  if (cron !== undefined) return { time: ['CRON', cron, 'TZ', timeZone], repeats: true }
+  if (everyMs !== undefined) return { time: ['EVERY', everyMs], repeats: true }
+  return { time: dueArguments(when), repeats: false }
+}
+
 /** Resolves with the token that cancels the entry; for a resend with the same `idempotence`, with the first token. */
 export async function schedule<Payload extends AnyFields = Fields>(
   redis: RedisClient,
@@ -84,18 +96,9 @@ export async function setSchedule<Payload extends AnyFields = Fields>(
   when: DueTime | Repeat,
   fields: Payload,
 ): Promise<number> {
-  const { inMs, at, everyMs, cron, timeZone = 'UTC' } = when as AnyTime
-  if ([inMs, at, everyMs, cron].filter(value => value !== undefined).length !== 1) {
-    throw new UsageError('expected one of inMs, at, everyMs and cron')
-  }
-  checkNames(when, cron === undefined ? ['inMs', 'at', 'everyMs'] : ['cron', 'timeZone'])
-  const repeats = cron !== undefined || everyMs !== undefined
+  const { time, repeats } = timeArguments(when)
   // A repeating entry joins no trace, because that trace would never end.
   const words = repeats ? fieldWords(fields) : withActiveTrace(fieldWords(fields))
-  let time: Argument[]
-  if (cron !== undefined) time = ['CRON', cron, 'TZ', timeZone]
-  else if (everyMs !== undefined) time = ['EVERY', everyMs]
-  else time = dueArguments(when)
   const token = await Connection.borrow(redis).textWithKey<string>('XSCHEDULE', key, 'NAME', name, time, words)
   return Number.parseInt(token)
 }
@@ -113,8 +116,16 @@ export async function getSchedule(redis: RedisClient, key: string, name: string)
 /** In the order of their names. */
 export async function* listSchedules(redis: RedisClient, key: string): AsyncGenerator<NamedSchedule> {
   const connection = Connection.borrow(redis)
+  yield* namedSchedules(key, send => send(connection))
+}
+
+/** @param read sends the request for one page */
+export async function* namedSchedules(
+  key: string,
+  read: <Page>(send: (connection: Connection) => Promise<Page>) => Promise<Page>,
+): AsyncGenerator<NamedSchedule> {
   for (let after: Argument[] = []; ;) {
-    const page = await connection.sendWithKeys<NamedRow[]>('XSCHEDULED', [key], 'NAMES', after)
+    const page: NamedRow[] = await read(connection => connection.sendWithKeys('XSCHEDULED', [key], 'NAMES', after))
     if (page.length === 0) return
     yield* page.map(namedOf)
     after = ['AFTER', page[page.length - 1][3]]

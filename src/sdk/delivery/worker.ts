@@ -22,6 +22,13 @@ import type { AnyWorkerOptions, BatchWorkerOptions, WorkerEvents, WorkerOptions 
 /** How long the last answers may take after the grace period of a stop. */
 const AFTER_GRACE_MS = 3000
 
+const answersByWorker = new WeakMap<object, Answers>()
+
+/** For the library's own subclass. A protected member could clash with one of an application's subclass. */
+export function answersOf(worker: Worker): Answers {
+  return answersByWorker.get(worker)!
+}
+
 export class Worker<Payload = AnyPayload> extends WarningEvents<WorkerEvents<Payload>> {
   readonly #answers: Answers
   readonly #dispatcher: Dispatcher
@@ -39,6 +46,7 @@ export class Worker<Payload = AnyPayload> extends WarningEvents<WorkerEvents<Pay
       error: error => this.emit('error', error),
       dead: (delivery, error) => this.emit('dead', { entry: entryOf(delivery), error }),
     })
+    answersByWorker.set(this, this.#answers)
     this.#leases = new Leases(this.#answers, options.extendMs)
     this.#leases.follow(ackWaitMs)
     this.#dispatcher = new Dispatcher(options, this.#answers, this.#leases, {

@@ -171,6 +171,19 @@ for (const keyPrefix of ['', 'app:']) {
   })
 }
 
+t.test('a renamed queue keeps its dead jobs, but a copy does not get them', async t => {
+  const { f, mail, close } = await rig(t, { maxDeliver: 1 })
+  await mail.work(() => Promise.reject(new Error('boom')))
+  await t.rejects(mail.result((await mail.add(1, { id: 'a' })).id))
+  await close(mail)
+  const [copy, renamed] = ['copy', 'renamed'].map(name => new JobQueue(name, { redis: f.client }))
+  await f.run('COPY mail copy')
+  t.has(await copy.deadJobs().next(), { done: true })
+  await f.run('RENAME mail renamed')
+  t.has((await renamed.deadJobs().next()).value, { id: 'a' })
+  t.equal(await renamed.deleteDead('a'), true)
+})
+
 t.test('a wait ends with the reason why there is no result', async t => {
   const { mail } = await rig(t, { maxDeliver: 2, backoff: null })
   const events: string[] = []

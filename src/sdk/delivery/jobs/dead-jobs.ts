@@ -1,11 +1,17 @@
 // Lists, retries and deletes the dead jobs of a JobQueue. A dead letter outlasts its job's record, so the list comes
 // from the dead-letter stream, which other queues may share.
 
+import { isDeepStrictEqual } from 'node:util'
 import type { Connection } from '../../client/connection.js'
 import { pairsOf } from '../../client/replies.js'
-import { deleteLetters } from '../letters.js'
+import { isPassing } from '../errors.js'
+import type { Call } from './call.js'
 import { DATA_FIELD } from './job-fields.js'
+import { readRecord } from './job-lookup.js'
+import type { StoredJob } from './job-lookup.js'
 import { decodeValue } from './job-values.js'
+import type { QueueCalls } from './queue-calls.js'
+import type { Send } from './queue-route.js'
 import type { QueueLayout } from './queue-setup.js'
 
 export interface DeadJob<Data = unknown> {
@@ -16,71 +22,129 @@ export interface DeadJob<Data = unknown> {
   readonly endedAt: Date
 }
 
+interface Letter {
+  readonly letterId: string
+  readonly id: string
+  readonly fields: ReadonlyMap<string, string>
+}
+
+/** Where the queue's letters are. */
+interface LetterSource extends QueueLayout {
+  readonly target: string | null | undefined
+  /** The queue's key, with the client's `keyPrefix`. */
+  readonly origin: string
+}
+
 type Entry = [id: Buffer, words: Buffer[]]
+type Read = <Reply>(send: Send<Reply>) => Promise<Reply>
 
 /** A page is small, because each letter has its job's data. */
 const PAGE_LETTERS = 32
 
-/** Newest first, with each letter's ID. Jobs that die meanwhile are left out, so a loop that retries them ends. */
-export async function* listDeadJobs<Data>(
-  connection: Connection,
-  name: string,
-  { group, fields: names }: QueueLayout,
-): AsyncGenerator<{ letterId: string; job: DeadJob<Data> }> {
-  const policy = await connection.textWithKey<string[]>('XCFGGET', name, 'GROUP', group)
-  const target = new Map(pairsOf(policy)).get('deadletter')
-  if (typeof target !== 'string') return
-  const key = Buffer.from(target)
-  for (let start = '+', hasMore = true; hasMore;) {
-    const page = await connection.sendAround<Entry[]>('XREVRANGE', [], key, start, '-', 'COUNT', PAGE_LETTERS)
-    hasMore = page.length === PAGE_LETTERS
-    for (const [entryId, words] of page) {
-      const letterId = entryId.toString()
-      start = `(${letterId}`
-      // The first of two fields with one name is the server's.
-      const fields = new Map(Array.from(pairsOf(words.map(String))).reverse())
-      if (fields.get('dead.stream') !== connection.keyPrefix + name || fields.get('dead.group') !== group) continue
-      const job = {
-        id: fields.get(names.id) ?? fields.get('dead.id')!,
+export class DeadJobs<Data> {
+  constructor(
+    private readonly calls: QueueCalls,
+    private readonly key: string,
+  ) {}
+
+  async *list(): AsyncGenerator<DeadJob<Data>> {
+    const source = await this.calls.run({ kind: 'read', setsUp: true, run: call => this.#source(call) })
+    const read: Read = send => this.calls.run({ kind: 'read', run: call => call.read(send) })
+    for await (const { letterId, id, fields } of this.#letters(source, read)) {
+      yield {
+        id,
         data: decodeValue(fields.get(DATA_FIELD)) as Data,
         error: fields.get('dead.error') ?? fields.get('dead.reason')!,
         endedAt: new Date(parseInt(letterId)),
       }
-      yield { letterId, job }
     }
   }
-}
 
-/** Without a record of that ID, it searches for the ID's newest dead letter. */
-export async function retryDeadJob(
-  connection: Connection,
-  name: string,
-  layout: QueueLayout,
-  id: string,
-): Promise<boolean> {
-  const redrive = async (by: 'IDS' | 'LETTERS', streamId: string): Promise<boolean> =>
-    Number(await connection.textWithKey('XREDRIVE', name, layout.group, by, 1, streamId)) > 0
-  const [record] = await connection.textWithKey<(string[] | null)[]>('XJOBGET', name, id)
-  if (record !== null) {
-    const { state, entry } = Object.fromEntries(pairsOf(record))
-    return state === 'dead' && redrive('IDS', entry)
+  /** Without a record of that ID, it searches for the ID's newest dead letter. */
+  retry(id: string): Promise<boolean> {
+    let before: StoredJob | undefined
+    let selection: [by: 'IDS' | 'LETTERS', count: 1, id: string] | undefined
+    return this.#change(id, async call => {
+      const record = () => call.read(node => readRecord(node, this.key, id))
+      const hasReturned = async () => !isDeepStrictEqual((await record()) ?? before, before)
+      // The job may have died again since the lost request, and must not return twice.
+      if (call.hasLostWrite && (await hasReturned())) return true
+      if (!call.hasLostWrite) {
+        before = await record()
+        const letterId = before === undefined ? (await this.#search(call, id).next()).value : undefined
+        if (before?.state === 'dead') selection = ['IDS', 1, before.entry!]
+        else if (letterId !== undefined) selection = ['LETTERS', 1, letterId]
+        else return false
+      }
+      const count = await call.write(node => node.textWithKey('XREDRIVE', this.key, call.layout.group, selection!))
+      return count !== 0 || (call.hasLostWrite && hasReturned())
+    })
   }
-  for await (const { letterId, job } of listDeadJobs(connection, name, layout)) {
-    if (job.id === id) return redrive('LETTERS', letterId)
-  }
-  return false
-}
 
-/** Searches all dead letters, because a reused ID may have several. */
-export async function deleteDeadJob(
-  connection: Connection,
-  name: string,
-  layout: QueueLayout,
-  id: string,
-): Promise<boolean> {
-  let deleted = 0
-  for await (const { letterId, job } of listDeadJobs(connection, name, layout)) {
-    if (job.id === id) deleted += Number(await deleteLetters(connection.client, name, layout.group, letterId))
+  /** Searches all dead letters, because a reused ID may have several. */
+  delete(id: string): Promise<boolean> {
+    let deleted = 0
+    return this.#change(id, async call => {
+      for await (const letterId of this.#search(call, id)) {
+        const args = [call.layout.group, 'LETTERS', 1, letterId]
+        deleted += await call.write(node => node.textWithKey<number>('XDELLETTERS', this.key, args))
+      }
+      return deleted > 0 || call.hasLostWrite
+    })
   }
-  return deleted > 0
+
+  #change(id: string, run: (call: Call) => Promise<boolean>): Promise<boolean> {
+    return this.calls.run({ kind: 'change', subjects: [id], setsUp: true, run })
+  }
+
+  /** The IDs of the job's letters. */
+  async *#search(call: Call, id: string): AsyncGenerator<string, undefined> {
+    call.beginSearch()
+    for await (const letter of this.#letters(await this.#source(call), send => call.read(send))) {
+      if (letter.id === id) yield letter.letterId
+    }
+  }
+
+  #source(call: Call): Promise<LetterSource> {
+    return call.read(async node => {
+      // The error of XCFGGET would not tell that the queue has been deleted.
+      await node.textWithKey('XJOBENDED', this.key, '$')
+      const policy = await node.textWithKey<string[]>('XCFGGET', this.key, 'GROUP', call.layout.group)
+      return { ...call.layout, target: new Map(pairsOf(policy)).get('deadletter'), origin: node.keyPrefix + this.key }
+    })
+  }
+
+  /** Newest first. Jobs that die meanwhile are left out, so a loop that retries them ends. */
+  async *#letters({ target, origin, group, fields: names }: LetterSource, read: Read): AsyncGenerator<Letter> {
+    if (typeof target !== 'string') return
+    const key = Buffer.from(target)
+    const isOwn = new Map<string | undefined, boolean>([[origin, true]]).set(undefined, false)
+    for (let start = '+', hasMore = true; hasMore;) {
+      const args = [start, '-', 'COUNT', PAGE_LETTERS]
+      const page = await read(node => node.sendAround<Entry[]>('XREVRANGE', [], key, args))
+      hasMore = page.length === PAGE_LETTERS
+      for (const [entryId, words] of page) {
+        // The first of two fields with one name is the server's.
+        const fields = new Map(Array.from(pairsOf(words.map(String))).reverse())
+        const letter = { letterId: entryId.toString(), id: fields.get(names.id) ?? fields.get('dead.id')!, fields }
+        const stream = fields.get('dead.stream')
+        start = `(${letter.letterId}`
+        if (fields.get('dead.group') !== group) continue
+        if (!isOwn.has(stream)) isOwn.set(stream, await read(node => this.#hasFormerName(node, letter)))
+        if (isOwn.get(stream)) yield letter
+      }
+    }
+  }
+
+  /** Whether the letter is from before a RENAME: this queue has its record, and no queue has its stream's name. */
+  async #hasFormerName(node: Connection, { id, fields }: Letter): Promise<boolean> {
+    try {
+      const record = await readRecord(node, this.key, id)
+      if (record?.state !== 'dead' || record.entry !== fields.get('dead.id')) return false
+      return (await node.textWithStoredKey('XJOBINFO', Buffer.from(fields.get('dead.stream')!))) === null
+    } catch (error) {
+      if (isPassing(error as Error)) throw error
+      return false
+    }
+  }
 }

@@ -2,7 +2,6 @@
 // ended jobs with their small results, and the records say how the others have ended.
 
 import { isFinalState, JOBS_READ_MAX } from '../../../base/job-limits.js'
-import type { Connection } from '../../client/connection.js'
 import { asError } from '../../client/events.js'
 import { pause } from '../../client/waiting.js'
 import { CancelledError, isPassing, JobFailedError, JobNotFoundError, RequestTimeoutError } from '../errors.js'
@@ -11,7 +10,8 @@ import { RenewedConnection } from '../renewed-connection.js'
 import { untraced } from '../tracing.js'
 import { lookUpJobs } from './job-lookup.js'
 import type { JobInfo } from './job-lookup.js'
-import { decodeValue, UNSTORED } from './job-values.js'
+import { readValue, UNSTORED } from './job-values.js'
+import type { QueueCalls } from './queue-calls.js'
 import { isMissingQueue } from './queue-setup.js'
 
 const RETRY_MS = 100
@@ -38,6 +38,13 @@ function failureOfJob(id: string, job: JobInfo | undefined): Error | undefined {
   return job.state === 'dead' ? new JobFailedError(job.error ?? 'the job has failed') : undefined
 }
 
+function settle<Result>(waiters: Iterable<Waiter<Result>>, error: Error | undefined, result?: Result): void {
+  for (const { resolve, reject } of waiters) {
+    if (error === undefined) resolve(result as Result)
+    else reject(error)
+  }
+}
+
 export class JobResults<Result> {
   readonly #waiters = new Map<string, Set<Waiter<Result>>>()
   /** The IDs whose records are read next. */
@@ -46,15 +53,17 @@ export class JobResults<Result> {
   readonly #fresh = new Set<string>()
   readonly #closed = new AbortController()
   #feed: RenewedConnection | undefined
+  #isReading = false
   #isFollowing = false
   #cursor: number | undefined
 
   constructor(
-    private readonly connection: Connection,
+    private readonly calls: QueueCalls,
     private readonly key: string,
   ) {}
 
   async wait(id: string, timeoutMs: number): Promise<Result> {
+    this.#closed.signal.throwIfAborted()
     const waiters = this.#waiters.get(id) ?? new Set()
     let waiter: Waiter<Result>
     let timer: NodeJS.Timeout | undefined
@@ -69,6 +78,7 @@ export class JobResults<Result> {
       clearTimeout(timer)
       waiters.delete(waiter!)
       if (waiters.size === 0 && this.#waiters.get(id) === waiters) this.#waiters.delete(id)
+      if (!this.#waiters.has(id)) this.#due.delete(id)
     }
   }
 
@@ -83,44 +93,50 @@ export class JobResults<Result> {
   }
 
   close(error: Error): void {
-    this.#closed.abort()
+    this.#closed.abort(error)
     this.#feed?.close()
     for (const id of this.#waiters.keys()) this.#settle(id, error)
   }
 
   #settle(id: string, error: Error | undefined, result?: Result): void {
-    for (const { resolve, reject } of this.#waiters.get(id) ?? []) {
-      if (error === undefined) resolve(result as Result)
-      else reject(error)
-    }
+    settle(this.#waiters.get(id) ?? [], error, result)
     this.#waiters.delete(id)
   }
 
   #check(id: string): void {
-    if (this.#due.size === 0) process.nextTick(() => untraced(() => void this.#readDue()))
+    if (!this.#isReading) process.nextTick(() => untraced(() => void this.#readDue()))
+    this.#isReading = true
     this.#due.add(id)
   }
 
+  /** One read at a time, so that none pile up during an outage. */
   async #readDue(): Promise<void> {
-    const all = [...this.#due]
-    this.#due.clear()
-    for (let at = 0; at < all.length && !this.#closed.signal.aborted; at += JOBS_READ_MAX) {
-      const ids = all.slice(at, at + JOBS_READ_MAX)
-      try {
-        for (const [i, job] of (await lookUpJobs<Result>(this.connection, this.key, ids)).entries()) {
-          if (job === undefined || isFinalState(job.state)) this.#settle(ids[i], failureOfJob(ids[i], job), job?.result)
-        }
-      } catch (error) {
-        if (!isPassing(asError(error))) for (const id of ids) this.#settle(id, asError(error))
+    while (this.#due.size > 0 && !this.#closed.signal.aborted) {
+      const all = [...this.#due]
+      this.#due.clear()
+      for (let at = 0; at < all.length; at += JOBS_READ_MAX) await this.#read(all.slice(at, at + JOBS_READ_MAX))
+    }
+    this.#isReading = false
+  }
+
+  async #read(ids: readonly string[]): Promise<void> {
+    // A later wait may follow an add or a retry, whose effect this read does not see.
+    const waiters = ids.map(id => [...(this.#waiters.get(id) ?? [])])
+    try {
+      for (const [i, job] of (await lookUpJobs<Result>(this.calls, this.key, ids, true)).entries()) {
+        if (job === undefined || isFinalState(job.state)) settle(waiters[i], failureOfJob(ids[i], job), job?.result)
       }
+    } catch (error) {
+      if (!isPassing(asError(error))) settle(waiters.flat(), asError(error))
     }
   }
 
   #announced(id: string, result: string | null): void {
     this.#fresh.delete(id)
     if (!this.#waiters.has(id)) return
-    if (result === null || result.startsWith(UNSTORED)) this.#check(id)
-    else this.#settle(id, undefined, decodeValue(result) as Result)
+    const { value, error } = readValue(result ?? undefined, 'the result')
+    if (result === null || result.startsWith(UNSTORED) || error !== undefined) this.#check(id)
+    else this.#settle(id, undefined, value as Result)
   }
 
   #forgetCursor(): void {
@@ -131,7 +147,7 @@ export class JobResults<Result> {
   /** Every record is read after the cursor was taken, so no end falls between the two. */
   async #follow(): Promise<void> {
     this.#isFollowing = true
-    const feed = (this.#feed ??= new RenewedConnection(this.connection.client, undefined, BLOCK_MS))
+    const feed = (this.#feed ??= new RenewedConnection(this.calls.route.source, undefined, BLOCK_MS))
     // One more round follows the last wait, because its caller often has the next job.
     for (let recheckMs = 0, lingers = false; lingers || this.#waiters.size > 0;) {
       const cursor = this.#cursor

@@ -8,7 +8,8 @@ import type { RecordReport } from '../delivery.js'
 import { Entry } from '../entry.js'
 import { DATA_FIELD } from './job-fields.js'
 import type { JobFieldNames } from './job-fields.js'
-import { decodeValue, encodeValue, UNSTORED } from './job-values.js'
+import type { StoredJob } from './job-lookup.js'
+import { encodeValue, readValue, UNSTORED } from './job-values.js'
 
 /** A plain object, so a unit test can make its own. */
 export interface Job<Data = unknown> {
@@ -28,46 +29,68 @@ export type JobHandler<Data = unknown, Result = unknown> = (
   signal: AbortSignal,
 ) => Result | PromiseLike<Result>
 
-export interface JobRunListener<Data, Result> {
-  completed(job: Job<Data>, result: Result): void
-  error(error: Error): void
+export interface JobRunListener {
+  readonly error: (error: Error) => void
 }
 
 export class JobRun<Data, Result> implements RecordReport {
+  readonly id: string
   readonly job: Job<Data>
   result = ''
   progress = ''
-  #value: Result | undefined
+  /** What the handler has returned, or thrown. */
+  value: Result | undefined
+  error: Error | undefined
+  /** Whether a request of this run has ended the delivery. Undefined if the replies do not tell. */
+  isTaken: boolean | undefined = false
+  /** The record after that request, once `isRecordRead` is true. */
+  record: StoredJob | undefined
+  isRecordRead: Promise<boolean> | undefined
+  isReportedLost = false
+  readonly #dataError: Error | undefined
+  #hasRefusedProgress = false
 
   constructor(
     entry: Entry,
     fields: JobFieldNames,
-    private readonly listener: JobRunListener<Data, Result>,
+    private readonly listener: JobRunListener,
   ) {
     const delivery = Entry.deliveryOf(entry)
     delivery.report = this
+    const data = readValue(delivery.field(DATA_FIELD), 'the data')
+    this.#dataError = data.error
+    this.id = delivery.field(fields.id) ?? entry.id
     this.job = {
-      id: delivery.field(fields.id) ?? entry.id,
-      data: decodeValue(delivery.field(DATA_FIELD)) as Data,
+      id: this.id,
+      data: data.value as Data,
       attempt: entry.attempt,
       isLastAttempt: entry.isLastAttempt,
       tenant: delivery.field(fields.tenant),
-      progress: value => void (this.progress = encodeValue(value, 'progress', PROGRESS_BYTES_MAX)),
+      progress: value => this.#setProgress(value),
     }
   }
 
   /** Of an entry whose handler has started. */
-  static jobOf<Data>(entry: Entry): Job<Data> {
-    return (Entry.deliveryOf(entry).report as JobRun<Data, unknown>).job
+  static of<Data, Result>(entry: Entry): JobRun<Data, Result> {
+    return Entry.deliveryOf(entry).report as JobRun<Data, Result>
   }
 
   run(handler: JobHandler<Data, Result>, signal: AbortSignal): unknown {
+    // This failure is not final, because another worker's runtime may be able to read the data.
+    if (this.#dataError !== undefined) throw this.#dataError
     const value = handler(this.job, signal)
     return isThenable(value) ? Promise.resolve(value).then(result => this.#keep(result as Result)) : this.#keep(value)
   }
 
-  completed(): void {
-    this.listener.completed(this.job, this.#value as Result)
+  /** A progress only informs, so one that cannot be stored must not fail the job. */
+  #setProgress(value: unknown): void {
+    try {
+      this.progress = encodeValue(value, 'its progress', PROGRESS_BYTES_MAX)
+    } catch (error) {
+      if (this.#hasRefusedProgress) return
+      this.#hasRefusedProgress = true
+      this.listener.error(new UsageError(`the job ${JSON.stringify(this.id)} goes on, but ${asError(error).message}`))
+    }
   }
 
   /** The work is done even if its result cannot be stored, so the job must not run again. */
@@ -79,6 +102,6 @@ export class JobRun<Data, Result> implements RecordReport {
       this.result = UNSTORED + reason
       this.listener.error(new UsageError(`the job ${JSON.stringify(this.job.id)} is done, but ${reason}`))
     }
-    return (this.#value = value)
+    return (this.value = value)
   }
 }

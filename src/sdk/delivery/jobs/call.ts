@@ -1,0 +1,80 @@
+// One call of a JobQueue, from the application's request until its answer. Its steps run again after a failure.
+
+import type { Redis } from 'ioredis'
+import { CLOSED } from '../../client/open-client.js'
+import type { Series } from '../add-queue.js'
+import { isRefusal } from '../errors.js'
+import type { QueueRoute, Send } from './queue-route.js'
+import type { QueueLayout } from './queue-setup.js'
+
+export interface CallPlan<Answer> {
+  /**
+   * A `read` or an `add` takes effect with the request that it sends at once. A `change` reads before it writes, so
+   * later calls wait for it. A `check` sends nothing.
+   */
+  readonly kind: 'read' | 'add' | 'change' | 'check'
+  /** The job IDs or schedule names that the call is about. Undefined for all. */
+  readonly subjects?: readonly string[]
+  /** The queue is set up first, and again if the call finds it missing. */
+  readonly setsUp?: boolean
+  /** Closing does not wait for this call. */
+  readonly isDisposable?: boolean
+  readonly series?: Series | undefined
+  run(call: Call): Promise<Answer>
+}
+
+export interface CallOwner {
+  readonly route: QueueRoute
+  writeFailed(call: Call, error: Error): void
+  searches(call: Call): void
+}
+
+export class Call {
+  /** By the monotonic clock, as are the other times. */
+  readonly madeMs = performance.now()
+  /** When the first write was sent whose reply was lost. The server may or may not have run that write. */
+  lostWriteMs: number | undefined = undefined
+  /** Set if the plan has `setsUp`. */
+  layout!: QueueLayout
+  /** Why the last run has failed. */
+  failure: Error | undefined = undefined
+  hasMissedQueue = false
+  isSettled = false
+
+  constructor(
+    private readonly owner: CallOwner,
+    readonly number: number,
+    readonly plan: CallPlan<unknown>,
+    readonly resolve: (answer: never) => void,
+    readonly reject: (error: Error) => void,
+  ) {}
+
+  get hasLostWrite(): boolean {
+    return this.lostWriteMs !== undefined
+  }
+
+  read<Reply>(send: Send<Reply>): Promise<Reply> {
+    return this.isSettled ? Promise.reject(new Error(CLOSED)) : this.owner.route.send(send)
+  }
+
+  async write<Reply>(send: Send<Reply>): Promise<Reply> {
+    const client = this.owner.route.node?.client as Redis | undefined
+    const socket = client?.stream
+    const sentMs = performance.now()
+    try {
+      const reply = await this.read(send)
+      // The application's client resends by itself.
+      if (client!.stream !== socket) this.lostWriteMs ??= sentMs
+      return reply
+    } catch (error) {
+      if (client !== undefined && (!isRefusal(error as Error) || client.stream !== socket)) this.lostWriteMs ??= sentMs
+      this.owner.writeFailed(this, error as Error)
+      throw error
+    }
+  }
+
+  /** Lets the calls about other subjects pass a change that may take long. */
+  beginSearch(): void {
+    this.owner.searches(this)
+  }
+}

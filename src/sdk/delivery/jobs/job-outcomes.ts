@@ -1,0 +1,117 @@
+// Finds out what the server has stored for each attempt of a worker. The reply to an acknowledgement only counts
+// entries, including cancelled ones, so a read of the records follows it in the same write.
+
+import { JOBS_READ_MAX } from '../../../base/job-limits.js'
+import type { Connection } from '../../client/connection.js'
+import type { AnswerObserver, Answers } from '../answers.js'
+import type { Delivery } from '../delivery.js'
+import { isRefusal } from '../errors.js'
+import { isJobId } from './job-fields.js'
+import { readRecords } from './job-lookup.js'
+import type { StoredJob } from './job-lookup.js'
+import type { JobRun } from './job-run.js'
+import { isMissingQueue } from './queue-setup.js'
+
+export type OutcomeEvent = 'completed' | 'failed' | 'dead' | 'lost'
+
+export interface OutcomeListener<Data, Result> {
+  wants(event: OutcomeEvent): boolean
+  emit(event: OutcomeEvent, run: JobRun<Data, Result>): void
+}
+
+type Run = JobRun<unknown, unknown>
+
+/** The server cuts an error at a character, and to no fewer bytes than this. */
+const CUT_ERROR_BYTES_MIN = 61
+
+function runOf(delivery: Delivery): Run {
+  return delivery.report as Run
+}
+
+function eventsOfSuccess(delivery: Delivery, record: StoredJob): OutcomeEvent[] {
+  const { isTaken, result } = runOf(delivery)
+  if (record.state === 'cancelled') return []
+  const matches = record.attempt === delivery.number && ('result-lost' in record || (record.result ?? '') === result)
+  return record.state === 'done' && (isTaken ?? matches) ? ['completed'] : ['lost']
+}
+
+function eventsOfFailure(delivery: Delivery, { state, attempt, error = '' }: StoredJob): OutcomeEvent[] {
+  const { number, hasFailedForGood } = delivery
+  const reason = Buffer.from(delivery.failure!.options.reason ?? '').toString()
+  const hasError = error === reason || (Buffer.byteLength(error) >= CUT_ERROR_BYTES_MIN && reason.startsWith(error))
+  const isLatest = attempt === number
+  // After the first attempt, the error of a cancelled job may be that of an earlier attempt.
+  if (state === 'cancelled' && isLatest) return hasError && number === 1 ? ['failed'] : []
+  const matches = isLatest ? hasError && state !== 'done' : hasError || error !== 'timeout'
+  const isDead = state === 'dead' && isLatest
+  if (!(runOf(delivery).isTaken ?? matches)) return isDead ? ['lost', 'dead'] : ['lost']
+  // A dead job that has been retried since counts its attempts anew.
+  const wasDead = hasFailedForGood && (attempt < number || (isLatest && state !== 'waiting'))
+  return isDead || wasDead ? ['failed', 'dead'] : ['failed']
+}
+
+function eventsOf(delivery: Delivery): OutcomeEvent[] {
+  const { record, isTaken } = runOf(delivery)
+  const hasSucceeded = delivery.verdict === 'succeeded'
+  if (record?.entry === delivery.id) return (hasSucceeded ? eventsOfSuccess : eventsOfFailure)(delivery, record)
+  // The entry has no job ID, or its record has expired.
+  if (isTaken !== true) return []
+  return hasSucceeded ? ['completed'] : delivery.hasFailedForGood ? ['failed', 'dead'] : ['failed']
+}
+
+export class JobOutcomes<Data, Result> implements AnswerObserver {
+  constructor(
+    private readonly answers: Answers,
+    private readonly key: string,
+    private readonly listener: OutcomeListener<Data, Result>,
+  ) {}
+
+  sent(deliveries: readonly Delivery[], reply: Promise<number>): void {
+    const runs = deliveries.filter(({ report }) => report !== undefined).map(runOf)
+    const note = (isTaken: true | undefined): void => runs.forEach(run => (run.isTaken ||= isTaken))
+    reply.then(
+      count => count > 0 && note(count === deliveries.length || undefined),
+      (error: Error) => isRefusal(error) || note(undefined),
+    )
+    const { connection } = this.answers.commands
+    const wanted = deliveries.filter(this.#isWanted).map(runOf)
+    // A redirection could let the read overtake the answer.
+    if (wanted.length === 0 || connection.current.isCluster) return
+    const isRead = Promise.all([reply, connection.request(node => this.#read(node, wanted))]).then(Boolean, () => false)
+    for (const run of wanted) run.isRecordRead = isRead
+  }
+
+  async ended(deliveries: readonly Delivery[]): Promise<void> {
+    const wanted = deliveries.filter(delivery => delivery.state === 'settled' && this.#isWanted(delivery))
+    const runs = wanted.map(runOf)
+    if (!(await Promise.all(new Set(runs.map(run => run.isRecordRead)))).every(Boolean)) {
+      for (const run of runs) run.record = undefined
+      try {
+        await this.answers.ask(node => this.#read(node, runs))
+      } catch (error) {
+        if (!isRefusal(error as Error) || isMissingQueue(error)) return
+        this.answers.report(error)
+      }
+    }
+    for (const delivery of wanted) {
+      for (const event of eventsOf(delivery)) this.listener.emit(event, delivery.report as JobRun<Data, Result>)
+    }
+  }
+
+  readonly #isWanted = ({ report, verdict, failure, lease }: Delivery): boolean => {
+    const { listener } = this
+    if (report === undefined || lease === 'cancelled') return false
+    if (verdict === 'succeeded') return listener.wants('completed') || listener.wants('lost')
+    return failure !== undefined && (listener.wants('failed') || listener.wants('dead') || listener.wants('lost'))
+  }
+
+  #read(node: Connection, all: readonly Run[]): Promise<unknown> {
+    const runs = all.filter(({ id }) => isJobId(id))
+    const readPage = async (_: unknown, index: number): Promise<void> => {
+      const page = runs.slice(index * JOBS_READ_MAX, (index + 1) * JOBS_READ_MAX)
+      const ids = page.map(({ id }) => id)
+      for (const [i, record] of (await readRecords(node, this.key, ids)).entries()) page[i].record = record
+    }
+    return Promise.all(Array.from({ length: Math.ceil(runs.length / JOBS_READ_MAX) }, readPage))
+  }
+}

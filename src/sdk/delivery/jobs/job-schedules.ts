@@ -1,0 +1,66 @@
+// Sets, deletes and lists the named schedules of a JobQueue.
+
+import { UsageError } from '../../../base/errors.js'
+import { JOB_ID_BYTES_MAX } from '../../../base/job-limits.js'
+import { namedSchedules, timeArguments } from '../schedules.js'
+import type { DueTime, NamedSchedule, Repeat } from '../schedules.js'
+import { withActiveTrace } from '../tracing.js'
+import { checkOptions, DATA_FIELD, encodeNewJob, isJobId, jobWords, ROUTING_OPTIONS } from './job-fields.js'
+import type { JobOptions } from './job-fields.js'
+import { decodeValue } from './job-values.js'
+import type { QueueCalls } from './queue-calls.js'
+
+export interface JobSchedule<Data> extends Pick<NamedSchedule, 'name' | 'everyMs' | 'cron' | 'timeZone'> {
+  readonly dueAt: Date
+  readonly data: Data
+}
+
+/** The server appends `@` and a time to it, for the ID of each run. */
+const NAME_BYTES_MAX = JOB_ID_BYTES_MAX - 16
+
+export class JobSchedules<Data> {
+  constructor(
+    private readonly calls: QueueCalls,
+    private readonly key: string,
+  ) {}
+
+  /** @throws UsageError */
+  set(name: string, when: DueTime | Repeat, data: Data, options: JobOptions): Promise<Date> {
+    checkOptions(options, ROUTING_OPTIONS)
+    if (!isJobId(name, NAME_BYTES_MAX)) throw new UsageError(`the name of a schedule has 1 to ${NAME_BYTES_MAX} bytes`)
+    const job = encodeNewJob(data, { ...options, id: name })
+    const { time, repeats } = timeArguments(when)
+    const trace = repeats ? [] : withActiveTrace([])
+    return this.calls.run({
+      kind: 'change',
+      subjects: [name],
+      setsUp: true,
+      run: async call => {
+        const args = ['NAME', name, ...time, ...jobWords(job, call.layout.fields), ...trace]
+        // XSCHEDULE would create a plain stream in place of a queue that was deleted.
+        await call.read(node => node.textWithKey('XJOBENDED', this.key, '$'))
+        return new Date(Number.parseInt(await call.write(node => node.textWithKey('XSCHEDULE', this.key, args))))
+      },
+    })
+  }
+
+  delete(name: string): Promise<boolean> {
+    return this.calls.run({
+      kind: 'change',
+      subjects: [name],
+      run: async call => {
+        const find = () => call.read(node => node.sendWithKeys<unknown[]>('XSCHEDULED', [this.key], 'NAME', name))
+        if (!call.hasLostWrite && (await find()).length === 0) return false
+        const count = await call.write(node => node.textWithKey('XUNSCHEDULE', this.key, 'NAME', name))
+        return count === 1 || call.hasLostWrite
+      },
+    })
+  }
+
+  async *list(): AsyncGenerator<JobSchedule<Data>> {
+    const all = namedSchedules(this.key, send => this.calls.run({ kind: 'read', run: call => call.read(send) }))
+    for await (const { name, dueMs, everyMs, cron, timeZone, fields } of all) {
+      yield { name, dueAt: new Date(dueMs), everyMs, cron, timeZone, data: decodeValue(fields[DATA_FIELD]) as Data }
+    }
+  }
+}

@@ -1,0 +1,96 @@
+// JobQueues on one server, directly or behind a proxy that loses chosen requests and replies.
+
+import { once } from 'node:events'
+import { connect, createServer } from 'node:net'
+import type { AddressInfo, Socket } from 'node:net'
+import { Redis } from 'ioredis'
+import type { Test } from 'tap'
+import { JobQueue } from '../../../src/sdk/delivery/index.js'
+import type { Job, JobQueueOptions } from '../../../src/sdk/delivery/index.js'
+import { startInProcess } from '../../support/in-process.js'
+import { tempDir } from '../../support/temp-dir.js'
+import { until } from '../../support/until.js'
+
+const host = '127.0.0.1'
+
+interface Loss {
+  readonly command: string
+  readonly what: 'request' | 'reply'
+  readonly happened: (reset: () => void) => void
+}
+
+class LossyProxy {
+  readonly sockets = new Set<Socket>()
+  /** New connections are reset. */
+  isDown = false
+  refused = 0
+  #loss: Loss | undefined
+  readonly server = createServer({ noDelay: true }, near => this.#accept(near))
+
+  constructor(public upstreamPort: number) {}
+
+  /** The connection with the next such command goes silent. Resolves then, with a function that resets it. */
+  lose(what: Loss['what'], command: string): Promise<() => void> {
+    return new Promise(happened => (this.#loss = { command, what, happened }))
+  }
+
+  goDown(): void {
+    this.isDown = true
+    for (const socket of this.sockets) socket.destroy()
+  }
+
+  #accept(near: Socket): void {
+    if (this.isDown) return void (this.refused++, near.destroy())
+    const far = connect({ host, port: this.upstreamPort, noDelay: true })
+    const reset = (): void => void (near.destroy(), far.destroy(), this.sockets.delete(near))
+    let loss: Loss | undefined
+    this.sockets.add(near)
+    for (const socket of [near, far]) socket.on('error', reset).on('close', reset)
+    near.on('data', bytes => {
+      if (this.#loss && bytes.includes(`\n${this.#loss.command}\r`)) [loss, this.#loss] = [this.#loss, undefined]
+      if (loss?.what === 'request') loss.happened(reset)
+      else far.write(bytes)
+    })
+    far.on('data', bytes => (loss === undefined ? near.write(bytes) : loss.happened(reset)))
+  }
+}
+
+export async function network(t: Test) {
+  const port = (await startInProcess(t, tempDir(t), {})).server.tcpPort
+  const proxy = new LossyProxy(port)
+  await once(proxy.server.listen(0, host), 'listening')
+  const proxied = { host, port: (proxy.server.address() as AddressInfo).port }
+  const admin = new Redis(port, host)
+  const queues: JobQueue[] = []
+  /** Spares a stop the second for which its read blocks. */
+  const hurried = async (closing: Promise<unknown>): Promise<void> => {
+    let isClosed = false
+    void closing.then(() => (isClosed = true))
+    await until(async () => {
+      const blocked = String(await admin.client('LIST')).matchAll(/^id=(\d+).* cmd=xread/gm)
+      await Promise.all(Array.from(blocked, ([, id]) => admin.client('UNBLOCK', id)))
+      return isClosed
+    })
+  }
+  t.teardown(async () => {
+    await hurried(Promise.all(queues.map(queue => queue.close({ graceMs: 0 }))))
+    admin.disconnect()
+    proxy.server.close()
+    proxy.goDown()
+  })
+  const open = (options: JobQueueOptions = {}, name = 'q'): JobQueue => {
+    const queue = new JobQueue(name, { redis: { host, port }, ...options })
+    queue.on('error', () => undefined)
+    queues.push(queue)
+    return queue
+  }
+  return { port, proxy, proxied, admin, open, hurried }
+}
+
+/** A handler whose runs last until the test ends them. It ignores its signal. */
+export function manualHandler() {
+  const runs: { job: Job; signal: AbortSignal; finish(result?: unknown): void; fail(error: Error): void }[] = []
+  const handler = (job: Job, signal: AbortSignal) =>
+    new Promise((finish, fail) => void runs.push({ job, signal, finish, fail }))
+  return { runs, handler, started: (count = 1) => until(() => runs[count - 1]) }
+}

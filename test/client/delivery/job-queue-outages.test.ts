@@ -1,0 +1,171 @@
+// The calls of a JobQueue across resets, silence, outages and a replaced primary.
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import { Redis } from 'ioredis'
+import { Redis as Redis5 } from 'ioredis5'
+import t from 'tap'
+import { SLOW } from '../../support/slow.js'
+import { until } from '../../support/until.js'
+import { network } from './job-queue-network.js'
+
+const HOURLY = { everyMs: 3_600_000 }
+
+for (const [client, Client] of Object.entries({ own: undefined, 'ioredis 6': Redis, 'ioredis 5': Redis5 })) {
+  t.test(`a resend gets the first answer, with the client: ${client}`, async t => {
+    const { proxy, proxied, admin, open } = await network(t)
+    const borrowed = Client && (new (Client as typeof Redis)({ ...proxied, retryStrategy: () => 1 }) as Redis)
+    t.teardown(() => borrowed?.disconnect())
+    const queue = open({ redis: borrowed?.on('error', () => undefined) ?? proxied })
+    const other = open()
+    for (const what of ['reply', 'request'] as const) {
+      const resent = async <T>(command: string, call: () => Promise<T>): Promise<T> =>
+        (await Promise.all([proxy.lose(what, command).then(reset => reset()), call()]))[1]
+      await admin.flushall()
+      await other.addMany(['dead1', 'dead2'].map(id => ({ id, data: 0 })))
+      await admin.xreadgroup('GROUP', 'workers', 'w', 'STREAMS', 'q', '>')
+      for (const [id] of await admin.xrange('q', '-', '+'))
+        await admin.call('XNACK', 'q', 'workers', 'FATAL', 'IDS', 1, id)
+      await other.add('theirs', { id: 'old' })
+      await queue.add(1, { id: 'mine' })
+      const jobs = ['mine', 'a', 'old', 'a', undefined].map(id => ({ id, data: 1 }))
+      const added = await resent('XJOBADD', () => queue.addMany(jobs))
+      t.equal(added.map(({ isNew }) => isNew).join(), 'false,true,false,false,true')
+      t.has(await resent('XJOBADD', () => queue.add(1)), { isNew: true })
+      t.has(await resent('XJOBADD', () => queue.add('é', { id: 'b', delayMs: 1e7, priority: 3 })), { isNew: true })
+      t.equal(await admin.xlen('q'), 7)
+      t.equal(await resent('XJOBCANCEL', () => queue.cancel('a')), true)
+      t.equal(await resent('XJOBCANCEL', () => queue.cancel('a')), false)
+      t.equal(await resent('XREDRIVE', () => queue.retry('dead1')), true)
+      t.equal(await resent('XDELLETTERS', () => queue.deleteDead('dead2')), true)
+      t.equal(await resent('XREDRIVE', () => queue.retry('dead2')), false)
+      await resent('XSCHEDULE', () => queue.setSchedule('s', HOURLY, 1))
+      t.equal(await resent('XUNSCHEDULE', () => queue.deleteSchedule('s')), true)
+      t.strictSame([await queue.deleteSchedule('s'), await admin.xlen('q:dead')], [false, 0])
+    }
+  })
+}
+
+t.test('a resent add does not claim the job of another process', async t => {
+  const { proxy, proxied, open } = await network(t)
+  const [queue, other] = [open({ redis: proxied }), open()]
+  await other.add(1, { id: 'before' })
+  await sleep(500)
+  const lost = proxy.lose('request', 'XJOBADD')
+  const added = queue.addMany(['before', 'meanwhile'].map(id => ({ id, data: 1 })))
+  await lost
+  await other.add(2, { id: 'meanwhile' })
+  proxy.goDown()
+  await until(() => proxy.refused > 0)
+  const unsent = queue.add(1, { id: 'unsent' })
+  await other.add(1, { id: 'unsent' })
+  proxy.isDown = false
+  t.has([...(await added), await unsent], [{ isNew: false }, { isNew: false }, { isNew: false }])
+})
+
+t.test('a resent retry does not return a job that has died again', async t => {
+  const { proxy, proxied, open } = await network(t)
+  const [queue, other] = [open({ redis: proxied }), open({ maxDeliver: 1 })]
+  let runs = 0
+  await other.work(() => Promise.reject(new Error(`run ${++runs}`)))
+  await t.rejects(other.result((await other.add(1, { id: 'a' })).id), /run 1/)
+  const [lost, retried] = [proxy.lose('reply', 'XREDRIVE'), queue.retry('a')]
+  const reset = await lost
+  await t.rejects(other.result('a'), /run 2/)
+  reset()
+  t.equal(await retried, true)
+  t.has(await other.get('a'), { state: 'dead', error: 'run 2' })
+})
+
+for (const isBorrowed of [false, true]) {
+  t.test(`all calls wait through an outage, and keep their order; borrowed: ${isBorrowed}`, async t => {
+    const { proxy, proxied, open } = await network(t)
+    proxy.goDown()
+    const options = { ...proxied, retryStrategy: () => 1 }
+    const borrowed = isBorrowed ? new Redis(options).on('error', () => undefined) : undefined
+    t.teardown(() => borrowed?.disconnect())
+    const queue = open({ redis: borrowed ?? options })
+    const answers = Promise.all([
+      queue.get('a'),
+      queue.cancel('a'),
+      queue.addMany(['a', 'b'].map(id => ({ id, data: id }))).then(jobs => jobs.length),
+      queue.result('a'),
+      queue.cancel('b'),
+      queue.get('b').then(job => job?.state),
+      queue.setSchedule('s', HOURLY, 1).then(() => 'set'),
+      queue.deleteSchedule('s'),
+      queue.retry('c'),
+      queue.deleteDead('c'),
+      ...[queue.schedules(), queue.deadJobs()].map(async list => (await list.next()).done),
+      queue.work(job => job.data).then(() => 'works'),
+    ])
+    await until(() => proxy.refused > 60)
+    proxy.isDown = false
+    t.strictSame(await answers, [
+      undefined,
+      false,
+      2,
+      'a',
+      true,
+      'cancelled',
+      'set',
+      true,
+      false,
+      false,
+      true,
+      true,
+      'works',
+    ])
+  })
+}
+
+t.test('a limit ends the wait, and the call is not sent later', async t => {
+  const { proxy, proxied, open } = await network(t)
+  const limits = [
+    { commandTimeout: 300 },
+    { maxRetriesPerRequest: 1 },
+    { enableOfflineQueue: false },
+    { retryStrategy: () => null },
+  ]
+  const targets = [
+    ...limits.map(limit => ({ ...proxied, ...limit })),
+    `redis://127.0.0.1:${proxied.port}?commandTimeout=300`,
+  ]
+  const queues = targets.map(redis => open({ redis }))
+  t.has(await queues[2].add(1), { isNew: true }, 'the first call waits for the connection')
+  proxy.goDown()
+  await Promise.all(queues.flatMap(queue => [t.rejects(queue.add(1, { id: 'a' })), t.rejects(queue.work(() => 1))]))
+  proxy.isDown = false
+  for (const queue of queues) await until(() => queue.add(2))
+  t.equal(await open().get('a'), undefined)
+})
+
+t.test('a call does not wait for what cannot mend', async t => {
+  const { proxied, open } = await network(t)
+  await t.rejects(open({ redis: { ...proxied, username: 'nobody', password: 'wrong' } }).add(1), /WRONGPASS/)
+  await t.rejects(open({ redis: { ...proxied, db: 9999 } }).get('a'), /DB index/)
+  const redis = new Redis(proxied)
+  await redis.quit()
+  await t.rejects(open({ redis }).add(1), /closed/)
+})
+
+t.test('calls leave a silent connection', SLOW, async t => {
+  const { proxy, proxied, open } = await network(t)
+  void proxy.lose('reply', 'XJOBADD')
+  t.has(await open({ redis: proxied }).add(1, { id: 'a' }), { isNew: true })
+  const limited = open({ redis: { ...proxied, commandTimeout: 300 } })
+  await until(() => limited.add(1))
+  void proxy.lose('request', 'XJOBADD')
+  await t.rejects(limited.add(2), /timed out/)
+  t.ok(await until(() => limited.add(3)))
+})
+
+t.test('calls leave a primary that has become a replica', async t => {
+  const [next, old] = [await network(t), await network(t)]
+  const queue = old.open({ redis: old.proxied })
+  await queue.add(0)
+  await old.admin.replicaof('127.0.0.1', next.port)
+  old.proxy.upstreamPort = next.port
+  const [, , job] = await Promise.all([queue.add(1, { id: 'a' }), queue.add(2), queue.get('a')])
+  t.has(job, { state: 'waiting' })
+  t.equal((await next.admin.xrange('q', '-', '+')).map(([, words]) => words[3]).join(), '1,2')
+})
