@@ -2,12 +2,11 @@
 // every supported Node.
 
 import { spawnSync } from 'node:child_process'
-import { copyFileSync, cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
+import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { dirname, join } from 'node:path'
 import { manifest, packageDirectory } from './npm-packages.mjs'
-import { PATCH_INPUTS, patchLmdb } from './patch-lmdb.mjs'
+import { addonApiDirectory, copyPatchedLmdb, PATCH_INPUTS } from './patch-lmdb.mjs'
 import { Stamp } from './stamp.mjs'
 import { InstallError, root, runStep } from './steps.mjs'
 import { luaJitHeaders } from './system-packages.mjs'
@@ -74,26 +73,22 @@ export const addonTarget = {
 /** @param variables as for nodeGyp() */
 export async function buildLmdb(title, directory, variables = {}) {
   const source = packageDirectory('lmdb')
-  const addonApi = dirname(createRequire(join(source, 'package.json')).resolve('node-addon-api'))
   const read = (...path) => readFileSync(join(...path), 'utf8')
-  // Built in a copy, because package managers share the files in node_modules between projects.
   rmSync(directory, { recursive: true, force: true })
-  for (const name of ['binding.gyp', 'src', 'dependencies']) {
-    cpSync(join(source, name), join(directory, name), { recursive: true })
-  }
-  cpSync(addonApi, join(directory, 'node_modules/node-addon-api'), { recursive: true })
   try {
-    await patchLmdb(directory)
+    await copyPatchedLmdb(directory)
     await nodeGyp(title, directory, { ...variables, ENABLE_V8_FUNCTIONS: 'false', LDFLAGS: '-Wl,-z,nodelete' })
   } finally {
-    for (const name of ['src', 'dependencies', 'node_modules']) rmSync(join(directory, name), { recursive: true })
+    for (const name of ['src', 'dependencies', 'node_modules']) {
+      rmSync(join(directory, name), { recursive: true, force: true })
+    }
   }
   writeFileSync(join(directory, 'version'), JSON.parse(read(source, 'package.json')).version)
   const library = join(source, 'dependencies/lmdb/libraries/liblmdb')
   writeLicense('LMDB', [read(library, 'COPYRIGHT'), read(library, 'LICENSE')])
   writeLicense('LZ4', [read(source, 'dependencies/lz4/lib/LICENSE')])
   writeLicense('lmdb-js', [read(source, 'LICENSE')])
-  writeLicense('node-addon-api', [read(addonApi, 'LICENSE.md')])
+  writeLicense('node-addon-api', [read(addonApiDirectory(), 'LICENSE.md')])
 }
 
 /** lmdb's prebuilt binary neither seals pages nor verifies them (docs/internals/storage.md#lmdb). */

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { allocationFailure } from '../../../../src/base/allocation.js'
 import { CorruptionError } from '../../../../src/base/errors.js'
+import { lmdb } from '../../../../src/storage/lmdb/binding.js'
 import { Environment, firstAfter } from '../../../../src/storage/lmdb/environment.js'
 import { readError } from '../../../../src/storage/lmdb/lmdb-errors.js'
 import { Table } from '../../../../src/storage/row.js'
@@ -176,4 +177,10 @@ t.test('a lack of reader slots or of memory is not corruption', t => {
   const refused = allocationFailure()
   t.equal(readError('The row', refused), refused)
   t.end()
+})
+
+t.test('the process survives when LMDB itself fails to open a store', async t => {
+  const path = temporaryFolder(t)
+  writeFileSync(join(path, 'data.mdb'), Buffer.alloc(16_384, 1))
+  for (let i = 0; i < 3; i++) t.throws(() => lmdb().open({ path, noSubdir: false }), /MDB_INVALID/)
 })
