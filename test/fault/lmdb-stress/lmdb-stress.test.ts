@@ -1,0 +1,45 @@
+// Builds stress.cc with the patched LMDB, its assertions and the sanitizers, and runs it.
+
+import { execFileSync, spawnSync } from 'node:child_process'
+import { join } from 'node:path'
+import t from 'tap'
+import { SEED } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
+import { ROOT } from '../../support/sources.js'
+import { tempDir } from '../../support/temp-dir.js'
+
+const ROUNDS = Number(process.env.LMDB_ROUNDS ?? 6)
+const TIMEOUT_MS = 300_000 + ROUNDS * 10_000
+
+t.setTimeout(TIMEOUT_MS)
+
+function build(directory: string): string {
+  const copy = "await (await import('./scripts/install/patch-lmdb.mjs')).copyPatchedLmdb(process.argv[1])"
+  execFileSync(process.execPath, ['--input-type=module', '--eval', copy, directory], { cwd: ROOT })
+  const library = join(directory, 'dependencies/lmdb/libraries/liblmdb')
+  const sources = ['stress.cc', 'internals.c'].map(name => join(ROOT, 'test/fault/lmdb-stress', name))
+  // These are the definitions of lmdb's binding.gyp.
+  const definitions = ['-DMDB_MAXKEYSIZE=0', '-DMDB_USE_ROBUST']
+  const checks = ['-g1', '-fsanitize=address,undefined', '-fno-sanitize-recover=all']
+  // Optimizing takes longer than a short run.
+  const flags = [...definitions, ...checks, ROUNDS > 20 ? '-O1' : '-O0', '-w', '-pthread', `-I${library}`]
+  const program = join(directory, 'stress')
+  execFileSync('gcc', [...flags, ...sources, join(library, 'midl.c'), '-lstdc++', '-o', program])
+  return program
+}
+
+t.test('LMDB agrees with a model, and each page is either used or free', SLOW, async t => {
+  const run = spawnSync(build(tempDir(t)), [tempDir(t), String(SEED), String(ROUNDS)], {
+    // LMDB never frees its error messages.
+    env: { ...process.env, ASAN_OPTIONS: 'detect_leaks=0' },
+    encoding: 'utf8',
+    maxBuffer: 2 ** 28,
+    timeout: TIMEOUT_MS,
+  })
+  // The last line has the seed of the round that failed, or else the counts.
+  const last = run.stdout.trim().split('\n').at(-1) ?? ''
+  t.comment(last)
+  if (!t.equal(run.signal ?? run.status, 0, 'every round passes', { stderr: run.stderr.slice(-6000) })) return
+  const counts = JSON.parse(last) as Record<string, number>
+  t.ok(counts.commits > ROUNDS * 50, 'the faults let most transactions commit')
+})
