@@ -34,6 +34,7 @@ export const CLOSED = 'Connection is closed.'
 
 const RECONNECT_FIRST_MS = 20
 const RECONNECT_MAX_MS = 1000
+const LOADING_POLL_MS = 250
 const SENTINEL_TIMEOUT_MS = 2000
 /** After a disconnect, ioredis keeps the process alive for this long if the socket is silent or already closed. */
 const DISCONNECT_MS = 200
@@ -152,6 +153,8 @@ function nodeOptions(given: Pick<RedisOptions, 'commandTimeout' | 'socketTimeout
     // ioredis leaves a refused resubscription as an unhandled rejection; subscribers renew their own.
     autoResubscribe: false,
     maxRetriesPerRequest: 2,
+    // The server's estimate of its loading time may exceed the grace period in which a worker must be back.
+    maxLoadingRetryTime: LOADING_POLL_MS,
     enableAutoPipelining: false,
     stringNumbers: false,
     protocol: 2,

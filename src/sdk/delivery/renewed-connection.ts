@@ -152,7 +152,7 @@ export class RenewedConnection {
 
   #limitMs({ status }: Redis, strikes: number): number {
     const limitMs = this.patienceMs * 2 ** strikes
-    return status === 'connect' ? Math.min(limitMs, Math.max(HANDSHAKE_MAX_MS, this.patienceMs)) : limitMs
+    return status.startsWith('connect') ? Math.min(limitMs, Math.max(HANDSHAKE_MAX_MS, this.patienceMs)) : limitMs
   }
 
   /** For how long the node has owed a reply and sent nothing. */

@@ -76,6 +76,15 @@ t.test('a resent retry does not return a job that has died again', async t => {
   t.has(await other.get('a'), { state: 'dead', error: 'run 2' })
 })
 
+t.test('a resent schedule keeps the time of its first request', async t => {
+  const { proxy, proxied, open } = await network(t)
+  const [lost, set] = [proxy.lose('reply', 'XSCHEDULE'), open({ redis: proxied }).setSchedule('s', { inMs: 1e7 }, 1)]
+  const reset = await lost
+  const { value } = await open().schedules().next()
+  reset()
+  t.strictSame(await set, value.dueAt)
+})
+
 for (const isBorrowed of [false, true]) {
   t.test(`all calls wait through an outage, and keep their order; borrowed: ${isBorrowed}`, async t => {
     const { proxy, proxied, open } = await network(t)

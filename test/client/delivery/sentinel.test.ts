@@ -1,8 +1,8 @@
-// A prefix worker follows the primary that Sentinel names, although the old one stays up as a replica.
+// Workers and queues follow the primary that Sentinel names, although the old one keeps its connections open.
 
 import { Redis } from 'ioredis'
 import t from 'tap'
-import { getPrefixGroup, PrefixWorker, setPrefixGroup } from '../../../src/sdk/delivery/index.js'
+import { getPrefixGroup, JobQueue, PrefixWorker, setPrefixGroup } from '../../../src/sdk/delivery/index.js'
 import { NodeClient } from '../../cluster/client.js'
 import { until } from '../../cluster/harness.js'
 import { startSentinel } from '../../support/deployments.js'
@@ -13,8 +13,9 @@ import { tempDir } from '../../support/temp-dir.js'
 
 const binary = findRedisServer()
 const host = '127.0.0.1'
+const NEEDS_SENTINEL = { ...SLOW, skip: binary === undefined && 'redis-server is not installed' }
 
-t.test('through a failover', { ...SLOW, skip: binary === undefined && 'redis-server is not installed' }, async t => {
+t.test('through a failover', NEEDS_SENTINEL, async t => {
   const nodes = await Promise.all([startServer(), startServer()])
   const servers = [...nodes, await startSentinel(binary!, nodes[0].port, tempDir(t))]
   const [old, next, sentinel] = servers.map(({ port }) => new NodeClient(port))
@@ -42,4 +43,24 @@ t.test('through a failover', { ...SLOW, skip: binary === undefined && 'redis-ser
   await until('the new primary has its acknowledgement', isDone)
   await worker.stop()
   t.same(handled, ['q:before', 'q:after'])
+})
+
+t.test('a JobQueue leaves a frozen primary', NEEDS_SENTINEL, async t => {
+  const [old, next] = await Promise.all([startServer(), startServer()])
+  const monitor = await startSentinel(binary!, old.port, tempDir(t))
+  const [sentinel, direct] = [monitor, next].map(({ port }) => new NodeClient(port))
+  const queue = new JobQueue('q', { redis: { sentinels: [{ host, port: monitor.port }], name: 'primary' } })
+  queue.on('error', () => undefined)
+  t.teardown(async () => {
+    process.kill(old.pid, 'SIGCONT')
+    await queue.close({ graceMs: 0 })
+    for (const client of [sentinel, direct]) client.close()
+    await Promise.all([old, next, monitor].map(server => server.stop()))
+  })
+  await queue.add(0)
+  process.kill(old.pid, 'SIGSTOP')
+  await sentinel.call('SENTINEL', 'REMOVE', 'primary')
+  const added = queue.add(1, { id: 'a' })
+  await sentinel.call('SENTINEL', 'MONITOR', 'primary', host, next.port, 1)
+  t.strictSame([await added, await direct.call('XLEN', 'q')], [{ id: 'a', isNew: true }, 1])
 })

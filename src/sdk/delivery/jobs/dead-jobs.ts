@@ -71,9 +71,11 @@ export class DeadJobs<Data> {
       if (call.hasLostWrite && (await hasReturned())) return true
       if (!call.hasLostWrite) {
         before = await record()
-        const letterId = before === undefined ? (await this.#search(call, id).next()).value : undefined
-        if (before?.state === 'dead') selection = ['IDS', 1, before.entry!]
-        else if (letterId !== undefined) selection = ['LETTERS', 1, letterId]
+        if (before !== undefined && before.state !== 'dead') return false
+        // A letter's ID names one death, so a client that resends by itself cannot retry the next death too.
+        const letterId = (await this.#search(call, id, before?.ended).next()).value
+        if (letterId !== undefined) selection = ['LETTERS', 1, letterId]
+        else if (before !== undefined) selection = ['IDS', 1, before.entry!]
         else return false
       }
       const count = await call.write(node => node.textWithKey('XREDRIVE', this.key, call.layout.group, selection!))
@@ -97,10 +99,10 @@ export class DeadJobs<Data> {
     return this.calls.run({ kind: 'change', subjects: [id], setsUp: true, run })
   }
 
-  /** The IDs of the job's letters. */
-  async *#search(call: Call, id: string): AsyncGenerator<string, undefined> {
-    call.beginSearch()
-    for await (const letter of this.#letters(await this.#source(call), send => call.read(send))) {
+  /** The IDs of the job's letters. @param atMs limits the search to the letters of that millisecond */
+  async *#search(call: Call, id: string, atMs?: number): AsyncGenerator<string, undefined> {
+    if (atMs === undefined) call.beginSearch()
+    for await (const letter of this.#letters(await this.#source(call), send => call.read(send), atMs)) {
       if (letter.id === id) yield letter.letterId
     }
   }
@@ -115,12 +117,13 @@ export class DeadJobs<Data> {
   }
 
   /** Newest first. Jobs that die meanwhile are left out, so a loop that retries them ends. */
-  async *#letters({ target, origin, group, fields: names }: LetterSource, read: Read): AsyncGenerator<Letter> {
+  async *#letters(source: LetterSource, read: Read, atMs?: number): AsyncGenerator<Letter> {
+    const { target, origin, group, fields: names } = source
     if (typeof target !== 'string') return
     const key = Buffer.from(target)
     const isOwn = new Map<string | undefined, boolean>([[origin, true]]).set(undefined, false)
-    for (let start = '+', hasMore = true; hasMore;) {
-      const args = [start, '-', 'COUNT', PAGE_LETTERS]
+    for (let start = String(atMs ?? '+'), hasMore = true; hasMore;) {
+      const args = [start, atMs ?? '-', 'COUNT', PAGE_LETTERS]
       const page = await read(node => node.sendAround<Entry[]>('XREVRANGE', [], key, args))
       hasMore = page.length === PAGE_LETTERS
       for (const [entryId, words] of page) {

@@ -9,7 +9,7 @@ import { isPassing, lacksSpace } from '../errors.js'
 import { AddManyError } from '../producer.js'
 import { withActiveTrace } from '../tracing.js'
 import type { Call } from './call.js'
-import { jobWords } from './job-fields.js'
+import { checkRouting, jobWords } from './job-fields.js'
 import type { EncodedJob } from './job-fields.js'
 import { readRecord } from './job-lookup.js'
 import type { JobResults } from './job-results.js'
@@ -69,7 +69,7 @@ export class JobAdds {
     // The check takes its turn before the first job, and its failure fails the whole series.
     const run = async ({ layout }: Call): Promise<void> => {
       try {
-        for (const job of jobs) jobWords(job, layout.fields)
+        for (const job of jobs) checkRouting(job, layout.fields)
       } catch (error) {
         throw (series.error = asError(error))
       }

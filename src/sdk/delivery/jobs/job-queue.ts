@@ -107,7 +107,8 @@ export class JobQueue<Data = unknown, Result = unknown> extends WarningEvents<Jo
         await node.textWithKey('XJOBENDED', this.name, '$')
         return { layout, ackWaitMs: await findAckWait(node, { ...source, group: layout.group }) }
       })
-    const found = await this.#calls.run({ kind: 'read', setsUp: true, isDisposable: true, run }).catch(error => {
+    const asked = this.#calls.run({ kind: 'read', subjects: [], setsUp: true, isDisposable: true, run })
+    const found = await asked.catch(error => {
       if (this.#state === 'open') throw error
     })
     if (!found || this.#state !== 'open') return { stop: () => Promise.resolve() }

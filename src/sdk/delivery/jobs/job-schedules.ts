@@ -5,6 +5,7 @@ import { JOB_ID_BYTES_MAX } from '../../../base/job-limits.js'
 import { namedSchedules, timeArguments } from '../schedules.js'
 import type { DueTime, NamedSchedule, Repeat } from '../schedules.js'
 import { withActiveTrace } from '../tracing.js'
+import type { Call } from './call.js'
 import { checkOptions, DATA_FIELD, encodeNewJob, isJobId, jobWords, ROUTING_OPTIONS } from './job-fields.js'
 import type { JobOptions } from './job-fields.js'
 import { decodeValue } from './job-values.js'
@@ -31,6 +32,7 @@ export class JobSchedules<Data> {
     const job = encodeNewJob(data, { ...options, id: name })
     const { time, repeats } = timeArguments(when)
     const trace = repeats ? [] : withActiveTrace([])
+    let before: string | undefined
     return this.calls.run({
       kind: 'change',
       subjects: [name],
@@ -39,6 +41,10 @@ export class JobSchedules<Data> {
         const args = ['NAME', name, ...time, ...jobWords(job, call.layout.fields), ...trace]
         // XSCHEDULE would create a plain stream in place of a queue that was deleted.
         await call.read(node => node.textWithKey('XJOBENDED', this.key, '$'))
+        // A delay that is sent again would count from then.
+        const token = time[0] === 'IN' ? await this.#tokenOf(call, name) : undefined
+        if (!call.hasLostWrite) before = token
+        else if (token !== undefined && token !== before) return new Date(Number.parseInt(token))
         return new Date(Number.parseInt(await call.write(node => node.textWithKey('XSCHEDULE', this.key, args))))
       },
     })
@@ -49,8 +55,7 @@ export class JobSchedules<Data> {
       kind: 'change',
       subjects: [name],
       run: async call => {
-        const find = () => call.read(node => node.sendWithKeys<unknown[]>('XSCHEDULED', [this.key], 'NAME', name))
-        if (!call.hasLostWrite && (await find()).length === 0) return false
+        if (!call.hasLostWrite && (await this.#tokenOf(call, name)) === undefined) return false
         const count = await call.write(node => node.textWithKey('XUNSCHEDULE', this.key, 'NAME', name))
         return count === 1 || call.hasLostWrite
       },
@@ -62,5 +67,10 @@ export class JobSchedules<Data> {
     for await (const { name, dueMs, everyMs, cron, timeZone, fields } of all) {
       yield { name, dueAt: new Date(dueMs), everyMs, cron, timeZone, data: decodeValue(fields[DATA_FIELD]) as Data }
     }
+  }
+
+  async #tokenOf(call: Call, name: string): Promise<string | undefined> {
+    const rows = await call.read(node => node.sendWithKeys<[token: Buffer][]>('XSCHEDULED', [this.key], 'NAME', name))
+    return rows[0]?.[0].toString()
   }
 }

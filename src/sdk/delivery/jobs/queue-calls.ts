@@ -122,6 +122,7 @@ export class QueueCalls implements CallOwner {
       if (!isPrepared || !this.#hasRoomFor(call.plan)) break
       this.#start(call)
     }
+    if (this.#running.size === 0 && !this.#isPreparing) this.#failures = 0
     if (this.#next <= this.#waiting.length / 2) return
     this.#waiting = this.#waiting.slice(this.#next)
     this.#next = 0
