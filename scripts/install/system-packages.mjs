@@ -26,6 +26,7 @@ export const ARM64_EMULATOR = { 'qemu-user': () => runs('qemu-aarch64') }
 export const TEST_TOOLS = { 'redis-server': () => runs('redis-server') }
 /** Without one of these, the tests that need it are skipped. */
 export const OPTIONAL_TEST_TOOLS = {
+  'btrfs-progs': () => runs('mkfs.btrfs'),
   chromium: () => runs('chromium'),
   'etcd-client': () => spawnSync('etcdctl', ['help']).status === 0,
   'etcd-server': () => runs('etcd'),
