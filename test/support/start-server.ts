@@ -21,6 +21,8 @@ export interface StartOptions {
   readonly port?: number
   /** Program and arguments that run the server in their place, such as ['nsenter', …]. */
   readonly through?: readonly string[]
+  /** The program and first arguments of another server than the built one. */
+  readonly command?: readonly string[]
 }
 
 export interface RunningServer {
@@ -44,8 +46,8 @@ export const MEASURES_MEMORY = { skip: process.env.EMULATED === '1' && "the emul
 
 export async function startServer(options: StartOptions = {}): Promise<RunningServer> {
   const dir = options.dir ?? mkdtempSync(join(tmpdir(), 'millrace-data-'))
-  const args = [MAIN, '--port', String(options.port ?? 0), '--dir', dir, ...(options.args ?? [])]
-  const [program, ...words] = [...(options.through ?? []), ...args]
+  const args = ['--port', String(options.port ?? 0), '--dir', dir, ...(options.args ?? [])]
+  const [program, ...words] = [...(options.through ?? []), ...(options.command ?? [MAIN]), ...args]
   const child = spawn(program, words, { stdio: ['ignore', 'pipe', 'pipe'] })
   let text = ''
   const take = (chunk: Buffer) => (text += chunk.toString())

@@ -1,0 +1,62 @@
+// The server of 1.3.0 replays the set-up of a queue, and serves this checkout's JobQueue.
+
+import { spawnSync } from 'node:child_process'
+import { symlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import type { Test } from 'tap'
+import { Redis } from 'ioredis'
+import { isBacklogError, JobQueue } from '../../../src/sdk/delivery/index.js'
+import { TimerFixture } from '../../server/delivery/timer-fixture.js'
+import { SLOW } from '../../support/slow.js'
+import { ROOT } from '../../support/sources.js'
+import { startServer } from '../../support/start-server.js'
+import { tempDir } from '../../support/temp-dir.js'
+import { until } from '../../support/until.js'
+import { RELEASES, unpack } from './history.js'
+
+const RELEASE = RELEASES.find(({ version }) => version === '1.3.0')!
+const skip =
+  spawnSync('git', ['cat-file', '-e', RELEASE.commit], { cwd: ROOT }).status !== 0 && 'this clone lacks 1.3.0'
+
+/** Runs the release's source with this checkout's addon. */
+async function startRelease(t: Test, dir: string): Promise<Redis> {
+  const source = tempDir(t)
+  unpack(RELEASE, source, ['src', 'lua', 'package.json', 'tsconfig.json'])
+  symlinkSync(join(ROOT, 'native'), join(source, 'native'))
+  const command = [process.execPath, '--import', 'tsx', join(source, 'src/cli/main.ts')]
+  const server = await startServer({ dir, command, args: ['--bind', '127.0.0.1', '--enable-debug-command', 'local'] })
+  t.teardown(() => server.kill9())
+  const redis = new Redis(server.port, '127.0.0.1', { protocol: 2 })
+  t.teardown(() => redis.disconnect())
+  return redis
+}
+
+t.test('JobQueue works on a server of 1.3.0', { ...SLOW, skip }, async t => {
+  const f = await TimerFixture.start(t)
+  await f.run('XCFGSET made QUEUE; XJOBADD made 0 job open; XJOBADD made 0 job ended; XJOBCANCEL made ended')
+  await f.run('XGROUP DESTROY made workers; XCFGSET made QUEUE KEEP 9000000000000 MAXAGE NONE MAXBYTES 268435456')
+  const digest = await f.run('DEBUG DIGEST')
+  await f.close(false)
+  const redis = await startRelease(t, f.dir)
+  t.equal(await redis.call('DEBUG', 'DIGEST'), digest)
+  await t.rejects(redis.call('XCFGSET', 'made', 'QUEUE'), /syntax error/)
+
+  const queue = new JobQueue('new', { redis, maxDeliver: 1, maxBacklog: 2, keepMs: 3_600_000 })
+  const made = new JobQueue('made', { redis, orderBy: null })
+  t.teardown(() => Promise.all([queue.close(), made.close()]))
+  await t.rejects(made.add(1, { orderKey: 'k' }), /no effect/)
+  await queue.addMany([
+    { id: 'low', data: 1 },
+    { id: 'high', data: 0, priority: 1 },
+  ])
+  t.equal(await queue.add(3).catch(isBacklogError), true)
+  const dueAt = await queue.setSchedule('once', { inMs: 1 }, 2)
+  const runs: unknown[] = []
+  await queue.work(({ data }) => (runs.push(data), data || Promise.reject(new Error('zero'))), { concurrency: 1 })
+  t.strictSame([await queue.result('low'), runs[0]], [1, 0])
+  await t.rejects(queue.result('high'), { name: 'JobFailedError' })
+  t.has((await queue.deadJobs().next()).value, { id: 'high', error: 'zero' })
+  t.equal(await until(() => queue.result(`once@${dueAt.getTime()}`)), 2)
+  t.match(await redis.call('XCFGGET', 'new'), { 0: 'maxage', 1: 3_600_000, 4: 'maxbytes', 5: 256 << 20 })
+})
