@@ -75,6 +75,8 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
     fill: `XGROUP CREATE $stream g0 0 MKSTREAM & XJOBSET $same g0 f & EVAL $xaddTenants 1 $same $many $many`,
     commands: `
       4x XJOBSET $stream g0 f|f|f|level |KEEP,1000|KEEP,4000; XJOBSET $stream NONE|g1,f|g0,f; XJOBINFO $stream
+      2x XCFGSET $stream QUEUE GROUP g0 |KEEP,4000|MAXAGE,4000|ORDERBY,NONE DEADLETTER NONE
+      XGROUP DESTROY $stream g0 & XCFGSET $same QUEUE GROUP g0 DEADLETTER NONE
       10x XJOBADD $stream 0|0|0|$count|2500 f $member v $value; 3x XJOBCANCEL $stream $member
       6x XJOBDONE $stream g0 *$id,$value,$count; 3x XEXTEND $stream g0 $consumer IDS 1 $id PROGRESS $count
       4x XJOBGET $stream *$member; XJOBFIELDS $stream $member; XJOBENDED $stream 0|$count|$
