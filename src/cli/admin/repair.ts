@@ -29,6 +29,7 @@ import { decodeDirectoryRow, encodeDirectoryKey, encodeDirectoryValue } from '..
 import { PACKED } from '../../keyspace/key-entry.js'
 import type { KeyValue } from '../../types/key-value.js'
 import { Stream, streamType } from '../../types/stream/stream.js'
+import { rebuildJobIndexes } from '../../types/stream/jobs/job-repair.js'
 import { TimerIndex } from '../../types/stream/policy/timer-index.js'
 import { PrefixRegistry } from '../../types/stream/prefix/prefix-registry.js'
 import { typeByCode } from '../../types/types.js'
@@ -122,6 +123,11 @@ class Repair {
     }
     this.#blocks.run(this.#report.findings.filter(({ recoverable }) => recoverable !== true))
     for (const directoryKey of directoryKeys) this.#key(Buffer.from(directoryKey, 'latin1'))
+    for (const { directoryKey } of this.#report.findings) {
+      if (directoryKey === undefined || directoryKeys.has(directoryKey.toString('latin1'))) continue
+      directoryKeys.add(directoryKey.toString('latin1'))
+      this.#reindexJobs(directoryKey)
+    }
     for (const stream of this.#blocks.rescued) this.#rescue(stream)
     // Salvaged streams have new ids, so the next server rebuilds the index.
     const timers = new TimerIndex(this.#rows)
@@ -160,6 +166,16 @@ class Repair {
       if (!(error instanceof CorruptionError)) throw error
       this.#lose(directoryKey, directoryKey.latin1Slice(5))
     }
+  }
+
+  /** For a key whose findings are all recoverable, so that it keeps its records and its part of the journal. */
+  #reindexJobs(directoryKey: Buffer): void {
+    const rows = this.#rows
+    const { name, typeCode, objectId } = decodeDirectoryRow(directoryKey, rows.read(Table.Directory, directoryKey)!)
+    const policy = typeCode === streamType.code && objectId !== PACKED ? Stream.load(rows, objectId).policy : undefined
+    if (policy?.jobs === undefined) return
+    rebuildJobIndexes(policy, () => rows.flushIfLarge())
+    this.#done.push(`key ${quoted(name)}: the indexes of its job records were rebuilt`)
   }
 
   #rescue({ generation, name, expireAtMs, value }: RescuedStream): void {

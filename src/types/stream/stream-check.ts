@@ -3,6 +3,7 @@
 import type { Inspection } from '../../storage/btree/inspection.js'
 import type { Entries } from './entries/entries.js'
 import type { Groups } from './groups/groups.js'
+import { checkPolicyWithJobs } from './jobs/job-check.js'
 import type { StreamRecord } from './stream-record.js'
 import type { MacroNodes } from './trim/macro-nodes.js'
 
@@ -17,10 +18,8 @@ export function checkStream({ record, entries, nodes, groups }: CheckedStream, i
   inspection.owns(record.object.id)
   const entriesIntact = entries.check(inspection, record.lastId)
   nodes.check(inspection, entriesIntact ? entries : undefined)
-  record.policy?.check(
-    inspection,
-    record.policy.jobs === undefined ? 'scheduled entries' : 'job records or scheduled entries',
-  )
+  if (record.policy?.jobs === undefined) record.policy?.check(inspection, 'scheduled entries')
+  else checkPolicyWithJobs(record.policy, inspection)
   inspection.attempt(() => {
     for (const group of groups.all()) group.check(inspection)
   })

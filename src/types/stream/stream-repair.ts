@@ -11,6 +11,7 @@ import { intactPages } from '../../storage/btree/intact-pages.js'
 import type { EncodedEntries } from './entries/entry-run.js'
 import type { Consumer } from './groups/consumer.js'
 import type { ConsumerGroup } from './groups/group.js'
+import { repairJobs } from './jobs/job-repair.js'
 import { eachPelRecord, pelCodec, RELEASED } from './pel/pel-record.js'
 import { addPart } from './stream-builder.js'
 import type { Claim, Part } from './stream-builder.js'
@@ -54,6 +55,7 @@ export function salvageStream(
       if (part.group !== undefined) target.group(part.group)!.delivery!.rebuild()
     } else if (part.kind !== 'idempotence') add(part)
   }
+  repairJobs(source, target, step)
 }
 
 /** The entries of each readable page of the PEL. */

@@ -2,8 +2,9 @@
 // touches neighbouring pages however random the job IDs are. Layout: docs/format/jobs.md.
 //
 // Invariants: (1) a job ID and a location have at most one record each; (2) an ended record has one item among the
-// endings. A repair can lose a page of any tree, so a reference may lead nowhere.
+// endings. In a store that release 1.3.0 has repaired, a reference may be missing or lead nowhere.
 
+import { assert } from '../../../base/assert.js'
 import { getU48 } from '../../../storage/row.js'
 import type { Item, ItemTree } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
@@ -19,6 +20,12 @@ export const JOB_STATE = {
   ENDINGS: 'job-endings',
   DUPLICATES: 'job-duplicates',
 } as const
+
+/** Numbers of the policy's trees. */
+export const JOB_TREE = { IDS: 5, OPEN: 6, ENDED: 7, ENDINGS: 8 } as const
+
+/** The disk space that is kept for each open job: for its ended record with short texts, and a small dead letter. */
+export const JOB_CLAIM_BYTES = 384
 
 /** The timer waits this long after a write or an expiry, so that it works in batches. */
 export const JOB_TIMER_DELAY_MS = 1000
@@ -45,10 +52,10 @@ export class JobRecords implements JobSettings {
 
   constructor(policy: PolicyRecord) {
     this.#policy = policy
-    this.#locations = policy.tree(5)
-    this.#open = policy.tree(6)
-    this.#ended = policy.tree(7)
-    this.#endings = policy.tree(8)
+    this.#locations = policy.tree(JOB_TREE.IDS)
+    this.#open = policy.tree(JOB_TREE.OPEN)
+    this.#ended = policy.tree(JOB_TREE.ENDED)
+    this.#endings = policy.tree(JOB_TREE.ENDINGS)
   }
 
   get group(): string {
@@ -153,6 +160,7 @@ export class JobRecords implements JobSettings {
 
   /** Replaces the records that have its ID or its location. @param bytes its encoding */
   put(job: JobRecord, bytes: Buffer): void {
+    assert((job.outcome === 'open') === (job.ending === 0), 'exactly the ended jobs have a completion number')
     const old = this.at(job.location)
     if (old !== undefined) this.#remove(old)
     if (old?.id !== job.id) {
@@ -161,8 +169,9 @@ export class JobRecords implements JobSettings {
       if (moved !== undefined) this.#remove(moved)
       this.#locations.set(keyOf(job.id), job.location)
     }
-    if (job.outcome === 'open') return void this.#open.set(keyOf(job.location), bytes)
-    this.#ended.set(keyOf(job.location), bytes)
+    const isNew = (job.outcome === 'open' ? this.#open : this.#ended).set(keyOf(job.location), bytes)
+    assert(isNew, 'a location has one record')
+    if (job.outcome === 'open') return
     this.#endings.set(endingKey(job.ending), job.location)
     if (job.ending > this.lastEnding) this.#policy.setCounter(JOB_STATE.ENDINGS, job.ending)
   }

@@ -314,9 +314,12 @@ export class ItemTree {
     }
   }
 
-  /** @param items names them in findings */
-  check(inspection: Inspection, items: string): void {
-    if (this.#pages !== undefined) checkTree(this.#pages, inspection, { items })
+  /** True if all of it was read and is intact. @param items names them in findings */
+  check(inspection: Inspection, items: string, visit?: (item: Item) => void): boolean {
+    const each = (page: ItemPage): void => {
+      if (visit !== undefined) for (let i = 0; i < page.count; i++) visit(itemAt(page, i))
+    }
+    return this.#pages === undefined || checkTree(this.#pages, inspection, { items, each })
   }
 }
 

@@ -9,7 +9,7 @@ import type { Row } from '../../../storage/row.js'
 import type { Profile } from '../prefix/membership.js'
 import { loadSettings, storedSettings } from '../prefix/shared-settings.js'
 import { ItemTree } from './item-tree.js'
-import type { TreeOwner } from './item-tree.js'
+import type { Item, TreeOwner } from './item-tree.js'
 import { decodePolicy, encodePolicy, TREES_MAX } from './policy-codec.js'
 import type { Scalars } from './policy-codec.js'
 import { SmallTree } from './small-tree.js'
@@ -265,9 +265,9 @@ export class PolicyRecord {
     this.wakeAt(0)
   }
 
-  /** @param items names the items of its trees in findings */
-  check(inspection: Inspection, items: string): void {
-    for (const tree of this.#trees) tree.check(inspection, items)
+  /** True if all of its trees were read and are intact. @param items names their items in findings */
+  check(inspection: Inspection, items: string, visit?: (tree: number, item: Item) => void): boolean {
+    return this.#trees.map((tree, i) => tree.check(inspection, items, visit && (item => visit(i, item)))).every(Boolean)
   }
 
   /** An empty record feeds nothing, like a missing one. */

@@ -1,0 +1,54 @@
+// Compares the four trees of a stream's job records for `millrace check`. Each tree is read once, in order, and the
+// references are compared by a checksum that does not depend on their order.
+
+import { unlessCorrupt } from '../../../base/errors.js'
+import { crc32c } from '../../../native/crc32c.js'
+import type { Inspection } from '../../../storage/btree/inspection.js'
+import type { Item } from '../policy/item-tree.js'
+import type { PolicyRecord } from '../policy/policy-record.js'
+import { keyOf, numberKey } from '../scheduler/keys.js'
+import { decodeJob } from './job-record.js'
+import { JOB_STATE, JOB_TREE } from './job-records.js'
+
+/** A set of references from a key to a location. */
+class References {
+  count = 0
+  sum = 0
+
+  add(key: string, location: string): void {
+    const bytes = Buffer.from(key + location, 'latin1')
+    const crc = crc32c(bytes, 0, bytes.length)
+    // A CRC is linear, so without this step two references that have swapped their locations could keep the sum.
+    this.sum = (this.sum + Math.imul(crc ^ (crc >>> 15), crc | 1)) >>> 0
+    this.count++
+  }
+}
+
+export function checkPolicyWithJobs(policy: PolicyRecord, inspection: Inspection): void {
+  const ids = { name: 'ID index', expected: new References(), stored: new References() }
+  const endings = { name: 'completion order', expected: new References(), stored: new References() }
+  const faults = new Set<string>()
+  const visit = (tree: number, { key, value }: Item): void => {
+    if (tree === JOB_TREE.IDS) ids.stored.add(key.latin1Slice(), value.latin1Slice())
+    if (tree === JOB_TREE.ENDINGS) endings.stored.add(key.latin1Slice(), value.latin1Slice())
+    if (tree !== JOB_TREE.OPEN && tree !== JOB_TREE.ENDED) return
+    const { id, location, outcome, ending } = decodeJob(key.latin1Slice(), value)
+    ids.expected.add(id, location)
+    if (outcome !== 'open') endings.expected.add(numberKey(ending), location)
+    if ((outcome === 'open') !== (tree === JOB_TREE.OPEN)) faults.add('a job record lies in the tree of another state')
+    if (ending > policy.counter(JOB_STATE.ENDINGS)) faults.add("a job's completion number is above the stream's last")
+    if (tree === JOB_TREE.ENDED && isOpen(location)) faults.add('a job is both open and ended')
+  }
+  const isOpen = (location: string): boolean =>
+    unlessCorrupt(() => policy.tree(JOB_TREE.OPEN).has(keyOf(location)), false)
+  const isAllRead = policy.check(inspection, 'job records or scheduled entries', visit)
+  for (const fault of faults) inspection.found(fault)
+  if (!isAllRead) return
+  for (const { name, expected, stored } of [ids, endings]) {
+    if (expected.count === stored.count && expected.sum === stored.sum) continue
+    // A repair by release 1.3.0 leaves such references, and the backups of that store must still restore.
+    inspection.foundRecoverable(
+      `the ${name} of the jobs does not match their records (${stored.count} items for ${expected.count} records)`,
+    )
+  }
+}
