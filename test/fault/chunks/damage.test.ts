@@ -128,3 +128,15 @@ t.test('a snapshot reads chunks that have since grown or been deleted', async t 
   t.equal(ids.map(id => words(snapshot.read(id))).join(' '), entries(range(1, 73)))
   snapshot.close()
 })
+
+t.test('a snapshot reads chunks that a running checkpoint has not committed yet', async t => {
+  const node = await withChunks(t)
+  await node.say(...adds('q', 71, 90))
+  const ids = chunkSpans(node.server.keyspace.databases[0].findEvenExpired('q')!.value.record!).map(({ id }) => id)
+  const store = storeOf(node)
+  let snapshot: ChunkSnapshot | undefined
+  store.beforeSnapshot(() => queueMicrotask(() => void (snapshot ??= new ChunkSnapshot(store, ids))))
+  await node.say('SAVE')
+  t.equal(ids.map(id => words(snapshot!.read(id))).join(' '), entries(range(1, 90)))
+  snapshot!.close()
+})
