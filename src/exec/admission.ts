@@ -7,6 +7,7 @@
 import { replyErrors } from '../base/errors.js'
 import { logDenial } from '../commands/acl/log-denial.js'
 import { describeDenial } from '../commands/shared/denial-text.js'
+import { OUT_OF_MEMORY } from '../commands/shared/room.js'
 import { MASTER_DOWN } from '../commands/table/replication.js'
 import type { Denial } from '../commands/acl/acl-selector.js'
 import { ScriptFlag } from '../commands/table/scripts.js'
@@ -38,7 +39,6 @@ export interface AdmissionState {
 
 const NOT_AUTHENTICATED = 'NOAUTH Authentication required.'
 export const LOADING = 'LOADING Redis is loading the dataset in memory'
-const OUT_OF_MEMORY = "OOM command not allowed when used memory > 'maxmemory'."
 const NOT_IN_MULTI = 'ERR Command not allowed inside a transaction'
 /** Redis counts a client in MONITOR among its replicas. */
 const NOT_FOR_FOLLOWERS = "ERR Replica can't interact with the keyspace"
@@ -56,6 +56,10 @@ const TOUCHES_KEYS = Flag.Write | Flag.ReadOnly | Flag.MayReplicate
 /** A paused or stopping primary still needs to hear from its replicas. */
 function isAcknowledgement(session: ClientSession, command: CommandEntry): boolean {
   return session.following && command.name === 'replconf'
+}
+
+function checksRoomItself({ multi }: ClientSession, { spec }: CommandEntry, request: Request): boolean {
+  return multi === undefined && spec.checksRoom?.(request) === true
 }
 
 function allowsOom({ flags = 0 }: ScriptRun): boolean {
@@ -142,7 +146,7 @@ export class Admission {
       if (redirection !== undefined) return redirection
     }
     const flags = multi !== undefined && command === this.#exec ? command.flags | multi.flags : command.flags
-    if (state.memory.bytesMax > 0 && state.memory.makeRoom()) {
+    if (state.memory.bytesMax > 0 && state.memory.makeRoom() && !checksRoomItself(session, command, request)) {
       if ((flags & Flag.DenyOom) !== 0 || (multi !== undefined && this.#wouldBeQueued(command))) return OUT_OF_MEMORY
     }
     const writeRefusal = (flags & Flag.Write) === 0 ? undefined : this.#writeRefusal(session, command, request)
@@ -190,13 +194,14 @@ export class Admission {
     if (fault !== undefined) return fault
     const { databaseIndex } = session
     if (run !== undefined) {
-      const refusal = allowsOom(run) ? undefined : this.#overdraft.diskRefusal(server, run, command, request)
+      const isExempt = allowsOom(run) && server.durability.volumeRoom?.depleted !== true
+      const refusal = isExempt ? undefined : this.#overdraft.diskRefusal(server, run, command, request)
       return refusal ?? this.#overdraft.newKeyRefusal(server, run, databaseIndex, command, request)
     }
     const queue = command === this.#exec ? session.multi : undefined
     const { durability } = server
     const refusal = queue ? transactionDiskRefusal(durability, queue) : diskRefusal(durability, command, request)
-    if (refusal !== undefined || loading) return refusal
+    if (loading || (refusal !== undefined && !checksRoomItself(session, command, request))) return refusal
     return queue
       ? transactionNewKeyRefusal(keyspace, databaseIndex, queue)
       : newKeyRefusal(keyspace, databaseIndex, command, request)

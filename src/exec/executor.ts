@@ -35,6 +35,8 @@ import { onlyReads } from './failures.js'
 /** A longer reply is checked against the output limits when its command ends, a shorter one when it is sent. */
 const OUTPUT_CHECK_BYTES = 16_384
 const COMMANDS_PER_BUDGET_CHECK = 32
+/** Each command may change a few pages, so a disk with little room needs the check sooner. */
+const DISK_BYTES_PER_COMMAND = 128 << 10
 
 export class Executor implements SessionHost, AdmissionState {
   readonly runner: CommandRunner
@@ -146,7 +148,8 @@ export class Executor implements SessionHost, AdmissionState {
   }
 
   #checkBudget(): void {
-    this.#untilBudgetCheck = COMMANDS_PER_BUDGET_CHECK
+    const diskBytes = this.server.durability?.volumeRoom?.usableBytes ?? Infinity
+    this.#untilBudgetCheck = Math.min(COMMANDS_PER_BUDGET_CHECK, Math.ceil(diskBytes / DISK_BYTES_PER_COMMAND))
     if (!this.held && !this.loading) this.#parts.budget?.enforce()
     this.tick.interruptRun()
   }

@@ -4,6 +4,7 @@ import type { Clock } from '../base/clock.js'
 import type { Log } from '../base/log.js'
 import type { Config } from '../config/config.js'
 import { carriedEffects } from './carried-effects.js'
+import { ClaimRestore } from './claim-restore.js'
 import { DeferredReplay } from './deferred-replay.js'
 import type { DeferredParts } from './deferred-replay.js'
 import type { Loading } from './loading.js'
@@ -37,6 +38,8 @@ export function* recoverySteps(
   // No key may expire before the journal is open, since its DEL could not be journaled.
   keyspace.replaying = true
   for (const keys of keyspace.loading()) yield loading?.keysLoaded(keys)
+  const claims = new ClaimRestore(store, keyspace.timers)
+  claims.begin()
   const rejected = new RejectedEffects(config.values.dir, store.figures().checkpoints)
   const quarantine = new Quarantine(keyspace, rejected, parts.log, parts.onQuarantined)
   const newReplay = () =>
@@ -83,6 +86,7 @@ export function* recoverySteps(
   keyspace.nowMs = parts.clock.nowMs()
   warnOfHiddenKeys(parts)
   deferred.finishInBackground(() => rejected.finish())
+  void claims.finishInBackground()
   return records
 }
 

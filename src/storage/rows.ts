@@ -7,6 +7,7 @@ import type { Attempt } from './cache/attempt.js'
 import type { ColdAccess } from './cache/cold-access.js'
 import type { RowRef } from './cache/page-misses.js'
 import type { StoredRun } from './deltas/run-list.js'
+import type { SpaceClaims } from './disk/space-claims.js'
 import type { PackedStore } from './packed/packed-store.js'
 import type { Row, StoreObject, Table } from './row.js'
 
@@ -25,6 +26,8 @@ export interface Rows {
   beforeSnapshot?(prepare: () => void): void
   /** Without it, every value has rows of its own. */
   readonly packed?: PackedStore | undefined
+  /** Absent where no write is refused for lack of disk space. */
+  readonly claims?: SpaceClaims
   /** A new id for an object or a tree; never given out twice in a data directory. */
   newId(): number
   /** Says that `row` is about to change. Cheap when the row is already dirty in this epoch. */

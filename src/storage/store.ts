@@ -459,6 +459,19 @@ export class Store implements Rows {
     return this.disk.keepRoomForMove(bytes)
   }
 
+  /** See DiskSpace.canSpare. */
+  canSpare(bytes: number): boolean {
+    return this.disk.canSpare(bytes)
+  }
+
+  get claims(): DiskSpace['claims'] {
+    return this.disk.claims
+  }
+
+  get volumeRoom(): DiskSpace['volumeRoom'] {
+    return this.disk.volumeRoom
+  }
+
   get headroom(): DiskSpace['headroom'] {
     return this.disk.headroom
   }

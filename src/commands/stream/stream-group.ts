@@ -12,6 +12,7 @@ import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { requireConsumerRoom, requireGroupRoom } from './delivery/disk-limits.js'
 import { wakeLimitedReaders } from './delivery/failures.js'
 import { startReindexing } from './group-timer.js'
+import { endRemoved } from './jobs/removed-jobs.js'
 import {
   tryParse,
   unwrap,
@@ -138,6 +139,7 @@ const setId = defineCommand<GroupOptions>({
     const group = groupNeeded(ctx, key, options.group)
     if (options.excess !== undefined) throw options.excess
     const id = options.id === DOLLAR ? streamNeeded(ctx, key).lastId : unwrap(options.id)
+    endRemoved(ctx, key, streamNeeded(ctx, key), group.name)
     group.setId(id, options.entriesRead)
     ctx.reply.ok()
     const read = options.entriesRead === undefined ? [] : ['ENTRIESREAD', options.entriesRead]
@@ -166,7 +168,9 @@ const destroy = defineCommand<DestroyOptions>({
   complexity: 'O(1); consumers and pending entries are reclaimed in the background',
   parse: a => ({ key: a.key(), group: a.text() }),
   run(ctx, { key, group }) {
-    const destroyed = streamNeeded(ctx, key).destroyGroup(group, rest => ctx.keyspace.freeLazily(rest))
+    const stream = streamNeeded(ctx, key)
+    endRemoved(ctx, key, stream, group)
+    const destroyed = stream.destroyGroup(group, rest => ctx.keyspace.freeLazily(rest))
     ctx.reply.integer(destroyed ? 1 : 0)
     if (!destroyed) return
     ctx.changed()

@@ -4,6 +4,7 @@ import type { Clock } from '../../base/clock.js'
 import type { Config } from '../../config/config.js'
 import type { Keyspace } from '../../keyspace/keyspace.js'
 import type { Reply } from '../../resp/reply.js'
+import type { VolumeRoom } from '../../storage/disk/space-policy.js'
 import type { ClockSteps } from '../../types/stream/policy/clock-steps.js'
 import type { AclUsers } from '../acl/acl-users.js'
 import type { Cluster } from './cluster.js'
@@ -130,7 +131,12 @@ export interface Durability {
   moveRefusal?(bytes: number, plannedBytes?: number): string | undefined
   /** Makes producers leave room for such a move later. Returns why not ('MISCONF …'), or undefined. */
   keepRoomForMove?(bytes: number): string | undefined
+  /** Whether the disk has room for `bytes` that a consumer's command could do without. */
+  canSpare?(bytes: number): boolean
   readonly headroom?: DiskHeadroom
+  readonly volumeRoom?: VolumeRoom
+  /** The part of `headroom.roomBytes` that open jobs need in order to end. */
+  readonly claims?: { readonly bytes: number }
   /** Writes should wait: the running checkpoint must be over first. */
   readonly congested: boolean
   /** Long arguments should wait before they are staged, which would delay a checkpoint further. */

@@ -81,6 +81,8 @@ const DISK_POLL_MS = 200
 const ROOMY_BYTES = 8 * 2 ** 30
 /** Too small for the free pages that long blocks leave unused. */
 const SMALL_RESERVE_BYTES = 8 << 20
+/** The most of the usable space that a checkpoint should need. It cannot use the pages that the last one has freed. */
+const USABLE_DISK_SHARE = 1 / 4
 /** Between two polls. */
 const QUIET_COMMANDS_MAX = 1000
 const MIB = 1 << 20
@@ -201,11 +203,15 @@ export class CheckpointCoordinator {
     }
   }
 
-  /** On a full disk the next checkpoint must stay small, or it finds no room to free any. */
+  /**
+   * On a full disk the next checkpoint must stay small, or it finds no room to free any. Shortly before that, one
+   * pipeline of scattered changes could outgrow the unused space.
+   */
   get #fillsReserve(): boolean {
     const { sink, disk } = this.#parts
-    if (disk.fault === undefined || sink.staging.holders > 0 || !this.#isDirty) return false
-    return this.#diskCost(sink.journal.bytes) >= disk.checkpointBytes
+    if (sink.staging.holders > 0 || !this.#isDirty) return false
+    const costMax = disk.fault === undefined ? disk.volumeRoom.usableBytes * USABLE_DISK_SHARE : 0
+    return this.#diskCost(sink.journal.bytes) >= Math.max(costMax, disk.checkpointBytes)
   }
 
   /** The changes since the last snapshot point, as a share of the memory they may take. */

@@ -10,9 +10,10 @@ import { isSpaceFailure, MAP_FULL } from '../system-error.js'
 import { copyOnWriteWarning, isCopyOnWrite } from './copy-on-write.js'
 import { DiskReserve } from './disk-reserve.js'
 import { SPARSE_BYTES_MIN, unallocatedBytes } from './holes.js'
+import { SpaceClaims } from './space-claims.js'
 import { allowingForHoles, clamp, defaultReserve, hardAllowance, headroomOf, judge } from './space-policy.js'
-import { softAllowance, withoutHoles } from './space-policy.js'
-import type { Allowance, Headroom, Limit, StoreUsage, Verdict } from './space-policy.js'
+import { AMPLE_VOLUME, softAllowance, volumeRoomOf, withoutHoles } from './space-policy.js'
+import type { Allowance, Headroom, Limit, StoreUsage, Verdict, VolumeRoom } from './space-policy.js'
 import { volumeOf } from './volume.js'
 
 const MIB = 1 << 20
@@ -32,6 +33,8 @@ const TRANSACTION_BYTES = 128 * 1024
 const QUICK_RETRIES = 2
 /** On a nearly full disk, free pages of this fraction of the reserve keep their blocks for consumers' checkpoints. */
 const URGENT_KEEP_SHARE = 1 / 8
+/** Optional data stops this fraction of the reserve before dead letters do, so that it cannot hold them up. */
+const LETTERS_SHARE = 1 / 8
 
 const DISK_FULL = 'The disk is full: no space left on device (ENOSPC) beyond the reserve'
 const DOES_NOT_FIT =
@@ -57,9 +60,11 @@ interface View {
 
 export class DiskSpace {
   readonly reserve: DiskReserve
+  readonly claims = new SpaceClaims()
   /** Why writes that add data are refused, as an error reply. */
   fault: string | undefined = undefined
   headroom: Headroom = headroomOf(false, [])
+  volumeRoom: VolumeRoom = AMPLE_VOLUME
   /** Changes that should start a checkpoint, as counted by checkpointCost(). */
   checkpointBytes = Infinity
   /** The checkpoint thread has a transaction open. */
@@ -70,7 +75,7 @@ export class DiskSpace {
   commits = 0
   /** Whether free pages are returned to the file system when `urgentKeepBytes` asks for it. */
   returnsSpace = false
-  /** The bytes of free pages to keep. Set only while the disk is so full that unreturned free pages do not count. */
+  /** The bytes of free pages to keep. Set only while the disk is so full that it needs their blocks. */
   urgentKeepBytes: number | undefined = undefined
 
   readonly #parts: DiskSpaceParts
@@ -101,9 +106,13 @@ export class DiskSpace {
   #journalBytes = 0
   #journalBytesMax = Infinity
   #moveBytesMax = Infinity
+  /** The claims that the limits allow for. */
+  #claimedBytes = 0
   /** The largest move that room is kept for. */
   #keptMoveBytes = 0
   #reserveFileBytes = 0
+  /** The part of that which keeps other programs from taking the claimed space. */
+  #heldClaimBytes = 0
   #figures = { diskFreeBytes: 0, diskAvailableBytes: 0, diskReserveBytes: 0 }
 
   constructor(parts: DiskSpaceParts) {
@@ -121,13 +130,23 @@ export class DiskSpace {
   configure(quotaBytes: number, reserveBytes: number): void {
     this.#quotaBytes = quotaBytes
     this.#configuredReserve = reserveBytes
-    this.#usedBytesWhenFull = this.#usedBytes + 2 * this.#journalBytes
+    this.#usedBytesWhenFull = this.#expectedBytes
     this.#measure()
   }
 
   /** Why a write that adds `bytes` is refused; undefined when it fits. Makes no system call. */
   refusal(bytes: number): string | undefined {
-    return this.fault ?? this.#sizeRefusal(bytes, this.#journalBytesMax)
+    // The journal's limit is half of the space.
+    const newClaims = Math.max(this.claims.bytes - this.#claimedBytes, 0) / 2
+    return this.fault ?? this.#sizeRefusal(bytes + newClaims, this.#journalBytesMax)
+  }
+
+  /** Whether there is room for `bytes` that a consumer could do without. They may use the reserve, but no claim. */
+  canSpare(bytes: number): boolean {
+    const commandBytes = bytes + (this.#parts.sink.opened?.openBytes ?? 0)
+    if (this.refusal(commandBytes) === undefined) return true
+    const spareBytes = this.headroom.roomBytes - this.#claimedBytes - this.#figures.diskReserveBytes * LETTERS_SHARE
+    return this.#sizeRefusal(commandBytes, Math.min(spareBytes, this.#moveBytesMax) / 2) === undefined
   }
 
   /**
@@ -182,7 +201,9 @@ export class DiskSpace {
     const isUnknown = this.#hasDroppedRows || this.#failures > 0
     const estimate = isUnknown ? Infinity : 2 * this.#latestCost + TRANSACTION_BYTES
     // The journal keeps a part: a small one for deletions, a larger one while producers are writing.
-    const share = this.fault === undefined ? 1 / 3 : 3 / 4
+    const kept = this.fault === undefined ? 2 / 3 : 1 / 4
+    // The blocks that are held for claims belong to the store.
+    const share = 1 - kept * (1 - this.#heldClaimBytes / Math.max(this.#reserveFileBytes, 1))
     const holeBytes = this.#isCopyOnWrite ? Infinity : this.#holeBytes
     const neededBytes = estimate - (holeBytes === 0 ? this.#reusableBytes / 4 : 0)
     ignoringSystemErrors(() => this.reserve.lendToStore(neededBytes, share, holeBytes))
@@ -228,6 +249,7 @@ export class DiskSpace {
       diskUsedBytes: this.#usedBytes + (this.#parts.sink.opened?.bytes ?? 0),
       ...this.#figures,
       diskReserveFileBytes: this.reserve.bytes,
+      diskClaimedBytes: this.claims.bytes,
       maxDiskBytes: this.#quotaBytes,
       storeLiveBytes: this.#usedBytes,
       storeFreeBytes: this.#store.freeBytes - this.#returnedBytes,
@@ -248,6 +270,11 @@ export class DiskSpace {
 
   get #usedBytes(): number {
     return this.#store.fileBytes - this.#store.freeBytes
+  }
+
+  /** What the accepted writes may come to. */
+  get #expectedBytes(): number {
+    return this.#usedBytes + 2 * this.#journalBytes + this.claims.bytes
   }
 
   get #returnedBytes(): number {
@@ -274,6 +301,7 @@ export class DiskSpace {
 
   #update(): void {
     const { freeBytes, totalBytes } = volumeOf(this.#parts.dir.store)
+    this.#claimedBytes = this.claims.bytes
     const disk = this.#diskLimit(freeBytes, totalBytes)
     const holeBytes = this.#holeBytes
     // If free pages are never returned, they must count as space, or no deletion would let writes resume.
@@ -281,7 +309,9 @@ export class DiskSpace {
       ? allowingForHoles(disk, this.#store, holeBytes, this.fault !== undefined)
       : { limit: disk, store: withoutHoles(this.#store, holeBytes), countsFreePages: true }
     const verdicts = this.#verdicts(view)
-    this.urgentKeepBytes = view.countsFreePages ? undefined : this.#urgentKeep(verdicts[0])
+    // The journal cannot use free pages, so a file that has grown into the reserve must give some back.
+    const starvesJournal = disk.roomBytes < disk.reserveBytes / 4 && this.usage.freeBytes > disk.reserveBytes
+    this.urgentKeepBytes = view.countsFreePages && !starvesJournal ? undefined : this.#urgentKeep(verdicts[0])
     const tightest = verdicts.reduce((a, b) => (b.availableBytes < a.availableBytes ? b : a))
     const isLow = disk.roomBytes < LOW_RESERVES * disk.reserveBytes
     const wanted = Math.max(disk.reserveBytes, isLow ? this.#flushBytes : 0)
@@ -292,14 +322,16 @@ export class DiskSpace {
     this.#journalBytesMax = Math.min(...verdicts.map(one => one.journalBytesMax))
     this.#moveBytesMax = Math.min(...verdicts.map(one => one.moveBytesMax))
     this.reserve.frugal = tightest.roomBytes < Math.max(2 * tightest.reserveBytes, 128 * MIB)
-    this.reserve.hold(held)
-    this.#reserveFileBytes = held
+    this.#heldClaimBytes = isLow ? clamp(disk.roomBytes - held, 0, this.#claimedBytes) : 0
+    this.#reserveFileBytes = held + this.#heldClaimBytes
+    this.reserve.hold(this.#reserveFileBytes)
     if (tightest.availableBytes === 0) this.#setFull(tightest.reason)
     else if (this.#writeFailure === undefined) this.#setFull(undefined)
     else this.#setFull(`The last checkpoint failed (${this.#writeFailure})`)
     if (!this.#isMeasured) this.#forgetOverrun()
     this.#isMeasured = true
     this.headroom = headroomOf(this.fault !== undefined, this.#allowances(view))
+    this.volumeRoom = volumeRoomOf(this.#withOwnedReserve(view.limit), view.store, this.#writeFailure !== undefined)
     this.#figures = {
       diskFreeBytes: freeBytes,
       diskAvailableBytes: this.fault === undefined ? tightest.availableBytes : 0,
@@ -326,6 +358,7 @@ export class DiskSpace {
       reserveBytes: this.#configuredReserve || defaultReserve(totalBytes),
       flushBytes: this.#flushBytes,
       moveBytes: MOVE_COPIES * this.#keptMoveBytes,
+      claimedBytes: this.#claimedBytes,
     }
   }
 
@@ -335,8 +368,12 @@ export class DiskSpace {
       ...limit,
       ...judge(limit, store, this.fault !== undefined),
     })
+    const claimedBytes = this.#claimedBytes
     const cap = (reason: string, bytes: number, reserveBytes: number, store: StoreUsage): NamedLimit & Verdict =>
-      judged({ reason, roomBytes: bytes - store.fileBytes, reserveBytes, isSoft: reason === QUOTA_REACHED }, store)
+      judged(
+        { reason, roomBytes: bytes - store.fileBytes, reserveBytes, claimedBytes, isSoft: reason === QUOTA_REACHED },
+        store,
+      )
     const verdicts = [judged(disk.limit, disk.store)]
     const allocated = withoutHoles(this.#store, this.#holeBytes)
     const { fileBytesMax } = this.#parts.environment
@@ -359,10 +396,14 @@ export class DiskSpace {
     if (this.#usedBytes <= this.#quotaBytes + OVERRUN_RESERVES * this.#quotaReserve) this.#usedBytesWhenFull = 0
   }
 
+  /** A disk that was full from the start never gave the server its whole reserve. */
+  #withOwnedReserve({ roomBytes, reserveBytes }: Limit): Limit {
+    return { roomBytes, reserveBytes: Math.min(reserveBytes, this.reserve.peakBytes) }
+  }
+
   #allowances({ limit, store }: View): Allowance[] {
     const isFull = this.fault !== undefined
-    const owned = Math.min(limit.reserveBytes, this.reserve.peakBytes)
-    const allowances = [hardAllowance({ roomBytes: limit.roomBytes, reserveBytes: owned }, store, isFull)]
+    const allowances = [hardAllowance(this.#withOwnedReserve(limit), store, isFull)]
     const { fileBytesMax } = this.#parts.environment
     if (fileBytesMax < Infinity) {
       const map = { roomBytes: fileBytesMax - this.#store.fileBytes, reserveBytes: fileBytesMax / 8 }
@@ -378,7 +419,7 @@ export class DiskSpace {
     const text = `${reason}. Commands that add data are refused; acknowledge, trim or delete to free space.`
     const fault = reason === undefined ? undefined : `MISCONF ${text}`
     if (fault === this.fault) return
-    if (this.fault === undefined) this.#usedBytesWhenFull = this.#usedBytes + 2 * this.#journalBytes
+    if (this.fault === undefined) this.#usedBytesWhenFull = this.#expectedBytes
     this.fault = fault
     if (reason === undefined) this.#parts.log.notice('There is disk space again: all writes are accepted.')
     else this.#parts.log.warning(text)

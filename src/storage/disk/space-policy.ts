@@ -26,6 +26,8 @@ export interface Limit {
   readonly flushBytes?: number
   /** What moving the largest scheduled entry needs; kept unused as well. */
   readonly moveBytes?: number
+  /** See SpaceClaims. Producers may not use these bytes. */
+  readonly claimedBytes?: number
   /** A checkpoint that exceeds it still succeeds. */
   readonly isSoft?: boolean
 }
@@ -46,18 +48,19 @@ export function defaultReserve(capacityBytes: number): number {
 }
 
 export function judge(limit: Limit, store: StoreUsage, wasFull: boolean): Verdict {
-  const { roomBytes, reserveBytes, flushBytes = 0, moveBytes = 0, isSoft } = limit
+  const { roomBytes, reserveBytes, flushBytes = 0, moveBytes = 0, claimedBytes = 0, isSoft } = limit
   const kept = Math.max(reserveBytes + moveBytes, flushBytes)
   const journalRoom = isSoft ? Math.max(roomBytes, reserveBytes) : roomBytes
   const unused = roomBytes + store.freeBytes
+  const unclaimed = unused - claimedBytes
   // Free pages can be too scattered to use. The further the file has grown into the reserve, the larger the share of it
   // that must be free; deleting enough data always meets that.
   const freeShareMin = clamp(1.5 * (0.75 - roomBytes / reserveBytes), 0, isSoft ? 0.25 : 0.75)
   const isFull =
     (!isSoft && roomBytes < JOURNAL_BYTES_MIN) ||
-    unused < kept * (wasFull ? RESUME_ABOVE : STOP_BELOW) ||
+    unclaimed < kept * (wasFull ? RESUME_ABOVE : STOP_BELOW) ||
     store.freeBytes < store.fileBytes * freeShareMin
-  const availableBytes = isFull ? 0 : Math.floor(unused - kept * STOP_BELOW)
+  const availableBytes = isFull ? 0 : Math.floor(unclaimed - kept * STOP_BELOW)
   // Checkpoints get smaller towards the limit, so the last one overshoots it by little. Beyond a quota only consumers
   // write, who change the same pages again and again.
   const checkpointBytes =
@@ -66,7 +69,7 @@ export function judge(limit: Limit, store: StoreUsage, wasFull: boolean): Verdic
     availableBytes,
     checkpointBytes: Math.max(checkpointBytes, CHECKPOINT_BYTES_MIN),
     // Until its checkpoint is committed, a write is on the disk twice.
-    journalBytesMax: Math.min((unused - reserveBytes / 2 - moveBytes) / 2, journalRoom * 0.75),
+    journalBytesMax: Math.min((unclaimed - reserveBytes / 2 - moveBytes) / 2, journalRoom * 0.75),
     moveBytesMax: isSoft ? Infinity : Math.min((unused - reserveBytes / 8) / 2, journalRoom * 0.75),
   }
 }
@@ -136,6 +139,26 @@ export function headroomOf(full: boolean, allowances: readonly Allowance[]): Hea
     spent: isBeyond(one => one.overdraftBytes + one.lastBytes),
     roomBytes: Math.max(Math.min(...allowances.map(one => one.roomBytes)), 0),
   }
+}
+
+/** What is left of the file system. Unlike a quota it cannot be exceeded, so its end is kept for freeing space. */
+export interface VolumeRoom {
+  /** What a checkpoint can count on. Free pages may be too scattered or too recent, so only a part of them counts. */
+  readonly usableBytes: number
+  readonly overdrawn: boolean
+  /** Further growth could leave no room for the checkpoint that stores a deletion. */
+  readonly depleted: boolean
+  /** Checkpoints fail for lack of space, and the journal has little room left. It includes `depleted`. */
+  readonly stalled: boolean
+}
+
+export const AMPLE_VOLUME: VolumeRoom = { usableBytes: Infinity, overdrawn: false, depleted: false, stalled: false }
+
+export function volumeRoomOf({ roomBytes, reserveBytes }: Limit, store: StoreUsage, isFailing: boolean): VolumeRoom {
+  const usableBytes = roomBytes + store.freeBytes / 4
+  const stalled = isFailing && roomBytes < reserveBytes / 4
+  const isBelow = (share: number): boolean => stalled || usableBytes < reserveBytes * share
+  return { usableBytes, overdrawn: isBelow(3 / 8), depleted: isBelow(1 / 4), stalled }
 }
 
 export function clamp(value: number, min: number, max: number): number {

@@ -129,3 +129,27 @@ t.test('many records with random IDs are found on disk, and leave nothing behind
   await until(async () => (f.pass(KEEP_MS), (await info())!.bytes === 0))
   await f.replay()
 })
+
+t.test('open jobs claim disk space until they end or go, also across a restart with many queues', async t => {
+  const { f } = await everyState(t)
+  const claimedJobs = () => f.server.durability.figures().diskClaimedBytes / 384
+  t.equal(claimedJobs(), 4)
+  await f.repeat(150, 'COPY s copy#')
+  await f.run('SAVE')
+  await f.run('XJOBSET copy1 NONE; XJOBSET copy150 NONE; DEL copy149; RENAME copy148 moved; XACK copy147 g 4')
+  t.equal(claimedJobs(), 591)
+  await f.replay()
+  await until('the claims are restored', () => claimedJobs() >= 591)
+  t.equal(claimedJobs(), 591)
+  await f.run('FLUSHALL')
+  await until('the claims are released', () => claimedJobs() === 0)
+})
+
+t.test('a result that does not fit is reported as lost, not as empty', async t => {
+  const { f, add, read, all } = await jobRig(t, '', { maxDiskBytes: 512 << 10, diskReserveBytes: 128 << 10 })
+  await add('abcdefgh')
+  const ids = await read(8)
+  await f.run(`XJOBDONE s g ${ids.map(id => `${id} ${id === '8-0' ? 'short' : noise(id, 45_000)} p`).join(' ')}`)
+  t.has(await all('a g h'), [{ result: noise('1-0', 45_000) }, { 'result-lost': 1 }, { result: 'short' }])
+  t.same(await f.run('XJOBENDED s 6 RESULTS 100'), [8, ['g', 'h'], [null, 'short']])
+})

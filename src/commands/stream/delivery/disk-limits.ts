@@ -2,12 +2,15 @@
 // always runs. Work that needs some shrinks to a window, so every queue drains. See docs/operations/memory-and-disk.md.
 
 import { ReplyError } from '../../../base/errors.js'
+import { JOB_CLAIM_BYTES } from '../../../types/stream/jobs/job-records.js'
+import { jobsOfGroup } from '../../../types/stream/jobs/job-status.js'
 import { Queue } from '../../../types/stream/scheduler/hold.js'
 import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
 import type { StreamGroup, Pending, Stream } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import type { DiskHeadroom } from '../../table/server.js'
 import type { ReadOptions } from '../stream-read-options.js'
+import { errorText } from './letter-header.js'
 
 /** The entries that may be under way however little space is left. */
 const WINDOW = 256
@@ -15,6 +18,8 @@ const WINDOW_BYTES = 256 << 10
 /** What an entry takes before compression: when it is pending, and when a policy holds it as well. */
 const PENDING_BYTES = 64
 const HELD_BYTES = 160
+/** A job's claim covers a result, a progress and an error of this length. */
+const SHORT_TEXT_BYTES = 64
 const NEW_CONSUMER_INTERVAL_MS = 1000
 /** Nothing announces free space, so work that waits for it polls. */
 export const SPACE_POLL_MS = 100
@@ -34,10 +39,50 @@ export function limitsConsumers(ctx: CommandContext): boolean {
   return headroomOf(ctx).full
 }
 
+/** Whether the file system has room only for freeing space. */
+export function isDepleted(ctx: CommandContext): boolean {
+  return !ctx.replaying && ctx.server.durability?.volumeRoom?.depleted === true
+}
+
+/** Whether a job's ended record may take more space than retention frees with its entry. */
+function growsByDraining(group: StreamGroup): boolean {
+  const stream = group.stream as Stream
+  if (jobsOfGroup(stream, group) === undefined) return false
+  const { maxlen = Infinity, maxbytes = Infinity } = stream.limits!
+  const isTrimmed = stream.length > maxlen || stream.entryBytes > maxbytes
+  return !isTrimmed || stream.entryBytes < stream.length * JOB_CLAIM_BYTES
+}
+
+/** Decides which of one command's results, progress values and errors the disk has room for. */
+export class TextRoom {
+  readonly #ctx: CommandContext
+  /** 0 once something else has taken the space that the jobs had claimed. */
+  readonly #shortBytes: number
+  #takenBytes = 0
+
+  constructor(ctx: CommandContext) {
+    this.#ctx = ctx
+    this.#shortBytes = ctx.server.durability?.volumeRoom?.overdrawn === true ? 0 : SHORT_TEXT_BYTES
+  }
+
+  takes({ length }: string): boolean {
+    if (length <= this.#shortBytes) return true
+    if (this.#ctx.server.durability?.canSpare?.(this.#takenBytes + length) === false) return false
+    this.#takenBytes += length
+    return true
+  }
+
+  /** As much of an error as fits. */
+  cut(error: string): string {
+    return this.takes(error) ? error : errorText(Buffer.from(error, 'latin1'), this.#shortBytes)
+  }
+}
+
 /** How many entries a read may make pending. */
 export function newEntriesMax(ctx: CommandContext, group: StreamGroup, options: ReadOptions): number {
   const { full, overdrawn, roomBytes } = headroomOf(ctx)
   if (options.noAck) return Infinity
+  if (isDepleted(ctx) && growsByDraining(group)) return 0
   if (overdrawn) return Math.max(WINDOW - group.pendingCount, 0)
   if (!full) return Math.max(Math.floor(roomBytes / PENDING_BYTES), WINDOW)
   // Under a policy, each delivery in flight needs room to fail.
@@ -128,9 +173,14 @@ export function movesThatFit<T>(ctx: CommandContext, items: readonly T[], bytesO
   return items.length
 }
 
-/** Why a dead letter of `bytes` must wait. Letters use the reserve; beyond it, they follow the target's consumers. */
+/**
+ * Why a dead letter of `bytes` must wait. Letters use the reserve, but not what open jobs have claimed. Beyond that,
+ * they follow the target's consumers.
+ */
 export function letterRefusal(ctx: CommandContext, target: Stream | undefined, bytes: number): string | undefined {
   const { durability } = ctx.server
   const isShort = target === undefined || (target.length < WINDOW && target.entryBytes < WINDOW_BYTES)
-  return headroomOf(ctx).exhausted && !isShort ? durability.growthRefusal?.(bytes) : durability.moveRefusal?.(bytes)
+  const { exhausted, roomBytes } = headroomOf(ctx)
+  const lacksRoom = exhausted || roomBytes < (durability.claims?.bytes ?? 0)
+  return lacksRoom && !isShort ? durability.growthRefusal?.(bytes) : durability.moveRefusal?.(bytes)
 }

@@ -3,19 +3,20 @@
 import { ReplyError } from '../../../base/errors.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { COUNT_MAX } from '../../../types/stream/count.js'
+import { jobsOfGroup } from '../../../types/stream/jobs/job-status.js'
 import { Queue } from '../../../types/stream/scheduler/hold.js'
 import { unansweredMark } from '../../../types/stream/scheduler/marks.js'
 import { subQueueOf, tenantOf } from '../../../types/stream/scheduler/route.js'
 import { backoffMs } from '../../../types/stream/delivery/group-policy.js'
 import { PackedStream } from '../../../types/stream/stream-api.js'
-import type { Count, Pending, StreamGroup } from '../../../types/stream/stream-api.js'
+import type { Count, Pending, StreamGroup, WireSlice } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
-import { noteJobFailures } from '../jobs/job-changes.js'
+import { noteJobFailures, prepareGivenUp } from '../jobs/job-changes.js'
 import { awaitsCheck, CHECK_POLL_MS } from '../prefix/unchecked.js'
 import { deadLetter } from './dead-letters.js'
 import type { Failure } from './dead-letters.js'
-import { limitsConsumers, requireNackRoom } from './disk-limits.js'
+import { limitsConsumers, requireNackRoom, TextRoom } from './disk-limits.js'
 import { errorText } from './letter-header.js'
 import { PolicyOutcome } from './policy-outcome.js'
 import type { KeyedGroup } from './policy-outcome.js'
@@ -39,7 +40,7 @@ export function failureOf({ id, deliveries, ownerName }: Pending, reason: Reason
 
 /** @param delayMs replaces the backoff */
 export function fail(outcome: PolicyOutcome, failure: Failure, failedMs: number, delayMs?: number): void {
-  const { id, deliveries, consumer, reason, error } = failure
+  const { id, deliveries, reason, error } = failure
   const { group } = outcome.target
   // XNACK DELAY also works on a group that never had a policy.
   const { delivery } = group
@@ -69,13 +70,24 @@ export function fail(outcome: PolicyOutcome, failure: Failure, failedMs: number,
     const discards = reason !== 'fatal' && delivery!.policy.deadLetter === undefined
     // The read that later finds this retry due decides again, under the prefix definitions of that time.
     if (discards && awaitsCheck(ctx, target.key)) return retry(ctx.nowMs, CHECK_POLL_MS)
-    if (deadLetter(outcome, failure, entry)) return
-    // It leaves its lane, so that a target that refuses does not stall the source.
-    outcome.hold(id, deliveries, { queue: Queue.Dead, dueMs: 0, consumer, reason, error }, '')
-    return outcome.count('dead-letter-failures')
+    return giveUp(outcome, failure, entry)
   }
   if (delivery?.router.accepts(entry) === false) return outcome.ack(id, 'filtered')
   retry(failedMs, delayMs ?? backoffMs(delivery?.policy ?? {}, id, Number(deliveries), failedMs))
+}
+
+/** The job is dead from now on, even if its letter has to wait. */
+function giveUp(outcome: PolicyOutcome, failure: Failure, entry: WireSlice): void {
+  const { ctx, target } = outcome
+  const { id, deliveries, consumer, reason } = failure
+  const hasClaim = jobsOfGroup(target.stream, target.group) !== undefined
+  const error = hasClaim && failure.error ? new TextRoom(ctx).cut(failure.error) : failure.error
+  if (deadLetter(outcome, { ...failure, error }, entry)) return
+  const saveJob = prepareGivenUp(ctx, target, [id], 'dead')
+  // It leaves its lane, so that a target that refuses does not stall the source.
+  outcome.hold(id, deliveries, { queue: Queue.Dead, dueMs: 0, consumer, reason, error }, '')
+  saveJob?.()
+  outcome.count('dead-letter-failures')
 }
 
 /** What a retry keeps of the error, for an operator to see. A full disk has no room for it. */

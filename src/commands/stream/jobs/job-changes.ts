@@ -1,6 +1,7 @@
 // Changes job records together with the command that changes their jobs. Only a primary decides: it journals each new
 // record whole, beside the command's own effects, so replay and replicas just store it.
 
+import { assert } from '../../../base/assert.js'
 import type { BulkValue } from '../../../base/bulk.js'
 import { ReplyError } from '../../../base/errors.js'
 import type { StreamId } from '../../../base/stream-id.js'
@@ -13,14 +14,13 @@ import type { Pending } from '../../../types/stream/pel/pending.js'
 import { mayBeCold } from '../../../types/stream/preload.js'
 import type { StreamGroup, StreamValue } from '../../../types/stream/stream-value.js'
 import type { CommandContext } from '../../table/context.js'
+import { TextRoom } from '../delivery/disk-limits.js'
 import type { KeyedGroup } from '../delivery/group-changes.js'
 import { errorText } from '../delivery/letter-header.js'
 import { EFFECT_FRAMING_BYTES } from '../stream-policy.js'
 
 /** What a record takes in the journal besides its value. */
 const RECORD_FRAMING_BYTES = 48
-/** On an exhausted disk, a record takes no text that is longer, so that the queue can still drain. */
-const SCARCE_TEXT_BYTES = 64
 
 export interface JobStream {
   readonly key: string
@@ -55,6 +55,7 @@ export function prepareJobs(
   records: readonly JobRecord[],
 ): SaveJobs | undefined {
   if (records.length === 0) return undefined
+  assert(!ctx.replaying, 'replay finds every record in the journal')
   const { attempt, misses } = stream.rows
   if (mayBeCold(stream)) misses.readFirst(records.length, i => jobs.preload(records[i]))
   const values = records.map(encodeJob)
@@ -68,6 +69,8 @@ export function prepareJobs(
     const words: BulkValue[] = []
     misses.disarm()
     for (let i = 0; i < records.length; i++) {
+      const { ending } = records[i]
+      assert(ending === 0 || ending === jobs.lastEnding + 1, 'jobs end in the order of their completion numbers')
       jobs.put(records[i], values[i])
       words.push(records[i].location, values[i])
     }
@@ -82,8 +85,9 @@ export function prepareEndings(
   ctx: CommandContext,
   target: JobStream,
   open: readonly JobRecord[],
-  outcome: JobOutcome,
+  outcome: Exclude<JobOutcome, 'open'>,
 ): SaveJobs | undefined {
+  for (const job of open) assert(job.outcome === 'open', 'a job ends once')
   const first = target.jobs.lastEnding + 1
   return prepareJobs(
     ctx,
@@ -116,10 +120,6 @@ function withAttempt(job: JobRecord, group: StreamGroup, row: Pending | undefine
   return row?.owner === undefined ? job : { ...job, attempt: attemptOf(row), startedMs: attemptStartMs(group, row) }
 }
 
-function textBytesMax(ctx: CommandContext): number {
-  return ctx.server.durability?.headroom?.exhausted === true ? SCARCE_TEXT_BYTES : Infinity
-}
-
 /** Before the pending ones among `ids` are acknowledged. @param reports one for each ID */
 export function prepareDone(
   ctx: CommandContext,
@@ -129,14 +129,14 @@ export function prepareDone(
 ): SaveJobs | undefined {
   const target = jobsToChange(ctx, key, stream, group)
   if (target === undefined) return undefined
-  const bytesMax = textBytesMax(ctx)
+  const room = new TextRoom(ctx)
   const done = changedAmong(target, ids, (open, i) => {
     const row = group.pending(ids[i])
     const job = row && withAttempt(open, group, row)
     if (job === undefined || reports === undefined) return job
     const { result, progress } = reports[i]
-    const isResultLost = result.length > bytesMax
-    const latest = progress === '' || progress.length > bytesMax ? job.progress : progress
+    const isResultLost = !room.takes(result)
+    const latest = progress === '' || !room.takes(progress) ? job.progress : progress
     return { ...job, progress: latest, result: isResultLost ? '' : result, isResultLost }
   })
   return prepareEndings(ctx, target, done, 'done')
@@ -164,10 +164,11 @@ export function noteJobFailures(
 ): void {
   const target = jobsToChange(ctx, key, stream, group)
   if (target === undefined) return
-  const error = errorText(Buffer.from(text, 'latin1'), textBytesMax(ctx))
+  const error = errorText(Buffer.from(text, 'latin1'))
+  const room = new TextRoom(ctx)
   const failed = changedAmong(target, ids, (job, i) => {
     const row = group.pending(ids[i])
-    return row?.owner && { ...withAttempt(job, group, row), error, progress: '' }
+    return row?.owner && { ...withAttempt(job, group, row), error: room.cut(error), progress: '' }
   })
   prepareJobs(ctx, target, failed)?.()
 }
@@ -181,10 +182,10 @@ export function prepareProgress(
 ): SaveJobs | undefined {
   const target = jobsToChange(ctx, key, stream, group)
   if (target === undefined) return undefined
-  const bytesMax = textBytesMax(ctx)
+  const room = new TextRoom(ctx)
   const changed = changedAmong(target, ids, (job, i) => {
     const progress = values[i]
-    return progress === '' || progress === job.progress || progress.length > bytesMax ? undefined : { ...job, progress }
+    return progress === '' || progress === job.progress || !room.takes(progress) ? undefined : { ...job, progress }
   })
   return prepareJobs(ctx, target, changed)
 }

@@ -20,6 +20,7 @@ import { takeInRange, writeFields } from '../stream-policy.js'
 import { takeJobId } from './job-arguments.js'
 import type { JobStream } from './job-changes.js'
 import { JOB_COMMAND, jobsNeeded } from './job-config.js'
+import { endReported } from './removed-jobs.js'
 
 /** A job that a trim or a deletion has removed ends without waking anybody, so a wait also looks this often. */
 const POLL_MS = 1000
@@ -72,8 +73,9 @@ export const xjobget = defineCommand({
     const source = jobsNeeded(key, streamAt(ctx, key))
     const statuses: (JobStatus | undefined)[] = []
     source.stream.rows.misses.readFirst(ids.length, i => void (statuses[i] = statusIn(source, ids[i], ctx.nowMs)))
+    const reported = endReported(ctx, source, statuses)
     ctx.reply.array(ids.length)
-    for (const status of statuses) writeStatus(ctx.reply, status)
+    for (const status of reported) writeStatus(ctx.reply, status)
   },
 })
 
@@ -123,7 +125,7 @@ class JobWait implements Wait {
     const isFresh = lastEnding === this.#seen.lastEnding && ageMs < POLL_MS
     this.retryMs = isFresh ? POLL_MS - ageMs : POLL_MS
     if (isFresh) return false
-    this.#status = statusIn(source, this.id, ctx.nowMs)
+    this.#status = endReported(ctx, source, [statusIn(source, this.id, ctx.nowMs)])[0]
     this.#seen = { lastEnding, atMs: ctx.nowMs }
     if (this.#status !== undefined && !isFinalState(this.#status.state)) return false
     writeStatus(ctx.reply, this.#status)

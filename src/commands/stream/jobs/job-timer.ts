@@ -1,21 +1,24 @@
 // The background work on job records, in bounded batches: it removes expired ones, and ends those whose entries have
 // left the group wholesale, by a trim for example.
 
-import { entryIdOf } from '../../../types/stream/jobs/job-record.js'
+import { clamp } from '../../../storage/disk/space-policy.js'
 import type { JobRecord } from '../../../types/stream/jobs/job-record.js'
 import { JOB_TIMER_DELAY_MS } from '../../../types/stream/jobs/job-records.js'
 import type { JobRecords } from '../../../types/stream/jobs/job-records.js'
-import { jobStatusOf } from '../../../types/stream/jobs/job-status.js'
 import { STEP_MS } from '../../../types/stream/policy/clock-steps.js'
 import type { StreamValue } from '../../../types/stream/stream-value.js'
 import type { CommandContext } from '../../table/context.js'
+import { isDepleted } from '../delivery/disk-limits.js'
 import { EFFECT_FRAMING_BYTES } from '../stream-policy.js'
 import { jobsToChange, prepareEndings, prepareJobs } from './job-changes.js'
 import type { JobStream } from './job-changes.js'
+import { findRemoved } from './removed-jobs.js'
 
 /** Each may change a page of its own. */
 export const JOB_BATCH = 256
 const JOB_BATCH_BYTES = 1 << 20
+/** An expiry may rewrite a page of the ID index, and a batch of those must be a small part of the usable disk space. */
+const DISK_BYTES_PER_EXPIRY = 64 << 10
 /** After a batch in which every job was still pending. */
 const SWEEP_PAUSE_MS = 250
 
@@ -37,7 +40,7 @@ function expire(ctx: CommandContext, target: JobStream): number {
   const oldest = jobs.endedAt(first)
   if (isAhead(oldest)) {
     // A wrong clock has dated these. They end again now, or they would keep all later records from expiring.
-    const redated = firstEnded(jobs, isAhead).map((job, i) => ({
+    const redated = firstEnded(jobs, JOB_BATCH, isAhead).map((job, i) => ({
       ...job!,
       ending: jobs.lastEnding + 1 + i,
       endedMs: nowMs,
@@ -46,19 +49,22 @@ function expire(ctx: CommandContext, target: JobStream): number {
     return nowMs
   }
   if (expiryMs(oldest) > nowMs) return Math.max(expiryMs(oldest), nowMs + JOB_TIMER_DELAY_MS)
-  const expired = firstEnded(jobs, job => expiryMs(job) <= nowMs)
+  const usableBytes = ctx.server.durability.volumeRoom?.usableBytes ?? Infinity
+  const countMax = clamp(Math.floor(usableBytes / DISK_BYTES_PER_EXPIRY), 1, JOB_BATCH)
+  const expired = firstEnded(jobs, countMax, job => expiryMs(job) <= nowMs)
   stream.rows.misses.readFirst(expired.length, i => expired[i] && jobs.preloadId(expired[i].id))
   ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
   jobs.forgetFirst(expired.length)
   ctx.effect('XCFGRESTORE', key, 'FORGETJOBS', expired.length)
-  return nowMs
+  // The pause lets a checkpoint begin between two batches.
+  return countMax < JOB_BATCH ? nowMs + 1 : nowMs
 }
 
 /** A batch of the jobs that ended first, up to one that fails `test`. Undefined stands for a lost record. */
-function firstEnded(jobs: JobRecords, test: (job?: JobRecord) => boolean): (JobRecord | undefined)[] {
+function firstEnded(jobs: JobRecords, countMax: number, test: (job?: JobRecord) => boolean): (JobRecord | undefined)[] {
   const batch: (JobRecord | undefined)[] = []
   let bytes = 0
-  for (const ending of jobs.endingsAfter(0, JOB_BATCH)) {
+  for (const ending of jobs.endingsAfter(0, countMax)) {
     const job = jobs.endedAt(ending)
     if (bytes >= JOB_BATCH_BYTES || !test(job)) break
     bytes += job?.result.length ?? 0
@@ -75,25 +81,10 @@ function sweep(ctx: CommandContext, target: JobStream): number {
   const { writes } = stream.policy!
   if (jobs.openCount === 0 || (from === '' && jobs.sweep.writes === writes)) return Infinity
   if (atMs > nowMs && atMs <= nowMs + JOB_TIMER_DELAY_MS) return atMs
-  const { removed, next } = findRemoved(target, from)
+  if (isDepleted(ctx)) return nowMs + JOB_TIMER_DELAY_MS
+  const { removed, next } = findRemoved(target, from, JOB_BATCH)
   prepareEndings(ctx, target, removed, 'cancelled')?.()
   const pauseMs = next === '' ? JOB_TIMER_DELAY_MS : removed.length === 0 ? SWEEP_PAUSE_MS : 0
   jobs.sweep = { from: next, atMs: nowMs + pauseMs, writes: from === '' ? writes : jobs.sweep.writes }
   return next === '' && jobs.sweep.writes === writes ? Infinity : jobs.sweep.atMs
-}
-
-/** `next` is empty at the end of the pass. */
-function findRemoved({ stream, jobs }: JobStream, from: string): { removed: JobRecord[]; next: string } {
-  const group = stream.group(jobs.group)
-  const removed: JobRecord[] = []
-  let seen = 0
-  for (const job of jobs.openFrom(from)) {
-    if (seen++ === JOB_BATCH) return { removed, next: job.location }
-    const id = entryIdOf(job)
-    if (id === undefined) break
-    if (group?.pending(id) !== undefined) continue
-    if (jobStatusOf(stream, jobs, job).state !== 'cancelled') break
-    removed.push(job)
-  }
-  return { removed, next: '' }
 }

@@ -2,7 +2,7 @@
 // stream also has one when only its groups have policies, because their timers find the key through it.
 
 import type { StreamId } from '../../../base/stream-id.js'
-import { JOB_STATE, JobRecords } from '../jobs/job-records.js'
+import { JOB_CLAIM_BYTES, JOB_STATE, JobRecords } from '../jobs/job-records.js'
 import { decodeMembership, encodeMembership } from '../prefix/membership.js'
 import type { Membership } from '../prefix/membership.js'
 import type { ItemTree, TreeOwner } from './item-tree.js'
@@ -134,12 +134,20 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
   afterWrite(nowMs: number): boolean {
     this.#written = false
     this.writes++
-    if (!this.released) this.wakeAt(this.#stream.dueAfterWrite!(nowMs))
+    if (!this.released) {
+      this.wakeAt(this.#stream.dueAfterWrite!(nowMs))
+      this.#claimSpace(this.jobs?.openCount ?? 0)
+    }
     return this.limits.fsync !== undefined
+  }
+
+  #claimSpace(openJobs: number): void {
+    this.#stream.rows.claims?.set(this.#stream.object.id, openJobs * JOB_CLAIM_BYTES)
   }
 
   override drop(): void {
     super.drop()
+    this.#claimSpace(0)
     this.index?.deleteLocation(this.#stream.object.id)
   }
 }

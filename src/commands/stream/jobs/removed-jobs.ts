@@ -1,0 +1,77 @@
+// Jobs whose entries have left their group wholesale, by a trim or XGROUP SETID for example. Such a job reads as
+// cancelled while its record is still open. A rewind, a wider filter or a claim could bring the entry back, so the
+// record is ended before a client hears of the cancellation.
+
+import { CorruptionError, unlessCorrupt } from '../../../base/errors.js'
+import { entryIdOf } from '../../../types/stream/jobs/job-record.js'
+import type { JobRecord } from '../../../types/stream/jobs/job-record.js'
+import { JOB_CLAIM_BYTES } from '../../../types/stream/jobs/job-records.js'
+import { jobStatusOf } from '../../../types/stream/jobs/job-status.js'
+import type { JobStatus } from '../../../types/stream/jobs/job-status.js'
+import type { StreamValue } from '../../../types/stream/stream-value.js'
+import type { CommandContext } from '../../table/context.js'
+import { isDepleted, movesThatFit } from '../delivery/disk-limits.js'
+import { jobsToChange, prepareEndings } from './job-changes.js'
+import type { JobStream } from './job-changes.js'
+
+/** Bounds the duration of a command that moves or destroys a group. */
+const ENDED_AT_ONCE = 10_000
+
+/** Scans up to the first unread job, so it never reads a backlog. `next` is empty at the end. */
+export function findRemoved(
+  { stream, jobs }: JobStream,
+  from: string,
+  seenMax: number,
+): { removed: JobRecord[]; next: string } {
+  const group = stream.group(jobs.group)
+  const removed: JobRecord[] = []
+  let seen = 0
+  for (const job of jobs.openFrom(from)) {
+    if (seen++ === seenMax) return { removed, next: job.location }
+    const id = entryIdOf(job)
+    if (id === undefined) break
+    if (group?.pending(id) !== undefined) continue
+    if (jobStatusOf(stream, jobs, job).state !== 'cancelled') break
+    removed.push(job)
+  }
+  return { removed, next: '' }
+}
+
+/** Before a group is moved or destroyed. Neither a corrupt record nor a full disk keeps that from happening. */
+export function endRemoved(ctx: CommandContext, key: string, stream: StreamValue, group: string): void {
+  const target = jobsToChange(ctx, key, stream)
+  if (target?.jobs.group !== group || isDepleted(ctx)) return
+  const save = unlessCorrupt(() => {
+    const { removed } = findRemoved(target, '', ENDED_AT_ONCE)
+    const count = movesThatFit(ctx, removed, () => JOB_CLAIM_BYTES)
+    return prepareEndings(ctx, target, removed.slice(0, count), 'cancelled')
+  }, undefined)
+  save?.()
+}
+
+/**
+ * Stores the cancellations that a read is about to report, wherever the stream's timer could do so now.
+ * @returns the statuses to report
+ */
+export function endReported(
+  ctx: CommandContext,
+  target: JobStream,
+  statuses: readonly (JobStatus | undefined)[],
+): readonly (JobStatus | undefined)[] {
+  const { key, stream, jobs } = target
+  const isUnstored = (status?: JobStatus): status is JobStatus =>
+    status?.state === 'cancelled' && status.job.outcome === 'open'
+  if (!statuses.some(isUnstored)) return statuses
+  if (ctx.server.timers?.mayRun !== true || !ctx.db.mayChange(key) || isDepleted(ctx)) return statuses
+  const distinct = new Map(statuses.filter(isUnstored).map(({ job }) => [job.id, job]))
+  const save = prepareEndings(ctx, target, [...distinct.values()], 'cancelled')!
+  try {
+    ctx.db.fenced(key, save)
+  } catch (cause) {
+    // The executor would take an I/O or allocation failure of a read for harmless.
+    throw cause instanceof CorruptionError ? cause : new Error('a change of job records was interrupted', { cause })
+  }
+  return statuses.map(status =>
+    isUnstored(status) ? jobStatusOf(stream, jobs, jobs.at(status.job.location)!) : status,
+  )
+}
