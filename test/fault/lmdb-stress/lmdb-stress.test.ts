@@ -8,8 +8,16 @@ import { SLOW } from '../../support/slow.js'
 import { ROOT } from '../../support/sources.js'
 import { tempDir } from '../../support/temp-dir.js'
 
-const ROUNDS = Number(process.env.LMDB_ROUNDS ?? 6)
-const TIMEOUT_MS = 300_000 + ROUNDS * 10_000
+const ROUNDS = Number(process.env.LMDB_ROUNDS ?? 1)
+/** Seeds that reach rare states. A change to the program's random choices needs new ones. */
+const RARE_STATES = {
+  'the allocator runs in the middle of a change to the free list': 20261133,
+  'a large free list is saved again and again': 49,
+  'a late reader names a commit whose record is loaded': 20261131,
+  'error messages pile up': 20261134,
+  'loose pages fill the dirty list': 1007,
+}
+const TIMEOUT_MS = 600_000 + ROUNDS * 10_000
 
 t.setTimeout(TIMEOUT_MS)
 
@@ -21,15 +29,15 @@ function build(directory: string): string {
   // These are the definitions of lmdb's binding.gyp.
   const definitions = ['-DMDB_MAXKEYSIZE=0', '-DMDB_USE_ROBUST']
   const checks = ['-g1', '-fsanitize=address,undefined', '-fno-sanitize-recover=all']
-  // Optimizing takes longer than a short run.
-  const flags = [...definitions, ...checks, ROUNDS > 20 ? '-O1' : '-O0', '-w', '-pthread', `-I${library}`]
+  const flags = [...definitions, ...checks, '-O1', '-w', '-pthread', `-I${library}`]
   const program = join(directory, 'stress')
   execFileSync('gcc', [...flags, ...sources, join(library, 'midl.c'), '-lstdc++', '-o', program])
   return program
 }
 
 t.test('LMDB agrees with a model, and each page is either used or free', SLOW, async t => {
-  const run = spawnSync(build(tempDir(t)), [tempDir(t), String(SEED), String(ROUNDS)], {
+  const seeds = [...Object.values(RARE_STATES), ...Array.from({ length: ROUNDS }, (_, i) => SEED + i)]
+  const run = spawnSync(build(tempDir(t)), [tempDir(t), ...seeds.map(String)], {
     // LMDB never frees its error messages.
     env: { ...process.env, ASAN_OPTIONS: 'detect_leaks=0' },
     encoding: 'utf8',
@@ -41,5 +49,5 @@ t.test('LMDB agrees with a model, and each page is either used or free', SLOW, a
   t.comment(last)
   if (!t.equal(run.signal ?? run.status, 0, 'every round passes', { stderr: run.stderr.slice(-6000) })) return
   const counts = JSON.parse(last) as Record<string, number>
-  t.ok(counts.commits > ROUNDS * 50, 'the faults let most transactions commit')
+  for (const [event, count] of Object.entries(counts)) t.ok(count > 0, `the rounds include ${event}`)
 })

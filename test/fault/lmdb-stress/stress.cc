@@ -1,4 +1,4 @@
-// stress DIRECTORY FIRST_SEED ROUNDS: uses a new store at random in each round, and aborts when it differs from the
+// stress DIRECTORY SEED...: uses a new store at random for each seed, and aborts when the store differs from the
 // model or its pages do not add up. Prints each round's seed, and then what has happened so far as JSON.
 
 #include <sys/resource.h>
@@ -209,12 +209,12 @@ class Round {
 }  // namespace
 
 int main(int argc, char** argv) {
-  REQUIRE(argc == 4, "usage: stress DIRECTORY FIRST_SEED ROUNDS");
+  REQUIRE(argc > 2, "usage: stress DIRECTORY SEED...");
   REQUIRE(chdir(argv[1]) == 0 && mkdir("copy", 0700) == 0, "%s is not an empty directory", argv[1]);
   signal(SIGXFSZ, SIG_IGN);
   setlinebuf(stdout);
-  uint32_t seed = atol(argv[2]);
-  for (long left = atol(argv[3]); left > 0; left--, seed++) {
+  for (int i = 2; i < argc; i++) {
+    const uint32_t seed = atol(argv[i]);
     printf("SEED=%u\n", seed);
     Round(seed).Run();
     printf(R"({"commits":%ld,"aborts":%ld,"fullMaps":%ld,"fullDisks":%ld,)", counts.commits, counts.aborts,
