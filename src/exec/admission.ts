@@ -194,8 +194,7 @@ export class Admission {
     if (fault !== undefined) return fault
     const { databaseIndex } = session
     if (run !== undefined) {
-      const isExempt = allowsOom(run) && server.durability.volumeRoom?.depleted !== true
-      const refusal = isExempt ? undefined : this.#overdraft.diskRefusal(server, run, command, request)
+      const refusal = this.#overdraft.diskRefusal(server, run, command, request, allowsOom(run))
       return refusal ?? this.#overdraft.newKeyRefusal(server, run, databaseIndex, command, request)
     }
     const queue = command === this.#exec ? session.multi : undefined

@@ -29,11 +29,19 @@ export class ScriptOverdraft {
   readonly #onDisk = new WeakSet<object>()
   readonly #onDirectory = new WeakSet<object>()
 
-  diskRefusal({ durability }: Server, run: ScriptRun, command: CommandEntry, request: Request): string | undefined {
+  /** @param allowsOom such a script may go on until the disk has room only for freeing space */
+  diskRefusal(
+    { durability }: Server,
+    run: ScriptRun,
+    command: CommandEntry,
+    request: Request,
+    allowsOom: boolean,
+  ): string | undefined {
     const refusal = growthRefusal(durability, command, requestBytes(request))
     if (!run.wrote) {
-      const isShort = durability.headroom?.exhausted === true
-      return isShort && this.#onDisk.has(run.script) ? durability.growthRefusal?.(0) : refusal
+      const isShort = allowsOom ? durability.volumeRoom?.depleted : durability.headroom?.exhausted
+      if (isShort === true && this.#onDisk.has(run.script)) return durability.growthRefusal?.(0)
+      if (!allowsOom) return refusal
     }
     if (refusal !== undefined) this.#onDisk.add(run.script)
     return undefined
