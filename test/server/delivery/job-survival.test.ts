@@ -153,3 +153,13 @@ t.test('a result that does not fit is reported as lost, not as empty', async t =
   t.has(await all('a g h'), [{ result: noise('1-0', 45_000) }, { 'result-lost': 1 }, { result: 'short' }])
   t.same(await f.run('XJOBENDED s 6 RESULTS 100'), [8, ['g', 'h'], [null, 'short']])
 })
+
+t.test('a set-up does not delete the history that a queue has kept without limits', async t => {
+  const { f, read } = await jobRig(t)
+  await f.run('XJOBADD s 0 job a')
+  await f.run(`XACK s g ${await read()}`)
+  f.pass(YEAR_MS)
+  await f.run('XCFGSET s QUEUE; XCFGSET s QUEUE')
+  f.pass(5000)
+  t.equal(await f.run('XLEN s'), 1)
+})

@@ -15,7 +15,7 @@ import { isZeroId } from '../../../base/stream-id.js'
 import type { GroupPolicy } from '../../../types/stream/delivery/group-policy.js'
 import type { JobSettings } from '../../../types/stream/jobs/job-records.js'
 import { jobsOf } from '../../../types/stream/jobs/job-status.js'
-import { hasRetention } from '../../../types/stream/policy/retention.js'
+import { exceedsLimitsAtMs, hasRetention } from '../../../types/stream/policy/retention.js'
 import type { StreamSettings } from '../../../types/stream/policy/stream-policy.js'
 import { LETTERS_EXPECTED_FROM } from '../../../types/stream/prefix/letter-origins.js'
 import type { Profile } from '../../../types/stream/prefix/membership.js'
@@ -81,7 +81,7 @@ export function planQueue(
     createsGroup: group === undefined,
     setsRecords: jobs?.keepMs !== settings.keepMs,
     ofGroup: planGroup(ctx, found, config.ofGroup),
-    ofStream: planStream(found, config.ofStream),
+    ofStream: planStream(found, config.ofStream, ctx.nowMs),
   }
 }
 
@@ -115,21 +115,24 @@ function hasWeights(group: StreamGroup | undefined, wanted: GroupConfig['weights
   )
 }
 
-function planStream(found: Found, given: QueueConfig['ofStream']): QueuePlan['ofStream'] {
+function planStream(found: Found, given: QueueConfig['ofStream'], nowMs: number): QueuePlan['ofStream'] {
   const own = ownSettings(found.stream?.policy?.settings)
   const { drop }: StreamSettings = inherit(withChanges(own, given), found.profile?.settings)
   const changes = new Map(given)
   for (const [keyword, value] of Object.entries({ MAXAGE: found.settings.keepMs, MAXBYTES: QUEUE_BYTES })) {
     if (given.has(keyword) || !found.open.includes(keyword)) continue
-    if (keyword.toLowerCase() in own || !hasHistory(found)) changes.set(keyword, drop === 'any' ? undefined : value)
+    if (keyword.toLowerCase() in own || !hasHistory(found, nowMs))
+      changes.set(keyword, drop === 'any' ? undefined : value)
   }
   return new Map([...changes].filter(([keyword, value]) => own[keyword.toLowerCase()] !== value))
 }
 
 /** Whether the stream has entries that somebody seems to keep on purpose, which a new limit could delete. */
-function hasHistory({ stream, group }: Found): boolean {
+function hasHistory({ stream, group, settings }: Found, nowMs: number): boolean {
   if (stream === undefined || stream.length === 0) return false
   const isLimited = hasRetention(stream.limits ?? {})
   const wasRead = group !== undefined && !isZeroId(group.lastDeliveredId)
-  return jobsOf(stream) === undefined ? isLimited || wasRead : isLimited && wasRead
+  if (jobsOf(stream) === undefined) return isLimited || wasRead
+  const defaults = { maxage: Math.max(settings.keepMs, KEEP_MS_DEFAULT), maxbytes: QUEUE_BYTES }
+  return wasRead && (isLimited || exceedsLimitsAtMs(stream, defaults) <= nowMs)
 }
