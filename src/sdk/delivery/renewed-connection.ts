@@ -22,6 +22,8 @@ const CHECK_MAX_MS = 250
 /** A cluster is asked for its slot map after a node has been silent for this long. */
 const SUSPICION_MS = 1000
 const REFRESH_GAP_MS = 500
+/** For each request that the copy of the set will have. */
+const REQUESTS_PER_COPY = 4
 const DEMOTED = /^(READONLY|UNBLOCKED) /
 
 /** How long a consumer bears silence. Enough of ACKWAIT remains to extend its entries on a new connection. */
@@ -47,7 +49,8 @@ export class RenewedConnection {
   /** Replaced connections that may still bring a reply. */
   readonly #retired = new Set<Connection>()
   /** In the order of their sending. */
-  readonly #requests = new Set<Request>()
+  #requests = new Set<Request>()
+  #sentSinceCopy = 0
   /** For each socket that awaits a reply: since when it has had this count of received bytes. */
   readonly #silences = new WeakMap<object, { readonly bytesRead: number; readonly sinceMs: number }>()
   /** By address: how often in a row a node was silent. Each time doubles the patience, for a server that is slow. */
@@ -90,7 +93,7 @@ export class RenewedConnection {
       if (this.#connection.client.status === 'end') this.#renew(new Error(CLOSED))
       const sent = send(this.#connection)
       const request = { sinceMs: this.#checkedMs, sent, abandon: reject }
-      this.#requests.add(request)
+      this.#add(request)
       if (this.#timer === undefined) this.#checkLater()
       const succeed = (reply: Reply): void => {
         if (!this.#requests.delete(request)) return onLate?.(reply)
@@ -116,6 +119,14 @@ export class RenewedConnection {
     clearTimeout(this.#timer)
     this.#abandonAll(new Error(CLOSED))
     for (const connection of [this.#connection, ...this.#retired]) connection.close()
+  }
+
+  #add(request: Request): void {
+    this.#requests.add(request)
+    if (++this.#sentSinceCopy < REQUESTS_PER_COPY * (this.#requests.size + 64)) return
+    // A long-lived Set keeps removed requests and their replies in memory until a full garbage collection.
+    this.#requests = new Set(this.#requests)
+    this.#sentSinceCopy = 0
   }
 
   #checkLater(): void {

@@ -232,6 +232,12 @@ t.test('close() lets calls in flight finish, and ends waits', async t => {
   await t.rejects(mail.add(3), /closed/)
 })
 
+t.test('a failed addMany names the jobs that it has added', async t => {
+  const { mail } = await rig(t, { maxBacklog: 1 })
+  const error = await mail.addMany(['a', 'b'].map(id => ({ id, data: 1 }))).catch(thrown => thrown)
+  t.strictSame([error.name, error.ids], ['AddManyError', ['a', undefined]])
+})
+
 t.test('mistakes are refused before anything is sent', async t => {
   const { f, mail } = await rig(t)
   t.throws(() => new JobQueue('q', { connection: {} } as never), /unknown option 'connection'/)

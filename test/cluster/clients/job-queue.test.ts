@@ -47,3 +47,17 @@ t.test('records, waits and dead letters follow the queue', { ...SLOW, ...needsEt
   isBroken = false
   t.strictSame([await redrive(redis, 'mail', 'workers'), await queue.result('bad')], [1, -1])
 })
+
+t.test('calls leave a frozen primary, in order', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
+  const cluster = await startCluster(t, { replicas: 2 })
+  const primary = await cluster.primaryOf('mail')
+  const redis = new Cluster([{ host: '127.0.0.1', port: primary.port }]).on('error', () => undefined)
+  const queue = new JobQueue('mail', { redis })
+  queue.on('error', () => undefined)
+  t.teardown(() => queue.close({ graceMs: 0 }).then(() => redis.disconnect()))
+  await queue.add(0)
+  primary.pause()
+  const added = await queue.addMany([1, 2, 3].map(data => ({ id: `j${data}`, data }))).finally(() => primary.resume())
+  t.ok(added.every(({ isNew }) => isNew))
+  t.equal((await redis.xrange('mail', '-', '+')).map(([, words]) => words[3]).join(), '0,1,2,3')
+})

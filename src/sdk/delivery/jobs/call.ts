@@ -30,14 +30,16 @@ export interface CallOwner {
 }
 
 export class Call {
-  /** By the monotonic clock, as are the other times. */
-  readonly madeMs = performance.now()
+  /** Set only under a timeout. All times are by the monotonic clock. */
+  madeMs = 0
   /** When the first write was sent whose reply was lost. The server may or may not have run that write. */
   lostWriteMs: number | undefined = undefined
   /** Set if the plan has `setsUp`. */
   layout!: QueueLayout
   /** Why the last run has failed. */
   failure: Error | undefined = undefined
+  /** Its index among the running calls. */
+  slot = 0
   hasMissedQueue = false
   isSettled = false
 
@@ -57,20 +59,22 @@ export class Call {
     return this.isSettled ? Promise.reject(new Error(CLOSED)) : this.owner.route.send(send)
   }
 
-  async write<Reply>(send: Send<Reply>): Promise<Reply> {
+  write<Reply>(send: Send<Reply>): Promise<Reply> {
     const client = this.owner.route.node?.client as Redis | undefined
     const socket = client?.stream
     const sentMs = performance.now()
-    try {
-      const reply = await this.read(send)
-      // The application's client resends by itself.
-      if (client!.stream !== socket) this.lostWriteMs ??= sentMs
-      return reply
-    } catch (error) {
-      if (client !== undefined && (!isRefusal(error as Error) || client.stream !== socket)) this.lostWriteMs ??= sentMs
-      this.owner.writeFailed(this, error as Error)
-      throw error
-    }
+    return this.read(send).then(
+      reply => {
+        // The application's client resends by itself.
+        if (client!.stream !== socket) this.lostWriteMs ??= sentMs
+        return reply
+      },
+      (error: Error) => {
+        if (client !== undefined && (!isRefusal(error) || client.stream !== socket)) this.lostWriteMs ??= sentMs
+        this.owner.writeFailed(this, error)
+        throw error
+      },
+    )
   }
 
   /** Lets the calls about other subjects pass a change that may take long. */

@@ -57,8 +57,7 @@ export class JobAdds {
     private readonly results: Pick<JobResults<unknown>, 'willAdd' | 'notAdded'>,
   ) {}
 
-  add(job: EncodedJob, series?: Series): Promise<AddedJob> {
-    const trace = withActiveTrace([])
+  add(job: EncodedJob, series?: Series, trace = withActiveTrace([])): Promise<AddedJob> {
     const run = (call: Call): Promise<AddedJob> => this.#send(call, job, trace)
     return this.calls.run({ kind: 'add', subjects: [job.id], setsUp: true, series, run })
   }
@@ -75,18 +74,16 @@ export class JobAdds {
       }
     }
     const checked = this.calls.run({ kind: 'check', subjects: [], setsUp: true, series, run })
-    const sent = Promise.allSettled(jobs.map(job => this.add(job, series)))
+    const trace = withActiveTrace([])
+    const ignore = (): undefined => undefined
+    const sent = jobs.map(job => this.add(job, series, trace))
+    const all = Promise.all(sent).catch(ignore)
     await checked.catch((error: unknown) => {
       if (error instanceof UsageError || jobs.length === 0) throw error
     })
-    const results = await sent
-    const added = results.map(result => (result.status === 'fulfilled' ? result.value : undefined))
-    const failure = results.find(result => result.status === 'rejected')
-    if (failure === undefined) return added as AddedJob[]
-    throw new AddManyError(
-      added.map(job => job?.id),
-      asError(failure.reason),
-    )
+    const added = await all
+    if (added !== undefined) return added
+    throw new AddManyError(await Promise.all(sent.map(one => one.then(({ id }) => id, ignore))), series.error!)
   }
 
   async #send(call: Call, job: EncodedJob, trace: readonly Argument[]): Promise<AddedJob> {

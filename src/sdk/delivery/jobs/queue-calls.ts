@@ -29,7 +29,8 @@ export class QueueCalls implements CallOwner {
   /** The calls from `#next` on have not started. Some may be settled. */
   #waiting: Call[] = []
   #next = 0
-  readonly #running = new Set<Call>()
+  /** In no order. A Set that changes with every call would burden the garbage collector. */
+  readonly #running: Call[] = []
   /** The running changes, by subject. */
   readonly #changes = new Map<string, Call>()
   /** The running changes that are not searching. Only other changes start beside them. */
@@ -61,9 +62,13 @@ export class QueueCalls implements CallOwner {
       this.#closed.signal.throwIfAborted()
       if (limits.failsFast && this.route.isReconnecting)
         throw new Error('the server is unreachable, and enableOfflineQueue is false')
-      this.#waiting.push(new Call(this, this.#made++, plan, resolve, reject))
+      const call = new Call(this, this.#made++, plan, resolve, reject)
+      this.#waiting.push(call)
       if (!plan.isDisposable) this.#awaited++
-      if (limits.timeoutMs < Infinity) this.#timer ??= setTimeout(this.#expire, limits.timeoutMs).unref()
+      if (limits.timeoutMs < Infinity) {
+        call.madeMs = performance.now()
+        this.#timer ??= setTimeout(this.#expire, limits.timeoutMs).unref()
+      }
       this.#advance()
     })
   }
@@ -105,7 +110,7 @@ export class QueueCalls implements CallOwner {
   #advance(): void {
     if (this.#isPreparing) return
     if (this.#firstFailed < Infinity) {
-      if (this.#running.size > 0) return
+      if (this.#running.length > 0) return
       this.#waiting = [...this.#failed.sort((a, b) => a.number - b.number), ...this.#waiting.slice(this.#next)]
       this.#failed = []
       this.#next = 0
@@ -118,11 +123,11 @@ export class QueueCalls implements CallOwner {
       if (series?.error !== undefined) this.#reject(call, series.error)
       if (call.isSettled) continue
       const isPrepared = this.route.node !== undefined && (!setsUp || this.#layout !== undefined)
-      if (!isPrepared && this.#running.size === 0) untraced(() => void this.#prepare(setsUp))
+      if (!isPrepared && this.#running.length === 0) untraced(() => void this.#prepare(setsUp))
       if (!isPrepared || !this.#hasRoomFor(call.plan)) break
       this.#start(call)
     }
-    if (this.#running.size === 0 && !this.#isPreparing) this.#failures = 0
+    if (this.#running.length === 0 && !this.#isPreparing) this.#failures = 0
     if (this.#next <= this.#waiting.length / 2) return
     this.#waiting = this.#waiting.slice(this.#next)
     this.#next = 0
@@ -130,7 +135,7 @@ export class QueueCalls implements CallOwner {
 
   #hasRoomFor({ kind, subjects }: CallPlan<unknown>): boolean {
     // Requests that a Cluster redirects can overtake each other.
-    if (this.#running.size >= (this.route.node!.isCluster ? 1 : RUNNING_MAX)) return false
+    if (this.#running.length >= (this.route.node!.isCluster ? 1 : RUNNING_MAX)) return false
     if (this.#changes.size === 0) return true
     if (kind !== 'change' && this.#barriers.size > 0) return false
     return subjects !== undefined && !subjects.some(subject => this.#changes.has(subject))
@@ -162,7 +167,7 @@ export class QueueCalls implements CallOwner {
   #start(call: Call): void {
     const { plan } = call
     assert(this.#failed.length === 0, 'no call overtakes a call that will run again')
-    this.#running.add(call)
+    call.slot = this.#running.push(call) - 1
     if (plan.kind === 'change') {
       assert(!this.#changes.has(plan.subjects![0]), 'a subject has one running change')
       this.#changes.set(plan.subjects![0], call)
@@ -217,7 +222,8 @@ export class QueueCalls implements CallOwner {
   }
 
   #ended(call: Call): void {
-    this.#running.delete(call)
+    const last = this.#running.pop()!
+    if (last !== call) this.#running[(last.slot = call.slot)] = last
     if (call.plan.kind === 'change') {
       this.#changes.delete(call.plan.subjects![0])
       this.#barriers.delete(call)
@@ -246,7 +252,7 @@ export class QueueCalls implements CallOwner {
     for (const call of this.#unsettled()) {
       const leftMs = Math.max(call.madeMs, this.#answeredMs) + this.route.limits.timeoutMs - nowMs
       // ioredis times each request of a running call.
-      if (leftMs <= 0 && !this.#running.has(call)) this.#reject(call, new Error(TIMED_OUT))
+      if (leftMs <= 0 && this.#running[call.slot] !== call) this.#reject(call, new Error(TIMED_OUT))
       else nextMs = Math.min(nextMs, Math.max(leftMs, RETRY_FIRST_MS))
     }
     this.#waiting = this.#waiting.slice(this.#next).filter(call => !call.isSettled)
