@@ -25,7 +25,7 @@ for (const [form, packedMaxBytes] of Object.entries({ packed: 32_768, paged: 0 }
     f.pass(200)
     await f.run('XPREFIXSET h: MAXLEN 0; XPREFIXSET h: GROUP g ACKWAIT 300')
     await f.replay()
-    f.pass(200)
+    f.pass(300)
     t.equal(await f.run('XLEN h:1'), 2)
     t.has(await f.config('h:1 GROUP g'), { 'timed-out': 1, ackwait: 300, maxdeliver: 7 })
     assertPrefixesRight(f.server.keyspace)
