@@ -21,8 +21,8 @@ const READER_TABLE = 'store/lock.mdb'
 async function btrfs(t: Test, profile: string) {
   const home = tempDir(t)
   mkdirSync(join(home, 'root'))
-  const script = `cd "$1" && truncate -s 2G image && mkfs.btrfs -q -m dup -d ${profile} image && mount -o loop image root &&
-    echo mounted && exec tail --pid=${process.pid} -f /dev/null`
+  const script = `cd "$1" && truncate -s 2G image && mkfs.btrfs -q -m dup -d ${profile} image &&
+    mount -o loop image root && echo mounted && exec tail --pid=${process.pid} -f /dev/null`
   const space = await mountNamespace(t, 'Btrfs image', [], script, home)
   if (space === undefined) return undefined
   return {
