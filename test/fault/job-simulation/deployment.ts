@@ -8,6 +8,7 @@ import type { MillraceServer } from '../../../src/server/server.js'
 import type { Seeded } from '../../support/seeded.js'
 import { Link } from './link.js'
 import type { Front } from './link.js'
+import { time } from './virtual-time.js'
 
 export type Topology = 'single' | 'sentinel' | 'cluster'
 
@@ -15,7 +16,7 @@ const HOST = '127.0.0.1'
 /** No socket is opened on these ports. No fault touches ADMIN. */
 export const Port = { FIRST: 1, SECOND: 2, OTHER_SHARD: 3, SENTINEL: 4, OTHER_SENTINEL: 5, ADMIN: 6 }
 const OTHER_SLOTS_FROM = 8192
-const KEYLESS = /^(HELLO|INFO|CLIENT|QUIT|XPREFIX\w+|XREADPREFIX)$/
+const KEYLESS = /^(HELLO|INFO|CLIENT|QUIT|PING|MULTI|EXEC|XPREFIX\w+|XREADPREFIX)$/
 
 export function isOnFirstShard(key: string): boolean {
   return hashSlot(key) < OTHER_SLOTS_FROM
@@ -28,6 +29,10 @@ function resp(value): string {
 
 export class Deployment implements Front {
   primary = Port.FIRST
+  /** No node can be reached while the server restarts. */
+  isRestarting = false
+  /** Leaves the slots that this key does not need out of the slot map, which ioredis is slow to store. */
+  onlyKey: string | undefined
   /** May start a fault, or refuse the command with an error. */
   beforeCommand: (link: Link, command: string[]) => string | void = () => undefined
   executed: Front['executed'] = () => undefined
@@ -36,7 +41,7 @@ export class Deployment implements Front {
   readonly #states = new Map<number, 'up' | 'down' | 'frozen'>()
 
   constructor(
-    readonly server: MillraceServer,
+    public server: MillraceServer,
     readonly topology: Topology,
     readonly random: Seeded,
   ) {
@@ -55,16 +60,20 @@ export class Deployment implements Front {
   /** A client with one seed, unless it is made while faults may strike that seed. */
   client(options: object, clusterOptions: object, meetsFaults = false): Redis | Cluster {
     const seed = { host: HOST, port: this.primary }
-    const sentinels = [Port.SENTINEL, ...(meetsFaults ? [Port.OTHER_SENTINEL] : [])].map(port => ({ host: HOST, port }))
-    const target = this.topology === 'single' ? seed : { name: 'm', sentinels }
     const client =
       this.topology === 'cluster'
         ? new Cluster(meetsFaults ? [seed, { host: HOST, port: this.replica }] : [seed], {
             redisOptions: options,
             ...clusterOptions,
           })
-        : new Redis({ ...target, ...options })
+        : new Redis({ ...this.target(meetsFaults), ...options })
     return client.on('error', () => undefined)
+  }
+
+  /** The options that lead ioredis to a single node, or to the sentinels. */
+  target(meetsFaults: boolean): object {
+    const sentinels = [Port.SENTINEL, ...(meetsFaults ? [Port.OTHER_SENTINEL] : [])].map(port => ({ host: HOST, port }))
+    return this.topology === 'single' ? { host: HOST, port: this.primary } : { name: 'm', sentinels }
   }
 
   admin(): Redis {
@@ -76,7 +85,7 @@ export class Deployment implements Front {
   }
 
   stateOf(port: number) {
-    return this.#states.get(port) ?? 'up'
+    return this.isRestarting && port <= Port.OTHER_SHARD ? 'down' : (this.#states.get(port) ?? 'up')
   }
 
   setState(port: number, state: 'up' | 'down' | 'frozen'): void {
@@ -98,7 +107,9 @@ export class Deployment implements Front {
     if (link.port === Port.ADMIN) return undefined
     if (name === 'CLIENT' && first.toLowerCase() === 'setname') link.name = second
     if (/^(CLIENT|READONLY|READWRITE)$/.test(name)) return answer('OK')
+    if (name === 'INFO' && first === 'server') return answer(`server_time_usec:${time.clock.nowUs()}\r\n`)
     if (name === 'INFO') return answer(`role:${link.port === this.replica ? 'slave' : 'master'}\r\nloading:0\r\n`)
+    if (name === 'HELLO' && link.port >= Port.SENTINEL) return { text: '%1\r\n+proto\r\n:3\r\n' }
     if (name === 'SENTINEL')
       return answer(
         first === 'sentinels' ? [['ip', HOST, 'port', String(Port.OTHER_SENTINEL)]] : [HOST, String(this.primary)],
@@ -111,9 +122,10 @@ export class Deployment implements Front {
   }
 
   #slots() {
+    const slot = this.onlyKey === undefined ? undefined : hashSlot(this.onlyKey)
     return [
-      [0, OTHER_SLOTS_FROM - 1, [HOST, this.primary], [HOST, this.replica]],
-      [OTHER_SLOTS_FROM, 16383, [HOST, Port.OTHER_SHARD]],
+      [slot ?? 0, slot ?? OTHER_SLOTS_FROM - 1, [HOST, this.primary], [HOST, this.replica]],
+      [OTHER_SLOTS_FROM, slot === undefined ? 16383 : OTHER_SLOTS_FROM, [HOST, Port.OTHER_SHARD]],
     ]
   }
 
@@ -121,7 +133,9 @@ export class Deployment implements Front {
     if (this.topology !== 'cluster' || KEYLESS.test(command[0])) {
       return port === this.replica && command[0] !== 'HELLO' ? 'READONLY This is a replica.' : undefined
     }
-    const key = command.at({ XREADGROUP: -2, XMACK: 2, XMNACK: 3 }[command[0]] ?? 1)!
+    const key =
+      command.find(word => /^\{\w+\}/.test(word)) ??
+      command.at({ XREADGROUP: -2, XMACK: 2, XMNACK: 3 }[command[0]] ?? 1)!
     const owner = isOnFirstShard(key) ? this.primary : Port.OTHER_SHARD
     return port === owner ? undefined : `MOVED ${hashSlot(key)} ${HOST}:${owner}`
   }

@@ -104,6 +104,8 @@ export class Link extends Duplex {
     }
     this.#session ??= this.front.server.accept(Object.assign(new FakeTransport(), { send }))
     this.#session.onRequest(requestOf(command))
+    // A node that thaws runs the commands of several links in one event.
+    time.afterEvent?.()
   }
 
   #replied(text: string, onArrival?: (() => void) | void): void {

@@ -1,16 +1,20 @@
-// Shows that the simulation of millrace/delivery detects faults that are put back.
+// Shows that the simulations of Worker and JobQueue detect faults that are put back.
 
 import t from 'tap'
 import { SLOW } from '../../support/slow.js'
 import { simulate } from '../simulation/simulate.js'
 
-// The search begins at a seed that is known to find the fault, and goes on in case a change has shifted that seed.
-for (const [fix, seed, rules] of [
-  ['batch-order', 1, /Rule [15]/],
-  ['ack-retry', 8, /Rule [23]/],
-  ['silent-connection', 13, /Rule [236]/],
+t.setTimeout(600_000)
+
+// A script forces the event that shows the fault. Further seeds vary its details, such as the form of a handler.
+for (const [fix, args, rules] of [
+  ['batch-order', ['--script', 'sorted batches'], /Rule [15] /],
+  ['ack-retry', ['--script', 'refused acknowledgements'], /Rule [23] /],
+  ['silent-connection', ['--script', 'silent read'], /Rule [236] /],
+  ['cleared-progress', ['--queue', '--script', 'retries and results'], /Rule 8 /],
+  ['graceful-close', ['--queue', '--script', 'close waits'], /Rule 10 /],
 ] as const) {
   t.test(`the simulation fails without the fix '${fix}'`, SLOW, async t => {
-    t.match(simulate(['--seed', String(seed), '--seeds', '200'], fix, 'job-simulation').stderr, rules)
+    t.match(simulate([...args, '--seeds', '20'], fix, 'job-simulation').stderr, rules)
   })
 }

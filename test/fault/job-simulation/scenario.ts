@@ -9,6 +9,7 @@ import { Deployment, isOnFirstShard, Port } from './deployment.js'
 import { Faults } from './faults.js'
 import { Handlers } from './handlers.js'
 import { checkJobs, Job, rule } from './jobs.js'
+import type { Script } from './scripts.js'
 import { time } from './virtual-time.js'
 
 const ROUND_MS_MAX = 1_000_000
@@ -38,14 +39,15 @@ export class Scenario {
     server: MillraceServer,
     readonly random: Seeded,
     readonly note: (event: string, detail?: string | (() => string)) => void,
+    readonly script?: Script,
   ) {
-    const topology = random.chance(0.7) ? 'single' : random.chance(0.6) ? 'sentinel' : 'cluster'
+    const topology = script?.topology ?? (random.chance(0.7) ? 'single' : random.chance(0.6) ? 'sentinel' : 'cluster')
     this.deployment = new Deployment(server, topology, random)
     this.deployment.executed = (link, command, reply) => this.#observe(link.name, command, reply)
     this.admin = this.deployment.admin()
-    this.ackWaitMs = topology === 'single' ? random.pick([4000, 4000, 9000, 160_000]) : 16_000
-    this.#streams = STREAMS.slice(0, random.pick([1, 1, 3]))
-    this.#maxDeliver = random.pick([1, 2, 3, 5])
+    this.ackWaitMs = topology === 'single' ? random.pick(script ? [4000] : [4000, 4000, 9000, 160_000]) : 16_000
+    this.#streams = STREAMS.slice(0, script ? 1 : random.pick([1, 1, 3]))
+    this.#maxDeliver = script ? 3 : random.pick([1, 2, 3, 5])
     this.#faults = new Faults(this)
     // The producer's client is the application's own, and has the options that the manual gives it.
     const patient = { connectionName: 'producer', socketTimeout: 5000, maxRetriesPerRequest: null }
@@ -54,7 +56,7 @@ export class Scenario {
   }
 
   async run(): Promise<void> {
-    const { admin, random, ackWaitMs } = this
+    const { admin, random, ackWaitMs, script } = this
     const options = random.pick([
       {},
       {},
@@ -62,14 +64,15 @@ export class Scenario {
       { fairBy: 'user' },
       { backoff: { minMs: 9, maxMs: 900 } },
     ])
-    const policy = { ackWaitMs, maxDeliver: this.#maxDeliver, deadLetter: 'dead', ...options }
-    const hasRate = this.#streams.length === 1 && random.chance(0.5)
+    const policy = { ackWaitMs, maxDeliver: this.#maxDeliver, deadLetter: 'dead', ...(!script && options) }
+    const hasRate = script !== undefined || (this.#streams.length === 1 && random.chance(0.5))
     if (this.#streams.length > 1) await library.setPrefixGroup(admin, 'q:', 'g', policy)
     else await library.ensureGroup(admin, STREAMS[0], 'g', hasRate ? { ...policy, rate: RATE } : policy)
-    for (let i = random.between(1, 2); i > 0; i--) await this.#startWorker()
+    for (let i = script ? 1 : random.between(1, 2); i > 0; i--) await this.#startWorker()
     // A client learns of other nodes only from its seed.
     if (this.#producer.status !== 'ready') await once(this.#producer, 'ready')
-    for (let i = random.pick([1, 1, 2]); i > 0; i--) await this.#round(ackWaitMs < 20_000 && random.chance(0.25))
+    if (script) await this.#round(false)
+    else for (let i = random.pick([1, 1, 2]); i > 0; i--) await this.#round(ackWaitMs < 20_000 && random.chance(0.25))
     await Promise.all(this.#workers.map(({ worker }) => worker.stop()))
     if (hasRate && this.#isRateExact) await this.#checkRate()
     for (const client of [admin, this.#producer]) client.disconnect()
@@ -96,7 +99,8 @@ export class Scenario {
     const { random, deployment } = this
     const consumer = `worker-${++this.#workersStarted}`
     const handlers = new Handlers(this, consumer)
-    const batch = random.chance(0.3) ? { size: random.between(2, 8), waitMs: random.pick([0, 200]) } : undefined
+    const hasBatches = this.script ? this.script.hasBatches : random.chance(0.3)
+    const batch = hasBatches ? { size: random.between(2, 8), waitMs: random.pick([0, 200]) } : undefined
     const redis = deployment.client(
       { connectionName: consumer, lazyConnect: true },
       { lazyConnect: true },
@@ -122,20 +126,20 @@ export class Scenario {
   }
 
   async #round(isHarsh: boolean): Promise<void> {
-    const { random, admin } = this
+    const { random, admin, script } = this
     // The workers get over the faults of the previous round.
     if (this.jobs.length > 0) await time.sleep(10_000)
     const [first, startMs] = [this.jobs.length, time.nowMs]
     this.note(isHarsh ? 'harsh round' : 'mild round')
     this.#cutOff.clear()
-    const work = random.pick(['quick', 'quick', 'quick', 'slow', 'slow', 'computing'])
+    const work = script ? 'quick' : random.pick(['quick', 'quick', 'quick', 'slow', 'slow', 'computing'])
     // Computations in a row are the fault of a mild round, since no connection can be replaced while they last.
-    const faults = isHarsh || work !== 'computing' ? this.#faults.arm(isHarsh) : new Set()
+    const faults = isHarsh || work !== 'computing' ? this.#faults.arm(isHarsh, script) : new Set()
     // Only results need disk space, and only a long burst can overrun the idempotence window.
     const calls = faults.has('full disk') ? ['request'] : ['add', 'addMany', 'request']
     const sizes = faults.has('lost replies') && work === 'quick' ? [10, 120] : BURST_SIZES[work]
-    for (let bursts = work === 'computing' ? 1 : random.between(1, 3); bursts > 0; bursts--) {
-      this.#addBurst(work, random.pick(calls), random.pick(sizes))
+    for (let bursts = script || work === 'computing' ? 1 : random.between(1, 3); bursts > 0; bursts--) {
+      this.#addBurst(work, script?.call ?? random.pick(calls), script?.jobs ?? random.pick(sizes))
       await time.sleep(random.pick([0, 5, 700]))
     }
     for (let calm = 0; calm < 2; calm = (await this.#isDrained(first)) ? calm + 1 : 0) {
@@ -174,7 +178,9 @@ export class Scenario {
       if (call === 'request')
         this.#await(job, library.request(redis, stream, 'g', fieldsOf(job), { timeoutMs: Infinity }))
     }
-    if (random.chance(0.25)) setTimeout(() => this.#cancel(random.pick(jobs)), random.pick([5, 100, 900]))
+    if (this.script?.cancels) setTimeout(() => this.#cancel(jobs[0]), 100)
+    if (!this.script && random.chance(0.25))
+      setTimeout(() => this.#cancel(random.pick(jobs)), random.pick([5, 100, 900]))
     if (call !== 'addMany') return
     const added = library.addMany(redis, stream, jobs.map(fieldsOf), idempotenceOf)
     const idOf = (i: number) =>

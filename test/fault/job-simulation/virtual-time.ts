@@ -12,6 +12,7 @@ const IMMEDIATE_MS = 0.02
 
 class Timer {
   dueMs = 0
+  isHeld = false
 
   constructor(
     readonly side: Side,
@@ -44,6 +45,8 @@ class VirtualTime {
   computedMs = 0
   /** A new timer belongs to the side whose event is running. */
   side: Side = 'application'
+  afterEvent: (() => void) | undefined
+  #isStopped = false
   readonly timers = new Set<Timer>()
   readonly clock: Clock = {
     nowMs: () => START_MS + Math.floor(this.nowMs),
@@ -67,6 +70,7 @@ class VirtualTime {
 
   reset(): void {
     this.timers.clear()
+    this.afterEvent = undefined
     this.nowMs = this.computedMs = 0
   }
 
@@ -97,7 +101,7 @@ class VirtualTime {
       const step = () => {
         if (isSettled) return resolve()
         const timer = this.#first()
-        if (timer !== undefined) this.#fire(timer)
+        if (timer !== undefined && (!this.#isStopped || timer.delayMs === IMMEDIATE_MS)) this.#fire(timer)
         realImmediate(step)
       }
       realImmediate(step)
@@ -105,20 +109,34 @@ class VirtualTime {
     return result
   }
 
+  /** Holds all other events during work that waits for real files or sockets, whose speed must decide nothing. */
+  async stoppedFor<T>(work: () => Promise<T>): Promise<T> {
+    const held = [...this.timers]
+    for (const timer of held) timer.isHeld = true
+    this.#isStopped = true
+    this.side = 'server'
+    const result = await work()
+    for (const timer of held) timer.isHeld = false
+    this.#isStopped = false
+    return result
+  }
+
   #first(side?: Side): Timer | undefined {
     let first: Timer | undefined
     for (const timer of this.timers) {
+      if (timer.isHeld) continue
       if ((side ?? timer.side) === timer.side && (first === undefined || timer.dueMs < first.dueMs)) first = timer
     }
     return first
   }
 
   #fire(timer: Timer): void {
-    this.nowMs = Math.max(this.nowMs, timer.dueMs)
+    if (!this.#isStopped) this.nowMs = Math.max(this.nowMs, timer.dueMs)
     this.side = timer.side
     if (timer.repeats) timer.refresh()
     else this.timers.delete(timer)
     timer.run()
+    this.afterEvent?.()
   }
 }
 

@@ -19,6 +19,8 @@ const REVERSIONS = {
   'result-on-full-disk': ['/delivery/answers.ts', 'failingMs < reply!.address.ttlMs', 'false'],
   'returned-tokens': ['/delivery/consumer-commands.ts', "[numbered, ['UNSTARTED']]", '[numbered]'],
   'known-sentinels': ['/client/open-client.ts', 'sentinels: learnSentinels(source),', ''],
+  'cleared-progress': ['/jobs/job-changes.ts', ", progress: ''", ''],
+  'graceful-close': ['/jobs/job-queue.ts', 'worker.stop(options)', 'worker.stop({ graceMs: 0 })'],
   'known-nodes': ['/client/open-client.ts', 'duplicate(nodes.startupNodes,', 'duplicate([],'],
 }
 

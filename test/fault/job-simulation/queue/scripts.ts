@@ -1,0 +1,230 @@
+// Scripts that force each rare event in the life of a job once. The model does the checking, so a script only acts,
+// and names the events that it must reach. A move's event has the form 'move: state before > state after'.
+
+import type { Topology } from '../deployment.js'
+import { time } from '../virtual-time.js'
+import type { NewJob, Process } from './process.js'
+import type { Script, World } from './world.js'
+
+const FATAL: NewJob = { failures: 1, isFatal: true }
+const A = { id: 'a' }
+
+/** Resolves with a process whose handler has begun the job `a`. */
+async function running(world: World, job: NewJob, options?: Parameters<Process['work']>[0]): Promise<Process> {
+  const worker = world.start()
+  await worker.add('a', job)
+  await worker.work(options)
+  await world.until(() => world.history.deliveries.some(({ run }) => run))
+  return worker
+}
+
+const LIVES: Record<string, Script> = {
+  'retries and results': {
+    policy: { maxDeliver: 4 },
+    reaches: [
+      'failure: running > waiting',
+      'progress: running > running',
+      'end of delay: scheduled > waiting',
+      'dead event',
+      'rejection with RequestTimeoutError',
+    ],
+    async play(world) {
+      const process = await running(world, { failures: 1, hasProgress: true, waitMs: 1600 })
+      await process.addMany([['a'], ['b', { failures: 4 }], ['c', { delayMs: 500, hasLongResult: true }], [undefined]])
+      await process.call('result', { ...A, timeoutMs: 100 })
+      for (const kind of ['get', 'result', 'get'] as const)
+        await Promise.all(['a', 'b', 'c', 'unknown'].map(id => process.call(kind, { id })))
+    },
+  },
+  'order of first calls': {
+    reaches: ['cancel: waiting > cancelled', 'cancel: scheduled > cancelled'],
+    async play(world) {
+      for (const [id, delayMs] of [
+        ['a', 0],
+        ['b', 9000],
+      ] as const) {
+        const process = world.start(id === 'b')
+        const kinds = ['result', 'get', 'cancel', 'get'] as const
+        await Promise.all([process.add(id, { delayMs }), ...kinds.map(kind => process.call(kind, { id }))])
+      }
+    },
+  },
+  'results around a change': {
+    reaches: ['retry: dead > waiting', 'completed event'],
+    async play(world) {
+      const process = world.start()
+      await process.work()
+      for (const change of [() => process.add('a', FATAL), () => process.call('retry', A)])
+        await Promise.all([process.call('result', A), change(), process.call('result', A)])
+    },
+  },
+  'cancelled runs': {
+    reaches: ['cancel: running > cancelled', 'abort with CancelledError'],
+    async play(world) {
+      const process = await running(world, { waitMs: 3000 })
+      await process.call('cancel', A)
+      // Two of each kind, because an extension may tell one of them of its cancellation.
+      for (const [id, job] of Object.entries({ b: {}, c: {}, d: FATAL, e: FATAL })) {
+        await process.add(id, { ...job, waitMs: 200, ignoresSignal: true })
+        await world.reaches(id, 'running')
+        await process.call('cancel', { id })
+        await time.sleep(200)
+      }
+    },
+  },
+  'reused ID': {
+    policy: { keepMs: 1000 },
+    reaches: ['expiry: dead > none', 'retry: dead > waiting', 'retry: none > waiting', 'deleteDead: done > done'],
+    async play(world) {
+      const process = await running(world, { ...FATAL, failures: 3 })
+      for (const state of ['dead', undefined] as const) {
+        await world.reaches('a', state)
+        await process.call('retry', A)
+      }
+      await world.reaches('a', undefined)
+      await process.add('a')
+      for (const kind of ['result', 'retry', 'deadJobs', 'deleteDead', 'deleteDead'] as const)
+        await process.call(kind, A)
+    },
+  },
+  'handler timeout': {
+    reaches: ['abort with HandlerTimeoutError', 'dead event'],
+    play: world => running(world, { waitMs: 5000 }, { timeoutMs: 300 }),
+  },
+  schedules: {
+    reaches: ['repeat: none > none', 'restart', 'deleteSchedule: none > none'],
+    async play(world) {
+      const [process, data, at] = [await running(world, {}), world.dataFor({}), Date.now() + 300]
+      for (let starts = 0; starts < 2; starts++) {
+        await process.call('setSchedule', { id: 'once', data, at })
+        await process.call('setSchedule', { id: 'often', data, everyMs: 700 })
+        await process.call('schedules')
+        await time.sleep(1000)
+      }
+      world.faults.strike({ fault: 'restart', trigger: /^X/, ms: 3000 })
+      await time.sleep(6000)
+    },
+  },
+}
+
+const ENDS: Record<string, Script> = {
+  'close waits': {
+    reaches: ['completed event'],
+    play: async world => (await running(world, { waitMs: 5000, hasFollowUp: true })).close(),
+  },
+  'close gives up': {
+    reaches: ['return: running > waiting', 'rejection with UsageError'],
+    async play(world) {
+      const process = await running(world, { waitMs: 3000 })
+      await Promise.all([process.call('result', A), process.close(100)])
+    },
+  },
+  'close during an outage': {
+    reaches: ['restart'],
+    async play(world) {
+      const process = world.start()
+      world.faults.strike({ fault: 'restart', trigger: /^X/, ms: 20_000 })
+      await Promise.all([process.work(), process.add('a'), time.sleep(500).then(() => process.close(500))])
+    },
+  },
+  crashes: {
+    reaches: ['timeout: running > waiting', 'timeout: running > dead'],
+    async play(world) {
+      const [first, second] = [await running(world, { waitMs: 3000 }), world.start()]
+      first.crash()
+      await second.work()
+      await world.until(() => world.history.deliveries.length === 2)
+      second.crash()
+      await world.start().call('result', A)
+    },
+  },
+}
+
+/** Each write is run, loses its reply, and is sent again. */
+function resends(borrows: boolean): Script {
+  return {
+    reaches: ['lost replies', 'retry: dead > waiting', 'deleteDead: dead > dead', 'cancel: scheduled > cancelled'],
+    async play(world) {
+      await running(world, { ...FATAL, failures: 9 })
+      const process = world.start(borrows)
+      const writes: [RegExp, () => Promise<void>][] = [
+        [/^XJOBADD/, () => process.addMany([['b', { delayMs: 60_000 }], ['b'], ['a'], [undefined]])],
+        [/^XJOBCANCEL/, () => process.call('cancel', { id: 'b' })],
+        [/^XREDRIVE/, () => process.call('retry', A)],
+        [/^XDELLETTERS/, () => process.call('deleteDead', A)],
+        [/^XSCHEDULE$/, () => process.call('setSchedule', { id: 's', data: world.dataFor({}), everyMs: 60_000 })],
+        [/^XUNSCHEDULE/, () => process.call('deleteSchedule', { id: 's' })],
+      ]
+      for (const [i, [trigger, write]] of writes.entries()) {
+        await world.reaches('a', 'dead')
+        world.faults.strike({ fault: 'lost replies', trigger })
+        await write()
+        await world.until(() => world.faults.begun > i)
+      }
+    },
+  }
+}
+
+/** A fault strikes the command that `trigger` names, while a job runs and other calls are under way. */
+function during(fault: string, trigger: RegExp, ms: number, topology: Topology = 'single'): Script {
+  return {
+    topology,
+    policy: { maxDeliver: 1 },
+    reaches: [fault, 'completed event', 'dead event'],
+    async play(world) {
+      const process = await running(world, { waitMs: 1000, ignoresSignal: true })
+      world.faults.strike({ fault, trigger, ms })
+      await Promise.all([process.call('result', A), process.add('b', FATAL), process.call('result', { id: 'b' })])
+    },
+  }
+}
+
+/** The worker is cut off for longer than `ackWaitMs`, and its handler succeeds meanwhile. */
+function lateSuccess(maxDeliver: number, reaches: string[]): Script {
+  return {
+    isHarsh: true,
+    policy: { maxDeliver, backoff: { minMs: 30_000, maxMs: 30_000 } },
+    reaches,
+    async play(world) {
+      await running(world, { waitMs: 6000, ignoresSignal: true })
+      world.faults.strike({ fault: 'partition', trigger: /^XEXTEND/, ms: 7000 })
+    },
+  }
+}
+
+/** The worker's connections lose their replies, while another process makes a call on that job. */
+function unheard(job: NewJob, state: 'running' | 'dead', kind: 'cancel' | 'retry', keepMs: number): Script {
+  return {
+    policy: { keepMs, ackWaitMs: 30_000 },
+    reaches: ['deaf process'],
+    async play(world) {
+      const other = world.start()
+      await other.call('deadJobs')
+      await running(world, { ...job, ignoresSignal: true })
+      world.faults.strike({ fault: 'deaf process', trigger: state === 'dead' ? /NACK/ : /^XEXTEND/ })
+      await world.reaches('a', state)
+      await other.call(kind, A)
+      await world.until(() => world.faults.begun > 0)
+    },
+  }
+}
+
+export const QUEUE_SCRIPTS: Record<string, Script> = {
+  ...LIVES,
+  ...ENDS,
+  resends: resends(false),
+  'resends of a borrowed client': resends(true),
+  'resent success': during('lost replies', /^XJOBDONE/, 300),
+  'resent failure': during('lost replies', /NACK/, 300),
+  'reset wait': during('reset', /^XJOBENDED/, 0),
+  'silent add': during('half-open connection', /^XJOBADD/, 0),
+  'long reboot': during('restart', /^XJOBADD/, 120_000),
+  'hang under Sentinel': during('failover after a hang', /^XJOBADD/, 1000, 'sentinel'),
+  'crash under Sentinel': during('failover after a crash', /^XJOBDONE/, 1000, 'sentinel'),
+  'hang in a cluster': during('failover after a hang', /^XJOBADD/, 1000, 'cluster'),
+  'crash in a cluster': during('failover after a crash', /^XJOBDONE/, 1000, 'cluster'),
+  'retry before a resent failure': unheard({ ...FATAL, waitMs: 200 }, 'dead', 'retry', 60_000),
+  'unheard cancellation': unheard({ waitMs: 3000 }, 'running', 'cancel', 1000),
+  'late success': lateSuccess(2, ['lost event', 'success: waiting > done', 'completed event']),
+  'success of a dead job': lateSuccess(1, ['lost event', 'timeout: running > dead']),
+}
