@@ -179,17 +179,21 @@ export class Call implements Request, Arguments {
     const expected = this.#effect && afterEffect ? [afterEffect(this.#effect, this)] : []
     if (expected.length === 0 || this.#hasLostRecord)
       expected.push(...states.map(state => answer!(state.get(this.id!) ?? UNUSED, this, state)))
-    // Two processes that make the same change at once may both be told of it.
-    if (
-      this.#kind.afterEffect === CONDITIONAL.afterEffect &&
-      this.#history.isObscuredBy([this.kind], this.id!, this.#madeStep)
-    )
-      expected.push(true)
+    if (afterEffect && this.#mayClaimAnothersChange(states)) expected.push(afterEffect(UNUSED, this))
     check(9, includes(expected, value), `${this.kind} has a wrong answer`, {
       call: this,
       value,
       expected: new Set(expected),
     })
+  }
+
+  /** A resend cannot tell its own change from an equal one. Two adds differ only until the job's data is deleted. */
+  #mayClaimAnothersChange(states: State[]): boolean {
+    if (!this.#history.isObscuredBy([this.kind], this.id!, this.#madeStep)) return false
+    const oldest = Date.now() - this.#history.world.policy.keepMs
+    const mayLackData = ({ record }: Life) =>
+      record?.state === 'cancelled' || (record?.ended !== undefined && record.added <= oldest)
+    return this.kind !== 'add' || states.some(state => mayLackData(state.get(this.id!) ?? UNUSED))
   }
 
   /** A list has each item that was there all the time, and none that never was. */
