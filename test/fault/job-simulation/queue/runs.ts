@@ -101,7 +101,9 @@ export class Run implements Report {
       dead: isOwnError && end?.life.record!.state === 'dead',
       lost: this.#process.world.faults.mayLoseLeases || this.#isObscuredBy('retry'),
     }[event]!
-    check(11, isTrue && !this.events.has(event), `a false or repeated '${event}' event`, this.#delivery)
+    // Only the record tells that a job was cancelled, so the manual asks for a `keepMs` that outlasts every outage.
+    const isExcused = this.#wasCancelled && this.#isObscuredBy('expiry')
+    check(11, (isTrue || isExcused) && !this.events.has(event), `a false or repeated '${event}' event`, this.#delivery)
     this.events.add(event)
   }
 
