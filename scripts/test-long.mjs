@@ -107,9 +107,8 @@ const CONFORMANCE = [
 ]
 const FILE_SYSTEMS = ['ext4', 'xfs', 'btrfs']
 const FULL_DISK_TESTS = [
-  ...['disk-full', 'disk-reserve', 'full-disk-drain', 'small-records-full', 'sparse-store'].map(
-    name => `test/fault/${name}.test.ts`,
-  ),
+  'test/fault/full-disk-drain',
+  ...['disk-full', 'disk-reserve', 'small-records-full', 'sparse-store'].map(name => `test/fault/${name}.test.ts`),
   'test/cluster/host/full-disk.test.ts',
 ]
 

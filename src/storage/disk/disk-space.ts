@@ -33,8 +33,8 @@ const TRANSACTION_BYTES = 128 * 1024
 const QUICK_RETRIES = 2
 /** On a nearly full disk, free pages of this fraction of the reserve keep their blocks for consumers' checkpoints. */
 const URGENT_KEEP_SHARE = 1 / 8
-/** Optional data stops this fraction of the reserve before dead letters do, so that it cannot hold them up. */
-const LETTERS_SHARE = 1 / 8
+/** Optional data stops this fraction of the reserve before dead letters do, so that it leaves them room. */
+const LETTERS_SHARE = 3 / 8
 
 const DISK_FULL = 'The disk is full: no space left on device (ENOSPC) beyond the reserve'
 const DOES_NOT_FIT =

@@ -63,8 +63,10 @@ export function judge(limit: Limit, store: StoreUsage, wasFull: boolean): Verdic
   const availableBytes = isFull ? 0 : Math.floor(unclaimed - kept * STOP_BELOW)
   // Checkpoints get smaller towards the limit, so the last one overshoots it by little. Beyond a quota only consumers
   // write, who change the same pages again and again.
+  // Once producers have stopped, a checkpoint can borrow the space that is claimed but not yet used.
+  const freeToUse = isFull ? Math.min(claimedBytes, unused - kept) / 2 : availableBytes
   const checkpointBytes =
-    isFull && isSoft ? reserveBytes / 4 : Math.min(Math.max(availableBytes / 4, reserveBytes / 16), journalRoom / 6)
+    isFull && isSoft ? reserveBytes / 4 : Math.min(Math.max(freeToUse / 4, reserveBytes / 16), journalRoom / 6)
   return {
     availableBytes,
     checkpointBytes: Math.max(checkpointBytes, CHECKPOINT_BYTES_MIN),

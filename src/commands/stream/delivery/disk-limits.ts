@@ -10,7 +10,6 @@ import type { StreamGroup, Pending, Stream } from '../../../types/stream/stream-
 import type { CommandContext } from '../../table/context.js'
 import type { DiskHeadroom } from '../../table/server.js'
 import type { ReadOptions } from '../stream-read-options.js'
-import { errorText } from './letter-header.js'
 
 /** The entries that may be under way however little space is left. */
 const WINDOW = 256
@@ -18,8 +17,6 @@ const WINDOW_BYTES = 256 << 10
 /** What an entry takes before compression: when it is pending, and when a policy holds it as well. */
 const PENDING_BYTES = 64
 const HELD_BYTES = 160
-/** A job's claim covers a result, a progress and an error of this length. */
-const SHORT_TEXT_BYTES = 64
 const NEW_CONSUMER_INTERVAL_MS = 1000
 /** Nothing announces free space, so work that waits for it polls. */
 export const SPACE_POLL_MS = 100
@@ -51,31 +48,6 @@ function growsByDraining(group: StreamGroup): boolean {
   const { maxlen = Infinity, maxbytes = Infinity } = stream.limits!
   const isTrimmed = stream.length > maxlen || stream.entryBytes > maxbytes
   return !isTrimmed || stream.entryBytes < stream.length * JOB_CLAIM_BYTES
-}
-
-/** Decides which of one command's results, progress values and errors the disk has room for. */
-export class TextRoom {
-  readonly #ctx: CommandContext
-  /** 0 once something else has taken the space that the jobs had claimed. */
-  readonly #shortBytes: number
-  #takenBytes = 0
-
-  constructor(ctx: CommandContext) {
-    this.#ctx = ctx
-    this.#shortBytes = ctx.server.durability?.volumeRoom?.overdrawn === true ? 0 : SHORT_TEXT_BYTES
-  }
-
-  takes({ length }: string): boolean {
-    if (length <= this.#shortBytes) return true
-    if (this.#ctx.server.durability?.canSpare?.(this.#takenBytes + length) === false) return false
-    this.#takenBytes += length
-    return true
-  }
-
-  /** As much of an error as fits. */
-  cut(error: string): string {
-    return this.takes(error) ? error : errorText(Buffer.from(error, 'latin1'), this.#shortBytes)
-  }
 }
 
 /** How many entries a read may make pending. */

@@ -14,10 +14,10 @@ import type { Pending } from '../../../types/stream/pel/pending.js'
 import { mayBeCold } from '../../../types/stream/preload.js'
 import type { StreamGroup, StreamValue } from '../../../types/stream/stream-value.js'
 import type { CommandContext } from '../../table/context.js'
-import { TextRoom } from '../delivery/disk-limits.js'
 import type { KeyedGroup } from '../delivery/group-changes.js'
 import { errorText } from '../delivery/letter-header.js'
 import { EFFECT_FRAMING_BYTES } from '../stream-policy.js'
+import { TextRoom } from './text-room.js'
 
 /** What a record takes in the journal besides its value. */
 const RECORD_FRAMING_BYTES = 48
@@ -88,11 +88,12 @@ export function prepareEndings(
   outcome: Exclude<JobOutcome, 'open'>,
 ): SaveJobs | undefined {
   for (const job of open) assert(job.outcome === 'open', 'a job ends once')
+  const room = new TextRoom(ctx)
   const first = target.jobs.lastEnding + 1
   return prepareJobs(
     ctx,
     target,
-    open.map((job, i) => ({ ...job, outcome, ending: first + i, endedMs: ctx.nowMs })),
+    open.map((job, i) => ({ ...room.moved(job), outcome, ending: first + i, endedMs: ctx.nowMs })),
   )
 }
 

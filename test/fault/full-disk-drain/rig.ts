@@ -1,0 +1,63 @@
+// A server on a real disk of a few megabytes.
+
+import { createHash } from 'node:crypto'
+import { join } from 'node:path'
+import { Redis } from 'ioredis'
+import type { Test } from 'tap'
+import { pairsOf } from '../../../src/sdk/client/replies.js'
+import { smallDisk } from '../../support/small-disk.js'
+import { startServer } from '../../support/start-server.js'
+import { until } from '../../support/until.js'
+
+export const DISK_MIB = Number(process.env.DRAIN_DISK_MIB ?? 3)
+export const objectOf = (reply: unknown) => Object.fromEntries(pairsOf(reply as string[]))
+/** The scrub's snapshot can cost so small a disk a checkpoint, which is then retried. */
+const NO_SCRUB = ['--scrub-interval', '0']
+let texts = 0
+export const text = (bytes: number): string =>
+  createHash('shake128', { outputLength: bytes }).update(String(texts++)).digest('base64').slice(0, bytes)
+
+export async function fullDiskRig(t: Test) {
+  const disk = await smallDisk(t, DISK_MIB)
+  if (disk === undefined) return undefined
+  const start = async () => {
+    const server = await startServer({ dir: join(disk.inside, 'data'), through: disk.through, args: NO_SCRUB })
+    const client = new Redis(server.port, '127.0.0.1', { protocol: 2, retryStrategy: () => null })
+    t.teardown(() => (client.disconnect(), server.kill9()))
+    return { server, client }
+  }
+  let node = await start()
+  const call = ([name, ...args]: string[]) => node.client.call(name, args)
+  const run = async (lines: string) => (await Promise.all(lines.split('; ').map(one => call(one.split(' '))))).at(-1)
+  const info = async (name: string) => Number(new RegExp(`${name}:(\\d+)`).exec(String(await run('INFO storage')))![1])
+  const hasNotFailed = () => t.notMatch(node.server.output(), /failed|Errors/)
+  return {
+    disk,
+    call,
+    run,
+    info,
+    hasNotFailed,
+    /** Sends pipelines until one is refused altogether, and returns the number of accepted commands. */
+    async fill(command: (n: number) => string[], pipeline = 500): Promise<number> {
+      for (let sent = 0, accepted = 0; ;) {
+        const results = await Promise.allSettled(Array.from({ length: pipeline }, () => call(command(sent++))))
+        const errors = results.flatMap(result => (result.status === 'rejected' ? [result.reason] : []))
+        for (const error of errors) if (!error.message.includes('MISCONF')) throw error
+        accepted += pipeline - errors.length
+        if (errors.length === pipeline) return accepted
+        if (errors.length > 0) await run('SAVE')
+      }
+    },
+    async crash(): Promise<void> {
+      hasNotFailed()
+      node.client.disconnect()
+      await node.server.kill9()
+      node = await start()
+    },
+    async recoversBy(lines: string): Promise<void> {
+      await run(lines)
+      await until('there is space', async () => (await info('disk_full')) === 0)
+      t.equal(await run('SET after 1; SAVE'), 'OK')
+    },
+  }
+}
