@@ -4,7 +4,6 @@ import type { Clock } from '../../base/clock.js'
 import type { Config } from '../../config/config.js'
 import type { Keyspace } from '../../keyspace/keyspace.js'
 import type { Reply } from '../../resp/reply.js'
-import type { VolumeRoom } from '../../storage/disk/space-policy.js'
 import type { ClockSteps } from '../../types/stream/policy/clock-steps.js'
 import type { AclUsers } from '../acl/acl-users.js'
 import type { Cluster } from './cluster.js'
@@ -109,6 +108,14 @@ export interface DiskHeadroom {
   readonly spent: boolean
   /** What consumers may add until the reserve is exhausted. */
   readonly roomBytes: number
+}
+
+/** What is left of the file system; see storage/disk/space-policy.ts. */
+export interface VolumeRoom {
+  readonly usableBytes: number
+  readonly overdrawn: boolean
+  readonly depleted: boolean
+  readonly stalled: boolean
 }
 
 /** The store, as INFO, SAVE and admission see it. */

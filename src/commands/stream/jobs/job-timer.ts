@@ -1,7 +1,6 @@
 // The background work on job records, in bounded batches: it removes expired ones, and ends those whose entries have
 // left the group wholesale, by a trim for example.
 
-import { clamp } from '../../../storage/disk/space-policy.js'
 import type { JobRecord } from '../../../types/stream/jobs/job-record.js'
 import { JOB_TIMER_DELAY_MS } from '../../../types/stream/jobs/job-records.js'
 import type { JobRecords } from '../../../types/stream/jobs/job-records.js'
@@ -50,7 +49,7 @@ function expire(ctx: CommandContext, target: JobStream): number {
   }
   if (expiryMs(oldest) > nowMs) return Math.max(expiryMs(oldest), nowMs + JOB_TIMER_DELAY_MS)
   const usableBytes = ctx.server.durability.volumeRoom?.usableBytes ?? Infinity
-  const countMax = clamp(Math.floor(usableBytes / DISK_BYTES_PER_EXPIRY), 1, JOB_BATCH)
+  const countMax = Math.min(Math.max(Math.floor(usableBytes / DISK_BYTES_PER_EXPIRY), 1), JOB_BATCH)
   const expired = firstEnded(jobs, countMax, job => expiryMs(job) <= nowMs)
   stream.rows.misses.readFirst(expired.length, i => expired[i] && jobs.preloadId(expired[i].id))
   ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
