@@ -4,13 +4,26 @@
 import type { Cluster, Redis } from 'ioredis'
 import type { RedisClient } from '../client/redis-client.js'
 
-/** @param held the promises that a quit() at this moment must wait for. Without any, it is not delayed at all. */
-export function delayQuit(target: RedisClient, held: () => Promise<unknown>[]): void {
+/** Returns the promises that a quit() at this moment must wait for. Without any, it is not delayed at all. */
+type Holder = () => Promise<unknown>[]
+
+const holdersOf = new WeakMap<RedisClient, Set<Holder>>()
+
+/** Returns a function that removes the holder. */
+export function delayQuit(target: RedisClient, holder: Holder): () => void {
+  const holders = holdersOf.get(target) ?? wrapQuit(target)
+  holders.add(holder)
+  return () => void holders.delete(holder)
+}
+
+function wrapQuit(target: RedisClient): Set<Holder> {
+  const holders = new Set<Holder>()
+  holdersOf.set(target, holders)
   const client = target as Redis | Cluster
   const { quit } = client
   const value = (...args: unknown[]): Promise<unknown> => {
     const quitNow = (): Promise<unknown> => Reflect.apply(quit, client, args)
-    const waits = client.status === 'end' ? [] : held()
+    const waits = client.status === 'end' ? [] : [...holders].flatMap(held => held())
     if (waits.length === 0) return quitNow()
     const reply = whileUsable(client, Promise.allSettled(waits)).then(quitNow)
     // A caller that passes a callback gets the error there.
@@ -18,6 +31,7 @@ export function delayQuit(target: RedisClient, held: () => Promise<unknown>[]): 
     return reply
   }
   Reflect.defineProperty(client, 'quit', { value, configurable: true, writable: true })
+  return holders
 }
 
 /** A Cluster that reaches no node keeps its commands without limit, so a failed attempt to connect ends the wait. */

@@ -74,12 +74,12 @@ const REFUSALS: Record<string, OptionCase> = {
   async 'an option that the policy would ignore is refused'(t, r) {
     await r.f.run('XCFGSET q QUEUE; XCFGSET q GROUP workers ORDERBY NONE FAIRBY NONE PRIORITYBY NONE')
     const queue = r.open()
-    for (const options of [{ orderKey: 'k' }, { tenant: 't' }, { priority: 1 }]) {
+    for (const options of [{ orderKey: 'k' }, { priority: 1 }]) {
       const error = { name: 'UsageError', message: new RegExp(`^${Object.keys(options)} would have no effect`) }
       await t.rejects(queue.add(1, options), error)
       await t.rejects(queue.setSchedule('n', { inMs: 1 }, 1, options), error)
     }
-    await queue.add(1, { id: 'plain', priority: 0 })
+    await queue.add(1, { id: 'plain', priority: 0, tenant: 't' })
     t.equal(await r.take(1), 'plain')
   },
   async 'an option that would overwrite another value is refused'(t, r) {

@@ -59,3 +59,18 @@ t.test('jobs that share a request have their own events, also without a record',
   await until(() => completed.length >= 300)
   t.strictSame(new Set(completed), new Set(runs.map(({ job }) => job.data).filter(data => data !== 7)))
 })
+
+t.test('a result that a rewind has produced is not reported as stored', async t => {
+  const { admin, open } = await network(t)
+  const queue = open({}, 'q')
+  const events: string[] = []
+  for (const event of ['completed', 'lost'] as const) queue.on(event, () => events.push(event))
+  await queue.add(1, { id: 'a' })
+  for (const run of [1, 2]) {
+    const worker = await queue.work(() => run)
+    await until(() => events.length === run)
+    await worker.stop()
+    await admin.xgroup('SETID', 'q', 'workers', '0')
+  }
+  t.same([events, await queue.result('a')], [['completed', 'lost'], 1])
+})

@@ -128,3 +128,13 @@ t.test('closing without a limit does not wait for a child job that nobody will r
   await hurried(Promise.all([children.close(), parents.close()]))
   t.has(await open().get(id), { state: 'waiting', error: 'the queue is closed' })
 })
+
+t.test("quit() of the application's client waits for the queue's earlier calls", async t => {
+  const { admin, open } = await network(t)
+  const redis = admin.duplicate()
+  t.teardown(() => redis.disconnect())
+  const queue = open({ redis }, 'q')
+  const calls = [queue.add(0, { id: 'a' }), queue.cancel('a'), ...Array.from({ length: 1500 }, () => queue.add(1))]
+  await Promise.all([...calls, redis.quit()])
+  t.same([await calls[1], await admin.xlen('q')], [true, 1501])
+})

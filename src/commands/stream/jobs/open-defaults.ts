@@ -4,6 +4,7 @@
 // The list usually follows from the settings, and must do so for queues of 1.3.0 and from stream files. It is stored
 // only where the settings would mislead. Layout: docs/format/jobs.md.
 
+import { isDeepStrictEqual } from 'node:util'
 import { unlessCorrupt } from '../../../base/errors.js'
 import { GROUP_OPTIONS } from '../../../base/policy-options.js'
 import { QUEUE_BYTES, QUEUE_POLICY } from '../../../base/queue-defaults.js'
@@ -20,6 +21,8 @@ import { streamToWrite } from '../stream-arguments.js'
 /** In the state of the group's policy. */
 const OPEN_DEFAULTS = 'open-defaults'
 const TELLTALE_OPTIONS = ['consumerTtlMs', 'fairBy', 'priorityBy', 'orderBy'] as const
+/** A policy that was written by hand often has these defaults too. */
+const COMMON_OPTIONS = ['ackWaitMs', 'maxDeliver', 'backoff'] as const
 
 export const DEFAULTED_OPTIONS = [
   ...(Object.keys(QUEUE_POLICY) as (keyof typeof QUEUE_POLICY)[]),
@@ -57,6 +60,8 @@ function storedList(stream: StreamValue): string[] | undefined {
 function looksSetUp(stream: StreamValue): boolean {
   const options = optionsOf(ownSettings(queueGroupOf(stream)?.delivery?.policy))
   const matches = TELLTALE_OPTIONS.filter(name => options[name] === QUEUE_POLICY[name]).length
+  const common = COMMON_OPTIONS.filter(name => isDeepStrictEqual(options[name], QUEUE_POLICY[name])).length
+  if (matches >= 2 && matches + common >= 4) return true
   return stream.limits!.maxbytes === QUEUE_BYTES ? matches > 0 : matches >= 3 && options.consumerTtlMs !== null
 }
 

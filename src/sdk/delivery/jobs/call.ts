@@ -42,6 +42,8 @@ export class Call {
   slot = 0
   hasMissedQueue = false
   isSettled = false
+  /** They are called when it settles. */
+  watchers: (() => void)[] | undefined = undefined
 
   constructor(
     private readonly owner: CallOwner,

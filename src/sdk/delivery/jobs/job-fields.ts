@@ -51,7 +51,7 @@ export const DEFAULT_FIELDS: JobFieldNames = {
 }
 export const ROUTING_OPTIONS = ['priority', 'tenant', 'orderKey'] as const
 export const JOB_OPTION_NAMES = ['id', 'delayMs', ...ROUTING_OPTIONS]
-const ROUTED_BY = { priority: 'priorityBy', tenant: 'fairBy', orderKey: 'orderBy' } as const
+const ROUTED_BY = { priority: 'priorityBy', orderKey: 'orderBy' } as const
 const PRIORITY_MAX = 255
 const DELAY_MS_MAX = 10 ** 13
 
@@ -99,7 +99,8 @@ export function checkRouting(job: EncodedJob, names: JobFieldNames): void {
   for (const option of ROUTING_OPTIONS) {
     const value = job[option]
     if (value === undefined) continue
-    if (names.unused.includes(option) && value !== 0) {
+    // A tenant has an effect without fairness too, because handlers can read it.
+    if (names.unused.includes(option) && value !== 0 && option !== 'tenant') {
       throw new UsageError(`${option} would have no effect, because the queue's ${ROUTED_BY[option]} is not set`)
     }
     const field = names[option]

@@ -31,8 +31,12 @@ function runOf(delivery: Delivery): Run {
 function eventsOfSuccess(delivery: Delivery, record: StoredJob): OutcomeEvent[] {
   const { isTaken, result } = runOf(delivery)
   if (record.state === 'cancelled') return []
-  const matches = record.attempt === delivery.number && ('result-lost' in record || (record.result ?? '') === result)
-  return record.state === 'done' && (isTaken ?? matches) ? ['completed'] : ['lost']
+  // After a rewind the server takes an acknowledgement, but keeps the first result.
+  const stored = record.result ?? ''
+  const hasResult = 'result-lost' in record || stored === result || stored === Buffer.from(result).toString()
+  return record.state === 'done' && hasResult && (isTaken ?? record.attempt === delivery.number)
+    ? ['completed']
+    : ['lost']
 }
 
 function eventsOfFailure(delivery: Delivery, { state, attempt, error = '' }: StoredJob): OutcomeEvent[] {

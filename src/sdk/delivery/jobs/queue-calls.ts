@@ -10,6 +10,7 @@ import { asError } from '../../client/events.js'
 import { CLOSED } from '../../client/open-client.js'
 import { Bell, doubledMs, pause } from '../../client/waiting.js'
 import { WAIT_MS } from '../answers.js'
+import { delayQuit } from '../delayed-quit.js'
 import { untraced } from '../tracing.js'
 import { Call } from './call.js'
 import type { CallOwner, CallPlan } from './call.js'
@@ -47,6 +48,7 @@ export class QueueCalls implements CallOwner {
   #isPreparing = false
   #layout: QueueLayout | undefined
   #timer: NodeJS.Timeout | undefined
+  #allowQuit: (() => void) | undefined
   readonly #changed = new Bell()
   readonly #closed = new AbortController()
 
@@ -64,7 +66,9 @@ export class QueueCalls implements CallOwner {
         throw new Error('the server is unreachable, and enableOfflineQueue is false')
       const call = new Call(this, this.#made++, plan, resolve, reject)
       this.#waiting.push(call)
-      if (!plan.isDisposable) this.#awaited++
+      if (!plan.isDisposable && this.#awaited++ === 0 && this.route.isBorrowed) {
+        this.#allowQuit = delayQuit(this.route.source, this.#beforeQuit)
+      }
       if (limits.timeoutMs < Infinity) {
         call.madeMs = performance.now()
         this.#timer ??= setTimeout(this.#expire, limits.timeoutMs).unref()
@@ -88,6 +92,13 @@ export class QueueCalls implements CallOwner {
       if (performance.now() >= endMs) return
       await this.#changed.wait(endMs - performance.now())
     }
+  }
+
+  /** The quit() of the application's client waits for the calls that were made before it, while they are answered. */
+  readonly #beforeQuit = (): Promise<unknown>[] => {
+    const earlier = this.#unsettled().filter(({ plan }) => !plan.isDisposable)
+    const settled = earlier.map(call => new Promise<void>(resolve => (call.watchers ??= []).push(resolve)))
+    return [Promise.race([Promise.all(settled), this.drain(Infinity)])]
   }
 
   /** Rejects all calls, also later ones. */
@@ -274,7 +285,10 @@ export class QueueCalls implements CallOwner {
   #settle(call: Call): boolean {
     if (call.isSettled) return false
     call.isSettled = true
-    if (!call.plan.isDisposable && --this.#awaited === 0) this.#changed.ring()
+    call.watchers?.forEach(notify => notify())
+    if (call.plan.isDisposable || --this.#awaited > 0) return true
+    this.#allowQuit?.()
+    this.#changed.ring()
     return true
   }
 }

@@ -20,7 +20,7 @@ export class QueueRoute {
   /** The client whose settings all connections of the queue copy. */
   readonly source: Redis | Cluster
   readonly limits: OutageLimits
-  readonly #isBorrowed: boolean
+  readonly isBorrowed: boolean
   #connection: RenewedConnection | undefined
   #node: Connection | undefined
   /** How often the node was left since the last answered call. Each time adds patience, for a slow link or disk. */
@@ -33,7 +33,7 @@ export class QueueRoute {
     private readonly key: string,
     private readonly onError: (error: Error) => void,
   ) {
-    this.#isBorrowed = isRedisClient(target)
+    this.isBorrowed = isRedisClient(target)
     this.source = isRedisClient(target) ? (target as Redis | Cluster) : unconnected(target)
     this.limits = new OutageLimits(target, this.source)
   }
@@ -50,7 +50,7 @@ export class QueueRoute {
   /** Makes one attempt to reach the primary. */
   async find(): Promise<void> {
     this.#connection ??= new RenewedConnection(this.source, () => PATIENCE_MAX_MS * Math.max(this.#losses, 1), 0, {
-      isBorrowed: this.#isBorrowed,
+      isBorrowed: this.isBorrowed,
       retries: this.limits.retries,
       onError: this.onError,
     })
@@ -95,7 +95,7 @@ export class QueueRoute {
     if (error instanceof TypeError || error instanceof RangeError) return false
     if (this.source.isCluster) return isPassing(error) || isRedirection(error)
     // Nothing moves the application's client away from a replica, except Sentinel.
-    const isFixed = this.#isBorrowed && !(this.source as Redis).options.sentinels
+    const isFixed = this.isBorrowed && !(this.source as Redis).options.sentinels
     return isPassing(error) && !(isFixed && error.message.startsWith('READONLY '))
   }
 
