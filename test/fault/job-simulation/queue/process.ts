@@ -119,6 +119,8 @@ export class Process {
         ? []
         : [
             setTimeout(() => this.#giveUp(), graceMs),
+            // The worker may give up while close() still waits for calls.
+            setTimeout(() => (this.#closedDuringFaults = faults.begun > 0 && !faults.areOver), graceMs),
             setTimeout(() => check(12, false, 'close outlasts its grace period', this.name), graceMs + CLOSE_MS),
           ]
     note('close', `${this.name} ${graceMs}`)
@@ -128,7 +130,7 @@ export class Process {
     timers.forEach(clearTimeout)
     this.#client?.disconnect()
     this.endedAt ??= Date.now()
-    this.#closedDuringFaults = faults.begun > 0 && !faults.areOver
+    this.#closedDuringFaults ||= faults.begun > 0 && !faults.areOver
     for (const run of this.#runs.values()) {
       check(12, !run.isRunning || run.isInterrupted || run.error !== undefined, 'close has left a handler running', run)
       if (!this.isCutOff) run.checkEvents()
