@@ -22,6 +22,8 @@ export interface LetterSelection {
   ids?: ReadonlySet<string>
   /** The IDs of the letters themselves, ascending. */
   letterIds?: readonly StreamId[]
+  /** Leaves out a letter whose job ID has passed to another job. */
+  skipsReusedIds?: true
 }
 
 /** Takes the list that follows `keyword`. The result is ascending, with each ID once. @throws ReplyError */
@@ -34,7 +36,7 @@ export function takeIdList(a: Args, keyword: string): StreamId[] {
 
 /**
  * Takes all remaining arguments.
- * @param hasOneSource whether all letters are in one stream, which LETTERS requires
+ * @param hasOneSource whether all letters are in one stream, which LETTERS and NX require
  * @throws ReplyError
  */
 export function takeSelection(a: Args, hasOneSource: boolean): LetterSelection {
@@ -50,7 +52,8 @@ export function takeSelection(a: Args, hasOneSource: boolean): LetterSelection {
       selection.ids = new Set(takeIdList(a, 'IDS').map(formatId))
     } else if (hasOneSource && selection.letterIds === undefined && a.take('LETTERS')) {
       selection.letterIds = takeIdList(a, 'LETTERS')
-    } else throw new ReplyError(replyErrors.syntax)
+    } else if (hasOneSource && a.take('NX')) selection.skipsReusedIds = true
+    else throw new ReplyError(replyErrors.syntax)
   }
   return { count: Infinity, ...selection }
 }

@@ -11,7 +11,7 @@ import { Router } from '../../../types/stream/scheduler/route.js'
 import type { Stream, StreamGroup, WireSlice } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
-import { prepareRedriven } from '../jobs/job-changes.js'
+import { isIdReused, prepareRedriven } from '../jobs/job-changes.js'
 import { createMember, STREAM_BYTES } from '../prefix/absent-streams.js'
 import { inPages, pagedStream, streamToWrite } from '../stream-arguments.js'
 import { originalOf } from './dead-letters.js'
@@ -114,7 +114,7 @@ function findLetters(ctx: CommandContext, letters: GroupLetters, source: Stream,
   const read = (letter: WireSlice | undefined): Original | undefined => {
     const original = letter && originalOf(letter, isOwn)
     const isTaken = original && isSelected(selection, policy, original) && takesBack(group, policy, original)
-    return isTaken ? original : undefined
+    return isTaken && !(selection.skipsReusedIds && group && isIdReused(group, original)) ? original : undefined
   }
   const { attempt, misses } = ctx.keyspace.rows
   // The commands of a transaction or script would share what is kept.
@@ -214,7 +214,7 @@ export const xredrive = defineCommand<RedriveOptions>({
   complexity: 'O(N) in the letters read; those of other streams and groups are mostly read only once',
   syntax:
     'key group [COUNT count] [TENANT tenant] [IDS numids:integer id [id ...]] ' +
-    '[LETTERS numletters:integer letter-id [letter-id ...]]',
+    '[LETTERS numletters:integer letter-id [letter-id ...]] [NX]',
   parse: a => ({ key: a.key(), group: a.text(), selection: takeSelection(a, true) }),
   run: runRedrive,
 })

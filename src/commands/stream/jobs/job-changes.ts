@@ -191,6 +191,14 @@ export function prepareProgress(
   return prepareJobs(ctx, target, changed)
 }
 
+/** Whether the job ID of a dead letter now has the record of another job. */
+export function isIdReused(group: StreamGroup, letter: { readonly id: StreamId; readonly entry: Buffer }): boolean {
+  const jobs = jobsOfGroup(group.stream as StreamValue, group)
+  const id = jobs && fieldOf(sliceOfEntry(letter.entry), jobs.field)
+  const job = id !== undefined && isJobIdLength(id.length) ? jobs!.get(id.latin1Slice()) : undefined
+  return job !== undefined && job.location !== entryLocation(letter.id)
+}
+
 /** Before dead letters return. A job whose record has expired gets a new one, unless its ID is in use again. */
 export function prepareRedriven(
   ctx: CommandContext,

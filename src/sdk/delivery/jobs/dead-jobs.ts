@@ -2,7 +2,7 @@
 // from the dead-letter stream, which other queues may share.
 
 import { isDeepStrictEqual } from 'node:util'
-import type { Connection } from '../../client/connection.js'
+import type { Argument, Connection } from '../../client/connection.js'
 import { pairsOf } from '../../client/replies.js'
 import { isPassing } from '../errors.js'
 import type { Call } from './call.js'
@@ -78,7 +78,7 @@ export class DeadJobs<Data> {
         else if (before !== undefined) selection = ['IDS', 1, before.entry!]
         else return false
       }
-      const count = await call.write(node => node.textWithKey('XREDRIVE', this.key, call.layout.group, selection!))
+      const count = await call.write(node => this.#redrive(node, [call.layout.group, ...selection!]))
       return count !== 0 || (call.hasLostWrite && hasReturned())
     })
   }
@@ -92,6 +92,14 @@ export class DeadJobs<Data> {
         deleted += await call.write(node => node.textWithKey<number>('XDELLETTERS', this.key, args))
       }
       return deleted > 0 || call.hasLostWrite
+    })
+  }
+
+  /** Another process may have reused the ID since its record was read. A 1.3.0 server cannot check that. */
+  #redrive(node: Connection, args: Argument[]): Promise<unknown> {
+    return node.textWithKey('XREDRIVE', this.key, args, 'NX').catch((error: Error) => {
+      if (!error.message.startsWith('ERR syntax error')) throw error
+      return node.textWithKey('XREDRIVE', this.key, args)
     })
   }
 
