@@ -58,5 +58,6 @@ t.test('JobQueue works on a server of 1.3.0', { ...SLOW, skip }, async t => {
   await t.rejects(queue.result('high'), { name: 'JobFailedError' })
   t.has((await queue.deadJobs().next()).value, { id: 'high', error: 'zero' })
   t.equal(await until(() => queue.result(`once@${dueAt.getTime()}`)), 2)
+  t.equal(await queue.retry('high'), true)
   t.match(await redis.call('XCFGGET', 'new'), { 0: 'maxage', 1: 3_600_000, 4: 'maxbytes', 5: 256 << 20 })
 })
