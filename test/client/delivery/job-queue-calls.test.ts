@@ -93,3 +93,21 @@ t.test('a dead job is retried although its letter was written later', async t =>
   r.f.pass(2000)
   t.same([await r.queue.retry('a'), await r.take()], [true, 'a'])
 })
+
+t.test('a job carries the active trace, unless it comes from a repeating schedule', async t => {
+  const r = new OptionRig(t, await TimerFixture.start(t))
+  const api = Symbol.for('opentelemetry.js.api.1')
+  const before = Reflect.get(globalThis, api)
+  t.teardown(() => void Reflect.set(globalThis, api, before))
+  Reflect.set(globalThis, api, {
+    context: { active: () => 'span', with: (_: unknown, work: () => unknown) => work() },
+    propagation: { inject: (traceparent: string, carrier: object) => Object.assign(carrier, { traceparent }) },
+  })
+  await r.start({}, 'many')
+  await r.queue.add(1)
+  await r.queue.setSchedule('once', { inMs: 1 }, 2)
+  await r.queue.setSchedule('often', { everyMs: 1000 }, 3)
+  r.f.pass(1000)
+  const lastFields = (await r.f.client.xrange('q', '-', '+')).map(([, words]) => words.slice(-2).join(' '))
+  t.same(lastFields, ['traceparent span', 'traceparent span', 'traceparent span', 'data 3'])
+})

@@ -96,3 +96,21 @@ t.test('records move to another group once all jobs have ended, and NONE forgets
   await f.run('XJOBSET s g job')
   t.same(await info(), { group: 'g', field: 'job', keep: 86_400_000, open: 0, ended: 0, bytes: 0, duplicates: 0 })
 })
+
+t.test('the cancellation of a scheduled job wakes those who wait', async t => {
+  const { f } = await jobRig(t)
+  await f.run('XJOBADD s 9000 job a')
+  const ended = f.connect().call('XJOBENDED', 's', '$', 'BLOCK', 0)
+  await until(async () => (await f.client.info('clients')).includes('blocked_clients:1'))
+  await f.run('XJOBCANCEL s a')
+  t.same(await ended, [1, ['a']])
+})
+
+t.test("another group's progress, failure and redrive leave a record alone", async t => {
+  const { f, add, get } = await jobRig(t)
+  await add('a')
+  const before = await get('a')
+  await f.run('XGROUP CREATE s h 0; XCFGSET s GROUP h DEADLETTER dead; XREADGROUP GROUP h c STREAMS s >')
+  t.equal(await f.run('XEXTEND s h c IDS 1 1 PROGRESS 40; XNACK s h FATAL IDS 1 1 REASON bad; XREDRIVE s h'), 1)
+  t.same(await get('a'), before)
+})

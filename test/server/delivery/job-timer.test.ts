@@ -50,3 +50,13 @@ t.test('each record expires at its own time, also behind more than one batch', a
   f.pass(2000)
   t.has(await info(), { ended: 0, bytes: 0 })
 })
+
+t.test('the timer goes on without a further write after batches of only running jobs', async t => {
+  const { f, read, info } = await jobRig(t)
+  await f.run('XCFGSET s GROUP g ACKWAIT NONE')
+  await f.repeat(601, 'XADD s # job j#')
+  await read(600)
+  await f.run('XTRIM s MAXLEN 0')
+  for (let i = 0; i < 12; i++) f.pass(250)
+  t.has(await info(), { open: 600, ended: 1 })
+})
