@@ -48,7 +48,7 @@ class VirtualTime {
   afterEvent: (() => void) | undefined
   #isStopped = false
   readonly timers = new Set<Timer>()
-  readonly clock: Clock = {
+  clock: Clock = {
     nowMs: () => START_MS + Math.floor(this.nowMs),
     nowUs: () => START_MS * 1000 + Math.floor(this.nowMs * 1000),
     monotonicUs: () => this.nowMs * 1000,
@@ -70,6 +70,8 @@ class VirtualTime {
 
   reset(): void {
     this.timers.clear()
+    // A clock has its own queue of tasks, which would wait for ever for an immediate that was just dropped.
+    this.clock = { ...this.clock }
     this.afterEvent = undefined
     this.nowMs = this.computedMs = 0
   }

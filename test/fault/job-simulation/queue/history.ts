@@ -109,6 +109,7 @@ export class History {
       current: worker === sender ? (run ?? (faults.begun > 0 ? namesake?.run : undefined)) : undefined,
       workers: [...processes.values()].filter(({ mayRead }) => mayRead).map(({ name }) => name),
       mayReturn: worker === sender && (run === undefined || run.isInterrupted),
+      hasRun: at => this.states[this.step - 1].get(`${id}@${at}`)?.record !== undefined,
       mayTimeOut: faults.isHarsh || owner?.isCutOff === true,
     }
   }

@@ -80,6 +80,8 @@ export interface Causes {
   readonly mayReturn: boolean
   /** The worker with the delivery in flight has ended, or may have been cut off for all of `ackWaitMs`. */
   readonly mayTimeOut: boolean
+  /** Whether the schedule's run for that time had a record before this step. */
+  hasRun(at: number | undefined): boolean
 }
 
 export interface Move {
@@ -136,7 +138,9 @@ export const EFFECTS: Record<string, (life: Life, request: Request, now: number)
 
 export function* movesOf(life: Life, causes: Causes): Generator<Move> {
   for (const request of causes.requests) {
-    const next = EFFECTS[request.kind]?.(life, request, causes.now)
+    // A schedule whose only run has a record replaces the former schedule with none.
+    const isSpent = request.kind === 'setSchedule' && causes.hasRun(request.at)
+    const next = EFFECTS[isSpent ? 'deleteSchedule' : request.kind]?.(life, request, causes.now)
     if (next) yield { name: request.kind, life: next, cause: request }
   }
   yield* movesOfTime(life, causes)
