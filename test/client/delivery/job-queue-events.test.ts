@@ -74,3 +74,20 @@ t.test('a result that a rewind has produced is not reported as stored', async t 
   }
   t.same([events, await queue.result('a')], [['completed', 'lost'], 1])
 })
+
+t.test('a retried job that is cancelled does not report its former error as a new failure', async t => {
+  const queue = (await network(t)).open({ maxDeliver: 1, ackWaitMs: 1e6 }, 'q')
+  let [runs, failures] = [0, 0]
+  queue.on('failed', () => failures++)
+  await queue.add(1, { id: 'a' })
+  const handler = async () => {
+    if (++runs === 2) await queue.cancel('a')
+    throw new Error('boom')
+  }
+  const worker = await queue.work(handler, { extendMs: Infinity })
+  await until(() => failures === 1)
+  await queue.retry('a')
+  await until(() => runs === 2)
+  await worker.stop()
+  t.same([(await queue.get('a'))?.state, failures], ['cancelled', 1])
+})

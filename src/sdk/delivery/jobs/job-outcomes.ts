@@ -44,8 +44,8 @@ function eventsOfFailure(delivery: Delivery, { state, attempt, error = '' }: Sto
   const reason = Buffer.from(delivery.failure!.options.reason ?? '').toString()
   const hasError = error === reason || (Buffer.byteLength(error) >= CUT_ERROR_BYTES_MIN && reason.startsWith(error))
   const isLatest = attempt === number
-  // After the first attempt, the error of a cancelled job may be that of an earlier attempt.
-  if (state === 'cancelled' && isLatest) return hasError && number === 1 ? ['failed'] : []
+  // The error of a cancelled job may be that of an earlier attempt, even from before a retry().
+  if (state === 'cancelled' && isLatest) return []
   const matches = isLatest ? hasError && state !== 'done' : hasError || error !== 'timeout'
   const isDead = state === 'dead' && isLatest
   if (!(runOf(delivery).isTaken ?? matches)) return isDead ? ['lost', 'dead'] : ['lost']
