@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Redis } from 'ioredis'
 import t from 'tap'
 import { until } from '../../support/until.js'
-import { network } from './job-queue-network.js'
+import { manualHandler, network } from './job-queue-network.js'
 
 t.test('without replicas, a call with a retry limit fails, and another one reports that and waits', async t => {
   const { proxied, admin, open } = await network(t)
@@ -77,4 +77,16 @@ t.test('a schedule whose request was lost still replaces the old one', async t =
   void proxy.lose('request', 'XSCHEDULE').then(reset => reset())
   const dueAt = await queue.setSchedule('s', { inMs: 2e7 }, 'new')
   t.has((await queue.schedules().next()).value, { dueAt, data: 'new' })
+})
+
+t.test('a queue that is closing starts no worker', async t => {
+  const { open, hurried } = await network(t)
+  const [queue, { handler, started }] = [open(), manualHandler()]
+  await queue.add(1)
+  await queue.work(handler)
+  const run = await started()
+  const closing = queue.close()
+  await t.rejects(queue.work(handler), /closed/)
+  run.finish()
+  await hurried(closing)
 })

@@ -90,3 +90,20 @@ t.test('a worker that may not read records reports that, and still has its event
   t.same(events, ['failed', 'failed', 'dead'])
   t.match(await reported, { message: /NOPERM/ })
 })
+
+t.test('a running job that another consumer takes is reported as lost at once, and only once', async t => {
+  const { admin, open, hurried } = await network(t)
+  const [queue, { handler, started }] = [open(), manualHandler()]
+  const lost: string[] = []
+  queue.on('lost', ({ job }) => lost.push(job.id))
+  await queue.add(1, { id: 'a' })
+  const worker = await queue.work(handler, { extendMs: 10 })
+  const run = await started()
+  const [[id]] = await admin.xrange('q', '-', '+')
+  await admin.xclaim('q', 'workers', 'other', 0, id)
+  await until(() => lost.length > 0)
+  await admin.call('XJOBDONE', 'q', 'workers', id, '"theirs"', '')
+  run.finish('ours')
+  await hurried(worker.stop())
+  t.same(lost, ['a'])
+})
