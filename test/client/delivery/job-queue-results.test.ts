@@ -63,7 +63,7 @@ t.test('a resent failure is recognized although the server has cut its error', a
   t.same(events, ['failed', 'dead'])
 })
 
-t.test('a failure that was stored before a cancellation has its event', async t => {
+t.test('a resent failure of a job that was cancelled meanwhile has no event', async t => {
   const { proxy, proxied, open, hurried } = await network(t)
   const queue = open({ redis: proxied, backoff: { minMs: 1e6, maxMs: 1e6 } })
   const [events, lost] = [eventsOf(queue), proxy.lose('reply', 'XNACK')]
@@ -73,7 +73,7 @@ t.test('a failure that was stored before a cancellation has its event', async t 
   await open().cancel(id)
   reset()
   await hurried(worker.stop())
-  t.same(events, ['failed'])
+  t.same(events, [])
 })
 
 t.test('a worker that may not read records reports that, and still has its events', async t => {
