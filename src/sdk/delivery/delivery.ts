@@ -89,6 +89,8 @@ export interface Holder {
 export interface RecordReport {
   result: string
   progress: string
+  /** The server has confirmed the success. */
+  completed(): void
 }
 
 /** Whether a delivery in this state has an outcome that the server has yet to confirm. */

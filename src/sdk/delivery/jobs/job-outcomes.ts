@@ -16,7 +16,7 @@ export type OutcomeEvent = 'completed' | 'failed' | 'dead' | 'lost'
 
 export interface OutcomeListener<Data, Result> {
   wants(event: OutcomeEvent): boolean
-  emit(event: OutcomeEvent, run: JobRun<Data, Result>): void
+  emit(event: Exclude<OutcomeEvent, 'completed'>, run: JobRun<Data, Result>): void
 }
 
 type Run = JobRun<unknown, unknown>
@@ -98,7 +98,10 @@ export class JobOutcomes<Data, Result> implements AnswerObserver {
       }
     }
     for (const delivery of wanted) {
-      for (const event of eventsOf(delivery)) this.listener.emit(event, delivery.report as JobRun<Data, Result>)
+      for (const event of eventsOf(delivery)) {
+        if (event === 'completed') delivery.report!.completed()
+        else this.listener.emit(event, delivery.report as JobRun<Data, Result>)
+      }
     }
   }
 

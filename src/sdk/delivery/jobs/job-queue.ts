@@ -218,10 +218,10 @@ export class JobQueue<Data = unknown, Result = unknown> extends WarningEvents<Jo
 
   readonly #listener: JobWorkerListener<Data, Result> = {
     wants: event => this.hasListener(event),
+    completed: (job, result) => this.emit('completed', { job, result }),
     emit: (event, run) => {
       const { job } = run
-      if (event === 'completed') this.emit(event, { job, result: run.value as Result })
-      else if (event !== 'lost') this.emit(event, { job, error: run.error! })
+      if (event !== 'lost') this.emit(event, { job, error: run.error! })
       else if (!run.isReportedLost) this.emit(event, { job })
       run.isReportedLost ||= event === 'lost'
     },

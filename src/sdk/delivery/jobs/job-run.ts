@@ -29,7 +29,8 @@ export type JobHandler<Data = unknown, Result = unknown> = (
   signal: AbortSignal,
 ) => Result | PromiseLike<Result>
 
-export interface JobRunListener {
+export interface JobRunListener<Data, Result> {
+  readonly completed: (job: Job<Data>, result: Result) => void
   readonly error: (error: Error) => void
 }
 
@@ -53,7 +54,7 @@ export class JobRun<Data, Result> implements RecordReport {
   constructor(
     entry: Entry,
     fields: JobFieldNames,
-    private readonly listener: JobRunListener,
+    private readonly listener: JobRunListener<Data, Result>,
   ) {
     const delivery = Entry.deliveryOf(entry)
     delivery.report = this
@@ -91,6 +92,10 @@ export class JobRun<Data, Result> implements RecordReport {
       this.#hasRefusedProgress = true
       this.listener.error(new UsageError(`the job ${JSON.stringify(this.id)} goes on, but ${asError(error).message}`))
     }
+  }
+
+  completed(): void {
+    this.listener.completed(this.job, this.value as Result)
   }
 
   /** The work is done even if its result cannot be stored, so the job must not run again. */

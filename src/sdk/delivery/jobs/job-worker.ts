@@ -14,7 +14,7 @@ export const WORK_OPTIONS = ['concurrency', 'timeoutMs', 'prefetch', 'extendMs',
 
 export type WorkOptions = Pick<WorkerOptions, (typeof WORK_OPTIONS)[number]>
 
-export interface JobWorkerListener<Data, Result> extends OutcomeListener<Data, Result>, JobRunListener {}
+export interface JobWorkerListener<Data, Result> extends OutcomeListener<Data, Result>, JobRunListener<Data, Result> {}
 
 export class JobWorker<Data, Result> extends Worker {
   constructor(
