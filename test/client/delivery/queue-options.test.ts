@@ -135,7 +135,7 @@ const OPTIONS: Record<Exclude<keyof JobQueueOptions, 'fsync'>, OptionCase> = {
     await r.open({ maxBytes: 1000 }).add('x'.repeat(1000), { id: 'large' })
     await r.queue.add(1, { id: 'small' })
     await r.finish(await r.take())
-    t.strictSame([await r.stored(1000), await r.stored(DAY_MS)], ['small', ''])
+    t.strictSame([await r.stored(1000), await r.stored(DAY_MS)], ['small', 'small'])
   },
   async drop(t, r) {
     await r.start({ drop: 'any', maxLen: 1 }, 'a b')

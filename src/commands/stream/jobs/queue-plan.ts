@@ -70,9 +70,11 @@ export function planQueue(
   }
   const group = stream?.group(settings.group)
   const profile = stream === undefined ? futureProfile(ctx, key) : profileOf(ctx, stream)
+  // A default beside the limits that a new queue is given would delete entries that those limits keep.
+  const hasOwnLimits = ['MAXAGE', 'MAXLEN', 'MAXBYTES'].some(keyword => config.ofStream.has(keyword))
   const open =
     jobs === undefined
-      ? [...unsetOptions(), ...unsetLimits(stream?.limits ?? profile?.settings)]
+      ? [...unsetOptions(), ...(hasOwnLimits ? [] : unsetLimits(stream?.limits ?? profile?.settings))]
       : openDefaultsOf(stream!)
   const found = { key, stream, group, profile, settings, open }
   return {
