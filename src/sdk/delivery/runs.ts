@@ -64,7 +64,7 @@ export class Runs {
   readonly #runs: Run[] = []
   /** The batch that waits for more entries. */
   #gathering: Run | undefined
-  #onEnded: (() => void) | undefined
+  readonly #onEnded: (() => void)[] = []
   #hasWarned = false
 
   constructor(
@@ -160,10 +160,10 @@ export class Runs {
     }
   }
 
-  /** Resolves when all runs have ended. Calls must not overlap. */
+  /** Resolves when all runs have ended. */
   async ended(): Promise<void> {
     while (this.#runs.some(({ state }) => state !== 'ended')) {
-      await new Promise<void>(resolve => (this.#onEnded = resolve))
+      await new Promise<void>(resolve => this.#onEnded.push(resolve))
     }
   }
 
@@ -243,7 +243,7 @@ export class Runs {
       mayBeLast ||= delivery.mayBeLast
     }
     if (isUrgent || mayBeLast) this.answers.flush()
-    this.#onEnded?.()
+    while (this.#onEnded.length > 0) this.#onEnded.pop()!()
     // The slot waits for the confirmation: if the next job crashed the process, a finished job would become a dead
     // letter.
     if (mayBeLast) void this.answers.confirmed(deliveries).then(() => this.#release(run, performance.now()))

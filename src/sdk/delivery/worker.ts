@@ -13,6 +13,7 @@ import { Leases } from './leases.js'
 import type { AnyPayload } from './payload.js'
 import { newConsumerName, REFRESH_MS } from './reads.js'
 import { patienceFor, RenewedConnection } from './renewed-connection.js'
+import type { Runs } from './runs.js'
 import { untraced } from './tracing.js'
 import { reviewOptions } from './unknown-options.js'
 import { WarningEvents } from './warning-events.js'
@@ -22,11 +23,16 @@ import type { AnyWorkerOptions, BatchWorkerOptions, WorkerEvents, WorkerOptions 
 /** How long the last answers may take after the grace period of a stop. */
 const AFTER_GRACE_MS = 3000
 
-const answersByWorker = new WeakMap<object, Answers>()
+interface WorkerParts {
+  readonly answers: Answers
+  readonly runs: Runs
+}
+
+const partsByWorker = new WeakMap<object, WorkerParts>()
 
 /** For the library's own subclass. A protected member could clash with one of an application's subclass. */
-export function answersOf(worker: Worker): Answers {
-  return answersByWorker.get(worker)!
+export function partsOf(worker: Worker): WorkerParts {
+  return partsByWorker.get(worker)!
 }
 
 export class Worker<Payload = AnyPayload> extends WarningEvents<WorkerEvents<Payload>> {
@@ -46,13 +52,13 @@ export class Worker<Payload = AnyPayload> extends WarningEvents<WorkerEvents<Pay
       error: error => this.emit('error', error),
       dead: (delivery, error) => this.emit('dead', { entry: entryOf(delivery), error }),
     })
-    answersByWorker.set(this, this.#answers)
     this.#leases = new Leases(this.#answers, options.extendMs)
     this.#leases.follow(ackWaitMs)
     this.#dispatcher = new Dispatcher(options, this.#answers, this.#leases, {
       failed: (delivery, error) => this.emit('failed', { entry: entryOf(delivery), error }),
       lost: delivery => this.emit('lost', { entry: entryOf(delivery) }),
     })
+    partsByWorker.set(this, { answers: this.#answers, runs: this.#dispatcher.runs })
     this.#followAckWait(options)
   }
 

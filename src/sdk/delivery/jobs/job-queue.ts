@@ -31,7 +31,7 @@ import { QueueCalls } from './queue-calls.js'
 import { QueueRoute } from './queue-route.js'
 import { checkQueueOptions, isMissingQueue, setUpQueue } from './queue-setup.js'
 import type { JobQueueOptions } from './queue-setup.js'
-import { awaitHandlers, isShutdownUnbounded, releaseQueue } from './shutdown.js'
+import { awaitHandlers, endWaits, releaseQueue } from './shutdown.js'
 
 /** They tell of this object's own workers. */
 export interface JobQueueEvents<Data = unknown, Result = unknown> {
@@ -195,15 +195,15 @@ export class JobQueue<Data = unknown, Result = unknown> extends WarningEvents<Jo
     if (this.#state === 'open') this.#state = 'stopping'
     const workers = [...this.#workers]
     const stopped = Promise.all(workers.map(worker => worker.stop(options)))
-    await (workers.some(worker => worker.hasJobs) ? awaitHandlers(this, stopped, deadlineMs) : stopped)
-    // A handler could otherwise wait for ever for a job whose worker has stopped.
-    if (isShutdownUnbounded()) this.#results.close(new UsageError(QUEUE_CLOSED))
+    const handlers = workers.filter(worker => worker.hasJobs).map(worker => worker.handlersEnded())
+    await (handlers.length > 0 ? awaitHandlers(this, Promise.all(handlers), stopped, deadlineMs) : stopped)
+    this.#results.outlastsFailedReads = false
+    endWaits(() => this.#results.close(new UsageError(QUEUE_CLOSED)))
     await Promise.all([releaseQueue(this.#release, deadlineMs), this.#calls.drain(deadlineMs)])
   }
 
   readonly #release = async (deadlineMs: number): Promise<void> => {
     this.#state = 'closed'
-    this.#results.close(new UsageError(QUEUE_CLOSED))
     await this.#calls.drain(deadlineMs)
     this.#calls.close(new UsageError(QUEUE_CLOSED))
   }

@@ -46,6 +46,8 @@ function settle<Result>(waiters: Iterable<Waiter<Result>>, error: Error | undefi
 }
 
 export class JobResults<Result> {
+  /** False once the queue has closed, because the application may then have ended its client for good. */
+  outlastsFailedReads = true
   readonly #waiters = new Map<string, Set<Waiter<Result>>>()
   /** The IDs whose records are read next. */
   readonly #due = new Set<string>()
@@ -127,7 +129,7 @@ export class JobResults<Result> {
         if (job === undefined || isFinalState(job.state)) settle(waiters[i], failureOfJob(ids[i], job), job?.result)
       }
     } catch (error) {
-      if (!isPassing(asError(error))) settle(waiters.flat(), asError(error))
+      if (!this.outlastsFailedReads || !isPassing(asError(error))) settle(waiters.flat(), asError(error))
     }
   }
 

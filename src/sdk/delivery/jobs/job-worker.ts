@@ -3,7 +3,7 @@
 import type { RedisTarget } from '../../client/redis-client.js'
 import { isUnrecoverable, reasonOf } from '../errors.js'
 import type { WorkerOptions } from '../worker-options.js'
-import { answersOf, Worker } from '../worker.js'
+import { partsOf, Worker } from '../worker.js'
 import { JobOutcomes } from './job-outcomes.js'
 import type { OutcomeListener } from './job-outcomes.js'
 import { JobRun } from './job-run.js'
@@ -28,7 +28,7 @@ export class JobWorker<Data, Result> extends Worker {
       group,
       handler: (entry, signal) => new JobRun<Data, Result>(entry, fields, listener).run(handler, signal),
     } satisfies WorkerOptions)
-    const answers = answersOf(this)
+    const { answers } = partsOf(this)
     answers.observer = new JobOutcomes(answers, options.key, listener)
     this.on('failed', ({ entry, error }) => {
       JobRun.of(entry).error = error
@@ -40,6 +40,11 @@ export class JobWorker<Data, Result> extends Worker {
 
   /** Whether a handler or a listener of its outcome may still run after a stop has begun. */
   get hasJobs(): boolean {
-    return answersOf(this).ledger.size > 0
+    return partsOf(this).answers.ledger.size > 0
+  }
+
+  /** After a stop has begun, resolves when each handler has ended or was given up. */
+  handlersEnded(): Promise<void> {
+    return partsOf(this).runs.ended()
   }
 }

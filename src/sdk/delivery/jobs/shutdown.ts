@@ -7,18 +7,35 @@
 type Release = (deadlineMs: number) => Promise<void>
 
 /** The queues that wait for handlers, each with the earliest deadline of its close() calls. */
-const stopping = new Map<object, number>()
+const handling = new Map<object, number>()
+/** Those queues, and the queues whose listeners may yet hear of the handlers' outcomes. */
+const stopping = new Set<object>()
 const deferred = new Set<Release>()
+const deferredWaits: (() => void)[] = []
 
-/** Waits for `stopped`, while no other queue is released. */
-export async function awaitHandlers(queue: object, stopped: Promise<unknown>, deadlineMs: number): Promise<void> {
-  stopping.set(queue, Math.min(stopping.get(queue) ?? Infinity, deadlineMs))
-  await stopped.finally(() => stopping.delete(queue))
+/** Waits for the end of the handlers and then for `stopped`, while no other queue is released. */
+export async function awaitHandlers(
+  queue: object,
+  handlers: Promise<unknown>,
+  stopped: Promise<unknown>,
+  deadlineMs: number,
+): Promise<void> {
+  handling.set(queue, Math.min(handling.get(queue) ?? Infinity, deadlineMs))
+  stopping.add(queue)
+  const handled = handlers.then(() => {
+    handling.delete(queue)
+    if (handling.size === 0) for (const end of deferredWaits.splice(0)) end()
+  })
+  await Promise.all([handled, stopped]).finally(() => stopping.delete(queue))
 }
 
-/** Whether a closing queue would wait for its handlers without a limit. */
-export function isShutdownUnbounded(): boolean {
-  return [...stopping.values()].includes(Infinity)
+/**
+ * Ends a closed queue's waits for results once no handler of a closing queue can need them. If a handler has no
+ * deadline they end at once, since it could otherwise wait for ever for a job whose worker has stopped.
+ */
+export function endWaits(end: () => void): void {
+  if (handling.size === 0 || [...handling.values()].includes(Infinity)) end()
+  else deferredWaits.push(end)
 }
 
 /** Releases this queue and the deferred ones, or defers it while handlers of closing queues run. */

@@ -107,7 +107,24 @@ const LIVES: Record<string, Script> = {
   },
 }
 
+/** A process closes its queue and its client during a wait for a result, while another queue is still closing. */
+function closeBeside(end: (worker: Process) => unknown, rejection: string): Script {
+  return {
+    reaches: [rejection],
+    async play(world) {
+      const [worker, caller] = [await running(world, { waitMs: 5000, ignoresSignal: true }), world.start(true)]
+      const result = caller.call('result', A)
+      await time.sleep(200)
+      const ended = end(worker)
+      await caller.close()
+      await Promise.all([world.start().call('cancel', A), result, ended])
+    },
+  }
+}
+
 const ENDS: Record<string, Script> = {
+  'close beside unconfirmed outcomes': closeBeside(worker => worker.crash(), 'rejection with UsageError'),
+  'close beside a handler': closeBeside(worker => worker.close(9000), 'rejection with Error'),
   'close waits': {
     reaches: ['completed event'],
     play: async world => (await running(world, { waitMs: 5000, hasFollowUp: true })).close(),
