@@ -76,6 +76,8 @@ export function checkWhole(name: string, value: number, max: number, min = 1): v
 
 /** A misspelt option would otherwise leave its default in effect. @throws UsageError */
 export function checkNames(options: object, known: readonly string[]): void {
-  const [unknown] = Object.entries(options).find(([name, value]) => value !== undefined && !known.includes(name)) ?? []
-  if (unknown !== undefined) throw new UsageError(`unknown option '${unknown}'; expected ${known.join(', ')}`)
+  for (const name of Object.keys(options)) {
+    if (known.includes(name) || Reflect.get(options, name) === undefined) continue
+    throw new UsageError(`unknown option '${name}'; expected ${known.join(', ')}`)
+  }
 }

@@ -211,7 +211,7 @@ export class Delivery {
   field(name: string): string | undefined {
     const words = this.rawFields
     for (let i = words.length - 2; i >= 0; i -= 2) {
-      if (words[i].length === name.length && words[i].toString('latin1') === name) return words[i + 1].toString()
+      if (spells(words[i], name)) return words[i + 1].toString()
     }
     return undefined
   }
@@ -331,6 +331,13 @@ export class Delivery {
     this.#state = to
     this.owner.moved(this, from)
   }
+}
+
+/** Decoding a short Buffer costs much more than this loop. */
+function spells(word: Buffer, name: string): boolean {
+  if (word.length !== name.length) return false
+  for (let i = 0; i < name.length; i++) if (word[i] !== name.charCodeAt(i)) return false
+  return true
 }
 
 /** The sets of items that have the same name, each in the given order. */

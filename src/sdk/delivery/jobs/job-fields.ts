@@ -55,10 +55,16 @@ const ROUTED_BY = { priority: 'priorityBy', orderKey: 'orderBy' } as const
 const PRIORITY_MAX = 255
 const DELAY_MS_MAX = 10 ** 13
 
+let lastIdTime = { ms: -1, text: '' }
+
 /** A UUID of version 7. It begins with the time, so new jobs share the pages of the server's index. */
 function newJobId(): string {
-  const time = systemClock.nowMs().toString(16).padStart(12, '0')
-  return `${time.slice(0, 8)}-${time.slice(8)}-7${randomUUID().slice(15)}`
+  const ms = systemClock.nowMs()
+  if (ms !== lastIdTime.ms) {
+    const hex = ms.toString(16).padStart(12, '0')
+    lastIdTime = { ms, text: `${hex.slice(0, 8)}-${hex.slice(8)}-7` }
+  }
+  return lastIdTime.text + randomUUID().slice(15)
 }
 
 /** Whether a job can have this ID. UTF-8 would give different IDs with lone surrogates the same bytes. */
