@@ -10,7 +10,7 @@ import type { Failure } from './arguments.js'
 import { CombinedAnswers } from './combined-answers.js'
 import type { Alike } from './combined-answers.js'
 import { streamAndNumberOf } from './consumer-commands.js'
-import type { ConsumerCommands } from './consumer-commands.js'
+import type { ConsumerCommands, EndReply } from './consumer-commands.js'
 import { grouped, isUnconfirmed } from './delivery.js'
 import type { Delivery, State } from './delivery.js'
 import type { Answering } from './entry.js'
@@ -25,6 +25,8 @@ const RETRY_FIRST_MS = 20
 const RETRY_MAX_MS = 1000
 /** Many requests fail for the same reason, which is reported once in this time. */
 const REPORT_GAP_MS = 1000
+/** Keeps one XNACK to a few milliseconds of the server. */
+const FAILURES_MAX = 64
 
 export interface AnswerListener {
   /** A request that nobody waits for has failed. */
@@ -37,8 +39,9 @@ export interface AnswerListener {
 
 /** Follows the requests that end deliveries. */
 export interface AnswerObserver {
-  /** @param reply how many of the deliveries the request has ended */
-  sent(deliveries: readonly Delivery[], reply: Promise<number>): void
+  /** Whether it needs to know what has become of each success. */
+  readonly followsSuccesses: boolean
+  sent(deliveries: readonly Delivery[], reply: Promise<EndReply>): void
   /** Their request will not be repeated. A stop waits for the result, which must not reject. */
   ended(deliveries: readonly Delivery[]): Promise<void>
 }
@@ -84,14 +87,14 @@ export class Answers implements Answering {
     const running = delivery.state === 'running' ? delivery : delivery.reopened()
     running.finish({ kind: 'succeeded', outcome: { value } })
     if (running.mayBeLast) this.flush()
-    else this.#flushSoon()
+    else this.flushSoon()
     return this.#confirmation(running, false)
   }
 
   fail(delivery: Delivery, failure: Failure): Promise<void> {
     if (delivery.state !== 'running') return Promise.resolve()
     delivery.finish({ kind: 'failed', error: new Error(failure.reason ?? 'the job failed'), failure })
-    if (delivery.awaitsRetry) this.#flushSoon()
+    if (delivery.awaitsRetry) this.flushSoon()
     else this.flush()
     return this.#confirmation(delivery, false)
   }
@@ -191,7 +194,8 @@ export class Answers implements Answering {
     this.listener.error(error)
   }
 
-  #flushSoon(): void {
+  /** As flush(), after the microtasks that are already queued. */
+  flushSoon(): void {
     if (!this.#isFlushQueued) queueMicrotask(this.flush)
     this.#isFlushQueued = true
   }
@@ -229,7 +233,7 @@ export class Answers implements Answering {
     const { unconfirmed } = all[0].stream
     unconfirmed.quickestMs = Math.min(unconfirmed.quickestMs, performance.now() - sentMs)
     for (const delivery of all) if (delivery.state === state) delivery.answered()
-    if (isStoring(state)) this.#flushSoon()
+    if (isStoring(state)) this.flushSoon()
     this.listener.confirmed()
   }
 
@@ -249,9 +253,11 @@ export class Answers implements Answering {
     })
   }
 
-  /** A reply only counts, so an observer needs a request for each delivery that may have ended otherwise. */
+  /** If a reply only counts, an observer needs a request for each delivery that may have ended otherwise. */
   #ack(alike: readonly Delivery[]): Promise<unknown> {
     if (this.observer === undefined) return this.commands.ack(alike)
+    if (this.commands.hasJobOptions)
+      return this.#observed(alike, this.commands.ack(alike, this.observer.followsSuccesses))
     const staleMs = performance.now() - this.commands.connection.patienceMs
     const isDoubtful = alike.some(({ mayMeetNext, renewedMs }) => mayMeetNext || renewedMs < staleMs)
     const sets = isDoubtful ? alike.map(delivery => [delivery]) : [alike]
@@ -259,17 +265,19 @@ export class Answers implements Answering {
     return Promise.allSettled(replies).then(() => Promise.all(replies))
   }
 
-  #observed(deliveries: readonly Delivery[], reply: Promise<number>): Promise<number> {
+  #observed(deliveries: readonly Delivery[], reply: Promise<EndReply>): Promise<EndReply> {
     this.observer?.sent(deliveries, reply)
     return reply
   }
 
   async #nack(alike: readonly Delivery[]): Promise<void> {
-    const [delivery] = alike
     const released = await this.#observed(alike, this.commands.nack(alike))
-    if (released === 0 || !delivery.hasFailedForGood || delivery.lease === 'cancelled') return
-    if (!isDeadAnyway(delivery)) this.listener.dead?.(delivery, delivery.failure!.error)
-    if (delivery.reply !== undefined) this.#wake(alike)
+    for (const [i, delivery] of alike.entries()) {
+      const isReleased = (Array.isArray(released) ? released[i] : released) > 0
+      if (!isReleased || !delivery.hasFailedForGood || delivery.lease === 'cancelled') continue
+      if (!isDeadAnyway(delivery)) this.listener.dead?.(delivery, delivery.failure!.error)
+      if (delivery.reply !== undefined) this.#wake([delivery])
+    }
   }
 
   /** Takes the failure of a request. False if the request will never succeed, or is no longer needed. */
@@ -344,13 +352,31 @@ function isStoring(state: State): boolean {
   return state === 'storing-result' || state === 'storing-error'
 }
 
+/** Equal failures of a JobQueue share an XNACK, because XMNACK takes no stack. */
+function failureSetsOf(failed: readonly Delivery[]): Delivery[][] {
+  const sets: Delivery[][] = []
+  const latest = new Map<string, Delivery[]>()
+  for (const delivery of failed) {
+    const { mode, reason } = delivery.failure!.options
+    const [kind, stack] = [`${delivery.number} ${mode} ${reason}`, delivery.report?.stack]
+    const set = stack === undefined ? undefined : latest.get(kind)
+    if (set !== undefined && set[0].report!.stack === stack && set.length < FAILURES_MAX) set.push(delivery)
+    else {
+      sets.push([delivery])
+      if (stack !== undefined) latest.set(kind, sets.at(-1)!)
+    }
+  }
+  return sets
+}
+
 /** Divides deliveries into the sets that one request can serve. */
 function requestsOf(due: readonly Delivery[]): Delivery[][] {
   const acks = due.filter(({ state }) => state === 'acking')
   const returns = due.filter(({ state }) => state === 'returning')
   return [
     ...grouped(acks, ({ stream }) => stream.identity),
-    ...due.filter(({ state }) => state === 'nacking' || isStoring(state)).map(delivery => [delivery]),
+    ...failureSetsOf(due.filter(({ state }) => state === 'nacking')),
+    ...due.filter(({ state }) => isStoring(state)).map(delivery => [delivery]),
     ...grouped(returns, delivery => `${delivery.verdict} ${streamAndNumberOf(delivery)}`),
   ]
 }

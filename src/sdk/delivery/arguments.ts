@@ -25,6 +25,8 @@ export type NackOptions = Failure & {
 
 /** The longest reason that is sent, in characters. The server truncates a reason to this many bytes. */
 export const REASON_MAX = 1024
+/** The longest delay or pause that the server takes. */
+export const DELAY_MS_MAX = 10 ** 13
 
 /** @throws UsageError */
 export function idempotenceArguments(idempotence: Idempotence | undefined, fields: object): Argument[] {

@@ -23,8 +23,8 @@ type Name = 'XMACK' | 'XMNACK'
 
 /** Undefined for a request that must be sent alone. */
 function commandFor(alike: Alike): Name | undefined {
-  const [{ state, awaitsRetry, failure }] = alike
-  if (alike.some(({ mayMeetNext }) => mayMeetNext)) return undefined
+  const [{ state, awaitsRetry, failure, report }] = alike
+  if (report?.stack !== undefined || alike.some(({ mayMeetNext }) => mayMeetNext)) return undefined
   if (state === 'acking') return alike.some(hasReport) ? undefined : 'XMACK'
   // XNACK refuses a negative delay, which XMNACK could take for the backoff.
   return awaitsRetry && (failure!.options.delayMs ?? 0) >= 0 ? 'XMNACK' : undefined

@@ -7,6 +7,11 @@ import type { Delivery, Stream } from './delivery.js'
 import type { RenewedConnection } from './renewed-connection.js'
 
 export type PendingEntry = [id: string, owner: string, idleMs: number, deliveries: number]
+/** How many deliveries a request has ended, or with EACH a code for every delivery. */
+export type EndReply = number | number[]
+
+/** The codes of EACH. Any other positive code stands for an entry without an open record. */
+export const Ended = { Stored: 1, Cancelled: -1 } as const
 
 const RETURN: Failure = { mode: 'silent', delayMs: 0 }
 
@@ -25,27 +30,38 @@ function idsOf(deliveries: readonly Delivery[]): string[] {
 }
 
 export class ConsumerCommands {
+  /** The consumer serves a JobQueue, on a server that knows the options for its jobs. */
+  hasJobOptions = false
+  #mayAskEach = true
+
   constructor(
     readonly connection: RenewedConnection,
     readonly group: string,
     readonly consumer: string,
   ) {}
 
-  ack(ofOneStream: readonly Delivery[]): Promise<number> {
+  /** @param wantsEach asks for a code for each delivery, where the server and the user's permissions allow that */
+  ack(ofOneStream: readonly Delivery[], wantsEach = false): Promise<EndReply> {
     const [{ stream }] = ofOneStream
-    if (!ofOneStream.some(hasReport)) return this.#send('XACK', stream, idsOf(ofOneStream))
-    const words: string[] = []
+    const asksEach = wantsEach && this.hasJobOptions && this.#mayAskEach
+    if (!asksEach && !ofOneStream.some(hasReport)) return this.#send('XACK', stream, idsOf(ofOneStream))
+    const words = asksEach ? ['EACH'] : []
     for (const { id, report } of ofOneStream) words.push(id, report?.result ?? '', report?.progress ?? '')
-    return this.#send('XJOBDONE', stream, words)
+    return this.#send<EndReply>('XJOBDONE', stream, words).catch((error: Error) => {
+      if (!asksEach || !/^(ERR|NOPERM) /.test(error.message)) throw error
+      this.#mayAskEach = false
+      return this.ack(ofOneStream)
+    })
   }
 
-  /** Fails or returns deliveries that have the same verdict. Resolves with the number of entries that it released. */
-  nack(alike: readonly Delivery[]): Promise<number> {
-    const [{ stream, number, failure, verdict }] = alike
+  /** Fails or returns deliveries that have the same verdict. */
+  nack(alike: readonly Delivery[]): Promise<EndReply> {
+    const [{ stream, number, failure, verdict, report }] = alike
     const { reason, ...options } = failure?.options ?? RETURN
     const args = nackArguments(idsOf(alike), { ...options, owner: this.consumer })
     const numbered = ['DELIVERY', number, ...reasonArguments(reason)]
     const additions = number === 0 ? [] : verdict === undefined ? [numbered, ['UNSTARTED']] : [numbered]
+    if (failure !== undefined && report?.stack !== undefined) additions.push(['STACK', report.stack], ['EACH'])
     return this.#sendWithOptions('XNACK', stream, args, additions)
   }
 

@@ -89,6 +89,8 @@ export interface Holder {
 export interface RecordReport {
   result: string
   progress: string
+  /** Of the handler's error. */
+  stack?: string | undefined
   /** The server has confirmed the success. */
   completed(): void
 }
@@ -107,6 +109,8 @@ export class Delivery {
   /** The object that stands for this delivery in the application. */
   view: object | undefined = undefined
   report: RecordReport | undefined = undefined
+  /** When its job was added, in Unix ms, if the server has told that. */
+  addedMs: number | undefined = undefined
   #state: State = 'waiting'
   #lease: Lease = 'held'
   #number: number

@@ -51,6 +51,8 @@ export class Dispatcher implements Sink {
   #isReturning = false
   /** False after a read has brought a last attempt, since under MAXDELIVER 1 every delivery is a last attempt. */
   #mayPrefetch = true
+  /** The handlers of the latest last attempts have returned at once, so several can start without waiting. */
+  #startsQuickly = false
   #alone: Run | undefined
   /** The last attempts that were given back for lack of room, by stream. */
   readonly #recalls = new Map<string, Delivery>()
@@ -99,6 +101,10 @@ export class Dispatcher implements Sink {
     return { quantum, maySlice: this.#options.batch === undefined }
   }
 
+  lastAttempts(): number {
+    return this.#startsQuickly ? Math.max(this.runs.room - this.#buffered, 0) : 0
+  }
+
   take(deliveries: Delivery[], sentMs: number): void {
     // After an idle period the next jobs may be of another kind, so the pace is measured anew.
     if (deliveries.length === 0) return this.#takenMs < sentMs ? this.#pace.reset() : undefined
@@ -107,7 +113,10 @@ export class Dispatcher implements Sink {
     if (this.#reads.isStopped) return void this.#answers.giveBack(deliveries)
     this.#mayPrefetch = !deliveries.some(delivery => delivery.mayBeLast)
     const others = this.#mayPrefetch ? deliveries : deliveries.filter(delivery => !delivery.isLast)
-    if (!this.#mayPrefetch) for (const delivery of deliveries) if (delivery.isLast) this.#takeLast(delivery)
+    if (!this.#mayPrefetch) {
+      const limitMs = performance.now() + Math.min(this.#leases.ackWaitMs / 3, HOLD_MS)
+      for (const delivery of deliveries) if (delivery.isLast) this.#takeLast(delivery, limitMs)
+    }
     if (others.length === 0) return
     // A read sent before the buffer was given back has either the same entries, or later entries that would overtake
     // them.
@@ -214,15 +223,22 @@ export class Dispatcher implements Sink {
     return this.runs.hasFreeSlot && (last.mustRunAlone ? this.runs.isIdle : !this.#isAlone)
   }
 
-  /** A last attempt runs as a batch of its own, so that no other entry can make it fail. */
-  #takeLast(delivery: Delivery): void {
-    if (delivery.lease !== 'held') delivery.giveBack()
+  /**
+   * A last attempt runs as a batch of its own, so that no other entry can make it fail.
+   * @param limitMs if the handlers before it have blocked until then, it is given back
+   */
+  #takeLast(delivery: Delivery, limitMs: number): void {
+    const nowMs = performance.now()
+    if (delivery.lease !== 'held' || this.#reads.isStopped || nowMs > limitMs) delivery.giveBack()
     else if (!this.#canStart(delivery)) {
       void this.#answers.giveBack([delivery])
       this.#recalls.set(delivery.stream.identity, delivery)
       if (!this.#isRecalling) void this.#recall()
     } else if (delivery.mustRunAlone) void this.#runAlone(delivery)
-    else this.runs.start(this.runs.open(delivery), performance.now())
+    else {
+      this.runs.start(this.runs.open(delivery), nowMs)
+      this.#startsQuickly = performance.now() - nowMs < SLICE_MS
+    }
   }
 
   /**

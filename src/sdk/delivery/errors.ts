@@ -2,12 +2,16 @@
 
 import { UsageError } from '../../base/errors.js'
 import { asError } from '../client/events.js'
-import { REASON_MAX } from './arguments.js'
+import { DELAY_MS_MAX, REASON_MAX } from './arguments.js'
 
 const PASSING = /^(CLUSTERDOWN|TRYAGAIN|UNCONFIRMED|NOREPLICAS|LOADING|MASTERDOWN|READONLY|BUSY) /
 const ERROR_CODE = /^[A-Z]{2,}\b/
 const UNRECOVERABLE_STACK = /^UnrecoverableError(:|\n|$)/
+const RETRY_LATER_STACK = /^RetryLaterError: retry in (\d+) ms/
 const CAUSES_MAX = 8
+/** As much of a stack as the server keeps. */
+const STACK_BYTES_MAX = 4096
+const CAUSED_BY = '\nCaused by: '
 
 export class CancelledError extends Error {
   override readonly name = 'CancelledError'
@@ -30,6 +34,23 @@ export class UnrecoverableError extends Error {
     // An error that passes to another thread loses its class and its name, but keeps its stack.
     const stack = String(this.stack).replace(/^Error\b/, this.name)
     this.stack = UNRECOVERABLE_STACK.test(stack) ? stack : `${this.name}: ${stack}`
+  }
+}
+
+/** A handler of a JobQueue throws it to run its job again after `delayMs`, without using an attempt. */
+export class RetryLaterError extends Error {
+  override readonly name: string = 'RetryLaterError'
+  readonly delayMs: number
+
+  /** @throws UsageError */
+  constructor(delayMs: number) {
+    if (typeof delayMs !== 'number' || !(delayMs <= DELAY_MS_MAX))
+      throw new UsageError(`the delay of a RetryLaterError must be a number up to ${DELAY_MS_MAX}`)
+    const wholeMs = Math.max(Math.ceil(delayMs), 0)
+    super(`retry in ${wholeMs} ms`)
+    this.delayMs = wholeMs
+    // An error that passes to another thread keeps only its message and its stack.
+    this.stack = String(this.stack).replace(/^.*/, `${this.name}: ${this.message}`)
   }
 }
 
@@ -56,40 +77,80 @@ export function messageOf(error: Error): string {
   return error.message || (first !== undefined && asError(first).message) || String(error.name)
 }
 
-/** The messages of the error and its causes, which share the bytes that a dead letter keeps. Never throws. */
-export function reasonOf(error: Error): string {
+/** The texts of the error and its first causes. */
+function textsOfChain(error: Error, textOf: (link: unknown) => string): string[] {
   const chain = new Set<unknown>([error])
-  const messages: string[] = []
+  const texts: string[] = []
   try {
     for (const link of chain) {
-      const message = messageOf(asError(link))
-      if (
-        !messages.some(earlier => earlier.slice(0, REASON_MAX / CAUSES_MAX).includes(message) || earlier === message)
-      ) {
-        messages.push(message)
-      }
+      texts.push(textOf(link))
       const causes = [(link as Error).cause, ...(link instanceof AggregateError ? link.errors : [])]
       for (const cause of causes) if (cause !== undefined && cause !== null && chain.size < CAUSES_MAX) chain.add(cause)
     }
   } catch {
-    // A getter of the application has thrown, and the messages so far must do.
+    // A getter of the application has thrown, and the texts so far must do.
   }
-  const whole = messages.join(': ')
-  if (messages.length === 1 || Buffer.byteLength(whole) <= REASON_MAX) return whole
-  const share = new Uint8Array(Math.floor(REASON_MAX / messages.length) - ': '.length)
-  return messages.map(message => message.slice(0, new TextEncoder().encodeInto(message, share).read)).join(': ')
+  return texts
 }
 
-/** Whether a handler threw an UnrecoverableError, of any subclass, thread or copy of this library. Never throws. */
-export function isUnrecoverable(error: Error): boolean {
+/** If the whole is too long, each text gets an equal share. */
+function joinedWithin(bytesMax: number, texts: readonly string[], separator: string): string {
+  const whole = texts.join(separator)
+  if (3 * whole.length <= bytesMax || Buffer.byteLength(whole) <= bytesMax) return whole
+  const share = new Uint8Array(Math.floor(bytesMax / texts.length) - separator.length)
+  return texts.map(text => text.slice(0, new TextEncoder().encodeInto(text, share).read)).join(separator)
+}
+
+/** The messages of the error and its causes, which share the bytes that a dead letter keeps. Never throws. */
+export function reasonOf(error: Error): string {
+  const messages: string[] = []
+  for (const message of textsOfChain(error, link => messageOf(asError(link)))) {
+    const repeats = (earlier: string) =>
+      earlier.slice(0, REASON_MAX / CAUSES_MAX).includes(message) || earlier === message
+    if (!messages.some(repeats)) messages.push(message)
+  }
+  return messages.length === 1 ? messages[0] : joinedWithin(REASON_MAX, messages, ': ')
+}
+
+/** The stacks of the error and its causes. Never throws. */
+export function stackOf(error: Error): string {
+  const textOf = (link: unknown): string => {
+    const { stack } = link as Partial<Error>
+    const message = messageOf(asError(link))
+    if (typeof stack !== 'string') return message
+    // A long message must leave room for the frames.
+    const kept = REASON_MAX / 4
+    return message.length > kept ? stack.replace(message, () => `${message.slice(0, kept)}…`) : stack
+  }
+  return joinedWithin(STACK_BYTES_MAX, textsOfChain(error, textOf), CAUSED_BY)
+}
+
+/** Looks for the mark of an error class, which any subclass, thread or copy of this library keeps. */
+function findMark<Mark>(error: Error, markOf: (error: Partial<Error>) => Mark | undefined): Mark | undefined {
   try {
-    if (hasUnrecoverableMark(error)) return true
+    const own = markOf(error)
+    if (own !== undefined) return own
     // asError() has wrapped an error of another context, or the plain object that a child process sends for an error.
     const { cause, message } = error
-    return !(cause instanceof Error) && hasUnrecoverableMark(Object(cause)) && asError(cause).message === message
+    const isWrapped = cause !== undefined && !(cause instanceof Error) && asError(cause).message === message
+    return isWrapped ? markOf(Object(cause)) : undefined
   } catch {
-    return false
+    return undefined
   }
+}
+
+/** Whether a handler threw an UnrecoverableError. Never throws. */
+export function isUnrecoverable(error: Error): boolean {
+  return findMark(error, one => hasUnrecoverableMark(one) || undefined) ?? false
+}
+
+/** Undefined unless a handler threw a RetryLaterError. Never throws. */
+export function retryDelayOf(error: Error): number | undefined {
+  return findMark(error, one => {
+    if (one instanceof RetryLaterError) return one.delayMs
+    const match = RETRY_LATER_STACK.exec(String(one.stack))
+    return match === null ? undefined : Number(match[1])
+  })
 }
 
 function hasUnrecoverableMark(error: Partial<Error>): boolean {

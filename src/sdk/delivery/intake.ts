@@ -6,7 +6,7 @@ import type { Stream, Unconfirmed } from './delivery.js'
 import { isPassing } from './errors.js'
 import type { Leases } from './leases.js'
 
-type ReadEntry = [id: Buffer, fields: Buffer[] | null, number?: number, flags?: number]
+type ReadEntry = [id: Buffer, fields: Buffer[] | null, number?: number, flags?: number, addedMs?: number]
 export type ReadReply = [key: Buffer, entries: ReadEntry[]][] | null
 
 /** Enough for the largest read and its repetition. */
@@ -88,8 +88,10 @@ export class Intake {
     for (const [key, entries] of reply ?? []) {
       const stream = this.#streamOf(key, unconfirmed)
       // The reply outlives its jobs until a full garbage collection, so it must not keep their fields.
-      for (const [id, fields, number = 0, flags = 0] of entries.splice(0)) {
-        deliveries.push(new Delivery(ledger, stream, id.toString('latin1'), fields ?? [], number, flags, nowMs))
+      for (const [id, fields, number = 0, flags = 0, addedMs] of entries.splice(0)) {
+        const delivery = new Delivery(ledger, stream, id.toString('latin1'), fields ?? [], number, flags, nowMs)
+        delivery.addedMs = addedMs
+        deliveries.push(delivery)
       }
     }
     return deliveries

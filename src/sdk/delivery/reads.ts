@@ -48,7 +48,7 @@ export interface ReadShape {
 }
 
 /** The options that a primary is expected to know. Each level includes those before it. */
-const Level = { Plain: 0, Numbered: 1, Shaped: 2 } as const
+const Level = { Plain: 0, Numbered: 1, Shaped: 2, Jobs: 3 } as const
 
 /** Decides how much is read, and receives the deliveries. */
 export interface Sink {
@@ -56,6 +56,8 @@ export interface Sink {
   wanted(): number
   /** How the server may shape a read. Without a shape, a read takes all that it can, in equal shares. */
   shape?(): ReadShape
+  /** How many last attempts could start at once. */
+  lastAttempts?(): number
   /** The same primary is not read again until the result resolves. @param sentMs when the read was sent */
   take(deliveries: Delivery[], sentMs: number): Promise<void> | void
 }
@@ -148,8 +150,17 @@ export class Reads {
   /** Reads one entry of the given stream for the sink, without blocking. */
   async readOne({ key, unconfirmed }: Stream): Promise<void> {
     if (isBehind(unconfirmed)) return
-    const { group, consumer } = this.#answers.commands
-    const before = ['GROUP', group, consumer, 'COUNT', 1, 'WITHDELIVERY', 'STREAMS']
+    const { group, consumer, hasJobOptions } = this.#answers.commands
+    const before = [
+      'GROUP',
+      group,
+      consumer,
+      'COUNT',
+      1,
+      'WITHDELIVERY',
+      ...(hasJobOptions ? ['WITHADDED'] : []),
+      'STREAMS',
+    ]
     return this.#receive(this.#commands, unconfirmed, node => node.sendAround('XREADGROUP', before, key, '>'))
   }
 
@@ -208,9 +219,9 @@ export class Reads {
     let downgrade = { level: 0, untilMs: 0 }
     for (let failures = 0; !signal.aborted && this.#primaries.has(address);) {
       const shape = this.#shapeArguments(unconfirmed)
-      const wanted = shape.length > 0 ? Level.Shaped : Level.Numbered
+      const wanted = shape.length === 0 ? Level.Numbered : key === undefined ? Level.Shaped : Level.Jobs
       const level = performance.now() < downgrade.untilMs ? downgrade.level : wanted
-      const options = level === Level.Plain ? [] : ['WITHDELIVERY', ...(level === Level.Shaped ? shape : [])]
+      const options = level === Level.Plain ? [] : ['WITHDELIVERY', ...(level >= Level.Shaped ? shape : [])]
       try {
         if (!isSuitable) await connection.request(refuseClusterNode)
         isSuitable = true
@@ -219,17 +230,20 @@ export class Reads {
           await this.#commands.request(current => reachPrimary(current, key, address))
         }
         if (this.#intake.mayHaveOrphans) await this.#intake.returnOrphans()
-        if (level === Level.Shaped && probe.isDue(this.#sink.wanted())) await probe.send()
+        if (level >= Level.Shaped && probe.isDue(this.#sink.wanted())) await probe.send()
         const count = signal.aborted ? 0 : Math.ceil(this.#sink.wanted() / this.#primaries.size)
         if (count === 0) await this.#demand.wait(BLOCK_MS, signal)
         else if (isBehind(unconfirmed)) await this.#confirmation.wait(BLOCK_MS, signal)
-        else await this.#receive(connection, unconfirmed, node => this.#read(node, count, options))
+        else await this.#receive(connection, unconfirmed, node => this.#read(node, count, options, level))
         failures = 0
       } catch (error) {
         if (signal.aborted) return
         const lacksOption = level > Level.Plain && (error as Error).message.startsWith('ERR syntax')
         // After any other failure all options are tried again, since the server may have been upgraded.
-        downgrade = { level: level - 1, untilMs: lacksOption ? performance.now() + DOWNGRADE_MS : 0 }
+        downgrade = {
+          level: Math.min(level - 1, this.#answers.commands.hasJobOptions ? Level.Shaped : Level.Numbered),
+          untilMs: lacksOption ? performance.now() + DOWNGRADE_MS : 0,
+        }
         if (lacksOption) continue
         unconfirmed.quickestMs = Infinity
         this.#answers.report(error)
@@ -245,14 +259,15 @@ export class Reads {
     return maySlice ? [...turns, 'TIMESLICE', sliceMsFor(quickestMs)] : turns
   }
 
-  #read(node: Connection, count: number, options: readonly Argument[]): Promise<ReadReply> {
-    const { group, consumer } = this.#answers.commands
+  #read(node: Connection, count: number, options: readonly Argument[], level: number): Promise<ReadReply> {
+    const { group, consumer, hasJobOptions } = this.#answers.commands
     const nowMs = performance.now()
     const { key, prefix } = this.#options
     if (this.#briefUntilMs === Infinity) this.#briefUntilMs = nowMs + BLOCK_MS
     const blockMs = nowMs < this.#briefUntilMs ? BRIEF_BLOCK_MS : BLOCK_MS
     const args: Argument[] = [group, consumer, 'COUNT', count, 'BLOCK', blockMs, ...options]
     if (key === undefined) return node.send('XREADPREFIX', this.#commands.current.keyPrefix + prefix, args)
+    if (hasJobOptions && level === Level.Jobs) args.push('WITHADDED', 'LASTATTEMPTS', this.#sink.lastAttempts?.() ?? 0)
     return node.send('XREADGROUP', 'GROUP', args, 'MAXSIZE', READ_BYTES_MAX, 'STREAMS', key, '>')
   }
 

@@ -25,6 +25,8 @@ export class Run implements Holder {
   state: 'open' | 'running' | 'ended' = 'open'
   /** None of the deliveries is the worker's any more. */
   isRevoked = false
+  /** The handler has returned a promise. */
+  isAsynchronous = false
   slot = 0
   startMs = 0
   deadlineMs = Infinity
@@ -174,7 +176,8 @@ export class Runs {
     let result: unknown
     try {
       result = inTraceOf(delivery, () => handler(Entry.of(this.answers, delivery), run.stop.signal))
-      if (isThenable(result)) return void Promise.resolve(result).then(succeed, error => this.#fail(run, error))
+      run.isAsynchronous = isThenable(result)
+      if (run.isAsynchronous) return void Promise.resolve(result).then(succeed, error => this.#fail(run, error))
     } catch (error) {
       return this.#fail(run, error)
     }
@@ -242,7 +245,9 @@ export class Runs {
       isUrgent ||= delivery.state !== 'acking' && !delivery.awaitsRetry
       mayBeLast ||= delivery.mayBeLast
     }
-    if (isUrgent || mayBeLast) this.answers.flush()
+    // The last attempts of one read often end together, and then share a request.
+    if (mayBeLast && this.answers.commands.hasJobOptions && run.isAsynchronous) this.answers.flushSoon()
+    else if (isUrgent || mayBeLast) this.answers.flush()
     while (this.#onEnded.length > 0) this.#onEnded.pop()!()
     // The slot waits for the confirmation: if the next job crashed the process, a finished job would become a dead
     // letter.

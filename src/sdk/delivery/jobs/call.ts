@@ -10,9 +10,10 @@ import type { QueueLayout } from './queue-setup.js'
 export interface CallPlan<Answer> {
   /**
    * A `read` or an `add` takes effect with the request that it sends at once. A `change` reads before it writes, so
-   * later calls wait for it. A `check` sends nothing.
+   * later calls wait for it. A `write` is a change without a read, so it also waits for the earlier reads and adds.
+   * A `check` sends nothing.
    */
-  readonly kind: 'read' | 'add' | 'change' | 'check'
+  readonly kind: 'read' | 'add' | 'change' | 'write' | 'check'
   /** The job IDs or schedule names that the call is about. Undefined for all. */
   readonly subjects?: readonly string[]
   /** The queue is set up first, and again if the call finds it missing. */
@@ -62,10 +63,15 @@ export class Call {
   }
 
   write<Reply>(send: Send<Reply>): Promise<Reply> {
+    return this.writeBy(() => this.read(send))
+  }
+
+  /** As write(), for a request that several calls share. */
+  writeBy<Reply>(request: () => Promise<Reply>): Promise<Reply> {
     const client = this.owner.route.node?.client as Redis | undefined
     const socket = client?.stream
     const sentMs = performance.now()
-    return this.read(send).then(
+    return request().then(
       reply => {
         // The application's client resends by itself.
         if (client!.stream !== socket) this.lostWriteMs ??= sentMs

@@ -1,15 +1,17 @@
 // Lists, retries and deletes the dead jobs of a JobQueue. A dead letter outlasts its job's record, so the list comes
-// from the dead-letter stream, which other queues may share.
+// from the dead-letter stream, which other queues may share. The server finds the letters of a job ID, and the client
+// searches for them only if the server cannot.
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Argument, Connection } from '../../client/connection.js'
 import { pairsOf } from '../../client/replies.js'
-import { isPassing } from '../errors.js'
+import { isPassing, isRefusal } from '../errors.js'
 import type { Call } from './call.js'
 import { DATA_FIELD } from './job-fields.js'
 import { readRecord } from './job-lookup.js'
 import type { StoredJob } from './job-lookup.js'
 import { decodeValue } from './job-values.js'
+import { objectOf } from './job-views.js'
 import type { QueueCalls } from './queue-calls.js'
 import type { Send } from './queue-route.js'
 import type { QueueLayout } from './queue-setup.js'
@@ -40,6 +42,9 @@ type Read = <Reply>(send: Send<Reply>) => Promise<Reply>
 
 /** A page is small, because each letter has its job's data. */
 const PAGE_LETTERS = 32
+/** An entry without a job ID is known by its own ID, and is not in the server's index. */
+const ENTRY_ID = /^\d+-\d+$/
+const NO_INDEX = /^(ERR unknown command|NOPERM|TRYAGAIN) /
 
 export class DeadJobs<Data> {
   constructor(
@@ -60,11 +65,11 @@ export class DeadJobs<Data> {
     }
   }
 
-  /** Without a record of that ID, it searches for the ID's newest dead letter. */
+  /** Without a record of that ID, it takes the ID's newest dead letter. */
   retry(id: string): Promise<boolean> {
     let before: StoredJob | undefined
     let selection: [by: 'IDS' | 'LETTERS', count: 1, id: string] | undefined
-    return this.#change(id, async call => {
+    return this.#change(id, 'XJOBRETRY', [], async call => {
       const record = () => call.read(node => readRecord(node, this.key, id))
       const hasReturned = async () => !isDeepStrictEqual((await record()) ?? before, before)
       // The job may have died again since the lost request, and must not return twice.
@@ -83,10 +88,10 @@ export class DeadJobs<Data> {
     })
   }
 
-  /** Searches all dead letters, because a reused ID may have several. */
+  /** A reused ID may have several letters. */
   delete(id: string): Promise<boolean> {
     let deleted = 0
-    return this.#change(id, async call => {
+    return this.#change(id, 'XJOBREMOVE', ['LETTERS'], async call => {
       for await (const letterId of this.#search(call, id)) {
         const args = [call.layout.group, 'LETTERS', 1, letterId]
         deleted += await call.write(node => node.textWithKey<number>('XDELLETTERS', this.key, args))
@@ -103,8 +108,26 @@ export class DeadJobs<Data> {
     })
   }
 
-  #change(id: string, run: (call: Call) => Promise<boolean>): Promise<boolean> {
-    return this.calls.run({ kind: 'change', subjects: [id], setsUp: true, run })
+  /** Sends the command for that ID, or else runs `bySearch`. */
+  #change(
+    id: string,
+    name: Uppercase<string>,
+    options: string[],
+    bySearch: (call: Call) => Promise<boolean>,
+  ): Promise<boolean> {
+    const args = ['ONCE', this.calls.newToken(), ...options, 'IDS', 1, id]
+    let searches = false
+    const run = async (call: Call): Promise<boolean> => {
+      if (!searches && !call.layout.isLegacy) {
+        const lacksIndex = (error: Error) => (NO_INDEX.test(error.message) ? undefined : Promise.reject(error))
+        const count = await call.write(node => node.textWithKey<number>(name, this.key, args).catch(lacksIndex))
+        if (count !== undefined && (count > 0 || !ENTRY_ID.test(id))) return count > 0
+        call.lostWriteMs = undefined
+      }
+      searches = true
+      return bySearch(call)
+    }
+    return this.calls.run({ kind: 'write', subjects: [id], setsUp: true, run })
   }
 
   /** The IDs of the job's letters. @param atMs limits the search to the letters of that millisecond */
@@ -147,10 +170,13 @@ export class DeadJobs<Data> {
     }
   }
 
-  /** Whether the letter is from before a RENAME: this queue has its record, and no queue has its stream's name. */
+  /** Whether the letter is from before a RENAME: this queue has its job, and no queue has its stream's name. */
   async #hasFormerName(node: Connection, { id, fields }: Letter): Promise<boolean> {
     try {
-      const record = await readRecord(node, this.key, id)
+      const record = await node.textWithKey<unknown[] | null>('XJOBDETAILS', this.key, id).then(
+        reply => reply && objectOf<StoredJob>(reply),
+        (error: Error) => (isRefusal(error) ? readRecord(node, this.key, id) : Promise.reject(error)),
+      )
       if (record?.state !== 'dead' || record.entry !== fields.get('dead.id')) return false
       return (await node.textWithStoredKey('XJOBINFO', Buffer.from(fields.get('dead.stream')!))) === null
     } catch (error) {

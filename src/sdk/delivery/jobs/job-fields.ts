@@ -6,12 +6,19 @@ import { UsageError } from '../../../base/errors.js'
 import { JOB_ID_BYTES_MAX } from '../../../base/job-limits.js'
 import { QUEUE_ID_FIELD, QUEUE_POLICY } from '../../../base/queue-defaults.js'
 import type { Argument } from '../../client/connection.js'
-import { checkNames, checkWhole } from '../arguments.js'
+import { checkNames, checkWhole, DELAY_MS_MAX } from '../arguments.js'
 import { encodeValue } from './job-values.js'
+import type { Encoding } from './job-values.js'
 
 export interface JobOptions {
-  /** Adding an ID that has a record adds nothing. At most 256 bytes; a UUID by default. */
+  /** Adding an ID that is taken adds nothing. At most 256 bytes; a UUID by default. */
   readonly id?: string | undefined
+  /** An ID is taken while it has a record ('recorded', the default), or only until its job ends ('unfinished'). */
+  readonly unique?: 'recorded' | 'unfinished' | undefined
+  /** The kind of job, for handlers and filters. At most 1,024 bytes. */
+  readonly name?: string | undefined
+  /** Replaces the queue's number of attempts. */
+  readonly maxDeliver?: number | undefined
   readonly delayMs?: number | undefined
   /** From 0, the default, to 255. Higher ones run first. */
   readonly priority?: number | undefined
@@ -25,6 +32,12 @@ export interface NewJob<Data> extends JobOptions {
   readonly data: Data
 }
 
+/** The options of a queue that apply only to the process that passes them. */
+export interface JobDefaults extends Pick<JobOptions, 'unique'> {
+  /** 'json' stores what JSON.stringify() writes. The default, 'auto', also keeps types such as Date and Buffer. */
+  readonly encoding?: Encoding | undefined
+}
+
 /** The names of the fields, which are those that the queue's policy has. */
 export interface JobFieldNames extends Readonly<Record<'id' | Routing, string>> {
   /** The options for which the policy reads no field. */
@@ -32,9 +45,10 @@ export interface JobFieldNames extends Readonly<Record<'id' | Routing, string>> 
 }
 
 /** A job as it was when the application handed it over. */
-export interface EncodedJob extends Pick<JobOptions, Routing> {
+export interface EncodedJob extends Pick<JobOptions, Routing | 'name' | 'maxDeliver'> {
   readonly id: string
   readonly hasOwnId: boolean
+  readonly reusesId: boolean
   readonly delayMs: number
   readonly data: string
 }
@@ -42,6 +56,7 @@ export interface EncodedJob extends Pick<JobOptions, Routing> {
 type Routing = (typeof ROUTING_OPTIONS)[number]
 
 export const DATA_FIELD = 'data'
+export const NAME_FIELD = 'name'
 export const DEFAULT_FIELDS: JobFieldNames = {
   id: QUEUE_ID_FIELD,
   priority: QUEUE_POLICY.priorityBy,
@@ -50,10 +65,11 @@ export const DEFAULT_FIELDS: JobFieldNames = {
   unused: [],
 }
 export const ROUTING_OPTIONS = ['priority', 'tenant', 'orderKey'] as const
-export const JOB_OPTION_NAMES = ['id', 'delayMs', ...ROUTING_OPTIONS]
+export const JOB_OPTION_NAMES = ['id', 'delayMs', ...ROUTING_OPTIONS, 'name', 'maxDeliver', 'unique']
 const ROUTED_BY = { priority: 'priorityBy', orderKey: 'orderBy' } as const
 const PRIORITY_MAX = 255
-const DELAY_MS_MAX = 10 ** 13
+const NAME_BYTES_MAX = 1024
+const ATTEMPTS_MAX = 2 ** 31 - 1
 
 let lastIdTime = { ms: -1, text: '' }
 
@@ -81,19 +97,32 @@ export function checkOptions(options: object, known: readonly string[]): void {
 }
 
 /** @throws UsageError */
-export function encodeNewJob(data: unknown, options: JobOptions): EncodedJob {
-  const { id, delayMs = 0, priority, tenant, orderKey } = options
+export function checkUnique(unique: JobOptions['unique'] = 'recorded'): void {
+  if (unique !== 'recorded' && unique !== 'unfinished')
+    throw new UsageError("unique must be 'recorded' or 'unfinished'")
+}
+
+/** @throws UsageError */
+export function encodeNewJob(data: unknown, options: JobOptions, defaults: JobDefaults = {}): EncodedJob {
+  const { id, delayMs = 0, priority, tenant, orderKey, name, maxDeliver, unique = defaults.unique } = options
   if (id !== undefined && !isJobId(id)) throw new UsageError(`id must have 1 to ${JOB_ID_BYTES_MAX} bytes of UTF-8`)
   if (typeof delayMs !== 'number' || !(delayMs <= DELAY_MS_MAX))
     throw new UsageError(`delayMs must be a number up to ${DELAY_MS_MAX}`)
   if (priority !== undefined) checkWhole('priority', priority, PRIORITY_MAX, 0)
   if ([tenant, orderKey].some(text => text !== undefined && typeof text !== 'string'))
     throw new UsageError('tenant and orderKey must be strings')
+  if (name !== undefined && (typeof name !== 'string' || !isJobId(name, NAME_BYTES_MAX)))
+    throw new UsageError(`name must have 1 to ${NAME_BYTES_MAX} bytes of UTF-8`)
+  if (maxDeliver !== undefined) checkWhole('maxDeliver', maxDeliver, ATTEMPTS_MAX)
+  checkUnique(unique)
   return {
     id: id ?? newJobId(),
     hasOwnId: id !== undefined,
+    reusesId: id !== undefined && unique === 'unfinished',
+    name,
+    maxDeliver,
     delayMs: Math.max(Math.ceil(delayMs), 0),
-    data: encodeValue(data, 'data'),
+    data: encodeValue(data, 'data', Infinity, defaults.encoding),
     priority,
     tenant,
     orderKey,
@@ -109,12 +138,16 @@ export function checkRouting(job: EncodedJob, names: JobFieldNames): void {
     if (names.unused.includes(option) && value !== 0 && option !== 'tenant') {
       throw new UsageError(`${option} would have no effect, because the queue's ${ROUTED_BY[option]} is not set`)
     }
-    const field = names[option]
-    const conflicts = (other: 'id' | Routing): boolean =>
-      names[other] === field && String(job[other] ?? value) !== String(value)
-    if (field === DATA_FIELD || conflicts('id') || ROUTING_OPTIONS.some(conflicts)) {
-      throw new UsageError(`${option} cannot be stored, because the field '${field}' has another value of the job`)
-    }
+    checkField(job, names, option, names[option])
+  }
+  if (job.name !== undefined) checkField(job, names, 'name', NAME_FIELD)
+}
+
+function checkField(job: EncodedJob, names: JobFieldNames, option: Routing | 'name', field: string): void {
+  const value = String(job[option])
+  const conflicts = (other: 'id' | Routing): boolean => names[other] === field && String(job[other] ?? value) !== value
+  if (field === DATA_FIELD || conflicts('id') || ROUTING_OPTIONS.some(conflicts)) {
+    throw new UsageError(`${option} cannot be stored, because the field '${field}' has another value of the job`)
   }
 }
 
@@ -123,5 +156,6 @@ export function jobWords(job: EncodedJob, names: JobFieldNames): Argument[] {
   checkRouting(job, names)
   const words: Argument[] = [names.id, job.id, DATA_FIELD, job.data]
   for (const option of ROUTING_OPTIONS) if (job[option] !== undefined) words.push(names[option], job[option])
+  if (job.name !== undefined) words.push(NAME_FIELD, job.name)
   return words
 }

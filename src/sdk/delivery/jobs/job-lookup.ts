@@ -48,7 +48,7 @@ function dateOf(ms: number | undefined): Date | undefined {
   return ms === undefined ? undefined : new Date(ms)
 }
 
-function infoOf<Result>(id: string, record: StoredJob): JobInfo<Result> {
+export function infoOf<Result>(id: string, record: StoredJob): JobInfo<Result> {
   const result = 'result-lost' in record ? `${UNSTORED}the server's disk had no room for the result` : record.result
   const { value, error } = readValue(result, 'the result')
   const loss = result?.startsWith(UNSTORED) ? result.slice(UNSTORED.length) : error?.message

@@ -1,9 +1,11 @@
-// Finds out what the server has stored for each attempt of a worker. The reply to an acknowledgement only counts
-// entries, including cancelled ones, so a read of the records follows it in the same write.
+// Finds out what the server has stored for each attempt of a worker. Where the reply to an outcome may not tell that,
+// a read of the records follows the outcome in the same write.
 
 import { JOBS_READ_MAX } from '../../../base/job-limits.js'
 import type { Connection } from '../../client/connection.js'
 import type { AnswerObserver, Answers } from '../answers.js'
+import { Ended } from '../consumer-commands.js'
+import type { EndReply } from '../consumer-commands.js'
 import type { Delivery } from '../delivery.js'
 import { isRefusal } from '../errors.js'
 import { isJobId } from './job-fields.js'
@@ -26,6 +28,18 @@ const CUT_ERROR_BYTES_MIN = 61
 
 function runOf(delivery: Delivery): Run {
   return delivery.report as Run
+}
+
+/** @param reply undefined if it was lost */
+function noteReply(deliveries: readonly Delivery[], reply: EndReply | undefined): void {
+  for (const [i, delivery] of deliveries.entries()) {
+    const code = Array.isArray(reply) ? reply[i] : undefined
+    if (delivery.report === undefined || (code ?? reply) === 0) continue
+    const run = runOf(delivery)
+    run.isTaken ||= code !== undefined || reply === deliveries.length || undefined
+    run.isDone ||= code === Ended.Stored && delivery.verdict === 'succeeded'
+    run.isCancelled ||= code === Ended.Cancelled
+  }
 }
 
 function eventsOfSuccess(delivery: Delivery, record: StoredJob): OutcomeEvent[] {
@@ -55,10 +69,11 @@ function eventsOfFailure(delivery: Delivery, { state, attempt, error = '' }: Sto
 }
 
 function eventsOf(delivery: Delivery): OutcomeEvent[] {
-  const { record, isTaken } = runOf(delivery)
+  const { record, isTaken, isDone } = runOf(delivery)
+  if (isDone) return ['completed']
   const hasSucceeded = delivery.verdict === 'succeeded'
   if (record?.entry === delivery.id) return (hasSucceeded ? eventsOfSuccess : eventsOfFailure)(delivery, record)
-  // The entry has no job ID, or its record has expired.
+  // The entry has no job ID, or its record has expired or was removed or replaced.
   if (isTaken !== true) return []
   return hasSucceeded ? ['completed'] : delivery.hasFailedForGood ? ['failed', 'dead'] : ['failed']
 }
@@ -70,14 +85,17 @@ export class JobOutcomes<Data, Result> implements AnswerObserver {
     private readonly listener: OutcomeListener<Data, Result>,
   ) {}
 
-  sent(deliveries: readonly Delivery[], reply: Promise<number>): void {
-    const runs = deliveries.filter(({ report }) => report !== undefined).map(runOf)
-    const note = (isTaken: true | undefined): void => runs.forEach(run => (run.isTaken ||= isTaken))
+  get followsSuccesses(): boolean {
+    return this.listener.wants('completed') || this.listener.wants('lost')
+  }
+
+  sent(deliveries: readonly Delivery[], reply: Promise<EndReply>): void {
     reply.then(
-      count => count > 0 && note(count === deliveries.length || undefined),
-      (error: Error) => isRefusal(error) || note(undefined),
+      ended => noteReply(deliveries, ended),
+      (error: Error) => isRefusal(error) || noteReply(deliveries, undefined),
     )
-    const { connection } = this.answers.commands
+    const { connection, hasJobOptions } = this.answers.commands
+    if (hasJobOptions && deliveries.every(({ state, mayMeetNext }) => state === 'acking' && !mayMeetNext)) return
     const wanted = deliveries.filter(this.#isWanted).map(runOf)
     // A redirection could let the read overtake the answer.
     if (wanted.length === 0 || connection.current.isCluster) return
@@ -87,7 +105,7 @@ export class JobOutcomes<Data, Result> implements AnswerObserver {
 
   async ended(deliveries: readonly Delivery[]): Promise<void> {
     const wanted = deliveries.filter(delivery => delivery.state === 'settled' && this.#isWanted(delivery))
-    const runs = wanted.map(runOf)
+    const runs = wanted.map(runOf).filter(({ isDone }) => !isDone)
     if (!(await Promise.all(new Set(runs.map(run => run.isRecordRead)))).every(Boolean)) {
       for (const run of runs) run.record = undefined
       try {
@@ -107,9 +125,10 @@ export class JobOutcomes<Data, Result> implements AnswerObserver {
 
   readonly #isWanted = ({ report, verdict, failure, lease }: Delivery): boolean => {
     const { listener } = this
-    if (report === undefined || lease === 'cancelled') return false
-    if (verdict === 'succeeded') return listener.wants('completed') || listener.wants('lost')
-    return failure !== undefined && (listener.wants('failed') || listener.wants('dead') || listener.wants('lost'))
+    if (report === undefined || lease === 'cancelled' || (report as Run).isCancelled) return false
+    if (verdict === 'succeeded') return this.followsSuccesses
+    if (failure === undefined || failure.options.mode === 'silent') return false
+    return listener.wants('failed') || listener.wants('dead') || listener.wants('lost')
   }
 
   #read(node: Connection, all: readonly Run[]): Promise<unknown> {

@@ -18,16 +18,21 @@ import { JobAdds } from './job-adds.js'
 import type { AddedJob } from './job-adds.js'
 import { cancelJob } from './job-cancel.js'
 import { checkOptions, encodeNewJob, isJobId, JOB_OPTION_NAMES } from './job-fields.js'
-import type { JobOptions, NewJob } from './job-fields.js'
+import type { JobDefaults, JobOptions, NewJob } from './job-fields.js'
+import { filterWords } from './job-filter.js'
+import type { JobFilter } from './job-filter.js'
 import { lookUpJobs } from './job-lookup.js'
 import type { JobInfo } from './job-lookup.js'
 import { JobResults } from './job-results.js'
-import type { Job, JobHandler } from './job-run.js'
+import type { Job, JobHandler, RunningJobHandler } from './job-run.js'
 import { JobSchedules } from './job-schedules.js'
 import type { JobSchedule } from './job-schedules.js'
+import { JobViews } from './job-views.js'
+import type { JobCounts, JobDetails } from './job-views.js'
 import { JobWorker, WORK_OPTIONS } from './job-worker.js'
 import type { JobWorkerListener, WorkOptions } from './job-worker.js'
 import { QueueCalls } from './queue-calls.js'
+import { QueueChanges } from './queue-changes.js'
 import { QueueRoute } from './queue-route.js'
 import { checkQueueOptions, isMissingQueue, setUpQueue } from './queue-setup.js'
 import type { JobQueueOptions } from './queue-setup.js'
@@ -54,6 +59,9 @@ export class JobQueue<Data = unknown, Result = unknown> extends WarningEvents<Jo
   readonly #calls: QueueCalls
   readonly #adds: JobAdds
   readonly #results: JobResults<Result>
+  readonly #defaults: JobDefaults
+  readonly #views: JobViews<Data, Result>
+  readonly #changes: QueueChanges
   readonly #dead: DeadJobs<Data>
   readonly #schedules: JobSchedules<Data>
   readonly #workers = new Set<JobWorker<Data, Result>>()
@@ -74,13 +82,16 @@ export class JobQueue<Data = unknown, Result = unknown> extends WarningEvents<Jo
     this.#calls = new QueueCalls(route, connection => setUpQueue(connection, name, settings), this.#report)
     this.#results = new JobResults(this.#calls, name)
     this.#adds = new JobAdds(this.#calls, name, this.#results)
+    this.#defaults = settings
+    this.#views = new JobViews(this.#calls, name)
+    this.#changes = new QueueChanges(this.#calls, name)
     this.#dead = new DeadJobs(this.#calls, name)
     this.#schedules = new JobSchedules(this.#calls, name)
   }
 
   async add(data: Data, options: JobOptions = {}): Promise<AddedJob> {
     checkOptions(options, JOB_OPTION_NAMES)
-    const job = encodeNewJob(data, options)
+    const job = encodeNewJob(data, options, this.#defaults)
     this.#checkOpen()
     return this.#adds.add(job)
   }
@@ -90,13 +101,16 @@ export class JobQueue<Data = unknown, Result = unknown> extends WarningEvents<Jo
     if (!Array.isArray(jobs)) throw new UsageError('expected an array of { data, id, … }')
     const known = ['data', ...JOB_OPTION_NAMES]
     for (const job of jobs) checkOptions(job, known)
-    const encoded = jobs.map(job => encodeNewJob(job.data, job))
+    const encoded = jobs.map(job => encodeNewJob(job.data, job, this.#defaults))
     this.#checkOpen()
     return this.#adds.addMany(encoded)
   }
 
   /** Runs `handler` for the queue's jobs until close(). Resolves when the worker starts or the queue closes. */
-  async work(handler: JobHandler<Data, Result>, options: WorkOptions = {}): Promise<Pick<Worker, 'stop'>> {
+  work(handler: RunningJobHandler<Data, Result>, options?: WorkOptions): Promise<Pick<Worker, 'stop'>>
+  // `Parameters` and `ReturnType` read the last overload.
+  work(handler: JobHandler<Data, Result>, options?: WorkOptions): Promise<Pick<Worker, 'stop'>>
+  async work(handler: RunningJobHandler<Data, Result>, options: WorkOptions = {}): Promise<Pick<Worker, 'stop'>> {
     if (this.#state !== 'open') throw new UsageError(QUEUE_CLOSED)
     checkOptions(options, WORK_OPTIONS)
     const source = { ...options, redis: this.#calls.route.source, key: this.name }
@@ -113,15 +127,32 @@ export class JobQueue<Data = unknown, Result = unknown> extends WarningEvents<Jo
     })
     if (!found || this.#state !== 'open') return { stop: () => Promise.resolve() }
     const { layout, ackWaitMs } = found
-    const worker = untraced(() => new JobWorker({ ...source, ackWaitMs }, layout, handler, this.#listener))
+    const { encoding } = this.#defaults
+    const worker = untraced(() => new JobWorker({ ...source, ackWaitMs, encoding }, layout, handler, this.#listener))
     this.#workers.add(worker)
     return { stop: how => worker.stop(how).then(() => void this.#workers.delete(worker)) }
   }
 
+  // TypeScript reads `Other` as `any` when it checks an override, so a subclass need not return details.
+  /** Also finds a dead job whose record has expired. */
+  get<Other extends never = never>(
+    id: string,
+    options: { readonly details: true },
+  ): Promise<JobDetails<Data, Result> | undefined | Other>
+  get(id: string, options: { readonly details?: boolean | undefined } | undefined): Promise<JobInfo<Result> | undefined>
   /** Undefined if no job has this ID, or its record has expired. */
-  async get(id: string): Promise<JobInfo<Result> | undefined> {
+  get(id: string): Promise<JobInfo<Result> | undefined>
+  async get(
+    id: string,
+    options: { readonly details?: boolean | undefined } = {},
+  ): Promise<JobInfo<Result> | undefined> {
+    // Array.prototype.map() passes an index.
+    if (typeof options !== 'number') checkOptions(options, ['details'])
+    const { details = false } = options
+    if (typeof details !== 'boolean') throw new UsageError('details must be true or false')
     this.#checkOpen()
-    return isJobId(id) ? (await lookUpJobs<Result>(this.#calls, this.name, [id]))[0] : undefined
+    if (!isJobId(id)) return undefined
+    return details ? this.#views.details(id) : (await lookUpJobs<Result>(this.#calls, this.name, [id]))[0]
   }
 
   /**
@@ -147,6 +178,47 @@ export class JobQueue<Data = unknown, Result = unknown> extends WarningEvents<Jo
   async retry(id: string): Promise<boolean> {
     this.#checkOpen()
     return isJobId(id) && this.#dead.retry(id)
+  }
+
+  /** Deletes all that the queue has under that ID, and cancels an open job. False if there was nothing. */
+  async remove(id: string): Promise<boolean> {
+    this.#checkOpen()
+    this.#results.mayChange(id)
+    return isJobId(id) && this.#changes.remove(id)
+  }
+
+  async counts(): Promise<JobCounts> {
+    this.#checkOpen()
+    return this.#views.counts()
+  }
+
+  /** Ended jobs come newest first, and open ones oldest first. What arrives, ends or fails meanwhile is left out. */
+  async *jobs(filter: JobFilter): AsyncGenerator<JobDetails<Data, Result>> {
+    this.#checkOpen()
+    yield* this.#views.list(filterWords(filter))
+  }
+
+  /** Retries the dead jobs that jobs() would list, and resolves with their number. */
+  async retryMany(filter: JobFilter): Promise<number> {
+    this.#checkOpen()
+    return this.#changes.inBulk('XJOBRETRY', filterWords(filter, ['dead']))
+  }
+
+  /** Removes the jobs that jobs() would list, and resolves with their number. */
+  async removeMany(filter: JobFilter): Promise<number> {
+    this.#checkOpen()
+    return this.#changes.inBulk('XJOBREMOVE', filterWords(filter))
+  }
+
+  /** No worker of any process gets a further job until resume(). The jobs that workers have go on. */
+  async pause(): Promise<void> {
+    this.#checkOpen()
+    return this.#changes.setPaused(true)
+  }
+
+  async resume(): Promise<void> {
+    this.#checkOpen()
+    return this.#changes.setPaused(false)
   }
 
   /** The jobs that have a dead letter, newest first, also after their records have expired. */

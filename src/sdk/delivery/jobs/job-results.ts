@@ -29,6 +29,8 @@ type Announcement = [cursor: number, ids: string[], results?: (string | null)[]]
 interface Waiter<Result> {
   readonly resolve: (result: Result) => void
   readonly reject: (error: Error) => void
+  /** The first round of the feed whose announcement cannot be that of an earlier job with the same ID. */
+  firstRound: number
 }
 
 function failureOfJob(id: string, job: JobInfo | undefined): Error | undefined {
@@ -51,13 +53,17 @@ export class JobResults<Result> {
   readonly #waiters = new Map<string, Set<Waiter<Result>>>()
   /** The IDs whose records are read next. */
   readonly #due = new Set<string>()
-  /** Jobs that were added after the cursor was taken, and are not announced yet. A wait for one needs no read. */
-  readonly #fresh = new Set<string>()
+  /**
+   * Jobs that were added after the cursor was taken and are not announced yet, each with the `firstRound` of its
+   * waiters. A wait for one begins without a read.
+   */
+  readonly #fresh = new Map<string, number>()
   readonly #closed = new AbortController()
   #feed: RenewedConnection | undefined
   #isReading = false
   #isFollowing = false
   #cursor: number | undefined
+  #round = 0
 
   constructor(
     private readonly calls: QueueCalls,
@@ -71,7 +77,8 @@ export class JobResults<Result> {
     let timer: NodeJS.Timeout | undefined
     try {
       return await new Promise<Result>((resolve, reject) => {
-        this.#waiters.set(id, waiters.add((waiter = { resolve, reject })))
+        waiter = { resolve, reject, firstRound: this.#fresh.get(id) ?? Infinity }
+        this.#waiters.set(id, waiters.add(waiter))
         if (timeoutMs < Infinity) timer = setTimeout(() => reject(new RequestTimeoutError(timeoutMs)), timeoutMs)
         if (!this.#fresh.has(id)) this.#check(id)
         if (!this.#isFollowing) untraced(() => void this.#follow())
@@ -85,12 +92,12 @@ export class JobResults<Result> {
   }
 
   /** Call before a job is sent. */
-  willAdd(id: string): void {
-    if (this.#cursor !== undefined && this.#fresh.size < FRESH_MAX) this.#fresh.add(id)
+  willAdd(id: string, mayBeReused: boolean): void {
+    if (this.#cursor !== undefined && this.#fresh.size < FRESH_MAX) this.#fresh.set(id, mayBeReused ? Infinity : 0)
   }
 
-  /** Call if the job was refused, or already had a record. */
-  notAdded(id: string): void {
+  /** Call if the ID may not stand for the job of willAdd(), because of a refusal or a later call. */
+  mayChange(id: string): void {
     if (this.#fresh.delete(id) && this.#waiters.has(id)) this.#check(id)
   }
 
@@ -127,6 +134,7 @@ export class JobResults<Result> {
     try {
       for (const [i, job] of (await lookUpJobs<Result>(this.calls, this.key, ids, true)).entries()) {
         if (job === undefined || isFinalState(job.state)) settle(waiters[i], failureOfJob(ids[i], job), job?.result)
+        else for (const waiter of waiters[i]) waiter.firstRound = Math.min(waiter.firstRound, this.#round + 1)
       }
     } catch (error) {
       if (!this.outlastsFailedReads || !isPassing(asError(error))) settle(waiters.flat(), asError(error))
@@ -135,10 +143,14 @@ export class JobResults<Result> {
 
   #announced(id: string, result: string | null): void {
     this.#fresh.delete(id)
-    if (!this.#waiters.has(id)) return
+    const waiters = this.#waiters.get(id)
+    if (waiters === undefined) return
     const { value, error } = readValue(result ?? undefined, 'the result')
-    if (result === null || result.startsWith(UNSTORED) || error !== undefined) this.#check(id)
-    else this.#settle(id, undefined, value as Result)
+    if (result === null || result.startsWith(UNSTORED) || error !== undefined) return this.#check(id)
+    for (const { firstRound, resolve } of waiters) {
+      if (firstRound <= this.#round) resolve(value as Result)
+      else this.#check(id)
+    }
   }
 
   #forgetCursor(): void {
@@ -154,6 +166,7 @@ export class JobResults<Result> {
     for (let recheckMs = 0, lingers = false; lingers || this.#waiters.size > 0;) {
       const cursor = this.#cursor
       lingers = false
+      this.#round++
       try {
         const args = cursor === undefined ? ['$'] : [cursor, 'BLOCK', BLOCK_MS, 'RESULTS', ANNOUNCED_BYTES_MAX]
         const [next, ids, results] = await feed.request(node =>
@@ -162,7 +175,8 @@ export class JobResults<Result> {
         lingers = this.#waiters.size > 0
         this.#cursor = next
         for (const [i, id] of ids.entries()) this.#announced(id, results![i])
-        if (cursor !== undefined && next >= cursor && performance.now() < recheckMs) continue
+        // A job that was removed or replaced leaves a gap.
+        if (next - ids.length === cursor && performance.now() < recheckMs) continue
         recheckMs = performance.now() + Math.max(RECHECK_MS, this.#waiters.size / RECHECKS_PER_MS)
         this.#fresh.clear()
         for (const id of this.#waiters.keys()) this.#check(id)

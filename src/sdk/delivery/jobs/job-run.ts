@@ -6,10 +6,11 @@ import { asError, isThenable } from '../../client/events.js'
 import { REASON_MAX } from '../arguments.js'
 import type { RecordReport } from '../delivery.js'
 import { Entry } from '../entry.js'
-import { DATA_FIELD } from './job-fields.js'
+import { DATA_FIELD, NAME_FIELD } from './job-fields.js'
 import type { JobFieldNames } from './job-fields.js'
 import type { StoredJob } from './job-lookup.js'
 import { encodeValue, readValue, UNSTORED } from './job-values.js'
+import type { Encoding } from './job-values.js'
 
 /** A plain object, so a unit test can make its own. */
 export interface Job<Data = unknown> {
@@ -20,9 +21,21 @@ export interface Job<Data = unknown> {
   /** A failure of this attempt is final. */
   readonly isLastAttempt: boolean
   readonly tenant?: string | undefined
+  readonly name?: string | undefined
+  readonly addedAt?: Date | undefined
   /** Sets the record's progress, within about a second. Any value of up to 1 KiB. */
   progress(value: unknown): void
 }
+
+/** A job as a worker hands it over. */
+export interface RunningJob<Data = unknown> extends Job<Data> {
+  readonly addedAt: Date
+}
+
+export type RunningJobHandler<Data, Result> = (
+  job: RunningJob<Data>,
+  signal: AbortSignal,
+) => Result | PromiseLike<Result>
 
 export type JobHandler<Data = unknown, Result = unknown> = (
   job: Job<Data>,
@@ -36,14 +49,19 @@ export interface JobRunListener<Data, Result> {
 
 export class JobRun<Data, Result> implements RecordReport {
   readonly id: string
-  readonly job: Job<Data>
+  readonly job: RunningJob<Data>
   result = ''
   progress = ''
+  stack: string | undefined
   /** What the handler has returned, or thrown. */
   value: Result | undefined
   error: Error | undefined
   /** Whether a request of this run has ended the delivery. Undefined if the replies do not tell. */
   isTaken: boolean | undefined = false
+  /** The server has replied that the success has ended the job, so the record need not be read. */
+  isDone = false
+  /** The server has replied that the job was cancelled or removed. */
+  isCancelled = false
   /** The record after that request, once `isRecordRead` is true. */
   record: StoredJob | undefined
   isRecordRead: Promise<boolean> | undefined
@@ -54,6 +72,7 @@ export class JobRun<Data, Result> implements RecordReport {
   constructor(
     entry: Entry,
     fields: JobFieldNames,
+    private readonly encoding: Encoding | undefined,
     private readonly listener: JobRunListener<Data, Result>,
   ) {
     const delivery = Entry.deliveryOf(entry)
@@ -67,6 +86,8 @@ export class JobRun<Data, Result> implements RecordReport {
       attempt: entry.attempt,
       isLastAttempt: entry.isLastAttempt,
       tenant: delivery.field(fields.tenant),
+      name: delivery.field(NAME_FIELD),
+      addedAt: new Date(delivery.addedMs ?? parseInt(entry.id)),
       progress: value => this.#setProgress(value),
     }
   }
@@ -76,7 +97,7 @@ export class JobRun<Data, Result> implements RecordReport {
     return Entry.deliveryOf(entry).report as JobRun<Data, Result>
   }
 
-  run(handler: JobHandler<Data, Result>, signal: AbortSignal): unknown {
+  run(handler: RunningJobHandler<Data, Result>, signal: AbortSignal): unknown {
     // This failure is not final, because another worker's runtime may be able to read the data.
     if (this.#dataError !== undefined) throw this.#dataError
     const value = handler(this.job, signal)
@@ -86,7 +107,7 @@ export class JobRun<Data, Result> implements RecordReport {
   /** A progress only informs, so one that cannot be stored must not fail the job. */
   #setProgress(value: unknown): void {
     try {
-      this.progress = encodeValue(value, 'its progress', PROGRESS_BYTES_MAX)
+      this.progress = encodeValue(value, 'its progress', PROGRESS_BYTES_MAX, this.encoding)
     } catch (error) {
       if (this.#hasRefusedProgress) return
       this.#hasRefusedProgress = true
@@ -101,7 +122,7 @@ export class JobRun<Data, Result> implements RecordReport {
   /** The work is done even if its result cannot be stored, so the job must not run again. */
   #keep(value: Result): Result {
     try {
-      this.result = encodeValue(value, 'its result', RESULT_BYTES_MAX)
+      this.result = encodeValue(value, 'its result', RESULT_BYTES_MAX, this.encoding)
     } catch (error) {
       const reason = asError(error).message.slice(0, REASON_MAX)
       this.result = UNSTORED + reason

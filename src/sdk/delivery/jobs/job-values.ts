@@ -12,6 +12,9 @@ export const UNSTORED = 'unstored:'
 /** A deeper value may be cyclic, which devalue can store. */
 const DEPTH_MAX = 64
 
+/** With 'json', a value is stored as JSON.stringify() writes it. */
+export type Encoding = 'auto' | 'json'
+
 type ProtoKeys = [owner: object, value: unknown][]
 
 /** It is stored under the tag View, so that a reader of release 1.3.0 gets the value and misses only those keys. */
@@ -59,11 +62,17 @@ function textOf(value: unknown): string {
   }
 }
 
+function jsonOf(value: unknown): string {
+  const text: string | undefined = JSON.stringify(value)
+  if (text === undefined) throw new TypeError('it has no JSON form')
+  return text
+}
+
 /** Empty for undefined. @throws UsageError naming `what` */
-export function encodeValue(value: unknown, what: string, bytesMax = Infinity): string {
+export function encodeValue(value: unknown, what: string, bytesMax = Infinity, encoding?: Encoding): string {
   let text: string
   try {
-    text = value === undefined ? '' : textOf(value)
+    text = value === undefined ? '' : encoding === 'json' ? jsonOf(value) : textOf(value)
   } catch (cause) {
     const { message, path = '' } = asError(cause) as Error & { path?: string }
     throw new UsageError(`${what}${path} cannot be stored: ${message}`)

@@ -1,13 +1,14 @@
 // The Worker of a JobQueue. It hands jobs to the handler, and reports their outcomes once the server has stored them.
 
 import type { RedisTarget } from '../../client/redis-client.js'
-import { isUnrecoverable, reasonOf } from '../errors.js'
+import { isUnrecoverable, reasonOf, retryDelayOf, stackOf } from '../errors.js'
 import type { WorkerOptions } from '../worker-options.js'
 import { partsOf, Worker } from '../worker.js'
 import { JobOutcomes } from './job-outcomes.js'
 import type { OutcomeListener } from './job-outcomes.js'
 import { JobRun } from './job-run.js'
-import type { JobHandler, JobRunListener } from './job-run.js'
+import type { JobRunListener, RunningJobHandler } from './job-run.js'
+import type { Encoding } from './job-values.js'
 import type { QueueLayout } from './queue-setup.js'
 
 export const WORK_OPTIONS = ['concurrency', 'timeoutMs', 'prefetch', 'extendMs', 'consumer'] as const
@@ -16,22 +17,34 @@ export type WorkOptions = Pick<WorkerOptions, (typeof WORK_OPTIONS)[number]>
 
 export interface JobWorkerListener<Data, Result> extends OutcomeListener<Data, Result>, JobRunListener<Data, Result> {}
 
+interface JobWorkerOptions extends WorkOptions {
+  readonly redis: RedisTarget
+  readonly key: string
+  readonly ackWaitMs: number
+  readonly encoding: Encoding | undefined
+}
+
 export class JobWorker<Data, Result> extends Worker {
   constructor(
-    options: WorkOptions & { readonly redis: RedisTarget; readonly key: string; readonly ackWaitMs: number },
-    { group, fields }: QueueLayout,
-    handler: JobHandler<Data, Result>,
+    { encoding, ...options }: JobWorkerOptions,
+    { group, fields, isLegacy }: QueueLayout,
+    handler: RunningJobHandler<Data, Result>,
     listener: JobWorkerListener<Data, Result>,
   ) {
     super({
       ...options,
       group,
-      handler: (entry, signal) => new JobRun<Data, Result>(entry, fields, listener).run(handler, signal),
+      handler: (entry, signal) => new JobRun<Data, Result>(entry, fields, encoding, listener).run(handler, signal),
     } satisfies WorkerOptions)
     const { answers } = partsOf(this)
+    answers.commands.hasJobOptions = !isLegacy
     answers.observer = new JobOutcomes(answers, options.key, listener)
     this.on('failed', ({ entry, error }) => {
-      JobRun.of(entry).error = error
+      const delayMs = retryDelayOf(error)
+      if (delayMs !== undefined) return void entry.nack({ mode: 'silent', delayMs }).catch(listener.error)
+      const run = JobRun.of(entry)
+      run.error = error
+      if (!isLegacy) run.stack = stackOf(error)
       if (isUnrecoverable(error)) entry.nack({ mode: 'fatal', reason: reasonOf(error) }).catch(listener.error)
     })
     this.on('lost', ({ entry }) => listener.emit('lost', JobRun.of(entry)))

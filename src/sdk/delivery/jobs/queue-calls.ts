@@ -4,6 +4,7 @@
 // Invariants: (1) calls start in the order in which they were made; (2) after a failure, no call starts until all
 // running calls have ended, and the failed calls then start first; (3) a subject has at most one running change.
 
+import { randomBytes } from 'node:crypto'
 import { assert } from '../../../base/assert.js'
 import { UsageError } from '../../../base/errors.js'
 import { asError } from '../../client/events.js'
@@ -25,6 +26,22 @@ const RETRY_FIRST_MS = 10
 const RETRY_MAX_MS = 500
 /** How long after the deadline of drain() the calls may take, unless the server is known to be unavailable. */
 const LAST_REPLY_MS = 2000
+/** The subject of a change that is about the whole queue. */
+const ALL = Symbol('all')
+/** What a server of 1.3.0 replies to a batch of jobs, if it has replaced the server that set the queue up. */
+const UNKNOWN_BATCH = /^ERR (wrong number of arguments|value is not an integer|value is out of range)/
+
+function isChange({ kind }: CallPlan<unknown>): boolean {
+  return kind === 'change' || kind === 'write'
+}
+
+function subjectOf({ subjects }: CallPlan<unknown>): string | symbol {
+  return subjects?.[0] ?? ALL
+}
+
+function needsSetUp({ plan }: Call, error: Error): boolean {
+  return isMissingQueue(error) || (plan.kind === 'add' && UNKNOWN_BATCH.test(error.message))
+}
 
 export class QueueCalls implements CallOwner {
   /** The calls from `#next` on have not started. Some may be settled. */
@@ -33,14 +50,17 @@ export class QueueCalls implements CallOwner {
   /** In no order. A Set that changes with every call would burden the garbage collector. */
   readonly #running: Call[] = []
   /** The running changes, by subject. */
-  readonly #changes = new Map<string, Call>()
+  readonly #changes = new Map<string | symbol, Call>()
   /** The running changes that are not searching. Only other changes start beside them. */
   readonly #barriers = new Set<Call>()
   #failed: Call[] = []
   /** The number of the first call that must run again. */
   #firstFailed = Infinity
   #made = 0
-  /** The unsettled calls that are not disposable. */
+  readonly #tokenPrefix = randomBytes(12).toString('base64url')
+  #tokens = 0
+  readonly #sequences = new Set<Promise<unknown>>()
+  /** The sequences, and the unsettled calls that are not disposable. */
   #awaited = 0
   /** The failed rounds since the last answer. */
   #failures = 0
@@ -66,15 +86,28 @@ export class QueueCalls implements CallOwner {
         throw new Error('the server is unreachable, and enableOfflineQueue is false')
       const call = new Call(this, this.#made++, plan, resolve, reject)
       this.#waiting.push(call)
-      if (!plan.isDisposable && this.#awaited++ === 0 && this.route.isBorrowed) {
-        this.#allowQuit = delayQuit(this.route.source, this.#beforeQuit)
-      }
+      if (!plan.isDisposable) this.#beginWait()
       if (limits.timeoutMs < Infinity) {
         call.madeMs = performance.now()
         this.#timer ??= setTimeout(this.#expire, limits.timeoutMs).unref()
       }
       this.#advance()
     })
+  }
+
+  /** Makes closing wait for `work`, which makes one call after another. */
+  sequence<Answer>(work: Promise<Answer>): Promise<Answer> {
+    this.#sequences.add(work)
+    this.#beginWait()
+    return work.finally(() => {
+      this.#sequences.delete(work)
+      this.#endWait()
+    })
+  }
+
+  /** For ONCE, by which the server recognizes a resend. Tokens ascend, so that they share the server's pages. */
+  newToken(): string {
+    return this.#tokenPrefix + (this.#tokens++).toString(36).padStart(8, '0')
   }
 
   /** For a queue that another connection has found missing. */
@@ -98,7 +131,7 @@ export class QueueCalls implements CallOwner {
   readonly #beforeQuit = (): Promise<unknown>[] => {
     const earlier = this.#unsettled().filter(({ plan }) => !plan.isDisposable)
     const settled = earlier.map(call => new Promise<void>(resolve => (call.watchers ??= []).push(resolve)))
-    return [Promise.race([Promise.all(settled), this.drain(Infinity)])]
+    return [Promise.race([Promise.allSettled([...settled, ...this.#sequences]), this.drain(Infinity)])]
   }
 
   /** Rejects all calls, also later ones. */
@@ -144,11 +177,13 @@ export class QueueCalls implements CallOwner {
     this.#next = 0
   }
 
-  #hasRoomFor({ kind, subjects }: CallPlan<unknown>): boolean {
+  #hasRoomFor(plan: CallPlan<unknown>): boolean {
+    const { kind, subjects } = plan
     // Requests that a Cluster redirects can overtake each other.
     if (this.#running.length >= (this.route.node!.isCluster ? 1 : RUNNING_MAX)) return false
+    if (kind === 'write' && this.#running.length > this.#changes.size) return false
     if (this.#changes.size === 0) return true
-    if (kind !== 'change' && this.#barriers.size > 0) return false
+    if (this.#changes.has(ALL) || (!isChange(plan) && this.#barriers.size > 0)) return false
     return subjects !== undefined && !subjects.some(subject => this.#changes.has(subject))
   }
 
@@ -179,13 +214,12 @@ export class QueueCalls implements CallOwner {
     const { plan } = call
     assert(this.#failed.length === 0, 'no call overtakes a call that will run again')
     call.slot = this.#running.push(call) - 1
-    if (plan.kind === 'change') {
-      assert(!this.#changes.has(plan.subjects![0]), 'a subject has one running change')
-      this.#changes.set(plan.subjects![0], call)
+    if (isChange(plan)) {
+      assert(!this.#changes.has(subjectOf(plan)), 'a subject has one running change')
+      this.#changes.set(subjectOf(plan), call)
       this.#barriers.add(call)
     }
     call.layout = this.#layout!
-    this.route.node!.shareWrite()
     plan.run(call).then(
       answer => this.#answered(call, answer),
       error => this.#unanswered(call, asError(error)),
@@ -218,7 +252,7 @@ export class QueueCalls implements CallOwner {
     if (error instanceof UsageError) this.#layout = undefined
     if (this.#mayRepeat(call, error)) {
       call.failure = error
-      call.hasMissedQueue = isMissingQueue(error)
+      call.hasMissedQueue = needsSetUp(call, error)
       if (call.hasMissedQueue) this.#layout = undefined
       this.#firstFailed = Math.min(this.#firstFailed, call.number)
       this.#failed.push(call)
@@ -228,15 +262,15 @@ export class QueueCalls implements CallOwner {
 
   #mayRepeat(call: Call, error: Error): boolean {
     if (call.isSettled) return false
-    if (isMissingQueue(error)) return call.plan.setsUp === true && !call.hasMissedQueue
+    if (needsSetUp(call, error)) return call.plan.setsUp === true && !call.hasMissedQueue
     return this.route.isTransient(error) && !this.route.limits.endsCall(error)
   }
 
   #ended(call: Call): void {
     const last = this.#running.pop()!
     if (last !== call) this.#running[(last.slot = call.slot)] = last
-    if (call.plan.kind === 'change') {
-      this.#changes.delete(call.plan.subjects![0])
+    if (isChange(call.plan)) {
+      this.#changes.delete(subjectOf(call.plan))
       this.#barriers.delete(call)
     }
     this.#advance()
@@ -286,9 +320,17 @@ export class QueueCalls implements CallOwner {
     if (call.isSettled) return false
     call.isSettled = true
     call.watchers?.forEach(notify => notify())
-    if (call.plan.isDisposable || --this.#awaited > 0) return true
+    if (!call.plan.isDisposable) this.#endWait()
+    return true
+  }
+
+  #beginWait(): void {
+    if (this.#awaited++ === 0 && this.route.isBorrowed) this.#allowQuit = delayQuit(this.route.source, this.#beforeQuit)
+  }
+
+  #endWait(): void {
+    if (--this.#awaited > 0) return
     this.#allowQuit?.()
     this.#changed.ring()
-    return true
   }
 }

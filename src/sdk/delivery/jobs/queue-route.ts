@@ -26,6 +26,7 @@ export class QueueRoute {
   /** How often the node was left since the last answered call. Each time adds patience, for a slow link or disk. */
   #losses = 0
   #isMigrating = false
+  #deferred: (() => void) | undefined
 
   /** Connects at the first find(). */
   constructor(
@@ -66,8 +67,24 @@ export class QueueRoute {
 
   /** Sends to the primary, once. */
   send<Reply>(send: Send<Reply>): Promise<Reply> {
+    this.flush()
     const { node } = this
-    return node === undefined ? Promise.reject(new Error(CLOSED)) : this.#connection!.request(() => send(node))
+    if (node === undefined) return Promise.reject(new Error(CLOSED))
+    node.shareWrite()
+    return this.#connection!.request(() => send(node))
+  }
+
+  /** Calls `send` at the end of this tick, or before the next request, so that the requests keep their order. */
+  defer(send: () => void): void {
+    this.flush()
+    this.#deferred = send
+    process.nextTick(this.flush)
+  }
+
+  readonly flush = (): void => {
+    const send = this.#deferred
+    this.#deferred = undefined
+    send?.()
   }
 
   /** As send(), for requests that must know whether the server is a cluster. */

@@ -69,7 +69,7 @@ export async function recordSettings(connection: Connection, name: string) {
     if (!error.message.startsWith('ERR unknown command')) throw error
     throw new UsageError('JobQueue needs a Millrace server that has job records')
   })
-  return reply && inCamelCase<{ group: string; field: string; keep: number }>(pairsOf(reply))
+  return reply && inCamelCase<{ group: string; field: string; keep: number; keepdead?: number }>(pairsOf(reply))
 }
 
 /** Resolves with the fields that `XCFGSET key QUEUE` would reply, among others. */

@@ -1,0 +1,47 @@
+// The filter that selects jobs for a list or a bulk action. It is strict, since an ignored part would widen a removal.
+
+import { types } from 'node:util'
+import { UsageError } from '../../../base/errors.js'
+import type { JobState } from '../../../base/job-limits.js'
+import type { Argument } from '../../client/connection.js'
+
+export interface JobFilter {
+  readonly state: JobState
+  readonly tenant?: string | undefined
+  readonly name?: string | undefined
+  /** Inclusive. Both times refer to a job's end if it has ended, and otherwise to its add. */
+  readonly since?: Date | undefined
+  readonly until?: Date | undefined
+  /** A part of the last failure's message. */
+  readonly error?: string | undefined
+}
+
+const STATES: readonly JobState[] = ['scheduled', 'waiting', 'running', 'done', 'dead', 'cancelled']
+const TEXTS = ['tenant', 'name', 'error'] as const
+const TIMES = ['since', 'until'] as const
+const NAMES = ['state', ...TEXTS, ...TIMES]
+
+/** @throws UsageError */
+export function filterWords(filter: JobFilter, states = STATES): Argument[] {
+  if (typeof filter !== 'object' || filter === null) throw new UsageError(`expected a filter with ${NAMES.join(', ')}`)
+  for (const name in filter) {
+    if (!NAMES.includes(name)) throw new UsageError(`unknown filter '${name}'; expected ${NAMES.join(', ')}`)
+  }
+  if (!states.includes(filter.state)) throw new UsageError(`the filter's state must be ${states.join(' or ')}`)
+  if (filter.error === '') throw new UsageError("the filter's error must not be empty")
+  const words: Argument[] = ['STATE', filter.state]
+  for (const name of TEXTS) {
+    const text = filter[name]
+    if (text === undefined) continue
+    if (typeof text !== 'string') throw new UsageError(`the filter's ${name} must be a string`)
+    words.push(name.toUpperCase(), text)
+  }
+  for (const name of TIMES) {
+    const date = filter[name]
+    if (date === undefined) continue
+    if (!types.isDate(date) || Number.isNaN(date.getTime()))
+      throw new UsageError(`the filter's ${name} must be a valid Date`)
+    words.push(name.toUpperCase(), Math.max(date.getTime(), 0))
+  }
+  return words
+}
