@@ -20,7 +20,8 @@ import { JOB_STATE } from '../../types/stream/jobs/job-records.js'
 import type { JobRecords } from '../../types/stream/jobs/job-records.js'
 import { AGE_MARKS, ageMarkArguments, ageMarksOf } from '../../types/stream/policy/aging.js'
 import { IDLE_ACTIVITY, IDLE_SINCE } from '../../types/stream/policy/idle.js'
-import { decodeScheduled, ruleText, tokenOf, waitArguments } from '../../types/stream/policy/schedule.js'
+import { decodeScheduled, restoreArguments } from '../../types/stream/policy/schedule.js'
+import { scheduledFields } from '../../types/stream/policy/schedule-data.js'
 import { HAS_INDEXED_GROUPS } from '../../types/stream/policy/stream-policy.js'
 import { ScheduleReceipts } from '../../types/stream/policy/schedule-receipts.js'
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
@@ -118,11 +119,10 @@ function* jobRecords(jobs: JobRecords): Generator<Arguments> {
 
 function* scheduledEntries(policy: StreamPolicy): Generator<Arguments> {
   const words = new Request()
-  for (const { key, value } of policy.schedule.from()) {
-    const { wait, name, rule, fields } = decodeScheduled(value)
-    parseOne(fields, 0, words)
-    const start = name === undefined ? ['SCHEDULED', tokenOf(key)] : ['NAMED', tokenOf(key), name, ruleText(rule)]
-    yield [...waitArguments(wait), ...start, ...Array.from({ length: words.argc }, (_, i) => words.bytes(i))]
+  for (const item of policy.schedule.from()) {
+    parseOne(scheduledFields(policy, item), 0, words)
+    const start = restoreArguments(item.key, decodeScheduled(item.value))
+    yield [...start, ...Array.from({ length: words.argc }, (_, i) => words.bytes(i))]
   }
   for (const receipt of new ScheduleReceipts(policy).all()) yield receiptArguments(receipt)
 }

@@ -9,7 +9,7 @@ import { encodeWords } from '../../types/stream/delivery/entry-fields.js'
 import { reachOf } from '../../types/stream/groups/unread.js'
 import { setAgeMarks } from '../../types/stream/policy/aging.js'
 import { markIdle } from '../../types/stream/policy/idle.js'
-import { findNamed, moveScheduled, putScheduled } from '../../types/stream/policy/named-schedules.js'
+import { findNamed, isTokenInUse, moveScheduled, putScheduled } from '../../types/stream/policy/named-schedules.js'
 import { decodeScheduled, encodeScheduled, scheduleKey, sequenceOf } from '../../types/stream/policy/schedule.js'
 import type { ScheduledWait } from '../../types/stream/policy/schedule.js'
 import { ScheduleReceipts } from '../../types/stream/policy/schedule-receipts.js'
@@ -33,6 +33,7 @@ import { pagedGroup, streamToWrite, takeId } from './stream-arguments.js'
 import { streamNeeded } from './stream-idempotence.js'
 import { countersOf, ensureGroupPolicy, ensureStreamPolicy, STREAM_COUNTERS, takeInRange } from './stream-policy.js'
 import { streamToSchedule, takeScheduledFields, takeToken } from './stream-schedule.js'
+import { takeLastRun } from './stream-schedule-overlap.js'
 import { FORGET_BATCH, takeDigest } from './stream-schedule-receipts.js'
 import { firstDueMs, takeName, takeStoredRule } from './stream-schedule-rules.js'
 
@@ -93,9 +94,10 @@ function parseStreamState(a: Args): Restore {
   const wait = a.take('WAIT')
     ? { ms: takeWaitMs(a), firstDueMs: takeInRange(a, 'the time', 0, TIME_MS_MAX) }
     : undefined
+  const lastRun = a.take('NOOVERLAP') ? takeLastRun(a) : undefined
   const isNamed = a.take('NAMED')
-  if (!isNamed && !a.take('SCHEDULED')) throw new ReplyError(replyErrors.syntax)
-  return parseScheduled(a, isNamed, wait)
+  if (!isNamed && (lastRun !== undefined || !a.take('SCHEDULED'))) throw new ReplyError(replyErrors.syntax)
+  return parseScheduled(a, isNamed, wait, lastRun)
 }
 
 function takeWaitMs(a: Args): number {
@@ -118,19 +120,19 @@ function parseAgeMarks(a: Args): Restore {
   }
 }
 
-function parseScheduled(a: Args, isNamed: boolean, wait: ScheduledWait | undefined): Restore {
+function parseScheduled(a: Args, isNamed: boolean, wait: ScheduledWait | undefined, lastRun?: string): Restore {
   const token = takeToken(a)
   const [name, rule] = isNamed ? [takeName(a), takeStoredRule(a)] : []
-  const value = encodeScheduled({ wait, name, rule, fields: takeScheduledFields(a, 'xcfgrestore', isNamed) })
+  const value = encodeScheduled({ wait, lastRun, name, rule, fields: takeScheduledFields(a, 'xcfgrestore', isNamed) })
   return (ctx, key) => {
     // Replay must not depend on the zones that this server knows.
     if (rule !== undefined && !ctx.replaying) firstDueMs(rule, ctx.nowMs)
     const stream = streamToSchedule(ctx, key, value.length) ?? streamNeeded(ctx, key)
     const replaced = name && stream.policy && findNamed(stream.policy, name)
-    if (stream.policy?.schedule.has(token) === true && replaced?.key.equals(token) !== true) {
+    if (stream.policy !== undefined && isTokenInUse(stream.policy, token) && replaced?.key.equals(token) !== true) {
       throw new ReplyError('ERR the token is in use')
     }
-    putScheduled(ensureStreamPolicy(ctx, key, stream), { key: token, value })
+    putScheduled(ensureStreamPolicy(ctx, key, stream), { key: token, value }, ctx.nowMs)
     // A replica gets XSCHEDULE in this form, so it sends the event of XSCHEDULE.
     if (ctx.replaying && wait !== undefined && !isNamed) ctx.notify('t', 'xschedule', key)
   }
@@ -141,14 +143,18 @@ function parseMove(a: Args, isRetimed: boolean): Restore {
   const token = takeToken(a)
   const next = scheduleKey(takeInRange(a, 'the next time', 0, TIME_MS_MAX), sequenceOf(token))
   const waitMs = isRetimed ? takeWaitMs(a) : undefined
+  const lastRun = !isRetimed && a.take('RUN') ? takeLastRun(a) : undefined
   return (ctx, key) => {
     const policy = streamToWrite(ctx, key)?.policy
     const value = policy?.schedule.get(token)
     if (value === undefined || (!isRetimed && decodeScheduled(value).rule === undefined)) {
       throw new ReplyError(`ERR the token is not that of a ${isRetimed ? 'scheduled' : 'repeating'} entry`)
     }
+    if (lastRun !== undefined && decodeScheduled(value).lastRun === undefined) {
+      throw new ReplyError('ERR RUN needs an entry with NOOVERLAP')
+    }
     if (policy!.schedule.has(next)) throw new ReplyError('ERR the token is in use')
-    moveScheduled(policy!, { key: token, value }, next, { waitMs })
+    moveScheduled(policy!, { key: token, value }, next, { waitMs, lastRun })
   }
 }
 
@@ -291,12 +297,12 @@ export const xcfgrestore = defineCommand({
   summary: 'Sets a counter or other state of a policy, for tools that rebuild streams.',
   complexity: 'O(log N)',
   syntax:
-    'key [GROUP group] [WAIT wait-ms:integer first-due-ms:integer] ' +
+    'key [GROUP group] [WAIT wait-ms:integer first-due-ms:integer] [NOOVERLAP last-run-id] ' +
     '<COUNTER name count | SCHEDULED token field value [field value ...] | ORIGIN name | ' +
     'INDEXED last-id [unread-id [unread-id ...]] | PAUSED-UNTIL until-ms:integer [paused-ms:integer] | ' +
     'RETIME token due-ms:integer left-ms:integer | ' +
     'AGES marks:integer [marked-id marked-ms:integer [marked-id marked-ms:integer ...]] | ' +
-    'NAMED token name rule field value [field value ...] | REPEAT token next-ms:integer | ' +
+    'NAMED token name rule field value [field value ...] | REPEAT token next-ms:integer [RUN run-id] | ' +
     'LIMITS tenant paused-until-ms:integer rate:integer period-ms:integer in-flight:integer backlog:integer ' +
     '[tenant-paused-ms:integer] | ' +
     'PURGED tenant-key last-purged-id | ' +

@@ -1,6 +1,7 @@
 // Adds the scheduled entries that are due, and moves those that repeat to their next time.
 
 import { CorruptionError } from '../../base/errors.js'
+import { JOB_ID_BYTES_MAX } from '../../base/job-limits.js'
 import { formatId } from '../../base/stream-id.js'
 import { parseOne } from '../../resp/request-parser.js'
 import { Request } from '../../resp/request.js'
@@ -15,7 +16,9 @@ import {
   sequenceOf,
   tokenOf,
 } from '../../types/stream/policy/schedule.js'
-import type { Scheduled } from '../../types/stream/policy/schedule.js'
+import type { ScheduledHeader } from '../../types/stream/policy/schedule.js'
+import { scheduledBytes, scheduledFields, withinBytes } from '../../types/stream/policy/schedule-data.js'
+import { prefetchFields, requestFields } from '../../types/stream/policy/schedule-preload.js'
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
 import { TIME_MS_MAX } from '../../types/stream/policy/timer-index.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
@@ -25,6 +28,7 @@ import { fieldsOfRun, isKnownRun, preloadDue, prepareDue } from './jobs/job-arri
 import { jobsToChange } from './jobs/job-changes.js'
 import { nodeLimits } from './stream-arguments.js'
 import { addToCounter, backlogRoom, EFFECT_FRAMING_BYTES } from './stream-policy.js'
+import { isRunOpen, jobIdIn } from './stream-schedule-overlap.js'
 import { repeatMs } from './stream-schedule-rules.js'
 
 const BATCH_ENTRIES = 256
@@ -36,8 +40,12 @@ export const FULL_BATCH_BYTES = 16 << 10
 /** For a stream that has run out of IDs, and for repeats on a full disk. */
 const RETRY_MS = 1000
 
-interface Due extends Scheduled {
+interface Due extends ScheduledHeader {
   readonly item: Item
+  /** Until readBatch(), perhaps only a reference to them. */
+  fields: Buffer
+  /** With NOOVERLAP, the job ID of the run that was added. */
+  run?: string | undefined
   /** The key that it moves to, if it repeats. */
   next?: Buffer
 }
@@ -77,11 +85,12 @@ function dueEntries(policy: StreamPolicy, nowMs: number, effectBytes: number, is
   const countMax = Math.min(BATCH_ENTRIES, Math.ceil(bytesMax / effectBytes))
   const cronRules = new Set<string>()
   const due: Due[] = []
-  for (const item of firstItems(policy.schedule.from(policy.scheduleCursor), countMax, bytesMax, nowMs)) {
-    const { name, rule, fields } = decodeScheduled(item.value)
+  const first = firstItems(policy.schedule.from(policy.scheduleCursor), countMax, bytesMax, nowMs)
+  for (const item of withinBytes(first, bytesMax)) {
+    const { lastRun, name, rule, body } = decodeScheduled(item.value)
     if (isFull && rule !== undefined) break
     if (rule?.cron !== undefined && cronRules.add(rule.zone + rule.cron).size > BATCH_CRON_RULES) break
-    due.push({ item, name, rule, fields })
+    due.push({ item, lastRun, name, rule, fields: body })
   }
   return due
 }
@@ -94,6 +103,18 @@ function planNamed(policy: StreamPolicy, due: Due, nowMs: number): void {
   const nextMs = Math.min(repeatMs(rule, dueMsOf(item.key), nowMs), TIME_MS_MAX)
   due.next = scheduleKey(nextMs, sequenceOf(item.key))
   policy.schedule.preload(due.next)
+}
+
+/** Reads what adding the entries needs, apart from their job records. @throws PageMiss, CorruptionError */
+function readBatch(ctx: CommandContext, stream: StreamValue, policy: StreamPolicy, batch: readonly Due[]): void {
+  const items = batch.map(({ item }) => item)
+  requestFields(policy, items)
+  ctx.keyspace.rows.misses.readFirst(batch.length, i => {
+    const due = batch[i]
+    due.fields = scheduledFields(policy, due.item)
+    planNamed(policy, due, ctx.nowMs)
+    void isRunOpen(stream, due.lastRun, ctx.nowMs)
+  })
 }
 
 function addBatch(
@@ -111,35 +132,36 @@ function addBatch(
   policy.scheduleBlocked = allowed.length < due.length
   // A write to the stream sets the timer of a blocked schedule.
   if (allowed.length === 0) return policy.scheduleBlocked ? Infinity : nextDueMs(policy, from)
-  const bytesOf = ({ item }: Due): number => effectBytes + item.value.length
+  const bytesOf = ({ item, lastRun }: Due): number =>
+    effectBytes + scheduledBytes(item) + (lastRun === undefined ? 0 : JOB_ID_BYTES_MAX)
   const batch = allowed.slice(0, movesThatFit(ctx, allowed, bytesOf))
   if (batch.length === 0) return nowMs + SPACE_POLL_MS
-  ctx.keyspace.rows.misses.readFirst(batch.length, i => planNamed(policy, batch[i], nowMs))
+  readBatch(ctx, stream, policy, batch)
   const jobs = jobsToChange(ctx, key, stream)
   if (jobs !== undefined) ctx.keyspace.rows.misses.readFirst(batch.length, i => preloadDue(jobs, batch[i].item))
   ctx.reserveEffects(batch.reduce((sum, one) => sum + bytesOf(one), effectBytes))
   const words = new Request()
   let [added, skipped] = [0, 0]
   for (const one of batch) {
-    if (jobs !== undefined && one.name !== undefined && isKnownRun(ctx, jobs, one.fields, dueMsOf(one.item.key))) {
+    const isRun = jobs !== undefined && one.name !== undefined
+    if (isRun && (isRunOpen(stream, one.lastRun, nowMs) || isKnownRun(ctx, jobs, one.fields, dueMsOf(one.item.key)))) {
       ctx.keyspace.rows.misses.disarm()
       ctx.effect(advance(ctx, key, policy, one, from === undefined))
       skipped++
       continue
     }
-    const fields = jobs === undefined || one.name === undefined ? one.fields : fieldsOfRun(jobs, one.item, one.fields)
+    const fields = isRun ? fieldsOfRun(jobs, one.item, one.fields) : one.fields
     const id = stream.idAt(nowMs)
     if (id === undefined) break
     if (parseOne(fields, 0, words) !== fields.length) {
       throw new CorruptionError(`entry ${tokenOf(one.item.key)} is malformed`)
     }
-    const effect: (string | Buffer)[] = ['XADD', key, formatId(id)]
-    for (let i = 0; i < words.argc; i++) effect.push(words.bytes(i))
+    if (one.lastRun !== undefined) one.run = jobIdIn(stream, fields)
     const saveJob = jobs && prepareDue(ctx, jobs, { item: one.item, words }, id)
     stream.append(id, words.argc / 2, fields, words.headerOf(0), fields.length, nodeLimits(ctx))
     const outcome = advance(ctx, key, policy, one, from === undefined)
     saveJob?.()
-    ctx.effect(effect)
+    ctx.effect('XADD', key, formatId(id), words.encoded())
     ctx.effect(outcome)
     ctx.notify('t', 'xadd', key)
     added++
@@ -147,12 +169,13 @@ function addBatch(
   if (added + skipped === 0) return nowMs + RETRY_MS
   addToCounter(ctx, key, stream, 'scheduled-added', added)
   ctx.signalModified(key)
+  prefetchFields(policy, nowMs)
   return nextDueMs(policy, from)
 }
 
 /** Removes an entry that was due, or moves it to its next time. Returns the effect. */
 function advance(ctx: CommandContext, key: string, policy: StreamPolicy, due: Due, isFirst: boolean): string[] {
-  const { item, next } = due
+  const { item, next, run } = due
   // Only XCFGRESTORE can have given two entries the same sequence number.
   const repeats = next !== undefined && !policy.schedule.has(next)
   if (next !== undefined && (!repeats || dueMsOf(next) === TIME_MS_MAX)) ctx.server.timers?.count('timer-errors', 1)
@@ -160,6 +183,13 @@ function advance(ctx: CommandContext, key: string, policy: StreamPolicy, due: Du
     removeScheduled(policy, item, isFirst)
     return ['XUNSCHEDULE', key, tokenOf(item.key)]
   }
-  moveScheduled(policy, item, next, { isFirst })
-  return ['XCFGRESTORE', key, 'REPEAT', tokenOf(item.key), String(dueMsOf(next))]
+  moveScheduled(policy, item, next, { isFirst, lastRun: run })
+  return [
+    'XCFGRESTORE',
+    key,
+    'REPEAT',
+    tokenOf(item.key),
+    String(dueMsOf(next)),
+    ...(run === undefined ? [] : ['RUN', run]),
+  ]
 }

@@ -1,9 +1,12 @@
 // XSCHEDULED: the scheduled entries of a stream by time, and the named ones by name.
 
 import type { Reply } from '../../resp/reply.js'
+import { ITEM_BODY_BYTES_MAX } from '../../storage/pages/item-page.js'
 import type { Item } from '../../types/stream/policy/item-tree.js'
 import { findNamed } from '../../types/stream/policy/named-schedules.js'
 import { decodeScheduled, dueMsOf, firstItems, keyAfter, tokenOf } from '../../types/stream/policy/schedule.js'
+import { scheduledFields, withinBytes } from '../../types/stream/policy/schedule-data.js'
+import { requestFields } from '../../types/stream/policy/schedule-preload.js'
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
@@ -53,11 +56,19 @@ export const xscheduled = defineCommand<ListOptions>({
   },
   run(ctx, options) {
     const policy = streamAt(ctx, options.key)?.policy
-    const items = policy === undefined ? [] : firstItems(itemsOf(ctx, policy, options), options.count, PAGE_BYTES)
+    if (policy === undefined) return ctx.reply.array(0)
+    const items = withinBytes(firstItems(itemsOf(ctx, policy, options), options.count, PAGE_BYTES), PAGE_BYTES)
+    requestFields(policy, items)
+    const fields = items.map(item => detached(scheduledFields(policy, item)))
     ctx.reply.array(items.length)
-    for (const item of items) writeItem(ctx.reply, item, options.byName)
+    for (const [i, item] of items.entries()) writeItem(ctx.reply, item, fields[i], options.byName)
   },
 })
+
+/** A view of short fields would keep their whole page in memory. */
+function detached(fields: Buffer): Buffer {
+  return fields.length < ITEM_BODY_BYTES_MAX ? Buffer.from(fields) : fields
+}
 
 function* itemsOf(ctx: CommandContext, policy: StreamPolicy, options: ListOptions): Generator<Item> {
   const { name, byName, count } = options
@@ -72,14 +83,15 @@ function* itemsOf(ctx: CommandContext, policy: StreamPolicy, options: ListOption
   }
 }
 
-function writeItem(reply: Reply, { key, value }: Item, withName: boolean): void {
-  const { name, rule, fields } = decodeScheduled(value)
-  reply.array(withName ? 7 : 3)
+function writeItem(reply: Reply, { key, value }: Item, fields: Buffer, withName: boolean): void {
+  const { lastRun, name, rule } = decodeScheduled(value)
+  const flags = lastRun === undefined ? [] : ['nooverlap']
+  reply.array(withName ? 7 + flags.length : 3)
   reply.latin1(tokenOf(key))
   reply.integer(dueMsOf(key))
   reply.wire(fields, 0, fields.length)
   if (!withName) return
-  for (const part of [name!.latin1Slice(), rule?.everyMs, rule?.cron, rule?.zone]) {
+  for (const part of [name!.latin1Slice(), rule?.everyMs, rule?.cron, rule?.zone, ...flags]) {
     if (part === undefined) reply.nullBulk()
     else if (typeof part === 'number') reply.integer(part)
     else reply.latin1(part)

@@ -14,12 +14,12 @@ import {
   dueMsOf,
   encodeScheduled,
   keyOfToken,
+  restoreArguments,
   ruleText,
   scheduleKey,
   scheduleValue,
   SEQUENCE_MAX,
   tokenOf,
-  waitArguments,
 } from '../../types/stream/policy/schedule.js'
 import type { Rule, Scheduled } from '../../types/stream/policy/schedule.js'
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
@@ -34,6 +34,7 @@ import { jobsToChange } from './jobs/job-changes.js'
 import { inPages, policyStream, putStream, streamToWrite } from './stream-arguments.js'
 import { EFFECT_FRAMING_BYTES, ensureStreamPolicy, takeInRange } from './stream-policy.js'
 import { FULL_BATCH_BYTES } from './stream-schedule-due.js'
+import { lastRunToKeep } from './stream-schedule-overlap.js'
 import { findReceipt, newReceipt, storeReceipt, takeIdempotentId } from './stream-schedule-receipts.js'
 import { checkNewRule, firstDueMs, takeName, takeRule, trueCronMs } from './stream-schedule-rules.js'
 
@@ -92,6 +93,8 @@ export function streamToSchedule(ctx: CommandContext, key: string, bytes: number
 function parseSchedule(a: Args): ScheduleOptions {
   const key = a.key()
   const name = a.take('NAME') ? takeName(a) : undefined
+  const lastRun = a.take('NOOVERLAP') ? '' : undefined
+  if (lastRun !== undefined && name === undefined) throw new ReplyError('ERR NOOVERLAP needs NAME and a name before it')
   const digest = takeIdempotentId(a)
   if (digest !== undefined && (name !== undefined || a.peekIs('NAME'))) {
     throw new ReplyError('ERR XSCHEDULE takes either NAME or IDMP')
@@ -99,7 +102,8 @@ function parseSchedule(a: Args): ScheduleOptions {
   const rule = name && takeRule(a)
   const time = rule === undefined ? takeTime(a, name, digest) : undefined
   const fieldsAt = a.at
-  return { key, name, digest, rule, time, fieldsAt, fields: takeScheduledFields(a, 'xschedule', name !== undefined) }
+  const fields = takeScheduledFields(a, 'xschedule', name !== undefined)
+  return { key, name, lastRun, digest, rule, time, fieldsAt, fields }
 }
 
 function takeTime(a: Args, name: Buffer | undefined, digest: Buffer | undefined): ScheduleOptions['time'] {
@@ -152,20 +156,21 @@ function withoutTrace(fields: Buffer): Buffer {
 }
 
 /** Whether the waiting entry `old` is what the request asks for. */
-function isUnchanged(old: Item, { rule, fields }: ScheduleOptions, dueMs: number, nowMs: number): boolean {
+function isUnchanged(old: Item, { lastRun, rule, fields }: ScheduleOptions, dueMs: number, nowMs: number): boolean {
   const [stored, storedMs] = [decodeScheduled(old.value), dueMsOf(old.key)]
-  if (ruleText(stored.rule) !== ruleText(rule)) return false
+  if (ruleText(stored.rule) !== ruleText(rule) || stored.lastRun !== lastRun) return false
   if (rule === undefined) {
-    return stored.wait === undefined && storedMs === dueMs && withoutTrace(stored.fields).equals(withoutTrace(fields))
+    return stored.wait === undefined && storedMs === dueMs && withoutTrace(stored.body).equals(withoutTrace(fields))
   }
-  return stored.fields.equals(fields) && storedMs !== TIME_MS_MAX && !isTooFar(rule, storedMs, dueMs, nowMs)
+  return stored.body.equals(fields) && storedMs !== TIME_MS_MAX && !isTooFar(rule, storedMs, dueMs, nowMs)
 }
 
 /** Returns the token. A schedule that is unchanged, or whose only run has a record, is not stored and needs no room. */
-function setNamed(ctx: CommandContext, options: ScheduleOptions, name: Buffer): string {
-  const { key, time, fields } = options
-  const dueMs = dueMsFor(ctx, options)
+function setNamed(ctx: CommandContext, asked: ScheduleOptions, name: Buffer): string {
+  const { key, time, fields } = asked
+  const dueMs = dueMsFor(ctx, asked)
   const stream = streamToWrite(ctx, key)
+  const options = asked.lastRun === undefined ? asked : { ...asked, lastRun: lastRunToKeep(stream, name, fields) }
   if (stream?.policy !== undefined && time?.relative !== true) {
     const old = findNamed(stream.policy, name)
     const target = time && jobsToChange(ctx, key, stream)
@@ -190,13 +195,14 @@ function setNamed(ctx: CommandContext, options: ScheduleOptions, name: Buffer): 
 
 /** Returns the token. */
 export function scheduleEntry(ctx: CommandContext, options: ScheduleOptions, dueMs = dueMsFor(ctx, options)): string {
-  const { key, digest, name, rule, fieldsAt } = options
+  const { key, digest, lastRun, name, rule, fieldsAt } = options
   let wait = options.time?.relative === true ? { ms: options.time.ms, firstDueMs: dueMs } : undefined
-  let value = encodeScheduled({ wait, name, rule, fields: options.fields })
+  let value = encodeScheduled({ wait, lastRun, name, rule, fields: options.fields })
   // Receipts exist only in pages.
   const bytes = digest === undefined ? value.length : Infinity
   const stream = streamToSchedule(ctx, key, bytes)
-  if ((digest ?? name ?? wait) !== undefined) ctx.reserveEffects(2 * EFFECT_FRAMING_BYTES + key.length)
+  const effectBytes = 2 * EFFECT_FRAMING_BYTES + key.length + (lastRun?.length ?? 0)
+  if ((digest ?? name ?? wait) !== undefined) ctx.reserveEffects(effectBytes)
   const known = digest && findReceipt(ctx, stream as Stream | undefined, digest)
   if (known !== undefined) {
     // As a write, the reply waits for the sync and the replicas that the first one may still be waiting for.
@@ -213,7 +219,7 @@ export function scheduleEntry(ctx: CommandContext, options: ScheduleOptions, due
   if (rule !== undefined && old === undefined) checkNewRule(rule)
   const kept = old && !isTooFar(rule!, dueMsOf(old.key), dueMs, ctx.nowMs) ? old : undefined
   wait ??= kept && decodeScheduled(kept.value).wait
-  if (kept !== undefined && wait !== undefined) value = encodeScheduled({ wait, name, rule, fields: options.fields })
+  if (kept !== undefined && wait !== undefined) value = encodeScheduled({ ...options, wait })
   const item = { key: kept?.key ?? newKey(stream?.policy, dueMs), value }
   const isLarge = value.length > FULL_BATCH_BYTES
   const refusal = isLarge ? ctx.server.durability.keepRoomForMove?.(value.length) : undefined
@@ -221,14 +227,12 @@ export function scheduleEntry(ctx: CommandContext, options: ScheduleOptions, due
   const saveJob = arrival && prepareArrival(ctx, arrival, tokenLocation(item.key))
   const target = stream ?? createStream(ctx, key, bytes)
   const policy = ensureStreamPolicy(ctx, key, target)
-  putScheduled(policy, item)
+  putScheduled(policy, item, ctx.nowMs)
   saveJob?.()
   const token = tokenOf(item.key)
   const fields = ctx.request.encoded(fieldsAt)
-  if (name !== undefined)
-    ctx.effect('XCFGRESTORE', key, ...waitArguments(wait), 'NAMED', token, name, ruleText(rule), fields)
-  else if (wait !== undefined) ctx.effect('XCFGRESTORE', key, ...waitArguments(wait), 'SCHEDULED', token, fields)
-  else ctx.effect(ctx.request.encoded(0, 2), 'AT', String(dueMs), fields)
+  if ((name ?? wait) === undefined) ctx.effect(ctx.request.encoded(0, 2), 'AT', String(dueMs), fields)
+  else ctx.effect('XCFGRESTORE', key, restoreArguments(item.key, { wait, lastRun, name, rule }), fields)
   if (digest !== undefined) storeReceipt(ctx, key, policy, newReceipt(ctx, target as Stream, digest, item.key))
   ctx.signalModified(key)
   ctx.notify('t', 'xschedule', key)
@@ -244,7 +248,7 @@ export const xschedule = defineCommand({
   summary: 'Adds an entry to a stream at a later time or repeatedly, and returns a token that cancels it.',
   complexity: 'O(log N) in the scheduled entries',
   syntax:
-    'key [IDMP producer-id idempotent-id | NAME name] ' +
+    'key [IDMP producer-id idempotent-id | NAME name [NOOVERLAP]] ' +
     '<IN ms | AT unix-time-milliseconds | EVERY period-ms:integer | CRON expression [TZ zone]> ' +
     'field value [field value ...]',
   tips: ['nondeterministic_output'],

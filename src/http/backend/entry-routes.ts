@@ -7,6 +7,7 @@ import type { Pending } from '../../types/stream/pel/pending.js'
 import type { Item } from '../../types/stream/policy/item-tree.js'
 import { findNamed } from '../../types/stream/policy/named-schedules.js'
 import { decodeScheduled, dueMsOf, keyAfter, keyOfToken, tokenOf } from '../../types/stream/policy/schedule.js'
+import { scheduledBytes, scheduledFields } from '../../types/stream/policy/schedule-data.js'
 import type { StreamGroup, StreamValue } from '../../types/stream/stream-value.js'
 import type { Name, PendingEntry, ScheduledEntry } from '../api.js'
 import { openGroup } from '../health/observation.js'
@@ -17,8 +18,9 @@ import type { Handlers } from './context.js'
 import { entryFrom, entryUpTo, fieldsOf, idAfter, idFrom, invalid, matcherOf, paginate, visitEntry } from './paging.js'
 import { FieldReader, IN_FULL, IN_LIST } from './payloads.js'
 
-function scheduledEntryOf({ key, value }: Item): ScheduledEntry {
-  const { name, rule, fields } = decodeScheduled(value)
+function scheduledEntryOf(stream: StreamValue, item: Item): ScheduledEntry {
+  const { key, value } = item
+  const { name, rule } = decodeScheduled(value)
   return {
     token: tokenOf(key),
     dueAtMs: dueMsOf(key),
@@ -26,7 +28,7 @@ function scheduledEntryOf({ key, value }: Item): ScheduledEntry {
     everyMs: rule?.everyMs ?? null,
     cron: rule?.cron === undefined ? null : toName(rule.cron),
     timeZone: rule?.zone === undefined ? null : toName(rule.zone),
-    ...new FieldReader(fields, 0).rest(IN_LIST),
+    ...new FieldReader(scheduledFields(stream.policy!, item), 0).rest(IN_LIST),
   }
 }
 
@@ -82,7 +84,8 @@ export const entryHandlers = {
       paginate(input, cursor => {
         const from = cursor === undefined ? undefined : keyAfter(keyOfToken(cursor) ?? invalid(cursor))
         const [found] = stream.policy?.schedule.from(from) ?? []
-        return found && { cursor: tokenOf(found.key), readBytes: found.value.length, item: scheduledEntryOf(found) }
+        if (found === undefined) return undefined
+        return { cursor: tokenOf(found.key), readBytes: scheduledBytes(found), item: scheduledEntryOf(stream, found) }
       }),
     )
   },
@@ -98,7 +101,7 @@ export const entryHandlers = {
         const [next] = policy?.scheduleNames.from(from) ?? []
         if (next === undefined) return undefined
         const found = findNamed(policy!, next.key)
-        const item = found && scheduledEntryOf(found)
+        const item = found && scheduledEntryOf(stream, found)
         return { cursor: bytesToName(next.key), readBytes: found?.value.length ?? 0, item }
       }),
     )

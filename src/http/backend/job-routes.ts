@@ -6,7 +6,7 @@ import { entryIdOf, isJobIdLength } from '../../types/stream/jobs/job-record.js'
 import type { JobRecord } from '../../types/stream/jobs/job-record.js'
 import { entryOfJob, findJob, jobsOf, jobStatusOf, scheduledItemOf } from '../../types/stream/jobs/job-status.js'
 import type { JobStatus } from '../../types/stream/jobs/job-status.js'
-import { decodeScheduled } from '../../types/stream/policy/schedule.js'
+import { scheduledFields } from '../../types/stream/policy/schedule-data.js'
 import type { StreamValue } from '../../types/stream/stream-value.js'
 import type { Fields, JobSummary, Page, Paging, Payload } from '../api.js'
 import { openGroup } from '../health/observation.js'
@@ -47,7 +47,7 @@ function* lookUp({ reader }: RequestContext, stream: StreamValue, id: string): T
 
 function fieldsOfJob(stream: StreamValue, job: JobRecord): Fields | null {
   const item = scheduledItemOf(stream, job)
-  if (item !== undefined) return new FieldReader(decodeScheduled(item.value).fields, 0).rest(IN_FULL)
+  if (item !== undefined) return new FieldReader(scheduledFields(stream.policy!, item), 0).rest(IN_FULL)
   const entry = entryOfJob(stream, job)
   return entry === undefined ? null : fieldsOf(entry).rest(IN_FULL)
 }

@@ -29,11 +29,22 @@ export interface NamedSchedule extends ScheduledEntry {
   everyMs: number | null
   cron: string | null
   timeZone: string | null
+  /** Present if the schedule adds no run while the job of its last run is open. */
+  overlap?: 'skip'
 }
 
 type AnyTime = Partial<{ inMs: number; at: Date | number; everyMs: number; cron: string; timeZone: string }>
 type Row = [token: string, dueMs: number, words: string[]]
-type NamedRow = [Buffer, number, Buffer[], name: Buffer, number | null, cron: Buffer | null, timeZone: Buffer | null]
+type NamedRow = [
+  Buffer,
+  number,
+  Buffer[],
+  name: Buffer,
+  number | null,
+  cron: Buffer | null,
+  timeZone: Buffer | null,
+  flag?: Buffer,
+]
 
 const PAGE_ENTRIES = 100
 
@@ -132,8 +143,9 @@ export async function* namedSchedules(
   }
 }
 
-function namedOf([token, dueMs, words, name, everyMs, cron, timeZone]: NamedRow): NamedSchedule {
+function namedOf([token, dueMs, words, name, everyMs, cron, timeZone, flag]: NamedRow): NamedSchedule {
   const fields = Object.fromEntries(pairsOf(words.map(String)))
   const rule = { everyMs, cron: cron && String(cron), timeZone: timeZone && String(timeZone) }
-  return { name: String(name), token: String(token), dueMs, fields, ...rule }
+  const overlap = String(flag) === 'nooverlap' && { overlap: 'skip' as const }
+  return { name: String(name), token: String(token), dueMs, fields, ...rule, ...overlap }
 }

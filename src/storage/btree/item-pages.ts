@@ -49,13 +49,17 @@ export class ItemPages extends OrderedPages<Buffer, ItemPage> {
     return first
   }
 
-  /** As insert(), into the page that `key` belongs to. @param index its place there, or -1 when that is not known */
-  insertInto(node: Node, index: number, key: Buffer, value: Content): void {
+  /**
+   * As insert(), into the page that `key` belongs to.
+   * @param index its place there, or -1 when that is not known
+   * @param isAppend further keys will follow this one; needs `index`
+   */
+  insertInto(node: Node, index: number, key: Buffer, value: Content, isAppend = false): void {
     const bytes = changeBytesMax(key, value)
     if (!this.canAmend(node, bytes, bytes) && (node.filter === undefined || this.#isReadable(node))) {
       const page = this.willChange(node)
       page.insert(index < 0 ? page.lowerBound(key) : index, key, value)
-      return this.changed(node)
+      return this.changed(node, isAppend ? index : undefined)
     }
     const itemBytes = record(this.willAmend(node, bytes), ITEM_CHANGE.PUT, key, value)
     const { resident, filter } = node

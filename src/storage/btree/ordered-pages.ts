@@ -94,14 +94,15 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   /**
    * Takes over the page's new count, bytes and summary; splits a page that became too large; removes a page that became
    * empty; merges a page that became very small with a neighbour only when the neighbour is resident and dirty already.
+   * @param appended the index of a new item that further ones will follow, so that a split leaves full pages before it
    */
-  changed(node: PageNode<K, P>): void {
+  changed(node: PageNode<K, P>, appended?: number): void {
     assert(node.dirtyEpoch > 0, 'willChange() precedes every change of a page')
-    this.changedEarlier(node)
+    this.changedEarlier(node, appended)
   }
 
   /** As changed(), for changes that a checkpoint may have written since. */
-  changedEarlier(node: PageNode<K, P>): void {
+  changedEarlier(node: PageNode<K, P>, appended?: number): void {
     const page = node.resident
     assert(page !== undefined, 'a page being changed is resident')
     const bytes = page.bodyBytes
@@ -112,7 +113,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     const shrank = bytes < node.bodyBytes
     const mustSplit = isOverfull(bytes, node.bodyBytes, this.codec.bodyBytesMax)
     this.#account(node, page)
-    if (mustSplit) this.#split(node, page)
+    if (mustSplit) this.#split(node, page, appended)
     else if (shrank && bytes < this.codec.bodyBytesMax * MERGE_BELOW) this.#mergePages(node)
   }
 
@@ -320,16 +321,17 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   /**
    * Splits until every page fits or holds one item. The last page of the tree keeps all it can: it grows by appends.
    */
-  #split(node: PageNode<K, P>, page: P): void {
+  #split(node: PageNode<K, P>, page: P, appended?: number): void {
     const max = this.codec.bodyBytesMax
     if (page.count < 2 || page.bodyBytes <= max) return
-    const wanted = page.indexAtBytes(this.#isLast(node) ? max : page.bodyBytes / 2)
+    const wanted =
+      appended !== undefined ? appended + 1 : page.indexAtBytes(this.#isLast(node) ? max : page.bodyBytes / 2)
     const at = Math.min(Math.max(wanted, 1), page.count - 1)
     const before = page.keyAt(at - 1)
     const right = page.splitOff(at) as P
     this.#account(node, page)
     const rightNode = this.#insert(node, this.codec.separator(before, right.keyAt(0)), right)
-    this.#split(node, page)
+    this.#split(node, page, appended)
     this.#split(rightNode, right)
   }
 

@@ -13,6 +13,7 @@ import type { Consumer } from './groups/consumer.js'
 import type { ConsumerGroup } from './groups/group.js'
 import { repairJobs } from './jobs/job-repair.js'
 import { eachPelRecord, pelCodec, RELEASED } from './pel/pel-record.js'
+import { repairSchedule } from './policy/schedule-repair.js'
 import { addPart } from './stream-builder.js'
 import type { Claim, Part } from './stream-builder.js'
 import { partsOf } from './stream-parts.js'
@@ -55,6 +56,7 @@ export function salvageStream(
       if (part.group !== undefined) target.group(part.group)!.delivery!.rebuild()
     } else if (part.kind !== 'idempotence') add(part)
   }
+  if (target.policy !== undefined) repairSchedule(target.policy, step)
   repairJobs(source, target, step)
 }
 

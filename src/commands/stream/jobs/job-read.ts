@@ -10,7 +10,7 @@ import { entryIdOf } from '../../../types/stream/jobs/job-record.js'
 import type { JobRecord } from '../../../types/stream/jobs/job-record.js'
 import { entryOfJob, findJob, jobStatusOf, scheduledItemOf } from '../../../types/stream/jobs/job-status.js'
 import type { JobStatus } from '../../../types/stream/jobs/job-status.js'
-import { decodeScheduled } from '../../../types/stream/policy/schedule.js'
+import { scheduledFields } from '../../../types/stream/policy/schedule-data.js'
 import { TIME_MS_MAX } from '../../../types/stream/policy/timer-index.js'
 import type { CommandContext, Wait } from '../../table/context.js'
 import { Flag } from '../../table/metadata.js'
@@ -93,7 +93,7 @@ export const xjobfields = defineCommand({
     const job = findJob(stream, jobs, id, ctx.nowMs)
     const item = job && scheduledItemOf(stream, job)
     if (item !== undefined) {
-      const { fields } = decodeScheduled(item.value)
+      const fields = scheduledFields(stream.policy!, item)
       return ctx.reply.wire(fields, 0, fields.length)
     }
     const entry = job && entryOfJob(stream, job)

@@ -11,9 +11,14 @@ import type { JobOptions } from './job-fields.js'
 import { decodeValue } from './job-values.js'
 import type { QueueCalls } from './queue-calls.js'
 
-export interface JobSchedule<Data> extends Pick<NamedSchedule, 'name' | 'everyMs' | 'cron' | 'timeZone'> {
+export interface JobSchedule<Data> extends Pick<NamedSchedule, 'name' | 'everyMs' | 'cron' | 'timeZone' | 'overlap'> {
   readonly dueAt: Date
   readonly data: Data
+}
+
+export interface JobScheduleOptions extends Pick<JobOptions, 'priority' | 'tenant' | 'orderKey'> {
+  /** With 'skip', no run is added while the job of the last run is open. The default is 'allow'. */
+  overlap?: 'allow' | 'skip' | undefined
 }
 
 /** The server appends `@` and a time to it, for the ID of each run. */
@@ -26,10 +31,13 @@ export class JobSchedules<Data> {
   ) {}
 
   /** @throws UsageError */
-  set(name: string, when: DueTime | Repeat, data: Data, options: JobOptions): Promise<Date> {
-    checkOptions(options, ROUTING_OPTIONS)
+  set(name: string, when: DueTime | Repeat, data: Data, options: JobScheduleOptions): Promise<Date> {
+    checkOptions(options, [...ROUTING_OPTIONS, 'overlap'])
+    const { overlap = 'allow', ...routing } = options
+    if (overlap !== 'allow' && overlap !== 'skip') throw new UsageError("overlap must be 'allow' or 'skip'")
+    const flags = overlap === 'skip' ? ['NOOVERLAP'] : []
     if (!isJobId(name, NAME_BYTES_MAX)) throw new UsageError(`the name of a schedule has 1 to ${NAME_BYTES_MAX} bytes`)
-    const job = encodeNewJob(data, { ...options, id: name })
+    const job = encodeNewJob(data, { ...routing, id: name })
     const { time, repeats } = timeArguments(when)
     const trace = repeats ? [] : withActiveTrace([])
     let before: string | undefined
@@ -38,7 +46,7 @@ export class JobSchedules<Data> {
       subjects: [name],
       setsUp: true,
       run: async call => {
-        const args = ['NAME', name, ...time, ...jobWords(job, call.layout.fields), ...trace]
+        const args = ['NAME', name, ...flags, ...time, ...jobWords(job, call.layout.fields), ...trace]
         // XSCHEDULE would create a plain stream in place of a queue that was deleted.
         await call.read(node => node.textWithKey('XJOBENDED', this.key, '$'))
         // A delay that is sent again would count from then.
@@ -64,8 +72,9 @@ export class JobSchedules<Data> {
 
   async *list(): AsyncGenerator<JobSchedule<Data>> {
     const all = namedSchedules(this.key, send => this.calls.run({ kind: 'read', run: call => call.read(send) }))
-    for await (const { name, dueMs, everyMs, cron, timeZone, fields } of all) {
-      yield { name, dueAt: new Date(dueMs), everyMs, cron, timeZone, data: decodeValue(fields[DATA_FIELD]) as Data }
+    for await (const { name, dueMs, everyMs, cron, timeZone, overlap, fields } of all) {
+      const data = decodeValue(fields[DATA_FIELD]) as Data
+      yield { name, dueAt: new Date(dueMs), everyMs, cron, timeZone, ...(overlap && { overlap }), data }
     }
   }
 

@@ -154,6 +154,27 @@ export class ItemTree {
     return isNew
   }
 
+  /** Reads what insert() will need for a short value. */
+  preloadInsert(key: Buffer): void {
+    this.#pages?.prepareInsert(key)
+  }
+
+  /** Only in pages. As set(), for a new key. The page is read only if the item does not fit its delta. */
+  insert(key: Buffer, value: Content): void {
+    this.#open().insert(key, value)
+  }
+
+  /** Only in pages. Extends one of several ascending runs of keys, and leaves full pages. False if the key exists. */
+  append(key: Buffer, value: Content): boolean {
+    const node = this.#pages?.nodeFor(key)
+    if (node === undefined || this.#pages!.isBefore(key, node)) return !this.has(key) && this.set(key, value)
+    const page = this.#pages!.page(node)
+    const index = page.lowerBound(key)
+    if (index < page.count && page.isAt(index, key)) return false
+    this.#pages!.insertInto(node, index, key, value, true)
+    return true
+  }
+
   /** May write back the buffer, which must therefore be consistent. */
   delete(key: Buffer): boolean {
     const pages = this.#pages

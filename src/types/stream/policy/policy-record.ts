@@ -275,12 +275,18 @@ export class PolicyRecord {
     const scalars = Object.entries(this.settings).concat(Object.entries(this.#state).filter(([, value]) => value !== 0))
     for (const text of scalars.map(pair => pair.join('=')).sort()) feed(Buffer.from(text, 'latin1'))
     for (const [number, tree] of this.trees.entries()) {
-      if (tree.count > 0) feed(Buffer.of(number))
-      for (const { key, value } of tree.from()) {
+      const items = tree.count > 0 ? this.itemsToDigest(number) : undefined
+      if (items !== undefined) feed(Buffer.of(number))
+      for (const { key, value } of items ?? []) {
         feed(key)
         feed(value)
       }
     }
+  }
+
+  /** The items of a tree in a form that all servers share. Undefined for a tree that only some of them use. */
+  protected itemsToDigest(number: number): Iterable<Item> | undefined {
+    return this.tree(number).from()
   }
 
   memoryUsage(): number {

@@ -9,10 +9,12 @@ const SEQUENCE_AT = 6
 export const SCHEDULE_KEY_BYTES = 12
 const TOKEN = /^(\d{1,15})-(\d{1,15})$/
 const RULE = /^(?:EVERY ([1-9]\d*)|CRON (\S+) (.+))$/
-/** The value of a named entry. That of another begins with the `*` of its fields. */
+/** The value of a named entry. That of another begins with the `*` of its fields, or is a reference to them. */
 const NAMED = { MARK: 0x4e, NAME_BYTES: 1, RULE_BYTES: 3, NAME: 5 } as const
 /** The header that precedes the value of a named or unnamed entry that waits for a duration. */
 const WAIT = { MARK: 0x57, MS: 1, FIRST_DUE_MS: 7, BYTES: 13 } as const
+/** The header between those two, of a named entry with NOOVERLAP. */
+const LAST_RUN = { MARK: 0x4f, ID_BYTES: 1, ID: 3 } as const
 
 export const SEQUENCE_MAX = 2 ** 48 - 1
 export const EVERY_MS_MAX = 10 ** 13
@@ -30,12 +32,22 @@ export interface ScheduledWait {
   readonly firstDueMs: number
 }
 
-export interface Scheduled {
+export interface ScheduledHeader {
   readonly wait?: ScheduledWait | undefined
+  /** Only with NOOVERLAP: the job ID of the last run, or the empty string before the first. */
+  readonly lastRun?: string | undefined
   readonly name: Buffer | undefined
   readonly rule: Rule | undefined
+}
+
+export interface Scheduled extends ScheduledHeader {
   /** A RESP array. */
   readonly fields: Buffer
+}
+
+export interface StoredScheduled extends ScheduledHeader {
+  /** The fields, or in an unnamed entry perhaps a reference to them. See scheduledFields(). */
+  readonly body: Buffer
 }
 
 export function scheduleKey(dueMs: number, sequence: number): Buffer {
@@ -85,14 +97,21 @@ export function parseRule(text: string): Rule | undefined {
   return Number(everyMs) <= EVERY_MS_MAX ? { everyMs: Number(everyMs) } : undefined
 }
 
-/** The arguments that precede SCHEDULED or NAMED in XCFGRESTORE. */
-export function waitArguments(wait: ScheduledWait | undefined): (string | number)[] {
-  return wait === undefined ? [] : ['WAIT', wait.ms, wait.firstDueMs]
+/** The arguments of XCFGRESTORE between the key and the fields. */
+export function restoreArguments(
+  key: Buffer,
+  { wait, lastRun, name, rule }: ScheduledHeader,
+): (string | number | Buffer)[] {
+  const words: (string | number | Buffer)[] = wait === undefined ? [] : ['WAIT', wait.ms, wait.firstDueMs]
+  if (lastRun !== undefined) words.push('NOOVERLAP', lastRun)
+  if (name === undefined) words.push('SCHEDULED', tokenOf(key))
+  else words.push('NAMED', tokenOf(key), name, ruleText(rule))
+  return words
 }
 
-export function encodeScheduled({ wait, name, rule, fields }: Scheduled): Buffer {
+export function encodeScheduled({ wait, lastRun, name, rule, fields }: Scheduled): Buffer {
   if (wait !== undefined) {
-    const inner = encodeScheduled({ name, rule, fields })
+    const inner = encodeScheduled({ lastRun, name, rule, fields })
     const value = Buffer.allocUnsafe(WAIT.BYTES + inner.length)
     value[0] = WAIT.MARK
     putU48(value, WAIT.MS, wait.ms)
@@ -101,6 +120,11 @@ export function encodeScheduled({ wait, name, rule, fields }: Scheduled): Buffer
     return value
   }
   if (name === undefined) return fields
+  if (lastRun !== undefined) {
+    const header = Buffer.alloc(LAST_RUN.ID, LAST_RUN.MARK)
+    header.writeUInt16BE(lastRun.length, LAST_RUN.ID_BYTES)
+    return Buffer.concat([header, Buffer.from(lastRun, 'latin1'), encodeScheduled({ name, rule, fields })])
+  }
   const text = ruleText(rule)
   const header = Buffer.alloc(NAMED.NAME, NAMED.MARK)
   header.writeUInt16BE(name.length, NAMED.NAME_BYTES)
@@ -108,22 +132,37 @@ export function encodeScheduled({ wait, name, rule, fields }: Scheduled): Buffer
   return Buffer.concat([header, name, Buffer.from(text, 'latin1'), fields])
 }
 
-/** Gives views of `value`. @throws CorruptionError */
-export function decodeScheduled(value: Buffer): Scheduled {
-  if (value[0] !== WAIT.MARK) return decodeEntry(value)
+/** The length of the wait with which a value begins; 0 for none. @throws CorruptionError */
+export function waitBytesOf(value: Buffer): number {
+  if (value[0] !== WAIT.MARK) return 0
   if (value.length <= WAIT.BYTES) throw new CorruptionError('the wait of a scheduled entry is malformed')
-  const { name, rule, fields } = decodeEntry(value.subarray(WAIT.BYTES))
-  return { wait: { ms: getU48(value, WAIT.MS), firstDueMs: getU48(value, WAIT.FIRST_DUE_MS) }, name, rule, fields }
+  return WAIT.BYTES
 }
 
-function decodeEntry(value: Buffer): Scheduled {
-  if (value[0] !== NAMED.MARK) return { name: undefined, rule: undefined, fields: value }
-  if (value.length > NAMED.NAME) {
+/** The due time in the original token of an entry that does not repeat. */
+export function firstDueMsOf({ key, value }: Item): number {
+  return waitBytesOf(value) > 0 ? getU48(value, WAIT.FIRST_DUE_MS) : dueMsOf(key)
+}
+
+/** Gives views of `value`. @throws CorruptionError */
+export function decodeScheduled(value: Buffer): StoredScheduled {
+  const at = waitBytesOf(value)
+  const wait = at === 0 ? undefined : { ms: getU48(value, WAIT.MS), firstDueMs: getU48(value, WAIT.FIRST_DUE_MS) }
+  const body = at === 0 ? value : value.subarray(at)
+  if (body[0] === NAMED.MARK) return { wait, lastRun: undefined, ...decodeNamed(body) }
+  if (body[0] !== LAST_RUN.MARK) return { wait, lastRun: undefined, name: undefined, rule: undefined, body }
+  const namedAt = LAST_RUN.ID + (body.length > LAST_RUN.ID ? body.readUInt16BE(LAST_RUN.ID_BYTES) : 0)
+  const named = decodeNamed(body.subarray(namedAt))
+  return { wait, lastRun: body.latin1Slice(LAST_RUN.ID, namedAt), ...named }
+}
+
+function decodeNamed(value: Buffer): Pick<StoredScheduled, 'name' | 'rule' | 'body'> {
+  if (value[0] === NAMED.MARK && value.length > NAMED.NAME) {
     const ruleAt = NAMED.NAME + value.readUInt16BE(NAMED.NAME_BYTES)
     const fieldsAt = ruleAt + value.readUInt16BE(NAMED.RULE_BYTES)
     const rule = fieldsAt < value.length ? parseRule(value.latin1Slice(ruleAt, fieldsAt)) : undefined
     if (rule !== undefined || (fieldsAt === ruleAt && fieldsAt < value.length)) {
-      return { name: value.subarray(NAMED.NAME, ruleAt), rule, fields: value.subarray(fieldsAt) }
+      return { name: value.subarray(NAMED.NAME, ruleAt), rule, body: value.subarray(fieldsAt) }
     }
   }
   throw new CorruptionError('a named schedule is malformed')

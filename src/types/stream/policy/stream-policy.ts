@@ -2,13 +2,16 @@
 // stream also has one when only its groups have policies, because their timers find the key through it.
 
 import type { StreamId } from '../../../base/stream-id.js'
+import type { Inspection } from '../../../storage/btree/inspection.js'
 import { JOB_CLAIM_BYTES, JOB_STATE, JobRecords } from '../jobs/job-records.js'
 import { decodeMembership, encodeMembership } from '../prefix/membership.js'
 import type { Membership } from '../prefix/membership.js'
-import type { ItemTree, TreeOwner } from './item-tree.js'
+import type { Item, ItemTree, TreeOwner } from './item-tree.js'
 import type { Scalars } from './policy-codec.js'
 import { PolicyRecord } from './policy-record.js'
 import type { PackedPolicy, PolicyOwner } from './policy-record.js'
+import { ScheduleCheck } from './schedule-check.js'
+import { inlined, SCHEDULE_TREE } from './schedule-data.js'
 import type { WriteObserver } from './timer-index.js'
 
 /** Retention waits this long after a write, so that it trims in batches. */
@@ -49,6 +52,8 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
   scheduleBlocked = false
   /** On a full disk: the scheduled entries below this key all repeat, and wait for space. */
   scheduleCursor: Buffer | undefined
+  /** The fields of the scheduled entries below this key have been prefetched. */
+  schedulePrefetched: Buffer | undefined
   /** Commands that have changed the stream since it was loaded. */
   writes = 0
   retentionPass: RetentionPass | undefined
@@ -102,17 +107,22 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
   }
 
   get schedule(): ItemTree {
-    return this.tree(0)
+    return this.tree(SCHEDULE_TREE.ENTRIES)
+  }
+
+  /** The fields of the scheduled entries that hold only a reference. Only in pages. */
+  get scheduleData(): ItemTree {
+    return this.tree(SCHEDULE_TREE.DATA)
   }
 
   /** The keys in `schedule` of the named entries, by name. */
   get scheduleNames(): ItemTree {
-    return this.tree(3)
+    return this.tree(SCHEDULE_TREE.NAMES)
   }
 
   /** Maps the original token of each entry that a clock step has moved to the entry's current key in `schedule`. */
   get movedTokens(): ItemTree {
-    return this.tree(4)
+    return this.tree(SCHEDULE_TREE.MOVED_TOKENS)
   }
 
   /** Undefined unless the stream keeps job records. */
@@ -143,6 +153,25 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
 
   #claimSpace(openJobs: number): void {
     this.#stream.rows.claims?.set(this.#stream.object.id, openJobs * JOB_CLAIM_BYTES)
+  }
+
+  override check(inspection: Inspection, items: string, visit?: (tree: number, item: Item) => void): boolean {
+    const schedule = new ScheduleCheck()
+    const isAllRead = super.check(inspection, items, (tree, item) => {
+      schedule.visit(tree, item)
+      visit?.(tree, item)
+    })
+    if (isAllRead) schedule.report(inspection)
+    return isAllRead
+  }
+
+  protected override itemsToDigest(number: number): Iterable<Item> | undefined {
+    if (number === SCHEDULE_TREE.DATA) return undefined
+    return number === SCHEDULE_TREE.ENTRIES ? this.#inlinedSchedule() : super.itemsToDigest(number)
+  }
+
+  *#inlinedSchedule(): Generator<Item> {
+    for (const item of this.schedule.from()) yield inlined(this, item)
   }
 
   override drop(): void {
