@@ -19,7 +19,7 @@ const SETUP_COMMANDS: ReadonlySet<string> = new Set(['xgroup|create', 'xgroup|cr
 const FREEING_COMMANDS: ReadonlySet<string> = new Set(
   `del delex delifeq unlink getdel flushall flushdb migrate function|delete function|flush hdel hgetdel spop srem
   lpop rpop lmpop blpop brpop blmpop lrem ltrim zpopmin zpopmax zmpop bzpopmin bzpopmax bzmpop zrem zremrangebylex
-  zremrangebyrank zremrangebyscore xack xmack xackdel xjobdone xdel xdelex xdelletters xtrim xunschedule
+  zremrangebyrank zremrangebyscore xack xmack xackdel xjobdone xjobremove xdel xdelex xdelletters xtrim xunschedule
   xgroup|destroy xgroup|delconsumer xprefixdel xtenant|purge xcfgset xjobset mbtrim
   expire pexpire expireat pexpireat`.split(/\s+/),
 )

@@ -3,7 +3,8 @@
 
 import { batches } from '../../base/batches.js'
 import { GROUP_OPTIONS, policyArguments } from '../../base/policy-options.js'
-import { formatId, ID_MAX, nextId } from '../../base/stream-id.js'
+import { formatId } from '../../base/stream-id.js'
+import type { StreamId } from '../../base/stream-id.js'
 import { originsOf } from '../../commands/stream/delivery/dead-letters.js'
 import { COUNTERS } from '../../commands/stream/delivery/policy-outcome.js'
 import { QUEUE_NAMES } from '../../commands/stream/stream-config-restore.js'
@@ -18,6 +19,7 @@ import { optionsOf } from '../../types/stream/delivery/group-policy.js'
 import { PendingLists } from '../../types/stream/groups/pending-lists.js'
 import { JOB_STATE } from '../../types/stream/jobs/job-records.js'
 import type { JobRecords } from '../../types/stream/jobs/job-records.js'
+import { rowsOf } from '../../types/stream/jobs/job-rows.js'
 import { AGE_MARKS, ageMarkArguments, ageMarksOf } from '../../types/stream/policy/aging.js'
 import { IDLE_ACTIVITY, IDLE_SINCE } from '../../types/stream/policy/idle.js'
 import { decodeScheduled, restoreArguments } from '../../types/stream/policy/schedule.js'
@@ -37,7 +39,7 @@ const IDS_PER_COMMAND = 1000
 /** The server that loads the stream finds these out by itself. */
 const DERIVED_STATE = [HAS_INDEXED_GROUPS, LETTERS_FROM, LETTERS_EXPECTED_FROM, IDLE_SINCE, IDLE_ACTIVITY]
 
-const JOB_NAMES: readonly string[] = [JOB_STATE.GROUP, JOB_STATE.FIELD, JOB_STATE.KEEP, JOB_STATE.ENDINGS]
+const JOB_NAMES: readonly string[] = [JOB_STATE.GROUP, JOB_STATE.FIELD, JOB_STATE.KEEP, JOB_STATE.OWN_LIMITS]
 
 /** What follows the key. Strings are latin1. */
 type Arguments = readonly (Buffer | string | number)[]
@@ -112,7 +114,7 @@ function optional<T>(value: T | undefined): T[] {
 
 function* jobRecords(jobs: JobRecords): Generator<Arguments> {
   yield ['JOBSETTINGS', jobs.group, jobs.field, jobs.keepMs]
-  for (const items of batches(jobs.items(), { bytes: SECTION_BYTES, bytesOf: ({ value }) => value.length })) {
+  for (const items of batches(rowsOf(jobs), { bytes: SECTION_BYTES, bytesOf: ({ value }) => value.length })) {
     yield ['JOBS', ...items.flatMap(({ key, value }) => [key, value])]
   }
 }
@@ -166,9 +168,10 @@ function* groupState(group: StreamGroup, delivery: GroupDelivery, lists: Pending
   for (const { key, lastId } of purges.all()) yield [...prefix, 'PURGED', key, formatId(lastId)]
   for (const id of skips.ahead()) yield [...prefix, 'SKIPPED', formatId(id)]
   if (backlog.indexedTo === undefined) return
-  let ids = backlog.idsFrom(backlog.floor, IDS_PER_COMMAND)
-  for (; ids.length === IDS_PER_COMMAND; ids = backlog.idsFrom(nextId(ids.at(-1)!) ?? ID_MAX, IDS_PER_COMMAND)) {
-    yield [...prefix, 'INDEXED', formatId(ids.at(-1)!), ...ids.map(formatId)]
+  const ids: StreamId[] = []
+  for (const { id } of backlog.withGapFrom(backlog.floor)) {
+    if (backlog.isAhead(id) && (skips.has(id) || group.pending(id) !== undefined)) continue
+    if (ids.push(id) === IDS_PER_COMMAND) yield [...prefix, 'INDEXED', formatId(id), ...ids.splice(0).map(formatId)]
   }
   yield [...prefix, 'INDEXED', formatId(backlog.reach), ...ids.map(formatId)]
 }

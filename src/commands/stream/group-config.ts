@@ -9,6 +9,7 @@ import { LOOK_AHEAD_DEFAULT, needsIndex, optionsOf } from '../../types/stream/de
 import type { GroupPolicy } from '../../types/stream/delivery/group-policy.js'
 import { inherit, letterTargetOf, ownSettings } from '../../types/stream/prefix/resolve.js'
 import { Queue } from '../../types/stream/scheduler/hold.js'
+import { NO_VALUE } from '../../types/stream/scheduler/route.js'
 import { Limit } from '../../types/stream/scheduler/tenant.js'
 import { requireKeyAccess } from '../acl/implied-access.js'
 import type { CommandContext } from '../table/context.js'
@@ -76,7 +77,10 @@ export function replyGroupConfig(ctx: CommandContext, key: string, name: string)
   }
   const options = optionsIn(GROUP_OPTIONS).map(([option, spec]) => fieldsOfOption(spec, shown[option]))
   const refused = scheduler?.length(Queue.Dead) ?? 0
-  const unindexed = delivery === undefined ? 0 : unindexedCount(delivery)
+  // Plain entries need no index, and count as indexed.
+  const { unread = 0, retries = 0 } = delivery?.unindexedPlain() ?? {}
+  const isUnnamedMissing = unread + retries > 0 && scheduler!.tenants.get(NO_VALUE).waiting === 0
+  const unindexed = delivery === undefined ? 0 : unindexedCount(delivery) - unread
   const isIndexing = (scheduler?.backlog.unroutedCount ?? 0) > 0 || unindexed > 2 * GATHERED_ENTRIES
   const fields: (readonly [string, FieldValue | undefined])[] = [
     ...options.slice(0, LEADING_OPTIONS).flat(),
@@ -90,8 +94,8 @@ export function replyGroupConfig(ctx: CommandContext, key: string, name: string)
     ...COUNTERS.map(counter => [counter, record?.counter(counter) ?? 0] as const),
     ...options.slice(LEADING_OPTIONS, MIDDLE_OPTIONS).flat(),
     ['weighted-tenants', scheduler?.weights.count(policy) ?? 0],
-    ['tenants', shown.fairBy === null ? 0 : scheduler!.tenants.count],
-    ['indexed', scheduler === undefined ? 0 : scheduler.backlog.count - scheduler.backlog.unroutedCount],
+    ['tenants', shown.fairBy === null ? 0 : scheduler!.tenants.count + Number(isUnnamedMissing)],
+    ['indexed', scheduler === undefined ? 0 : scheduler.backlog.count - scheduler.backlog.unroutedCount + unread],
     ['unindexed', unindexed],
     ['tenants-at-maxpendingper', scheduler?.tenants.limitedCount(Limit.InFlight) ?? 0],
     ['tenants-at-rateper', scheduler?.tenants.limitedCount(Limit.Rate) ?? 0],
@@ -104,7 +108,7 @@ export function replyGroupConfig(ctx: CommandContext, key: string, name: string)
 }
 
 function unindexedCount({ policy, scheduler: { backlog } }: GroupDelivery): number {
-  return backlog.unroutedCount + (needsIndex(policy) ? backlog.tailCount : 0)
+  return backlog.unroutedCount + backlog.gapCount + (needsIndex(policy) ? backlog.tailCount : 0)
 }
 
 function shownOptions(delivery: GroupDelivery | undefined, policy: GroupPolicy, nowMs: number): GroupOptions {

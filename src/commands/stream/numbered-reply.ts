@@ -1,9 +1,12 @@
 // The option WITHDELIVERY of group reads: each entry is followed by the number of its delivery and by flags.
 
+import type { StreamId } from '../../base/stream-id.js'
 import type { Reply } from '../../resp/reply.js'
 import { oneMore } from '../../types/stream/count.js'
 import type { GroupDelivery } from '../../types/stream/delivery/group-delivery.js'
 import { endOfEntry, STORED_HEAD_BYTES } from '../../types/stream/delivery/entry-fields.js'
+import { idsTellAdds } from '../../types/stream/jobs/job-times.js'
+import { timeOf } from '../../types/stream/policy/aging.js'
 import type { Count, Pending, Stream, WireSlice } from '../../types/stream/stream-api.js'
 import { ReadReply } from '../shared/long-reply.js'
 import type { LongReply } from '../shared/long-reply.js'
@@ -16,6 +19,8 @@ const AFTER_UNANSWERED = 2
 export interface Attempt {
   readonly number: Count
   readonly flags: number
+  /** For WITHADDED, unless the entry ID tells it. */
+  readonly addedMs?: number | undefined
 }
 
 /** Keyed by each entry's own slice. An entry that is not in the map is on its first attempt, without flags. */
@@ -27,19 +32,27 @@ const FIRST_TAIL = Buffer.from(':1\r\n:0\r\n')
 const FOUR = 52
 const NO_ATTEMPTS: Attempts = new Map()
 
+/** Whether a job from this entry on may have been added at another time than its entry ID has. */
+export function mayHaveOtherAdd({ jobs }: GroupDelivery, id: StreamId): boolean {
+  return jobs !== undefined && !idsTellAdds(jobs.policy, id)
+}
+
 /** Call before the entries are delivered. In `planned`, `row` is undefined for an entry that is not pending yet. */
 export function attemptsOf(
   delivery: GroupDelivery,
-  planned: readonly { readonly entry: WireSlice; readonly row: Pending | undefined }[],
+  planned: readonly { readonly id: StreamId; readonly entry: WireSlice; readonly row: Pending | undefined }[],
+  withAdded: boolean,
 ): Attempts {
   const attempts = new Map<WireSlice, Attempt>()
-  const isFirstLast = delivery.isLastAttempt(0)
-  for (const { entry, row } of planned) {
-    if (row === undefined && !isFirstLast) continue
+  const { mayAllowOnlyOne } = delivery
+  for (const { id, entry, row } of planned) {
+    const storedMs = withAdded && mayHaveOtherAdd(delivery, id) ? delivery.jobOf(id)?.addedMs : undefined
+    const addedMs = storedMs === timeOf(id) ? undefined : storedMs
+    if (row === undefined && !mayAllowOnlyOne && addedMs === undefined) continue
     const before = row?.deliveries ?? 0
     const wasUnanswered = row !== undefined && delivery.scheduler.marks.wasUnanswered(row.id, before)
-    const flags = (delivery.isLastAttempt(before) ? LAST_ATTEMPT : 0) | (wasUnanswered ? AFTER_UNANSWERED : 0)
-    attempts.set(entry, { number: oneMore(before), flags })
+    const flags = (delivery.isLastAttempt(id, before) ? LAST_ATTEMPT : 0) | (wasUnanswered ? AFTER_UNANSWERED : 0)
+    attempts.set(entry, { number: oneMore(before), flags, addedMs })
   }
   return attempts
 }
@@ -85,12 +98,19 @@ function writeFirstAttempts(reply: Reply, { bytes, from, to, entries }: WireSlic
   reply.wire(spread, 0, spread.length)
 }
 
-function writeNumbered(reply: Reply, bytes: Buffer, from: number, to: number, { number, flags } = FIRST): void {
+function writeNumbered(
+  reply: Reply,
+  bytes: Buffer,
+  from: number,
+  to: number,
+  { number, flags, addedMs } = FIRST,
+): void {
   for (let at = from, end; at < to; at = end) {
     end = endOfEntry(bytes, at)
-    reply.array(4)
+    reply.array(addedMs === undefined ? 4 : 5)
     reply.wire(bytes, at + STORED_HEAD_BYTES, end)
     reply.integer(number)
     reply.integer(flags)
+    if (addedMs !== undefined) reply.integer(addedMs)
   }
 }

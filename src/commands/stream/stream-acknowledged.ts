@@ -10,8 +10,8 @@ import { mayBeCold, preloadAcks } from '../../types/stream/preload.js'
 import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 import { wakeLimitedReaders } from './delivery/failures.js'
-import { prepareDone } from './jobs/job-changes.js'
-import type { JobReport } from './jobs/job-changes.js'
+import { applyJobEvent } from './jobs/job-events.js'
+import type { JobReport } from './jobs/job-events.js'
 import { awaitsCheck } from './prefix/unchecked.js'
 import { streamToWrite } from './stream-arguments.js'
 import { EFFECT_FRAMING_BYTES, ID_ARGUMENT_BYTES } from './stream-policy.js'
@@ -36,10 +36,8 @@ export function acknowledge(
   const list = StreamIdList.of(ids)
   if (mayBeCold(stream)) preloadAcks(group, list)
   ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length + name.length + ids.length * ID_ARGUMENT_BYTES)
-  const saveJobs = prepareDone(ctx, { key, stream, group }, ids, reports)
-  const count = group.ackAll(list)
+  const count = applyJobEvent(ctx, { key, stream, group }, ids, { kind: 'done', reports }, () => group.ackAll(list))
   if (count === 0) return 0
-  saveJobs?.()
   ctx.effect('XACK', key, name, ids.map(formatId))
   wakeLimitedReaders(ctx, key, group)
   afterAcknowledgement(ctx, key, stream, group, count)

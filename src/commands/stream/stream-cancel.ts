@@ -2,12 +2,11 @@
 
 import { ReplyError } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
-import { compareIds } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { statusOf } from '../../types/stream/delivery/entry-status.js'
 import type { EntryStatus } from '../../types/stream/delivery/entry-status.js'
 import type { GroupPolicy } from '../../types/stream/delivery/group-policy.js'
-import { reachOf } from '../../types/stream/groups/unread.js'
+import { isAheadOf } from '../../types/stream/groups/unread.js'
 import { letterOriginsOf } from '../../types/stream/prefix/letter-origins.js'
 import { mayBeCold, preloadPending } from '../../types/stream/preload.js'
 import { CANCELLED } from '../../types/stream/scheduler/marks.js'
@@ -20,7 +19,7 @@ import { requireSkipRoom } from './delivery/disk-limits.js'
 import { advanceIndex, INDEXED_AT_ONCE } from './delivery/indexing.js'
 import { passSkipped, raiseLowWaterMark } from './delivery/low-water-mark.js'
 import { PolicyOutcome } from './delivery/policy-outcome.js'
-import { prepareGivenUp } from './jobs/job-changes.js'
+import { CANCEL } from './jobs/job-events.js'
 import { afterAcknowledgement } from './stream-acknowledged.js'
 import { groupOf, policyStream, streamAt } from './stream-arguments.js'
 import type { FoundGroup } from './stream-arguments.js'
@@ -100,7 +99,7 @@ function preloadCancel(found: FoundGroup, ids: readonly StreamId[]): void {
 
 /** Whether the group has yet to reach the entry. After XGROUP SETID or a redrive, even a pending ID may be ahead. */
 function isAhead({ stream, group }: FoundGroup, id: StreamId): boolean {
-  const entry = compareIds(id, reachOf(group)) > 0 ? stream.get(id) : undefined
+  const entry = isAheadOf(group, id) ? stream.get(id) : undefined
   return entry !== undefined && group.delivery?.isShadowed(id, entry) !== true
 }
 
@@ -112,14 +111,11 @@ function cancel(outcome: PolicyOutcome, id: StreamId): number {
   if (status === 'cancelled') return row === undefined ? Answer.Finished : Answer.InFlight
   if (status === 'ended') return Answer.Finished
   const skips = isAhead(target, id)
-  // An acknowledgement and a drop end the record themselves.
-  const isMarked = status === 'running' || (skips && row === undefined)
-  const saveJob = isMarked ? prepareGivenUp(outcome.ctx, target, [id], 'cancelled') : undefined
-  if (skips) outcome.skip(id)
-  if (status === 'running') outcome.mark(id, CANCELLED)
+  if (row !== undefined && skips) outcome.skip(id)
+  if (status === 'running') outcome.withJob(id, CANCEL, () => outcome.mark(id, CANCELLED))
   else if (row !== undefined) outcome.ack(id)
-  else if (!skips) outcome.drop([id])
-  saveJob?.()
+  else if (skips) outcome.withJob(id, CANCEL, () => outcome.skip(id))
+  else outcome.drop([id])
   return status === 'running' ? Answer.InFlight : Answer.Waiting
 }
 
@@ -136,7 +132,11 @@ export function cancelEntries(ctx: CommandContext, options: GroupEntries): numbe
     requireSkipRoom(ctx, group, () => ids.filter(id => isAhead(target, id)).length)
     answers = PolicyOutcome.record(ctx, target, outcome => ids.map(id => cancel(outcome, id)))
     if (answers.includes(Answer.Waiting)) {
-      PolicyOutcome.record(ctx, target, group.isIndexed ? raiseLowWaterMark : passSkipped)
+      PolicyOutcome.record(
+        ctx,
+        target,
+        group.isIndexed && !group.delivery!.isAllPlain ? raiseLowWaterMark : passSkipped,
+      )
       // A tenant's backlog counts a cancelled entry until the index has passed it.
       if (group.delivery!.scheduler.skips.count > 0) advanceIndex(ctx, target, INDEXED_AT_ONCE)
     }

@@ -3,9 +3,12 @@
 import type { CommandSpec } from '../table/spec.js'
 import { xdelletters } from './delivery/delete-letters.js'
 import { xredrive } from './delivery/redrive.js'
+import { xjobremove, xjobretry } from './jobs/job-actions.js'
+import { xjobadd } from './jobs/job-add.js'
 import { xjobinfo, xjobset } from './jobs/job-config.js'
+import { xjobcounts, xjobdetails, xjobhistory, xjobscan } from './jobs/job-lists.js'
 import { xjobended, xjobfields, xjobget, xjobwait } from './jobs/job-read.js'
-import { xjobadd, xjobcancel, xjobdone } from './jobs/job-write.js'
+import { xjobcancel, xjobdone } from './jobs/job-write.js'
 import { xprefixdel, xprefixget, xprefixlist, xprefixset } from './prefix/prefix-commands.js'
 import { xreadprefix } from './prefix/prefix-read.js'
 import { xredriveprefix } from './prefix/prefix-redrive.js'
@@ -47,6 +50,12 @@ export const streamCommands: readonly CommandSpec<never>[] = [
   xidmprecord,
   xinfo,
   xjobadd,
+  xjobcounts,
+  xjobhistory,
+  xjobdetails,
+  xjobscan,
+  xjobretry,
+  xjobremove,
   xjobcancel,
   xjobdone,
   xjobended,

@@ -11,7 +11,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { HeldEntries } from './delivery/deleted-entries.js'
-import { prepareDone } from './jobs/job-changes.js'
+import { applyJobEvent, DONE } from './jobs/job-events.js'
 import { afterAcknowledgement } from './stream-acknowledged.js'
 import { tryParse, unwrap, noteRemoval, streamToWrite } from './stream-arguments.js'
 import { openGroup } from './stream-preload.js'
@@ -164,9 +164,9 @@ export const xackdel = defineCommand<AckDeleteOptions>({
         const free = ackedIds.filter(id => !referenced.has(formatId(id)))
         if (free.length < ids.length) preloadDeletion(stream, free, policy)
       }
-      const saveJobs = prepareDone(ctx, { key, stream, group }, ackedIds)
-      group.ackAll(group.pendingAmong(ascending(ackedIds)))
-      saveJobs?.()
+      applyJobEvent(ctx, { key, stream, group }, ackedIds, DONE, () =>
+        group.ackAll(group.pendingAmong(ascending(ackedIds))),
+      )
       changes.references += acked.length
       const deleted = changes.deleteAll(stream, ackedIds, policy, referenced)
       for (const [k, i] of acked.entries()) {

@@ -13,7 +13,7 @@ import { takeDeliveryNumber } from './delivery/failures.js'
 import type { KeyedGroup } from './delivery/group-changes.js'
 import { PolicyOutcome } from './delivery/policy-outcome.js'
 import { takeProgress } from './jobs/job-arguments.js'
-import { prepareProgress } from './jobs/job-changes.js'
+import { applyJobEvent } from './jobs/job-events.js'
 import { groupOf, streamToWrite, withRoom } from './stream-arguments.js'
 import { ClaimOutcome } from './stream-outcomes.js'
 import { openGroup } from './stream-preload.js'
@@ -55,13 +55,8 @@ function noteAttempts(ctx: CommandContext, target: KeyedGroup, { ids, consumer, 
   const rows = ids.map(id => group.pending(id)).map(row => (isOwned(row) ? row : undefined))
   const keepsStarts = starts !== undefined && ctx.server.durability?.headroom?.overdrawn !== true
   const first = keepsStarts ? rows.filter(row => row !== undefined && starts.of(row) === undefined) : []
-  if (progress !== undefined)
-    prepareProgress(
-      ctx,
-      target,
-      ids,
-      progress.map((value, i) => (rows[i] === undefined ? '' : value)),
-    )?.()
+  const values = progress?.map((value, i) => (rows[i] === undefined ? '' : value))
+  if (values !== undefined) applyJobEvent(ctx, target, ids, { kind: 'progress', values })
   if (first.length === 0) return
   PolicyOutcome.record(ctx, target, outcome => first.forEach(row => outcome.keepStart(row!.id, row!.deliveredMs)))
 }

@@ -6,6 +6,7 @@ import { streamErrors } from '../../base/stream-errors.js'
 import { formatId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { addCounts, COUNT_MAX } from '../../types/stream/count.js'
+import { STACK_BYTES_MAX } from '../../types/stream/jobs/job-failure.js'
 import type { Count, StreamGroup } from '../../types/stream/stream-api.js'
 import { preloadEntries, preloadMarks, preloadPending } from '../../types/stream/preload.js'
 import type { Args } from '../table/args.js'
@@ -17,10 +18,10 @@ import { errorText } from './delivery/letter-header.js'
 import { PolicyOutcome } from './delivery/policy-outcome.js'
 import type { KeyedGroup } from './delivery/policy-outcome.js'
 import { takePolicyNumber } from './group-options.js'
-import { noteJobFailures } from './jobs/job-changes.js'
+import { applyJobEvent } from './jobs/job-events.js'
 import { afterAcknowledgement } from './stream-acknowledged.js'
 import { tryParse, unwrap, groupOf, groupToWrite, policyGroup, withRoom } from './stream-arguments.js'
-import { EFFECT_FRAMING_BYTES, ID_ARGUMENT_BYTES } from './stream-policy.js'
+import { EFFECT_FRAMING_BYTES, ID_ARGUMENT_BYTES, writeValue } from './stream-policy.js'
 import { openGroup } from './stream-preload.js'
 import type { FoundGroup } from './stream-arguments.js'
 import { idsOfBlock, takeIdBlock } from './stream-reference-policy.js'
@@ -44,6 +45,9 @@ interface Nack {
   readonly number: Count | undefined
   /** REASON, as latin1. */
   readonly error: string | undefined
+  readonly stack: string | undefined
+  /** EACH: the reply has an answer for each ID. */
+  readonly hasEach: boolean
   /** UNSTARTED: no work was done, so the deliveries return their tokens of RATE and RATEPER. */
   readonly isUnstarted: boolean
 }
@@ -65,6 +69,8 @@ function parseNack(a: Args): Nack {
   let owner: string | undefined
   let number: Count | undefined
   let error: string | undefined
+  let stack: string | undefined
+  let hasEach = false
   while (a.remaining > 0) {
     if (a.remaining > 1 && a.take('IDS')) {
       block = takeIdBlock(a, IDS_ERRORS, IDS_MAX)
@@ -85,6 +91,10 @@ function parseNack(a: Args): Nack {
       number = takeDeliveryNumber(a)
     } else if (a.remaining > 1 && a.take('REASON')) {
       error = errorText(a.bytes())
+    } else if (a.remaining > 1 && a.take('STACK')) {
+      stack = errorText(a.bytes(), STACK_BYTES_MAX)
+    } else if (a.take('EACH')) {
+      hasEach = true
     } else {
       throw new ReplyError(streamErrors.nackUnknown(a.text()))
     }
@@ -92,7 +102,20 @@ function parseNack(a: Args): Nack {
   if (block === undefined) throw new ReplyError(streamErrors.nackIdsMissing)
   if (force && owner !== undefined) throw new ReplyError('ERR OWNER contradicts FORCE, which needs no owner')
   if (force && number !== undefined) throw new ReplyError('ERR DELIVERY contradicts FORCE, which needs no delivery')
-  return { mode, ids: idsOfBlock(a, block), deliveries, force, delayMs, owner, number, error, isUnstarted }
+  if (hasEach && (owner ?? number) === undefined) throw new ReplyError('ERR EACH needs OWNER or DELIVERY')
+  return {
+    mode,
+    ids: idsOfBlock(a, block),
+    deliveries,
+    force,
+    delayMs,
+    owner,
+    number,
+    error,
+    stack,
+    hasEach,
+    isUnstarted,
+  }
 }
 
 function takeMode(a: Args): Mode {
@@ -173,7 +196,7 @@ function runNack(ctx: CommandContext, options: NackOptions): number {
   const others = cancelled.length === 0 ? nack : { ...nack, ids: nack.ids.filter(id => !isCancelled(id)) }
   const target = { key, stream, group }
   if (cancelled.length > 0) PolicyOutcome.record(ctx, target, outcome => cancelled.forEach(id => outcome.ack(id)))
-  const isRewritten = others !== asked || nack.error !== undefined || nack.isUnstarted
+  const isRewritten = others !== asked || (nack.error ?? nack.stack) !== undefined || nack.isUnstarted
   const released = release(ctx, target, others, isRewritten)
   if (cancelled.length > 0) afterAcknowledgement(ctx, key, stream, group, cancelled.length)
   return cancelled.length + released
@@ -198,7 +221,15 @@ export function failDeliveries(
   const { key, group } = target
   if (group.delivery?.hasPolicy === true)
     return withFinished(ctx, target, () => failOwned(ctx, target, owner, failures))
-  const common = { mode: 'fail', owner, deliveries: undefined, force: false, isUnstarted: false } as const
+  const common = {
+    mode: 'fail',
+    owner,
+    deliveries: undefined,
+    force: false,
+    isUnstarted: false,
+    stack: undefined,
+    hasEach: false,
+  } as const
   let released = 0
   for (const { id, ...own } of failures) {
     released += runNack(ctx, { key, group: group.name, nack: { ...common, ...own, ids: [id] } })
@@ -216,19 +247,29 @@ function release(ctx: CommandContext, target: KeyedGroup, nack: Nack, isRewritte
   if (isRewritten) {
     ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length + group.name.length + nack.ids.length * ID_ARGUMENT_BYTES)
   }
-  if (nack.mode !== 'silent') noteJobFailures(ctx, target, nack.ids, nack.error || 'nack')
+  const error = nack.mode === 'silent' ? undefined : { message: nack.error || 'nack', stack: nack.stack ?? '' }
   let released = 0
-  for (const id of nack.ids) {
-    const row = group.pending(id)
-    if (row === undefined && !(nack.force && stream.has(id))) continue
-    group.release(id, deliveriesAfter(nack, row?.deliveries))
-    released++
-  }
+  applyJobEvent(ctx, target, nack.ids, { kind: 'failed', error }, () => {
+    for (const id of nack.ids) {
+      const row = group.pending(id)
+      if (row === undefined && !(nack.force && stream.has(id))) continue
+      group.release(id, deliveriesAfter(nack, row?.deliveries))
+      released++
+    }
+  })
   if (released === 0) return 0
   if (isRewritten) journalPlainly(ctx, target, nack)
   else ctx.changed(released)
   ctx.wake(key)
   return released
+}
+
+/** For EACH: 1 for a delivery that the command will end, -1 if that is cancelled, and otherwise 0. */
+function answersFor(ctx: CommandContext, { key, group: name, nack }: NackOptions): number[] | undefined {
+  if (nack instanceof ReplyError || !nack.hasEach) return undefined
+  const { group } = groupToWrite(ctx, key, name)
+  const ended = new Set(inFlightAmong(group, nack))
+  return nack.ids.map(id => (!ended.has(id) ? 0 : group.delivery?.scheduler.marks.isCancelled(id) === true ? -1 : 1))
 }
 
 export const xnack = defineCommand<NackOptions>({
@@ -243,11 +284,15 @@ export const xnack = defineCommand<NackOptions>({
   complexity: 'O(log N) per ID',
   syntax:
     'key group <SILENT | FAIL | FATAL> IDS numids id [id ...] [RETRYCOUNT count] [FORCE] [DELAY ms] [OWNER consumer]' +
-    ' [DELIVERY number:integer] [REASON text] [UNSTARTED]',
+    ' [DELIVERY number:integer] [REASON text] [STACK stack] [UNSTARTED] [EACH]',
   parse: a => ({ key: a.key(), group: a.text(), nack: tryParse(a, parseNack) }),
   preload(db, options) {
     const found = openGroup(db, options.key, options.group)
     if (found !== undefined) preloadNack(found, unwrap(options.nack))
   },
-  run: (ctx, options) => ctx.reply.integer(runNack(ctx, options)),
+  run(ctx, options) {
+    const answers = answersFor(ctx, options)
+    const released = runNack(ctx, options)
+    writeValue(ctx.reply, answers ?? released)
+  },
 })

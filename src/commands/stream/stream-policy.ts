@@ -131,19 +131,25 @@ export function isPolicyEffect(request: Request): boolean {
   return ['XSCHEDULE', 'XUNSCHEDULE', 'XCFGRESTORE', 'XJOBSET'].some(name => request.is(0, name))
 }
 
-/** As a map. Strings are latin1. */
-export function writeFields(reply: Reply, fields: readonly (readonly [string, FieldValue | undefined])[]): void {
-  const write = (value: FieldValue | undefined): void => {
-    if (value === undefined || value === null) reply.nullBulk()
-    else if (typeof value === 'number') reply.integer(value)
-    else if (typeof value === 'string') reply.latin1(value)
-    else {
-      reply.array(value.length)
-      value.forEach(write)
-    }
+/** Strings are latin1. */
+export function writeValue(reply: Reply, value: FieldValue | undefined): void {
+  if (value === undefined || value === null) reply.nullBulk()
+  else if (typeof value === 'number') reply.integer(value)
+  else if (typeof value === 'string') reply.latin1(value)
+  else {
+    reply.array(value.length)
+    for (const item of value) writeValue(reply, item)
   }
-  reply.map(fields.length)
-  for (const field of fields) field.forEach(write)
+}
+
+/** As a map. @param further how many more fields the caller writes */
+export function writeFields(
+  reply: Reply,
+  fields: readonly (readonly [string, FieldValue | undefined])[],
+  further = 0,
+): void {
+  reply.map(fields.length + further)
+  for (const field of fields) for (const value of field) writeValue(reply, value)
 }
 
 /** @throws ReplyError naming `what` */

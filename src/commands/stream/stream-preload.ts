@@ -37,7 +37,7 @@ export function openGroup(db: Database, key: string, name: string): FoundGroup |
 export function waitsForEntries({ stream, group }: FoundGroup, id: StreamId, options: ReadOptions): boolean {
   if (!mayBeCold(stream) || id !== ID_NEW || options.claimIdleMs !== undefined) return false
   return stream.rows.misses.waitsFor(() =>
-    group.delivery?.isIndexed === true
+    group.isIndexed && !group.delivery!.isAllPlain
       ? undefined
       : requestDelivery(stream, group as ConsumerGroup, likelyCount(stream, options)),
   )
@@ -54,7 +54,7 @@ export function preloadRead(found: FoundGroup, id: StreamId, options: ReadOption
     if (start === undefined || consumer === undefined || consumer.pendingCount === 0) return
     return void preloadEntriesOf(stream, group.pendingRange(start, ID_MAX, consumer), count)
   }
-  if (group.isIndexed) return
+  if (group.isIndexed && !(mayBeCold(stream) && group.delivery!.isAllPlain)) return
   if ((mayBeCold(stream) || !stream.isQuiet) && group.delivery !== undefined) preloadHeld(stream, group, options, nowMs)
   const idleMsMin = options.claimIdleMs
   if (idleMsMin !== undefined) {

@@ -20,6 +20,7 @@ export const ID_LAST: StreamId = { ...ID_MIN }
 export const ID_MALFORMED: StreamId = { ...ID_MIN }
 
 export const BLOCK_NOT = -1
+const BAD_LAST_ATTEMPTS = 'ERR LASTATTEMPTS must be an integer from 0 on'
 
 export interface ReadOptions {
   /** '' for XREAD. */
@@ -32,6 +33,10 @@ export interface ReadOptions {
   noAck: boolean
   /** WITHDELIVERY: each entry has its delivery's number and flags. */
   withDelivery: boolean
+  /** WITHADDED: also when its job was added. */
+  withAdded: boolean
+  /** LASTATTEMPTS: so many entries at the front of the reply may be last attempts. */
+  lastAttempts: number
   /** CLAIM: pending entries idle so long are taken over first. */
   claimIdleMs: number | undefined
   /** MAXCOUNT: entries of all streams together at most. */
@@ -53,6 +58,8 @@ export function defaultReadOptions(group: string, consumer: string): ReadOptions
     blockMs: BLOCK_NOT,
     noAck: false,
     withDelivery: false,
+    withAdded: false,
+    lastAttempts: 0,
     claimIdleMs: undefined,
     countMax: undefined,
     sizeMax: undefined,
@@ -92,6 +99,8 @@ export function parseRead(a: Args, grouped: boolean): ReadOptions {
       options.noAck = true
     } else if (grouped && a.take('WITHDELIVERY')) {
       options.withDelivery = true
+    } else if (grouped && a.take('WITHADDED')) {
+      options.withAdded = true
     } else {
       break
     }
@@ -107,6 +116,9 @@ function takeNewerOption(a: Args, options: ReadOptions, grouped: boolean): boole
     options.sizeMax = takePositive(a, streamErrors.maxSizeNotPositive)
   } else if (grouped && a.take('TIMESLICE')) {
     options.sliceMs = takeSliceMs(a)
+  } else if (grouped && a.take('LASTATTEMPTS')) {
+    options.lastAttempts = a.integer(BAD_LAST_ATTEMPTS)
+    if (options.lastAttempts < 0) throw new ReplyError(BAD_LAST_ATTEMPTS)
   } else if (a.take('CLAIM')) {
     if (!grouped) throw new ReplyError(streamErrors.claimInRead)
     // Bounded, so that the journal can spell it: nothing is idle for so long.

@@ -27,7 +27,7 @@ import {
   skipsPolicy,
 } from './delivery/policy-read.js'
 import { hasDelivery } from './delivery/policy-outcome.js'
-import { prepareDone } from './jobs/job-changes.js'
+import { applyJobEvent, DONE } from './jobs/job-events.js'
 import { longNumberedReply, NumberedReply } from './numbered-reply.js'
 import { afterAcknowledgement } from './stream-acknowledged.js'
 import { listIds, pagedGroup, streamAt, streamIfAny, withRoom } from './stream-arguments.js'
@@ -51,6 +51,10 @@ function parseReadGroup(a: Args): ReadOptions {
   }
   if (options.withDelivery && (options.claimIdleMs !== undefined || options.ids.some(id => id !== ID_NEW))) {
     throw new ReplyError("ERR WITHDELIVERY needs the ID '>' for every stream, and does not go with CLAIM")
+  }
+  if (options.withAdded && !options.withDelivery) throw new ReplyError('ERR WITHADDED needs WITHDELIVERY')
+  if (options.lastAttempts > 0 && (options.ids.length > 1 || options.ids[0] !== ID_NEW)) {
+    throw new ReplyError("ERR LASTATTEMPTS needs one stream, and the ID '>'")
   }
   return options
 }
@@ -225,7 +229,7 @@ function historyOf(
       exhausted.push(row)
       continue
     }
-    const isLast = target.group.delivery?.isLastAttempt(row.deliveries) === true
+    const isLast = target.group.delivery?.isLastAttempt(row.id, row.deliveries) === true
     if (isLast && rows.length > 0) break
     if (budget !== undefined && !budget.takes(target.group.entry(row.id)?.bytesOf(1) ?? DELETED_BYTES)) break
     rows.push(row)
@@ -417,7 +421,8 @@ export const xreadgroup = defineCommand<ReadOptions>({
   complexity: 'O(log N) per stream, then a copy of the bytes of the entries and a record per entry',
   syntax:
     'GROUP group consumer [COUNT count] [MAXCOUNT maxcount:integer] [MAXSIZE maxsize:integer] [BLOCK milliseconds] ' +
-    '[CLAIM min-idle-time:integer] [NOACK] [WITHDELIVERY] [TIMESLICE ms] STREAMS key [key ...] id [id ...]',
+    '[CLAIM min-idle-time:integer] [NOACK] [WITHDELIVERY [WITHADDED]] [LASTATTEMPTS slots:integer] [TIMESLICE ms] ' +
+    'STREAMS key [key ...] id [id ...]',
   parse: parseReadGroup,
   preload(db, options, nowMs) {
     for (const [i, key] of options.keys.entries()) {
@@ -468,15 +473,11 @@ export const xack = defineCommand<AckOptions>({
     const ids = listIds(options.ids)
     // Removing the first ID reads before it changes anything.
     if (ids.count > 1 && mayBeCold(stream!)) preloadAcks(group, ids)
-    const saveJobs =
-      jobsOf(stream) &&
-      prepareDone(
-        ctx,
-        { key: options.key, stream: stream!, group },
-        Array.from({ length: ids.count }, (_, i) => ids.at(i)),
-      )
-    const acknowledged = group.ackAll(ids)
-    saveJobs?.()
+    const listed = jobsOf(stream) && Array.from({ length: ids.count }, (_, i) => ids.at(i))
+    const acknowledged =
+      listed === undefined
+        ? group.ackAll(ids)
+        : applyJobEvent(ctx, { key: options.key, stream: stream!, group }, listed, DONE, () => group.ackAll(ids))
     ctx.reply.integer(acknowledged)
     if (acknowledged === 0) return
     ctx.changed(acknowledged)

@@ -5,6 +5,7 @@ import { JOB_ID_BYTES_MAX } from '../../base/job-limits.js'
 import { formatId } from '../../base/stream-id.js'
 import { parseOne } from '../../resp/request-parser.js'
 import { Request } from '../../resp/request.js'
+import type { JobRecord } from '../../types/stream/jobs/job-record.js'
 import type { Item } from '../../types/stream/policy/item-tree.js'
 import { isSuperseded, moveScheduled, removeScheduled } from '../../types/stream/policy/named-schedules.js'
 import {
@@ -24,8 +25,8 @@ import { TIME_MS_MAX } from '../../types/stream/policy/timer-index.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 import { movesThatFit, SPACE_POLL_MS } from './delivery/disk-limits.js'
-import { fieldsOfRun, isKnownRun, preloadDue, prepareDue } from './jobs/job-arrival.js'
-import { jobsToChange } from './jobs/job-changes.js'
+import { admitDue, dueJobOf, fieldsOfRun, isKnownRun } from './jobs/job-arrival.js'
+import { inJobBatch, jobsToChange } from './jobs/job-store.js'
 import { nodeLimits } from './stream-arguments.js'
 import { addToCounter, backlogRoom, EFFECT_FRAMING_BYTES } from './stream-policy.js'
 import { isRunOpen, jobIdIn } from './stream-schedule-overlap.js'
@@ -46,6 +47,7 @@ interface Due extends ScheduledHeader {
   fields: Buffer
   /** With NOOVERLAP, the job ID of the run that was added. */
   run?: string | undefined
+  job?: JobRecord | undefined
   /** The key that it moves to, if it repeats. */
   next?: Buffer
 }
@@ -63,7 +65,7 @@ export function nextDueMs(policy: StreamPolicy, from?: Buffer): number {
 export function addDueEntries(ctx: CommandContext, key: string, stream: StreamValue, policy: StreamPolicy): number {
   const isFull = ctx.server.durability.headroom?.full === true
   policy.scheduleCursor = isFull ? skipRepeats(policy, ctx.nowMs) : undefined
-  const nextMs = addBatch(ctx, key, stream, policy, isFull)
+  const nextMs = inJobBatch(ctx, jobsToChange(ctx, key, stream), () => addBatch(ctx, key, stream, policy, isFull))
   return policy.scheduleCursor === undefined ? nextMs : Math.min(nextMs, ctx.nowMs + RETRY_MS)
 }
 
@@ -138,7 +140,8 @@ function addBatch(
   if (batch.length === 0) return nowMs + SPACE_POLL_MS
   readBatch(ctx, stream, policy, batch)
   const jobs = jobsToChange(ctx, key, stream)
-  if (jobs !== undefined) ctx.keyspace.rows.misses.readFirst(batch.length, i => preloadDue(jobs, batch[i].item))
+  if (jobs !== undefined)
+    ctx.keyspace.rows.misses.readFirst(batch.length, i => void (batch[i].job = dueJobOf(jobs, batch[i].item)))
   ctx.reserveEffects(batch.reduce((sum, one) => sum + bytesOf(one), effectBytes))
   const words = new Request()
   let [added, skipped] = [0, 0]
@@ -157,10 +160,11 @@ function addBatch(
       throw new CorruptionError(`entry ${tokenOf(one.item.key)} is malformed`)
     }
     if (one.lastRun !== undefined) one.run = jobIdIn(stream, fields)
-    const saveJob = jobs && prepareDue(ctx, jobs, { item: one.item, words }, id)
-    stream.append(id, words.argc / 2, fields, words.headerOf(0), fields.length, nodeLimits(ctx))
-    const outcome = advance(ctx, key, policy, one, from === undefined)
-    saveJob?.()
+    const move = (): string[] => {
+      stream.append(id, words.argc / 2, fields, words.headerOf(0), fields.length, nodeLimits(ctx))
+      return advance(ctx, key, policy, one, from === undefined)
+    }
+    const outcome = jobs === undefined ? move() : admitDue(ctx, jobs, { job: one.job, words, id }, move)
     ctx.effect('XADD', key, formatId(id), words.encoded())
     ctx.effect(outcome)
     ctx.notify('t', 'xadd', key)

@@ -29,8 +29,9 @@ import { requireDiskRoom, requireMemoryRoom } from '../shared/room.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
-import { arrivalOf, countDuplicate, isKnownRun, prepareArrival, prepareUnscheduled } from './jobs/job-arrival.js'
-import { jobsToChange } from './jobs/job-changes.js'
+import { admitJob, arrivalOf, cancelScheduled, countDuplicates, isKnownRun } from './jobs/job-arrival.js'
+import type { JobArrival } from './jobs/job-arrival.js'
+import { jobsToChange } from './jobs/job-store.js'
 import { inPages, policyStream, putStream, streamToWrite } from './stream-arguments.js'
 import { EFFECT_FRAMING_BYTES, ensureStreamPolicy, takeInRange } from './stream-policy.js'
 import { FULL_BATCH_BYTES } from './stream-schedule-due.js'
@@ -52,17 +53,20 @@ interface ScheduleOptions extends Scheduled {
   /** Of IN or AT; undefined with a rule. */
   readonly time: { readonly relative: boolean; readonly ms: number } | undefined
   readonly fieldsAt: number
+  /** The job, if the caller has looked it up. Its fields need not be the last arguments. */
+  readonly arrival?: JobArrival
 }
 
-/** The remaining arguments as the fields of a scheduled entry. @throws ReplyError */
-export function takeScheduledFields(a: Args, command: string, isNamed: boolean): Buffer {
-  const { request, remaining } = a
-  if (remaining === 0 || remaining % 2 === 1) throw new ReplyError(replyErrors.wrongArity(command))
-  const fields = request.buffer.subarray(request.headerOf(a.at), request.to)
+/** The next `count` arguments as the fields of a scheduled entry. @throws ReplyError */
+export function takeScheduledFields(a: Args, command: string, isNamed: boolean, count = a.remaining): Buffer {
+  const { request } = a
+  if (count === 0 || count % 2 === 1) throw new ReplyError(replyErrors.wrongArity(command))
+  const { from, to } = request.encoded(a.at, a.at + count)
+  const fields = request.buffer.subarray(from, to)
   const [kind, bytesMax] = isNamed ? ['named', NAMED_BYTES_MAX] : ['scheduled', ENTRY_BYTES_MAX]
   if (fields.length > bytesMax) throw new ReplyError(`ERR a ${kind} entry has at most ${bytesMax} bytes`)
-  a.at = request.argc
-  return scheduleValue(remaining, fields)
+  a.at += count
+  return scheduleValue(count, fields)
 }
 
 /** @throws ReplyError */
@@ -209,9 +213,9 @@ export function scheduleEntry(ctx: CommandContext, options: ScheduleOptions, due
     storeReceipt(ctx, key, stream!.policy!, known)
     return tokenOf(known.token)
   }
-  const arrival = name === undefined ? arrivalOf(ctx, key, stream, fieldsAt) : undefined
+  const arrival = options.arrival ?? (name === undefined ? arrivalOf(ctx, key, stream, fieldsAt) : undefined)
   if (arrival?.known !== undefined) {
-    countDuplicate(ctx, arrival)
+    countDuplicates(ctx, arrival.target)
     return tokenOf(scheduleTokenOf(arrival.known) ?? scheduleKey(0, 0))
   }
   if (stream !== undefined && stream.idAt(ctx.nowMs) === undefined) throw new ReplyError(streamErrors.exhausted)
@@ -224,13 +228,12 @@ export function scheduleEntry(ctx: CommandContext, options: ScheduleOptions, due
   const isLarge = value.length > FULL_BATCH_BYTES
   const refusal = isLarge ? ctx.server.durability.keepRoomForMove?.(value.length) : undefined
   if (refusal !== undefined && !ctx.replaying) throw new ReplyError(refusal)
-  const saveJob = arrival && prepareArrival(ctx, arrival, tokenLocation(item.key))
   const target = stream ?? createStream(ctx, key, bytes)
   const policy = ensureStreamPolicy(ctx, key, target)
-  putScheduled(policy, item, ctx.nowMs)
-  saveJob?.()
+  if (arrival === undefined) putScheduled(policy, item, ctx.nowMs)
+  else admitJob(ctx, arrival, tokenLocation(item.key), () => putScheduled(policy, item, ctx.nowMs))
   const token = tokenOf(item.key)
-  const fields = ctx.request.encoded(fieldsAt)
+  const fields = ctx.request.encoded(fieldsAt, arrival?.request.to)
   if ((name ?? wait) === undefined) ctx.effect(ctx.request.encoded(0, 2), 'AT', String(dueMs), fields)
   else ctx.effect('XCFGRESTORE', key, restoreArguments(item.key, { wait, lastRun, name, rule }), fields)
   if (digest !== undefined) storeReceipt(ctx, key, policy, newReceipt(ctx, target as Stream, digest, item.key))
@@ -263,9 +266,8 @@ export const xschedule = defineCommand({
 /** The caller journals the removal. */
 export function unscheduleEntry(ctx: CommandContext, key: string, stream: StreamValue, item: Item): void {
   const target = jobsToChange(ctx, key, stream)
-  const saveJob = target && prepareUnscheduled(ctx, target, item)
-  removeScheduled(stream.policy!, item)
-  saveJob?.()
+  if (target === undefined) removeScheduled(stream.policy!, item)
+  else cancelScheduled(ctx, target, item, () => removeScheduled(stream.policy!, item))
   ctx.signalModified(key)
   ctx.notify('t', 'xunschedule', key)
 }

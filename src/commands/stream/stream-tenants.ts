@@ -43,7 +43,7 @@ function fieldsOf(group: StreamGroup, ranked: RankedTenant): [string, FieldValue
   const { scheduler, limitsTenants } = group.delivery!
   return [
     ['value', valueOf(group, ranked)],
-    ['waiting', tenant.waiting],
+    ['waiting', ranked.waiting],
     ['in-flight', limitsTenants ? tenant.inFlight : null],
     ['weight', scheduler.weights.of(tenant.key)],
     ['oldest-id', oldestId === undefined ? null : formatId(oldestId)],
@@ -76,7 +76,7 @@ export const xtenants = defineCommand<TenantQuery>({
   run(ctx, { key, group: name, by, count }) {
     const { group } = groupAt(ctx, key, name)
     const { delivery } = group
-    const ranked = delivery?.policy.fairBy === undefined ? [] : rankTenants(delivery.scheduler, group.rows, by, count)
+    const ranked = delivery?.policy.fairBy === undefined ? [] : rankTenants(delivery, group.rows, by, count)
     const rows = ranked.map(tenant => fieldsOf(group, tenant))
     ctx.reply.array(rows.length)
     for (const fields of rows) writeFields(ctx.reply, fields)

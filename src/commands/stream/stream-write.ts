@@ -18,7 +18,7 @@ import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { HeldEntries } from './delivery/deleted-entries.js'
 import { indexAdded, mayNeedIndexing } from './delivery/indexing.js'
 import { checkTenantBacklogs, mayLimitTenants } from './delivery/tenant-backlog.js'
-import { arrivalOf, countDuplicate, prepareArrival } from './jobs/job-arrival.js'
+import { admitJob, arrivalOf, countDuplicates } from './jobs/job-arrival.js'
 import type { JobArrival } from './jobs/job-arrival.js'
 import {
   tryParse,
@@ -150,7 +150,7 @@ function append(ctx: CommandContext, options: AddOptions, present: StreamValue |
   const from = request.headerOf(idIndex + 1)
   if (request.to - from > ENTRY_BYTES_MAX) throw new ReplyError(streamErrors.tooLarge)
   if (present?.limits?.maxbacklog !== undefined) checkBacklog(ctx, present)
-  if (present !== undefined && mayLimitTenants(present)) checkTenantBacklogs(ctx, present, idIndex + 1)
+  if (present !== undefined && mayLimitTenants(present)) checkTenantBacklogs(ctx, present, idIndex + 1, request.argc)
   const stream = present ?? putStream(ctx, options.key, roomFor(request, options))
   stream.append(id, (request.argc - idIndex - 1) / 2, request.buffer, from, request.to, nodeLimits(ctx))
   return stream
@@ -191,16 +191,17 @@ function runAddWith(ctx: CommandContext, options: AddOptions): void {
   if (digest !== undefined && answersDuplicate(ctx, options, present, digest)) return
   const arrival = arrivalOf(ctx, key, present, idIndex + 1)
   if (arrival?.known !== undefined) {
-    countDuplicate(ctx, arrival)
+    countDuplicates(ctx, arrival.target)
     return ctx.reply.streamId(entryIdOf(arrival.known) ?? ID_MIN)
   }
   const id = newId(options, present, ctx.nowMs)
   // This comes before any change, because with very many groups the command may yield and be retried.
   const trimmable = present && trim && planTrim(ctx, trim, present, 1)
   const held = trim && HeldEntries.of(ctx, key, present)
-  const saveJob = arrival && prepareArrival(ctx, arrival, entryLocation(id))
-  const stream = append(ctx, options, present, id)
-  saveJob?.()
+  const stream =
+    arrival === undefined
+      ? append(ctx, options, present, id)
+      : admitJob(ctx, arrival, entryLocation(id), () => append(ctx, options, present, id))
   if (digest !== undefined) {
     stream.idempotence.add(idempotence!.producer, digest, id, ctx.nowMs, idempotenceDefaults(ctx))
   }
@@ -217,23 +218,20 @@ function runAddWith(ctx: CommandContext, options: AddOptions): void {
   if (mayNeedIndexing(stream)) indexAdded(ctx, key, stream)
 }
 
-/** As XADD with `*`, for a request whose fields begin at `fieldsAt`. Writes no reply. */
-export function addJob(ctx: CommandContext, arrival: JobArrival, fieldsAt: number): void {
+/** As XADD with `*`. Writes no reply. @throws ReplyError before any change */
+export function addJob(ctx: CommandContext, arrival: JobArrival): void {
   const { key, stream } = arrival.target
-  const options = {
-    key,
-    idIndex: fieldsAt - 1,
-    id: undefined,
-    autoSeq: false,
-    makeStream: false,
-    trim: undefined,
-    idempotence: undefined,
-  }
-  const id = newId(options, stream, ctx.nowMs)
-  const saveJob = prepareArrival(ctx, arrival, entryLocation(id))
-  append(ctx, options, stream, id)
-  saveJob()
-  ctx.effect('XADD', key, id, ctx.request.encoded(fieldsAt))
+  const { from, to } = arrival.request
+  const fields = ctx.request.encoded(from, to)
+  const id = stream.idAt(ctx.nowMs)
+  if (id === undefined) throw new ReplyError(streamErrors.exhausted)
+  if (fields.to - fields.from > ENTRY_BYTES_MAX) throw new ReplyError(streamErrors.tooLarge)
+  if (stream.limits?.maxbacklog !== undefined) checkBacklog(ctx, stream)
+  if (mayLimitTenants(stream)) checkTenantBacklogs(ctx, stream, from, to)
+  admitJob(ctx, arrival, entryLocation(id), () =>
+    stream.append(id, (to - from) / 2, ctx.request.buffer, fields.from, fields.to, nodeLimits(ctx)),
+  )
+  ctx.effect('XADD', key, id, fields)
   ctx.signalModified(key)
   ctx.notify('t', 'xadd', key)
   if (mayNeedIndexing(stream)) indexAdded(ctx, key, stream)

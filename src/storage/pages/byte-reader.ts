@@ -1,5 +1,6 @@
 // Reads what ByteWriter wrote, from bytes that may be corrupt.
 
+import { latin1Of } from '../../base/copy-bytes.js'
 import { CorruptionError } from '../../base/errors.js'
 import { getU48 } from '../row.js'
 
@@ -60,7 +61,7 @@ export class ByteReader {
   sizedText(): string {
     const length = this.varint()
     const at = this.#take(length)
-    return this.bytes.latin1Slice(at, at + length)
+    return latin1Of(this.bytes, at, at + length)
   }
 
   /** Skips a length-prefixed byte string, and returns its length. */

@@ -1,6 +1,7 @@
 // Builds the bodies of descriptor blocks and roots. Numbers are varints: seven bits a byte, low bits first, the top bit
 // set on all bytes but the last.
 
+import { putLatin1 } from '../../base/copy-bytes.js'
 import { putU48 } from '../row.js'
 
 const VARINT_BYTES_MAX = 8
@@ -60,8 +61,7 @@ export class ByteWriter {
   sizedText(text: string): void {
     this.varint(text.length)
     this.#reserve(text.length)
-    this.#bytes.latin1Write(text, this.#used)
-    this.#used += text.length
+    this.#used = putLatin1(text, this.#bytes, this.#used)
   }
 
   /** What was written until now. */

@@ -79,6 +79,11 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       XGROUP DESTROY $stream g0 & XCFGSET $same QUEUE GROUP g0 DEADLETTER NONE
       10x XJOBADD $stream 0|0|0|$count|2500 f $member v $value; 3x XJOBCANCEL $stream $member
       6x XJOBDONE $stream g0 *$id,$value,$count; 3x XEXTEND $stream g0 $consumer IDS 1 $id PROGRESS $count
+      5x XJOBADD $stream |ONCE,$member JOBS |REUSE |MAXDELIVER,1 0|2500 1 f $member 0 2 f $member name $count
+      2x XJOBREMOVE $stream |ONCE,$count IDS 1 $member; 2x XJOBRETRY $stream 0 STATE dead
+      XJOBREMOVE $stream 0 STATE scheduled|waiting|running|done|dead|cancelled; XJOBHISTORY $stream
+      XJOBSCAN $stream 0 STATE scheduled|waiting|running|done|dead|cancelled DETAILS|TALLY
+      XJOBCOUNTS $stream; XJOBDETAILS $stream $member
       4x XJOBGET $stream *$member; XJOBFIELDS $stream $member; XJOBENDED $stream 0|$count|$
       EVAL $call 0 XJOBWAIT $stream $member 0; XJOBWAIT $stream absent 0`,
   },

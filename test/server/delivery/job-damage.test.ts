@@ -2,7 +2,7 @@
 
 import t from 'tap'
 import { encodeJob } from '../../../src/types/stream/jobs/job-record.js'
-import { JOB_TREE } from '../../../src/types/stream/jobs/job-records.js'
+import { JOB_TREE } from '../../../src/types/stream/jobs/job-indexes.js'
 import { rebuildJobIndexes } from '../../../src/types/stream/jobs/job-repair.js'
 import { keyOf } from '../../../src/types/stream/scheduler/keys.js'
 import type { Stream } from '../../../src/types/stream/stream.js'

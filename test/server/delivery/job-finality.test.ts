@@ -5,7 +5,8 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { checkTool } from '../../../src/cli/admin/check.js'
 import { encodeJob } from '../../../src/types/stream/jobs/job-record.js'
-import { JOB_STATE, JOB_TREE } from '../../../src/types/stream/jobs/job-records.js'
+import { JOB_TREE } from '../../../src/types/stream/jobs/job-indexes.js'
+import { JOB_STATE } from '../../../src/types/stream/jobs/job-records.js'
 import type { StreamPolicy } from '../../../src/types/stream/policy/stream-policy.js'
 import { keyOf } from '../../../src/types/stream/scheduler/keys.js'
 import type { Stream } from '../../../src/types/stream/stream.js'
@@ -155,6 +156,7 @@ for (const [name, finding, damage] of DAMAGE) {
     t.equal(await states('abcdefgh'), 'done done dead cancelled dead done done cancelled')
     t.equal(await f.run('XLEN dead'), 1)
     f.pass(KEEP_MS + 1000)
+    await f.run('XJOBREMOVE s 0 STATE dead')
     t.has(await info(), { open: 0, ended: 0, bytes: 0 })
     await f.replay()
   })

@@ -7,6 +7,7 @@ import type { Test } from 'tap'
 import { checkTool } from '../../../src/cli/admin/check.js'
 import { dumpStreamTool } from '../../../src/cli/admin/stream-dump.js'
 import { loadStreamTool } from '../../../src/cli/admin/stream-load.js'
+import { rowsOf } from '../../../src/types/stream/jobs/job-rows.js'
 import { isSmall } from '../../../src/types/stream/packed/conversion.js'
 import type { Stream } from '../../../src/types/stream/stream.js'
 import { SLOW } from '../../support/slow.js'
@@ -43,7 +44,7 @@ t.test('COPY, RENAME, a stream file and a repair keep the records', async t => {
   t.strictSame([await all(IDS), await info()], before)
   const stream = f.server.keyspace.database(0).peek('s')!.value as Stream
   const salvaged = stream.salvaged(() => undefined)
-  t.strictSame([...salvaged.policy!.jobs!.items()], [...stream.policy!.jobs!.items()])
+  t.strictSame([...rowsOf(salvaged.policy!.jobs!)], [...rowsOf(stream.policy!.jobs!)])
   salvaged.drop()
   f.pass(KEEP_MS + 1000)
   t.equal(await states('abcdefg'), 'none none waiting waiting waiting none waiting')

@@ -43,9 +43,7 @@ export class ClaimRules {
     }
     if (!this.delivery.mayClaim(row, this.ctx.nowMs)) return false
     const renews = this.justId && row.owner?.number === this.consumer.number
-    const ends = marks.isCancelled(id)
-      ? !renews
-      : !this.justId && !setsCount && this.delivery.isExhausted(row.deliveries)
+    const ends = marks.isCancelled(id) ? !renews : !this.justId && !setsCount && this.delivery.isExhausted(row)
     if (!ends) return this.#isAllowed(row)
     this.#exhausted.push(row)
     return false
@@ -73,7 +71,7 @@ export class ClaimRules {
 
   filter({ claims, deletedIds, next }: PelMatches, minIdleMs: number): PelMatches {
     const admitted = claims.filter(({ row }) => this.admits(row.id, row, false))
-    const last = this.justId ? -1 : admitted.findIndex(({ row }) => this.delivery.isLastAttempt(row.deliveries))
+    const last = this.justId ? -1 : admitted.findIndex(({ row }) => this.delivery.isLastAttempt(row.id, row.deliveries))
     const end = last < 0 ? admitted.length : Math.max(last, 1)
     this.#charged = this.#charged.slice(0, end)
     return {

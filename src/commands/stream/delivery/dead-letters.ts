@@ -9,9 +9,13 @@ import { buffersFit, UNCHECKED_BYTES } from '../../../base/working-memory.js'
 import { KEY_BYTES_MAX } from '../../../keyspace/key-directory.js'
 import { encodeWords, fieldOf, wordsOf } from '../../../types/stream/delivery/entry-fields.js'
 import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
+import { entryLocation, LETTER } from '../../../types/stream/jobs/job-record.js'
+import { jobsOfGroup } from '../../../types/stream/jobs/job-status.js'
 import { letterTargetOf } from '../../../types/stream/prefix/resolve.js'
+import { idKey } from '../../../types/stream/scheduler/keys.js'
 import { Stream } from '../../../types/stream/stream-api.js'
 import type { Count, WireSlice } from '../../../types/stream/stream-api.js'
+import type { AttemptError, JobEvent } from '../jobs/job-events.js'
 import { adoptStream } from '../prefix/adoption.js'
 import { sourcesOf } from '../prefix/letter-targets.js'
 import { awaitsCheck } from '../prefix/unchecked.js'
@@ -38,6 +42,17 @@ export interface Failure {
   readonly error?: string | undefined
   /** The delivery does not count as an attempt. */
   readonly isRefunded?: boolean
+  readonly stack?: string | undefined
+}
+
+/** What the entry's job record keeps of a failure. */
+export function attemptErrorOf({ error, reason, stack = '', isRefunded }: Failure): AttemptError | undefined {
+  return isRefunded === true ? undefined : { message: error || reason, stack }
+}
+
+/** @param letter see JobRecord */
+export function deathOf(failure: Failure, letter: string): JobEvent {
+  return { kind: 'dead', error: attemptErrorOf(failure), letter }
 }
 
 /**
@@ -46,22 +61,24 @@ export interface Failure {
  */
 export function deadLetter(outcome: PolicyOutcome, failure: Failure, entry: WireSlice): boolean {
   const { delivery, target } = outcome
-  const { maxDeliver } = delivery.policy
   const key = letterTargetOf(outcome.ctx.db, target.key, delivery.policy)
-  if (key === undefined && maxDeliver !== undefined) {
+  if (key === undefined && delivery.attemptsOf(failure.id) < Infinity) {
     if (awaitsCheck(outcome.ctx, target.key)) return false
-    outcome.ack(failure.id, 'discarded')
+    outcome.ack(failure.id, 'discarded', deathOf(failure, LETTER.DISCARDED))
     return true
   }
+  // A corrupt record must fail the command before the letter is written.
+  jobsOfGroup(target.stream, target.group)?.openAt(entryLocation(failure.id))
+  let letterId: StreamId
   try {
     if (key === undefined) throw new ReplyError('ERR the group has no DEADLETTER stream')
-    outcome.ctx.db.fenced(key, () => append(outcome, key, failure, entry))
+    letterId = outcome.ctx.db.fenced(key, () => append(outcome, key, failure, entry))
   } catch (error) {
     if (!(error instanceof ReplyError || error instanceof CorruptionError)) throw error
     if (delivery.record.value(LAST_REFUSAL) !== error.message) outcome.setValue(LAST_REFUSAL, error.message)
     return false
   }
-  outcome.ack(failure.id, 'dead-lettered')
+  outcome.ack(failure.id, 'dead-lettered', deathOf(failure, idKey(letterId)))
   addOrigin(outcome, target.key)
   return true
 }
@@ -83,7 +100,7 @@ export function originsOf({ record }: GroupDelivery): string[] {
 }
 
 /** @throws ReplyError or CorruptionError, before any change, when the target refuses */
-function append(outcome: PolicyOutcome, key: string, failure: Failure, entry: WireSlice): void {
+function append(outcome: PolicyOutcome, key: string, failure: Failure, entry: WireSlice): StreamId {
   const { ctx, target } = outcome
   if (key === target.key) throw new ReplyError('ERR the stream is its own DEADLETTER target')
   checkDeadLetterSlot(ctx, target.key, key)
@@ -117,6 +134,7 @@ function append(outcome: PolicyOutcome, key: string, failure: Failure, entry: Wi
   ctx.signalModified(key)
   ctx.notify('t', 'xadd', key)
   if (existing === undefined) adoptStream(ctx, key, ctx.db, sources)
+  return id
 }
 
 /** The worker's default job ID. */

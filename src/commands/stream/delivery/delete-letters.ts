@@ -8,6 +8,7 @@ import { preloadEntries } from '../../../types/stream/preload.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { forgetLetters } from '../jobs/job-letters.js'
 import { groupToWrite, pagedStream } from '../stream-arguments.js'
 import { EFFECT_FRAMING_BYTES } from '../stream-policy.js'
 import { lettersOfGroup, prepareDeletion } from './group-letters.js'
@@ -47,7 +48,9 @@ function deleteLetters(ctx: CommandContext, { key, name, letterIds }: Deletion):
   const remove = prepareDeletion(ctx, sourceKey, source, ids)
   ctx.reserveEffects(EFFECT_FRAMING_BYTES + sourceKey.length + ids.length * ID_BYTES)
   if (group !== undefined) {
-    PolicyOutcome.record(ctx, { key, ...groupToWrite(ctx, key, name) }, outcome => countDeleted(outcome, ids.length))
+    PolicyOutcome.record(ctx, { key, ...groupToWrite(ctx, key, name) }, outcome =>
+      forgetLetters(ctx, outcome.target, ids, () => countDeleted(outcome, ids.length)),
+    )
   }
   ctx.keyspace.rows.misses.disarm()
   remove()

@@ -5,8 +5,11 @@ import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
 import { compareIds, formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { TRIMMED_FROM } from '../../../types/stream/delivery/group-delivery.js'
+import { jobsOf } from '../../../types/stream/jobs/job-status.js'
 import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
+import { jobsToChange } from '../jobs/job-store.js'
+import { endRemovedAmong } from '../jobs/removed-jobs.js'
 import { raiseLowWaterMark } from './low-water-mark.js'
 import { PolicyOutcome } from './policy-outcome.js'
 import { BATCH_ENTRIES } from './timer-batch.js'
@@ -24,13 +27,13 @@ export class HeldEntries {
     this.#firstId = stream.firstId
   }
 
-  /** Call before a command deletes entries. Undefined if no group holds, indexes or skips entries. @throws PageMiss */
+  /** Call before a command deletes entries. Undefined if no group or job record needs to know. @throws PageMiss */
   static of(ctx: CommandContext, key: string, stream: StreamValue | undefined): HeldEntries | undefined {
     if (stream === undefined || stream.isQuiet || stream.policy === undefined || ctx.replaying) return undefined
     // A corrupt group must not keep anybody from deleting.
     return unlessCorrupt(() => {
       const groups = schedulingGroups(stream)
-      return groups.length === 0 ? undefined : new HeldEntries(ctx, key, stream, groups)
+      return groups.length === 0 && !jobsOf(stream)?.openCount ? undefined : new HeldEntries(ctx, key, stream, groups)
     }, undefined)
   }
 
@@ -46,6 +49,8 @@ export class HeldEntries {
       outcome.drop(ids.filter(id => delivery.scheduler.backlog.has(id) && !target.stream.has(id)))
       raiseLowWaterMark(outcome)
     })
+    const jobs = jobsToChange(this.ctx, this.key, this.stream)
+    if (jobs !== undefined) ifPossible(() => endRemovedAmong(this.ctx, jobs, ids))
   }
 
   /** As the command's last change, after a trim. The timer continues if there are many. */
@@ -65,14 +70,16 @@ export class HeldEntries {
   #eachGroup(work: (outcome: PolicyOutcome) => void): void {
     const { ctx, key, stream } = this
     ctx.journalRequest?.()
-    for (const group of this.groups) {
-      try {
-        unlessCorrupt(() => PolicyOutcome.record(ctx, { key, stream, group }, work), undefined)
-      } catch (error) {
-        // The deletion stands without room in the journal. A read then drops each entry when it is due.
-        if (!(error instanceof ReplyError)) throw error
-      }
-    }
+    for (const group of this.groups) ifPossible(() => PolicyOutcome.record(ctx, { key, stream, group }, work))
+  }
+}
+
+function ifPossible(work: () => void): void {
+  try {
+    unlessCorrupt(work, undefined)
+  } catch (error) {
+    // The deletion stands without room in the journal. A read then drops each entry when it is due.
+    if (!(error instanceof ReplyError)) throw error
   }
 }
 

@@ -128,7 +128,7 @@ export function failuresThatFit(
   const { scheduler } = delivery
   const isWanted = !scheduler.hasDueRetry(ctx.nowMs)
   const end = rows.findIndex(row => {
-    if (delivery.isExhausted(row.deliveries)) return overdrawn && scheduler.length(Queue.Dead) >= WINDOW
+    if (delivery.isExhausted(row)) return overdrawn && scheduler.length(Queue.Dead) >= WINDOW
     return scheduler.retryCount >= WINDOW && !(isWanted && retryAtMs(row) <= ctx.nowMs)
   })
   return end < 0 ? rows : rows.slice(0, end)

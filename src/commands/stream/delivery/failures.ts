@@ -3,6 +3,7 @@
 import { ReplyError } from '../../../base/errors.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { COUNT_MAX } from '../../../types/stream/count.js'
+import { LETTER } from '../../../types/stream/jobs/job-record.js'
 import { jobsOfGroup } from '../../../types/stream/jobs/job-status.js'
 import { Queue } from '../../../types/stream/scheduler/hold.js'
 import { unansweredMark } from '../../../types/stream/scheduler/marks.js'
@@ -12,10 +13,9 @@ import { PackedStream } from '../../../types/stream/stream-api.js'
 import type { Count, Pending, StreamGroup, WireSlice } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
-import { noteJobFailures, prepareGivenUp } from '../jobs/job-changes.js'
 import { TextRoom } from '../jobs/text-room.js'
 import { awaitsCheck, CHECK_POLL_MS } from '../prefix/unchecked.js'
-import { deadLetter } from './dead-letters.js'
+import { attemptErrorOf, deadLetter, deathOf } from './dead-letters.js'
 import type { Failure } from './dead-letters.js'
 import { limitsConsumers, requireNackRoom } from './disk-limits.js'
 import { errorText } from './letter-header.js'
@@ -48,32 +48,24 @@ export function fail(outcome: PolicyOutcome, failure: Failure, failedMs: number,
   if (delivery?.scheduler.marks.isCancelled(id) === true) return outcome.ack(id)
   const entry = group.entry(id)
   if (entry === undefined) return outcome.ack(id, 'deleted')
-  if (failure.isRefunded !== true) noteJobFailures(outcome.ctx, outcome.target, [id], error || reason)
   const retry = (sinceMs: number, waitMs: number): void => {
-    const route = delivery?.routeFor(entry, true) ?? ''
-    outcome.hold(
-      id,
-      deliveries,
-      {
-        queue: Queue.Retry,
-        dueMs: sinceMs + waitMs,
-        waitMs,
-        consumer: '',
-        reason: '',
-        error: retryError(outcome.ctx, error),
-      },
-      route,
+    const route = delivery?.routeOfRetry(entry) ?? ''
+    const kept = retryError(outcome.ctx, error)
+    const hold = { queue: Queue.Retry, dueMs: sinceMs + waitMs, waitMs, consumer: '', reason: '', error: kept }
+    outcome.withJob(id, { kind: 'failed', error: attemptErrorOf(failure) }, () =>
+      outcome.hold(id, deliveries, hold, route),
     )
     markAnswer(outcome, failure)
   }
-  if (reason === 'fatal' || delivery?.isExhausted(deliveries) === true) {
+  if (reason === 'fatal' || delivery?.isExhausted(failure) === true) {
     const { ctx, target } = outcome
     const discards = reason !== 'fatal' && delivery!.policy.deadLetter === undefined
     // The read that later finds this retry due decides again, under the prefix definitions of that time.
     if (discards && awaitsCheck(ctx, target.key)) return retry(ctx.nowMs, CHECK_POLL_MS)
     return giveUp(outcome, failure, entry)
   }
-  if (delivery?.router.accepts(entry) === false) return outcome.ack(id, 'filtered')
+  if (delivery?.router.accepts(entry) === false)
+    return outcome.ack(id, 'filtered', { kind: 'cancelled', error: attemptErrorOf(failure) })
   retry(failedMs, delayMs ?? backoffMs(delivery?.policy ?? {}, id, Number(deliveries), failedMs))
 }
 
@@ -84,16 +76,16 @@ function giveUp(outcome: PolicyOutcome, failure: Failure, entry: WireSlice): voi
   const hasClaim = jobsOfGroup(target.stream, target.group) !== undefined
   const error = hasClaim && failure.error ? new TextRoom(ctx).cut(failure.error) : failure.error
   if (deadLetter(outcome, { ...failure, error }, entry)) return
-  const saveJob = prepareGivenUp(ctx, target, [id], 'dead')
   // It leaves its lane, so that a target that refuses does not stall the source.
-  outcome.hold(id, deliveries, { queue: Queue.Dead, dueMs: 0, consumer, reason, error }, '')
-  saveJob?.()
+  const hold = { queue: Queue.Dead, dueMs: 0, consumer, reason, error }
+  outcome.withJob(id, deathOf(failure, LETTER.WAITS), () => outcome.hold(id, deliveries, hold, ''))
   outcome.count('dead-letter-failures')
 }
 
 /** What a retry keeps of the error, for an operator to see. A full disk has no room for it. */
 function retryError(ctx: CommandContext, error: string | undefined): string | undefined {
-  return !error || limitsConsumers(ctx) ? undefined : errorText(Buffer.from(error, 'latin1'), RETRY_ERROR_BYTES_MAX)
+  if (!error || limitsConsumers(ctx)) return undefined
+  return error.length <= RETRY_ERROR_BYTES_MAX ? error : errorText(Buffer.from(error, 'latin1'), RETRY_ERROR_BYTES_MAX)
 }
 
 /** Records, for the retry, whether the worker answered the last delivery that counted as an attempt. */
@@ -117,6 +109,7 @@ export interface PolicyNack {
   readonly isRefunded: boolean
   readonly isUnstarted: boolean
   readonly error: string | undefined
+  readonly stack: string | undefined
   readonly delayMs: number | undefined
   deliveriesAfter(before: Count | undefined): Count
 }
@@ -124,7 +117,7 @@ export interface PolicyNack {
 /** XNACK under a policy or with DELAY. Returns how many entries it released. */
 export function nackWithPolicy(ctx: CommandContext, target: KeyedGroup, nack: PolicyNack): number {
   const { stream, group } = target
-  const { error, isRefunded } = nack
+  const { error, stack, isRefunded } = nack
   requireNackRoom(ctx, () =>
     nack.ids.map(id => group.pending(id)).filter(row => nack.force || row?.owner !== undefined),
   )
@@ -137,7 +130,7 @@ export function nackWithPolicy(ctx: CommandContext, target: KeyedGroup, nack: Po
       if (queue === Queue.Dead || (queue === Queue.New && !nack.fatal)) continue
       const deliveries = nack.deliveriesAfter(row?.deliveries)
       const reason = nack.fatal ? 'fatal' : 'nack'
-      const failure = { id, deliveries, consumer: row?.ownerName ?? '', reason, error, isRefunded }
+      const failure = { id, deliveries, consumer: row?.ownerName ?? '', reason, error, isRefunded, stack }
       const returnsTokens = nack.isUnstarted && row?.owner !== undefined && group.delivery !== undefined
       const subQueue = returnsTokens ? subQueueOf(outcome.delivery.scheduler.survivingRouteOf(id)) : ''
       fail(outcome, failure, ctx.nowMs, nack.delayMs)

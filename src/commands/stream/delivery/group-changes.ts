@@ -8,9 +8,10 @@ import { PAUSED_FOR, PAUSED_UNTIL, TRIMMED_FROM } from '../../../types/stream/de
 import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
 import type { GroupPolicy } from '../../../types/stream/delivery/group-policy.js'
 import { HAS_INDEXED_GROUPS } from '../../../types/stream/policy/stream-policy.js'
-import { UNROUTED_FROM } from '../../../types/stream/scheduler/backlog.js'
+import { GAP_TO, UNROUTED_FROM } from '../../../types/stream/scheduler/backlog.js'
 import { decodeHold, Queue } from '../../../types/stream/scheduler/hold.js'
 import type { Mark } from '../../../types/stream/scheduler/marks.js'
+import { PLAIN_ROUTE } from '../../../types/stream/scheduler/route.js'
 import type { Route, RoutedEntry } from '../../../types/stream/scheduler/route.js'
 import { decodeLimits } from '../../../types/stream/scheduler/tenant-limits.js'
 import type { ConsumerGroup, Count, Stream, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
@@ -118,7 +119,7 @@ function applyTo(delivery: GroupDelivery, group: StreamGroup, change: Change, no
     case 'count':
       return record.count(change[1], change[2])
     case 'value':
-      if (change[1] === TRIMMED_FROM || change[1] === UNROUTED_FROM) record.wakeAt(nowMs)
+      if (change[1] === TRIMMED_FROM || change[1] === GAP_TO || change[1] === UNROUTED_FROM) record.wakeAt(nowMs)
       return record.setValue(change[1], change[2] ?? undefined)
     case 'pause':
       record.count(PAUSED_FOR, (change[2] ?? 0) - record.counter(PAUSED_FOR))
@@ -143,7 +144,7 @@ function applyTo(delivery: GroupDelivery, group: StreamGroup, change: Change, no
       return scheduler.backlog.dropFirst(change[1])
     case 'due':
       return eachId(change[1], id =>
-        scheduler.set(id, { ...scheduler.holdOf(id)!, queue: Queue.Due }, scheduler.routeOf(id)),
+        scheduler.set(id, { ...scheduler.holdOf(id)!, queue: Queue.Due }, scheduler.routeOf(id) || PLAIN_ROUTE),
       )
     case 'charge':
       return delivery.charge(change[1], nowMs)

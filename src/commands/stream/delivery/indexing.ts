@@ -7,20 +7,18 @@ import type { StreamId } from '../../../base/stream-id.js'
 import { REFRESH_FROM } from '../../../types/stream/delivery/group-delivery.js'
 import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
 import { needsIndex } from '../../../types/stream/delivery/group-policy.js'
-import { mayBeCold, preloadEntries } from '../../../types/stream/preload.js'
-import { INDEXED_TO, UNROUTED_FROM } from '../../../types/stream/scheduler/backlog.js'
 import { Queue } from '../../../types/stream/scheduler/hold.js'
-import { Stream } from '../../../types/stream/stream-api.js'
-import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
+import { PLAIN_TO } from '../../../types/stream/scheduler/plain-run.js'
+import type { Stream, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { retimeInUse } from '../clock/retiming.js'
 import { schedulingGroups } from './deleted-entries.js'
 import { lookAheadMax, SPACE_POLL_MS } from './disk-limits.js'
-import type { KeyedGroup, RoutedEntry } from './group-changes.js'
+import type { KeyedGroup } from './group-changes.js'
+import { fillGap, indexTail, openGap, reroute } from './index-entries.js'
 import { raiseLowWaterMark } from './low-water-mark.js'
 import { PolicyOutcome } from './policy-outcome.js'
 import { hasPurgeWork, purgeSome } from './purging.js'
-import { BATCH_BYTES } from './timer-batch.js'
 
 /** XADD indexes once so many entries have gathered, so that no producer outruns the index. */
 export const GATHERED_ENTRIES = 128
@@ -30,24 +28,62 @@ export const INDEXED_AT_ONCE = 4096
 /** Trimmed entries that are in no sub-queue go by whole pages. */
 const CUT_ENTRIES = 200_000
 
-/** Takes one step of each kind, of at most `max` entries. */
-export function advanceIndex(ctx: CommandContext, target: KeyedGroup, max: number): void {
+/** Takes one step of each kind, of at most `max` entries. @param wanted the COUNT of a read that follows */
+export function advanceIndex(ctx: CommandContext, target: KeyedGroup, max: number, wanted = 0): void {
   const delivery = target.group.delivery!
   if (!delivery.isIndexed || delivery.reindexFrom !== undefined || !retimeInUse(ctx, target)) return
   const { backlog } = delivery.scheduler
   PolicyOutcome.record(ctx, target, outcome => {
-    const { count, indexedTo } = backlog
+    const { count, indexedTo, gap } = backlog
     const { staleCount } = backlog
     const cuts = staleCount > 0 && backlog.unroutedCount === count
     if (cuts) outcome.cut(Math.min(staleCount, CUT_ENTRIES))
     else if (staleCount > 0) outcome.drop(backlog.idsFrom(ID_MIN, Math.min(staleCount, max)))
-    const room = cuts && staleCount > CUT_ENTRIES ? 0 : Math.min(indexRoom(ctx, delivery), max)
-    if (room > 0 && backlog.unroutedFrom !== undefined) reroute(outcome, backlog.unroutedFrom, room)
-    if (room > 0 && backlog.unroutedFrom === undefined && hasTail(target.group)) indexTail(outcome, room)
+    if (!cuts || staleCount <= CUT_ENTRIES) routeSome(outcome, max, wanted)
     purgeSome(outcome, max)
-    if (count === 0 || backlog.count !== count || backlog.indexedTo !== indexedTo) raiseLowWaterMark(outcome)
+    if (count === 0 || gap !== undefined || backlog.count !== count || backlog.indexedTo !== indexedTo)
+      raiseLowWaterMark(outcome)
     releaseDue(outcome, max)
   })
+}
+
+function routeSome(outcome: PolicyOutcome, max: number, wanted: number): void {
+  const { ctx, delivery, target } = outcome
+  const { backlog, plainRun } = delivery.scheduler
+  const room = Math.min(indexRoom(ctx, delivery), max)
+  const fillSome = (): void => {
+    const count = Math.min(gapRoom(ctx, target.group), max)
+    if (count > 0) fillGap(outcome, count)
+  }
+  fillSome()
+  if (room > 0 && mayReroute(delivery)) reroute(outcome, backlog.unroutedFrom!, room)
+  if (room <= 0 || backlog.unroutedFrom !== undefined || !hasTail(target.group)) return
+  const end = delivery.sparesPlain ? plainRun.extend(delivery.router) : 'routed'
+  if (end !== 'routed' && plainRun.isWorthStoring) outcome.setValue(PLAIN_TO, formatId(plainRun.lastId))
+  if (end === 'routed' && backlog.gap === undefined && plainRun.count >= max) {
+    openGap(outcome)
+    fillSome()
+  }
+  const takesTurns = end === 'routed' || !delivery.scheduler.hasOnlyPlain
+  // A read that empties the index gets just enough to fill its reply, and the next one needs no index.
+  const missing = backlog.count > 0 || end === 'unchecked' ? wanted - backlog.count : 0
+  if ((takesTurns || missing > 0) && hasTail(target.group))
+    indexTail(outcome, takesTurns ? room : Math.min(missing, room))
+}
+
+function mayReroute({ scheduler: { backlog } }: GroupDelivery): boolean {
+  const { gap, unroutedFrom } = backlog
+  return unroutedFrom !== undefined && (gap === undefined || compareIds(unroutedFrom, gap.lastId) <= 0)
+}
+
+/** On a full disk the gap has a window of its own, because the entries after it may be waiting for it. */
+function gapRoom(ctx: CommandContext, { stream, delivery }: StreamGroup): number {
+  const { backlog } = delivery!.scheduler
+  const { gap } = backlog
+  if (gap === undefined || mayReroute(delivery!)) return 0
+  const [first] = backlog.gapCount === 0 ? [] : stream.range(nextId(gap.afterId)!, ID_MAX, 1)
+  if (first !== undefined && delivery!.isShadowed(first.firstId, first)) return 0
+  return lookAheadMax(ctx) - backlog.rank(gap.lastId)
 }
 
 /** When advanceIndex() has work, in Unix ms. */
@@ -56,11 +92,15 @@ export function nextAdvanceMs(ctx: CommandContext, group: StreamGroup): number {
   if (!delivery.isIndexed) return Infinity
   const { scheduler, record } = delivery
   const { backlog } = scheduler
-  const isDrained = backlog.count === 0 && backlog.indexedTo !== undefined
+  const isDrained = backlog.count === 0 && backlog.indexedTo !== undefined && backlog.gap === undefined
   if (isDrained || backlog.staleCount > 0 || record.value(REFRESH_FROM) !== undefined) return ctx.nowMs
-  if (hasPurgeWork(scheduler)) return ctx.nowMs
-  const dueMs = Math.min(scheduler.firstDueMs(Queue.Retry), scheduler.tenants.firstRefillMs)
-  if (backlog.unroutedFrom === undefined && !hasTail(group)) return dueMs
+  if (hasPurgeWork(scheduler) || gapRoom(ctx, group) > 0) return ctx.nowMs
+  const { hasPlainTail } = delivery
+  const retryMs = hasPlainTail && backlog.count === 0 ? Infinity : scheduler.firstDueMs(Queue.Retry)
+  const gapMs = backlog.gap === undefined ? Infinity : ctx.nowMs + SPACE_POLL_MS
+  const dueMs = Math.min(retryMs, gapMs, scheduler.tenants.firstRefillMs)
+  const needsTail = (): boolean => (!hasPlainTail || scheduler.plainRun.isWorthStoring) && hasTail(group)
+  if (!(backlog.unroutedFrom === undefined ? needsTail() : mayReroute(delivery))) return dueMs
   return Math.min(dueMs, ctx.nowMs + (indexRoom(ctx, delivery) > 0 ? 0 : SPACE_POLL_MS))
 }
 
@@ -108,90 +148,11 @@ function hasTail(group: StreamGroup): boolean {
   return first !== undefined && !delivery!.isShadowed(first.firstId, first)
 }
 
-function indexTail(outcome: PolicyOutcome, max: number): void {
-  const { delivery, target } = outcome
-  const { stream, group } = target
-  const { router, scheduler } = delivery
-  const lastPendingId = group.lastPendingId() ?? ID_MIN
-  const entries: RoutedEntry[] = []
-  let [lastId, filtered] = [scheduler.backlog.reach, 0]
-  const count = Math.min(max, Math.ceil((BATCH_BYTES * stream.length) / stream.entryBytes))
-  const take = (id: StreamId, bytes: Buffer, from: number, to: number): boolean => {
-    // After XGROUP SETID, an entry that is still pending keeps its owner, its count and its place.
-    if (compareIds(id, lastPendingId) <= 0 && group.pending(id) !== undefined) {
-      if (delivery.isShadowed(id, stream.get(id)!)) return false
-    } else if (!scheduler.skips.has(id)) {
-      const route = router.routeIfAccepted(bytes, from, to)
-      if (route === undefined) filtered++
-      else entries.push({ id, route })
-    }
-    lastId = id
-    return true
-  }
-  eachEntry(stream, nextId(lastId)!, count, take)
-  preloadRoutes(target, entries)
-  outcome.setValue(INDEXED_TO, formatId(lastId))
-  outcome.addUnread(entries)
-  outcome.dropStaleSkips()
-  outcome.count('filtered', filtered)
-}
-
-/** Until `visit` returns false. */
-function eachEntry(
-  stream: StreamValue,
-  start: StreamId,
-  count: number,
-  visit: (id: StreamId, bytes: Buffer, from: number, to: number) => boolean,
-): void {
-  if (stream instanceof Stream) {
-    for (const { page, index, entries } of stream.runsFrom(start, count)) {
-      for (let i = index; i < index + entries; i++)
-        if (!visit(page.keyAt(i), page.bytes, page.offsetOf(i), page.endOf(i))) return
-    }
-    return
-  }
-  for (const slice of stream.range(start, ID_MAX, count)) {
-    for (const { firstId, bytes, from, to } of slice.singly()) if (!visit(firstId, bytes, from, to)) return
-  }
-}
-
-function reroute(outcome: PolicyOutcome, from: StreamId, max: number): void {
-  const { delivery, target } = outcome
-  const { stream } = target
-  const count = Math.min(max, Math.ceil((BATCH_BYTES * (stream.length + 1)) / (stream.entryBytes + 1)))
-  const ids = delivery.scheduler.backlog.idsFrom(from, count + 1)
-  const next = ids.length > count ? ids.pop() : undefined
-  preloadEntries(stream, ids)
-  const entries: RoutedEntry[] = []
-  const dropped: StreamId[] = []
-  let filtered = 0
-  for (const id of ids) {
-    const entry = stream.get(id)
-    const route = entry && delivery.router.routeIfAccepted(entry.bytes, entry.from, entry.to)
-    if (route === undefined) dropped.push(id)
-    else entries.push({ id, route })
-    if (route === undefined && entry !== undefined) filtered++
-  }
-  preloadRoutes(target, entries)
-  // In this order: the outdated routes must not be taken for current ones.
-  outcome.drop(dropped)
-  outcome.setValue(UNROUTED_FROM, next && formatId(next))
-  outcome.addUnread(entries)
-  outcome.count('filtered', filtered)
-}
-
-function preloadRoutes({ stream, group }: KeyedGroup, entries: readonly RoutedEntry[]): void {
-  const { misses } = stream.rows
-  if (!misses.armed || !mayBeCold(stream)) return
-  const distinct = [...new Map(entries.map(entry => [entry.route, entry])).values()]
-  misses.gather(distinct.length, i => group.delivery!.scheduler.preload(distinct[i].id, distinct[i].route))
-}
-
 function releaseDue(outcome: PolicyOutcome, max: number): void {
   const { nowMs } = outcome.ctx
   const { scheduler, record } = outcome.delivery
   const { tenants } = scheduler
-  if (scheduler.firstDueMs(Queue.Retry) <= nowMs) {
+  if (scheduler.firstDueMs(Queue.Retry) <= nowMs && !outcome.delivery.isAllPlain) {
     const ids: StreamId[] = []
     for (const id of scheduler.due(Queue.Retry, nowMs)) if (ids.push(id) === max) break
     outcome.makeDue(ids)

@@ -19,8 +19,7 @@ export interface LetterHeader {
 }
 
 /** The value of `dead.error` for a REASON, as latin1. */
-export function errorText(reason: Buffer, bytesMax = ERROR_BYTES_MAX): string {
-  const limit = Math.min(bytesMax, ERROR_BYTES_MAX)
+export function errorText(reason: Buffer, limit = ERROR_BYTES_MAX): string {
   let end = Math.min(reason.length, limit)
   while (end < reason.length && end > limit - CONTINUATION_BYTES_MAX && (reason[end] & 0xc0) === 0x80) end--
   return reason.latin1Slice(0, end)

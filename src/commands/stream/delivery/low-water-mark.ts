@@ -18,7 +18,7 @@ export function raiseLowWaterMark(outcome: PolicyOutcome): void {
   if (backlog.indexedTo === undefined) return
   const lastId = lowWaterMark(stream, backlog)
   if (lastId !== undefined && compareIds(lastId, group.lastDeliveredId) > 0) passTo(outcome, lastId)
-  if (backlog.count > 0) return
+  if (backlog.count > 0 || backlog.gap !== undefined) return
   outcome.setValue(INDEXED_TO, undefined)
   if (backlog.unroutedFrom !== undefined) outcome.setValue(UNROUTED_FROM, undefined)
 }
@@ -54,6 +54,8 @@ function passTo(outcome: PolicyOutcome, lastId: StreamId): void {
 
 function lowWaterMark(stream: StreamValue, backlog: Backlog): StreamId | undefined {
   const [first] = backlog.idsFrom(backlog.floor, 1)
+  const { gap } = backlog
+  if (gap !== undefined && (first === undefined || compareIds(first, gap.afterId) > 0)) return gap.afterId
   if (first === undefined) return backlog.indexedTo
   const rank = stream.rank(first)
   return rank === 0 ? undefined : stream.idAtRank(rank - 1)

@@ -20,7 +20,10 @@ import type { Count } from '../../../types/stream/stream-api.js'
 import { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
-import { prepareGivenUp } from '../jobs/job-changes.js'
+import { applyJobEvent, CANCEL } from '../jobs/job-events.js'
+import type { JobEvent } from '../jobs/job-events.js'
+import { inJobBatch, jobsToChange, journalJobs } from '../jobs/job-store.js'
+import type { JobStream } from '../jobs/job-store.js'
 import { pagedGroup, policyGroup } from '../stream-arguments.js'
 import { applyChange, encodeIds, encodeRouted, fitsPacked } from './group-changes.js'
 import type { Change, KeyedGroup, RoutedEntry } from './group-changes.js'
@@ -56,19 +59,22 @@ const CHANGES_PER_EFFECT = 1024
 export class PolicyOutcome {
   #changes: Change[] = []
   readonly #counts = new Map<Counter, number>()
+  readonly #jobs: JobStream | undefined
   #unwrittenBytes = 0
   #reservedBytes = 0
 
   private constructor(
     readonly ctx: CommandContext,
     readonly target: KeyedGroup,
-  ) {}
+  ) {
+    this.#jobs = jobsToChange(ctx, target.key, target.stream, target.group)
+  }
 
   /** Whatever `work` has changed is journaled, even if it throws; if that is impossible, the key is quarantined. */
   static record<T>(ctx: CommandContext, target: KeyedGroup, work: (outcome: PolicyOutcome) => T): T {
     const outcome = new PolicyOutcome(ctx, target)
     try {
-      return ctx.db.fenced(target.key, () => work(outcome))
+      return inJobBatch(ctx, outcome.#jobs, () => ctx.db.fenced(target.key, () => work(outcome)))
     } finally {
       outcome.#flush()
     }
@@ -81,13 +87,16 @@ export class PolicyOutcome {
   /** Makes room in the journal for one more change and `bytes` of other effects. @throws ReplyError */
   reserve(bytes: number): void {
     this.#flush()
+    if (this.#jobs !== undefined) journalJobs(this.ctx, this.#jobs)
     this.#reserveChanges(bytes + CHANGE_BYTES)
     this.#reservedBytes = CHANGE_BYTES
   }
 
   #reserveChanges(bytes: number): void {
     const { key, group } = this.target
-    this.ctx.reserveEffects(FRAMING_BYTES + key.length + group.name.length + bytes)
+    this.ctx.reserveEffects(
+      FRAMING_BYTES + key.length + group.name.length + (this.#jobs?.jobs.batch.bytes ?? 0) + bytes,
+    )
     this.#reservedBytes = bytes
   }
 
@@ -129,11 +138,14 @@ export class PolicyOutcome {
     if (this.delivery.scheduler.skips.staleCount > 0) this.#add(['skipped'], 0)
   }
 
-  ack(id: StreamId, counter?: Counter): void {
-    const isDead = counter === 'dead-lettered' || counter === 'discarded'
-    const saveJob = prepareGivenUp(this.ctx, this.target, [id], isDead ? 'dead' : 'cancelled')
-    this.#add(['ack', encodeIds([id])], 0)
-    saveJob?.()
+  /** Makes the changes of `work` together with what `event` does to the entry's job. */
+  withJob(id: StreamId, event: JobEvent, work: () => void): void {
+    if (this.#jobs === undefined) work()
+    else applyJobEvent(this.ctx, this.target, [id], event, work)
+  }
+
+  ack(id: StreamId, counter?: Counter, event = CANCEL): void {
+    this.withJob(id, event, () => this.#add(['ack', encodeIds([id])], 0))
     if (counter !== undefined) this.count(counter)
   }
 
@@ -184,9 +196,9 @@ export class PolicyOutcome {
   /** Takes entries out of the backlog that will never be delivered. */
   drop(ids: readonly StreamId[]): void {
     if (ids.length === 0) return
-    const saveJobs = prepareGivenUp(this.ctx, this.target, ids, 'cancelled')
-    this.#add(['drop', encodeIds(ids)], ids.length * STREAM_ID_BYTES)
-    saveJobs?.()
+    applyJobEvent(this.ctx, this.target, ids, CANCEL, () =>
+      this.#add(['drop', encodeIds(ids)], ids.length * STREAM_ID_BYTES),
+    )
   }
 
   /** As drop(), of the first entries of the backlog, without reading them. They must be unrouted. */

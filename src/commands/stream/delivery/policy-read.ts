@@ -12,7 +12,7 @@ import type { StreamId } from '../../../base/stream-id.js'
 import type { GroupConsumer, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { catchUpWithTimer, reindexPending } from '../group-timer.js'
-import { attemptsOf, NumberedReply } from '../numbered-reply.js'
+import { attemptsOf, mayHaveOtherAdd, NumberedReply } from '../numbered-reply.js'
 import { DeliveriesReply } from '../stream-claim-read.js'
 import { ClaimOutcome, deliverInBatches, journalDelivery } from '../stream-outcomes.js'
 import type { ReadBudget } from '../stream-read-budget.js'
@@ -42,8 +42,9 @@ export function needsPlan(group: StreamGroup, options: ReadOptions, nowMs: numbe
   const { delivery } = group
   if (delivery === undefined) return false
   const { policy, scheduler } = delivery
-  if (policy.orderBy !== undefined || policy.maxDeliver === 1 || scheduler.hasRoutes) return true
-  if (delivery.isIndexed || delivery.tokensLeft(nowMs) < Infinity) return true
+  if (delivery.mayAllowOnlyOne || scheduler.hasRoutes || delivery.tokensLeft(nowMs) < Infinity) return true
+  if ((policy.orderBy !== undefined || delivery.isIndexed) && !delivery.isAllPlain) return true
+  if (options.withAdded && mayHaveOtherAdd(delivery, group.lastDeliveredId)) return true
   if (scheduler.skips.isAmongNext(options.count)) return true
   if (options.claimIdleMs !== undefined || hasPendingAhead(group)) {
     return delivery.hasPolicy || scheduler.heldCount + scheduler.marks.count > 0
@@ -89,7 +90,7 @@ export function prepareTargets<T extends ReadTarget>(
     catchUpWithTimer(ctx, target)
     if (target.id !== ID_NEW || !target.group.delivery!.isIndexed) continue
     if (targets.length === 1 && bypassesIndex(ctx, target.group, options)) continue
-    catchUpWithIndex(ctx, target, Math.min(Math.max(options.count, STEP_ENTRIES), PRELOAD_MAX))
+    catchUpWithIndex(ctx, target, options.count)
     const isAlone = targets.length === 1 && !mayCutPlan(options)
     const turns = !isAlone || ctx.keyspace.rows.misses.isCold ? preloadNextTurns(ctx, target, options) : undefined
     // Claims come first, and use up tokens.
@@ -100,12 +101,15 @@ export function prepareTargets<T extends ReadTarget>(
   return targets.length === 1 || options.noAck ? targets : takeTurns(ctx, options, targets)
 }
 
-function catchUpWithIndex(ctx: CommandContext, target: KeyedGroup, max: number): void {
+function catchUpWithIndex(ctx: CommandContext, target: KeyedGroup, wanted: number): void {
   const delivery = target.group.delivery!
+  const { backlog } = delivery.scheduler
+  const max = Math.min(Math.max(wanted, STEP_ENTRIES), PRELOAD_MAX)
+  const isShort = backlog.count > 0 && backlog.count < wanted && delivery.hasPlainTail
   for (let step = 0; step < INDEX_STEPS_MAX; step++) {
     if (delivery.reindexFrom !== undefined) PolicyOutcome.record(ctx, target, reindexPending)
-    else if (nextAdvanceMs(ctx, target.group) > ctx.nowMs) return
-    advanceIndex(ctx, target, max)
+    else if (!isShort && nextAdvanceMs(ctx, target.group) > ctx.nowMs) return
+    advanceIndex(ctx, target, max, wanted)
     if (delivery.reindexFrom === undefined && delivery.scheduler.tenants.readyCount > 0) return
   }
 }
@@ -121,7 +125,8 @@ function preloadNextTurns(ctx: CommandContext, { stream, group }: KeyedGroup, op
 export function canProgress(ctx: CommandContext, group: StreamGroup, options: ReadOptions): boolean {
   if (group.delivery!.tokensLeft(ctx.nowMs) < 1) return false
   if (options.claimIdleMs === undefined && group.delivery!.awaitsMatch) return false
-  const needsStep = group.delivery!.reindexFrom === undefined && nextAdvanceMs(ctx, group) <= ctx.nowMs
+  const needsStep =
+    group.delivery!.reindexFrom === undefined && !group.delivery!.isAllPlain && nextAdvanceMs(ctx, group) <= ctx.nowMs
   return needsStep || !ReadPlan.probe(ctx, group, options).isEmpty
 }
 
@@ -212,7 +217,7 @@ function replyOf({ key, group }: KeyedGroup, plan: ReadPlan, options: ReadOption
   if (options.claimIdleMs === undefined) {
     const slices = deliveries.map(({ entry }) => entry)
     if (!options.withDelivery) return new EntriesReply(key, slices)
-    return new NumberedReply(key, slices, attemptsOf(group.delivery!, deliveries))
+    return new NumberedReply(key, slices, attemptsOf(group.delivery!, deliveries, options.withAdded))
   }
   const retries = deliveries.flatMap(({ row, entry, isRetry }) => (isRetry ? [{ row: row!, entry }] : []))
   const others = deliveries.flatMap(({ entry, isRetry }) => (isRetry ? [] : [entry]))

@@ -1,6 +1,6 @@
 // Removes what XTENANT PURGE has ended, in bounded steps. It follows the index, which tells the tenant of each entry.
 
-import { compareIds, formatId, nextId } from '../../../base/stream-id.js'
+import { compareIds, formatId, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Backlog } from '../../../types/stream/scheduler/backlog.js'
 import { PURGE_FROM } from '../../../types/stream/scheduler/purges.js'
@@ -13,6 +13,8 @@ const SEEN_PER_REMOVED = 4
 
 /** The first ID whose route is not known yet; undefined if there is none. */
 function routedEnd(backlog: Backlog): StreamId | undefined {
+  // After a change of the routing options, the entries of the gap may have tenants.
+  if (backlog.unroutedFrom !== undefined && backlog.gap !== undefined) return ID_MIN
   return backlog.unroutedFrom ?? (backlog.tailCount > 0 ? nextId(backlog.reach) : undefined)
 }
 

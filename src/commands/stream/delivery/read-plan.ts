@@ -39,23 +39,27 @@ export function mayCutPlan({ countMax, sizeMax, keys }: ReadOptions): boolean {
   return sizeMax !== undefined && (keys.length > 1 || sizeMax < 2 * BYTES_MAX)
 }
 
-/** Whether this read of an indexed group takes all that waits, which then need not pass through the index. */
+/** Whether this read of an indexed group needs no index: all that waits is plain, or the read takes all of it. */
 export function bypassesIndex(ctx: CommandContext, group: StreamGroup, options: ReadOptions): boolean {
   const delivery = group.delivery!
   const { policy, scheduler } = delivery
-  if (scheduler.backlog.indexedTo !== undefined || delivery.limitsTenants || policy.orderBy !== undefined) return false
-  if (policy.maxDeliver === 1 || options.claimIdleMs !== undefined || mayCutPlan(options)) return false
+  if (scheduler.backlog.indexedTo !== undefined || delivery.limitsTenants) return false
+  if (delivery.isAllPlain) return true
+  if (policy.orderBy !== undefined && delivery.jobs === undefined) return false
+  if (delivery.mayAllowOnlyOne || options.claimIdleMs !== undefined || mayCutPlan(options)) return false
   if (scheduler.length(Queue.New) > 0 || scheduler.hasDueRetry(ctx.nowMs)) return false
   if (scheduler.purges.from !== undefined) return false
   const room = Math.min(delivery.pendingRoom, delivery.tokensLeft(ctx.nowMs), newEntriesMax(ctx, group, options))
-  return scheduler.backlog.tailCount <= Math.min(options.count, room, BYPASSED_MAX)
+  if (scheduler.backlog.tailCount > Math.min(options.count, room, BYPASSED_MAX)) return false
+  return policy.orderBy === undefined || delivery.tail()?.hasLanes === false
 }
 
 /** The next deliveries of an indexed group, as far as one read may take them. */
 export function nextTurns(ctx: CommandContext, group: StreamGroup, options: ReadOptions, allowance: Allowance): Turns {
   const { scheduler, policy, pendingRoom } = group.delivery!
   const { length, entryBytes } = group.stream
-  const fitting = policy.maxDeliver === 1 ? 1 : Math.ceil((BYTES_MAX * (length + 1)) / (entryBytes + 1))
+  const fitting =
+    policy.maxDeliver === 1 && options.lastAttempts < 2 ? 1 : Math.ceil((BYTES_MAX * (length + 1)) / (entryBytes + 1))
   const room = Math.min(options.noAck ? Infinity : pendingRoom, newEntriesMax(ctx, group, options))
   // Redriven entries are pending already, so a full disk does not hold them back.
   const held = options.noAck ? 0 : Math.min(scheduler.length(Queue.New), pendingRoom, 1)
@@ -119,13 +123,14 @@ export class ReadPlan {
     this.#addQueue(Queue.New, nowMs)
     this.#room = Math.min(this.#room, newEntriesMax(ctx, group, options))
     this.#addNew(lookAheadMax(ctx))
-    if (delivery.isIndexed && this.count > 1) this.deliveries = inTurns(this.deliveries, delivery.scheduler.weights)
+    if (delivery.isIndexed && this.count > 1 && !delivery.isAllPlain)
+      this.deliveries = inTurns(this.deliveries, delivery.scheduler.weights)
   }
 
   /** What a read would deliver first. */
   static probe(ctx: CommandContext, group: StreamGroup, options: ReadOptions): ReadPlan {
     // A read that takes everything has left the index behind, where a smaller one would find nothing.
-    const takesAll = group.delivery!.isIndexed && bypassesIndex(ctx, group, options)
+    const takesAll = group.isIndexed && !group.delivery!.isAllPlain && bypassesIndex(ctx, group, options)
     return new ReadPlan(ctx, group, takesAll ? options : { ...options, count: 1 })
   }
 
@@ -144,7 +149,7 @@ export class ReadPlan {
   }
 
   get isLastAttempt(): boolean {
-    return this.count === 1 && this.#delivery.isLastAttempt(this.deliveries[0].row?.deliveries ?? 0)
+    return this.count === 1 && this.#delivery.isLastAttempt(this.deliveries[0].id, this.deliveries[0].row?.deliveries)
   }
 
   #addTurns({ taken, lacksRoom }: Turns, nowMs: number): void {
@@ -244,16 +249,23 @@ export class ReadPlan {
     return this.#closed || this.#allowance.tokens < 1
   }
 
-  /** Adds it if the reply takes one more entry. A last attempt shares it with no other. */
+  /** Adds it if the reply takes one more entry. A last attempt shares it only as far as LASTATTEMPTS allows. */
   #admit(planned: Planned): boolean {
-    const { count, claimIdleMs, noAck, withDelivery } = this.#options
-    const isLast = !noAck && this.#delivery.isLastAttempt(planned.row?.deliveries ?? 0)
+    const { count, claimIdleMs, noAck, withDelivery, lastAttempts } = this.#options
+    const { id, row } = planned
+    const isLast = !noAck && this.#delivery.isLastAttempt(id, row?.deliveries)
+    const isAlone = isLast && (lastAttempts === 0 || (row !== undefined && this.#wasUnanswered(row)))
     const bytes =
       planned.entry.to - planned.entry.from + (claimIdleMs !== undefined || withDelivery ? DELIVERY_BYTES : 0)
-    const admitted = !(isLast && this.count > 0) && this.#budget?.takes(bytes) !== false
-    this.#closed = !admitted || isLast || this.count + 1 >= count
+    const admitted = !(isLast && this.count >= (isAlone ? 1 : lastAttempts)) && this.#budget?.takes(bytes) !== false
+    this.#closed = !admitted || isAlone || this.count + 1 >= count
     if (admitted) this.deliveries.push(planned)
     return admitted
+  }
+
+  /** Such an entry may have crashed its worker. */
+  #wasUnanswered({ id, owner, deliveries }: Pending): boolean {
+    return owner !== undefined || this.#delivery.scheduler.marks.wasUnanswered(id, deliveries)
   }
 
   #spend(entry: WireSlice | undefined): void {

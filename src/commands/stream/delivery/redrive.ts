@@ -11,7 +11,7 @@ import { Router } from '../../../types/stream/scheduler/route.js'
 import type { Stream, StreamGroup, WireSlice } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
-import { isIdReused, prepareRedriven } from '../jobs/job-changes.js'
+import { isIdReused, reopenJobs } from '../jobs/job-letters.js'
 import { createMember, STREAM_BYTES } from '../prefix/absent-streams.js'
 import { inPages, pagedStream, streamToWrite } from '../stream-arguments.js'
 import { originalOf } from './dead-letters.js'
@@ -175,12 +175,12 @@ export function returnLetters(
   const bytes = letters.reduce((sum, letter) => sum + 2 * redrivenBytes(key, name, letter), 0)
   PolicyOutcome.record(ctx, { key, stream, group }, outcome => {
     outcome.reserve(bytes + sourceKey.length)
-    const saveJobs = prepareRedriven(ctx, outcome.target, letters)
-    for (const { id, entry } of letters) {
-      outcome.hold(id, 0, HOLD_NEW, outcome.delivery.routeFor(sliceOfEntry(entry), true))
-      outcome.setPayload(id, entry)
-    }
-    saveJobs?.()
+    reopenJobs(ctx, outcome.target, letters, () => {
+      for (const { id, entry } of letters) {
+        outcome.hold(id, 0, HOLD_NEW, outcome.delivery.routeFor(sliceOfEntry(entry), true))
+        outcome.setPayload(id, entry)
+      }
+    })
     countRedriven(outcome, letters.length)
   })
   remove()

@@ -24,12 +24,12 @@ export function mayLimitTenants(stream: StreamValue): boolean {
   return false
 }
 
-/** Before XADD changes the stream. @param fieldsAt the argument with the first field @throws ReplyError, PageMiss */
-export function checkTenantBacklogs(ctx: CommandContext, stream: StreamValue, fieldsAt: number): void {
+/** Before XADD changes the stream. The fields are the arguments in [from, to). @throws ReplyError, PageMiss */
+export function checkTenantBacklogs(ctx: CommandContext, stream: StreamValue, from: number, to: number): void {
   if (ctx.replaying) return
   // A corrupt group must not keep producers from the others.
   for (const group of unlessCorrupt(() => limitingGroups(stream), [])) {
-    const refusal = unlessCorrupt(() => refusalOf(group, ctx.request, fieldsAt), undefined)
+    const refusal = unlessCorrupt(() => refusalOf(group, ctx.request, from, to), undefined)
     if (refusal === undefined) continue
     ctx.server.timers?.count('backlog-refusals', 1)
     throw new ReplyError(refusal)
@@ -53,14 +53,14 @@ function limitingGroups(stream: StreamValue): StreamGroup[] {
   return groups
 }
 
-function refusalOf(group: StreamGroup, request: Request, fieldsAt: number): string | undefined {
+function refusalOf(group: StreamGroup, request: Request, from: number, to: number): string | undefined {
   const delivery = group.delivery!
   const { policy, router, scheduler } = delivery
-  const value = lastValue(request, fieldsAt, policy.fairBy!)
+  const value = lastValue(request, from, to, policy.fairBy!)
   const key = value === undefined ? NO_VALUE : valueKey(value)
   const limit = scheduler.limits.of(key).maxBacklog
   if (limit === undefined) return undefined
-  if (policy.filter !== undefined && !router.acceptsValue(lastValue(request, fieldsAt, policy.filter))) return undefined
+  if (policy.filter !== undefined && !router.acceptsValue(lastValue(request, from, to, policy.filter))) return undefined
   const backlog = backlogOf(delivery, key, limit)
   if (backlog < limit) return undefined
   const who = value === undefined ? 'the unnamed tenant' : `tenant '${value.toString('latin1', 0, QUOTED_NAME_MAX)}'`
@@ -68,8 +68,8 @@ function refusalOf(group: StreamGroup, request: Request, fieldsAt: number): stri
   return `BACKLOG ${who} has ${backlog} unfinished entries in group '${name}'; its limit is ${limit}`
 }
 
-function lastValue(request: Request, fieldsAt: number, field: string): Buffer | undefined {
-  for (let at = request.argc - 2; at >= fieldsAt; at -= 2) {
+function lastValue(request: Request, from: number, to: number, field: string): Buffer | undefined {
+  for (let at = to - 2; at >= from; at -= 2) {
     if (request.lengths[at] === field.length && request.text(at) === field) return request.bytes(at + 1)
   }
   return undefined

@@ -2,6 +2,7 @@
 
 import { ReplyError } from '../../../base/errors.js'
 import { JOB_ID_BYTES_MAX, PROGRESS_BYTES_MAX } from '../../../base/job-limits.js'
+import { TOKEN_BYTES_MAX } from '../../../types/stream/jobs/job-receipts.js'
 import { isJobIdLength } from '../../../types/stream/jobs/job-record.js'
 import type { Args } from '../../table/args.js'
 
@@ -21,4 +22,11 @@ export function takeJobId(a: Args): string {
 
 export function takeProgress(a: Args): string {
   return takeBounded(a, 'the progress', PROGRESS_BYTES_MAX)
+}
+
+/** The option ONCE, if it is next. */
+export function takeOnceToken(a: Args): string | undefined {
+  const token = a.take('ONCE') ? takeBounded(a, 'a ONCE token', TOKEN_BYTES_MAX) : undefined
+  if (token === '') throw new ReplyError('ERR a ONCE token must not be empty')
+  return token
 }

@@ -2,12 +2,15 @@
 
 import { quoting, ReplyError, replyErrors, unlessCorrupt } from '../../../base/errors.js'
 import { KEEP_MS_DEFAULT } from '../../../base/job-limits.js'
-import { decodeJob, RESTORED_ENDING_MAX } from '../../../types/stream/jobs/job-record.js'
-import type { JobRecord } from '../../../types/stream/jobs/job-record.js'
-import { JOB_STATE, JobRecords } from '../../../types/stream/jobs/job-records.js'
+import { RESTORED_ENDING_MAX } from '../../../types/stream/jobs/job-record.js'
+import { JOB_COUNTERS, JOB_STATE, JobRecords } from '../../../types/stream/jobs/job-records.js'
 import type { JobSettings } from '../../../types/stream/jobs/job-records.js'
+import { decodeRow, storeRow } from '../../../types/stream/jobs/job-rows.js'
+import type { JobRow } from '../../../types/stream/jobs/job-rows.js'
 import { jobsOf } from '../../../types/stream/jobs/job-status.js'
+import { TIME_MS_MAX } from '../../../types/stream/policy/timer-index.js'
 import type { StreamValue } from '../../../types/stream/stream-value.js'
+import { requireKeyAccess } from '../../acl/implied-access.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/metadata.js'
@@ -16,8 +19,10 @@ import { groupOf, pagedStream, streamAt, streamToWrite } from '../stream-argumen
 import { setPolicy } from '../stream-options.js'
 import { EFFECT_FRAMING_BYTES, ensureStreamPolicy, takeInRange, writeFields } from '../stream-policy.js'
 import { takeBounded } from './job-arguments.js'
-import type { JobStream } from './job-changes.js'
-import { JOB_BATCH } from './job-timer.js'
+import { INDEX_BATCH } from './job-catch-up.js'
+import { QueueLetters } from './job-letters.js'
+import type { JobStream } from './job-store.js'
+import { JOB_BATCH, RECEIPT_BATCH } from './job-timer.js'
 import { withChoices } from './open-defaults.js'
 import { takeKeepMs } from './queue-options.js'
 
@@ -93,6 +98,10 @@ export const xjobset = defineCommand({
   },
 })
 
+export function keepDeadField({ keepDeadMs }: JobRecords): [string, number][] {
+  return keepDeadMs === 0 ? [] : [['keepdead', keepDeadMs]]
+}
+
 export const xjobinfo = defineCommand({
   ...JOB_COMMAND,
   name: 'xjobinfo',
@@ -115,9 +124,25 @@ export const xjobinfo = defineCommand({
       ['ended', jobs.endedCount],
       ['bytes', jobs.bytes],
       ['duplicates', stream!.policy!.counter(JOB_STATE.DUPLICATES)],
+      ...keepDeadField(jobs),
     ])
   },
 })
+
+/** The caller journals the change. @throws ReplyError */
+export function setJobCounter(ctx: CommandContext, key: string, name: string, value: number): void {
+  const stream = pagedStream(ctx, key)
+  if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
+  const isSequence = name === JOB_STATE.ENDINGS || name === JOB_STATE.REVISIONS
+  if (isSequence && (value < (stream.policy?.counter(name) ?? 0) || value > RESTORED_ENDING_MAX)) {
+    throw new ReplyError(`ERR ${name} cannot decrease, or exceed ${RESTORED_ENDING_MAX}`)
+  }
+  const isExpiry = name === JOB_STATE.KEEP_DEAD
+  const letterKey = isExpiry && jobsOf(stream) ? new QueueLetters(ctx, jobsNeeded(key, stream)).key : undefined
+  if (letterKey !== undefined) requireKeyAccess(ctx, ctx.request.text(0), letterKey, 'W')
+  ensureStreamPolicy(ctx, key, stream).setCounter(name, value)
+  if (isExpiry) stream.policy!.wakeAt(0)
+}
 
 /** Undefined if the arguments of XCFGRESTORE concern something else. @throws ReplyError */
 export function parseJobState(a: Args): ((ctx: CommandContext, key: string) => void) | undefined {
@@ -129,18 +154,34 @@ export function parseJobState(a: Args): ((ctx: CommandContext, key: string) => v
     const count = takeInRange(a, 'FORGETJOBS', 1, JOB_BATCH)
     return (ctx, key) => jobsNeeded(key, streamToWrite(ctx, key)).jobs.forgetFirst(count)
   }
-  if (!a.take('JOBS')) return undefined
-  const malformed = 'ERR a job record is malformed'
-  const records: [JobRecord, Buffer][] = []
-  while (a.remaining > 0) {
-    const [location, bytes] = [a.text(), a.bytes()]
-    const job = unlessCorrupt(() => decodeJob(location, bytes), undefined)
-    if (job === undefined) throw new ReplyError(malformed)
-    records.push([job, bytes])
+  if (a.take('INDEXJOBS')) {
+    const count = takeInRange(a, 'INDEXJOBS', 1, INDEX_BATCH)
+    return (ctx, key) => jobsNeeded(key, streamToWrite(ctx, key)).jobs.indexNext(count)
   }
+  if (a.take('FORGETREPLIES')) {
+    const count = takeInRange(a, 'FORGETREPLIES', 1, RECEIPT_BATCH)
+    return (ctx, key) => jobsNeeded(key, streamToWrite(ctx, key)).jobs.receipts.forgetFirst(count)
+  }
+  if (a.remaining > 1 && a.peekIs('COUNTER') && JOB_COUNTERS.includes(a.request.text(a.at + 1))) {
+    const [, name, value] = [a.text(), a.text(), takeInRange(a, 'a counter', 0, TIME_MS_MAX)]
+    return (ctx, key) => setJobCounter(ctx, key, name, value)
+  }
+  return a.take('JOBS') ? parseRows(a) : undefined
+}
+
+function parseRows(a: Args): (ctx: CommandContext, key: string) => void {
+  const malformed = 'ERR a job record is malformed'
+  const rows: JobRow[] = []
+  while (a.remaining > 0) {
+    const row = unlessCorrupt(() => decodeRow(a.text(), a.bytes()), undefined)
+    if (row === undefined) throw new ReplyError(malformed)
+    rows.push(row)
+  }
+  const overflows = ({ job }: JobRow): boolean =>
+    job !== undefined && Math.max(job.ending, job.revision) > RESTORED_ENDING_MAX
   return (ctx, key) => {
     const { jobs } = jobsNeeded(key, streamToWrite(ctx, key))
-    if (!ctx.replaying && records.some(([job]) => job.ending > RESTORED_ENDING_MAX)) throw new ReplyError(malformed)
-    for (const [job, bytes] of records) jobs.put(job, bytes)
+    if (!ctx.replaying && rows.some(overflows)) throw new ReplyError(malformed)
+    for (const row of rows) storeRow(jobs, row)
   }
 }

@@ -5,12 +5,10 @@ import { isFinalState, JOBS_READ_MAX, RESULT_BYTES_MAX } from '../../../base/job
 import type { FieldValue } from '../../../base/policy-options.js'
 import { formatId } from '../../../base/stream-id.js'
 import type { Reply } from '../../../resp/reply.js'
-import { startOfFields } from '../../../types/stream/delivery/entry-fields.js'
 import { entryIdOf } from '../../../types/stream/jobs/job-record.js'
 import type { JobRecord } from '../../../types/stream/jobs/job-record.js'
-import { entryOfJob, findJob, jobStatusOf, scheduledItemOf } from '../../../types/stream/jobs/job-status.js'
+import { findJob, jobStatusOf } from '../../../types/stream/jobs/job-status.js'
 import type { JobStatus } from '../../../types/stream/jobs/job-status.js'
-import { scheduledFields } from '../../../types/stream/policy/schedule-data.js'
 import { TIME_MS_MAX } from '../../../types/stream/policy/timer-index.js'
 import type { CommandContext, Wait } from '../../table/context.js'
 import { Flag } from '../../table/metadata.js'
@@ -18,8 +16,9 @@ import { defineCommand, keysAt } from '../../table/spec.js'
 import { streamAt, streamIfAny } from '../stream-arguments.js'
 import { takeInRange, writeFields } from '../stream-policy.js'
 import { takeJobId } from './job-arguments.js'
-import type { JobStream } from './job-changes.js'
 import { JOB_COMMAND, jobsNeeded } from './job-config.js'
+import { ownFieldsOf } from './job-data.js'
+import type { JobStream } from './job-store.js'
 import { endReported } from './removed-jobs.js'
 
 /** A job that a trim or a deletion has removed ends without waking anybody, so a wait also looks this often. */
@@ -32,11 +31,12 @@ function statusIn({ stream, jobs }: JobStream, id: string, nowMs: number): JobSt
   return job && jobStatusOf(stream, jobs, job)
 }
 
-function writeStatus(reply: Reply, status: JobStatus | undefined): void {
-  if (status === undefined) return reply.nullArray()
+export type StatusField = readonly [string, FieldValue | undefined]
+
+export function statusFields(status: JobStatus): StatusField[] {
   const { job, state, attempt, startedMs, dueMs, consumer } = status
   const entryId = entryIdOf(job)
-  const fields: [string, FieldValue | undefined][] = [
+  const fields: StatusField[] = [
     ['state', state],
     ['attempt', attempt],
     ['entry', entryId && formatId(entryId)],
@@ -50,10 +50,12 @@ function writeStatus(reply: Reply, status: JobStatus | undefined): void {
     ['result', job.result || undefined],
     ['result-lost', job.isResultLost ? 1 : undefined],
   ]
-  writeFields(
-    reply,
-    fields.filter(([, value]) => value !== undefined),
-  )
+  return fields.filter(([, value]) => value !== undefined)
+}
+
+function writeStatus(reply: Reply, status: JobStatus | undefined): void {
+  if (status === undefined) reply.nullArray()
+  else writeFields(reply, statusFields(status))
 }
 
 export const xjobget = defineCommand({
@@ -91,14 +93,9 @@ export const xjobfields = defineCommand({
   run(ctx, { key, id }) {
     const { stream, jobs } = jobsNeeded(key, streamAt(ctx, key))
     const job = findJob(stream, jobs, id, ctx.nowMs)
-    const item = job && scheduledItemOf(stream, job)
-    if (item !== undefined) {
-      const fields = scheduledFields(stream.policy!, item)
-      return ctx.reply.wire(fields, 0, fields.length)
-    }
-    const entry = job && entryOfJob(stream, job)
-    if (entry === undefined) return ctx.reply.nullArray()
-    ctx.reply.wire(entry.bytes, startOfFields(entry), entry.to)
+    const fields = job && ownFieldsOf({ key, stream, jobs }, job)
+    if (fields === undefined) ctx.reply.nullArray()
+    else ctx.reply.wire(fields, 0, fields.length)
   },
 })
 
@@ -196,7 +193,12 @@ class EndingsWait implements Wait {
     const ended: (JobRecord | undefined)[] = []
     stream.rows.misses.readFirst(endings.length, i => void (ended[i] = jobs.endedAt(endings[i])))
     const found = ended.filter(job => job !== undefined)
-    writeEnded(ctx.reply, endings.at(-1)?.number ?? jobs.lastEnding, found, this.resultBytesMax)
+    writeEnded(
+      ctx.reply,
+      endings.length < JOBS_READ_MAX ? jobs.lastEnding : endings.at(-1)!.number,
+      found,
+      this.resultBytesMax,
+    )
     return true
   }
 

@@ -1,6 +1,9 @@
-// The background work on job records, in bounded batches: it removes expired ones, and ends those whose entries have
-// left the group wholesale, by a trim for example.
+// The background work on job records, in bounded batches: it removes expired records, dead jobs and receipts, and ends
+// the jobs whose entries have left the group wholesale, by a trim for example.
 
+import { getU48 } from '../../../storage/row.js'
+import { JOB_TREE } from '../../../types/stream/jobs/job-indexes.js'
+import { detached } from '../../../types/stream/jobs/job-record.js'
 import type { JobRecord } from '../../../types/stream/jobs/job-record.js'
 import { JOB_TIMER_DELAY_MS } from '../../../types/stream/jobs/job-records.js'
 import type { JobRecords } from '../../../types/stream/jobs/job-records.js'
@@ -9,12 +12,18 @@ import type { StreamValue } from '../../../types/stream/stream-value.js'
 import type { CommandContext } from '../../table/context.js'
 import { isDepleted } from '../delivery/disk-limits.js'
 import { EFFECT_FRAMING_BYTES } from '../stream-policy.js'
-import { jobsToChange, prepareEndings, prepareJobs } from './job-changes.js'
-import type { JobStream } from './job-changes.js'
+import { catchUpOnce } from './job-catch-up.js'
+import { cancelJobs } from './job-events.js'
+import { QueueLetters } from './job-letters.js'
+import { removeJobs } from './job-removal.js'
+import { changeJobs, jobsToChange } from './job-store.js'
+import type { JobStream } from './job-store.js'
 import { findRemoved } from './removed-jobs.js'
 
 /** Each may change a page of its own. */
 export const JOB_BATCH = 256
+/** Receipts go by whole pages. */
+export const RECEIPT_BATCH = 100_000
 const JOB_BATCH_BYTES = 1 << 20
 /** An expiry may rewrite a page of the ID index, and a batch of those must be a small part of the usable disk space. */
 const DISK_BYTES_PER_EXPIRY = 64 << 10
@@ -24,7 +33,42 @@ const SWEEP_PAUSE_MS = 250
 /** Returns when to run again, in Unix ms. */
 export function runJobTimer(ctx: CommandContext, key: string, stream: StreamValue): number {
   const target = jobsToChange(ctx, key, stream)
-  return target === undefined ? Infinity : Math.min(expire(ctx, target), sweep(ctx, target))
+  if (target === undefined) return Infinity
+  const expiryMs = Math.min(expire(ctx, target), expireDead(ctx, target), expireReceipts(ctx, target))
+  const catchUpMs = isDepleted(ctx) || catchUpOnce(ctx, target) ? Infinity : ctx.nowMs
+  return Math.min(expiryMs, catchUpMs, sweep(ctx, target))
+}
+
+/** How many jobs one step may remove or retry. */
+export function jobsPerStep({ server }: CommandContext): number {
+  const usableBytes = server.durability?.volumeRoom?.usableBytes ?? Infinity
+  return Math.min(Math.max(Math.floor(usableBytes / DISK_BYTES_PER_EXPIRY), 1), JOB_BATCH)
+}
+
+function expireReceipts(ctx: CommandContext, { key, jobs: { receipts } }: JobStream): number {
+  if (receipts.expiryMs > ctx.nowMs) return receipts.expiryMs
+  const count = Math.min(receipts.firstHourCount, RECEIPT_BATCH)
+  ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
+  receipts.forgetFirst(count)
+  ctx.effect('XCFGRESTORE', key, 'FORGETREPLIES', count)
+  return ctx.nowMs
+}
+
+function expireDead(ctx: CommandContext, target: JobStream): number {
+  const { jobs } = target
+  if (jobs.keepDeadMs === 0) return Infinity
+  const { length = 0, entryBytes = 0 } = new QueueLetters(ctx, target).source ?? {}
+  const countMax = Math.min(jobsPerStep(ctx), Math.ceil((JOB_BATCH_BYTES * (length + 1)) / (entryBytes + 1)))
+  const expired: JobRecord[] = []
+  let nextMs = Infinity
+  for (const { key, value } of jobs.policy.tree(JOB_TREE.DEAD).from()) {
+    nextMs = ctx.server.timers!.steps.after(jobs.keepDeadMs, getU48(key, 0))
+    if (nextMs > ctx.nowMs) break
+    const job = jobs.endedRecordAt(value.latin1Slice())
+    if (job !== undefined && expired.push(job) === countMax) break
+  }
+  removeJobs(ctx, target, expired, 'expired')
+  return expired.length === countMax ? ctx.nowMs + 1 : Math.max(nextMs, ctx.nowMs + JOB_TIMER_DELAY_MS)
 }
 
 function expire(ctx: CommandContext, target: JobStream): number {
@@ -39,21 +83,19 @@ function expire(ctx: CommandContext, target: JobStream): number {
   const oldest = jobs.endedAt(first)
   if (isAhead(oldest)) {
     // A wrong clock has dated these. They end again now, or they would keep all later records from expiring.
-    const redated = firstEnded(jobs, JOB_BATCH, isAhead).map((job, i) => ({
-      ...job!,
-      ending: jobs.lastEnding + 1 + i,
-      endedMs: nowMs,
+    const redated = firstEnded(jobs, JOB_BATCH, isAhead).map((before, i) => ({
+      before,
+      after: { ...before!, ending: jobs.lastEnding + 1 + i, endedMs: nowMs },
     }))
-    prepareJobs(ctx, target, redated)?.()
+    changeJobs(ctx, target, redated)
     return nowMs
   }
   if (expiryMs(oldest) > nowMs) return Math.max(expiryMs(oldest), nowMs + JOB_TIMER_DELAY_MS)
-  const usableBytes = ctx.server.durability.volumeRoom?.usableBytes ?? Infinity
-  const countMax = Math.min(Math.max(Math.floor(usableBytes / DISK_BYTES_PER_EXPIRY), 1), JOB_BATCH)
+  const countMax = jobsPerStep(ctx)
   const expired = firstEnded(jobs, countMax, job => expiryMs(job) <= nowMs)
-  stream.rows.misses.readFirst(expired.length, i => expired[i] && jobs.preloadId(expired[i].id))
+  stream.rows.misses.readFirst(expired.length, i => expired[i] && jobs.preload(expired[i], detached(expired[i])))
   ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
-  jobs.forgetFirst(expired.length)
+  jobs.forgetFirst(expired.length, expired)
   ctx.effect('XCFGRESTORE', key, 'FORGETJOBS', expired.length)
   // The pause lets a checkpoint begin between two batches.
   return countMax < JOB_BATCH ? nowMs + 1 : nowMs
@@ -82,7 +124,7 @@ function sweep(ctx: CommandContext, target: JobStream): number {
   if (atMs > nowMs && atMs <= nowMs + JOB_TIMER_DELAY_MS) return atMs
   if (isDepleted(ctx)) return nowMs + JOB_TIMER_DELAY_MS
   const { removed, next } = findRemoved(target, from, JOB_BATCH)
-  prepareEndings(ctx, target, removed, 'cancelled')?.()
+  cancelJobs(ctx, target, removed)
   const pauseMs = next === '' ? JOB_TIMER_DELAY_MS : removed.length === 0 ? SWEEP_PAUSE_MS : 0
   jobs.sweep = { from: next, atMs: nowMs + pauseMs, writes: from === '' ? writes : jobs.sweep.writes }
   return next === '' && jobs.sweep.writes === writes ? Infinity : jobs.sweep.atMs

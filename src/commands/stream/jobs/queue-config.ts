@@ -5,6 +5,7 @@ import { assert } from '../../../base/assert.js'
 import { ReplyError } from '../../../base/errors.js'
 import { formatId } from '../../../base/stream-id.js'
 import { KEY_BYTES_MAX } from '../../../keyspace/key-directory.js'
+import { JOB_STATE } from '../../../types/stream/jobs/job-records.js'
 import { jobsOf } from '../../../types/stream/jobs/job-status.js'
 import { letterTargetOf } from '../../../types/stream/prefix/resolve.js'
 import type { StreamValue } from '../../../types/stream/stream-value.js'
@@ -19,14 +20,14 @@ import { setPolicy } from '../stream-options.js'
 import { writeFields } from '../stream-policy.js'
 import { findGroupStart, FROM_THE_START } from './group-restore.js'
 import type { GroupStart } from './group-restore.js'
-import { configureJobs } from './job-config.js'
+import { configureJobs, keepDeadField, setJobCounter } from './job-config.js'
 import { keepOpen, limitsAtDefault } from './open-defaults.js'
 import type { QueueConfig } from './queue-options.js'
 import { planQueue } from './queue-plan.js'
 import type { QueuePlan } from './queue-plan.js'
 
 /** The effects of a set-up apart from skips, and an upper bound for one skip in the journal. */
-const EFFECTS_MAX = 8
+const EFFECTS_MAX = 9
 const SKIP_BYTES = 32
 
 /** Replies too. */
@@ -36,6 +37,9 @@ export function setQueueConfig(ctx: CommandContext, key: string, config: QueueCo
   const { settings } = plan
   requireRights(ctx, key, plan)
   const jobs = jobsOf(found)
+  const keepDeadMs = config.keepDeadMs === (jobs?.keepDeadMs ?? 0) ? undefined : config.keepDeadMs
+  const letterKey = letterTargetOf(ctx.db, key, found?.group(settings.group)?.delivery?.policy)
+  if (keepDeadMs !== undefined && letterKey !== undefined) requireKeyAccess(ctx, 'XCFGSET', letterKey, 'W')
   if (plan.createsGroup) requireRoom(ctx, key, found)
   const start = plan.createsGroup && jobs !== undefined ? findGroupStart(found!, jobs) : FROM_THE_START
   const effectBytes = STREAM_BYTES + key.length + settings.group.length
@@ -52,6 +56,10 @@ export function setQueueConfig(ctx: CommandContext, key: string, config: QueueCo
   assert(jobsOf(stream)?.group === group.name, 'the records of a queue follow its group')
   if (plan.ofGroup !== undefined) setGroupConfig(ctx, key, plan.ofGroup)
   if (plan.ofStream.size > 0) setPolicy(ctx, key, stream, plan.ofStream)
+  if (keepDeadMs !== undefined) {
+    setJobCounter(ctx, key, JOB_STATE.KEEP_DEAD, keepDeadMs)
+    ctx.effect('XCFGRESTORE', key, 'COUNTER', JOB_STATE.KEEP_DEAD, keepDeadMs)
+  }
   const open = limitsAtDefault(stream).filter(keyword => plan.open.includes(keyword) && !config.ofStream.has(keyword))
   keepOpen(ctx, key, stream, open)
   if (stream.limits!.fsync !== undefined) ctx.syncBeforeReply?.()
@@ -64,6 +72,7 @@ export function setQueueConfig(ctx: CommandContext, key: string, config: QueueCo
     ['priorityby', policy.priorityBy],
     ['orderby', policy.orderBy],
     ['deadletter', letterTargetOf(ctx.db, key, policy)],
+    ...keepDeadField(jobsOf(stream)!),
   ])
 }
 

@@ -14,12 +14,14 @@ import { takeInRange } from '../stream-policy.js'
 export interface QueueConfig {
   groupName?: string
   keepMs?: number
+  /** 0 for NONE. */
+  keepDeadMs?: number
   readonly ofStream: StreamConfig['changes']
   readonly ofGroup: Omit<GroupConfig, 'group'>
 }
 
 const OPTIONS = { ...GROUP_OPTIONS, ...STREAM_OPTIONS }
-const KEYWORDS = ['GROUP', 'KEEP', ...Object.values(OPTIONS).map(({ keyword }) => keyword)]
+const KEYWORDS = ['GROUP', 'KEEP', 'KEEPDEAD', ...Object.values(OPTIONS).map(({ keyword }) => keyword)]
 
 /** @throws ReplyError */
 export function takeKeepMs(a: Args): number {
@@ -35,7 +37,9 @@ export function parseQueueConfig(a: Args): QueueConfig {
     }
     if (config.groupName === undefined && a.take('GROUP')) config.groupName = a.text()
     else if (config.keepMs === undefined && a.take('KEEP')) config.keepMs = takeKeepMs(a)
-    else if (!takeStreamOption(a, config.ofStream) && !takeGroupOption(a, config.ofGroup, KEYWORDS)) {
+    else if (config.keepDeadMs === undefined && a.take('KEEPDEAD')) {
+      config.keepDeadMs = a.take('NONE') ? 0 : takeInRange(a, 'KEEPDEAD', KEEP_MS_MIN, KEEP_MS_MAX)
+    } else if (!takeStreamOption(a, config.ofStream) && !takeGroupOption(a, config.ofGroup, KEYWORDS)) {
       throw new ReplyError(quoting`ERR unknown or repeated queue option '${a.text()}'`)
     }
   }

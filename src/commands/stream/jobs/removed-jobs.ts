@@ -2,8 +2,9 @@
 // cancelled while its record is still open. A rewind, a wider filter or a claim could bring the entry back, so the
 // record is ended before a client hears of the cancellation.
 
-import { CorruptionError, unlessCorrupt } from '../../../base/errors.js'
-import { entryIdOf } from '../../../types/stream/jobs/job-record.js'
+import { unlessCorrupt } from '../../../base/errors.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import { entryIdOf, entryLocation } from '../../../types/stream/jobs/job-record.js'
 import type { JobRecord } from '../../../types/stream/jobs/job-record.js'
 import { JOB_CLAIM_BYTES } from '../../../types/stream/jobs/job-records.js'
 import { jobStatusOf } from '../../../types/stream/jobs/job-status.js'
@@ -11,8 +12,9 @@ import type { JobStatus } from '../../../types/stream/jobs/job-status.js'
 import type { StreamValue } from '../../../types/stream/stream-value.js'
 import type { CommandContext } from '../../table/context.js'
 import { isDepleted, movesThatFit } from '../delivery/disk-limits.js'
-import { jobsToChange, prepareEndings } from './job-changes.js'
-import type { JobStream } from './job-changes.js'
+import { cancelJobs } from './job-events.js'
+import { inPlaceOfTimer, jobsToChange } from './job-store.js'
+import type { JobStream } from './job-store.js'
 
 /** Bounds the duration of a command that moves or destroys a group. */
 const ENDED_AT_ONCE = 10_000
@@ -41,12 +43,26 @@ export function findRemoved(
 export function endRemoved(ctx: CommandContext, key: string, stream: StreamValue, group: string): void {
   const target = jobsToChange(ctx, key, stream)
   if (target?.jobs.group !== group || isDepleted(ctx)) return
-  const save = unlessCorrupt(() => {
-    const { removed } = findRemoved(target, '', ENDED_AT_ONCE)
+  cancelWhatFits(ctx, target, () => findRemoved(target, '', ENDED_AT_ONCE).removed)
+}
+
+/** As the last change of a command that has deleted or passed some of these entries. */
+export function endRemovedAmong(ctx: CommandContext, target: JobStream, ids: readonly StreamId[]): void {
+  const { stream, jobs } = target
+  if (jobs.openCount === 0 || isDepleted(ctx)) return
+  cancelWhatFits(ctx, target, () =>
+    Array.from(new Set(ids.map(entryLocation)))
+      .flatMap(location => jobs.openAt(location) ?? [])
+      .filter(job => jobStatusOf(stream, jobs, job).state === 'cancelled'),
+  )
+}
+
+function cancelWhatFits(ctx: CommandContext, target: JobStream, find: () => JobRecord[]): void {
+  unlessCorrupt(() => {
+    const removed = find()
     const count = movesThatFit(ctx, removed, () => JOB_CLAIM_BYTES)
-    return prepareEndings(ctx, target, removed.slice(0, count), 'cancelled')
+    ctx.db.fenced(target.key, () => cancelJobs(ctx, target, removed.slice(0, count)))
   }, undefined)
-  save?.()
 }
 
 /**
@@ -58,19 +74,12 @@ export function endReported(
   target: JobStream,
   statuses: readonly (JobStatus | undefined)[],
 ): readonly (JobStatus | undefined)[] {
-  const { key, stream, jobs } = target
+  const { stream, jobs } = target
   const isUnstored = (status?: JobStatus): status is JobStatus =>
     status?.state === 'cancelled' && status.job.outcome === 'open'
   if (!statuses.some(isUnstored)) return statuses
-  if (ctx.server.timers?.mayRun !== true || !ctx.db.mayChange(key) || isDepleted(ctx)) return statuses
   const distinct = new Map(statuses.filter(isUnstored).map(({ job }) => [job.id, job]))
-  const save = prepareEndings(ctx, target, [...distinct.values()], 'cancelled')!
-  try {
-    ctx.db.fenced(key, save)
-  } catch (cause) {
-    // The executor would take an I/O or allocation failure of a read for harmless.
-    throw cause instanceof CorruptionError ? cause : new Error('a change of job records was interrupted', { cause })
-  }
+  if (!inPlaceOfTimer(ctx, target, () => cancelJobs(ctx, target, [...distinct.values()]))) return statuses
   return statuses.map(status =>
     isUnstored(status) ? jobStatusOf(stream, jobs, jobs.at(status.job.location)!) : status,
   )

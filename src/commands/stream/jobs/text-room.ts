@@ -1,6 +1,6 @@
 // Decides which of one command's results, progress values and errors the disk has room for.
 
-import type { JobRecord } from '../../../types/stream/jobs/job-record.js'
+import type { JobDraft } from '../../../types/stream/jobs/job-record.js'
 import type { CommandContext } from '../../table/context.js'
 import type { Durability } from '../../table/server.js'
 import { errorText } from '../delivery/letter-header.js'
@@ -30,9 +30,16 @@ export class TextRoom {
   }
 
   takes({ length }: string): boolean {
-    if (length === 0) return true
+    return length === 0 || this.#takes(length, length <= this.#shortBytes)
+  }
+
+  /** As takes(), for what no job's claim covers. */
+  takesUnclaimed({ length }: Buffer): boolean {
+    return this.#durability?.headroom?.full !== true && this.#takes(length, false)
+  }
+
+  #takes(length: number, isShort: boolean): boolean {
     const bytes = this.#takenBytes + length
-    const isShort = length <= this.#shortBytes
     // Long texts leave half of the room to the short ones that follow.
     if (bytes * (isShort ? 1 : 2) > this.#usableBytes * NEW_SHARE) return false
     if (!isShort && this.#durability?.canSpare?.(bytes) === false) return false
@@ -46,14 +53,10 @@ export class TextRoom {
   }
 
   /** A record is written anew when its job ends. It loses its long texts if the disk has no room for that. */
-  moved(job: JobRecord): JobRecord {
-    const { error, progress } = job
-    this.#movedBytes += error.length + progress.length
-    if (this.#movedBytes <= this.#usableBytes * MOVED_SHARE) return job
-    return {
-      ...job,
-      error: cutTo(SHORT_TEXT_BYTES, error),
-      progress: progress.length > SHORT_TEXT_BYTES ? '' : progress,
-    }
+  move(job: JobDraft): void {
+    this.#movedBytes += job.error.length + job.progress.length
+    if (this.#movedBytes <= this.#usableBytes * MOVED_SHARE) return
+    job.error = cutTo(SHORT_TEXT_BYTES, job.error)
+    if (job.progress.length > SHORT_TEXT_BYTES) job.progress = ''
   }
 }

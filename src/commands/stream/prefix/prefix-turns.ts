@@ -238,8 +238,8 @@ export class PrefixTurns {
       for (const [slice, attempt] of reply.attempts) (this.#attempts ??= new Map()).set(slice, attempt)
     }
     // Entries that were disposed of on the way may have hidden a last attempt.
-    const deliveries = options.noAck ? undefined : group.pending(reply.slices[0].firstId)?.deliveries
-    if (deliveries !== undefined && group.delivery!.isExhausted(deliveries)) this.#idleTurnsLeft = 0
+    const row = options.noAck ? undefined : group.pending(reply.slices[0].firstId)
+    if (row !== undefined && group.delivery!.isExhausted(row)) this.#idleTurnsLeft = 0
     return reply.slices
   }
 

@@ -2,7 +2,7 @@
 
 import { compareIds } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { reachOf } from '../groups/unread.js'
+import { isAheadOf } from '../groups/unread.js'
 import { Queue } from '../scheduler/hold.js'
 import { subQueueOf, tenantOf } from '../scheduler/route.js'
 import type { StreamGroup, StreamValue } from '../stream-value.js'
@@ -23,7 +23,7 @@ export function statusOf(stream: StreamValue, group: StreamGroup, id: StreamId):
 function unreadStatusOf(stream: StreamValue, group: StreamGroup, id: StreamId): EntryStatus {
   if (compareIds(id, group.lastDeliveredId) <= 0) return 'ended'
   const { delivery } = group
-  const isAhead = compareIds(id, reachOf(group)) > 0
+  const isAhead = isAheadOf(group, id)
   const entry = isAhead || delivery!.scheduler.backlog.has(id) ? stream.get(id) : undefined
   if (entry === undefined) return 'ended'
   if (delivery === undefined) return 'waiting'

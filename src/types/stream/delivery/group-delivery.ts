@@ -1,19 +1,25 @@
 // A consumer group under a delivery policy. It observes the PEL, so every command that changes a pending entry keeps
 // the scheduler and the timer right. Decisions are made in commands/stream/delivery.
 
+import { unlessCorrupt } from '../../../base/errors.js'
 import type { GroupLimit } from '../../../base/policy-options.js'
-import { formatId, getId, ID_MIN } from '../../../base/stream-id.js'
+import { formatId, getId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { oneMore } from '../count.js'
 import type { Count } from '../count.js'
 import type { WireSlice } from '../entries/entry-run.js'
+import { entryLocation } from '../jobs/job-record.js'
+import type { JobRecord } from '../jobs/job-record.js'
+import type { JobRecords } from '../jobs/job-records.js'
+import { jobsOfGroup } from '../jobs/job-status.js'
 import type { EntryLookup } from '../pel/pel-search.js'
 import type { PelObserver, Pending } from '../pel/pending.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
 import { INDEXED_TO, UNROUTED_FROM } from '../scheduler/backlog.js'
 import type { Reader } from '../scheduler/backlog.js'
 import { Queue } from '../scheduler/hold.js'
-import { laneOf, Router, tenantKey } from '../scheduler/route.js'
+import { PLAIN_TO } from '../scheduler/plain-run.js'
+import { laneOf, PLAIN_ROUTE, Router, tenantKey } from '../scheduler/route.js'
 import type { Route } from '../scheduler/route.js'
 import type { KeptParts } from '../scheduler/routes.js'
 import { Scheduler } from '../scheduler/scheduler.js'
@@ -22,6 +28,7 @@ import { Limit } from '../scheduler/tenant.js'
 import type { OwnLimits } from '../scheduler/tenant-limits.js'
 import { refilledAtMs, tokensLeft, usedAt } from '../scheduler/token-bucket.js'
 import type { Usage } from '../scheduler/token-bucket.js'
+import type { StreamGroup, StreamValue } from '../stream-value.js'
 import { sliceOfEntry } from './entry-fields.js'
 import { groupRate, needsIndex, ROUTING_SETTINGS, TENANT_SETTINGS } from './group-policy.js'
 import type { GroupPolicy } from './group-policy.js'
@@ -80,6 +87,7 @@ export class GroupDelivery implements PelObserver {
     const { settings } = this.record
     if (settings === this.#policy) return settings
     this.forgetDueTimes()
+    this.scheduler.plainRun.forgetUnstored()
     return (this.#policy = settings)
   }
 
@@ -102,6 +110,39 @@ export class GroupDelivery implements PelObserver {
   get limitsTenants(): boolean {
     const { maxPendingPer, ratePer, maxBacklogPer } = this.policy
     return (maxPendingPer ?? ratePer ?? maxBacklogPer) !== undefined || this.scheduler.limits.count > 0
+  }
+
+  /** Undefined unless the stream's job records follow this group. */
+  get jobs(): JobRecords | undefined {
+    return this.record.isPacked ? undefined : jobsOfGroup(this.#group.stream as StreamValue, this.#group as StreamGroup)
+  }
+
+  /** Whether plain entries may stay out of the index. */
+  get sparesPlain(): boolean {
+    const { policy } = this
+    if (!needsIndex(policy) || this.jobs === undefined || policy.filter !== undefined) return false
+    return !this.limitsTenants && this.scheduler.purges.from === undefined
+  }
+
+  /** Whether the entries beyond the index are all plain, and no other entry has to take turns with them. */
+  get hasPlainTail(): boolean {
+    return this.sparesPlain && this.scheduler.hasOnlyPlain && this.scheduler.plainRun.extend(this.router) === 'nothing'
+  }
+
+  /** Whether an indexed group now delivers as one without routing options does. @throws PageMiss */
+  get isAllPlain(): boolean {
+    return (this.record.value(INDEXED_TO) ?? this.record.value(REINDEX_FROM)) === undefined && this.hasPlainTail
+  }
+
+  /** The plain entries that no tenant counts. Retries are known only while no pending entry has a route. */
+  unindexedPlain(): { unread: number; retries: number; firstId: StreamId | undefined } {
+    const { backlog, plainRun, hasRoutes, retryCount } = this.scheduler
+    if (!this.sparesPlain || backlog.unroutedFrom !== undefined) return { unread: 0, retries: 0, firstId: undefined }
+    plainRun.extend(this.router)
+    const unread = backlog.gapCount + plainRun.count
+    const [first] =
+      unread === 0 ? [] : this.#group.stream.range(nextId(backlog.gap?.afterId ?? backlog.reach)!, ID_MAX, 1)
+    return { unread, retries: hasRoutes ? 0 : retryCount, firstId: first?.firstId }
   }
 
   get router(): Router {
@@ -129,7 +170,7 @@ export class GroupDelivery implements PelObserver {
     const { policy: before, scheduler, record } = this
     if (policy.weights !== before.weights && scheduler.weights.mayHaveCopies) return true
     if (ROUTING_SETTINGS.every(name => policy[name] === before[name])) return false
-    const hasIndex = (record.value(INDEXED_TO) ?? scheduler.purges.from) !== undefined
+    const hasIndex = (record.value(INDEXED_TO) ?? record.value(PLAIN_TO) ?? scheduler.purges.from) !== undefined
     return hasIndex || this.#group.pendingCount > 0 || scheduler.tenants.count > 0
   }
 
@@ -145,6 +186,7 @@ export class GroupDelivery implements PelObserver {
   /** Call after XGROUP SETID. Entries after the new ID become unread, except cancelled entries not yet reached. */
   rewind(): void {
     this.scheduler.purges.clear()
+    this.scheduler.plainRun.clear()
     const hasIndex = this.record.value(INDEXED_TO) !== undefined
     if (hasIndex) this.scheduler.backlog.clear()
     this.scheduler.skips.dropStale()
@@ -163,7 +205,8 @@ export class GroupDelivery implements PelObserver {
     this.scheduler.outdateRoutes(kept)
     this.refreshTenants()
     this.#reindexPending()
-    if (this.scheduler.backlog.count > 0) this.record.setValue(UNROUTED_FROM, formatId(ID_MIN))
+    const { count, gap } = this.scheduler.backlog
+    if (count > 0 || gap !== undefined) this.record.setValue(UNROUTED_FROM, formatId(ID_MIN))
   }
 
   /** Has the timer apply the present limits to all tenants. False if there is none. */
@@ -192,6 +235,12 @@ export class GroupDelivery implements PelObserver {
     return entry === undefined ? '' : this.router.route(entry, isHeld ? this.isIndexed : this.limitsTenants)
   }
 
+  /** A plain retry gets its route only if it becomes due while the group takes turns. */
+  routeOfRetry(entry: WireSlice): Route {
+    const route = this.routeFor(entry, true)
+    return route === PLAIN_ROUTE && this.sparesPlain ? '' : route
+  }
+
   /** What an entry keeps of its route when it is delivered. */
   readonly routeInFlight = (route: Route): Route => (this.limitsTenants ? route : laneOf(route))
 
@@ -200,7 +249,9 @@ export class GroupDelivery implements PelObserver {
     const { backlog, skips } = this.scheduler
     const { tailCount } = backlog
     const accepted = this.policy.filter === undefined || tailCount === 0 ? undefined : this.tail()?.accepted
-    return backlog.count - backlog.staleCount + Math.max((accepted ?? tailCount) - skips.aheadCount, 0)
+    return (
+      backlog.count - backlog.staleCount + Math.max((accepted ?? tailCount) + backlog.gapCount - skips.aheadCount, 0)
+    )
   }
 
   /** Whether lag() may differ from the number of entries after the last delivered ID. */
@@ -221,7 +272,11 @@ export class GroupDelivery implements PelObserver {
   /** Whether nothing waits but entries that FILTER excludes. The timer passes those in batches. @throws PageMiss */
   get awaitsMatch(): boolean {
     const { heldCount, backlog } = this.scheduler
-    return this.policy.filter !== undefined && heldCount + backlog.count === 0 && this.tail()?.accepted === 0
+    return (
+      this.policy.filter !== undefined &&
+      heldCount + backlog.count + backlog.gapCount === 0 &&
+      this.tail()?.accepted === 0
+    )
   }
 
   /** How many first deliveries MAXPENDING allows now. Entries in flight and those waiting for a retry count. */
@@ -271,7 +326,7 @@ export class GroupDelivery implements PelObserver {
     if (this.pausedForMs(nowMs) > 0) return 'pause'
     const { scheduler } = this
     const { tenants, backlog } = scheduler
-    const hasNew = backlog.count + backlog.tailCount + scheduler.length(Queue.New) > 0
+    const hasNew = backlog.count + backlog.gapCount + backlog.tailCount + scheduler.length(Queue.New) > 0
     if (this.tokensLeft(nowMs) < 1 && (hasNew || scheduler.hasDueRetry(nowMs))) return 'rate'
     if (hasNew && this.pendingRoom === 0) return 'maxpending'
     const [atCap, atRate] = [tenants.limitedCount(Limit.InFlight), tenants.limitedCount(Limit.Rate)]
@@ -300,19 +355,34 @@ export class GroupDelivery implements PelObserver {
     return this.scheduler.payloadOf(id)?.equals(bytes.subarray(from, to)) === false
   }
 
+  /** A corrupt record must not keep its entry from being delivered. */
+  jobOf(id: StreamId): JobRecord | undefined {
+    return unlessCorrupt(() => this.jobs?.openAt(entryLocation(id)), undefined)
+  }
+
+  /** The MAXDELIVER of the entry's job, or else of the group; Infinity for none. */
+  attemptsOf(id: StreamId): number {
+    return (this.jobs?.hasOwnLimits === true && this.jobOf(id)?.maxDeliver) || (this.policy.maxDeliver ?? Infinity)
+  }
+
+  /** Whether a first delivery can be a last attempt. */
+  get mayAllowOnlyOne(): boolean {
+    return this.policy.maxDeliver === 1 || this.jobs?.hasOwnLimits === true
+  }
+
   /** Whether an entry that was delivered so often may not be delivered again. */
-  isExhausted(deliveries: Count): boolean {
-    return deliveries >= (this.policy.maxDeliver ?? Infinity)
+  isExhausted({ id, deliveries }: Pick<Pending, 'id' | 'deliveries'>): boolean {
+    return deliveries >= this.attemptsOf(id)
   }
 
   /** Whether the pending entry may not be delivered again. */
-  isSpent({ id, deliveries }: Pending): boolean {
-    return this.isExhausted(deliveries) || this.scheduler.marks.isCancelled(id)
+  isSpent(row: Pending): boolean {
+    return this.isExhausted(row) || this.scheduler.marks.isCancelled(row.id)
   }
 
-  /** Whether the next delivery of such an entry is its last, which shares its reply with no other. */
-  isLastAttempt(deliveries: Count): boolean {
-    return this.isExhausted(oneMore(deliveries))
+  /** Whether the entry's next delivery is its last. */
+  isLastAttempt(id: StreamId, deliveries: Count = 0): boolean {
+    return oneMore(deliveries) >= this.attemptsOf(id)
   }
 
   /** Claims do not get around a delay or the order. */

@@ -13,6 +13,11 @@ export function reachOf(group: StreamGroup): StreamId {
   return group.isIndexed ? group.delivery!.scheduler.backlog.reach : group.lastDeliveredId
 }
 
+/** Whether the group has yet to look at this ID. */
+export function isAheadOf(group: StreamGroup, id: StreamId): boolean {
+  return group.isIndexed ? group.delivery!.scheduler.backlog.isAhead(id) : compareIds(id, group.lastDeliveredId) > 0
+}
+
 /** The group needs every entry after it. */
 export function needsAllAfter(group: StreamGroup): StreamId {
   return group.delivery?.policy.filter === undefined ? reachOf(group) : ID_MAX
@@ -24,7 +29,7 @@ export function isUnread(group: StreamGroup, id: StreamId): boolean {
   if (compareIds(id, group.lastDeliveredId) <= 0) return false
   if (delivery?.isIndexed !== true) return true
   const { backlog } = delivery.scheduler
-  if (compareIds(id, backlog.reach) <= 0) return backlog.has(id)
+  if (!backlog.isAhead(id)) return backlog.has(id)
   const entry = group.entry(id)
   return entry === undefined || delivery.router.accepts(entry)
 }

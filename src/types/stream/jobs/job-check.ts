@@ -1,4 +1,4 @@
-// Compares the four trees of a stream's job records for `millrace check`. Each tree is read once, in order, and the
+// Compares the trees of a stream's job records for `millrace check`. Each tree is read once, in order, and the
 // references are compared by a checksum that does not depend on their order.
 
 import { unlessCorrupt } from '../../../base/errors.js'
@@ -6,9 +6,11 @@ import { crc32c } from '../../../native/crc32c.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import type { Item } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
-import { keyOf, numberKey } from '../scheduler/keys.js'
+import { keyOf, numberIn } from '../scheduler/keys.js'
+import { JOB_INDEXES, JOB_TREE } from './job-indexes.js'
 import { decodeJob } from './job-record.js'
-import { JOB_STATE, JOB_TREE } from './job-records.js'
+import { JOB_STATE } from './job-records.js'
+import { ENDS } from './job-times.js'
 
 /** A set of references from a key to a location. */
 class References {
@@ -25,16 +27,20 @@ class References {
 }
 
 export function checkPolicyWithJobs(policy: PolicyRecord, inspection: Inspection): void {
-  const ids = { name: 'ID index', expected: new References(), stored: new References() }
-  const endings = { name: 'completion order', expected: new References(), stored: new References() }
+  const indexes = JOB_INDEXES.map(index => ({ ...index, expected: new References(), stored: new References() }))
+  const isCompared = (tree: number, key: string): boolean =>
+    (tree !== JOB_TREE.CANCELLATIONS && tree !== JOB_TREE.DEATHS) || numberIn(key) <= policy.counter(ENDS.last)
   const faults = new Set<string>()
-  const visit = (tree: number, { key, value }: Item): void => {
-    if (tree === JOB_TREE.IDS) ids.stored.add(key.latin1Slice(), value.latin1Slice())
-    if (tree === JOB_TREE.ENDINGS) endings.stored.add(key.latin1Slice(), value.latin1Slice())
+  const visit = (tree: number, item: Item): void => {
+    const key = item.key.latin1Slice()
+    if (isCompared(tree, key)) indexes.find(index => index.tree === tree)?.stored.add(key, item.value.latin1Slice())
     if (tree !== JOB_TREE.OPEN && tree !== JOB_TREE.ENDED) return
-    const { id, location, outcome, ending } = decodeJob(key.latin1Slice(), value)
-    ids.expected.add(id, location)
-    if (outcome !== 'open') endings.expected.add(numberKey(ending), location)
+    const job = decodeJob(key, item.value)
+    const { location, outcome, ending } = job
+    for (const index of indexes) {
+      const expected = index.keyOf(job)
+      if (expected !== undefined && isCompared(index.tree, expected)) index.expected.add(expected, location)
+    }
     if ((outcome === 'open') !== (tree === JOB_TREE.OPEN)) faults.add('a job record lies in the tree of another state')
     if (ending > policy.counter(JOB_STATE.ENDINGS)) faults.add("a job's completion number is above the stream's last")
     if (tree === JOB_TREE.ENDED && isOpen(location)) faults.add('a job is both open and ended')
@@ -44,7 +50,7 @@ export function checkPolicyWithJobs(policy: PolicyRecord, inspection: Inspection
   const isAllRead = policy.check(inspection, 'job records or scheduled entries', visit)
   for (const fault of faults) inspection.found(fault)
   if (!isAllRead) return
-  for (const { name, expected, stored } of [ids, endings]) {
+  for (const { name, expected, stored } of indexes) {
     if (expected.count === stored.count && expected.sum === stored.sum) continue
     // A repair by release 1.3.0 leaves such references, and the backups of that store must still restore.
     inspection.foundRecoverable(

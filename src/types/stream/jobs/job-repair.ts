@@ -8,9 +8,10 @@ import { Queue } from '../scheduler/hold.js'
 import { keyOf, numberKey } from '../scheduler/keys.js'
 import { CANCELLED } from '../scheduler/marks.js'
 import type { StreamGroup, StreamValue } from '../stream-value.js'
+import { JOB_INDEXES, JOB_TREE } from './job-indexes.js'
 import { decodeJob, entryIdOf } from './job-record.js'
 import type { JobRecord } from './job-record.js'
-import { JOB_STATE, JOB_TREE } from './job-records.js'
+import { hasOwnLimit, JOB_STATE } from './job-records.js'
 import { jobsOf } from './job-status.js'
 
 const BATCH_RECORDS = 256
@@ -30,31 +31,37 @@ function* recordsIn(tree: ItemTree, step: () => void): Generator<[location: stri
 }
 
 /**
- * Derives the ID index and the completion order from the records. Of two records at one location the ended one stays,
+ * Derives all indexes from the records. Of two records at one location the ended one stays,
  * and of two with one ID the one that was added later.
  * @param step called between changes
  */
 export function rebuildJobIndexes(policy: PolicyRecord, step: () => void): void {
   const [ids, endings] = [policy.tree(JOB_TREE.IDS), policy.tree(JOB_TREE.ENDINGS)]
   const [open, ended] = [policy.tree(JOB_TREE.OPEN), policy.tree(JOB_TREE.ENDED)]
-  const remove = ({ location, ending }: JobRecord): void => {
-    ;(ending === 0 ? open : ended).delete(keyOf(location))
-    endings.delete(keyOf(numberKey(ending)))
+  const setIndexed = (job: JobRecord, isIndexed: boolean): void => {
+    for (const index of JOB_INDEXES) {
+      const key = index.keyOf(job)
+      if (key !== undefined && isIndexed) policy.tree(index.tree).set(keyOf(key), job.location)
+      else if (key !== undefined) policy.tree(index.tree).delete(keyOf(key))
+    }
+    if (hasOwnLimit(job)) policy.count(JOB_STATE.OWN_LIMITS, isIndexed ? 1 : -1)
   }
   const index = (job: JobRecord): boolean => {
     const { id, location, ending } = job
-    if (ending === 0 ? ended.has(keyOf(location)) : endings.has(keyOf(numberKey(ending)))) return false
-    const at = ids.text(keyOf(id))
+    if (job.outcome === 'open' ? ended.has(keyOf(location)) : endings.has(keyOf(numberKey(ending)))) return false
+    const at = job.isDetached ? undefined : ids.text(keyOf(id))
     const rival = at === undefined ? undefined : decodeJob(at, ended.get(keyOf(at)) ?? open.get(keyOf(at))!)
     if (rival !== undefined && rival.addedMs > job.addedMs) return false
-    if (rival !== undefined) remove(rival)
-    ids.set(keyOf(id), location)
-    if (ending > 0) endings.set(keyOf(numberKey(ending)), location)
+    if (rival !== undefined) {
+      setIndexed(rival, false)
+      ;(rival.outcome === 'open' ? open : ended).delete(keyOf(rival.location))
+    }
+    setIndexed(job, true)
     if (ending > policy.counter(JOB_STATE.ENDINGS)) policy.setCounter(JOB_STATE.ENDINGS, ending)
     return true
   }
-  ids.clear()
-  endings.clear()
+  for (const { tree } of JOB_INDEXES) policy.tree(tree).clear()
+  policy.setValue(JOB_STATE.OWN_LIMITS, undefined)
   for (const tree of [ended, open]) {
     for (const [location, job] of recordsIn(tree, step)) {
       const isKept = job !== undefined && (job.outcome === 'open') === (tree === open) && index(job)

@@ -37,11 +37,15 @@ export function jobsOfGroup(stream: StreamValue, group: StreamGroup): JobRecords
 }
 
 /** A record that a repair has left with no way to end or to expire counts as absent. @throws PageMiss */
+export function isLive(stream: StreamValue, jobs: JobRecords, job: JobRecord, nowMs: number): boolean {
+  if (job.outcome !== 'open') return job.endedMs + jobs.keepMs > nowMs || jobs.willExpire(job)
+  return entryIdOf(job) !== undefined || scheduledItemOf(stream, job) !== undefined
+}
+
+/** @throws PageMiss */
 export function findJob(stream: StreamValue, jobs: JobRecords, id: string, nowMs: number): JobRecord | undefined {
   const job = jobs.get(id)
-  if (job === undefined) return undefined
-  if (job.outcome !== 'open') return job.endedMs + jobs.keepMs > nowMs || jobs.willExpire(job) ? job : undefined
-  return entryIdOf(job) !== undefined || scheduledItemOf(stream, job) !== undefined ? job : undefined
+  return job !== undefined && isLive(stream, jobs, job, nowMs) ? job : undefined
 }
 
 export function scheduledItemOf(stream: StreamValue, job: JobRecord): Item | undefined {

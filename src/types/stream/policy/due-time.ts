@@ -111,7 +111,7 @@ function oldestDeliveryMs(stream: StreamValue, group: StreamGroup): number {
 function indexDueMs({ scheduler, record }: GroupDelivery, nowMs: number): number {
   const { backlog, tenants, purges } = scheduler
   const isDrained = backlog.count === 0 && backlog.indexedTo !== undefined
-  const resumesAt = backlog.unroutedFrom ?? purges.from ?? record.value(REFRESH_FROM)
+  const resumesAt = backlog.gap ?? backlog.unroutedFrom ?? purges.from ?? record.value(REFRESH_FROM)
   if (isDrained || backlog.staleCount > 0 || resumesAt !== undefined) return nowMs
   const tailMs = backlog.tailCount > 0 ? nowMs + RETENTION_DELAY_MS : Infinity
   return Math.min(tailMs, scheduler.firstDueMs(Queue.Retry), tenants.firstRefillMs)

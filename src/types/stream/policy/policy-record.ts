@@ -172,6 +172,10 @@ export class PolicyRecord {
     return this.#trees
   }
 
+  get isPacked(): boolean {
+    return this.#isPacked
+  }
+
   get hasTimer(): boolean {
     return this.#dueMs !== Infinity
   }

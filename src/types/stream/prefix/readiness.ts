@@ -69,5 +69,5 @@ function workAtMs(group: StreamGroup, delivery: GroupDelivery): number {
 
 function hasOnlyLimitedTenants({ limitsTenants, scheduler: { tenants, backlog }, record }: GroupDelivery): boolean {
   if (!limitsTenants || tenants.readyCount > 0 || record.value(REFRESH_FROM) !== undefined) return false
-  return backlog.unroutedFrom === undefined && backlog.staleCount + backlog.tailCount === 0
+  return backlog.unroutedFrom === undefined && backlog.staleCount + backlog.gapCount + backlog.tailCount === 0
 }

@@ -1,6 +1,7 @@
 // The entries that an indexed group has yet to deliver, by ID. Such a group delivers out of ID order, so its last
 // delivered ID is a low-water mark, which is safe for whoever knows nothing of the index. Above it, up to `indexedTo`,
-// an entry is unread exactly when it is here. Beyond that, all are.
+// an entry is unread exactly when it is here. Beyond that, all are, and so are all in the *gap*: a long run of plain
+// entries that the index has jumped over to reach a routed entry, and fills in afterwards.
 
 import { assert } from '../../../base/assert.js'
 import { compareIds, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
@@ -16,6 +17,8 @@ import { UnreadRows } from './unread-rows.js'
 
 export const INDEXED_TO = 'indexed-to'
 export const UNROUTED_FROM = 'unrouted-from'
+export const GAP_AFTER = 'gap-after'
+export const GAP_TO = 'gap-to'
 const IS_VERIFYING = verifiesCheckpoints()
 
 export type ReadStream = Pick<
@@ -62,6 +65,40 @@ export class Backlog {
     const { indexedTo = ID_MIN } = this
     const { lastDeliveredId } = this.#reader
     return compareIds(indexedTo, lastDeliveredId) > 0 ? indexedTo : lastDeliveredId
+  }
+
+  get gap(): { readonly afterId: StreamId; readonly lastId: StreamId } | undefined {
+    const lastId = this.#record.id(GAP_TO)
+    if (lastId === undefined) return undefined
+    const [stored, { lastDeliveredId }] = [this.#record.id(GAP_AFTER)!, this.#reader]
+    return { afterId: compareIds(stored, lastDeliveredId) > 0 ? stored : lastDeliveredId, lastId }
+  }
+
+  get gapCount(): number {
+    const [{ gap }, { stream }] = [this, this.#reader]
+    return gap === undefined ? 0 : Math.max(stream.countAfter(gap.afterId) - stream.countAfter(gap.lastId), 0)
+  }
+
+  /** Whether the index has yet to look at this ID. */
+  isAhead(id: StreamId): boolean {
+    const { gap } = this
+    if (compareIds(id, this.reach) > 0) return true
+    return gap !== undefined && compareIds(id, gap.afterId) > 0 && compareIds(id, gap.lastId) <= 0
+  }
+
+  /** As routesFrom(), with the entries of the gap, whose routes are empty. Those may be pending or cancelled. */
+  *withGapFrom(start: StreamId): Generator<RoutedEntry, undefined> {
+    const { gap } = this
+    if (gap === undefined || compareIds(start, gap.lastId) > 0) return yield* this.routesFrom(start)
+    for (const entry of this.routesFrom(start)) {
+      if (compareIds(entry.id, gap.lastId) > 0) break
+      yield entry
+    }
+    const first = compareIds(start, gap.afterId) > 0 ? start : (nextId(gap.afterId) ?? ID_MAX)
+    for (const run of this.#reader.stream.range(first, gap.lastId, this.#reader.stream.length)) {
+      for (const { firstId } of run.singly()) yield { id: firstId, route: '' }
+    }
+    yield* this.routesFrom(nextId(gap.lastId) ?? ID_MAX)
   }
 
   /** Entries below it are stale: they were trimmed, or XCLAIM has moved the group past them. */
@@ -152,7 +189,6 @@ export class Backlog {
   /** Every entry after the last delivered ID is then unread. */
   clear(): void {
     this.#rows.clear()
-    this.#record.setValue(INDEXED_TO, undefined)
-    this.#record.setValue(UNROUTED_FROM, undefined)
+    for (const name of [INDEXED_TO, UNROUTED_FROM, GAP_AFTER, GAP_TO]) this.#record.setValue(name, undefined)
   }
 }

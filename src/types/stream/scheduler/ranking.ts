@@ -3,7 +3,8 @@
 import { compareIds, ID_MAX } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Rows } from '../../../storage/rows.js'
-import { subQueueOf, tenantOf } from './route.js'
+import type { GroupDelivery } from '../delivery/group-delivery.js'
+import { NO_VALUE, subQueueOf, tenantOf } from './route.js'
 import { Section } from './scheduler.js'
 import type { Scheduler } from './scheduler.js'
 import type { Tenant } from './tenant.js'
@@ -14,13 +15,21 @@ const SAMPLES = 256
 
 export interface RankedTenant {
   readonly tenant: Tenant
+  readonly waiting: number
   /** Undefined when none of its entries waits for its turn. */
   readonly oldestId: StreamId | undefined
 }
 
 /** @throws PageMiss */
-export function rankTenants(scheduler: Scheduler, { misses }: Rows, by: 'size' | 'age', max: number): RankedTenant[] {
+export function rankTenants(
+  delivery: GroupDelivery,
+  { misses }: Rows,
+  by: 'size' | 'age',
+  max: number,
+): RankedTenant[] {
+  const { scheduler } = delivery
   const { tenants, backlog } = scheduler
+  const plain = delivery.unindexedPlain()
   const keys = new Set(tenants.keysFrom('', tenants.count <= COMPARED_MAX ? COMPARED_MAX : max))
   if (tenants.count > COMPARED_MAX && backlog.count > 0) {
     const sample = (i: number): StreamId => backlog.idAt(Math.floor(((i + 0.5) * backlog.count) / SAMPLES))
@@ -31,17 +40,20 @@ export function rankTenants(scheduler: Scheduler, { misses }: Rows, by: 'size' |
     ]
     for (const id of ids) keys.add(tenantOf(subQueueOf(backlog.routeOf(id)!)))
   }
+  if (plain.unread + plain.retries > 0) keys.add(NO_VALUE)
   const candidates = [...keys]
   const rank = (key: string): RankedTenant => {
     const tenant = tenants.get(key)
-    return { tenant, oldestId: oldestOf(scheduler, tenant) }
+    const oldestId = oldestOf(scheduler, tenant)
+    if (key !== NO_VALUE) return { tenant, waiting: tenant.waiting, oldestId }
+    return { tenant, waiting: tenant.waiting + plain.unread + plain.retries, oldestId: oldestId ?? plain.firstId }
   }
   misses.gather(candidates.length, i => void rank(candidates[i]))
   const byAge = (a: RankedTenant, b: RankedTenant): number => compareIds(a.oldestId ?? ID_MAX, b.oldestId ?? ID_MAX)
-  const bySize = (a: RankedTenant, b: RankedTenant): number => b.tenant.waiting - a.tenant.waiting
+  const bySize = (a: RankedTenant, b: RankedTenant): number => b.waiting - a.waiting
   return candidates
     .map(rank)
-    .filter(({ tenant }) => tenant.waiting + tenant.inFlight > 0)
+    .filter(({ tenant, waiting }) => waiting + tenant.inFlight > 0)
     .sort((a, b) => (by === 'age' ? byAge(a, b) || bySize(a, b) : bySize(a, b) || byAge(a, b)))
     .slice(0, max)
 }

@@ -20,6 +20,9 @@ const HASH_BYTES = 40
 /** The value key of an entry without the field. */
 export const NO_VALUE = '\xff'
 const PRIORITY_MAX = 255
+/** Of a *plain* entry, which has no ORDERBY value, no tenant and the lowest priority. */
+export const PLAIN_SUB_QUEUE = String.fromCharCode(PRIORITY_MAX) + NO_VALUE
+export const PLAIN_ROUTE: Route = NO_VALUE + PLAIN_SUB_QUEUE
 const PRIORITY = /^(0|[1-9]\d{0,2})$/
 const [LANE, TENANT, LEVEL, FILTER] = [0, 1, 2, 3]
 
@@ -99,6 +102,13 @@ export class Router {
   routeIfAccepted(bytes: Buffer, from: number, to: number): Route | undefined {
     this.#fields.find(bytes, from, to)
     return this.#isAccepted(bytes) ? this.#keyOf(bytes, LANE) + this.#subQueue(bytes) : undefined
+  }
+
+  /** Ignores FILTER. */
+  isPlain(bytes: Buffer, from: number, to: number): boolean {
+    const { starts } = this.#fields
+    this.#fields.find(bytes, from, to)
+    return starts[LANE] < 0 && starts[TENANT] < 0 && (starts[LEVEL] < 0 || this.#subQueue(bytes) === PLAIN_SUB_QUEUE)
   }
 
   #isAccepted(bytes: Buffer): boolean {

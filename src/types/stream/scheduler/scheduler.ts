@@ -21,8 +21,9 @@ import { decodeHold, encodeHold, Queue } from './hold.js'
 import type { Hold } from './hold.js'
 import { idIn, idKey, keyOf, NUMBER_BYTES, numberIn, numberKey, TREE } from './keys.js'
 import { Marks } from './marks.js'
+import { PlainRun } from './plain-run.js'
 import { Purges } from './purges.js'
-import { laneOf, subQueueOf, tenantOf } from './route.js'
+import { laneOf, NO_VALUE, PLAIN_SUB_QUEUE, subQueueOf, tenantOf } from './route.js'
 import type { Route } from './route.js'
 import { Routes } from './routes.js'
 import type { KeptParts } from './routes.js'
@@ -54,6 +55,7 @@ const HOLDS: ValueCodec<Hold> = {
 
 export class Scheduler {
   readonly backlog: Backlog
+  readonly plainRun: PlainRun
   readonly tenants: Tenants
   readonly weights: Weights
   readonly limits: TenantLimits
@@ -77,6 +79,7 @@ export class Scheduler {
     this.#lanes = new SubQueues(record.tree(TREE.LANES))
     this.subQueues = new SubQueues(record.tree(TREE.SUB_QUEUES))
     this.backlog = new Backlog(record, reader)
+    this.plainRun = new PlainRun(record, reader, this.backlog)
     this.weights = new Weights(record)
     this.limits = new TenantLimits(record)
     this.purges = new Purges(record)
@@ -102,6 +105,16 @@ export class Scheduler {
   /** Whether some pending entry has a route. */
   get hasRoutes(): boolean {
     return this.#routes.count > 0
+  }
+
+  /** Whether no pending entry has a route, and all that the index has would precede a further plain entry. */
+  get hasOnlyPlain(): boolean {
+    const { count, gap } = this.backlog
+    if (this.hasRoutes || gap !== undefined) return false
+    return (
+      count === 0 ||
+      this.tenants.get(NO_VALUE).levels.some(one => one.level === PLAIN_SUB_QUEUE[0] && one.count === count)
+    )
   }
 
   get hasPayloads(): boolean {
@@ -246,6 +259,7 @@ export class Scheduler {
   /** Outdates all routes. Until they are set again, held entries that were not eligible are in no queue. */
   outdateRoutes(kept: KeptParts): void {
     this.#routes.outdate(kept)
+    this.plainRun.clear()
     this.#lanes.clear()
     this.subQueues.clear()
     this.tenants.clear(kept.tenants)

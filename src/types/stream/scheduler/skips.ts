@@ -1,8 +1,8 @@
 // The entries that XCANCEL has ended before their group reached them. Reads and the index pass over these entries, and
 // the group then forgets them. Layout: docs/format/delivery.md.
 //
-// Invariant: every item beyond the group's reach and from the stream's first ID on is the ID of an entry in the stream.
-// All other items are stale.
+// Invariant: every item beyond the group's reach or in its gap, from the stream's first ID on, is the ID of an entry in
+// the stream. All other items are stale, and precede those.
 
 import { compareIds, getId, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
@@ -31,7 +31,7 @@ export class Skips {
   get staleCount(): number {
     if (this.count === 0) return 0
     const { stream } = this.#reader
-    const next = nextId(this.#backlog.reach)
+    const next = nextId(this.#backlog.gap?.afterId ?? this.#backlog.reach)
     if (next === undefined || stream.length === 0) return this.count
     return this.#tree.rank(keyOf('', compareIds(stream.firstId, next) > 0 ? stream.firstId : next))
   }

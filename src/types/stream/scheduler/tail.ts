@@ -4,12 +4,13 @@
 import { equalIds, ID_MAX, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { ReadStream } from './backlog.js'
-import { subQueueOf, tenantOf } from './route.js'
+import { laneOf, subQueueOf, tenantOf } from './route.js'
 import type { Router } from './route.js'
 
 export class Tail {
   /** Entries that FILTER lets through. */
   accepted = 0
+  hasLanes = false
   readonly #byTenant = new Map<string, number>()
   #entries = 0
   #lastId: StreamId
@@ -44,6 +45,7 @@ export class Tail {
         if (route === undefined) continue
         const key = tenantOf(subQueueOf(route))
         this.#byTenant.set(key, this.acceptedOf(key) + 1)
+        this.hasLanes ||= laneOf(route) !== ''
         this.accepted++
       }
     }

@@ -55,7 +55,7 @@ export class TenantSurvey {
 
   *#count(): Steps {
     const { group, key, delivery } = this
-    const { backlog, purges, tenants } = delivery.scheduler
+    const { backlog, plainRun, purges, tenants } = delivery.scheduler
     yield* this.#scan(
       ID_MIN,
       from => group.pendingRange(from, ID_MAX),
@@ -66,7 +66,7 @@ export class TenantSurvey {
     if ((delivery.reindexFrom ?? backlog.unroutedFrom ?? purgedId) === undefined && backlog.staleCount === 0) {
       const indexed = Math.max(tenants.get(key).waiting - this.#held, 0)
       this.undelivered += indexed
-      start = nextId(backlog.reach)
+      start = nextId(plainRun.lastId)
       if (indexed > 0) yield* this.#findFirstIndexed()
     }
     if (start === undefined) return
@@ -118,7 +118,7 @@ export class TenantSurvey {
   /** Enough for one step. The route is empty unless the index has it. */
   *#unreadFrom(from: StreamId): Generator<RoutedEntry, undefined> {
     const { backlog } = this.delivery.scheduler
-    yield* backlog.routesFrom(compareIds(from, backlog.floor) > 0 ? from : backlog.floor)
+    yield* backlog.withGapFrom(compareIds(from, backlog.floor) > 0 ? from : backlog.floor)
     const start = compareIds(from, backlog.reach) > 0 ? from : nextId(backlog.reach)
     for (const run of start === undefined ? [] : this.group.stream.range(start, ID_MAX, STEP_ENTRIES + 1)) {
       for (const { firstId } of run.singly()) yield { id: firstId, route: '' }

@@ -5,7 +5,7 @@ import { compareIds } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Allowance, TenantShare } from './allowance.js'
 import { Queue } from './hold.js'
-import { subQueueOf, tenantOf } from './route.js'
+import { PLAIN_SUB_QUEUE, subQueueOf, tenantOf } from './route.js'
 import type { Route } from './route.js'
 import { Section } from './scheduler.js'
 import type { Scheduler } from './scheduler.js'
@@ -36,6 +36,7 @@ export class Turns {
   /** Whether it passed over an entry for want of room. */
   lacksRoom = false
   readonly #floor: StreamId
+  readonly #gapAfterId: StreamId | undefined
   #retriesLeft: number
 
   /** @param firstDeliveriesMax beyond them it takes only retries */
@@ -46,6 +47,7 @@ export class Turns {
     private firstDeliveriesMax: number,
   ) {
     this.#floor = scheduler.backlog.floor
+    this.#gapAfterId = scheduler.backlog.gap?.afterId
     this.#retriesLeft = scheduler.length(Queue.Due)
     this.#takeAll()
   }
@@ -78,6 +80,10 @@ export class Turns {
     return queues
   }
 
+  #waitsForGap({ name }: OpenQueue, id: StreamId): boolean {
+    return this.#gapAfterId !== undefined && name === PLAIN_SUB_QUEUE && compareIds(id, this.#gapAfterId) > 0
+  }
+
   /** False when the sub-queue has no further turn in this read. */
   #takeTurn(queue: OpenQueue, entries: number): boolean {
     for (let left = entries; left > 0; left--) {
@@ -85,6 +91,7 @@ export class Turns {
       if (isBelowFloor(queue)) queue.members = this.scheduler.subQueues.open(queue.name, Section.Unread, queue.floor)
       const { id, section } = queue.members
       if (id === undefined || queue.share.tokens < 1 || queue.share.room < 1) return false
+      if (section === Section.Unread && this.#waitsForGap(queue, id)) return false
       if (section === Section.Retry) this.#retriesLeft--
       else if (--this.firstDeliveriesMax < 0) {
         this.lacksRoom = true

@@ -1,0 +1,144 @@
+// XJOBRETRY and XJOBREMOVE: they act on jobs by their IDs, or on one step of those that match a filter.
+
+import { ReplyError } from '../../../base/errors.js'
+import { isFinalState } from '../../../base/job-limits.js'
+import { detached, letterIdOf } from '../../../types/stream/jobs/job-record.js'
+import type { JobRecord } from '../../../types/stream/jobs/job-record.js'
+import { requireKeyAccess } from '../../acl/implied-access.js'
+import { checkDeadLetterSlot } from '../../cluster/restrictions.js'
+import { requireDiskRoom, requireMemoryRoom } from '../../shared/room.js'
+import type { Args } from '../../table/args.js'
+import type { CommandContext } from '../../table/context.js'
+import { Flag } from '../../table/metadata.js'
+import { defineCommand, keysAt } from '../../table/spec.js'
+import { streamToWrite } from '../stream-arguments.js'
+import { takeInRange, writeValue } from '../stream-policy.js'
+import { takeJobId, takeOnceToken } from './job-arguments.js'
+import { catchUp } from './job-catch-up.js'
+import { JOB_COMMAND, jobsNeeded } from './job-config.js'
+import { FILTER_SYNTAX, takeFilter } from './job-filter.js'
+import type { JobFilter } from './job-filter.js'
+import { QueueLetters } from './job-letters.js'
+import { once } from './job-once.js'
+import type { Result } from './job-once.js'
+import { removeJobs } from './job-removal.js'
+import { retryJobs } from './job-retry.js'
+import { JobReader, JobScan, takeCursor } from './job-scan.js'
+import type { JobStream } from './job-store.js'
+import { jobsPerStep } from './job-timer.js'
+
+const IDS_MAX = 256
+/** Bounds a removal by ID, since a reused ID may have died any number of times. */
+const OLDER_MAX = 1000
+
+interface Action {
+  readonly key: string
+  readonly kind: 'retry' | 'whole' | 'letters'
+  readonly token: string | undefined
+  readonly ids: ReadonlySet<string> | undefined
+  /** Empty with IDs. */
+  readonly cursor: string
+  readonly filter: JobFilter | undefined
+}
+
+function parseAction(a: Args, isRetry: boolean): Action {
+  const [key, token] = [a.key(), takeOnceToken(a)]
+  const kind = isRetry ? 'retry' : a.take('LETTERS') ? 'letters' : 'whole'
+  const length = a.take('IDS') ? takeInRange(a, 'numids', 1, IDS_MAX) : 0
+  const ids = length === 0 ? undefined : new Set(Array.from({ length }, () => takeJobId(a)))
+  const cursor = ids === undefined ? takeCursor(a) : ''
+  const filter = ids === undefined || a.remaining > 0 ? takeFilter(a) : undefined
+  if (kind !== 'whole' && (filter?.state ?? 'dead') !== 'dead') throw new ReplyError('ERR this action needs STATE dead')
+  return { key, kind, token, ids, cursor, filter }
+}
+
+/** Returns how many jobs it has changed, and how many of the list it has dealt with. */
+function actOn(ctx: CommandContext, target: JobStream, { kind }: Action, list: readonly JobRecord[]): [number, number] {
+  const { key } = new QueueLetters(ctx, target)
+  if (key !== undefined && list.some(job => letterIdOf(job) !== undefined)) {
+    checkDeadLetterSlot(ctx, target.key, key)
+    requireKeyAccess(ctx, ctx.request.text(0), key, 'RW')
+  }
+  if (kind === 'retry') return retryJobs(ctx, target, list)
+  const removed = kind === 'whole' ? list : list.filter(job => detached(job) !== undefined)
+  removeJobs(ctx, target, removed, kind)
+  return [removed.length, list.length]
+}
+
+function actOnIds(ctx: CommandContext, target: JobStream, action: Action): Result {
+  const { jobs } = target
+  const { filter, kind } = action
+  const reader = new JobReader(ctx, target)
+  const ids = [...action.ids!]
+  const isWanted = (job?: JobRecord): job is JobRecord =>
+    job !== undefined && (filter === undefined || reader.select(filter, job) !== undefined)
+  const [newest, older]: JobRecord[][] = [[], []]
+  target.stream.rows.misses.readFirst(ids.length, i => {
+    const others = jobs.detachedWith(ids[i])
+    const first = jobs.get(ids[i]) ?? others.next().value
+    if (isWanted(first)) newest.push(first)
+    if (kind === 'retry' || older.length === OLDER_MAX) return
+    for (const job of others) if (isWanted(job) && older.push(job) === OLDER_MAX) break
+  })
+  return [actOn(ctx, target, action, [...newest, ...older])[0], '']
+}
+
+function actOnStep(ctx: CommandContext, target: JobStream, action: Action): Result {
+  const scan = new JobScan(ctx, target, action.filter!, action.cursor)
+  const { items, next } = scan.step(jobsPerStep(ctx), ({ job }, position) => {
+    // The data counts against the step's budget.
+    scan.fields(job)
+    return { job, position }
+  })
+  const list = items.map(({ job }) => job)
+  const [count, handled] = actOn(ctx, target, action, list)
+  return [count, handled === items.length ? next : scan.cursorAt(items[handled - 1].position)]
+}
+
+function run(ctx: CommandContext, action: Action): void {
+  const { key, kind, token, ids, filter } = action
+  const target = jobsNeeded(key, streamToWrite(ctx, key))
+  const [count, next] = once(ctx, target, token, {
+    check() {
+      if (kind === 'retry' && ctx.mayBlock) {
+        requireMemoryRoom(ctx)
+        requireDiskRoom(ctx)
+      }
+      catchUp(ctx, target, filter === undefined || isFinalState(filter.state))
+    },
+    work: () => (ids === undefined ? actOnStep : actOnIds)(ctx, target, action),
+  })
+  // The rows may be the only effect. The command counts as a write, but its request must not be journaled.
+  ctx.journalRequest?.()
+  ctx.changed(count)
+  writeValue(ctx.reply, ids === undefined ? [next, count] : count)
+}
+
+const SELECTION_SYNTAX = `<cursor | IDS numids:integer job-id [job-id ...]> [${FILTER_SYNTAX}]`
+
+export const xjobretry = defineCommand<Action>({
+  ...JOB_COMMAND,
+  name: 'xjobretry',
+  arity: -5,
+  flags: Flag.Write | Flag.DenyOom,
+  keys: keysAt(['RW', 'access', 'update'], 1),
+  summary: 'Returns dead jobs to their queue, by their IDs or by a filter, and replies with their number.',
+  complexity: 'O(log N) per job',
+  syntax: `key [ONCE token] ${SELECTION_SYNTAX}`,
+  checksRoom: request => request.large === undefined,
+  parse: a => parseAction(a, true),
+  run,
+})
+
+export const xjobremove = defineCommand<Action>({
+  ...JOB_COMMAND,
+  name: 'xjobremove',
+  arity: -5,
+  flags: Flag.Write,
+  keys: keysAt(['RW', 'access', 'delete'], 1),
+  summary: 'Deletes jobs with their records, data and letters, by their IDs or by a filter. Open jobs are cancelled.',
+  complexity: 'O(log N) per job',
+  syntax: `key [ONCE token] [LETTERS] ${SELECTION_SYNTAX}`,
+  parse: a => parseAction(a, false),
+  run,
+})

@@ -1,0 +1,152 @@
+// A queue's view of its dead-letter stream, and what a redrive or a deletion of letters does to job records.
+
+import { unlessCorrupt } from '../../../base/errors.js'
+import { equalIds, formatId } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import { fieldOf, sliceOfEntry } from '../../../types/stream/delivery/entry-fields.js'
+import {
+  entryIdOf,
+  entryLocation,
+  isJobIdLength,
+  LETTER,
+  letterIdOf,
+  newJob,
+  withLetter,
+} from '../../../types/stream/jobs/job-record.js'
+import type { JobRecord } from '../../../types/stream/jobs/job-record.js'
+import type { JobRecords } from '../../../types/stream/jobs/job-records.js'
+import { jobsOf, jobsOfGroup } from '../../../types/stream/jobs/job-status.js'
+import { letterTargetOf } from '../../../types/stream/prefix/resolve.js'
+import type { StreamGroup, StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
+import type { CommandContext } from '../../table/context.js'
+import { originalOf, originsOf } from '../delivery/dead-letters.js'
+import type { Original } from '../delivery/dead-letters.js'
+import type { KeyedGroup } from '../delivery/group-changes.js'
+import type { Letter } from '../delivery/redrive.js'
+import { changeJobs, jobsToChange } from './job-store.js'
+import type { JobChange, JobStream } from './job-store.js'
+
+/** Undefined unless the entry has a valid job ID. */
+export function jobIdOfEntry(jobs: JobRecords, entry: WireSlice): string | undefined {
+  const id = fieldOf(entry, jobs.field)
+  return id !== undefined && isJobIdLength(id.length) ? id.latin1Slice() : undefined
+}
+
+/** The letter of an entry without a job ID goes by that entry's ID. */
+export function jobIdOfLetter(jobs: JobRecords, { id, entry }: Original): string {
+  return jobIdOfEntry(jobs, sliceOfEntry(entry)) ?? formatId(id)
+}
+
+export class QueueLetters {
+  /** Undefined if the group has no DEADLETTER. */
+  readonly key: string | undefined
+  readonly #group: StreamGroup | undefined
+
+  constructor(
+    private readonly ctx: CommandContext,
+    private readonly target: JobStream,
+  ) {
+    this.#group = target.stream.group(target.jobs.group)
+    this.key = letterTargetOf(ctx.db, target.key, this.#group?.delivery?.policy)
+  }
+
+  /** Look it up anew after a change, which may have converted it. */
+  get source(): StreamValue | undefined {
+    return this.key === undefined ? undefined : this.#streamAt(this.key)
+  }
+
+  #streamAt(key: string): StreamValue | undefined {
+    const entry = this.ctx.db.peek(key)
+    return entry?.type === 'stream' ? (entry.value as StreamValue) : undefined
+  }
+
+  /** Undefined unless the job's letter exists. */
+  of(job: JobRecord): Letter | undefined {
+    const letterId = letterIdOf(job)
+    const letter = letterId && this.source?.get(letterId)
+    const original = letter && this.linked(job, letter)
+    return original && { ...original, letterId: letterId! }
+  }
+
+  /** The original, if the letter is the one that the record names. After a COPY it stays with the first queue. */
+  linked(job: JobRecord, letter: WireSlice): Original | undefined {
+    const { key, jobs } = this.target
+    const original = originalOf(letter, header => {
+      const origin = header.stream.latin1Slice()
+      const theirs = (): JobRecord | undefined => jobsOf(this.#streamAt(origin))?.ofLetter(letter.firstId)
+      return origin === key || unlessCorrupt(theirs, undefined)?.location !== job.location
+    })
+    const isSame = original && equalIds(entryIdOf(job) ?? original.id, original.id)
+    return isSame && (entryIdOf(job) !== undefined || jobIdOfLetter(jobs, original) === job.id) ? original : undefined
+  }
+
+  /** The original, if the queue has written the letter under its name, or under a former one that is free. */
+  own(letter: WireSlice): Original | undefined {
+    const { key, jobs } = this.target
+    return originalOf(letter, header => {
+      const origin = header.stream.latin1Slice()
+      if (header.group.latin1Slice() !== jobs.group) return false
+      return origin === key || (originsOf(this.#group!.delivery!).includes(origin) && !this.ctx.db.peek(origin))
+    })
+  }
+}
+
+/** Whether the job ID of a dead letter now has the record of another job. */
+export function isIdReused(group: StreamGroup, { id, entry }: Original): boolean {
+  const jobs = jobsOfGroup(group.stream as StreamValue, group)
+  const jobId = jobs && jobIdOfEntry(jobs, sliceOfEntry(entry))
+  const job = jobId === undefined ? undefined : jobs!.get(jobId)
+  return job !== undefined && job.location !== entryLocation(id)
+}
+
+/**
+ * Opens dead jobs again. A job whose ID has passed to another job runs without a record.
+ * @param work returns their entries to the group
+ */
+export function reopenJobs(
+  ctx: CommandContext,
+  { key, stream, group }: KeyedGroup,
+  letters: readonly (Original & { readonly letterId?: StreamId })[],
+  work: () => void,
+): void {
+  const target = jobsToChange(ctx, key, stream, group)
+  if (target === undefined) return work()
+  const { jobs } = target
+  const changes: JobChange[] = []
+  const reopened = new Set<string>()
+  for (const letter of letters) {
+    const location = entryLocation(letter.id)
+    const [old, linked] = [jobs.at(location), letter.letterId && jobs.ofLetter(letter.letterId)]
+    const id = old?.id ?? jobIdOfEntry(jobs, sliceOfEntry(letter.entry))
+    const ownsId = old !== undefined && !old.isDetached
+    const reopens = ownsId ? old.outcome !== 'open' : id !== undefined && !reopened.has(id) && !jobs.get(id)
+    if (linked !== undefined && (linked.location === location ? !reopens : entryIdOf(linked) === undefined)) {
+      changes.push({ before: linked, after: undefined })
+    }
+    if (!reopens) continue
+    const { addedMs = ctx.nowMs, labels, maxDeliver, error = '' } = old ?? linked ?? {}
+    const revision = jobs.lastRevision + reopened.add(id!).size
+    const failures = old?.failures ?? ''
+    changes.push({
+      before: old,
+      after: { ...newJob(id!, location, addedMs, labels, maxDeliver), error, revision, failures },
+    })
+  }
+  changeJobs(ctx, target, changes, work)
+}
+
+export function withoutLetter(before: JobRecord): JobChange {
+  return { before, after: withLetter(before, LETTER.ABSENT) }
+}
+
+/** @param work deletes the letters, which must be distinct */
+export function forgetLetters(
+  ctx: CommandContext,
+  source: KeyedGroup,
+  ids: readonly StreamId[],
+  work: () => void,
+): void {
+  const target = jobsToChange(ctx, source.key, source.stream, source.group)
+  if (target === undefined) return work()
+  changeJobs(ctx, target, ids.flatMap(id => target.jobs.ofLetter(id) ?? []).map(withoutLetter), work)
+}

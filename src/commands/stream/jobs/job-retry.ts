@@ -1,0 +1,69 @@
+// Returns dead jobs to their group: from their letters as XREDRIVE does, or directly while a letter waits.
+
+import { compareIds } from '../../../base/stream-id.js'
+import { sliceOfEntry } from '../../../types/stream/delivery/entry-fields.js'
+import { entryIdOf, entryLocation, LETTER } from '../../../types/stream/jobs/job-record.js'
+import type { JobRecord } from '../../../types/stream/jobs/job-record.js'
+import { HOLD_NEW, Queue } from '../../../types/stream/scheduler/hold.js'
+import type { CommandContext } from '../../table/context.js'
+import type { Original } from '../delivery/dead-letters.js'
+import { PolicyOutcome } from '../delivery/policy-outcome.js'
+import { lettersThatFit, redrivenBytes, returnLetters, takesBack } from '../delivery/redrive.js'
+import type { Letter } from '../delivery/redrive.js'
+import { groupOf } from '../stream-arguments.js'
+import { QueueLetters, reopenJobs } from './job-letters.js'
+import type { JobStream } from './job-store.js'
+
+interface Retry {
+  /** In the caller's list. */
+  readonly index: number
+  readonly original: Original | Letter
+}
+
+/** Of the jobs with one ID, only the newest can run again. */
+function isNewest({ jobs }: JobStream, job: JobRecord): boolean {
+  return !job.isDetached || (jobs.get(job.id) ?? jobs.detachedWith(job.id).next().value)?.location === job.location
+}
+
+/**
+ * Retries those of the distinct jobs that can be retried, as far as the disk has room.
+ * @returns how many it has retried, and how many of the list it has dealt with
+ * @throws PageMiss, ReplyError before any change
+ */
+export function retryJobs(ctx: CommandContext, target: JobStream, list: readonly JobRecord[]): [number, number] {
+  const { key, jobs } = target
+  const { stream, group } = groupOf(target.stream, key, jobs.group)
+  const { delivery } = group
+  const source = new QueueLetters(ctx, target)
+  const originalOf = (job: JobRecord): Retry['original'] | undefined => {
+    const id = job.letter === LETTER.WAITS ? entryIdOf(job) : undefined
+    const entry = id && group.entry(id)
+    const original = entry ? { id, entry: Buffer.from(entry.bytes.subarray(entry.from, entry.to)) } : source.of(job)
+    const isHeld = id !== undefined && delivery!.scheduler.holdOf(id)?.queue === Queue.Dead
+    return original && (isHeld || takesBack(group, delivery!.policy, original)) ? original : undefined
+  }
+  const found = new Map<string, Retry>()
+  stream.rows.misses.readFirst(delivery === undefined ? 0 : list.length, index => {
+    const original = isNewest(target, list[index]) ? originalOf(list[index]) : undefined
+    const location = original && entryLocation(original.id)
+    const isFree = location !== undefined && (location === list[index].location || jobs.at(location) === undefined)
+    if (isFree && !found.has(location)) found.set(location, { index, original: original! })
+  })
+  if (found.size === 0) return [0, list.length]
+  const bytesOf = (original: Original): number => redrivenBytes(key, group.name, original)
+  const fitting = lettersThatFit(ctx, [...found.values()], ({ original }) => bytesOf(original))
+  const originals = fitting.map(({ original }) => original)
+  const letters = originals.filter(one => 'letterId' in one).sort((a, b) => compareIds(a.letterId, b.letterId))
+  const waiting = originals.filter(one => !('letterId' in one))
+  ctx.reserveEffects(originals.reduce((sum, original) => sum + 2 * bytesOf(original), 0))
+  if (letters.length > 0) returnLetters(ctx, { key, group: group.name, sourceKey: source.key! }, letters)
+  PolicyOutcome.record(ctx, { key, stream, group }, outcome =>
+    reopenJobs(ctx, outcome.target, waiting, () => {
+      for (const { id, entry } of waiting) {
+        outcome.hold(id, 0, HOLD_NEW, delivery!.routeFor(sliceOfEntry(entry), true))
+        outcome.setPayload(id, entry)
+      }
+    }),
+  )
+  return [fitting.length, fitting.length === found.size ? list.length : fitting.at(-1)!.index + 1]
+}

@@ -1,0 +1,138 @@
+// A dead job is counted, listed, retried and removed for as long as its letter exists.
+
+import t from 'tap'
+import type { Test } from 'tap'
+import { checkTool } from '../../../src/cli/admin/check.js'
+import { JOB_TREE } from '../../../src/types/stream/jobs/job-indexes.js'
+import { encodeJob, newJob } from '../../../src/types/stream/jobs/job-record.js'
+import { rowsOf } from '../../../src/types/stream/jobs/job-rows.js'
+import type { Stream } from '../../../src/types/stream/stream.js'
+import { jobRig, KEEP_MS } from './job-rig.js'
+import { QUIET, START_MS } from './timer-fixture.js'
+
+async function withDead(t: Test, count: number, before = 'PING') {
+  const rig = await jobRig(t)
+  const kill = async (jobs = 1) =>
+    rig.f.run(`XNACK s g FATAL IDS ${jobs} ${(await rig.read(jobs)).join(' ')} REASON bad`)
+  await rig.f.run(before)
+  await rig.f.repeat(count, 'XADD s # job j# tenant t#')
+  await kill(count)
+  return { ...rig, kill }
+}
+
+t.test('it outlasts its record, its entry and the name of its queue', async t => {
+  const { f, counts, get, details, ids } = await withDead(t, 3)
+  f.pass(KEEP_MS + 1000)
+  await f.run('XTRIM s MAXLEN 0')
+  await f.replay()
+  t.equal(await get('j1'), null)
+  t.has(await details('j1'), { state: 'dead', fields: ['job', 'j1'], failures: [[1, START_MS, 'bad', '']] })
+  await f.run('COPY s copy')
+  t.has(await counts('copy'), { dead: 0 })
+  await f.run('RENAME s r; XADD s * another stream')
+  t.equal(await ids('dead', { key: 'r' }), 'j3 j2 j1')
+  t.same([await f.run('XJOBRETRY r IDS 2 j1 none'), await f.run('XJOBREMOVE r IDS 1 j2')], [1, 1])
+  t.has(await counts('r'), { dead: 1, waiting: 1 })
+  t.equal(await f.run('XLEN dead'), 1)
+  await f.replay()
+  await f.close(true)
+  t.equal(await checkTool([f.dir], QUIET), 0)
+})
+
+for (const before of ['PING', 'XADD dead 1 foreign entry']) {
+  t.test(`it goes with its letter, after ${before}`, async t => {
+    const { f, counts, get } = await withDead(t, 300, before)
+    const steps = {
+      [`XDEL dead ${START_MS}-280`]: 299,
+      [`XDELLETTERS s g LETTERS 1 ${START_MS}-7`]: 298,
+      'XJOBREMOVE s LETTERS IDS 1 j1': 297,
+      'XREDRIVE s g COUNT 2': 295,
+      [`XDEL dead ${START_MS}-299`]: 294,
+      'XTRIM dead MAXLEN 10': 10,
+      'RENAME dead other': 0,
+      'XCFGSET s GROUP g DEADLETTER other': 10,
+      'DEL other': 0,
+    }
+    for (const [step, dead] of Object.entries(steps)) t.has(await f.run(step).then(() => counts()), { dead }, step)
+    t.has(await get('j1'), { state: 'dead' })
+    await f.replay()
+  })
+}
+
+t.test('of the dead jobs of a reused ID, only the newest is retried, and all are removed', async t => {
+  const { f, kill, counts, bulk } = await withDead(t, 1)
+  const reuse = () => f.run('XJOBADD s JOBS REUSE 0 1 job j1')
+  await reuse()
+  t.equal(await bulk('XJOBRETRY s', 'dead'), 0)
+  await kill()
+  f.pass(KEEP_MS + 1000)
+  t.equal(await bulk('XJOBRETRY s', 'dead'), 1)
+  await kill()
+  await reuse()
+  t.has(await counts(), { dead: 2, waiting: 1 })
+  await f.replay()
+  t.equal(await f.run('XJOBREMOVE s IDS 1 j1 STATE done'), 0)
+  t.same([await f.run('XJOBREMOVE s IDS 1 j1'), await f.run('XLEN s'), await f.run('XLEN dead')], [3, 0, 0])
+})
+
+t.test('a job whose letter waits is dead like any other', async t => {
+  const { f, counts, read, details } = await withDead(t, 4, 'SET dead blocked')
+  f.pass(KEEP_MS + 1000)
+  t.has(await counts(), { dead: 4 })
+  await f.run('XJOBRETRY s IDS 1 j1; XJOBREMOVE s IDS 1 j2; XACK s g 3; DEL dead')
+  t.same(await read(9), ['1-0'])
+  f.pass(2000)
+  t.has(await counts(), { dead: 1, running: 1 })
+  t.match(await details('j4'), { letter: /^\d+-0$/ })
+  await f.replay()
+})
+
+t.test('KEEPDEAD removes records and letters, and only with the right to those', async t => {
+  const { f, counts, kill, get } = await withDead(t, 300)
+  await f.run('XCFGSET s QUEUE; XTRIM s MAXLEN 0; ACL SETUSER ann on nopass +@all ~s')
+  const ann = f.connect()
+  await ann.auth('ann', 'x')
+  const denied = 'XCFGSET s QUEUE KEEPDEAD 1000;XJOBREMOVE s IDS 1 j1;XJOBRETRY s 0 STATE dead;XJOBDETAILS s j1'
+  for (const [name, ...args] of denied.split(';').map(one => one.split(' ')))
+    await t.rejects(ann.call(name, args), /NOPERM/)
+  await f.run('XCFGSET s QUEUE KEEPDEAD 5000')
+  f.pass(3000)
+  await f.run('XJOBADD s 0 job late')
+  await kill()
+  t.has(await counts(), { dead: 301 })
+  await f.replay()
+  for (const ms of [2000, 10]) f.pass(ms)
+  t.same([(await counts()).dead, await f.run('XLEN dead'), await get('j1')], [1, 1, null])
+  await f.run('XCFGSET s QUEUE KEEPDEAD NONE')
+  f.pass(2 * KEEP_MS)
+  t.has(await counts(), { dead: 1 })
+})
+
+t.test('jobs as format version 13 has them are indexed in steps, across a restart', async t => {
+  const { f, counts, ids, details, read, kill, bulk } = await withDead(t, 2500)
+  f.pass(KEEP_MS + 1000)
+  await f.run('XJOBADD s JOBS 0 2 job a tenant t7 0 2 job b tenant t7 0 1 job c; XJOBCANCEL s c')
+  await kill()
+  await f.run(`XACK s g ${await read()}`)
+  const jobs = (f.server.keyspace.database(0).peek('s')!.value as Stream).policy!.jobs!
+  const old = [...'abc'].flatMap(id => {
+    const { location, addedMs, outcome, ending, endedMs, error, attempt } = jobs.get(id)!
+    const record = { ...newJob(id, location, addedMs), outcome, ending, endedMs, error, attempt }
+    return [Buffer.from(location, 'latin1'), encodeJob(record)]
+  })
+  await f.run('XJOBSET s NONE; XJOBSET s g job')
+  t.same([...rowsOf(jobs)], [])
+  await f.client.call('XCFGRESTORE', 's', 'JOBS', ...old)
+  for (const tree of [JOB_TREE.CANCELLATIONS, JOB_TREE.DEATHS]) jobs.policy.tree(tree).clear()
+  await t.rejects(f.run('SAVE; XJOBCOUNTS s'), /TRYAGAIN/)
+  await f.replay()
+  f.pass(1000)
+  t.has(await counts(), { dead: 2501, done: 1, cancelled: 1 })
+  t.same([await ids('dead TENANT t7'), await ids('done TENANT t7')], ['a j7', 'b'])
+  t.has(await details('j7'), { ended: START_MS, failures: [[1, START_MS, 'bad', '']] })
+  t.same([await bulk('XJOBRETRY s', 'dead TENANT t7'), await bulk('XJOBREMOVE s', 'dead')], [2, 2499])
+  t.same([await ids('waiting'), await f.contents('s')], ['j7 a', 'j7 a b c'])
+  await f.replay()
+  await f.close(true)
+  t.equal(await checkTool([f.dir], QUIET), 0)
+})
