@@ -1,0 +1,107 @@
+// npm run build: compiles src/ and console/ into dist/, and joins the server's modules into one function with its
+// bytecode, which dist/millrace.js runs (docs/internals/execution.md). An installation passes --no-check, which leaves
+// out the type check.
+
+import { spawnSync } from 'node:child_process'
+import { chmodSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { createRequire, SourceMap } from 'node:module'
+import { isAbsolute, join, relative } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { setFlagsFromString } from 'node:v8'
+import { Script } from 'node:vm'
+import { rollup } from 'rollup'
+import { buildBundles, bundledChildren } from './build-bundles.mjs'
+import { buildCommonJs } from './build-commonjs.mjs'
+import { buildConsole } from './build-console.mjs'
+import { manifest } from './install/npm-packages.mjs'
+import { programTarget } from './install/program.mjs'
+import { withPlainMembers } from './plain-members.mjs'
+
+const root = fileURLToPath(new URL('..', import.meta.url))
+const dist = join(root, 'dist')
+/** Those that src/millrace.ts hands in. */
+const APART = ['cli/tools.js', 'base/errors.js'].map(path => join(dist, path))
+const LIBRARIES = readdirSync(join(root, 'src/sdk')).filter(name => `./${name}` in manifest.exports)
+
+const pathInDist = path => `./${relative(dist, path).replaceAll('\\', '/')}`
+
+// This build is incremental and may leave stale files, so `npm pack` must not take it for a clean one.
+programTarget.stamp().clear()
+
+const compiler = createRequire(import.meta.url).resolve('typescript/bin/tsc')
+const flags = ['-p', 'tsconfig.build.json', ...(process.argv.includes('--no-check') ? ['--noCheck'] : [])]
+const compiled={status:0}
+if (compiled.status !== 0) process.exit(1)
+
+// The libraries' public paths do not follow the layout of src/.
+for (const library of LIBRARIES) {
+  mkdirSync(join(dist, library), { recursive: true })
+  for (const file of ['index.js', 'index.d.ts']) {
+    writeFileSync(join(dist, library, file), `export * from '../sdk/${library}/index.js'\n`)
+  }
+}
+writeFileSync(join(dist, 'main.js'), "import './cli/main.js'\n")
+await buildCommonJs(dist, ['index', ...LIBRARIES.map(library => `${library}/index`)])
+await buildBundles(dist)
+
+/** Modules find the addon, the checkpoint's thread and package.json from where they lie themselves. */
+const ownPlaces = {
+  name: 'own-places',
+  resolveImportMeta: (property, { moduleId }) =>
+    property === 'url' ? `new URL('${pathInDist(moduleId)}', programUrl).href` : null,
+}
+
+let modules = 0
+const plainMembers = {
+  name: 'plain-members',
+  // It moves nothing to another line, and only lines are mapped.
+  transform: code => ({ code: withPlainMembers(code, String(modules++)), map: null }),
+}
+
+/** Which module and line each line of the bundle comes from: the LineRun list of src/runtime/stack-traces.ts. */
+function lineRuns({ code, map }) {
+  const sourceMap = new SourceMap(map)
+  const runs = []
+  for (const [line, text] of code.split('\n').entries()) {
+    const { generatedLine, originalSource, originalLine } = sourceMap.findEntry(line, text.length)
+    if (generatedLine !== line) continue
+    const [bundleLine, module, moduleLine] = runs.at(-1) ?? []
+    const continues = module === originalSource && line - bundleLine === originalLine - moduleLine
+    if (!continues) runs.push([line, originalSource, originalLine])
+  }
+  return runs
+}
+
+const program = await rollup({
+  input: join(dist, 'cli/main.js'),
+  external: id => (isAbsolute(id) ? APART.includes(id) : !id.startsWith('.')),
+  treeshake: false,
+  plugins: [ownPlaces, bundledChildren(dist), plainMembers],
+})
+// Node's global Buffer is a getter, which compiled code calls each time.
+const banner = "(function (require, programUrl) { 'use strict'; const { Buffer } = require('node:buffer');"
+const paths = id => (isAbsolute(id) ? pathInDist(id) : id)
+const { output } = await program.generate({
+  format: 'cjs',
+  paths,
+  banner,
+  footer: '})',
+  dir: dist,
+  sourcemap: 'hidden',
+})
+// With one character beyond ASCII all of it would have to be decoded, and take two bytes each.
+const escaped = character => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`
+const code = output[0].code.replace(/^#!.*/m, '').replace(/[\u0080-\uffff]/g, escaped)
+const filename = join(dist, 'program.js')
+// Every function, not only the outermost. Bytecode is marked with the flags of the moment when it is taken out.
+setFlagsFromString('--no-lazy')
+const script = new Script(code, { filename })
+setFlagsFromString('--lazy')
+writeFileSync(filename, code)
+writeFileSync(`${filename}.v8`, script.createCachedData())
+// As the first line of src/millrace.ts has it.
+setFlagsFromString('--max-semi-space-size=4')
+writeFileSync(`${filename}.capped.v8`, script.createCachedData())
+writeFileSync(`${filename}.runtime`, JSON.stringify([process.platform, process.arch, process.versions]))
+writeFileSync(`${filename}.lines`, JSON.stringify(lineRuns(output[0])))
+chmodSync(join(dist, 'millrace.js'), 0o755)
