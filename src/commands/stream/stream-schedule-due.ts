@@ -19,7 +19,7 @@ import {
 } from '../../types/stream/policy/schedule.js'
 import type { ScheduledHeader } from '../../types/stream/policy/schedule.js'
 import { scheduledBytes, scheduledFields, withinBytes } from '../../types/stream/policy/schedule-data.js'
-import { prefetchFields, requestFields } from '../../types/stream/policy/schedule-preload.js'
+import { prefetchFields } from '../../types/stream/policy/schedule-preload.js'
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
 import { TIME_MS_MAX } from '../../types/stream/policy/timer-index.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
@@ -109,8 +109,6 @@ function planNamed(policy: StreamPolicy, due: Due, nowMs: number): void {
 
 /** Reads what adding the entries needs, apart from their job records. @throws PageMiss, CorruptionError */
 function readBatch(ctx: CommandContext, stream: StreamValue, policy: StreamPolicy, batch: readonly Due[]): void {
-  const items = batch.map(({ item }) => item)
-  requestFields(policy, items)
   ctx.keyspace.rows.misses.readFirst(batch.length, i => {
     const due = batch[i]
     due.fields = scheduledFields(policy, due.item)

@@ -154,6 +154,16 @@ export class ItemTree {
     return isNew
   }
 
+  /** The separators around a page at or beside `key`, and its items. Undefined below two pages. Reads no page. */
+  extentNear(key: Buffer): { from: Buffer; to: Buffer; count: number } | undefined {
+    const pages = this.#pages
+    if (pages === undefined || pages.pageCount < 2) return undefined
+    const node = pages.nodeFor(key)!
+    const next = pages.next(node)
+    const first = next === undefined ? pages.previous(node)! : node
+    return { from: first.firstKey, to: (next ?? node).firstKey, count: first.count }
+  }
+
   /** Reads what insert() will need for a short value. */
   preloadInsert(key: Buffer): void {
     this.#pages?.prepareInsert(key)

@@ -7,15 +7,26 @@
 import { CorruptionError } from '../../../base/errors.js'
 import { getU48, putU48 } from '../../../storage/row.js'
 import type { Item, ItemTree } from './item-tree.js'
-import { decodeScheduled, firstDueMsOf, scheduleKey, sequenceOf, tokenOf, waitBytesOf } from './schedule.js'
+import {
+  decodeScheduled,
+  DUE_BYTES,
+  dueMsOf,
+  firstDueMsOf,
+  scheduleKey,
+  sequenceOf,
+  tokenOf,
+  waitBytesOf,
+} from './schedule.js'
 
 export const SCHEDULE_TREE = { ENTRIES: 0, NAMES: 3, MOVED_TOKENS: 4, DATA: 9 } as const
 
-/** Stands in place of the fields of an unnamed entry. The bucket spans 2 ** SPAN_BITS ms. */
-const REFERENCE = { MARK: 0x52, SPAN_BITS: 1, FIELD_BYTES: 2, BYTES: 6 } as const
-const DATA_KEY = { BUCKET_MS: 0, SEQUENCE: 6, FIRST_DUE_MS: 12, BYTES: 18 } as const
-/** There are 16 buckets between a delay and its double. */
-const BUCKET_BITS = 4
+/** Stands in place of the fields of an unnamed entry. */
+const REFERENCE = { MARK: 0x52, BUCKET: 1, FIELD_BYTES: 3, BYTES: 7 } as const
+const DATA_KEY = { BUCKET: 0, SEQUENCE: 2, FIRST_DUE_MS: 8, BYTES: 14 } as const
+/** A bucket spans the due times of at most about this share of the entries. */
+const BUCKET_SHARE = 1 / 64
+/** The buckets for spans of one length. It is a prime, so that round times fall into different ones. */
+const BUCKETS_PER_LENGTH = 251
 /** Below any of these, a second tree costs more than it saves. */
 export const SEPARATE_FROM = { entries: 64, bytes: 128, delayMs: 1000 } as const
 
@@ -36,11 +47,10 @@ function referenceAt(value: Buffer): number {
 export function dataKeyOf(item: Item): Buffer | undefined {
   const at = referenceAt(item.value)
   if (at < 0) return undefined
-  const firstDueMs = firstDueMsOf(item)
   const key = Buffer.allocUnsafe(DATA_KEY.BYTES)
-  putU48(key, DATA_KEY.BUCKET_MS, firstDueMs - (firstDueMs % 2 ** item.value[at + REFERENCE.SPAN_BITS]))
+  key.writeUInt16BE(item.value.readUInt16BE(at + REFERENCE.BUCKET), DATA_KEY.BUCKET)
   putU48(key, DATA_KEY.SEQUENCE, sequenceOf(item.key))
-  putU48(key, DATA_KEY.FIRST_DUE_MS, firstDueMs)
+  putU48(key, DATA_KEY.FIRST_DUE_MS, firstDueMsOf(item))
   return key
 }
 
@@ -70,6 +80,25 @@ export function inlined(policy: ScheduleTrees, item: Item): Item {
   return { key: item.key, value: Buffer.concat([item.value.subarray(0, at), scheduledFields(policy, item)]) }
 }
 
+/** A separator is a key that may be cut short. */
+function separatorMs(separator: Buffer): number {
+  let ms = 0
+  for (let i = 0; i < DUE_BYTES; i++) ms = ms * 256 + (i < separator.length ? separator[i] : 0)
+  return ms
+}
+
+/**
+ * The span of a bucket follows from how densely the entries lie around `key`, so the buckets are few and small whether
+ * the due times cover a minute or a year. Any bucket would be correct.
+ */
+function bucketOf(schedule: ItemTree, key: Buffer): number {
+  const near = schedule.extentNear(key)
+  if (near === undefined) return 0
+  const msPerEntry = (separatorMs(near.to) - separatorMs(near.from)) / near.count
+  const spanBits = Math.floor(Math.log2(Math.max(msPerEntry * schedule.count * BUCKET_SHARE, 1)))
+  return spanBits * BUCKETS_PER_LENGTH + (Math.floor(dueMsOf(key) / 2 ** spanBits) % BUCKETS_PER_LENGTH)
+}
+
 /**
  * Stores the fields of a new unnamed entry apart, if that pays. If so, returns the value for the schedule.
  * @throws PageMiss, CorruptionError before any change
@@ -83,7 +112,7 @@ export function separateFields(policy: ScheduleTrees, { key, value }: Item, dela
   const reference = Buffer.allocUnsafe(at + REFERENCE.BYTES)
   for (let i = 0; i < at; i++) reference[i] = value[i]
   reference[at] = REFERENCE.MARK
-  reference[at + REFERENCE.SPAN_BITS] = Math.floor(Math.log2(delayMs)) - BUCKET_BITS
+  reference.writeUInt16BE(bucketOf(schedule, key), at + REFERENCE.BUCKET)
   reference.writeUInt32BE(bytes, at + REFERENCE.FIELD_BYTES)
   // Only XCFGRESTORE can have given two entries the same first token.
   return policy.scheduleData.append(dataKeyOf({ key, value: reference })!, value.subarray(at)) ? reference : undefined

@@ -5,7 +5,8 @@ import { getU48, putU48 } from '../../../storage/row.js'
 import type { Item } from './item-tree.js'
 import { TIME_MS_MAX } from './timer-index.js'
 
-const SEQUENCE_AT = 6
+export const DUE_BYTES = 6
+const SEQUENCE_AT = DUE_BYTES
 export const SCHEDULE_KEY_BYTES = 12
 const TOKEN = /^(\d{1,15})-(\d{1,15})$/
 const RULE = /^(?:EVERY ([1-9]\d*)|CRON (\S+) (.+))$/
