@@ -18,6 +18,7 @@ export type PeerName =
   | 'kvrocks'
   | 'rabbitmq'
   | 'nats'
+  | 'postgres'
   | 'millrace'
   | 'floor'
   | `${string}:${number}`

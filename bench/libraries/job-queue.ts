@@ -1,115 +1,68 @@
-// JobQueue beside BullMQ on Redis, both with their defaults and so with a record of each job: one worker empties a
-// backlog, and 64 callers each add a job and wait for its result. The callers and the worker share a process.
+// JobQueue beside BullMQ on Redis, and with synced writes also beside BullMQ on PostgreSQL.
 
-import { setTimeout as sleep } from 'node:timers/promises'
-import * as bullmq from 'bullmq'
-import { JobQueue } from 'millrace/delivery'
-import { alternate, PAIR } from '../harness/alternate.js'
+import { median } from '../harness/figures.js'
 import type { Figures } from '../harness/figures.js'
-import { check, metered, payload } from '../harness/load-generator.js'
-import { benchmarkCommand, positive, sectionsOption, whole } from '../harness/options.js'
+import { benchmarkCommand, executable, positive, sectionsOption, whole } from '../harness/options.js'
 import { printHead, printRow } from '../harness/output.js'
-import type { Peer } from '../harness/peer.js'
+import { Peer } from '../harness/peer.js'
+import type { Fsync } from '../harness/peer.js'
+import { PostgresServer } from '../harness/postgres.js'
+import { findProgram } from '../harness/programs.js'
+import { withLibrary } from './job-libraries.js'
+import { backlog, life, reminders, results, storm } from './job-workloads.js'
+import type { JobWorkload } from './job-workloads.js'
 
-const BULK_JOBS = 1000
-const JOB_BYTES = 300
-const CONCURRENCY = 16
-const CALLERS = 64
-const POLL_MS = 10
-
-interface Data {
-  readonly number: number
-  readonly body: string
+interface Case {
+  readonly run: JobWorkload
+  readonly jobs: number
+  readonly fsync?: Fsync
+  /** BullMQ retries as JobQueue does. */
+  readonly retries?: boolean
 }
 
-interface Library {
-  addMany(jobs: readonly Data[]): Promise<unknown>
-  /** The result of a job is its number. */
-  work(concurrency: number, onCompleted: () => void): Promise<unknown>
-  call(job: Data): Promise<number>
-  close(): Promise<unknown>
+const CASES: Record<string, Case> = {
+  backlog: { run: backlog, jobs: 100_000 },
+  results: { run: results, jobs: 100_000 },
+  life: { run: life, jobs: 100_000 },
+  'life-synced': { run: life, jobs: 30_000, fsync: 'always' },
+  storm: { run: storm, jobs: 100_000, retries: true },
+  reminders: { run: reminders(30), jobs: 400_000 },
+  'reminders-same-delay': { run: reminders(0), jobs: 400_000 },
 }
 
-const dataOf = (number: number): Data => ({ number, body: payload(number, JOB_BYTES) })
-
-function openJobQueue({ host, port }: Peer): Library {
-  const queue = new JobQueue<Data, number>('q', { redis: { host, port } })
-  return {
-    addMany: jobs => queue.addMany(jobs.map(data => ({ data }))),
-    work(concurrency, onCompleted) {
-      queue.on('completed', onCompleted)
-      return queue.work(async job => job.data.number, { concurrency })
-    },
-    call: async job => queue.result((await queue.add(job)).id),
-    close: () => queue.close(),
-  }
-}
-
-function openBullMq({ host, port }: Peer): Library {
-  const connection = { host, port }
-  const queue = new bullmq.Queue<Data, number>('q', { connection }).setMaxListeners(0)
-  let worker: bullmq.Worker<Data, number> | undefined
-  let events: bullmq.QueueEvents | undefined
-  return {
-    addMany: jobs => queue.addBulk(jobs.map(data => ({ name: 'job', data }))),
-    work(concurrency, onCompleted) {
-      worker = new bullmq.Worker<Data, number>('q', async job => job.data.number, { connection, concurrency })
-      return worker.on('completed', onCompleted).waitUntilReady()
-    },
-    async call(job) {
-      events ??= new bullmq.QueueEvents('q', { connection, lastEventId: '0' })
-      return (await queue.add('job', job)).waitUntilFinished(events)
-    },
-    close: () => Promise.all([queue, worker, events].map(each => each?.close())),
-  }
-}
-
-const WORKLOADS: Record<string, (peer: Peer, library: Library, count: number) => Promise<Figures>> = {
-  async backlog(peer, library, count) {
-    for (let added = 0; added < count;) {
-      await library.addMany(Array.from({ length: Math.min(BULK_JOBS, count - added) }, () => dataOf(added++)))
-    }
-    const state = { completed: 0 }
-    return metered(peer, count, async () => {
-      await library.work(CONCURRENCY, () => state.completed++)
-      while (state.completed < count) await sleep(POLL_MS)
-      return count
-    })
-  },
-
-  async results(peer, library, count) {
-    await library.work(CALLERS, () => undefined)
-    let next = 0
-    const caller = async (): Promise<void> => {
-      for (let number = next++; number < count; number = next++)
-        check('a result', await library.call(dataOf(number)), number)
-    }
-    return metered(peer, count, () => Promise.all(Array.from({ length: CALLERS }, caller)).then(() => count))
-  },
-}
-
-const { only, rounds, scale } = benchmarkCommand('jobs')
-  .addOption(sectionsOption(Object.keys(WORKLOADS)))
+const { only, rounds, scale, postgres } = benchmarkCommand('jobs')
+  .addOption(sectionsOption(Object.keys(CASES)))
   .option('--rounds <n>', 'rounds, of which the median counts', whole, 3)
-  .option('--scale <factor>', 'times 100,000 jobs', positive, 1)
+  .option('--scale <factor>', 'multiplies the number of jobs', positive, 1)
+  .option('--postgres <program>', 'the PostgreSQL server, with initdb beside it', executable, findProgram('postgres'))
   .parse()
-  .opts<{ only: string[]; rounds: number; scale: number }>()
+  .opts<{ only: string[]; rounds: number; scale: number; postgres?: string }>()
 
+/** The rates are compared with that of the first. */
+function serversFor(fsync: Fsync): [library: string, create: () => Peer][] {
+  const servers: ReturnType<typeof serversFor> = [['BullMQ', () => new Peer('redis', fsync)]]
+  if (fsync === 'always' && postgres) servers.push(['BullMQ on PostgreSQL', () => new PostgresServer(postgres)])
+  return [...servers, ['JobQueue', () => new Peer('millrace', fsync)]]
+}
+
+async function measure(peer: Peer, { run, jobs, retries }: Case): Promise<Figures> {
+  const figures = await withLibrary(peer, library => run(peer, library, Math.ceil(jobs * scale)), retries)
+  return { ...figures, clientUs: (1e6 * figures.clientCpuShare) / figures.perS }
+}
+
+if (only.includes('life-synced') && !postgres) console.error('PostgreSQL is left out: name it with --postgres.')
 printHead('workload', 'library', 'jobs/s', 'server µs', 'client µs', 'rate against BullMQ')
 for (const name of only) {
-  const median = await alternate(rounds, async peer => {
-    const library = peer.name === 'millrace' ? openJobQueue(peer) : openBullMq(peer)
-    const { perS, cpuUs, clientCpuShare } = await WORKLOADS[name](peer, library, Math.ceil(100_000 * scale))
-    await library.close()
-    return { perS, cpuUs, clientUs: (1e6 * clientCpuShare) / perS }
-  })
-  for (const side of PAIR) {
-    const figures = (['perS', 'cpuUs', 'clientUs'] as const).map(figure => Math.round(median(side, figure)))
-    printRow(
-      name,
-      side === 'redis' ? 'BullMQ' : 'JobQueue',
-      ...figures,
-      (median(side, 'perS') / median('redis', 'perS')).toFixed(1),
-    )
+  const servers = serversFor(CASES[name].fsync ?? 'everysec')
+  const sides = servers.map(([library, create]) => ({ library, create, samples: [] as Figures[] }))
+  for (let round = 0; round < rounds; round++) {
+    for (const { create, samples } of round % 2 === 0 ? sides : sides.toReversed()) {
+      samples.push(await create().use(peer => measure(peer, CASES[name])))
+    }
+  }
+  const referencePerS = median(sides[0].samples.map(({ perS }) => perS))
+  for (const { library, samples } of sides) {
+    const figures = ['perS', 'cpuUs', 'clientUs'].map(figure => median(samples.map(sample => sample[figure])))
+    printRow(name, library, ...figures.map(Math.round), (figures[0] / referencePerS).toFixed(1))
   }
 }

@@ -43,6 +43,12 @@ t.test('the backlog benchmark runs every job of the chosen cases', SLOW, async t
   t.same(stdout.match(/(?<=^\| )\S+(?=.* 1 \|$)/gm), ['failing', 'outage-prefix'])
 })
 
+t.test('the delayed jobs of cold-due become due and are all run', SLOW, async t => {
+  const { status, stdout, stderr } = bench(...'cold-due --scale 0.001 --only delayed'.split(' '))
+  t.equal(status, 0, stderr)
+  t.match(stdout, /delayed: become due .*\n\| delayed: drain \| [1-9]/)
+})
+
 t.test('the options of the single-command benchmark select it', SLOW, async t => {
   t.match(bench('--dir', tempDir(t), '--row', 'queue'), { status: 1, stderr: /no row's name contains queue/ })
 })
