@@ -111,6 +111,29 @@ t.test('scheduled entries larger than the reserve fill a disk, and are all deliv
   await untilInfo(client, 'disk_full:0')
 })
 
+t.test('entries with scattered delays fill a disk, and are all delivered', SLOW, async t => {
+  const disk = await smallDisk(t, 16)
+  if (disk === undefined) return
+  const args = ['--disk-reserve-bytes', '512kb']
+  const { client, server } = await serve(t, { dir: disk.inside, through: disk.through, args })
+  await client.text('XGROUP', 'CREATE', 's', 'g', 0, 'MKSTREAM')
+  await client.text('XADD', 's', '*', 'holds', 'the others back')
+  await client.text('XCFGSET', 's', 'MAXLEN', 0, 'MAXBACKLOG', 1)
+  let left = 1
+  const add = () =>
+    client.text('XSCHEDULE', 's', 'IN', 1100 + ((left * 7919) % 4000), 'f', noise.update(Buffer.alloc(400)))
+  while ((await add()).startsWith('$')) if (++left % 500 === 0) await client.text('SAVE')
+  t.ok(left > 10_000, `${left} entries fit`)
+  await client.text('XCFGSET', 's', 'MAXBACKLOG', 1_000_000)
+  while (left > 0) {
+    const read = await client.text('XREADGROUP', 'GROUP', 'g', 'a', 'COUNT', 100, 'BLOCK', 0, 'STREAMS', 's', '>')
+    const ids = read.match(/^\d{13}-\d+/gm)!
+    left -= Number((await client.text('XACK', 's', 'g', ...ids)).slice(1))
+  }
+  await untilInfo(client, 'disk_full:0')
+  t.notMatch(server.output(), /failed|Errors/)
+})
+
 t.test('more dead letters than the disk has room to copy are written and redriven in parts', SLOW, async t => {
   const disk = await smallDisk(t, 16)
   if (disk === undefined) return

@@ -21,6 +21,7 @@ import '../../support/slow-setup.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unpack } from './archive.js'
 import { chunkValuesOf } from './chunk-workload.js'
+import { DELAY_MS, DELAYED_JOBS, delaysOf } from './delay-workload.js'
 import { deltaValuesOf } from './delta-workload.js'
 import { FAIR_PAUSE_MS, FAIR_REST, restOf, scheduleOnce } from './fair-workload.js'
 import { jobsOf } from './job-workload.js'
@@ -128,6 +129,19 @@ for (let version = FIRST; version <= LAST; version++) {
       await session(t, dir, async client => t.same(await deltaValuesOf(client), expected.deltas))
       await session(t, dir, async client => t.same(await deltaValuesOf(client), expected.deltas))
       t.equal(await checkTool([dir], QUIET), 0, 'the pages that the journal changed are converted')
+    })
+  }
+
+  if (version >= 14) {
+    t.test(`version ${version}: delayed jobs keep their data, and a schedule its last run`, async t => {
+      const f = new TimerFixture(t, {}, {})
+      f.dir = copyOf(t, 'delays')
+      f.clock.step(expected.nowMs - f.clock.nowMs())
+      t.equal(await checkTool([f.dir], QUIET), 0)
+      await f.open()
+      t.same(await delaysOf(f.client), expected.delays)
+      f.pass(DELAY_MS)
+      for (const key of ['stored', 'journaled']) t.equal(await f.run(`XLEN ${key}`), DELAYED_JOBS + 1)
     })
   }
 

@@ -11,6 +11,7 @@ import { startServer } from '../../support/start-server.js'
 import { pack } from './archive.js'
 import { writeAttempts } from './attempt-workload.js'
 import { chunkValuesOf, writeChunks } from './chunk-workload.js'
+import { delaysOf, writeDelays } from './delay-workload.js'
 import { deltaValuesOf, writeDeltas } from './delta-workload.js'
 import { scheduleOnce, writeFair } from './fair-workload.js'
 import { jobsOf, writeJobs } from './job-workload.js'
@@ -134,6 +135,13 @@ await session('jobs', async client => {
   await writeJobs(client, 'journaled')
   expected.jobs = await jobsOf(client)
   execFileSync(main, ['backup', join(root, 'jobs'), join(root, 'jobs-backup')])
+})
+
+await session('delays', async client => {
+  await writeDelays(client, 'stored')
+  await client.save()
+  await writeDelays(client, 'journaled')
+  expected.delays = await delaysOf(client)
 })
 
 await session('prefixes', async client => {
