@@ -122,9 +122,9 @@ t.test('scattered delays fill their pages, and the pages go as their entries bec
     await f.open()
     return count
   }
-  await fill(f, 'IN', 4000, () => ['data', 'x'.repeat(950)])
+  await fill(f, 'IN', 8000, () => ['data', 'x'.repeat(950)])
   const pages = await storedPages()
-  t.ok(pages < 1.2 * (4000 / 8), `${pages} pages`)
+  t.ok(pages < 1.2 * (8000 / 8), `${pages} pages`)
   f.pass(1.5 * HOUR_MS)
   await f.run('XTRIM s MAXLEN 0')
   t.ok((await storedPages()) < 0.6 * pages)
