@@ -31,6 +31,28 @@ const OPTIONS: Record<keyof JobOptions, OptionCase> = {
     t.strictSame(await r.queue.add(2, { id: 'a' }), { id: 'a', isNew: false })
     t.equal(await r.take(), 'a')
   },
+  async unique(t, r) {
+    await r.start({}, 'a')
+    const isNew = async () => (await r.queue.add(2, { id: 'a', unique: 'unfinished' })).isNew
+    t.strictSame([await isNew(), await r.take(), await isNew()], [false, 'a', false])
+    await r.finish('a')
+    t.strictSame([await isNew(), await r.take()], [true, 'a'])
+  },
+  async name(t, r) {
+    await r.start({}, 'a', { name: 'mail' })
+    await r.queue.setSchedule('s', { inMs: 5 }, 1, { name: 'report' })
+    const jobs = (await r.take(5)).split(' ').map(async id => (await r.queue.get(id, { details: true }))!.name)
+    t.strictSame((await Promise.all(jobs)).sort(), ['mail', 'report'])
+  },
+  async maxDeliver(t, r) {
+    await r.start({ maxDeliver: 2 }, 'a', { maxDeliver: 1 })
+    await r.start({}, 'b', { maxDeliver: 3 })
+    for (const due of 'abbb') {
+      t.equal(await r.take(60_000), due)
+      await r.fail(due)
+    }
+    t.has(await r.queue.counts(), { dead: 2 })
+  },
   async delayMs(t, r) {
     await r.open().add(1, { id: 'a', delayMs: 500 })
     t.strictSame([await r.take(499), await r.state('a'), await r.take(1)], ['', 'scheduled', 'a'])

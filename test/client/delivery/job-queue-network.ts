@@ -24,6 +24,10 @@ class LossyProxy {
   /** New connections are reset. */
   isDown = false
   refused = 0
+  /** The server seems to be of release 1.3.0, because it refuses to set a queue up. */
+  isLegacy = false
+  /** Replaces a reply, or delays it until the promise resolves. */
+  editReply: ((request: string, reply: Buffer) => Promise<Buffer> | string | undefined) | undefined
   #loss: Loss | undefined
   readonly server = createServer({ noDelay: true }, near => this.#accept(near))
 
@@ -44,14 +48,19 @@ class LossyProxy {
     const far = connect({ host, port: this.upstreamPort, noDelay: true })
     const reset = (): void => void (near.destroy(), far.destroy(), this.sockets.delete(near))
     let loss: Loss | undefined
+    let request = ''
     this.sockets.add(near)
     for (const socket of [near, far]) socket.on('error', reset).on('close', reset)
     near.on('data', bytes => {
+      request = bytes.toString('latin1')
       if (this.#loss && bytes.includes(`\n${this.#loss.command}\r`)) [loss, this.#loss] = [this.#loss, undefined]
       if (loss?.what === 'request') loss.happened(reset)
-      else far.write(bytes)
+      else far.write(this.isLegacy ? request.replace('\nQUEUE\r', '\nQUEU?\r') : request, 'latin1')
     })
-    far.on('data', bytes => (loss === undefined ? near.write(bytes) : loss.happened(reset)))
+    far.on('data', async bytes => {
+      if (loss !== undefined) loss.happened(reset)
+      else near.write((await this.editReply?.(request, bytes)) ?? bytes)
+    })
   }
 }
 

@@ -10,70 +10,109 @@ import { network } from './job-queue-network.js'
 
 const HOURLY = { everyMs: 3_600_000 }
 
-for (const [client, Client] of Object.entries({ own: undefined, 'ioredis 6': Redis, 'ioredis 5': Redis5 })) {
-  t.test(`a resend gets the first answer, with the client: ${client}`, async t => {
-    const { proxy, proxied, admin, open } = await network(t)
-    const borrowed = Client && (new (Client as typeof Redis)({ ...proxied, retryStrategy: () => 1 }) as Redis)
-    t.teardown(() => borrowed?.disconnect())
-    const queue = open({ redis: borrowed?.on('error', () => undefined) ?? proxied })
-    const other = open()
-    for (const what of ['reply', 'request'] as const) {
-      const resent = async <T>(command: string, call: () => Promise<T>): Promise<T> =>
-        (await Promise.all([proxy.lose(what, command).then(reset => reset()), call()]))[1]
-      await admin.flushall()
-      await other.addMany(['dead1', 'dead2'].map(id => ({ id, data: 0 })))
-      await admin.xreadgroup('GROUP', 'workers', 'w', 'STREAMS', 'q', '>')
-      for (const [id] of await admin.xrange('q', '-', '+'))
-        await admin.call('XNACK', 'q', 'workers', 'FATAL', 'IDS', 1, id)
-      await other.add('theirs', { id: 'old' })
-      await queue.add(1, { id: 'mine' })
-      const jobs = ['mine', 'a', 'old', 'a', undefined].map(id => ({ id, data: 1 }))
-      const added = await resent('XJOBADD', () => queue.addMany(jobs))
-      t.equal(added.map(({ isNew }) => isNew).join(), 'false,true,false,false,true')
-      t.has(await resent('XJOBADD', () => queue.add(1)), { isNew: true })
-      t.has(await resent('XJOBADD', () => queue.add('é', { id: 'b', delayMs: 1e7, priority: 3 })), { isNew: true })
-      t.equal(await admin.xlen('q'), 7)
-      t.equal(await resent('XJOBCANCEL', () => queue.cancel('a')), true)
-      t.equal(await resent('XJOBCANCEL', () => queue.cancel('a')), false)
-      t.equal(await resent('XREDRIVE', () => queue.retry('dead1')), true)
-      t.equal(await resent('XDELLETTERS', () => queue.deleteDead('dead2')), true)
-      t.equal(await resent('XREDRIVE', () => queue.retry('dead2')), false)
-      await resent('XSCHEDULE', () => queue.setSchedule('s', HOURLY, 1))
-      t.equal(await resent('XUNSCHEDULE', () => queue.deleteSchedule('s')), true)
-      t.strictSame([await queue.deleteSchedule('s'), await admin.xlen('q:dead')], [false, 0])
-    }
+for (const isLegacy of [false, true]) {
+  const [server, retry, deleteDead] = isLegacy
+    ? ['; as on 1.3.0', 'XREDRIVE', 'XDELLETTERS']
+    : ['', 'XJOBRETRY', 'XJOBREMOVE']
+
+  for (const [client, Client] of Object.entries({ own: undefined, 'ioredis 6': Redis, 'ioredis 5': Redis5 })) {
+    t.test(`a resend gets the first answer, with the client: ${client}${server}`, async t => {
+      const { proxy, proxied, admin, open } = await network(t)
+      proxy.isLegacy = isLegacy
+      const borrowed = Client && (new (Client as typeof Redis)({ ...proxied, retryStrategy: () => 1 }) as Redis)
+      t.teardown(() => borrowed?.disconnect())
+      const queue = open({ redis: borrowed?.on('error', () => undefined) ?? proxied })
+      const other = open()
+      for (const what of ['reply', 'request'] as const) {
+        const resent = async <T>(command: string, call: () => Promise<T>): Promise<T> =>
+          (await Promise.all([proxy.lose(what, command).then(reset => reset()), call()]))[1]
+        await admin.flushall()
+        await other.addMany(['dead1', 'dead2'].map(id => ({ id, data: 0 })))
+        await admin.xreadgroup('GROUP', 'workers', 'w', 'STREAMS', 'q', '>')
+        for (const [id] of await admin.xrange('q', '-', '+'))
+          await admin.call('XNACK', 'q', 'workers', 'FATAL', 'IDS', 1, id)
+        await other.add('theirs', { id: 'old' })
+        await queue.add(1, { id: 'mine' })
+        const jobs = ['mine', 'a', 'old', 'a', undefined].map(id => ({ id, data: 1 }))
+        const added = await resent('XJOBADD', () => queue.addMany(jobs))
+        t.equal(added.map(({ isNew }) => isNew).join(), 'false,true,false,false,true')
+        t.has(await resent('XJOBADD', () => queue.add(1)), { isNew: true })
+        t.has(await resent('XJOBADD', () => queue.add('é', { id: 'b', delayMs: 1e7, priority: 3 })), { isNew: true })
+        t.equal(await admin.xlen('q'), 7)
+        t.equal(await resent('XJOBCANCEL', () => queue.cancel('a')), true)
+        t.equal(await resent('XJOBCANCEL', () => queue.cancel('a')), false)
+        t.equal(await resent(retry, () => queue.retry('dead1')), true)
+        t.equal(await resent(deleteDead, () => queue.deleteDead('dead2')), true)
+        t.equal(await resent(retry, () => queue.retry('dead2')), false)
+        await resent('XSCHEDULE', () => queue.setSchedule('s', HOURLY, 1))
+        t.equal(await resent('XUNSCHEDULE', () => queue.deleteSchedule('s')), true)
+        t.strictSame([await queue.deleteSchedule('s'), await admin.xlen('q:dead')], [false, 0])
+      }
+    })
+  }
+
+  t.test(`a resent add does not claim the job of another process${server}`, async t => {
+    const { proxy, proxied, open } = await network(t)
+    proxy.isLegacy = isLegacy
+    const [queue, other] = [open({ redis: proxied }), open()]
+    await other.add(1, { id: 'before' })
+    await sleep(500)
+    const lost = proxy.lose('request', 'XJOBADD')
+    const added = queue.addMany(['before', 'meanwhile'].map(id => ({ id, data: 1 })))
+    await lost
+    await other.add(2, { id: 'meanwhile' })
+    proxy.goDown()
+    await until(() => proxy.refused > 0)
+    const unsent = queue.add(1, { id: 'unsent' })
+    await other.add(1, { id: 'unsent' })
+    proxy.isDown = false
+    t.has([...(await added), await unsent], [{ isNew: false }, { isNew: false }, { isNew: false }])
+  })
+
+  t.test(`a resent retry does not return a job that has died again${server}`, async t => {
+    const { proxy, proxied, open } = await network(t)
+    proxy.isLegacy = isLegacy
+    const [queue, other] = [open({ redis: proxied }), open({ maxDeliver: 1 })]
+    let runs = 0
+    await other.work(() => Promise.reject(new Error(`run ${++runs}`)))
+    await t.rejects(other.result((await other.add(1, { id: 'a' })).id), /run 1/)
+    const [lost, retried] = [proxy.lose('reply', retry), queue.retry('a')]
+    const reset = await lost
+    await t.rejects(other.result('a'), /run 2/)
+    reset()
+    t.equal(await retried, true)
+    t.has(await other.get('a'), { state: 'dead', error: 'run 2' })
   })
 }
 
-t.test('a resent add does not claim the job of another process', async t => {
-  const { proxy, proxied, open } = await network(t)
-  const [queue, other] = [open({ redis: proxied }), open()]
-  await other.add(1, { id: 'before' })
-  await sleep(500)
-  const lost = proxy.lose('request', 'XJOBADD')
-  const added = queue.addMany(['before', 'meanwhile'].map(id => ({ id, data: 1 })))
-  await lost
-  await other.add(2, { id: 'meanwhile' })
-  proxy.goDown()
-  await until(() => proxy.refused > 0)
-  const unsent = queue.add(1, { id: 'unsent' })
-  await other.add(1, { id: 'unsent' })
-  proxy.isDown = false
-  t.has([...(await added), await unsent], [{ isNew: false }, { isNew: false }, { isNew: false }])
+t.test("a late announcement of an earlier job's result does not answer a wait for the next job", async t => {
+  const { proxy, proxied, admin, open } = await network(t)
+  const [queue, other] = [open({ redis: proxied, unique: 'unfinished' }), open()]
+  void queue.result((await queue.add(0, { delayMs: 1e7 })).id).catch(() => undefined)
+  await until(async () => /flags=b .*cmd=xjobended/.test(String(await admin.client('LIST'))))
+  let release: (() => void) | undefined
+  proxy.editReply = (_, reply) =>
+    reply.includes('first') ? new Promise(resolve => (release = () => resolve(reply))) : undefined
+  await other.work(job => job.data)
+  await queue.add('first', { id: 'a' })
+  await until(() => release)
+  const result = queue.result((await queue.add('second', { id: 'a' })).id)
+  release!()
+  t.equal(await result, 'second')
 })
 
-t.test('a resent retry does not return a job that has died again', async t => {
+t.test('a read that waits for the index of an upgraded server holds up no add', async t => {
   const { proxy, proxied, open } = await network(t)
-  const [queue, other] = [open({ redis: proxied }), open({ maxDeliver: 1 })]
-  let runs = 0
-  await other.work(() => Promise.reject(new Error(`run ${++runs}`)))
-  await t.rejects(other.result((await other.add(1, { id: 'a' })).id), /run 1/)
-  const [lost, retried] = [proxy.lose('reply', 'XREDRIVE'), queue.retry('a')]
-  const reset = await lost
-  await t.rejects(other.result('a'), /run 2/)
-  reset()
-  t.equal(await retried, true)
-  t.has(await other.get('a'), { state: 'dead', error: 'run 2' })
+  const queue = open({ redis: proxied })
+  let refusals = 0
+  proxy.editReply = (_, reply) => {
+    return String(reply).replace(/[%*]\d+\r\n\$9\r\nscheduled.*?failed\r\n:0/s, () => `-TRYAGAIN ${++refusals}`)
+  }
+  const counts = queue.counts()
+  await until(() => refusals > 0)
+  await queue.add(1)
+  proxy.editReply = undefined
+  t.has(await counts, { waiting: 1 })
 })
 
 t.test('a resent schedule keeps the time of its first request', async t => {

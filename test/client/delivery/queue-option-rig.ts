@@ -19,8 +19,8 @@ export class OptionRig {
     return { host: '127.0.0.1', port: this.f.server.tcpPort }
   }
 
-  open(options: JobQueueOptions = {}): JobQueue {
-    const queue = new JobQueue('q', { redis: this.address, ...options })
+  open(options: JobQueueOptions = {}, name = 'q'): JobQueue {
+    const queue = new JobQueue(name, { redis: this.address, ...options })
     this.t.teardown(() => queue.close({ graceMs: 0 }))
     return (this.queue = queue)
   }
@@ -44,8 +44,8 @@ export class OptionRig {
     for (const id of ids.split(' ')) await this.f.run(`XACK q workers ${this.#entryIds.get(id)}`)
   }
 
-  async fail(id: string, mode = 'FAIL'): Promise<void> {
-    await this.f.run(`XNACK q workers ${mode} IDS 1 ${this.#entryIds.get(id)}`)
+  async fail(id: string, mode = 'FAIL', reason?: string): Promise<void> {
+    await this.f.run(`XNACK q workers ${mode} IDS 1 ${this.#entryIds.get(id)}${reason ? ` REASON ${reason}` : ''}`)
   }
 
   async state(id: string, afterMs = 0): Promise<string | undefined> {

@@ -28,6 +28,33 @@ const OPTIONS: Record<Exclude<keyof JobQueueOptions, 'fsync'>, OptionCase> = {
     t.strictSame([await r.take(0, 'senders'), await r.state('b')], ['a b', 'running'])
     await t.rejects(r.open({ group: 'other' }).add(1), { name: 'UsageError', message: /'q' belongs to .*'senders'/ })
   },
+  async unique(t, r) {
+    await r.start({ unique: 'unfinished' }, 'a')
+    await r.finish(await r.take())
+    t.has(await r.queue.add(1, { id: 'a', unique: 'recorded' }), { isNew: false })
+    t.has(await r.queue.addMany([{ id: 'a', data: 1 }]), [{ isNew: true }])
+  },
+  async encoding(t, r) {
+    const [queue, data] = [r.open({ encoding: 'json' }), { at: new Date(0), ratio: NaN }]
+    await Promise.all([queue.add(data), queue.addMany([{ data }]), queue.setSchedule('s', { inMs: 1 }, data)])
+    for (const bad of [1n, () => 1]) await t.rejects(queue.add(bad), { name: 'UsageError' })
+    r.f.pass(1)
+    t.strictSame(
+      (await r.f.client.xrange('q', '-', '+')).map(([, words]) => words[3]),
+      Array(3).fill(JSON.stringify(data)),
+    )
+  },
+  async keepDeadMs(t, r) {
+    await r.start({ keepDeadMs: 5000 }, 'a')
+    await r.fail(await r.take(), 'FATAL')
+    t.strictSame(
+      [await r.state('a', 4000), await r.state('a', 3000), await r.f.run('XLEN q:dead')],
+      ['dead', undefined, 0],
+    )
+    await r.start({ keepDeadMs: null }, 'b')
+    await r.fail(await r.take(), 'FATAL')
+    t.equal(await r.state('b', 9000), 'dead')
+  },
   async keepMs(t, r) {
     await r.start({}, 'a')
     await r.start({ keepMs: 5000 }, 'b')

@@ -46,6 +46,18 @@ t.test('records, waits and dead letters follow the queue', { ...SLOW, ...needsEt
   t.has((await queue.deadJobs().next()).value, { id: 'bad', data: 1, error: 'no' })
   isBroken = false
   t.strictSame([await redrive(redis, 'mail', 'workers'), await queue.result('bad')], [1, -1])
+
+  isBroken = true
+  await queue.add(2, { id: 'bad', name: 'again', unique: 'unfinished' })
+  await t.rejects(queue.result('bad'), { name: 'JobFailedError' })
+  await queue.pause()
+  t.has(await queue.counts(), { done: results.length, dead: 1, cancelled: 1, isPaused: true })
+  t.has((await queue.jobs({ state: 'dead', name: 'again' }).next()).value, { data: 2, failures: [{ message: 'no' }] })
+  t.equal(await queue.retryMany({ state: 'dead' }), 1)
+  t.has(await queue.get('bad', { details: true }), { state: 'waiting', name: 'again' })
+  t.strictSame([await queue.remove('bad'), await queue.removeMany({ state: 'done' })], [true, results.length])
+  await queue.resume()
+  t.has(await queue.counts(), { waiting: 0, done: 0, dead: 0, isPaused: false })
 })
 
 t.test('calls leave a frozen primary, in order', { ...SLOW, ...needsEtcd, ...LONG }, async t => {

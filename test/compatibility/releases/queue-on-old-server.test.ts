@@ -59,5 +59,10 @@ t.test('JobQueue works on a server of 1.3.0', { ...SLOW, skip }, async t => {
   t.has((await queue.deadJobs().next()).value, { id: 'high', error: 'zero' })
   t.equal(await until(() => queue.result(`once@${dueAt.getTime()}`)), 2)
   t.equal(await queue.retry('high'), true)
+  const expiring = new JobQueue('made', { redis, keepDeadMs: 1000 })
+  t.teardown(() => expiring.close())
+  const later = [made.counts(), made.remove('a'), made.add(1, { maxDeliver: 1 }), expiring.add(1)]
+  await Promise.all(later.map(call => t.rejects(call, /needs a Millrace server later than 1.3.0/)))
+  t.equal(await made.cancel((await made.add(1)).id), true)
   t.match(await redis.call('XCFGGET', 'new'), { 0: 'maxage', 1: 3_600_000, 4: 'maxbytes', 5: 256 << 20 })
 })

@@ -8,7 +8,6 @@ import type { MillraceServer } from '../../../src/server/server.js'
 import type { Seeded } from '../../support/seeded.js'
 import { Link } from './link.js'
 import type { Front } from './link.js'
-import { time } from './virtual-time.js'
 
 export type Topology = 'single' | 'sentinel' | 'cluster'
 
@@ -107,7 +106,6 @@ export class Deployment implements Front {
     if (link.port === Port.ADMIN) return undefined
     if (name === 'CLIENT' && first.toLowerCase() === 'setname') link.name = second
     if (/^(CLIENT|READONLY|READWRITE)$/.test(name)) return answer('OK')
-    if (name === 'INFO' && first === 'server') return answer(`server_time_usec:${time.clock.nowUs()}\r\n`)
     if (name === 'INFO') return answer(`role:${link.port === this.replica ? 'slave' : 'master'}\r\nloading:0\r\n`)
     if (name === 'HELLO' && link.port >= Port.SENTINEL) return { text: '%1\r\n+proto\r\n:3\r\n' }
     if (name === 'SENTINEL')

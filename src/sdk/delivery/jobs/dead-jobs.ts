@@ -13,6 +13,8 @@ import type { StoredJob } from './job-lookup.js'
 import { decodeValue } from './job-values.js'
 import { objectOf } from './job-views.js'
 import type { QueueCalls } from './queue-calls.js'
+import { actionOnId } from './queue-changes.js'
+import type { Action } from './queue-changes.js'
 import type { Send } from './queue-route.js'
 import type { QueueLayout } from './queue-setup.js'
 
@@ -109,19 +111,14 @@ export class DeadJobs<Data> {
   }
 
   /** Sends the command for that ID, or else runs `bySearch`. */
-  #change(
-    id: string,
-    name: Uppercase<string>,
-    options: string[],
-    bySearch: (call: Call) => Promise<boolean>,
-  ): Promise<boolean> {
-    const args = ['ONCE', this.calls.newToken(), ...options, 'IDS', 1, id]
+  #change(id: string, action: Action, options: string[], bySearch: (call: Call) => Promise<boolean>): Promise<boolean> {
+    const send = actionOnId(this.key, this.calls.newToken(), action, [...options, 'IDS', 1, id])
     let searches = false
     const run = async (call: Call): Promise<boolean> => {
       if (!searches && !call.layout.isLegacy) {
         const lacksIndex = (error: Error) => (NO_INDEX.test(error.message) ? undefined : Promise.reject(error))
-        const count = await call.write(node => node.textWithKey<number>(name, this.key, args).catch(lacksIndex))
-        if (count !== undefined && (count > 0 || !ENTRY_ID.test(id))) return count > 0
+        const hasChanged = await call.write(node => send(node).catch(lacksIndex))
+        if (hasChanged || (hasChanged === false && !ENTRY_ID.test(id))) return hasChanged
         call.lostWriteMs = undefined
       }
       searches = true

@@ -20,6 +20,8 @@ const STATES: readonly JobState[] = ['scheduled', 'waiting', 'running', 'done', 
 const TEXTS = ['tenant', 'name', 'error'] as const
 const TIMES = ['since', 'until'] as const
 const NAMES = ['state', ...TEXTS, ...TIMES]
+/** The latest time that the server takes. */
+const TIME_MS_MAX = 2 ** 48 - 1
 
 /** @throws UsageError */
 export function filterWords(filter: JobFilter, states = STATES): Argument[] {
@@ -41,7 +43,7 @@ export function filterWords(filter: JobFilter, states = STATES): Argument[] {
     if (date === undefined) continue
     if (!types.isDate(date) || Number.isNaN(date.getTime()))
       throw new UsageError(`the filter's ${name} must be a valid Date`)
-    words.push(name.toUpperCase(), Math.max(date.getTime(), 0))
+    words.push(name.toUpperCase(), Math.min(Math.max(date.getTime(), 0), TIME_MS_MAX))
   }
   return words
 }

@@ -26,7 +26,7 @@ import type { JobInfo } from './job-lookup.js'
 import { JobResults } from './job-results.js'
 import type { Job, JobHandler, RunningJobHandler } from './job-run.js'
 import { JobSchedules } from './job-schedules.js'
-import type { JobSchedule } from './job-schedules.js'
+import type { JobSchedule, JobScheduleOptions } from './job-schedules.js'
 import { JobViews } from './job-views.js'
 import type { JobCounts, JobDetails } from './job-views.js'
 import { JobWorker, WORK_OPTIONS } from './job-worker.js'
@@ -86,7 +86,7 @@ export class JobQueue<Data = unknown, Result = unknown> extends WarningEvents<Jo
     this.#views = new JobViews(this.#calls, name)
     this.#changes = new QueueChanges(this.#calls, name)
     this.#dead = new DeadJobs(this.#calls, name)
-    this.#schedules = new JobSchedules(this.#calls, name)
+    this.#schedules = new JobSchedules(this.#calls, name, settings)
   }
 
   async add(data: Data, options: JobOptions = {}): Promise<AddedJob> {
@@ -234,12 +234,7 @@ export class JobQueue<Data = unknown, Result = unknown> extends WarningEvents<Jo
   }
 
   /** Replaces the schedule of that name, and resolves with its next time. A run has the ID `name@time`, in Unix ms. */
-  async setSchedule(
-    name: string,
-    when: DueTime | Repeat,
-    data: Data,
-    options: Omit<JobOptions, 'id' | 'delayMs'> = {},
-  ): Promise<Date> {
+  async setSchedule(name: string, when: DueTime | Repeat, data: Data, options: JobScheduleOptions = {}): Promise<Date> {
     this.#checkOpen()
     return this.#schedules.set(name, when, data, options)
   }

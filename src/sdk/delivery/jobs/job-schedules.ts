@@ -7,16 +7,17 @@ import type { DueTime, NamedSchedule, Repeat } from '../schedules.js'
 import { withActiveTrace } from '../tracing.js'
 import type { Call } from './call.js'
 import { checkOptions, DATA_FIELD, encodeNewJob, isJobId, jobWords, ROUTING_OPTIONS } from './job-fields.js'
-import type { JobOptions } from './job-fields.js'
+import type { JobDefaults, JobOptions } from './job-fields.js'
 import { decodeValue } from './job-values.js'
 import type { QueueCalls } from './queue-calls.js'
+import { needsLaterServer } from './queue-setup.js'
 
 export interface JobSchedule<Data> extends Pick<NamedSchedule, 'name' | 'everyMs' | 'cron' | 'timeZone' | 'overlap'> {
   readonly dueAt: Date
   readonly data: Data
 }
 
-export interface JobScheduleOptions extends Pick<JobOptions, 'priority' | 'tenant' | 'orderKey'> {
+export interface JobScheduleOptions extends Pick<JobOptions, 'name' | 'priority' | 'tenant' | 'orderKey'> {
   /** With 'skip', no run is added while the job of the last run is open. The default is 'allow'. */
   overlap?: 'allow' | 'skip' | undefined
 }
@@ -28,16 +29,17 @@ export class JobSchedules<Data> {
   constructor(
     private readonly calls: QueueCalls,
     private readonly key: string,
+    private readonly defaults: JobDefaults,
   ) {}
 
   /** @throws UsageError */
   set(name: string, when: DueTime | Repeat, data: Data, options: JobScheduleOptions): Promise<Date> {
-    checkOptions(options, [...ROUTING_OPTIONS, 'overlap'])
+    checkOptions(options, [...ROUTING_OPTIONS, 'name', 'overlap'])
     const { overlap = 'allow', ...routing } = options
     if (overlap !== 'allow' && overlap !== 'skip') throw new UsageError("overlap must be 'allow' or 'skip'")
     const flags = overlap === 'skip' ? ['NOOVERLAP'] : []
     if (!isJobId(name, NAME_BYTES_MAX)) throw new UsageError(`the name of a schedule has 1 to ${NAME_BYTES_MAX} bytes`)
-    const job = encodeNewJob(data, { ...routing, id: name })
+    const job = encodeNewJob(data, { ...routing, id: name }, this.defaults)
     const { time, repeats } = timeArguments(when)
     const trace = repeats ? [] : withActiveTrace([])
     let before: string | undefined
@@ -46,6 +48,7 @@ export class JobSchedules<Data> {
       subjects: [name],
       setsUp: true,
       run: async call => {
+        if (overlap === 'skip' && call.layout.isLegacy) throw needsLaterServer("overlap: 'skip'")
         const args = ['NAME', name, ...flags, ...time, ...jobWords(job, call.layout.fields), ...trace]
         // XSCHEDULE would create a plain stream in place of a queue that was deleted.
         await call.read(node => node.textWithKey('XJOBENDED', this.key, '$'))

@@ -29,7 +29,7 @@ const LAST_REPLY_MS = 2000
 /** The subject of a change that is about the whole queue. */
 const ALL = Symbol('all')
 /** What a server of 1.3.0 replies to a batch of jobs, if it has replaced the server that set the queue up. */
-const UNKNOWN_BATCH = /^ERR (wrong number of arguments|value is not an integer|value is out of range)/
+const UNKNOWN_BATCH = /^ERR the delay must be an integer/
 
 function isChange({ kind }: CallPlan<unknown>): boolean {
   return kind === 'change' || kind === 'write'

@@ -4,9 +4,23 @@ import type { Argument } from '../../client/connection.js'
 import { DELAY_MS_MAX } from '../arguments.js'
 import type { Call } from './call.js'
 import type { QueueCalls } from './queue-calls.js'
+import type { Send } from './queue-route.js'
 import { isUnknownCommand, needsLaterServer } from './queue-setup.js'
 
-type Action = 'XJOBRETRY' | 'XJOBREMOVE'
+export type Action = 'XJOBRETRY' | 'XJOBREMOVE'
+
+/** One command removes at most so many of the earlier dead jobs of a reused ID. */
+const DEAD_JOBS_MAX = 1000
+
+/** The requests of an action on one ID. They can be sent again, and resolve with whether they have changed a job. */
+export function actionOnId(key: string, token: string, action: Action, selection: Argument[]): Send<boolean> {
+  return async node => {
+    const first = await node.textWithKey<number>(action, key, 'ONCE', token, selection)
+    for (let count = first, step = 1; count >= DEAD_JOBS_MAX; step++)
+      count = await node.textWithKey<number>(action, key, 'ONCE', `${token}-${step}`, selection, 'STATE', 'dead')
+    return first > 0
+  }
+}
 
 export class QueueChanges {
   constructor(
@@ -14,8 +28,8 @@ export class QueueChanges {
     private readonly key: string,
   ) {}
 
-  async remove(id: string): Promise<boolean> {
-    return (await this.#once<number>('XJOBREMOVE', ['IDS', 1, id], [id])) > 0
+  remove(id: string): Promise<boolean> {
+    return this.#write(actionOnId(this.key, this.calls.newToken(), 'XJOBREMOVE', ['IDS', 1, id]), [id])
   }
 
   /** The first step fixes which jobs count. Later calls run between the steps. */
@@ -23,7 +37,8 @@ export class QueueChanges {
     const allSteps = async (): Promise<number> => {
       let [cursor, total] = ['0', 0]
       do {
-        const [next, count] = await this.#once<[string, number]>(action, [cursor, ...filter])
+        const args = ['ONCE', this.calls.newToken(), cursor, ...filter]
+        const [next, count] = await this.#write(node => node.textWithKey<[string, number]>(action, this.key, args))
         cursor = next
         total += count
       } while (cursor !== '0')
@@ -42,9 +57,8 @@ export class QueueChanges {
     return this.calls.run({ kind: 'change', setsUp: true, run })
   }
 
-  #once<Reply>(action: Action, args: Argument[], subjects?: string[]): Promise<Reply> {
-    const token = this.calls.newToken()
-    const run = (call: Call) => call.write(node => node.textWithKey<Reply>(action, this.key, 'ONCE', token, args))
+  #write<Reply>(send: Send<Reply>, subjects?: string[]): Promise<Reply> {
+    const run = (call: Call) => call.write(send)
     return this.calls.run({ kind: 'write', subjects, setsUp: true, run }).catch((error: Error) => {
       throw isUnknownCommand(error) ? needsLaterServer('this call') : error
     })

@@ -96,7 +96,7 @@ async function sendSetUp(
   try {
     return {
       words: await connection.textWithKey<string[]>('XCFGSET', name, 'QUEUE', args),
-      isLegacy: await lacksCounts(connection, name),
+      isLegacy: false,
     }
   } catch (error) {
     const { message } = asError(error)

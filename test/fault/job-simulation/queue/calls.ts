@@ -4,17 +4,18 @@
 // A new call needs a row in CALLS, a row in the model's EFFECTS if it writes, and a place in random-script.ts.
 
 import { isDeepStrictEqual } from 'node:util'
-import type { JobQueue } from '../../../../src/sdk/delivery/index.js'
+import type { JobDetails, JobQueue } from '../../../../src/sdk/delivery/index.js'
 import { check } from './history.js'
 import type { History, State } from './history.js'
-import { EFFECTS, isOpen, UNUSED } from './model.js'
-import type { Life, Request } from './model.js'
+import { EFFECTS, isOpen, jobsOf, matches, UNUSED, WHOLE_QUEUE } from './model.js'
+import type { Filter, Life, Listed, Request, Traits } from './model.js'
 
 export interface Arguments extends Omit<Request, 'kind'> {
   /** Of a job or a schedule. */
   id?: string
   readonly timeoutMs?: number
-  readonly routing?: { tenant?: string; priority?: number; orderKey?: string }
+  readonly options?: Traits & { priority?: number; orderKey?: string }
+  readonly filter?: Filter
 }
 
 interface Kind {
@@ -24,17 +25,23 @@ interface Kind {
   /** The answer of a call that finds `life` in `state`, and changes nothing. */
   answer?(life: Life, call: Call, state: State): unknown
   /** For a list, which is read in pages: its items under one ID, and their order. */
-  readonly list?: { itemsOf(life: Life, id: string): object[]; compare(a, b): number }
+  readonly list?: { itemsOf(life: Life, id: string, call: Call): object[]; compare(a, b): number }
   /** The call can change the queue more than once. */
   readonly repeats?: boolean
+  /** The call has no token, so its resend cannot tell its own change from an equal one. */
+  readonly guesses?: boolean
 }
 
+const FAILURES_KEPT = 5
+/** The moves that free an ID, and those that may free it under `unique: 'unfinished'`. */
+const FREEING = ['expiry', 'remove']
+const ENDING = ['success', 'failure', 'timeout', 'cancel']
 const IMPOSSIBLE = Symbol('impossible')
 const dateOf = (ms?: number) => (ms === undefined ? undefined : new Date(ms))
 const wouldChange = (life: Life, call: Call) => EFFECTS[call.kind](life, call, 0) !== undefined
 
-async function collect(items: AsyncIterable<unknown>): Promise<unknown[]> {
-  const all: unknown[] = []
+async function collect<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
+  const all: Item[] = []
   for await (const item of items) all.push(item)
   return all
 }
@@ -46,18 +53,87 @@ const CONDITIONAL: Kind = {
   answer: (life, call) => (wouldChange(life, call) ? IMPOSSIBLE : false),
 }
 
+const BULK: Kind = { send: (queue, { kind, filter }) => queue[kind](filter), repeats: true }
+
+const SWITCH: Kind = {
+  send: (queue, { kind }) => queue[kind](),
+  answer: ({ isPaused = false }, { kind }) => (isPaused === (kind === 'pause') ? undefined : IMPOSSIBLE),
+  repeats: true,
+}
+
+/** Retention may have deleted the data of a job that is done or cancelled. */
+function itemOf(id: string, { state, data, error, at }: Listed, { name, tenant }: Traits): object {
+  return { id, state, name, tenant, error, at, data: /done|cancelled/.test(state) ? undefined : data }
+}
+
+function itemShown(job: JobDetails<number>): object {
+  return itemOf(job.id, { ...job, data: job.data!, at: Number(job.endedAt ?? job.addedAt) }, job)
+}
+
 export const CALLS = {
   add: {
-    send: (queue, { id, data, delayMs, routing }) => queue.add(data!, { id, delayMs, ...routing }),
+    send: (queue, { id, data, delayMs, unique, options }) => queue.add(data!, { id, delayMs, unique, ...options }),
     afterEffect: (_, { id }) => ({ id, isNew: true }),
     answer: (life, call) => (wouldChange(life, call) ? IMPOSSIBLE : { id: call.id, isNew: false }),
   },
   cancel: CONDITIONAL,
   retry: CONDITIONAL,
-  deleteDead: { ...CONDITIONAL, repeats: true },
-  deleteSchedule: CONDITIONAL,
+  deleteDead: CONDITIONAL,
+  remove: CONDITIONAL,
+  retryMany: BULK,
+  removeMany: BULK,
+  pause: SWITCH,
+  resume: SWITCH,
+  counts: {
+    send: queue => queue.counts(),
+    answer(_life, _call, lives) {
+      const counts = { scheduled: 0, waiting: 0, running: 0, done: 0, dead: 0, cancelled: 0 }
+      for (const { state } of [...lives.values()].flatMap(jobsOf)) counts[state]++
+      return { ...counts, isPaused: lives.get(WHOLE_QUEUE)?.isPaused ?? false }
+    },
+  },
+  jobs: {
+    send: async (queue, { filter }) => (await collect(queue.jobs(filter!))).map(itemShown),
+    list: {
+      itemsOf: (life, id, call) =>
+        jobsOf(life)
+          .filter(call.selects)
+          .map(job => itemOf(id, job, call.history.world.plans[job.data])),
+      compare: (a, b) => (/done|dead|cancelled/.test(a.state) ? b.at - a.at : 0),
+    },
+  },
+  details: {
+    async send(queue, { id }) {
+      const job = await queue.get(id!, { details: true })
+      const failures = job?.failures.map(({ attempt, message, stack }) => ({
+        attempt,
+        message,
+        hasStack: stack.includes(message),
+      }))
+      return (
+        job && {
+          state: job.state,
+          name: job.name,
+          tenant: job.tenant,
+          data: job.endedAt ? undefined : job.data,
+          failures,
+        }
+      )
+    },
+    answer(life, { id, history }, lives) {
+      const job = life.record ?? jobsOf(life).at(-1)
+      if (job === undefined) return undefined
+      const { name, tenant } = history.world.plans[job.data]
+      const failures = history.failuresOf(id!, job.data, history.states.indexOf(lives)).slice(-FAILURES_KEPT)
+      return { state: job.state, name, tenant, data: isOpen(life) ? job.data : undefined, failures }
+    },
+  },
+  deleteSchedule: { ...CONDITIONAL, guesses: true },
   setSchedule: {
-    send: (queue, { id, data, everyMs, at }) => queue.setSchedule(id!, everyMs ? { everyMs } : { at: at! }, data!),
+    send: (queue, { id, data, everyMs, at, history }) =>
+      queue.setSchedule(id!, everyMs ? { everyMs } : { at: at! }, data!, {
+        overlap: history.world.plans[data!].overlap,
+      }),
     answer: ({ schedule }, { id, data, everyMs, at }, state) => {
       if (state.get(`${id}@${at}`)?.record) return dateOf(at)
       return schedule?.data === data && schedule?.everyMs === everyMs ? dateOf(schedule!.due) : IMPOSSIBLE
@@ -98,10 +174,11 @@ export const CALLS = {
   schedules: {
     send: queue => collect(queue.schedules()),
     list: {
-      itemsOf({ schedule }, name) {
+      itemsOf({ schedule }, name, { history }) {
         if (schedule === undefined) return []
         const { due, data, everyMs = null } = schedule
-        return [{ name, dueAt: dateOf(due), everyMs, cron: null, timeZone: null, data }]
+        const { overlap } = history.world.plans[data]
+        return [{ name, dueAt: dateOf(due), everyMs, cron: null, timeZone: null, data, ...(overlap && { overlap }) }]
       },
       compare: (a, b) => Number(a.name > b.name) - Number(a.name < b.name),
     },
@@ -117,7 +194,9 @@ export class Call implements Request, Arguments {
   declare readonly everyMs?: number
   declare readonly at?: number
   declare readonly timeoutMs?: number
-  declare readonly routing?: Arguments['routing']
+  declare readonly unique?: 'unfinished'
+  declare readonly options?: Arguments['options']
+  declare readonly filter?: Filter
   readonly madeAt = Date.now()
   /** A call that has failed may still reach the server. */
   status: 'open' | 'answered' | 'failed' = 'open'
@@ -126,6 +205,9 @@ export class Call implements Request, Arguments {
   /** The first step whose state the call may see. */
   #firstStep: number
   #effect: Life | undefined
+  #effectStep = Infinity
+  /** The jobs that a bulk action has changed. */
+  readonly #changed: string[] = []
 
   constructor(
     history: History,
@@ -143,62 +225,82 @@ export class Call implements Request, Arguments {
     return this.status === 'open'
   }
 
-  /** Only a record lets the server recognize a resend. */
+  get history(): History {
+    return this.#history
+  }
+
   get mayTakeEffect(): boolean {
     if (this.status === 'answered' || !(this.kind in EFFECTS)) return false
-    return this.#effect === undefined || this.#kind.repeats === true || this.#hasLostRecord
+    return this.#effect === undefined || this.#kind.repeats === true
   }
 
   get #kind(): Kind {
     return CALLS[this.kind]
   }
 
-  get #hasLostRecord(): boolean {
-    return this.#history.isObscuredBy(['expiry'], this.id!, this.#madeStep)
-  }
+  readonly selects = (job: Listed): boolean => matches(this.filter!, job, this.#history.world.plans[job.data])
 
-  tookEffect(id: string, life: Life): void {
+  tookEffect(id: string, life: Life, before: Life): void {
     const { calls, step } = this.#history
+    if (this.#kind === BULK) return this.#changedInBulk(id, life, before)
     const isFirst = this.#effect === undefined
     this.id = id
     this.#effect ??= life
-    if (!isFirst || !this.isOpen || this.#hasLostRecord) return
+    this.#effectStep = Math.min(this.#effectStep, step)
+    // The server keeps no reply of an add that changed nothing, so its resend may find the ID free.
+    const freeing = this.unique ? [...FREEING, ...ENDING] : FREEING
+    if (!isFirst || !this.isOpen || (this.kind === 'add' && this.#history.isObscuredBy(freeing, id, this.#madeStep)))
+      return
     for (const later of calls.slice(calls.indexOf(this) + 1)) {
-      if (later.process !== this.process || (later.id !== id && (later.kind !== 'add' || this.kind !== 'add'))) continue
-      const hasPassed = later.#effect !== undefined || later.status === 'answered'
+      const isRelated =
+        later.id === id || later.kind === 'counts' || later.filter || (later.kind === 'add' && this.kind === 'add')
+      if (later.process !== this.process || !isRelated) continue
+      const hasPassed = later.#effectStep < step || later.status === 'answered'
       check(9, !hasPassed, 'a call has overtaken an earlier call', { earlier: this, later })
       later.#firstStep = step
     }
   }
 
   answered(value: unknown): void {
-    const { afterEffect, answer, list } = this.#kind
+    const { afterEffect, answer, list, guesses } = this.#kind
     const states = this.#history.states.slice(this.#firstStep)
     this.status = 'answered'
     if (list !== undefined) return this.#checkList(value as object[], states, list)
-    const expected = this.#effect && afterEffect ? [afterEffect(this.#effect, this)] : []
-    if (expected.length === 0 || this.#hasLostRecord)
-      expected.push(...states.map(state => answer!(state.get(this.id!) ?? UNUSED, this, state)))
-    if (afterEffect && this.#mayClaimAnothersChange(states)) expected.push(afterEffect(UNUSED, this))
+    if (this.#kind === BULK) return this.#checkBulk(value, states)
+    const expected =
+      this.#effect && afterEffect
+        ? [afterEffect(this.#effect, this)]
+        : states.map(state => answer!(state.get(this.id!) ?? UNUSED, this, state))
+    if (guesses && this.#history.isObscuredBy([this.kind], this.id!, this.#madeStep))
+      expected.push(afterEffect!(UNUSED, this))
     check(9, includes(expected, value), `${this.kind} has a wrong answer`, {
       call: this,
       value,
-      expected: new Set(expected),
+      expected: expected.filter((one, i) => !includes(expected.slice(0, i), one)),
     })
   }
 
-  /** A resend cannot tell its own change from an equal one. Two adds differ only until the job's data is deleted. */
-  #mayClaimAnothersChange(states: State[]): boolean {
-    if (!this.#history.isObscuredBy([this.kind], this.id!, this.#madeStep)) return false
-    const oldest = Date.now() - this.#history.world.policy.keepMs
-    const mayLackData = ({ record }: Life) =>
-      record?.state === 'cancelled' || (record?.ended !== undefined && record.added <= oldest)
-    return this.kind !== 'add' || states.some(state => mayLackData(state.get(this.id!) ?? UNUSED))
+  #changedInBulk(id: string, life: Life, before: Life): void {
+    this.#effectStep = Math.min(this.#effectStep, this.#history.step)
+    const atStart = jobsOf(this.#history.lifeOf(id, this.#effectStep - 1)).map(({ data, at }) => [data, at])
+    for (const job of jobsOf(before).filter(one => !includes(jobsOf(life), one))) {
+      check(9, includes(atStart, [job.data, job.at]), `${this.kind} has changed a later job`, { id, job })
+      this.#changed.push(id)
+    }
+  }
+
+  /** A bulk action counts its changes, and misses no job that it could have changed all the time. */
+  #checkBulk(count: unknown, states: State[]): void {
+    const missed = [...states[0]].filter(
+      ([id, life]) => wouldChange(life, this) && states.every(state => isDeepStrictEqual(state.get(id), life)),
+    )
+    const evidence = { call: this, count, changed: this.#changed, missed }
+    check(9, count === this.#changed.length && missed.length === 0, `${this.kind} has a wrong answer`, evidence)
   }
 
   /** A list has each item that was there all the time, and none that never was. */
   #checkList(items: object[], states: State[], { itemsOf, compare }: NonNullable<Kind['list']>): void {
-    const lists = states.map(state => [...state].flatMap(([id, life]) => itemsOf(life, id)))
+    const lists = states.map(state => [...state].flatMap(([id, life]) => itemsOf(life, id, this)))
     const lasting = lists[0].filter(item => lists.every(list => includes(list, item)))
     const isRight =
       lasting.every(item => includes(items, item)) &&

@@ -3,8 +3,8 @@
 import { inspect } from 'node:util'
 import { rule } from '../jobs.js'
 import type { Call } from './calls.js'
-import { agrees, explain, overdueMove, UNUSED } from './model.js'
-import type { Causes, Life, Move, Request } from './model.js'
+import { agrees, explain, isOpen, overdueMove, UNUSED, WHOLE_QUEUE } from './model.js'
+import type { Causes, Life, Move, Request, Schedule } from './model.js'
 import type { Run } from './runs.js'
 import type { World } from './world.js'
 
@@ -18,6 +18,10 @@ export interface Delivery {
   run?: Run
   /** The move that has ended the delivery. */
   end?: Move
+  endStep?: number
+  endedAt?: number
+  /** When its job was added. */
+  readonly added: number
 }
 
 /** A rule whose evidence is printed only if it is broken. */
@@ -32,6 +36,8 @@ export class History {
   readonly deliveries: Delivery[] = []
   serverStart = Date.now()
   readonly #moves: { step: number; id: string; name: string }[] = []
+  /** The ID of each schedule's last run. */
+  readonly #lastRuns = new Map<string, string>()
 
   constructor(readonly world: World) {}
 
@@ -45,31 +51,42 @@ export class History {
 
   /**
    * Whether one of these moves has followed `step` in a seed with faults. A process whose reply was lost has only the
-   * record to learn from, so such a move can hide what its own request did.
+   * record to learn from, so such a move can hide what its own request did. A name also stands for the longer
+   * names that begin with it.
    */
   isObscuredBy(names: readonly string[], id: string, step: number): boolean {
     return (
       this.world.faults.begun > 0 &&
-      this.#moves.some(move => move.step > step && move.id === id && names.includes(move.name))
+      this.#moves.some(move => move.step > step && move.id === id && names.some(name => move.name.startsWith(name)))
     )
+  }
+
+  /** The failed attempts of a job until `step`. */
+  failuresOf(id: string, data: number, step: number): { attempt: number; message: string; hasStack: boolean }[] {
+    return this.deliveries
+      .filter(
+        one => one.id === id && one.data === data && one.endStep! <= step && /^(failure|timeout)$/.test(one.end!.name),
+      )
+      .map(({ attempt, end }) => ({ attempt, message: end!.life.record!.error!, hasStack: end!.name === 'failure' }))
   }
 
   /** @param sender the process whose command the server has just run, if any */
   advance(shown: State, sender: string | undefined): void {
     const [before, after, now] = [this.states[this.step], new Map<string, Life>(), Date.now()]
     const repeats = new Map<string, Request>()
+    const isPaused = [before, shown].every(state => state.get(WHOLE_QUEUE)?.isPaused)
     this.states.push(after)
     // A schedule comes before the job that it adds.
     for (const id of new Set([...before.keys(), ...shown.keys()])) {
       const seen = shown.get(id) ?? UNUSED
       let life = before.get(id) ?? UNUSED
       if (!agrees(life, seen, now)) {
-        const causes = this.#causesOf(id, sender, repeats.get(id))
+        const causes = { ...this.#causesOf(id, sender, repeats.get(id)), ...(isPaused && { workers: [] }) }
         const moves = explain(life, seen, causes)
         check(8, moves !== undefined, `the model cannot explain the change of ${id}`, { life, seen, causes })
         for (const move of moves!) {
-          if (move.name === 'repeat')
-            repeats.set(`${id}@${life.schedule!.due}`, { kind: 'add', data: life.schedule!.data })
+          if (move.name === 'repeat') this.#repeat(id, life.schedule!, before, repeats)
+          if (life.schedule && !move.life.schedule) this.#lastRuns.delete(id)
           this.#apply(id, life, move)
           life = move.life
         }
@@ -92,12 +109,21 @@ export class History {
     }
   }
 
+  #repeat(name: string, { due, data }: Schedule, before: State, repeats: Map<string, Request>): void {
+    const overlaps = isOpen(before.get(this.#lastRuns.get(name)!) ?? UNUSED)
+    if (overlaps && this.world.plans[data].overlap === 'skip') return this.world.note('skipped run', name)
+    this.#lastRuns.set(name, `${name}@${due}`)
+    repeats.set(`${name}@${due}`, { kind: 'add', data })
+  }
+
   #causesOf(id: string, sender: string | undefined, repeat: Request | undefined): Causes {
     const { policy, processes, faults } = this.world
     const deliveries = this.deliveries.filter(delivery => delivery.id === id)
     const { worker = '', attempt, run } = deliveries.find(({ end }) => end === undefined) ?? {}
     // A retry counts attempts anew, so the server takes a resent failure from before it for that of the new attempt.
-    const namesake = deliveries.findLast(one => one.worker === worker && one.attempt === attempt && one.run?.stored)
+    const namesake = deliveries.findLast(
+      one => one.worker === worker && one.attempt === attempt && (one.run?.stored || one.run?.laterMs),
+    )
     const owner = processes.get(worker)
     const calls = this.calls.filter(call => call.process === sender && (call.id ?? id) === id && call.mayTakeEffect)
     return {
@@ -107,6 +133,7 @@ export class History {
       requests: repeat ? [repeat] : calls.sort((a, b) => Number(b.isOpen) - Number(a.isOpen)),
       successes: deliveries.flatMap(one => (one.worker === sender && one.run?.result ? one.run : [])),
       current: worker === sender ? (run ?? (faults.begun > 0 ? namesake?.run : undefined)) : undefined,
+      traits: this.world.plans,
       workers: [...processes.values()].filter(({ mayRead }) => mayRead).map(({ name }) => name),
       mayReturn: worker === sender && (run === undefined || run.isInterrupted),
       hasRun: at => this.states[this.step - 1].get(`${id}@${at}`)?.record !== undefined,
@@ -119,10 +146,20 @@ export class History {
     const [from, to] = [before.record, record].map(one => one?.state ?? 'none')
     this.world.note(`${move.name}: ${from} > ${to}`, () => `${id} ${JSON.stringify(move.life)}`)
     this.#moves.push({ step: this.step, id, name: move.name })
-    if (from === 'running' && to !== 'running') this.deliveries.findLast(one => one.id === id)!.end = move
+    if (from === 'running' && to !== 'running')
+      Object.assign(
+        this.deliveries.findLast(one => one.id === id)!,
+        { end: move, endStep: this.step, endedAt: Date.now() },
+      )
     if (move.name === 'delivery')
-      this.deliveries.push({ id, data: record!.data, attempt: record!.attempt, worker: record!.consumer! })
+      this.deliveries.push({
+        id,
+        data: record!.data,
+        attempt: record!.attempt,
+        worker: record!.consumer!,
+        added: record!.added,
+      })
     const cause = move.cause as Partial<Call | Run> | undefined
-    cause?.tookEffect?.(id, move.life)
+    cause?.tookEffect?.(id, move.life, before)
   }
 }

@@ -6,6 +6,28 @@ export interface Policy {
   readonly maxDeliver: number
   readonly backoff: { readonly minMs: number; readonly maxMs: number }
   readonly keepMs: number
+  readonly keepDeadMs?: number
+}
+
+/** The options that stay with a job. */
+export interface Traits {
+  readonly name?: string
+  readonly tenant?: string
+  readonly maxDeliver?: number
+}
+
+export interface Filter {
+  readonly state: JobRecord['state']
+  readonly name?: string
+  readonly tenant?: string
+  readonly since?: Date
+  readonly until?: Date
+  readonly error?: string
+}
+
+/** A job as counts, lists and bulk actions see it. */
+export interface Listed extends Pick<JobRecord, 'state' | 'data' | 'error'> {
+  readonly at: number
 }
 
 export interface JobRecord {
@@ -26,6 +48,7 @@ export interface JobRecord {
 export interface Letter {
   readonly data: number
   readonly error: string
+  readonly added: number
   readonly ended: number
 }
 
@@ -35,12 +58,13 @@ export interface Schedule {
   readonly everyMs?: number
 }
 
-/** All that the queue holds under one job ID, or under the name of a schedule. */
+/** All that the queue holds under one job ID, under the name of a schedule, or under WHOLE_QUEUE. */
 export interface Life {
   readonly record?: JobRecord
   /** Oldest first. */
   readonly letters: readonly Letter[]
   readonly schedule?: Schedule
+  readonly isPaused?: true
   /** By how much the server may put off `record.due`. */
   readonly jitterMs?: number
   /** The start of the attempt before the running one. */
@@ -54,6 +78,9 @@ export interface Request {
   readonly delayMs?: number
   readonly everyMs?: number
   readonly at?: number
+  readonly unique?: 'unfinished'
+  /** Whether a bulk action applies to this job. */
+  selects?(job: Listed): boolean
 }
 
 /** What one run of a handler has to tell the server. */
@@ -63,6 +90,7 @@ export interface Report {
   result?: string
   error?: string
   isFatal?: boolean
+  laterMs?: number
 }
 
 /** What can have caused a move in one step. */
@@ -75,6 +103,9 @@ export interface Causes {
   readonly successes: readonly Report[]
   /** The run of the delivery in flight, if its report may have arrived. */
   readonly current: Report | undefined
+  /** By a job's data. */
+  readonly traits: readonly Traits[]
+  /** Empty while the queue is paused. */
   readonly workers: readonly string[]
   /** The delivery in flight never started, or its handler was interrupted. */
   readonly mayReturn: boolean
@@ -91,6 +122,7 @@ export interface Move {
 }
 
 export const UNUSED: Life = { letters: [] }
+export const WHOLE_QUEUE = '*'
 const JITTER = 1.5
 const GRACE_MS = 10_000
 /** The server reads its clock once for several commands. */
@@ -106,27 +138,66 @@ function changed(life: Life, change: Partial<JobRecord>): Life {
   return { ...life, jitterMs: 0, record: { ...life.record!, consumer: undefined, due: undefined, ...change } }
 }
 
+/** A dead job lasts as long as its letter, whatever becomes of its record. */
+export function jobsOf({ record, letters }: Life): Listed[] {
+  const dead = letters.map(({ data, error, ended }): Listed => ({ state: 'dead', data, error, at: ended }))
+  if (record === undefined || record.state === 'dead') return dead
+  return [...dead, { state: record.state, data: record.data, error: record.error, at: record.ended ?? record.added }]
+}
+
+export function matches(filter: Filter, job: Listed, traits: Traits): boolean {
+  const { state, name = traits.name, tenant = traits.tenant, since = 0, until = Infinity, error = '' } = filter
+  const isInRange = job.at >= Number(since) && job.at <= Number(until)
+  return (
+    state === job.state &&
+    name === traits.name &&
+    tenant === traits.tenant &&
+    isInRange &&
+    (job.error ?? '').includes(error)
+  )
+}
+
+function without({ record, letters }: Life, jobs: readonly { data: number }[]): Life {
+  const stays = (one: { data: number }) => !jobs.some(({ data }) => data === one.data)
+  return { record: record && stays(record) ? record : undefined, letters: letters.filter(stays) }
+}
+
+/** Returns the newest of these dead jobs that the ID's record allows. */
+function retried(life: Life, dead: readonly Pick<Listed, 'data'>[]): Life | void {
+  const { record } = life
+  const job = dead.findLast(({ data }) => record === undefined || data === record.data)
+  if (job === undefined || (record !== undefined && record.state !== 'dead')) return
+  const { added, error } = life.letters.find(({ data }) => data === job.data)!
+  return {
+    ...without(life, [job]),
+    record: { state: 'waiting', data: job.data, attempt: 0, added, error },
+  }
+}
+
 /** What each call does. A call that changes nothing returns nothing. */
 export const EFFECTS: Record<string, (life: Life, request: Request, now: number) => Life | void> = {
-  add(life, { data, delayMs }, now) {
-    if (life.record !== undefined) return
+  add(life, { data, delayMs, unique }, now) {
+    if (unique === 'unfinished' ? isOpen(life) : life.record !== undefined) return
     const start = delayMs ? ({ state: 'scheduled', due: now + delayMs } as const) : ({ state: 'waiting' } as const)
-    return changed(life, { ...start, data, attempt: 0, added: now })
+    return changed({ letters: life.letters }, { ...start, data, attempt: 0, added: now })
   },
   cancel(life, _, now) {
     if (isOpen(life)) return changed(life, { state: 'cancelled', ended: now })
   },
-  retry({ record, letters }, _, now) {
-    const letter = letters.findLast(({ data }) => record === undefined || data === record.data)
-    if (letter === undefined || (record !== undefined && record.state !== 'dead')) return
-    return {
-      record: { state: 'waiting', data: letter.data, attempt: 0, added: record?.added ?? now, error: record?.error },
-      letters: letters.filter(other => other !== letter),
-    }
-  },
+  retry: life => retried(life, life.letters),
+  retryMany: (life, request) => retried(life, jobsOf(life).filter(request.selects!)),
   deleteDead(life) {
-    if (life.letters.length > 0) return { ...life, letters: life.letters.slice(0, -1) }
+    if (life.letters.length > 0) return { ...life, letters: [] }
   },
+  remove(life) {
+    if (life.record !== undefined || life.letters.length > 0) return UNUSED
+  },
+  removeMany(life, request) {
+    const jobs = jobsOf(life).filter(request.selects!)
+    if (jobs.length > 0) return without(life, jobs)
+  },
+  pause: () => ({ ...UNUSED, isPaused: true }),
+  resume: () => UNUSED,
   setSchedule(life, { data, everyMs, at }, now) {
     const due = at ?? (life.schedule?.everyMs === everyMs ? life.schedule!.due : now + everyMs!)
     return { ...life, schedule: { data: data!, due, everyMs } }
@@ -155,6 +226,9 @@ function* movesOfTime(life: Life, causes: Causes): Generator<Move> {
     const next = everyMs ? { ...schedule, due: now + everyMs - ((now - due) % everyMs) } : undefined
     yield { name: 'repeat', life: { ...life, schedule: next } }
   }
+  const dead = [...life.letters, ...(record?.state === 'dead' ? [record] : [])]
+  const expired = dead.find(({ ended }) => ended! + (policy.keepDeadMs ?? Infinity) <= now)
+  if (expired) yield { name: 'expiry of a dead job', life: without(life, [expired]) }
   if (record === undefined) return
   if (record.state === 'scheduled' && record.due! <= now)
     yield { name: 'end of delay', life: changed(life, { state: 'waiting' }) }
@@ -177,6 +251,15 @@ function* movesOfWorkers(life: Life, causes: Causes): Generator<Move> {
   if (state !== 'running') return
   if (current?.progress) yield { name: 'progress', life: changed(life, { consumer, progress: current.progress }) }
   if (current?.error) yield { name: 'failure', life: failed(life, current, now, causes), cause: current }
+  if (current?.laterMs) {
+    const waiting = changed(life, {
+      state: 'waiting',
+      attempt: attempt - 1,
+      started: life.startedBefore,
+      due: now + current.laterMs,
+    })
+    yield { name: 'postponement', life: waiting }
+  }
   if (causes.mayReturn)
     yield {
       name: 'return',
@@ -185,10 +268,10 @@ function* movesOfWorkers(life: Life, causes: Causes): Generator<Move> {
 }
 
 /** @param since the earliest time from which the backoff counts */
-function failed(life: Life, { error, isFatal }: Partial<Report>, since: number, { now, policy }: Causes): Life {
-  const { attempt, data } = life.record!
-  if (isFatal || attempt >= policy.maxDeliver) {
-    const letters = [...life.letters, { data, error: error!, ended: now }]
+function failed(life: Life, { error, isFatal }: Partial<Report>, since: number, { now, policy, traits }: Causes): Life {
+  const { attempt, data, added } = life.record!
+  if (isFatal || attempt >= (traits[data].maxDeliver ?? policy.maxDeliver)) {
+    const letters = [...life.letters, { data, error: error!, added, ended: now }]
     return { ...changed(life, { state: 'dead', error, progress: undefined, ended: now }), letters }
   }
   const { minMs, maxMs } = policy.backoff
@@ -205,11 +288,13 @@ function timeoutAfter(lastWord: number, { policy: { ackWaitMs }, serverStart }: 
 }
 
 /** The move that the server should have made by now. @param workerEnd when the worker of a running job has ended */
-export function overdueMove({ record, schedule }: Life, workerEnd: number, moment: Moment): string | void {
+export function overdueMove({ record, letters, schedule }: Life, workerEnd: number, moment: Moment): string | void {
   const isPast = (due: number, lateMs = LATE_MS.timer) => Math.max(due, moment.serverStart) + lateMs < moment.now
   if (schedule !== undefined && isPast(schedule.due)) return 'repeat'
   if (record?.state === 'scheduled' && isPast(record.due!)) return 'end of delay'
   if (record?.ended !== undefined && isPast(record.ended + moment.policy.keepMs, LATE_MS.expiry)) return 'expiry'
+  const { keepDeadMs = Infinity } = moment.policy
+  if (letters.some(({ ended }) => isPast(ended + keepDeadMs, LATE_MS.expiry))) return 'expiry of a dead job'
   if (record?.state === 'running' && isPast(timeoutAfter(Math.max(workerEnd, record.started!), moment)))
     return 'timeout'
 }
@@ -222,6 +307,7 @@ export function agrees(expected: Life, shown: Life, now: number): boolean {
     shownDue >= due - ROUNDING_MS &&
     shownDue <= latestDue + ROUNDING_MS &&
     isAlike(expected.record, shown.record && { ...shown.record, due: expected.record?.due }) &&
+    expected.isPaused === shown.isPaused &&
     isAlike(expected.schedule, shown.schedule) &&
     expected.letters.length === shown.letters.length &&
     expected.letters.every((letter, i) => isAlike(letter, shown.letters[i]))

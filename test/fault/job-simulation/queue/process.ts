@@ -12,7 +12,7 @@ import type { Plan } from './runs.js'
 import { QUEUE } from './stored.js'
 import type { World } from './world.js'
 
-export type NewJob = Plan & { readonly delayMs?: number }
+export type NewJob = Plan & Pick<Arguments, 'delayMs' | 'unique'>
 
 /** How long a close may take beyond `graceMs`. */
 const CLOSE_MS = 6500
@@ -84,7 +84,7 @@ export class Process {
       ([id, job = {}]) => new Call(this.world.history, this.name, 'add', this.#argumentsOf(id, job)),
     )
     const added = this.#queue.addMany(
-      calls.map(({ id, data, delayMs, routing }) => ({ id, data: data!, delayMs, ...routing })),
+      calls.map(({ id, data, delayMs, unique, options }) => ({ id, data: data!, delayMs, unique, ...options })),
     )
     this.world.note('addMany')
     await Promise.all(
@@ -151,9 +151,15 @@ export class Process {
     for (const run of this.#runs.values()) run.isInterrupted ||= run.isRunning
   }
 
-  #argumentsOf(id: string | undefined, { delayMs, ...plan }: NewJob): Arguments {
-    const { tenant, priority, orderKey } = plan
-    return { id, data: this.world.dataFor(plan), delayMs, routing: { tenant, priority, orderKey } }
+  #argumentsOf(id: string | undefined, { delayMs, unique, ...plan }: NewJob): Arguments {
+    const { tenant, priority, orderKey, name, maxDeliver } = plan
+    return {
+      id,
+      data: this.world.dataFor(plan),
+      delayMs,
+      unique,
+      options: { tenant, priority, orderKey, name, maxDeliver },
+    }
   }
 
   async #follow(call: Call, answer: Promise<unknown>): Promise<void> {
@@ -181,6 +187,9 @@ export class Process {
   /** A call waits through every fault. Only its own limit or a close ends that wait. */
   #mayFail({ kind, madeAt, timeoutMs = Infinity }: Call, { name }: Error): boolean {
     if (name === 'RequestTimeoutError') return Date.now() >= madeAt + timeoutMs
-    return this.isClosing && (!(kind in EFFECTS || kind === 'get') || this.#isGraceOver || this.world.faults.begun > 0)
+    return (
+      this.isClosing &&
+      (!(kind in EFFECTS || /^(get|details|counts)$/.test(kind)) || this.#isGraceOver || this.world.faults.begun > 0)
+    )
   }
 }

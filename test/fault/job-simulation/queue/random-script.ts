@@ -3,29 +3,20 @@
 import type { Seeded } from '../../../support/seeded.js'
 import { time } from '../virtual-time.js'
 import type { CallName } from './calls.js'
-import { isOpen } from './model.js'
-import type { Life } from './model.js'
+import { isOpen, jobsOf, WHOLE_QUEUE } from './model.js'
+import type { Filter, Life } from './model.js'
 import type { NewJob, Process } from './process.js'
 import type { Script, World } from './world.js'
 
 const IDS = ['a', 'b', 'c', 'd', 'e', 'f']
 const SCHEDULES = ['s', 't']
-const TRIGGERS = [
-  /^XJOBADD/,
-  /^XREAD/,
-  /^XJOBDONE/,
-  /NACK/,
-  /^XEXTEND/,
-  /CANCEL|REDRIVE|LETTERS|SCHEDULE$/,
-  /^XJOB/,
-  /^X/,
-]
+const TRIGGERS = [/^XJOBADD/, /^XREAD/, /^XJOBDONE/, /NACK/, /^XEXTEND/, /CANCEL|RETRY|REMOVE|SCHEDULE$/, /^XJOB/, /^X/]
 
 type Action = (process: Process, world: World) => unknown
 
 /** Each action with its weight. */
 const ACTIONS: [number, Action][] = [
-  [5, (process, { random }) => process.add(...newJob(random))],
+  [7, (process, { random }) => process.add(...newJob(random))],
   [1, (process, { random }) => process.addMany(Array.from({ length: random.between(2, 4) }, () => newJob(random)))],
   [2, callOn('get', isOpen)],
   [3, callOn('result', isOpen)],
@@ -33,6 +24,13 @@ const ACTIONS: [number, Action][] = [
   [2, callOn('retry', ({ letters }) => letters.length > 0)],
   [1, callOn('deleteDead', ({ letters }) => letters.length > 0)],
   [1, (process, { random }) => process.call(random.pick(['deadJobs', 'deadJobs', 'schedules']))],
+  [1, callOn('remove', life => jobsOf(life).length > 0)],
+  [1, callOn('details', life => jobsOf(life).some(({ error }) => error))],
+  [1, process => process.call('counts')],
+  [1, (process, world) => process.call('jobs', { filter: newFilter(world) })],
+  [1, (process, world) => process.call('removeMany', { filter: newFilter(world) })],
+  [1, (process, world) => process.call('retryMany', { filter: { ...newFilter(world), state: 'dead' } })],
+  [1, (process, { random }) => process.call(random.pick(['pause', 'resume', 'resume']), { id: WHOLE_QUEUE })],
   [1, changeSchedule],
   [1, replace],
 ]
@@ -42,14 +40,18 @@ export function randomScript(random: Seeded): Script {
   const faults = random.pick([0, 1, 1, 1, 3])
   return {
     topology: random.chance(0.8) ? 'single' : random.chance(0.7) ? 'sentinel' : 'cluster',
-    policy: { maxDeliver: random.between(1, 3), keepMs: random.pick([1000, 3_600_000, 3_600_000]) },
+    policy: {
+      maxDeliver: random.between(1, 3),
+      keepMs: random.pick([1000, 3_600_000, 3_600_000]),
+      keepDeadMs: random.pick([1500, undefined, undefined]),
+    },
     isHarsh: faults > 1,
     reaches: [],
     async play(world) {
       for (let i = 0; i < faults; i++) arm(world)
       start(world, true)
       start(world, random.chance(0.4))
-      for (let actions = random.between(8, 24); actions > 0; actions--) {
+      for (let actions = random.between(10, 32); actions > 0; actions--) {
         random.pick(WEIGHTED)(random.pick(world.living), world)
         if (random.chance(0.7)) await time.sleep(random.pick([1, 10, 50, 200, 700]))
       }
@@ -83,6 +85,10 @@ function newJob(random: Seeded): [string | undefined, NewJob] {
     delayMs: random.pick([0, 0, 0, 0, 30, 900]),
     waitMs: random.chance(0.03) ? 5000 : random.pick([0, 0, 0, 20, 300, 1600]),
     failures: random.pick([0, 0, 0, 1, 1, 3]),
+    unique: random.pick(['unfinished', undefined] as const),
+    name: random.pick(['mail', 'mail-eu', undefined]),
+    maxDeliver: random.pick([1, 4, undefined, undefined]),
+    laterMs: random.chance(0.1) ? 400 : 0,
     isFatal: random.chance(0.3),
     hasProgress: random.chance(0.5),
     ignoresSignal: random.chance(0.5),
@@ -91,6 +97,15 @@ function newJob(random: Seeded): [string | undefined, NewJob] {
     ...random.pick([{}, {}, { tenant: 'ann' }, { tenant: 'bob', priority: 1 }, { orderKey: 'k' }]),
   }
   return [random.chance(0.85) ? random.pick(IDS) : undefined, job]
+}
+
+/** A filter that mostly has the state of some job, and a time on the edge of that job's. */
+function newFilter({ history, random }: World): Filter {
+  const jobs = [...history.states[history.step].values()].flatMap(jobsOf)
+  const { state, at } = random.pick([...jobs, { state: 'waiting', at: Date.now() } as const])
+  const date = new Date(at + random.between(-1, 1))
+  const parts = [{ name: 'mail' }, { tenant: 'ann' }, { since: date }, { until: date }, { error: 'of run' }]
+  return Object.assign({ state }, ...parts.filter(() => random.chance(0.15)))
 }
 
 /** Nobody could tell which of two equal calls of one process has made a change, so the second is left out. */
@@ -113,5 +128,6 @@ function changeSchedule(process: Process, world: World): unknown {
   const id = random.pick(SCHEDULES)
   if (random.chance(0.25)) return isBusy(process, 'deleteSchedule', id) || process.call('deleteSchedule', { id })
   const when = random.pick([{ everyMs: 1500 }, { everyMs: 2500 }, { at: Math.round(Date.now() / 2000) * 2000 }])
-  return process.call('setSchedule', { id, data: world.dataFor({}), ...when })
+  const plan = id === 't' && 'everyMs' in when ? ({ overlap: 'skip', waitMs: 2000 } as const) : {}
+  return process.call('setSchedule', { id, data: world.dataFor(plan), ...when })
 }

@@ -1,14 +1,14 @@
 // One run of a handler. It follows its job's plan, and checks its job, its signal and its events against the history.
 
-import { UnrecoverableError } from '../../../../src/sdk/delivery/index.js'
+import { RetryLaterError, UnrecoverableError } from '../../../../src/sdk/delivery/index.js'
 import type { Job } from '../../../../src/sdk/delivery/index.js'
 import { time } from '../virtual-time.js'
 import { check } from './history.js'
 import type { Delivery } from './history.js'
-import type { Life, Report } from './model.js'
+import type { Life, Report, Traits } from './model.js'
 import type { Process } from './process.js'
 
-export interface Plan {
+export interface Plan extends Traits {
   readonly waitMs?: number
   /** How many runs fail. */
   readonly failures?: number
@@ -20,7 +20,10 @@ export interface Plan {
   readonly hasFollowUp?: boolean
   /** The result is too long for the server's announcement of ended jobs. */
   readonly hasLongResult?: boolean
-  readonly tenant?: string
+  /** The first run throws a RetryLaterError with this delay. */
+  readonly laterMs?: number
+  /** Of the schedule that has this plan. */
+  readonly overlap?: 'skip'
   readonly priority?: number
   readonly orderKey?: string
 }
@@ -37,6 +40,7 @@ export class Run implements Report {
   result?: string
   error?: string
   isFatal?: boolean
+  laterMs?: number
   isRunning = true
   isInterrupted = false
   /** What the server has made of the run's outcome. */
@@ -48,14 +52,26 @@ export class Run implements Report {
 
   constructor(process: Process, job: Job<number>) {
     const { history, policy, plans, faults } = process.world
-    const { id, data, attempt, isLastAttempt, tenant } = job
+    const { id, data, attempt, isLastAttempt } = job
+    const { name, tenant, maxDeliver = policy.maxDeliver } = plans[data]
     const at = history.deliveries.findLastIndex(
       one => one.id === id && one.data === data && one.worker === process.name && one.attempt === attempt,
     )
     const delivery = history.deliveries[at]
     check(10, delivery !== undefined && delivery.run === undefined, 'a handler runs without a delivery of its own', job)
-    check(10, faults.isHarsh || (delivery.end?.name ?? 'cancel') === 'cancel', 'a handler starts too late', delivery)
-    check(10, isLastAttempt === attempt >= policy.maxDeliver && tenant === plans[data].tenant, 'a job is wrong', job)
+    check(
+      10,
+      faults.isHarsh || /^(cancel|remove)/.test(delivery.end?.name ?? 'cancel'),
+      'a handler starts too late',
+      delivery,
+    )
+    check(
+      10,
+      isLastAttempt === attempt >= maxDeliver && job.tenant === tenant && job.name === name,
+      'a job is wrong',
+      job,
+    )
+    check(10, Number(job.addedAt) === delivery.added, 'a job has a wrong addedAt', { job, delivery })
     delivery.run = this
     this.id = id
     this.data = data
@@ -79,6 +95,8 @@ export class Run implements Report {
     this.isRunning = false
     if (this.isInterrupted || this.error) return 'stopped early'
     this.#checkNotices(listens)
+    if (plan.laterMs && !history.deliveries.some(({ data, run }) => data === this.data && run?.laterMs))
+      throw new RetryLaterError((this.laterMs = plan.laterMs))
     const failures = history.deliveries.filter(({ data, run }) => data === this.data && run?.error).length
     if (failures >= (plan.failures ?? 0))
       return (this.result = `result ${this.#name}`.padEnd(plan.hasLongResult ? 300 : 0, '.'))
@@ -98,7 +116,7 @@ export class Run implements Report {
     const isTrue = {
       completed: this.stored?.state === 'done' && result === this.result,
       failed: isOwnError && (this.stored !== undefined || this.#isObscuredBy('timeout')),
-      dead: isOwnError && end?.life.record!.state === 'dead',
+      dead: isOwnError && end?.life.record?.state === 'dead',
       lost: this.#process.world.faults.mayLoseLeases || this.#isObscuredBy('retry'),
     }[event]!
     // Only the record tells that a job was cancelled, so the manual asks for a `keepMs` that outlasts every outage.
@@ -109,14 +127,18 @@ export class Run implements Report {
 
   /** Call once the process has had the time to learn of the outcome. A cancelled job needs no event. */
   checkEvents(): void {
-    if (this.#isObscuredBy('expiry', 'retry', 'timeout') || this.#wasCancelled) return
+    if (this.#isObscuredBy('expiry', 'retry', 'timeout', 'remove', 'add') || this.#wasCancelled) return
     const due = { done: ['completed'], waiting: ['failed'], dead: ['failed', 'dead'] }[this.stored?.state ?? ''] ?? []
     for (const event of due) check(11, this.events.has(event), `the '${event}' event is missing`, this.#delivery)
   }
 
   get #wasCancelled(): boolean {
     const records = this.#process.world.history.states.map(state => state.get(this.id)?.record)
-    return records.some(record => record?.state === 'cancelled' && record.data === this.data)
+    const wasRemoved = (record: Life['record'], i: number) =>
+      !record!.ended && i + 1 < records.length && !records[i + 1]
+    return records.some(
+      (record, i) => record?.data === this.data && (record.state === 'cancelled' || wasRemoved(record, i)),
+    )
   }
 
   #isObscuredBy(...moves: string[]): boolean {
@@ -140,12 +162,11 @@ export class Run implements Report {
 
   #checkNotices(listens: boolean): void {
     const { world, hasCrashed, timeoutMs = Infinity } = this.#process
-    const [{ end }, now] = [this.#delivery, Date.now()]
+    const [{ end, endedAt }, now] = [this.#delivery, Date.now()]
     if (hasCrashed) return
     check(10, now <= this.startedAt + timeoutMs + 1, 'a handler outlasts timeoutMs', this)
     if (world.faults.begun > 0 || now < this.startedAt + NOTICE_MS) return
-    if (end !== undefined)
-      check(10, !listens || now < end.life.record!.ended! + NOTICE_MS, 'a cancelled job runs on', this)
+    if (end !== undefined) check(10, !listens || now < endedAt! + NOTICE_MS, 'a cancelled job runs on', this)
     else check(10, world.history.lifeOf(this.id).record!.progress === this.progress, 'a progress is not stored', this)
   }
 }

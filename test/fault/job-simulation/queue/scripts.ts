@@ -3,10 +3,13 @@
 
 import type { Topology } from '../deployment.js'
 import { time } from '../virtual-time.js'
+import { WHOLE_QUEUE } from './model.js'
 import type { NewJob, Process } from './process.js'
 import type { Script, World } from './world.js'
 
 const FATAL: NewJob = { failures: 1, isFatal: true }
+const REUSING: NewJob = { unique: 'unfinished' }
+const STATES = ['scheduled', 'waiting', 'running', 'done', 'dead', 'cancelled'] as const
 const A = { id: 'a' }
 
 /** Resolves with a process whose handler has begun the job `a`. */
@@ -107,6 +110,84 @@ const LIVES: Record<string, Script> = {
   },
 }
 
+const ADMINISTRATION: Record<string, Script> = {
+  'every state': {
+    reaches: [...STATES.map(state => `removeMany: ${state} > none`), 'pause: none > none', 'abort with CancelledError'],
+    async play(world) {
+      const process = await running(world, { waitMs: 5000, name: 'mail', tenant: 'ann' })
+      await process.addMany([['b'], ['c', FATAL], ['d', { delayMs: 9000 }]])
+      await world.reaches('c', 'dead')
+      await process.call('pause', { id: WHOLE_QUEUE })
+      await Promise.all([process.addMany([['e'], ['f']]), process.call('cancel', { id: 'f' })])
+      for (const id of 'abcdefg') await process.call('details', { id })
+      for (const state of STATES)
+        for (const kind of ['counts', 'jobs', 'removeMany'] as const) await process.call(kind, { filter: { state } })
+    },
+  },
+  'late answers of earlier jobs': {
+    reaches: ['remove: running > none', 'add: cancelled > waiting', 'add: done > waiting'],
+    async play(world) {
+      const process = await running(world, {})
+      await process.call('result', A)
+      for (const kind of ['remove', 'cancel'] as const) {
+        for (const job of [{}, FATAL]) {
+          await process.add('a', { ...job, ...REUSING, waitMs: 200, ignoresSignal: true })
+          await world.reaches('a', 'running')
+          await Promise.all([
+            process.call(kind, A),
+            process.add('a', { ...REUSING, waitMs: 400 }),
+            process.call('result', A),
+          ])
+        }
+      }
+    },
+  },
+  'dead jobs of one ID': {
+    policy: { keepDeadMs: 5000 },
+    reaches: [
+      'add: dead > waiting',
+      'retryMany: dead > waiting',
+      'expiry of a dead job: dead > none',
+      'postponement: running > waiting',
+    ],
+    async play(world) {
+      const process = await running(world, { failures: 9, maxDeliver: 1, laterMs: 300 })
+      await process.call('result', A)
+      await process.add('a', { ...REUSING, failures: 9, maxDeliver: 3 })
+      await process.call('result', A)
+      for (const kind of ['jobs', 'retryMany'] as const) await process.call(kind, { filter: { state: 'dead' } })
+      for (const kind of ['result', 'details', 'counts'] as const) await process.call(kind, A)
+      await world.reaches('a', undefined)
+    },
+  },
+  'overlapping runs': {
+    reaches: ['skipped run'],
+    async play(world) {
+      const data = world.dataFor({ overlap: 'skip', waitMs: 1200 })
+      await (await running(world, {})).call('setSchedule', { id: 's', data, everyMs: 500 })
+      await time.sleep(3000)
+    },
+  },
+}
+
+/** A call loses its reply, and another process acts before the resend. */
+function overtaken(
+  trigger: RegExp,
+  call: (process: Process) => Promise<void>,
+  meanwhile: (other: Process) => Promise<void>,
+): Script {
+  return {
+    reaches: ['lost replies'],
+    async play(world) {
+      const [process, other] = [world.start(true), world.start()]
+      await process.call('counts')
+      await other.add('a', { delayMs: 9000 })
+      world.faults.strike({ fault: 'lost replies', trigger, ms: 4900 })
+      await Promise.all([call(process), time.sleep(100).then(() => meanwhile(other))])
+    },
+  }
+}
+
 /** A process closes its queue and its client during a wait for a result, while another queue is still closing. */
 function closeBeside(end: (worker: Process) => unknown, rejection: string): Script {
   return {
@@ -167,8 +248,12 @@ function resends(borrows: boolean): Script {
       const writes: [RegExp, () => Promise<void>][] = [
         [/^XJOBADD/, () => process.addMany([['b', { delayMs: 60_000 }], ['b'], ['a'], [undefined]])],
         [/^XJOBCANCEL/, () => process.call('cancel', { id: 'b' })],
-        [/^XREDRIVE/, () => process.call('retry', A)],
-        [/^XDELLETTERS/, () => process.call('deleteDead', A)],
+        [/^XJOBRETRY/, () => process.call('retry', A)],
+        [/^XJOBRETRY/, () => process.call('retryMany', { filter: { state: 'dead' } })],
+        [/^XJOBREMOVE/, () => process.call('deleteDead', A)],
+        [/^XJOBREMOVE/, () => process.call('remove', { id: 'b' })],
+        [/^XJOBADD/, () => process.add('b', REUSING)],
+        [/^XJOBREMOVE/, () => process.call('removeMany', { filter: { state: 'done' } })],
         [/^XSCHEDULE$/, () => process.call('setSchedule', { id: 's', data: world.dataFor({}), everyMs: 60_000 })],
         [/^XUNSCHEDULE/, () => process.call('deleteSchedule', { id: 's' })],
       ]
@@ -229,6 +314,27 @@ function unheard(job: NewJob, state: 'running' | 'dead', kind: 'cancel' | 'retry
 export const QUEUE_SCRIPTS: Record<string, Script> = {
   ...LIVES,
   ...ENDS,
+  ...ADMINISTRATION,
+  'resent duplicate of a cancelled job': overtaken(
+    /^XJOBADD/,
+    one => one.add('a'),
+    other => other.call('cancel', A),
+  ),
+  'resent add of a removed job': overtaken(
+    /^XJOBADD/,
+    one => one.add('b'),
+    other => other.call('remove', { id: 'b' }),
+  ),
+  'resent cancel of a reused ID': overtaken(
+    /CANCEL/,
+    one => one.call('cancel', A),
+    other => other.add('a', REUSING),
+  ),
+  'resent removal of a reused ID': overtaken(
+    /REMOVE/,
+    one => one.call('remove', A),
+    other => other.add('a'),
+  ),
   resends: resends(false),
   'resends of a borrowed client': resends(true),
   'resent success': during('lost replies', /^XJOBDONE/, 300),

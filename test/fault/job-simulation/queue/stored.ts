@@ -5,6 +5,7 @@ import { requestOf } from '../../../../src/resp/request.js'
 import type { MillraceServer } from '../../../../src/server/server.js'
 import { FakeTransport } from '../../../support/exec-harness.js'
 import { rule } from '../jobs.js'
+import { WHOLE_QUEUE } from './model.js'
 import type { JobRecord, Letter, Life, Schedule } from './model.js'
 
 /** The tag puts the queue and its dead letters on the first shard. */
@@ -28,6 +29,8 @@ export class Stored {
   readonly #ids = new Set<string>()
   /** By entry ID, or by job ID while there is no entry, because a record can outlast its entry. */
   readonly #data = new Map<string, number>()
+  /** By job ID and data, because a letter does not show when its job was added. */
+  readonly #added = new Map<string, number>()
   #lastEntry = '0-0'
 
   follow(server: MillraceServer): void {
@@ -43,18 +46,27 @@ export class Stored {
   /** The schedules come first, because they cause jobs. */
   read(): Map<string, Life> {
     this.#writes = this.#server.durability.sink.journal.commands
-    const lives = new Map<string, { record?: JobRecord; letters: Letter[]; schedule?: Schedule }>()
+    const lives = new Map<string, { record?: JobRecord; letters: Letter[]; schedule?: Schedule; isPaused?: true }>()
     const lifeOf = (id: string) => lives.get(id) ?? lives.set(id, { letters: [] }).get(id)!
     const info = this.#ask('XJOBINFO', QUEUE)
     if (info === null) return lives
+    if (fieldsOf(this.#ask('XCFGGET', QUEUE, 'GROUP', 'workers')).pause) lifeOf(WHOLE_QUEUE).isPaused = true
     for (const [, due, words, name, everyMs] of this.#ask('XSCHEDULED', QUEUE, 'NAMES'))
       lifeOf(name).schedule = { data: Number(fieldsOf(words).data), due, everyMs: everyMs ?? undefined }
     for (const [letterId, words] of this.#ask('XRANGE', `${QUEUE}:dead`, '-', '+')) {
       const { job, data, 'dead.reason': reason, 'dead.error': error = reason } = fieldsOf(words)
-      lifeOf(job).letters.push({ data: Number(data), error, ended: parseInt(letterId) })
+      lifeOf(job).letters.push({
+        data: Number(data),
+        error,
+        added: this.#added.get(`${job} ${data}`)!,
+        ended: parseInt(letterId),
+      })
     }
     const records = this.#records()
-    for (const [id, record] of records) lifeOf(id).record = record
+    for (const [id, record] of records) {
+      lifeOf(id).record = record
+      this.#added.set(`${id} ${record.data}`, record.added)
+    }
     const { open, ended } = fieldsOf(info)
     const isCounted = open + ended === records.length && ended === records.filter(([, one]) => one.ended).length
     rule(8, isCounted, `XJOBINFO counts ${open} open and ${ended} ended records of ${records.length}`)

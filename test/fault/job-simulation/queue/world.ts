@@ -109,8 +109,8 @@ export class World {
     const { faults, history } = this
     if (!this.living.some(({ isWorking }) => isWorking)) await (this.living[0] ?? this.start()).work()
     do {
-      for (const [id, { schedule }] of history.states[history.step])
-        if (schedule !== undefined) await this.living[0].call('deleteSchedule', { id })
+      for (const [id, { schedule, isPaused }] of history.states[history.step])
+        if (schedule || isPaused) await this.living[0].call(isPaused ? 'resume' : 'deleteSchedule', { id })
       await time.sleep(100)
     } while (faults.active > 0 || this.#unfinished().length > 0)
   }
