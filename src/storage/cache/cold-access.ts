@@ -114,6 +114,11 @@ export class ColdAccess {
 
   // --- exceptions to the rule
 
+  /** For a command that can reply with what it has read so far, instead of being retried. */
+  isMiss(error: unknown): boolean {
+    return error instanceof PageMiss
+  }
+
   /** The running command has ended, or can no longer be retried: reads block from here on. */
   disarm(): void {
     this.#attempt.armed = false

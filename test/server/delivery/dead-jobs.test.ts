@@ -59,6 +59,15 @@ for (const before of ['PING', 'XADD dead 1 foreign entry']) {
   })
 }
 
+t.test('an idle queue notices a trim of its letters without being asked', async t => {
+  const { f, info } = await withDead(t, 2)
+  f.pass(KEEP_MS + 1000)
+  f.pass(5000)
+  await f.run('XTRIM dead MAXLEN 0')
+  f.pass(60_000)
+  t.has(await info(), { bytes: 0 })
+})
+
 t.test('of the dead jobs of a reused ID, only the newest is retried, and all are removed', async t => {
   const { f, kill, counts, bulk } = await withDead(t, 1)
   const reuse = () => f.run('XJOBADD s JOBS REUSE 0 1 job j1')

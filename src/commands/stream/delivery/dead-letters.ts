@@ -150,6 +150,10 @@ export interface Original {
   readonly entry: Buffer
 }
 
+export interface Letter extends Original {
+  readonly letterId: StreamId
+}
+
 /** Undefined unless the entry is a letter that `isWanted` accepts. */
 export function originalOf(letter: WireSlice, isWanted: (header: LetterHeader) => boolean): Original | undefined {
   const words = wordsOf(letter)

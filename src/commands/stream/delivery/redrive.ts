@@ -15,7 +15,7 @@ import { isIdReused, reopenJobs } from '../jobs/job-letters.js'
 import { createMember, STREAM_BYTES } from '../prefix/absent-streams.js'
 import { inPages, pagedStream, streamToWrite } from '../stream-arguments.js'
 import { originalOf } from './dead-letters.js'
-import type { Original } from './dead-letters.js'
+import type { Letter, Original } from './dead-letters.js'
 import { movesThatFit } from './disk-limits.js'
 import { lettersOfGroup, prepareDeletion } from './group-letters.js'
 import type { GroupLetters } from './group-letters.js'
@@ -34,10 +34,6 @@ interface RedriveOptions {
   readonly key: string
   readonly group: string
   readonly selection: LetterSelection
-}
-
-export interface Letter extends Original {
-  readonly letterId: StreamId
 }
 
 /**

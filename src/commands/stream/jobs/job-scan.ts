@@ -3,7 +3,6 @@
 
 import { ReplyError } from '../../../base/errors.js'
 import { STREAM_ID_BYTES } from '../../../base/stream-id.js'
-import { PageMiss } from '../../../storage/cache/page-misses.js'
 import { candidatesOf } from '../../../types/stream/jobs/job-order.js'
 import type { ScanBounds } from '../../../types/stream/jobs/job-order.js'
 import type { JobLabels, JobRecord } from '../../../types/stream/jobs/job-record.js'
@@ -118,7 +117,7 @@ export class JobScan extends JobReader {
       }
       return { items, next: NO_CURSOR }
     } catch (error) {
-      if (!(error instanceof PageMiss) || reached === undefined || this.spentBytes < STEP_BYTES * KEPT_SHARE)
+      if (!stream.rows.misses.isMiss(error) || reached === undefined || this.spentBytes < STEP_BYTES * KEPT_SHARE)
         throw error
       return { items, next: this.cursorAt(reached) }
     }

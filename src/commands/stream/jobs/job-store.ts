@@ -3,7 +3,6 @@
 
 import { assert } from '../../../base/assert.js'
 import { CorruptionError, ReplyError } from '../../../base/errors.js'
-import { PageMiss } from '../../../storage/cache/page-misses.js'
 import { JOB_TREE } from '../../../types/stream/jobs/job-indexes.js'
 import { encodeJob } from '../../../types/stream/jobs/job-record.js'
 import type { JobRecord } from '../../../types/stream/jobs/job-record.js'
@@ -137,9 +136,10 @@ export function inPlaceOfTimer(ctx: CommandContext, { key }: JobStream, work: ()
     ctx.db.fenced(key, work)
     return true
   } catch (cause) {
-    const isHandled = cause instanceof PageMiss || cause instanceof ReplyError || cause instanceof CorruptionError
+    const { misses } = ctx.keyspace.rows
+    const isHandled = misses.isMiss(cause) || cause instanceof ReplyError || cause instanceof CorruptionError
     // The executor would take an I/O or allocation failure of a read for harmless.
-    const isHarmless = isHandled || ctx.keyspace.rows.misses.armed
+    const isHarmless = isHandled || misses.armed
     throw isHarmless ? cause : new Error('a change of job records was interrupted', { cause })
   }
 }

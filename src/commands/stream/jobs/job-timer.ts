@@ -1,13 +1,13 @@
 // The background work on job records, in bounded batches: it removes expired records, dead jobs and receipts, and ends
 // the jobs whose entries have left the group wholesale, by a trim for example.
 
-import { getU48 } from '../../../storage/row.js'
 import { JOB_TREE } from '../../../types/stream/jobs/job-indexes.js'
 import { detached } from '../../../types/stream/jobs/job-record.js'
 import type { JobRecord } from '../../../types/stream/jobs/job-record.js'
 import { JOB_TIMER_DELAY_MS } from '../../../types/stream/jobs/job-records.js'
 import type { JobRecords } from '../../../types/stream/jobs/job-records.js'
 import { STEP_MS } from '../../../types/stream/policy/clock-steps.js'
+import { numberIn } from '../../../types/stream/scheduler/keys.js'
 import type { StreamValue } from '../../../types/stream/stream-value.js'
 import type { CommandContext } from '../../table/context.js'
 import { isDepleted } from '../delivery/disk-limits.js'
@@ -29,14 +29,17 @@ const JOB_BATCH_BYTES = 1 << 20
 const DISK_BYTES_PER_EXPIRY = 64 << 10
 /** After a batch in which every job was still pending. */
 const SWEEP_PAUSE_MS = 250
+/** Nothing tells an idle queue of a trim of its dead-letter stream, and replicas and metrics cannot catch up alone. */
+const LETTER_POLL_MS = 60_000
 
 /** Returns when to run again, in Unix ms. */
 export function runJobTimer(ctx: CommandContext, key: string, stream: StreamValue): number {
   const target = jobsToChange(ctx, key, stream)
   if (target === undefined) return Infinity
   const expiryMs = Math.min(expire(ctx, target), expireDead(ctx, target), expireReceipts(ctx, target))
-  const catchUpMs = isDepleted(ctx) || catchUpOnce(ctx, target) ? Infinity : ctx.nowMs
-  return Math.min(expiryMs, catchUpMs, sweep(ctx, target))
+  const isCaughtUp = isDepleted(ctx) || catchUpOnce(ctx, target)
+  const pollMs = target.jobs.policy.tree(JOB_TREE.LETTERS).count > 0 ? LETTER_POLL_MS : Infinity
+  return Math.min(expiryMs, ctx.nowMs + (isCaughtUp ? pollMs : 0), sweep(ctx, target))
 }
 
 /** How many jobs one step may remove or retry. */
@@ -62,7 +65,7 @@ function expireDead(ctx: CommandContext, target: JobStream): number {
   const expired: JobRecord[] = []
   let nextMs = Infinity
   for (const { key, value } of jobs.policy.tree(JOB_TREE.DEAD).from()) {
-    nextMs = ctx.server.timers!.steps.after(jobs.keepDeadMs, getU48(key, 0))
+    nextMs = ctx.server.timers!.steps.after(jobs.keepDeadMs, numberIn(key.latin1Slice()))
     if (nextMs > ctx.nowMs) break
     const job = jobs.endedRecordAt(value.latin1Slice())
     if (job !== undefined && expired.push(job) === countMax) break

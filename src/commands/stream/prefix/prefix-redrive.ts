@@ -13,10 +13,10 @@ import { requireKeyAccess, requirePrefixAccess } from '../../acl/implied-access.
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag } from '../../table/spec.js'
 import { originalOf } from '../delivery/dead-letters.js'
+import type { Letter } from '../delivery/dead-letters.js'
 import { isSelected, takeSelection, TENANT_NEEDS_FAIRBY } from '../delivery/letter-selection.js'
 import type { LetterSelection } from '../delivery/letter-selection.js'
 import { BYTES_MAX, lettersThatFit, redrivenBytes, returnLetters, takesBack } from '../delivery/redrive.js'
-import type { Letter } from '../delivery/redrive.js'
 import { STREAM_BYTES } from './absent-streams.js'
 import { queueNeeded, takeName } from './prefix-commands.js'
 

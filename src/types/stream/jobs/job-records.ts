@@ -47,7 +47,7 @@ export const JOB_COUNTERS: readonly string[] = [
 ]
 
 /** The disk space that is kept for each open job: for its ended record with short texts, and a small dead letter. */
-export const JOB_CLAIM_BYTES = 384
+export const JOB_CLAIM_BYTES = 448
 
 /** The timer waits this long after a write or an expiry, so that it works in batches. */
 export const JOB_TIMER_DELAY_MS = 1000
