@@ -1,19 +1,17 @@
 // Runs the worker and the commands of the Python guide as printed.
 
-import { execFileSync, spawnSync } from 'node:child_process'
+import { execFileSync } from 'node:child_process'
 import { Redis } from 'ioredis'
 import t from 'tap'
 import { cancel, request } from '../../../src/sdk/delivery/index.js'
 import { blocksOf } from '../../support/document-program.js'
+import { PYTHON, skip } from '../../support/python.js'
 import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { startProgram } from './running-program.js'
 
 const PAGE = 'docs/guides/streams.md'
-// Debian's package is seen only by Debian's interpreter, which need not be the first on the PATH.
-const PYTHON = ['python3', '/usr/bin/python3'].find(name => spawnSync(name, ['-c', 'import redis']).status === 0)
-const skip = PYTHON === undefined && 'redis-py is not installed'
 
 t.test('the worker sends mails, buries a poison job, outlasts a crash and replies', { ...SLOW, skip }, async t => {
   const dir = tempDir(t)
