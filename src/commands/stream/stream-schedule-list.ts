@@ -1,7 +1,6 @@
 // XSCHEDULED: the scheduled entries of a stream by time, and the named ones by name.
 
 import type { Reply } from '../../resp/reply.js'
-import { ITEM_BODY_BYTES_MAX } from '../../storage/pages/item-page.js'
 import type { Item } from '../../types/stream/policy/item-tree.js'
 import { findNamed } from '../../types/stream/policy/named-schedules.js'
 import { decodeScheduled, dueMsOf, firstItems, keyAfter, tokenOf } from '../../types/stream/policy/schedule.js'
@@ -21,6 +20,8 @@ const COUNT_MAX = 10_000
 const NAMES_MAX = 1000
 const NAMES_READ_TOGETHER = 32
 const PAGE_BYTES = 4 << 20
+/** Longer fields fill most of their page. */
+const COPIED_BYTES_MAX = 4096
 
 interface ListOptions {
   readonly key: string
@@ -67,7 +68,7 @@ export const xscheduled = defineCommand<ListOptions>({
 
 /** A view of short fields would keep their whole page in memory. */
 function detached(fields: Buffer): Buffer {
-  return fields.length < ITEM_BODY_BYTES_MAX ? Buffer.from(fields) : fields
+  return fields.length < COPIED_BYTES_MAX ? Buffer.from(fields) : fields
 }
 
 function* itemsOf(ctx: CommandContext, policy: StreamPolicy, options: ListOptions): Generator<Item> {

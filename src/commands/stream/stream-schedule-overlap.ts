@@ -12,6 +12,7 @@ import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
 import { TIME_MS_MAX } from '../../types/stream/policy/timer-index.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
+import { valueIndex } from './jobs/job-arrival.js'
 
 /** The ID of a run is that of its schedule, `@` and a time. */
 const ID_BYTES_MAX = JOB_ID_BYTES_MAX - `@${TIME_MS_MAX}`.length
@@ -22,11 +23,8 @@ const OTHER_IDS_MAX = 16
 export function jobIdIn(stream: StreamValue, fields: Buffer): string | undefined {
   const [field, words] = [jobsOf(stream)?.field, new Request()]
   if (field === undefined || parseOne(fields, 0, words) !== fields.length) return undefined
-  for (let at = words.argc - 2; at >= 0; at -= 2) {
-    if (words.lengths[at] !== field.length || words.text(at) !== field) continue
-    return words.lengths[at + 1] > JOB_ID_BYTES_MAX ? undefined : words.text(at + 1)
-  }
-  return undefined
+  const at = valueIndex(words, field)
+  return at === undefined || words.lengths[at] > JOB_ID_BYTES_MAX ? undefined : words.text(at)
 }
 
 /** Takes the ID of a last run, which may be empty. @throws ReplyError */

@@ -23,13 +23,7 @@ import { JOB_STATE } from '../../../types/stream/jobs/job-records.js'
 import type { JobRecords } from '../../../types/stream/jobs/job-records.js'
 import { findJob, isLive, jobStatusOf } from '../../../types/stream/jobs/job-status.js'
 import type { Item } from '../../../types/stream/policy/item-tree.js'
-import {
-  decodeScheduled,
-  dueMsOf,
-  scheduleKey,
-  scheduleValue,
-  sequenceOf,
-} from '../../../types/stream/policy/schedule.js'
+import { dueMsOf, firstDueMsOf, scheduleKey, scheduleValue, sequenceOf } from '../../../types/stream/policy/schedule.js'
 import type { StreamValue } from '../../../types/stream/stream-value.js'
 import type { CommandContext } from '../../table/context.js'
 import { EFFECT_FRAMING_BYTES } from '../stream-policy.js'
@@ -137,8 +131,8 @@ export function countDuplicates(ctx: CommandContext, { key, stream }: JobStream,
   ctx.effect('XCFGRESTORE', key, 'COUNTER', JOB_STATE.DUPLICATES, count)
 }
 
-function scheduledJob(jobs: JobRecords, { key, value }: Item): JobRecord | undefined {
-  const token = scheduleKey(decodeScheduled(value).wait?.firstDueMs ?? dueMsOf(key), sequenceOf(key))
+function scheduledJob(jobs: JobRecords, item: Item): JobRecord | undefined {
+  const token = scheduleKey(firstDueMsOf(item), sequenceOf(item.key))
   return jobs.openAt(tokenLocation(token)) ?? jobs.openAt(PLACE.SCHEDULED_BY_TIME + token.latin1Slice())
 }
 
