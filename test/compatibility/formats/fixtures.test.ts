@@ -21,6 +21,7 @@ import '../../support/slow-setup.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unpack } from './archive.js'
 import { chunkValuesOf } from './chunk-workload.js'
+import { addOnce, deadJobsOf } from './dead-job-workload.js'
 import { DELAY_MS, DELAYED_JOBS, delaysOf } from './delay-workload.js'
 import { deltaValuesOf } from './delta-workload.js'
 import { FAIR_PAUSE_MS, FAIR_REST, restOf, scheduleOnce } from './fair-workload.js'
@@ -133,6 +134,16 @@ for (let version = FIRST; version <= LAST; version++) {
   }
 
   if (version >= 14) {
+    t.test(`version ${version}: dead jobs keep their failures and labels, and a token its reply`, async t => {
+      const dir = copyOf(t, 'dead-jobs')
+      t.equal(String(expected.deadJobs).match(/boom,at-line-1/g)?.length, 4)
+      t.equal(await checkTool([dir], QUIET), 0)
+      await session(t, dir, async client => {
+        for (const key of ['stored', 'journaled']) t.same(await run(client, addOnce(key)), [1])
+        t.same(await deadJobsOf(client), expected.deadJobs)
+      })
+    })
+
     t.test(`version ${version}: delayed jobs keep their data, and a schedule its last run`, async t => {
       const f = new TimerFixture(t, {}, {})
       f.dir = copyOf(t, 'delays')
@@ -154,7 +165,13 @@ for (let version = FIRST; version <= LAST; version++) {
         t.equal(await checkTool([dir], QUIET), 0)
         await session(t, dir, async client => {
           t.same(await jobsOf(client), expected.jobs)
-          for (const key of ['stored', 'journaled']) t.equal(await run(client, `XJOBADD ${key} 0 job a`), 0)
+          for (const key of ['stored', 'journaled']) {
+            t.equal(await run(client, `XJOBADD ${key} 0 job a`), 0)
+            t.match(
+              String(await run(client, `XJOBCOUNTS ${key}`)),
+              /^scheduled,1,waiting,1,running,1,done,1,dead,0,cancelled,0,/,
+            )
+          }
         })
       }
     })

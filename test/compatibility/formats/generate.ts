@@ -11,6 +11,7 @@ import { startServer } from '../../support/start-server.js'
 import { pack } from './archive.js'
 import { writeAttempts } from './attempt-workload.js'
 import { chunkValuesOf, writeChunks } from './chunk-workload.js'
+import { deadJobsOf, writeDeadJobs } from './dead-job-workload.js'
 import { delaysOf, writeDelays } from './delay-workload.js'
 import { deltaValuesOf, writeDeltas } from './delta-workload.js'
 import { scheduleOnce, writeFair } from './fair-workload.js'
@@ -135,6 +136,13 @@ await session('jobs', async client => {
   await writeJobs(client, 'journaled')
   expected.jobs = await jobsOf(client)
   execFileSync(main, ['backup', join(root, 'jobs'), join(root, 'jobs-backup')])
+})
+
+await session('dead-jobs', async client => {
+  await writeDeadJobs(client, 'stored')
+  await client.save()
+  await writeDeadJobs(client, 'journaled')
+  expected.deadJobs = await deadJobsOf(client)
 })
 
 await session('delays', async client => {

@@ -12,6 +12,7 @@ import { Table } from '../../../src/storage/row.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unloadEverything } from '../../support/unload.js'
+import { until } from '../replication/harness.js'
 import { jobRig } from './job-rig.js'
 import { copyByFile } from './stream-file-copy.js'
 import { QUIET, START_MS, TimerFixture } from './timer-fixture.js'
@@ -130,12 +131,52 @@ t.test('scattered delays fill their pages, and the pages go as their entries bec
   t.ok((await storedPages()) < 0.6 * pages)
 })
 
+t.test('a promoted replica has the fields, and knows the last run of a schedule', SLOW, async t => {
+  const { f } = await jobRig(t, '', { shutdownTimeout: 0 })
+  const replica = await TimerFixture.start(t, { shutdownTimeout: 0 })
+  const isEqual = async () => (await f.run('DEBUG DIGEST')) === (await replica.run('DEBUG DIGEST').catch(String))
+  await f.run('SET a 1')
+  await replica.run(`REPLICAOF 127.0.0.1 ${f.server.tcpPort}`)
+  await until('the replica has the copy', isEqual)
+  await fill(f)
+  await f.run('XSCHEDULE s NAME n NOOVERLAP EVERY 1000 job n')
+  for (const one of [replica, f]) one.pass(1.5 * HOUR_MS)
+  await until('the replica has the journal', isEqual)
+  await replica.run('REPLICAOF NO ONE')
+  replica.pass(HOUR_MS)
+  t.same(await added(replica), [['job', `n@${START_MS + 1000}`], ...ALL])
+})
+
+t.test('a corrupt page of fields costs only its own jobs', SLOW, async t => {
+  const { f, get } = await jobRig(t)
+  await fill(f)
+  const lost = 207
+  await f.close(true)
+  const store = new Environment(join(f.dir, 'store'))
+  const keys = Array.from(store.keys(Table.Pages), key => Buffer.from(key))
+  const page = keys.find(key => store.read(Table.Pages, key)!.includes(ALL[lost][3]))!
+  store.tables[Table.Pages].putSync(page, Buffer.from('overwritten'))
+  await store.close()
+  await f.open()
+  for (const command of ['XJOBFIELDS', 'XJOBCANCEL']) await t.rejects(f.run(`${command} s j${lost}`), /^CORRUPT/)
+  t.has(await get(`j${lost}`), { state: 'scheduled' })
+  await f.close(true)
+  await repair(t, f)
+  f.pass(2 * HOUR_MS)
+  t.same(await added(f), ALL.toSpliced(lost, 1))
+  t.equal(await f.run(`XJOBADD s 0 job j${lost}`), 1)
+})
+
 async function repairAfter(t: Test, f: TimerFixture, damage: (policy: StreamPolicy) => void): Promise<void> {
   damage(policyOf(f))
   await f.close(true)
   let found = ''
   t.equal(await checkTool([f.dir], { ...QUIET, out: text => void (found += text) }), 2)
   t.match(found, 'the scheduled entries do not match their fields')
+  await repair(t, f)
+}
+
+async function repair(t: Test, f: TimerFixture): Promise<void> {
   const repaired = join(tempDir(t), 'repaired')
   await checkTool([f.dir, '--repair', repaired], QUIET)
   t.equal(await checkTool([repaired], QUIET), 0)
