@@ -41,7 +41,7 @@ export async function drains(t: Test, kind: Kind): Promise<void> {
   }
   let added = await rig.fill(add)
   await rig.crash()
-  t.equal(await info('disk_claimed_bytes'), added * 448)
+  t.equal(await info('disk_claimed_bytes'), added * 512)
   added += await rig.fill(add)
   t.ok(added > DISK_MIB * (kind.dataBytes ? 300 : 800), `${added} jobs fit`)
   if (kind.isDiskTaken) rig.disk.fill(0)

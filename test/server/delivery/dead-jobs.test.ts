@@ -59,6 +59,19 @@ for (const before of ['PING', 'XADD dead 1 foreign entry']) {
   })
 }
 
+t.test('only the timer reads a long, shared dead-letter stream again', async t => {
+  const { f, counts } = await withDead(t, 700, 'XADD dead 1 a b; XADD dead 2 a b; XADD dead 3 a b')
+  const jobs = (f.server.keyspace.database(0).peek('s')!.value as Stream).policy!.jobs!
+  await counts()
+  t.equal(await f.run('XDEL dead 1; XJOBREMOVE s IDS 1 j1'), 1)
+  t.has(await counts(), { dead: 699 })
+  t.has(jobs.letters, { repeatedMs: 0 })
+  f.pass(10)
+  await f.run(`XDEL dead ${START_MS}-5; XJOBCOUNTS s`)
+  for (const ms of [10, 1000]) f.pass(ms)
+  t.has(await counts(), { dead: 698 })
+})
+
 t.test('an idle queue notices a trim of its letters without being asked', async t => {
   const { f, info } = await withDead(t, 2)
   f.pass(KEEP_MS + 1000)

@@ -133,7 +133,7 @@ t.test('many records with random IDs are found on disk, and leave nothing behind
 
 t.test('open jobs claim disk space until they end or go, also across a restart with many queues', async t => {
   const { f } = await everyState(t)
-  const claimedJobs = () => f.server.durability.figures().diskClaimedBytes / 448
+  const claimedJobs = () => f.server.durability.figures().diskClaimedBytes / 512
   t.equal(claimedJobs(), 4)
   await f.repeat(150, 'COPY s copy#')
   await f.run('SAVE')

@@ -25,14 +25,14 @@ const LONG_LETTERS = 256
 const LONG_LETTER_BYTES = 1 << 20
 
 /** Takes one step. Returns true if nothing is left to do. @throws PageMiss, ReplyError */
-export function catchUpOnce(ctx: CommandContext, target: JobStream): boolean {
+export function catchUpOnce(ctx: CommandContext, target: JobStream, isTimer = false): boolean {
   const { key, jobs } = target
   if (jobs.lastIndexed < jobs.lastEnding) {
     indexOldJobs(ctx, target)
     return false
   }
   // A corrupt dead-letter stream must not stop the queue's timer.
-  if (!unlessCorrupt(() => syncLetters(ctx, target), true)) return false
+  if (!unlessCorrupt(() => syncLetters(ctx, target, isTimer), true)) return false
   if (!jobs.letters?.foreign || jobs.policy.counter(JOB_STATE.LETTERS_READ) > 0) return true
   const { length = 0, entryBytes = 0 } = new QueueLetters(ctx, target).source ?? {}
   if (length <= LONG_LETTERS && entryBytes <= LONG_LETTER_BYTES) return true

@@ -37,8 +37,9 @@ export function runJobTimer(ctx: CommandContext, key: string, stream: StreamValu
   const target = jobsToChange(ctx, key, stream)
   if (target === undefined) return Infinity
   const expiryMs = Math.min(expire(ctx, target), expireDead(ctx, target), expireReceipts(ctx, target))
-  const isCaughtUp = isDepleted(ctx) || catchUpOnce(ctx, target)
-  const pollMs = target.jobs.policy.tree(JOB_TREE.LETTERS).count > 0 ? LETTER_POLL_MS : Infinity
+  const isCaughtUp = isDepleted(ctx) || catchUpOnce(ctx, target, true)
+  const idleMs = target.jobs.policy.tree(JOB_TREE.LETTERS).count > 0 ? LETTER_POLL_MS : Infinity
+  const pollMs = target.jobs.letters?.isOutdated === true ? JOB_TIMER_DELAY_MS : idleMs
   return Math.min(expiryMs, ctx.nowMs + (isCaughtUp ? pollMs : 0), sweep(ctx, target))
 }
 

@@ -28,11 +28,14 @@ import type { JobChange, JobStream } from './job-store.js'
 
 const STEP_LETTERS = 256
 const STEP_BYTES = 1 << 20
+/** Each deletion by another queue calls for a new comparison. That of a longer stream is left to the timer. */
+const SHORT_SHARED_LETTERS = 512
+const LETTERS_PER_PAUSE_MS = 4
 
-/** Takes one bounded step. Returns true if the records agree with the stream. @throws PageMiss, ReplyError */
-export function syncLetters(ctx: CommandContext, target: JobStream): boolean {
+/** Takes one bounded step. Returns true if there is no more to do for now. @throws PageMiss, ReplyError */
+export function syncLetters(ctx: CommandContext, target: JobStream, isTimer: boolean): boolean {
   // A destroyed group may come back with its DEADLETTER.
-  return target.stream.group(target.jobs.group) === undefined || new LetterSync(ctx, target).step()
+  return target.stream.group(target.jobs.group) === undefined || new LetterSync(ctx, target).step(isTimer)
 }
 
 class LetterSync {
@@ -49,24 +52,35 @@ class LetterSync {
     this.#index = target.jobs.policy.tree(JOB_TREE.LETTERS)
   }
 
-  step(): boolean {
+  step(isTimer: boolean): boolean {
     const source = this.#source
-    if (source === undefined || source.length === 0) return !this.#forgetMissing(0)
+    if (source === undefined || source.length === 0) {
+      this.target.jobs.letters = undefined
+      return !this.#forgetMissing(0)
+    }
     const progress = this.#progress(source)
-    if (source.countAfter(progress.lastId) > 0) {
+    const isShared = progress.foreign + progress.repeatedMs > 0 && source.length > SHORT_SHARED_LETTERS
+    const isAtEnd = source.countAfter(progress.lastId) === 0
+    const agrees = source.length === this.#index.count + progress.foreign
+    if (isShared && progress.isComplete && !isTimer) return isAtEnd && agrees
+    progress.isOutdated = false
+    if (!isAtEnd) {
       this.#compareNext(source, progress)
       return false
     }
     progress.isComplete = true
     // Letters that were deleted before the comparison reached them come first.
     if (this.#forgetMissing(this.#rankAfter(progress.lastId))) return false
-    if (source.length === this.#index.count + progress.foreign) return true
+    if (agrees && progress.foreign === 0) progress.repeatedMs = 0
+    if (agrees) return true
     const isShort = (rank: number): boolean => source.length - source.countAfter(this.#idAt(rank)) <= rank
     if (this.#forgetMissing(boundary(0, this.#index.count, isShort))) return false
     // Nothing more can be done about an index item without its record.
     if (progress.foreign === 0 && source.length < this.#index.count) return true
-    Object.assign(progress, { lastId: ID_MIN, foreign: 0 })
-    return false
+    const { nowMs } = this.ctx
+    progress.isOutdated = isShared && Math.abs(nowMs - progress.repeatedMs) < source.length / LETTERS_PER_PAUSE_MS
+    if (!progress.isOutdated) Object.assign(progress, { lastId: ID_MIN, foreign: 0, repeatedMs: nowMs })
+    return progress.isOutdated
   }
 
   /** A stream that has just the queue's letters need not be read again after a restart. */
@@ -79,7 +93,8 @@ class LetterSync {
       return job !== undefined && this.#letters.linked(job, letter) !== undefined
     }
     const isComplete = source.length === this.#index.count && isLinked(source.first()!) && isLinked(source.last()!)
-    return (jobs.letters = { identity, lastId: isComplete ? source.lastId : ID_MIN, foreign: 0, isComplete })
+    const lastId = isComplete ? source.lastId : ID_MIN
+    return (jobs.letters = { identity, lastId, foreign: 0, isComplete, repeatedMs: 0, isOutdated: false })
   }
 
   #idAt(rank: number): StreamId {

@@ -47,7 +47,7 @@ export const JOB_COUNTERS: readonly string[] = [
 ]
 
 /** The disk space that is kept for each open job: for its ended record with short texts, and a small dead letter. */
-export const JOB_CLAIM_BYTES = 448
+export const JOB_CLAIM_BYTES = 512
 
 /** The timer waits this long after a write or an expiry, so that it works in batches. */
 export const JOB_TIMER_DELAY_MS = 1000
@@ -70,7 +70,12 @@ export interface LetterProgress {
   lastId: StreamId
   /** The entries up to `lastId` that are no letters of this queue. */
   foreign: number
+  /** The comparison has reached the end once. */
   isComplete: boolean
+  /** When it last began anew, in Unix ms; 0 for never. */
+  repeatedMs: number
+  /** It has to begin anew after a pause. */
+  isOutdated: boolean
 }
 
 type Job = JobRecord | undefined
