@@ -1,7 +1,7 @@
 // Ways of using the types of millrace/delivery that earlier releases accepted. This file is compiled, and never run.
 
-import { add, PrefixWorker, Worker } from '../../../src/sdk/delivery/index.js'
-import type { Entry, Fields, RedisClient, schedule, WorkerOptions } from '../../../src/sdk/delivery/index.js'
+import { add, JobQueue, PrefixWorker, Worker } from '../../../src/sdk/delivery/index.js'
+import type { Entry, Fields, JobHandler, RedisClient, schedule, WorkerOptions } from '../../../src/sdk/delivery/index.js'
 
 interface Mail {
   to: string
@@ -38,3 +38,15 @@ export const addAny = <Payload extends object>(payload: Payload, other: object) 
   add<Payload>(redis, 'q', payload),
   add(redis, 'q', other),
 ]
+
+const queue = new JobQueue<Mail, number>('q')
+const count: JobHandler<Mail, number> = job => job.data.tags.length
+count({ id: '1', data: mail, attempt: 1, isLastAttempt: false, progress() {} }, AbortSignal.abort())
+await queue.work(count)
+await queue.work(job => job.addedAt.getTime())
+export const to: string | undefined = (await queue.get('1', { details: true }))?.data?.to
+
+export class Logged extends JobQueue {
+  override work = (handler: JobHandler) => super.work(handler)
+  override get = (id: string) => super.get(id)
+}

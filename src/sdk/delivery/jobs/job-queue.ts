@@ -107,8 +107,12 @@ export class JobQueue<Data = unknown, Result = unknown> extends WarningEvents<Jo
   }
 
   /** Runs `handler` for the queue's jobs until close(). Resolves when the worker starts or the queue closes. */
-  work(handler: RunningJobHandler<Data, Result>, options?: WorkOptions): Promise<Pick<Worker, 'stop'>>
-  // `Parameters` and `ReturnType` read the last overload.
+  work<Other extends never = never>(
+    handler: RunningJobHandler<Data, Result> | Other,
+    options?: WorkOptions,
+  ): Promise<Pick<Worker, 'stop'>>
+  // `Parameters` and `ReturnType` read the last overload. TypeScript reads `Other` as `any` when it checks an override,
+  // so a subclass needs only the last overload, here and in get().
   work(handler: JobHandler<Data, Result>, options?: WorkOptions): Promise<Pick<Worker, 'stop'>>
   async work(handler: RunningJobHandler<Data, Result>, options: WorkOptions = {}): Promise<Pick<Worker, 'stop'>> {
     if (this.#state !== 'open') throw new UsageError(QUEUE_CLOSED)
@@ -133,7 +137,6 @@ export class JobQueue<Data = unknown, Result = unknown> extends WarningEvents<Jo
     return { stop: how => worker.stop(how).then(() => void this.#workers.delete(worker)) }
   }
 
-  // TypeScript reads `Other` as `any` when it checks an override, so a subclass need not return details.
   /** Also finds a dead job whose record has expired. */
   get<Other extends never = never>(
     id: string,
