@@ -27,7 +27,7 @@ import { scheduledFields } from '../../types/stream/policy/schedule-data.js'
 import { HAS_INDEXED_GROUPS } from '../../types/stream/policy/stream-policy.js'
 import { ScheduleReceipts } from '../../types/stream/policy/schedule-receipts.js'
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
-import { LETTERS_EXPECTED_FROM, LETTERS_FROM } from '../../types/stream/prefix/letter-origins.js'
+import { LETTERS_EXPECTED_FROM, LETTERS_FROM, RENAMED_QUEUES } from '../../types/stream/prefix/letter-origins.js'
 import { INHERITED } from '../../types/stream/prefix/resolve.js'
 import { CANCELLED } from '../../types/stream/scheduler/marks.js'
 import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
@@ -39,7 +39,13 @@ const IDS_PER_COMMAND = 1000
 /** The server that loads the stream finds these out by itself. */
 const DERIVED_STATE = [HAS_INDEXED_GROUPS, LETTERS_FROM, LETTERS_EXPECTED_FROM, IDLE_SINCE, IDLE_ACTIVITY]
 
-const JOB_NAMES: readonly string[] = [JOB_STATE.GROUP, JOB_STATE.FIELD, JOB_STATE.KEEP, JOB_STATE.OWN_LIMITS]
+const JOB_NAMES: readonly string[] = [
+  JOB_STATE.GROUP,
+  JOB_STATE.FIELD,
+  JOB_STATE.KEEP,
+  JOB_STATE.OWN_LIMITS,
+  RENAMED_QUEUES,
+]
 
 /** What follows the key. Strings are latin1. */
 type Arguments = readonly (Buffer | string | number)[]

@@ -5,6 +5,7 @@ import type { Database, KeyEntry } from '../../keyspace/keyspace.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import { letterTargetOf } from '../../types/stream/prefix/resolve.js'
 import { requireKeyAccess } from '../acl/implied-access.js'
+import { noteRenamedQueue } from '../stream/jobs/renamed-queues.js'
 import type { Args } from '../table/args.js'
 import { notifyOverwrite } from '../shared/overwrite-events.js'
 import type { CommandContext } from '../table/context.js'
@@ -49,6 +50,7 @@ function rename(ctx: CommandContext, from: string, to: string): void {
   ctx.notify('g', 'rename_from', from)
   ctx.notify('g', 'rename_to', to)
   notifyOverwrite(ctx, to, before, entry.type)
+  if (entry.type === 'stream') noteRenamedQueue(ctx, to, entry.value as StreamValue)
 }
 
 const renameRow = defineCommand({

@@ -12,7 +12,7 @@ import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { requireConsumerRoom, requireGroupRoom } from './delivery/disk-limits.js'
 import { wakeLimitedReaders } from './delivery/failures.js'
 import { startReindexing } from './group-timer.js'
-import { endRemoved } from './jobs/removed-jobs.js'
+import { deleteConsumerWithJobs, endRemoved } from './jobs/removed-jobs.js'
 import {
   tryParse,
   unwrap,
@@ -225,10 +225,9 @@ const deleteConsumer = defineCommand<ConsumerOptions>({
   parse: parseConsumer,
   run(ctx, { key, group, consumer }) {
     const found = groupNeeded(ctx, key, group)
-    const pending = found.deleteConsumer(consumer)
+    const pending = deleteConsumerWithJobs(ctx, key, found, consumer)
     ctx.reply.integer(pending ?? 0)
     if (pending === undefined) return
-    ctx.changed()
     wakeLimitedReaders(ctx, key, found)
     ctx.notify('t', 'xgroup-delconsumer', key)
   },

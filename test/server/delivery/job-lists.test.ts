@@ -51,6 +51,21 @@ for (const policy of ['', 'FAIRBY tenant ORDERBY order', 'FAIRBY k']) {
   })
 }
 
+t.test('a job that leaves its group behind an unread one is counted as cancelled', async t => {
+  const read = 'XREADGROUP GROUP g c COUNT 1 STREAMS s >'
+  const ways = [
+    read.replace('STREAMS', 'NOACK STREAMS'),
+    `${read}; XGROUP DELCONSUMER s g c`,
+    `${read}; XDEL s 2; XGROUP DESTROY s g; XCFGSET s QUEUE`,
+  ]
+  for (const way of ways) {
+    const { f, counts } = await jobRig(t, 'PRIORITYBY p')
+    await f.run(`XADD s 1 job low; XADD s 2 job high p 5; ${way}`)
+    t.has(await counts(), { waiting: 1, cancelled: 1 }, way)
+    await f.replay()
+  }
+})
+
 t.test('tenant and name match exactly, also once the data is gone, and an error in part', async t => {
   const { f, ids, read } = await jobRig(t)
   const long = 'x'.repeat(2000)

@@ -12,6 +12,8 @@ import type { StreamId } from '../../../base/stream-id.js'
 import type { GroupConsumer, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { catchUpWithTimer, reindexPending } from '../group-timer.js'
+import { jobsToChange } from '../jobs/job-store.js'
+import { endRemovedAmong } from '../jobs/removed-jobs.js'
 import { attemptsOf, mayHaveOtherAdd, NumberedReply } from '../numbered-reply.js'
 import { DeliveriesReply } from '../stream-claim-read.js'
 import { ClaimOutcome, deliverInBatches, journalDelivery } from '../stream-outcomes.js'
@@ -210,6 +212,13 @@ function carryOut(
     outcome.count('filtered', plan.filtered)
   })
   failExhausted(ctx, target, plan.exhausted)
+  const jobs = options.noAck ? jobsToChange(ctx, key, stream, group) : undefined
+  if (jobs !== undefined)
+    endRemovedAmong(
+      ctx,
+      jobs,
+      plan.deliveries.map(({ id }) => id),
+    )
 }
 
 function replyOf({ key, group }: KeyedGroup, plan: ReadPlan, options: ReadOptions, nowMs: number): StreamReply {

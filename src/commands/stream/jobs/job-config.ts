@@ -25,6 +25,7 @@ import type { JobStream } from './job-store.js'
 import { JOB_BATCH, RECEIPT_BATCH } from './job-timer.js'
 import { withChoices } from './open-defaults.js'
 import { takeKeepMs } from './queue-options.js'
+import { addRenamedQueue, QUEUE_NAME_BYTES_MAX } from './renamed-queues.js'
 
 export const JOB_COMMAND = { categories: ['stream'], group: 'stream', since: '8.8.0' } as const
 
@@ -153,6 +154,10 @@ export function parseJobState(a: Args): ((ctx: CommandContext, key: string) => v
   if (a.take('FORGETJOBS')) {
     const count = takeInRange(a, 'FORGETJOBS', 1, JOB_BATCH)
     return (ctx, key) => jobsNeeded(key, streamToWrite(ctx, key)).jobs.forgetFirst(count)
+  }
+  if (a.take('RENAMED')) {
+    const name = takeBounded(a, 'the name', QUEUE_NAME_BYTES_MAX)
+    return (ctx, key) => addRenamedQueue(ctx, key, name)
   }
   if (a.take('INDEXJOBS')) {
     const count = takeInRange(a, 'INDEXJOBS', 1, INDEX_BATCH)

@@ -16,6 +16,7 @@ import {
 import type { JobRecord } from '../../../types/stream/jobs/job-record.js'
 import type { JobRecords } from '../../../types/stream/jobs/job-records.js'
 import { jobsOf, jobsOfGroup } from '../../../types/stream/jobs/job-status.js'
+import { RENAMED_QUEUES } from '../../../types/stream/prefix/letter-origins.js'
 import { letterTargetOf } from '../../../types/stream/prefix/resolve.js'
 import type { StreamGroup, StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
@@ -34,6 +35,10 @@ export function jobIdOfEntry(jobs: JobRecords, entry: WireSlice): string | undef
 /** The letter of an entry without a job ID goes by that entry's ID. */
 export function jobIdOfLetter(jobs: JobRecords, { id, entry }: Original): string {
   return jobIdOfEntry(jobs, sliceOfEntry(entry)) ?? formatId(id)
+}
+
+export function renamedQueuesOf(source: StreamValue): string[] {
+  return JSON.parse((source.record === undefined && source.policy?.value(RENAMED_QUEUES)) || '[]') as string[]
 }
 
 export class QueueLetters {
@@ -82,6 +87,10 @@ export class QueueLetters {
   /** The original, if the queue has written the letter under its name, or under a former one that is free. */
   own(letter: WireSlice): Original | undefined {
     const { key, jobs } = this.target
+    const isTheirs = (name: string): boolean =>
+      name !== key &&
+      unlessCorrupt(() => jobsOf(this.#streamAt(name))?.ofLetter(letter.firstId), undefined) !== undefined
+    if (renamedQueuesOf(this.source!).some(isTheirs)) return undefined
     return originalOf(letter, header => {
       const origin = header.stream.latin1Slice()
       if (header.group.latin1Slice() !== jobs.group) return false

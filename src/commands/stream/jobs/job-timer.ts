@@ -118,7 +118,7 @@ function firstEnded(jobs: JobRecords, countMax: number, test: (job?: JobRecord) 
   return batch
 }
 
-/** A pass follows each write. It stops at the first unread job, so it never reads a backlog. */
+/** A pass follows each write. */
 function sweep(ctx: CommandContext, target: JobStream): number {
   const { stream, jobs } = target
   const { nowMs } = ctx

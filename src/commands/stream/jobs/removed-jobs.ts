@@ -4,12 +4,13 @@
 
 import { unlessCorrupt } from '../../../base/errors.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { surplusOf } from '../../../types/stream/jobs/job-counts.js'
 import { entryIdOf, entryLocation } from '../../../types/stream/jobs/job-record.js'
 import type { JobRecord } from '../../../types/stream/jobs/job-record.js'
 import { JOB_CLAIM_BYTES } from '../../../types/stream/jobs/job-records.js'
 import { jobStatusOf } from '../../../types/stream/jobs/job-status.js'
 import type { JobStatus } from '../../../types/stream/jobs/job-status.js'
-import type { StreamValue } from '../../../types/stream/stream-value.js'
+import type { StreamGroup, StreamValue } from '../../../types/stream/stream-value.js'
 import type { CommandContext } from '../../table/context.js'
 import { isDepleted, movesThatFit } from '../delivery/disk-limits.js'
 import { cancelJobs } from './job-events.js'
@@ -19,7 +20,7 @@ import type { JobStream } from './job-store.js'
 /** Bounds the duration of a command that moves or destroys a group. */
 const ENDED_AT_ONCE = 10_000
 
-/** Scans up to the first unread job, so it never reads a backlog. `next` is empty at the end. */
+/** Passes an unread job only while the counts show that jobs are missing. `next` is empty at the end. */
 export function findRemoved(
   { stream, jobs }: JobStream,
   from: string,
@@ -27,14 +28,15 @@ export function findRemoved(
 ): { removed: JobRecord[]; next: string } {
   const group = stream.group(jobs.group)
   const removed: JobRecord[] = []
+  const missing = group === undefined ? 0 : surplusOf(jobs, group)
   let seen = 0
   for (const job of jobs.openFrom(from)) {
     if (seen++ === seenMax) return { removed, next: job.location }
     const id = entryIdOf(job)
     if (id === undefined) break
     if (group?.pending(id) !== undefined) continue
-    if (jobStatusOf(stream, jobs, job).state !== 'cancelled') break
-    removed.push(job)
+    if (jobStatusOf(stream, jobs, job).state === 'cancelled') removed.push(job)
+    else if (removed.length >= missing) break
   }
   return { removed, next: '' }
 }
@@ -55,6 +57,25 @@ export function endRemovedAmong(ctx: CommandContext, target: JobStream, ids: rea
       .flatMap(location => jobs.openAt(location) ?? [])
       .filter(job => jobStatusOf(stream, jobs, job).state === 'cancelled'),
   )
+}
+
+/** As StreamGroup.deleteConsumer(), and cancels the jobs that the consumer had. */
+export function deleteConsumerWithJobs(
+  ctx: CommandContext,
+  key: string,
+  group: StreamGroup,
+  name: string,
+): number | undefined {
+  const target = jobsToChange(ctx, key, group.stream as StreamValue, group)
+  const consumer = target && group.consumer(name)
+  const ids: StreamId[] = []
+  for (const id of consumer?.pendingCount ? consumer.ownedIds() : []) if (ids.push(id) === ENDED_AT_ONCE) break
+  const pending = group.deleteConsumer(name)
+  if (pending !== undefined) ctx.changed()
+  if (ids.length === 0) return pending
+  ctx.journalRequest?.()
+  endRemovedAmong(ctx, target!, ids)
+  return pending
 }
 
 function cancelWhatFits(ctx: CommandContext, target: JobStream, find: () => JobRecord[]): void {

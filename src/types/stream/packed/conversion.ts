@@ -8,7 +8,7 @@ import type { ConsumerGroup } from '../groups/group.js'
 import type { IdempotenceWindow } from '../idempotence-window.js'
 import { PEL_RECORD_BYTES } from '../pel/pel-record.js'
 import { differ } from '../prefix/catalog.js'
-import { LETTERS_EXPECTED_FROM, LETTERS_FROM } from '../prefix/letter-origins.js'
+import { LETTERS_EXPECTED_FROM, LETTERS_FROM, RENAMED_QUEUES } from '../prefix/letter-origins.js'
 import { NO_PROFILE, uncounted } from '../prefix/membership.js'
 import { IDEMPOTENT_ENTRY } from '../producer.js'
 import { addPart } from '../stream-builder.js'
@@ -103,7 +103,11 @@ function windowBytes(window: IdempotenceWindow): number {
 /** Receipts, job records, the origins of dead letters and redriven entries exist only in pages. */
 function hasSmallPolicies(stream: Stream, groups: readonly ConsumerGroup[]): boolean {
   const { schedule, scheduleNames, trees, state } = stream.policy!
-  if (stream.membership?.isCounted === false || LETTERS_FROM in state || LETTERS_EXPECTED_FROM in state) return false
+  if (
+    stream.membership?.isCounted === false ||
+    [LETTERS_FROM, LETTERS_EXPECTED_FROM, RENAMED_QUEUES].some(name => name in state)
+  )
+    return false
   if (schedule.count > PACKED_SCHEDULE.entries || stream.policy!.jobs !== undefined) return false
   if (trees.some(tree => tree !== schedule && tree !== scheduleNames && tree.count > 0)) return false
   let { bytes } = schedule

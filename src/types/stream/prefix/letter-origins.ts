@@ -6,6 +6,8 @@ import type { StreamValue } from '../stream-value.js'
 /** In the state of a stream's policy: the origin of letters that it has got, and that which the definitions imply. */
 export const LETTERS_FROM = 'letters-from'
 export const LETTERS_EXPECTED_FROM = 'letters-expected-from'
+/** A JSON array: the new names of job queues that have written letters under another name. */
+export const RENAMED_QUEUES = 'renamed-queues'
 
 export interface LetterOrigins {
   readonly [LETTERS_FROM]?: string | undefined
