@@ -23,13 +23,16 @@ import { LoginView } from './views/login.js'
 import { OverviewView } from './views/overview.js'
 import { PrefixView } from './views/prefix.js'
 import { PrefixesView } from './views/prefixes.js'
+import { QueueView } from './views/queue.js'
+import { QueuesView } from './views/queues.js'
 import { StreamView } from './views/stream.js'
 import { StreamsView } from './views/streams.js'
 
 /** Each section links to the first of its views. */
 const SECTIONS = {
   Overview: [''],
-  Streams: ['streams', 'stream', 'group', 'entry', 'jobs', 'job'],
+  Queues: ['queues', 'queue', 'jobs', 'job'],
+  Streams: ['streams', 'stream', 'group', 'entry'],
   Prefixes: ['prefixes', 'prefix'],
   Cluster: ['cluster'],
 }
@@ -47,12 +50,14 @@ function viewOf({ view, params }: Route, session: SessionInfo): ReactNode {
   if (view === 'streams') return <StreamsView db={db} databases={session.clusterEnabled ? 1 : session.databases} />
   // A host adds up the figures of its shards.
   const isOneShard = session.clusterEnabled && session.hostShards === undefined
+  if (view === 'queues') return <QueuesView clustered={isOneShard} />
   if (view === 'prefixes') return <PrefixesView clustered={isOneShard} />
   if (view === 'prefix' && prefix !== undefined)
     return <PrefixView target={{ db, prefix, group }} clustered={isOneShard} />
   if (view === 'jobs' && id !== undefined) return <JobSearchView job={id} clustered={isOneShard} />
   if (stream !== undefined) {
     if (view === 'job' && id !== undefined) return <JobView target={{ db, stream }} job={id} />
+    if (view === 'queue') return <QueueView target={{ db, stream }} />
     if (view === 'stream') return <StreamView target={{ db, stream }} />
     if (view === 'group' && group !== undefined) return <GroupView target={{ db, stream, group }} />
     if (view === 'entry' && id !== undefined) return <EntryView target={{ db, stream }} id={id} />

@@ -1,7 +1,7 @@
-// The links from a stream, group or entry up to its parents.
+// The links from a stream, group, entry, queue or job up to its parents.
 
 import type { ReactNode } from 'react'
-import { href, streamHref } from '../lib/route.js'
+import { href, queueHref, streamHref } from '../lib/route.js'
 import { Name } from './layout.js'
 
 export function Breadcrumb({ db, stream }: { db: number; stream?: string }): ReactNode {
@@ -11,6 +11,22 @@ export function Breadcrumb({ db, stream }: { db: number; stream?: string }): Rea
       {stream !== undefined && (
         <>
           <a href={streamHref({ db, stream })}>
+            <Name value={stream} />
+          </a>{' '}
+          /
+        </>
+      )}
+    </>
+  )
+}
+
+export function QueueBreadcrumb({ db, stream }: { db: number; stream?: string }): ReactNode {
+  return (
+    <>
+      <a href={href('queues')}>Queues</a> / {db !== 0 && `Database ${db} / `}
+      {stream !== undefined && (
+        <>
+          <a href={queueHref({ db, stream })}>
             <Name value={stream} />
           </a>{' '}
           /

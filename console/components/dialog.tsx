@@ -57,17 +57,23 @@ export function Dialog({ title, busy, children }: { title: string; busy?: boolea
   )
 }
 
-interface ConfirmProps {
+export interface ConfirmProps {
   readonly title: string
   readonly target: (StreamRef | PrefixRef) & { readonly group?: string }
   readonly verb: string
+  /** The label of the button that closes the dialog. */
+  readonly dismiss?: string
   readonly destructive?: boolean
+  readonly disabled?: boolean
+  /** Asks `run` to end early. */
+  readonly onStop?: () => void
   /** Resolves to the message that reports the result. */
   readonly run: (values: FormValues) => Promise<string>
   readonly children: ReactNode
 }
 
-export function Confirm({ title, target, verb, destructive, run, children }: ConfirmProps): ReactNode {
+export function Confirm(props: ConfirmProps): ReactNode {
+  const { title, target, verb, dismiss = 'Cancel', destructive, disabled, onStop, run, children } = props
   const { busy, error, onSubmit } = useSubmit(async values => {
     const opened = current.get()
     toast.set({ text: await run(values) })
@@ -90,10 +96,10 @@ export function Confirm({ title, target, verb, destructive, run, children }: Con
         {children}
         <ErrorNotice error={error} />
         <div className="row end">
-          <button type="button" disabled={busy} onClick={closeDialog}>
-            Cancel
+          <button type="button" disabled={busy && !onStop} onClick={busy ? onStop : closeDialog}>
+            {busy && onStop ? 'Stop' : dismiss}
           </button>
-          <button className={destructive ? 'primary critical' : 'primary'} disabled={busy}>
+          <button className={destructive ? 'primary critical' : 'primary'} disabled={busy || disabled}>
             {verb}
           </button>
         </div>

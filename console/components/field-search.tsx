@@ -12,8 +12,8 @@ const SEARCH_MS = 3000
 
 /** Undefined while there is no search. */
 export function useFieldSearch(): FieldSearch | undefined {
-  const { field, contains } = useRoute().params
-  return contains === undefined ? undefined : { field, contains }
+  const { field, contains, exact } = useRoute().params
+  return contains === undefined ? undefined : { field, contains, exact: exact === 'true' || undefined }
 }
 
 export function searchMsOf(search: FieldSearch | undefined): number {
@@ -25,7 +25,12 @@ export const NO_MATCH = <Empty title="No match">The search is case-sensitive.</E
 export function FieldSearchForm(): ReactNode {
   const search = useFieldSearch()
   const { onSubmit } = useSubmit(async ({ field, text }) => {
-    setParams({ field: field || undefined, contains: field || text ? text : undefined, live: undefined })
+    setParams({
+      field: field || undefined,
+      contains: field || text ? text : undefined,
+      exact: undefined,
+      live: undefined,
+    })
     refreshAll()
   })
   return (

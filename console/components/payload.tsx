@@ -5,6 +5,7 @@ import type { ReactNode } from 'react'
 import type { Fields, Payload, StreamRef } from '../../src/http/api.js'
 import { streamRef } from '../lib/client.js'
 import { bytes, hexDump, indentJson, plural, timeOfId } from '../lib/format.js'
+import { printRichValue } from '../lib/rich-value.js'
 import { href } from '../lib/route.js'
 import { Name } from './layout.js'
 
@@ -25,7 +26,8 @@ export function EntryId({ id, stream }: { id: string; stream?: StreamRef }): Rea
 function FieldValue({ name, value }: { name: string; value: Payload }): ReactNode {
   const isBinary = value.encoding === 'base64'
   const json = isBinary ? undefined : indentJson(value.data)
-  const textKind = json === undefined ? 'text' : 'JSON'
+  const decoded = printRichValue(value.data, value.truncated)
+  const textKind = decoded !== undefined ? 'decoded' : json === undefined ? 'text' : 'JSON'
   return (
     <div className="field">
       <dt>
@@ -37,7 +39,9 @@ function FieldValue({ name, value }: { name: string; value: Payload }): ReactNod
           {value.truncated && ' · only the beginning is shown'}
         </small>
       </dt>
-      <dd>{isBinary ? <pre className="binary">{hexDump(value.data)}</pre> : <pre>{json ?? value.data}</pre>}</dd>
+      <dd>
+        {isBinary ? <pre className="binary">{hexDump(value.data)}</pre> : <pre>{decoded ?? json ?? value.data}</pre>}
+      </dd>
     </div>
   )
 }
@@ -55,6 +59,10 @@ export function FieldList({ entry }: { entry: Fields }): ReactNode {
   )
 }
 
+function previewOf({ data, truncated }: Payload): string {
+  return (printRichValue(data, truncated)?.replace(/\n */g, ' ') ?? data).slice(0, PREVIEW_CHARACTERS)
+}
+
 export function FieldPreview({ entry }: { entry: Fields }): ReactNode {
   const [open, setOpen] = useState(false)
   return (
@@ -63,11 +71,7 @@ export function FieldPreview({ entry }: { entry: Fields }): ReactNode {
         {entry.fields.slice(0, PREVIEW_FIELDS).map(({ name, value }, index) => (
           <code key={index}>
             <bdi className="muted">{name}</bdi>{' '}
-            {value.encoding === 'base64' ? (
-              <em>binary, {bytes(value.bytes)}</em>
-            ) : (
-              <bdi>{value.data.slice(0, PREVIEW_CHARACTERS)}</bdi>
-            )}{' '}
+            {value.encoding === 'base64' ? <em>binary, {bytes(value.bytes)}</em> : <bdi>{previewOf(value)}</bdi>}{' '}
           </code>
         ))}
       </summary>

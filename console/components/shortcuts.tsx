@@ -20,6 +20,7 @@ function search(): void {
 
 const SHORTCUTS: readonly (readonly [key: string, description: string, run: () => void])[] = [
   ['o', 'Overview', () => navigate(href(''))],
+  ['q', 'Queues', () => navigate(href('queues'))],
   ['s', 'Streams', () => navigate(href('streams'))],
   ['p', 'Prefixes', () => navigate(href('prefixes'))],
   ['c', 'Cluster', () => navigate(href('cluster'))],

@@ -27,7 +27,9 @@ export const href = (view: string, params: object = {}): string => `#/${view}${q
 export const streamHref = ({ db, stream }: StreamRef, more?: object): string => href('stream', { db, stream, ...more })
 export const groupHref = ({ db, stream, group }: GroupRef, more?: object): string =>
   href('group', { db, stream, group, ...more })
-export const jobHref = ({ db, stream }: StreamRef, id: string): string => href('job', { db, stream, id })
+export const jobHref = ({ db, stream }: StreamRef, id: string, more?: object): string =>
+  href('job', { db, stream, id, ...more })
+export const queueHref = ({ db, stream }: StreamRef, more?: object): string => href('queue', { db, stream, ...more })
 export const prefixHref = ({ db, prefix, group }: PrefixRef & { group?: string }): string =>
   href('prefix', { db, prefix, group })
 

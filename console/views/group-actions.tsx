@@ -30,13 +30,13 @@ export function AckDialog({ group, ids, onDone }: Selection): ReactNode {
   )
 }
 
-export function AckTrimmedDialog({ group }: { group: GroupDetail }): ReactNode {
+export function AckTrimmedDialog({ group, consumer }: { group: GroupDetail; consumer?: string }): ReactNode {
   const run = async (): Promise<string> => {
     const target = groupRef(group)
     let total = 0
     let cursor: string | undefined
     do {
-      const { items, next } = await get('/api/pending', { ...target, trimmedOnly: true, cursor, count: 200 })
+      const { items, next } = await get('/api/pending', { ...target, consumer, trimmedOnly: true, cursor, count: 200 })
       if (items.length > 0) total += (await post('/api/ack', { ...target, ids: items.map(row => row.id) })).count
       cursor = next ?? undefined
     } while (cursor !== undefined)
@@ -45,6 +45,7 @@ export function AckTrimmedDialog({ group }: { group: GroupDetail }): ReactNode {
   return (
     <Confirm title="Acknowledge all trimmed entries" target={group} verb="Acknowledge" run={run} destructive>
       <p>Every pending entry without a payload will count as done. The other pending entries stay as they are.</p>
+      {consumer !== undefined && <pre>Only of the consumer {consumer}</pre>}
     </Confirm>
   )
 }

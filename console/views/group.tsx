@@ -13,7 +13,7 @@ import type { Column } from '../components/table.js'
 import { streamRef } from '../lib/client.js'
 import { bytes, capitalize, compact, count, duration, MISSING, plural } from '../lib/format.js'
 import { useGet } from '../lib/query.js'
-import { groupHref, streamHref, useRoute } from '../lib/route.js'
+import { groupHref, queueHref, streamHref, useRoute } from '../lib/route.js'
 import { DeadLetters } from './dead-letters.js'
 import { PauseDialog, ResumeDialog, RewindDialog } from './group-actions.js'
 import { RedriveDialog } from './letter-actions.js'
@@ -134,6 +134,7 @@ export function GroupView({ target }: { target: GroupRef }): ReactNode {
         {data && (
           <>
             {data.allowed.length === 0 && <Badge tone="neutral">Read-only</Badge>}
+            {data.queue && <a href={queueHref(data)}>Show as job queue</a>}
             {data.policy?.pauseMs || data.limitedBy === 'pause' ? (
               <ActionButton action="policy" on={data} label="Resume" dialog={<ResumeDialog group={data} />} primary />
             ) : (

@@ -2,9 +2,12 @@
 
 import { useEffect } from 'react'
 import type { ReactNode } from 'react'
+import { isFinalState } from '../../src/base/job-limits.js'
 import type { JobState } from '../../src/base/job-limits.js'
 import type { Fields, JobDetail, JobSummary, StreamRef } from '../../src/http/api.js'
-import { Breadcrumb } from '../components/breadcrumb.js'
+import type { JobFailure } from '../../src/http/queue-api.js'
+import { QueueBreadcrumb } from '../components/breadcrumb.js'
+import { ActionButton } from '../components/dialog.js'
 import { useSubmit } from '../components/form.js'
 import { Card, Heading, Name, Stat } from '../components/layout.js'
 import { FieldList } from '../components/payload.js'
@@ -12,10 +15,12 @@ import { Badge, Empty, Loaded, Notice } from '../components/status.js'
 import type { Tone } from '../components/status.js'
 import { PagedTable } from '../components/table.js'
 import type { Column } from '../components/table.js'
-import { fillPage, get, groupRef } from '../lib/client.js'
+import { fillPage, get } from '../lib/client.js'
 import { capitalize, count, dueIn, duration, localTime } from '../lib/format.js'
 import { ONCE, refreshAll, useGet, useQuery } from '../lib/query.js'
-import { groupHref, href, jobHref, navigate, useRoute } from '../lib/route.js'
+import { groupHref, href, jobHref, navigate, queueHref, useRoute } from '../lib/route.js'
+import { CancelJobDialog, ChangeJobsDialog, changesOf } from './job-actions.js'
+import { NO_ERROR } from './job-filter.js'
 
 const TONES: Readonly<Record<JobState, Tone>> = {
   scheduled: 'neutral',
@@ -93,26 +98,36 @@ export function JobSearchView({ job, clustered }: { job: string; clustered: bool
 
 function PayloadCard({ payload }: { payload?: Fields | null }): ReactNode {
   return (
-    <Card title="Payload">
+    <Card title="Data">
       {payload ? (
         <div className="padded">
           <FieldList entry={payload} />
         </div>
       ) : (
-        <Empty title="Not available">The entry has been deleted, or you may not read it.</Empty>
+        <Empty title="Not available">The job’s data has been deleted, or you may not read it.</Empty>
       )}
     </Card>
   )
 }
 
-/** A dead job's payload outlasts its entry in the letter, which was written when the job ended. */
-function LetterPayload({ job, entry, endedAtMs }: { job: JobDetail; entry: string; endedAtMs: number }): ReactNode {
-  const { data, error } = useGet(
-    '/api/dead-letters',
-    { ...groupRef(job), cursor: String(endedAtMs - 1), field: 'dead.id', contains: entry },
-    ONCE,
+/** The stack of a JavaScript error begins with its message, but that of another language may not. */
+function Failures({ failures }: { failures: readonly JobFailure[] }): ReactNode {
+  return (
+    <Card title="Failures, newest first">
+      <dl className="fields padded">
+        {failures.toReversed().map(({ attempt, atMs, message, stack }, index) => (
+          <div key={index} className="field">
+            <dt>
+              <strong>Attempt {attempt}</strong> <small>{localTime(atMs)}</small>
+            </dt>
+            <dd>
+              <pre tabIndex={0}>{(stack.includes(message) ? stack : `${message}\n${stack}`) || NO_ERROR}</pre>
+            </dd>
+          </div>
+        ))}
+      </dl>
+    </Card>
   )
-  return (data ?? error) && <PayloadCard payload={data?.items.find(({ originalId }) => originalId === entry)} />
 }
 
 function Times({ job }: { job: JobDetail }): ReactNode {
@@ -120,6 +135,8 @@ function Times({ job }: { job: JobDetail }): ReactNode {
   const ago = (ms: number): string => `${duration(nowMs - ms)} ago`
   return (
     <dl className="stats">
+      {!job.payload && job.name && <Stat label="Name" value={job.name} />}
+      {!job.payload && job.tenant && <Stat label="Tenant" value={job.tenant} />}
       <Stat label="Attempt" value={count(job.attempt)} note={job.consumer !== null && <Name value={job.consumer} />} />
       <Stat label="Added" value={ago(addedAtMs)} note={localTime(addedAtMs)} />
       {dueAtMs !== null && <Stat label="Due" value={dueIn(dueAtMs - nowMs)} note={localTime(dueAtMs)} />}
@@ -137,8 +154,9 @@ function Times({ job }: { job: JobDetail }): ReactNode {
 }
 
 function Details({ job }: { job: JobDetail }): ReactNode {
-  const { payload, state, entry, endedAtMs } = job
-  const reported = Object.entries({ Progress: job.progress, 'Last error': job.error, Result: job.result })
+  const { payload, failures = [] } = job
+  const error = failures.at(-1)?.message === job.error?.data ? null : job.error
+  const reported = Object.entries({ Progress: job.progress, 'Last error': error, Result: job.result })
   const fields = reported.flatMap(([name, value]) => (value === null ? [] : { name, value }))
   return (
     <>
@@ -151,11 +169,45 @@ function Details({ job }: { job: JobDetail }): ReactNode {
           </div>
         </Card>
       )}
-      {payload === null && state === 'dead' && entry !== null && endedAtMs !== null ? (
-        <LetterPayload job={job} entry={entry} endedAtMs={endedAtMs} />
-      ) : (
+      <div className="columns">
         <PayloadCard payload={payload} />
+        {failures.length > 0 && <Failures failures={failures} />}
+      </div>
+    </>
+  )
+}
+
+function Actions({ job }: { job: JobDetail }): ReactNode {
+  const { state, letter } = job
+  const jobs = [{ job: job.job, atMs: job.endedAtMs ?? job.addedAtMs }]
+  const leave = (): void => navigate(queueHref(job, { tab: state }), 'replaceState')
+  const search = { tab: 'dead', field: 'dead.id', contains: job.entry, exact: true }
+  const cursor = letter ? Math.max(Number.parseInt(letter) - 1, 0) : undefined
+  return (
+    <>
+      {state === 'dead' && letter !== null && <a href={groupHref(job, { ...search, cursor })}>Show dead letter</a>}
+      {!isFinalState(state) && (
+        <ActionButton action="cancel" on={job} label="Cancel" dialog={<CancelJobDialog job={job} />} />
       )}
+      {changesOf(state).map(change => (
+        <ActionButton
+          key={change}
+          action={change}
+          on={job}
+          label={capitalize(change)}
+          primary={change === 'retry'}
+          unavailable={change === 'retry' && letter === null && 'The job has no dead letter'}
+          dialog={
+            <ChangeJobsDialog
+              queue={job}
+              change={change}
+              state={state}
+              jobs={jobs}
+              onChanged={change === 'remove' ? leave : undefined}
+            />
+          }
+        />
+      ))}
     </>
   )
 }
@@ -163,14 +215,18 @@ function Details({ job }: { job: JobDetail }): ReactNode {
 export function JobView({ target, job }: { target: StreamRef; job: string }): ReactNode {
   const query = useGet('/api/job', { ...target, job })
   const { data } = query
+  const { added } = useRoute().params
   return (
     <>
-      <Heading title={job} parents={<Breadcrumb {...target} />} badge={data && <StateBadge state={data.state} />}>
-        {data?.state === 'dead' && (
-          <a href={groupHref(data, { tab: 'dead', field: 'dead.id', contains: data.entry })}>Show dead letter</a>
-        )}
-        {data && <a href={groupHref(data)}>Show group</a>}
+      <Heading title={job} parents={<QueueBreadcrumb {...target} />} badge={data && <StateBadge state={data.state} />}>
+        {data && <Actions job={data} />}
       </Heading>
+      {data && data.addedAtMs > Number(added) && (
+        <Notice tone="warning" title="This is a newer job with the same ID">
+          The job that you chose was added at {localTime(Number(added))}. If it is dead, its data is in{' '}
+          <a href={groupHref(data, { tab: 'dead', contains: job, exact: true })}>the letters of this ID</a>.
+        </Notice>
+      )}
       <Loaded query={query}>{detail => <Details job={detail} />}</Loaded>
     </>
   )

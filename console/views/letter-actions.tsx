@@ -1,14 +1,73 @@
 // The dialogs that redrive and purge dead letters.
 
 import type { ReactNode } from 'react'
-import type { DeadLetter, GroupDetail, GroupRef, PrefixQueueDetail } from '../../src/http/api.js'
+import type { DeadLetter, FieldSearch, GroupDetail, GroupRef, PrefixQueueDetail } from '../../src/http/api.js'
+import { BulkDialog } from '../components/bulk-dialog.js'
 import { Confirm } from '../components/dialog.js'
+import { useFieldSearch } from '../components/field-search.js'
 import { Field } from '../components/form.js'
 import type { FormValues } from '../components/form.js'
 import { Name } from '../components/layout.js'
-import { groupRef, post, prefixGroupRef } from '../lib/client.js'
+import { ApiError, get, groupRef, post, prefixGroupRef } from '../lib/client.js'
 import { entryCount, parseCount, plural } from '../lib/format.js'
+import { useScan } from '../lib/scan.js'
 import { purgeTenant } from './tenant.js'
+
+type Owner = GroupDetail | PrefixQueueDetail
+
+interface Matches {
+  readonly count: number
+  readonly batches: readonly { readonly stream: string; readonly letters: readonly string[] }[]
+}
+
+async function* findLetters(group: Owner, search: FieldSearch): AsyncGenerator<Matches> {
+  const batches: Matches['batches'][number][] = []
+  let count = 0
+  let cursor: string | undefined
+  do {
+    const input = { ...search, cursor, count: 200 }
+    const { items, next } = await ('prefix' in group
+      ? get('/api/prefix-letters', { ...prefixGroupRef(group), ...input })
+      : get('/api/dead-letters', { ...groupRef(group), ...input }))
+    for (const stream of new Set(items.map(letter => letter.stream))) {
+      batches.push({ stream, letters: items.filter(letter => letter.stream === stream).map(({ id }) => id) })
+    }
+    yield { count: (count += items.length), batches }
+    cursor = next ?? undefined
+  } while (cursor !== undefined)
+}
+
+/** Repeats a batch, because one call may move only a part of it. */
+async function* redriveLetters({ db, group }: Owner, { batches }: Matches): AsyncGenerator<number> {
+  for (const batch of batches) {
+    for (let left = batch.letters.length; left > 0;) {
+      const { count } = await post('/api/redrive', { db, group, ...batch }).catch((error: unknown) => {
+        if (error instanceof ApiError && error.code === 'not-found') return { count: 0 }
+        throw error
+      })
+      yield count
+      left = count === 0 ? 0 : left - count
+    }
+  }
+}
+
+function RedriveMatchesDialog({ group, search }: { group: Owner; search: FieldSearch }): ReactNode {
+  const scan = useScan(search, () => findLetters(group, search))
+  return (
+    <BulkDialog
+      target={group}
+      verb="Redrive"
+      past="Sent back"
+      noun="dead letter"
+      skipped="The others are gone, or their group cannot take them."
+      scan={scan}
+      steps={matches => redriveLetters(group, matches)}
+    >
+      <p>Only the letters that match the search return to this group, with a fresh delivery count.</p>
+      <pre>{`${search.field ?? 'Any field'} ${search.exact ? 'is' : 'contains'} "${search.contains}"`}</pre>
+    </BulkDialog>
+  )
+}
 
 /** One call may move fewer letters than requested. `wanted` ends the loop even if redriven letters fail again. */
 async function redriveUpTo(wanted: number, send: (count: number) => Promise<{ count: number }>): Promise<string> {
@@ -21,7 +80,9 @@ async function redriveUpTo(wanted: number, send: (count: number) => Promise<{ co
   return `Sent ${plural(moved, 'dead letter')} back to the group.`
 }
 
-export function RedriveDialog({ group }: { group: GroupDetail | PrefixQueueDetail }): ReactNode {
+export function RedriveDialog({ group }: { group: Owner }): ReactNode {
+  const search = useFieldSearch()
+  if (search !== undefined) return <RedriveMatchesDialog group={group} search={search} />
   const run = (values: FormValues): Promise<string> => {
     const tenant = values.tenant || undefined
     return redriveUpTo(parseCount(values.count), count =>

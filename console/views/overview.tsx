@@ -1,4 +1,4 @@
-// The overview: the server's live plots, and the consumer groups ranked by trouble.
+// The overview: the server's live plots, and the job queues and consumer groups ranked by trouble.
 
 import type { ReactNode } from 'react'
 import type { Overview } from '../../src/http/api.js'
@@ -7,15 +7,17 @@ import type { ChartSpec } from '../components/chart.js'
 import { GroupTable, SEVERITIES } from '../components/group-table.js'
 import { ShardChoice } from '../components/host-shards.js'
 import { Card, Heading } from '../components/layout.js'
-import { QueueTable } from '../components/queue-table.js'
+import { PrefixTable } from '../components/prefix-table.js'
 import { Badge, Loaded, Notice, WriteRefusal } from '../components/status.js'
 import { ApiError, get } from '../lib/client.js'
 import { bytes, capitalize, compact, duration, latency, plural } from '../lib/format.js'
 import { useGet, useQuery } from '../lib/query.js'
 import { href, useRoute } from '../lib/route.js'
+import { QueueTable } from './queues.js'
 
 const SAMPLES_MAX = 600
-const QUEUES_MAX = 5
+const PREFIXES_MAX = 5
+const QUEUES_MAX = 25
 
 const RATES: ChartSpec = {
   title: 'Commands',
@@ -106,19 +108,19 @@ function Charts({ samples, health, memoryBudgetBytes, diskQuotaBytes, diskAvaila
 }
 
 /** Shows nothing to a user who has no prefix group, or may not see any. */
-function Queues(): ReactNode {
-  const { queues = [], truncated } = useGet('/api/prefixes', { count: QUEUES_MAX }).data ?? {}
+function PrefixGroups(): ReactNode {
+  const { queues = [], truncated } = useGet('/api/prefixes', { count: PREFIXES_MAX }).data ?? {}
   return (
     queues.length > 0 && (
       <Card title="Prefix groups" tools={truncated && <a href={href('prefixes')}>Show all</a>}>
-        <QueueTable queues={queues} />
+        <PrefixTable queues={queues} />
       </Card>
     )
   )
 }
 
-function Ranking(): ReactNode {
-  const query = useGet('/api/groups', { count: 100 })
+function Ranking({ hidesIfEmpty }: { hidesIfEmpty: boolean }): ReactNode {
+  const query = useGet('/api/groups', { count: 100, queues: false })
   const totals = Object.entries(SEVERITIES).map(([severity, { tone, label }]) => {
     const { groups = [], truncated } = query.data ?? {}
     const total = groups.filter(group => group.severity === severity).length
@@ -132,6 +134,7 @@ function Ranking(): ReactNode {
       )
     )
   })
+  if (hidesIfEmpty && query.data?.groups.length === 0 && !query.data.scanning) return null
   return (
     <Card title="Consumer groups" tools={totals}>
       <Loaded query={query}>
@@ -157,6 +160,7 @@ export function OverviewView({ hostShards }: { hostShards?: number }): ReactNode
   const shard = hostShards === undefined ? undefined : Number(params.shard ?? 0)
   const query = useQuery<Overview>(['overview', shard], (_signal, previous) => loadOverview(shard, previous), 1000)
   const { data, error } = query
+  const { groups: queues = [], truncated } = useGet('/api/groups', { count: QUEUES_MAX, queues: true }).data ?? {}
   return (
     <>
       <Heading title="Overview">
@@ -183,8 +187,13 @@ export function OverviewView({ hostShards }: { hostShards?: number }): ReactNode
       ) : (
         <Loaded query={query}>{overview => <Charts {...overview} />}</Loaded>
       )}
-      <Queues />
-      <Ranking />
+      {queues.length > 0 && (
+        <Card title="Job queues" tools={truncated && <a href={href('queues')}>Show all</a>}>
+          <QueueTable queues={queues} />
+        </Card>
+      )}
+      <PrefixGroups />
+      <Ranking hidesIfEmpty={queues.length > 0} />
     </>
   )
 }

@@ -108,7 +108,12 @@ export function Pending({ group, trimmedOnly }: { group: GroupDetail; trimmedOnl
       <ActionButton {...button} action="release" label="Release" dialog={<ReleaseDialog {...selection} />} />
       <ActionButton {...button} action="ack" label="Acknowledge" dialog={<AckDialog {...selection} />} />
       {hasTrimmed && (
-        <ActionButton on={group} action="ack" label="Acknowledge all" dialog={<AckTrimmedDialog group={group} />} />
+        <ActionButton
+          on={group}
+          action="ack"
+          label="Acknowledge all"
+          dialog={<AckTrimmedDialog group={group} consumer={consumer} />}
+        />
       )}
     </>
   )

@@ -3,7 +3,7 @@
 import type { ReactNode } from 'react'
 import type { PrefixRef } from '../../src/http/api.js'
 import { Card, Heading, Name } from '../components/layout.js'
-import { QueueTable } from '../components/queue-table.js'
+import { PrefixTable } from '../components/prefix-table.js'
 import { Loaded, Notice } from '../components/status.js'
 import { Table } from '../components/table.js'
 import type { Column } from '../components/table.js'
@@ -37,7 +37,7 @@ export function PrefixesView({ clustered }: { clustered: boolean }): ReactNode {
         {({ queues, plain, truncated }) => (
           <>
             <Card title="Prefix groups">
-              <QueueTable queues={queues} />
+              <PrefixTable queues={queues} />
               {truncated && <footer className="muted">There are more. These need attention most.</footer>}
             </Card>
             {plain.length > 0 && (

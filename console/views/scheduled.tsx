@@ -9,7 +9,7 @@ import { PagedTable } from '../components/table.js'
 import type { Column } from '../components/table.js'
 import { get } from '../lib/client.js'
 import { duration, exactDuration, localTime } from '../lib/format.js'
-import { useQuery } from '../lib/query.js'
+import { useGet, useQuery } from '../lib/query.js'
 import { setParams, useRoute } from '../lib/route.js'
 
 function Rule({ everyMs, cron, timeZone }: ScheduledEntry): ReactNode {
@@ -22,14 +22,8 @@ function Rule({ everyMs, cron, timeZone }: ScheduledEntry): ReactNode {
   )
 }
 
-export function Scheduled({ target, nowMs }: { target: StreamRef; nowMs: number }): ReactNode {
-  const { cursor, name: from } = useRoute().params
-  const query = useQuery([target, cursor, from], () =>
-    from === undefined
-      ? get('/api/scheduled', { ...target, cursor })
-      : get('/api/schedules', { ...target, cursor, from }),
-  )
-  const columns: Column<ScheduledEntry>[] = [
+function columnsOf(nowMs: number, nameLabel: string): Column<ScheduledEntry>[] {
+  return [
     {
       label: 'Due',
       kind: 'compact',
@@ -41,13 +35,38 @@ export function Scheduled({ target, nowMs }: { target: StreamRef; nowMs: number 
       ),
     },
     {
-      label: 'Name or token',
-      kind: 'text',
+      label: nameLabel,
+      kind: 'name',
       cell: ({ name, token }) => (name === null ? <code>{token}</code> : <Name value={name} />),
     },
     { label: 'Repeats', kind: 'compact', cell: row => <Rule {...row} /> },
     { label: 'Fields', kind: 'payload', cell: row => <FieldPreview entry={row} /> },
   ]
+}
+
+/** Of a job queue, whose delayed jobs have their own tab. */
+export function Schedules({ target, nowMs }: { target: StreamRef; nowMs: number }): ReactNode {
+  const query = useGet('/api/schedules', { ...target, cursor: useRoute().params.cursor })
+  const empty = (
+    <Empty title="No schedules">
+      Repeat a job with <code>queue.setSchedule(name, when, data)</code>.
+    </Empty>
+  )
+  return (
+    <Card title="Schedules">
+      <PagedTable query={query} columns={columnsOf(nowMs, 'Name')} rowKey={row => row.token} empty={empty} />
+    </Card>
+  )
+}
+
+export function Scheduled({ target, nowMs }: { target: StreamRef; nowMs: number }): ReactNode {
+  const { cursor, name: from } = useRoute().params
+  const query = useQuery([target, cursor, from], () =>
+    from === undefined
+      ? get('/api/scheduled', { ...target, cursor })
+      : get('/api/schedules', { ...target, cursor, from }),
+  )
+  const columns = columnsOf(nowMs, 'Name or token')
   const tools = (
     <>
       {from !== undefined && (

@@ -5,6 +5,16 @@
 
 import type { JobState } from '../base/job-limits.js'
 import type { GroupLimit, GroupOptions, StreamOptions, TenantLimit, TenantOptions } from '../base/policy-options.js'
+import type {
+  JobFailure,
+  JobFilter,
+  JobKey,
+  ListedJob,
+  QueueCounts,
+  QueueHistory,
+  Step,
+  TallyStep,
+} from './queue-api.js'
 
 /**
  * A key, group, consumer or field name. Printable UTF-8 stands for itself, a backslash is doubled, and any other byte
@@ -131,6 +141,23 @@ export interface GroupHealth extends GroupRef {
   /** Letters that were not redriven, at most the length of their stream. */
   readonly deadLetters: number
   readonly observedAtMs: number
+  /** Only for the group that the stream's job records follow. */
+  readonly queue?: QueueHealth
+}
+
+export interface QueueHealth {
+  readonly counts: QueueCounts
+  /** The group's reasons, in the words of JobQueue. */
+  readonly reasons: readonly string[]
+}
+
+export interface QueueDetail extends GroupRef, QueueHealth {
+  readonly nowMs: number
+  readonly severity: Severity
+  /** Up to 200 consumers that are alive. It is null, as is `schedules`, if the user may not see them. */
+  readonly workers: readonly ConsumerInfo[] | null
+  readonly schedules: number | null
+  readonly allowed: readonly Action[]
 }
 
 export interface GroupRanking {
@@ -176,7 +203,11 @@ export type Action =
   | 'limit-tenant'
   | 'purge-tenant'
   | 'delete-letter'
+  | JobChange
+  | 'cancel'
   | PrefixAction
+
+export type JobChange = 'retry' | 'remove'
 
 export type PrefixAction = 'redrive-prefix' | 'pause-prefix'
 
@@ -371,12 +402,20 @@ export interface JobDetail extends JobSummary {
   readonly resultLost: boolean
   /** Null once the entry is deleted, and if the user may not run XJOBFIELDS. */
   readonly payload: Fields | null
+  /** These four need XJOBDETAILS. */
+  readonly name?: Name | null
+  readonly tenant?: Name | null
+  readonly letter?: EntryId | null
+  readonly failures?: readonly JobFailure[]
+  readonly allowed: readonly Action[]
 }
 
 /** Keeps the entries with `contains` in the value of `field`, or of any field. A page reads up to 5,000 entries. */
 export interface FieldSearch {
   readonly field?: Name
   readonly contains?: Name
+  /** `contains` must be the whole value. */
+  readonly exact?: boolean
 }
 
 export interface ScheduledEntry extends Fields {
@@ -464,8 +503,8 @@ export interface GetRoutes {
   /** Needs INFO. `sinceMs` leaves out the samples up to that time. `shard` chooses one of a host's shards. */
   '/api/overview': Route<{ sinceMs?: number; shard?: number }, Overview>
   '/api/cluster': Route<Empty, ClusterView>
-  /** Covers all databases. */
-  '/api/groups': Route<{ count?: number }, GroupRanking>
+  /** Covers all databases. `queues` keeps only the groups of job queues, or only the others. */
+  '/api/groups': Route<{ count?: number; queues?: boolean }, GroupRanking>
   /** Covers all databases. Needs XPREFIXGET, and leaves out the prefixes of which the user may not read every key. */
   '/api/prefixes': Route<{ count?: number }, PrefixList>
   /** The default is its first group. */
@@ -480,6 +519,12 @@ export interface GetRoutes {
   /** The streams of all databases that have a record of this job ID. */
   '/api/jobs': Route<{ job: Name } & Paging, Page<JobSummary>>
   '/api/job': Route<StreamRef & { job: Name }, JobDetail>
+  '/api/queue': Route<StreamRef, QueueDetail>
+  '/api/queue-history': Route<StreamRef, QueueHistory>
+  /** A list, a count and a change that start at this cursor all leave out what arrives, ends or fails later. */
+  '/api/queue-cursor': Route<StreamRef & { state: JobState }, { cursor: string; nowMs: number }>
+  '/api/queue-jobs': Route<StreamRef & JobFilter & Paging, Page<ListedJob>>
+  '/api/queue-tally': Route<StreamRef & JobFilter & { cursor?: string }, TallyStep>
   '/api/scheduled': Route<StreamRef & Paging, Page<ScheduledEntry>>
   /** The named ones in the order of their names, from the name `from` on. */
   '/api/schedules': Route<StreamRef & Paging & { from?: Name }, Page<ScheduledEntry>>
@@ -508,6 +553,13 @@ export interface PostRoutes {
   /** One XREDRIVE, which moves up to 16 MiB. `letters` are the letters' own IDs. */
   '/api/redrive': Route<GroupRef & { count?: number; tenant?: Name; letters?: readonly EntryId[] }, { count: number }>
   '/api/delete-letters': Route<GroupRef & { letters: readonly EntryId[] }, { count: number }>
+  '/api/change-matching': Route<StreamRef & JobFilter & { change: JobChange; cursor: string }, Step>
+  /** Skips the jobs that no longer have this state and their time. Takes up to 200. */
+  '/api/change-jobs': Route<
+    StreamRef & { change: JobChange; state: JobState; jobs: readonly JobKey[] },
+    { count: number }
+  >
+  '/api/cancel-job': Route<StreamRef & { job: Name }, { count: number }>
   /** One XREDRIVEPREFIX, on this node. */
   '/api/prefix-redrive': Route<PrefixGroupRef & { count?: number; tenant?: Name }, { count: number }>
   /** A `pauseMs` of null ends the pause. In a cluster, the pause applies to all shards. */

@@ -28,6 +28,9 @@ export function allowedActions(ctx: RequestContext, key: string, group = ''): Ac
     'limit-tenant': ['XTENANT', 'SET', key, group, '', 'PAUSE', 1],
     'purge-tenant': ['XTENANT', 'PURGE', key, group, ''],
     'delete-letter': ['XDELLETTERS', key, group, 'LETTERS', 1, 0],
+    retry: ['XJOBRETRY', key, 0, 'STATE', 'dead'],
+    remove: ['XJOBREMOVE', key, 0, 'STATE', 'dead'],
+    cancel: ['XJOBCANCEL', key, 0],
   })
 }
 

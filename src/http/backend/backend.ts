@@ -18,6 +18,7 @@ import { jobHandlers } from './job-routes.js'
 import { letterHandlers } from './letter-routes.js'
 import { Logins } from './logins.js'
 import { prefixHandlers } from './prefix-routes.js'
+import { queueHandlers } from './queue-routes.js'
 import { Sampler } from './sampler.js'
 import { healthOf, serverHandlers } from './server-routes.js'
 import { streamHandlers } from './stream-routes.js'
@@ -29,6 +30,7 @@ const HANDLERS: Handlers = {
   ...entryHandlers,
   ...letterHandlers,
   ...jobHandlers,
+  ...queueHandlers,
   ...actionHandlers,
 }
 

@@ -22,11 +22,13 @@ export interface ClientHost {
 export type Command = readonly [name: string, ...args: (string | number | Buffer)[]]
 /** Strings are Names. */
 export type Reply = string | number | null | Reply[]
+export type RawReply = Buffer | number | null | RawReply[]
 
 const REPLY_BYTES_MAX = 1 << 20
+const RAW_REPLY_BYTES_MAX = 16 << 20
 const FAILURE_CODES: readonly (readonly [RegExp, ApiFailure['code']])[] = [
   [/^NOPERM /, 'forbidden'],
-  [/^(NOGROUP |ERR no such (key|prefix))/, 'not-found'],
+  [/^(NOGROUP |NOJOBS |ERR no such (key|prefix))/, 'not-found'],
   [/^(MOVED|ASK) /, 'moved'],
   [/^(LOADING|BUSY|MASTERDOWN|CLUSTERDOWN|TRYAGAIN|NOREPLICAS|UNCONFIRMED) /, 'unavailable'],
 ]
@@ -67,6 +69,12 @@ export class HttpClient {
    * or to the one value of another reply.
    */
   async run(db: number, command: Command): Promise<Reply[]> {
+    const reply = withNames(await this.runRaw(db, command, REPLY_BYTES_MAX))
+    return Array.isArray(reply) ? reply : [reply]
+  }
+
+  /** As run(), for a reply with texts that are not names. */
+  async runRaw(db: number, command: Command, bytesMax: number = RAW_REPLY_BYTES_MAX): Promise<RawReply> {
     this.#check(db, command)
     let session: ClientSession | undefined
     let timer: NodeJS.Timeout | undefined
@@ -78,9 +86,8 @@ export class HttpClient {
         session.onRequest(requestOf(command))
       })
       const bytes = chunks.reduce((sum, chunk) => sum + chunk.length, 0)
-      if (bytes > REPLY_BYTES_MAX) throw new HttpError('refused', 'The reply is too large.')
-      const reply = parseReply(Buffer.concat(chunks))
-      return Array.isArray(reply) ? reply : [reply]
+      if (bytes > bytesMax) throw new HttpError('refused', 'The reply is too large.')
+      return parseReply(Buffer.concat(chunks))
     } finally {
       clearTimeout(timer)
       session?.onClose()
@@ -116,21 +123,26 @@ function failureOf(text: string): HttpError {
   return new HttpError(FAILURE_CODES.find(([pattern]) => pattern.test(text))?.[1] ?? 'refused', toName(text))
 }
 
+function withNames(reply: RawReply): Reply {
+  if (Array.isArray(reply)) return reply.map(withNames)
+  return Buffer.isBuffer(reply) ? bytesToName(reply) : reply
+}
+
 /** Of a whole RESP2 reply. @throws HttpError for an error reply */
-function parseReply(bytes: Buffer): Reply {
+function parseReply(bytes: Buffer): RawReply {
   let at = 0
-  const next = (): Reply => {
+  const next = (): RawReply => {
     const end = bytes.indexOf('\r\n', at)
     if (end < 0) throw new HttpError('refused', 'The reply is too large.')
     const [type, line] = [String.fromCharCode(bytes[at]), bytes.toString('latin1', at + 1, end)]
     at = end + 2
     if (type === '-') throw failureOf(line)
-    if (type === '+') return line
+    if (type === '+') return Buffer.from(line, 'latin1')
     if (type === ':') return Number(line)
     if (line === '-1') return null
     if (type === '*') return Array.from({ length: Number(line) }, next)
     at += Number(line) + 2
-    return bytesToName(bytes.subarray(end + 2, at - 2))
+    return bytes.subarray(end + 2, at - 2)
   }
   return next()
 }

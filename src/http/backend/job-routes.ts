@@ -8,14 +8,17 @@ import { entryOfJob, findJob, jobsOf, jobStatusOf, scheduledItemOf } from '../..
 import type { JobStatus } from '../../types/stream/jobs/job-status.js'
 import { scheduledFields } from '../../types/stream/policy/schedule-data.js'
 import type { StreamValue } from '../../types/stream/stream-value.js'
-import type { Fields, JobSummary, Page, Paging, Payload } from '../api.js'
+import type { Fields, JobDetail, JobSummary, Page, Paging, Payload } from '../api.js'
 import { openGroup } from '../health/observation.js'
 import type { OpenStream } from '../health/observation.js'
+import { stepwise } from '../health/stream-reader.js'
 import type { Task } from '../health/stream-reader.js'
 import { HttpError } from '../http-error.js'
 import { fromName, toName } from '../names.js'
+import { allowedActions } from './actions.js'
 import { notFound, PAGE_ITEMS, readStream } from './context.js'
 import type { Handlers, RequestContext } from './context.js'
+import { jobDetailOf } from './job-replies.js'
 import { fieldsOf } from './paging.js'
 import { FieldReader, IN_FULL, payloadOf } from './payloads.js'
 
@@ -79,6 +82,53 @@ function* search(ctx: RequestContext, id: string, { cursor, count = PAGE_ITEMS }
   return { items, next: String(after) }
 }
 
+function readRecord(ctx: RequestContext, db: number, key: string, id: string): Promise<JobDetail> {
+  const shown = (text: string): Payload | null =>
+    text === '' ? null : payloadOf(Buffer.from(text, 'latin1'), IN_FULL.valueBytes)
+  return readStream(ctx, db, key, function* (stream) {
+    const status = (yield* lookUp(ctx, stream, id)) ?? notFound('job')
+    const { job, consumer } = status
+    const entryId = entryIdOf(job)
+    return {
+      ...summaryOf({ db, key, stream }, status),
+      nowMs: ctx.reader.nowMs(),
+      entry: entryId === undefined ? null : formatId(entryId),
+      consumer: consumer === undefined ? null : toName(consumer),
+      dueAtMs: status.dueMs || null,
+      startedAtMs: status.startedMs || null,
+      endedAtMs: job.endedMs || null,
+      progress: shown(job.progress),
+      error: shown(job.error),
+      result: shown(job.result),
+      resultLost: job.isResultLost,
+      payload: ctx.client.may(['XJOBFIELDS', key, id]) ? fieldsOfJob(stream, job) : null,
+      allowed: allowedActions(ctx, key),
+    }
+  })
+}
+
+/** Undefined if only the record can be shown: the user may see no more, or the command refuses, as for a huge job. */
+async function readDetails(ctx: RequestContext, db: number, key: string, id: string): Promise<JobDetail | undefined> {
+  const { client, reader } = ctx
+  if (!client.may(['XJOBDETAILS', key, id]) || !client.may(['XJOBFIELDS', key, id])) return undefined
+  const reply = await client.runRaw(db, ['XJOBDETAILS', key, id]).catch((error: unknown) => {
+    if (error instanceof HttpError) return null
+    throw error
+  })
+  if (reply === null) return undefined
+  const group = await readStream(ctx, db, key, stream =>
+    stepwise(stream, () => toName((jobsOf(stream) ?? notFound('job')).group)),
+  )
+  return {
+    db,
+    stream: toName(key),
+    group,
+    nowMs: reader.nowMs(),
+    allowed: allowedActions(ctx, key),
+    ...jobDetailOf(reply),
+  }
+}
+
 export const jobHandlers = {
   '/api/jobs'(ctx, input) {
     const id = fromName(input.job)
@@ -86,29 +136,9 @@ export const jobHandlers = {
     return ctx.reader.run(search(ctx, id, input))
   },
 
-  '/api/job'(ctx, input) {
+  async '/api/job'(ctx, input) {
     const [db, key, id] = [input.db, fromName(input.stream), fromName(input.job)]
-    const shown = (text: string): Payload | null =>
-      text === '' ? null : payloadOf(Buffer.from(text, 'latin1'), IN_FULL.valueBytes)
     ctx.client.require(db, ['XJOBGET', key, id])
-    return readStream(ctx, db, key, function* (stream) {
-      const status = (yield* lookUp(ctx, stream, id)) ?? notFound('job')
-      const { job, consumer } = status
-      const entryId = entryIdOf(job)
-      return {
-        ...summaryOf({ db, key, stream }, status),
-        nowMs: ctx.reader.nowMs(),
-        entry: entryId === undefined ? null : formatId(entryId),
-        consumer: consumer === undefined ? null : toName(consumer),
-        dueAtMs: status.dueMs || null,
-        startedAtMs: status.startedMs || null,
-        endedAtMs: job.endedMs || null,
-        progress: shown(job.progress),
-        error: shown(job.error),
-        result: shown(job.result),
-        resultLost: job.isResultLost,
-        payload: ctx.client.may(['XJOBFIELDS', key, id]) ? fieldsOfJob(stream, job) : null,
-      }
-    })
+    return (await readDetails(ctx, db, key, id)) ?? readRecord(ctx, db, key, id)
   },
 } satisfies Partial<Handlers>

@@ -84,14 +84,15 @@ export function visitEntry<T>(
 }
 
 /** Tests an entry against a search. Without terms, every entry passes. */
-export function matcherOf({ field, contains }: FieldSearch): (entry: WireSlice) => boolean {
+export function matcherOf({ field, contains, exact }: FieldSearch): (entry: WireSlice) => boolean {
   if (field === undefined && contains === undefined) return () => true
   const [wanted, text] = [field, contains].map(term => Buffer.from(fromName(term ?? ''), 'latin1'))
   return entry => {
     if (!entry.bytes.subarray(entry.from, entry.to).includes(text)) return false
     for (const fields = fieldsOf(entry); fields.remaining > 0;) {
       const [name, value] = fields.next()
-      if ((field === undefined || name.equals(wanted)) && value.includes(text)) return true
+      if ((field === undefined || name.equals(wanted)) && (exact ? value.equals(text) : value.includes(text)))
+        return true
     }
     return false
   }

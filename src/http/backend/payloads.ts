@@ -35,15 +35,8 @@ export class FieldReader {
   }
 
   /** The remaining fields, as far as the limits allow. */
-  rest({ valueBytes, entryBytes }: PayloadLimits): Fields {
-    const fields: Fields['fields'][number][] = []
-    for (let bytes = 0; this.remaining > 0 && bytes < entryBytes;) {
-      const [name, value] = this.next()
-      const field = { name: bytesToName(name), value: payloadOf(value, valueBytes) }
-      fields.push(field)
-      bytes += FIELD_BYTES + field.name.length + field.value.data.length
-    }
-    return { fields, fieldsOmitted: this.remaining }
+  rest(limits: PayloadLimits): Fields {
+    return takeFields(this.remaining, () => this.next(), limits)
   }
 
   #header(): number {
@@ -58,6 +51,18 @@ export class FieldReader {
     this.#at += length + 2
     return this.#bytes.subarray(from, from + length)
   }
+}
+
+/** The first of `count` fields, as far as the limits allow. */
+export function takeFields(count: number, read: (i: number) => [Buffer, Buffer], limits: PayloadLimits): Fields {
+  const fields: Fields['fields'][number][] = []
+  for (let bytes = 0; fields.length < count && bytes < limits.entryBytes;) {
+    const [name, value] = read(fields.length)
+    const field = { name: bytesToName(name), value: payloadOf(value, limits.valueBytes) }
+    fields.push(field)
+    bytes += FIELD_BYTES + field.name.length + field.value.data.length
+  }
+  return { fields, fieldsOmitted: count - fields.length }
 }
 
 export function payloadOf(value: Buffer, bytesMax: number): Payload {

@@ -6,6 +6,7 @@ import type { GroupHealth } from '../api.js'
 import { describeGroup, displayOrder } from '../health/diagnosis.js'
 import type { Diagnosis } from '../health/diagnosis.js'
 import type { GroupTracker } from '../health/group-tracker.js'
+import type { Observation } from '../health/observation.js'
 import type { Task } from '../health/stream-reader.js'
 import type { GroupSeries } from '../messages.js'
 import { stuckMsOf } from './context.js'
@@ -28,15 +29,22 @@ export function* describeWorst(ctx: RequestContext, found: Diagnosis[], order = 
   return groups
 }
 
-/** @param patterns latin1 globs, of which a stream must match one */
+interface Selection {
+  /** Globs in latin1, of which a stream must match one. */
+  readonly patterns?: readonly string[]
+  /** Only the groups of job queues, or only the others. */
+  readonly queues?: boolean
+}
+
 export async function rankGroups(
   ctx: RequestContext,
   tracker: GroupTracker,
   count: number,
-  patterns?: readonly string[],
+  { patterns, queues }: Selection,
 ): Promise<GroupSeries> {
   const { client, reader } = ctx
-  const isVisible = (db: number, key: string): boolean =>
+  const isVisible = ({ db, key, jobs }: Observation): boolean =>
+    (queues === undefined || queues === (jobs !== undefined)) &&
     (patterns?.some(pattern => globMatch(pattern, key)) ?? true) &&
     (db === 0 || client.may(['SELECT', db])) &&
     client.may(['XINFO', 'GROUPS', key])

@@ -85,9 +85,9 @@ export const serverHandlers = {
     return clusterView(server)
   },
 
-  async '/api/groups'(ctx, { count = PAGE_ITEMS }) {
+  async '/api/groups'(ctx, { count = PAGE_ITEMS, queues }) {
     if (!ctx.client.may(LIST_GROUPS, true)) ctx.client.require(0, LIST_GROUPS)
-    const { groups, omitted, scanning } = await rankGroups(ctx, await ctx.monitor.refresh(), count)
+    const { groups, omitted, scanning } = await rankGroups(ctx, await ctx.monitor.refresh(), count, { queues })
     return { nowMs: ctx.reader.nowMs(), groups, truncated: omitted > 0, scanning }
   },
 
@@ -103,7 +103,7 @@ export const serverHandlers = {
     return {
       health,
       server: figures,
-      series: tracker && seesGroups ? await rankGroups(ctx, tracker, count, patterns) : undefined,
+      series: tracker && seesGroups ? await rankGroups(ctx, tracker, count, { patterns }) : undefined,
       prefixes: tracker && seesPrefixes ? await reader.run(prefixSeries(ctx, tracker, count, patterns)) : undefined,
     }
   },

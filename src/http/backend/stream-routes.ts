@@ -101,26 +101,22 @@ function* groupsOf(ctx: RequestContext, at: OpenStream): Task<GroupHealth[]> {
 }
 
 /** Those with the most pending entries. Of very many consumers, only owners of the first pending entries. */
-function consumersOf(group: StreamGroup, nowMs: number): ConsumerInfo[] {
+export function consumersOf(group: StreamGroup, nowMs: number): ConsumerInfo[] {
   const consumers = new Set<GroupConsumer>(group.consumerCount <= VISITS_MAX ? group.consumers() : [])
   let visits = 0
   for (const { owner } of consumers.size === 0 ? group.pendingRange(ID_MIN, ID_MAX) : []) {
     if (owner !== undefined) consumers.add(owner)
     if (++visits === VISITS_MAX) break
   }
-  const listed = [...consumers].sort((a, b) => b.pendingCount - a.pendingCount).slice(0, LISTED_MAX)
+  // Consumers that have gone must not crowd out the others.
+  const all = consumers.size > LISTED_MAX ? [...consumers].sort((a, b) => b.seenMs - a.seenMs) : [...consumers]
+  const listed = all.sort((a, b) => b.pendingCount - a.pendingCount).slice(0, LISTED_MAX)
   return listed.map(({ name, pendingCount, seenMs, activeMs }) => ({
     name: toName(name),
     pending: pendingCount,
     idleMs: Math.max(nowMs - seenMs, 0),
     inactiveMs: activeMs === undefined ? null : Math.max(nowMs - activeMs, 0),
   }))
-}
-
-function givenUpBy({ policy }: StreamGroup): number {
-  if (policy === undefined) return 0
-  const counters = ['dead-lettered', 'discarded', 'deleted', 'filtered']
-  return counters.reduce((sum, name) => sum + policy.counter(name), -policy.counter('redriven'))
 }
 
 export const streamHandlers = {
@@ -158,7 +154,7 @@ export const streamHandlers = {
         nowMs: observation.atMs,
         lastDeliveredId: formatId(group.lastDeliveredId),
         deliveryBytes: group.memoryUsage(),
-        completed: Number(stream.entriesAdded) - observation.lag - observation.pending - givenUpBy(group),
+        completed: observation.completed,
         trimmedPending: observation.trimmedPending,
         consumerList: client.may(['XINFO', 'CONSUMERS', key, name]) ? consumersOf(group, observation.atMs) : [],
       }

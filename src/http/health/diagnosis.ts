@@ -9,6 +9,8 @@ interface Rule {
   readonly severity: Exclude<Severity, 'ok'>
   applies(group: Observation, stuckMs: number): boolean
   reason(group: Observation): string
+  /** The reason in the words of JobQueue, if they differ. */
+  queueReason?(group: Observation): string
 }
 
 export interface Rank {
@@ -34,6 +36,14 @@ const isBehind: Rule['applies'] = (group, stuckMs) => (group.oldestUnreadMs ?? 0
 const needsReader: Rule['applies'] = (group, stuckMs) =>
   !waitsForClock(group) && (isBehind(group, stuckMs) || group.unowned > group.refusedLetters)
 
+/** The oldest delivery has lasted too long, and nothing has happened for as long. */
+const isOverdue = (group: Observation, stuckMs: number, quietMs: number | null): boolean =>
+  Math.min(group.oldestPendingMs ?? 0, quietMs ?? Infinity) >= stuckMs + group.ackWaitMs
+const LONG_JOB: Pick<Rule, 'reason' | 'queueReason'> = {
+  reason: group => `an entry has been pending for ${duration(group.oldestPendingMs!)}`,
+  queueReason: group => `a job has been running for ${duration(group.oldestPendingMs!)}`,
+}
+
 const LIMIT_REASONS: Readonly<Record<GroupLimit, string>> = {
   pause: 'deliveries are paused by PAUSE',
   rate: 'deliveries are limited by RATE',
@@ -50,16 +60,19 @@ const RULES: readonly Rule[] = [
     applies: (group, stuckMs) => needsReader(group, stuckMs) && group.consumers === 0 && group.idleMs === null,
     reason: group =>
       `the group has no consumers for ${counted(group.lag + group.unowned, 'waiting entry', 'waiting entries')}`,
+    queueReason: () => 'jobs are waiting, and the queue has no workers',
   },
   {
     severity: 'stuck',
-    applies: (group, stuckMs) => needsReader(group, stuckMs) && (group.idleMs ?? 0) >= Math.max(stuckMs, busyMs(group)),
+    applies: (group, stuckMs) =>
+      needsReader(group, stuckMs) && (unattendedMs(group) ?? 0) >= Math.max(stuckMs, busyMs(group)),
     reason: group => `no consumer has read for ${duration(group.idleMs!)}`,
+    queueReason: group => `no worker has asked for a job for ${duration(group.idleMs!)}`,
   },
   {
     severity: 'stuck',
-    applies: (group, stuckMs) => (group.oldestPendingMs ?? 0) >= stuckMs + group.ackWaitMs,
-    reason: group => `an entry has been pending for ${duration(group.oldestPendingMs!)}`,
+    applies: (group, stuckMs) => isOverdue(group, stuckMs, inactiveMs(group)),
+    ...LONG_JOB,
   },
   {
     severity: 'stuck',
@@ -68,18 +81,27 @@ const RULES: readonly Rule[] = [
   },
   {
     severity: 'warning',
+    applies: (group, stuckMs) =>
+      isOverdue(group, stuckMs, group.sinceProgressMs) && !isOverdue(group, stuckMs, inactiveMs(group)),
+    ...LONG_JOB,
+  },
+  {
+    severity: 'warning',
     applies: (group, stuckMs) => group.limitedBy === 'pause' || (group.limitedBy !== null && isBehind(group, stuckMs)),
     reason: group => LIMIT_REASONS[group.limitedBy!],
+    queueReason: ({ limitedBy }) => (limitedBy === 'pause' ? 'the queue is paused' : LIMIT_REASONS[limitedBy!]),
   },
   {
     severity: 'warning',
     applies: group => group.deadLetters > 0,
     reason: group => `${counted(group.deadLetters, 'dead letter is', 'dead letters are')} waiting`,
+    queueReason: group => `${counted(group.jobs!.dead || group.deadLetters, 'job is', 'jobs are')} dead`,
   },
   {
     severity: 'warning',
     applies: isBehind,
     reason: group => `the oldest unread entry has waited ${duration(group.oldestUnreadMs!)}`,
+    queueReason: group => `a job has waited ${duration(group.oldestUnreadMs!)}`,
   },
   {
     severity: 'warning',
@@ -90,6 +112,7 @@ const RULES: readonly Rule[] = [
     severity: 'warning',
     applies: group => group.firstPendingDeliveries >= MANY_DELIVERIES,
     reason: () => 'the first pending entry has failed repeatedly',
+    queueReason: () => 'a job has failed repeatedly',
   },
   {
     severity: 'warning',
@@ -97,6 +120,18 @@ const RULES: readonly Rule[] = [
     reason: group => `${counted(group.trimmedPending, 'pending entry was', 'pending entries were')} trimmed`,
   },
 ]
+
+/**
+ * The time since the last success or new progress. In a plain group neither counts, because an old delivery may then
+ * belong to a dead consumer, and is never retried.
+ */
+function inactiveMs({ sinceSuccessMs, sinceProgressMs, ackWaitMs, jobs }: Observation): number {
+  return ackWaitMs > 0 || jobs ? Math.min(sinceSuccessMs ?? Infinity, sinceProgressMs ?? Infinity) : Infinity
+}
+
+function unattendedMs(group: Observation): number | null {
+  return group.idleMs && Math.min(group.idleMs, inactiveMs(group))
+}
 
 /** No reader would get an entry. A cap on entries in flight is different: it lasts until workers finish them. */
 function waitsForClock({ limitedBy }: Observation): boolean {
@@ -131,7 +166,10 @@ export function steadyForMs({ level, observation: group }: Diagnosis, stuckMs: n
   return Math.min(
     until(group.oldestUnreadMs, stuckMs),
     until(group.oldestPendingMs, stuckMs + group.ackWaitMs),
-    needsReader(group, stuckMs) && !hasPool ? until(group.idleMs, Math.max(stuckMs, busyMs(group))) : Infinity,
+    ...(isOverdue(group, stuckMs, null) ? [group.sinceSuccessMs, group.sinceProgressMs] : []).map(ms =>
+      until(ms, stuckMs + group.ackWaitMs),
+    ),
+    needsReader(group, stuckMs) && !hasPool ? until(unattendedMs(group), Math.max(stuckMs, busyMs(group))) : Infinity,
     waitsForClock(group) ? stuckMs : Infinity,
   )
 }
@@ -166,6 +204,7 @@ export function describeGroup(group: Observation, stuckMs: number): GroupHealth 
     deadLettered: group.deadLettered,
     deadLetters: group.deadLetters,
     observedAtMs: group.atMs,
+    queue: group.jobs && { counts: group.jobs, reasons: rules.map(rule => (rule.queueReason ?? rule.reason)(group)) },
   }
 }
 

@@ -14,6 +14,7 @@ import type { Diagnosis } from './diagnosis.js'
 import { HealthIndex } from './health-index.js'
 import { LetterCensus } from './letter-census.js'
 import { NO_QUEUE } from './lines.js'
+import type { Observation } from './observation.js'
 import { Pools } from './pools.js'
 import { isSameStream } from './stream-reader.js'
 import type { StreamReader, Task } from './stream-reader.js'
@@ -93,13 +94,13 @@ export class GroupTracker {
   }
 
   /** The first `count` visible groups in display order, and how many others the index has. */
-  *list(count: number, isVisible: (db: number, key: string) => boolean): Task<{ first: Diagnosis[]; others: number }> {
+  *list(count: number, isVisible: (group: Observation) => boolean): Task<{ first: Diagnosis[]; others: number }> {
     const first: Diagnosis[] = []
     let [others, visits] = [0, 0]
     for (const diagnosis of this.#index.all().sort(displayOrder)) {
       if (visits++ % KEYS_PER_STEP === 0) yield
       const { db, key, streamId } = diagnosis.observation
-      if (!isVisible(db, key)) continue
+      if (!isVisible(diagnosis.observation)) continue
       // Deleted streams stay indexed for a while. They may inflate the count, but not raise it from 0.
       if (others === 0 && !isSameStream(this.#reader.find(db, key), streamId)) continue
       if (first.length < count) first.push(diagnosis)

@@ -11,8 +11,11 @@ import { ConsumerGroup, PackedStream } from '../../types/stream/stream-api.js'
 import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import type { GroupDelivery } from '../../types/stream/delivery/group-delivery.js'
 import type { GroupPolicy } from '../../types/stream/delivery/group-policy.js'
+import { countsOf } from '../../types/stream/jobs/job-counts.js'
+import { jobsOfGroup } from '../../types/stream/jobs/job-status.js'
 import { isPlain } from '../../types/stream/prefix/readiness.js'
 import { letterTargetOf } from '../../types/stream/prefix/resolve.js'
+import type { QueueCounts } from '../queue-api.js'
 import { stepwise } from './stream-reader.js'
 import type { StreamReader, Task } from './stream-reader.js'
 
@@ -27,8 +30,18 @@ export interface OpenStream {
   readonly stream: StreamValue
 }
 
+interface Activity {
+  /** As in GroupDetail. */
+  readonly completed: number
+  /** The time since a job last succeeded, and since one reported new progress. Null if that is not known. */
+  readonly sinceSuccessMs: number | null
+  readonly sinceProgressMs: number | null
+  /** Only for the group that the stream's job records follow. */
+  readonly jobs?: QueueCounts
+}
+
 /** Names are latin1, and ages are as of `atMs`. */
-export interface Observation {
+export interface Observation extends Activity {
   readonly db: number
   readonly key: string
   readonly group: string
@@ -125,6 +138,37 @@ export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup
         ? Math.min(letters, lengthOf(reader, db, letterTargetOf(reader.keyspace.database(db), key, policy)))
         : 0,
     refusedLetters: scheduler?.length(Queue.Dead) ?? 0,
+    ...activityOf(stream, group, { atMs, lag, givenUp: givenUpBy(delivery) }, previous),
+  }
+}
+
+function givenUpBy(delivery: GroupDelivery | undefined): number {
+  if (delivery === undefined) return 0
+  const counters = ['dead-lettered', 'discarded', 'deleted', 'filtered']
+  return counters.reduce((sum, name) => sum + delivery.record.counter(name), -delivery.record.counter('redriven'))
+}
+
+/** Without job records, a success shows only as a difference between two observations. */
+function activityOf(
+  stream: StreamValue,
+  group: StreamGroup,
+  { atMs, lag, givenUp }: { atMs: number; lag: number; givenUp: number },
+  previous: Observation | undefined,
+): Activity {
+  // The records forget their times when the stream is unloaded. A time in the future is from before a clock step.
+  const since = (knownMs: number, previousAgeMs?: number | null): number | null => {
+    const ms = knownMs || (previous?.atMs ?? 0) - (previousAgeMs ?? Infinity)
+    return ms > 0 && ms <= atMs ? atMs - ms : null
+  }
+  const completed = Number(stream.entriesAdded) - lag - group.pendingCount - givenUp
+  const records = jobsOfGroup(stream, group)
+  // A trim of unread entries raises `completed` too, but it leaves only unread entries in the stream.
+  const hasRisen = completed > (previous?.completed ?? Infinity) && lag < stream.length
+  return {
+    completed,
+    sinceSuccessMs: since(records?.succeededMs ?? (hasRisen ? atMs : 0), previous?.sinceSuccessMs),
+    sinceProgressMs: since(records?.progressMs ?? 0, previous?.sinceProgressMs),
+    jobs: records && countsOf(stream, records, atMs),
   }
 }
 

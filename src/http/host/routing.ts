@@ -99,8 +99,8 @@ const HANDLERS: Handlers = {
   '/api/cluster': async (shards, caller, input) =>
     mergeClusterViews(await gather(shards, '/api/cluster', caller, input)),
 
-  '/api/groups': async (shards, caller, { count = PAGE_ITEMS }) =>
-    mergeRankings(await gather(serving(shards), '/api/groups', caller, { count }), count),
+  '/api/groups': async (shards, caller, { count = PAGE_ITEMS, queues }) =>
+    mergeRankings(await gather(serving(shards), '/api/groups', caller, { count, queues }), count),
 
   /** Asks for the full lists: a queue's total also needs the shards on which the queue is not among the worst. */
   '/api/prefixes': async (shards, caller, { count = PAGE_ITEMS }) =>

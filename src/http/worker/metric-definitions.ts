@@ -86,6 +86,9 @@ export const GROUP_METRICS: readonly (readonly [
   ['group_dead_letters_total', 'Dead letters written.', group => group.deadLettered],
   ['group_dead_letters_waiting', 'Dead letters not redriven yet.', group => group.deadLetters],
   ['group_stuck', '1 if the group makes no progress.', group => Number(group.severity === 'stuck')],
+  ['queue_successes_total', 'Jobs that succeeded.', ({ queue }) => queue?.counts.succeeded ?? null],
+  ['queue_failures_total', 'Attempts that failed or timed out.', ({ queue }) => queue?.counts.failed ?? null],
+  ['queue_paused', '1 while the job queue is paused.', ({ queue }) => (queue ? Number(queue.counts.isPaused) : null)],
 ]
 
 export const PREFIX_METRICS: readonly (readonly [

@@ -14,6 +14,7 @@ import type {
   ReplicaFigures,
   ServerFigures,
 } from '../messages.js'
+import { JOB_STATES } from '../queue-api.js'
 import { GROUP_METRICS, INFO_METRICS, PREFIX_METRICS } from './metric-definitions.js'
 
 const STATES: readonly ServerState[] = ['ready', 'recovering', 'syncing', 'joining', 'disk-full', 'write-fault']
@@ -208,6 +209,10 @@ function addCluster(scrape: Scrape, view: ClusterView): void {
 function addGroups(scrape: Scrape, { groups, omitted, scanning, oldestObservationMs }: GroupSeries): void {
   const perGroup = scrape.per(groups, ({ db, stream, group }) => ({ db, stream, group }))
   for (const [name, help, valueOf] of GROUP_METRICS) perGroup(name, help, valueOf)
+  const jobs = groups.flatMap(({ db, stream, group, queue }) =>
+    queue ? JOB_STATES.map(state => ({ value: queue.counts[state], sharedLabels: { db, stream, group, state } })) : [],
+  )
+  scrape.add('queue_jobs', 'Jobs in each state.', jobs)
   scrape.one('groups_omitted', 'Estimated groups whose series are left out; 0 if none is.', omitted)
   scrape.one('groups_scan_complete', '1 once the work that was unfinished at startup has been ranked.', !scanning)
   scrape.one('groups_observation_age_seconds', 'Age of the oldest group figures here.', oldestObservationMs / 1000)

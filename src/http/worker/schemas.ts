@@ -4,6 +4,7 @@ import { GROUP_OPTIONS, optionsIn, STREAM_OPTIONS, TENANT_OPTIONS } from '../../
 import type { OptionKind, OptionTable } from '../../base/policy-options.js'
 import type { GetRoutes, PostRoutes } from '../api.js'
 import { NAME_BYTES_MAX } from '../names.js'
+import { JOB_STATES } from '../queue-api.js'
 
 type Schema = Readonly<Record<string, unknown>>
 type Properties = Readonly<Record<string, Schema>>
@@ -30,7 +31,10 @@ const stream = { db: whole, stream: name }
 const group = { ...stream, group: name }
 const tenant = { ...group, tenant: name }
 const prefixGroup = { db: whole, prefix: name, group: name }
-const fieldSearch = { field: name, contains: name }
+const fieldSearch = { field: name, contains: name, exact: flag }
+const jobs = { ...stream, state: { enum: JOB_STATES } }
+const jobFilter = { tenant: name, name, error: name, cause: name, since: whole, until: whole }
+const change = { enum: ['retry', 'remove'] }
 const paging = { cursor: id, count: integer(1, 200) }
 
 const OPTION_SCHEMAS: Record<OptionKind, Schema> = {
@@ -61,7 +65,7 @@ export const GET_SCHEMAS: Record<keyof GetRoutes, Schema> = {
   '/api/session': object(),
   '/api/overview': object({}, { sinceMs: { type: 'number' }, shard: whole }),
   '/api/cluster': object(),
-  '/api/groups': object({}, { count: integer(1, 1000) }),
+  '/api/groups': object({}, { count: integer(1, 1000), queues: flag }),
   '/api/prefixes': object({}, { count: integer(1, 1000) }),
   '/api/prefix': object({ db: whole, prefix: name }, { group: name }),
   '/api/streams': object({ db: whole }, { ...paging, cursor: { ...text, pattern: '^\\d{1,12}$' }, search: name }),
@@ -70,6 +74,11 @@ export const GET_SCHEMAS: Record<keyof GetRoutes, Schema> = {
   '/api/entry': object({ ...stream, id }),
   '/api/jobs': object({ job: name }, { ...paging, cursor: { ...text, pattern: '^\\d{1,14}$' } }),
   '/api/job': object({ ...stream, job: name }),
+  '/api/queue': object(stream),
+  '/api/queue-history': object(stream),
+  '/api/queue-cursor': object(jobs),
+  '/api/queue-jobs': object(jobs, { ...jobFilter, ...paging, cursor: name }),
+  '/api/queue-tally': object(jobs, { ...jobFilter, cursor: name }),
   '/api/scheduled': object(stream, paging),
   '/api/schedules': object(stream, { ...paging, cursor: name, from: name }),
   '/api/group': object(group),
@@ -95,6 +104,9 @@ export const POST_SCHEMAS: Record<keyof PostRoutes, Schema> = {
   '/api/release': object({ ...group, ids: list(id) }),
   '/api/redrive': object(group, { count: integer(1), tenant: name, letters: list(id) }),
   '/api/delete-letters': object({ ...group, letters: list(id) }),
+  '/api/change-matching': object({ ...jobs, change, cursor: name }, jobFilter),
+  '/api/change-jobs': object({ ...jobs, change, jobs: list(object({ job: name, atMs: whole }), 200) }),
+  '/api/cancel-job': object({ ...stream, job: name }),
   '/api/prefix-redrive': object(prefixGroup, { count: integer(1), tenant: name }),
   '/api/prefix-pause': object({ ...prefixGroup, pauseMs: { ...whole, nullable: true } }),
   '/api/rewind': object({ ...group, toMs: whole }),

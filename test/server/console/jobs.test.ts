@@ -25,7 +25,7 @@ t.test('jobs in the console', { ...SLOW, skip: CHROMIUM === undefined && 'chromi
   )
   await run(...jobs.map((job, i) => `XADD mail ${i + 1} job ${job} data {"to":"user${i + 1}"}`))
   await run('XREADGROUP GROUP g ann STREAMS mail >', `XJOBDONE mail g 1 ${MARKUP} 100`)
-  await run('MULTI', 'XCLAIM mail g ann 0 2 IDLE 720000 JUSTID', 'XEXTEND mail g ann IDS 1 2 PROGRESS 40', 'EXEC')
+  await run('MULTI', 'XCLAIM mail g ann 0 2 IDLE 720000 JUSTID', 'XEXTEND mail g ann IDS 1 2', 'EXEC')
   await run(
     'XNACK mail g FAIL IDS 1 3 DELAY 3600000 REASON busy',
     'XNACK mail g FATAL IDS 2 4 5 REASON bounced',
@@ -50,12 +50,25 @@ t.test('jobs in the console', { ...SLOW, skip: CHROMIUM === undefined && 'chromi
   await submit('Search for', 'user5')
   t.notMatch(await textOf('tbody', 'user5'), 'user4', 'dead letters are searched by field')
 
+  await page.getByRole('button', { name: 'Redrive', exact: true }).click()
+  await page.getByRole('dialog', { name: 'Redrive 1 dead letter' }).getByRole('button', { name: 'Redrive' }).click()
+  await page.getByText('Sent back 1 dead letter.').waitFor()
+  t.match(
+    await run('XJOBGET mail order-4711 order-4712'),
+    [
+      ['state', 'dead'],
+      ['state', 'waiting'],
+    ],
+    'Redrive follows the search',
+  )
+
   await page.getByRole('link', { name: 'Pending' }).click()
   t.match(await textOf('tbody tr', 'hung'), /ann.*1\d min.*user2/s)
   t.match(await textOf('tbody tr', 'retried'), /Retry due in \d+ min.*busy.*user3/s)
-  t.match(await textOf('main', 'Stuck'), /pending for 1\d minutes/)
+  t.match(await textOf('main', 'Warning'), /pending for 1\d minutes/)
   await run('XACK mail g 3')
   t.match(await textOf('.stats > div', '1 in the last'), /Completed\s+[\d.]+\/s/)
+  await run('XEXTEND mail g ann IDS 1 2 PROGRESS 40')
   await page.getByRole('link', { name: 'hung' }).click()
   t.match(await textOf('main', 'Progress'), /Running for\s+1\d min.*40/s)
 

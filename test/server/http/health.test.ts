@@ -2,7 +2,7 @@
 
 import t from 'tap'
 import { printable } from '../../../src/base/printable.js'
-import { describeGroup, diagnose, worstFirst } from '../../../src/http/health/diagnosis.js'
+import { describeGroup, diagnose, steadyForMs, worstFirst } from '../../../src/http/health/diagnosis.js'
 import { HealthIndex } from '../../../src/http/health/health-index.js'
 import type { Observation } from '../../../src/http/health/observation.js'
 import { fromName, toName, utf8Bytes } from '../../../src/http/names.js'
@@ -33,6 +33,9 @@ const QUIET: Observation = {
   deadLettered: 0,
   deadLetters: 0,
   refusedLetters: 0,
+  completed: 0,
+  sinceSuccessMs: null,
+  sinceProgressMs: null,
 }
 
 t.test('a group gets a severity and a reason', async t => {
@@ -60,6 +63,22 @@ t.test('a group gets a severity and a reason', async t => {
   for (const [figures, severity, reason] of cases) {
     const health = describeGroup({ ...QUIET, ...figures }, MINUTE)
     t.same([health.severity, health.reasons[0]], [severity, reason])
+  }
+})
+
+t.test('a group with a long job is stuck only while nothing succeeds or reports progress', async t => {
+  const long = { ...QUIET, pending: 1, oldestPendingMs: 9 * MINUTE, ackWaitMs: MINUTE }
+  const cases: [Partial<Observation>, severity: string, steadyMs: number][] = [
+    [{}, 'stuck', Infinity],
+    [{ sinceProgressMs: MINUTE }, 'ok', MINUTE],
+    [{ sinceSuccessMs: MINUTE }, 'warning', MINUTE],
+    [{ sinceSuccessMs: 2 * MINUTE, sinceProgressMs: 2 * MINUTE }, 'stuck', Infinity],
+    [{ sinceSuccessMs: 0, lag: 1, oldestUnreadMs: 9 * MINUTE, idleMs: 9 * MINUTE }, 'warning', MINUTE],
+    [{ sinceSuccessMs: 0, ackWaitMs: 0 }, 'stuck', Infinity],
+  ]
+  for (const [figures, ...expected] of cases) {
+    const group = { ...long, ...figures }
+    t.same([describeGroup(group, MINUTE).severity, steadyForMs(diagnose(group, MINUTE), MINUTE)], expected)
   }
 })
 

@@ -31,6 +31,20 @@ t.test('jobs', async t => {
       await run(`XACK ${stream} g 1`)
       t.has(await http.get('/api/group', group), { completed: 1 })
     })
+
+    await t.test(`${stream}: a success or new progress ends the stuck state, but a failure does not`, async t => {
+      const key = `${stream}-busy`
+      const severityAfter = (...lines: string[]) =>
+        run(...lines).then(async () => (await http.get('/api/group', { db: 0, stream: key, group: 'g' })).severity)
+      await run(`XGROUP CREATE ${key} g 0 MKSTREAM`, `XCFGSET ${key} GROUP g ACKWAIT 200000 MAXDELIVER 5`)
+      if (stream === 'recorded') await run(`XJOBSET ${key} g job`)
+      await run(...[1, 2, 3, 4].map(n => `XADD ${key} ${n} job ${n}`), `XREADGROUP GROUP g c COUNT 3 STREAMS ${key} >`)
+      const extend = `XEXTEND ${key} g c IDS 1 1`
+      t.equal(await severityAfter('MULTI', `XCLAIM ${key} g c 0 1 IDLE ${TWELVE_MINUTES_MS}`, extend, 'EXEC'), 'stuck')
+      t.equal(await severityAfter(`XNACK ${key} g FAIL IDS 1 2 RETRYCOUNT 5`), 'stuck')
+      t.equal(await severityAfter(`XACK ${key} g 3`), 'warning')
+      if (stream === 'recorded') t.equal(await severityAfter(`${extend} PROGRESS 5`), 'ok')
+    })
   }
 
   await t.test('a search finds the ID in every queue that the user may read', async t => {
@@ -56,5 +70,6 @@ t.test('jobs', async t => {
     const ids = async (more: object) =>
       (await http.get('/api/entries', { ...search, cursor: '101-0', ...more })).items.map(({ id }) => id)
     t.strictSame([await ids({}), await ids({ field: 'order' })], [['8-0', '7-0'], ['7-0']])
+    t.strictSame([await ids({ exact: true }), await ids({ exact: true, contains: '<7' })], [['8-0', '7-0'], []])
   })
 })

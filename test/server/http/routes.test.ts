@@ -219,10 +219,9 @@ t.test('every route needs a login, its command and its key', async t => {
   await run('ACL SETUSER other on >p ~own +@all', 'ACL SETUSER reader on >p %R~* +@all', 'XPREFIXSET p: GROUP g')
   await run('XCFGSET jobs GROUP g FAIRBY tenant', 'XJOBSET jobs g job', 'XJOBADD jobs 0 job a')
   const values = { ...group, prefix: 'p:', id: '1-0', ids: ['1-0'], toMs: 1, fields: [{ name: 'a', value: 'b' }] }
+  const jobValues = { job: 'a', state: 'dead', change: 'retry', cursor: '0', jobs: [{ job: 'a', atMs: 1 }] }
   const extras: Record<string, object> = {
     '/api/trim': { maxLen: 0 },
-    '/api/jobs': { job: 'a' },
-    '/api/job': { job: 'a' },
     '/api/delete-letters': { letters: ['1-0'] },
     '/api/prefix-pause': { pauseMs: 1 },
     '/api/tenant': { tenant: 'a' },
@@ -233,7 +232,9 @@ t.test('every route needs a login, its command and its key', async t => {
   }
   for (const [route, schema] of Object.entries({ ...GET_SCHEMAS, ...POST_SCHEMAS })) {
     if (/session|log/.test(route)) continue
-    const required = Object.entries(values).filter(([name]) => (schema.required as string[]).includes(name))
+    const required = Object.entries({ ...values, ...jobValues }).filter(([name]) =>
+      (schema.required as string[]).includes(name),
+    )
     const input = { ...Object.fromEntries(required), ...extras[route] }
     const call = (client: typeof http) =>
       route in GET_SCHEMAS ? client.get(route as keyof GetRoutes, input) : client.post(route as keyof PostRoutes, input)

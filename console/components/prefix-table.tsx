@@ -31,7 +31,7 @@ const COLUMNS: readonly Column<PrefixQueue>[] = [
   { label: 'Oldest', kind: 'number', cell: row => duration(row.oldestMs) },
 ]
 
-export function QueueTable({ queues }: { queues: readonly PrefixQueue[] }): ReactNode {
+export function PrefixTable({ queues }: { queues: readonly PrefixQueue[] }): ReactNode {
   const empty = (
     <Empty title="No prefix groups to show">
       Create one with <code>XPREFIXSET hooks: GROUP senders</code>. Your user needs to read all keys of a prefix.

@@ -1,0 +1,133 @@
+// The dialogs that retry, remove and cancel jobs, and that pause and resume their queue.
+
+import type { ReactNode } from 'react'
+import { isFinalState } from '../../src/base/job-limits.js'
+import type { JobState } from '../../src/base/job-limits.js'
+import type { JobChange, JobDetail, QueueDetail, StreamRef } from '../../src/http/api.js'
+import type { JobFilter, JobKey } from '../../src/http/queue-api.js'
+import { BulkDialog } from '../components/bulk-dialog.js'
+import { Confirm } from '../components/dialog.js'
+import { get, groupRef, post, streamRef } from '../lib/client.js'
+import { useScan, useTally } from '../lib/scan.js'
+import type { Tally } from '../lib/scan.js'
+import { FilterSummary } from './job-filter.js'
+
+/** The largest value of PAUSE, which queue.pause() sets too. */
+const UNTIL_RESUMED_MS = 10 ** 13
+
+const WORDS = {
+  retry: { verb: 'Retry', past: 'Retried', skipped: 'The others have changed, have no data, or their IDs are in use.' },
+  remove: { verb: 'Remove', past: 'Removed', skipped: 'The others have changed meanwhile.', destructive: true },
+}
+
+interface ChangeProps {
+  readonly queue: StreamRef
+  readonly change: JobChange
+}
+
+const keyOf = ({ job, atMs }: JobKey): JobKey => ({ job, atMs })
+
+export const changesOf = (state: JobState): JobChange[] => (state === 'dead' ? ['retry', 'remove'] : ['remove'])
+
+function effectOf(change: JobChange, state: JobState): string {
+  if (change === 'retry')
+    return 'A retried job gets all its attempts again. Fix the cause first, or it will fail again.'
+  return `A removed job is ${isFinalState(state) ? '' : 'cancelled and '}deleted for good, and its ID becomes free.`
+}
+
+/** @param start the cursor at which the page's own list began, if that list is not live */
+export function ChangeMatchingDialog(props: ChangeProps & { filter: JobFilter; start?: string }): ReactNode {
+  const { change, filter } = props
+  const target = streamRef(props.queue)
+  const scan = useTally(target, filter, props.start)
+  async function* steps({ start }: Tally): AsyncGenerator<number> {
+    for (let cursor = start; ;) {
+      const { count, next } = await post('/api/change-matching', { ...target, ...filter, change, cursor })
+      yield count
+      if (next === null) return
+      cursor = next
+    }
+  }
+  return (
+    <BulkDialog {...WORDS[change]} target={target} noun={`${filter.state} job`} scan={scan} steps={steps}>
+      <FilterSummary filter={filter} />
+      <p>{effectOf(change, filter.state)}</p>
+    </BulkDialog>
+  )
+}
+
+/** A cursor does not leave out the jobs that start later, so this dialog lists the running jobs first. */
+export function ChangeRunningDialog({ queue, change, filter }: ChangeProps & { filter: JobFilter }): ReactNode {
+  const target = streamRef(queue)
+  const scan = useScan(filter, async function* () {
+    const pages: JobKey[][] = []
+    for (let [cursor, count] = ['0', 0]; ;) {
+      const { items, next } = await get('/api/queue-jobs', { ...target, ...filter, cursor })
+      if (items.length > 0) pages.push(items.map(keyOf))
+      yield { pages, count: (count += items.length) }
+      if (next === null) return
+      cursor = next
+    }
+  })
+  async function* steps({ pages }: { pages: JobKey[][] }): AsyncGenerator<number> {
+    for (const jobs of pages)
+      yield (await post('/api/change-jobs', { ...target, change, state: 'running', jobs })).count
+  }
+  return (
+    <BulkDialog {...WORDS[change]} target={target} noun="running job" scan={scan} steps={steps}>
+      <FilterSummary filter={filter} />
+      <p>{effectOf(change, 'running')}</p>
+    </BulkDialog>
+  )
+}
+
+export function ChangeJobsDialog(
+  props: ChangeProps & { state: JobState; jobs: readonly JobKey[]; onChanged?: () => void },
+): ReactNode {
+  const { change, state } = props
+  const [target, jobs] = [streamRef(props.queue), props.jobs.map(keyOf)]
+  async function* steps(): AsyncGenerator<number> {
+    const { count } = await post('/api/change-jobs', { ...target, change, state, jobs })
+    yield count
+    if (count > 0) props.onChanged?.()
+  }
+  const scan = { found: { count: jobs.length }, isComplete: true }
+  return (
+    <BulkDialog {...WORDS[change]} target={target} noun={`${state} job`} scan={scan} steps={steps}>
+      <pre>{jobs.map(({ job }) => job).join(', ')}</pre>
+      <p>{effectOf(change, state)}</p>
+    </BulkDialog>
+  )
+}
+
+export function CancelJobDialog({ job }: { job: JobDetail }): ReactNode {
+  const run = async (): Promise<string> => {
+    const { count } = await post('/api/cancel-job', { ...streamRef(job), job: job.job })
+    return count > 0 ? 'Cancelled the job.' : 'The job had already ended.'
+  }
+  return (
+    <Confirm title="Cancel the job" target={streamRef(job)} verb="Cancel job" dismiss="Keep it" run={run} destructive>
+      <pre>{job.job}</pre>
+      <p>A job that has not started never runs, and a running one is aborted. Its record stays.</p>
+    </Confirm>
+  )
+}
+
+/** Resumes a queue that is paused. */
+export function PauseQueueDialog({ queue }: { queue: QueueDetail }): ReactNode {
+  const { isPaused } = queue.counts
+  const verb = isPaused ? 'Resume' : 'Pause'
+  const run = async (): Promise<string> => {
+    await post('/api/group-policy', { ...groupRef(queue), policy: { pauseMs: isPaused ? null : UNTIL_RESUMED_MS } })
+    return `${verb}d the queue.`
+  }
+  return (
+    <Confirm title={`${verb} the queue`} target={streamRef(queue)} verb={verb} run={run}>
+      <p>
+        {isPaused
+          ? 'Workers get jobs again at once.'
+          : 'Workers get no jobs until you resume. Running jobs finish, and new jobs can still be added.'}
+      </p>
+    </Confirm>
+  )
+}

@@ -1,0 +1,129 @@
+// The routes of a job queue's page. They run the commands that JobQueue runs, so both have the same filter.
+
+import { jobsOf } from '../../types/stream/jobs/job-status.js'
+import type { ConsumerInfo, StreamRef } from '../api.js'
+import { mergeCauses } from '../causes.js'
+import { describeGroup } from '../health/diagnosis.js'
+import { sharedClockMs } from '../messages.js'
+import { bytesToName, fromName, toName } from '../names.js'
+import type { Cause, JobFilter, ListedJob, QueueHistory } from '../queue-api.js'
+import { allowedActions } from './actions.js'
+import { notFound, PAGE_ITEMS, readStream, stuckMsOf } from './context.js'
+import type { Handlers, RequestContext } from './context.js'
+import type { RawReply } from './http-client.js'
+import { listedJobOf } from './job-replies.js'
+import { consumersOf } from './stream-routes.js'
+
+/** One request goes on with a scan for this long. */
+const STEPS_MS = 200
+/** A worker without jobs reads every second. */
+const SILENCE_MS_MAX = 10_000
+const COMMANDS = { retry: 'XJOBRETRY', remove: 'XJOBREMOVE' } as const
+
+type Words = (string | number)[]
+
+function filterWords({ state, tenant, name, error, cause, since, until }: JobFilter): Words {
+  return Object.entries({ state, tenant, name, error, cause, since, until }).flatMap(([option, value]) =>
+    value === undefined ? [] : [option.toUpperCase(), typeof value === 'string' ? fromName(value) : value],
+  )
+}
+
+/**
+ * Runs steps of a command that has a cursor, and returns the next cursor.
+ * @param take gets each step's result
+ * @param options the words after the filter for the next step; undefined ends the request
+ */
+async function runSteps<Result>(
+  { client }: RequestContext,
+  command: string,
+  input: StreamRef & JobFilter & { readonly cursor?: string },
+  take: (result: Result) => unknown,
+  options: () => Words | undefined = () => [],
+): Promise<string | null> {
+  const [key, filter, untilMs] = [fromName(input.stream), filterWords(input), sharedClockMs() + STEPS_MS]
+  let { cursor = '0' } = input
+  do {
+    const reply = await client.runRaw(input.db, [command, key, fromName(cursor), ...filter, ...options()!])
+    const [next, result] = reply as [Buffer, Result]
+    take(result)
+    cursor = bytesToName(next)
+  } while (cursor !== '0' && options() !== undefined && sharedClockMs() < untilMs)
+  return cursor === '0' ? null : cursor
+}
+
+export const queueHandlers = {
+  async '/api/queue'(ctx, input) {
+    const { client, monitor, reader } = ctx
+    const [db, key] = [input.db, fromName(input.stream)]
+    // The command brings the counts up to date with raw deletions.
+    await client.run(db, ['XJOBCOUNTS', key])
+    return readStream(ctx, db, key, function* (stream) {
+      const name = (jobsOf(stream) ?? notFound('queue')).group
+      const { observation } = (yield* monitor.tracker.visitor.update({ db, key, stream }, name)) ?? notFound('group')
+      const { severity, queue = notFound('queue') } = describeGroup(observation, stuckMsOf(ctx))
+      const waits = reader.executor.runner.blocked.waitsOn(db, key)
+      const blocked = new Set(waits.map(wait => wait.reader?.group === name && toName(wait.reader.consumer)))
+      const isLive = (one: ConsumerInfo): boolean =>
+        blocked.has(one.name) || one.idleMs < Math.max(one.pending > 0 ? observation.ackWaitMs : 0, SILENCE_MS_MAX)
+      const consumers = consumersOf(stream.group(name)!, observation.atMs)
+      return {
+        ...input,
+        ...queue,
+        group: toName(name),
+        nowMs: observation.atMs,
+        severity,
+        workers: client.may(['XINFO', 'CONSUMERS', key, name]) ? consumers.filter(isLive) : null,
+        schedules: client.may(['XSCHEDULED', key]) ? stream.policy!.scheduleNames.count : null,
+        allowed: allowedActions(ctx, key, name),
+      }
+    })
+  },
+
+  async '/api/queue-history'({ client, reader }, { db, stream }) {
+    const minutes: unknown = await client.run(db, ['XJOBHISTORY', fromName(stream)])
+    return { nowMs: reader.nowMs(), minutes: minutes as QueueHistory['minutes'] }
+  },
+
+  async '/api/queue-cursor'({ client, reader }, { db, stream, state }) {
+    const [cursor] = await client.run(db, ['XJOBSCAN', fromName(stream), 0, 'STATE', state, 'COUNT', 0])
+    return { cursor: String(cursor), nowMs: reader.nowMs() }
+  },
+
+  async '/api/queue-jobs'(ctx, { count = PAGE_ITEMS, ...input }) {
+    const items: ListedJob[] = []
+    const take = (jobs: RawReply[]): number => items.push(...jobs.map(listedJobOf))
+    const options = (): Words | undefined => (items.length < count ? ['COUNT', count - items.length] : undefined)
+    return { items, next: await runSteps(ctx, 'XJOBSCAN', input, take, options) }
+  },
+
+  async '/api/queue-tally'(ctx, input) {
+    const parts: Cause[] = []
+    const take = (rows: [cause: Buffer, count: number, example: Buffer][]): void => {
+      for (const [cause, count, example] of rows)
+        parts.push({ cause: bytesToName(cause), count, example: `${example}` })
+    }
+    const next = await runSteps(ctx, 'XJOBSCAN', input, take, () => ['TALLY'])
+    return { next, count: parts.reduce((sum, { count }) => sum + count, 0), causes: mergeCauses(parts) }
+  },
+
+  async '/api/change-matching'(ctx, { change, ...input }) {
+    let count = 0
+    const next = await runSteps(ctx, COMMANDS[change], input, (changed: number) => (count += changed))
+    return { next, count }
+  },
+
+  async '/api/change-jobs'({ client }, { db, stream, change, state, jobs }) {
+    const commands = jobs.map(({ job, atMs }) => {
+      const filter = filterWords({ state, since: atMs, until: atMs })
+      return [COMMANDS[change], fromName(stream), 'IDS', 1, fromName(job), ...filter] as const
+    })
+    let count = 0
+    for (const command of commands) count += Number((await client.run(db, command))[0])
+    return { count }
+  },
+
+  async '/api/cancel-job'({ client }, { db, stream, job }) {
+    const [reply] = await client.run(db, ['XJOBCANCEL', fromName(stream), fromName(job)])
+    return { count: Number(reply !== 0) }
+  },
+} satisfies Partial<Handlers>
