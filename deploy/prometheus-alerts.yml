@@ -8,6 +8,23 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: 'Group {{ $labels.group }} of {{ $labels.stream }} makes no progress.'
+      # The minimum keeps the five attempts of one bad job in a quiet queue from raising it.
+      - alert: MillraceJobsFailing
+        expr: >-
+          (increase(millrace_queue_failures_total[15m]) >= 10)
+          / (increase(millrace_queue_failures_total[15m]) + increase(millrace_queue_successes_total[15m])) > 0.25
+          unless on (job, instance, shard) millrace_info{role="replica"}
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of the attempts in queue {{ $labels.stream }} fail.'
+      # A job can hang while the others keep its group from being stuck.
+      - alert: MillraceJobRunsLong
+        expr: (millrace_group_oldest_pending_age_seconds > 3600 and millrace_group_stuck == 0) unless on (job, instance, shard) millrace_info{role="replica"}
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'A job of {{ $labels.stream }} has been running for {{ $value | humanizeDuration }}.'
       - alert: MillraceGroupBehind
         expr: millrace_group_oldest_unread_age_seconds > 600 unless on (job, instance, shard) millrace_info{role="replica"}
         for: 5m

@@ -64,6 +64,7 @@ const LONG = {
   DISK_FAULTS: '40', // per durability mode
   SOAK_ROUNDS: '20',
   SOAK_S: '60',
+  ALERT_SPEED: '1', // the alert rules with their own durations
   TEST_TIMEOUT_S: '7200',
 }
 const CONFORMANCE = [

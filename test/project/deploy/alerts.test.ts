@@ -1,4 +1,4 @@
-// The alerts for a server that is gone and for dead letters, evaluated by promtool.
+// The alerts for a server that is gone, for dead letters and for failing or long jobs, evaluated by promtool.
 
 import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
@@ -48,4 +48,35 @@ t.test('the dead letters of a prefix group are an alert without a series of any 
     },
   ]
   checkRules(t, tests)
+})
+
+t.test('a large share of failures is an alert, and so is a job that hangs beside others', needs('promtool'), t => {
+  const scrapes = (series: Record<string, string>, alerts: string[], role = 'primary') => ({
+    interval: '1m',
+    input_series: [
+      { series: 'up{job="millrace"}', values: '1x12' },
+      { series: `millrace_info{role="${role}"}`, values: '1x12' },
+      ...Object.entries(series).map(([name, values]) => ({ series: `millrace_${name}{stream="q"}`, values })),
+    ],
+    promql_expr_test: [
+      {
+        expr: 'sum by (alertname) (ALERTS{alertstate="firing"})',
+        eval_time: '12m',
+        exp_samples: alerts.map(name => ({ labels: `{alertname="${name}"}`, value: 1 })),
+      },
+    ],
+  })
+  const totals = (failed: string, succeeded: string) => ({
+    queue_failures_total: failed,
+    queue_successes_total: succeeded,
+  })
+  checkRules(t, [
+    scrapes(totals('0+100x12', '0x12'), ['MillraceJobsFailing']),
+    scrapes(totals('0+100x12', '0+200x12'), ['MillraceJobsFailing']),
+    scrapes(totals('0+100x12', '0+900x12'), []),
+    scrapes(totals('0+100x12', '0x12'), [], 'replica'),
+    scrapes(totals('0 5x11', '0x12'), []),
+    scrapes(totals('900x12', '0x12'), []),
+    scrapes({ group_oldest_pending_age_seconds: '3600+60x12', group_stuck: '0x12' }, ['MillraceJobRunsLong']),
+  ])
 })
