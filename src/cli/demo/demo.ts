@@ -10,6 +10,7 @@ import { InvalidArgumentError } from 'commander'
 import type { ToolRun } from '../../base/tool.js'
 import { startServer } from '../../index.js'
 import { parsed, toolCommand } from '../admin/tool-arguments.js'
+import { writePastDay } from './past-day.js'
 import { Workload } from './workload.js'
 
 const HOST = '127.0.0.1'
@@ -28,6 +29,7 @@ export const demoTool: ToolRun = async (argv, output) => {
   // Unlike `finally`, this also runs after an uncaught error such as a closed output pipe.
   process.once('exit', () => rmSync(dir, { recursive: true, force: true }))
 
+  await writePastDay(dir)
   const httpPort = options.httpPort || (await freePort())
   const server = await startServer({
     dir,
@@ -43,7 +45,7 @@ export const demoTool: ToolRun = async (argv, output) => {
     output.out(introduction(httpPort, server.port))
     return await finished
   } finally {
-    workload.stop()
+    await workload.stop()
     await server.close({ save: false })
   }
 }
@@ -65,6 +67,11 @@ function introduction(httpPort: number, port: number): string {
   return `Console: http://${HOST}:${httpPort}/
 Clients: redis-cli -p ${port}
 
+Job queues:
+  invoices    had an outage eight hours ago: retry the jobs of the tenant acme
+  webhooks    is healthy
+
+Streams:
   orders      is healthy
   payments    has failing charges: redrive its dead letters
   thumbnails  has a worker that cannot keep up

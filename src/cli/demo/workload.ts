@@ -1,11 +1,14 @@
-// The demo's data and traffic: a small shop whose consumer groups are healthy, slow, failing, flooded and abandoned.
+// The demo's data and traffic: a small shop with two job queues, and consumer groups that are healthy, slow, failing,
+// flooded and abandoned.
 
 import { createHash } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Redis } from 'ioredis'
 import { systemClock } from '../../base/clock.js'
-import { nack, schedule, setGroupPolicy, setStreamPolicy } from '../../sdk/delivery/index.js'
+import { JobQueue, nack, schedule, setGroupPolicy, setStreamPolicy } from '../../sdk/delivery/index.js'
+import { sampleJob } from './sample-jobs.js'
+import type { SampleQueue } from './sample-jobs.js'
 
 type Fields = (string | Buffer)[]
 type ReadReply = [stream: string, entries: [id: string, fields: string[]][]][] | null
@@ -37,6 +40,7 @@ export class Workload {
   readonly #port: number
   readonly #redis: Redis
   readonly #clients: Redis[] = []
+  readonly #queues: JobQueue[] = []
   readonly #stopped = new AbortController()
 
   constructor(port: number) {
@@ -46,6 +50,8 @@ export class Workload {
   }
 
   async start(): Promise<void> {
+    await this.#jobQueue('invoices')
+    await this.#jobQueue('webhooks')
     await this.#healthy()
     await this.#failing()
     await this.#slow()
@@ -56,9 +62,27 @@ export class Workload {
     await this.#redis.config('RESETSTAT')
   }
 
-  stop(): void {
+  async stop(): Promise<void> {
     this.#stopped.abort()
     for (const client of this.#clients) client.disconnect()
+    await Promise.all(this.#queues.map(queue => queue.close({ graceMs: 0 })))
+  }
+
+  /** The outage is over, so every job succeeds. Jobs come at about the rate of the past day. */
+  async #jobQueue(name: SampleQueue): Promise<void> {
+    const queue = new JobQueue(name, { redis: { host: '127.0.0.1', port: this.#port } })
+    queue.on('error', () => undefined)
+    this.#queues.push(queue)
+    for (const consumer of ['worker-1', 'worker-2'])
+      await queue.work(() => this.#pause(3000).then(() => 'sent'), { consumer })
+    await queue.setSchedule('daily-summary', { cron: '0 6 * * *' }, { to: 'sales@example.com' })
+    let order = 20_000
+    const add = (delayMs: number): Promise<unknown> => {
+      const { data, ...options } = sampleJob(name, ++order, systemClock.nowMs())
+      return queue.add(data, { ...options, delayMs })
+    }
+    for (let n = 1; n <= 12; n++) await add(n * 10 * MINUTE_MS)
+    void this.#repeat(() => add(0).then(() => this.#pause(20_000)))
   }
 
   async #healthy(): Promise<void> {

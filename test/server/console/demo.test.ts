@@ -41,6 +41,10 @@ t.test('the demo shows trouble, and leaves nothing behind after Ctrl+C', SLOW, a
   const [noisy, ...quiet] = ((await reply.json()) as GetRoutes['/api/tenants']['output']).tenants
   t.equal(noisy.value, 'megacorp')
   t.ok(noisy.waiting > quiet.reduce((sum, { waiting }) => sum + waiting, 0))
+  const invoices = async <R extends keyof GetRoutes>(route: R, query = '') =>
+    (await (await fetch(new URL(`${route}?db=0&stream=invoices${query}`, url))).json()) as GetRoutes[R]['output']
+  t.equal((await invoices('/api/queue-tally', '&state=dead')).causes.length, 3)
+  t.ok((await invoices('/api/queue-history')).minutes.length > 90, 'a job queue has a day of history')
   t.equal(readdirSync(dir).length, 1)
   child.kill('SIGINT')
   t.same([await exited, await errors, readdirSync(dir)], [[0, null], '', []])
