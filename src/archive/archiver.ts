@@ -55,6 +55,7 @@ export class Archiver {
   #throughMs = 0
   #shipError: string | undefined
   #localError: string | undefined
+  #sharesDisk = false
   #gaps = 0
   #logged: string | undefined
   #isStopping = false
@@ -82,6 +83,7 @@ export class Archiver {
       this.#timelines.outbox.current?.hold(segment)
       if (this.#timer === undefined) return
       this.#limitOutbox()
+      this.#bases.watch()
       // The sooner it is shipped, the sooner its space is free.
       if (this.#shipError === undefined) this.#isUrgent = true
     })
@@ -248,6 +250,7 @@ export class Archiver {
     const hadBase = timeline === this.#timelines.outbox.current && (this.#bases.lastMs ?? 0) > 0
     const job = { origin, moment, shards, isStop, held: timeline.dir, hadBase, nowMs: this.#parts.clock.nowMs() }
     const result = await this.#writer.run('ship', { ...this.#placeOf(timeline), ...job })
+    this.#sharesDisk = result.sharesDisk ?? this.#sharesDisk
     if (result.lost !== undefined) {
       this.#gaps++
       const remedy = result.lastBaseMs === undefined ? 'A new base backup is taken.' : 'Later times can be restored.'
@@ -256,7 +259,7 @@ export class Archiver {
     return result
   }
 
-  /** A working archive frees the space within moments, so only one that is failing or slow makes this drop anything. */
+  /** A working archive frees the space within moments, so only a failing, slow or full one makes this drop anything. */
   #limitOutbox(): void {
     const { config, dataset } = this.#parts
     const { outbox } = this.#timelines
@@ -266,7 +269,9 @@ export class Archiver {
     if (!isTight && heldBytes <= config.values.archiveBacklogSize) return
     const waitedMs = this.#shipping === undefined ? 0 : this.#monotonicMs - this.#triedMs
     const isSlow = this.#isBehind || (isTight && waitedMs > GRACE_MS / 2)
-    if (this.#shipError === undefined && !isSlow) return
+    // The shipment is bound to fail, and writers could fill the disk before it says so.
+    const cannotFit = isTight && this.#sharesDisk && this.#lacksRoomFor(heldBytes)
+    if (this.#shipError === undefined && !isSlow && !cannotFit) return
     this.#giveUp(
       `The ${heldBytes} bytes that wait for it exceed ${isTight ? 'the free space' : 'archive-backlog-size'}.`,
     )
@@ -274,6 +279,11 @@ export class Archiver {
       if (timeline === outbox.current) timeline.release()
       else outbox.remove(timeline)
     }
+  }
+
+  /** A quota can make space tight while the file system has plenty. */
+  #lacksRoomFor(bytes: number): boolean {
+    return volumeOf(this.#timelines.journal).freeBytes < bytes + this.#keepFreeBytes
   }
 
   #giveUp(why: string): void {
@@ -303,10 +313,13 @@ export class Archiver {
 
   #placeOf({ name }: OutgoingTimeline): Place {
     const { journal } = this.#timelines
-    const { config, dataset } = this.#parts
-    const share = Math.min(volumeOf(journal).totalBytes * KEEP_FREE_SHARE, KEEP_FREE_BYTES_MAX)
-    const keepFreeBytes = Math.ceil(share + dataset.store.disk.figures().diskReserveBytes)
-    return { archive: resolve(config.values.archiveDir), journal, keepFreeBytes, timeline: name }
+    const archive = resolve(this.#parts.config.values.archiveDir)
+    return { archive, journal, keepFreeBytes: this.#keepFreeBytes, timeline: name }
+  }
+
+  get #keepFreeBytes(): number {
+    const share = Math.min(volumeOf(this.#timelines.journal).totalBytes * KEEP_FREE_SHARE, KEEP_FREE_BYTES_MAX)
+    return Math.ceil(share + this.#parts.dataset.store.disk.figures().diskReserveBytes)
   }
 
   #attempt(work: () => void): void {

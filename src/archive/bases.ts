@@ -45,7 +45,7 @@ export class Bases {
 
   /** @param isWorking the archive takes segments; if not, a base would only hold the store's pages in vain */
   tick(place: Place, isWorking: boolean): void {
-    if (this.running !== undefined) this.#watch(this.running)
+    if (this.running !== undefined) this.watch()
     else if (isWorking && this.#isDue && this.#monotonicMs >= this.#notBeforeMs) this.#begin(place)
     const retentionMs = this.#parts.config.values.archiveRetention * 1000
     const isDue = this.#monotonicMs - this.#prunedMs >= Math.min(PRUNE_MS, retentionMs / 4 || Infinity)
@@ -93,7 +93,10 @@ export class Bases {
     this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MS_MAX)
   }
 
-  #watch(backup: BaseBackup): void {
+  /** Call after each checkpoint too, which grows the store while a backup holds its pages. */
+  watch(): void {
+    const backup = this.running
+    if (backup === undefined) return
     if (backup.stalledMs > STALL_MS_MAX) return backup.abort('it made no progress')
     const { fileBytes, storeReturnedBytes, diskAvailableBytes } = this.#parts.dataset.store.figures()
     const grownBytes = backup.bytes > 0 ? fileBytes - storeReturnedBytes - (backup.bytes - backup.holeBytes) : 0

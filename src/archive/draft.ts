@@ -83,8 +83,13 @@ function prefixOf({ timeline }: Place): string {
   return `${parseTimelineName(timeline)!.node}-`
 }
 
-async function requireRoom({ archive, journal, keepFreeBytes }: Place, bytes: number): Promise<void> {
-  const isShared = (await stat(archive)).dev === (await stat(journal)).dev
+export async function isOnDataDisk({ archive, journal }: Place): Promise<boolean> {
+  return (await stat(archive)).dev === (await stat(journal)).dev
+}
+
+async function requireRoom(place: Place, bytes: number): Promise<void> {
+  const { archive, keepFreeBytes } = place
+  const isShared = await isOnDataDisk(place)
   if (volumeOf(archive).freeBytes >= bytes + (isShared ? keepFreeBytes : 0)) return
   const why = isShared ? `; ${keepFreeBytes} bytes stay free for the data directory on the same disk` : ''
   throw new Error(`no space left for ${bytes} bytes${why}`)

@@ -56,6 +56,8 @@ export interface Jobs {
       readonly lost?: string
       /** Of the last base from which the records lead to the end. */
       readonly lastBaseMs?: number
+      /** The archive is on the journal's file system. Absent if the timeline is broken. */
+      readonly sharesDisk?: boolean
     }
   }
   /** Copies a store whose pages the server holds in place. The copy stays hidden. Progress is the bytes read. */

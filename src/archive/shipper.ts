@@ -8,7 +8,7 @@ import { CorruptionError } from '../base/errors.js'
 import { epochOf } from '../storage/wal/history.js'
 import type { Epoch } from '../storage/wal/history.js'
 import type { Base, Timeline } from './catalog.js'
-import { publishDraft, writeDraft } from './draft.js'
+import { isOnDataDisk, publishDraft, writeDraft } from './draft.js'
 import { missingRecords } from './extract.js'
 import { encodeHeader, readSegmentHeader } from './file-format.js'
 import type { Jobs, OnProgress, Place } from './jobs.js'
@@ -57,10 +57,11 @@ export class Shipper {
         job.hadBase && !tail.hasBases
           ? `The bases of timeline ${job.timeline} have disappeared. Is its disk mounted?`
           : await this.#extend(tail, job, onProgress)
+      const sharesDisk = broken === undefined ? await isOnDataDisk(job) : undefined
       const lost = broken === undefined ? this.#lost : undefined
       this.#lost = undefined
       void this.#listings.of(job.archive, job.timeline).checkSome()
-      return { broken, lost, lastBaseMs: tail.base?.atMs }
+      return { broken, lost, lastBaseMs: tail.base?.atMs, sharesDisk }
     } catch (error) {
       this.#tail = undefined
       if (error instanceof CorruptionError) return { broken: error.message }

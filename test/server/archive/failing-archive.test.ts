@@ -189,6 +189,7 @@ t.test('one on the data disk does not fill it', SLOW, async t => {
     through: disk.through,
     dir: join(disk.inside, 'data'),
   })
+  await archived(client)
   const replies = new Set<string>()
   await until('records are given up', async () => {
     replies.add(await client.text('SET', 'k', noise(MIB / 2)))
@@ -201,4 +202,25 @@ t.test('one on the data disk does not fill it', SLOW, async t => {
   }
   t.same([...replies], ['+OK\r\n'])
   t.ok(statfsSync(disk.outside).bavail > 0)
+})
+
+t.test('one on the data disk gives up records that cannot fit, without waiting for its process', SLOW, async t => {
+  const disk = await smallDisk(t, 16)
+  if (disk === undefined) return t.skip('no small disk')
+  const options = { through: disk.through, dir: join(disk.inside, 'data') }
+  const { server, client } = await start(t, join(disk.inside, 'archive'), options)
+  await archived(client)
+  const writer = writerOf(server.pid)
+  process.kill(writer, 'SIGSTOP')
+  const replies = new Set<string>()
+  try {
+    for (let i = 0; i < 40; i++) {
+      replies.add(await client.text('SET', 'k', noise(MIB / 2)))
+      await client.command('SAVE')
+    }
+  } finally {
+    process.kill(writer, 'SIGCONT')
+  }
+  t.same([...replies], ['+OK\r\n'])
+  t.not((await info(client)).archive_gaps, '0')
 })
