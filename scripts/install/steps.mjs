@@ -31,6 +31,11 @@ export function report(message) {
 /** Runs a command, whose output is shown only if it fails. `options` are those of spawn(). */
 export async function runStep(title, command, args, options = {}) {
   report(title)
+  requireSuccess(title, await runQuietly(command, args, options))
+}
+
+/** Reports only the progress, and returns the command's status and output. */
+export async function runQuietly(command, args, options) {
   const began = performance.now()
   const child = spawn(command, args, { cwd: root, ...options, stdio: ['ignore', 'pipe', 'pipe'] })
   let output = ''
@@ -41,9 +46,13 @@ export async function runStep(title, command, args, options = {}) {
   }, PROGRESS_INTERVAL_MS)
   const [status] = await once(child, 'close').catch(error => [error.message])
   clearInterval(timer)
+  return { status: status ?? child.signalCode, output }
+}
+
+export function requireSuccess(title, { status, output }) {
   if (status === 0) return
   process.stderr.write(output)
-  throw new InstallError(`${title} failed (${status ?? child.signalCode})`)
+  throw new InstallError(`${title} failed (${status})`)
 }
 
 export function exitOnInstallError(error) {

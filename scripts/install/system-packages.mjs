@@ -3,7 +3,8 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { InstallError, runStep } from './steps.mjs'
+import { aptInstall } from './apt.mjs'
+import { InstallError } from './steps.mjs'
 
 const runs = command => spawnSync(`${command} --version`, { shell: true }).status === 0
 
@@ -51,10 +52,7 @@ export async function requirePackages(packages, purpose) {
   const missing = () => Object.keys(packages).filter(name => !packages[name]())
   let names = missing()
   if (names.length > 0 && process.getuid?.() === 0 && runs('apt-get')) {
-    // RUNLEVEL keeps services from starting. One unreachable source fails the update, but need not fail the install.
-    const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive', RUNLEVEL: '1' }
-    const command = `apt-get update -qq; apt-get install -y -qq --no-install-recommends ${names.join(' ')}`
-    await runStep(`installing ${names.join(', ')} with apt-get ${purpose}`, '/bin/sh', ['-c', command], { env })
+    await aptInstall(names, purpose)
     names = missing()
   }
   if (names.length === 0) return
