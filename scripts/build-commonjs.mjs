@@ -13,7 +13,7 @@ export async function buildCommonJs(dist, entries) {
     if (path.endsWith('.d.ts')) cpSync(join(dist, path), join(directory, path))
   }
   writeFileSync(join(directory, 'package.json'), '{ "type": "commonjs" }\n')
-  // Modules locate Lua scripts, the addon and worker files relative to their ES module.
+  // Modules locate the addon and worker files relative to their ES module.
   const moduleUrls = {
     name: 'module-urls',
     resolveImportMeta(property, { chunkId, moduleId }) {

@@ -3,7 +3,7 @@
 // out the type check.
 
 import { spawnSync } from 'node:child_process'
-import { chmodSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createRequire, SourceMap } from 'node:module'
 import { isAbsolute, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -13,6 +13,7 @@ import { rollup } from 'rollup'
 import { buildBundles, bundledChildren } from './build-bundles.mjs'
 import { buildCommonJs } from './build-commonjs.mjs'
 import { buildConsole } from './build-console.mjs'
+import { withInlinedLua } from './inline-lua.mjs'
 import { manifest } from './install/npm-packages.mjs'
 import { programTarget } from './install/program.mjs'
 import { withPlainMembers } from './plain-members.mjs'
@@ -32,6 +33,11 @@ const compiler = createRequire(import.meta.url).resolve('typescript/bin/tsc')
 const flags = ['-p', 'tsconfig.build.json', ...(process.argv.includes('--no-check') ? ['--noCheck'] : [])]
 const compiled = spawnSync(process.execPath, [compiler, ...flags], { cwd: root, stdio: 'inherit' })
 if (compiled.status !== 0) process.exit(1)
+
+for (const file of readdirSync(join(dist, 'sdk'), { recursive: true }).filter(name => name.endsWith('.js'))) {
+  const path = join(dist, 'sdk', file)
+  writeFileSync(path, withInlinedLua(readFileSync(path, 'utf8')))
+}
 
 // The libraries' public paths do not follow the layout of src/.
 for (const library of LIBRARIES) {

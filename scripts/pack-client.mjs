@@ -5,13 +5,13 @@
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
+import { withInlinedLua } from './inline-lua.mjs'
 import { manifest, packageDirectory, withBuildTools } from './install/npm-packages.mjs'
 import { exitOnInstallError, report, root, runStep } from './install/steps.mjs'
 
 const NAME = 'millrace-client'
 const LIBRARIES = fs.readdirSync(join(root, 'src/sdk')).filter(name => `./${name}` in manifest.exports)
 const TOOLS = ['esbuild', 'typescript', '@types/node', 'ioredis', 'devalue']
-const LUA_DIRECTORY = /LuaScripts\.from<\w+>\(new URL\('[./]+lua\/(\w+)\/', import\.meta\.url\)\)/g
 
 const read = (...path) => fs.readFileSync(join(...path), 'utf8')
 const sourceOf = library => join(root, 'src/sdk', library, 'index.ts')
@@ -43,17 +43,10 @@ The client libraries of Millrace: ${LIBRARIES.map(library => `\`${NAME}/${librar
 They need ioredis 6, or 5 from 5.11.1. The manual comes with the server: start with \`docs/guides/job-queue.md\`.
 `
 
-function luaFiles(directory, prefix = '') {
-  const path = join(root, 'lua', directory)
-  return Object.fromEntries(fs.readdirSync(path).map(file => [prefix + file, read(path, file)]))
-}
-
 const inlinedLua = {
   name: 'inlined-lua',
   setup({ onLoad }) {
-    const inline = (_, library) =>
-      `LuaScripts.of(${JSON.stringify({ ...luaFiles(library), ...luaFiles('client', '../client/') })})`
-    onLoad({ filter: /\.ts$/ }, ({ path }) => ({ contents: read(path).replace(LUA_DIRECTORY, inline), loader: 'ts' }))
+    onLoad({ filter: /\.ts$/ }, ({ path }) => ({ contents: withInlinedLua(read(path)), loader: 'ts' }))
   },
 }
 

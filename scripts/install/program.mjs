@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { Stamp } from './stamp.mjs'
 import { root, runStep } from './steps.mjs'
 
-const INPUTS = ['src', 'console', 'scripts', 'package.json', 'tsconfig.json', 'tsconfig.build.json']
+const INPUTS = ['src', 'lua', 'console', 'scripts', 'package.json', 'tsconfig.json', 'tsconfig.build.json']
 
 export const programTarget = {
   tools: ['typescript', 'rollup', '@types/node', '@types/redis-parser', 'esbuild', 'react', 'react-dom', 'uplot'],

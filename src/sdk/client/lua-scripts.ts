@@ -56,7 +56,7 @@ export class LuaScripts<Name extends string = string> {
     return LuaScripts.#assemble(readdirSync(path), file => readFileSync(join(path, file), 'utf8'))
   }
 
-  /** As from(), with the texts by file name. scripts/pack-client.mjs turns each call of from() into this. */
+  /** As from(), with the texts by file name. scripts/inline-lua.mjs turns each call of from() into this. */
   static of<Name extends string = string>(files: Readonly<Record<string, string>>): LuaScripts<Name> {
     return LuaScripts.#assemble(Object.keys(files), file => files[file])
   }

@@ -1,5 +1,6 @@
 import { cpSync, readFileSync, symlinkSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { buildSync } from 'esbuild'
 import t from 'tap'
 import { SLOW } from '../../support/slow.js'
 import { filesIn, textOf } from '../../support/sources.js'
@@ -48,4 +49,20 @@ t.test('the libraries work from ESM and CommonJS without the addon and lmdb', SL
   t.teardown(() => server.stop())
   checkLibraries(t, project, process.execPath, String(server.port))
   t.match(run(modules, [process.execPath, 'millrace/dist/millrace.js', 'worker', '--help']).stdout, /usage/i)
+})
+
+t.test('the libraries can be bundled and minified', SLOW, async t => {
+  const dir = tempDir(t)
+  const libraries = ['delivery', 'mailbox', 'queue', 'worker']
+  const loaders = {
+    import: (name: string) => `import * as ${name} from 'millrace/${name}'`,
+    require: (name: string) => `const ${name} = require('millrace/${name}')`,
+  }
+  const use = `console.log([${libraries}].map(library => Object.keys(library).length > 0).join())`
+  for (const [loader, load] of Object.entries(loaders)) {
+    const stdin = { contents: [...libraries.map(load), use].join('\n'), resolveDir: ROOT }
+    const outfile = join(dir, `${loader}.cjs`)
+    buildSync({ stdin, outfile, bundle: true, minify: true, platform: 'node' })
+    t.equal(run(dir, [process.execPath, outfile]).stdout, 'true,true,true,true\n', loader)
+  }
 })
