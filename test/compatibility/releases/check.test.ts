@@ -1,10 +1,11 @@
 // The parts of the release check, on small packages and test files of their own.
 
-import { writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
+import { fingerprintOf } from './fingerprint.js'
 import { checkTypes } from './old-types.js'
 import { publicUse } from './public-use.js'
 import { judge } from './verdict.js'
@@ -74,4 +75,19 @@ t.test('a failure that is not listed and a name that matches no failure are both
     unlisted: ['file > addMany'],
     stale: ['file > fixed'],
   })
+})
+
+t.test('a test keeps its fingerprint when it moves or is marked as slow, but not when it changes', async t => {
+  const fingerprint = (folder: string, text: string, data = '1'): string => {
+    const directory = tempDir(t)
+    mkdirSync(join(directory, folder), { recursive: true })
+    writeFileSync(join(directory, folder, 'keys.jsonl'), data)
+    writeFileSync(join(directory, folder, 'a.test.ts'), `${text}\nload('${folder}/keys.jsonl')`)
+    return fingerprintOf(directory, [`${folder}/a.test.ts`])
+  }
+  const text = "t.test('a', t => t.equal(f(), 1))"
+  const original = fingerprint('test/old', text)
+  t.equal(fingerprint('test/new/place', `// Moved.\n${text.replace(',', ', SLOW,')}`), original)
+  t.not(fingerprint('test/old', text.replace('1', '2')), original)
+  t.not(fingerprint('test/old', text, '2'), original)
 })

@@ -1,7 +1,7 @@
 // The releases of scripts/releases.json, and their files from the history of the repository.
 
 import { execFileSync } from 'node:child_process'
-import { existsSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { ROOT, textOf } from '../../support/sources.js'
 
@@ -17,6 +17,9 @@ export type EntryPoints = ReadonlyMap<string, string>
 
 /** The oldest release comes first. */
 export const RELEASES: readonly Release[] = JSON.parse(textOf('scripts/releases.json'))
+
+export const filesAt = (path: string): string[] =>
+  statSync(path).isDirectory() ? readdirSync(path).flatMap(name => filesAt(join(path, name))) : [path]
 
 /** Writes the release's files to `directory`, where they use this checkout's packages. */
 export function unpack({ commit }: Release, directory: string, paths: readonly string[]): void {

@@ -1,13 +1,13 @@
 // Prepares a release's tests and examples to run against this checkout's build.
 
-import { createHash } from 'node:crypto'
 import * as fs from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
 import type { BuildOptions, Plugin } from 'esbuild'
 import { ROOT } from '../../support/sources.js'
-import { entryPointsOf, unpack } from './history.js'
+import { fingerprintOf } from './fingerprint.js'
+import { entryPointsOf, filesAt, unpack } from './history.js'
 import type { Release } from './history.js'
 import { publicUse } from './public-use.js'
 import type { Provider, PublicUse } from './public-use.js'
@@ -39,8 +39,6 @@ const BUNDLE = {
 } satisfies BuildOptions
 
 const read = (path: string): string => fs.readFileSync(path, 'utf8')
-const filesAt = (path: string): string[] =>
-  fs.statSync(path).isDirectory() ? fs.readdirSync(path).flatMap(name => filesAt(join(path, name))) : [path]
 
 /** Returns a function that makes the Provider for a file under test/. */
 async function providers(directory: string): Promise<(path: string) => Provider> {
@@ -71,20 +69,6 @@ function installBuild(directory: string): void {
     fs.cpSync(join(ROOT, name), join(directory, name), { recursive: true, filter })
   }
   for (const name of ['lua', 'native']) fs.symlinkSync(join(ROOT, name), join(directory, name))
-}
-
-/** Covers the test, its helpers, and the programs and documents that they name. test/support only supplies servers. */
-function fingerprintOf(directory: string, modules: readonly string[]): string {
-  const hash = createHash('sha256')
-  for (const module of modules.filter(path => /^test\/(?!support\/)/.test(path)).sort()) {
-    const text = read(join(directory, module)).replaceAll(pathToFileURL(directory).href, '')
-    hash.update(module + text)
-    for (const [name] of text.matchAll(/examples\/\w+|[\w./-]+\.(md|mjs|jsonl|lua|ts)(?=')/g)) {
-      const places = [join(directory, name), join(directory, dirname(module), name)]
-      for (const path of places.filter(fs.existsSync).flatMap(filesAt)) hash.update(read(path))
-    }
-  }
-  return hash.digest('hex')
 }
 
 /** @param unwantedIn gives the titles of a file's cases that must not run */

@@ -34,8 +34,8 @@ for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exi
 
 /** What differs from each release, whether it is listed or not. */
 const found = new Map(releases.map(({ version }) => [version, [] as string[]]))
-/** The tests by fingerprint, each with the releases that share it. */
-const runs = new Map<string, { test: OldTest; directory: string; versions: string[] }>()
+/** The tests by fingerprint, each with its path in every release that shares it. */
+const runs = new Map<string, { test: OldTest; directory: string; paths: [version: string, file: string][] }>()
 const unmatched = new Set(selection.filter(at => at !== 'types'))
 const notes: string[] = []
 let passed = 0
@@ -71,8 +71,8 @@ async function planTests(release: Release): Promise<void> {
       found.get(version)!.push(test.file)
       continue
     }
-    if (!runs.has(test.fingerprint)) runs.set(test.fingerprint, { test, directory, versions: [] })
-    runs.get(test.fingerprint)!.versions.push(version)
+    if (!runs.has(test.fingerprint)) runs.set(test.fingerprint, { test, directory, paths: [] })
+    runs.get(test.fingerprint)!.paths.push([version, test.file])
   }
   const files = tests.filter(({ hasCases }) => !hasCases).map(({ file }) => file)
   const cases = tests.flatMap(test => (test.hasCases ? test.privateCases.map(title => `${test.file} > ${title}`) : []))
@@ -83,15 +83,17 @@ async function planTests(release: Release): Promise<void> {
 }
 
 async function runTests(): Promise<void> {
-  const tasks = Array.from(runs.values(), ({ test, directory, versions }) => async () => {
+  const tasks = Array.from(runs.values(), ({ test, directory, paths }) => async () => {
     const run = await runOldTest(test, directory, values.verbose === true)
-    const isFine = versions.every(version => judge(listedFor(version), run.failures).unlisted.length === 0)
+    const versions = paths.map(([version]) => version)
+    const failuresAt = (file: string): string[] => run.failures.map(name => name.replace(test.file, file))
+    const isFine = paths.every(([version, file]) => judge(listedFor(version), failuresAt(file)).unlisted.length === 0)
     const counts = `${run.passed} passed, ${run.failures.length} differ, CPU ${childCpuSeconds().toFixed(1)} s`
     console.log(`${isFine ? 'ok' : 'FAILED'} ${versions.join(', ')} ${test.file}: ${counts}`)
     if (!isFine || (values.verbose && run.failures.length > 0)) {
       console.log(indented(run.output.replace(/^ *ok \d.*\n/gm, '')))
     }
-    for (const version of versions) found.get(version)!.push(...run.failures)
+    for (const [version, file] of paths) found.get(version)!.push(...failuresAt(file))
     notes.push(...run.skips.map(name => `skipped: ${versions.join(', ')} ${name}`))
     passed += run.passed
   })
