@@ -20,6 +20,7 @@ import type { Pause } from './clients/pause.js'
 import type { ClientSession } from './clients/session.js'
 import { diskRefusal, requestBytes, transactionDiskRefusal } from './disk-admission.js'
 import { fitsDirectory, newKeyRefusal, transactionNewKeyRefusal } from './key-admission.js'
+import type { OutputAdmission } from './output-admission.js'
 import type { ReplyGate } from './reply-gate.js'
 import { ScriptOverdraft } from './script-overdraft.js'
 import type { ScriptRun } from './script-overdraft.js'
@@ -30,6 +31,7 @@ export interface AdmissionState {
   readonly pause: Pause
   readonly tick: { readonly gate: ReplyGate | undefined; readonly stableRun: number }
   readonly keyspace: Keyspace
+  readonly runner: { readonly context: { readonly output: OutputAdmission } }
   /** See Executor. */
   readonly loading: boolean
   readonly held: boolean
@@ -84,6 +86,7 @@ export class Admission {
     if (session.ordinaryInRun !== this.#state.tick.stableRun && !this.#findsOrdinary(session)) return false
     if (!command.isData || !command.takes(request.argc) || request.large !== undefined) return false
     if ((command.flags & Flag.Write) === 0) return true
+    if (session.isScript && this.#overdraftRefusal(command, request) !== undefined) return false
     const { server, keyspace } = this.#state
     return server.durability.growthRefusal?.(requestBytes(request)) === undefined && fitsDirectory(keyspace, request)
   }
@@ -194,7 +197,9 @@ export class Admission {
     if (fault !== undefined) return fault
     const { databaseIndex } = session
     if (run !== undefined) {
-      const refusal = this.#overdraft.diskRefusal(server, run, command, request, allowsOom(run))
+      const refusal =
+        this.#overdraft.diskRefusal(server, run, command, request, allowsOom(run)) ??
+        this.#overdraftRefusal(command, request)
       return refusal ?? this.#overdraft.newKeyRefusal(server, run, databaseIndex, command, request)
     }
     const queue = command === this.#exec ? session.multi : undefined
@@ -204,6 +209,11 @@ export class Admission {
     return queue
       ? transactionNewKeyRefusal(keyspace, databaseIndex, queue)
       : newKeyRefusal(keyspace, databaseIndex, command, request)
+  }
+
+  #overdraftRefusal({ flags }: CommandEntry, request: Request): string | undefined {
+    if ((flags & Flag.DenyOom) === 0) return undefined
+    return this.#state.runner.context.output.overdraftRefusal(requestBytes(request))
   }
 
   #needsFreshData({ multi }: ClientSession, command: CommandEntry): boolean {

@@ -19,6 +19,7 @@ import type { EffectArgument, EffectSink } from '../storage/wal/effects.js'
 import type { Database, Keyspace } from '../keyspace/keyspace.js'
 import type { BlockedClients } from './clients/blocked-clients.js'
 import type { Notifier } from './clients/keyspace-events.js'
+import { OutputAdmission } from './output-admission.js'
 import { STREAMS_MAX } from './scheduler/reply-streams.js'
 import type { ReplyStreams } from './scheduler/reply-streams.js'
 import type { ClientSession } from './clients/session.js'
@@ -66,6 +67,7 @@ export class ExecContext implements CommandContext {
   caughtErrors = 0
   /** Changes since the start of the outermost command. */
   dirty = 0
+  readonly output: OutputAdmission
 
   readonly #parts: ContextParts
   readonly #sink: EffectSink
@@ -86,6 +88,7 @@ export class ExecContext implements CommandContext {
     this.settings = parts.server.config.values
     this.keyspace = parts.keyspace
     this.transaction = transaction
+    this.output = new OutputAdmission(parts.server, parts.keyspace.rows)
     this.db = parts.keyspace.database(0)
   }
 
@@ -98,6 +101,7 @@ export class ExecContext implements CommandContext {
     if (this.#members.length > 0) this.#members.length = 0
     this.#commandDirty = 0
     this.#explicitEffects = 0
+    this.output.begin()
     this.#reservedBytes = 0
     this.keyspace.rows.attempt.changes.journaled()
     this.keyspace.rows.packed?.bound.beginCommand()
@@ -124,6 +128,7 @@ export class ExecContext implements CommandContext {
   /** After a command: journals its request if it changed something and named no effect. */
   settle(failed: boolean): void {
     if (!failed) this.#addRequest()
+    this.output.settle(failed, this.#depth === 0)
     this.#reservedBytes = 0
     this.settlePrefixes()
     if (this.keyspace.timers.written.length > 0) this.#settlePolicies()
@@ -207,6 +212,13 @@ export class ExecContext implements CommandContext {
   reserveEffects(bytes: number): void {
     if (!this.replaying) this.#sink.reserve?.(bytes)
     this.#reservedBytes += bytes
+  }
+
+  reserveOutput(bytes: number): void {
+    if (this.replaying) return this.keyspace.rows.noteOutput?.(bytes)
+    // A side effect that found no room has left no count.
+    const journalBytes = this.#reservedBytes === Infinity ? bytes : this.#reservedBytes
+    this.output.reserve(bytes, journalBytes, this.inGroup && (this.#recordOpen || this.session.isScript === true))
   }
 
   /** False if there is no room, and from then until the command ends, so that a key which it found stays. */

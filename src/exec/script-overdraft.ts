@@ -1,5 +1,6 @@
 // A script that has written may finish although the disk or the key directory is full, so that nothing is left half
 // done. Scripts that have drawn on that allowance are refused at their first write once it runs short.
+// output-admission.ts limits what a single run may add to the disk.
 
 import type { Server } from '../commands/table/server.js'
 import type { CommandEntry } from '../commands/table/table.js'

@@ -6,6 +6,7 @@ import { requireEntries } from '../base/working-memory.js'
 import { Denied } from '../commands/acl/acl-selector.js'
 import type { Transaction } from '../commands/table/context.js'
 import type { Stats } from '../commands/table/server.js'
+import { Flag } from '../commands/table/spec.js'
 import type { CommandEntry } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
@@ -103,7 +104,9 @@ export class Transactions implements Transaction {
     session.reply.array(multi.commands.length)
     context.enterGroup()
     context.mayBlock = false
+    context.output.queuedBytes = multi.bytes
     for (const queued of multi.commands) {
+      context.output.queuedBytes -= queued.request.to - queued.request.from
       if (session.reply.exhaustsMemory()) session.reply.error(replyErrors.noMemory)
       else if (this.#mayStillRun(queued, session)) this.#host.callInside(queued.command, session, queued.request)
     }
@@ -119,8 +122,16 @@ export class Transactions implements Transaction {
     session.lastCommand = 'exec'
   }
 
-  /** The user's rules may have changed since the command was queued; then it is answered with an error. */
+  /**
+   * Answers with an error if the user's rules have changed since the command was queued. So it does for a write after
+   * one that did not fit on the disk, which might otherwise delete the source of a copy that was never made.
+   */
   #mayStillRun({ command, request }: QueuedCommand, session: ClientSession): boolean {
+    const { refusal } = this.#host.context.output
+    if (refusal !== undefined && (this.#admission.flagsOf(command, request) & (Flag.Write | Flag.MayReplicate)) !== 0) {
+      session.reply.error(refusal)
+      return false
+    }
     const denial = this.#admission.denial(session, command, request, 'multi')
     if (denial === undefined) return true
     session.reply.error(`${RULES_CHANGED}${DENIED_AT_EXEC[denial.reason]}`)

@@ -26,6 +26,8 @@ export interface Rows {
   beforeSnapshot?(prepare: () => void): void
   /** Without it, every value has rows of its own. */
   readonly packed?: PackedStore | undefined
+  /** Counts stored data that the journal's size does not show. See PendingOutput. */
+  noteOutput?(bytes: number): void
   /** Absent where no write is refused for lack of disk space. */
   readonly claims?: SpaceClaims
   /** A new id for an object or a tree; never given out twice in a data directory. */

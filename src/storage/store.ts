@@ -454,6 +454,11 @@ export class Store implements Rows {
     return this.#coordinator.backlog.fault ?? this.disk.moveRefusal(bytes, plannedBytes)
   }
 
+  /** See DiskSpace.overdraftRefusal. */
+  overdraftRefusal(bytes: number, outputBytes: number): string | undefined {
+    return this.disk.overdraftRefusal(bytes, outputBytes)
+  }
+
   /** See DiskSpace.keepRoomForMove. */
   keepRoomForMove(bytes: number): string | undefined {
     return this.disk.keepRoomForMove(bytes)
@@ -462,6 +467,10 @@ export class Store implements Rows {
   /** See DiskSpace.canSpare. */
   canSpare(bytes: number): boolean {
     return this.disk.canSpare(bytes)
+  }
+
+  noteOutput(bytes: number): void {
+    this.disk.output.add(bytes)
   }
 
   get claims(): DiskSpace['claims'] {

@@ -129,6 +129,8 @@ export class FakeContext implements CommandContext {
     this.#changed = true
   }
   reserveEffects(): void {}
+  reserveOutput(): void {}
+
   reserveSideEffect(): boolean {
     return true
   }

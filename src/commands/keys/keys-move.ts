@@ -181,7 +181,10 @@ const copy = defineCommand({
     const before = target.findToWrite(to)?.type
     if (before !== undefined && !replace) return ctx.reply.integer(0)
     if (source.type === 'stream') requireDeadLetterAccess(ctx, to, source.value as StreamValue)
-    const entry = target.put(to, source.value.copy())
+    const { value } = source
+    const claimedBytes = value.object && ctx.keyspace.rows.claims?.of(value.object.id)
+    ctx.reserveOutput(value.memoryUsage() + (claimedBytes ?? 0))
+    const entry = target.put(to, value.copy())
     noteArrival(ctx, target, entry)
     if (source.expireAtMs !== 0) target.setExpiry(entry, source.expireAtMs)
     ctx.changed()

@@ -9,6 +9,7 @@ import { PayloadError, UnsupportedTypeError } from '../../rdb/payload-error.js'
 import type { KeyValue } from '../../types/key-value.js'
 import type { Args } from '../table/args.js'
 import { notifyOverwrite } from '../shared/overwrite-events.js'
+import { reserveValue } from '../shared/room.js'
 import type { CommandContext } from '../table/context.js'
 import { wholeMs } from '../shared/expire-time.js'
 import { listpackLimits } from '../hash/hash-store.js'
@@ -111,12 +112,14 @@ export const restore = defineCommand({
     if (ttl instanceof ReplyError) throw ttl
     const given = ctx.request.bytes(PAYLOAD_AT)
     const { value, payload } = restored(ctx, key, given)
+    const expireAtMs = expireAtMsOf(ttl, absolute, ctx.nowMs)
+    // At replay a past time is kept: the removal of the key follows in the journal.
+    const hasExpired = expireAtMs !== 0 && expireAtMs <= ctx.nowMs && !ctx.replaying
+    if (!hasExpired) reserveValue(ctx, value)
     const before = ctx.db.findEvenExpired(key)?.type
     const removed = ctx.db.remove(key)
-    const expireAtMs = expireAtMsOf(ttl, absolute, ctx.nowMs)
     ctx.reply.ok()
-    // At replay a past time is kept: the removal of the key follows in the journal.
-    if (expireAtMs !== 0 && expireAtMs <= ctx.nowMs && !ctx.replaying) {
+    if (hasExpired) {
       value.drop()
       if (!removed) return
       ctx.effect('DEL', key)

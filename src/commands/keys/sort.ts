@@ -217,7 +217,9 @@ function store(ctx: CommandContext, key: string, values: readonly string[]): voi
     return
   }
   const headerBytes = Math.ceil(values.length / EFFECT_ELEMENTS_MAX + 1) * (key.length + 64)
-  ctx.reserveEffects(values.reduce((bytes, value) => bytes + value.length + 16, headerBytes))
+  const bytes = values.reduce((sum, value) => sum + value.length + 16, headerBytes)
+  ctx.reserveEffects(bytes)
+  ctx.reserveOutput(bytes)
   const list = createList(ctx, key)
   for (const value of values) list.pushLast(Buffer.from(value, 'latin1'))
   if (existed) ctx.effect('DEL', key)

@@ -7,6 +7,7 @@ import { MAP_ENTRY_BYTES, WorkingMemory, STRING_BYTES } from '../../base/working
 import { SetValue } from '../../types/set/set-value.js'
 import type { Args } from '../table/args.js'
 import { notifyOverwrite } from '../shared/overwrite-events.js'
+import { reserveValue } from '../shared/room.js'
 import type { CommandContext } from '../table/context.js'
 import { parseKeys } from '../keys/keys.js'
 import { integersMax, setAt } from './set-store.js'
@@ -107,6 +108,7 @@ function storeResult(ctx: CommandContext, name: string, operation: Operation, to
   const before = ctx.db.peek(to)?.type
   const existed = before !== undefined
   if (result !== undefined) {
+    reserveValue(ctx, result)
     ctx.db.put(to, result)
     notifyOverwrite(ctx, to, before, 'set')
     ctx.notify('s', name, to)

@@ -1,6 +1,7 @@
-// The checks of memory and disk space, for a command that is admitted without them because it may change nothing.
+// The checks of memory and disk space, for a command whose request does not tell what it will add.
 
 import { ReplyError } from '../../base/errors.js'
+import type { KeyValue } from '../../types/key-value.js'
 import type { CommandContext } from '../table/context.js'
 
 export const OUT_OF_MEMORY = "OOM command not allowed when used memory > 'maxmemory'."
@@ -14,4 +15,14 @@ export function requireMemoryRoom({ server }: CommandContext): void {
 export function requireDiskRoom({ server, request }: CommandContext): void {
   const refusal = server.durability.growthRefusal?.(request.to - request.from)
   if (refusal !== undefined) throw new ReplyError(refusal)
+}
+
+/** As ctx.reserveOutput(), for a new value that no key has yet. A refused value is dropped. @throws ReplyError */
+export function reserveValue(ctx: CommandContext, value: KeyValue): void {
+  try {
+    ctx.reserveOutput(value.memoryUsage())
+  } catch (error) {
+    value.drop()
+    throw error
+  }
 }

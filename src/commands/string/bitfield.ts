@@ -119,6 +119,7 @@ function runWrites(ctx: CommandContext, { key, operations, writtenBytes }: Bitfi
   // Cold chunks can be fetched in the background only before the first change.
   for (const operation of operations) readField(before, operation)
   const grows = writtenBytes > (before?.length ?? 0)
+  if (grows) ctx.reserveOutput(writtenBytes - (before?.length ?? 0))
   let value = before ?? storeZeros(ctx, key, writtenBytes)
   if (grows && entry !== undefined) {
     value = stringToChange(ctx, entry, writtenBytes)

@@ -56,6 +56,7 @@ const setbit = defineCommand({
     const entry = stringEntryToWrite(ctx, key)
     const before = entry === undefined ? 0 : stringOf(entry).length
     const length = Math.max(before, Math.floor(offset / 8) + 1)
+    if (length > before) ctx.reserveOutput(length - before)
     const value = entry === undefined ? storeZeros(ctx, key, length) : stringToChange(ctx, entry, length)
     const old = value.setBit(offset, Number(bit))
     if (entry === undefined || old !== Number(bit) || length !== before) {
@@ -217,6 +218,7 @@ const bitop = defineCommand({
     const length = values.reduce((longest, value) => Math.max(longest, value?.length ?? 0), 0)
     const entry = ctx.db.findToWrite(target)
     if (length > 0) {
+      ctx.reserveOutput(length)
       const before = entry?.type
       if (isLong(ctx, length)) {
         const bytes = chunkBytes(ctx, length)

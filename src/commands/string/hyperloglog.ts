@@ -126,6 +126,8 @@ const pfmerge = defineCommand({
       if (registers[i] > 0) sketch.raise(i, registers[i], ctx.settings.hllSparseMaxBytes)
     }
     sketch.invalidateCount()
+    const growth = sketch.bytes.length - (entry === undefined ? 0 : stringOf(entry).length)
+    if (growth > 0) ctx.reserveOutput(growth)
     store(ctx, keys[0], entry, sketch)
     ctx.notify('$', 'pfadd', keys[0])
     ctx.reply.ok()

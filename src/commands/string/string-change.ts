@@ -75,6 +75,7 @@ const setrange = defineCommand({
     if (chunk.length === 0) return ctx.reply.integer(before)
     checkLength(ctx, offset + chunk.length)
     const length = Math.max(before, offset + chunk.length)
+    if (offset > before) ctx.reserveOutput(length - before)
     const value = entry === undefined ? storeZeros(ctx, key, length) : stringToChange(ctx, entry, length)
     value.overwrite(offset, chunk)
     ctx.changed()

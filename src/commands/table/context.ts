@@ -47,6 +47,12 @@ export interface CommandContext {
    * @throws ReplyError when the record would be too large, or memory is short
    */
   reserveEffects(bytes: number): void
+  /**
+   * Makes room on the disk for `bytes` of new data. A write that can store much more than its request calls this once,
+   * after reserveEffects() and before it changes anything.
+   * @throws ReplyError when they do not fit, but never in a replay
+   */
+  reserveOutput(bytes: number): void
   /** Journals the request now, if changed() called for that, so that further effects can follow it. */
   journalRequest?(): void
   /** Holds the reply until the journal is synced, for a command that confirms what an earlier one wrote. */

@@ -136,6 +136,8 @@ export interface Durability {
    * @param plannedBytes of moves that the command will record before this one
    */
   moveRefusal?(bytes: number, plannedBytes?: number): string | undefined
+  /** As growthRefusal(), for the next write of a script or transaction that should finish. It may use the reserve. */
+  overdraftRefusal?(bytes: number, outputBytes: number): string | undefined
   /** Makes producers leave room for such a move later. Returns why not ('MISCONF …'), or undefined. */
   keepRoomForMove?(bytes: number): string | undefined
   /** Whether the disk has room for `bytes` that a consumer's command could do without. */

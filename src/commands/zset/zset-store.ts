@@ -3,6 +3,7 @@
 import { ZsetValue } from '../../types/zset/zset-value.js'
 import type { ScoredMember, ZsetLimits } from '../../types/zset/zset-value.js'
 import { notifyOverwrite } from '../shared/overwrite-events.js'
+import { reserveValue } from '../shared/room.js'
 import type { CommandContext } from '../table/context.js'
 
 /** The sorted set of a key, looked up as Redis' reading commands do. @throws ReplyError WRONGTYPE */
@@ -27,7 +28,9 @@ export function storeMembers(ctx: CommandContext, key: string, members: readonly
   const before = ctx.db.peek(key)?.type
   const existed = before !== undefined
   if (members.length > 0) {
-    ctx.db.put(key, ZsetValue.of(ctx.keyspace.rows, members, zsetLimits(ctx)))
+    const zset = ZsetValue.of(ctx.keyspace.rows, members, zsetLimits(ctx))
+    reserveValue(ctx, zset)
+    ctx.db.put(key, zset)
     notifyOverwrite(ctx, key, before, 'zset')
     ctx.notify('z', event, key)
   } else if (existed) {

@@ -456,6 +456,7 @@ export class CheckpointCoordinator {
     packed.padsBlocks = disk.fault !== undefined
     const point = this.#replayPoint
     sink.staging.snapshots++
+    disk.output.snapshot()
     arena.lend()
     this.memory.reset()
     this.throttle.checkpointStarted(this.checkpoints.lastSeconds * 1e6)
@@ -482,6 +483,7 @@ export class CheckpointCoordinator {
     const journal = this.#parts.sink.opened
     this.#parts.refreshReaders()
     this.#parts.ids.committed()
+    this.#parts.disk.output.committed()
     this.#position = this.#snapshotPosition
     this.#committedCommands = this.#snapshotCommands
     const { bytes, rows } = this.checkpoints.sent

@@ -10,6 +10,7 @@ import { isSpaceFailure, MAP_FULL } from '../system-error.js'
 import { copyOnWriteWarning, isCopyOnWrite } from './copy-on-write.js'
 import { DiskReserve } from './disk-reserve.js'
 import { SPARSE_BYTES_MIN, unallocatedBytes } from './holes.js'
+import { PendingOutput } from './pending-output.js'
 import { SpaceClaims } from './space-claims.js'
 import { allowingForHoles, clamp, defaultReserve, hardAllowance, headroomOf, judge } from './space-policy.js'
 import { AMPLE_VOLUME, softAllowance, volumeRoomOf, withoutHoles } from './space-policy.js'
@@ -35,6 +36,10 @@ const QUICK_RETRIES = 2
 const URGENT_KEEP_SHARE = 1 / 8
 /** Optional data stops this fraction of the reserve before dead letters do, so that it leaves them room. */
 const LETTERS_SHARE = 3 / 8
+/** A script or transaction that adds no more than this fraction of the reserve is never stopped halfway. */
+const UNCHECKED_SHARE = 1 / 16
+/** With less than this in the reserve file and the file system together, no checkpoint can store a deletion. */
+const KEPT_BYTES_MIN = 16 * 1024
 
 const DISK_FULL = 'The disk is full: no space left on device (ENOSPC) beyond the reserve'
 const DOES_NOT_FIT =
@@ -61,6 +66,7 @@ interface View {
 export class DiskSpace {
   readonly reserve: DiskReserve
   readonly claims = new SpaceClaims()
+  readonly output = new PendingOutput()
   /** Why writes that add data are refused, as an error reply. */
   fault: string | undefined = undefined
   headroom: Headroom = headroomOf(false, [])
@@ -141,6 +147,29 @@ export class DiskSpace {
     return this.fault ?? this.#sizeRefusal(bytes + newClaims, this.#journalBytesMax)
   }
 
+  /**
+   * As refusal(), for the next write of a script or transaction that should finish. It may use the reserve, but for
+   * the part that deletions need. Its output may exceed the quota by a reserve.
+   * @param outputBytes what the script or transaction will add to `output`, this write included
+   */
+  overdraftRefusal(bytes: number, outputBytes: number): string | undefined {
+    if (this.#fitsOverdraft(bytes, outputBytes)) return undefined
+    // With no space left to keep for deletions, a refusal saves nothing. The write waits for the journal instead.
+    if (outputBytes === 0 && this.#figures.diskFreeBytes + this.reserve.bytes < KEPT_BYTES_MIN) return undefined
+    return this.fault ?? DOES_NOT_FIT
+  }
+
+  #fitsOverdraft(bytes: number, outputBytes: number): boolean {
+    const { diskReserveBytes } = this.#figures
+    const uncheckedBytes = diskReserveBytes * UNCHECKED_SHARE
+    const openBytes = this.#parts.sink.opened?.openBytes ?? 0
+    if (openBytes === 0 && this.volumeRoom.depleted) return false
+    if (openBytes + bytes + outputBytes <= uncheckedBytes) return true
+    if (outputBytes > Math.max(this.#journalBytesMax, 0) + diskReserveBytes) return false
+    // A loop ends right at the limit, so its writes count twice: their pages can be much larger than their records.
+    return this.#sizeRefusal(2 * openBytes + bytes + outputBytes, this.#moveBytesMax - uncheckedBytes) === undefined
+  }
+
   /** Whether there is room for `bytes` that a consumer could do without. They may use the reserve, but no claim. */
   canSpare(bytes: number): boolean {
     const commandBytes = bytes + (this.#parts.sink.opened?.openBytes ?? 0)
@@ -174,7 +203,7 @@ export class DiskSpace {
   #sizeRefusal(bytes: number, journalBytesMax: number): string | undefined {
     const journal = this.#parts.sink.opened
     if (journal === undefined) return undefined
-    const room = journalBytesMax - journal.bufferedBytes - bytes
+    const room = journalBytesMax - journal.bufferedBytes - this.output.bytes - bytes
     if (this.#journalBytes <= room || journal.bytes <= room) return undefined
     this.#refusedForSize = true
     return DOES_NOT_FIT
@@ -191,7 +220,7 @@ export class DiskSpace {
 
   /** Disk space that a checkpoint of these changes needs, about: LMDB copies each page that it changes. */
   checkpointCost(bytes: number, rows: number): number {
-    this.#latestCost = bytes + Math.min(rows * this.#parts.environment.pageBytes, this.#usedBytes)
+    this.#latestCost = bytes + this.output.bytes + Math.min(rows * this.#parts.environment.pageBytes, this.#usedBytes)
     return this.#latestCost
   }
 
@@ -274,7 +303,7 @@ export class DiskSpace {
 
   /** What the accepted writes may come to. */
   get #expectedBytes(): number {
-    return this.#usedBytes + 2 * this.#journalBytes + this.claims.bytes
+    return this.#usedBytes + 2 * this.#journalBytes + this.output.bytes + this.claims.bytes
   }
 
   get #returnedBytes(): number {

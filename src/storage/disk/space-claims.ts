@@ -10,6 +10,10 @@ export class SpaceClaims {
   /** Meanwhile a claim of 0 is kept too, because it outdates what the store holds. */
   #isRestoring = true
 
+  of(objectId: number): number {
+    return this.#byObject.get(objectId) ?? 0
+  }
+
   set(objectId: number, bytes: number): void {
     this.bytes += bytes - (this.#byObject.get(objectId) ?? 0)
     assert(this.bytes >= 0, 'no claim is released twice')

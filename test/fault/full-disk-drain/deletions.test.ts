@@ -2,12 +2,14 @@
 
 import t from 'tap'
 import { SLOW } from '../../support/slow.js'
-import { fullDiskRig, objectOf, text } from './rig.js'
+import { payloadOf } from '../../unit/rdb/rdb-fixture.js'
+import { DISK_MIB, fullDiskRig, objectOf, text } from './rig.js'
 
 t.setTimeout(900_000)
 const ALLOW_OOM = "#!lua flags=allow-oom\nreturn redis.call('RPUSH', KEYS[1], ARGV[1])"
 const FILLERS: Record<string, (n: number) => string[]> = {
   'an allow-oom script': () => ['EVAL', ALLOW_OOM, '1', 'list', text(1000)],
+  'a series of new allow-oom scripts': n => ['EVAL', `${ALLOW_OOM} -- ${n}`, '1', 'list', text(1000)],
   'XTENANT SET': () => ['XTENANT', 'SET', 'q', 'g', text(200), 'MAXPENDING', '5'],
 }
 
@@ -29,3 +31,120 @@ for (const [name, filler] of Object.entries(FILLERS)) {
     rig.hasNotFailed()
   })
 }
+
+type Rig = NonNullable<Awaited<ReturnType<typeof fullDiskRig>>>
+const DISK_BYTES = DISK_MIB << 20
+const REFUSED = /MISCONF/
+const ITEM_BYTES = 500
+const pushed = () => ['RPUSH', 'a', text(ITEM_BYTES)]
+
+/** Grows the store to this share of the disk. */
+async function grow(rig: Rig, share: number, command: () => string[]): Promise<void> {
+  while ((await rig.info('store_live_bytes')) < share * DISK_BYTES) {
+    await Promise.all(Array.from({ length: 100 }, () => rig.call(command())))
+    await rig.run('SAVE')
+  }
+}
+
+/** A command that grows the key `a`, and commands that would store as much again in `b`. */
+const COPIERS: Record<string, [() => string[], string[]]> = {
+  list: [pushed, ['SORT a BY nosort STORE b']],
+  hash: [() => ['HSET', 'a', text(10), text(ITEM_BYTES)], []],
+  stream: [() => ['XADD', 'a', '*', 'v', text(ITEM_BYTES)], []],
+  set: [() => ['SADD', 'a', text(ITEM_BYTES)], ['SUNIONSTORE b a', 'SINTERSTORE b a', 'SDIFFSTORE b a']],
+  'sorted set': [
+    () => ['GEOADD', 'a', '0', '0', text(100)],
+    [
+      'ZUNIONSTORE b 1 a',
+      'ZINTERSTORE b 1 a',
+      'ZDIFFSTORE b 1 a',
+      'ZRANGESTORE b a 0 -1',
+      'GEORADIUS a 0 0 1 km STORE b',
+    ],
+  ],
+}
+
+for (const [type, [filler, lines]] of Object.entries(COPIERS)) {
+  t.test(`a copy of a ${type} that does not fit is refused, and changes nothing`, SLOW, async t => {
+    const rig = await fullDiskRig(t)
+    if (rig === undefined) return
+    await grow(rig, 0.5, filler)
+    for (const line of ['COPY a b REPLACE', ...lines]) {
+      await rig.run('SET b old')
+      await t.rejects(rig.run(line), REFUSED, line)
+      t.equal(await rig.run('SAVE; GET b'), 'old')
+    }
+    await rig.recoversBy('DEL a')
+    rig.hasNotFailed()
+  })
+}
+
+t.test('a string that does not fit is refused, however short its request', SLOW, async t => {
+  const rig = await fullDiskRig(t)
+  if (rig === undefined) return
+  await rig.call(['SET', 'a', text(DISK_BYTES / 4)])
+  await rig.run('SAVE; SET b old')
+  await grow(rig, 0.55, () => ['RPUSH', 'list', text(ITEM_BYTES)])
+  const bits = 8 * DISK_BYTES
+  for (const key of ['b', 'new']) {
+    const far = [`SETRANGE ${key} ${DISK_BYTES} x`, `SETBIT ${key} ${bits} 1`, `BITFIELD ${key} SET u8 ${bits} 1`]
+    for (const line of [...far, `BITOP NOT ${key} a`, `COPY a ${key} REPLACE`])
+      await t.rejects(rig.run(line), REFUSED, line)
+    await t.rejects(rig.call(['RESTORE', key, '0', compressedDump(DISK_BYTES), 'REPLACE']), REFUSED)
+  }
+  t.same(await rig.run('SAVE; MGET b new'), ['old', null])
+  t.equal(await rig.call(['RESTORE', 'new', '0', compressedDump(1000)]), 'OK')
+  rig.hasNotFailed()
+})
+
+/** The payload of a string of at least `bytes`: one letter, and LZF references that each repeat it 264 times. */
+function compressedDump(bytes: number): Buffer {
+  const references = Math.ceil(bytes / 264)
+  const length = (value: number): string => `80${value.toString(16).padStart(8, '0')}`
+  const lengths = length(2 + 3 * references) + length(1 + 264 * references)
+  return payloadOf(Buffer.from(`00c3${lengths}0078${'e0ff00'.repeat(references)}`, 'hex'))
+}
+
+const COPIES = Array.from({ length: 30 }, (_, n) => `COPY a b${n}`).join('; ')
+const SORTS = COPIES.replaceAll('COPY a', 'SORT a BY nosort STORE')
+const NOISE =
+  "local function noise(n) local s = '' for i = 1, 25 do s = s .. redis.sha1hex(n .. ' ' .. i) end return s end"
+const looping =
+  (call: string, header = '') =>
+  (rig: Rig) =>
+    rig.call(['EVAL', `${header}${NOISE} for n = 0, 1e6 do redis.call(${call}) end`, '0'])
+const BATCHES: Record<string, (rig: Rig) => Promise<unknown>> = {
+  'a pipeline of copies': rig => rig.run(COPIES),
+  'a pipeline of sorts': rig => rig.run(SORTS),
+  'a transaction of copies': rig => rig.run(`MULTI; ${COPIES}; DEL a; EVAL redis.call('DEL','a') 0; EXEC`),
+  'a transaction of sorts': rig => rig.run(`MULTI; ${SORTS}; DEL a; EXEC`),
+  'a script that copies': looping("'COPY', 'a', 'b' .. n"),
+  'a script that makes keys': looping("'SET', 'b' .. n, n"),
+  'a script that makes members': looping("'ZADD', 'b0', n, noise(n)"),
+  'an allow-oom script that makes a list': looping("'RPUSH', 'b0', noise(n)", '#!lua flags=allow-oom\n'),
+}
+
+for (const [name, batch] of Object.entries(BATCHES)) {
+  t.test(`${name} stops while a checkpoint still fits`, SLOW, async t => {
+    const rig = await fullDiskRig(t)
+    if (rig === undefined) return
+    await grow(rig, 0.1, pushed)
+    t.match(await batch(rig).then(String, String), REFUSED)
+    t.equal(await rig.run('EXISTS a b0'), 2, 'what fitted is stored, and the source is not deleted')
+    const keys = await rig.run('DBSIZE')
+    await rig.crash()
+    t.equal(await rig.run('SAVE; DBSIZE'), keys)
+    await rig.recoversBy('DEL a b0')
+    rig.hasNotFailed()
+  })
+}
+
+t.test('output counts against the quota until its checkpoint, and no longer', SLOW, async t => {
+  const rig = await fullDiskRig(t)
+  if (rig === undefined) return
+  await grow(rig, 0.1, pushed)
+  for (let round = 0; round < 10; round++) t.equal(await rig.run('COPY a b; SAVE; DEL b; SAVE'), 'OK')
+  await rig.run(`CONFIG SET max-disk-bytes ${DISK_BYTES / 4}`)
+  await t.rejects(rig.run('COPY a b'), REFUSED)
+  t.equal(await rig.run('SET small 1; COPY small b'), 1)
+})

@@ -27,7 +27,7 @@ export async function fullDiskRig(t: Test) {
     return { server, client }
   }
   let node = await start()
-  const call = ([name, ...args]: string[]) => node.client.call(name, args)
+  const call = ([name, ...args]: (string | Buffer)[]) => node.client.call(String(name), args)
   const run = async (lines: string) => (await Promise.all(lines.split('; ').map(one => call(one.split(' '))))).at(-1)
   const info = async (name: string) => Number(new RegExp(`${name}:(\\d+)`).exec(String(await run('INFO storage')))![1])
   const hasNotFailed = () => t.notMatch(node.server.output(), /failed|Errors/)
