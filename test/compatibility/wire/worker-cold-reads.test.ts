@@ -74,6 +74,11 @@ await run(client, [
 
 async function makeCold(): Promise<void> {
   await unloadEverything(server)
+  // A read fetches ahead of its reply, and a fetch that ends later would count for the next case.
+  while (server.durability.figures().coldReadsInFlight > 0) {
+    await sleep(1)
+    await unloadEverything(server)
+  }
   device.clear()
   scanSlices = 0
   device.duringFetch = async () => {
