@@ -7,7 +7,7 @@ import { pathToFileURL } from 'node:url'
 import { transformSync } from 'esbuild'
 import { filesAt } from './history.js'
 
-const SLOW_MARK = /import [^\n;]*\/support\/slow(-setup)?\.js['"]|(?<=\s)SLOW,/g
+const SLOW_MARK = /import [^\n;]*\/support\/slow(-setup)?\.js['"];?|(?<=\s)SLOW,/g
 const TEST_DIRECTORY = /(?<=['"])(\.\.?|test)\/([\w.-]+\/)*/g
 const NAMED_FILE = /examples\/\w+|[\w./-]+\.(md|mjs|jsonl|lua|ts)(?=['#])/g
 
