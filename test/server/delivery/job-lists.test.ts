@@ -145,7 +145,10 @@ t.test('a bulk action leaves alone what arrives or fails after it began', async 
   t.equal(((await f.run(`XJOBRETRY s ${dead} STATE dead`)) as number[])[1], 256)
   await kill(256)
   t.equal(await bulk('XJOBRETRY s', 'dead', dead), 44)
+  const running = await start('running')
+  f.pass(1)
   await read()
+  t.equal(await bulk('XJOBREMOVE s', 'running', running), 0)
   await f.run('XJOBADD s 500 job early')
   const [waiting, scheduled] = [await start('waiting'), await start('scheduled')]
   await f.run('XNACK s g FAIL IDS 1 1; XJOBRETRY s IDS 1 j300; XJOBADD s 0 job new; XJOBADD s 100 job late')

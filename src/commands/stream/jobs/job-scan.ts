@@ -1,5 +1,5 @@
 // One bounded step of a scan over the jobs that match a filter. The cursor has the queue's counters from the start of
-// the scan, so later steps leave out what has arrived, ended or failed since, whatever the clock says.
+// the scan, so later steps leave out what has arrived, ended or failed since.
 
 import { ReplyError } from '../../../base/errors.js'
 import { STREAM_ID_BYTES } from '../../../base/stream-id.js'
@@ -20,7 +20,7 @@ import type { JobStream } from './job-store.js'
 /** The cursor of the start and of the end. */
 export const NO_CURSOR = '0'
 const CURSOR_BYTES_MAX = 160
-const LAST_ID_AT = 1 + 3 * NUMBER_BYTES
+const LAST_ID_AT = 1 + 4 * NUMBER_BYTES
 const POSITION_AT = LAST_ID_AT + STREAM_ID_BYTES
 /** A step's budget, and what reading one record or entry costs besides its bytes. */
 const STEP_BYTES = 4 << 20
@@ -31,6 +31,8 @@ const KEPT_SHARE = 1 / 8
 interface Cursor extends ScanBounds {
   readonly lastEnding: number
   readonly lastRevision: number
+  /** Unix ms. A delivery changes no record, so only its time tells that it came later. */
+  readonly beganMs: number
 }
 
 export function takeCursor(a: Args): string {
@@ -43,12 +45,24 @@ function decodeCursor(text: string, { state }: JobFilter): Cursor {
   if (2 * bytes.length !== text.length || bytes.length < POSITION_AT || STATES[bytes.charCodeAt(0)] !== state) {
     throw new ReplyError('ERR invalid cursor: expected 0, or one that a scan of this STATE returned')
   }
-  const [lastEnding, lastRevision, lastSequence] = [0, 1, 2].map(i => numberIn(bytes.slice(1 + i * NUMBER_BYTES)))
-  return { lastEnding, lastRevision, lastSequence, lastId: idIn(bytes, LAST_ID_AT), position: bytes.slice(POSITION_AT) }
+  const [lastEnding, lastRevision, lastSequence, beganMs] = [0, 1, 2, 3].map(i =>
+    numberIn(bytes.slice(1 + i * NUMBER_BYTES)),
+  )
+  return {
+    lastEnding,
+    lastRevision,
+    lastSequence,
+    beganMs,
+    lastId: idIn(bytes, LAST_ID_AT),
+    position: bytes.slice(POSITION_AT),
+  }
 }
 
-function startOf({ stream: { lastId }, jobs: { lastEnding, lastRevision, policy } }: JobStream): Cursor {
-  return { lastEnding, lastRevision, lastSequence: policy.counter('sequence'), lastId, position: '' }
+function startOf(
+  { stream: { lastId }, jobs: { lastEnding, lastRevision, policy } }: JobStream,
+  beganMs: number,
+): Cursor {
+  return { lastEnding, lastRevision, lastSequence: policy.counter('sequence'), beganMs, lastId, position: '' }
 }
 
 /** Reads the data of jobs, and counts the bytes against the budget of one step. */
@@ -86,14 +100,14 @@ export class JobScan extends JobReader {
   constructor(ctx: CommandContext, target: JobStream, filter: JobFilter, cursor: string) {
     super(ctx, target)
     this.#filter = filter
-    this.#cursor = cursor === NO_CURSOR ? startOf(target) : decodeCursor(cursor, filter)
+    this.#cursor = cursor === NO_CURSOR ? startOf(target, ctx.nowMs) : decodeCursor(cursor, filter)
   }
 
   /** The cursor that goes on after the candidate with this position. */
   cursorAt(position = this.#cursor.position): string {
-    const { lastEnding, lastRevision, lastSequence, lastId } = this.#cursor
+    const { lastEnding, lastRevision, lastSequence, beganMs, lastId } = this.#cursor
     const state = String.fromCharCode(STATES.indexOf(this.#filter.state))
-    const numbers = [lastEnding, lastRevision, lastSequence].map(numberKey).join('')
+    const numbers = [lastEnding, lastRevision, lastSequence, beganMs].map(numberKey).join('')
     return Buffer.from(state + numbers + idKey(lastId) + position, 'latin1').toString('hex')
   }
 
@@ -103,7 +117,7 @@ export class JobScan extends JobReader {
    */
   step<T>(countMax: number, read: (status: JobStatus, position: string) => T): { items: T[]; next: string } {
     const { stream, jobs } = this.target
-    const { lastEnding, lastRevision } = this.#cursor
+    const { lastEnding, lastRevision, beganMs } = this.#cursor
     const items: T[] = []
     let reached: string | undefined
     try {
@@ -111,7 +125,8 @@ export class JobScan extends JobReader {
         if (items.length >= countMax || this.spentBytes >= STEP_BYTES) return { items, next: this.cursorAt(reached) }
         const isInTime = job !== undefined && job.ending <= lastEnding && job.revision <= lastRevision
         const status = isInTime ? this.select(this.#filter, job) : undefined
-        if (status !== undefined) items.push(read(status, position))
+        const isLater = status?.state === 'running' && status.startedMs > beganMs && status.startedMs <= this.ctx.nowMs
+        if (status !== undefined && !isLater) items.push(read(status, position))
         this.spentBytes += READ_BYTES + (job?.result.length ?? 0)
         reached = position
       }
