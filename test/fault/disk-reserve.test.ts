@@ -120,9 +120,13 @@ t.test('entries with scattered delays fill a disk, and are all delivered', SLOW,
   await client.text('XADD', 's', '*', 'holds', 'the others back')
   await client.text('XCFGSET', 's', 'MAXLEN', 0, 'MAXBACKLOG', 1)
   let left = 1
-  const add = () =>
-    client.text('XSCHEDULE', 's', 'IN', 1100 + ((left * 7919) % 4000), 'f', noise.update(Buffer.alloc(400)))
-  while ((await add()).startsWith('$')) if (++left % 500 === 0) await client.text('SAVE')
+  const add = (n: number) =>
+    client.text('XSCHEDULE', 's', 'IN', 1100 + ((n * 7919) % 4000), 'f', noise.update(Buffer.alloc(400)))
+  for (let added = 1; added > 0; left += added) {
+    const replies = await Promise.all(Array.from({ length: 500 }, (_, i) => add(left + i)))
+    added = replies.filter(reply => reply.startsWith('$')).length
+    await client.text('SAVE')
+  }
   t.ok(left > 10_000, `${left} entries fit`)
   await client.text('XCFGSET', 's', 'MAXBACKLOG', 1_000_000)
   while (left > 0) {
