@@ -1,7 +1,14 @@
 // Ways of using the types of millrace/delivery that earlier releases accepted. This file is compiled, and never run.
 
 import { add, JobQueue, PrefixWorker, Worker } from '../../../src/sdk/delivery/index.js'
-import type { Entry, Fields, JobHandler, RedisClient, schedule, WorkerOptions } from '../../../src/sdk/delivery/index.js'
+import type {
+  Entry,
+  Fields,
+  JobHandler,
+  RedisClient,
+  schedule,
+  WorkerOptions,
+} from '../../../src/sdk/delivery/index.js'
 
 interface Mail {
   to: string
