@@ -73,6 +73,16 @@ t.test('equal failures share a command, and a removed job among them has no even
   t.has(await open().get('3', { details: true }), { failures: [{ stack: other.stack }] })
 })
 
+t.test('a value that comes after the timeout is not reported as a lost result', async t => {
+  const [queue, { runs, handler }] = [(await network(t)).open({ maxDeliver: 1 }), manualHandler()]
+  const errors: Error[] = []
+  queue.on('error', error => error.name === 'UsageError' && errors.push(error))
+  await queue.work(handler, { timeoutMs: 1 })
+  await t.rejects(queue.result((await queue.add(1, { id: 'a' })).id), { name: 'JobFailedError' })
+  runs[0].finish(() => 'unstorable')
+  t.same([(await queue.get('a'))!.state, errors], ['dead', []])
+})
+
 t.test('a read takes last attempts up to the free slots', async t => {
   const { admin, open } = await network(t)
   const [queue, { runs, handler, started }] = [open({ maxDeliver: 1 }), manualHandler()]

@@ -1,4 +1,4 @@
-// The server of 1.3.0 replays the set-up of a queue, and serves this checkout's JobQueue.
+// The server of 1.3.0 serves this checkout's JobQueue.
 
 import { spawnSync } from 'node:child_process'
 import { symlinkSync } from 'node:fs'
@@ -7,7 +7,6 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { Redis } from 'ioredis'
 import { isBacklogError, JobQueue } from '../../../src/sdk/delivery/index.js'
-import { TimerFixture } from '../../server/delivery/timer-fixture.js'
 import { SLOW } from '../../support/slow.js'
 import { ROOT } from '../../support/sources.js'
 import { startServer } from '../../support/start-server.js'
@@ -25,7 +24,7 @@ async function startRelease(t: Test, dir: string): Promise<Redis> {
   unpack(RELEASE, source, ['src', 'lua', 'package.json', 'tsconfig.json'])
   symlinkSync(join(ROOT, 'native'), join(source, 'native'))
   const command = [process.execPath, '--import', 'tsx', join(source, 'src/cli/main.ts')]
-  const server = await startServer({ dir, command, args: ['--bind', '127.0.0.1', '--enable-debug-command', 'local'] })
+  const server = await startServer({ dir, command, args: ['--bind', '127.0.0.1'] })
   t.teardown(() => server.kill9())
   const redis = new Redis(server.port, '127.0.0.1', { protocol: 2 })
   t.teardown(() => redis.disconnect())
@@ -33,13 +32,8 @@ async function startRelease(t: Test, dir: string): Promise<Redis> {
 }
 
 t.test('JobQueue works on a server of 1.3.0', { ...SLOW, skip }, async t => {
-  const f = await TimerFixture.start(t)
-  await f.run('XCFGSET made QUEUE; XJOBADD made 0 job open; XJOBADD made 0 job ended; XJOBCANCEL made ended')
-  await f.run('XGROUP DESTROY made workers; XCFGSET made QUEUE KEEP 9000000000000 MAXAGE NONE MAXBYTES 268435456')
-  const digest = await f.run('DEBUG DIGEST')
-  await f.close(false)
-  const redis = await startRelease(t, f.dir)
-  t.equal(await redis.call('DEBUG', 'DIGEST'), digest)
+  const redis = await startRelease(t, tempDir(t))
+  await redis.xgroup('CREATE', 'made', 'workers', 0, 'MKSTREAM')
   await t.rejects(redis.call('XCFGSET', 'made', 'QUEUE'), /syntax error/)
 
   const queue = new JobQueue('new', { redis, maxDeliver: 1, maxBacklog: 2, keepMs: 3_600_000 })

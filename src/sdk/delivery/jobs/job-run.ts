@@ -70,7 +70,7 @@ export class JobRun<Data, Result> implements RecordReport {
   #hasRefusedProgress = false
 
   constructor(
-    entry: Entry,
+    private readonly entry: Entry,
     fields: JobFieldNames,
     private readonly encoding: Encoding | undefined,
     private readonly listener: JobRunListener<Data, Result>,
@@ -121,6 +121,8 @@ export class JobRun<Data, Result> implements RecordReport {
 
   /** The work is done even if its result cannot be stored, so the job must not run again. */
   #keep(value: Result): Result {
+    // The attempt has timed out or was given up, so its value is no result.
+    if (this.entry.isAnswered) return value
     try {
       this.result = encodeValue(value, 'its result', RESULT_BYTES_MAX, this.encoding)
     } catch (error) {
