@@ -30,7 +30,7 @@ export class ScriptOverdraft {
   readonly #onDisk = new WeakSet<object>()
   readonly #onDirectory = new WeakSet<object>()
 
-  /** @param allowsOom such a script may go on until the disk has room only for freeing space */
+  /** @param allowsOom such a script may go on until the reserve is overdrawn */
   diskRefusal(
     { durability }: Server,
     run: ScriptRun,
@@ -43,6 +43,10 @@ export class ScriptOverdraft {
       const isShort = allowsOom ? durability.volumeRoom?.depleted : durability.headroom?.exhausted
       if (isShort === true && this.#onDisk.has(run.script)) return durability.growthRefusal?.(0)
       if (!allowsOom) return refusal
+      // The disk is measured only now and then, so the journal limits how far such scripts overshoot meanwhile.
+      const { overdrawn = false, depleted = false } = durability.volumeRoom ?? {}
+      const mayRefuse = refusal !== undefined && !depleted
+      if (mayRefuse && (overdrawn || durability.moveRefusal?.(requestBytes(request)) !== undefined)) return refusal
     }
     if (refusal !== undefined) this.#onDisk.add(run.script)
     return undefined

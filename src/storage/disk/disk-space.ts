@@ -163,9 +163,7 @@ export class DiskSpace {
     const { diskReserveBytes } = this.#figures
     const uncheckedBytes = diskReserveBytes * UNCHECKED_SHARE
     const openBytes = this.#parts.sink.opened?.openBytes ?? 0
-    // What a running checkpoint leaves of an overdrawn reserve is needed for the journal records of deletions.
-    const { depleted, overdrawn } = this.volumeRoom
-    if (openBytes === 0 && (depleted || (overdrawn && this.writing))) return false
+    if (openBytes === 0 && this.volumeRoom.depleted) return false
     if (openBytes + bytes + outputBytes <= uncheckedBytes) return true
     if (outputBytes > Math.max(this.#journalBytesMax, 0) + diskReserveBytes) return false
     // A loop ends right at the limit, so its writes count twice: their pages can be much larger than their records.

@@ -21,9 +21,9 @@ for (const [name, filler] of Object.entries(FILLERS)) {
     await run('XGROUP CREATE q g 0 MKSTREAM; XCFGSET q GROUP g FAIRBY k; XJOBSET q g job')
     await run('XADD q 1 job a; XADD q 2 job b; XREADGROUP GROUP g c COUNT 1 STREAMS q >')
     await rig.fill(() => ['XADD', 'other', '*', 'v', text(5000)], 10)
-    // A refusal may last only until the end of a checkpoint.
-    while ((await rig.fill(filler, 20)) > 0) await run('SAVE; SAVE')
-    t.equal(await run('XJOBDONE q g 1 result p'), 1)
+    await rig.fill(filler, 20)
+    // Scripts are stopped so early that a short result may still fit.
+    t.equal(await run(`XJOBDONE q g 1 ${text(name.includes('script') ? 4000 : 6)} p`), 1)
     t.has(objectOf(await run('XJOBWAIT q a 0')), { state: 'done', 'result-lost': 1 })
     t.same(await run('XJOBENDED q 0 RESULTS 100'), [1, ['a'], [null]], 'a lost result is not an empty one')
     await rig.crash()
