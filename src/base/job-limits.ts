@@ -1,6 +1,7 @@
 // The states and size limits of job records, which the server and its clients share.
 
 export type JobState = 'scheduled' | 'waiting' | 'running' | 'done' | 'dead' | 'cancelled'
+export const JOB_STATES: readonly JobState[] = ['scheduled', 'waiting', 'running', 'done', 'dead', 'cancelled']
 
 export const JOB_ID_BYTES_MAX = 256
 export const PROGRESS_BYTES_MAX = 1024

@@ -3,6 +3,7 @@
 import { causeOf } from '../../../base/error-cause.js'
 import { quoting, ReplyError } from '../../../base/errors.js'
 import type { JobState } from '../../../base/job-limits.js'
+import { JOB_STATES } from '../../../base/job-limits.js'
 import type { JobRange } from '../../../types/stream/jobs/job-order.js'
 import type { JobLabels, JobRecord } from '../../../types/stream/jobs/job-record.js'
 import { TIME_MS_MAX } from '../../../types/stream/policy/timer-index.js'
@@ -11,7 +12,6 @@ import { takeInRange } from '../stream-policy.js'
 import { takeBounded } from './job-arguments.js'
 import { FILTER_TEXT_BYTES_MAX } from './job-data.js'
 
-export const STATES: readonly JobState[] = ['scheduled', 'waiting', 'running', 'done', 'dead', 'cancelled']
 const TEXTS = ['tenant', 'name', 'error', 'cause'] as const
 
 export const FILTER_SYNTAX =
@@ -40,8 +40,8 @@ export function takeFilter(a: Args, takeOther = (): boolean => false): JobFilter
 }
 
 function takeState(a: Args): JobState {
-  const state = STATES.find(name => a.take(name.toUpperCase()))
-  if (state === undefined) throw new ReplyError(`ERR STATE must be one of ${STATES.join(', ')}`)
+  const state = JOB_STATES.find(name => a.take(name.toUpperCase()))
+  if (state === undefined) throw new ReplyError(`ERR STATE must be one of ${JOB_STATES.join(', ')}`)
   return state
 }
 

@@ -1,7 +1,7 @@
 // XJOBCOUNTS, XJOBHISTORY, XJOBSCAN and XJOBDETAILS: they count and list the jobs of a queue.
 
 import { causeOf } from '../../../base/error-cause.js'
-import { isFinalState } from '../../../base/job-limits.js'
+import { isFinalState, JOB_STATES } from '../../../base/job-limits.js'
 import { formatId } from '../../../base/stream-id.js'
 import type { Reply } from '../../../resp/reply.js'
 import { countsOf } from '../../../types/stream/jobs/job-counts.js'
@@ -19,7 +19,7 @@ import { takeJobId } from './job-arguments.js'
 import { catchUp } from './job-catch-up.js'
 import { JOB_COMMAND, jobsNeeded } from './job-config.js'
 import { failuresOf } from './job-data.js'
-import { FILTER_SYNTAX, STATES, takeFilter } from './job-filter.js'
+import { FILTER_SYNTAX, takeFilter } from './job-filter.js'
 import { statusFields } from './job-read.js'
 import type { StatusField } from './job-read.js'
 import { JobReader, JobScan, takeCursor } from './job-scan.js'
@@ -42,7 +42,7 @@ export const xjobcounts = defineCommand({
     catchUp(ctx, target, true)
     const counts = countsOf(target.stream, target.jobs, ctx.nowMs)
     writeFields(ctx.reply, [
-      ...STATES.map(state => [state, counts[state]] as const),
+      ...JOB_STATES.map(state => [state, counts[state]] as const),
       ['paused', Number(counts.isPaused)],
       ['succeeded', counts.succeeded],
       ['failed', counts.failed],

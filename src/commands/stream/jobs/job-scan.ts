@@ -2,6 +2,7 @@
 // the scan, so later steps leave out what has arrived, ended or failed since.
 
 import { ReplyError } from '../../../base/errors.js'
+import { JOB_STATES } from '../../../base/job-limits.js'
 import { STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import { candidatesOf } from '../../../types/stream/jobs/job-order.js'
 import type { ScanBounds } from '../../../types/stream/jobs/job-order.js'
@@ -13,7 +14,7 @@ import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { takeBounded } from './job-arguments.js'
 import { fieldsOf, labelsOfFields } from './job-data.js'
-import { matches, STATES } from './job-filter.js'
+import { matches } from './job-filter.js'
 import type { JobFilter } from './job-filter.js'
 import type { JobStream } from './job-store.js'
 
@@ -42,7 +43,7 @@ export function takeCursor(a: Args): string {
 /** @throws ReplyError */
 function decodeCursor(text: string, { state }: JobFilter): Cursor {
   const bytes = Buffer.from(text, 'hex').latin1Slice()
-  if (2 * bytes.length !== text.length || bytes.length < POSITION_AT || STATES[bytes.charCodeAt(0)] !== state) {
+  if (2 * bytes.length !== text.length || bytes.length < POSITION_AT || JOB_STATES[bytes.charCodeAt(0)] !== state) {
     throw new ReplyError('ERR invalid cursor: expected 0, or one that a scan of this STATE returned')
   }
   const [lastEnding, lastRevision, lastSequence, beganMs] = [0, 1, 2, 3].map(i =>
@@ -106,7 +107,7 @@ export class JobScan extends JobReader {
   /** The cursor that goes on after the candidate with this position. */
   cursorAt(position = this.#cursor.position): string {
     const { lastEnding, lastRevision, lastSequence, beganMs, lastId } = this.#cursor
-    const state = String.fromCharCode(STATES.indexOf(this.#filter.state))
+    const state = String.fromCharCode(JOB_STATES.indexOf(this.#filter.state))
     const numbers = [lastEnding, lastRevision, lastSequence, beganMs].map(numberKey).join('')
     return Buffer.from(state + numbers + idKey(lastId) + position, 'latin1').toString('hex')
   }

@@ -3,6 +3,7 @@
 import { types } from 'node:util'
 import { UsageError } from '../../../base/errors.js'
 import type { JobState } from '../../../base/job-limits.js'
+import { JOB_STATES } from '../../../base/job-limits.js'
 import type { Argument } from '../../client/connection.js'
 
 export interface JobFilter {
@@ -16,7 +17,6 @@ export interface JobFilter {
   readonly error?: string | undefined
 }
 
-const STATES: readonly JobState[] = ['scheduled', 'waiting', 'running', 'done', 'dead', 'cancelled']
 const TEXTS = ['tenant', 'name', 'error'] as const
 const TIMES = ['since', 'until'] as const
 const NAMES = ['state', ...TEXTS, ...TIMES]
@@ -24,7 +24,7 @@ const NAMES = ['state', ...TEXTS, ...TIMES]
 const TIME_MS_MAX = 2 ** 48 - 1
 
 /** @throws UsageError */
-export function filterWords(filter: JobFilter, states = STATES): Argument[] {
+export function filterWords(filter: JobFilter, states = JOB_STATES): Argument[] {
   if (typeof filter !== 'object' || filter === null) throw new UsageError(`expected a filter with ${NAMES.join(', ')}`)
   for (const name in filter) {
     if (!NAMES.includes(name)) throw new UsageError(`unknown filter '${name}'; expected ${NAMES.join(', ')}`)
