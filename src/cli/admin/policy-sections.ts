@@ -20,6 +20,7 @@ import { PendingLists } from '../../types/stream/groups/pending-lists.js'
 import { JOB_STATE } from '../../types/stream/jobs/job-records.js'
 import type { JobRecords } from '../../types/stream/jobs/job-records.js'
 import { rowsOf } from '../../types/stream/jobs/job-rows.js'
+import { STALE_IDS } from '../../types/stream/jobs/stale-ids.js'
 import { AGE_MARKS, ageMarkArguments, ageMarksOf } from '../../types/stream/policy/aging.js'
 import { IDLE_ACTIVITY, IDLE_SINCE } from '../../types/stream/policy/idle.js'
 import { decodeScheduled, restoreArguments } from '../../types/stream/policy/schedule.js'
@@ -44,6 +45,7 @@ const JOB_NAMES: readonly string[] = [
   JOB_STATE.FIELD,
   JOB_STATE.KEEP,
   JOB_STATE.OWN_LIMITS,
+  ...Object.values(STALE_IDS),
   RENAMED_QUEUES,
 ]
 

@@ -309,7 +309,7 @@ export const xcfgrestore = defineCommand({
     'RECEIPT digest token expiry-ms:integer | FORGET receipts:integer | IDLE since-ms:integer | ' +
     'HELD id <RETRY | NEW | DEAD> unix-time-milliseconds consumer reason [delay-ms:integer] [error] | ' +
     'STARTED started-id started-ms:integer | JOBSETTINGS job-group job-field keep-ms:integer | ' +
-    'JOBS location record [location record ...] | FORGETJOBS records:integer | ' +
+    'JOBS location record [location record ...] | FORGETJOBS records:integer [KEEPIDS] | SWEEPIDS ids:integer | ' +
     'INDEXJOBS ended-jobs:integer | FORGETREPLIES replies:integer | RENAMED queue | ' +
     'UNANSWERED unanswered-id delivery:integer | CANCELLED cancelled-id | SKIPPED skipped-id | ' +
     'REDRIVEN id field value [field value ...]>',

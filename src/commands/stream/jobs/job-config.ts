@@ -8,6 +8,7 @@ import type { JobSettings } from '../../../types/stream/jobs/job-records.js'
 import { decodeRow, storeRow } from '../../../types/stream/jobs/job-rows.js'
 import type { JobRow } from '../../../types/stream/jobs/job-rows.js'
 import { jobsOf } from '../../../types/stream/jobs/job-status.js'
+import { SWEEP_BATCH, sweepIds } from '../../../types/stream/jobs/stale-ids.js'
 import { TIME_MS_MAX } from '../../../types/stream/policy/timer-index.js'
 import type { StreamValue } from '../../../types/stream/stream-value.js'
 import { requireKeyAccess } from '../../acl/implied-access.js'
@@ -153,7 +154,12 @@ export function parseJobState(a: Args): ((ctx: CommandContext, key: string) => v
   }
   if (a.take('FORGETJOBS')) {
     const count = takeInRange(a, 'FORGETJOBS', 1, JOB_BATCH)
-    return (ctx, key) => jobsNeeded(key, streamToWrite(ctx, key)).jobs.forgetFirst(count)
+    const leavesIds = a.take('KEEPIDS')
+    return (ctx, key) => jobsNeeded(key, streamToWrite(ctx, key)).jobs.forgetFirst(count, leavesIds)
+  }
+  if (a.take('SWEEPIDS')) {
+    const count = takeInRange(a, 'SWEEPIDS', 1, SWEEP_BATCH)
+    return (ctx, key) => sweepIds(jobsNeeded(key, streamToWrite(ctx, key)).jobs.policy, count)
   }
   if (a.take('RENAMED')) {
     const name = takeBounded(a, 'the name', QUEUE_NAME_BYTES_MAX)

@@ -6,11 +6,12 @@ import { detached } from '../../../types/stream/jobs/job-record.js'
 import type { JobRecord } from '../../../types/stream/jobs/job-record.js'
 import { JOB_TIMER_DELAY_MS } from '../../../types/stream/jobs/job-records.js'
 import type { JobRecords } from '../../../types/stream/jobs/job-records.js'
+import { areIdsScattered, needsSweep, SWEEP_BATCH, sweepIds } from '../../../types/stream/jobs/stale-ids.js'
 import { STEP_MS } from '../../../types/stream/policy/clock-steps.js'
 import { numberIn } from '../../../types/stream/scheduler/keys.js'
 import type { StreamValue } from '../../../types/stream/stream-value.js'
 import type { CommandContext } from '../../table/context.js'
-import { isDepleted } from '../delivery/disk-limits.js'
+import { isDepleted, limitsConsumers } from '../delivery/disk-limits.js'
 import { EFFECT_FRAMING_BYTES } from '../stream-policy.js'
 import { catchUpOnce } from './job-catch-up.js'
 import { cancelJobs } from './job-events.js'
@@ -36,7 +37,12 @@ const LETTER_POLL_MS = 60_000
 export function runJobTimer(ctx: CommandContext, key: string, stream: StreamValue): number {
   const target = jobsToChange(ctx, key, stream)
   if (target === undefined) return Infinity
-  const expiryMs = Math.min(expire(ctx, target), expireDead(ctx, target), expireReceipts(ctx, target))
+  const expiryMs = Math.min(
+    sweepStaleIds(ctx, target),
+    expire(ctx, target),
+    expireDead(ctx, target),
+    expireReceipts(ctx, target),
+  )
   const isCaughtUp = isDepleted(ctx) || catchUpOnce(ctx, target, true)
   const idleMs = target.jobs.policy.tree(JOB_TREE.LETTERS).count > 0 ? LETTER_POLL_MS : Infinity
   const pollMs = target.jobs.letters?.isOutdated === true ? JOB_TIMER_DELAY_MS : idleMs
@@ -47,6 +53,16 @@ export function runJobTimer(ctx: CommandContext, key: string, stream: StreamValu
 export function jobsPerStep({ server }: CommandContext): number {
   const usableBytes = server.durability?.volumeRoom?.usableBytes ?? Infinity
   return Math.min(Math.max(Math.floor(usableBytes / DISK_BYTES_PER_EXPIRY), 1), JOB_BATCH)
+}
+
+/** One step looks at enough items to delete as many as one step of expiry leaves. */
+function sweepStaleIds(ctx: CommandContext, { key, jobs }: JobStream): number {
+  if (!needsSweep(jobs.policy, jobs.count)) return Infinity
+  const count = (SWEEP_BATCH / JOB_BATCH) * jobsPerStep(ctx)
+  ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
+  sweepIds(jobs.policy, count)
+  ctx.effect('XCFGRESTORE', key, 'SWEEPIDS', count)
+  return count < SWEEP_BATCH ? ctx.nowMs + 1 : ctx.nowMs
 }
 
 function expireReceipts(ctx: CommandContext, { key, jobs: { receipts } }: JobStream): number {
@@ -97,10 +113,14 @@ function expire(ctx: CommandContext, target: JobStream): number {
   if (expiryMs(oldest) > nowMs) return Math.max(expiryMs(oldest), nowMs + JOB_TIMER_DELAY_MS)
   const countMax = jobsPerStep(ctx)
   const expired = firstEnded(jobs, countMax, job => expiryMs(job) <= nowMs)
-  stream.rows.misses.readFirst(expired.length, i => expired[i] && jobs.preload(expired[i], detached(expired[i])))
+  const leavesIds = !limitsConsumers(ctx) && areIdsScattered(jobs.policy, expired)
+  stream.rows.misses.readFirst(
+    expired.length,
+    i => expired[i] && jobs.preload(expired[i], detached(expired[i]), leavesIds),
+  )
   ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
-  jobs.forgetFirst(expired.length, expired)
-  ctx.effect('XCFGRESTORE', key, 'FORGETJOBS', expired.length)
+  jobs.forgetFirst(expired.length, leavesIds, expired)
+  ctx.effect('XCFGRESTORE', key, 'FORGETJOBS', expired.length, leavesIds ? ['KEEPIDS'] : [])
   // The pause lets a checkpoint begin between two batches.
   return countMax < JOB_BATCH ? nowMs + 1 : nowMs
 }

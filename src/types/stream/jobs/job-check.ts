@@ -11,6 +11,7 @@ import { JOB_INDEXES, JOB_TREE } from './job-indexes.js'
 import { decodeJob } from './job-record.js'
 import { JOB_STATE } from './job-records.js'
 import { ENDS } from './job-times.js'
+import { isStale } from './stale-ids.js'
 
 /** A set of references from a key to a location. */
 class References {
@@ -33,6 +34,7 @@ export function checkPolicyWithJobs(policy: PolicyRecord, inspection: Inspection
   const faults = new Set<string>()
   const visit = (tree: number, item: Item): void => {
     const key = item.key.latin1Slice()
+    if (tree === JOB_TREE.IDS && unlessCorrupt(() => isStale(policy, key, item.value.latin1Slice()), false)) return
     if (isCompared(tree, key)) indexes.find(index => index.tree === tree)?.stored.add(key, item.value.latin1Slice())
     if (tree !== JOB_TREE.OPEN && tree !== JOB_TREE.ENDED) return
     const job = decodeJob(key, item.value)

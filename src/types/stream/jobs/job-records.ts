@@ -2,8 +2,8 @@
 // neighbouring pages however random the job IDs are. Layout: docs/format/jobs.md.
 //
 // Invariants: (1) a location has at most one record, and so has a job ID, apart from detached records; (2) each index
-// has the keys that job-indexes.ts derives. In a store that release 1.3.0 has repaired, a reference may be missing or
-// lead nowhere.
+// has the keys that job-indexes.ts derives, and the ID index also those of stale-ids.ts. In a store that release 1.3.0
+// has repaired, a reference may be missing or lead nowhere.
 
 import { assert } from '../../../base/assert.js'
 import type { BulkValue } from '../../../base/bulk.js'
@@ -20,6 +20,7 @@ import { JobReceipts } from './job-receipts.js'
 import { decodeJob, detached, encodeJob, LETTER, PLACE } from './job-record.js'
 import type { JobRecord } from './job-record.js'
 import { DELAYED_ADDS, ENDS, extendSeries, noteEntry, TIME_COUNTERS } from './job-times.js'
+import { leaveId, mayLeaveId, STALE_IDS } from './stale-ids.js'
 
 /** Names in the state of the stream's policy. */
 export const JOB_STATE = {
@@ -168,7 +169,8 @@ export class JobRecords implements JobSettings {
 
   /** Removes the settings and all records, without reading them. */
   clear(): void {
-    for (const name of [...Object.values(JOB_STATE), ...JOB_COUNTERS]) this.policy.setValue(name, undefined)
+    for (const name of [...Object.values(JOB_STATE), ...Object.values(STALE_IDS), ...JOB_COUNTERS])
+      this.policy.setValue(name, undefined)
     for (const tree of Object.values(JOB_TREE)) this.policy.tree(tree).clear()
     this.letters = undefined
   }
@@ -234,10 +236,10 @@ export class JobRecords implements JobSettings {
   }
 
   /** Reads what replace() needs beyond the lookup of `before`. */
-  preload(before: Job, after: Job): void {
+  preload(before: Job, after: Job, leavesId = false): void {
     if (after !== undefined) this.#treeOf(after).preload(keyOf(after.location))
     if (after?.outcome === 'open' && after.location !== before?.location) this.#ended.preload(keyOf(after.location))
-    this.#eachReference(before, after, preloadReference)
+    this.#eachReference(before, after, preloadReference, leavesId)
   }
 
   preloadId(id: string): void {
@@ -255,8 +257,9 @@ export class JobRecords implements JobSettings {
    * Changes, adds or removes a record, and derives all indexes and counters from the difference.
    * @param before the record that has the ID of `after`, if there is one
    * @param bytes the encoding of `after`
+   * @param leavesId the job expires, and its ID may stay in the index
    */
-  replace(before: Job, after: Job, bytes = after && encodeJob(after)): void {
+  replace(before: Job, after: Job, bytes = after && encodeJob(after), leavesId = false): void {
     const moves = before?.location !== after?.location
     // XSETID lets a stream use an entry ID twice.
     const displaced = moves && after !== undefined ? this.at(after.location) : undefined
@@ -268,7 +271,8 @@ export class JobRecords implements JobSettings {
       const isNew = this.#treeOf(after).set(keyOf(after.location), bytes)
       assert(isNew || !moves, 'a location has one record')
     }
-    this.#eachReference(before, after, changeReference)
+    this.#eachReference(before, after, changeReference, leavesId)
+    if (leavesId && mayLeaveId(before!)) leaveId(this.policy, before!)
     if (before !== undefined && before.failures !== '') this.#dropFailures(before, after)
     this.policy.count(JOB_STATE.OWN_LIMITS, Number(hasOwnLimit(after)) - Number(hasOwnLimit(before)))
     if (after !== undefined) this.#noteTimes(after, moves || leaves)
@@ -279,9 +283,10 @@ export class JobRecords implements JobSettings {
     return outcome === 'open' ? this.#open : this.#ended
   }
 
-  #eachReference(before: Job, after: Job, visit: typeof changeReference): void {
+  #eachReference(before: Job, after: Job, visit: typeof changeReference, leavesId: boolean): void {
     const [from, to] = [before?.location, after?.location]
-    visit(this.#locations, before && idKeyOf(before), after && idKeyOf(after), from, to)
+    if (!leavesId || !mayLeaveId(before!))
+      visit(this.#locations, before && idKeyOf(before), after && idKeyOf(after), from, to)
     visit(this.#endings, before && endingKeyOf(before), after && endingKeyOf(after), from, to)
     if (!isUnsuccessful(before) && !isUnsuccessful(after)) return
     for (const index of UNSUCCESSFUL_INDEXES) {
@@ -342,10 +347,10 @@ export class JobRecords implements JobSettings {
   }
 
   /** Lets the `count` jobs that ended first expire. @param known their records, if the caller has read them */
-  forgetFirst(count: number, known?: readonly Job[]): void {
+  forgetFirst(count: number, leavesIds: boolean, known?: readonly Job[]): void {
     const jobs = known ?? this.endingsAfter(0, count).map(ending => this.endedAt(ending))
     this.#endings.dropFirst(jobs.length)
-    for (const job of jobs) if (job !== undefined) this.replace(job, detached(job))
+    for (const job of jobs) if (job !== undefined) this.replace(job, detached(job), undefined, leavesIds)
   }
 }
 

@@ -17,6 +17,8 @@ import { copyPages } from '../tree-copy.js'
 import { dropFirstItems } from '../tree-truncate.js'
 
 const CODEC = itemCodec()
+/** A page that leaves memory keeps a filter, so that most new keys need no read. */
+const FILTERED_CODEC: typeof CODEC = { ...CODEC, filterOf: page => page.keyFilter() }
 const EMPTY: Buffer = Buffer.alloc(0)
 
 type Node = PageNode<Buffer, ItemPage>
@@ -54,18 +56,20 @@ export class ItemTree {
   /** While it is set, only that buffer may read or change the items. */
   buffer: AttachedBuffer | undefined = undefined
   readonly #owner: TreeOwner
+  readonly #codec: typeof CODEC
   #isCatchingUp = false
   #pages: ItemPages | undefined
 
   /** @param root the result of encodeRoot() @throws CorruptionError */
-  constructor(owner: TreeOwner, root: Buffer = EMPTY) {
+  constructor(owner: TreeOwner, root: Buffer = EMPTY, hasRandomKeys = false) {
+    this.#codec = hasRandomKeys ? FILTERED_CODEC : CODEC
     this.#owner = owner
     if (root.length > 0) this.#open(root)
   }
 
   #open(root?: Buffer): ItemPages {
     const owner = this.#owner
-    return (this.#pages ??= new ItemPages(owner.rows, owner.object, CODEC, () => this.markOwnerDirty(), root))
+    return (this.#pages ??= new ItemPages(owner.rows, owner.object, this.#codec, () => this.markOwnerDirty(), root))
   }
 
   get rows(): Rows {
@@ -115,14 +119,22 @@ export class ItemTree {
 
   /** The value as latin1. */
   text(key: Buffer): string | undefined {
-    const found = this.#pages?.find(key)
-    return found && this.#pages!.page(found.node).textAt(found.index)
+    const pages = this.#pages
+    const node = pages?.nodeFor(key)
+    if (node === undefined || pages!.isBefore(key, node) || pages!.lacks(node, key)) return undefined
+    const page = pages!.page(node)
+    const index = page.indexOf(key)
+    return index < 0 ? undefined : page.textAt(index)
   }
 
   /** Reads what setting or deleting `key` will need. */
   preload(key: Buffer): void {
     const node = this.#pages?.nodeFor(key)
-    if (node !== undefined) this.#pages!.page(node)
+    if (node !== undefined && !this.#pages!.lacks(node, key)) this.#pages!.page(node)
+  }
+
+  pageNumberFor(key: Buffer): number | undefined {
+    return this.#pages?.nodeFor(key)?.pageNo
   }
 
   /** Whether the page that holds `key` or would take it is in memory. */
@@ -142,7 +154,7 @@ export class ItemTree {
   set(key: Buffer, value: Content = EMPTY): boolean {
     const pages = this.#open()
     const node = pages.nodeFor(key)
-    if (node === undefined || pages.isBefore(key, node)) {
+    if (node === undefined || pages.isBefore(key, node) || pages.lacks(node, key)) {
       pages.insert(key, value)
       return true
     }

@@ -72,7 +72,7 @@ export class PolicyRecord {
       this.#profile = loaded.profile
       this.#storedSettings = settings
       this.#state = state
-      this.#trees = roots.map(root => new ItemTree(owner, root))
+      this.#trees = roots.map((root, number) => this.#newTree(number, root))
       this.#dueMs = dueMs
       this.storedMembership = membership && Buffer.from(membership)
     }
@@ -161,9 +161,18 @@ export class PolicyRecord {
   /** The tree is complete until its buffer, if it has one, is used again. */
   tree(number: number): ItemTree {
     assert(number < TREES_MAX, 'a policy has few trees')
-    while (this.#trees.length <= number) this.#trees.push(new (this.#isPacked ? SmallTree : ItemTree)(this.#owner))
+    while (this.#trees.length <= number) this.#trees.push(this.#newTree(this.#trees.length))
     this.#trees[number].buffer?.writeBack()
     return this.#trees[number]
+  }
+
+  #newTree(number: number, root?: Buffer): ItemTree {
+    return this.#isPacked ? new SmallTree(this.#owner) : new ItemTree(this.#owner, root, this.hasRandomKeys(number))
+  }
+
+  /** The constructor calls it. */
+  protected hasRandomKeys(_tree: number): boolean {
+    return false
   }
 
   /** As tree(), for all of them. */

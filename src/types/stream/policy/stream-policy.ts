@@ -3,6 +3,7 @@
 
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
+import { JOB_TREE } from '../jobs/job-indexes.js'
 import { JOB_CLAIM_BYTES, JOB_STATE, JobRecords } from '../jobs/job-records.js'
 import { decodeMembership, encodeMembership } from '../prefix/membership.js'
 import type { Membership } from '../prefix/membership.js'
@@ -99,6 +100,10 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
     super.configure(settings)
     // MAXBACKLOG may have blocked it.
     if (this.schedule.count > 0) this.wakeAt(0)
+  }
+
+  protected override hasRandomKeys(tree: number): boolean {
+    return tree === JOB_TREE.IDS
   }
 
   protected override settingsChanged(): void {
