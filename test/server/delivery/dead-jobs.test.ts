@@ -99,6 +99,15 @@ t.test('of the dead jobs of a reused ID, only the newest is retried, and all are
   t.same([await f.run('XJOBREMOVE s IDS 1 j1'), await f.run('XLEN s'), await f.run('XLEN dead')], [3, 0, 0])
 })
 
+t.test('a filter retries an earlier dead job of an ID that has no record', async t => {
+  const { f, kill, bulk, details } = await withDead(t, 1)
+  await f.run('XJOBADD s JOBS REUSE 0 1 job j1')
+  await kill()
+  f.pass(KEEP_MS + 1000)
+  t.equal(await bulk('XJOBRETRY s', 'dead TENANT t1'), 1)
+  t.has(await details('j1'), { state: 'waiting', tenant: 't1' })
+})
+
 t.test('a job whose letter waits is dead like any other', async t => {
   const { f, counts, read, details } = await withDead(t, 4, 'SET dead blocked')
   f.pass(KEEP_MS + 1000)

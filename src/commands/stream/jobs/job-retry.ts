@@ -19,13 +19,9 @@ interface Retry {
   readonly original: Original | Letter
 }
 
-/** Of the jobs with one ID, only the newest can run again. */
-function isNewest({ jobs }: JobStream, job: JobRecord): boolean {
-  return !job.isDetached || (jobs.get(job.id) ?? jobs.detachedWith(job.id).next().value)?.location === job.location
-}
-
 /**
- * Retries those of the distinct jobs that can be retried, as far as the disk has room.
+ * Retries those of the distinct jobs that can be retried, as far as the disk has room. A job cannot while another has
+ * its ID, so of several with one ID only the first returns.
  * @returns how many it has retried, and how many of the list it has dealt with
  * @throws PageMiss, ReplyError before any change
  */
@@ -42,11 +38,16 @@ export function retryJobs(ctx: CommandContext, target: JobStream, list: readonly
     return original && (isHeld || takesBack(group, delivery!.policy, original)) ? original : undefined
   }
   const found = new Map<string, Retry>()
+  const takenIds = new Set<string>()
   stream.rows.misses.readFirst(delivery === undefined ? 0 : list.length, index => {
-    const original = isNewest(target, list[index]) ? originalOf(list[index]) : undefined
+    const job = list[index]
+    const getsId = !job.isDetached || (!takenIds.has(job.id) && jobs.get(job.id) === undefined)
+    const original = getsId ? originalOf(job) : undefined
     const location = original && entryLocation(original.id)
-    const isFree = location !== undefined && (location === list[index].location || jobs.at(location) === undefined)
-    if (isFree && !found.has(location)) found.set(location, { index, original: original! })
+    const isFree = location !== undefined && (location === job.location || jobs.at(location) === undefined)
+    if (!isFree || found.has(location)) return
+    found.set(location, { index, original: original! })
+    takenIds.add(job.id)
   })
   if (found.size === 0) return [0, list.length]
   const bytesOf = (original: Original): number => redrivenBytes(key, group.name, original)

@@ -126,7 +126,7 @@ export const WHOLE_QUEUE = '*'
 const JITTER = 1.5
 const GRACE_MS = 10_000
 /** The server reads its clock once for several commands. */
-const ROUNDING_MS = 1
+export const ROUNDING_MS = 1
 /** How late the server's timers may be. It removes records once a second. */
 const LATE_MS = { timer: 250, expiry: 2250 }
 

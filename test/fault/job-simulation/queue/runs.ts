@@ -5,6 +5,7 @@ import type { Job } from '../../../../src/sdk/delivery/index.js'
 import { time } from '../virtual-time.js'
 import { check } from './history.js'
 import type { Delivery } from './history.js'
+import { ROUNDING_MS } from './model.js'
 import type { Life, Report, Traits } from './model.js'
 import type { Process } from './process.js'
 
@@ -71,7 +72,10 @@ export class Run implements Report {
       'a job is wrong',
       job,
     )
-    check(10, Number(job.addedAt) === delivery.added, 'a job has a wrong addedAt', { job, delivery })
+    check(10, Math.abs(Number(job.addedAt) - delivery.added) <= ROUNDING_MS, 'a job has a wrong addedAt', {
+      job,
+      delivery,
+    })
     delivery.run = this
     this.id = id
     this.data = data
