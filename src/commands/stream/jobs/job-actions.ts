@@ -119,7 +119,7 @@ const SELECTION_SYNTAX = `<cursor | IDS numids:integer job-id [job-id ...]> [${F
 export const xjobretry = defineCommand<Action>({
   ...JOB_COMMAND,
   name: 'xjobretry',
-  arity: -5,
+  arity: -3,
   flags: Flag.Write | Flag.DenyOom,
   keys: keysAt(['RW', 'access', 'update'], 1),
   summary: 'Returns dead jobs to their queue, by their IDs or by a filter, and replies with their number.',
@@ -133,7 +133,7 @@ export const xjobretry = defineCommand<Action>({
 export const xjobremove = defineCommand<Action>({
   ...JOB_COMMAND,
   name: 'xjobremove',
-  arity: -5,
+  arity: -3,
   flags: Flag.Write,
   keys: keysAt(['RW', 'access', 'delete'], 1),
   summary: 'Deletes jobs with their records, data and letters, by their IDs or by a filter. Open jobs are cancelled.',
