@@ -69,8 +69,9 @@ export class ConsumerCommands {
     const [{ stream, number }] = alike
     const args = [this.consumer, 'IDS', alike.length, ...idsOf(alike)]
     const additions: Argument[][] = number === 0 ? [] : [['DELIVERY', number]]
-    if (alike.some(({ report }) => report?.progress))
-      additions.push(['PROGRESS', ...alike.map(({ report }) => report?.progress ?? '')])
+    // A failed attempt's progress must not reach the next delivery, which has the same number after a retry().
+    const progress = alike.map(({ report, failure }) => (failure === undefined && report?.progress) || '')
+    if (progress.some(Boolean)) additions.push(['PROGRESS', ...progress])
     return this.#sendWithOptions('XEXTEND', stream, args, additions)
   }
 
