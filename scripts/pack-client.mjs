@@ -4,7 +4,7 @@
 
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { withInlinedLua } from './inline-lua.mjs'
 import { manifest, packageDirectory, withBuildTools } from './install/npm-packages.mjs'
 import { exitOnInstallError, report, root, runStep } from './install/steps.mjs'
@@ -82,12 +82,25 @@ async function writeTypes(outDir) {
   await runStep('writing the types', process.execPath, args)
 }
 
+/** The compiler writes a declaration for each module, also for those that no public type refers to. */
+function removeUnusedTypes(stage) {
+  const used = new Set(LIBRARIES.map(library => join(stage, typesOf(library))))
+  for (const file of used) {
+    for (const [, path] of read(file).matchAll(/(?:from |import[ (])['"](\.[^'"]*)\.js['"]/g))
+      used.add(join(dirname(file), `${path}.d.ts`))
+  }
+  for (const name of fs.readdirSync(stage, { recursive: true })) {
+    if (name.endsWith('.d.ts') && !used.has(join(stage, name))) fs.rmSync(join(stage, name))
+  }
+}
+
 async function pack(destination) {
   const stage = fs.mkdtempSync(join(tmpdir(), `${NAME}-`))
   try {
     await withBuildTools(TOOLS, async () => {
       await writeCode(join(stage, 'lib'))
       await writeTypes(join(stage, 'types'))
+      removeUnusedTypes(stage)
       fs.writeFileSync(join(stage, 'LICENSE-devalue'), read(packageDirectory('devalue'), 'LICENSE'))
     })
     fs.writeFileSync(join(stage, 'LICENSE'), read(root, 'LICENSE'))
