@@ -153,7 +153,8 @@ export class RenewedConnection {
       const strikes = this.#strikes.get(address) ?? 0
       const isReplica = isCluster && node.options.readOnly === true
       if (silentMs < (isReplica ? SUSPICION_MS : this.#limitMs(node, strikes))) continue
-      this.#strikes.set(address, strikes + 1)
+      // The failed handshakes of a long outage must not add up to a long wait for the next silent connection.
+      if (this.#limitMs(node, strikes + 1) > this.#limitMs(node, strikes)) this.#strikes.set(address, strikes + 1)
       const mayReply = this.blockMs > 0 && node.status === 'ready'
       if (!mayReply) node.stream.destroy()
       // The requests to the other shards go on.
