@@ -169,10 +169,9 @@ export class Reads {
     this.#stopping.abort()
     const loops = [...this.#loops.values()]
     const ended = Promise.allSettled([...loops.map(loop => loop.ended), ...this.#inFlight])
-    await waitAtMost(
-      ended.then(() => this.#intake.returnOrphans()),
-      STOP_MS,
-    )
+    const returnOrphans = (): Promise<void> => this.#intake.returnOrphans()
+    // The fault that lost a read may have silenced the commands' connection too, which a failed request replaces.
+    await waitAtMost(ended.then(returnOrphans).catch(returnOrphans), STOP_MS)
     for (const { connection } of loops) connection.close()
   }
 

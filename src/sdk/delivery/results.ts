@@ -1,5 +1,5 @@
 // The fields that make an entry a request, and the keys that carry its outcome. Programs in other languages rely on
-// both: see docs/guides/streams.md#the-request-protocol.
+// both: see docs/guides/redis-libraries.md.
 
 import { randomBytes } from 'node:crypto'
 import type { Connection } from '../client/connection.js'
