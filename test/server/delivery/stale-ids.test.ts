@@ -57,3 +57,25 @@ t.test('expired IDs are free at once, live ones stay, and the index empties', SL
   await f.close(true)
   t.equal(await checkTool([f.dir], QUIET), 0)
 })
+
+t.test('expiry gains on clients that end many jobs between two runs of its timer', async t => {
+  const { f, read, info } = await jobRig(t, 'MAXPENDING 10000')
+  let added = 0
+  const finish = async count => {
+    await Promise.all(Array.from({ length: count }, () => f.run(`XJOBADD s 0 job ${added++}`)))
+    await f.run(`XACK s g ${(await read(count)).join(' ')}`)
+  }
+  const endedAfterOneRun = async () => {
+    const { jobs } = (f.server.keyspace.database(0).peek('s')!.value as Stream).policy!
+    const before = jobs.endedCount
+    f.server.timers.runDue(() => jobs.endedCount < before)
+    return (await info())!.ended
+  }
+  await finish(2500)
+  f.clock.advance(KEEP_MS + 1000)
+  t.equal(await endedAfterOneRun(), 2500 - 256)
+  await finish(1000)
+  t.equal(await endedAfterOneRun(), 3500 - 5 * 256)
+  t.equal(await endedAfterOneRun(), 3500 - 6 * 256, 'without new ends, a run is one step')
+  await f.replay()
+})

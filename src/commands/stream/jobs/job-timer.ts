@@ -23,6 +23,8 @@ import { findRemoved } from './removed-jobs.js'
 
 /** Each may change a page of its own. */
 export const JOB_BATCH = 256
+/** It bounds how long one run delays clients. */
+const EXPIRY_STEPS_MAX = 32
 /** Receipts go by whole pages. */
 export const RECEIPT_BATCH = 100_000
 const JOB_BATCH_BYTES = 1 << 20
@@ -37,12 +39,7 @@ const LETTER_POLL_MS = 60_000
 export function runJobTimer(ctx: CommandContext, key: string, stream: StreamValue): number {
   const target = jobsToChange(ctx, key, stream)
   if (target === undefined) return Infinity
-  const expiryMs = Math.min(
-    sweepStaleIds(ctx, target),
-    expire(ctx, target),
-    expireDead(ctx, target),
-    expireReceipts(ctx, target),
-  )
+  const expiryMs = Math.min(expireAtPace(ctx, target), expireDead(ctx, target), expireReceipts(ctx, target))
   const isCaughtUp = isDepleted(ctx) || catchUpOnce(ctx, target, true)
   const idleMs = target.jobs.policy.tree(JOB_TREE.LETTERS).count > 0 ? LETTER_POLL_MS : Infinity
   const pollMs = target.jobs.letters?.isOutdated === true ? JOB_TIMER_DELAY_MS : idleMs
@@ -53,6 +50,21 @@ export function runJobTimer(ctx: CommandContext, key: string, stream: StreamValu
 export function jobsPerStep({ server }: CommandContext): number {
   const usableBytes = server.durability?.volumeRoom?.usableBytes ?? Infinity
   return Math.min(Math.max(Math.floor(usableBytes / DISK_BYTES_PER_EXPIRY), 1), JOB_BATCH)
+}
+
+/**
+ * Clients can end more jobs between two runs than one step removes. So while expiry is behind, a run removes more
+ * records than have ended since the last run.
+ */
+function expireAtPace(ctx: CommandContext, target: JobStream): number {
+  const { jobs } = target
+  for (let step = 1; ; step++) {
+    const [sweepMs, expiryMs] = [sweepStaleIds(ctx, target), expire(ctx, target)]
+    const isBehind = expiryMs <= ctx.nowMs
+    if (isBehind && jobs.endedCount >= jobs.overdueCount && step < EXPIRY_STEPS_MAX) continue
+    jobs.overdueCount = isBehind ? jobs.endedCount : Infinity
+    return Math.min(sweepMs, expiryMs)
+  }
 }
 
 /** One step looks at enough items to delete as many as one step of expiry leaves. */

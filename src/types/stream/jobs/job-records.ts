@@ -82,7 +82,9 @@ export interface LetterProgress {
 type Job = JobRecord | undefined
 
 export class JobRecords implements JobSettings {
-  // The next five are in memory only.
+  // The next six are in memory only.
+  /** The number of ended records after the timer's last run, if that run may have left expired ones. */
+  overdueCount = Infinity
   /** Where and when the search for removed jobs goes on, and the stream's writes when it began. */
   sweep = { from: '', atMs: 0, writes: -1 }
   letters: LetterProgress | undefined

@@ -14,6 +14,8 @@ import type { JobRecord } from './job-record.js'
 export const STALE_IDS = { TO: 'job-stale-to', FROM: 'job-sweep-from', LAST_PASS: 'job-sweep-last' } as const
 
 export const SWEEP_BATCH = 4096
+/** A page has more items than this, unless the IDs are very long. */
+const PAGE_ITEMS = 64
 const SCATTERED_PAGES_MIN = 128
 /** The sweep runs while the index has this share more items than there are records. */
 const STALE_SHARE = 1 / 16
@@ -51,6 +53,8 @@ export function needsSweep(policy: PolicyRecord, records: number): boolean {
 export function sweepIds(policy: PolicyRecord, count: number): void {
   const ids = policy.tree(JOB_TREE.IDS)
   const [from = '', to = ''] = [policy.value(STALE_IDS.FROM), policy.value(STALE_IDS.TO)]
+  const rank = ids.rank(keyOf(from))
+  ids.rows.misses.gather(Math.min(count, ids.count - rank) / PAGE_ITEMS, i => void ids.at(rank + i * PAGE_ITEMS))
   const items = ids.cursor(keyOf(from))
   const idHere = (): string | undefined =>
     items.page?.bytes.latin1Slice(items.page.keyStart(items.index), items.page.keyEnd(items.index))
