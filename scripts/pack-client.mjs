@@ -39,7 +39,7 @@ const MANIFEST = {
 
 const README = `# ${NAME}
 
-The client libraries of Millrace: ${LIBRARIES.map(library => `\`${NAME}/${library}\``).join(', ')}.
+The client libraries of Millrace: \`import { JobQueue } from '${NAME}'\`.
 They need ioredis 6, or 5 from 5.11.1. The manual comes with the server: start with \`docs/guides/job-queue.md\`.
 `
 

@@ -4,7 +4,7 @@
 
 import { createServer } from 'node:http'
 import { join } from 'node:path'
-import { JobQueue } from 'millrace/delivery'
+import { JobQueue } from 'millrace-client'
 import { Tinypool } from 'tinypool'
 import { fulfil } from './order.mjs'
 

@@ -16,7 +16,7 @@ import {
   streamsMailbox,
   StreamDispatchLog,
   systemClock,
-} from 'millrace/mailbox'
+} from 'millrace-client/mailbox'
 
 const [port, messages, clientCount] = [2, 3, 4].map((at, i) => Number(process.argv[at] ?? [6379, 20_000, 1_000][i]))
 const PRODUCERS = 8

@@ -1,6 +1,6 @@
 // All the queue code of the photo service: producers, workers, a schedule, the admin calls and the shutdown.
 
-import { JobQueue } from 'millrace/delivery'
+import { JobQueue } from 'millrace-client'
 
 const WEEK_MS = 7 * 86_400_000
 

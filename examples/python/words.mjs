@@ -1,6 +1,6 @@
 // Counts words through the queue that words.py uses too. It either works, or adds a job and prints its result.
 
-import { JobQueue } from 'millrace/delivery'
+import { JobQueue } from 'millrace-client'
 
 const [port, action, text] = process.argv.slice(2)
 if (!/^\d+$/.test(port) || action !== (text === undefined ? 'work' : 'add')) {

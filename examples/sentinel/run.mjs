@@ -13,7 +13,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { Redis } from 'ioredis'
-import { ensureGroup, Worker } from 'millrace/delivery'
+import { ensureGroup, Worker } from 'millrace-client'
 
 const JOBS = Number(process.argv[2] ?? 10_000)
 const BATCH = Math.min(1000, Math.ceil(JOBS / 10))

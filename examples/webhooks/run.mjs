@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Cluster, Redis } from 'ioredis'
-import { deletePrefix, getGroupPolicy, redrive, setPrefixGroup, Worker } from 'millrace/delivery'
+import { deletePrefix, getGroupPolicy, redrive, setPrefixGroup, Worker } from 'millrace-client'
 import { startEndpoints } from './endpoints.mjs'
 
 const [port, endpointCount = 200, eventCount = 5] = process.argv.slice(2).map(Number)

@@ -6,7 +6,7 @@ import { spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Redis } from 'ioredis'
-import { addMany, ensureGroup } from 'millrace/delivery'
+import { addMany, ensureGroup } from 'millrace-client'
 
 const port = Number(process.argv[2])
 const jobs = Number(process.argv[3] ?? 100_000)

@@ -2,7 +2,7 @@
 // Runs the jobs of the consumer group `workers` on the stream `jobs`. The server gives it the jobs of a dead colleague.
 
 import { Redis } from 'ioredis'
-import { Worker } from 'millrace/delivery'
+import { Worker } from 'millrace-client'
 
 const [port, name] = [Number(process.argv[2]), process.argv[3]]
 const redis = new Redis(port, '127.0.0.1', { maxRetriesPerRequest: null, retryStrategy: () => 100 })

@@ -53,7 +53,10 @@ t.test('the fair delivery example runs', async t => {
 t.test('the examples on the delivery page run', SLOW, async t => {
   t.notMatch(redisCli(`DEL jobs\n${blocksOf('docs/guides/delivery.md', '')[0]}`), '(error)')
   const outputOf = async (path: string) => (await runProgramOf(path, [String(server.port)])).stdout
-  t.same([await outputOf('docs/guides/jobs.md#requests'), await outputOf(`${API}#functions`)], ['6\n', 'true 5\n'])
+  t.same(
+    [await outputOf('docs/guides/redis-libraries.md#requests'), await outputOf(`${API}#functions`)],
+    ['6\n', 'true 5\n'],
+  )
 })
 
 t.test('the repeated XADD on the streams page adds one entry', async t => {

@@ -32,6 +32,12 @@ t.test('the worker runs a repeated job once, and stops on SIGTERM', SLOW, async 
   const replies = await Promise.all(commands.map(line => redis.call(...(line.split(' ') as [string]))))
   t.same(replies, [[], 0])
   t.equal(await worker.stop(), 0)
+
+  for (const to of ['cy', 'dan']) await redis.xadd('mail', '*', 'to', to)
+  const batches = startProgram(t, node, `${blocksOf(`${PAGE}#batches`, 'js')[0]}console.log('started')`)
+  await batches.until(async () => batches.lines().includes('started') && (await redis.xlen('mail')) === 0)
+  t.equal(await batches.stop(), 0)
+  t.match(batches.lines().join(), /sending \d mails/)
 })
 
 t.test('the README and the first two guides have at most 2,500 words', async t => {

@@ -1,0 +1,41 @@
+// The manual and the examples use one name for each library, and that name has what they import.
+
+import { execFileSync } from 'node:child_process'
+import { join } from 'node:path'
+import t from 'tap'
+import { filesIn, ROOT, textOf } from '../../support/sources.js'
+
+const FROZEN_PAGE = 'docs/guides/redis-libraries.md'
+const files = ['README.md', ...filesIn('docs', ['.md']), ...filesIn('examples', ['.mjs'])]
+const imports = files.flatMap(file =>
+  [...textOf(file).matchAll(/import \{([^}]*)\} from '(millrace[^']*)'/g)].flatMap(([, names, from]) =>
+    names.match(/\w+/g)!.map(name => ({ file, name, from })),
+  ),
+)
+
+function isTaught({ file, name, from }: (typeof imports)[number]): boolean {
+  if (from === 'millrace') return name === 'startServer'
+  if (file === FROZEN_PAGE) return /^millrace-client(\/queue|\/worker)?$/.test(from)
+  return /^millrace-client(\/mailbox)?$/.test(from) && !['request', 'PrefixWorker', 'PrefixReader'].includes(name)
+}
+
+t.test('libraries come from the client package, and frozen ones only on their page', async t => {
+  t.same(
+    imports.filter(found => !isTaught(found)),
+    [],
+  )
+})
+
+t.test('in the clone and its examples, each import is the same value as under its older name', async t => {
+  const checks = imports
+    .filter(({ from }) => from !== 'millrace')
+    .map(({ name, from }, n) => {
+      const older = `millrace/${from.split('/')[1] ?? 'delivery'}`
+      return `import { ${name} as a${n} } from '${from}'; import { ${name} as b${n} } from '${older}'
+        console.log(a${n} === b${n})`
+    })
+  for (const cwd of [ROOT, join(ROOT, 'examples')]) {
+    const output = execFileSync(process.execPath, ['--input-type=module'], { cwd, input: checks.join('\n') })
+    t.same([...new Set(output.toString().trim().split('\n'))], ['true'])
+  }
+})
