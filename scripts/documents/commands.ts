@@ -7,7 +7,7 @@ import { syntaxOf } from '../../src/commands/table/redis-syntax.js'
 
 const HEAD = `# Commands
 
-This page is generated from the command table by \`npm run docs\`. On a server, \`COMMAND DOCS name\` gives the syntax
+This page is generated from the command table by \`npm run docs\`. On a server, \`COMMAND DOCS name\` gives the purpose
 and complexity of any command, and \`COMMAND INFO name\` its arity, flags and keys.
 `
 
@@ -59,11 +59,12 @@ export function commandsDocument(): string {
   return `${HEAD}
 ## Millrace's own commands
 
-${tableOf(own.filter(row => !NAMED_ONLY.some(([, pattern]) => pattern.test(row.name))))}
-${named.join('')}
+The [manual](../README.md) explains these commands.
+
+${usagesOf(own.filter(row => !NAMED_ONLY.some(([, pattern]) => pattern.test(row.name))))}${named.join('')}
 ## Redis commands with more options
 
-${tableOf(rows.filter(row => EXTENDED.has(row.name)))}
+${usagesOf(rows.filter(row => EXTENDED.has(row.name)))}
 ## Commands of Redis and Valkey
 
 Their syntax, replies and errors differ only as listed in [Compatibility](compatibility.md).
@@ -88,11 +89,8 @@ function namesOf(spec: Spec): string {
   return children.length === 0 ? name : `${name} (${children.join(', ')})`
 }
 
-function tableOf(rows: readonly Spec[]): string {
-  const lines = rows.map(spec => {
-    const usage = `${fullNameOf(spec)} ${syntaxOf(spec).replaceAll(/:[\w-]+/g, '')}`.trim()
-    const cells = [`\`${usage}\``, spec.summary]
-    return `| ${cells.map(cell => cell.replaceAll('|', String.raw`\|`)).join(' | ')} |\n`
-  })
-  return `| Command | Description |\n|---|---|\n${lines.join('')}`
+/** The guides explain these commands, so the page gives only their full syntax. */
+function usagesOf(rows: readonly Spec[]): string {
+  const usages = rows.map(spec => `${fullNameOf(spec)} ${syntaxOf(spec).replaceAll(/:[\w-]+/g, '')}`.trim())
+  return usages.map(usage => `- \`${usage}\`\n`).join('')
 }

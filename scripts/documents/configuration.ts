@@ -1,6 +1,5 @@
 // Renders docs/reference/configuration.md from the tables of options.
 
-import { INERT_PARTS } from '../../src/config/config-inert.js'
 import { OPTION_PARTS } from '../../src/config/config-options.js'
 import type { Option } from '../../src/config/option.js'
 
@@ -26,14 +25,12 @@ millrace /etc/millrace.conf --port 7300 --appendfsync always --client-output-buf
 [Using a redis.conf](../guides/migration.md#using-a-redisconf) lists the few differences and rejected settings.
 `
 
-const INERT_HEAD = `
+const INERT = `
 ## Accepted without effect
 
-These directives are accepted so that existing files and tools keep working. \`CONFIG GET\` and \`CONFIG REWRITE\`
-preserve their values, but they do not change the server's behaviour.
-
-| Area | Directives |
-|---|---|
+Other directives of Redis and Valkey, such as \`save\`, \`appendonly\` and \`io-threads\`, are accepted so that existing
+files keep working. The log names those that you set, and \`CONFIG GET\` and \`CONFIG REWRITE\` preserve their values.
+\`preload-file\` and \`import-mode yes\` stop startup.
 `
 
 /** These have the meaning and default of Redis 8.8, so the page only names them. */
@@ -57,11 +54,7 @@ const AS_IN_REDIS = new Set(
 
 export function configurationDocument(): string {
   const parts = Object.entries(OPTION_PARTS).map(([title, rows]) => `\n## ${title}\n${tableOf(rows)}${listOf(rows)}`)
-  const inert = Object.entries(INERT_PARTS).map(([title, rows]) => {
-    const list = shown(rows).map(([name, option]) => names(name, option, ', '))
-    return `| ${title} | ${list.join(', ')} |\n`
-  })
-  return HEAD + parts.join('') + INERT_HEAD + inert.join('')
+  return HEAD + parts.join('') + INERT
 }
 
 type Rows = Readonly<Record<string, Option>>

@@ -128,6 +128,7 @@ t.test('one queue over all shards', { ...SLOW, ...needsEtcd, ...LONG }, async t 
     const script = join(ROOT, 'examples/webhooks/run.mjs')
     const { stdout } = await promisify(execFile)(process.execPath, [script, String(first.port), '10', '2'])
     t.match(stdout, /2 dead letters in hooks-dead-\w+:\{hooks-\w+:shop-0\}\nshop-0 is back and got its 2 events/)
+    t.match((await runProgramOf('docs/operations/cluster.md', [String(added.port)])).stdout, /^\d+-0\n$/)
     const guide = await runProgramOf('docs/guides/prefix-groups.md', [String(added.port)])
     t.equal(guide.stdout, 'created\npaid\nshipped\n')
   })

@@ -45,18 +45,23 @@ t.test('the first queue retries its second job, and gets it back from the dead l
   t.match(redrive, /"mails:dead".*"bob".*\(integer\) 1\n.*"2-0".*\(integer\) 1\n$/s)
 })
 
-t.test('the fair delivery example runs', async t => {
-  t.notMatch(redisCli(`DEL jobs\n${blocksOf('docs/guides/fair-delivery.md', '')[0]}`), '(error)')
+t.test('the commands of each guide on policies run in their order', async t => {
+  for (const page of ['retention', 'delivery', 'fair-delivery']) {
+    t.notMatch(redisCli(`DEL jobs\n${blocksOf(`docs/guides/${page}.md`, '').join('')}`), '(error)', page)
+  }
+  redisCli(`DEL jobs\n${blocksOf('docs/guides/fair-delivery.md', '')[0]}`)
   t.match(redisCli('XREADGROUP GROUP workers ann STREAMS jobs >\n'), '"acme"')
 })
 
-t.test('the examples on the delivery page run', SLOW, async t => {
-  t.notMatch(redisCli(`DEL jobs\n${blocksOf('docs/guides/delivery.md', '')[0]}`), '(error)')
-  const outputOf = async (path: string) => (await runProgramOf(path, [String(server.port)])).stdout
-  t.same(
-    [await outputOf('docs/guides/redis-libraries.md#requests'), await outputOf(`${API}#functions`)],
-    ['6\n', 'true 5\n'],
-  )
+t.test('the commands on prefix groups deliver their event', async t => {
+  const [transcript, overrides] = blocksOf('docs/guides/prefix-groups.md', '')
+  const output = redisCli(transcript.match(/(?<=^> ).*\n/gm)!.join('') + overrides)
+  t.notMatch(output, '(error)')
+  t.match(output, '"paid"')
+})
+
+t.test('the request of the frozen libraries gets its sum', SLOW, async t => {
+  t.equal((await runProgramOf('docs/guides/redis-libraries.md#requests', [String(server.port)])).stdout, '6\n')
 })
 
 t.test('the repeated XADD on the streams page adds one entry', async t => {

@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process'
 import { Redis } from 'ioredis'
 import t from 'tap'
-import { cancel, request } from '../../../src/sdk/delivery/index.js'
+import { cancel } from '../../../src/sdk/delivery/index.js'
 import { blocksOf } from '../../support/document-program.js'
 import { PYTHON, skip } from '../../support/python.js'
 import { SLOW } from '../../support/slow.js'
@@ -13,7 +13,7 @@ import { startProgram } from './running-program.js'
 
 const PAGE = 'docs/guides/streams.md'
 
-t.test('the worker sends mails, buries a poison job, outlasts a crash and replies', { ...SLOW, skip }, async t => {
+t.test('the worker sends mails, buries a poison job, outlasts a crash and cancels', { ...SLOW, skip }, async t => {
   const dir = tempDir(t)
   let server = await startServer({ dir })
   t.teardown(() => server.kill9())
@@ -35,9 +35,6 @@ t.test('the worker sends mails, buries a poison job, outlasts a crash and replie
 
   const redis = new Redis(port, '127.0.0.1')
   t.teardown(() => redis.disconnect())
-  const ask = (json: unknown) => request(redis, 'mails', 'senders', { json }, { timeoutMs: Infinity })
-  t.same(await ask({ to: 'cy' }), { sent: 'cy' })
-  await t.rejects(ask({}), { name: 'JobFailedError', message: "KeyError('to')" })
   const id = (await redis.xadd('mails', '*', 'json', '{"to": "slow", "seconds": 3600}'))!
   await worker.until(
     () =>

@@ -4,6 +4,7 @@ import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { buildSync } from 'esbuild'
 import t from 'tap'
+import { blocksOf } from '../../support/document-program.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { ROOT, run } from './project.js'
@@ -72,6 +73,9 @@ t.test('the client package', { skip }, async t => {
     const [project, elsewhere] = [tempDir(t), tempDir(t)]
     fs.writeFileSync(join(project, 'package.json'), '{}')
     run(project, [...install, tarball])
+    fs.writeFileSync(join(project, 'mail.mjs'), blocksOf('docs/guides/job-queue.md', 'js')[0])
+    const { stdout } = run(project, [process.execPath, 'mail.mjs', `redis://127.0.0.1:${server.port}`])
+    t.equal(stdout, 'true ann@example.com done\n', `${manager}: the guide's program`)
     for (const [library, body] of Object.entries(PROGRAMS)) {
       const [file, outfile] = [join(project, `${library}.mjs`), join(elsewhere, `${library}.cjs`)]
       fs.writeFileSync(

@@ -146,6 +146,8 @@ route('tarball', 'the tarball of a fresh clone needs no compiler, script or root
     checkLibraries(t, project, node)
   }
   checkTypes(t, project)
+  const load = "import('millrace-client').then(client => console.log(client.JobQueue.name))"
+  t.equal(run(join(modules, 'millrace/examples'), [process.execPath, '-e', load]).stdout, 'JobQueue\n')
   run(project, ['npm', 'install', '--global', '--prefix', 'global', tarball], NO_COMPILER)
   await checkServer(t, join(project, 'global/bin/millrace'))
   for (const name of ['fastify', 'ajv', 'croner', 'pino', 'prom-client']) {
