@@ -15,6 +15,7 @@ import { PEERS } from './suite/setup.js'
 
 /** These options select `commands` without naming it. */
 const COMMANDS_OPTION = /^--(row|rounds|quick|compare|growth|growth-max|check|keep|no-restart|entries)(=|$)/
+const BENCHMARK_PROCESS = new URL('cli/benchmark-process.ts', import.meta.url)
 const PAGE = fileURLToPath(new URL('../docs/reference/benchmarks.md', import.meta.url))
 
 /** The timeout of a step grows with these options, and a timer has a limit. */
@@ -62,30 +63,29 @@ program
     console.log(`Updated ${page}`)
   })
 
-/** Adds a command that leaves all but the common options, and even --help, to what it runs. */
-function forwardingCommand(name: string, summary: string): Command {
-  const command = withCommonOptions(program.command(name)).description(summary)
-  return command.helpOption(false).allowUnknownOption().allowExcessArguments()
-}
-
 /** The common options may stand before or after the name of the command. */
 function commonOptionsOf(command: Command): { dir: string; redis?: string } {
   const dir: string = (command.getOptionValueSource('dir') === 'cli' ? command : program).opts().dir
   return { dir, redis: command.optsWithGlobals<{ redis?: string }>().redis }
 }
 
-for (const [name, file, summary] of BENCHMARKS) {
-  const command = forwardingCommand(name, summary)
+for (const [name, { summary, load }] of Object.entries(BENCHMARKS)) {
+  const command = withCommonOptions(program.command(name)).description(summary)
+  program.hook('preSubcommand', async (_, chosen) => {
+    if (chosen === command) for (const option of (await load()).benchmark.options) command.addOption(option)
+  })
   command.action(async () => {
     const { dir, redis } = commonOptionsOf(command)
     mkdirSync(dir, { recursive: true })
-    const script = new URL(file, import.meta.url)
-    process.exitCode = await runIsolated(script, command.args, { dir, dirVariable: 'TMPDIR', redis })
+    const request = [name, JSON.stringify(command.opts())]
+    process.exitCode = await runIsolated(BENCHMARK_PROCESS, request, { dir, dirVariable: 'TMPDIR', redis })
   })
 }
 
 for (const { name, question, runs, ignores = [] } of ALIASES) {
-  const command = forwardingCommand(name, `the same as ${runs}`)
+  const command = withCommonOptions(program.command(name)).description(`the same as ${runs}`)
+  // An alias leaves its other options, and even --help, to what it runs.
+  command.helpOption(false).allowUnknownOption().allowExcessArguments()
   const ignored = ignores.map(flags => new Option(flags))
   for (const option of ignored) command.addOption(option)
   command.action(async () => {

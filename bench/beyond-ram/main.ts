@@ -4,19 +4,19 @@ import { existsSync, mkdirSync, renameSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Benchmark } from '../harness/benchmark.js'
 import type { Client } from '../harness/client.js'
 import { randomReadsPerS } from '../harness/device.js'
 import type { Figures } from '../harness/figures.js'
 import { connectAll, metered, withProbe } from '../harness/load-generator.js'
 import type { Context } from '../harness/load-generator.js'
 import { memInfoMib, withMemoryLeft } from '../harness/memory-holder.js'
-import { benchmarkCommand, executable, positive, sectionsOption, whole } from '../harness/options.js'
-import { printFigures, table } from '../harness/output.js'
+import { executable, onlyOption, option, positive, whole } from '../harness/options.js'
+import { formatNumber, table } from '../harness/output.js'
 import { Peer } from '../harness/peer.js'
 import { findProgram } from '../harness/programs.js'
 import { describeConditions, findServers } from '../suite/setup.js'
 import type { Server } from '../suite/setup.js'
-import { formatNumber } from '../suite/tables.js'
 import { datasetsOf } from './datasets.js'
 import type { Case, Dataset } from './datasets.js'
 
@@ -32,52 +32,23 @@ interface Options {
   readonly fio?: string
 }
 
+/** By the title of a case or a dataset, and then by the kind of server. */
+type Results = Map<string, Partial<Record<Server['kind'], Figures>>>
+
 const WARM_UP_SHARE = 1 / 3
 const GIB = 2 ** 30
 
-const options = benchmarkCommand('beyond-ram')
-  .option('--gib <n>', 'size of each dataset', positive, 6)
-  .option('--leave <mib>', "memory left for the server, the clients and the kernel's cache", whole, 1800)
-  .option('--no-hold', 'take no memory away')
-  .option('--budget <mib>', 'memory-budget; Kvrocks gets half as its block cache', whole, 512)
-  .option('--seconds <n>', 'of each case; the first third is not counted', positive, 15)
-  .addOption(sectionsOption(datasetsOf(GIB).flatMap(({ cases }) => cases.map(({ name }) => name))))
-  .option('--keep <dir>', 'keeps the data there, on the same file system, and uses it again in place of a fill')
-  .option('--kvrocks <program>', 'the Kvrocks server', executable, findProgram('kvrocks'))
-  .option('--fio <program>', 'measures the limit of the device', executable, findProgram('fio'))
-  .parse()
-  .opts<Options>()
-const conditions = describeConditions(tmpdir())
-const servers = findServers({ kvrocks: options.kvrocks, peers: options.kvrocks === undefined ? [] : ['kvrocks'] })
-const datasets = datasetsOf(options.gib * GIB)
-  .map(dataset => ({ ...dataset, cases: dataset.cases.filter(({ name }) => options.only.includes(name)) }))
-  .filter(({ cases }) => cases.length > 0)
-/** By the title of a case or a dataset, and then by the kind of server. */
-const results = new Map<string, Partial<Record<Server['kind'], Figures>>>()
-/** What the tables lack, and why. */
-const notes: string[] = []
-
-function note(text: string): void {
-  console.error(text)
-  notes.push(text)
-}
-
-function record(title: string, { kind }: Server, figures: Figures): void {
-  printFigures(`${kind}: ${title}:`, figures)
-  results.set(title, { ...results.get(title), [kind]: figures })
-}
-
-function measureDevice(): number | undefined {
+function deviceLimit({ fio, gib, seconds }: Options): string {
+  if (fio === undefined) return 'The limit of the device was not measured: fio was not found; --fio names its program.'
   try {
-    if (options.fio !== undefined) return randomReadsPerS(options.fio, tmpdir(), options.gib * GIB, options.seconds)
-    note('The limit of the device was not measured: fio was not found; --fio names its program.')
+    const perS = randomReadsPerS(fio, tmpdir(), gib * GIB, seconds)
+    return `The device's limit is ${formatNumber(perS)} random reads of 8 KiB a second, 32 at a time.`
   } catch (error) {
-    note(`The limit of the device was not measured: fio failed. ${(error as { stderr?: string }).stderr ?? error}`)
+    return `The limit of the device was not measured: fio failed. ${(error as { stderr?: string }).stderr ?? error}`
   }
-  return undefined
 }
 
-async function measureCase(context: Context, { connections, depth = 1, run }: Case): Promise<Figures> {
+async function measureCase(context: Context, { connections, depth = 1, run }: Case, seconds: number): Promise<Figures> {
   const { peer } = context
   const clients = await connectAll(peer, connections)
   const state = { operations: 0, isOver: false }
@@ -91,7 +62,7 @@ async function measureCase(context: Context, { connections, depth = 1, run }: Ca
   /** Goes on until an operation has completed, because the figures are per operation. */
   const runFor = async (share: number): Promise<number> => {
     const before = state.operations
-    do await Promise.race([load, sleep(share * options.seconds * 1000)])
+    do await Promise.race([load, sleep(share * seconds * 1000)])
     while (state.operations === before)
     return state.operations - before
   }
@@ -108,7 +79,12 @@ async function measureCase(context: Context, { connections, depth = 1, run }: Ca
   }
 }
 
-async function measureDataset(dataset: Dataset, server: Server): Promise<void> {
+async function measureDataset(dataset: Dataset, server: Server, options: Options, results: Results): Promise<void> {
+  const record = (title: string, figures: Figures): void => {
+    const texts = Object.entries(figures).map(([name, value]) => `${name} ${formatNumber(value)}`)
+    console.error(`${server.kind}: ${title}: ${texts.join('  ')}`)
+    results.set(title, { ...results.get(title), [server.kind]: figures })
+  }
   const flags =
     server.kind === 'millrace'
       ? ['--memory-budget', `${options.budget}mb`]
@@ -124,8 +100,8 @@ async function measureDataset(dataset: Dataset, server: Server): Promise<void> {
     peer.dropFileCache()
     const diskGib = peer.diskBytes() / GIB
     const fromCold = async (): Promise<void> => {
-      record(dataset.title, server, { fillSeconds, diskGib, restartSeconds: (await peer.start()) / 1000 })
-      for (const each of dataset.cases) record(each.title, server, await measureCase(context, each))
+      record(dataset.title, { fillSeconds, diskGib, restartSeconds: (await peer.start()) / 1000 })
+      for (const each of dataset.cases) record(each.title, await measureCase(context, each, options.seconds))
     }
     await (options.hold ? withMemoryLeft(options.leave, fromCold) : fromCold())
     if (kept === undefined) return
@@ -148,45 +124,64 @@ async function fill(dataset: Dataset, context: Context): Promise<number> {
 const rounded = (value = NaN): string => formatNumber(value)
 
 /** Millrace's figure and that of Kvrocks, for each name. */
-function pairs(title: string, ...names: string[]): string[] {
+function pairs(results: Results, title: string, ...names: string[]): string[] {
   const { millrace, kvrocks } = results.get(title) ?? {}
   return names.map(name => `${rounded(millrace?.[name])} / ${rounded(kvrocks?.[name])}`)
 }
 
-function caseRow({ title }: Case): string[] {
+function caseRow(results: Results, { title }: Case): (string | number)[] {
   const { millrace, kvrocks } = results.get(title) ?? {}
-  const ratio = millrace && kvrocks ? (millrace.perS / kvrocks.perS).toFixed(2) : '-'
-  return [title, rounded(millrace?.perS), rounded(kvrocks?.perS), ratio, ...pairs(title, 'cpuUs', 'readKib', 'p99Ms')]
+  const [ours, theirs] = [millrace?.perS ?? NaN, kvrocks?.perS ?? NaN]
+  return [title, ours, theirs, ours / theirs, ...pairs(results, title, 'cpuUs', 'readKib', 'p99Ms')]
 }
 
-function report(deviceReadsPerS: number | undefined): string {
+function describeSetup(options: Options, servers: readonly Server[]): string {
+  const { revision, date, machine, storage } = describeConditions(tmpdir())
   const memory = options.hold ? `${options.leave} MiB of memory available` : 'no limit on memory'
-  const setup =
+  return (
     `${options.gib} GiB of data, ${memory}, \`memory-budget ${options.budget}mb\`, ${options.seconds} s a case. ` +
-    `${servers.map(({ label }) => label).join('; ')}. Revision ${conditions.revision}, ${conditions.date}. ` +
-    `${conditions.machine}, ${conditions.storage}. Pairs are Millrace / Kvrocks.`
-  const cases = table(
-    ['Case', 'Millrace, per s', 'Kvrocks, per s', 'Ratio', 'CPU, µs each', 'KiB read for each', 'Hot client p99, ms'],
-    datasets.flatMap(dataset => dataset.cases.map(caseRow)),
+    `${servers.map(({ label }) => label).join('; ')}. Revision ${revision}, ${date}. ` +
+    `${machine}, ${storage}. Pairs are Millrace / Kvrocks.`
   )
-  const device = `The device's limit is ${rounded(deviceReadsPerS)} random reads of 8 KiB a second, 32 at a time.`
-  const restarts = table(
-    ['Dataset', 'Cold restart, s', 'Fill, s', 'On disk, GiB'],
-    datasets.map(({ title }) => [title, ...pairs(title, 'restartSeconds', 'fillSeconds', 'diskGib')]),
-  )
-  return [`\n${setup}`, cases, ...(deviceReadsPerS === undefined ? [] : [device]), restarts, ...notes].join('\n\n')
 }
 
-if (options.kvrocks === undefined) note('Kvrocks was not found; --kvrocks names its program.')
-if (options.hold && memInfoMib('SwapTotal') > 0) note('Swap is on, so more memory may have been available.')
-const deviceReadsPerS = measureDevice()
-for (const dataset of datasets) {
-  for (const server of servers) {
-    if (dataset.isMillraceOnly === true && server.kind !== 'millrace') continue
-    await measureDataset(dataset, server).catch((error: Error) => {
-      note(`${server.label} failed with ${dataset.title}: ${error.message}`)
-      if (server.kind === 'millrace') process.exitCode = 1
-    })
-  }
+export const benchmark: Benchmark<Options> = {
+  options: [
+    option('--gib <n>', 'size of each dataset', positive, 6),
+    option('--leave <mib>', "memory left for the server, the clients and the kernel's cache", whole, 1800),
+    option('--no-hold', 'take no memory away'),
+    option('--budget <mib>', 'memory-budget; Kvrocks gets half as its block cache', whole, 512),
+    option('--seconds <n>', 'of each case; the first third is not counted', positive, 15),
+    onlyOption(datasetsOf(GIB).flatMap(({ cases }) => cases.map(({ name }) => name))),
+    option('--keep <dir>', 'keeps the data there, on the same file system, and uses it again in place of a fill'),
+    option('--kvrocks <program>', 'the Kvrocks server', executable, findProgram('kvrocks')),
+    option('--fio <program>', 'measures the limit of the device', executable, findProgram('fio')),
+  ],
+  columns: ['Case', 'Millrace/s', 'Kvrocks/s', 'Ratio', 'CPU, µs each', 'KiB read for each', 'Hot client p99, ms'],
+  async run(options, output) {
+    const { kvrocks, gib, only, hold } = options
+    const servers = findServers({ kvrocks, peers: kvrocks === undefined ? [] : ['kvrocks'] })
+    output.paragraph(describeSetup(options, servers))
+    if (kvrocks === undefined) output.paragraph('Kvrocks was not found; --kvrocks names its program.')
+    if (hold && memInfoMib('SwapTotal') > 0) output.paragraph('Swap is on, so more memory may be available.')
+    output.paragraph(deviceLimit(options))
+    const datasets = datasetsOf(gib * GIB)
+      .map(dataset => ({ ...dataset, cases: dataset.cases.filter(({ name }) => only.includes(name)) }))
+      .filter(({ cases }) => cases.length > 0)
+    const results: Results = new Map()
+    for (const dataset of datasets) {
+      for (const server of servers) {
+        if (dataset.isMillraceOnly === true && server.kind !== 'millrace') continue
+        await measureDataset(dataset, server, options, results).catch((error: Error) => {
+          const text = `${server.label} failed with ${dataset.title}: ${error.message}`
+          if (server.kind === 'millrace') output.fail(text)
+          else output.paragraph(text)
+        })
+      }
+    }
+    for (const each of datasets.flatMap(({ cases }) => cases)) output.row(...caseRow(results, each))
+    const figures = ['restartSeconds', 'fillSeconds', 'diskGib']
+    const rows = datasets.map(({ title }) => [title, ...pairs(results, title, ...figures)])
+    output.paragraph(table(['Dataset', 'Cold restart, s', 'Fill, s', 'On disk, GiB'], rows))
+  },
 }
-console.log(report(deviceReadsPerS))

@@ -1,28 +1,31 @@
 // The commands of npm run bench, apart from the default run and `report`.
 
-/** Each program parses its own options. Its path is relative to bench/. */
-export const BENCHMARKS: readonly [name: string, file: string, summary: string][] = [
-  ['commands', 'commands/main.ts', 'single commands, growth curves and the regression check'],
-  ['floor', 'commands/floor.ts', 'unpipelined commands against a server that makes only the system calls'],
-  ['beyond-ram', 'beyond-ram/main.ts', 'data several times larger than memory, beside Kvrocks and the device'],
-  ['piles', 'piles/main.ts', 'the same backlog in few and in many streams, beside Kvrocks and Redis'],
-  ['mailbox', 'mailbox/main.ts', 'mailbox delivery at rising rates'],
-  ['worker', 'libraries/worker.ts', 'millrace/worker, end to end'],
-  ['backlog', 'libraries/backlog.ts', 'a Worker empties a backlog under each delivery option, and after an outage'],
-  ['jobs', 'libraries/job-queue.ts', 'JobQueue beside BullMQ: a backlog, results, whole lives, failures and delays'],
-  ['cold-due', 'libraries/cold-due.ts', 'a million delayed jobs are added, and become due when they are only on disk'],
-  ['delivery', 'features/delivery.ts', 'delivery policies and scheduled entries'],
-  ['tenants', 'features/tenants.ts', 'fair delivery: latency during a flood, CPU and memory'],
-  ['prefix', 'features/prefix.ts', 'memory with millions of streams under one prefix'],
-  ['import', 'features/import.ts', 'importing and exporting an RDB file'],
-  ['http', 'features/http.ts', 'response times of the console and metrics, and their cost to a queue'],
-  ['trouble', 'features/trouble.ts', 'how long a stuck group among 1,000,000 streams takes to be ranked'],
-  ['directory', 'features/directory.ts', 'startup time and memory with many expiring keys'],
-  ['long-commands', 'features/long-commands.ts', 'how long a command on a very large value delays other clients'],
-  ['replication', 'cluster/replication.ts', 'full sync, catch-up and the cost of a replica'],
-  ['cluster', 'cluster/main.ts', 'failover time, XADD with three copies, and the cost of a node'],
-  ['host', 'cluster/host.ts', 'one shard against several on the cores of this machine'],
-]
+import type { Benchmark } from '../harness/benchmark.js'
+
+interface Entry {
+  readonly summary: string
+  /** Only the chosen benchmark is loaded, so that the others' payloads and libraries are not in the client's heap. */
+  load(): Promise<{ benchmark: Benchmark }>
+}
+
+export const BENCHMARKS: Readonly<Record<string, Entry>> = {
+  jobs: { summary: 'JobQueue beside BullMQ', load: () => import('../libraries/job-queue.js') },
+  'cold-due': { summary: 'delayed jobs that become due on disk', load: () => import('../libraries/cold-due.js') },
+  backlog: { summary: 'a backlog under each delivery option', load: () => import('../libraries/backlog.js') },
+  'beyond-ram': { summary: 'data several times larger than memory', load: () => import('../beyond-ram/main.js') },
+  piles: { summary: 'the same backlog in few and in many streams', load: () => import('../piles/main.js') },
+  mailbox: { summary: 'mailbox delivery at rising rates', load: () => import('../mailbox/main.js') },
+  prefix: { summary: 'the memory bound with millions of streams', load: () => import('../workloads/prefix-memory.js') },
+  cluster: { summary: 'the time of a failover', load: () => import('../cluster/failover.js') },
+  host: { summary: 'one shard against several on this machine', load: () => import('../cluster/host.js') },
+  commands: { summary: 'single commands and the regression check', load: () => import('../commands/main.js') },
+  floor: { summary: 'unpipelined commands against bare system calls', load: () => import('../commands/floor.js') },
+  'long-commands': {
+    summary: 'delays caused by very large values',
+    load: () => import('../commands/long-commands.js'),
+  },
+  worker: { summary: 'millrace/worker, end to end', load: () => import('../libraries/worker.js') },
+}
 
 /** A name for a question that part of another benchmark answers. */
 export interface Alias {

@@ -8,9 +8,11 @@ import { needsEtcd, withTeardown } from '../../test/cluster/harness.js'
 import { reservePort } from '../../test/support/ports.js'
 import { tempDir } from '../../test/support/temp-dir.js'
 import type { Teardown } from '../../test/support/temp-dir.js'
+import { UsageError } from '../harness/benchmark.js'
+import type { Benchmark, Output } from '../harness/benchmark.js'
 import { median } from '../harness/figures.js'
-import { benchmarkCommand, positive, whole, wholeList } from '../harness/options.js'
-import { printHead, printRow } from '../harness/output.js'
+import { option, positive, whole, wholeList } from '../harness/options.js'
+import { formatNumber } from '../harness/output.js'
 import { cpuSecondsOf, ownCpuSeconds } from '../harness/processes.js'
 import { millraceCommand } from '../harness/programs.js'
 import { encode, WireClient } from '../harness/wire-client.js'
@@ -36,12 +38,11 @@ const LOADS: Record<string, (key: string) => { bytes: Buffer; commands: number }
   }),
 }
 
-const command = benchmarkCommand('host')
-  .option('--shards <list>', 'the hosts to compare', wholeList, [1, 2])
-  .option('--rounds <n>', 'per load, after one to warm up', whole, 5)
-  .option('--seconds <n>', 'of each round', positive, 3)
-  .parse()
-const options = command.opts<{ shards: number[]; rounds: number; seconds: number }>()
+interface Options {
+  readonly shards: readonly number[]
+  readonly rounds: number
+  readonly seconds: number
+}
 
 interface RunningHost {
   readonly shards: number
@@ -77,7 +78,7 @@ async function startHost(t: Teardown, shards: number, keys: readonly string[]): 
   return { shards, pid: host.pid!, streams: await Promise.all(streams) }
 }
 
-async function runRound({ pid, streams }: RunningHost, load: (typeof LOADS)[string]) {
+async function runRound({ pid, streams }: RunningHost, load: (typeof LOADS)[string], options: Options) {
   const [serverBefore, clientBefore, startMs] = [cpuSecondsOf(pid), ownCpuSeconds(), performance.now()]
   let entries = 0
   await Promise.all(
@@ -91,28 +92,36 @@ async function runRound({ pid, streams }: RunningHost, load: (typeof LOADS)[stri
   return { rate: entries / seconds, serverCores: serverCores / seconds, clientCores: clientCores / seconds }
 }
 
-async function measure(t: Teardown): Promise<void> {
+async function measure(t: Teardown, options: Options, output: Output): Promise<void> {
   const keys = spreadKeys(STREAMS_PER_SHARD * Math.max(...options.shards))
   const hosts: RunningHost[] = []
   for (const shards of options.shards) hosts.push(await startHost(t, shards, keys))
-  const rounded = (value: number): string => Math.round(value).toLocaleString('en')
-  printHead('Load', 'Shards', 'Entries/s', 'Range', 'Ratio', 'Cores: host', 'Cores: client')
   for (const [name, load] of Object.entries(LOADS)) {
     const results = hosts.map((): Awaited<ReturnType<typeof runRound>>[] => [])
     for (let round = 0; round <= options.rounds; round++) {
-      for (const [i, host] of hosts.entries()) results[i].push(await runRound(host, load))
+      for (const [i, host] of hosts.entries()) results[i].push(await runRound(host, load, options))
     }
     const rates = results.map(rounds => rounds.slice(1).map(({ rate }) => rate))
     for (const [i, [, ...rounds]] of results.entries()) {
-      const range = `${rounded(Math.min(...rates[i]))}–${rounded(Math.max(...rates[i]))}`
+      const range = `${formatNumber(Math.min(...rates[i]))}–${formatNumber(Math.max(...rates[i]))}`
       const ratio = (median(rates[i]) / median(rates[0])).toFixed(2)
       const cores = (['serverCores', 'clientCores'] as const).map(part =>
         median(rounds.map(one => one[part])).toFixed(2),
       )
-      printRow(name, hosts[i].shards, rounded(median(rates[i])), range, ratio, ...cores)
+      output.row(name, hosts[i].shards, median(rates[i]), range, ratio, ...cores)
     }
   }
 }
 
-if (needsEtcd.skip) command.error(`error: ${needsEtcd.skip}`)
-await withTeardown(measure)
+export const benchmark: Benchmark<Options> = {
+  options: [
+    option('--shards <list>', 'the hosts to compare', wholeList, [1, 2]),
+    option('--rounds <n>', 'per load, after one to warm up', whole, 5),
+    option('--seconds <n>', 'of each round', positive, 3),
+  ],
+  columns: ['Load', 'Shards', 'Entries/s', 'Range', 'Ratio', 'Cores: host', 'Cores: client'],
+  async run(options, output) {
+    if (needsEtcd.skip) throw new UsageError(needsEtcd.skip)
+    await withTeardown(t => measure(t, options, output))
+  },
+}

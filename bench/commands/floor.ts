@@ -1,8 +1,8 @@
 // npm run bench:floor [-- --rounds N]: how much is left to gain at pipeline 1. redis-server, Millrace and a server that
 // makes nothing but the system calls (floor.cc) take turns in those rows; prints a table in Markdown.
 
-import { benchmarkCommand, whole } from '../harness/options.js'
-import { table } from '../harness/output.js'
+import type { Benchmark } from '../harness/benchmark.js'
+import { option, whole } from '../harness/options.js'
 import { compare, joined } from './comparison.js'
 import { setting } from './report.js'
 import { rows } from './rows/rows.js'
@@ -11,7 +11,6 @@ import { FULL, sampleAll } from './sampling.js'
 
 const ROWS = ['get-p1', 'set-p1', 'xadd-p1', 'xadd-always-p1']
 const SERVERS = ['redis', 'millrace', 'floor'] as const
-const HEAD = ['row', 'server', '/s', 'of Redis', 'spread', 'of the floor', 'CPU µs', 'load']
 
 function cells(own: Sample[], redis: Sample[], floor: Sample[]): string[] {
   const against = (peer: Sample[]) => compare({ peer: [joined(peer)], millrace: [joined(own)] })
@@ -26,12 +25,15 @@ function cells(own: Sample[], redis: Sample[], floor: Sample[]): string[] {
   ]
 }
 
-const program = benchmarkCommand('floor').option('--rounds <n>', 'rounds per row', whole, 5)
-const { rounds } = program.parse().opts<{ rounds: number }>()
-const lines: string[][] = []
-for (const row of rows.filter(({ name }) => ROWS.includes(name))) {
-  const [{ samples }] = await sampleAll([row], SERVERS, rounds, FULL)
-  const [redis, , floor] = samples
-  for (const [i, server] of SERVERS.entries()) lines.push([row.name, server, ...cells(samples[i], redis, floor)])
+export const benchmark: Benchmark<{ rounds: number }> = {
+  options: [option('--rounds <n>', 'rounds per row', whole, 5)],
+  columns: ['row', 'server', '/s', 'of Redis', 'spread', 'of the floor', 'CPU µs', 'load'],
+  async run({ rounds }, output) {
+    output.paragraph(`${setting()}\nFigures of all ${rounds} rounds together.`)
+    for (const row of rows.filter(({ name }) => ROWS.includes(name))) {
+      const [{ samples }] = await sampleAll([row], SERVERS, rounds, FULL)
+      const [redis, , floor] = samples
+      for (const [i, server] of SERVERS.entries()) output.row(row.name, server, ...cells(samples[i], redis, floor))
+    }
+  },
 }
-process.stdout.write(`${setting()}\nFigures of all ${rounds} rounds together.\n\n${table(HEAD, lines)}\n`)

@@ -3,7 +3,9 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { InvalidArgumentError } from 'commander'
-import { benchmarkCommand, whole } from '../harness/options.js'
+import { UsageError } from '../harness/benchmark.js'
+import type { Benchmark, Output } from '../harness/benchmark.js'
+import { option, whole } from '../harness/options.js'
 import type { PeerName } from '../harness/peer.js'
 import { keep, readBaselines, RUNS, worsened, writeBaseline } from './baseline.js'
 import type { Baseline, Worsened } from './baseline.js'
@@ -40,35 +42,17 @@ function place(text: string): PeerName {
   return text as PeerName
 }
 
-const program = benchmarkCommand('commands')
-  .option('--row <part...>', 'only rows whose name contains one of these')
-  .option('--rounds <n>', `rounds per row (${ROUNDS}; quick ${QUICK_ROUNDS})`, whole)
-  .option('--quick', 'shorter rounds, and of the rows those of the speed budget', false)
-  .option('--compare <host:port>', 'against this RESP server, which must be empty, instead of redis-server', place)
-  .option('--growth', 'how cost grows with entries, streams, clients and bytes, instead of the rows', false)
-  .option('--growth-max <n>', 'leave out points of the curves beyond this', whole, 10_000_000)
-  .option('--out <dir>', 'write tables (Markdown), samples (JSON) and plots (SVG) to this folder')
-  .option('--json <file>', 'write every sample to this file')
-  .option('--check', 'name what costs more than in the baseline, and exit with 1 if anything does', false)
-  .option('--keep', `run each row ${RUNS} times and keep its ratios as this machine's baseline`, false)
-  .option('--no-restart', 'leave out the restart and memory measurement')
-  .option(
-    '--entries <n>',
-    `entries of that measurement (${RESTART_ENTRIES.toLocaleString('en')}); adds it to any run`,
-    whole,
-  )
-
 interface Options {
   readonly row?: string[]
   readonly rounds?: number
-  readonly quick: boolean
+  readonly quick?: boolean
   readonly compare?: PeerName
-  readonly growth: boolean
+  readonly growth?: boolean
   readonly growthMax: number
   readonly out?: string
   readonly json?: string
-  readonly check: boolean
-  readonly keep: boolean
+  readonly check?: boolean
+  readonly keep?: boolean
   readonly restart: boolean
   readonly entries?: number
 }
@@ -80,7 +64,7 @@ function chosenRows(options: Options): readonly Row[] {
   const asked = (name: string) => options.row?.some(part => name.includes(part))
   const byDefault = (name: string) => options.growth || !options.quick || QUICK_ROWS.has(name)
   const chosen = all.filter(({ name }) => asked(name) ?? byDefault(name))
-  if (chosen.length === 0) program.error(`no row's name contains ${options.row?.join(' or ')}`)
+  if (chosen.length === 0) throw new UsageError(`no row's name contains ${options.row?.join(' or ')}`)
   return chosen
 }
 
@@ -139,22 +123,23 @@ function ownBaseline(): Baseline {
   const baselines = readBaselines()
   const known = Object.keys(baselines).join('; ')
   const advice = `Make one with --keep on the build before the change. It has: ${known}.`
-  return baselines[machine()] ?? program.error(`--check: the baseline has nothing of ${machine()}. ${advice}`)
+  const own = baselines[machine()]
+  if (own === undefined) throw new UsageError(`--check: the baseline has nothing of ${machine()}. ${advice}`)
+  return own
 }
 
 async function keepAll(results: readonly Result[], runAgain: (row: Row) => Promise<Result>): Promise<void> {
   const all = [...results]
-  for (let run = 1; run < RUNS; run++) for (const { row } of results) all.push(await runAgain(row))
+  for (let runs = 1; runs < RUNS; runs++) for (const { row } of results) all.push(await runAgain(row))
   writeBaseline(machine(), keep(all))
 }
 
-function tell(found: readonly Worsened[]): void {
+function tell(found: readonly Worsened[], output: Output): void {
   for (const { row, was, is, allowed } of found) {
     const bounds = `it was ${was.toFixed(2)}, and ${allowed.toFixed(2)} is within the noise`
-    process.stdout.write(`worse: ${row} costs ${is.toFixed(2)} of the peer's CPU at best; ${bounds}\n`)
+    output.fail(`worse: ${row} costs ${is.toFixed(2)} of the peer's CPU at best; ${bounds}`)
   }
-  if (found.length === 0) process.stdout.write('nothing is worse than the baseline by more than the noise\n')
-  else process.exitCode = 1
+  if (found.length === 0) output.paragraph('nothing is worse than the baseline by more than the noise')
 }
 
 /** A run of some rows has the start only when it is asked for by its size. */
@@ -162,8 +147,7 @@ function hasStart({ compare, entries, growth, quick, row }: Options): boolean {
   return compare === undefined && (entries !== undefined || !(growth || quick || row !== undefined))
 }
 
-async function main(): Promise<void> {
-  const options = program.parse().opts<Options>()
+async function run(options: Options, output: Output): Promise<void> {
   const rounds = options.rounds ?? (options.quick ? QUICK_ROUNDS : ROUNDS)
   const peer = options.compare ?? 'redis'
   const baseline = options.check ? ownBaseline() : undefined
@@ -175,14 +159,34 @@ async function main(): Promise<void> {
     restarts.length === 0
       ? []
       : [restartTable(restarts), await measureDirectoryStart(Math.ceil(restarts[0].entries / 10))]
-  process.stdout.write(report(options, conditions(peer, rounds), results, restarts, starts))
+  output.paragraph(report(options, conditions(peer, rounds), results, restarts, starts))
   const runAgain = async (row: Row) => {
     progress(`again: ${row.name}`)
     const [result] = await measure([row], peer, rounds, effortOf(options)).finally(() => progress(''))
     return result
   }
-  if (baseline !== undefined) tell(await worsened(baseline, results, runAgain))
+  if (baseline !== undefined) tell(await worsened(baseline, results, runAgain), output)
   if (options.keep) await keepAll(results, runAgain)
 }
 
-await main()
+export const benchmark: Benchmark<Options> = {
+  options: [
+    option('--row <part...>', 'only rows whose name contains one of these'),
+    option('--rounds <n>', `rounds per row (${ROUNDS}; quick ${QUICK_ROUNDS})`, whole),
+    option('--quick', 'shorter rounds, and of the rows those of the speed budget'),
+    option('--compare <host:port>', 'against this RESP server, which must be empty, instead of redis-server', place),
+    option('--growth', 'how cost grows with entries, streams, clients and bytes, instead of the rows'),
+    option('--growth-max <n>', 'leave out points of the curves beyond this', whole, 10_000_000),
+    option('--out <dir>', 'write tables (Markdown), samples (JSON) and plots (SVG) to this folder'),
+    option('--json <file>', 'write every sample to this file'),
+    option('--check', 'name what costs more than in the baseline, and exit with 1 if anything does'),
+    option('--keep', `run each row ${RUNS} times and keep its ratios as this machine's baseline`),
+    option('--no-restart', 'leave out the restart and memory measurement'),
+    option(
+      '--entries <n>',
+      `entries of that measurement (${RESTART_ENTRIES.toLocaleString('en')}); adds it to any run`,
+      whole,
+    ),
+  ],
+  run,
+}

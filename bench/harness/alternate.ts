@@ -1,21 +1,18 @@
-// Repeats a measurement on fresh Redis and Millrace servers, swapping their order in each round.
+// Repeats a measurement on fresh servers, reversing their order in each round.
 
 import { median } from './figures.js'
-import { Peer } from './peer.js'
 
 export const PAIR = ['redis', 'millrace'] as const
-type Side = (typeof PAIR)[number]
 
-/** Returns a function that gives the median of one figure of one server. */
-export async function alternate<Figure extends string>(
+/** Returns a function that gives the median of one figure of one side. */
+export async function alternate<Side, Figure extends string>(
+  sides: readonly Side[],
   rounds: number,
-  measure: (peer: Peer) => Promise<Record<Figure, number>>,
+  measure: (side: Side) => Promise<Record<Figure, number>>,
 ): Promise<(side: Side, figure: Figure) => number> {
-  const samples: Record<Side, Record<Figure, number>[]> = { redis: [], millrace: [] }
+  const samples = new Map(sides.map(side => [side, [] as Record<Figure, number>[]]))
   for (let round = 0; round < rounds; round++) {
-    for (const side of round % 2 === 0 ? PAIR : PAIR.toReversed()) {
-      samples[side].push(await new Peer(side, 'everysec').use(measure))
-    }
+    for (const side of round % 2 === 0 ? sides : sides.toReversed()) samples.get(side)!.push(await measure(side))
   }
-  return (side, figure) => median(samples[side].map(sample => sample[figure]))
+  return (side, figure) => median(samples.get(side)!.map(sample => sample[figure]))
 }

@@ -24,7 +24,7 @@ export async function runIsolated(program: URL, args: readonly string[], options
   const scratch = mkdtempSync(join(resolve(options.dir), 'millrace-bench-'))
   const child = spawn(process.execPath, ['--import', 'tsx', fileURLToPath(program), ...args], {
     detached: true,
-    env: { ...process.env, [options.dirVariable]: scratch, ...(redis && { BENCH_REDIS: redis, REDIS8_SERVER: redis }) },
+    env: { ...process.env, [options.dirVariable]: scratch, ...(redis && { BENCH_REDIS: redis }) },
     stdio: ['ignore', 'inherit', 'inherit', onMessage === undefined ? 'ignore' : 'ipc'],
   })
   if (onMessage !== undefined) child.on('message', onMessage)

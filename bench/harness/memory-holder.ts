@@ -13,8 +13,9 @@ export function memInfoMib(field: 'MemAvailable' | 'SwapTotal'): number {
   return Number(new RegExp(`^${field}:\\s+(\\d+)`, 'm').exec(readFileSync('/proc/meminfo', 'latin1'))![1]) / 1024
 }
 
-/** Runs `work` while only `leaveMib` are available. @throws if the memory was not held all the time */
-export async function withMemoryLeft<T>(leaveMib: number, work: () => Promise<T>): Promise<T> {
+/** Runs `work` while only `leaveMib` are available, if given. @throws if the memory was not held all the time */
+export async function withMemoryLeft<T>(leaveMib: number | undefined, work: () => Promise<T>): Promise<T> {
+  if (leaveMib === undefined) return work()
   const holder = fork(PROGRAM, [String(leaveMib)])
   const exited = once(holder, 'exit')
   const lost = exited.then(() => Promise.reject(new Error('the process that holds the memory has ended')))

@@ -1,15 +1,16 @@
-// The command line of a benchmark, and parsers that refuse what would measure nothing.
+// The options of a benchmark, and parsers that refuse what would measure nothing.
 
-import { Command, InvalidArgumentError, Option } from 'commander'
+import { InvalidArgumentError, Option } from 'commander'
 import { findProgram } from './programs.js'
 
-export function benchmarkCommand(name: string): Command {
-  return new Command(`npm run bench -- ${name}`)
+export function option<T>(flags: string, description: string, parse?: (text: string) => T, byDefault?: T): Option {
+  const declared = new Option(flags, description).default(byDefault)
+  return parse === undefined ? declared : declared.argParser(parse)
 }
 
-/** `--only`, which selects all the sections by default. */
-export function sectionsOption(sections: readonly string[]): Option {
-  return new Option('--only <section...>', 'run only these').choices(sections).default(sections)
+/** `--only`, which selects all the names by default. */
+export function onlyOption(names: readonly string[]): Option {
+  return new Option('--only <name...>', 'run only these').choices(names).default(names, 'all')
 }
 
 export function positive(text: string): number {
@@ -20,11 +21,6 @@ export function positive(text: string): number {
 
 export function whole(text: string): number {
   if (!/^[1-9]\d*$/.test(text)) throw new InvalidArgumentError('It must be a whole number above 0.')
-  return Number(text)
-}
-
-export function wholeOrZero(text: string): number {
-  if (!/^\d+$/.test(text)) throw new InvalidArgumentError('It must be a whole number.')
   return Number(text)
 }
 

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { childrenOf, cpuSecondsOf, procField, rssAnonBytesOf, sampledWhile, unlessGone } from './processes.js'
+import { childrenOf, cpuSecondsOf, procField, rssAnonBytesOf, unlessGone } from './processes.js'
 import { millraceCommand, referenceProgram } from './programs.js'
 
 export type PeerName =
@@ -17,7 +17,6 @@ export type PeerName =
   | 'valkey'
   | 'kvrocks'
   | 'rabbitmq'
-  | 'nats'
   | 'postgres'
   | 'millrace'
   | 'floor'
@@ -33,6 +32,7 @@ const LOG_FLUSH_MS = 2500
 /** Kvrocks 2.14 can hang on a SIGTERM that closely follows its start. */
 const KVROCKS_STOP_MS = 120_000
 const EXIT_NOTICE_MS = 500
+const MEMORY_SAMPLE_MS = 50
 const LOG_TAIL_CHARS = 2000
 
 /** A peer without work left from what it was asked before uses no more than this share of a core. */
@@ -180,7 +180,12 @@ export class Peer {
   /** Runs `work`, and returns its result and the highest rssAnonBytes() of this and earlier calls. */
   async withPeakMemory<T>(work: () => Promise<T>): Promise<[result: T, peakBytes: number]> {
     const sample = (): number => (this.#peakBytes = Math.max(this.#peakBytes, this.rssAnonBytes()))
-    return [await sampledWhile(work, sample), sample()]
+    const timer = setInterval(sample, MEMORY_SAMPLE_MS)
+    try {
+      return [await work(), sample()]
+    } finally {
+      clearInterval(timer)
+    }
   }
 
   /** Since the last start, including child processes. */

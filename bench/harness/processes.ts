@@ -5,7 +5,6 @@ import { availableParallelism } from 'node:os'
 
 /** USER_HZ of Linux, the unit of /proc/<pid>/stat. */
 const CLOCK_TICKS_PER_S = 100
-const SAMPLE_MS = 50
 
 /**
  * Live threads are counted in nanoseconds, but exited ones only in the process total, which is rounded down to ticks.
@@ -77,14 +76,4 @@ export function unlessGone<T>(look: () => T, otherwise: T): T {
 /** Anonymous resident memory, without that of its children; 0 once it has exited. */
 export function rssAnonBytesOf(pid: number): number {
   return procField(pid, 'status', 'RssAnon') * 1024
-}
-
-/** Calls `sample` at intervals until `work` is done. */
-export async function sampledWhile<T>(work: () => Promise<T>, sample: () => void, everyMs = SAMPLE_MS): Promise<T> {
-  const timer = setInterval(sample, everyMs)
-  try {
-    return await work()
-  } finally {
-    clearInterval(timer)
-  }
 }

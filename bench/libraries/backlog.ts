@@ -3,14 +3,13 @@
 
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { Option } from 'commander'
+import type { Benchmark } from '../harness/benchmark.js'
 import { Client } from '../harness/client.js'
 import type { Figures } from '../harness/figures.js'
 import { check, metered, payload, saturate, scaled, withProbe } from '../harness/load-generator.js'
 import type { Context } from '../harness/load-generator.js'
 import { withMemoryLeft } from '../harness/memory-holder.js'
-import { benchmarkCommand, positive, sectionsOption, whole } from '../harness/options.js'
-import { printHead, printRow } from '../harness/output.js'
+import { onlyOption, option, positive, whole } from '../harness/options.js'
 import { Peer } from '../harness/peer.js'
 import type { Drain } from './backlog-process.js'
 
@@ -42,15 +41,6 @@ const CASES: Readonly<Record<string, Case>> = {
   'outage-ordered': { ...OUTAGE, policy: 'ORDERBY tenant' },
   'outage-prefix': { ...OUTAGE, hasPrefix: true },
 }
-const COLUMNS = [
-  ['perS', 'jobs/s'],
-  ['share', 'share of plain'],
-  ['cpuUs', 'server CPU µs'],
-  ['amplification', 'bytes read per byte'],
-  ['p50Ms', "other client's p50 ms"],
-  ['p99Ms', 'p99 ms'],
-  ['done', 'done'],
-] as const
 
 /** Scatters the numbers, so that tenants do not arrive in the order of their turns. */
 function hashOf(n: number): number {
@@ -97,27 +87,29 @@ async function measure(context: Context, full: Case, seconds: number, leaveMib?:
     await exited
     return { ...figures, amplification }
   }
-  return full.isCold && leaveMib !== undefined ? withMemoryLeft(leaveMib, run) : run()
+  return full.isCold ? withMemoryLeft(leaveMib, run) : run()
 }
 
-const options = benchmarkCommand('backlog')
-  .addOption(sectionsOption(Object.keys(CASES)))
-  .option('--scale <x>', 'multiply the numbers of jobs and of tenants by this', positive, 1)
-  .option('--seconds <n>', 'measure only the beginning of a longer drain', positive, 20)
-  .addOption(new Option('--whole', 'measure until the backlog is empty').conflicts('seconds'))
-  .option('--leave <mib>', 'after an outage, leave this much memory to the server and the file cache', whole)
-  .parse()
-  .opts<{ only: string[]; scale: number; seconds: number; whole?: true; leave?: number }>()
-
-const rates = new Map<Case, number>()
-printHead('case', ...COLUMNS.map(([, title]) => title))
-for (const [name, one] of Object.entries(CASES)) {
-  if (!options.only.includes(name)) continue
-  const context = { peer: Peer.millrace(), scale: options.scale, phaseSeconds: Infinity }
-  const seconds = options.whole ? 0 : options.seconds
-  const measured = await context.peer.use(() => measure(context, one, seconds, options.leave))
-  rates.set(one, measured.perS)
-  const plain = rates.get(one.isCold && one !== OUTAGE ? OUTAGE : WARM) ?? NaN
-  const figures: Figures = { ...measured, share: measured.perS / plain }
-  printRow(name, ...COLUMNS.map(([figure]) => (isNaN(figures[figure]) ? '' : +figures[figure].toPrecision(3))))
+export const benchmark: Benchmark<{ only: string[]; scale: number; seconds: number; whole?: true; leave?: number }> = {
+  options: [
+    onlyOption(Object.keys(CASES)),
+    option('--scale <x>', 'multiply the numbers of jobs and of tenants by this', positive, 1),
+    option('--seconds <n>', 'measure only the beginning of a longer drain', positive, 20),
+    option('--whole', 'measure until the backlog is empty').conflicts('seconds'),
+    option('--leave <mib>', 'after an outage, leave this much memory to the server and the file cache', whole),
+  ],
+  columns: ['case', 'jobs/s', 'share of plain', 'server µs', 'bytes read per byte', 'p50 ms', 'p99 ms', 'done'],
+  async run(options, output) {
+    const rates = new Map<Case, number>()
+    const seconds = options.whole ? 0 : options.seconds
+    for (const [name, one] of Object.entries(CASES)) {
+      if (!options.only.includes(name)) continue
+      const { perS, cpuUs, amplification, p50Ms, p99Ms, done } = await Peer.millrace().use(peer =>
+        measure({ peer, scale: options.scale, phaseSeconds: Infinity }, one, seconds, options.leave),
+      )
+      rates.set(one, perS)
+      const plain = rates.get(one.isCold && one !== OUTAGE ? OUTAGE : WARM) ?? NaN
+      output.row(name, perS, perS / plain, cpuUs, amplification, p50Ms, p99Ms, done)
+    }
+  },
 }

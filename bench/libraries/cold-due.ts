@@ -1,16 +1,15 @@
 // Delayed jobs that are only on disk all become due, beside a worker that empties an equally cold backlog.
 
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Benchmark, Output } from '../harness/benchmark.js'
 import { Client } from '../harness/client.js'
 import { deviceWrittenBytes, flushFileSystem } from '../harness/device.js'
 import type { Figures } from '../harness/figures.js'
 import { metered } from '../harness/load-generator.js'
 import { withMemoryLeft } from '../harness/memory-holder.js'
-import { benchmarkCommand, positive, sectionsOption, whole } from '../harness/options.js'
-import { printHead, printRow } from '../harness/output.js'
+import { onlyOption, option, positive, whole } from '../harness/options.js'
 import { Peer } from '../harness/peer.js'
 import { addAll, dataOf, DAY_MS, QUEUE, reminderOf, withLibrary } from './job-libraries.js'
-import type { Library } from './job-libraries.js'
 import { drain } from './job-workloads.js'
 
 const DAYS = 30
@@ -18,16 +17,6 @@ const DAYS = 30
 const PARTS = 4
 const POLL_MS = 20
 const MIB = 2 ** 20
-
-const { only, scale, leave, budget } = benchmarkCommand('cold-due')
-  .addOption(sectionsOption(['plain', 'delayed']))
-  .option('--scale <factor>', 'times 1,000,000 jobs of 1 KB', positive, 1)
-  .option('--budget <mib>', "the server's memory-budget", whole)
-  .option('--leave <mib>', "take away all memory but this, for the server, the client and the kernel's cache", whole)
-  .parse()
-  .opts<{ only: string[]; scale: number; leave?: number; budget?: number }>()
-const partJobs = Math.ceil((1_000_000 * scale) / PARTS)
-const count = PARTS * partJobs
 
 class Server extends Peer {
   #aheadMs = 0
@@ -46,25 +35,17 @@ class Server extends Peer {
   }
 }
 
-async function report(peer: Peer, phase: string, work: () => Promise<Figures>): Promise<void> {
+async function costsOf(peer: Peer, work: () => Promise<Figures>): Promise<number[]> {
   flushFileSystem(peer.dir)
   const before = deviceWrittenBytes(peer.dir)
   const [{ perS, cpuUs, operations }, peakBytes] = await peer.withPeakMemory(work)
   flushFileSystem(peer.dir)
   const written = (deviceWrittenBytes(peer.dir) - before) / operations
-  printRow(phase, ...[perS, cpuUs, written, peakBytes / MIB, peer.diskBytes() / MIB].map(Math.round))
-}
-
-async function fill(peer: Peer, library: Library, name: string): Promise<void> {
-  const jobOf = (number: number) => (name === 'plain' ? { data: dataOf(number, 1000) } : reminderOf(number, DAYS))
-  for (let part = 0; part < PARTS; part++) {
-    const add = () => addAll(library, partJobs, i => jobOf(part * partJobs + i))
-    await report(peer, `${name}: add, part ${part + 1}`, () => metered(peer, partJobs, add))
-  }
+  return [perS, cpuUs, written, peakBytes / MIB, peer.diskBytes() / MIB]
 }
 
 /** The server began when it started, so only the jobs that are still scheduled count. */
-async function becomeDue(peer: Peer): Promise<Figures> {
+async function becomeDue(peer: Peer, count: number): Promise<Figures> {
   const client = await Client.connect(peer.port)
   const scheduled = async (): Promise<number> => count - (await client.call<number>('XLEN', QUEUE))
   const left = await scheduled()
@@ -74,17 +55,38 @@ async function becomeDue(peer: Peer): Promise<Figures> {
   }).finally(() => client.close())
 }
 
-async function runAll(): Promise<void> {
-  printHead('phase', 'jobs/s', 'server µs', 'device bytes a job', 'peak memory MiB', 'disk MiB')
-  for (const name of only) {
-    const peer = new Server('millrace', 'everysec', budget ? ['--memory-budget', `${budget}mb`] : [], process.execPath)
-    await peer.use(async () => {
-      await withLibrary(peer, library => fill(peer, library, name))
-      await peer.restartAfter((DAYS + 1) * DAY_MS)
-      if (name === 'delayed') await report(peer, `${name}: become due`, () => becomeDue(peer))
-      await withLibrary(peer, library => report(peer, `${name}: drain`, () => drain(peer, library, count)))
-    })
-  }
+async function measure(peer: Server, name: string, scale: number, output: Output): Promise<void> {
+  const partJobs = Math.ceil((1_000_000 * scale) / PARTS)
+  const count = PARTS * partJobs
+  const jobOf = (number: number) => (name === 'plain' ? { data: dataOf(number, 1000) } : reminderOf(number, DAYS))
+  const phase = async (title: string, work: () => Promise<Figures>): Promise<void> =>
+    output.row(`${name}: ${title}`, ...(await costsOf(peer, work)))
+  await withLibrary(peer, async library => {
+    for (let part = 0; part < PARTS; part++) {
+      const add = () => addAll(library, partJobs, i => jobOf(part * partJobs + i))
+      await phase(`add, part ${part + 1}`, () => metered(peer, partJobs, add))
+    }
+  })
+  await peer.restartAfter((DAYS + 1) * DAY_MS)
+  if (name === 'delayed') await phase('become due', () => becomeDue(peer, count))
+  await withLibrary(peer, library => phase('drain', () => drain(peer, library, count)))
 }
 
-await (leave === undefined ? runAll() : withMemoryLeft(leave, runAll))
+export const benchmark: Benchmark<{ only: string[]; scale: number; budget?: number; leave?: number }> = {
+  options: [
+    onlyOption(['plain', 'delayed']),
+    option('--scale <factor>', 'times 1,000,000 jobs of 1 KB', positive, 1),
+    option('--budget <mib>', "the server's memory-budget", whole),
+    option('--leave <mib>', "take away all memory but this, for the server, the client and the kernel's cache", whole),
+  ],
+  columns: ['phase', 'jobs/s', 'server µs', 'device bytes a job', 'peak memory MiB', 'disk MiB'],
+  run({ only, scale, budget, leave }, output) {
+    const flags = budget ? ['--memory-budget', `${budget}mb`] : []
+    return withMemoryLeft(leave, async () => {
+      for (const name of only) {
+        const peer = new Server('millrace', 'everysec', flags, process.execPath)
+        await peer.use(() => measure(peer, name, scale, output))
+      }
+    })
+  },
+}

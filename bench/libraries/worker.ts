@@ -6,33 +6,20 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { alternate, PAIR } from '../harness/alternate.js'
+import type { Benchmark } from '../harness/benchmark.js'
 import { percentiles } from '../harness/figures.js'
-import { benchmarkCommand, positive, whole } from '../harness/options.js'
-import { printHead, printRow } from '../harness/output.js'
-import type { Peer } from '../harness/peer.js'
+import type { Figures } from '../harness/figures.js'
+import { option, positive, whole } from '../harness/options.js'
+import { Peer } from '../harness/peer.js'
 import type { WorkerSample } from './worker-process.js'
 
 const WORKERS = [1, 4, 16]
 const PROCESS = fileURLToPath(new URL('worker-process.ts', import.meta.url))
-
-interface Sample {
-  perS: number
-  p50Ms: number
-  p99Ms: number
-  cpuUs: number
-}
-
-const options = benchmarkCommand('worker')
-  .option('--rounds <n>', 'per number of workers', whole, 3)
-  .option('--jobs <n>', 'per round', whole, 10_000)
-  .option('--rate <n>', 'jobs per second while latency is measured', positive, 1000)
-  .parse()
-  .opts<{ rounds: number; jobs: number; rate: number }>()
 /** Jobs that come before on the same server, so that no compiling of JavaScript is measured. */
 const WARM_UP = 60_000
 const WARM_UP_RATE = 20_000
 
-async function run(peer: Peer, workers: number, jobs: number, rate: number): Promise<Sample> {
+async function measure(peer: Peer, workers: number, jobs: number, rate: number): Promise<Figures> {
   const args = ['--import', 'tsx', PROCESS, String(peer.port), String(workers), String(jobs), String(rate)]
   const cpuBefore = peer.cpuSeconds()
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
@@ -46,15 +33,25 @@ async function run(peer: Peer, workers: number, jobs: number, rate: number): Pro
   return { perS, cpuUs, ...percentiles(latenciesMs) }
 }
 
-printHead('workers', 'server', 'jobs/s', 'ratio', 'p50 ms', 'p99 ms', 'server CPU µs per job')
-for (const workers of WORKERS) {
-  const of = await alternate(options.rounds, async peer => {
-    await run(peer, workers, WARM_UP, WARM_UP_RATE)
-    return run(peer, workers, options.jobs, options.rate)
-  })
-  for (const name of PAIR) {
-    const ratio = (of(name, 'perS') / of('redis', 'perS')).toFixed(2)
-    const cells = [of(name, 'perS').toFixed(0), ratio, of(name, 'p50Ms').toFixed(1), of(name, 'p99Ms').toFixed(1)]
-    printRow(workers, name, ...cells, of(name, 'cpuUs').toFixed(0))
-  }
+export const benchmark: Benchmark<{ rounds: number; jobs: number; rate: number }> = {
+  options: [
+    option('--rounds <n>', 'per number of workers', whole, 3),
+    option('--jobs <n>', 'per round', whole, 10_000),
+    option('--rate <n>', 'jobs per second while latency is measured', positive, 1000),
+  ],
+  columns: ['workers', 'server', 'jobs/s', 'ratio', 'p50 ms', 'p99 ms', 'server CPU µs per job'],
+  async run({ rounds, jobs, rate }, output) {
+    for (const workers of WORKERS) {
+      const of = await alternate(PAIR, rounds, side =>
+        new Peer(side, 'everysec').use(async peer => {
+          await measure(peer, workers, WARM_UP, WARM_UP_RATE)
+          return measure(peer, workers, jobs, rate)
+        }),
+      )
+      for (const side of PAIR) {
+        const [perS, ...costs] = ['perS', 'p50Ms', 'p99Ms', 'cpuUs'].map(figure => of(side, figure))
+        output.row(workers, side, perS, perS / of('redis', 'perS'), ...costs)
+      }
+    }
+  },
 }

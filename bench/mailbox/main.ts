@@ -2,15 +2,15 @@
 // p99, while every recipient reads its message. Redis and Millrace take turns at rising rates. The load does not wait
 // for the server (open loop), so latency counts from when a message was due.
 
-import { Option } from 'commander'
 import { SHARDS, USERS } from './load.js'
 import type { Layout } from './load.js'
 import { measureMailbox } from './unbatched.js'
 import type { MailboxFigures } from './unbatched.js'
 import { measureMailboxService, SERVICE_CASES } from './service.js'
 import type { ServiceCase, ServiceFigures } from './service.js'
-import { benchmarkCommand, positive, sectionsOption, wholeList } from '../harness/options.js'
-import { printHead, printRow } from '../harness/output.js'
+import { UsageError } from '../harness/benchmark.js'
+import type { Benchmark, Output } from '../harness/benchmark.js'
+import { onlyOption, option, positive, wholeList } from '../harness/options.js'
 import { Peer } from '../harness/peer.js'
 import { referenceProgram } from '../harness/programs.js'
 
@@ -35,24 +35,6 @@ interface Options {
   readonly eachSecond?: boolean
 }
 
-function parseOptions(): Options {
-  const command = benchmarkCommand('mailbox')
-    .addOption(new Option('--case <name>', 'the load').choices(['unbatched', ...SERVICE_CASES]).default('unbatched'))
-    .option('--seconds <n>', 'at each rate', positive, 10)
-    .option('--rates <list>', 'messages per second', wholeList, RATES)
-    .option('--p99 <ms>', 'the latency that a server must keep', positive, P99_MS)
-    .addOption(sectionsOption(SERVERS))
-    .addOption(
-      new Option('--layout <name>', "Millrace's layout when unbatched")
-        .choices(['stream', 'buckets'])
-        .default('stream'),
-    )
-    .option('--each-second', 'also print the latency and the costs of each second')
-  const options = command.parse().opts<Options>()
-  if (options.eachSecond && options.case === 'unbatched') command.error('error: --each-second needs another --case')
-  return options
-}
-
 /** Each rung has a fresh server, so that the work which one leaves undone does not slow the next. */
 function measureRung(options: Options, name: ServerName, rate: number, tables: string[]): Promise<RungFigures> {
   const { case: load, seconds } = options
@@ -60,38 +42,51 @@ function measureRung(options: Options, name: ServerName, rate: number, tables: s
     const layout = name === 'redis' ? 'buckets' : options.layout
     return new Peer(name, 'everysec').use(peer => measureMailbox(peer, layout, rate, seconds))
   }
-  const keep = (table: string): void => void tables.push(`\n${name}, ${rate} messages/s:\n\n${table}`)
+  const keep = (table: string): void => void tables.push(`${name}, ${rate} messages/s:\n\n${table}`)
   const onEachSecond = options.eachSecond ? keep : undefined
   const server = name === 'millrace' ? Peer.millrace() : new Peer(name, 'everysec', [], referenceProgram())
   return server.use(peer => measureMailboxService(peer, load, { rate, seconds, onEachSecond }))
 }
 
-function printRung(name: string, r: RungFigures): void {
+function cellsOf(r: RungFigures): string[] {
   const ms = (value: number): string => (Number.isFinite(value) ? value.toFixed(1) : 'over the end')
   const percent = (share?: number): string => (share === undefined ? '-' : `${(100 * share).toFixed(1)} %`)
   const costs = [percent(r.cpuShare), r.cpuUs?.toFixed(1) ?? '-', percent(r.clientCpuShare)]
-  printRow(name, r.rate, percent(r.done), ms(r.p50Ms), ms(r.p99Ms), ...costs)
+  return [String(r.rate), percent(r.done), ms(r.p50Ms), ms(r.p99Ms), ...costs]
 }
 
-async function main(): Promise<void> {
-  const options = parseOptions()
+async function run(options: Options, output: Output): Promise<void> {
+  if (options.eachSecond && options.case === 'unbatched') throw new UsageError('--each-second needs another --case')
   const { seconds, p99, only } = options
-  console.log(`${options.case}: ${SHARDS} shards, ${USERS} users, one server process, everysec, ${seconds} s per rung.`)
-  printHead('server', 'messages/s', 'delivered', 'p50 ms', 'p99 ms', 'server CPU', 'CPU µs', 'client CPU')
+  output.paragraph(`${options.case}: ${SHARDS} shards, ${USERS} users, one server, everysec, ${seconds} s per rung.`)
   const best = new Map<ServerName, number>()
   const climbing = new Set(only)
   const tables: string[] = []
   for (const rate of options.rates) {
     for (const name of climbing) {
       const found = await measureRung(options, name, rate, tables)
-      printRung(name, found)
+      output.row(name, ...cellsOf(found))
       if (found.p99Ms <= p99 && found.done >= DELIVERED_MIN) best.set(name, Math.max(rate, best.get(name) ?? 0))
       if (found.done < DELIVERED_TO_CONTINUE) climbing.delete(name)
     }
   }
-  for (const table of tables) console.log(table)
-  console.log(`\nThe highest of these rates with a p99 of at most ${p99} ms and ${100 * DELIVERED_MIN} % delivered:`)
-  for (const name of only) console.log(`${name}: ${best.has(name) ? `${best.get(name)} messages/s` : 'none'}`)
+  for (const table of tables) output.paragraph(table)
+  output.paragraph(`The highest of these rates with a p99 of at most ${p99} ms and ${100 * DELIVERED_MIN} % delivered:`)
+  for (const name of only) output.paragraph(`${name}: ${best.has(name) ? `${best.get(name)} messages/s` : 'none'}`)
 }
 
-await main()
+export const benchmark: Benchmark<Options> = {
+  options: [
+    option('--case <name>', 'the load')
+      .choices(['unbatched', ...SERVICE_CASES])
+      .default('unbatched'),
+    option('--seconds <n>', 'at each rate', positive, 10),
+    option('--rates <list>', 'messages per second', wholeList, RATES),
+    option('--p99 <ms>', 'the latency that a server must keep', positive, P99_MS),
+    onlyOption(SERVERS),
+    option('--layout <name>', "Millrace's layout when unbatched").choices(['stream', 'buckets']).default('stream'),
+    option('--each-second', 'also print the latency and the costs of each second'),
+  ],
+  columns: ['server', 'messages/s', 'delivered', 'p50 ms', 'p99 ms', 'server CPU', 'CPU µs', 'client CPU'],
+  run,
+}

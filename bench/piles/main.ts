@@ -3,13 +3,12 @@
 
 import { writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { Option } from 'commander'
+import type { Benchmark } from '../harness/benchmark.js'
 import { Client } from '../harness/client.js'
 import { deviceWrittenBytes, flushFileSystem } from '../harness/device.js'
 import type { Figures } from '../harness/figures.js'
 import { withProbe } from '../harness/load-generator.js'
-import { benchmarkCommand, positive, sectionsOption, whole, wholeList } from '../harness/options.js'
-import { printHead, printRow } from '../harness/output.js'
+import { onlyOption, option, positive, whole, wholeList } from '../harness/options.js'
 import { Peer } from '../harness/peer.js'
 import { LOADS } from './loads.js'
 import type { Pile } from './loads.js'
@@ -65,28 +64,30 @@ async function measure(name: string, pile: Pile): Promise<Figures> {
   return { ...fill, amplification, iterationMs, drainPerS: drain?.perS ?? NaN }
 }
 
-const options = benchmarkCommand('piles')
-  .addOption(new Option('--load <name>', 'what piles up').choices(Object.keys(LOADS)).default('streams'))
-  .option('--keys <list>', 'numbers of streams or other keys', wholeList, [10, 2000, 20_000, 200_000])
-  .option('--bytes <n>', 'of one entry', whole, 1000)
-  .option('--gb <n>', 'of all entries', positive, 1)
-  .option('--seconds <n>', 'the longest time for a fill or a drain', positive, 120)
-  .addOption(sectionsOption(SERVERS))
-  .option('--plot <file>', 'write the curves as SVG')
-  .parse()
-  .opts<Options>()
-
-const points: Point[] = []
-printHead('server', 'keys', ...COLUMNS.map(([, title]) => title))
-for (const keys of options.keys) {
-  for (const server of options.only) {
-    const peer = server === 'millrace' ? new WatchedMillrace() : new Peer(server, 'everysec')
-    const entries = Math.ceil((options.gb * 1e9) / options.bytes)
-    const pile = { peer, keys, entries, entryBytes: options.bytes, scale: 1, phaseSeconds: options.seconds }
-    const [measured, peakBytes] = await peer.use(() => peer.withPeakMemory(() => measure(options.load, pile)))
-    const figures: Figures = { ...measured, peakMib: peakBytes / 2 ** 20 }
-    points.push({ server, keys, figures })
-    printRow(server, keys, ...COLUMNS.map(([name]) => (isNaN(figures[name]) ? '' : +figures[name].toPrecision(3))))
-  }
+export const benchmark: Benchmark<Options> = {
+  options: [
+    option('--load <name>', 'what piles up').choices(Object.keys(LOADS)).default('streams'),
+    option('--keys <list>', 'numbers of streams or other keys', wholeList, [10, 2000, 20_000, 200_000]),
+    option('--bytes <n>', 'of one entry', whole, 1000),
+    option('--gb <n>', 'of all entries', positive, 1),
+    option('--seconds <n>', 'the longest time for a fill or a drain', positive, 120),
+    onlyOption(SERVERS),
+    option('--plot <file>', 'write the curves as SVG'),
+  ],
+  columns: ['server', 'keys', ...COLUMNS.map(([, title]) => title)],
+  async run(options, output) {
+    const points: Point[] = []
+    for (const keys of options.keys) {
+      for (const server of options.only) {
+        const peer = server === 'millrace' ? new WatchedMillrace() : new Peer(server, 'everysec')
+        const entries = Math.ceil((options.gb * 1e9) / options.bytes)
+        const pile = { peer, keys, entries, entryBytes: options.bytes, scale: 1, phaseSeconds: options.seconds }
+        const [measured, peakBytes] = await peer.use(() => peer.withPeakMemory(() => measure(options.load, pile)))
+        const figures: Figures = { ...measured, peakMib: peakBytes / 2 ** 20 }
+        points.push({ server, keys, figures })
+        output.row(server, String(keys), ...COLUMNS.map(([name]) => figures[name]))
+      }
+    }
+    if (options.plot !== undefined) writeFileSync(options.plot, plotOf(points))
+  },
 }
-if (options.plot !== undefined) writeFileSync(options.plot, plotOf(points))

@@ -1,10 +1,11 @@
 // The plots of a run, as SVG.
 
 import type { BarSeriesOption, LineSeriesOption } from 'echarts'
+import { formatNumber } from '../harness/output.js'
 import { MILLRACE, PEER, svg } from '../harness/svg.js'
 import { measured } from './results.js'
 import type { Run, Section, ServerKind, StepResult } from './results.js'
-import { formatNumber, MIB } from './tables.js'
+import { MIB } from './tables.js'
 
 const WIDTH = 960
 const COLORS: Record<ServerKind, string> = {

@@ -3,6 +3,7 @@
 import { existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { runIsolated } from '../harness/isolated.js'
+import { formatNumber } from '../harness/output.js'
 import { estimateSeconds, plan } from './plan.js'
 import type { PlanOptions, Step } from './plan.js'
 import { formatRun, readRun, writeRun } from './results.js'
@@ -10,7 +11,7 @@ import type { Outcome, Run, StepResult } from './results.js'
 import { describeConditions, findServers } from './setup.js'
 import type { ServerOptions } from './setup.js'
 import type { StepRequest } from './step.js'
-import { formatNumber, resultsMarkdown } from './tables.js'
+import { resultsMarkdown } from './tables.js'
 
 export interface SuiteOptions extends ServerOptions, PlanOptions {
   readonly dir: string

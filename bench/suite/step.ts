@@ -1,7 +1,7 @@
 // The process of one step. Takes a StepRequest as its argument and sends its parent the Outcome.
 
 import { compare, joined } from '../commands/comparison.js'
-import { alternate } from '../harness/alternate.js'
+import { alternate, PAIR } from '../harness/alternate.js'
 import type { Figures } from '../harness/figures.js'
 import { Peer } from '../harness/peer.js'
 import { RabbitMq } from '../harness/rabbitmq.js'
@@ -60,7 +60,9 @@ async function compareQueueLibrary(): Promise<Figures[]> {
   const mode = name.slice(QUEUE_PREFIX.length) as QueueMode
   const share = QUEUE_SHARES[mode]
   const count = Math.ceil(QUEUE_MESSAGES * share * scale)
-  const of = await alternate(scale < 1 ? 1 : 3, peer => measureQueueLibrary(peer, mode, count, warmUp * share))
+  const of = await alternate(PAIR, scale < 1 ? 1 : 3, side =>
+    new Peer(side, 'everysec').use(peer => measureQueueLibrary(peer, mode, count, warmUp * share)),
+  )
   const ours = { perS: of('millrace', 'perS'), cpuUs: of('millrace', 'serverUs') }
   return [{ ...ours, peerPerS: of('redis', 'perS'), peerCpuUs: of('redis', 'serverUs') }]
 }

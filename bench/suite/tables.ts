@@ -1,18 +1,13 @@
 // The results of a run as Markdown.
 
 import type { Figures } from '../harness/figures.js'
-import { table } from '../harness/output.js'
+import { formatNumber, table } from '../harness/output.js'
 import { measured } from './results.js'
 import type { Conditions, Run, Section, StepResult } from './results.js'
 
 type Column = readonly [heading: string, cell: (point: Figures, step: StepResult) => string]
 
 export const MIB = 2 ** 20
-const THREE_DIGITS = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 })
-
-export function formatNumber(value: number, unit = 1): string {
-  return Number.isFinite(value) ? THREE_DIGITS.format(value / unit) : '-'
-}
 
 /** Rounds down, so that only a whole is 100 %. */
 export function formatShare(share: number): string {

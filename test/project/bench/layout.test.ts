@@ -7,9 +7,7 @@ import { filesIn, ROOT, textOf } from '../../support/sources.js'
 import { importsOf } from '../../support/syntax.js'
 
 /** A folder imports only from itself and from those before it. */
-const LAYERS = 'harness mailbox libraries workloads commands suite beyond-ram piles features cluster cli run.ts'.split(
-  ' ',
-)
+const LAYERS = 'harness mailbox libraries workloads commands suite beyond-ram piles cluster cli run.ts'.split(' ')
 const FILE_URL = /(?<=new URL\(')[^']+(?=', import\.meta\.url)/g
 
 const sources = filesIn('bench', ['.ts'])
@@ -28,7 +26,7 @@ t.test('imports go down only', SLOW, async t => {
 })
 
 t.test('a command reaches every file, and every file that it names exists', async t => {
-  const reached = new Set(['bench/run.ts', ...BENCHMARKS.map(([, file]) => `bench/${file}`)])
+  const reached = new Set(['bench/run.ts'])
   for (const path of reached) {
     t.ok(existsSync(join(ROOT, path)), path)
     if (sources.includes(path)) for (const file of filesNamedBy(path)) reached.add(file)
@@ -38,7 +36,7 @@ t.test('a command reaches every file, and every file that it names exists', asyn
 })
 
 t.test('the README lists every command, and every npm script names one', async t => {
-  const names = [...BENCHMARKS.map(([name]) => name), ...ALIASES.map(({ name }) => name)]
+  const names = [...Object.keys(BENCHMARKS), ...ALIASES.map(({ name }) => name)]
   for (const name of names) t.match(textOf('bench/README.md'), new RegExp(`(\`|-- )${name}\``), name)
   for (const [, name] of textOf('package.json').matchAll(/bench\/run\.ts ([\w-]+)/g)) t.ok(names.includes(name), name)
 })

@@ -49,6 +49,15 @@ t.test('the delayed jobs of cold-due become due and are all run', SLOW, async t 
   t.match(stdout, /delayed: become due .*\n\| delayed: drain \| [1-9]/)
 })
 
+t.test('the runner gives the help of a benchmark, and refuses bad options without a stack', SLOW, async t => {
+  const dir = tempDir(t)
+  t.match(bench('jobs', '--help'), { status: 0, stdout: /--dir <dir>.*--postgres <program>/s })
+  t.match(bench('floor', '--scale', '1'), { status: 1, stderr: /unknown option '--scale'/ })
+  const refusal = /(^|\n)error: --each-second needs another --case\n$/
+  t.match(bench('mailbox', '--dir', dir, '--each-second'), { status: 1, stderr: refusal })
+  t.same(readdirSync(dir), [])
+})
+
 t.test('the options of the single-command benchmark select it', SLOW, async t => {
   t.match(bench('--dir', tempDir(t), '--row', 'queue'), { status: 1, stderr: /no row's name contains queue/ })
 })
