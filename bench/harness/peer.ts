@@ -82,8 +82,7 @@ export class Peer {
   async start(): Promise<number> {
     const began = performance.now()
     if (this.#foreign !== undefined) {
-      this.port = this.#foreign.port
-      await this.#takeForeign(this.#foreign.host)
+      await this.#takeForeign(this.#foreign.host, this.#foreign.port)
       return performance.now() - began
     }
     this.port = await freePort()
@@ -143,12 +142,14 @@ export class Peer {
   }
 
   /** What is measured fills the server, so a foreign one must be empty, and is emptied again at the end. */
-  async #takeForeign(host: string): Promise<void> {
-    const size = await answer(host, this.port, 'DBSIZE')
+  async #takeForeign(host: string, port: number): Promise<void> {
+    const size = await answer(host, port, 'DBSIZE')
     if (size === undefined) throw new Error(`--compare ${this.name}: nobody answers there`)
     if (!size.startsWith(':0\r')) {
       throw new Error(`--compare ${this.name}: its database must be empty and DBSIZE says ${size.trim()}`)
     }
+    // remove() flushes a foreign server once it has a port, so a refused one must get none.
+    this.port = port
   }
 
   get pid(): number {
