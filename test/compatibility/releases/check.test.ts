@@ -1,11 +1,11 @@
 // The parts of the release check, on small packages and test files of their own.
 
-import { mkdirSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import t from 'tap'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
-import { fingerprintOf } from './fingerprint.js'
+import { fingerprintOf, unchangedTests } from './fingerprint.js'
 import { checkTypes } from './old-types.js'
 import { publicUse } from './public-use.js'
 import { judge } from './verdict.js'
@@ -90,4 +90,31 @@ t.test('a test keeps its fingerprint when it moves or is marked as slow, but not
   t.equal(fingerprint('test/new/place', `// Moved.\n${text.replace(',', ', SLOW,')}`), original)
   t.not(fingerprint('test/old', text.replace('1', '2')), original)
   t.not(fingerprint('test/old', text, '2'), original)
+})
+
+t.test('a test is left to the checkout only while it, its helpers and its documents are unchanged', async t => {
+  const files = {
+    'test/a.test.ts': "import { check } from './helper.js'\ncheck(documentedRights('docs/rights.md'))",
+    'test/helper.ts': "export { check } from './inner.js'\ndocumentedRights('docs/prose.md')",
+    'test/inner.ts': "import { f } from '../src/f.js'\nexport const check = () => f('docs/page.md')",
+    'docs/rights.md': 'ACL SETUSER app',
+    'docs/prose.md': 'ACL SETUSER app\n```',
+    'docs/page.md': 'text',
+    'src/f.ts': '',
+  }
+  const treeWith = (changed?: string): string => {
+    const directory = tempDir(t)
+    for (const [path, text] of Object.entries(files)) {
+      mkdirSync(dirname(join(directory, path)), { recursive: true })
+      writeFileSync(join(directory, path), path === changed ? `${text}\nmore()` : text)
+    }
+    return directory
+  }
+  const release = treeWith()
+  const isUnchanged = (checkout: string) => unchangedTests(['test/a.test.ts'], release, checkout).length === 1
+  const harmless = Object.keys(files).filter(path => isUnchanged(treeWith(path)))
+  t.same(harmless, ['docs/prose.md', 'src/f.ts'])
+  const without = treeWith()
+  rmSync(join(without, 'test/a.test.ts'))
+  t.equal(isUnchanged(without), false, 'the checkout has deleted it')
 })

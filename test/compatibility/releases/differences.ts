@@ -1,9 +1,11 @@
 // Every known difference between this build and a release's use of the package, with its reason. The check fails on a
 // difference that is not listed here, and on a name that no longer differs.
 
+import { RELEASES } from './history.js'
 import type { Difference } from './verdict.js'
 
 const types = (entry: string, ...probes: string[]): string[] => probes.map(probe => `types > ${entry} > ${probe}`)
+const VERSIONS = RELEASES.map(({ version }) => version)
 
 const DELIBERATE: readonly Difference[] = [
   {
@@ -74,7 +76,7 @@ const OMITTED: readonly Difference[] = [
     omit: true,
   },
   {
-    releases: ['1.3.0'],
+    releases: VERSIONS.slice(VERSIONS.indexOf('1.3.0')),
     names: [
       'test/client/queue/chaos.test.ts',
       'test/client/worker/chaos.test.ts',
@@ -82,7 +84,7 @@ const OMITTED: readonly Difference[] = [
       'test/project/docs/examples.test.ts > the command definition on the architecture page is the real one',
       'test/client/mailbox/convert-watermarks.test.ts > as a program',
     ],
-    reason: 'These are the omissions above, under the paths that this release has.',
+    reason: 'These are the omissions above, under the paths that later releases have.',
     omit: true,
   },
 ]

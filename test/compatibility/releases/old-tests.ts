@@ -71,14 +71,24 @@ function installBuild(directory: string): void {
   for (const name of ['lua', 'native']) fs.symlinkSync(join(ROOT, name), join(directory, name))
 }
 
+const sourcesOf = (release: Release, directory: string): string[] =>
+  release.libraryTests!.flatMap(path => filesAt(join(directory, path)))
+
+/** Returns the paths of the release's test files, relative to `directory`. */
+export function unpackTests(release: Release, directory: string): string[] {
+  unpack(release, directory, ['package.json', 'README.md', 'bench', 'docs', 'examples', 'src', 'test'])
+  return sourcesOf(release, directory)
+    .map(path => relative(directory, path))
+    .filter(file => file.endsWith('.test.ts'))
+}
+
 /** @param unwantedIn gives the titles of a file's cases that must not run */
 export async function prepareTests(
   release: Release,
   directory: string,
-  isSelected: (file: string) => boolean,
+  entryPoints: string[],
   unwantedIn: (file: string) => string[],
 ): Promise<OldTest[]> {
-  unpack(release, directory, ['package.json', 'README.md', 'bench', 'docs', 'examples', 'src', 'test'])
   const providerFor = await providers(directory)
   installBuild(directory)
   const uses = new Map<string, PublicUse>()
@@ -106,11 +116,8 @@ export async function prepareTests(
       })
     },
   }
-  const sources = release.libraryTests!.flatMap(path => filesAt(join(directory, path)))
   // A test may hand a file beside it to the compiler without importing it.
-  sources.filter(path => path.endsWith('.ts')).forEach(rewrite)
-  const files = sources.map(path => relative(directory, path)).filter(file => file.endsWith('.test.ts'))
-  const entryPoints = files.filter(isSelected)
+  for (const path of sourcesOf(release, directory)) if (/(?<!\.test)\.ts$/.test(path)) rewrite(path)
   const places = { absWorkingDir: directory, outbase: '.', outdir: '.' }
   const { metafile } = await build({ ...BUNDLE, ...places, entryPoints, sourcemap: true, plugins: [plugin] })
   // Without its sources, no test can start the release's own server or libraries by mistake.

@@ -1,4 +1,4 @@
-// npm run test:releases [-- [--release VERSION] [--verbose] [types | path under the release's test/] …]
+// npm run test:releases [-- [--release VERSION] [--all] [--verbose] [types | path under the release's test/] …]
 // Holds the build in dist/ against each release's own use of the package. See docs/internals/testing.md.
 
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs'
@@ -9,17 +9,18 @@ import { bundleTap } from '../../../scripts/compile-tests.mjs'
 import { childCpuSeconds, inLanes } from '../../../scripts/lanes.mjs'
 import { ROOT } from '../../support/sources.js'
 import { DIFFERENCES } from './differences.js'
+import { unchangedTests } from './fingerprint.js'
 import { entryPointsOf, RELEASES, unpack } from './history.js'
 import type { Release } from './history.js'
 import { runOldTest } from './old-process.js'
-import { prepareTests } from './old-tests.js'
+import { prepareTests, unpackTests } from './old-tests.js'
 import type { OldTest } from './old-tests.js'
 import { builtDeclarations, checkTypes } from './old-types.js'
 import { judge, namesFor } from './verdict.js'
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { release: { type: 'string' }, verbose: { type: 'boolean' } },
+  options: { release: { type: 'string' }, all: { type: 'boolean' }, verbose: { type: 'boolean' } },
 })
 const selection = positionals.map(at => (at === 'types' ? at : at.replace(/^(test\/)?/, 'test/')))
 const checked = RELEASES.filter(({ libraryTests }) => libraryTests !== undefined)
@@ -61,7 +62,13 @@ async function planTests(release: Release): Promise<void> {
   const omissions = DIFFERENCES.filter(({ omit }) => omit)
   const unwantedIn = (file: string): string[] =>
     namesFor(omissions, version).flatMap(name => name.split(`${file} > `).slice(1))
-  const tests = await prepareTests(release, directory, isSelected, unwantedIn)
+  const selected = unpackTests(release, directory).filter(isSelected)
+  const unchanged = values.all || selection.length > 0 ? [] : unchangedTests(selected, directory, ROOT)
+  console.log(`${version}: ${unchanged.length} of ${selected.length} files are unchanged, and left to npm test`)
+  found.get(version)!.push(...namesFor(omissions, version).filter(name => unchanged.includes(name.split(' > ')[0])))
+  const changed = selected.filter(file => !unchanged.includes(file))
+  if (changed.length === 0) return
+  const tests = await prepareTests(release, directory, changed, unwantedIn)
   await bundleTap(ROOT, join(directory, 'test/node_modules/tap'))
   for (const test of tests) {
     found.get(version)!.push(...test.omitted.map(title => `${test.file} > ${title}`))
