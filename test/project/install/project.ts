@@ -10,20 +10,31 @@ import type { Test } from 'tap'
 export const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 
 /** These wait for the registry, which may hang. Some of them also compile the server. */
-const NPM_INSTALLS = ['ci', 'exec', 'install', 'pack']
-const INSTALL_TIMEOUT_MS = 720_000
+const NPM_INSTALL = /\bnpm (ci|exec|install|pack|run pack:client)\b/
+const INSTALL_TIMEOUT_S = 720
 
-/** Runs a command as from a shell, without the variables of a calling npm. @throws if it fails */
-export function run(cwd: string, [command, ...args]: string[], variables = {}): SpawnSyncReturns<string> {
+/**
+ * Runs a command as from a shell, without the variables of a calling npm. An install that hangs is tried once more.
+ * @throws if it fails
+ */
+export function run(
+  cwd: string,
+  words: string[],
+  variables = {},
+  timeoutS = INSTALL_TIMEOUT_S,
+): SpawnSyncReturns<string> {
   const inherited = Object.entries(process.env).filter(([name]) => !/^npm_(?!config_(registry|cache))/.test(name))
   const env = { ...Object.fromEntries(inherited), ...variables }
-  const timeout = command === 'npm' && NPM_INSTALLS.includes(args[0]) ? INSTALL_TIMEOUT_MS : undefined
-  const options = { cwd, env, encoding: 'utf8', maxBuffer: 2 ** 26, timeout, killSignal: 'SIGKILL' } as const
-  let result = spawnSync(command, args, options)
-  if ((result.error as NodeJS.ErrnoException | undefined)?.code === 'ETIMEDOUT')
-    result = spawnSync(command, args, options)
+  const isInstall = NPM_INSTALL.test(words.join(' '))
+  // timeout kills its whole process group, so no child of the first attempt disturbs the second.
+  const [command, ...args] = isInstall ? ['timeout', '--signal=KILL', String(timeoutS), ...words] : words
+  const attempt = () => spawnSync(command, args, { cwd, env, encoding: 'utf8', maxBuffer: 2 ** 26 })
+  let result = attempt()
+  if (isInstall && result.signal === 'SIGKILL') result = attempt()
   if (result.status !== 0)
-    throw new Error(`${command} ${args.join(' ')}: ${result.stdout}${result.stderr}${result.error ?? ''}`)
+    throw new Error(
+      `${command} ${args.join(' ')}: ${result.stdout}${result.stderr}${result.error ?? result.signal ?? ''}`,
+    )
   return result
 }
 
