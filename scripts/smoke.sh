@@ -15,6 +15,8 @@ cd "$copy" && ln -s "$root/node_modules" . || exit 1
 
 # LMDB's build does not depend on the Node version.
 [[ ! -d $root/native/build/lmdb ]] || { mkdir native/build && cp -r "$root/native/build/lmdb" native/build; } || exit 1
+# The install keeps this program only if the same Node has built it from the same sources.
+[[ ! -d $root/dist ]] || cp -r "$root/dist" . || exit 1
 # The headers of this Node are what is tested, and optimizing would take most of the time.
 export MILLRACE_WERROR=1 CXXFLAGS='-O0 -fno-lto'
 
