@@ -1,5 +1,5 @@
-// Writes dist/bundles: the command-line tools and the server's child processes, each as a few files. Node loads a
-// bundle in about half the time that its separate modules take.
+// Writes dist/bundles: the command-line tools, the server's child processes and its checkpoint thread, each as a few
+// files. Node loads a bundle in about half the time that its separate modules take.
 
 import { readFileSync, rmSync } from 'node:fs'
 import { basename, dirname, isAbsolute, join, relative } from 'node:path'
@@ -11,16 +11,18 @@ const CHILD_PROCESSES = [
   'replication/snapshot-main.js',
   'server/import/import-main.js',
 ]
-const PROGRAM_NAME = /'(\.[^']*-main\.js)'(?=, import\.meta\.url)/g
+const CHECKPOINT_THREAD = 'storage/checkpoint/checkpoint-writer.js'
+const PROGRAMS = [...CHILD_PROCESSES, CHECKPOINT_THREAD]
+const PROGRAM_NAME = /'(\.[^']*(?:-main|\/checkpoint-writer)\.js)'(?=, import\.meta\.url)/g
 
 const relativePath = (from, to) => relative(dirname(from), to).replaceAll('\\', '/')
 
-/** A rollup plugin that replaces each child process's path with the path of its bundle, and keeps line numbers. */
+/** A rollup plugin that replaces each program's path with the path of its bundle, and keeps line numbers. */
 export const bundledChildren = dist => ({
   name: 'bundled-children',
   transform(code, id) {
     const toBundle = (_, name) => {
-      if (!CHILD_PROCESSES.includes(relative(dist, join(id, '..', name)))) this.error(`${name} has no bundle`)
+      if (!PROGRAMS.includes(relative(dist, join(id, '..', name)))) this.error(`${name} has no bundle`)
       return `'${relativePath(id, join(dist, 'bundles', basename(name)))}'`
     }
     return { code: code.replace(PROGRAM_NAME, toBundle), map: null }
@@ -41,16 +43,19 @@ export async function buildBundles(dist) {
         ? `new URL('${relativePath(join(directory, chunkId), moduleId)}', import.meta.url).href`
         : null,
   }
-  const bundle = await rollup({
-    input: ['cli/tools.js', ...CHILD_PROCESSES].map(path => join(dist, path)),
-    external: id => (isAbsolute(id) ? id === errors : !id.startsWith('.')),
-    treeshake: false,
-    plugins: [modules, bundledChildren(dist)],
-  })
-  await bundle.write({
-    dir: directory,
-    paths: { [errors]: '../base/errors.js' },
-    sourcemap: 'hidden',
-    sourcemapExcludeSources: true,
-  })
+  // The thread shares no chunk with the others, so that it loads from one file.
+  for (const entries of [['cli/tools.js', ...CHILD_PROCESSES], [CHECKPOINT_THREAD]]) {
+    const bundle = await rollup({
+      input: entries.map(path => join(dist, path)),
+      external: id => (isAbsolute(id) ? id === errors : !id.startsWith('.')),
+      treeshake: false,
+      plugins: [modules, bundledChildren(dist)],
+    })
+    await bundle.write({
+      dir: directory,
+      paths: { [errors]: '../base/errors.js' },
+      sourcemap: 'hidden',
+      sourcemapExcludeSources: true,
+    })
+  }
 }

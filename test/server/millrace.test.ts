@@ -49,6 +49,10 @@ t.test('the server starts each of its child processes from a bundle', async t =>
   ])
 })
 
+t.test('the server starts its checkpoint thread from a bundle', async t => {
+  t.ok(readFileSync(`${cwd}/program.js`, 'utf8').includes("startWorker('../../bundles/checkpoint-writer.js'"))
+})
+
 t.test('dist/main.js runs the program from its modules', SLOW, async t => {
   t.match(node('main.js', '--version'), /^millrace \d/)
 })
