@@ -82,5 +82,7 @@ t.test('npm scripts named in the manual exist', async t => {
 t.test('pages named in the source exist', async t => {
   const sources = SOURCE_DIRECTORIES.flatMap(directory => filesIn(directory, ['.ts', '.mjs', '.cc', '.h', '.lua']))
   sources.push(...filesIn('deploy', ['.yaml', '.yml', '.conf', '.service', '.txt']))
-  t.same(broken(sources, matching(/(?<![\w/])docs\/[\w./#-]*\w/g)), [])
+  // That test writes pages of its own into a temporary directory.
+  const checked = sources.filter(file => file !== 'test/compatibility/releases/check.test.ts')
+  t.same(broken(checked, matching(/(?<![\w/])docs\/[\w./#-]*\w/g)), [])
 })
