@@ -65,6 +65,20 @@ t.test(
   },
 )
 
+t.test('only a budget that lets all pods go always allows the eviction of unready ones', needsHelm, async t => {
+  for (const [enabled, replicas, maxUnavailable, policy] of [
+    [false, 2, 1, 'AlwaysAllow'],
+    [false, 2, 0, undefined],
+    [true, 0, 1, 'AlwaysAllow'],
+    [true, 1, 1, undefined],
+    [true, 1, 2, 'AlwaysAllow'],
+  ] as const) {
+    const values = { auth, cluster: { enabled, replicas, etcd: UNUSED_ETCD }, podDisruptionBudget: { maxUnavailable } }
+    const [{ spec }] = new Release(t, values, SECRETS).all('PodDisruptionBudget')
+    t.equal(spec.unhealthyPodEvictionPolicy, policy, JSON.stringify(values))
+  }
+})
+
 t.test('one node passes its probes and keeps its data on its volume and in its archive', needsHelm, async t => {
   const port = await reservePort(2)
   const config = 'appendfsync always\ntimeout 77\n'

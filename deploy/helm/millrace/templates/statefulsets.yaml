@@ -1,4 +1,5 @@
 {{- $cluster := .Values.cluster }}
+{{- $pods := ternary (add1 $cluster.replicas) 1 $cluster.enabled }}
 {{- range $set := splitList " " (include "millrace.sets" .) }}
 {{- with $ }}
 ---
@@ -9,7 +10,7 @@ metadata:
   labels: {{- include "millrace.labels" . | nindent 4 }}
 spec:
   serviceName: {{ include "millrace.name" . }}-nodes
-  replicas: {{ ternary (add1 $cluster.replicas) 1 $cluster.enabled }}
+  replicas: {{ $pods }}
   # After a shard has lost all its pods, the first is not ready until the others are back.
   podManagementPolicy: Parallel
   {{- if $cluster.enabled }}
@@ -131,6 +132,10 @@ metadata:
   labels: {{- include "millrace.labels" . | nindent 4 }}
 spec:
   maxUnavailable: {{ .Values.podDisruptionBudget.maxUnavailable }}
+  {{- if ge (int .Values.podDisruptionBudget.maxUnavailable) (int $pods) }}
+  # This budget lets all pods go, but by default Kubernetes would evict none while none is ready, as on a full disk.
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  {{- end }}
   selector:
     matchLabels:
       {{- include "millrace.selector" . | nindent 6 }}
