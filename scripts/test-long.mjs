@@ -116,15 +116,15 @@ const FULL_DISK_TESTS = [
 const { LONG_SEEDS = '20', LONG_FAILOVERS = '300' } = process.env
 const suiteFiles = process.env.LONG_SUITE_FILES?.split(',') ?? CONFORMANCE
 const suite = (...flags) => ['test/compatibility/conformance/run.mjs', ...flags, ...suiteFiles]
+const enabledBy = (variable, file) => [['scripts/test.mjs', file], { [variable]: '1', TEST_TIMEOUT_S: '7200' }]
 /** Node's arguments for each part, and its variables if they are not the large counts. */
 const PARTS = new Map([
   ['tests', [['scripts/test.mjs', '--all']]],
   ['seeds', [['scripts/test.mjs', '--all', '--seeds', LONG_SEEDS], {}]],
   ['checker', [['--import', 'tsx', 'test/cluster/checker/run.ts', '--failovers', LONG_FAILOVERS]]],
-  [
-    'image',
-    [['scripts/test.mjs', 'test/project/deploy/built-image.test.ts'], { BUILD_IMAGE: '1', TEST_TIMEOUT_S: '7200' }],
-  ],
+  ['image', enabledBy('BUILD_IMAGE', 'test/project/deploy/built-image.test.ts')],
+  ['kubernetes', enabledBy('RUN_KUBERNETES', 'test/project/deploy/kubernetes.test.ts')],
+  ['runtimes', enabledBy('OTHER_RUNTIMES', 'test/project/install/runtimes.test.ts')],
   ...FILE_SYSTEMS.map(name => [
     name,
     [['scripts/test.mjs', '--all', ...FULL_DISK_TESTS], { SMALL_DISK: name, TEST_TIMEOUT_S: '1800' }],

@@ -36,7 +36,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # The parts `image` and `arm64` draw no random numbers, and are left out.
+        # The parts `image`, `kubernetes`, `runtimes` and `arm64` draw no random numbers, and are left out.
         part:
           - tests:1/8
           - tests:2/8
