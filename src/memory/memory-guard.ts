@@ -97,11 +97,11 @@ export class MemoryGuard {
     this.#watch()
   }
 
-  /** Bytes in use, as INFO says them. */
-  get usedBytes(): number {
+  /** Bytes in use, as INFO says them. Without `measureClients`, their last sum is used. */
+  usedBytes(measureClients = true): number {
     const { clients } = this.#host
     if (!clients.active) {
-      clients.noteAll()
+      if (measureClients) clients.noteAll()
       this.#luaBytes = this.#host.luaBytes()
     }
     const used = this.#used()

@@ -209,9 +209,9 @@ export class MemoryControl {
     if (bytes !== this.#peak.bytes) this.#peak = { bytes, atMs: this.#host.clock.nowMs() }
   }
 
-  infoFields(): Record<string, number> {
+  infoFields(measureClients: boolean): Record<string, number> {
     const { guard } = this
-    const { usedBytes } = guard
+    const usedBytes = guard.usedBytes(measureClients)
     this.notePeak()
     return {
       used_memory: usedBytes,

@@ -224,11 +224,11 @@ export class MillraceServer implements Server {
     return this.#executor.runner.watched.size
   }
 
-  infoFields(): ReadonlyMap<string, string | number> {
+  infoFields(measureClients = true): ReadonlyMap<string, string | number> {
     const { integrity, scrub } = this.#dataset
     const fields = new Map<string, string | number>(Object.entries(this.replication.stats))
     for (const part of [this.scripts, this.#memory, this.#corruptionLog, integrity, scrub, this.archiver]) {
-      const own = part?.infoFields()
+      const own = part?.infoFields(measureClients)
       for (const name in own) fields.set(name, own[name])
     }
     return fields
@@ -240,6 +240,10 @@ export class MillraceServer implements Server {
 
   sessions(): Iterable<ClientSession> {
     return this.#sessions
+  }
+
+  get sessionCount(): number {
+    return this.#sessions.size
   }
 
   get memory(): MemoryControl {

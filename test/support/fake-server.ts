@@ -140,6 +140,9 @@ export class FakeServer {
       longReplies: { count: 0, started: 0, pinnedBytes: 0 },
       activeExpire: true,
       sessions: () => [me, ...others],
+      get sessionCount() {
+        return 1 + others.length
+      },
       session: id => [me, ...others].find(session => session.id === id),
       pubsub: this.pubsub,
       tracking: new Tracking({

@@ -1,5 +1,6 @@
 // What the sections of one INFO share, so that it is read once.
 
+import { sampleMemory } from './memory-figures.js'
 import type { Server } from '../table/server.js'
 
 /** Redis samples such figures ten times a second as well. */
@@ -7,7 +8,12 @@ const SAMPLE_US = 100_000
 
 type Sampler<T> = (server: Server) => T
 
-const samples = new WeakMap<Server, Map<Sampler<unknown>, { readonly atUs: number; readonly value: unknown }>>()
+interface Sample {
+  readonly atUs: number
+  readonly value: unknown
+}
+
+const samples = new WeakMap<Server, Map<Sampler<unknown>, Sample>>()
 
 export class Readings {
   /** Values that other parts of the server give for single fields. */
@@ -26,7 +32,8 @@ export class Readings {
     this.#isBare = isBare
     this.#nowUs = server.clock.monotonicUs()
     this.validUntilUs = this.#nowUs + SAMPLE_US
-    this.corrections = server.infoFields?.() ?? new Map()
+    const measureClients = this.#reusable(sampleMemory) === undefined
+    this.corrections = server.infoFields?.(measureClients) ?? new Map()
   }
 
   get store(): Readonly<Record<string, number>> {
@@ -36,14 +43,19 @@ export class Readings {
   /** A costly measurement. A bare INFO takes the last one if that is recent. */
   sampled<T>(sample: Sampler<T>): T {
     const server = this.#server
-    const known = samples.get(server) ?? new Map()
-    const [last, nowUs] = [known.get(sample), this.#nowUs]
-    if (this.#isBare && last !== undefined && nowUs - last.atUs < SAMPLE_US) {
+    const last = this.#reusable(sample)
+    if (last !== undefined) {
       this.validUntilUs = Math.min(this.validUntilUs, last.atUs + SAMPLE_US)
       return last.value as T
     }
     const value = sample(server)
-    samples.set(server, known.set(sample, { atUs: nowUs, value }))
+    const known = samples.get(server) ?? new Map()
+    samples.set(server, known.set(sample, { atUs: this.#nowUs, value }))
     return value
+  }
+
+  #reusable(sample: Sampler<unknown>): Sample | undefined {
+    const last = samples.get(this.#server)?.get(sample)
+    return this.#isBare && last !== undefined && this.#nowUs - last.atUs < SAMPLE_US ? last : undefined
   }
 }

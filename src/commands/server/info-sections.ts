@@ -269,7 +269,7 @@ export function capacityFields({ memory }: Server, readings: Readings): Fields {
 export function threadsFields(server: Server): Fields {
   const { stats } = server
   return {
-    io_thread_0: () => `clients=${[...server.sessions()].length},reads=${stats.netReads},writes=${stats.netWrites}`,
+    io_thread_0: () => `clients=${server.sessionCount},reads=${stats.netReads},writes=${stats.netWrites}`,
   }
 }
 

@@ -17,16 +17,29 @@ export interface MemoryFigures {
 /** Highest reading per server: the engine keeps none. */
 const peaks = new WeakMap<Server, { peak: number; startup: number }>()
 
-/** What the kernel and V8 say, which takes far longer to ask than the server's own counts. */
-export function sampleMemory(server: Server): NodeJS.MemoryUsage & Pick<MemoryFigures, 'breakdown'> {
+interface MemorySample extends NodeJS.MemoryUsage, Pick<MemoryFigures, 'breakdown'> {
+  /** Bytes of all clients. */
+  readonly clients: number
+  /** The part of `clients` that is unsent replies. */
+  readonly output: number
+}
+
+/** What the kernel, V8 and each client say, which takes far longer to ask than the server's own counts. */
+export function sampleMemory(server: Server): MemorySample {
+  let clients = 0
+  let output = 0
+  for (const session of server.sessions()) {
+    clients += session.memoryBytes
+    output += session.outputBytes
+  }
   const usage = process.memoryUsage()
-  return { ...usage, breakdown: server.memory?.breakdown(usage.arrayBuffers) ?? {} }
+  return { ...usage, clients, output, breakdown: server.memory?.breakdown(usage.arrayBuffers) ?? {} }
 }
 
 export function memoryFigures(
   server: Server,
   fields = server.infoFields?.(),
-  { rss, heapUsed, heapTotal, external, breakdown } = sampleMemory(server),
+  { rss, heapUsed, heapTotal, external, clients, output, breakdown } = sampleMemory(server),
 ): MemoryFigures {
   const known = fields?.get('used_memory')
   const used = typeof known === 'number' ? known : heapUsed + external
@@ -35,12 +48,6 @@ export function memoryFigures(
   seen.peak = Math.max(seen.peak, used, typeof peak === 'number' ? peak : 0)
   peaks.set(server, seen)
   const keys = server.keyspace.databases.reduce((sum, db) => sum + db.size, 0)
-  let clients = 0
-  let output = 0
-  for (const session of server.sessions()) {
-    clients += session.memoryBytes
-    output += session.outputBytes
-  }
   const dataset = Math.max(0, used - Math.min(seen.startup, used) - clients)
   const resident = breakdown.used_memory_anon ?? rss
   const stats = {

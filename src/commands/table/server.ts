@@ -261,6 +261,7 @@ export interface Server {
   readonly loading: boolean
   /** All connected clients in order of id. */
   sessions(): Iterable<Session>
+  readonly sessionCount: number
   session(id: number): Session | undefined
   /** Clients that wait for keys, or for the end of a pause. */
   readonly blockedCount: number
@@ -298,8 +299,11 @@ export interface Server {
   activeExpire: boolean
   /** `alert` is a sentence that anyone may see. */
   readonly archiver?: { readonly alert: string | undefined } | undefined
-  /** INFO fields that other parts provide. They replace the command's own fields of the same name. */
-  infoFields?(): ReadonlyMap<string, string | number>
+  /**
+   * INFO fields that other parts provide. They replace the command's own fields of the same name.
+   * @param measureClients false to reuse the last sum of the clients' memory, which saves a visit to each client
+   */
+  infoFields?(measureClients?: boolean): ReadonlyMap<string, string | number>
   /** Fields of INFO persistence that are there while data are being loaded. */
   loadingFields?(): Readonly<Record<string, string | number>>
   readonly log?: { notice(message: string): void }

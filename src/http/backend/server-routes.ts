@@ -70,7 +70,7 @@ export const serverHandlers = {
       role: server.replication.isReplica ? 'replica' : 'primary',
       writeRefusal: writeRefusalOf(server),
       uptimeMs: reader.nowMs() - server.startedAtMs,
-      clients: Array.from(server.sessions()).length,
+      clients: server.sessionCount,
       memoryBudgetBytes: server.config.values.memoryBudget,
       diskQuotaBytes: disk.maxDiskBytes || null,
       diskAvailableBytes: disk.diskAvailableBytes,

@@ -35,7 +35,7 @@ function setUp() {
 t.test('above maxmemory what needs memory is refused before it changes anything', async t => {
   const { client, memory, fill, size, harness } = setUp()
   fill(10)
-  memory.bytesMax = memory.usedBytes - 1
+  memory.bytesMax = memory.usedBytes() - 1
   const records = harness.sink.records.length
   t.equal(client.ask('set', 'more', 'v'), OOM)
   t.equal(client.ask('set', 'k1', 'w'), OOM, 'also what would replace')
@@ -52,7 +52,7 @@ t.test('the limit itself may be reached, and none is no limit', async t => {
   client.ask('get', 'k1')
   memory.bytesMax = 1
   t.equal(client.ask('set', 'a', 'v'), OOM)
-  memory.bytesMax = memory.usedBytes
+  memory.bytesMax = memory.usedBytes()
   t.equal(client.ask('set', 'a', 'v'), '+OK\r\n')
   t.equal(client.ask('set', 'b', 'v'), OOM)
   memory.bytesMax = 0
@@ -83,10 +83,10 @@ t.test('clean pages leave memory first; no key is lost by it', async t => {
   harness.eviction.policy = 'allkeys-lru'
   fill(100)
   rows.flush()
-  const used = memory.usedBytes
+  const used = memory.usedBytes()
   memory.bytesMax = used - 20_000
   t.equal(client.ask('set', 'more', 'v'), '+OK\r\n')
-  t.ok(memory.usedBytes <= used - 20_000 + 1000)
+  t.ok(memory.usedBytes() <= used - 20_000 + 1000)
   t.equal(size(), 101)
   t.equal(harness.stats.evictedKeys, 0)
 })
@@ -100,7 +100,7 @@ t.test('then keys go, journaled as DEL before the command, with an event', async
   harness.executor.runner.publishEvents('KEA')
   harness.executor.runner.notifier = (kind, event, key) => void events.push(`${kind} ${event} ${key}`)
   const records = harness.sink.records.length
-  memory.bytesMax = memory.usedBytes - 1
+  memory.bytesMax = memory.usedBytes() - 1
   t.equal(client.ask('set', 'more', 'v'), '+OK\r\n')
   t.equal(size(), 20)
   t.equal(harness.stats.evictedKeys, 1)
@@ -131,7 +131,7 @@ t.test('what clients are told of an eviction evicts no more, also while it waits
   harness.executor.runner.publishEvents('KEA')
   harness.executor.runner.notifier = () => listener.session.push([Buffer.alloc(5000)])
   harness.holdCommits = true
-  memory.bytesMax = memory.usedBytes - 1
+  memory.bytesMax = memory.usedBytes() - 1
   client.send('get', 'k1')
   t.equal(size(), 19)
   client.send('get', 'k2')
@@ -168,7 +168,7 @@ t.test('a command waits for so many evictions as tenacity allows; the rest follo
   harness.eviction.policy = 'allkeys-random'
   fill(100)
   memory.tenacity = 0
-  memory.bytesMax = memory.usedBytes
+  memory.bytesMax = memory.usedBytes()
   harness.clock.monotonicUs = () => (ticking += 1)
   let ticking = 1
   memory.bytesMax = 1

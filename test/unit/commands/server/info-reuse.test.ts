@@ -120,6 +120,27 @@ t.test('handshakes share one reading of the server for 100 ms, but see new count
   t.equal((await readingsOf(['INFO', 'INFO']))[0], 1)
 })
 
+t.test('on a busy server, a bare INFO measures the memory of clients once in 100 ms', async t => {
+  const f = await TimerFixture.start(t)
+  const idle = f.server.session(await f.connect().client('ID'))!
+  const MIB = 2 ** 20
+  let bytes = 0
+  Object.defineProperty(idle, 'memoryBytes', { get: () => bytes })
+  const mebibytes = async (...sections: string[]): Promise<number[]> => {
+    await f.run('GET k')
+    const text = await f.client.info(...sections)
+    return [/^used_memory:(\d+)/m, /^mem_clients_normal:(\d+)/m].map(field => Math.floor(+field.exec(text)![1] / MIB))
+  }
+  const [used] = await mebibytes('memory')
+  bytes = 10 * MIB
+  t.same(await mebibytes(), [used, 0])
+  f.clock.advance(100)
+  t.same(await mebibytes(), [used + 10, 10])
+  bytes = 20 * MIB
+  t.same(await mebibytes('memory'), [used + 20, 20], 'a named section is always measured')
+  t.match(await f.client.info(), /^io_thread_0:clients=2,/m)
+})
+
 t.test('a section follows its fields as they change, appear, go and turn live', async t => {
   const printer = new SectionPrinter('S')
   let count = 0
