@@ -1,4 +1,4 @@
-// Dead jobs, failures, labels and the reply to a ONCE token, for the fixtures from version 14 on.
+// Dead jobs, failures, labels, a stale ID and the reply to a ONCE token, for the fixtures from version 14 on.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Redis } from 'ioredis'
@@ -19,6 +19,21 @@ export async function writeDeadJobs(client: Redis, key: string): Promise<void> {
   )
   while ((await client.xlen(`${key}:dead`)) < 2) await sleep(1)
   await run(client, addOnce(key))
+  await writeRenamedQueue(client, `${key}:old`, `${key}:new`)
+}
+
+/** Job a has expired and left its ID in the index. Job b has died under the queue's former name. */
+async function writeRenamedQueue(client: Redis, from: string, to: string): Promise<void> {
+  await run(
+    client,
+    `XCFGSET ${from} QUEUE KEEP 10000000000000`,
+    ...['a', 'b'].map((job, i) => `XADD ${from} ${i + 1} job ${job}`),
+    `XREADGROUP GROUP workers c STREAMS ${from} >`,
+    `XACK ${from} workers 1`,
+    `XCFGRESTORE ${from} FORGETJOBS 1 KEEPIDS`,
+    `XNACK ${from} workers FATAL IDS 1 2 REASON before-rename`,
+    `RENAME ${from} ${to}`,
+  )
 }
 
 export function deadJobsOf(client: Redis): Promise<unknown[]> {
@@ -27,6 +42,8 @@ export function deadJobsOf(client: Redis): Promise<unknown[]> {
     'XJOBHISTORY #',
     'XJOBDETAILS # b',
     'XJOBSCAN # 0 STATE dead TENANT acme NAME mail DETAILS',
+    'XJOBGET #:new a',
+    'XJOBSCAN #:new 0 STATE dead',
   ]
   return Promise.all(['stored', 'journaled'].flatMap(key => reads.map(read => run(client, read.replace('#', key)))))
 }

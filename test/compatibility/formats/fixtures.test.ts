@@ -137,10 +137,12 @@ for (let version = FIRST; version <= LAST; version++) {
     t.test(`version ${version}: dead jobs keep their failures and labels, and a token its reply`, async t => {
       const dir = copyOf(t, 'dead-jobs')
       t.equal(String(expected.deadJobs).match(/boom,at-line-1/g)?.length, 4)
+      t.equal(String(expected.deadJobs).match(/before-rename/g)?.length, 2)
       t.equal(await checkTool([dir], QUIET), 0)
       await session(t, dir, async client => {
         for (const key of ['stored', 'journaled']) t.same(await run(client, addOnce(key)), [1])
         t.same(await deadJobsOf(client), expected.deadJobs)
+        for (const key of ['stored', 'journaled']) t.equal(await run(client, `XJOBADD ${key}:new 0 job a`), 1)
       })
     })
 
