@@ -3,7 +3,7 @@ name: millrace
 
 services:
   millrace:
-    image: millrace:1.3.0
+    image: millrace:1.4.0
     build: ..
     command: [--memory-budget, 1gb, --http-port, '8080', --http-bind, '*']
     environment:
