@@ -10,7 +10,7 @@ import { count, plural } from '../lib/format.js'
 import { queueHref } from '../lib/route.js'
 import type { Tally } from '../lib/scan.js'
 import { ChangeMatchingDialog } from './job-actions.js'
-import { NO_ERROR } from './job-filter.js'
+import { causeText } from './job-filter.js'
 
 const ROWS_AT_FIRST = 5
 
@@ -24,13 +24,13 @@ export function Causes({ queue, filter, tally }: { queue: QueueDetail; filter: J
     <li key={cause}>
       <strong className="number">{count(jobs)}</strong>
       <a className="clamped" href={linkTo(cause)} title={example && `For example: ${example}`}>
-        <bdi>{cause || NO_ERROR}</bdi>
+        <bdi>{causeText(cause)}</bdi>
       </a>
       <ActionButton
         action="retry"
         on={queue}
         label="Retry"
-        name={`Retry the cause ${cause}`}
+        name={`Retry the cause ${causeText(cause)}`}
         dialog={<ChangeMatchingDialog queue={queue} change="retry" filter={{ ...filter, cause }} start={tally.start} />}
       />
     </li>

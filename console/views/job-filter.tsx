@@ -14,6 +14,8 @@ const TIMES = ['since', 'until'] as const
 const TERMS = [...TEXTS, ...TIMES, 'cause'] as const
 
 export const NO_ERROR = 'No error message'
+/** A cause travels as a name, but is shown like the errors beside it, whose backslashes are single. */
+export const causeText = (cause: string): string => cause.replaceAll('\\\\', '\\') || NO_ERROR
 export const hasTerms = (filter: Terms): boolean => TERMS.some(term => filter[term] !== undefined)
 
 function labelsOf({ state }: JobFilter): Record<keyof Terms, string> {
@@ -81,7 +83,8 @@ export function FilterSummary({ filter }: { filter: JobFilter }): ReactNode {
   const lines = TERMS.flatMap(term => {
     const value = filter[term]
     if (value === undefined) return []
-    return `${labels[term]}: ${typeof value === 'number' ? localTime(value) : value || NO_ERROR}`
+    if (typeof value === 'number') return `${labels[term]}: ${localTime(value)}`
+    return `${labels[term]}: ${term === 'cause' ? causeText(value) : value}`
   })
   return <pre>{lines.join('\n') || `No filter: all ${filter.state} jobs of the queue`}</pre>
 }

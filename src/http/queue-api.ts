@@ -11,11 +11,12 @@ export interface QueueCounts extends Readonly<Record<JobState, number>> {
   readonly failed: number
 }
 
-/** The filter of XJOBSCAN. Its texts are Names, and both times are inclusive. */
+/** The filter of XJOBSCAN. Its texts are Names, except `error`, and both times are inclusive. */
 export interface JobFilter {
   readonly state: JobState
   readonly tenant?: string
   readonly name?: string
+  /** Plain text, as errors are shown. */
   readonly error?: string
   readonly cause?: string
   readonly since?: number

@@ -5,7 +5,7 @@ import type { ConsumerInfo, StreamRef } from '../api.js'
 import { mergeCauses } from '../causes.js'
 import { describeGroup } from '../health/diagnosis.js'
 import { sharedClockMs } from '../messages.js'
-import { bytesToName, fromName, toName } from '../names.js'
+import { bytesToName, fromName, toName, utf8Bytes } from '../names.js'
 import type { Cause, JobFilter, ListedJob, QueueHistory } from '../queue-api.js'
 import { allowedActions } from './actions.js'
 import { notFound, PAGE_ITEMS, readStream, stuckMsOf } from './context.js'
@@ -23,9 +23,11 @@ const COMMANDS = { retry: 'XJOBRETRY', remove: 'XJOBREMOVE' } as const
 type Words = (string | number)[]
 
 function filterWords({ state, tenant, name, error, cause, since, until }: JobFilter): Words {
-  return Object.entries({ state, tenant, name, error, cause, since, until }).flatMap(([option, value]) =>
-    value === undefined ? [] : [option.toUpperCase(), typeof value === 'string' ? fromName(value) : value],
+  const names = Object.entries({ tenant, name, cause }).map(
+    ([option, text]) => [option, text && fromName(text)] as const,
   )
+  const others = Object.entries({ state, error: error && utf8Bytes(error), since, until })
+  return [...others, ...names].flatMap(([option, value]) => (value === undefined ? [] : [option.toUpperCase(), value]))
 }
 
 /**

@@ -137,6 +137,17 @@ t.test('a job queue in the console', { ...SLOW, skip }, async t => {
     t.has(await countsOf('hooks'), { waiting: 0, dead: 18 })
   })
 
+  await t.test('a cause is written as its errors are', async t => {
+    const error = 'cannot open \\\\host\\share'
+    await endJobs(redis, 'files', [{ id: 'a', error }])
+    await page.goto('/#/queue?stream=files')
+    await page.getByRole('link', { name: error, exact: true }).click()
+    await page.getByText('1 matching dead job').waitFor()
+    await act(page, `Retry the cause ${error}`, 'Retry 1 dead job', async () =>
+      t.equal(await textOf('dialog pre', 'Cause'), `Cause: ${error}`),
+    )
+  })
+
   await t.test('a job that starts after the running ones were counted is not removed with them', async t => {
     const read = 'XREADGROUP GROUP workers bob COUNT 1 STREAMS busy >'
     await run('XCFGSET busy QUEUE ACKWAIT 600000', 'XJOBADD busy 0 job a', 'XJOBADD busy 0 job b', read)

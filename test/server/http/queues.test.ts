@@ -57,6 +57,20 @@ t.test('job queues', async t => {
     t.equal((await list('a', { error: 'at login' })).length, 149)
   })
 
+  await t.test('a part of an error matches as it is shown', async t => {
+    const errors = ['größe \\x41', 'größe A', 'no \\\\host', 'no \\host']
+    await endJobs(
+      redis,
+      'texts',
+      jobsLike('j', errors.length, n => ({ error: errors[n] })),
+    )
+    for (const error of errors)
+      t.strictSame(
+        (await list('texts', { error })).map(job => job.error),
+        [error],
+      )
+  })
+
   await t.test('a selected job is told from others of its ID', async t => {
     await endJobs(redis, 'b', [{ id: 'x', error: 'first' }])
     const [{ job, atMs }] = await list('b')
