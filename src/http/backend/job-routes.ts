@@ -37,10 +37,16 @@ function summaryOf({ db, key, stream }: OpenStream, { job, state, attempt }: Job
   }
 }
 
-function* lookUp({ reader }: RequestContext, stream: StreamValue, id: string): Task<JobStatus | undefined> {
+const maySeeDetails = ({ client }: RequestContext, key: string, id: string): boolean =>
+  client.may(['XJOBDETAILS', key, id]) && client.may(['XJOBFIELDS', key, id])
+
+/** As in XJOBDETAILS, a dead job is found after its record has expired, for as long as its letter exists. */
+function* lookUp(ctx: RequestContext, key: string, stream: StreamValue, id: string): Task<JobStatus | undefined> {
   const find = (): JobRecord | undefined => {
     const jobs = isJobIdLength(id.length) ? jobsOf(stream) : undefined
-    return jobs && findJob(stream, jobs, id, reader.nowMs())
+    if (jobs === undefined) return undefined
+    const job = findJob(stream, jobs, id, ctx.reader.nowMs())
+    return job ?? (maySeeDetails(ctx, key, id) ? jobs.detachedWith(id).next().value : undefined)
   }
   if (find() === undefined) return undefined
   yield* openGroup(stream, jobsOf(stream)!.group)
@@ -71,7 +77,7 @@ function* search(ctx: RequestContext, id: string, { cursor, count = PAGE_ITEMS }
     if (!client.may(['XJOBGET', key, id]) || (db !== 0 && !client.may(['SELECT', db]))) continue
     try {
       yield* reader.open(db, key, 'unload', function* (stream) {
-        const status = yield* lookUp(ctx, stream, id)
+        const status = yield* lookUp(ctx, key, stream, id)
         if (status !== undefined) items.push(summaryOf({ db, key, stream }, status))
       })
     } catch (error) {
@@ -86,7 +92,7 @@ function readRecord(ctx: RequestContext, db: number, key: string, id: string): P
   const shown = (text: string): Payload | null =>
     text === '' ? null : payloadOf(Buffer.from(text, 'latin1'), IN_FULL.valueBytes)
   return readStream(ctx, db, key, function* (stream) {
-    const status = (yield* lookUp(ctx, stream, id)) ?? notFound('job')
+    const status = (yield* lookUp(ctx, key, stream, id)) ?? notFound('job')
     const { job, consumer } = status
     const entryId = entryIdOf(job)
     return {
@@ -110,7 +116,7 @@ function readRecord(ctx: RequestContext, db: number, key: string, id: string): P
 /** Undefined if only the record can be shown: the user may see no more, or the command refuses, as for a huge job. */
 async function readDetails(ctx: RequestContext, db: number, key: string, id: string): Promise<JobDetail | undefined> {
   const { client, reader } = ctx
-  if (!client.may(['XJOBDETAILS', key, id]) || !client.may(['XJOBFIELDS', key, id])) return undefined
+  if (!maySeeDetails(ctx, key, id)) return undefined
   const reply = await client.runRaw(db, ['XJOBDETAILS', key, id]).catch((error: unknown) => {
     if (error instanceof HttpError) return null
     throw error

@@ -1,7 +1,7 @@
 // What the HTTP routes show of jobs: hung ones, retries, records, and searches by ID and by field.
 
 import t from 'tap'
-import { metric, startHttp } from './fixture.js'
+import { eventually, metric, startHttp } from './fixture.js'
 
 const TWELVE_MINUTES_MS = 720_000
 
@@ -61,6 +61,19 @@ t.test('jobs', async t => {
     t.equal((await ann.get('/api/pending', { db: 0, stream: 'mail', group: 'g' })).items[0].payload, null)
     await t.rejects(ann.get('/api/job', { ...job, db: 2, stream: 'other' }), /403/)
     await t.rejects(http.get('/api/job', { ...job, job: 'y' }), /404/)
+  })
+
+  await t.test('a search finds a dead job whose record has expired', async t => {
+    await run('XCFGSET old QUEUE', 'XJOBSET old workers job KEEP 1000', 'XADD old 1 job friday')
+    await run('XREADGROUP GROUP workers c STREAMS old >', 'XNACK old workers FATAL IDS 1 1')
+    await run('ACL SETUSER bea on >pw ~old +xjobget')
+    const found = async (as = http) =>
+      (await as.get('/api/jobs', { job: 'friday' })).items.map(one => `${one.stream} ${one.state}`)
+    await eventually(async () => (await found(http.basic('bea', 'pw'))).length === 0)
+    t.strictSame(await run('XJOBGET old friday'), [null])
+    t.strictSame(await found(), ['old dead'])
+    await run('XJOBREMOVE old IDS 1 friday')
+    t.strictSame(await found(), [])
   })
 
   await t.test('a search by field reads a bounded part of the stream at a time', async t => {
