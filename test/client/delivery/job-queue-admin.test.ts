@@ -89,6 +89,17 @@ const READS: Record<string, OptionCase> = {
     await t.rejects(r.open({ fairBy: 'name' }).add(1, { name: 'a', tenant: 'b' }), /another value/)
     t.same(await queue.counts(), { ...NONE, dead: 1 })
   },
+  async 'an argument after the filter is refused, since it may be meant to narrow it'(t, r) {
+    await r.start({}, 'a b')
+    await buryAll(r)
+    const { queue } = r
+    for (const extra of [[{ tenant: 'x' }], [1], [0, 0], [undefined, 1]] as never[][]) {
+      await t.rejects(queue.removeMany(DEAD, ...extra), USAGE)
+      await t.rejects(queue.retryMany(DEAD, ...extra), USAGE)
+      await t.rejects(queue.jobs(DEAD, ...extra).next(), USAGE)
+    }
+    t.equal(await queue.removeMany(DEAD, undefined as never), 2)
+  },
   async 'a dead job outlasts its record and a RENAME'(t, r) {
     await r.start({ keepMs: 1000 }, 'a b', { name: 'mail' })
     await buryAll(r)

@@ -23,9 +23,10 @@ const NAMES = ['state', ...TEXTS, ...TIMES]
 /** The latest time that the server takes. */
 const TIME_MS_MAX = 2 ** 48 - 1
 
-/** @throws UsageError */
-export function filterWords(filter: JobFilter, states = JOB_STATES): Argument[] {
+/** @param extra the arguments that follow the filter, such as the limit that BullMQ takes @throws UsageError */
+export function filterWords(filter: JobFilter, extra: readonly unknown[], states = JOB_STATES): Argument[] {
   if (typeof filter !== 'object' || filter === null) throw new UsageError(`expected a filter with ${NAMES.join(', ')}`)
+  if (extra.some(value => value !== undefined)) throw new UsageError('the filter must be the only argument')
   for (const name in filter) {
     if (!NAMES.includes(name)) throw new UsageError(`unknown filter '${name}'; expected ${NAMES.join(', ')}`)
   }

@@ -196,21 +196,21 @@ export class JobQueue<Data = unknown, Result = unknown> extends WarningEvents<Jo
   }
 
   /** Ended jobs come newest first, and open ones oldest first. What arrives, ends or fails meanwhile is left out. */
-  async *jobs(filter: JobFilter): AsyncGenerator<JobDetails<Data, Result>> {
+  async *jobs(filter: JobFilter, ...extra: never[]): AsyncGenerator<JobDetails<Data, Result>> {
     this.#checkOpen()
-    yield* this.#views.list(filterWords(filter))
+    yield* this.#views.list(filterWords(filter, extra))
   }
 
   /** Retries the dead jobs that jobs() would list, and resolves with their number. */
-  async retryMany(filter: JobFilter): Promise<number> {
+  async retryMany(filter: JobFilter, ...extra: never[]): Promise<number> {
     this.#checkOpen()
-    return this.#changes.inBulk('XJOBRETRY', filterWords(filter, ['dead']))
+    return this.#changes.inBulk('XJOBRETRY', filterWords(filter, extra, ['dead']))
   }
 
   /** Removes the jobs that jobs() would list, and resolves with their number. */
-  async removeMany(filter: JobFilter): Promise<number> {
+  async removeMany(filter: JobFilter, ...extra: never[]): Promise<number> {
     this.#checkOpen()
-    return this.#changes.inBulk('XJOBREMOVE', filterWords(filter))
+    return this.#changes.inBulk('XJOBREMOVE', filterWords(filter, extra))
   }
 
   /** No worker of any process gets a further job until resume(). The jobs that workers have go on. */
