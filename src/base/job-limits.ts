@@ -6,6 +6,8 @@ export const JOB_STATES: readonly JobState[] = ['scheduled', 'waiting', 'running
 export const JOB_ID_BYTES_MAX = 256
 export const PROGRESS_BYTES_MAX = 1024
 export const RESULT_BYTES_MAX = 64 << 10
+/** A longer name or tenant is not reported, and no filter can name it. */
+export const FILTER_TEXT_BYTES_MAX = 64 << 10
 /** The most jobs that one command reads. With the largest results, the reply has about 16 MiB. */
 export const JOBS_READ_MAX = 256
 

@@ -1,6 +1,7 @@
 // Finds what a job's record does not hold: its fields, wherever they are now, and its failures.
 
 import { CorruptionError, unlessCorrupt } from '../../../base/errors.js'
+import { FILTER_TEXT_BYTES_MAX } from '../../../base/job-limits.js'
 import { parseOne } from '../../../resp/request-parser.js'
 import { Request } from '../../../resp/request.js'
 import { sliceOfEntry, startOfFields } from '../../../types/stream/delivery/entry-fields.js'
@@ -18,9 +19,6 @@ import type { CommandContext } from '../../table/context.js'
 import { NAME_FIELD, tenantFieldOf, valueIndex } from './job-arrival.js'
 import { QueueLetters } from './job-letters.js'
 import type { JobStream } from './job-store.js'
-
-/** A longer name or tenant is not reported, and no filter can name it. */
-export const FILTER_TEXT_BYTES_MAX = 64 << 10
 
 export function fieldsOfEntry(entry: WireSlice): Buffer {
   return entry.bytes.subarray(startOfFields(entry), entry.to)

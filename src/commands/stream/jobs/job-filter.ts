@@ -3,14 +3,13 @@
 import { causeOf } from '../../../base/error-cause.js'
 import { quoting, ReplyError } from '../../../base/errors.js'
 import type { JobState } from '../../../base/job-limits.js'
-import { JOB_STATES } from '../../../base/job-limits.js'
+import { FILTER_TEXT_BYTES_MAX, JOB_STATES } from '../../../base/job-limits.js'
 import type { JobRange } from '../../../types/stream/jobs/job-order.js'
 import type { JobLabels, JobRecord } from '../../../types/stream/jobs/job-record.js'
 import { TIME_MS_MAX } from '../../../types/stream/policy/timer-index.js'
 import type { Args } from '../../table/args.js'
 import { takeInRange } from '../stream-policy.js'
 import { takeBounded } from './job-arguments.js'
-import { FILTER_TEXT_BYTES_MAX } from './job-data.js'
 
 const TEXTS = ['tenant', 'name', 'error', 'cause'] as const
 

@@ -3,7 +3,7 @@
 import { types } from 'node:util'
 import { UsageError } from '../../../base/errors.js'
 import type { JobState } from '../../../base/job-limits.js'
-import { JOB_STATES } from '../../../base/job-limits.js'
+import { FILTER_TEXT_BYTES_MAX, JOB_STATES } from '../../../base/job-limits.js'
 import type { Argument } from '../../client/connection.js'
 
 export interface JobFilter {
@@ -37,6 +37,10 @@ export function filterWords(filter: JobFilter, extra: readonly unknown[], states
     const text = filter[name]
     if (text === undefined) continue
     if (typeof text !== 'string') throw new UsageError(`the filter's ${name} must be a string`)
+    if (Buffer.byteLength(text) > FILTER_TEXT_BYTES_MAX)
+      throw new UsageError(`the filter's ${name} must have at most ${FILTER_TEXT_BYTES_MAX} bytes`)
+    // UTF-8 would turn a lone surrogate into another name. A tenant or an error was stored with the same change.
+    if (name === 'name' && /\p{Cs}/u.test(text)) throw new UsageError("the filter's name must be valid Unicode")
     words.push(name.toUpperCase(), text)
   }
   for (const name of TIMES) {
