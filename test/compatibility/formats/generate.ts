@@ -28,6 +28,8 @@ const [archive] = process.argv.slice(2)
 if (main === undefined || archive === undefined) throw new Error('Set MILLRACE_MAIN and name the archive to write.')
 const root = mkdtempSync(join(tmpdir(), 'millrace-fixture-'))
 const expected: Record<string, unknown> = {}
+/** The tests run at the time of the last write, when the first idempotency IDs must still be known. */
+const deadlineMs = Date.now() + 100_000
 
 /** Runs a server in the directory `name` and kills it. */
 async function session(name: string, work: (client: Redis) => Promise<unknown>, databases = 16): Promise<void> {
@@ -158,6 +160,7 @@ await session('prefixes', async client => {
   await writePrefix(client, PREFIXES[1])
 })
 
+if (Date.now() >= deadlineMs) throw new Error('The idempotency IDs have expired. Repeat on a less busy machine.')
 writeFileSync(join(root, 'expected.json'), JSON.stringify({ ...expected, nowMs: Date.now() }))
 pack(root, archive)
 rmSync(root, { recursive: true })
