@@ -19,7 +19,7 @@ const REVERSIONS = {
   'result-on-full-disk': ['/delivery/answers.ts', 'failingMs < reply!.address.ttlMs', 'false'],
   'returned-tokens': ['/delivery/consumer-commands.ts', "[numbered, ['UNSTARTED']]", '[numbered]'],
   'known-sentinels': ['/client/open-client.ts', 'sentinels: learnSentinels(source),', ''],
-  'cleared-progress': ['/jobs/job-changes.ts', ", progress: ''", ''],
+  'cleared-progress': ['/jobs/job-events.ts', "job.progress = ''", ''],
   'graceful-close': ['/jobs/job-queue.ts', 'worker.stop(options)', 'worker.stop({ graceMs: 0 })'],
   'known-nodes': ['/client/open-client.ts', 'duplicate(nodes.startupNodes,', 'duplicate([],'],
 }
