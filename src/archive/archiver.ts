@@ -265,7 +265,7 @@ export class Archiver {
     const { outbox } = this.#timelines
     const { heldBytes } = outbox
     if (heldBytes === 0) return
-    const isTight = heldBytes > dataset.store.disk.figures().diskAvailableBytes
+    const isTight = heldBytes > dataset.store.disk.growthBytes
     if (!isTight && heldBytes <= config.values.archiveBacklogSize) return
     const waitedMs = this.#shipping === undefined ? 0 : this.#monotonicMs - this.#triedMs
     const isSlow = this.#isBehind || (isTight && waitedMs > GRACE_MS / 2)

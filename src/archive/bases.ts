@@ -98,9 +98,11 @@ export class Bases {
     const backup = this.running
     if (backup === undefined) return
     if (backup.stalledMs > STALL_MS_MAX) return backup.abort('it made no progress')
-    const { fileBytes, storeReturnedBytes, diskAvailableBytes } = this.#parts.dataset.store.figures()
+    const { store } = this.#parts.dataset
+    const { fileBytes, storeReturnedBytes } = store.figures()
     const grownBytes = backup.bytes > 0 ? fileBytes - storeReturnedBytes - (backup.bytes - backup.holeBytes) : 0
-    if (grownBytes > diskAvailableBytes) return backup.abort('the data disk has no room for the pages that it holds')
+    if (grownBytes > store.disk.growthBytes)
+      return backup.abort('the data disk has no room for the pages that it holds')
     if (this.#monotonicMs - this.#reportedMs < REPORT_MS) return
     this.#reportedMs = this.#monotonicMs
     this.#parts.log.notice(`Archiving a base backup: ${Math.floor(100 * backup.fraction)} % of ${backup.bytes} bytes`)

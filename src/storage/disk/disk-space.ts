@@ -292,6 +292,11 @@ export class DiskSpace {
     return { usedBytes: this.#usedBytes, freeBytes, reserveFileBytes: this.#reserveFileBytes }
   }
 
+  /** The available space for whatever cannot use the store's free pages, such as another file. */
+  get growthBytes(): number {
+    return Math.min(this.#figures.diskAvailableBytes, this.#figures.diskFreeBytes)
+  }
+
   /** Free pages in the store's file, holes included, as of the last commit. */
   get reclaimableBytes(): number {
     return this.#store.freeBytes

@@ -213,14 +213,18 @@ t.test('one on the data disk gives up records that cannot fit, without waiting f
   const writer = writerOf(server.pid)
   process.kill(writer, 'SIGSTOP')
   const replies = new Set<string>()
+  const write = async (): Promise<void> => {
+    replies.add(await client.text('SET', 'k', noise(MIB / 2)))
+    replies.add(await client.text('SAVE'))
+  }
   try {
-    for (let i = 0; i < 40; i++) {
-      replies.add(await client.text('SET', 'k', noise(MIB / 2)))
-      await client.command('SAVE')
-    }
+    for (let i = 0; i < 40 && (await info(client)).archive_gaps === '0'; i++) await write()
+    t.not((await info(client)).archive_gaps, '0')
+    // The next base backup hangs too, and keeps the store from reusing its free pages.
+    await shows(client, 'archive_base_in_progress', '1')
+    for (let i = 0; i < 40; i++) await write()
   } finally {
     process.kill(writer, 'SIGCONT')
   }
   t.same([...replies], ['+OK\r\n'])
-  t.not((await info(client)).archive_gaps, '0')
 })
