@@ -39,6 +39,9 @@ export interface Candidate {
 
 type Candidates = Generator<Candidate, undefined>
 
+/** Dead jobs lie among the others, so each may have a page of its own. A cold scan fetches those of so many at once. */
+const DEAD_FETCHED_TOGETHER = 256
+
 /** Nothing may change during the iteration. @throws PageMiss */
 export function candidatesOf(stream: StreamValue, jobs: JobRecords, range: JobRange, bounds: ScanBounds): Candidates {
   if (range.state === 'dead') return dead(jobs, range, bounds.position)
@@ -66,7 +69,13 @@ function* dead(jobs: JobRecords, { sinceMs, untilMs }: JobRange, position: strin
   const index = jobs.policy.tree(JOB_TREE.DEAD)
   const first = index.rank(keyOf(numberKey(sinceMs)))
   const end = index.rank(keyOf(position || `${numberKey(untilMs)}\xff`))
-  for (let rank = end - 1; rank >= first; rank--) yield endedAtRank(jobs, index, rank)
+  const records = jobs.policy.tree(JOB_TREE.ENDED)
+  const { misses } = index.rows
+  for (let top = end - 1; top >= first; top -= DEAD_FETCHED_TOGETHER) {
+    const count = Math.min(DEAD_FETCHED_TOGETHER, top - first + 1)
+    if (misses.isCold) misses.gather(count, i => records.preload(index.at(top - i)!.value))
+    for (let i = 0; i < count; i++) yield endedAtRank(jobs, index, top - i)
+  }
 }
 
 function* byEnding(jobs: JobRecords, { state, sinceMs, untilMs }: JobRange, position: string): Candidates {
