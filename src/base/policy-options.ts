@@ -171,7 +171,12 @@ export function policyArguments<Options>(
       if (!Array.isArray(values)) throw new UsageError(`${name} needs a field and an array of values`)
       return [keyword, encode(field), values.length, ...values.map(encode)]
     }
-    if (kind in PARTS) return [keyword, ...Object.keys(PARTS[kind]!).map(part => (value as Parts)[part] as number)]
+    if (kind in PARTS) {
+      const parts = Object.keys(PARTS[kind]!)
+      if (parts.some(part => (value as Parts)[part] === undefined))
+        throw new UsageError(`${name} must be { ${parts.join(', ')} } or null`)
+      return [keyword, ...parts.map(part => (value as Parts)[part] as number)]
+    }
     if (typeof value !== 'string') return [keyword, value as number]
     if (/^none$/i.test(encode(value))) throw new UsageError(`${name} cannot be '${value}'; use null to clear it`)
     return [keyword, encode(value)]

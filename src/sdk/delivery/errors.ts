@@ -2,12 +2,14 @@
 
 import { UsageError } from '../../base/errors.js'
 import { asError } from '../client/events.js'
-import { DELAY_MS_MAX, REASON_MAX } from './arguments.js'
+import { REASON_MAX } from './arguments.js'
 
 const PASSING = /^(CLUSTERDOWN|TRYAGAIN|UNCONFIRMED|NOREPLICAS|LOADING|MASTERDOWN|READONLY|BUSY) /
 const ERROR_CODE = /^[A-Z]{2,}\b/
 const UNRECOVERABLE_STACK = /^UnrecoverableError(:|\n|$)/
 const RETRY_LATER_STACK = /^RetryLaterError: retry in (\d+) ms/
+/** About 31 years, which is less than any current Unix time. */
+const RETRY_LATER_MS_MAX = 10 ** 12
 const CAUSES_MAX = 8
 /** As much of a stack as the server keeps. */
 const STACK_BYTES_MAX = 4096
@@ -44,8 +46,8 @@ export class RetryLaterError extends Error {
 
   /** @throws UsageError */
   constructor(delayMs: number) {
-    if (typeof delayMs !== 'number' || !(delayMs <= DELAY_MS_MAX))
-      throw new UsageError(`the delay of a RetryLaterError must be a number up to ${DELAY_MS_MAX}`)
+    if (typeof delayMs !== 'number' || !(delayMs <= RETRY_LATER_MS_MAX))
+      throw new UsageError(`a RetryLaterError takes a delay of up to ${RETRY_LATER_MS_MAX} ms, not a timestamp`)
     const wholeMs = Math.max(Math.ceil(delayMs), 0)
     super(`retry in ${wholeMs} ms`)
     this.delayMs = wholeMs

@@ -2,6 +2,7 @@
 // order and fairness to the server. See docs/guides/job-queue.md.
 
 import { UsageError } from '../../../base/errors.js'
+import type { Listener } from '../../client/events.js'
 import { TIMER_MAX_MS } from '../../client/waiting.js'
 import { findAckWait } from '../ack-wait.js'
 import { checkWhole } from '../arguments.js'
@@ -37,6 +38,7 @@ import { QueueRoute } from './queue-route.js'
 import { checkQueueOptions, isMissingQueue, setUpQueue } from './queue-setup.js'
 import type { JobQueueOptions } from './queue-setup.js'
 import { awaitHandlers, endWaits, releaseQueue } from './shutdown.js'
+import { UsageWarnings } from './usage-warnings.js'
 
 /** They tell of this object's own workers. */
 export interface JobQueueEvents<Data = unknown, Result = unknown> {
@@ -64,6 +66,7 @@ export class JobQueue<Data = unknown, Result = unknown> extends WarningEvents<Jo
   readonly #changes: QueueChanges
   readonly #dead: DeadJobs<Data>
   readonly #schedules: JobSchedules<Data>
+  readonly #usage: UsageWarnings
   readonly #workers = new Set<JobWorker<Data, Result>>()
   /** While it is stopping, running handlers can still use the queue. */
   #state: 'open' | 'stopping' | 'closed' = 'open'
@@ -87,9 +90,20 @@ export class JobQueue<Data = unknown, Result = unknown> extends WarningEvents<Jo
     this.#changes = new QueueChanges(this.#calls, name)
     this.#dead = new DeadJobs(this.#calls, name)
     this.#schedules = new JobSchedules(this.#calls, name, settings)
+    this.#usage = new UsageWarnings(name)
   }
 
-  async add(data: Data, options: JobOptions = {}): Promise<AddedJob> {
+  override on<Name extends keyof JobQueueEvents>(
+    name: Name,
+    listener: Listener<JobQueueEvents<Data, Result>[Name]>,
+  ): () => void {
+    this.#usage.checkListener(name, listener)
+    return super.on(name, listener)
+  }
+
+  add(data: Data, options?: JobOptions): Promise<AddedJob>
+  async add(data: Data, options: JobOptions = {}, extra?: unknown): Promise<AddedJob> {
+    this.#usage.checkAdd(extra)
     checkOptions(options, JOB_OPTION_NAMES)
     const job = encodeNewJob(data, options, this.#defaults)
     this.#checkOpen()
@@ -134,7 +148,12 @@ export class JobQueue<Data = unknown, Result = unknown> extends WarningEvents<Jo
     const { encoding } = this.#defaults
     const worker = untraced(() => new JobWorker({ ...source, ackWaitMs, encoding }, layout, handler, this.#listener))
     this.#workers.add(worker)
-    return { stop: how => worker.stop(how).then(() => void this.#workers.delete(worker)) }
+    return {
+      stop: how => {
+        this.#usage.checkStop('stop', how)
+        return worker.stop(how).then(() => void this.#workers.delete(worker))
+      },
+    }
   }
 
   /** Also finds a dead job whose record has expired. */
@@ -260,6 +279,7 @@ export class JobQueue<Data = unknown, Result = unknown> extends WarningEvents<Jo
    * @param graceMs after so long, running jobs go back to the queue without using an attempt, and calls reject
    */
   async close(options: { graceMs?: number } = {}): Promise<void> {
+    this.#usage.checkStop('close', options)
     const { graceMs = Infinity } = options
     const deadlineMs = graceMs <= TIMER_MAX_MS ? performance.now() + Math.max(graceMs, 0) : Infinity
     if (this.#state === 'open') this.#state = 'stopping'
