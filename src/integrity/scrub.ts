@@ -30,6 +30,8 @@ interface Pass {
 const START_DELAY_MS = 3000
 /** After a pass that failed, and while the data is corrupt, so that deleting the key clears the finding. */
 const RETRY_MS = 60_000
+/** Room for what checkpoints write during one step of a pass, with a wide margin. */
+const ROOMY_BYTES = 128 << 20
 const REQUESTED_SPEEDUP = 16
 const REQUESTED_RATE_MIN = 128 << 20
 const TIMER_MS_MAX = 2 ** 31 - 1
@@ -46,6 +48,8 @@ export class Scrub {
   #restingSinceMs = 0
   #completedMs = 0
   #completedAtSeconds = 0
+  #seenCommits = 0
+  #postponedUntilMs = 0
   #passes = 0
   #bytes = 0
   #status: 'none' | 'ok' | 'corrupt' | 'failed' = 'none'
@@ -92,7 +96,7 @@ export class Scrub {
     clearTimeout(this.#timer)
     if (!this.#started || this.#suspended || this.#pass !== undefined) return
     const dueInMs = this.#restingSinceMs + this.#restMs - this.#nowMs
-    const waitMs = this.#requested ? 0 : dueInMs <= 0 && this.#isDiskFull ? START_DELAY_MS : dueInMs
+    const waitMs = this.#requested ? 0 : dueInMs <= 0 && this.#mustWaitForDisk() ? START_DELAY_MS : dueInMs
     if (waitMs <= 0) this.#passEnded = this.#run()
     else if (waitMs < Infinity) this.#timer = setTimeout(() => this.schedule(), Math.min(waitMs, TIMER_MS_MAX)).unref()
   }
@@ -119,9 +123,16 @@ export class Scrub {
     return scrubInterval > 0 && scrubRate > 0
   }
 
-  /** A reader keeps checkpoints from reusing pages, which on a full disk can make them fail for good. */
-  get #isDiskFull(): boolean {
-    return this.#parts.store().disk.fault !== undefined
+  /**
+   * A reader keeps checkpoints from reusing pages. That can make them fail on a full disk, and also on a nearly full
+   * disk if several fall into one step. Each call counts the checkpoints since the previous call.
+   */
+  #mustWaitForDisk(): boolean {
+    const { disk } = this.#parts.store()
+    const isBusy = disk.commits > this.#seenCommits + 1
+    this.#seenCommits = disk.commits
+    if (isBusy && disk.figures().diskFreeBytes < ROOMY_BYTES) this.#postponedUntilMs = this.#nowMs + START_DELAY_MS
+    return disk.fault !== undefined || this.#nowMs < this.#postponedUntilMs
   }
 
   get #restMs(): number {
@@ -186,7 +197,7 @@ export class Scrub {
     const { config, log, integrity } = this.#parts
     const { dir, scrubRate } = config.values
     const onEvent = (event: WalkEvent): void => {
-      if (!pass.isRequested && this.#isDiskFull) pass.stopping.abort()
+      if (!pass.isRequested && this.#mustWaitForDisk()) pass.stopping.abort()
       if (!('finding' in event)) return void Object.assign(pass, event)
       pass.findings++
       log.warning(`The scrub found corrupt data: ${printable(event.finding)}`)

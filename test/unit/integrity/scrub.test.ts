@@ -90,6 +90,27 @@ t.test('a periodic pass waits while the disk is full', SLOW, async t => {
   await until('a pass has ended', async () => (await storage(node)).scrub_passes !== '0')
 })
 
+t.test('on a nearly full disk, a periodic pass gives way to frequent checkpoints', SLOW, async t => {
+  const disk = await smallDisk(t, 16)
+  if (disk === undefined) return
+  const args = ['--scrub-interval', '0', '--scrub-rate', '1']
+  const server = await startServer({ dir: disk.inside, through: disk.through, args })
+  const client = await RespClient.connect(server.port)
+  t.teardown(() => (client.close(), server.kill9()))
+  const node = { client }
+  const checkpointTwice = () => client.lines(['INCR n', 'SAVE', 'INCR n', 'SAVE'])
+  const isRunning = async () => (await storage(node)).scrub_in_progress === '1'
+  await until('a pass is overdue', async () => Number((await storage(node)).scrub_age_seconds) >= 1)
+  await checkpointTwice()
+  const replies = await Promise.all([client.text('CONFIG', 'SET', 'scrub-interval', 1), storage(node)])
+  t.match(replies[1], { disk_full: '0', scrub_enabled: '1', scrub_in_progress: '0' })
+  await until('a pass starts on the idle disk', isRunning)
+  await until('checkpoints have stopped the pass', async () => (await checkpointTwice(), !(await isRunning())))
+  t.match(await storage(node), { scrub_passes: '0' })
+  await client.text('CONFIG', 'SET', 'scrub-rate', '8mb')
+  await until('a pass has ended', async () => (await storage(node)).scrub_last_status === 'ok')
+})
+
 t.test('on a full disk it works, and its finding survives a kill', SLOW, async t => {
   const disk = await smallDisk(t, 48)
   if (disk === undefined) return
