@@ -22,6 +22,8 @@ export type Argument = string | Buffer | number
 type Arguments = readonly (Argument | readonly Argument[])[]
 type CommandName = Uppercase<string>
 
+const REQUESTS_PER_WRITE = 128
+
 const borrowed = new WeakMap<RedisClient, Connection>()
 
 function withAsciiEncoding(command: Command): Command {
@@ -44,6 +46,7 @@ export class Connection {
   readonly #nodes = new WeakMap<Redis, Connection>()
   #isClosed = false
   #requestsInTick = 0
+  #writeShared: (() => void) | undefined
 
   private constructor(client: Redis | Cluster, isOwned: boolean, prefix = client.options.keyPrefix) {
     this.#prefix = prefix
@@ -180,10 +183,15 @@ export class Connection {
     }
   }
 
-  /** Call before a request. The first request of a tick is written at once, and the rest together at the tick's end. */
+  /**
+   * Call before a request. The first request of a tick is written at once, and the rest in groups, of which the last
+   * goes at the tick's end. The server thus starts on a long burst while the client is still encoding it.
+   */
   shareWrite(): void {
-    if (++this.#requestsInTick === 2) process.nextTick(this.#cork())
-    else if (this.#requestsInTick === 1) process.nextTick(() => (this.#requestsInTick = 0))
+    if (++this.#requestsInTick === 1) process.nextTick(() => this.#endTick())
+    if (this.#requestsInTick % REQUESTS_PER_WRITE !== 2) return
+    this.#writeShared?.()
+    this.#writeShared = this.#cork()
   }
 
   /** One connection for each known primary, for commands without keys. */
@@ -207,6 +215,13 @@ export class Connection {
     if (!this.#isOwned || this.#isClosed) return
     this.#isClosed = true
     closeClient(this.#client)
+  }
+
+  #endTick(): void {
+    const write = this.#writeShared
+    this.#requestsInTick = 0
+    this.#writeShared = undefined
+    write?.()
   }
 
   /** Holds back writes to the sockets, and returns a function that releases them. */

@@ -11,22 +11,17 @@ import type { Argument, Connection } from '../client/connection.js'
 import { asError } from '../client/events.js'
 import { CLOSED } from '../client/open-client.js'
 import { pairsOf } from '../client/replies.js'
+import { PendingSeries, SeriesEntry } from './add-series.js'
+import type { Series, SeriesResult } from './add-series.js'
 import { delayQuit } from './delayed-quit.js'
 import { isRefusal } from './errors.js'
-
-/** The entries of one addMany(). After an entry has failed, the unsent entries fail with the same error. */
-export interface Series {
-  readonly length: number
-  error?: Error
-}
 
 interface Add {
   /** The arguments after the key. */
   readonly args: readonly Argument[]
-  readonly isIdempotent: boolean
-  readonly series: Series | undefined
-  readonly resolve: (reply: string) => void
-  readonly reject: (error: Error) => void
+  readonly series?: Series
+  resolve(id: string): void
+  reject(error: Error): void
 }
 
 const IN_FLIGHT_MAX = 1000
@@ -38,16 +33,21 @@ const UNCONFIRMED_RETRIES = 3
 const queues = new WeakMap<Connection, Map<string, AddQueue>>()
 
 /** Sends XADD with `args` after the key, and resolves with the entry's ID. */
-export function sendAdd(connection: Connection, key: string, args: Argument[], series?: Series): Promise<string> {
-  const isIdempotent = args[0] === 'IDMP'
-  const needsQueue = isIdempotent || series !== undefined || connection.isCluster || queues.get(connection)?.has(key)
-  if (!needsQueue) {
-    connection.shareWrite()
-    return connection.text('XADD', key, args)
+export function sendAdd(connection: Connection, key: string, args: Argument[]): Promise<string> {
+  if (args[0] === 'IDMP' || connection.isCluster || queues.get(connection)?.has(key)) {
+    return new Promise((resolve, reject) => queueOf(connection, key).push([{ args, resolve, reject }]))
   }
-  return new Promise((resolve, reject) =>
-    queueOf(connection, key).push({ args, isIdempotent, series, resolve, reject }),
-  )
+  connection.shareWrite()
+  return connection.text('XADD', key, args)
+}
+
+/** Sends one XADD for each list of arguments, and resolves once every entry has succeeded or failed. */
+export function sendSeries(connection: Connection, key: string, commands: Argument[][]): Promise<SeriesResult> {
+  return new Promise(resolve => {
+    if (commands.length === 0) return resolve({ ids: [], failure: undefined })
+    const series = new PendingSeries(commands.length, resolve)
+    queueOf(connection, key).push(commands.map((args, index) => new SeriesEntry(args, series, index)))
+  })
 }
 
 function queueOf(connection: Connection, key: string): AddQueue {
@@ -86,9 +86,9 @@ class AddQueue {
     private readonly onEmpty: () => void,
   ) {}
 
-  push(add: Add): void {
-    this.#adds.push(add)
-    this.#pushed++
+  push(adds: readonly Add[]): void {
+    for (const add of adds) this.#adds.push(add)
+    this.#pushed += adds.length
     this.#advance()
   }
 
@@ -130,12 +130,12 @@ class AddQueue {
     return unsent
   }
 
-  #hasRoomFor({ isIdempotent, series }: Add): boolean {
+  #hasRoomFor(add: Add): boolean {
     if (this.#inFlight === 0) return true
     if (this.#route!.isCluster || this.#bounced.length > 0 || this.#inFlight >= IN_FLIGHT_MAX) return false
     // A call that fits the default does not wait for the server's figure, which would cost it a round trip.
-    const assumed = (series?.length ?? 1) <= DEFAULT_WINDOW ? DEFAULT_WINDOW : 1
-    return !isIdempotent || this.#idempotentInFlight < (this.#window ?? assumed)
+    const assumed = (add.series?.length ?? 1) <= DEFAULT_WINDOW ? DEFAULT_WINDOW : 1
+    return !isIdempotent(add) || this.#idempotentInFlight < (this.#window ?? assumed)
   }
 
   /** A user may lack the permission for XCFGGET, and Redis lacks the command. */
@@ -173,21 +173,21 @@ class AddQueue {
       try {
         return await this.connection.text('XADD', this.key, add.args)
       } catch (error) {
-        if (!add.isIdempotent || retries === UNCONFIRMED_RETRIES || !isUnconfirmed(error as Error)) throw error
+        if (!isIdempotent(add) || retries === UNCONFIRMED_RETRIES || !isUnconfirmed(error as Error)) throw error
       }
     }
   }
 
   /** An entry without idempotence is sent again only where the application's Cluster would do so. */
-  #mayResend({ isIdempotent }: Add, error: Error): boolean {
-    if (REDIRECTED.test(error.message) || (isIdempotent && isUnconfirmed(error))) return true
+  #mayResend(add: Add, error: Error): boolean {
+    if (REDIRECTED.test(error.message) || (isIdempotent(add) && isUnconfirmed(error))) return true
     const { retryDelayOnFailover = 0 } = (this.connection.client as Cluster).options
-    return error.message === CLOSED && (isIdempotent || retryDelayOnFailover > 0)
+    return error.message === CLOSED && (isIdempotent(add) || retryDelayOnFailover > 0)
   }
 
-  #fail({ series, reject }: Add, error: Error): void {
-    if (series !== undefined) series.error ??= error
-    reject(error)
+  #fail(failed: Add, error: Error): void {
+    if (failed.series !== undefined) failed.series.error ??= error
+    failed.reject(error)
     if (isRefusal(error)) return
     // The entry may have been added. Later entries would push its ID out of the window before the caller can retry.
     for (const add of this.#takeUnsent()) add.reject(error)
@@ -198,10 +198,14 @@ class AddQueue {
     this.#advance()
   }
 
-  #count({ isIdempotent }: Add, change: number): void {
+  #count(add: Add, change: number): void {
     this.#inFlight += change
-    if (isIdempotent) this.#idempotentInFlight += change
+    if (isIdempotent(add)) this.#idempotentInFlight += change
   }
+}
+
+function isIdempotent({ args }: Add): boolean {
+  return args[0] === 'IDMP'
 }
 
 function isUnconfirmed({ message }: Error): boolean {

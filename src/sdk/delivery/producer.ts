@@ -3,10 +3,8 @@
 import { UsageError } from '../../base/errors.js'
 import { Connection } from '../client/connection.js'
 import type { Argument } from '../client/connection.js'
-import { asError } from '../client/events.js'
 import type { RedisClient } from '../client/redis-client.js'
-import { sendAdd } from './add-queue.js'
-import type { Series } from './add-queue.js'
+import { sendAdd, sendSeries } from './add-queue.js'
 import { idempotenceArguments } from './arguments.js'
 import type { Fields, Idempotence } from './arguments.js'
 import { fieldWords } from './payload.js'
@@ -49,11 +47,8 @@ export async function addMany<Payload extends AnyFields = Fields>(
   }
   const connection = Connection.borrow(redis)
   const commands = Array.from(entries, (fields, i) => addArguments(fields, idempotenceOf?.(fields, i)))
-  const series: Series = { length: commands.length }
-  const results = await Promise.allSettled(commands.map(args => sendAdd(connection, key, args, series)))
-  const ids = results.map(result => (result.status === 'fulfilled' ? result.value : undefined))
-  const failure = results.find(result => result.status === 'rejected')
-  if (failure !== undefined) throw new AddManyError(ids, asError(failure.reason))
+  const { ids, failure } = await sendSeries(connection, key, commands)
+  if (failure !== undefined) throw new AddManyError(ids, failure)
   return ids as string[]
 }
 

@@ -5,6 +5,7 @@ import { Readable } from 'node:stream'
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { hashSlot } from '../../../src/base/hash-slot.js'
+import { PendingSeries } from '../../../src/sdk/delivery/add-series.js'
 import * as delivery from '../../../src/sdk/delivery/index.js'
 import { add, addMany, cancel, schedule } from '../../../src/sdk/delivery/index.js'
 import { newKey } from '../../../src/sdk/delivery/results.js'
@@ -44,6 +45,48 @@ t.test('calls that fit the default window are sent before a QUIT that follows th
   const added = addMany(client, 'q', [{ n: 1 }, { n: 2 }, { n: 3 }], idempotenceOf)
   await client.quit()
   t.equal((await added).length, 3)
+})
+
+t.test('a long burst is written in groups while it is still being encoded, and keeps its order', async t => {
+  const { f, redis } = await queue(t)
+  await redis.ping()
+  const uncorks = t.capture(redis.stream, 'uncork', redis.stream.uncork)
+  const jobs = Array.from({ length: 300 }, (_, n) => ({ n }))
+  const added = addMany(redis, 'q', jobs)
+  t.equal(uncorks().length, 2)
+  t.equal(redis.stream.writableCorked, 1)
+  t.same(
+    await added,
+    (await redis.xrange('q', '-', '+')).map(([id]) => id),
+  )
+  t.equal(redis.stream.writableCorked, 0)
+  t.equal(await f.contents('app:q'), jobs.map(({ n }) => n).join(' '))
+})
+
+t.test('addMany settles without entries, and after a refusal that leaves entries unsent', async t => {
+  const { f, redis } = await queue(t)
+  t.strictSame(await addMany(redis, 'q', []), [])
+  await delivery.setStreamPolicy(redis, 'q', { maxBacklog: 2 })
+  const jobs = Array.from({ length: 2500 }, (_, n) => ({ n }))
+  const error = await addMany(redis, 'q', jobs).catch(thrown => thrown)
+  const stored = (await redis.xrange('q', '-', '+')).map(([id]) => id)
+  t.equal(error.name, 'AddManyError')
+  t.match(error.message, /backlog/i)
+  t.strictSame(error.ids, [...stored, ...Array(2498).fill(undefined)])
+  await f.run('XCFGSET app:q MAXBACKLOG NONE')
+  await addMany(redis, 'q', [{ n: 'later' }])
+  t.equal(await f.contents('app:q'), '0 1 later')
+})
+
+t.test('a series reports its first entry that failed, whichever failure came first', async t => {
+  const result = await new Promise(resolve => {
+    const series = new PendingSeries(4, resolve)
+    series.fail(2, new Error('third'))
+    series.fail(1, new Error('second'))
+    series.fail(3, new Error('fourth'))
+    series.succeed(0, '1-0')
+  })
+  t.strictSame([result.ids, result.failure.message], [['1-0', undefined, undefined, undefined], 'second'])
 })
 
 t.test('a reply key has the slot of its stream, in the form that every worker accepts', async t => {

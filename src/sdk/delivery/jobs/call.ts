@@ -2,7 +2,7 @@
 
 import type { Redis } from 'ioredis'
 import { CLOSED } from '../../client/open-client.js'
-import type { Series } from '../add-queue.js'
+import type { Series } from '../add-series.js'
 import { isRefusal } from '../errors.js'
 import type { QueueRoute, Send } from './queue-route.js'
 import type { QueueLayout } from './queue-setup.js'

@@ -3,7 +3,7 @@
 import { UsageError } from '../../../base/errors.js'
 import type { Argument } from '../../client/connection.js'
 import { asError } from '../../client/events.js'
-import type { Series } from '../add-queue.js'
+import type { Series } from '../add-series.js'
 import { AddManyError } from '../producer.js'
 import { withActiveTrace } from '../tracing.js'
 import { AddBatches } from './add-batches.js'
