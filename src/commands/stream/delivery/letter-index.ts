@@ -1,9 +1,9 @@
 // Remembers which letters of a dead-letter stream belong to which stream and group, so that XREDRIVE need not read
 // those of all others again. It is a cache: searches fill it, and it goes when the stream is unloaded.
 
-import { crc32 } from 'node:zlib'
 import { equalIds, getId, ID_MIN, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { jsCrc32c } from '../../../native/crc32c.js'
 import { keyOf } from '../../../types/stream/scheduler/keys.js'
 import type { Stream } from '../../../types/stream/stream-api.js'
 
@@ -15,7 +15,7 @@ let latest: WeakRef<Stream> | undefined
 
 /** A small integer. Letters of different origins may share one. */
 export function originHash(stream: Buffer, group: Buffer): number {
-  return crc32(group, crc32(stream)) >>> 2
+  return (Math.imul(jsCrc32c(stream, 0, stream.length), 31) ^ jsCrc32c(group, 0, group.length)) >>> 2
 }
 
 export class LetterIndex {
