@@ -64,6 +64,8 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
   xunschedule: 'K 1-1',
   xextend: 'K g c IDS 1 1-1',
   xcancel: 'K g IDS 1 1-1',
+  xjobpromote: 'K IDS 1 a',
+  xjobrevoke: 'K t',
   xjobremove: 'K IDS 1 a',
   xjobretry: 'K IDS 1 a',
   xjobscan: 'K 0 STATE dead',

@@ -3,7 +3,7 @@
 import type { CommandSpec } from '../table/spec.js'
 import { xdelletters } from './delivery/delete-letters.js'
 import { xredrive } from './delivery/redrive.js'
-import { xjobremove, xjobretry } from './jobs/job-actions.js'
+import { xjobpromote, xjobremove, xjobretry, xjobrevoke } from './jobs/job-actions.js'
 import { xjobadd } from './jobs/job-add.js'
 import { xjobinfo, xjobset } from './jobs/job-config.js'
 import { xjobcounts, xjobdetails, xjobhistory, xjobscan } from './jobs/job-lists.js'
@@ -55,7 +55,9 @@ export const streamCommands: readonly CommandSpec<never>[] = [
   xjobdetails,
   xjobscan,
   xjobretry,
+  xjobpromote,
   xjobremove,
+  xjobrevoke,
   xjobcancel,
   xjobdone,
   xjobended,

@@ -10,6 +10,8 @@ import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { KeySpec } from '../table/spec.js'
 import { replyGroupConfig, setGroupConfig } from './group-config.js'
 import { parseGroupConfig } from './group-options.js'
+import { takeOnceToken } from './jobs/job-arguments.js'
+import { onceAt } from './jobs/job-once.js'
 import { withChoices } from './jobs/open-defaults.js'
 import { setQueueConfig } from './jobs/queue-config.js'
 import { parseQueueConfig } from './jobs/queue-options.js'
@@ -31,6 +33,7 @@ const DEAD_LETTER_KEY: KeySpec = {
     if (request.argc <= FORM_AT) return []
     const at = tryParse(new Args(request, FORM_AT), a => {
       if (a.take('QUEUE')) return parseQueueConfig(a).ofGroup.deadLetterAt
+      takeOnceToken(a)
       return a.take('GROUP') ? parseGroupConfig(a).deadLetterAt : undefined
     })
     return typeof at === 'number' ? [at] : []
@@ -101,7 +104,7 @@ export const xcfgset = defineCommand({
     'key [QUEUE] [KEEP keep-ms:integer] ' +
     '[IDMP-DURATION seconds] [IDMP-MAXSIZE count] [MAXAGE ms] [MAXLEN entries:integer] [MAXBYTES bytes:integer] ' +
     '[DROP <ACKED | ANY>] [MAXBACKLOG backlog:integer] [FSYNC <ALWAYS | NONE>] [IDLETTL idle-ms:integer] ' +
-    '[GROUP group [ACKWAIT wait-ms:integer] [MAXDELIVER deliveries:integer] ' +
+    '[[ONCE token] GROUP group [ACKWAIT wait-ms:integer] [MAXDELIVER deliveries:integer] ' +
     '[BACKOFF min-ms:integer max-ms:integer] [DEADLETTER target:key] [MAXPENDING pending:integer] ' +
     '[CONSUMERTTL ttl-ms:integer] [ORDERBY field] [LOOKAHEAD waiting:integer] [FAIRBY tenant-field] ' +
     '[WEIGHT value turns:integer] [PRIORITYBY priority-field] [MAXPENDINGPER in-flight:integer] ' +
@@ -111,14 +114,18 @@ export const xcfgset = defineCommand({
   parse(a) {
     const key = a.key()
     if (a.take('QUEUE')) return { key, config: parseQueueConfig(a) }
+    const token = a.remaining > 2 && a.request.is(a.at + 2, 'GROUP') ? takeOnceToken(a) : undefined
     // Redis looks for the stream before it complains about the options.
-    return { key, config: a.take('GROUP') ? parseGroupConfig(a) : tryParse(a, parseStreamConfig) }
+    return { key, token, config: a.take('GROUP') ? parseGroupConfig(a) : tryParse(a, parseStreamConfig) }
   },
-  run(ctx, { key, config }) {
+  run(ctx, { key, token, config }) {
     if ('ofGroup' in config) return setQueueConfig(ctx, key, config)
     if (!('group' in config)) return setStreamConfig(ctx, key, config)
     const keywords = Object.keys(config.changes).map(name => GROUP_OPTIONS[name as keyof GroupOptions].keyword)
-    withChoices(ctx, { key, group: config.group, keywords }, () => setGroupConfig(ctx, key, config))
+    onceAt(ctx, key, token, () => {
+      withChoices(ctx, { key, group: config.group, keywords }, () => setGroupConfig(ctx, key, config))
+      return [1, '']
+    })
     ctx.reply.ok()
   },
 })

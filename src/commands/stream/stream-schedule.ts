@@ -16,6 +16,7 @@ import {
   keyOfToken,
   restoreArguments,
   ruleText,
+  SCHEDULE_KEY_BYTES,
   scheduleKey,
   scheduleValue,
   SEQUENCE_MAX,
@@ -29,8 +30,10 @@ import { requireDiskRoom, requireMemoryRoom } from '../shared/room.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { takeOnceToken } from './jobs/job-arguments.js'
 import { admitJob, arrivalOf, cancelScheduled, countDuplicates, isKnownRun } from './jobs/job-arrival.js'
 import type { JobArrival } from './jobs/job-arrival.js'
+import { FOREIGN_TOKEN, onceAt } from './jobs/job-once.js'
 import { jobsToChange } from './jobs/job-store.js'
 import { inPages, policyStream, putStream, streamToWrite } from './stream-arguments.js'
 import { EFFECT_FRAMING_BYTES, ensureStreamPolicy, takeInRange } from './stream-policy.js'
@@ -49,6 +52,8 @@ const COMMON = { categories: ['stream'], group: 'stream', since: '8.8.0' } as co
 
 interface ScheduleOptions extends Scheduled {
   readonly key: string
+  /** Of ONCE. */
+  readonly once?: string | undefined
   readonly digest: Buffer | undefined
   /** Of IN or AT; undefined with a rule. */
   readonly time: { readonly relative: boolean; readonly ms: number } | undefined
@@ -96,7 +101,9 @@ export function streamToSchedule(ctx: CommandContext, key: string, bytes: number
 
 function parseSchedule(a: Args): ScheduleOptions {
   const key = a.key()
+  const once = takeOnceToken(a)
   const name = a.take('NAME') ? takeName(a) : undefined
+  if (once !== undefined && name === undefined) throw new ReplyError('ERR ONCE needs NAME after its token')
   const lastRun = a.take('NOOVERLAP') ? '' : undefined
   if (lastRun !== undefined && name === undefined) throw new ReplyError('ERR NOOVERLAP needs NAME and a name before it')
   const digest = takeIdempotentId(a)
@@ -107,7 +114,7 @@ function parseSchedule(a: Args): ScheduleOptions {
   const time = rule === undefined ? takeTime(a, name, digest) : undefined
   const fieldsAt = a.at
   const fields = takeScheduledFields(a, 'xschedule', name !== undefined)
-  return { key, name, lastRun, digest, rule, time, fieldsAt, fields }
+  return { key, once, name, lastRun, digest, rule, time, fieldsAt, fields }
 }
 
 function takeTime(a: Args, name: Buffer | undefined, digest: Buffer | undefined): ScheduleOptions['time'] {
@@ -251,15 +258,18 @@ export const xschedule = defineCommand({
   summary: 'Adds an entry to a stream at a later time or repeatedly, and returns a token that cancels it.',
   complexity: 'O(log N) in the scheduled entries',
   syntax:
-    'key [IDMP producer-id idempotent-id | NAME name [NOOVERLAP]] ' +
+    'key [IDMP producer-id idempotent-id | [ONCE once-token] NAME name [NOOVERLAP]] ' +
     '<IN ms | AT unix-time-milliseconds | EVERY period-ms:integer | CRON expression [TZ zone]> ' +
     'field value [field value ...]',
   tips: ['nondeterministic_output'],
-  checksRoom: request => request.large === undefined && request.is(2, 'NAME'),
+  checksRoom: request => request.large === undefined && (request.is(2, 'NAME') || request.is(2, 'ONCE')),
   parse: parseSchedule,
   run(ctx, options) {
-    const { name } = options
-    ctx.reply.latin1(name === undefined ? scheduleEntry(ctx, options) : setNamed(ctx, options, name))
+    const { key, once, name } = options
+    if (name === undefined) return ctx.reply.latin1(scheduleEntry(ctx, options))
+    const [, hex] = onceAt(ctx, key, once, () => [1, keyOfToken(setNamed(ctx, options, name))!.toString('hex')])
+    if (hex.length !== 2 * SCHEDULE_KEY_BYTES) throw new ReplyError(FOREIGN_TOKEN)
+    ctx.reply.latin1(tokenOf(Buffer.from(hex, 'hex')))
   },
 })
 
@@ -280,20 +290,25 @@ export const xunschedule = defineCommand({
   keys: keysAt(['RW', 'delete'], 1),
   summary: 'Cancels a scheduled entry, or ends a named schedule. Returns 0 if it was already added or cancelled.',
   complexity: 'O(log N) in the scheduled entries',
-  syntax: 'key <token | NAME name>',
+  syntax: 'key [ONCE once-token] <token | NAME name>',
   parse(a) {
     const key = a.key()
+    const once = takeOnceToken(a)
     const byName = a.take('NAME')
     if (a.remaining !== 1) throw new ReplyError(replyErrors.wrongArity('xunschedule'))
-    return { key, byName, which: byName ? takeName(a) : takeToken(a) }
+    return { key, once, byName, which: byName ? takeName(a) : takeToken(a) }
   },
-  run(ctx, { key, byName, which }) {
-    const stream = streamToWrite(ctx, key)
-    const policy = stream?.policy
-    const item = policy && (byName ? findNamed : findByToken)(policy, which)
-    if (item === undefined) return ctx.reply.integer(0)
-    unscheduleEntry(ctx, key, stream!, item)
-    ctx.reply.integer(1)
-    ctx.changed()
+  run(ctx, { key, once, byName, which }) {
+    const [count] = onceAt(ctx, key, once, () => {
+      const stream = streamToWrite(ctx, key)
+      const policy = stream?.policy
+      const item = policy && (byName ? findNamed : findByToken)(policy, which)
+      if (item === undefined) return [0, '']
+      unscheduleEntry(ctx, key, stream!, item)
+      if (once === undefined) ctx.changed()
+      else ctx.effect('XUNSCHEDULE', key, tokenOf(item.key))
+      return [1, '']
+    })
+    ctx.reply.integer(count)
   },
 })

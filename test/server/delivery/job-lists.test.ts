@@ -151,9 +151,9 @@ t.test('a bulk action leaves alone what arrives or fails after it began', async 
   t.equal(await bulk('XJOBREMOVE s', 'running', running), 0)
   await f.run('XJOBADD s 500 job early')
   const [waiting, scheduled] = [await start('waiting'), await start('scheduled')]
-  await f.run('XNACK s g FAIL IDS 1 1; XJOBRETRY s IDS 1 j300; XJOBADD s 0 job new; XJOBADD s 100 job late')
+  await f.run('XNACK s g FAIL IDS 1 257; XJOBRETRY s IDS 1 j1; XJOBADD s 0 job new; XJOBADD s 100 job late')
   t.same([await bulk('XJOBREMOVE s', 'waiting', waiting), await bulk('XJOBREMOVE s', 'scheduled', scheduled)], [43, 1])
-  t.same([await ids('waiting'), await ids('scheduled')], ['j1 j300 new', 'late'])
+  t.same([await ids('waiting'), await ids('scheduled')], ['j1 j257 new', 'late'])
   t.has(await counts(), { dead: 255 })
 })
 

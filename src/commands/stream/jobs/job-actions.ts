@@ -1,9 +1,14 @@
-// XJOBRETRY and XJOBREMOVE: they act on jobs by their IDs, or on one step of those that match a filter.
+// XJOBRETRY, XJOBPROMOTE and XJOBREMOVE act on jobs by their IDs, or on one step of those that match a filter.
+// XJOBREVOKE withdraws the tokens of requests that may still be on their way.
 
 import { ReplyError } from '../../../base/errors.js'
-import { isFinalState } from '../../../base/job-limits.js'
+import { isFinalState, JOB_STATES } from '../../../base/job-limits.js'
+import type { JobState } from '../../../base/job-limits.js'
+import type { Candidate } from '../../../types/stream/jobs/job-order.js'
 import { detached, letterIdOf } from '../../../types/stream/jobs/job-record.js'
 import type { JobRecord } from '../../../types/stream/jobs/job-record.js'
+import type { JobStatus } from '../../../types/stream/jobs/job-status.js'
+import { deadByEntry, isRetryPosition } from '../../../types/stream/jobs/retry-order.js'
 import { requireKeyAccess } from '../../acl/implied-access.js'
 import { checkDeadLetterSlot } from '../../cluster/restrictions.js'
 import { requireDiskRoom, requireMemoryRoom } from '../../shared/room.js'
@@ -13,14 +18,15 @@ import { Flag } from '../../table/metadata.js'
 import { defineCommand, keysAt } from '../../table/spec.js'
 import { streamToWrite } from '../stream-arguments.js'
 import { takeInRange, writeValue } from '../stream-policy.js'
-import { takeJobId, takeOnceToken } from './job-arguments.js'
+import { takeJobId, takeOnceToken, takeOwnToken } from './job-arguments.js'
 import { catchUp } from './job-catch-up.js'
 import { JOB_COMMAND, jobsNeeded } from './job-config.js'
-import { FILTER_SYNTAX, takeFilter } from './job-filter.js'
+import { FILTER_SYNTAX, matches, takeFilter } from './job-filter.js'
 import type { JobFilter } from './job-filter.js'
 import { QueueLetters } from './job-letters.js'
-import { once } from './job-once.js'
+import { once, revokeTokens } from './job-once.js'
 import type { Result } from './job-once.js'
+import { promoteJobs } from './job-promote.js'
 import { removeJobs } from './job-removal.js'
 import { retryJobs } from './job-retry.js'
 import { JobReader, JobScan, takeCursor } from './job-scan.js'
@@ -33,7 +39,7 @@ const OLDER_MAX = 1000
 
 interface Action {
   readonly key: string
-  readonly kind: 'retry' | 'whole' | 'letters'
+  readonly kind: 'retry' | 'promote' | 'whole' | 'letters'
   readonly token: string | undefined
   readonly ids: ReadonlySet<string> | undefined
   /** Empty with IDs. */
@@ -41,19 +47,34 @@ interface Action {
   readonly filter: JobFilter | undefined
 }
 
-function parseAction(a: Args, isRetry: boolean): Action {
+/** The states of the jobs that an action can change. */
+const STATES: Readonly<Record<Action['kind'], readonly JobState[]>> = {
+  retry: ['dead'],
+  promote: ['scheduled', 'waiting'],
+  whole: JOB_STATES,
+  letters: ['dead'],
+}
+
+function parseAction(a: Args, given?: Action['kind']): Action {
   const [key, token] = [a.key(), takeOnceToken(a)]
-  const kind = isRetry ? 'retry' : a.take('LETTERS') ? 'letters' : 'whole'
+  const kind = given ?? (a.take('LETTERS') ? 'letters' : 'whole')
   const length = a.take('IDS') ? takeInRange(a, 'numids', 1, IDS_MAX) : 0
   const ids = length === 0 ? undefined : new Set(Array.from({ length }, () => takeJobId(a)))
   const cursor = ids === undefined ? takeCursor(a) : ''
   const filter = ids === undefined || a.remaining > 0 ? takeFilter(a) : undefined
-  if (kind !== 'whole' && (filter?.state ?? 'dead') !== 'dead') throw new ReplyError('ERR this action needs STATE dead')
+  if (filter !== undefined && !STATES[kind].includes(filter.state))
+    throw new ReplyError(`ERR this action needs STATE ${STATES[kind].join(' or ')}`)
   return { key, kind, token, ids, cursor, filter }
 }
 
 /** Returns how many jobs it has changed, and how many of the list it has dealt with. */
 function actOn(ctx: CommandContext, target: JobStream, { kind }: Action, list: readonly JobRecord[]): [number, number] {
+  if (kind === 'promote') return [promoteJobs(ctx, target, list), list.length]
+  // Transactions and scripts are judged before they begin.
+  if (kind === 'retry' && ctx.mayBlock && list.some(job => detached(job) !== undefined)) {
+    requireMemoryRoom(ctx)
+    requireDiskRoom(ctx)
+  }
   const { key } = new QueueLetters(ctx, target)
   if (key !== undefined && list.some(job => letterIdOf(job) !== undefined)) {
     checkDeadLetterSlot(ctx, target.key, key)
@@ -77,19 +98,41 @@ function actOnIds(ctx: CommandContext, target: JobStream, action: Action): Resul
     const others = jobs.detachedWith(ids[i])
     const first = jobs.get(ids[i]) ?? others.next().value
     if (isWanted(first)) newest.push(first)
-    if (kind === 'retry' || older.length === OLDER_MAX) return
+    if (kind === 'retry' || kind === 'promote' || older.length === OLDER_MAX) return
     for (const job of others) if (isWanted(job) && older.push(job) === OLDER_MAX) break
   })
   return [actOn(ctx, target, action, [...newest, ...older])[0], '']
 }
 
+/** Of the matching dead jobs that have given up one ID, only the newest can get it back. @throws PageMiss */
+function* retryCandidates(reader: JobReader, filter: JobFilter, position: string): Generator<Candidate, undefined> {
+  const { jobs } = reader.target
+  const isSuperseded = (job: JobRecord): boolean => {
+    for (const other of jobs.detachedWith(job.id)) {
+      if (other.location === job.location) break
+      reader.countRecord(other)
+      if (matches(filter, other, reader.labels)) return true
+    }
+    return false
+  }
+  for (const candidate of deadByEntry(jobs, filter, position)) {
+    const { job } = candidate
+    yield job?.isDetached === true && isSuperseded(job) ? { ...candidate, job: undefined } : candidate
+  }
+}
+
 function actOnStep(ctx: CommandContext, target: JobStream, action: Action): Result {
-  const scan = new JobScan(ctx, target, action.filter!, action.cursor)
-  const { items, next } = scan.step(jobsPerStep(ctx), ({ job }, position) => {
+  const { kind, filter, cursor } = action
+  const scan = new JobScan(ctx, target, filter!, cursor)
+  // A cursor from the middle of a list goes on in the order of that list.
+  const isByEntry = kind === 'retry' && isRetryPosition(scan.position)
+  const read = ({ job }: JobStatus, position: string) => {
     // The data counts against the step's budget.
-    scan.fields(job)
+    if (kind !== 'promote') scan.fields(job)
     return { job, position }
-  })
+  }
+  const candidates = isByEntry ? retryCandidates(scan, filter!, scan.position) : undefined
+  const { items, next } = scan.step(jobsPerStep(ctx), read, candidates)
   const list = items.map(({ job }) => job)
   const [count, handled] = actOn(ctx, target, action, list)
   return [count, handled === items.length ? next : scan.cursorAt(items[handled - 1].position)]
@@ -99,13 +142,7 @@ function run(ctx: CommandContext, action: Action): void {
   const { key, kind, token, ids, filter } = action
   const target = jobsNeeded(key, streamToWrite(ctx, key))
   const [count, next] = once(ctx, target, token, {
-    check() {
-      if (kind === 'retry' && ctx.mayBlock) {
-        requireMemoryRoom(ctx)
-        requireDiskRoom(ctx)
-      }
-      catchUp(ctx, target, filter === undefined || isFinalState(filter.state))
-    },
+    check: () => catchUp(ctx, target, kind !== 'promote' && (filter === undefined || isFinalState(filter.state))),
     work: () => (ids === undefined ? actOnStep : actOnIds)(ctx, target, action),
   })
   // The rows may be the only effect. The command counts as a write, but its request must not be journaled.
@@ -126,7 +163,21 @@ export const xjobretry = defineCommand<Action>({
   complexity: 'O(log N) per job',
   syntax: `key [ONCE token] ${SELECTION_SYNTAX}`,
   checksRoom: request => request.large === undefined,
-  parse: a => parseAction(a, true),
+  parse: a => parseAction(a, 'retry'),
+  run,
+})
+
+export const xjobpromote = defineCommand<Action>({
+  ...JOB_COMMAND,
+  name: 'xjobpromote',
+  arity: -3,
+  flags: Flag.Write,
+  keys: keysAt(['RW', 'access', 'update'], 1),
+  summary:
+    'Makes delayed jobs and waiting retries due now, by their IDs or by a filter, and replies with their number.',
+  complexity: 'O(log N) per job',
+  syntax: `key [ONCE token] ${SELECTION_SYNTAX}`,
+  parse: a => parseAction(a, 'promote'),
   run,
 })
 
@@ -139,6 +190,26 @@ export const xjobremove = defineCommand<Action>({
   summary: 'Deletes jobs with their records, data and letters, by their IDs or by a filter. Open jobs are cancelled.',
   complexity: 'O(log N) per job',
   syntax: `key [ONCE token] [LETTERS] ${SELECTION_SYNTAX}`,
-  parse: a => parseAction(a, false),
+  parse: a => parseAction(a),
   run,
+})
+
+export const xjobrevoke = defineCommand({
+  ...JOB_COMMAND,
+  name: 'xjobrevoke',
+  arity: -3,
+  flags: Flag.Write,
+  keys: keysAt(['RW', 'update'], 1),
+  summary: 'Makes the server refuse the requests with these ONCE tokens that arrive from now on.',
+  complexity: 'O(log N) per token',
+  syntax: 'key token [token ...]',
+  parse(a) {
+    const key = a.key()
+    if (a.remaining > IDS_MAX) throw new ReplyError(`ERR XJOBREVOKE takes at most ${IDS_MAX} tokens`)
+    return { key, tokens: Array.from({ length: a.remaining }, () => takeOwnToken(a)) }
+  },
+  run(ctx, { key, tokens }) {
+    revokeTokens(ctx, jobsNeeded(key, streamToWrite(ctx, key)), tokens)
+    ctx.reply.ok()
+  },
 })

@@ -24,9 +24,14 @@ export function takeProgress(a: Args): string {
   return takeBounded(a, 'the progress', PROGRESS_BYTES_MAX)
 }
 
-/** The option ONCE, if it is next. */
-export function takeOnceToken(a: Args): string | undefined {
-  const token = a.take('ONCE') ? takeBounded(a, 'a ONCE token', TOKEN_BYTES_MAX) : undefined
+/** A token that the client has made up. */
+export function takeOwnToken(a: Args): string {
+  const token = takeBounded(a, 'a ONCE token', TOKEN_BYTES_MAX)
   if (token === '') throw new ReplyError('ERR a ONCE token must not be empty')
   return token
+}
+
+/** The option ONCE, if it is next. */
+export function takeOnceToken(a: Args): string | undefined {
+  return a.take('ONCE') ? takeOwnToken(a) : undefined
 }

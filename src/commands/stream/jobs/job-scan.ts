@@ -5,7 +5,7 @@ import { ReplyError } from '../../../base/errors.js'
 import { JOB_STATES } from '../../../base/job-limits.js'
 import { STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import { candidatesOf } from '../../../types/stream/jobs/job-order.js'
-import type { ScanBounds } from '../../../types/stream/jobs/job-order.js'
+import type { Candidate, ScanBounds } from '../../../types/stream/jobs/job-order.js'
 import type { JobLabels, JobRecord } from '../../../types/stream/jobs/job-record.js'
 import { jobStatusOf } from '../../../types/stream/jobs/job-status.js'
 import type { JobStatus } from '../../../types/stream/jobs/job-status.js'
@@ -81,6 +81,10 @@ export class JobReader {
     return fields
   }
 
+  countRecord(job: JobRecord | undefined): void {
+    this.spentBytes += READ_BYTES + (job?.result.length ?? 0)
+  }
+
   readonly labels = (job: JobRecord): JobLabels => job.labels ?? labelsOfFields(this.target, this.fields(job))
 
   /** Undefined unless the job matches. */
@@ -104,6 +108,11 @@ export class JobScan extends JobReader {
     this.#cursor = cursor === NO_CURSOR ? startOf(target, ctx.nowMs) : decodeCursor(cursor, filter)
   }
 
+  /** Empty at the start. */
+  get position(): string {
+    return this.#cursor.position
+  }
+
   /** The cursor that goes on after the candidate with this position. */
   cursorAt(position = this.#cursor.position): string {
     const { lastEnding, lastRevision, lastSequence, beganMs, lastId } = this.#cursor
@@ -114,21 +123,26 @@ export class JobScan extends JobReader {
 
   /**
    * Calls `read` for up to `countMax` matching jobs. It may miss a page, and must change nothing.
+   * @param candidates in place of those of a list
    * @throws PageMiss
    */
-  step<T>(countMax: number, read: (status: JobStatus, position: string) => T): { items: T[]; next: string } {
+  step<T>(
+    countMax: number,
+    read: (status: JobStatus, position: string) => T,
+    candidates?: Iterable<Candidate>,
+  ): { items: T[]; next: string } {
     const { stream, jobs } = this.target
     const { lastEnding, lastRevision, beganMs } = this.#cursor
     const items: T[] = []
     let reached: string | undefined
     try {
-      for (const { job, position } of candidatesOf(stream, jobs, this.#filter, this.#cursor)) {
+      for (const { job, position } of candidates ?? candidatesOf(stream, jobs, this.#filter, this.#cursor)) {
         if (items.length >= countMax || this.spentBytes >= STEP_BYTES) return { items, next: this.cursorAt(reached) }
         const isInTime = job !== undefined && job.ending <= lastEnding && job.revision <= lastRevision
         const status = isInTime ? this.select(this.#filter, job) : undefined
         const isLater = status?.state === 'running' && status.startedMs > beganMs && status.startedMs <= this.ctx.nowMs
         if (status !== undefined && !isLater) items.push(read(status, position))
-        this.spentBytes += READ_BYTES + (job?.result.length ?? 0)
+        this.countRecord(job)
         reached = position
       }
       return { items, next: NO_CURSOR }
