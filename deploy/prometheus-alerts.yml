@@ -92,6 +92,11 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} refuses writes ({{ $labels.state }}).'
+      - alert: MillraceDiskStalled
+        expr: millrace_sync_age_seconds >= 10
+        labels: { severity: critical }
+        annotations:
+          summary: 'The disk of {{ $labels.instance }} has not finished a sync for {{ $value | humanizeDuration }}.'
       - alert: MillraceNotReady
         expr: millrace_state{state=~"recovering|syncing"} == 1
         for: 15m

@@ -1,15 +1,16 @@
 // Writes dist/cjs: the package's entry points and their types as CommonJS, for a Node or a tool without require(esm).
 
-import { cpSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, rmSync, writeFileSync } from 'node:fs'
 import { isAbsolute, join, relative } from 'node:path'
 import { build } from 'esbuild'
 import { rollup } from 'rollup'
+import { listTree } from './list-tree.mjs'
 
 /** @param entries module paths inside `dist`, without extension */
 export async function buildCommonJs(dist, entries) {
   const directory = join(dist, 'cjs')
   rmSync(directory, { recursive: true, force: true })
-  for (const path of readdirSync(dist, { recursive: true })) {
+  for (const path of listTree(dist)) {
     if (path.endsWith('.d.ts')) cpSync(join(dist, path), join(directory, path))
   }
   writeFileSync(join(directory, 'package.json'), '{ "type": "commonjs" }\n')

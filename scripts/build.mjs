@@ -14,6 +14,7 @@ import { buildBundles, bundledChildren } from './build-bundles.mjs'
 import { buildCommonJs } from './build-commonjs.mjs'
 import { buildConsole } from './build-console.mjs'
 import { withInlinedLua } from './inline-lua.mjs'
+import { listTree } from './list-tree.mjs'
 import { manifest } from './install/npm-packages.mjs'
 import { programTarget } from './install/program.mjs'
 import { withPlainMembers } from './plain-members.mjs'
@@ -34,7 +35,7 @@ const flags = ['-p', 'tsconfig.build.json', ...(process.argv.includes('--no-chec
 const compiled = spawnSync(process.execPath, [compiler, ...flags], { cwd: root, stdio: 'inherit' })
 if (compiled.status !== 0) process.exit(1)
 
-for (const file of readdirSync(join(dist, 'sdk'), { recursive: true }).filter(name => name.endsWith('.js'))) {
+for (const file of listTree(join(dist, 'sdk')).filter(name => name.endsWith('.js'))) {
   const path = join(dist, 'sdk', file)
   writeFileSync(path, withInlinedLua(readFileSync(path, 'utf8')))
 }

@@ -6,6 +6,7 @@ import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { withInlinedLua } from './inline-lua.mjs'
+import { listTree } from './list-tree.mjs'
 import { manifest, packageDirectory, withBuildTools } from './install/npm-packages.mjs'
 import { exitOnInstallError, report, root, runStep } from './install/steps.mjs'
 
@@ -89,7 +90,7 @@ function removeUnusedTypes(stage) {
     for (const [, path] of read(file).matchAll(/(?:from |import[ (])['"](\.[^'"]*)\.js['"]/g))
       used.add(join(dirname(file), `${path}.d.ts`))
   }
-  for (const name of fs.readdirSync(stage, { recursive: true })) {
+  for (const name of listTree(stage)) {
     if (name.endsWith('.d.ts') && !used.has(join(stage, name))) fs.rmSync(join(stage, name))
   }
 }

@@ -8,11 +8,20 @@ import { dirname, resolve } from 'node:path'
 /** Modes of everything that holds users' data: other users have no access. */
 export const FILE_MODE = 0o640
 export const DIRECTORY_MODE = 0o750
+const REWRITE_BYTES = 1 << 20
 
 /** Writes every byte, at `position` or else at the file offset. A nearly full disk takes only part of one write. */
 export function writeAll(fd: number, bytes: Uint8Array, position?: number): void {
   for (let done = 0; done < bytes.length;) {
     done += fs.writeSync(fd, bytes, done, bytes.length - done, position === undefined ? null : position + done)
+  }
+}
+
+/** Writes the bytes [from, to) of a file over themselves, so that its next sync must store them. */
+export function rewriteInPlace(fd: number, from: number, to: number): void {
+  const buffer = Buffer.allocUnsafe(Math.min(to - from, REWRITE_BYTES))
+  for (let at = from; at < to; at += buffer.length) {
+    writeAll(fd, buffer.subarray(0, fs.readSync(fd, buffer, 0, Math.min(buffer.length, to - at), at)), at)
   }
 }
 

@@ -93,7 +93,8 @@ export class ClusterAgent implements LocalNode {
     this.store = store
     this.#identity = identity
     const hasKeys = (): boolean => parts.executor.keyspace.database(0).size > 0
-    const guard = new EvidenceGuard(this.#values, identity, evidence, { journal: () => this.#journal, hasKeys })
+    const data = { journal: () => this.#journal, hasKeys, syncWatch: parts.dataset.syncWatch }
+    const guard = new EvidenceGuard(this.#values, identity, evidence, data)
     this.#guard = guard
     this.#usedEpoch = epochName(evidence?.shard)
     this.#registration = new Registration(parts.executor.server, parts.log, store, identity, {
@@ -339,7 +340,7 @@ export class ClusterAgent implements LocalNode {
     if (this.#halt !== undefined) return new Pending(this.#values, printable(this.#halt))
     if (primary !== undefined) {
       log.notice(`Replica of node ${shard.primary} in epoch ${shard.epoch}`)
-      return new ReplicaRole(this.#values, replication)
+      return new ReplicaRole(this.#values, replication, this.#parts.dataset.syncWatch)
     }
     // A new epoch invalidates the transactions that an earlier process may still have in flight.
     const isUsed = [this.#usedEpoch, epochName(this.#registration.inherited)].includes(epochName(shard))
@@ -367,14 +368,16 @@ export class ClusterAgent implements LocalNode {
         sequence: () => replication.sequence,
         reachesEtcd: () => this.store.isCurrent && this.#followsEtcd,
         journalFails: () => dataset.store.writeFault !== undefined,
+        diskStalledMs: () => (dataset.syncWatch.isStalled ? dataset.syncWatch.ageMs : 0),
         successorsAmong: members => successorsAmong(this.topology, members),
-        isCorrupt: id => this.topology.presence.get(id)?.corrupt === true,
+        healthOf: id => this.topology.presence.get(id) ?? {},
         scheduleCommit: () => executor.tick.schedule(),
       }),
     )
   }
 
   #setRole(role: Role): void {
+    const endsStalled = this.role === 'primary' && this.#parts.dataset.syncWatch.isStalled
     this.#gate.abort()
     this.#gate.role = role
     this.#availability = undefined
@@ -382,6 +385,8 @@ export class ClusterAgent implements LocalNode {
     for (const session of this.#parts.sessions) {
       // The new role cannot confirm what an unfinished command has done. Redirections need no confirmation.
       if (session.showsData && session.waitsFor('task')) session.close('now')
+      // A client whose reply waits for the disk would not find the new primary.
+      if (endsStalled && session.hasHeldOutput) session.close('now')
       session.showsData &&= session.waiter !== undefined
     }
   }

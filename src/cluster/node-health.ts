@@ -11,10 +11,13 @@ import type { Topology } from './topology.js'
 type Parts = Pick<ReplicationParts, 'config' | 'dataset' | 'executor'>
 
 export function healthOf({ config: { values }, dataset }: Parts): NodeHealth {
+  const longestSync = Math.floor(dataset.syncWatch.longestMs / 1000)
   return {
     priority: values.clusterReplicaNoFailover ? 0 : values.replicaPriority,
     ...(diskFault(dataset) !== undefined && { diskFull: true }),
     ...(dataset.integrity.corruption !== undefined && { corrupt: true }),
+    ...(dataset.syncWatch.isStalled && { diskStalled: true }),
+    ...(longestSync > 0 && { longestSync }),
   }
 }
 
@@ -26,12 +29,14 @@ export function healthFields(
 ): Record<string, string | number> {
   const fault = diskFault(parts.dataset)
   const { corruption } = parts.dataset.integrity
+  const { isStalled } = parts.dataset.syncWatch
   return {
     cluster_disk_full: Number(fault !== undefined),
+    cluster_disk_stalled: Number(isStalled),
     cluster_corrupt: Number(corruption !== undefined),
     // A replica's keys may lag behind the slot map.
     cluster_keys_outside_slots: node.role === 'primary' ? keysOutsideSlots(parts, node.topology, node.shard!) : 0,
-    cluster_last_error: printable(problem ?? fault ?? corruption ?? ''),
+    cluster_last_error: printable(problem ?? fault ?? corruption ?? (isStalled ? 'The disk is stalled' : '')),
   }
 }
 

@@ -37,6 +37,10 @@ export interface NodeHealth {
   readonly priority?: number
   readonly diskFull?: boolean
   readonly corrupt?: boolean
+  /** A sync has been running for `sync-stall-timeout`. */
+  readonly diskStalled?: boolean
+  /** The whole seconds of its longest sync in the last ten minutes, running or not. Absent for 0. */
+  readonly longestSync?: number
 }
 
 /** Exists while the node renews its lease. */

@@ -17,6 +17,11 @@ export const durability = {
     'everysec',
     'When to sync the journal: once a second, before each reply, or when the kernel decides.',
   ),
+  'sync-stall-timeout': option(
+    integer(0, INT32_MAX),
+    10,
+    'Seconds after which a running sync means a [stalled disk](../operations/runbook.md#a-stalled-disk); 0 for never.',
+  ),
   'checkpoint-interval': option(integer(1, INT32_MAX), 60, 'Seconds between periodic checkpoints.'),
   'checkpoint-dirty-bytes': option(
     budgetedSize(),

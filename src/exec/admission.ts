@@ -236,12 +236,13 @@ export class Admission {
     if (mode === 'all') return !isAcknowledgement(session, command)
     const queued = command === this.#exec ? session.multi : undefined
     const flags = queued?.flags ?? this.flagsOf(command, request)
+    if (state.server.durability.holdsReads === true) return (flags & TOUCHES_KEYS) !== 0 || command.runsCommands
     return (flags & (Flag.Write | Flag.MayReplicate)) !== 0
   }
 
   #isCongested({ large }: Request): boolean {
     const { durability } = this.#state.server
-    if (large === undefined) return durability.congested
+    if (large === undefined || durability.syncWatch?.isStalled === true) return durability.congested
     // A staged command that waited for a checkpoint would have to be journaled again.
     if (Array.from(large.values()).every(({ staged }) => staged !== undefined)) return false
     return durability.congested || durability.checkpointOverdue === true

@@ -40,6 +40,11 @@ export class Tick {
   /** False from the end of a tick to the first command of the next. */
   begun = false
   gate: ReplyGate | undefined = undefined
+  /**
+   * Sessions with a higher id have connected while reads and writes wait for a stalled disk. Their replies show no
+   * data, so they do not wait for the journal.
+   */
+  lastIdBeforeStall: number | undefined = undefined
   /** Numbers a synchronous run of clients' data commands, in which nothing else happens. 0 outside of one. */
   stableRun = 0
   #runs = 0
@@ -158,6 +163,7 @@ export class Tick {
       held = sealAll([...syncing], false)
       sessions = sessions.filter(session => !syncing.has(session))
     }
+    if (this.lastIdBeforeStall !== undefined) sessions = releaseAbove(this.lastIdBeforeStall, sessions)
     let outputs: Output[] | undefined
     const wasActive = this.#isActive
     this.#isActive = false
@@ -191,6 +197,17 @@ export class Tick {
 interface Output {
   readonly session: ClientSession
   readonly sealed: SealedOutput
+}
+
+/** Sends the output of the sessions with an id above `lastId`, and returns the other sessions. */
+function releaseAbove(lastId: number, sessions: readonly ClientSession[]): ClientSession[] {
+  for (const session of sessions) {
+    if (session.id <= lastId) continue
+    const sealed = session.seal()
+    // Sending may run commands, which must not precede this tick's commit.
+    queueMicrotask(() => session.release(sealed))
+  }
+  return sessions.filter(({ id }) => id <= lastId)
 }
 
 /** Seals all outputs before any is released, which may run commands. With `mayLeave`, sends what it can at once. */

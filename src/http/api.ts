@@ -56,6 +56,7 @@ export type ServerState =
   | 'joining'
   | 'disk-full'
   | 'write-fault'
+  | 'disk-stalled'
   | 'busy'
   | 'stopping'
   | 'down'

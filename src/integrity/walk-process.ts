@@ -28,9 +28,13 @@ export async function walkInChild(
   { log, signal }: Required<ChildOptions>,
   onEvent: (event: WalkEvent) => void,
 ): Promise<void> {
-  const stuck = new AbortController()
-  const watchdog = setTimeout(() => stuck.abort(new Error('the check of the store is stuck')), SILENCE_MS_MAX).unref()
-  const either = AbortSignal.any([signal, stuck.signal])
+  signal.throwIfAborted()
+  // Node has AbortSignal.any() only from 20.3 on.
+  const stop = new AbortController()
+  const either = stop.signal
+  const forward = (): void => stop.abort(signal.reason)
+  signal.addEventListener('abort', forward)
+  const watchdog = setTimeout(() => stop.abort(new Error('the check of the store is stuck')), SILENCE_MS_MAX).unref()
   let hasBegun = false
   try {
     const decoder = new StringDecoder()
@@ -48,6 +52,7 @@ export async function walkInChild(
     throw new WalkCrash(`the store cannot be read: its reader ended with ${error.signal}`)
   } finally {
     clearTimeout(watchdog)
+    signal.removeEventListener('abort', forward)
   }
 }
 

@@ -34,6 +34,7 @@ export function openStore(
     readThreads: values.coldReadThreads,
   })
   store.limitMemory(limits)
+  store.syncWatch.limitTo(values.syncStallTimeout * 1000)
   store.packed.bound.bytes = values.packedMaxBytes
   store.triggers.intervalMs = values.checkpointInterval * 1000
   store.triggers.dirtyBytes = dirtyBytesMax

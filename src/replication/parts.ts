@@ -9,6 +9,7 @@ import type { NodeLimitsJournal } from '../exec/node-limits-journal.js'
 import type { Integrity } from '../integrity/integrity.js'
 import type { MemoryBudget } from '../memory/memory-budget.js'
 import type { Store } from '../storage/store.js'
+import type { SyncWatch } from '../storage/sync-watch.js'
 import type { ApplyState } from './apply-state.js'
 import type { ChangeFeed } from './change-feed.js'
 
@@ -35,6 +36,7 @@ export interface ReplicationParts {
     readonly nodeLimits: NodeLimitsJournal
     readonly applyState: ApplyState
     readonly integrity: Pick<Integrity, 'corruption' | 'requestScrub' | 'report'>
+    readonly syncWatch: SyncWatch
     observer: DatasetObserver | undefined
     replace(): Promise<void>
   }

@@ -21,6 +21,7 @@ import { NodeLimitsJournal } from '../exec/node-limits-journal.js'
 import { openStore } from '../recovery/open-store.js'
 import { recoverySteps } from '../recovery/recovery-steps.js'
 import type { Store, StoreOptions } from '../storage/store.js'
+import { SyncWatch } from '../storage/sync-watch.js'
 import { Keyspace } from '../keyspace/keyspace.js'
 import type { CommandTable } from '../commands/table/table.js'
 import type { EffectArgument } from '../storage/wal/effects.js'
@@ -40,6 +41,7 @@ export interface DatasetParts {
   readonly took: (event: string, ms: number) => void
   /** See CheckpointEvents. */
   readonly onStoreDisabled: (reason: string) => void
+  readonly sessions: { readonly lastId: number }
   /** It is built on this dataset, so it is not there during construction. */
   executor(): Executor
 }
@@ -50,6 +52,7 @@ export class Dataset {
   readonly applyState = new ApplyState()
   readonly integrity: Integrity
   readonly scrub: Scrub
+  readonly syncWatch: SyncWatch
   observer: DatasetObserver | undefined
   archiver: Pick<Archiver, 'retiring' | 'reopening' | 'stop'> | undefined
   store: Store
@@ -76,6 +79,7 @@ export class Dataset {
       quarantinedKeys: () => [...this.keyspace.allDatabases()].reduce((sum, db) => sum + db.quarantinedCount, 0),
     })
     this.scrub = new Scrub({ ...parts, integrity: this.integrity, store: () => this.store })
+    this.syncWatch = new SyncWatch(parts.clock, parts.log, () => this.followStall())
     this.store = this.#openStore()
     this.keyspace = this.#newKeyspace()
     this.feed = new ChangeFeed(this.store.sink)
@@ -165,6 +169,13 @@ export class Dataset {
     if (!this.#closing) this.#parts.executor().hold(false)
   }
 
+  /** Call when a stall of the disk begins or ends, and when `appendfsync` has changed. */
+  followStall(): void {
+    const executor = this.#parts.executor()
+    executor.tick.lastIdBeforeStall = this.store.holdsReads ? this.#parts.sessions.lastId : undefined
+    executor.releasePostponed()
+  }
+
   /** The server is shutting down. */
   cancelLoading(): void {
     this.#closing = true
@@ -219,6 +230,7 @@ export class Dataset {
         onCorruption,
         isCorrupt: () => this.integrity.corruption !== undefined,
         extraRows,
+        syncWatch: this.syncWatch,
         swap,
       },
       memory.dirtyBytesMax,

@@ -29,6 +29,7 @@ export interface ConfiguredParts {
   readonly setParserLimits: (limits: Partial<ParserLimits>) => void
   /** The present one: a reload opens another. */
   readonly store: () => Store
+  readonly followStall: () => void
 }
 
 export function followConfig(parts: ConfiguredParts): void {
@@ -61,12 +62,16 @@ export function followConfig(parts: ConfiguredParts): void {
   followStoreConfig(parts)
 }
 
-function followStoreConfig({ config, store }: ConfiguredParts): void {
+function followStoreConfig({ config, store, followStall }: ConfiguredParts): void {
   for (const name of ['max-disk-bytes', 'disk-reserve-bytes'] as const) {
     config.onChange(name, () => store().disk.configure(config.values.maxDiskBytes, config.values.diskReserveBytes))
   }
   config.onChange('return-free-space', isEnabled => store().spaceReturn.configure(isEnabled))
-  config.onChange('appendfsync', policy => (store().fsync = policy))
+  config.onChange('appendfsync', policy => {
+    store().fsync = policy
+    followStall()
+  })
+  config.onChange('sync-stall-timeout', seconds => store().syncWatch.limitTo(seconds * 1000))
   config.onChange('checkpoint-interval', seconds => (store().triggers.intervalMs = seconds * 1000))
   config.onChange('checkpoint-replay-records', records => (store().triggers.replayRecords = records))
   config.onChange('journal-max-bytes', bytes => (store().triggers.journalBytes = bytes))

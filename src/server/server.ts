@@ -336,6 +336,7 @@ export class MillraceServer implements Server {
       overrides: { journalFiles, checkpointSink, rowFile, bulkLoad },
       took: this.#took,
       onStoreDisabled: reason => this.#shutdown.storeDisabled(reason),
+      sessions: this.#sessions,
       executor: () => this.#executor,
     })
   }
@@ -396,6 +397,7 @@ export class MillraceServer implements Server {
       nodeLimits: this.#dataset.nodeLimits,
       setParserLimits: limits => this.#network.listener.setParserLimits(limits),
       store: () => this.#dataset.store,
+      followStall: () => this.#dataset.followStall(),
     })
   }
 

@@ -5,7 +5,7 @@
 //   journal/    segments (docs/format/journal.md)
 //   store/      the LMDB environment (docs/format/store.md)
 
-import { chmodSync, existsSync, fsyncSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { chmodSync, existsSync, fsyncSync, ftruncateSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { hasCode, makeDirectory, withFile, writeAll, writeFileAtomically } from '../base/durable-file.js'
 import { UsageError } from '../base/errors.js'
@@ -159,10 +159,18 @@ function isFormatted(path: string): boolean {
 /** Marks a directory as being of the current version. The line changes in place, which needs no free space. */
 export function upgradeFormat(path: string): void {
   const file = join(path, FORMAT_NAME)
-  if (readFileSync(file).equals(FORMAT_LINE)) return
+  const before = readFileSync(file)
+  if (before.equals(FORMAT_LINE)) return
   withFile(file, 'r+', fd => {
     writeAll(fd, FORMAT_LINE, 0)
-    fsyncSync(fd)
+    try {
+      fsyncSync(fd)
+    } catch (error) {
+      // Otherwise the next start would find the new line in the kernel's cache, and never store it.
+      writeAll(fd, before, 0)
+      ftruncateSync(fd, before.length)
+      throw error
+    }
   })
 }
 

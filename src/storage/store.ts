@@ -58,6 +58,8 @@ import { JournalSink } from './wal/journal-sink.js'
 import { blockKey } from './packed/block-format.js'
 import { readSummary } from './packed/block-table.js'
 import { PackedStore } from './packed/packed-store.js'
+import { SyncWatch } from './sync-watch.js'
+import { rewriteMetaPages } from './lmdb/meta-pages.js'
 import { WatchedEnvironment } from './watched-environment.js'
 
 export interface StoreOptions extends CheckpointEvents {
@@ -70,6 +72,8 @@ export interface StoreOptions extends CheckpointEvents {
   readonly cacheBytesMax: number
   /** Whether corruption has been found. New blocks then avoid corrupt pages, at the cost of extra reads. */
   readonly isCorrupt?: () => boolean
+  /** It may outlive the store, since it describes the disk. */
+  readonly syncWatch?: SyncWatch
   /** See DataDirectory. */
   readonly swap?: boolean
   /** File operations of the journal, for tests that let them fail. */
@@ -104,6 +108,7 @@ export class Store implements Rows {
   readonly spaceReturn: SpaceReturn
   readonly backlog: ReplicationBacklog
   readonly triggers: CheckpointTriggers
+  readonly syncWatch: SyncWatch
 
   readonly #options: StoreOptions
   readonly #dir: DataDirectory
@@ -138,6 +143,7 @@ export class Store implements Rows {
   private constructor(options: StoreOptions, dir: DataDirectory, environment: Environment, position: StorePosition) {
     this.#options = options
     this.#fsync = options.fsync
+    this.syncWatch = options.syncWatch ?? new SyncWatch(options.clock, options.log)
     this.#dir = dir
     this.#environment = environment
     this.backlog = new ReplicationBacklog(dir.journal, options.log)
@@ -178,7 +184,7 @@ export class Store implements Rows {
     }
     const disk = (this.disk = new DiskSpace({ dir, environment, sink, log: options.log }))
     const writer = trackedWriter(
-      options.checkpointSink?.(environment) ?? new CheckpointThread(dir.store, options.bulkLoad),
+      options.checkpointSink?.(environment) ?? new CheckpointThread(dir.store, options.bulkLoad, this.syncWatch),
       disk,
     )
     this.#coordinator = new CheckpointCoordinator(
@@ -237,7 +243,8 @@ export class Store implements Rows {
     assert(this.sink.opened === undefined, 'the journal was replayed already')
     const { log, clock, journalFiles } = this.#options
     const retain = (path: string): boolean => this.backlog.take(path)
-    const options = { keepFrom, retain, applyInPlace }
+    const secureCheckpoint = (): void => rewriteMetaPages(join(this.#dir.store, DATA_FILE), this.#environment.pageBytes)
+    const options = { keepFrom, retain, applyInPlace, secureCheckpoint }
     const recovered = yield* recoveryOf(this.#dir.journal, this.#coordinator.position, log, apply, options)
     // This comes last, so that the previous release can still open a directory whose replay has failed.
     upgradeFormat(this.#dir.path)
@@ -251,6 +258,8 @@ export class Store implements Rows {
       segments: recovered.segments,
       history: recovered.history,
       retain,
+      watch: this.syncWatch,
+      syncFailure: recovered.syncFailure,
       onRecordsLost: () => this.#checkpoints.wantSoon(),
     })
     this.#environment.guard()
@@ -485,9 +494,15 @@ export class Store implements Rows {
     return this.disk.headroom
   }
 
-  /** Checkpoints are so far behind that writes should wait until StoreOptions.onRelieved. */
+  /** Writes should wait: for a checkpoint, until StoreOptions.onRelieved, or for a stalled disk. */
   get congested(): boolean {
+    if (this.syncWatch.isStalled && this.#fsync !== 'no') return true
     return this.#coordinator.backlog.congested || this.#coordinator.throttle.active || this.#waitsForCleaner
+  }
+
+  /** Reads should wait too, since they could show what a stalled disk has yet to sync. */
+  get holdsReads(): boolean {
+    return this.syncWatch.isStalled && this.#fsync === 'always'
   }
 
   /** Set while dead packed records take the reserve of a full disk. Writes then wait as for a checkpoint. */
@@ -568,6 +583,8 @@ export class Store implements Rows {
       journalBytes: this.sink.opened?.bytes ?? 0,
       journalSegments: this.sink.opened?.segmentCount ?? 0,
       journalSyncs: this.sink.opened?.syncs ?? 0,
+      syncAgeMs: Math.floor(this.syncWatch.ageMs),
+      syncStalled: Number(this.syncWatch.isStalled),
       retiredObjects: this.#ids.pendingDeletionCount + this.#ids.queuedCount,
       cachedBytes: this.cache.bytesUsed,
       cacheLimitBytes: this.cache.bytesMax,

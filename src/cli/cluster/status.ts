@@ -153,12 +153,12 @@ async function readNode(admin: ClusterAdmin, topology: Topology, id: string): Pr
   try {
     const info = await admin.fields(node.address, ['INFO', 'replication', 'keyspace'])
     const cluster = await admin.fields(node.address, ['CLUSTER', 'INFO'])
-    const [diskFull, corrupt, conflict] = ['disk_full', 'corrupt', 'conflict'].map(
+    const [diskFull, isStalled, corrupt, conflict] = ['disk_full', 'disk_stalled', 'corrupt', 'conflict'].map(
       name => cluster[`cluster_${name}`] === '1',
     )
-    const writable = cluster.cluster_writable === '1' && !diskFull
+    const writable = cluster.cluster_writable === '1' && !diskFull && !isStalled
     const keysOutsideSlots = Number(cluster.cluster_keys_outside_slots ?? 0)
-    const isTroubled = diskFull || corrupt || conflict || (node.role === 'primary' && !writable)
+    const isTroubled = diskFull || isStalled || corrupt || conflict || (node.role === 'primary' && !writable)
     const problems = [
       info.master_link_status === 'down' && `link down: ${info.master_link_last_error || 'syncing'}`,
       isTroubled && (cluster.cluster_last_error || 'waiting for an election or for its replicas'),

@@ -143,9 +143,14 @@ export class EvidenceGuard {
   }
 
   #save(): void {
+    const { syncWatch } = this.#data
     const json = JSON.stringify(this.evidence)
     try {
-      if (json !== this.#saved) writeEvidence(this.#values.dir, this.evidence)
+      if (json !== this.#saved) {
+        // This thread would hang in its own sync, and could not send the clients to another node.
+        if (syncWatch.isStalled) throw new Error('the disk is stalled')
+        syncWatch.blocking(() => writeEvidence(this.#values.dir, this.evidence))
+      }
       this.#saved = json
       this.#identity.dropRevision()
       this.#saveFailure = undefined

@@ -2,6 +2,7 @@
 
 import { join } from 'node:path'
 import type { ConfigValues } from '../../config/config.js'
+import type { SyncWatch } from '../../storage/sync-watch.js'
 import { readSyncMark } from '../../storage/wal/sync-mark.js'
 import type { ShardRecord } from '../records.js'
 import { claimOf, isWaived } from './claim.js'
@@ -12,6 +13,7 @@ import type { Mark } from './journal-mark.js'
 export interface GuardedData {
   journal(): JournalExtent
   hasKeys(): boolean
+  readonly syncWatch: SyncWatch
 }
 
 export class JournalGuard {
@@ -27,7 +29,7 @@ export class JournalGuard {
   constructor(values: ConfigValues, data: GuardedData) {
     this.#values = values
     this.#data = data
-    this.#mark = new JournalMark(values.dir)
+    this.#mark = new JournalMark(values.dir, sync => data.syncWatch.blocking(sync))
     this.#synced = (readSyncMark(join(values.dir, 'journal')) ?? 1) - 1
   }
 

@@ -30,11 +30,14 @@ export class JournalMark {
   readonly #dir: string
   readonly #reserve: ReserveFile
   readonly #bytes = Buffer.alloc(AT.END)
+  readonly #blocking: (sync: () => void) => void
   #fd: number | undefined
   #isSynced = true
   #isSyncing = false
 
-  constructor(dir: string) {
+  /** @param blocking runs each sync that this thread waits for */
+  constructor(dir: string, blocking = (sync: () => void): void => sync()) {
+    this.#blocking = blocking
     this.#dir = dir
     this.#reserve = reserveOf(dir)
     this.value = read(join(dir, MARK_FILE))
@@ -57,13 +60,19 @@ export class JournalMark {
     this.#reserve.drawFor(() => writeAll(this.#fd!, bytes, 0))
     this.#isSynced = false
     // After a power loss, the higher mark would claim too much.
-    if (isLower) fdatasyncSync(this.#fd)
+    if (isLower) this.#blocking(() => fdatasyncSync(this.#fd!))
   }
 
   /** In the background. A failed sync is tried again at the next call. */
   sync(): void {
     const fd = this.#fd
     if (this.#isSynced || this.#isSyncing || fd === undefined) return
+    try {
+      // A failed sync leaves the page clean, so that another would not write it.
+      writeAll(fd, this.#bytes, 0)
+    } catch {
+      return
+    }
     this.#isSynced = this.#isSyncing = true
     fdatasync(fd, error => {
       this.#isSyncing = false

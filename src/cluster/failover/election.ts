@@ -19,9 +19,9 @@ const WITNESS_WAIT = 5
 /** Leaves out reports of earlier epochs and incarnations. */
 export function reportsOf(topology: Topology, shard: ShardRecord): MemberReport[] {
   return Object.keys(shard.inSync).flatMap(id => {
-    const { report, priority, corrupt, diskFull } = topology.presence.get(id) ?? {}
+    const { report, priority, corrupt, diskFull, diskStalled } = topology.presence.get(id) ?? {}
     const isCurrent = report?.epoch === shard.epoch && report.incarnation === topology.nodes.get(id)?.incarnation
-    return isCurrent ? [{ ...report, id, priority, corrupt, diskFull }] : []
+    return isCurrent ? [{ ...report, id, priority, corrupt, diskFull, diskStalled }] : []
   })
 }
 

@@ -124,11 +124,11 @@ export class InSyncSet {
     assert(this.#revision === 0 || this.#hasAllMembers, 'every replica that the shard record lists is awaited')
   }
 
-  /** From `nextRound` on, also waits for the replicas that have nearly caught up. */
-  beginJoins(nextRound: number): void {
+  /** From `nextRound` on, also waits for the replicas that have nearly caught up and may join. */
+  beginJoins(nextRound: number, mayJoin: (id: string) => boolean): void {
     for (const replica of this.replicas) {
       const isNear = this.#isResponsive(replica) && replica.round >= this.#recentRounds[0]
-      if (isNear && !replica.isMember) replica.joinRound ??= nextRound
+      if (isNear && !replica.isMember && mayJoin(replica.id)) replica.joinRound ??= nextRound
     }
   }
 

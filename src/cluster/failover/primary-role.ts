@@ -4,10 +4,11 @@
 import { assert } from '../../base/assert.js'
 import type { ConfigValues } from '../../config/config.js'
 import { encodeRound } from '../../replication/shard-hooks.js'
-import type { ShardRecord } from '../records.js'
+import type { NodeHealth, ShardRecord } from '../records.js'
 import { nodeTimeoutMs } from '../settings.js'
 import { nextEpoch } from './election.js'
 import { InSyncSet } from './in-sync-set.js'
+import { relievesStall } from './preference.js'
 import type { Availability, Role } from './role.js'
 
 export interface PrimaryHost {
@@ -16,9 +17,12 @@ export interface PrimaryHost {
   sequence(): number
   reachesEtcd(): boolean
   journalFails(): boolean
+  /** The age of the running sync if the disk is stalled, or else 0. */
+  diskStalledMs(): number
   /** Those of `members` that may be promoted, best first. */
   successorsAmong(members: readonly string[]): readonly string[]
-  isCorrupt(id: string): boolean
+  /** What a node has published. */
+  healthOf(id: string): NodeHealth
   /** Causes beforeCommit() and afterCommit() to be called soon. */
   scheduleCommit(): void
 }
@@ -127,7 +131,7 @@ export class PrimaryRole implements Role {
     this.#sinceHandoverMs = this.#handoverMs > 0 ? 0 : this.#sinceHandoverMs + ms
     this.#journalFailureMs = this.#host.journalFails() ? this.#journalFailureMs + ms : 0
     this.set.elapse(ms, this.#round)
-    if (this.#host.reachesEtcd()) this.set.beginJoins(this.#round + 1)
+    if (this.#host.reachesEtcd()) this.set.beginJoins(this.#round + 1, id => !this.#host.healthOf(id).diskStalled)
     this.heartbeat()
   }
 
@@ -139,6 +143,8 @@ export class PrimaryRole implements Role {
     if (this.#journalFailureMs > 0) {
       return this.#journalFailureMs < timeoutMs ? undefined : this.resignation(this.set.connectedMembers)
     }
+    const relief = this.#resignationIfStalled()
+    if (relief !== undefined) return relief
     if (successor === undefined) return this.set.propose() ?? this.#handoverIfCorrupt(timeoutMs)
     if (this.#handoverMs >= timeoutMs) return { ...shard, successor: undefined }
     // The replicas hold replies too, until they are told what is confirmed.
@@ -148,19 +154,29 @@ export class PrimaryRole implements Role {
   }
 
   /** The record that leaves the shard to `members`, if they are enough to take writes. */
-  resignation(members: readonly string[]): ShardRecord | undefined {
+  resignation(members: readonly string[], candidates = members): ShardRecord | undefined {
     const { shard, minSize } = this.set
-    const [best] = this.#host.successorsAmong(members)
+    const [best] = this.#host.successorsAmong(candidates)
     if (best === undefined || members.length < minSize) return undefined
     return nextEpoch(shard, [best, ...members.filter(id => id !== best)], minSize)
+  }
+
+  /** A planned handover would wait for replies that the disk holds back. */
+  #resignationIfStalled(): ShardRecord | undefined {
+    const host = this.#host
+    const stalledMs = host.diskStalledMs()
+    if (stalledMs === 0) return undefined
+    const members = this.set.responsiveMembers.filter(id => !host.healthOf(id).diskStalled)
+    const candidates = members.filter(id => relievesStall(host.healthOf(id), stalledMs))
+    return this.resignation(members, candidates)
   }
 
   #handoverIfCorrupt(timeoutMs: number): ShardRecord | undefined {
     const host = this.#host
     const { shard, responsiveMembers } = this.set
-    if (!host.isCorrupt(shard.primary) || this.#sinceHandoverMs < HANDOVER_RETRY * timeoutMs) return undefined
+    if (!host.healthOf(shard.primary).corrupt || this.#sinceHandoverMs < HANDOVER_RETRY * timeoutMs) return undefined
     const [successor] = host.successorsAmong(responsiveMembers)
-    return successor === undefined || host.isCorrupt(successor) ? undefined : { ...shard, successor }
+    return successor === undefined || host.healthOf(successor).corrupt ? undefined : { ...shard, successor }
   }
 
   get #copies(): number {
@@ -168,7 +184,8 @@ export class PrimaryRole implements Role {
   }
 
   #stallLimitMs(timeoutMs: number): number {
-    if (this.set.isAlive) return timeoutMs + SLOW_REPLICA_GRACE_MS
+    // If this node's disk is stalled too, writes wait for it as they do on a single server.
+    if (this.set.isAlive) return this.#host.diskStalledMs() > 0 ? Infinity : timeoutMs + SLOW_REPLICA_GRACE_MS
     return this.#copies < this.set.minSize ? timeoutMs : timeoutMs + ETCD_GRACE_MS
   }
 

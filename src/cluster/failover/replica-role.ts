@@ -4,6 +4,7 @@
 import type { ConfigValues } from '../../config/config.js'
 import type { LinkSocket } from '../../replication/link-socket.js'
 import type { ReplicationManager } from '../../replication/manager.js'
+import type { SyncWatch } from '../../storage/sync-watch.js'
 import { nodeTimeoutMs } from '../settings.js'
 import type { Availability, Role } from './role.js'
 
@@ -12,6 +13,8 @@ const NOT_CONFIRMED = "CLUSTERDOWN This replica's data is not confirmed by its p
 const RECONNECT_MS_MIN = 2000
 /** Dropped connections count as a refusal only after this share of the node timeout: a proxy may drop some anyway. */
 const DROPPED_SHARE = 1 / 10
+/** A sync that takes this share of the node timeout can explain the primary's silence. */
+const SLOW_SYNC_SHARE = 1 / 2
 /** After a rebuild that did not help, the replica follows its primary for a time that doubles. */
 const REBUILD_PAUSE_MS_MIN = 10_000
 const REBUILD_PAUSE_MS_MAX = 3_600_000
@@ -22,6 +25,7 @@ export class ReplicaRole implements Role {
   confirmedTicket = -1
   readonly #values: ConfigValues
   readonly #replication: ReplicationManager
+  readonly #disk: Pick<SyncWatch, 'isSlow'>
   #socket: LinkSocket | undefined
   #receivedUs: number | undefined
   #silentMs = 0
@@ -30,7 +34,8 @@ export class ReplicaRole implements Role {
   #rebuildWaitMs = 0
   #rebuildPauseMs = REBUILD_PAUSE_MS_MIN
 
-  constructor(values: ConfigValues, replication: ReplicationManager) {
+  constructor(values: ConfigValues, replication: ReplicationManager, disk: Pick<SyncWatch, 'isSlow'>) {
+    this.#disk = disk
     this.#values = values
     this.#replication = replication
   }
@@ -88,7 +93,9 @@ export class ReplicaRole implements Role {
     const isHeard = isAccepted ? hasReceived || !socket?.isWaiting : hasReceived && isSameSocket
     this.#socket = socket
     this.#receivedUs = socket?.receivedUs
-    this.#silentMs = isHeard ? 0 : this.#silentMs + ms
+    // The primary falls silent while it waits for this node's sync, or for its own on a disk that both share.
+    const isExcused = isAccepted && this.#disk.isSlow(nodeTimeoutMs(this.#values) * SLOW_SYNC_SHARE)
+    this.#silentMs = isHeard ? 0 : this.#silentMs + (isExcused ? 0 : ms)
     this.#socketAgeMs = isSameSocket ? this.#socketAgeMs + ms : 0
     this.#unconfirmedMs = this.hasUnconfirmed ? this.#unconfirmedMs + ms : 0
     // After a partition, a new connection is up sooner than TCP retransmits. A full sync is worth repl-timeout.

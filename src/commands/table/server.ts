@@ -146,8 +146,11 @@ export interface Durability {
   readonly volumeRoom?: VolumeRoom
   /** The part of `headroom.roomBytes` that open jobs need in order to end. */
   readonly claims?: { readonly bytes: number }
-  /** Writes should wait: the running checkpoint must be over first. */
+  /** Writes should wait: the running checkpoint, or a stalled sync, must be over first. */
   readonly congested: boolean
+  /** Only while `congested`: reads should wait too. */
+  readonly holdsReads?: boolean
+  readonly syncWatch?: { readonly isStalled: boolean }
   /** Long arguments should wait before they are staged, which would delay a checkpoint further. */
   readonly checkpointOverdue?: boolean
   /** Resolves when everything executed until now is on the device. */

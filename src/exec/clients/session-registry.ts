@@ -6,6 +6,10 @@ export class SessionRegistry implements Iterable<ClientSession> {
   readonly #sessions = new Map<number, ClientSession>()
   #lastId = 0
 
+  get lastId(): number {
+    return this.#lastId
+  }
+
   newId(): number {
     return ++this.#lastId
   }

@@ -484,6 +484,11 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     return sealed
   }
 
+  /** Sealed output waits for its release. */
+  get hasHeldOutput(): boolean {
+    return this.#sealed.length > 0
+  }
+
   /** Keeps back all output that is not sealed yet, until the result is released. */
   barrier(): SealedOutput {
     const barrier = { chunks: [], released: false, last: false, starts: undefined }

@@ -26,6 +26,9 @@ function stateOf(reader: StreamReader): Health {
   const { replication, durability, cluster } = reader.executor.server
   if (reader.stopped || reader.executor.runner.dead)
     return { state: 'stopping', message: 'The server is shutting down.' }
+  if (durability.syncWatch?.isStalled === true) {
+    return { state: 'disk-stalled', message: 'The disk has not finished a sync within sync-stall-timeout.' }
+  }
   const link = replication.isReplica ? replication.info() : {}
   if (link.master_sync_in_progress === 1) return { state: 'syncing', message: 'The replica is copying its primary.' }
   if (!reader.available) return { state: 'recovering', message: 'The server is loading its data.' }

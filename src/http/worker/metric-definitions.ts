@@ -34,6 +34,7 @@ export const INFO_METRICS: readonly (readonly [name: string, field: string, help
   ['kernel_cache_reads_total', 'cold_reads_at_once', "Records read from the kernel's cache."],
   ['journal_bytes', 'journal_bytes', 'Size of the journal.'],
   ['journal_syncs_total', 'journal_syncs', 'Successful journal syncs.'],
+  ['sync_age_seconds', 'sync_age_ms', 'Time that the oldest running sync has taken, or 0.', 1000],
   ['checkpoints_total', 'checkpoints', 'Checkpoints since the data directory was created.'],
   ['checkpoint_running', 'checkpoint_running', '1 during a checkpoint.'],
   ['checkpoint_dirty_bytes', 'dirty_bytes', 'Changes that wait for a checkpoint.'],

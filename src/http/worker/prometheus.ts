@@ -17,7 +17,15 @@ import type {
 import { JOB_STATES } from '../queue-api.js'
 import { GROUP_METRICS, INFO_METRICS, PREFIX_METRICS } from './metric-definitions.js'
 
-const STATES: readonly ServerState[] = ['ready', 'recovering', 'syncing', 'joining', 'disk-full', 'write-fault']
+const STATES: readonly ServerState[] = [
+  'ready',
+  'recovering',
+  'syncing',
+  'joining',
+  'disk-full',
+  'write-fault',
+  'disk-stalled',
+]
 
 type Labels = Readonly<Record<string, string | number>>
 type Value = number | boolean | null

@@ -6,7 +6,8 @@ import type { MessagePort } from 'node:worker_threads'
 import { assert } from '../../base/assert.js'
 import { startWorker } from '../../runtime/worker-thread.js'
 import type { ReturnReply, ReturnRequest } from '../lmdb/page-returner.js'
-import type { BatchMessage, WriterCommand, WriterData, WriterReply } from './checkpoint-writer.js'
+import type { SyncWatch } from '../sync-watch.js'
+import type { BatchMessage, SyncNotice, WriterCommand, WriterData, WriterReply } from './checkpoint-writer.js'
 import type { Batch } from './write-batch.js'
 
 /** Batches in flight before the sender has to wait. */
@@ -17,6 +18,8 @@ const BULK_BATCHES_IN_FLIGHT_MAX = 12
 export class CheckpointThread {
   readonly #dir: string
   readonly #batchesMax: number
+  readonly #watch: SyncWatch | undefined
+  #unwatch: (() => void) | undefined
   #worker: Worker | undefined
   #batches: MessagePort | undefined
   #counters = new Int32Array(new SharedArrayBuffer(8))
@@ -27,7 +30,8 @@ export class CheckpointThread {
   #finishReturn: ((reply: ReturnReply) => void) | undefined
 
   /** @param dir of the LMDB environment, which must be open in this process already */
-  constructor(dir: string, bulkLoad = false) {
+  constructor(dir: string, bulkLoad = false, watch?: SyncWatch) {
+    this.#watch = watch
     this.#batchesMax = bulkLoad ? BULK_BATCHES_IN_FLIGHT_MAX : BATCHES_IN_FLIGHT_MAX
     this.#dir = dir
   }
@@ -111,17 +115,26 @@ export class CheckpointThread {
     port1.unref()
     const data: WriterData = { dir: this.#dir, batches: port2, counters: this.#counters }
     const worker = startWriter(data)
-    worker.on('message', (reply: WriterReply | ReturnReply) =>
-      'run' in reply ? this.#over(reply) : this.#returned(reply),
-    )
+    worker.on('message', (message: WriterReply | ReturnReply | SyncNotice) => {
+      this.#syncEnded()
+      if ('syncBytes' in message) this.#unwatch = this.#watch?.begin(message.syncBytes)
+      else if ('run' in message) this.#over(message)
+      else this.#returned(message)
+    })
     worker.on('error', error => this.#died(worker, error.message))
     worker.on('exit', code => this.#died(worker, `its thread ended with status ${code}`))
     worker.unref()
     return worker
   }
 
+  #syncEnded(): void {
+    this.#unwatch?.()
+    this.#unwatch = undefined
+  }
+
   #died(worker: Worker, reason: string): void {
     if (this.#worker !== worker) return
+    this.#syncEnded()
     this.#worker = undefined
     this.#batches?.close()
     this.#batches = undefined

@@ -21,7 +21,7 @@ import { reclaimSome } from '../lmdb/pending-deletions.js'
 import type { Reclaimed } from '../lmdb/pending-deletions.js'
 import { sealValue } from '../lmdb/row-checksum.js'
 import { POSITION_KEY } from '../lmdb/store-position.js'
-import { Table } from '../row.js'
+import { LMDB_PAGE_BYTES, Table } from '../row.js'
 import { BATCH_BYTES, readBatch, unshared } from './write-batch.js'
 import type { Batch } from './write-batch.js'
 import { MAP_FULL, storeFailureText } from '../system-error.js'
@@ -47,6 +47,12 @@ export interface BatchMessage {
   readonly batch: Batch | undefined
   /** With 'commit': the most rows of dropped objects to delete. */
   readonly reclaimRowsMax: number
+}
+
+/** The thread now waits for the device, until its next message. */
+export interface SyncNotice {
+  /** At most about so many are written. */
+  readonly syncBytes: number
 }
 
 export interface WriterReply {
@@ -90,6 +96,7 @@ class Writer {
   readonly #data: WriterData
   /** Of the rows of the run. */
   #bytesWritten = 0
+  #rowsWritten = 0
   /** Bytes that the run may write before LMDB would have to enlarge a map that cannot grow. */
   #bytesMax = Infinity
   /** Ids reclaimed ahead of a run; the next successful run reports them. */
@@ -109,7 +116,7 @@ class Writer {
     if (this.#fatalFailure !== undefined) return { run, failure: this.#fatalFailure, isFatal: true, reclaimed: NOTHING }
     let reclaimed = NOTHING
     let aborted = false
-    this.#bytesWritten = 0
+    this.#bytesWritten = this.#rowsWritten = 0
     restorePages()
     const faults = readFaults()
     try {
@@ -124,6 +131,7 @@ class Writer {
         reclaimed = reclaimSome(this.#environment, last.reclaimRowsMax)
         // A page of the file was unreadable meanwhile, and this transaction may have used it too.
         if (readFaults() !== faults) throw new Error('the device does not give all of the file store/data.mdb')
+        announceSync(this.#bytesWritten + (this.#rowsWritten + reclaimed.rows) * LMDB_PAGE_BYTES)
         return undefined
       })
     } catch (error) {
@@ -141,6 +149,7 @@ class Writer {
   /** Runs one step of returning free pages. An undefined request ends the pass. */
   returnSome(request: ReturnRequest | undefined): ReturnReply {
     if (request !== undefined && this.#fatalFailure === undefined) {
+      announceSync(0)
       return this.#returner.step(request, sliceFromNow(systemClock, RETURN_STEP_US))
     }
     this.#returner.stop()
@@ -214,6 +223,7 @@ class Writer {
     if (this.#bytesWritten > this.#bytesMax) throw new Error(MAP_FULL)
     const { tables } = this.#environment
     readBatch(unshared(batch, this.#own), (table, key, value) => {
+      this.#rowsWritten++
       if (value === undefined) return this.#remove(table, key, runs)
       if (table === Table.Deltas) return runs.write(key, value)
       sealValue(table, key, value)
@@ -234,6 +244,10 @@ class Writer {
     this.#returner.stop()
     return this.#environment.close()
   }
+}
+
+function announceSync(syncBytes: number): void {
+  parentPort?.postMessage({ syncBytes } satisfies SyncNotice)
 }
 
 const writer = new Writer(workerData as WriterData)

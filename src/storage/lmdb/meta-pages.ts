@@ -1,8 +1,8 @@
 // Validates the two meta pages of data.mdb before LMDB sees them. lmdb crashes when the first is corrupt, and silently
 // opens the previous transaction when the second is. Offsets are those of lmdb 3 on 64-bit little-endian systems.
 
-import { fstatSync, readSync } from 'node:fs'
-import { withFile } from '../../base/durable-file.js'
+import { fdatasyncSync, fstatSync, readSync } from 'node:fs'
+import { rewriteInPlace, withFile } from '../../base/durable-file.js'
 import { CorruptionError } from '../../base/errors.js'
 import { addon } from '../../native/addon.js'
 import { integerAt, META_PAGES, NO_PAGE, PAGE, PAGE_FLAG, TREE, treeRecordAt, versionOf } from './page-file.js'
@@ -38,6 +38,17 @@ export function verifyMetaPages(path: string): void {
     if (corruption === undefined) return
   }
   throw corruptStore(path, corruption!)
+}
+
+/**
+ * Stores the meta pages again. If their write has failed, the kernel's cache may hold a commit that the device lacks.
+ * No transaction may be writing. @throws the system's error
+ */
+export function rewriteMetaPages(path: string, pageBytes: number): void {
+  withFile(path, 'r+', fd => {
+    rewriteInPlace(fd, 0, META_PAGES * pageBytes)
+    fdatasyncSync(fd)
+  })
 }
 
 /** Both meta pages of a store that is being written, and the length of the file that they describe. */

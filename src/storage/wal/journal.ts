@@ -13,6 +13,7 @@
 import { assert } from '../../base/assert.js'
 import type { Clock } from '../../base/clock.js'
 import type { Log } from '../../base/log.js'
+import { SyncWatch } from '../sync-watch.js'
 import { Acknowledgements } from './acknowledgements.js'
 import type { Done } from './acknowledgements.js'
 import { newEpoch, withEpoch } from './history.js'
@@ -43,12 +44,17 @@ export interface JournalOptions {
   readonly onRecordsLost: () => void
   /** See SegmentChain. */
   readonly retain?: (path: string) => boolean
+  readonly watch?: SyncWatch
+  /** Why the records of the segments that were found may not be on the device. */
+  readonly syncFailure?: Error | undefined
 }
 
 const EVERYSEC_MS = 1000
 /** Under `always`, the file SYNCED lags by at most this many syncs, and this long. */
 const SYNCS_PER_MARK = 32
 const MARK_DELAY_MS = 100
+/** While the watch remembers a sync of this length, none blocks the main thread. */
+const SLOW_SYNC_MS = 1000
 
 /** A sync is due if it was asked for while another ran. The next sync begins once that one's waiters are released. */
 type SyncState = 'idle' | 'running' | 'running-and-due' | 'due'
@@ -72,6 +78,7 @@ export class Journal {
   readonly #segments: SegmentChain
   readonly #waiting = new Acknowledgements()
   readonly #group: SyncGroup
+  readonly #watch: SyncWatch
   /** How much of `records` is written. */
   #written = 0
   /** Under `always`, the records of the running sync, or of one that failed. */
@@ -96,12 +103,17 @@ export class Journal {
     this.#onRecordsLost = options.onRecordsLost
     this.epoch = newEpoch(options.history.at(-1))
     this.history = withEpoch(options.history, this.epoch, options.nextSequence)
+    this.#watch = options.watch ?? new SyncWatch(options.clock, options.log)
     this.#segments = new SegmentChain(options.dir, options.files, options.log, options.segments, this.epoch)
     this.#segments.retain = options.retain
     this.#group = new SyncGroup(options.clock, () => this.#syncForWaiting())
     this.policy = options.policy
     this.nextSequence = this.commands = options.nextSequence
     this.#sequenceAtCommit = this.#writtenBelow = this.#settledBelow = options.nextSequence
+    if (options.syncFailure === undefined) return
+    this.#health.syncFailed(options.syncFailure, options.nextSequence)
+    this.#health.scheduleRetry()
+    this.#onRecordsLost()
   }
 
   // --- replication
@@ -205,7 +217,9 @@ export class Journal {
   /** Writes `records`, and retains or discards them as the policy says. False if the write has failed. */
   #write(): boolean {
     assert(this.#health.state === 'healthy', 'during a fault, only a retry writes')
-    if (!this.#writeRecords()) return false
+    // On ext4, a write can wait for the running sync.
+    const isWritten = this.#syncRunning ? this.#watch.blocking(() => this.#writeRecords()) : this.#writeRecords()
+    if (!isWritten) return false
     if (this.policy === 'always') {
       this.#segments.writeAhead()
       return true
@@ -270,11 +284,11 @@ export class Journal {
     assert(this.#firstRetained <= neededFrom, 'a record that awaits its sync stays in memory')
     this.#sync = 'running'
     const covered = this.#writtenBelow
-    const blocks = mayEnd && this.policy === 'always' && this.#group.light
+    const blocks = mayEnd && this.policy === 'always' && this.#group.light && this.#watch.longestMs < SLOW_SYNC_MS
     this.#waiting.syncStarted()
     this.#group.syncStarted()
     if (this.#written > 0) this.#swapBuffers()
-    this.#segments.sync(blocks, error => {
+    this.#segments.sync(blocks, this.#watch, error => {
       this.#sync = this.#sync === 'running-and-due' ? 'due' : 'idle'
       if (error === null) this.#syncSucceeded(covered)
       else this.#syncFailed(error)
@@ -433,7 +447,7 @@ export class Journal {
     const fault = this.writeFault
     if (fault !== undefined && !this.#syncRunning) this.#waiting.releaseAll(fault)
     else {
-      const mark = () => this.#segments.mark(this.#writtenBelow)
+      const mark = () => this.#health.needsCheckpoint || this.#segments.mark(this.#writtenBelow)
       await this.synced().then(mark, () => undefined) // A failure is already reported and logged.
     }
     this.#segments.close()

@@ -5,7 +5,7 @@
 
 import { ftruncateSync, fsyncSync, readFileSync, statSync, unlinkSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { isOutOfSpace, syncPath, withFile } from '../../base/durable-file.js'
+import { hasCode, isOutOfSpace, rewriteInPlace, syncPath, withFile } from '../../base/durable-file.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import type { Log } from '../../base/log.js'
 import { intactRecordBytes } from '../../native/journal-verify.js'
@@ -27,6 +27,8 @@ export interface Recovered {
   readonly segments: readonly FoundSegment[]
   readonly records: number
   readonly history: History
+  /** Why the records may not be on the device. Only a checkpoint can then make them durable. */
+  readonly syncFailure?: Error | undefined
 }
 
 /** The first sequence number to replay. Given the checkpoint's history, segments of another history are refused. */
@@ -57,6 +59,8 @@ export interface RecoveryOptions {
   /** Is offered each obsolete segment, and returns true if it has moved the file away. */
   readonly retain?: (path: string) => boolean
   readonly applyInPlace?: ApplyInPlace
+  /** Makes sure that the device has the checkpoint, before its segments go. @throws the system's error */
+  readonly secureCheckpoint?: () => void
 }
 
 interface Recovery extends RecoveryOptions {
@@ -116,10 +120,7 @@ export function* recoveryOf(
     if (options.syncedTo === 0) log.warning(loss)
     else throw new CorruptionError(`${loss} Restore a backup, or save the earlier data with "millrace check --repair".`)
   }
-  // These are left by a crash between a checkpoint and their deletion.
-  for (const { path } of takeBefore(found, options.keepFrom ?? position)) {
-    if (options.retain?.(path) !== true) removeSegment(path, options)
-  }
+  removeObsolete(found, options.keepFrom ?? position, options)
   const kept = takeBefore(found, position)
   const mark = readSyncMark(dir)
   const recovery = { ...options, dir, position, log, apply, syncedTo: options.syncedTo ?? mark ?? Infinity }
@@ -131,7 +132,11 @@ export function* recoveryOf(
   const segments: FoundSegment[] = kept.map(segment => ({ ...segment, bytes: statSync(segment.path).size }))
   let next = position
   let bytesBefore = 0
+  let syncFailure: Error | undefined
   for (const [i, file] of found.entries()) {
+    if (options.readOnly !== true && (found[i + 1]?.first ?? Infinity) > (mark ?? 0)) {
+      syncFailure ??= failureOf(() => rewriteFrom(file, mark ?? 0))
+    }
     const segment = new SegmentReplay(recovery, file, found.slice(i + 1), history)
     for (const at of segment.run()) yield { bytes: bytesBefore + at, sequence: segment.next, history: segment.history }
     next = segment.next
@@ -142,8 +147,46 @@ export function* recoveryOf(
   }
   const nextSequence = Math.max(next, position)
   // After a crash these records may be only in the kernel's cache. New records must not become durable without them.
-  if (options.readOnly !== true && (mark === undefined || mark < nextSequence)) syncAndMark(dir, segments, nextSequence)
-  return { nextSequence, segments, history, records: nextSequence - position }
+  if (options.readOnly !== true && (mark === undefined || mark < nextSequence)) {
+    syncFailure ??= failureOf(() => syncAndMark(dir, segments, nextSequence))
+  }
+  const records = nextSequence - position
+  return { nextSequence, segments, history, records, ...(records > 0 && syncFailure && { syncFailure }) }
+}
+
+/** Deletes the segments that a crash has left behind their checkpoint, and removes them from `found`. */
+function removeObsolete(found: SegmentFile[], sequence: number, options: RecoveryOptions): void {
+  const { secureCheckpoint, retain } = options
+  const hasObsolete = (found[1]?.first ?? Infinity) <= sequence
+  if (!hasObsolete || (secureCheckpoint !== undefined && failureOf(secureCheckpoint) !== undefined)) return
+  for (const { path } of takeBefore(found, sequence)) if (retain?.(path) !== true) removeSegment(path, options)
+}
+
+/**
+ * Writes a segment again from the record `sequence` on. After a failed sync, Linux keeps the pages in its cache as if
+ * they were on the device, and no later sync writes them. Call before the replay, which then reads what will be stored.
+ */
+function rewriteFrom({ first, path }: SegmentFile, sequence: number): void {
+  const bytes = mappedFile(path)
+  const end = segmentEnd(bytes)
+  let at = first < sequence ? (decodeSegmentHeader(bytes)?.bytes ?? 0) : 0
+  while (at > 0 && at + RECORD.BODY <= end && sequenceAt(bytes, at) < sequence) {
+    const length = bytes.readUInt32LE(at + RECORD.LENGTH)
+    if (length < RECORD.BODY) break
+    at += length
+  }
+  if (at < end) withFile(path, 'r+', fd => rewriteInPlace(fd, at, end))
+}
+
+/** The system's error that `work` throws, if any. A start must work on a disk that is full. */
+function failureOf(work: () => void): Error | undefined {
+  try {
+    work()
+    return undefined
+  } catch (error) {
+    if (isOutOfSpace(error) || hasCode(error, 'EIO')) return error as Error
+    throw error
+  }
 }
 
 /** Removes the segments whose records all precede `sequence` from `found`, and returns them. The last one stays. */

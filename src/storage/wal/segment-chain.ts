@@ -13,6 +13,7 @@ import { encodeSegmentHeader, SEGMENT, segmentName, ZEROS_BYTES } from './journa
 import type { JournalFiles } from './journal-segment.js'
 import { encodeSyncMark, SYNC_MARK_NAME } from './sync-mark.js'
 import { TRIM_MARK_NAME, writeTrimMark } from './trim-mark.js'
+import type { SyncWatch } from '../sync-watch.js'
 import { systemErrorText } from '../system-error.js'
 
 /** Preallocation doubles the segment's size, within these bounds. */
@@ -191,7 +192,7 @@ export class SegmentChain {
    * Syncs everything written so far. Only one call may be in progress.
    * @param mayBlock if only one file needs it, syncs on this thread and calls `done` before returning
    */
-  sync(mayBlock: boolean, done: (error: Error | null) => void): void {
+  sync(mayBlock: boolean, watch: SyncWatch, done: (error: Error | null) => void): void {
     const targets = this.#old.filter(segment => segment.dirty)
     if (this.#current?.dirty) targets.push(this.#current)
     for (const target of targets) {
@@ -210,8 +211,12 @@ export class SegmentChain {
       }
       done(error)
     }
-    if (mayBlock && targets.length === 1 && !dir) ended(this.#files.syncNow(targets[0].fd))
-    else this.#syncFrom(targets, 0, dir, ended)
+    if (mayBlock && targets.length === 1 && !dir) return ended(watch.blocking(() => this.#files.syncNow(targets[0].fd)))
+    const unwatch = watch.begin()
+    this.#syncFrom(targets, 0, dir, error => {
+      unwatch()
+      ended(error)
+    })
   }
 
   #syncFrom(targets: readonly Segment[], index: number, dir: boolean, done: (error: Error | null) => void): void {

@@ -6,7 +6,7 @@ import t from 'tap'
 import { elect, patience } from '../../../src/cluster/failover/election.js'
 import { Identity, isSameData } from '../../../src/cluster/failover/identity.js'
 import { PrimaryRole } from '../../../src/cluster/failover/primary-role.js'
-import type { NodeRecord, ShardRecord } from '../../../src/cluster/records.js'
+import type { NodeHealth, NodeRecord, ShardRecord } from '../../../src/cluster/records.js'
 import { storeOptions } from '../../../src/cluster/settings.js'
 import { Config } from '../../../src/config/config.js'
 import { tempDir } from '../../support/temp-dir.js'
@@ -33,6 +33,8 @@ class Rig {
   sequence = 0
   reachesEtcd = true
   journalFails = false
+  diskStalledMs = 0
+  health: Record<string, NodeHealth> = {}
   revision = 0
   corrupt = ''
   unpromotable = ''
@@ -43,7 +45,8 @@ class Rig {
     reachesEtcd: () => this.reachesEtcd,
     journalFails: () => this.journalFails,
     successorsAmong: members => members.filter(id => !this.unpromotable.includes(id)),
-    isCorrupt: id => this.corrupt.includes(id),
+    diskStalledMs: () => this.diskStalledMs,
+    healthOf: id => ({ corrupt: this.corrupt.includes(id), ...this.health[id] }),
     scheduleCommit: () => undefined,
   })
 
@@ -189,6 +192,43 @@ t.test('a primary whose journal fails leaves the shard to its replicas', async t
   t.has(rig.role.propose(), { epoch: 2, primary: 'b' })
   rig.unpromotable = 'ab'
   t.equal(rig.role.propose(), undefined)
+})
+
+t.test('a primary whose disk is stalled leaves the shard only to a much faster one', async t => {
+  const rig = new Rig('pab')
+  const successor = (diskStalledMs: number, health: Rig['health']) => {
+    Object.assign(rig, { diskStalledMs, health })
+    return rig.role.propose()?.primary
+  }
+  t.equal(successor(0, {}), undefined)
+  t.equal(successor(10_000, {}), 'a')
+  t.same([rig.role.propose()!.epoch, membersOf(rig.role.propose())], [2, 'ab'])
+  t.equal(successor(10_000, { a: { longestSync: 5 }, b: { longestSync: 4 } }), 'b')
+  t.equal(successor(10_000, { a: { diskFull: true }, b: { corrupt: true } }), undefined)
+  t.equal(successor(20_000, { a: { longestSync: 12 }, b: { longestSync: 10 } }), undefined)
+  t.equal(successor(21_000, { a: { longestSync: 12 }, b: { longestSync: 10 } }), 'b')
+  t.equal(successor(60_000, { a: { diskStalled: true } }), undefined, 'one copy could take no writes')
+})
+
+t.test('writes wait as long as the disks of all members are stalled', async t => {
+  const rig = new Rig('pab')
+  rig.diskStalledMs = 10_000
+  rig.links.a.lagSeconds = rig.links.b.lagSeconds = 0
+  rig.pass(120_000, '')
+  t.same([rig.role.availability, rig.role.propose()], ['waiting', undefined])
+})
+
+t.test('a replica does not join while its disk is stalled', async t => {
+  const rig = new Rig('pa')
+  rig.links.b.close()
+  rig.pass(100, 'a')
+  rig.health.b = { diskStalled: true }
+  rig.connect('b', 'b.0')
+  rig.pass(500, 'ab')
+  t.equal(rig.role.propose(), undefined)
+  rig.health = {}
+  rig.pass(500, 'ab')
+  t.equal(membersOf(rig.role.propose()), 'pab')
 })
 
 t.test('a corrupt primary hands over to a sound member, and does not try again at once', async t => {

@@ -78,5 +78,7 @@ t.test('a large share of failures is an alert, and so is a job that hangs beside
     scrapes(totals('0 5x11', '0x12'), []),
     scrapes(totals('900x12', '0x12'), []),
     scrapes({ group_oldest_pending_age_seconds: '3600+60x12', group_stuck: '0x12' }, ['MillraceJobRunsLong']),
+    scrapes({ sync_age_seconds: '0x11 12' }, ['MillraceDiskStalled']),
+    scrapes({ sync_age_seconds: '2x12' }, []),
   ])
 })

@@ -52,10 +52,24 @@ t.test('not a reset, silence, an answer, a link that was never up, or one that i
 t.test('a cluster node believes a refusal at once, and drops after a tenth of its timeout', async t => {
   const believes = (refusal: string | undefined, elapsedMs: number): boolean => {
     const replication = { sequence: 0, link: { state: 'connect', refusal } } as unknown as ReplicationManager
-    const role = new ReplicaRole({ ...new Config().values, clusterNodeTimeout: 3000 }, replication)
+    const role = new ReplicaRole({ ...new Config().values, clusterNodeTimeout: 3000 }, replication, {
+      isSlow: () => false,
+    })
     role.elapse(elapsedMs)
     return role.isRefused
   }
   t.same([believes('refused', 0), believes('dropped', 299), believes('dropped', 300)], [true, false, true])
   t.notOk(believes(undefined, 2999))
+})
+
+t.test('a cluster node does not blame its primary for silence while its own disk is slow', async t => {
+  const link = { state: 'connected', socket: { isWaiting: true, close: () => undefined } }
+  const disk = { syncMs: 1500, isSlow: (ms: number) => disk.syncMs >= ms }
+  const values = { ...new Config().values, clusterNodeTimeout: 3000 }
+  const role = new ReplicaRole(values, { sequence: 0, link } as unknown as ReplicationManager, disk)
+  role.elapse(60_000)
+  t.equal(role.suspectedMs, -3000)
+  disk.syncMs = 1499
+  role.elapse(3000)
+  t.equal(role.suspectedMs, 0)
 })

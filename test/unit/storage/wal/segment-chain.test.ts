@@ -1,6 +1,8 @@
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { systemClock } from '../../../../src/base/clock.js'
+import { SyncWatch } from '../../../../src/storage/sync-watch.js'
 import type { Test } from 'tap'
 import { silentLog } from '../../../../src/base/log.js'
 import { newEpoch } from '../../../../src/storage/wal/history.js'
@@ -15,7 +17,8 @@ function setUp(t: Test) {
   const files = new FaultyFiles()
   const chain = new SegmentChain(folder, files, silentLog(), [], newEpoch())
   const names = () => readdirSync(folder).flatMap(name => (name.endsWith('.seg') ? Number(name.slice(0, 20)) : []))
-  const sync = () => new Promise<Error | null>(resolve => chain.sync(false, resolve))
+  const sync = () =>
+    new Promise<Error | null>(resolve => chain.sync(false, new SyncWatch(systemClock, silentLog()), resolve))
   return { folder, files, chain, names, sync }
 }
 
