@@ -5,7 +5,8 @@ services:
   millrace:
     image: millrace:1.4.0
     build: ..
-    command: [--memory-budget, 1gb, --http-port, '8080', --http-bind, '*']
+    # Other containers, such as Prometheus, name the service in their Host header.
+    command: [--memory-budget, 1gb, --http-port, '8080', --http-bind, '*', --http-allowed-hosts, millrace]
     environment:
       MILLRACE_DEFAULT_REQUIREPASS: ${MILLRACE_PASSWORD:?set it to the password for clients}
       # Set MILLRACE_ARCHIVE=/archive for point-in-time recovery.

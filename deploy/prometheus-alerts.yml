@@ -25,6 +25,17 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'A job of {{ $labels.stream }} has been running for {{ $value | humanizeDuration }}.'
+      # A job that its handler postpones does not fail. Raise the six hours if your retries can take longer.
+      - alert: MillraceJobsUnfinished
+        expr: >-
+          (millrace_queue_oldest_job_age_seconds > 6 * 3600
+          or millrace_queue_oldest_job_age_seconds > 600 and increase(millrace_queue_successes_total[10m]) == 0
+          and ignoring (state) millrace_queue_jobs{state="waiting"} > 0)
+          unless on (job, instance, shard) millrace_info{role="replica"}
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'A job of {{ $labels.stream }} is unfinished after {{ $value | humanizeDuration }}.'
       - alert: MillraceGroupBehind
         expr: millrace_group_oldest_unread_age_seconds > 600 unless on (job, instance, shard) millrace_info{role="replica"}
         for: 5m

@@ -17,6 +17,7 @@ const UNTIL_RESUMED_MS = 10 ** 13
 
 const WORDS = {
   retry: { verb: 'Retry', past: 'Retried', skipped: 'The others have changed, have no data, or their IDs are in use.' },
+  promote: { verb: 'Run', past: 'Released', skipped: 'The others were already due, or have changed meanwhile.' },
   remove: { verb: 'Remove', past: 'Removed', skipped: 'The others have changed meanwhile.', destructive: true },
 }
 
@@ -27,9 +28,21 @@ interface ChangeProps {
 
 const keyOf = ({ job, atMs }: JobKey): JobKey => ({ job, atMs })
 
-export const changesOf = (state: JobState): JobChange[] => (state === 'dead' ? ['retry', 'remove'] : ['remove'])
+export function changesOf(state: JobState): JobChange[] {
+  if (state === 'dead') return ['retry', 'remove']
+  return state === 'scheduled' || state === 'waiting' ? ['promote', 'remove'] : ['remove']
+}
+
+/** @param scope which jobs it takes, unless it is the page's only job */
+export function labelOf(change: JobChange, scope?: string): string {
+  return [WORDS[change].verb, scope, change === 'promote' && 'now'].filter(Boolean).join(' ')
+}
 
 function effectOf(change: JobChange, state: JobState): string {
+  if (change === 'promote') {
+    const waiters = state === 'waiting' ? 'Retries that wait for a later time' : 'Delayed jobs'
+    return `${waiters} become due now, and keep their attempts. Pauses, rates and order keys still apply.`
+  }
   if (change === 'retry')
     return 'A retried job gets all its attempts again. Fix the cause first, or it will fail again.'
   return `A removed job is ${isFinalState(state) ? '' : 'cancelled and '}deleted for good, and its ID becomes free.`

@@ -12,11 +12,11 @@ import { Empty, ErrorNotice, Loaded, Notice } from '../components/status.js'
 import { PagedTable } from '../components/table.js'
 import type { Column } from '../components/table.js'
 import { fillPage, get, streamRef } from '../lib/client.js'
-import { capitalize, count, dueIn, duration, localTime, MISSING, plural } from '../lib/format.js'
+import { count, dueIn, duration, localTime, MISSING, plural } from '../lib/format.js'
 import { ONCE, refreshAll, useQuery } from '../lib/query.js'
 import { jobHref, setParams, useRoute } from '../lib/route.js'
 import { useTally } from '../lib/scan.js'
-import { ChangeJobsDialog, ChangeMatchingDialog, ChangeRunningDialog, changesOf } from './job-actions.js'
+import { ChangeJobsDialog, ChangeMatchingDialog, ChangeRunningDialog, changesOf, labelOf } from './job-actions.js'
 import { Causes } from './job-causes.js'
 import { hasTerms, JobFilterForm } from './job-filter.js'
 
@@ -79,7 +79,7 @@ function Actions(props: ListProps & { start?: string; selected: readonly ListedJ
       key={change}
       action={change}
       on={queue}
-      label={`${capitalize(change)} ${scope}`}
+      label={labelOf(change, scope)}
       primary={change === 'retry'}
       unavailable={isEmpty && 'No jobs are shown'}
       dialog={

@@ -19,7 +19,7 @@ import { fillPage, get } from '../lib/client.js'
 import { capitalize, count, dueIn, duration, localTime } from '../lib/format.js'
 import { ONCE, refreshAll, useGet, useQuery } from '../lib/query.js'
 import { groupHref, href, jobHref, navigate, queueHref, useRoute } from '../lib/route.js'
-import { CancelJobDialog, ChangeJobsDialog, changesOf } from './job-actions.js'
+import { CancelJobDialog, ChangeJobsDialog, changesOf, labelOf } from './job-actions.js'
 import { NO_ERROR } from './job-filter.js'
 
 const TONES: Readonly<Record<JobState, Tone>> = {
@@ -183,6 +183,11 @@ function Actions({ job }: { job: JobDetail }): ReactNode {
   const leave = (): void => navigate(queueHref(job, { tab: state }), 'replaceState')
   const search = { tab: 'dead', field: 'dead.id', contains: job.entry, exact: true }
   const cursor = letter ? Math.max(Number.parseInt(letter) - 1, 0) : undefined
+  const obstacles = {
+    retry: letter === null && 'The job has no dead letter',
+    promote: (job.dueAtMs ?? 0) <= job.nowMs && 'The job is already due',
+    remove: false as const,
+  }
   return (
     <>
       {state === 'dead' && letter !== null && <a href={groupHref(job, { ...search, cursor })}>Show dead letter</a>}
@@ -194,9 +199,9 @@ function Actions({ job }: { job: JobDetail }): ReactNode {
           key={change}
           action={change}
           on={job}
-          label={capitalize(change)}
+          label={labelOf(change)}
           primary={change === 'retry'}
-          unavailable={change === 'retry' && letter === null && 'The job has no dead letter'}
+          unavailable={obstacles[change]}
           dialog={
             <ChangeJobsDialog
               queue={job}

@@ -148,6 +148,8 @@ export interface GroupHealth extends GroupRef {
 
 export interface QueueHealth {
   readonly counts: QueueCounts
+  /** For how long the oldest waiting or running job has been due, with all its attempts. Null if there is none. */
+  readonly oldestOpenMs: number | null
   /** The group's reasons, in the words of JobQueue. */
   readonly reasons: readonly string[]
 }
@@ -208,7 +210,7 @@ export type Action =
   | 'cancel'
   | PrefixAction
 
-export type JobChange = 'retry' | 'remove'
+export type JobChange = 'retry' | 'promote' | 'remove'
 
 export type PrefixAction = 'redrive-prefix' | 'pause-prefix'
 

@@ -54,6 +54,8 @@ const CONSUMER_BYTES = 400
 
 /** A loss of settings only, which no RDB version avoids. */
 export const POLICIES = 'stream and group policies'
+/** With them go the states, results and failures of jobs, and the IDs that keep a job from being added twice. */
+export const JOB_RECORDS = 'job records'
 
 export const NEEDS_REDIS_8_8 = 'an element in the encoding of Redis 8.8'
 
@@ -70,6 +72,7 @@ export const streamCodec: ValueCodec = {
     writeParts(writer, stream, version)
     if (writer.onLoss === undefined || stream.policy === undefined) return
     writer.onLoss(POLICIES)
+    if (stream.policy.jobs !== undefined) writer.onLoss(JOB_RECORDS)
     for (const kind of entriesLeftOut(stream)) writer.onLoss(kind)
   },
 

@@ -12,7 +12,7 @@ import { VERSION_DEPENDENT } from '../../rdb/listpack.js'
 import { DIALECTS, LOSSLESS } from '../../rdb/rdb-dialect.js'
 import type { DialectName } from '../../rdb/rdb-dialect.js'
 import { exportRdb } from '../../rdb/rdb-export.js'
-import { POLICIES } from '../../rdb/stream-rdb.js'
+import { JOB_RECORDS, POLICIES } from '../../rdb/stream-rdb.js'
 import { openOffline } from '../../server/import/import-files.js'
 import { placesIn } from '../../storage/data-directory.js'
 import { UncachedEnvironment } from '../../storage/lmdb/uncached-environment.js'
@@ -112,7 +112,7 @@ async function write(store: string, file: string, options: Options, output: Tool
         onLoss(what, where) {
           if (what === VERSION_DEPENDENT)
             throw new UsageError(`Cannot export ${where} without --target: it has ${what}.`)
-          if (options.allowLoss === true || what === POLICIES) return void omitted.add(what)
+          if (options.allowLoss === true || what === POLICIES || what === JOB_RECORDS) return void omitted.add(what)
           throw new UsageError(`Cannot export ${where}: the target cannot hold ${what}; --allow-loss leaves it out.`)
         },
         onKey: () => progress.step(),

@@ -29,6 +29,7 @@ export function allowedActions(ctx: RequestContext, key: string, group = ''): Ac
     'purge-tenant': ['XTENANT', 'PURGE', key, group, ''],
     'delete-letter': ['XDELLETTERS', key, group, 'LETTERS', 1, 0],
     retry: ['XJOBRETRY', key, 0, 'STATE', 'dead'],
+    promote: ['XJOBPROMOTE', key, 0, 'STATE', 'scheduled'],
     remove: ['XJOBREMOVE', key, 0, 'STATE', 'dead'],
     cancel: ['XJOBCANCEL', key, 0],
   })

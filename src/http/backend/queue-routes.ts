@@ -18,7 +18,7 @@ import { consumersOf } from './stream-routes.js'
 const STEPS_MS = 200
 /** A worker without jobs reads every second. */
 const SILENCE_MS_MAX = 10_000
-const COMMANDS = { retry: 'XJOBRETRY', remove: 'XJOBREMOVE' } as const
+const COMMANDS = { retry: 'XJOBRETRY', promote: 'XJOBPROMOTE', remove: 'XJOBREMOVE' } as const
 
 type Words = (string | number)[]
 

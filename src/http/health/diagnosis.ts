@@ -26,6 +26,7 @@ export interface Diagnosis extends Rank {
 
 export const SEVERITIES: readonly Severity[] = ['ok', 'warning', 'stuck']
 const MANY_DELIVERIES = 5
+const MANY_FAILURES = 5
 const UNITS = [
   ['day', 86_400_000],
   ['hour', 3_600_000],
@@ -35,6 +36,12 @@ const UNITS = [
 const isBehind: Rule['applies'] = (group, stuckMs) => (group.oldestUnreadMs ?? 0) >= stuckMs
 const needsReader: Rule['applies'] = (group, stuckMs) =>
   !waitsForClock(group) && (isBehind(group, stuckMs) || group.unowned > group.refusedLetters)
+
+/** A few failures are ordinary while other jobs succeed. */
+const isFailing: Rule['applies'] = ({ failuresInRow, pending, unowned, sinceSuccessMs }, stuckMs) =>
+  failuresInRow >= MANY_FAILURES
+    ? pending > 0
+    : failuresInRow > 0 && unowned > 0 && (sinceSuccessMs ?? Infinity) >= stuckMs
 
 /** The oldest delivery has lasted too long, and nothing has happened for as long. */
 const isOverdue = (group: Observation, stuckMs: number, quietMs: number | null): boolean =>
@@ -90,6 +97,12 @@ const RULES: readonly Rule[] = [
     applies: (group, stuckMs) => group.limitedBy === 'pause' || (group.limitedBy !== null && isBehind(group, stuckMs)),
     reason: group => LIMIT_REASONS[group.limitedBy!],
     queueReason: ({ limitedBy }) => (limitedBy === 'pause' ? 'the queue is paused' : LIMIT_REASONS[limitedBy!]),
+  },
+  {
+    severity: 'warning',
+    applies: isFailing,
+    reason: ({ failuresInRow: count }) =>
+      count === 1 ? 'the last attempt has failed' : `the last ${counted(count, 'attempt')} have failed`,
   },
   {
     severity: 'warning',
@@ -171,6 +184,7 @@ export function steadyForMs({ level, observation: group }: Diagnosis, stuckMs: n
     ),
     needsReader(group, stuckMs) && !hasPool ? until(unattendedMs(group), Math.max(stuckMs, busyMs(group))) : Infinity,
     waitsForClock(group) ? stuckMs : Infinity,
+    group.failuresInRow > 0 ? until(group.sinceSuccessMs, stuckMs) : Infinity,
   )
 }
 
@@ -204,7 +218,11 @@ export function describeGroup(group: Observation, stuckMs: number): GroupHealth 
     deadLettered: group.deadLettered,
     deadLetters: group.deadLetters,
     observedAtMs: group.atMs,
-    queue: group.jobs && { counts: group.jobs, reasons: rules.map(rule => (rule.queueReason ?? rule.reason)(group)) },
+    queue: group.jobs && {
+      counts: group.jobs,
+      oldestOpenMs: group.oldestOpenMs,
+      reasons: rules.map(rule => (rule.queueReason ?? rule.reason)(group)),
+    },
   }
 }
 

@@ -12,7 +12,11 @@ import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import type { GroupDelivery } from '../../types/stream/delivery/group-delivery.js'
 import type { GroupPolicy } from '../../types/stream/delivery/group-policy.js'
 import { countsOf } from '../../types/stream/jobs/job-counts.js'
+import { failuresAfterLastSuccess } from '../../types/stream/jobs/job-history.js'
+import { entryIdOf } from '../../types/stream/jobs/job-record.js'
+import type { JobRecords } from '../../types/stream/jobs/job-records.js'
 import { jobsOfGroup } from '../../types/stream/jobs/job-status.js'
+import { timeOf } from '../../types/stream/policy/aging.js'
 import { isPlain } from '../../types/stream/prefix/readiness.js'
 import { letterTargetOf } from '../../types/stream/prefix/resolve.js'
 import type { QueueCounts } from '../queue-api.js'
@@ -38,6 +42,10 @@ interface Activity {
   readonly sinceProgressMs: number | null
   /** Only for the group that the stream's job records follow. */
   readonly jobs?: QueueCounts
+  /** As in QueueHealth; null without job records. */
+  readonly oldestOpenMs: number | null
+  /** At least so many attempts have failed since the last success. It is 0 without job records, or open jobs. */
+  readonly failuresInRow: number
 }
 
 /** Names are latin1, and ages are as of `atMs`. */
@@ -164,12 +172,34 @@ function activityOf(
   const records = jobsOfGroup(stream, group)
   // A trim of unread entries raises `completed` too, but it leaves only unread entries in the stream.
   const hasRisen = completed > (previous?.completed ?? Infinity) && lag < stream.length
+  const jobs = records && countsOf(stream, records, atMs)
+  const isOpen = records !== undefined && records.enteredCount > 0
   return {
     completed,
     sinceSuccessMs: since(records?.succeededMs ?? (hasRisen ? atMs : 0), previous?.sinceSuccessMs),
     sinceProgressMs: since(records?.progressMs ?? 0, previous?.sinceProgressMs),
-    jobs: records && countsOf(stream, records, atMs),
+    jobs,
+    oldestOpenMs: isOpen ? oldestOpenMs(records, atMs) : null,
+    failuresInRow: isOpen ? failuresInRow(records, jobs!, previous) : 0,
   }
+}
+
+/** A delayed job gets its entry when it is due, and a retry keeps its entry. */
+function oldestOpenMs(records: JobRecords, nowMs: number): number | null {
+  const [job] = records.openFrom('')
+  const id = job && entryIdOf(job)
+  if (id === undefined) return null
+  // An ID is ahead of the clock if that was set back, or if a client chose an earlier ID.
+  const enteredMs = timeOf(id) <= nowMs ? timeOf(id) : 0
+  return Math.max(nowMs - Math.max(enteredMs, job.addedMs), 0)
+}
+
+/** The records know it exactly after a success, until the stream is unloaded. */
+function failuresInRow(records: JobRecords, { succeeded, failed }: QueueCounts, previous?: Observation): number {
+  if (records.failedAtSuccess <= failed) return failed - records.failedAtSuccess
+  const carried = previous?.jobs?.succeeded === succeeded ? previous.failuresInRow + failed - previous.jobs.failed : 0
+  const stored = unlessCorrupt(() => failuresAfterLastSuccess(records.policy), 0)
+  return Math.max(carried, stored)
 }
 
 /** The policy of a packed group that has no state under it. Its scheduler is then not worth building. */

@@ -89,6 +89,11 @@ export const GROUP_METRICS: readonly (readonly [
   ['group_stuck', '1 if the group makes no progress.', group => Number(group.severity === 'stuck')],
   ['queue_successes_total', 'Jobs that succeeded.', ({ queue }) => queue?.counts.succeeded ?? null],
   ['queue_failures_total', 'Attempts that failed or timed out.', ({ queue }) => queue?.counts.failed ?? null],
+  [
+    'queue_oldest_job_age_seconds',
+    'Time since the oldest waiting or running job first became due.',
+    ({ queue }) => (queue ? (queue.oldestOpenMs ?? 0) / 1000 : null),
+  ],
   ['queue_paused', '1 while the job queue is paused.', ({ queue }) => (queue ? Number(queue.counts.isPaused) : null)],
 ]
 

@@ -34,7 +34,7 @@ const prefixGroup = { db: whole, prefix: name, group: name }
 const fieldSearch = { field: name, contains: name, exact: flag }
 const jobs = { ...stream, state: { enum: JOB_STATES } }
 const jobFilter = { tenant: name, name, error: name, cause: name, since: whole, until: whole }
-const change = { enum: ['retry', 'remove'] }
+const change = { enum: ['retry', 'promote', 'remove'] }
 const paging = { cursor: id, count: integer(1, 200) }
 
 const OPTION_SCHEMAS: Record<OptionKind, Schema> = {

@@ -163,3 +163,11 @@ t.test('an export takes the oldest version that holds the data, and loses nothin
     t.match(await redis.client.text('XINFO', 'STREAM', 's', 'FULL'), /nacked-count\r\n:1\r/)
   })
 })
+
+t.test('an export says that it leaves out job records', SLOW, async t => {
+  const { client, dir } = await startMillrace(t)
+  await client.lines(['XCFGSET q QUEUE', 'XJOBADD q 0 job a', 'SAVE'])
+  const { status, out } = await runTool(exportTool, dir, join(tempDir(t), 'export.rdb'))
+  t.equal(status, 0)
+  t.match(out, 'Left out stream and group policies.\nLeft out job records.\n')
+})

@@ -51,12 +51,18 @@ t.test('the dead letters of a prefix group are an alert without a series of any 
 })
 
 t.test('a large share of failures is an alert, and so is a job that hangs beside others', needs('promtool'), t => {
+  const seriesOf = (name: string) => `millrace_${name}{stream="q"${name === 'queue_jobs' ? ',state="waiting"' : ''}}`
+  const open = (ageSeconds: number, succeeded: string, waiting: number) => ({
+    queue_oldest_job_age_seconds: `${ageSeconds}+60x12`,
+    queue_successes_total: succeeded,
+    queue_jobs: `${waiting}x12`,
+  })
   const scrapes = (series: Record<string, string>, alerts: string[], role = 'primary') => ({
     interval: '1m',
     input_series: [
       { series: 'up{job="millrace"}', values: '1x12' },
       { series: `millrace_info{role="${role}"}`, values: '1x12' },
-      ...Object.entries(series).map(([name, values]) => ({ series: `millrace_${name}{stream="q"}`, values })),
+      ...Object.entries(series).map(([name, values]) => ({ series: seriesOf(name), values })),
     ],
     promql_expr_test: [
       {
@@ -78,6 +84,11 @@ t.test('a large share of failures is an alert, and so is a job that hangs beside
     scrapes(totals('0 5x11', '0x12'), []),
     scrapes(totals('900x12', '0x12'), []),
     scrapes({ group_oldest_pending_age_seconds: '3600+60x12', group_stuck: '0x12' }, ['MillraceJobRunsLong']),
+    scrapes(open(300, '7x12', 102), ['MillraceJobsUnfinished']),
+    scrapes(open(300, '7x12', 102), [], 'replica'),
+    scrapes(open(300, '7+1x12', 102), []),
+    scrapes(open(300, '7x12', 0), []),
+    scrapes(open(6 * 3600, '7+1x12', 1), ['MillraceJobsUnfinished']),
     scrapes({ sync_age_seconds: '0x11 12' }, ['MillraceDiskStalled']),
     scrapes({ sync_age_seconds: '2x12' }, []),
   ])

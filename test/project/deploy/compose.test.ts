@@ -4,6 +4,7 @@ import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { Http } from '../../server/http/fixture.js'
 import { NodeClient } from '../../cluster/client.js'
 import { until } from '../../cluster/harness.js'
 import { reservePort } from '../../support/ports.js'
@@ -42,6 +43,7 @@ t.test('the service needs a password, keeps its data and passes its health check
   ]) {
     const server = await startContainer(t, { root, env, args: [...onFreePort(command), `--port=${port}`] })
     await until('it is healthy', async () => (await check()).status === 0)
+    t.equal(await new Http(port + 1, { host: 'millrace:8080' }).status('/readyz'), 200, 'a neighbour reaches it')
     const client = new NodeClient(port)
     await t.rejects(client.call('INCR', 'starts'), /NOAUTH/)
     await client.call('AUTH', 'a secret')

@@ -13,7 +13,7 @@ import { startInProcess } from '../../support/in-process.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { Http, startHttp } from '../http/fixture.js'
-import { endJobs, jobsLike } from '../http/sample-queue.js'
+import { endJobs, failAll, jobsLike } from '../http/sample-queue.js'
 import { CHROMIUM, launchBrowser, watchedPage } from './browser.js'
 
 const HOUR_MS = 3_600_000
@@ -135,6 +135,30 @@ t.test('a job queue in the console', { ...SLOW, skip }, async t => {
     await page.getByText('6 waiting jobs').waitFor()
     await act(page, 'Remove all', 'Remove 6 waiting jobs')
     t.has(await countsOf('hooks'), { waiting: 0, dead: 18 })
+  })
+
+  await t.test('a delayed job, and the retries that match a filter, run now', async t => {
+    const add = (delayMs: number, id: string, tenant: string) => `XJOBADD soon ${delayMs} job ${id} tenant ${tenant}`
+    await run(
+      'XCFGSET soon QUEUE BACKOFF 3600000 3600000',
+      add(0, 'a', 'acme'),
+      add(0, 'b', 'acme'),
+      add(0, 'c', 'globex'),
+    )
+    await failAll(redis, 'soon')
+    await run(add(HOUR_MS, 'later', 'globex'))
+    await page.goto('/#/queues')
+    t.match(await textOf('tbody tr', 'soon'), /Warning.*the last 3 attempts have failed/is)
+    await page.goto('/#/queue?stream=soon&tab=scheduled')
+    await page.getByRole('link', { name: 'later' }).click()
+    await act(page, 'Run now', 'Run 1 scheduled job')
+    await page.goto('/#/queue?stream=soon&tab=waiting')
+    await page.getByText('4 waiting jobs').waitFor()
+    await page.getByLabel('Tenant').fill('acme')
+    await page.getByText('2 matching waiting jobs').waitFor()
+    await act(page, 'Run all matching now', 'Run 2 waiting jobs')
+    const due = await redis.xreadgroup('GROUP', 'workers', 'bob', 'STREAMS', 'soon', '>')
+    t.same((due as [string, [string, string[]][]][])[0][1].map(([, [, id]]) => id).sort(), ['a', 'b', 'later'])
   })
 
   await t.test('a cause is written as its errors are', async t => {

@@ -4,7 +4,7 @@ import t from 'tap'
 import type { Cause, JobFilter, ListedJob } from '../../../src/http/queue-api.js'
 import { mergeCauses } from '../../../src/http/causes.js'
 import { eventually, metric, startHttp } from './fixture.js'
-import { endJobs, jobsLike } from './sample-queue.js'
+import { endJobs, failAll, jobsLike } from './sample-queue.js'
 
 async function walk<T extends { next: string | null }>(cursor: string, step: (cursor: string) => Promise<T>) {
   const steps = [await step(cursor)]
@@ -104,6 +104,21 @@ t.test('job queues', async t => {
     const { payload, failures } = await http.get('/api/job', { db: 0, stream: 'd', job: 'x' })
     t.has(payload!.fields[1].value, { bytes: 3 << 20, truncated: true })
     t.match(failures, [{ attempt: 1, message: 'down', stack: /\n {4}at send/ }])
+  })
+
+  await t.test('delayed jobs and retries run now, one by one or by a filter', async t => {
+    await run('XCFGSET now QUEUE BACKOFF 600000 600000', 'XJOBADD now 0 job failed')
+    await failAll(redis, 'now')
+    await run(...['a', 'a', 'b'].map((tenant, n) => `XJOBADD now 900000 job later${n} tenant ${tenant}`))
+    const [queue, change] = [{ db: 0, stream: 'now' }, 'promote' as const]
+    const matching = { ...queue, change, state: 'scheduled', tenant: 'a', cursor: '0' } as const
+    t.same(await http.post('/api/change-matching', matching), { next: null, count: 2 })
+    const jobs = (await list('now', { state: 'waiting' })).map(({ job, atMs }) => ({ job, atMs }))
+    t.same(await http.post('/api/change-jobs', { ...queue, change, state: 'waiting', jobs }), { count: 1 })
+    await eventually(
+      async () => (await failAll(redis, 'now'), (await http.get('/api/queue', queue)).counts.failed === 4),
+    )
+    t.has((await http.get('/api/queue', queue)).counts, { scheduled: 1, waiting: 3 })
   })
 
   await t.test('the metrics and the overview count jobs, for a user who may only list groups', async t => {

@@ -37,3 +37,10 @@ export async function endJobs(redis: Redis | Cluster, key: string, jobs: readonl
 export function jobsLike(prefix: string, length: number, more: (n: number) => Partial<EndedJob>): EndedJob[] {
   return Array.from({ length }, (_, n) => ({ id: `${prefix}${n}`, ...more(n) }))
 }
+
+/** Reads the jobs that are due, and lets each attempt end with XNACK in this mode. */
+export async function failAll(redis: Redis | Cluster, key: string, mode = 'FAIL'): Promise<void> {
+  const reply = await redis.xreadgroup('GROUP', 'workers', 'ann', 'STREAMS', key, '>')
+  const ids = (reply as [string, [string][]][] | null)?.[0][1].map(([id]) => id) ?? []
+  if (ids.length > 0) await redis.call('XNACK', key, 'workers', mode, 'IDS', ids.length, ...ids)
+}

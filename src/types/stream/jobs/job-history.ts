@@ -33,6 +33,21 @@ function beginMinute(policy: PolicyRecord, minute: number): void {
   tree.dropFirst(tree.count - ITEMS_MAX)
 }
 
+/** The failed attempts of the minutes after the one that had the last success. @throws PageMiss */
+export function failuresAfterLastSuccess(policy: PolicyRecord): number {
+  const [succeeded, failed] = [policy.counter(TOTAL.SUCCEEDED), policy.counter(TOTAL.FAILED)]
+  if (succeeded === 0) return failed
+  const tree = policy.tree(JOB_TREE.HISTORY)
+  const totalAt = (rank: number, i: number): number => getU48(tree.at(rank)!.value, (i + 1) * NUMBER_BYTES)
+  let [low, high] = [0, tree.count]
+  while (low < high) {
+    const middle = (low + high) >> 1
+    if (totalAt(middle, 0) === succeeded) high = middle
+    else low = middle + 1
+  }
+  return low === tree.count ? 0 : failed - totalAt(low, 1)
+}
+
 /** For each minute of the last day with an event, ascending: its start in Unix ms, and the counts of TOTAL. */
 export function historyOf(policy: PolicyRecord, nowMs: number): number[][] {
   const items = Array.from(policy.tree(JOB_TREE.HISTORY).from(), ({ value }) => value)

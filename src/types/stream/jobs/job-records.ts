@@ -82,7 +82,7 @@ export interface LetterProgress {
 type Job = JobRecord | undefined
 
 export class JobRecords implements JobSettings {
-  // The next six are in memory only.
+  // The next seven are in memory only.
   /** The number of ended records after the timer's last run, if that run may have left expired ones. */
   overdueCount = Infinity
   /** Where and when the search for removed jobs goes on, and the stream's writes when it began. */
@@ -91,6 +91,8 @@ export class JobRecords implements JobSettings {
   /** When a job last reported a new progress, and when one last succeeded, in Unix ms. */
   progressMs = 0
   succeededMs = 0
+  /** The total of failed attempts at the last success. */
+  failedAtSuccess = Infinity
   /** The rows that the running command has changed, and has yet to journal. */
   readonly batch = { isOpen: false, words: [] as BulkValue[], bytes: 0 }
   readonly receipts: JobReceipts
@@ -326,6 +328,7 @@ export class JobRecords implements JobSettings {
   #noteEnd({ outcome, ending, endedMs }: JobRecord): void {
     extendSeries(this.policy, ENDS, ending, endedMs)
     if (outcome !== 'cancelled') countEvent(this.policy, outcome === 'done' ? TOTAL.SUCCEEDED : TOTAL.DIED, endedMs)
+    if (outcome === 'done') this.failedAtSuccess = this.policy.counter(TOTAL.FAILED)
   }
 
   /** An open job that is removed uses a completion number, so that whoever waits for the job looks again. */
