@@ -7,6 +7,7 @@ import { formatId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { originsOf } from '../../commands/stream/delivery/dead-letters.js'
 import { COUNTERS } from '../../commands/stream/delivery/policy-outcome.js'
+import { choicesOf } from '../../commands/stream/jobs/open-defaults.js'
 import { QUEUE_NAMES } from '../../commands/stream/stream-config-restore.js'
 import { receiptArguments } from '../../commands/stream/stream-schedule-receipts.js'
 import { parseOne } from '../../resp/request-parser.js'
@@ -45,6 +46,7 @@ const JOB_NAMES: readonly string[] = [
   JOB_STATE.FIELD,
   JOB_STATE.KEEP,
   JOB_STATE.OWN_LIMITS,
+  JOB_STATE.LETTER_STREAMS,
   ...Object.values(STALE_IDS),
   RENAMED_QUEUES,
 ]
@@ -82,6 +84,7 @@ export function writePolicies(file: StreamFileWriter, stream: StreamValue, onSec
     .flat()
   if (options.length > 0) write(SECTION.streamOptions, [options])
   if (policy.jobs !== undefined) write(SECTION.policyState, jobRecords(policy.jobs))
+  if (policy.jobs !== undefined) write(SECTION.streamOptions, choicesOf(stream))
   write(SECTION.policyState, scheduledEntries(policy))
   write(SECTION.groupOptions, groupOptions(stream))
 }
@@ -122,6 +125,7 @@ function optional<T>(value: T | undefined): T[] {
 
 function* jobRecords(jobs: JobRecords): Generator<Arguments> {
   yield ['JOBSETTINGS', jobs.group, jobs.field, jobs.keepMs]
+  if (jobs.letterStreams.length > 0) yield ['LETTERSTREAMS', ...jobs.letterStreams]
   for (const items of batches(rowsOf(jobs), { bytes: SECTION_BYTES, bytesOf: ({ value }) => value.length })) {
     yield ['JOBS', ...items.flatMap(({ key, value }) => [key, value])]
   }

@@ -19,6 +19,8 @@ import { COUNTERS, PolicyOutcome } from './delivery/policy-outcome.js'
 import { ownAfter } from './group-options.js'
 import type { GroupConfig } from './group-options.js'
 import { reindexPending } from './group-timer.js'
+import { jobsToChange } from './jobs/job-store.js'
+import { keepLetterStream } from './jobs/letter-streams.js'
 import { absentPolicyOf, createForPause } from './prefix/absent-streams.js'
 import { nextPolicyOf, profileOf } from './prefix/adoption.js'
 import { groupAt, policyGroup } from './stream-arguments.js'
@@ -49,6 +51,8 @@ export function setGroupConfig(ctx: CommandContext, key: string, config: GroupCo
   const hadWeights = (target.group.delivery?.scheduler.weights.count() ?? 0) > 0
   const hadLimits = (target.group.delivery?.scheduler.limits.count ?? 0) > 0
   if (Object.keys(policy).length > 0 || target.group.delivery !== undefined || (pauseMs ?? 0) > 0) {
+    if (policy.deadLetter !== target.group.delivery?.policy.deadLetter)
+      keepLetterStream(ctx, jobsToChange(ctx, key, target.stream, target.group))
     // What lag has counted as done must stay so under another filter.
     if (target.group.delivery?.policy.filter !== undefined) advanceIndex(ctx, target, STEP_ENTRIES)
     PolicyOutcome.record(ctx, target, outcome => {

@@ -311,6 +311,7 @@ export const xcfgrestore = defineCommand({
     'STARTED started-id started-ms:integer | JOBSETTINGS job-group job-field keep-ms:integer | ' +
     'JOBS location record [location record ...] | FORGETJOBS records:integer [KEEPIDS] | SWEEPIDS ids:integer | ' +
     'INDEXJOBS ended-jobs:integer | FORGETREPLIES replies:integer | RENAMED queue | ' +
+    'LETTERSTREAMS letter-stream [letter-stream ...] | ' +
     'UNANSWERED unanswered-id delivery:integer | CANCELLED cancelled-id | SKIPPED skipped-id | ' +
     'REDRIVEN id field value [field value ...]>',
   parse(a) {

@@ -12,6 +12,7 @@ import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { requireConsumerRoom, requireGroupRoom } from './delivery/disk-limits.js'
 import { wakeLimitedReaders } from './delivery/failures.js'
 import { startReindexing } from './group-timer.js'
+import { prepareGroupDestroy } from './jobs/group-destroy.js'
 import { deleteConsumerWithJobs, endRemoved } from './jobs/removed-jobs.js'
 import {
   tryParse,
@@ -169,7 +170,7 @@ const destroy = defineCommand<DestroyOptions>({
   parse: a => ({ key: a.key(), group: a.text() }),
   run(ctx, { key, group }) {
     const stream = streamNeeded(ctx, key)
-    endRemoved(ctx, key, stream, group)
+    prepareGroupDestroy(ctx, key, stream, group)
     const destroyed = stream.destroyGroup(group, rest => ctx.keyspace.freeLazily(rest))
     ctx.reply.integer(destroyed ? 1 : 0)
     if (!destroyed) return

@@ -20,6 +20,7 @@ import { addCounts } from './count.js'
 import type { Count } from './count.js'
 import { catchUp } from './groups/dropped-references.js'
 import type { WirePage } from '../../storage/pages/wire-page.js'
+import type { DeletionLog } from './entries/deletion-log.js'
 import type { EntryCache } from './entries/entry-cache.js'
 import type { EntryFinder } from './entries/entry-finder.js'
 import { fieldsOfEntry } from './entries/entry-run.js'
@@ -58,6 +59,8 @@ const DROP_EFFORT_MAX = 200
 export class Stream extends StreamRecord implements StreamValue, GroupStream {
   readonly type = 'stream'
   readonly encoding = 'stream'
+  /** Set by whoever wants to learn of deletions. */
+  deletions: DeletionLog | undefined
   /** Derived, never stored: the first entry's ID, once somebody asked. */
   #firstId: StreamId | undefined
   #usedGroups: Groups | undefined
@@ -375,6 +378,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   #noteDeleted(id: StreamId): void {
     this.nodes.remove(id)
+    this.deletions?.add(id)
     if (this.#firstId !== undefined && equalIds(id, this.#firstId)) this.#firstId = undefined
     if (compareIds(id, this.maxDeleted) > 0) this.maxDeleted = id
   }

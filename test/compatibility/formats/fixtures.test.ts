@@ -133,6 +133,25 @@ for (let version = FIRST; version <= LAST; version++) {
     })
   }
 
+  if (version >= 15) {
+    t.test(
+      `version ${version}: dead jobs find their letters in a former stream, and wait for missing ones`,
+      async t => {
+        const dir = copyOf(t, 'moved-letters')
+        t.equal(await checkTool([dir], QUIET), 0)
+        await session(t, dir, async client => {
+          for (const key of ['stored', 'journaled']) {
+            const stacks = async () =>
+              String(await run(client, `XJOBSCAN ${key} 0 STATE dead DETAILS`)).match(/stack-of-./g)
+            t.same(await stacks(), ['stack-of-a'])
+            await run(client, `RENAME ${key}:away ${key}:b`)
+            t.same(await stacks(), ['stack-of-b', 'stack-of-a'])
+          }
+        })
+      },
+    )
+  }
+
   if (version >= 14) {
     t.test(`version ${version}: dead jobs keep their failures and labels, and a token its reply`, async t => {
       const dir = copyOf(t, 'dead-jobs')
@@ -142,6 +161,8 @@ for (let version = FIRST; version <= LAST; version++) {
       await session(t, dir, async client => {
         for (const key of ['stored', 'journaled']) t.same(await run(client, addOnce(key)), [1])
         t.same(await deadJobsOf(client), expected.deadJobs)
+        const former = ['XCFGSET stored GROUP g DEADLETTER other', 'XJOBRETRY stored IDS 1 a']
+        t.equal(await run(client, ...former), 1, 'a letter stays in reach when DEADLETTER changes')
         for (const key of ['stored', 'journaled']) t.equal(await run(client, `XJOBADD ${key}:new 0 job a`), 1)
       })
     })

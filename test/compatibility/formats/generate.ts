@@ -16,6 +16,7 @@ import { delaysOf, writeDelays } from './delay-workload.js'
 import { deltaValuesOf, writeDeltas } from './delta-workload.js'
 import { scheduleOnce, writeFair } from './fair-workload.js'
 import { jobsOf, writeJobs } from './job-workload.js'
+import { writeMovedLetters } from './moved-letter-workload.js'
 import { namedSchedulesOf, writeNamedSchedules } from './named-workload.js'
 import { ownPoliciesOf, writeOwnPolicies } from './own-workload.js'
 import { policiesOf, POLICY_KEYS, writePolicies } from './policy-workload.js'
@@ -145,6 +146,12 @@ await session('dead-jobs', async client => {
   await client.save()
   await writeDeadJobs(client, 'journaled')
   expected.deadJobs = await deadJobsOf(client)
+})
+
+await session('moved-letters', async client => {
+  await writeMovedLetters(client, 'stored')
+  await client.save()
+  await writeMovedLetters(client, 'journaled')
 })
 
 await session('delays', async client => {

@@ -4,11 +4,13 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { checkTool } from '../../../src/cli/admin/check.js'
 import { JOB_TREE } from '../../../src/types/stream/jobs/job-indexes.js'
+import { ENDS } from '../../../src/types/stream/jobs/job-times.js'
 import { encodeJob, newJob } from '../../../src/types/stream/jobs/job-record.js'
 import { rowsOf } from '../../../src/types/stream/jobs/job-rows.js'
 import type { Stream } from '../../../src/types/stream/stream.js'
-import { jobRig, KEEP_MS } from './job-rig.js'
-import { QUIET, START_MS } from './timer-fixture.js'
+import { until } from '../../support/until.js'
+import { jobRig, KEEP_MS, objectOf } from './job-rig.js'
+import { QUIET, START_MS, TimerFixture } from './timer-fixture.js'
 
 async function withDead(t: Test, count: number, before = 'PING') {
   const rig = await jobRig(t)
@@ -60,19 +62,6 @@ for (const before of ['PING', 'XADD dead 1 foreign entry']) {
     await f.replay()
   })
 }
-
-t.test('only the timer reads a long, shared dead-letter stream again', async t => {
-  const { f, counts } = await withDead(t, 700, 'XADD dead 1 a b; XADD dead 2 a b; XADD dead 3 a b')
-  const jobs = (f.server.keyspace.database(0).peek('s')!.value as Stream).policy!.jobs!
-  await counts()
-  t.equal(await f.run('XDEL dead 1; XJOBREMOVE s IDS 1 j1'), 1)
-  t.has(await counts(), { dead: 699 })
-  t.has(jobs.letters, { repeatedMs: 0 })
-  f.pass(10)
-  await f.run(`XDEL dead ${START_MS}-5; XJOBCOUNTS s`)
-  for (const ms of [10, 1000]) f.pass(ms)
-  t.has(await counts(), { dead: 698 })
-})
 
 t.test('an idle queue notices a trim of its letters without being asked', async t => {
   const { f, info } = await withDead(t, 2)
@@ -153,7 +142,7 @@ t.test('jobs as format version 13 has them are indexed in steps, across a restar
     const record = { ...newJob(id, location, addedMs), outcome, ending, endedMs, error, attempt }
     return [Buffer.from(location, 'latin1'), encodeJob(record)]
   })
-  await f.run('XJOBSET s NONE; XJOBSET s g job')
+  await f.run(`XJOBSET s NONE; XCFGRESTORE s JOBSETTINGS g job ${KEEP_MS}`)
   t.same([...rowsOf(jobs)], [])
   await f.client.call('XCFGRESTORE', 's', 'JOBS', ...old)
   for (const tree of [JOB_TREE.CANCELLATIONS, JOB_TREE.DEATHS]) jobs.policy.tree(tree).clear()
@@ -168,4 +157,17 @@ t.test('jobs as format version 13 has them are indexed in steps, across a restar
   await f.replay()
   await f.close(true)
   t.equal(await checkTool([f.dir], QUIET), 0)
+})
+
+t.test('a replica indexes the old jobs that its primary had indexed already', async t => {
+  const { f, add, read } = await jobRig(t)
+  const replica = await TimerFixture.start(t)
+  await add('ab')
+  await f.run(`XACK s g ${await read()}; XJOBCANCEL s b`)
+  await replica.run(`REPLICAOF 127.0.0.1 ${f.server.tcpPort}`)
+  await until(async () => (await replica.run('EXISTS s').catch(() => 0)) === 1)
+  const policy = (replica.server.keyspace.database(0).peek('s')!.value as Stream).policy!
+  policy.tree(JOB_TREE.CANCELLATIONS).clear()
+  policy.setCounter(ENDS.last, 0)
+  t.has(objectOf(await replica.run('XJOBCOUNTS s')), { done: 1, cancelled: 1 })
 })

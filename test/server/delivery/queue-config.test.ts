@@ -69,7 +69,8 @@ t.test('what was set or cleared stays, and only the default age follows KEEP', a
     [`${SET_UP} MAXAGE 7000; ${SET_UP} KEEP 7000`, { maxage: 7000, maxbytes: null }],
     [`${SET_UP}; XCFGSET q DROP ANY`, { maxage: DAY_MS }],
     [`${SET_UP} KEEP 1000 MAXBYTES NONE CONSUMERTTL NONE`, { maxage: null, maxbytes: null, consumerttl: null }],
-    [`${BY_SCRIPT}; ${clear}; XJOBSET q workers job`, { orderby: null, deadletter: null }],
+    [`${BY_SCRIPT}; XJOBSET q workers job; ${clear}`, { orderby: null, deadletter: null }],
+    [`${BY_SCRIPT}; ${clear}; XCFGRESTORE q JOBSETTINGS workers job ${DAY_MS}`, { orderby: null, deadletter: null }],
     [`${BY_HAND}; XCFGSET q GROUP workers ORDERBY k LOOKAHEAD 5`, { orderby: 'k', fairby: null, priorityby: null }],
     ['XADD q 1 n 1; XGROUP CREATE q workers $', { maxage: null, maxbytes: null }],
     [

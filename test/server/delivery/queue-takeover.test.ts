@@ -44,10 +44,29 @@ t.test("a choice for another group does not count as the queue's", async t => {
   await t.rejects(f.run(`${SET_UP} GROUP audit GROUP workers`), /repeated/)
 })
 
-t.test('a policy that arrives whole, as from a stream file, keeps what it lacks', async t => {
+const TELLTALE = 'XCFGSET q GROUP workers CONSUMERTTL 3600000 FAIRBY tenant PRIORITYBY priority'
+
+t.test('a queue from the stream file of an earlier release keeps what its policy lacks', async t => {
   const f = await TimerFixture.start(t)
-  await f.run(`${RECORDS}; XCFGSET q GROUP workers CONSUMERTTL 3600000 FAIRBY tenant PRIORITYBY priority; ${SET_UP}`)
+  await f.run(`${GROUP}; XCFGRESTORE q JOBSETTINGS workers job 1000; ${TELLTALE}; ${SET_UP}`)
   t.has(await f.config('q GROUP workers'), { orderby: null, maxdeliver: null })
+})
+
+t.test('a new queue gets its defaults whatever values its other options have', async t => {
+  const f = await TimerFixture.start(t)
+  const recreated = `${SET_UP}; XGROUP DESTROY q workers; ${GROUP}`
+  for (const options of [TELLTALE, `${TELLTALE} ACKWAIT 30000 MAXDELIVER 5; XCFGSET q MAXBYTES 268435456`]) {
+    for (const before of [
+      `${RECORDS}; ${options}`,
+      `${GROUP}; ${options}; XJOBSET q workers job`,
+      `${recreated}; ${options}`,
+    ]) {
+      await f.run(`DEL q; ${before}`)
+      await f.replay()
+      await f.run(SET_UP)
+      t.has(await f.config('q GROUP workers'), { orderby: 'orderKey', deadletter: 'q:dead' }, before)
+    }
+  }
 })
 
 t.test('a restored group delivers an entry from before the records', async t => {

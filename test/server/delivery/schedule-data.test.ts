@@ -148,7 +148,7 @@ t.test('a promoted replica has the fields, and knows the last run of a schedule'
 })
 
 t.test('a corrupt page of fields costs only its own jobs', SLOW, async t => {
-  const { f, get } = await jobRig(t)
+  const { f, get, counts } = await jobRig(t)
   await fill(f)
   const lost = 207
   await f.close(true)
@@ -162,6 +162,7 @@ t.test('a corrupt page of fields costs only its own jobs', SLOW, async t => {
   t.has(await get(`j${lost}`), { state: 'scheduled' })
   await f.close(true)
   await repair(t, f)
+  t.has(await counts(), { scheduled: ALL.length - 1 })
   f.pass(2 * HOUR_MS)
   t.same(await added(f), ALL.toSpliced(lost, 1))
   t.equal(await f.run(`XJOBADD s 0 job j${lost}`), 1)

@@ -13,6 +13,8 @@ import { PackedStream } from '../../../types/stream/stream-api.js'
 import type { Count, Pending, StreamGroup, WireSlice } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
+import { jobsToChange } from '../jobs/job-store.js'
+import { keepInheritedLetterStream } from '../jobs/letter-streams.js'
 import { TextRoom } from '../jobs/text-room.js'
 import { awaitsCheck, CHECK_POLL_MS } from '../prefix/unchecked.js'
 import { attemptErrorOf, deadLetter, deathOf } from './dead-letters.js'
@@ -75,7 +77,8 @@ function giveUp(outcome: PolicyOutcome, failure: Failure, entry: WireSlice): voi
   const { id, deliveries, consumer, reason } = failure
   const hasClaim = jobsOfGroup(target.stream, target.group) !== undefined
   const error = hasClaim && failure.error ? new TextRoom(ctx).cut(failure.error) : failure.error
-  if (deadLetter(outcome, { ...failure, error }, entry)) return
+  if (deadLetter(outcome, { ...failure, error }, entry))
+    return keepInheritedLetterStream(ctx, jobsToChange(ctx, target.key, target.stream, target.group))
   // It leaves its lane, so that a target that refuses does not stall the source.
   const hold = { queue: Queue.Dead, dueMs: 0, consumer, reason, error }
   outcome.withJob(id, deathOf(failure, LETTER.WAITS), () => outcome.hold(id, deliveries, hold, ''))

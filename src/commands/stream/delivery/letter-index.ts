@@ -3,19 +3,20 @@
 
 import { equalIds, getId, ID_MIN, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { jsCrc32c } from '../../../native/crc32c.js'
 import { keyOf } from '../../../types/stream/scheduler/keys.js'
 import type { Stream } from '../../../types/stream/stream-api.js'
 
 /** About 20 MB of heap, so only the latest stream keeps its index. */
 const LETTERS_MAX = 250_000
+const FNV_PRIME = 16_777_619
 
 const indexes = new WeakMap<Stream, LetterIndex>()
 let latest: WeakRef<Stream> | undefined
 
 /** A small integer. Letters of different origins may share one. */
 export function originHash(stream: Buffer, group: Buffer): number {
-  return (Math.imul(jsCrc32c(stream, 0, stream.length), 31) ^ jsCrc32c(group, 0, group.length)) >>> 2
+  const step = (hash: number, byte: number): number => Math.imul(hash ^ byte, FNV_PRIME)
+  return group.reduce(step, stream.reduce(step, stream.length)) >>> 2
 }
 
 export class LetterIndex {

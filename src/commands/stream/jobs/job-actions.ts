@@ -5,12 +5,10 @@ import { ReplyError } from '../../../base/errors.js'
 import { isFinalState, JOB_STATES } from '../../../base/job-limits.js'
 import type { JobState } from '../../../base/job-limits.js'
 import type { Candidate } from '../../../types/stream/jobs/job-order.js'
-import { detached, letterIdOf } from '../../../types/stream/jobs/job-record.js'
+import { detached } from '../../../types/stream/jobs/job-record.js'
 import type { JobRecord } from '../../../types/stream/jobs/job-record.js'
 import type { JobStatus } from '../../../types/stream/jobs/job-status.js'
 import { deadByEntry, isRetryPosition } from '../../../types/stream/jobs/retry-order.js'
-import { requireKeyAccess } from '../../acl/implied-access.js'
-import { checkDeadLetterSlot } from '../../cluster/restrictions.js'
 import { requireDiskRoom, requireMemoryRoom } from '../../shared/room.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
@@ -21,17 +19,17 @@ import { takeInRange, writeValue } from '../stream-policy.js'
 import { takeJobId, takeOnceToken, takeOwnToken } from './job-arguments.js'
 import { catchUp } from './job-catch-up.js'
 import { JOB_COMMAND, jobsNeeded } from './job-config.js'
-import { FILTER_SYNTAX, matches, takeFilter } from './job-filter.js'
+import { FILTER_SYNTAX, matches, selectsAll, takeFilter } from './job-filter.js'
 import type { JobFilter } from './job-filter.js'
-import { QueueLetters } from './job-letters.js'
 import { once, revokeTokens } from './job-once.js'
 import type { Result } from './job-once.js'
 import { promoteJobs } from './job-promote.js'
 import { removeJobs } from './job-removal.js'
 import { retryJobs } from './job-retry.js'
-import { JobReader, JobScan, takeCursor } from './job-scan.js'
+import { JobReader, JobScan, NO_CURSOR, takeCursor } from './job-scan.js'
 import type { JobStream } from './job-store.js'
 import { jobsPerStep } from './job-timer.js'
+import { forgetMissing } from './letter-sync.js'
 
 const IDS_MAX = 256
 /** Bounds a removal by ID, since a reused ID may have died any number of times. */
@@ -74,11 +72,6 @@ function actOn(ctx: CommandContext, target: JobStream, { kind }: Action, list: r
   if (kind === 'retry' && ctx.mayBlock && list.some(job => detached(job) !== undefined)) {
     requireMemoryRoom(ctx)
     requireDiskRoom(ctx)
-  }
-  const { key } = new QueueLetters(ctx, target)
-  if (key !== undefined && list.some(job => letterIdOf(job) !== undefined)) {
-    checkDeadLetterSlot(ctx, target.key, key)
-    requireKeyAccess(ctx, ctx.request.text(0), key, 'RW')
   }
   if (kind === 'retry') return retryJobs(ctx, target, list)
   const removed = kind === 'whole' ? list : list.filter(job => detached(job) !== undefined)
@@ -135,6 +128,9 @@ function actOnStep(ctx: CommandContext, target: JobStream, action: Action): Resu
   const { items, next } = scan.step(jobsPerStep(ctx), read, candidates)
   const list = items.map(({ job }) => job)
   const [count, handled] = actOn(ctx, target, action, list)
+  // Whoever removes all dead jobs does not want back those whose letters are missing.
+  const endsAllDead = kind !== 'retry' && next === NO_CURSOR && selectsAll('dead', filter!)
+  if (endsAllDead && forgetMissing(ctx, target)) return [count, scan.cursorAt()]
   return [count, handled === items.length ? next : scan.cursorAt(items[handled - 1].position)]
 }
 

@@ -9,10 +9,10 @@ import { JOB_STATE } from '../../../types/stream/jobs/job-records.js'
 import { Queue } from '../../../types/stream/scheduler/hold.js'
 import type { CommandContext } from '../../table/context.js'
 import { cancelJobs } from './job-events.js'
-import { QueueLetters } from './job-letters.js'
 import { changeJobs, inPlaceOfTimer, reserveRows } from './job-store.js'
-import type { JobStream } from './job-store.js'
+import type { JobChange, JobStream } from './job-store.js'
 import { syncLetters } from './letter-sync.js'
+import { QueueLetters } from './queue-letters.js'
 import { findRemoved } from './removed-jobs.js'
 
 export const INDEX_BATCH = 1024
@@ -25,15 +25,15 @@ const LONG_LETTERS = 256
 const LONG_LETTER_BYTES = 1 << 20
 
 /** Takes one step. Returns true if nothing is left to do. @throws PageMiss, ReplyError */
-export function catchUpOnce(ctx: CommandContext, target: JobStream, isTimer = false): boolean {
+export function catchUpOnce(ctx: CommandContext, target: JobStream): boolean {
   const { key, jobs } = target
   if (jobs.lastIndexed < jobs.lastEnding) {
     indexOldJobs(ctx, target)
     return false
   }
   // A corrupt dead-letter stream must not stop the queue's timer.
-  if (!unlessCorrupt(() => syncLetters(ctx, target, isTimer), true)) return false
-  if (!jobs.letters?.foreign || jobs.policy.counter(JOB_STATE.LETTERS_READ) > 0) return true
+  if (!unlessCorrupt(() => syncLetters(ctx, target), true)) return false
+  if (jobs.letters?.isComplete !== true || jobs.policy.counter(JOB_STATE.LETTERS_READ) > 0) return true
   const { length = 0, entryBytes = 0 } = new QueueLetters(ctx, target).source ?? {}
   if (length <= LONG_LETTERS && entryBytes <= LONG_LETTER_BYTES) return true
   reserveRows(ctx, target, 0)
@@ -43,8 +43,8 @@ export function catchUpOnce(ctx: CommandContext, target: JobStream, isTimer = fa
   return true
 }
 
-function indexOldJobs(ctx: CommandContext, target: JobStream): void {
-  const { key, stream, jobs } = target
+/** The size of the next batch, and what its dead jobs have to learn about their letters. */
+function nextOldJobs({ stream, jobs }: JobStream): { count: number; changes: JobChange[] } {
   const { misses } = stream.rows
   const delivery = stream.group(jobs.group)?.delivery
   const count = Math.min(INDEX_BATCH, Math.ceil((INDEX_BATCH_BYTES * (jobs.count + 1)) / (jobs.bytes + 1)))
@@ -57,12 +57,36 @@ function indexOldJobs(ctx: CommandContext, target: JobStream): void {
     if (delivery.scheduler.holdOf(id)?.queue === Queue.Dead) return { before, after: withLetter(before!, LETTER.WAITS) }
     return delivery.policy.deadLetter === undefined ? { before, after: withLetter(before!, LETTER.DISCARDED) } : []
   })
+  return { count, changes }
+}
+
+function indexOldJobs(ctx: CommandContext, target: JobStream): void {
+  const { key, stream, jobs } = target
+  const { misses } = stream.rows
+  const { count, changes } = nextOldJobs(target)
   reserveRows(ctx, target, 0)
   changeJobs(ctx, target, changes, () => {
     misses.disarm()
     misses.blocking(() => jobs.indexNext(count))
     ctx.sideEffect(ctx.db.index, ['XCFGRESTORE', key, 'INDEXJOBS', count])
   })
+}
+
+/**
+ * A primary that has received old jobs as a replica has indexed them at once, and journals no steps for its own
+ * replicas. The indexes follow from the records, so a replica builds them alone, up to a record that has to change.
+ */
+function indexOnReplica(target: JobStream): void {
+  const { stream, jobs } = target
+  const { attempt, misses } = stream.rows
+  const { hasUnjournaled } = attempt.changes
+  for (let step = 0; step < COMMAND_STEPS && jobs.lastIndexed < jobs.lastEnding; step++) {
+    const { count, changes } = nextOldJobs(target)
+    if (changes.length > 0) return
+    misses.disarm()
+    jobs.indexNext(count)
+    attempt.changes.hasUnjournaled = hasUnjournaled
+  }
 }
 
 /**
@@ -81,7 +105,9 @@ export function catchUp(ctx: CommandContext, target: JobStream, needsEnded: bool
   })
   // Without disk space, a removal must work on the jobs that are indexed already.
   if (isDone || (!mayChange && ctx.request.is(0, 'XJOBREMOVE'))) return
-  const lacksLetters = jobs.letters?.isComplete === false && jobs.policy.counter(JOB_STATE.LETTERS_READ) === 0
+  if (ctx.server.replication.isReplica) indexOnReplica(target)
+  const { isComplete = true, hasAdopted = false } = jobs.letters ?? {}
+  const lacksLetters = !isComplete && (hasAdopted || jobs.policy.counter(JOB_STATE.LETTERS_READ) === 0)
   if (lacksLetters || jobs.lastIndexed < jobs.lastEnding) {
     throw new ReplyError("TRYAGAIN the server is indexing the queue's ended jobs")
   }

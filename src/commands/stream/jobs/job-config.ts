@@ -3,7 +3,7 @@
 import { quoting, ReplyError, replyErrors, unlessCorrupt } from '../../../base/errors.js'
 import { KEEP_MS_DEFAULT } from '../../../base/job-limits.js'
 import { RESTORED_ENDING_MAX } from '../../../types/stream/jobs/job-record.js'
-import { JOB_COUNTERS, JOB_STATE, JobRecords } from '../../../types/stream/jobs/job-records.js'
+import { BORN_CURRENT, JOB_COUNTERS, JOB_STATE, JobRecords } from '../../../types/stream/jobs/job-records.js'
 import type { JobSettings } from '../../../types/stream/jobs/job-records.js'
 import { decodeRow, storeRow } from '../../../types/stream/jobs/job-rows.js'
 import type { JobRow } from '../../../types/stream/jobs/job-rows.js'
@@ -21,10 +21,11 @@ import { setPolicy } from '../stream-options.js'
 import { EFFECT_FRAMING_BYTES, ensureStreamPolicy, takeInRange, writeFields } from '../stream-policy.js'
 import { takeBounded } from './job-arguments.js'
 import { INDEX_BATCH } from './job-catch-up.js'
-import { QueueLetters } from './job-letters.js'
 import type { JobStream } from './job-store.js'
 import { JOB_BATCH, RECEIPT_BATCH } from './job-timer.js'
+import { LETTER_STREAMS_MAX } from './letter-streams.js'
 import { withChoices } from './open-defaults.js'
+import { QueueLetters } from './queue-letters.js'
 import { takeKeepMs } from './queue-options.js'
 import { addRenamedQueue, QUEUE_NAME_BYTES_MAX } from './renamed-queues.js'
 
@@ -54,12 +55,20 @@ export function configureJobs(ctx: CommandContext, key: string, settings: JobSet
   new JobRecords(ensureStreamPolicy(ctx, key, stream)).configure(settings)
 }
 
+/** After the effect that has turned the records on. */
+export function markNewQueue(ctx: CommandContext, key: string): void {
+  setJobCounter(ctx, key, JOB_STATE.LETTERS_READ, BORN_CURRENT)
+  ctx.effect('XCFGRESTORE', key, 'COUNTER', JOB_STATE.LETTERS_READ, BORN_CURRENT)
+}
+
 /** A queue's default MAXAGE follows KEEP. */
 function setRecords(ctx: CommandContext, key: string, settings: JobSettings): void {
-  ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
+  const isNew = !ctx.replaying && jobsOf(streamToWrite(ctx, key)) === undefined
+  ctx.reserveEffects(2 * (EFFECT_FRAMING_BYTES + key.length))
   withChoices(ctx, { key, group: settings.group, keywords: [] }, open => {
     configureJobs(ctx, key, settings)
     ctx.effect(ctx.request.encoded())
+    if (isNew) markNewQueue(ctx, key)
     const stream = pagedStream(ctx, key)!
     const { keepMs } = settings
     const { maxage = keepMs } = stream.limits!
@@ -140,8 +149,8 @@ export function setJobCounter(ctx: CommandContext, key: string, name: string, va
     throw new ReplyError(`ERR ${name} cannot decrease, or exceed ${RESTORED_ENDING_MAX}`)
   }
   const isExpiry = name === JOB_STATE.KEEP_DEAD
-  const letterKey = isExpiry && jobsOf(stream) ? new QueueLetters(ctx, jobsNeeded(key, stream)).key : undefined
-  if (letterKey !== undefined) requireKeyAccess(ctx, ctx.request.text(0), letterKey, 'W')
+  const letterKeys = isExpiry && jobsOf(stream) ? new QueueLetters(ctx, jobsNeeded(key, stream)).keys : []
+  for (const letterKey of letterKeys) requireKeyAccess(ctx, ctx.request.text(0), letterKey, 'W')
   ensureStreamPolicy(ctx, key, stream).setCounter(name, value)
   if (isExpiry) stream.policy!.wakeAt(0)
 }
@@ -165,6 +174,7 @@ export function parseJobState(a: Args): ((ctx: CommandContext, key: string) => v
     const name = takeBounded(a, 'the name', QUEUE_NAME_BYTES_MAX)
     return (ctx, key) => addRenamedQueue(ctx, key, name)
   }
+  if (a.take('LETTERSTREAMS')) return parseLetterStreams(a)
   if (a.take('INDEXJOBS')) {
     const count = takeInRange(a, 'INDEXJOBS', 1, INDEX_BATCH)
     return (ctx, key) => jobsNeeded(key, streamToWrite(ctx, key)).jobs.indexNext(count)
@@ -178,6 +188,17 @@ export function parseJobState(a: Args): ((ctx: CommandContext, key: string) => v
     return (ctx, key) => setJobCounter(ctx, key, name, value)
   }
   return a.take('JOBS') ? parseRows(a) : undefined
+}
+
+function parseLetterStreams(a: Args): (ctx: CommandContext, key: string) => void {
+  if (a.remaining > LETTER_STREAMS_MAX)
+    throw new ReplyError(`ERR LETTERSTREAMS takes at most ${LETTER_STREAMS_MAX} keys`)
+  const keys = [...new Set(Array.from({ length: a.remaining }, () => a.text()))]
+  return (ctx, key) => {
+    const { jobs } = jobsNeeded(key, streamToWrite(ctx, key))
+    for (const letterKey of keys) requireKeyAccess(ctx, 'XCFGRESTORE', letterKey, 'RW')
+    jobs.setLetterStreams(keys)
+  }
 }
 
 function parseRows(a: Args): (ctx: CommandContext, key: string) => void {

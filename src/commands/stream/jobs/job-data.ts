@@ -17,8 +17,8 @@ import type { WireSlice } from '../../../types/stream/stream-api.js'
 import { requireKeyAccess } from '../../acl/implied-access.js'
 import type { CommandContext } from '../../table/context.js'
 import { NAME_FIELD, tenantFieldOf, valueIndex } from './job-arrival.js'
-import { QueueLetters } from './job-letters.js'
 import type { JobStream } from './job-store.js'
+import { QueueLetters } from './queue-letters.js'
 
 export function fieldsOfEntry(entry: WireSlice): Buffer {
   return entry.bytes.subarray(startOfFields(entry), entry.to)
@@ -43,9 +43,8 @@ export function ownFieldsOf({ stream }: JobStream, job: JobRecord): Buffer | und
 export function fieldsOf(ctx: CommandContext, target: JobStream, job: JobRecord): Buffer | undefined {
   const fields = ownFieldsOf(target, job)
   if (fields !== undefined || letterIdOf(job) === undefined) return fields
-  const letters = new QueueLetters(ctx, target)
-  if (letters.key !== undefined) requireKeyAccess(ctx, ctx.request.text(0), letters.key, 'R')
-  const letter = letters.of(job)
+  const letter = new QueueLetters(ctx, target).of(job)
+  if (letter !== undefined) requireKeyAccess(ctx, ctx.request.text(0), letter.sourceKey, 'R')
   return letter && fieldsOfEntry(sliceOfEntry(letter.entry))
 }
 

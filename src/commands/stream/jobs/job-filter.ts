@@ -44,6 +44,11 @@ function takeState(a: Args): JobState {
   return state
 }
 
+export function selectsAll(state: JobState, filter: JobFilter): boolean {
+  const isAnyTime = filter.sinceMs === 0 && filter.untilMs === TIME_MS_MAX
+  return filter.state === state && isAnyTime && TEXTS.every(name => filter[name] === undefined)
+}
+
 /** All but the state. @param labels is called only if the filter needs them */
 export function matches(filter: JobFilter, job: JobRecord, labels: (job: JobRecord) => JobLabels): boolean {
   const { tenant, name, error, cause } = filter

@@ -1,7 +1,6 @@
-// A queue's view of its dead-letter stream, and what a redrive or a deletion of letters does to job records.
+// What a redrive or a deletion of letters does to job records.
 
-import { unlessCorrupt } from '../../../base/errors.js'
-import { equalIds, formatId } from '../../../base/stream-id.js'
+import { formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { fieldOf, sliceOfEntry } from '../../../types/stream/delivery/entry-fields.js'
 import {
@@ -9,22 +8,18 @@ import {
   entryLocation,
   isJobIdLength,
   LETTER,
-  letterIdOf,
   newJob,
   withLetter,
 } from '../../../types/stream/jobs/job-record.js'
 import type { JobRecord } from '../../../types/stream/jobs/job-record.js'
 import type { JobRecords } from '../../../types/stream/jobs/job-records.js'
-import { jobsOf, jobsOfGroup } from '../../../types/stream/jobs/job-status.js'
-import { RENAMED_QUEUES } from '../../../types/stream/prefix/letter-origins.js'
-import { letterTargetOf } from '../../../types/stream/prefix/resolve.js'
+import { jobsOfGroup } from '../../../types/stream/jobs/job-status.js'
 import type { StreamGroup, StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
-import { originalOf, originsOf } from '../delivery/dead-letters.js'
-import type { Letter, Original } from '../delivery/dead-letters.js'
+import type { Original } from '../delivery/dead-letters.js'
 import type { KeyedGroup } from '../delivery/group-changes.js'
 import { changeJobs, jobsToChange } from './job-store.js'
-import type { JobChange, JobStream } from './job-store.js'
+import type { JobChange } from './job-store.js'
 
 /** Undefined unless the entry has a valid job ID. */
 export function jobIdOfEntry(jobs: JobRecords, entry: WireSlice): string | undefined {
@@ -35,68 +30,6 @@ export function jobIdOfEntry(jobs: JobRecords, entry: WireSlice): string | undef
 /** The letter of an entry without a job ID goes by that entry's ID. */
 export function jobIdOfLetter(jobs: JobRecords, { id, entry }: Original): string {
   return jobIdOfEntry(jobs, sliceOfEntry(entry)) ?? formatId(id)
-}
-
-export function renamedQueuesOf(source: StreamValue): string[] {
-  return JSON.parse((source.record === undefined && source.policy?.value(RENAMED_QUEUES)) || '[]') as string[]
-}
-
-export class QueueLetters {
-  /** Undefined if the group has no DEADLETTER. */
-  readonly key: string | undefined
-  readonly #group: StreamGroup | undefined
-
-  constructor(
-    private readonly ctx: CommandContext,
-    private readonly target: JobStream,
-  ) {
-    this.#group = target.stream.group(target.jobs.group)
-    this.key = letterTargetOf(ctx.db, target.key, this.#group?.delivery?.policy)
-  }
-
-  /** Look it up anew after a change, which may have converted it. */
-  get source(): StreamValue | undefined {
-    return this.key === undefined ? undefined : this.#streamAt(this.key)
-  }
-
-  #streamAt(key: string): StreamValue | undefined {
-    const entry = this.ctx.db.peek(key)
-    return entry?.type === 'stream' ? (entry.value as StreamValue) : undefined
-  }
-
-  /** Undefined unless the job's letter exists. */
-  of(job: JobRecord): Letter | undefined {
-    const letterId = letterIdOf(job)
-    const letter = letterId && this.source?.get(letterId)
-    const original = letter && this.linked(job, letter)
-    return original && { ...original, letterId: letterId! }
-  }
-
-  /** The original, if the letter is the one that the record names. After a COPY it stays with the first queue. */
-  linked(job: JobRecord, letter: WireSlice): Original | undefined {
-    const { key, jobs } = this.target
-    const original = originalOf(letter, header => {
-      const origin = header.stream.latin1Slice()
-      const theirs = (): JobRecord | undefined => jobsOf(this.#streamAt(origin))?.ofLetter(letter.firstId)
-      return origin === key || unlessCorrupt(theirs, undefined)?.location !== job.location
-    })
-    const isSame = original && equalIds(entryIdOf(job) ?? original.id, original.id)
-    return isSame && (entryIdOf(job) !== undefined || jobIdOfLetter(jobs, original) === job.id) ? original : undefined
-  }
-
-  /** The original, if the queue has written the letter under its name, or under a former one that is free. */
-  own(letter: WireSlice): Original | undefined {
-    const { key, jobs } = this.target
-    const isTheirs = (name: string): boolean =>
-      name !== key &&
-      unlessCorrupt(() => jobsOf(this.#streamAt(name))?.ofLetter(letter.firstId), undefined) !== undefined
-    if (renamedQueuesOf(this.source!).some(isTheirs)) return undefined
-    return originalOf(letter, header => {
-      const origin = header.stream.latin1Slice()
-      if (header.group.latin1Slice() !== jobs.group) return false
-      return origin === key || (originsOf(this.#group!.delivery!).includes(origin) && !this.ctx.db.peek(origin))
-    })
-  }
 }
 
 /** Whether the job ID of a dead letter now has the record of another job. */

@@ -21,9 +21,11 @@ import { PolicyOutcome } from '../delivery/policy-outcome.js'
 import { pagedStream } from '../stream-arguments.js'
 import { EFFECT_FRAMING_BYTES } from '../stream-policy.js'
 import { unscheduleEntry } from '../stream-schedule.js'
-import { QueueLetters, withoutLetter } from './job-letters.js'
+import { withoutLetter } from './job-letters.js'
 import { changeJobs } from './job-store.js'
 import type { JobStream } from './job-store.js'
+import { bySource, QueueLetters } from './queue-letters.js'
+import type { FoundLetter } from './queue-letters.js'
 
 /** An upper bound for what one job adds to the journal, without keys and names. */
 const JOB_JOURNAL_BYTES = 1024
@@ -58,7 +60,8 @@ export function removeJobs(ctx: CommandContext, target: JobStream, list: readonl
   const group = stream.group(jobs.group)
   const scheduler = group?.delivery?.scheduler
   const source = new QueueLetters(ctx, target)
-  const [letterIds, entryIds, pendingIds]: StreamId[][] = [[], [], []]
+  const letters: FoundLetter[] = []
+  const [entryIds, pendingIds]: StreamId[][] = [[], []]
   stream.rows.misses.readFirst(list.length, i => {
     const job = list[i]
     const [id, letter, item] = [entryIdOf(job), source.of(job), scheduledItemOf(stream, job)]
@@ -66,13 +69,19 @@ export function removeJobs(ctx: CommandContext, target: JobStream, list: readonl
     const waits = id !== undefined && job.letter === LETTER.WAITS && scheduler?.holdOf(id)?.queue === Queue.Dead
     if (id !== undefined) scheduler?.preloadRemoval(id)
     if (item !== undefined) scheduledFields(stream.policy!, item)
-    if (letter !== undefined) letterIds.push(letter.letterId)
+    if (letter !== undefined) letters.push(letter)
     if (entryId !== undefined) entryIds.push(entryId)
     if (id !== undefined && (removal === 'whole' || waits) && group?.pending(id) !== undefined) pendingIds.push(id)
   })
+  if (removal !== 'expired') source.requireAccess(letters)
   if (group !== undefined) preloadPending(group, pendingIds)
-  const deletions = [deletionOf(ctx, key, entryIds), deletionOf(ctx, source.key!, letterIds)]
-  const nameBytes = EFFECT_FRAMING_BYTES + key.length + jobs.group.length + (source.key?.length ?? 0)
+  const deletions = [deletionOf(ctx, key, entryIds)]
+  for (const [sourceKey, part] of bySource(letters)) {
+    const ids = part.map(({ letterId }) => letterId)
+    deletions.push(deletionOf(ctx, sourceKey, ids))
+  }
+  const nameBytes =
+    EFFECT_FRAMING_BYTES + key.length + jobs.group.length + Math.max(0, ...source.keys.map(one => one.length))
   ctx.reserveEffects((list.length + 4) * (JOB_JOURNAL_BYTES + nameBytes))
   // The records go first. Otherwise each would be rewritten as cancelled, which a full disk has no room for.
   changeJobs(ctx, target, list.map(removal === 'letters' ? withoutLetter : before => ({ before, after: undefined })))
@@ -88,7 +97,7 @@ export function removeJobs(ctx: CommandContext, target: JobStream, list: readonl
         if (group.pending(id)!.owner === undefined) outcome.ack(id)
         else outcome.mark(id, CANCELLED)
       }
-      countDeleted(outcome, letterIds.length)
+      countDeleted(outcome, letters.length)
     })
   }
   for (const remove of deletions) remove?.()

@@ -6,17 +6,19 @@ import { entryIdOf, entryLocation, LETTER } from '../../../types/stream/jobs/job
 import type { JobRecord } from '../../../types/stream/jobs/job-record.js'
 import { HOLD_NEW, Queue } from '../../../types/stream/scheduler/hold.js'
 import type { CommandContext } from '../../table/context.js'
-import type { Letter, Original } from '../delivery/dead-letters.js'
+import type { Original } from '../delivery/dead-letters.js'
 import { PolicyOutcome } from '../delivery/policy-outcome.js'
 import { lettersThatFit, redrivenBytes, returnLetters, takesBack } from '../delivery/redrive.js'
 import { groupOf } from '../stream-arguments.js'
-import { QueueLetters, reopenJobs } from './job-letters.js'
+import { reopenJobs } from './job-letters.js'
 import type { JobStream } from './job-store.js'
+import { bySource, QueueLetters } from './queue-letters.js'
+import type { FoundLetter } from './queue-letters.js'
 
 interface Retry {
   /** In the caller's list. */
   readonly index: number
-  readonly original: Original | Letter
+  readonly original: Original | FoundLetter
 }
 
 /**
@@ -55,8 +57,9 @@ export function retryJobs(ctx: CommandContext, target: JobStream, list: readonly
   const originals = fitting.map(({ original }) => original)
   const letters = originals.filter(one => 'letterId' in one).sort((a, b) => compareIds(a.letterId, b.letterId))
   const waiting = originals.filter(one => !('letterId' in one))
+  source.requireAccess(letters)
   ctx.reserveEffects(originals.reduce((sum, original) => sum + 2 * bytesOf(original), 0))
-  if (letters.length > 0) returnLetters(ctx, { key, group: group.name, sourceKey: source.key! }, letters)
+  for (const [sourceKey, part] of bySource(letters)) returnLetters(ctx, { key, group: group.name, sourceKey }, part)
   PolicyOutcome.record(ctx, { key, stream, group }, outcome =>
     reopenJobs(ctx, outcome.target, waiting, () => {
       for (const { id, entry } of waiting) {

@@ -15,10 +15,10 @@ import { isDepleted, limitsConsumers } from '../delivery/disk-limits.js'
 import { EFFECT_FRAMING_BYTES } from '../stream-policy.js'
 import { catchUpOnce } from './job-catch-up.js'
 import { cancelJobs } from './job-events.js'
-import { QueueLetters } from './job-letters.js'
 import { removeJobs } from './job-removal.js'
 import { changeJobs, jobsToChange } from './job-store.js'
 import type { JobStream } from './job-store.js'
+import { QueueLetters } from './queue-letters.js'
 import { findRemoved } from './removed-jobs.js'
 
 /** Each may change a page of its own. */
@@ -40,9 +40,8 @@ export function runJobTimer(ctx: CommandContext, key: string, stream: StreamValu
   const target = jobsToChange(ctx, key, stream)
   if (target === undefined) return Infinity
   const expiryMs = Math.min(expireAtPace(ctx, target), expireDead(ctx, target), expireReceipts(ctx, target))
-  const isCaughtUp = isDepleted(ctx) || catchUpOnce(ctx, target, true)
-  const idleMs = target.jobs.policy.tree(JOB_TREE.LETTERS).count > 0 ? LETTER_POLL_MS : Infinity
-  const pollMs = target.jobs.letters?.isOutdated === true ? JOB_TIMER_DELAY_MS : idleMs
+  const isCaughtUp = isDepleted(ctx) || catchUpOnce(ctx, target)
+  const pollMs = target.jobs.policy.tree(JOB_TREE.LETTERS).count > 0 ? LETTER_POLL_MS : Infinity
   return Math.min(expiryMs, ctx.nowMs + (isCaughtUp ? pollMs : 0), sweep(ctx, target))
 }
 
@@ -89,8 +88,7 @@ function expireReceipts(ctx: CommandContext, { key, jobs: { receipts } }: JobStr
 function expireDead(ctx: CommandContext, target: JobStream): number {
   const { jobs } = target
   if (jobs.keepDeadMs === 0) return Infinity
-  const { length = 0, entryBytes = 0 } = new QueueLetters(ctx, target).source ?? {}
-  const countMax = Math.min(jobsPerStep(ctx), Math.ceil((JOB_BATCH_BYTES * (length + 1)) / (entryBytes + 1)))
+  const countMax = Math.min(jobsPerStep(ctx), new QueueLetters(ctx, target).countIn(JOB_BATCH_BYTES))
   const expired: JobRecord[] = []
   let nextMs = Infinity
   for (const { key, value } of jobs.policy.tree(JOB_TREE.DEAD).from()) {

@@ -1,8 +1,8 @@
 // Tracks the open options of a queue: those that nobody has set or cleared, so that a set-up may give them their
 // defaults. The two retention limits stay open afterwards, because their defaults depend on KEEP and DROP.
 //
-// The list usually follows from the settings, and must do so for queues of 1.3.0 and from stream files. It is stored
-// only where the settings would mislead. Layout: docs/format/jobs.md.
+// The list usually follows from the settings, and is stored only where they would mislead. For a queue from before
+// format version 15, the settings also have to tell whether it was set up. Layout: docs/format/jobs.md.
 
 import { isDeepStrictEqual } from 'node:util'
 import { unlessCorrupt } from '../../../base/errors.js'
@@ -56,8 +56,9 @@ function storedList(stream: StreamValue): string[] | undefined {
   return queueGroupOf(stream)?.policy?.value(OPEN_DEFAULTS)?.split(' ')
 }
 
-/** Whether the queue has a combination of values that hardly anything but a set-up gives it. */
+/** Whether a legacy queue has a combination of values that hardly anything but a set-up gives it. */
 function looksSetUp(stream: StreamValue): boolean {
+  if (!jobsOf(stream)!.isLegacy) return false
   const options = optionsOf(ownSettings(queueGroupOf(stream)?.delivery?.policy))
   const matches = TELLTALE_OPTIONS.filter(name => options[name] === QUEUE_POLICY[name]).length
   const common = COMMON_OPTIONS.filter(name => isDeepStrictEqual(options[name], QUEUE_POLICY[name])).length
@@ -75,6 +76,23 @@ export function openDefaultsOf(stream: StreamValue): string[] {
   if (stored !== undefined) return [...unset, ...limits].filter(keyword => stored.includes(keyword))
   if (looksSetUp(stream)) return limits
   return limits.includes('MAXBYTES') ? [...unset, ...limits] : unset
+}
+
+/**
+ * The arguments of the XCFGSET commands that close the same options in a copy, which has got the settings but not the
+ * list. @throws PageMiss
+ */
+export function choicesOf(stream: StreamValue): (string | number)[][] {
+  const group = queueGroupOf(stream)
+  if (group === undefined || jobsOf(stream)!.isLegacy) return []
+  const open = openDefaultsOf(stream)
+  const closing = (keywords: string[]): (string | number)[] =>
+    keywords.flatMap(keyword =>
+      open.includes(keyword) ? [] : [keyword, stream.policy!.settings[keyword.toLowerCase()] ?? 'NONE'],
+    )
+  const ofGroup = closing(unsetOptions(group.delivery?.policy))
+  const ofStream = closing([...unsetLimits(stream.limits), ...limitsAtDefault(stream)])
+  return [ofStream, ofGroup.length === 0 ? [] : ['GROUP', group.name, ...ofGroup]].filter(args => args.length > 0)
 }
 
 /** Makes openDefaultsOf() return `open`, and writes nothing if it already does. */

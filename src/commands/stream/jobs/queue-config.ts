@@ -20,14 +20,14 @@ import { setPolicy } from '../stream-options.js'
 import { writeFields } from '../stream-policy.js'
 import { findGroupStart, FROM_THE_START } from './group-restore.js'
 import type { GroupStart } from './group-restore.js'
-import { configureJobs, keepDeadField, setJobCounter } from './job-config.js'
+import { configureJobs, keepDeadField, markNewQueue, setJobCounter } from './job-config.js'
 import { keepOpen, limitsAtDefault } from './open-defaults.js'
 import type { QueueConfig } from './queue-options.js'
 import { planQueue } from './queue-plan.js'
 import type { QueuePlan } from './queue-plan.js'
 
 /** The effects of a set-up apart from skips, and an upper bound for one skip in the journal. */
-const EFFECTS_MAX = 9
+const EFFECTS_MAX = 10
 const SKIP_BYTES = 32
 
 /** Replies too. */
@@ -38,8 +38,10 @@ export function setQueueConfig(ctx: CommandContext, key: string, config: QueueCo
   requireRights(ctx, key, plan)
   const jobs = jobsOf(found)
   const keepDeadMs = config.keepDeadMs === (jobs?.keepDeadMs ?? 0) ? undefined : config.keepDeadMs
-  const letterKey = letterTargetOf(ctx.db, key, found?.group(settings.group)?.delivery?.policy)
-  if (keepDeadMs !== undefined && letterKey !== undefined) requireKeyAccess(ctx, 'XCFGSET', letterKey, 'W')
+  if (keepDeadMs !== undefined) {
+    const letterKey = letterTargetOf(ctx.db, key, found?.group(settings.group)?.delivery?.policy)
+    for (const one of [letterKey ?? [], jobs?.letterStreams ?? []].flat()) requireKeyAccess(ctx, 'XCFGSET', one, 'W')
+  }
   if (plan.createsGroup) requireRoom(ctx, key, found)
   const start = plan.createsGroup && jobs !== undefined ? findGroupStart(found!, jobs) : FROM_THE_START
   const effectBytes = STREAM_BYTES + key.length + settings.group.length
@@ -49,6 +51,7 @@ export function setQueueConfig(ctx: CommandContext, key: string, config: QueueCo
   if (plan.setsRecords) {
     configureJobs(ctx, key, settings)
     ctx.effect('XJOBSET', key, settings.group, settings.field, 'KEEP', settings.keepMs)
+    if (jobs === undefined) markNewQueue(ctx, key)
     ctx.signalModified(key)
     ctx.notify('t', 'xjobset', key)
   }

@@ -7,8 +7,8 @@ import type { StreamValue } from '../../../types/stream/stream-value.js'
 import type { CommandContext } from '../../table/context.js'
 import { streamNeeded } from '../stream-idempotence.js'
 import { EFFECT_FRAMING_BYTES, ensureStreamPolicy } from '../stream-policy.js'
-import { QueueLetters, renamedQueuesOf } from './job-letters.js'
 import { jobsToChange } from './job-store.js'
+import { QueueLetters, renamedQueuesOf } from './queue-letters.js'
 
 const NAMES_MAX = 64
 export const QUEUE_NAME_BYTES_MAX = 1024
@@ -25,11 +25,13 @@ export function noteRenamedQueue(ctx: CommandContext, key: string, stream: Strea
   const target = jobsToChange(ctx, key, stream)
   if (target === undefined || key.length > QUEUE_NAME_BYTES_MAX) return
   ctx.journalRequest?.()
-  unlessCorrupt(() => {
-    const { key: letterKey, source } = new QueueLetters(ctx, target)
-    if (letterKey === undefined || !source?.length || !ctx.db.mayChange(letterKey)) return
-    if (!ctx.reserveSideEffect(EFFECT_FRAMING_BYTES + letterKey.length + key.length)) return
-    ctx.db.fenced(letterKey, () => addRenamedQueue(ctx, letterKey, key))
-    ctx.effect('XCFGRESTORE', letterKey, 'RENAMED', key)
-  }, undefined)
+  const letters = unlessCorrupt(() => new QueueLetters(ctx, target), undefined)
+  for (const letterKey of letters?.keys ?? []) {
+    unlessCorrupt(() => {
+      if (!letters!.streamAt(letterKey)?.length || !ctx.db.mayChange(letterKey)) return
+      if (!ctx.reserveSideEffect(EFFECT_FRAMING_BYTES + letterKey.length + key.length)) return
+      ctx.db.fenced(letterKey, () => addRenamedQueue(ctx, letterKey, key))
+      ctx.effect('XCFGRESTORE', letterKey, 'RENAMED', key)
+    }, undefined)
+  }
 }

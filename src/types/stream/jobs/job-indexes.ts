@@ -20,6 +20,7 @@ export const JOB_TREE = {
   FAILURES: 16,
   HISTORY: 17,
   RECEIPTS: 18,
+  MISSING: 19,
 } as const
 
 /** The value of each item is the record's location. */
@@ -58,7 +59,7 @@ export const UNSUCCESSFUL_INDEXES: readonly JobIndex[] = [
   {
     tree: JOB_TREE.DEAD,
     name: 'dead list',
-    keyOf: job => (job.letter === LETTER.ABSENT ? undefined : deathKeyOf(job)),
+    keyOf: job => (job.letter === LETTER.ABSENT || job.missingMs > 0 ? undefined : deathKeyOf(job)),
   },
   {
     tree: JOB_TREE.LETTERS,
@@ -68,7 +69,12 @@ export const UNSUCCESSFUL_INDEXES: readonly JobIndex[] = [
   {
     tree: JOB_TREE.DETACHED,
     name: 'detached-ID index',
-    keyOf: job => (job.isDetached ? detachedPrefix(job.id) + deathKeyOf(job) : undefined),
+    keyOf: job => (job.isDetached && job.missingMs === 0 ? detachedPrefix(job.id) + deathKeyOf(job) : undefined),
+  },
+  {
+    tree: JOB_TREE.MISSING,
+    name: 'list of missing letters',
+    keyOf: ({ missingMs, location }) => (missingMs === 0 ? undefined : numberKey(missingMs) + location),
   },
 ]
 

@@ -9,7 +9,7 @@ import { ByteReader } from '../../../storage/pages/byte-reader.js'
 import { ByteWriter } from '../../../storage/pages/byte-writer.js'
 import { putU48 } from '../../../storage/row.js'
 import { SCHEDULE_KEY_BYTES } from '../policy/schedule.js'
-import { idIn, NUMBER_BYTES, sectionKey } from '../scheduler/keys.js'
+import { idIn, NUMBER_BYTES, numberIn, numberKey, sectionKey } from '../scheduler/keys.js'
 
 export const ATTEMPT_MAX = 2 ** 32 - 1
 export const LABEL_BYTES_MAX = 1024
@@ -69,6 +69,8 @@ export interface JobRecord {
   readonly failures: string
   /** The ID of its dead letter as a key, or a value of LETTER. */
   readonly letter: string
+  /** Since when the letter with that ID cannot be found, in Unix ms; else 0. The job is not counted meanwhile. */
+  readonly missingMs: number
   /** The job is dead, and its record has expired or its ID was reused. The record lasts as long as the letter. */
   readonly isDetached: boolean
 }
@@ -97,6 +99,7 @@ export function newJob(id: string, location: string, addedMs: number, labels?: J
     failedMs: 0,
     failures: '',
     letter: LETTER.ABSENT,
+    missingMs: 0,
     isDetached: false,
   }
 }
@@ -129,8 +132,9 @@ export function scheduleTokenOf({ location }: JobRecord): Buffer | undefined {
   return location[0] === PLACE.SCHEDULED_BY_TIME ? Buffer.from(location.slice(1), 'latin1') : undefined
 }
 
-export function letterIdOf({ letter }: JobRecord): StreamId | undefined {
-  return letter.length === STREAM_ID_BYTES ? idIn(letter, 0) : undefined
+/** Undefined while the letter is missing. */
+export function letterIdOf({ letter, missingMs }: JobRecord): StreamId | undefined {
+  return letter.length === STREAM_ID_BYTES && missingMs === 0 ? idIn(letter, 0) : undefined
 }
 
 /** What stays of an ended job that gives up its ID. */
@@ -140,7 +144,8 @@ export function detached(job: JobRecord): JobRecord | undefined {
 
 /** What stays of a dead job with this value of `letter`. */
 export function withLetter(job: JobRecord, letter: string): JobRecord | undefined {
-  return job.isDetached ? detached({ ...job, letter }) : { ...job, letter }
+  const after = { ...job, letter, missingMs: 0 }
+  return job.isDetached ? detached(after) : after
 }
 
 function varintBytes(value: number): number {
@@ -193,7 +198,7 @@ function encodeExtension(job: JobRecord): Buffer | undefined {
   writer.varint(job.revision)
   writer.varint(job.failedMs)
   writer.sizedText(job.failures)
-  writer.sizedText(job.letter)
+  writer.sizedText(job.missingMs === 0 ? job.letter : job.letter + numberKey(job.missingMs))
   for (const label of [name, tenant]) {
     writer.u8(label === undefined ? 0 : 1)
     if (label !== undefined) writer.sizedText(label)
@@ -230,7 +235,9 @@ function decodeExtension(reader: ByteReader, job: JobDraft): boolean {
   job.revision = reader.varint()
   job.failedMs = reader.varint()
   const failures = (job.failures = reader.sizedText())
-  const letter = (job.letter = reader.sizedText())
+  const stored = reader.sizedText()
+  if (stored.length === STREAM_ID_BYTES + NUMBER_BYTES) job.missingMs = numberIn(stored.slice(STREAM_ID_BYTES))
+  const letter = (job.letter = job.missingMs === 0 ? stored : stored.slice(0, STREAM_ID_BYTES))
   const name = reader.u8() === 0 ? undefined : reader.sizedText()
   const tenant = reader.u8() === 0 ? undefined : reader.sizedText()
   job.labels &&= { name, tenant }

@@ -8,6 +8,7 @@
 import { assert } from '../../../base/assert.js'
 import type { BulkValue } from '../../../base/bulk.js'
 import { unlessCorrupt } from '../../../base/errors.js'
+import { getId, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { getU48 } from '../../../storage/row.js'
 import type { ItemTree } from '../policy/item-tree.js'
@@ -20,6 +21,7 @@ import { JobReceipts } from './job-receipts.js'
 import { decodeJob, detached, encodeJob, LETTER, PLACE } from './job-record.js'
 import type { JobRecord } from './job-record.js'
 import { DELAYED_ADDS, ENDS, extendSeries, noteEntry, TIME_COUNTERS } from './job-times.js'
+import type { LetterProgress } from './letter-progress.js'
 import { leaveId, mayLeaveId, STALE_IDS } from './stale-ids.js'
 
 /** Names in the state of the stream's policy. */
@@ -33,9 +35,14 @@ export const JOB_STATE = {
   DUPLICATES: 'job-duplicates',
   /** How many open jobs have a MAXDELIVER of their own. */
   OWN_LIMITS: 'job-own-limits',
-  /** Set once a long dead-letter stream has been read to its end. */
+  /** 1 once a long dead-letter stream has been read to its end, or BORN_CURRENT. */
   LETTERS_READ: 'job-letters-read',
+  /** A JSON array: the keys of dead-letter streams that the group has had, latest first. */
+  LETTER_STREAMS: 'job-letter-streams',
 } as const
+
+/** LETTERS_READ of a queue that format version 15 or a later one has made. Version 14 can replicate this value. */
+export const BORN_CURRENT = 2
 
 /** The counters that a stream file has before the records. */
 export const JOB_COUNTERS: readonly string[] = [
@@ -62,21 +69,6 @@ export interface JobSettings {
 export interface JobEnding {
   readonly number: number
   readonly location: string
-}
-
-/** How far the dead-letter stream has been compared with the records. */
-export interface LetterProgress {
-  /** Changes when the queue or its dead-letter stream is renamed or replaced. */
-  readonly identity: string
-  lastId: StreamId
-  /** The entries up to `lastId` that are no letters of this queue. */
-  foreign: number
-  /** The comparison has reached the end once. */
-  isComplete: boolean
-  /** When it last began anew, in Unix ms; 0 for never. */
-  repeatedMs: number
-  /** It has to begin anew after a pause. */
-  isOutdated: boolean
 }
 
 type Job = JobRecord | undefined
@@ -137,6 +129,20 @@ export class JobRecords implements JobSettings {
   /** Below `lastEnding` while jobs that ended in format version 13 are missing from the indexes by outcome. */
   get lastIndexed(): number {
     return this.policy.counter(ENDS.last)
+  }
+
+  /** Whether the queue may have letters and settings from before format version 15. */
+  get isLegacy(): boolean {
+    return this.policy.counter(JOB_STATE.LETTERS_READ) !== BORN_CURRENT
+  }
+
+  get letterStreams(): string[] {
+    const text = this.policy.value(JOB_STATE.LETTER_STREAMS)
+    return text === undefined ? [] : (JSON.parse(text) as string[])
+  }
+
+  setLetterStreams(keys: readonly string[]): void {
+    this.policy.setValue(JOB_STATE.LETTER_STREAMS, JSON.stringify(keys))
   }
 
   get hasOwnLimits(): boolean {
@@ -206,6 +212,12 @@ export class JobRecords implements JobSettings {
   ofLetter(letterId: StreamId): Job {
     const location = this.policy.tree(JOB_TREE.LETTERS).text(keyOf('', letterId))
     return location === undefined ? undefined : this.endedRecordAt(location)
+  }
+
+  /** `id`, or a higher one if a record names that. The letters of a queue have distinct IDs in all their streams. */
+  freeLetterId(id: StreamId): StreamId {
+    const tree = this.policy.tree(JOB_TREE.LETTERS)
+    return (tree.has(keyOf('', id)) && nextId(getId(tree.at(tree.count - 1)!.key, 0))) || id
   }
 
   /** The detached records with this ID, newest first. Nothing may change during the iteration. */

@@ -12,7 +12,7 @@ import { JOB_INDEXES, JOB_TREE } from './job-indexes.js'
 import { decodeJob, entryIdOf } from './job-record.js'
 import type { JobRecord } from './job-record.js'
 import { hasOwnLimit, JOB_STATE } from './job-records.js'
-import { jobsOf } from './job-status.js'
+import { jobsOf, scheduledItemOf } from './job-status.js'
 
 const BATCH_RECORDS = 256
 
@@ -75,6 +75,10 @@ export function repairJobs(source: StreamValue, target: StreamValue, step: () =>
   const jobs = jobsOf(target)
   if (jobs === undefined) return
   rebuildJobIndexes(target.policy!, step)
+  for (const [, job] of recordsIn(target.policy!.tree(JOB_TREE.OPEN), step)) {
+    // A delayed job goes with its scheduled entry.
+    if (entryIdOf(job!) === undefined && scheduledItemOf(target, job!) === undefined) jobs.replace(job, undefined)
+  }
   const group = target.group(jobs.group)
   if (group?.delivery === undefined) return
   const former = unlessCorrupt(() => source.group(jobs.group), undefined)

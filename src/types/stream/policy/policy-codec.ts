@@ -3,7 +3,7 @@
 import { Packr } from 'msgpackr'
 import { CorruptionError } from '../../../base/errors.js'
 
-export const TREES_MAX = 19
+export const TREES_MAX = 20
 
 /** Strings are latin1. */
 export type Scalars = Readonly<Record<string, number | string>>

@@ -8,7 +8,7 @@
 // a sub-queue is in it exactly when it is eligible and needs only its turn. So queues, lanes and sub-queues depend on
 // the holds and routes alone, whatever the order of changes. Whoever changes entries calls tenants.flush() afterwards.
 
-import { compareIds, equalIds, ID_MAX, nextId } from '../../../base/stream-id.js'
+import { compareIds, equalIds, getId, ID_MAX, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { ItemTree } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
@@ -197,6 +197,12 @@ export class Scheduler {
 
   payloadOf(id: StreamId): Buffer | undefined {
     return this.hasPayloads ? this.#payloads.get(keyOf('', id)) : undefined
+  }
+
+  /** The first ID from `id` on that has a payload. */
+  payloadIdFrom(id: StreamId): StreamId | undefined {
+    const [item] = this.#payloads.from(keyOf('', id))
+    return item && getId(item.key, 0)
   }
 
   setPayload(id: StreamId, entry: Buffer): void {
