@@ -1,5 +1,6 @@
 // Moves entries to a group's dead-letter stream, in the fields that millrace/worker uses, and reads such letters.
 
+import { bulkBytesMax, EncodedArguments, putBulk } from '../../../base/bulk.js'
 import type { BulkValue } from '../../../base/bulk.js'
 import { CorruptionError, ReplyError } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
@@ -7,7 +8,7 @@ import { formatId, idOf, isZeroId, parseId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { buffersFit, UNCHECKED_BYTES } from '../../../base/working-memory.js'
 import { KEY_BYTES_MAX } from '../../../keyspace/key-directory.js'
-import { encodeWords, fieldOf, wordsOf } from '../../../types/stream/delivery/entry-fields.js'
+import { encodedWordsOf, encodeWords, FieldFinder, wordsOf } from '../../../types/stream/delivery/entry-fields.js'
 import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
 import { entryLocation, LETTER } from '../../../types/stream/jobs/job-record.js'
 import { jobsOfGroup } from '../../../types/stream/jobs/job-status.js'
@@ -24,7 +25,7 @@ import { backlogRefusal } from '../stream-policy.js'
 import { letterRefusal } from './disk-limits.js'
 import { errorWords, HEADER, headersOf, originalWords, takeHeader } from './letter-header.js'
 import type { LetterHeader } from './letter-header.js'
-import type { PolicyOutcome } from './policy-outcome.js'
+import type { KeyedGroup, PolicyOutcome } from './policy-outcome.js'
 import { checkDeadLetterSlot } from '../../cluster/restrictions.js'
 
 export const LAST_REFUSAL = 'dead-letter-error'
@@ -32,6 +33,7 @@ const ORIGINS = 'origins'
 const ORIGINS_MAX = 8
 /** The letter, its journal record and its page. */
 const COPIES = 3
+const JOB_FIELDS = new FieldFinder(['job', 'version'])
 
 export interface Failure {
   readonly id: StreamId
@@ -105,7 +107,7 @@ function append(outcome: PolicyOutcome, key: string, failure: Failure, entry: Wi
   if (key === target.key) throw new ReplyError('ERR the stream is its own DEADLETTER target')
   checkDeadLetterSlot(ctx, target.key, key)
   const existing = pagedStream(ctx, key)
-  const sources = [target.key, ...sourcesOf(headersOf(entry))]
+  const sources = ctx.db.prefixes === undefined ? [] : [target.key, ...sourcesOf(headersOf(entry))]
   // It leaves the work queues first, so that their MAXBACKLOG does not refuse the letter.
   if (existing !== undefined && !adoptStream(ctx, key, ctx.db, sources)) {
     throw new ReplyError('TRYAGAIN the DEADLETTER stream cannot be changed at present')
@@ -121,28 +123,39 @@ function append(outcome: PolicyOutcome, key: string, failure: Failure, entry: Wi
   if (!keyFits || (bytes > UNCHECKED_BYTES && !buffersFit(bytes))) {
     throw new ReplyError('OOM no memory is left for the dead letter')
   }
-  const { consumer, deliveries, reason } = failure
-  const origin = formatId(failure.id)
-  const values = [target.key, origin, target.group.name, consumer, deliveries, reason, jobId(origin, entry)]
-  const header = HEADER.flatMap((name, i) => [name, values[i]])
-  const words: BulkValue[] = [...header, ...errorWords(reason, failure.error, entry), ...wordsOf(entry)]
-  const fields = encodeWords(words)
-  outcome.reserve(key.length + fields.length)
+  const fields = letterFields(target, failure, entry)
+  outcome.reserveBeside(key.length + fields.to)
   const stream = existing ?? Stream.create(ctx.keyspace.rows)
   if (existing === undefined) ctx.db.put(key, stream)
-  stream.append(id, words.length / 2, fields, 0, fields.length, nodeLimits(ctx))
-  ctx.effect('XADD', key, formatId(id), words)
+  stream.append(id, fields.count / 2, fields.bytes, 0, fields.to, nodeLimits(ctx))
+  ctx.effect('XADD', key, formatId(id), fields)
   ctx.signalModified(key)
   ctx.notify('t', 'xadd', key)
   if (existing === undefined) adoptStream(ctx, key, ctx.db, sources)
   return id
 }
 
+/** The header, and then the entry's fields, which are copied as they are encoded. */
+function letterFields({ key, group }: KeyedGroup, failure: Failure, entry: WireSlice): EncodedArguments {
+  const { consumer, deliveries, reason } = failure
+  const origin = formatId(failure.id)
+  const values = [key, origin, group.name, consumer, deliveries, reason, jobId(origin, entry)]
+  const header: BulkValue[] = []
+  for (let i = 0; i < HEADER.length; i++) header.push(HEADER[i], values[i])
+  for (const word of errorWords(reason, failure.error, entry)) header.push(word)
+  const own = encodedWordsOf(entry)
+  const bytes = Buffer.allocUnsafe(header.reduce<number>((sum, word) => sum + bulkBytesMax(word), own.to - own.from))
+  let at = 0
+  for (const word of header) at = putBulk(bytes, at, word)
+  return new EncodedArguments(bytes, 0, at + own.bytes.copy(bytes, at, own.from, own.to), header.length + own.count)
+}
+
 /** The worker's default job ID. */
-function jobId(entryId: string, entry: WireSlice): Buffer {
-  const job = fieldOf(entry, 'job') ?? Buffer.from(entryId)
-  const version = fieldOf(entry, 'version')
-  return version === undefined ? job : Buffer.concat([job, Buffer.from('@'), version])
+function jobId(entryId: string, { bytes, from, to }: WireSlice): BulkValue {
+  const { starts, ends } = JOB_FIELDS
+  JOB_FIELDS.find(bytes, from, to)
+  const job = starts[0] < 0 ? Buffer.from(entryId) : bytes.subarray(starts[0], ends[0])
+  return starts[1] < 0 ? job : Buffer.concat([job, Buffer.from('@'), bytes.subarray(starts[1], ends[1])])
 }
 
 /** The entry that a letter was made from. */

@@ -54,6 +54,8 @@ const packr = new Packr({ useRecords: false })
 const CHANGE_BYTES = 176
 const FRAMING_BYTES = 1024
 const CHANGES_PER_EFFECT = 1024
+/** The refusal of a larger effect must leave the command its room for smaller ones. */
+const BESIDE_BYTES_MAX = 16 << 10
 
 /** Applies changes to a group and journals them. Other effects on that group must not come in between. */
 export class PolicyOutcome {
@@ -90,6 +92,23 @@ export class PolicyOutcome {
     if (this.#jobs !== undefined) journalJobs(this.ctx, this.#jobs)
     this.#reserveChanges(bytes + CHANGE_BYTES)
     this.#reservedBytes = CHANGE_BYTES
+  }
+
+  /** As reserve(), for an effect on another key. That may precede the changes so far, which thus stay in one effect. */
+  reserveBeside(bytes: number): void {
+    if (bytes > BESIDE_BYTES_MAX) return this.reserve(bytes)
+    this.#makeRoom(0)
+    if (this.ctx.reserveSideEffect(FRAMING_BYTES + (this.#jobs?.jobs.batch.bytes ?? 0) + bytes)) return
+    throw new ReplyError('OOM the journal has no room for the effect')
+  }
+
+  /** For one more change. Returns the unwritten bytes with that change. */
+  #makeRoom(bytes: number): number {
+    if (this.#changes.length === CHANGES_PER_EFFECT) this.#flush()
+    const neededBytes = this.#unwrittenBytes + CHANGE_BYTES + bytes
+    // The context adds up all reservations, so they grow geometrically.
+    if (neededBytes > this.#reservedBytes) this.#reserveChanges(neededBytes + this.#unwrittenBytes)
+    return neededBytes
   }
 
   #reserveChanges(bytes: number): void {
@@ -254,10 +273,7 @@ export class PolicyOutcome {
   }
 
   #add(change: Change, bytes: number, turns?: readonly RoutedEntry[]): void {
-    if (this.#changes.length === CHANGES_PER_EFFECT) this.#flush()
-    const neededBytes = this.#unwrittenBytes + CHANGE_BYTES + bytes
-    // The context adds up all reservations, so they grow geometrically.
-    if (neededBytes > this.#reservedBytes) this.#reserveChanges(neededBytes + this.#unwrittenBytes)
+    const neededBytes = this.#makeRoom(bytes)
     const { attempt, misses } = this.ctx.keyspace.rows
     const { hasUnjournaled } = attempt.changes
     misses.disarm()

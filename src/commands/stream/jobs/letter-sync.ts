@@ -252,7 +252,11 @@ class LetterSync {
  * Gives up one step's missing letters, oldest first, as far as they are due. Returns true if more may be due.
  * @throws PageMiss, ReplyError
  */
-export function forgetMissing(ctx: CommandContext, target: JobStream, isDue = (_: JobRecord) => true): boolean {
+export function forgetMissing(
+  ctx: CommandContext,
+  target: JobStream,
+  isDue: (job: JobRecord) => boolean = () => true,
+): boolean {
   const due: JobRecord[] = []
   for (const { value } of target.jobs.policy.tree(JOB_TREE.MISSING).from()) {
     const job = target.jobs.endedRecordAt(value.latin1Slice())

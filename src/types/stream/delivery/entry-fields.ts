@@ -1,6 +1,6 @@
 // Reads the fields of a stored entry, and encodes entries that are not in a stream.
 
-import { bulkBytesMax, putBulk } from '../../../base/bulk.js'
+import { bulkBytesMax, EncodedArguments, putBulk } from '../../../base/bulk.js'
 import type { BulkValue } from '../../../base/bulk.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { WireCursor } from '../../../storage/pages/wire-cursor.js'
@@ -33,6 +33,13 @@ export function startOfFields({ bytes, from }: WireSlice): number {
   const cursor = new WireCursor(bytes, from + STORED_HEAD_BYTES)
   cursor.bulk()
   return cursor.at
+}
+
+/** As wordsOf(), without a view for each word. */
+export function encodedWordsOf(entry: WireSlice): EncodedArguments {
+  const cursor = new WireCursor(entry.bytes, startOfFields(entry))
+  const count = cursor.header()
+  return new EncodedArguments(entry.bytes, cursor.at, entry.to, count)
 }
 
 /** Where the entry that begins at `from` ends. */
