@@ -64,6 +64,7 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
   xunschedule: 'K 1-1',
   xextend: 'K g c IDS 1 1-1',
   xcancel: 'K g IDS 1 1-1',
+  xjobabandoned: 'K t 0',
   xjobpromote: 'K IDS 1 a',
   xjobrevoke: 'K t',
   xjobremove: 'K IDS 1 a',

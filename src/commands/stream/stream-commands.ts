@@ -3,6 +3,7 @@
 import type { CommandSpec } from '../table/spec.js'
 import { xdelletters } from './delivery/delete-letters.js'
 import { xredrive } from './delivery/redrive.js'
+import { xjobabandoned } from './jobs/job-abandoned.js'
 import { xjobpromote, xjobremove, xjobretry, xjobrevoke } from './jobs/job-actions.js'
 import { xjobadd } from './jobs/job-add.js'
 import { xjobinfo, xjobset } from './jobs/job-config.js'
@@ -58,6 +59,7 @@ export const streamCommands: readonly CommandSpec<never>[] = [
   xjobpromote,
   xjobremove,
   xjobrevoke,
+  xjobabandoned,
   xjobcancel,
   xjobdone,
   xjobended,

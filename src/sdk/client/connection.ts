@@ -11,6 +11,7 @@ import { hashSlotOfBytes } from '../../base/hash-slot.js'
 import { AnsweringNodes } from './answering-nodes.js'
 import { encodeAsciiRequest } from './ascii-request.js'
 import { ClusterOrder } from './cluster-order.js'
+import { failIfForgotten } from './forgotten-commands.js'
 import { closeClient, CLOSED, openClient } from './open-client.js'
 import type { OpenOptions } from './open-client.js'
 import { isRedisClient } from './redis-client.js'
@@ -238,6 +239,7 @@ export class Connection {
 
   async #dispatch(command: Command): Promise<unknown> {
     if (this.#isClosed) throw new Error(CLOSED)
+    if (!this.#isOwned && !this.isCluster) failIfForgotten(this.#client as Redis, command)
     const answered = this.#answering?.watch(command)
     const reply = await (this.#order?.send(command) ?? this.#client.sendCommand(command))
     answered?.()

@@ -3,6 +3,7 @@
 
 import { Redis } from 'ioredis'
 import type { Cluster, RedisOptions } from 'ioredis'
+import { followFailovers, stopFollowing } from './failover-news.js'
 import { KnownNodes } from './known-nodes.js'
 import { learnSentinels } from './known-sentinels.js'
 import { checkTarget, isRedisClient } from './redis-client.js'
@@ -54,6 +55,7 @@ export function openClient(target: RedisTarget = {}, options: OpenOptions = {}):
 /** Disconnects for good. ioredis would leave the requests that wait for a reconnection unsettled. */
 export function closeClient(client: Redis | Cluster): void {
   client.disconnect()
+  stopFollowing(client as Redis)
   // A socket that still connected would start a failover detector, which nobody would end.
   const { stream } = client as Partial<Redis>
   if (stream?.connecting) stream.destroy()
@@ -80,7 +82,7 @@ function openRedis(source: Redis, options: OpenOptions): Redis {
   const { sentinelCommandTimeout = SENTINEL_TIMEOUT_MS } = source.options
   const redis = source.duplicate({
     ...nodeOptions(source.options, blockMs),
-    ...(followsFailovers && { failoverDetector: true, sentinelCommandTimeout, disconnectTimeout: DISCONNECT_MS }),
+    ...(followsFailovers && { failoverDetector: false, sentinelCommandTimeout, disconnectTimeout: DISCONNECT_MS }),
     sentinels: learnSentinels(source),
     db,
     lazyConnect,
@@ -90,6 +92,7 @@ function openRedis(source: Redis, options: OpenOptions): Redis {
     ...options.retries,
   })
   redis.on('connect', () => learnSentinels(redis))
+  if (followsFailovers) followFailovers(redis)
   // Failures reach the caller with the request they ended. The search for a sentinel never counts as a retry.
   redis.on('error', error => {
     options.onError?.(error)

@@ -1,9 +1,9 @@
 // Sends the XADDs of one client to one stream, so that a resend after a broken connection neither repeats nor reorders
 // an entry.
 //
-// Invariants: (1) entries are sent in the order of their calls; (2) no more idempotent entries are unconfirmed than the
-// stream remembers; (3) on a cluster, the entries in flight are all on one socket, or a single entry finds the way.
-// ioredis would retry each of them at a random node. (4) The client's quit() overtakes no entry.
+// Invariants: (1) no more idempotent entries are unconfirmed than the stream remembers; (2) on a cluster, the entries
+// in flight are all on one socket, or a single entry finds the way. ioredis would retry each of them at a random node.
+// (3) The client's quit() overtakes no entry.
 
 import type { Cluster } from 'ioredis'
 import { assert } from '../../base/assert.js'
@@ -12,14 +12,17 @@ import { asError } from '../client/events.js'
 import { CLOSED } from '../client/open-client.js'
 import { pairsOf } from '../client/replies.js'
 import { PendingSeries, SeriesEntry } from './add-series.js'
-import type { Series, SeriesResult } from './add-series.js'
+import type { SeriesResult } from './add-series.js'
 import { delayQuit } from './delayed-quit.js'
 import { isRefusal } from './errors.js'
+import { ResendQueue } from './resend-queue.js'
+import type { Resendable, Sender } from './resend-queue.js'
 
-interface Add {
+interface Add extends Resendable {
   /** The arguments after the key. */
   readonly args: readonly Argument[]
-  readonly series?: Series
+  /** Why its last request has failed. */
+  failure?: Error
   resolve(id: string): void
   reject(error: Error): void
 }
@@ -35,7 +38,9 @@ const queues = new WeakMap<Connection, Map<string, AddQueue>>()
 /** Sends XADD with `args` after the key, and resolves with the entry's ID. */
 export function sendAdd(connection: Connection, key: string, args: Argument[]): Promise<string> {
   if (args[0] === 'IDMP' || connection.isCluster || queues.get(connection)?.has(key)) {
-    return new Promise((resolve, reject) => queueOf(connection, key).push([{ args, resolve, reject }]))
+    return new Promise((resolve, reject) =>
+      queueOf(connection, key).push([{ args, resolve, reject, number: 0, slot: 0 }]),
+    )
   }
   connection.shareWrite()
   return connection.text('XADD', key, args)
@@ -63,20 +68,15 @@ function newQueues(connection: Connection): Map<string, AddQueue> {
   return byKey
 }
 
-class AddQueue {
-  /** The entries from `#next` on are unsent. */
-  #adds: Add[] = []
-  #next = 0
-  #inFlight = 0
+class AddQueue implements Sender<Add> {
+  /** Its failed entries are those that a node of a cluster did not take. */
+  readonly #adds = new ResendQueue<Add>(this)
   #idempotentInFlight = 0
   /** The stream's IDMP-MAXSIZE, once the server has told it. */
   #window: number | undefined
   #hasAsked = false
   /** Where the entries in flight were sent. */
   #route: Connection | undefined
-  /** The entries that a node of a cluster did not take. They are sent again once nothing is in flight. */
-  #bounced: { readonly add: Add; readonly error: Error }[] = []
-  #pushed = 0
   /** Each call of quit() waits for the entries that had been pushed by then. */
   readonly #quits: { readonly pushed: number; readonly resume: () => void }[] = []
 
@@ -88,54 +88,64 @@ class AddQueue {
 
   push(adds: readonly Add[]): void {
     for (const add of adds) this.#adds.push(add)
-    this.#pushed += adds.length
     this.#advance()
   }
 
   /** Resolves once a QUIT can no longer overtake the entries so far. Undefined if that is already so. */
   handedOver(): Promise<void> | undefined {
-    return this.#held === 0 ? undefined : new Promise(resume => this.#quits.push({ pushed: this.#pushed, resume }))
+    const { pushed } = this.#adds
+    return this.#held === 0 ? undefined : new Promise(resume => this.#quits.push({ pushed, resume }))
   }
 
   /** How many entries may still have to be sent. In a cluster, an entry in flight can be redirected. */
   get #held(): number {
-    return this.#adds.length - this.#next + (this.connection.isCluster ? this.#inFlight + this.#bounced.length : 0)
+    const { waiting, running, failed } = this.#adds
+    return waiting + (this.connection.isCluster ? running + failed.length : 0)
   }
 
   #advance(): void {
-    if (this.#inFlight === 0) this.#chooseRoute()
-    while (this.#next < this.#adds.length) {
-      const add = this.#adds[this.#next]
-      if (add.series?.error !== undefined) add.reject(add.series.error)
-      else if (this.#hasRoomFor(add)) this.#send(add)
-      else break
-      this.#next++
-    }
-    if (this.#next < this.#adds.length && this.#idempotentInFlight > 0 && !this.#hasAsked) void this.#askWindow()
-    if (this.#next > this.#adds.length / 2) this.#adds = this.#takeUnsent()
-    while (this.#quits.length > 0 && this.#quits[0].pushed <= this.#pushed - this.#held) this.#quits.shift()!.resume()
-    if (this.#inFlight === 0) this.onEmpty()
+    const adds = this.#adds
+    adds.advance()
+    if (adds.waiting > 0 && this.#idempotentInFlight > 0 && !this.#hasAsked) void this.#askWindow()
+    while (this.#quits.length > 0 && this.#quits[0].pushed <= adds.pushed - this.#held) this.#quits.shift()!.resume()
+    if (adds.running === 0) this.onEmpty()
   }
 
-  #chooseRoute(): void {
-    const mustSearch = this.#bounced.length > 0
-    if (mustSearch) this.#adds = [...this.#bounced.splice(0).map(({ add }) => add), ...this.#takeUnsent()]
-    this.#route = (mustSearch ? undefined : this.connection.primaryOf(this.key)) ?? this.connection
+  idle(resent: Add | undefined): void {
+    this.#route = (resent === undefined ? this.connection.primaryOf(this.key) : undefined) ?? this.connection
   }
 
-  #takeUnsent(): Add[] {
-    const unsent = this.#adds.slice(this.#next)
-    this.#adds = []
-    this.#next = 0
-    return unsent
-  }
-
-  #hasRoomFor(add: Add): boolean {
-    if (this.#inFlight === 0) return true
-    if (this.#route!.isCluster || this.#bounced.length > 0 || this.#inFlight >= IN_FLIGHT_MAX) return false
+  mayStart(add: Add): boolean {
+    const { running } = this.#adds
+    if (running === 0) return true
+    if (this.#route!.isCluster || running >= IN_FLIGHT_MAX) return false
     // A call that fits the default does not wait for the server's figure, which would cost it a round trip.
     const assumed = (add.series?.length ?? 1) <= DEFAULT_WINDOW ? DEFAULT_WINDOW : 1
     return !isIdempotent(add) || this.#idempotentInFlight < (this.#window ?? assumed)
+  }
+
+  start(add: Add): void {
+    const route = this.#route!
+    assert(!route.isCluster || this.#adds.running === 1, 'a single entry finds the way')
+    if (isIdempotent(add)) this.#idempotentInFlight++
+    route.shareWrite()
+    const succeed = (id: string): void => {
+      // A node has refused earlier entries and taken this one, so those entries can no longer be added in order.
+      if (this.#adds.failed.length > 0) for (const bounced of this.#adds.takeFailed()) this.#fail(bounced)
+      add.resolve(id)
+      this.#ended(add, false)
+    }
+    const sent = route.isCluster ? this.#search(add) : route.text<string>('XADD', this.key, add.args)
+    sent.then(succeed, thrown => {
+      add.failure = asError(thrown)
+      const mustResend = route !== this.connection && this.#mayResend(add, add.failure)
+      if (!mustResend) this.#fail(add)
+      this.#ended(add, mustResend)
+    })
+  }
+
+  reject(add: Add, error: Error): void {
+    add.reject(error)
   }
 
   /** A user may lack the permission for XCFGGET, and Redis lacks the command. */
@@ -143,28 +153,7 @@ class AddQueue {
     this.#hasAsked = true
     const reply = await this.connection.textWithKey<unknown[]>('XCFGGET', this.key).catch(() => [])
     this.#window = Number(new Map(pairsOf(reply)).get('idmp-maxsize') ?? DEFAULT_WINDOW)
-    if (this.#inFlight > 0) this.#advance()
-  }
-
-  #send(add: Add): void {
-    const route = this.#route!
-    assert(!route.isCluster || this.#inFlight === 0, 'a single entry finds the way')
-    assert(this.#bounced.length === 0, 'no entry overtakes an entry that will be sent again')
-    this.#count(add, 1)
-    route.shareWrite()
-    const succeed = (id: string): void => {
-      // A node has refused earlier entries and taken this one, so those entries can no longer be added in order.
-      for (const bounced of this.#bounced.splice(0)) this.#fail(bounced.add, bounced.error)
-      add.resolve(id)
-      this.#ended(add)
-    }
-    const sent = route.isCluster ? this.#search(add) : route.text<string>('XADD', this.key, add.args)
-    sent.then(succeed, thrown => {
-      const error = asError(thrown)
-      if (route !== this.connection && this.#mayResend(add, error)) this.#bounced.push({ add, error })
-      else this.#fail(add, error)
-      this.#ended(add)
-    })
+    if (this.#adds.running > 0) this.#advance()
   }
 
   /** Leaves the redirections and retries to the Cluster, which knows nothing of UNCONFIRMED. */
@@ -185,22 +174,19 @@ class AddQueue {
     return error.message === CLOSED && (isIdempotent(add) || retryDelayOnFailover > 0)
   }
 
-  #fail(failed: Add, error: Error): void {
+  #fail(failed: Add): void {
+    const error = failed.failure!
     if (failed.series !== undefined) failed.series.error ??= error
     failed.reject(error)
     if (isRefusal(error)) return
     // The entry may have been added. Later entries would push its ID out of the window before the caller can retry.
-    for (const add of this.#takeUnsent()) add.reject(error)
+    for (const add of this.#adds.takeWaiting()) add.reject(error)
   }
 
-  #ended(add: Add): void {
-    this.#count(add, -1)
+  #ended(add: Add, mustResend: boolean): void {
+    if (isIdempotent(add)) this.#idempotentInFlight--
+    this.#adds.ended(add, mustResend)
     this.#advance()
-  }
-
-  #count(add: Add, change: number): void {
-    this.#inFlight += change
-    if (isIdempotent(add)) this.#idempotentInFlight += change
   }
 }
 

@@ -50,6 +50,9 @@ export class PendingSeries implements Series {
 }
 
 export class SeriesEntry {
+  number = 0
+  slot = 0
+
   constructor(
     readonly args: readonly Argument[],
     readonly series: PendingSeries,

@@ -156,7 +156,7 @@ export class Answers implements Answering {
       for (const set of this.#combined.combine(requestsOf(due))) {
         const { observer } = this
         const delivered = set.length === 1 ? this.#deliver(set[0]) : this.#deliverTogether(set)
-        this.#track(observer === undefined ? delivered : delivered.then(() => observer.ended(set.flat())))
+        this.track(observer === undefined ? delivered : delivered.then(() => observer.ended(set.flat())))
       }
       this.#wake(due.filter(({ state, reply }) => state === 'acking' && reply !== undefined))
     }
@@ -327,7 +327,7 @@ export class Answers implements Answering {
   #wake(deliveries: readonly Delivery[]): void {
     for (const alike of grouped(deliveries, ({ reply }) => reply!.address.list)) {
       const addresses = alike.map(({ reply }) => reply!.address)
-      this.#track(this.commands.connection.request(current => wakeRequester(current, addresses)).catch(this.report))
+      this.track(this.commands.connection.request(current => wakeRequester(current, addresses)).catch(this.report))
     }
   }
 
@@ -336,8 +336,8 @@ export class Answers implements Answering {
     return pause(doubledMs(attempt, RETRY_FIRST_MS, maxMs), this.#closed.signal)
   }
 
-  /** `work` rejects only for a broken invariant, which is left unhandled. */
-  #track(work: Promise<void>): void {
+  /** Makes settled() wait for `work`, which rejects only for a broken invariant. That is left unhandled. */
+  track(work: Promise<void>): void {
     const tracked = work.finally(() => this.#work.delete(tracked))
     this.#work.add(tracked)
   }

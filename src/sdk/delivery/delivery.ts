@@ -119,6 +119,7 @@ export class Delivery {
   #failure: { readonly options: Failure; readonly error: Error } | undefined
   #reply: { readonly address: ReplyAddress; readonly json: string } | undefined
   #isOverdue = false
+  #isWithdrawn = false
   #mayHaveArrived = false
 
   /**
@@ -184,6 +185,11 @@ export class Delivery {
   /** Whether the request that is due is repeated or late, so that the entry may have been delivered again. */
   get mayMeetNext(): boolean {
     return this.#isOverdue || this.#lease !== 'held'
+  }
+
+  /** The delivery was lost for another cause than a timeout, so its handler must stop. */
+  get isWithdrawn(): boolean {
+    return this.#isWithdrawn
   }
 
   get isLast(): boolean {
@@ -279,12 +285,21 @@ export class Delivery {
     if (lease === 'lost' && this.#verdict !== 'succeeded') this.#move('settled')
   }
 
-  /** A success takes the lease of the entry's next delivery, which then need not run. */
+  /** The entry has been delivered again, as `next`. */
+  supersede(next: Delivery): void {
+    // A timeout raises the number, and the flag tells only how the delivery just before `next` has ended.
+    const steps = next.#number - this.#number
+    this.#isWithdrawn = next.#number > 0 && (steps <= 0 || (steps === 1 && (next.flags & FOLLOWS_TIMEOUT) === 0))
+    this.revoke('lost')
+  }
+
+  /** A success takes the lease of the entry's next delivery, which then need not run, or run on. */
   takeOver(next: Delivery): void {
-    assert(this.#verdict === 'succeeded' && next.#state === 'waiting', 'only a success replaces a delivery')
+    assert(this.#verdict === 'succeeded' && next.#verdict === undefined, 'only a success replaces a delivery')
     this.#number = next.#number
     this.#renewedMs = next.#renewedMs
     this.#lease = next.#lease
+    next.#isWithdrawn = true
     next.revoke('lost')
   }
 

@@ -5,9 +5,13 @@ import { asError } from '../client/events.js'
 import { REASON_MAX } from './arguments.js'
 
 const PASSING = /^(CLUSTERDOWN|TRYAGAIN|UNCONFIRMED|NOREPLICAS|LOADING|MASTERDOWN|READONLY|BUSY) /
+/** A full server refuses a connection with the code of a lasting error. */
+const TOO_MANY_CLIENTS = /^ERR max number of clients/
+/** The codes with which Node.js refuses a server's certificate, or reports that the server has refused the client's. */
+const CERTIFICATE_CODE = /CERT|(UNKNOWN|INVALID)_CA$|^(UNABLE_TO_VERIFY_LEAF_SIGNATURE|INVALID_PURPOSE)$/
 const ERROR_CODE = /^[A-Z]{2,}\b/
 const UNRECOVERABLE_STACK = /^UnrecoverableError(:|\n|$)/
-const RETRY_LATER_STACK = /^RetryLaterError: retry in (\d+) ms/
+const RETRY_LATER_STACK = /^RetryLaterError: retry in (\d+) ms( as a failure)?/
 /** About 31 years, which is less than any current Unix time. */
 const RETRY_LATER_MS_MAX = 10 ** 12
 const CAUSES_MAX = 8
@@ -39,20 +43,25 @@ export class UnrecoverableError extends Error {
   }
 }
 
-/** A handler of a JobQueue throws it to run its job again after `delayMs`, without using an attempt. */
+/** A handler of a JobQueue throws it to run its job again after `delayMs`, by default without using an attempt. */
 export class RetryLaterError extends Error {
   override readonly name: string = 'RetryLaterError'
   readonly delayMs: number
+  /** The attempt fails as with any other error, and `delayMs` only replaces the backoff. */
+  readonly usesAttempt?: boolean
 
   /** @throws UsageError */
-  constructor(delayMs: number) {
+  constructor(delayMs: number, options?: { readonly usesAttempt?: boolean | undefined; readonly cause?: unknown }) {
+    const { usesAttempt = false } = options ?? {}
+    if (typeof usesAttempt !== 'boolean') throw new UsageError('usesAttempt must be true or false')
     if (typeof delayMs !== 'number' || !(delayMs <= RETRY_LATER_MS_MAX))
       throw new UsageError(`a RetryLaterError takes a delay of up to ${RETRY_LATER_MS_MAX} ms, not a timestamp`)
     const wholeMs = Math.max(Math.ceil(delayMs), 0)
-    super(`retry in ${wholeMs} ms`)
+    super(`retry in ${wholeMs} ms`, options)
     this.delayMs = wholeMs
+    this.usesAttempt = usesAttempt
     // An error that passes to another thread keeps only its message and its stack.
-    this.stack = String(this.stack).replace(/^.*/, `${this.name}: ${this.message}`)
+    this.stack = String(this.stack).replace(/^.*/, `${this.name}: ${this.message}${usesAttempt ? ' as a failure' : ''}`)
   }
 }
 
@@ -147,11 +156,11 @@ export function isUnrecoverable(error: Error): boolean {
 }
 
 /** Undefined unless a handler threw a RetryLaterError. Never throws. */
-export function retryDelayOf(error: Error): number | undefined {
+export function retryRequestOf(error: Error): { delayMs: number; usesAttempt: boolean } | undefined {
   return findMark(error, one => {
-    if (one instanceof RetryLaterError) return one.delayMs
+    if (one instanceof RetryLaterError) return { delayMs: one.delayMs, usesAttempt: one.usesAttempt === true }
     const match = RETRY_LATER_STACK.exec(String(one.stack))
-    return match === null ? undefined : Number(match[1])
+    return match === null ? undefined : { delayMs: Number(match[1]), usesAttempt: match[2] !== undefined }
   })
 }
 
@@ -178,9 +187,14 @@ export function isGone({ message }: Error): boolean {
   return /^(NOGROUP|WRONGTYPE|CORRUPT) /.test(message)
 }
 
+export function isCertificateError(error: Error): boolean {
+  return CERTIFICATE_CODE.test(String((error as NodeJS.ErrnoException).code))
+}
+
 /** Whether the same request may succeed later. */
 export function isPassing(error: Error): boolean {
-  return isReplyError(error) ? PASSING.test(error.message) : !(error instanceof UsageError)
+  if (isReplyError(error)) return PASSING.test(error.message) || TOO_MANY_CLIENTS.test(error.message)
+  return !(error instanceof UsageError) && !isCertificateError(error)
 }
 
 /** Whether the server has answered that it did not run the request. */

@@ -51,7 +51,7 @@ export class Ledger implements DeliveryOwner {
     assert(earlier?.state !== 'settled', 'a settled delivery has left the ledger')
     if (earlier?.verdict === 'succeeded') return earlier.takeOver(delivery)
     this.#current.set(delivery.identity, delivery)
-    earlier?.revoke('lost')
+    earlier?.supersede(delivery)
   }
 
   /** Gives back a delivery whose read was lost or given up, unless the consumer has the entry from another read. */
@@ -87,7 +87,8 @@ export class Ledger implements DeliveryOwner {
     this.#unconfirmed++
     const other = this.#current.get(delivery.identity)
     if (other === delivery) return
-    const replaces = other?.state === 'waiting' && delivery.verdict === 'succeeded'
+    // The acknowledgement frees the entry's ORDERBY value, so a later run of the entry must be aborted first.
+    const replaces = delivery.verdict === 'succeeded' && (other?.state === 'waiting' || other?.state === 'running')
     if (other === undefined || replaces) this.#current.set(delivery.identity, delivery)
     if (replaces) delivery.takeOver(other)
   }

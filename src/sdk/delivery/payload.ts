@@ -109,7 +109,7 @@ function isEmpty(value: object): boolean {
     if (!Object.hasOwn(base, 'isPrototypeOf')) bases.push(base)
   }
   const keys = Reflect.ownKeys(value)
-  if (bases.length === 0) return keys.length === 0
+  if (bases.length === 0) return keys.every(key => typeof key === 'symbol')
   for (const inherited in value) keys.push(inherited)
   if (keys.some(key => typeof Reflect.get(value, key) !== 'function')) return false
   return !bases.some(base => Object.hasOwn(base, 'constructor') && PRIVATE_STATE.test(String(base.constructor)))

@@ -10,7 +10,7 @@ import { CLOSED, selectedDb } from '../client/open-client.js'
 import type { OpenOptions } from '../client/open-client.js'
 import type { RedisClient, RedisTarget } from '../client/redis-client.js'
 import { waitAtMost } from '../client/waiting.js'
-import { isReplyError } from './errors.js'
+import { isCertificateError, isReplyError } from './errors.js'
 
 /** No request waits longer than this beyond its BLOCK, even while the server sends bytes or loads its data. */
 export const WAIT_MAX_MS = 30_000
@@ -89,7 +89,7 @@ export class RenewedConnection {
   request<Reply>(send: (connection: Connection) => Promise<Reply>, onLate?: (reply: Reply) => void): Promise<Reply> {
     return new Promise((resolve, reject) => {
       if (this.#isClosed) throw new Error(CLOSED)
-      // ioredis ends a client for good if Sentinel announces a failover while the client is looking for the primary.
+      // ioredis ends a client for good when a retry strategy gives up.
       if (this.#connection.client.status === 'end') this.#renew(new Error(CLOSED))
       const sent = send(this.#connection)
       const request = { sinceMs: this.#checkedMs, sent, abandon: reject }
@@ -101,7 +101,7 @@ export class RenewedConnection {
         resolve(reply)
       }
       sent.then(succeed, (error: Error) => {
-        reject(error)
+        reject(this.#certificateError() ?? error)
         if (!this.#requests.delete(request)) return
         if (DEMOTED.test(error.message)) this.#renew(new Error(CLOSED))
         else if (!isReplyError(error)) this.#refreshSlots()
@@ -142,6 +142,8 @@ export class RenewedConnection {
   #check(): void {
     const [oldest] = this.#requests
     if (oldest === undefined) return
+    const refusal = this.#certificateError()
+    if (refusal !== undefined) return this.#abandonAll(refusal)
     const isOverdue = this.#checkedMs - oldest.sinceMs > this.blockMs + WAIT_MAX_MS
     if (isOverdue && !this.#isBorrowed) return this.#renew(silence(WAIT_MAX_MS))
     const { client, isCluster } = this.#connection
@@ -160,6 +162,12 @@ export class RenewedConnection {
       // The requests to the other shards go on.
       if (!isCluster || this.blockMs > 0) return this.#renew(silence(silentMs), mayReply)
     }
+  }
+
+  /** ioredis keeps a request while it reconnects, and then fails it without the cause. */
+  #certificateError(): Error | undefined {
+    const error = (this.#connection.client as Partial<Redis>).stream?.errored
+    return error && isCertificateError(error) ? error : undefined
   }
 
   #limitMs({ status }: Redis, strikes: number): number {

@@ -213,7 +213,7 @@ export class Runs {
     const isCancelled = delivery.lease === 'cancelled'
     run.isRevoked ||= isWhole
     // Without extensions, a job that outlasts ACKWAIT can end only by a late acknowledgement, so its handler goes on.
-    if (isWhole && this.leases.extendsHandlers) {
+    if (isWhole && (this.leases.extendsHandlers || delivery.isWithdrawn)) {
       const lost = 'the entry has timed out or passed to another consumer'
       run.stop.abort(isCancelled ? new CancelledError() : new Error(lost))
     }

@@ -46,6 +46,24 @@ for (const how of ['SILENT', 'FAIL', 'timeout']) {
   })
 }
 
+for (const extendMs of [Infinity, 3_600_000]) {
+  for (const first of [0, 1]) {
+    t.test(`a key's next entry meets only aborted runs: extendMs ${extendMs}, run ${first} ends first`, async t => {
+      const { f, redis, start } = await queue(t, 'MAXDELIVER 5 ORDERBY key')
+      const runs: { signal: AbortSignal; finish: () => void }[] = []
+      const handler = (_: Entry, signal: AbortSignal) => new Promise<void>(finish => runs.push({ signal, finish }))
+      await start({ key: undefined, prefix: 'q', handler, extendMs })
+      const [id] = await addMany(redis, 'q', [{ key: 'k' }, { key: 'k' }])
+      await until('it runs', () => runs.length === 1)
+      await f.run(`XNACK app:q g FAIL IDS 1 ${id}`)
+      await until('it runs again', () => runs.length === 2)
+      runs[first].finish()
+      await until('the next entry runs', () => runs.length === 3)
+      t.equal(runs[1 - first].signal.aborted, true)
+    })
+  }
+}
+
 t.test('a worker that extends nothing still ends a late job by its acknowledgement', async t => {
   const { f, redis, start, pending } = await queue(t, 'MAXDELIVER 5')
   const finishes: (() => void)[] = []

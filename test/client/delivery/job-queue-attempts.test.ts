@@ -1,7 +1,7 @@
 // What the worker of a JobQueue tells a handler, and how it reports failures and takes last attempts.
 
 import t from 'tap'
-import { retryDelayOf, stackOf } from '../../../src/sdk/delivery/errors.js'
+import { retryRequestOf, stackOf } from '../../../src/sdk/delivery/errors.js'
 import { RetryLaterError } from '../../../src/sdk/delivery/index.js'
 import { until } from '../../support/until.js'
 import { manualHandler, network } from './job-queue-network.js'
@@ -49,9 +49,70 @@ t.test('a RetryLaterError uses no attempt and is no failure', async t => {
   await until(async () => Number((await queue.get('a'))!.dueAt) > Date.now() + 9e8)
   const { state, error, failures } = (await queue.get('a', { details: true }))!
   t.same([state, error, failures, attempts, events], ['waiting', undefined, [], [1, 1, 1], []])
-  t.equal(retryDelayOf(new Error('wrapped', { cause: errors[2] })), undefined)
+  t.equal(retryRequestOf(new Error('wrapped', { cause: errors[2] })), undefined)
   for (const ms of [undefined, NaN, Infinity, '5'])
     t.throws(() => new RetryLaterError(ms as never), { name: 'UsageError' })
+})
+
+t.test('a RetryLaterError that uses an attempt is a failure with its own delay', async t => {
+  const queue = (await network(t)).open({ maxDeliver: 3, backoff: { minMs: 1e7, maxMs: 1e7 } })
+  const events: string[] = []
+  for (const event of ['failed', 'dead'] as const) queue.on(event, ({ job }) => events.push(`${event} ${job.attempt}`))
+  const failure = (ms: number) => new RetryLaterError(ms, { usesAttempt: true, cause: new Error('HTTP 429') })
+  const errors = [structuredClone(failure(1)), failure(1e9), failure(1)]
+  await queue.work(({ attempt }) => Promise.reject(errors[attempt - 1]))
+  await queue.add(1, { id: 'a' })
+  await until(async () => Number((await queue.get('a'))!.dueAt) > Date.now() + 9e8)
+  t.has(await queue.counts({ retrying: true }), { waiting: 1, retrying: 1 })
+  t.equal(await queue.promote('a'), true)
+  await t.rejects(queue.result('a'), { name: 'JobFailedError', message: 'retry in 1 ms: HTTP 429' })
+  const { failures } = (await queue.get('a', { details: true }))!
+  t.equal(failures.filter(({ stack }) => stack.includes('Caused by: Error: HTTP 429')).length, 3)
+  await until(() => events.length === 4)
+  t.same(events.sort(), ['dead 3', 'failed 1', 'failed 2', 'failed 3'])
+  t.throws(() => new RetryLaterError(1, { usesAttempt: 1 as never }), { name: 'UsageError' })
+})
+
+t.test('delayed jobs are promoted by their ID or by a filter', async t => {
+  const queue = (await network(t)).open()
+  await queue.addMany(numbered(4).map(job => ({ ...job, delayMs: 1e7, name: job.data < 3 ? 'mail' : 'sms' })))
+  t.same([await queue.promote('0'), await queue.promote('0'), await queue.promote('none')], [true, false, false])
+  t.equal(await queue.promoteMany({ state: 'scheduled', name: 'mail' }), 2)
+  const counts = { scheduled: 1, waiting: 3, running: 0, done: 0, dead: 0, cancelled: 0, isPaused: false }
+  t.same([await queue.counts(), await queue.counts({ retrying: true })], [counts, { ...counts, retrying: 0 }])
+  await t.rejects(queue.promoteMany({ state: 'dead' }), { name: 'UsageError' })
+})
+
+t.test('one worker announces each job that has died with its worker, also after a lost reply', async t => {
+  const { admin, proxy, proxied, open } = await network(t)
+  const queues = [open({ redis: proxied }), open({ maxDeliver: 1 }), open()]
+  const events: string[] = []
+  const crashWith = async (id: string): Promise<void> => {
+    await admin.xgroup('CREATECONSUMER', 'q', 'workers', 'gone')
+    await admin.call('XCFGSET', 'q', 'GROUP', 'workers', 'ACKWAIT', 100)
+    await admin
+      .multi()
+      .call('XJOBADD', 'q', 0, 'job', id, 'data', 7)
+      .xreadgroup('GROUP', 'workers', 'gone', 'STREAMS', 'q', '>')
+      .exec()
+    await t.rejects(queues[1].result(id), /timeout/)
+    await admin.call('XCFGSET', 'q', 'GROUP', 'workers', 'ACKWAIT', 30_000)
+  }
+  for (const queue of queues) {
+    queue.on('abandoned', ({ job }) => events.push(`${job.id} ${job.data} ${job.state}`))
+    queue.on('dead', ({ job }) => events.push(`${job.id} failed`))
+  }
+  const fail = () => Promise.reject(new Error('timeout'))
+  await queues[1].counts()
+  await crashWith('early')
+  await Promise.all([proxy.lose('reply', 'XJOBABANDONED').then(reset => reset()), queues[0].work(fail)])
+  await until(() => events.length === 1)
+  await crashWith('late')
+  await Promise.all(queues.slice(1).map(queue => queue.work(fail)))
+  await queues[1].add(1, { id: 'own' })
+  await until(() => events.length === 3)
+  t.same(((await admin.call('XJOBABANDONED', 'q', 'further', 0)) as unknown[])[2], [])
+  t.same(events.sort(), ['early 7 dead', 'late 7 dead', 'own failed'])
 })
 
 t.test('equal failures share a command, and a removed job among them has no event', async t => {

@@ -3,6 +3,8 @@
 import t from 'tap'
 import { JobQueue } from '../../../src/sdk/delivery/index.js'
 import { START_MS, TimerFixture } from '../../server/delivery/timer-fixture.js'
+import { until } from '../../support/until.js'
+import { network } from './job-queue-network.js'
 import { OptionRig } from './queue-option-rig.js'
 
 const usage = (message: RegExp) => ({ name: 'UsageError', message })
@@ -110,4 +112,27 @@ t.test('a job carries the active trace, unless it comes from a repeating schedul
   r.f.pass(1000)
   const lastFields = (await r.f.client.xrange('q', '-', '+')).map(([, words]) => words.slice(-2).join(' '))
   t.same(lastFields, ['traceparent span', 'traceparent span', 'traceparent span', 'data 3'])
+})
+
+t.test('a job ID that looks like an entry ID costs no search of the letters', async t => {
+  const { admin, open, hurried } = await network(t)
+  const queue = open({ maxDeliver: 1 })
+  const worker = await queue.work(() => Promise.reject(new Error('no')))
+  await t.rejects(queue.result((await queue.add(1)).id))
+  await hurried(worker.stop())
+  t.same([await queue.retry('4711-64'), await queue.deleteDead('4711-64')], [false, false])
+  t.notMatch(await admin.info('commandstats'), /xrevrange/)
+})
+
+t.test('on a full disk, only the retry of a dead job is refused', async t => {
+  const { admin, open, hurried } = await network(t)
+  const queue = open({ maxDeliver: 1 })
+  const worker = await queue.work(() => Promise.reject(new Error('no')))
+  await t.rejects(queue.result((await queue.add(1, { id: 'dead' })).id))
+  await hurried(worker.stop())
+  await queue.add(1, { id: 'waiting' })
+  await admin.config('SET', 'max-disk-bytes', 1)
+  await until(() => admin.set('probe', 1).then(() => false, Boolean))
+  t.same([await queue.retry('waiting'), await queue.retry('unknown')], [false, false])
+  await t.rejects(queue.retry('dead'), /^(MISCONF|OOM)/)
 })

@@ -17,6 +17,8 @@ interface Loss {
   readonly command: string
   readonly what: 'request' | 'reply'
   readonly happened: (reset: () => void) => void
+  /** Gets a function that delivers the lost request, and resolves with the server's reply. */
+  readonly held?: (deliver: () => Promise<string>) => void
 }
 
 class LossyProxy {
@@ -28,6 +30,7 @@ class LossyProxy {
   isLegacy = false
   /** Replaces a reply, or delays it until the promise resolves. */
   editReply: ((request: string, reply: Buffer) => Promise<Buffer> | string | undefined) | undefined
+  editRequest = (request: string): string => request
   #loss: Loss | undefined
   readonly server = createServer({ noDelay: true }, near => this.#accept(near))
 
@@ -36,6 +39,11 @@ class LossyProxy {
   /** The connection with the next such command goes silent. Resolves then, with a function that resets it. */
   lose(what: Loss['what'], command: string): Promise<() => void> {
     return new Promise(happened => (this.#loss = { command, what, happened }))
+  }
+
+  /** Resets the connection with the next such request. Resolves then, with a function that delivers the request. */
+  delay(command: string, resets = true): Promise<() => Promise<string>> {
+    return new Promise(held => (this.#loss = { command, what: 'request', held, happened: reset => resets && reset() }))
   }
 
   goDown(): void {
@@ -52,8 +60,13 @@ class LossyProxy {
     this.sockets.add(near)
     for (const socket of [near, far]) socket.on('error', reset).on('close', reset)
     near.on('data', bytes => {
-      request = bytes.toString('latin1')
+      request = this.editRequest(bytes.toString('latin1'))
       if (this.#loss && bytes.includes(`\n${this.#loss.command}\r`)) [loss, this.#loss] = [this.#loss, undefined]
+      loss?.held?.(async () => {
+        const late = connect({ host, port: this.upstreamPort })
+        late.write(bytes)
+        return String(await once(late, 'data').finally(() => late.destroy()))
+      })
       if (loss?.what === 'request') loss.happened(reset)
       else far.write(this.isLegacy ? request.replace('\nQUEUE\r', '\nQUEU?\r') : request, 'latin1')
     })

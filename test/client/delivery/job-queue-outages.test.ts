@@ -4,8 +4,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Redis } from 'ioredis'
 import { Redis as Redis5 } from 'ioredis5'
 import t from 'tap'
+import { JobQueue } from '../../../src/sdk/delivery/index.js'
 import { SLOW } from '../../support/slow.js'
 import { until } from '../../support/until.js'
+import { NEEDS_OPENSSL, startTlsServer } from '../../unit/net/tls/fixture.js'
 import { network } from './job-queue-network.js'
 
 const HOURLY = { everyMs: 3_600_000 }
@@ -84,6 +86,88 @@ for (const isLegacy of [false, true]) {
     t.has(await other.get('a'), { state: 'dead', error: 'run 2' })
   })
 }
+
+for (const client of ['own', 'borrowed', 'borrowed, without resends']) {
+  t.test(`a late copy of a request changes nothing, with the client: ${client}`, async t => {
+    const { proxy, proxied, admin, open } = await network(t)
+    const options = { ...proxied, retryStrategy: () => 1, autoResendUnfulfilledCommands: client === 'borrowed' }
+    const borrowed = client === 'own' ? undefined : new Redis(options).on('error', () => undefined)
+    t.teardown(() => borrowed?.disconnect())
+    const queue = open({ redis: borrowed ?? options })
+    const add = () => queue.add(1, { id: 'a', delayMs: 1e7 })
+    const schedule = (data: number) => queue.setSchedule('s', HOURLY, data)
+    const die = async () => {
+      await queue.add(1, { id: 'a' })
+      await admin.xreadgroup('GROUP', 'workers', 'w', 'STREAMS', 'q', '>')
+      await admin.call('XNACK', 'q', 'workers', 'FATAL', 'IDS', 1, (await admin.xrange('q', '-', '+'))[0][0])
+    }
+    const state = async () => [await queue.counts(), (await queue.schedules().next()).value?.data]
+    for (const [command, call, next] of [
+      ['XJOBADD', add, () => queue.remove('a')],
+      ['XJOBREMOVE', () => queue.remove('a'), add],
+      ['XJOBREMOVE', () => queue.removeMany({ state: 'scheduled' }), add],
+      ['XJOBREMOVE', () => queue.deleteDead('a'), die],
+      ['XJOBCANCEL', () => queue.cancel('a'), add],
+      ['XJOBRETRY', () => queue.retry('a'), die],
+      ['XJOBRETRY', () => queue.retryMany({ state: 'dead' }), die],
+      ['XJOBPROMOTE', () => queue.promote('a'), add],
+      ['XJOBPROMOTE', () => queue.promoteMany({ state: 'scheduled' }), add],
+      ['PAUSE', () => queue.pause(), () => queue.resume()],
+      ['PAUSE', () => queue.resume(), () => queue.pause()],
+      ['XSCHEDULE', () => schedule(1), () => schedule(2)],
+      ['XUNSCHEDULE', () => schedule(1).then(() => queue.deleteSchedule('s')), () => schedule(2)],
+    ] as const) {
+      await admin.flushall()
+      await queue.counts()
+      const [deliver] = await Promise.all([proxy.delay(command), call()])
+      await next()
+      const before = await state()
+      t.notMatch(await deliver(), /^-/)
+      t.same(await state(), before, `${call}`)
+    }
+  })
+}
+
+t.test('the request of a call that has timed out changes nothing after the next call', async t => {
+  const { proxy, proxied, open } = await network(t)
+  const queue = open({ redis: { ...proxied, commandTimeout: 300 } })
+  await until(() => queue.counts())
+  const [deliver] = await Promise.all([proxy.delay('XJOBREMOVE', false), t.rejects(queue.remove('a'), /timed out/)])
+  await until(() => queue.add(1, { id: 'a' }))
+  t.match(await deliver(), /^-ERR the ONCE token is revoked/)
+  t.has(await open().get('a'), { state: 'waiting' })
+})
+
+t.test('a pause and a schedule work on a server that takes no token for them', async t => {
+  const { proxy, proxied, open } = await network(t)
+  proxy.editRequest = request => request.replace('\nONCE\r', '\nONC?\r')
+  const queue = open({ redis: proxied })
+  await queue.pause()
+  const [reset, dueAt] = [proxy.lose('reply', 'XSCHEDULE'), queue.setSchedule('s', { inMs: 1e7 }, 1)]
+  ;(await reset)()
+  t.same(await dueAt, (await queue.schedules().next()).value.dueAt)
+  t.same([(await queue.counts()).isPaused, await queue.deleteSchedule('s')], [true, true])
+})
+
+t.test('a call rejects if the certificate is not trusted', NEEDS_OPENSSL, async t => {
+  const { port, options } = await startTlsServer(t, { tlsAuthClients: 'no' })
+  const target = { host: '127.0.0.1', port, tls: {} }
+  const borrowed = new Redis({ ...target, maxRetriesPerRequest: null }).on('error', () => undefined)
+  const queues = [target, borrowed, { ...target, tls: { ca: options.ca } }].map(redis => new JobQueue('q', { redis }))
+  t.teardown(() => Promise.all(queues.map(queue => queue.close())).then(() => borrowed.disconnect()))
+  for (const queue of queues) queue.on('error', () => undefined)
+  for (const queue of queues.slice(0, 2)) await t.rejects(queue.add(1), /certificate/)
+  t.has(await queues[2].add(1), { isNew: true })
+})
+
+t.test('a call waits for a server that has too many clients', async t => {
+  const { admin, open } = await network(t)
+  await admin.config('SET', 'maxclients', 1)
+  const added = open().add(1)
+  await until(async () => /rejected_connections:([5-9]|\d\d)/.test(await admin.info('stats')))
+  await admin.config('SET', 'maxclients', 100)
+  t.has(await added, { isNew: true })
+})
 
 t.test("a late announcement of an earlier job's result does not answer a wait for the next job", async t => {
   const { proxy, proxied, admin, open } = await network(t)

@@ -81,6 +81,18 @@ t.test('after graceMs a job goes back without using an attempt, even if an earli
   t.strictSame([signal.aborted, await other.result(id)], [true, 1])
 })
 
+t.test('close({ graceMs: 0 }) stores the earlier adds for as long as the server answers', SLOW, async t => {
+  const { proxy, proxied, open } = await network(t)
+  const queue = open({ redis: proxied })
+  await queue.counts()
+  let replied: Promise<unknown> = Promise.resolve()
+  proxy.editReply = (_, reply) => (replied = replied.then(() => sleep(100))).then(() => reply)
+  // A change waits for the add before it, so each pair takes two replies.
+  const calls = numbered(15).flatMap(({ data }) => [queue.add(data), queue.cancel('none')])
+  await Promise.all([queue.close({ graceMs: 0 }), ...calls.slice(0, -1), calls.at(-1)!.catch(() => false)])
+  t.has(await open().counts(), { waiting: 15 })
+})
+
 for (const trouble of ['down', 'silent']) {
   t.test(`graceMs ends every wait for a server that is ${trouble}`, trouble === 'down' ? {} : SLOW, async t => {
     const { proxy, proxied, open } = await network(t)

@@ -64,3 +64,39 @@ t.test('a JobQueue leaves a frozen primary', NEEDS_SENTINEL, async t => {
   await sentinel.call('SENTINEL', 'MONITOR', 'primary', host, next.port, 1)
   t.strictSame([await added, await direct.call('XLEN', 'q')], [{ id: 'a', isNew: true }, 1])
 })
+
+t.test('all queues share one subscription, and heed only the failovers of their primary', NEEDS_SENTINEL, async t => {
+  const [old, next] = await Promise.all([startServer(), startServer()])
+  const monitor = await startSentinel(binary!, old.port, tempDir(t))
+  const [sentinel, direct, replica] = [monitor, old, next].map(({ port }) => new NodeClient(port))
+  const redis = () => ({ sentinels: [{ host, port: monitor.port }], name: 'primary' })
+  const queues = ['a', 'b', 'c'].map(name => new JobQueue(name, { redis: redis() }))
+  t.teardown(async () => {
+    await Promise.all(queues.map(queue => queue.close({ graceMs: 0 })))
+    for (const client of [sentinel, direct, replica]) client.close()
+    await Promise.all([old, next, monitor].map(server => server.stop()))
+  })
+  const subscribers = async () => String(await sentinel.call('CLIENT', 'LIST')).match(/ sub=1 /g)?.length ?? 0
+  const connections = async () => String(await direct.call('CLIENT', 'LIST')).match(/^id=\d+(?=.* cmd=xjobadd)/gm)
+  /** Sentinel announces a failover when a peer tells it of a later configuration. */
+  const announce = (name: string) =>
+    sentinel.call(
+      'PUBLISH',
+      '__sentinel__:hello',
+      `${host},${monitor.port},${'a'.repeat(40)},1,${name},${host},${next.port},1`,
+    )
+  await Promise.all(queues.map(queue => queue.add(1)))
+  await until('the subscription', subscribers)
+  t.equal(await subscribers(), 1)
+
+  await sentinel.call('SENTINEL', 'MONITOR', 'other', host, monitor.port, 1)
+  const before = await connections()
+  await announce('other')
+  for (let i = 0; i < 3; i++) await Promise.all(queues.map(queue => queue.add(1)))
+  t.same([await connections(), before?.length], [before, queues.length])
+
+  await announce('primary')
+  await until('the new primary gets jobs', () => queues[0].add(1).then(() => replica.call('EXISTS', 'a')))
+  await Promise.all(queues.map(queue => queue.close()))
+  await until('the subscription ends', async () => (await subscribers()) === 0)
+})

@@ -34,6 +34,7 @@ t.test('an empty instance in a payload is stored, and one with hidden contents i
     isEmpty = () => this.size === 0
   }
   t.equal(toJson([new Filter(), new Bound(), Object.create({ run() {} }), Object.create(null)]), '[{},{},{},{}]')
+  t.equal(toJson({ options: { [Symbol('n')]: 1 } }), '{"options":{}}')
   const secrets = new WeakMap()
   class Weak {
     read = () => secrets.get(this)

@@ -36,7 +36,7 @@ export const UNSENT: ReadonlyMap<string, string> = new Map([
   ...['zmove', 'bzmove', 'zmovemember'].map(
     name => [name, 'no row of the reference moves between sorted sets; test/unit/commands/moves proves it'] as const,
   ),
-  ...'add cancel counts details done ended fields get history info promote remove retry revoke scan set wait'
+  ...'abandoned add cancel counts details done ended fields get history info promote remove retry revoke scan set wait'
     .split(' ')
     .map(name => [`xjob${name}`, 'the reference has no job records; test/server/delivery proves it'] as const),
   ['mbreplaced', 'internal: unknown to clients'],

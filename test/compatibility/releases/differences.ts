@@ -19,6 +19,15 @@ const DELIBERATE: readonly Difference[] = [
     reason: "Each new event, such as 'dead', adds a member. The type only maps the names of events to their values.",
   },
   {
+    releases: ['1.3.0', '1.4.0'],
+    names: types(
+      'millrace/delivery',
+      'JobQueueEvents > type implemented',
+      'JobQueueEvents<Sample, Sample> > type implemented',
+    ),
+    reason: "The event 'abandoned' adds a member. The type only maps the names of events to their values.",
+  },
+  {
     releases: ['1.1.0'],
     names: types('millrace/mailbox', 'MailboxKeys > type implemented'),
     reason: 'The class has the further method dispatchPeriods, which its instances and subclasses inherit.',

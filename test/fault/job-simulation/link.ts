@@ -32,6 +32,7 @@ export class Link extends Duplex {
   #session: ReturnType<MillraceServer['accept']> | undefined
   #running: string[] | undefined
   #heldReply: string | undefined
+  #isHeld = false
   #hasInputEnded = false
   #isServerEndClosed = false
 
@@ -79,6 +80,22 @@ export class Link extends Duplex {
     time.after('application', this.#latencyMs, () => this.destroy(new Error('read ECONNRESET')))
   }
 
+  /** The command that has just reached the server. */
+  get command(): readonly string[] | undefined {
+    return this.#running
+  }
+
+  /** As a proxy that resets the application's connection, and passes on its requests when the result is called. */
+  holdRequests(): () => void {
+    this.#isHeld = true
+    this.carriesReplies = false
+    time.after('application', this.#latencyMs, () => this.destroy(new Error('read ECONNRESET')))
+    return () => {
+      this.#isHeld = false
+      this.proceed()
+    }
+  }
+
   send(text: string, onArrival?: (() => void) | void): void {
     this.#toApplication(() => {
       this.bytesRead += text.length
@@ -89,7 +106,7 @@ export class Link extends Duplex {
 
   /** Runs the next command, unless the node is frozen. */
   proceed(): void {
-    if (!this.isOpen || this.front.stateOf(this.port) !== 'up') return
+    if (!this.isOpen || this.#isHeld || this.front.stateOf(this.port) !== 'up') return
     if (this.#heldReply !== undefined) this.#replied(this.#heldReply)
     if (this.#hasInputEnded && this.#commands.length === 0) return this.#closeServerEnd()
     if (this.#running !== undefined || this.#commands.length === 0) return
@@ -98,6 +115,10 @@ export class Link extends Duplex {
     const own = this.front.intercept(this, command)
     if (own !== undefined) return time.after('server', own.afterMs ?? 0, () => this.#replied(own.text))
     if (!this.isOpen) return
+    if (this.#isHeld) {
+      this.#running = undefined
+      return void this.#commands.unshift(command)
+    }
     const send = (chunks: Buffer[]) => {
       const reply = Buffer.concat(chunks).toString('latin1')
       this.#replied(reply, this.front.executed(this, this.#running!, reply))

@@ -82,7 +82,7 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       5x XJOBADD $stream |ONCE,$member JOBS |REUSE |MAXDELIVER,1 0|2500 1 f $member 0 2 f $member name $count
       2x XJOBREMOVE $stream |ONCE,$count IDS 1 $member; 2x XJOBRETRY $stream 0 STATE dead
       XJOBPROMOTE $stream |ONCE,$count IDS 1 $member; XJOBPROMOTE $stream 0 STATE scheduled|waiting
-      XJOBREVOKE $stream $member; XCFGSET $stream ONCE $count GROUP g0 PAUSE NONE
+      XJOBREVOKE $stream $member; XJOBABANDONED $stream $member 0; XCFGSET $stream ONCE $count GROUP g0 PAUSE NONE
       XJOBREMOVE $stream 0 STATE scheduled|waiting|running|done|dead|cancelled; XJOBHISTORY $stream
       XJOBSCAN $stream 0 STATE scheduled|waiting|running|done|dead|cancelled DETAILS|TALLY
       XJOBCOUNTS $stream; XJOBDETAILS $stream $member

@@ -71,7 +71,7 @@ interface Listed {
   readonly failures?: readonly JobFailure[]
 }
 
-function describe(reader: JobReader, status: JobStatus, hasDetails: boolean): Listed {
+export function describe(reader: JobReader, status: JobStatus, hasDetails: boolean): Listed {
   const { job } = status
   const { name, tenant } = reader.labels(job)
   const letterId = letterIdOf(job)
@@ -90,7 +90,7 @@ function describe(reader: JobReader, status: JobStatus, hasDetails: boolean): Li
   return { scalars, fields: reader.fields(job), failures }
 }
 
-function writeListed(reply: Reply, { scalars, fields, failures }: Listed): void {
+export function writeListed(reply: Reply, { scalars, fields, failures }: Listed): void {
   writeFields(reply, scalars, Number(fields !== undefined) + Number(failures !== undefined))
   if (fields !== undefined) {
     reply.latin1('fields')

@@ -68,6 +68,12 @@ export function onceAt(ctx: CommandContext, key: string, token: string | undefin
 export function revokeTokens(ctx: CommandContext, target: JobStream, tokens: readonly string[]): void {
   if (!hasSpareRoom(ctx)) throw new ReplyError('MISCONF The disk reserve is used up: no token can be revoked.')
   const keys = tokens.map(token => target.jobs.receipts.find(token, ctx.nowMs).key)
+  storeReceipts(ctx, target, keys, REVOKED)
+}
+
+/** For a command that has no other effect. @throws ReplyError */
+export function storeReceipts(ctx: CommandContext, target: JobStream, keys: readonly string[], reply: string): void {
+  if (keys.length === 0) return
   reserveRows(ctx, target, keys.length * RECEIPT_BYTES)
-  inJobBatch(ctx, target, () => keys.forEach(key => keepReceipt(ctx, target, key, REVOKED)))
+  inJobBatch(ctx, target, () => keys.forEach(key => keepReceipt(ctx, target, key, reply)))
 }

@@ -5,12 +5,14 @@ import { ReplyError } from 'ioredis'
 import type { Argument } from '../../client/connection.js'
 import type { Call } from './call.js'
 import type { EncodedJob } from './job-fields.js'
+import type { OnceToken } from './once-token.js'
 import type { QueueCalls } from './queue-calls.js'
 
 /** For each job: 1 if it is new, 0 if its ID is taken, or the text of a refusal. */
 type Replies = (number | Buffer)[]
 
 interface Batch {
+  readonly token: OnceToken
   readonly args: Argument[]
   jobs: number
   characters: number
@@ -47,7 +49,7 @@ export class AddBatches {
       if (this.#inFlight === 0 && call.plan.series === undefined) this.calls.route.flush()
     }
     const { batch, index } = place
-    const reply = (await call.writeBy(() => (batch.replies ??= this.#request(batch))))[index]
+    const reply = (await call.writeBy(() => (batch.replies ??= this.#request(batch)), batch.token))[index]
     if (typeof reply === 'number') return reply === 1
     call.lostWriteMs = undefined
     throw Object.assign(new ReplyError(reply.toString()), { command: { name: 'XJOBADD', args: [this.key] } })
@@ -67,7 +69,8 @@ export class AddBatches {
   }
 
   #begin(): Batch {
-    const batch: Batch = { args: ['ONCE', this.calls.newToken(), 'JOBS'], jobs: 0, characters: 0, replies: undefined }
+    const token = this.calls.tokens.next()
+    const batch: Batch = { token, args: [...token.words, 'JOBS'], jobs: 0, characters: 0, replies: undefined }
     batch.replies = new Promise((resolve, reject) =>
       this.calls.route.defer(() => {
         this.#open = undefined

@@ -4,6 +4,8 @@ import type { Redis } from 'ioredis'
 import { CLOSED } from '../../client/open-client.js'
 import type { Series } from '../add-series.js'
 import { isRefusal } from '../errors.js'
+import type { Resendable } from '../resend-queue.js'
+import type { OnceToken, OnceTokens } from './once-token.js'
 import type { QueueRoute, Send } from './queue-route.js'
 import type { QueueLayout } from './queue-setup.js'
 
@@ -26,11 +28,14 @@ export interface CallPlan<Answer> {
 
 export interface CallOwner {
   readonly route: QueueRoute
+  readonly tokens: OnceTokens
   writeFailed(call: Call, error: Error): void
   searches(call: Call): void
 }
 
-export class Call {
+export class Call implements Resendable {
+  number = 0
+  slot = 0
   /** Set only under a timeout. All times are by the monotonic clock. */
   madeMs = 0
   /** When the first write was sent whose reply was lost. The server may or may not have run that write. */
@@ -39,20 +44,24 @@ export class Call {
   layout!: QueueLayout
   /** Why the last run has failed. */
   failure: Error | undefined = undefined
-  /** Its index among the running calls. */
-  slot = 0
   hasMissedQueue = false
   isSettled = false
   /** They are called when it settles. */
   watchers: (() => void)[] | undefined = undefined
 
+  /** The token of a request that was lost, and may yet arrive. */
+  #lostToken: OnceToken | undefined = undefined
+
   constructor(
     private readonly owner: CallOwner,
-    readonly number: number,
     readonly plan: CallPlan<unknown>,
     readonly resolve: (answer: never) => void,
     readonly reject: (error: Error) => void,
   ) {}
+
+  get series(): Series | undefined {
+    return this.plan.series
+  }
 
   get hasLostWrite(): boolean {
     return this.lostWriteMs !== undefined
@@ -62,23 +71,24 @@ export class Call {
     return this.isSettled ? Promise.reject(new Error(CLOSED)) : this.owner.route.send(send)
   }
 
-  write<Reply>(send: Send<Reply>): Promise<Reply> {
-    return this.writeBy(() => this.read(send))
+  /** @param token the one in the request; none on a server that does not take one */
+  write<Reply>(send: Send<Reply>, token?: OnceToken): Promise<Reply> {
+    return this.writeBy(() => this.read(send), token)
   }
 
   /** As write(), for a request that several calls share. */
-  writeBy<Reply>(request: () => Promise<Reply>): Promise<Reply> {
+  writeBy<Reply>(request: () => Promise<Reply>, token?: OnceToken): Promise<Reply> {
     const client = this.owner.route.node?.client as Redis | undefined
     const socket = client?.stream
     const sentMs = performance.now()
     return request().then(
       reply => {
         // The application's client resends by itself.
-        if (client!.stream !== socket) this.lostWriteMs ??= sentMs
+        if (client!.stream !== socket) this.#lose(sentMs, token)
         return reply
       },
       (error: Error) => {
-        if (client !== undefined && (!isRefusal(error) || client.stream !== socket)) this.lostWriteMs ??= sentMs
+        if (client !== undefined && (!isRefusal(error) || client.stream !== socket)) this.#lose(sentMs, token)
         this.owner.writeFailed(this, error)
         throw error
       },
@@ -88,5 +98,19 @@ export class Call {
   /** Lets the calls about other subjects pass a change that may take long. */
   beginSearch(): void {
     this.owner.searches(this)
+  }
+
+  /** Call when the call settles. */
+  releaseToken(isAnswered: boolean): void {
+    if (this.#lostToken !== undefined) this.owner.tokens.release(this.#lostToken, isAnswered)
+    this.#lostToken = undefined
+  }
+
+  #lose(sentMs: number, token: OnceToken | undefined): void {
+    this.lostWriteMs ??= sentMs
+    if (token === undefined || token === this.#lostToken) return
+    this.releaseToken(false)
+    this.#lostToken = token
+    token.holders++
   }
 }

@@ -37,6 +37,8 @@ interface LetterSource extends QueueLayout {
   readonly target: string | null | undefined
   /** The queue's key, with the client's `keyPrefix`. */
   readonly origin: string
+  /** Some letters wait for room, or were discarded. */
+  readonly hasJobsWithoutLetters: boolean
 }
 
 type Entry = [id: Buffer, words: Buffer[]]
@@ -112,19 +114,37 @@ export class DeadJobs<Data> {
 
   /** Sends the command for that ID, or else runs `bySearch`. */
   #change(id: string, action: Action, options: string[], bySearch: (call: Call) => Promise<boolean>): Promise<boolean> {
-    const send = actionOnId(this.key, this.calls.newToken(), action, [...options, 'IDS', 1, id])
+    const token = this.calls.tokens.next()
+    const send = actionOnId(this.key, token, action, [...options, 'IDS', 1, id])
     let searches = false
     const run = async (call: Call): Promise<boolean> => {
       if (!searches && !call.layout.isLegacy) {
         const lacksIndex = (error: Error) => (NO_INDEX.test(error.message) ? undefined : Promise.reject(error))
-        const hasChanged = await call.write(node => send(node).catch(lacksIndex))
-        if (hasChanged || (hasChanged === false && !ENTRY_ID.test(id))) return hasChanged
+        const hasChanged = await call.write(node => send(node).catch(lacksIndex), token)
+        if (hasChanged) return true
+        if (hasChanged === false && !(ENTRY_ID.test(id) && (await this.#mayHaveOtherLetters(call)))) return false
         call.lostWriteMs = undefined
       }
       searches = true
       return bySearch(call)
     }
     return this.calls.run({ kind: 'write', subjects: [id], setsUp: true, run })
+  }
+
+  /** False if the dead-letter stream has one letter for each dead job, and so none of an entry without a job ID. */
+  async #mayHaveOtherLetters(call: Call): Promise<boolean> {
+    const { target, hasJobsWithoutLetters } = await this.#source(call)
+    if (typeof target !== 'string') return false
+    if (hasJobsWithoutLetters) return true
+    const count = (node: Connection) =>
+      Promise.all([
+        node.textWithKey<unknown[]>('XJOBCOUNTS', this.key),
+        node.sendAround('XLEN', [], Buffer.from(target)),
+      ])
+    return call.read(count).then(
+      ([counts, letters]) => objectOf<{ dead: number }>(counts).dead !== letters,
+      (error: Error) => NO_INDEX.test(error.message) || Promise.reject(error),
+    )
   }
 
   /** The IDs of the job's letters. @param atMs limits the search to the letters of that millisecond */
@@ -139,8 +159,14 @@ export class DeadJobs<Data> {
     return call.read(async node => {
       // The error of XCFGGET would not tell that the queue has been deleted.
       await node.textWithKey('XJOBENDED', this.key, '$')
-      const policy = await node.textWithKey<string[]>('XCFGGET', this.key, 'GROUP', call.layout.group)
-      return { ...call.layout, target: new Map(pairsOf(policy)).get('deadletter'), origin: node.keyPrefix + this.key }
+      const policy = new Map(pairsOf(await node.textWithKey<string[]>('XCFGGET', this.key, 'GROUP', call.layout.group)))
+      const hasJobsWithoutLetters = Boolean(policy.get('discarded') || policy.get('dead-letters-waiting'))
+      return {
+        ...call.layout,
+        target: policy.get('deadletter'),
+        origin: node.keyPrefix + this.key,
+        hasJobsWithoutLetters,
+      }
     })
   }
 

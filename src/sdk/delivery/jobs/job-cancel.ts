@@ -5,7 +5,7 @@ import { readRecord } from './job-lookup.js'
 import type { QueueCalls } from './queue-calls.js'
 
 export function cancelJob(calls: QueueCalls, key: string, id: string): Promise<boolean> {
-  const token = calls.newToken()
+  const token = calls.tokens.next()
   let before: JobState | undefined
   return calls.run({
     kind: 'write',
@@ -13,7 +13,7 @@ export function cancelJob(calls: QueueCalls, key: string, id: string): Promise<b
     setsUp: true,
     async run(call) {
       if (!call.layout.isLegacy)
-        return (await call.write(node => node.textWithKey('XJOBCANCEL', key, id, 'ONCE', token))) !== 0
+        return (await call.write(node => node.textWithKey('XJOBCANCEL', key, id, token.words), token)) !== 0
       const state = async () => (await call.read(node => readRecord(node, key, id)))?.state
       if (!call.hasLostWrite) before = await state()
       if (before === undefined) return false

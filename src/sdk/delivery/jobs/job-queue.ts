@@ -40,7 +40,7 @@ import type { JobQueueOptions } from './queue-setup.js'
 import { awaitHandlers, endWaits, releaseQueue } from './shutdown.js'
 import { UsageWarnings } from './usage-warnings.js'
 
-/** They tell of this object's own workers. */
+/** All but 'abandoned' tell of this object's own workers. */
 export interface JobQueueEvents<Data = unknown, Result = unknown> {
   /** The server has stored this success. */
   completed: { job: Job<Data>; result: Result }
@@ -50,6 +50,8 @@ export interface JobQueueEvents<Data = unknown, Result = unknown> {
   dead: { job: Job<Data>; error: Error }
   /** A job has timed out before its outcome arrived, usually because the event loop was blocked. */
   lost: { job: Job<Data> }
+  /** A job is dead because its worker fell silent, as after a crash. One worker of all that listen emits it. */
+  abandoned: { job: JobDetails<Data, Result> }
   /** A request has failed, and no call rejects for it. The queue goes on. */
   error: Error
 }
@@ -206,12 +208,23 @@ export class JobQueue<Data = unknown, Result = unknown> extends WarningEvents<Jo
   async remove(id: string): Promise<boolean> {
     this.#checkOpen()
     this.#results.mayChange(id)
-    return isJobId(id) && this.#changes.remove(id)
+    return isJobId(id) && this.#changes.byId('XJOBREMOVE', id)
   }
 
-  async counts(): Promise<JobCounts> {
+  /** Lets a delayed job or a waiting retry run now. False if the job waits for no later time. */
+  async promote(id: string): Promise<boolean> {
     this.#checkOpen()
-    return this.#views.counts()
+    return isJobId(id) && this.#changes.byId('XJOBPROMOTE', id)
+  }
+
+  /** Adds `retrying`: how many of the waiting jobs have been delivered before. */
+  counts<Other extends never = never>(options: {
+    readonly retrying: true
+  }): Promise<(JobCounts & { readonly retrying: number }) | Other>
+  counts(): Promise<JobCounts>
+  async counts(options?: { readonly retrying?: boolean }): Promise<JobCounts> {
+    this.#checkOpen()
+    return options?.retrying === true ? this.#views.countsWithRetries() : this.#views.counts()
   }
 
   /** Ended jobs come newest first, and open ones oldest first. What arrives, ends or fails meanwhile is left out. */
@@ -224,6 +237,12 @@ export class JobQueue<Data = unknown, Result = unknown> extends WarningEvents<Jo
   async retryMany(filter: JobFilter, ...extra: never[]): Promise<number> {
     this.#checkOpen()
     return this.#changes.inBulk('XJOBRETRY', filterWords(filter, extra, ['dead']))
+  }
+
+  /** Promotes those of the jobs that jobs() would list which wait for a later time, and resolves with their number. */
+  async promoteMany(filter: JobFilter, ...extra: never[]): Promise<number> {
+    this.#checkOpen()
+    return this.#changes.inBulk('XJOBPROMOTE', filterWords(filter, extra, ['scheduled', 'waiting']))
   }
 
   /** Removes the jobs that jobs() would list, and resolves with their number. */
@@ -309,6 +328,7 @@ export class JobQueue<Data = unknown, Result = unknown> extends WarningEvents<Jo
   readonly #listener: JobWorkerListener<Data, Result> = {
     wants: event => this.hasListener(event),
     completed: (job, result) => this.emit('completed', { job, result }),
+    abandoned: job => this.emit('abandoned', { job }),
     emit: (event, run) => {
       const { job } = run
       if (event !== 'lost') this.emit(event, { job, error: run.error! })

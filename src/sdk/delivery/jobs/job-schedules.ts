@@ -6,9 +6,18 @@ import { namedSchedules, timeArguments } from '../schedules.js'
 import type { DueTime, NamedSchedule, Repeat } from '../schedules.js'
 import { withActiveTrace } from '../tracing.js'
 import type { Call } from './call.js'
-import { checkOptions, DATA_FIELD, encodeNewJob, isJobId, jobWords, ROUTING_OPTIONS } from './job-fields.js'
+import {
+  checkOptions,
+  checkRouting,
+  DATA_FIELD,
+  encodeNewJob,
+  isJobId,
+  jobWords,
+  ROUTING_OPTIONS,
+} from './job-fields.js'
 import type { JobDefaults, JobOptions } from './job-fields.js'
 import { decodeValue } from './job-values.js'
+import { onceOrElse } from './once-or-else.js'
 import type { QueueCalls } from './queue-calls.js'
 import { needsLaterServer } from './queue-setup.js'
 
@@ -43,34 +52,36 @@ export class JobSchedules<Data> {
     const { time, repeats } = timeArguments(when)
     const trace = repeats ? [] : withActiveTrace([])
     let before: string | undefined
-    return this.calls.run({
-      kind: 'change',
-      subjects: [name],
-      setsUp: true,
-      run: async call => {
-        if (overlap === 'skip' && call.layout.isLegacy) throw needsLaterServer("overlap: 'skip'")
-        const args = ['NAME', name, ...flags, ...time, ...jobWords(job, call.layout.fields), ...trace]
+    const store = onceOrElse<string>(this.calls.tokens.next(), {
+      send: (node, once, { layout }) => {
+        const args = ['NAME', name, ...flags, ...time, ...jobWords(job, layout.fields), ...trace]
+        return node.textWithKey('XSCHEDULE', this.key, once, args)
+      },
+      otherwise: async (call, write) => {
         // XSCHEDULE would create a plain stream in place of a queue that was deleted.
         await call.read(node => node.textWithKey('XJOBENDED', this.key, '$'))
         // A delay that is sent again would count from then.
         const token = time[0] === 'IN' ? await this.#tokenOf(call, name) : undefined
         if (!call.hasLostWrite) before = token
-        else if (token !== undefined && token !== before) return new Date(Number.parseInt(token))
-        return new Date(Number.parseInt(await call.write(node => node.textWithKey('XSCHEDULE', this.key, args))))
+        return token !== undefined && token !== before ? token : write()
       },
     })
+    const run = async (call: Call): Promise<Date> => {
+      if (overlap === 'skip' && call.layout.isLegacy) throw needsLaterServer("overlap: 'skip'")
+      checkRouting(job, call.layout.fields)
+      return new Date(Number.parseInt(await store(call)))
+    }
+    return this.calls.run({ kind: 'write', subjects: [name], setsUp: true, run })
   }
 
   delete(name: string): Promise<boolean> {
-    return this.calls.run({
-      kind: 'change',
-      subjects: [name],
-      run: async call => {
-        if (!call.hasLostWrite && (await this.#tokenOf(call, name)) === undefined) return false
-        const count = await call.write(node => node.textWithKey('XUNSCHEDULE', this.key, 'NAME', name))
-        return count === 1 || call.hasLostWrite
-      },
+    const remove = onceOrElse<boolean>(this.calls.tokens.next(), {
+      send: async (node, once) => (await node.textWithKey('XUNSCHEDULE', this.key, once, 'NAME', name)) === 1,
+      otherwise: async (call, write) => (await write()) || call.hasLostWrite,
     })
+    const run = async (call: Call): Promise<boolean> =>
+      (call.hasLostWrite || (await this.#tokenOf(call, name)) !== undefined) && remove(call)
+    return this.calls.run({ kind: 'change', subjects: [name], run })
   }
 
   async *list(): AsyncGenerator<JobSchedule<Data>> {

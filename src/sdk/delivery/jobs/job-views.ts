@@ -48,7 +48,7 @@ export function objectOf<Fields>(reply: readonly unknown[]): Fields {
   return Object.fromEntries(pairsOf(reply)) as Fields
 }
 
-function detailsOf<Data, Result>(reply: readonly unknown[]): JobDetails<Data, Result> {
+export function detailsOf<Data, Result>(reply: readonly unknown[]): JobDetails<Data, Result> {
   const stored = objectOf<StoredDetails>(reply)
   const { id, name, tenant, fields = [], failures } = stored
   return {
@@ -65,6 +65,18 @@ export class JobViews<Data, Result> {
     private readonly calls: QueueCalls,
     private readonly key: string,
   ) {}
+
+  /** The group counts its retries. That count includes entries without a job ID, which are no waiting jobs. */
+  async countsWithRetries(): Promise<JobCounts & { readonly retrying: number }> {
+    const run = (call: Call) =>
+      call.read(async node => {
+        // The error of XCFGGET would not tell that the queue has been deleted.
+        await node.textWithKey('XJOBENDED', this.key, '$')
+        return node.textWithKey<unknown[]>('XCFGGET', this.key, 'GROUP', call.layout.group)
+      })
+    const [group, counts] = await Promise.all([this.calls.run({ kind: 'read', setsUp: true, run }), this.counts()])
+    return { ...counts, retrying: Math.min(objectOf<{ retrying: number }>(group).retrying, counts.waiting) }
+  }
 
   async counts(): Promise<JobCounts> {
     const reply = await this.#read<unknown[]>({ setsUp: true }, 'XJOBCOUNTS', [])

@@ -1,11 +1,13 @@
 // The Worker of a JobQueue. It hands jobs to the handler, and reports their outcomes once the server has stored them.
 
 import type { RedisTarget } from '../../client/redis-client.js'
-import { isUnrecoverable, reasonOf, retryDelayOf, stackOf } from '../errors.js'
+import { isUnrecoverable, reasonOf, retryRequestOf, stackOf } from '../errors.js'
 import type { WorkerOptions } from '../worker-options.js'
 import { partsOf, Worker } from '../worker.js'
+import { AbandonedJobs } from './abandoned-jobs.js'
+import type { AbandonedListener } from './abandoned-jobs.js'
 import { JobOutcomes } from './job-outcomes.js'
-import type { OutcomeListener } from './job-outcomes.js'
+import type { OutcomeEvent, OutcomeListener } from './job-outcomes.js'
 import { JobRun } from './job-run.js'
 import type { JobRunListener, RunningJobHandler } from './job-run.js'
 import type { Encoding } from './job-values.js'
@@ -15,7 +17,10 @@ export const WORK_OPTIONS = ['concurrency', 'timeoutMs', 'prefetch', 'extendMs',
 
 export type WorkOptions = Pick<WorkerOptions, (typeof WORK_OPTIONS)[number]>
 
-export interface JobWorkerListener<Data, Result> extends OutcomeListener<Data, Result>, JobRunListener<Data, Result> {}
+export interface JobWorkerListener<Data, Result>
+  extends OutcomeListener<Data, Result>, JobRunListener<Data, Result>, AbandonedListener<Data, Result> {
+  wants(event: OutcomeEvent | 'abandoned'): boolean
+}
 
 interface JobWorkerOptions extends WorkOptions {
   readonly redis: RedisTarget
@@ -25,6 +30,8 @@ interface JobWorkerOptions extends WorkOptions {
 }
 
 export class JobWorker<Data, Result> extends Worker {
+  readonly #abandoned: AbandonedJobs<Data, Result>
+
   constructor(
     { encoding, ...options }: JobWorkerOptions,
     { group, fields, isLegacy }: QueueLayout,
@@ -39,16 +46,23 @@ export class JobWorker<Data, Result> extends Worker {
     const { answers } = partsOf(this)
     answers.commands.hasJobOptions = !isLegacy
     answers.observer = new JobOutcomes(answers, options.key, listener)
+    this.#abandoned = new AbandonedJobs(answers, options.key, listener)
     this.on('failed', ({ entry, error }) => {
-      const delayMs = retryDelayOf(error)
-      if (delayMs !== undefined) return void entry.nack({ mode: 'silent', delayMs }).catch(listener.error)
+      const { delayMs, usesAttempt = true } = retryRequestOf(error) ?? {}
+      if (!usesAttempt) return void entry.nack({ mode: 'silent', delayMs }).catch(listener.error)
       const run = JobRun.of(entry)
       run.error = error
       if (!isLegacy) run.stack = stackOf(error)
       if (isUnrecoverable(error)) entry.nack({ mode: 'fatal', reason: reasonOf(error) }).catch(listener.error)
+      else if (delayMs !== undefined) entry.nack({ delayMs, reason: reasonOf(error) }).catch(listener.error)
     })
     this.on('lost', ({ entry }) => listener.emit('lost', JobRun.of(entry)))
     this.on('error', listener.error)
+  }
+
+  override stop(options?: { graceMs?: number }): Promise<void> {
+    this.#abandoned.stop()
+    return super.stop(options)
   }
 
   /** Whether a handler or a listener of its outcome may still run after a stop has begun. */

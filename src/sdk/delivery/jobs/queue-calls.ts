@@ -1,10 +1,9 @@
 // Runs the calls of a JobQueue in their order, and again after a transient failure, until they are answered or have
 // reached a limit of the application.
 //
-// Invariants: (1) calls start in the order in which they were made; (2) after a failure, no call starts until all
-// running calls have ended, and the failed calls then start first; (3) a subject has at most one running change.
+// Invariants: (1) a subject has at most one running change; (2) no write starts while a request of a failed call may
+// still take effect.
 
-import { randomBytes } from 'node:crypto'
 import { assert } from '../../../base/assert.js'
 import { UsageError } from '../../../base/errors.js'
 import { asError } from '../../client/events.js'
@@ -12,9 +11,13 @@ import { CLOSED } from '../../client/open-client.js'
 import { Bell, doubledMs, pause } from '../../client/waiting.js'
 import { WAIT_MS } from '../answers.js'
 import { delayQuit } from '../delayed-quit.js'
+import { isReplyError } from '../errors.js'
+import { ResendQueue } from '../resend-queue.js'
+import type { Sender } from '../resend-queue.js'
 import { untraced } from '../tracing.js'
 import { Call } from './call.js'
 import type { CallOwner, CallPlan } from './call.js'
+import { OnceTokens } from './once-token.js'
 import { TIMED_OUT } from './outage-limits.js'
 import { isRedirection } from './queue-route.js'
 import type { QueueRoute, Send } from './queue-route.js'
@@ -43,28 +46,22 @@ function needsSetUp({ plan }: Call, error: Error): boolean {
   return isMissingQueue(error) || (plan.kind === 'add' && UNKNOWN_BATCH.test(error.message))
 }
 
-export class QueueCalls implements CallOwner {
-  /** The calls from `#next` on have not started. Some may be settled. */
-  #waiting: Call[] = []
-  #next = 0
-  /** In no order. A Set that changes with every call would burden the garbage collector. */
-  readonly #running: Call[] = []
+export class QueueCalls implements CallOwner, Sender<Call> {
+  readonly tokens = new OnceTokens()
+  readonly #calls = new ResendQueue<Call>(this)
   /** The running changes, by subject. */
   readonly #changes = new Map<string | symbol, Call>()
   /** The running changes that are not searching. Only other changes start beside them. */
   readonly #barriers = new Set<Call>()
-  #failed: Call[] = []
-  /** The number of the first call that must run again. */
-  #firstFailed = Infinity
-  #made = 0
-  readonly #tokenPrefix = randomBytes(12).toString('base64url')
-  #tokens = 0
   readonly #sequences = new Set<Promise<unknown>>()
   /** The sequences, and the unsettled calls that are not disposable. */
   #awaited = 0
   /** The failed rounds since the last answer. */
   #failures = 0
   #answeredMs = 0
+  /** The numbers of the latest add, and of the call that was answered last. */
+  #lastAdd = -1
+  #lastAnswered = -1
   #isPreparing = false
   #layout: QueueLayout | undefined
   #timer: NodeJS.Timeout | undefined
@@ -84,8 +81,9 @@ export class QueueCalls implements CallOwner {
       this.#closed.signal.throwIfAborted()
       if (limits.failsFast && this.route.isReconnecting)
         throw new Error('the server is unreachable, and enableOfflineQueue is false')
-      const call = new Call(this, this.#made++, plan, resolve, reject)
-      this.#waiting.push(call)
+      const call = new Call(this, plan, resolve, reject)
+      this.#calls.push(call)
+      if (plan.kind === 'add') this.#lastAdd = call.number
       if (!plan.isDisposable) this.#beginWait()
       if (limits.timeoutMs < Infinity) {
         call.madeMs = performance.now()
@@ -105,22 +103,21 @@ export class QueueCalls implements CallOwner {
     })
   }
 
-  /** For ONCE, by which the server recognizes a resend. Tokens ascend, so that they share the server's pages. */
-  newToken(): string {
-    return this.#tokenPrefix + (this.#tokens++).toString(36).padStart(8, '0')
-  }
-
   /** For a queue that another connection has found missing. */
   setUpAgain(): Promise<void> {
     this.#layout = undefined
     return this.run({ kind: 'check', subjects: [], setsUp: true, isDisposable: true, run: () => Promise.resolve() })
   }
 
-  /** Waits for the calls until about `deadlineMs`. Without a deadline, it gives up after WAIT_MS without an answer. */
+  /**
+   * Waits for the calls until about `deadlineMs`, and for the adds so far as long as the server answers. Without a
+   * deadline, it gives up after WAIT_MS without an answer.
+   */
   async drain(deadlineMs: number): Promise<void> {
-    const startMs = performance.now()
+    const [startMs, lastAdd] = [performance.now(), this.#lastAdd]
     while (this.#awaited > 0) {
-      const limitMs = this.#failures > 1 ? deadlineMs : deadlineMs + LAST_REPLY_MS
+      const aliveMs = this.#lastAnswered < lastAdd ? Math.max(deadlineMs, this.#answeredMs) : deadlineMs
+      const limitMs = this.#failures > 1 ? deadlineMs : aliveMs + LAST_REPLY_MS
       const endMs = deadlineMs < Infinity ? limitMs : Math.max(startMs, this.#answeredMs) + WAIT_MS
       if (performance.now() >= endMs) return
       await this.#changed.wait(endMs - performance.now())
@@ -129,7 +126,7 @@ export class QueueCalls implements CallOwner {
 
   /** The quit() of the application's client waits for the calls that were made before it, while they are answered. */
   readonly #beforeQuit = (): Promise<unknown>[] => {
-    const earlier = this.#unsettled().filter(({ plan }) => !plan.isDisposable)
+    const earlier = this.#calls.unsettled().filter(({ plan }) => !plan.isDisposable)
     const settled = earlier.map(call => new Promise<void>(resolve => (call.watchers ??= []).push(resolve)))
     return [Promise.race([Promise.allSettled([...settled, ...this.#sequences]), this.drain(Infinity)])]
   }
@@ -138,12 +135,12 @@ export class QueueCalls implements CallOwner {
   close(error: Error): void {
     this.#closed.abort(error)
     clearTimeout(this.#timer)
-    for (const call of this.#unsettled()) this.#reject(call, error)
+    for (const call of this.#calls.unsettled()) this.reject(call, error)
     this.route.close()
   }
 
   writeFailed(call: Call, error: Error): void {
-    if (this.#mayRepeat(call, error)) this.#firstFailed = Math.min(this.#firstFailed, call.number)
+    if (this.#mayRepeat(call, error)) this.#calls.willResend(call)
   }
 
   searches(call: Call): void {
@@ -151,69 +148,20 @@ export class QueueCalls implements CallOwner {
     queueMicrotask(() => this.#advance())
   }
 
-  #advance(): void {
-    if (this.#isPreparing) return
-    if (this.#firstFailed < Infinity) {
-      if (this.#running.length > 0) return
-      this.#waiting = [...this.#failed.sort((a, b) => a.number - b.number), ...this.#waiting.slice(this.#next)]
-      this.#failed = []
-      this.#next = 0
-      this.#firstFailed = Infinity
-      this.#countFailure(this.#waiting[0]?.failure)
-    }
-    for (; this.#next < this.#waiting.length; this.#next++) {
-      const call = this.#waiting[this.#next]
-      const { series, setsUp = false } = call.plan
-      if (series?.error !== undefined) this.#reject(call, series.error)
-      if (call.isSettled) continue
-      const isPrepared = this.route.node !== undefined && (!setsUp || this.#layout !== undefined)
-      if (!isPrepared && this.#running.length === 0) untraced(() => void this.#prepare(setsUp))
-      if (!isPrepared || !this.#hasRoomFor(call.plan)) break
-      this.#start(call)
-    }
-    if (this.#running.length === 0 && !this.#isPreparing) this.#failures = 0
-    if (this.#next <= this.#waiting.length / 2) return
-    this.#waiting = this.#waiting.slice(this.#next)
-    this.#next = 0
+  idle(resent: Call | undefined): void {
+    if (resent !== undefined) this.#countFailure(resent.failure)
   }
 
-  #hasRoomFor(plan: CallPlan<unknown>): boolean {
-    const { kind, subjects } = plan
-    // Requests that a Cluster redirects can overtake each other.
-    if (this.#running.length >= (this.route.node!.isCluster ? 1 : RUNNING_MAX)) return false
-    if (kind === 'write' && this.#running.length > this.#changes.size) return false
-    if (this.#changes.size === 0) return true
-    if (this.#changes.has(ALL) || (!isChange(plan) && this.#barriers.size > 0)) return false
-    return subjects !== undefined && !subjects.some(subject => this.#changes.has(subject))
+  mayStart({ plan }: Call): boolean {
+    const { kind, setsUp = false } = plan
+    const revokes = kind !== 'read' && this.tokens.hasStray
+    const isPrepared = this.route.node !== undefined && (!setsUp || this.#layout !== undefined) && !revokes
+    if (!isPrepared && this.#calls.running === 0) untraced(() => void this.#prepare(setsUp, revokes))
+    return isPrepared && this.#hasRoomFor(plan)
   }
 
-  /** Makes one attempt to reach the primary and to set the queue up. */
-  async #prepare(setsUp: boolean): Promise<void> {
-    const { route } = this
-    const { signal } = this.#closed
-    let isReached = false
-    this.#isPreparing = true
-    try {
-      if (this.#failures > 0) await pause(doubledMs(this.#failures, RETRY_FIRST_MS, RETRY_MAX_MS), signal)
-      await route.find()
-      isReached = true
-      if (setsUp) this.#layout ??= await route.sendByClient(this.setUp)
-    } catch (thrown) {
-      const error = asError(thrown)
-      const isTransient = route.isTransient(error)
-      if (!isTransient || route.endsWait(error)) {
-        for (const call of this.#unsettled()) if (!isReached || call.plan.setsUp) this.#reject(call, error)
-      } else if (!signal.aborted) this.#countFailure(error)
-      if (isTransient) route.leave(error)
-    }
-    this.#isPreparing = false
-    this.#advance()
-  }
-
-  #start(call: Call): void {
+  start(call: Call): void {
     const { plan } = call
-    assert(this.#failed.length === 0, 'no call overtakes a call that will run again')
-    call.slot = this.#running.push(call) - 1
     if (isChange(plan)) {
       assert(!this.#changes.has(subjectOf(plan)), 'a subject has one running change')
       this.#changes.set(subjectOf(plan), call)
@@ -226,23 +174,81 @@ export class QueueCalls implements CallOwner {
     )
   }
 
+  reject(call: Call, error: Error): void {
+    if (!this.#settle(call, false)) return
+    if (call.series !== undefined) call.series.error ??= error
+    call.reject(error)
+  }
+
+  #advance(): void {
+    if (this.#isPreparing) return
+    this.#calls.advance()
+    if (this.#calls.running === 0 && !this.#isPreparing) this.#failures = 0
+  }
+
+  #hasRoomFor(plan: CallPlan<unknown>): boolean {
+    const { kind, subjects } = plan
+    // Requests that a Cluster redirects can overtake each other.
+    if (this.#calls.running >= (this.route.node!.isCluster ? 1 : RUNNING_MAX)) return false
+    if (kind === 'write' && this.#calls.running > this.#changes.size) return false
+    if (this.#changes.size === 0) return true
+    if (this.#changes.has(ALL) || (!isChange(plan) && this.#barriers.size > 0)) return false
+    return subjects !== undefined && !subjects.some(subject => this.#changes.has(subject))
+  }
+
+  /** Makes one attempt to reach the primary, to revoke stray tokens and to set the queue up. */
+  async #prepare(setsUp: boolean, revokes: boolean): Promise<void> {
+    const { route } = this
+    const { signal } = this.#closed
+    let isReached = false
+    this.#isPreparing = true
+    try {
+      if (this.#failures > 0) await pause(doubledMs(this.#failures, RETRY_FIRST_MS, RETRY_MAX_MS), signal)
+      await route.find()
+      if (revokes) await this.#revoke()
+      isReached = true
+      if (setsUp) this.#layout ??= await route.sendByClient(this.setUp)
+    } catch (thrown) {
+      const error = asError(thrown)
+      const isTransient = route.isTransient(error)
+      if (!isTransient || route.endsWait(error)) {
+        for (const call of this.#calls.unsettled()) if (!isReached || call.plan.setsUp) this.reject(call, error)
+      } else if (!signal.aborted) this.#countFailure(error)
+      if (isTransient) route.leave(error)
+    }
+    this.#isPreparing = false
+    this.#advance()
+  }
+
+  /** A server that cannot revoke the tokens holds up no call. */
+  async #revoke(): Promise<void> {
+    const { route, tokens } = this
+    const { stray } = tokens
+    await route
+      .send(node => node.textWithKey('XJOBREVOKE', route.key, stray))
+      .catch((error: Error) => {
+        if (!isReplyError(error) || (route.isTransient(error) && !route.limits.endsCall(error))) throw error
+      })
+    tokens.revoked(stray.length)
+  }
+
   #answered(call: Call, answer: unknown): void {
-    const hasOvertaken = call.number > this.#firstFailed
+    const hasOvertaken = this.#calls.hasOvertaken(call)
     if (hasOvertaken && call.plan.kind === 'add') this.#rejectOvertakenBy(call)
     // A read, or a change that found nothing to do, has yet to see the effect of the earlier call.
-    if (hasOvertaken && (call.plan.kind === 'read' || answer === false)) this.#failed.push(call)
-    else {
-      if (call.plan.kind !== 'check') this.#countAnswer()
-      if (this.#settle(call)) call.resolve(answer as never)
+    const mustRepeat = hasOvertaken && (call.plan.kind === 'read' || answer === false)
+    if (!mustRepeat) {
+      if (call.plan.kind !== 'check') this.#countAnswer(call)
+      if (this.#settle(call, true)) call.resolve(answer as never)
     }
-    this.#ended(call)
+    this.#ended(call, mustRepeat)
   }
 
   /** The server has refused these jobs for the moment and has taken a later one, so they cannot be added in order. */
   #rejectOvertakenBy(add: Call): void {
-    for (const call of this.#failed) {
+    for (const call of this.#calls.failed) {
       const isRefused = call.plan.kind === 'add' && !call.hasLostWrite && !call.hasMissedQueue
-      if (isRefused && call.number < add.number) this.#reject(call, call.failure!)
+      if (isRefused && call.number < add.number) this.reject(call, call.failure!)
     }
   }
 
@@ -250,14 +256,13 @@ export class QueueCalls implements CallOwner {
     if (this.route.isTransient(error)) this.route.leave(error)
     // An operator may yet change the policy under which an option was refused.
     if (error instanceof UsageError) this.#layout = undefined
-    if (this.#mayRepeat(call, error)) {
+    const mustRepeat = this.#mayRepeat(call, error)
+    if (mustRepeat) {
       call.failure = error
       call.hasMissedQueue = needsSetUp(call, error)
       if (call.hasMissedQueue) this.#layout = undefined
-      this.#firstFailed = Math.min(this.#firstFailed, call.number)
-      this.#failed.push(call)
-    } else this.#reject(call, error)
-    this.#ended(call)
+    } else this.reject(call, error)
+    this.#ended(call, mustRepeat)
   }
 
   #mayRepeat(call: Call, error: Error): boolean {
@@ -266,9 +271,8 @@ export class QueueCalls implements CallOwner {
     return this.route.isTransient(error) && !this.route.limits.endsCall(error)
   }
 
-  #ended(call: Call): void {
-    const last = this.#running.pop()!
-    if (last !== call) this.#running[(last.slot = call.slot)] = last
+  #ended(call: Call, mustRepeat: boolean): void {
+    this.#calls.ended(call, mustRepeat)
     if (isChange(call.plan)) {
       this.#changes.delete(subjectOf(call.plan))
       this.#barriers.delete(call)
@@ -276,9 +280,10 @@ export class QueueCalls implements CallOwner {
     this.#advance()
   }
 
-  #countAnswer(): void {
+  #countAnswer({ number }: Call): void {
     this.#failures = 0
     this.#answeredMs = performance.now()
+    this.#lastAnswered = number
     this.route.answered()
   }
 
@@ -294,31 +299,21 @@ export class QueueCalls implements CallOwner {
   readonly #expire = (): void => {
     const nowMs = performance.now()
     let nextMs = Infinity
-    for (const call of this.#unsettled()) {
+    for (const call of this.#calls.unsettled()) {
       const leftMs = Math.max(call.madeMs, this.#answeredMs) + this.route.limits.timeoutMs - nowMs
       // ioredis times each request of a running call.
-      if (leftMs <= 0 && this.#running[call.slot] !== call) this.#reject(call, new Error(TIMED_OUT))
+      if (leftMs <= 0 && !this.#calls.isRunning(call)) this.reject(call, new Error(TIMED_OUT))
       else nextMs = Math.min(nextMs, Math.max(leftMs, RETRY_FIRST_MS))
     }
-    this.#waiting = this.#waiting.slice(this.#next).filter(call => !call.isSettled)
-    this.#next = 0
+    this.#calls.dropSettled()
     this.#timer = nextMs < Infinity ? setTimeout(this.#expire, nextMs).unref() : undefined
   }
 
-  #unsettled(): Call[] {
-    return [...this.#failed, ...this.#running, ...this.#waiting.slice(this.#next)].filter(call => !call.isSettled)
-  }
-
-  #reject(call: Call, error: Error): void {
-    if (!this.#settle(call)) return
-    if (call.plan.series !== undefined) call.plan.series.error ??= error
-    call.reject(error)
-  }
-
   /** False if the call was settled before. */
-  #settle(call: Call): boolean {
+  #settle(call: Call, isAnswered: boolean): boolean {
     if (call.isSettled) return false
     call.isSettled = true
+    call.releaseToken(isAnswered)
     call.watchers?.forEach(notify => notify())
     if (!call.plan.isDisposable) this.#endWait()
     return true

@@ -31,7 +31,7 @@ export class QueueRoute {
   /** Connects at the first find(). */
   constructor(
     target: RedisTarget,
-    private readonly key: string,
+    readonly key: string,
     private readonly onError: (error: Error) => void,
   ) {
     this.isBorrowed = isRedisClient(target)

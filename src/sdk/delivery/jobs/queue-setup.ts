@@ -68,8 +68,8 @@ export function checkQueueOptions(options: JobQueueOptions): void {
   if (typeof group !== 'string') throw new UsageError('group must be a string')
 }
 
-export function needsLaterServer(feature: string): UsageError {
-  return new UsageError(`${feature} needs a Millrace server later than 1.3.0`)
+export function needsLaterServer(feature: string, release = '1.3.0'): UsageError {
+  return new UsageError(`${feature} needs a Millrace server later than ${release}`)
 }
 
 export function isUnknownCommand({ message }: Error): boolean {

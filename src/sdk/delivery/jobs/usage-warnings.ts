@@ -3,7 +3,7 @@
 
 import { warn } from '../warning-events.js'
 
-const EVENTS: readonly unknown[] = ['completed', 'failed', 'dead', 'lost', 'error']
+const EVENTS: readonly unknown[] = ['completed', 'failed', 'dead', 'lost', 'abandoned', 'error']
 
 export class UsageWarnings {
   readonly #reported = new Set<string>()

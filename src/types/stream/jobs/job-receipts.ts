@@ -2,7 +2,7 @@
 // expire at the front of the tree.
 
 import { getU48 } from '../../../storage/row.js'
-import type { ItemTree } from '../policy/item-tree.js'
+import type { Item, ItemTree } from '../policy/item-tree.js'
 import { joinedKey, keyOf, NUMBER_BYTES, numberKey } from '../scheduler/keys.js'
 
 export const TOKEN_BYTES_MAX = 64
@@ -12,6 +12,14 @@ const IDLE_HOURS = 25
 
 function receiptKey(token: string, nowMs: number): string {
   return numberKey(Math.floor(nowMs / HOUR_MS)) + token
+}
+
+/** For a digest, which a command that has found nothing to do must not change. Undefined if there are none. */
+export function receiptsOfChanges(tree: ItemTree): Iterable<Item> | undefined {
+  function* items(): Generator<Item, undefined> {
+    for (const item of tree.from()) if (!item.value.latin1Slice().startsWith('0 ')) yield item
+  }
+  return items().next().done ? undefined : items()
 }
 
 export class JobReceipts {

@@ -4,6 +4,7 @@
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import { JOB_TREE } from '../jobs/job-indexes.js'
+import { receiptsOfChanges } from '../jobs/job-receipts.js'
 import { JOB_CLAIM_BYTES, JOB_STATE, JobRecords } from '../jobs/job-records.js'
 import { decodeMembership, encodeMembership } from '../prefix/membership.js'
 import type { Membership } from '../prefix/membership.js'
@@ -172,6 +173,7 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
 
   protected override itemsToDigest(number: number): Iterable<Item> | undefined {
     if (number === SCHEDULE_TREE.DATA) return undefined
+    if (number === JOB_TREE.RECEIPTS) return receiptsOfChanges(this.tree(number))
     return number === SCHEDULE_TREE.ENTRIES ? this.#inlinedSchedule() : super.itemsToDigest(number)
   }
 

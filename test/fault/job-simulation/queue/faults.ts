@@ -1,10 +1,12 @@
-// The faults that a JobQueue meets: those of the network, a partition of one process, and a restart of the server.
+// The faults that a JobQueue meets: those of the network, late requests, a partition of one process, and a restart.
 
 import { Port } from '../deployment.js'
 import type { Link } from '../link.js'
 import { NetworkFaults } from '../network-faults.js'
 import { time } from '../virtual-time.js'
 import type { World } from './world.js'
+
+const CALLS = /^(XJOB(ADD|CANCEL|RETRY|PROMOTE|REMOVE)|X(UN)?SCHEDULE|XCFGSET)$/
 
 export class QueueFaults extends NetworkFaults<World> {
   /** The process whose command the server runs in the present event. */
@@ -23,6 +25,9 @@ export class QueueFaults extends NetworkFaults<World> {
     'deaf process': ({ name, port }: Link) => {
       for (const link of this.scene.deployment.linksTo(port)) link.carriesReplies &&= link.name !== name
     },
+    // A worker's requests have no tokens, and are only lost.
+    'late requests': (link: Link, ms: number) =>
+      CALLS.test(link.command![0]) ? this.lasting(ms, link.holdRequests()) : link.reset(),
     restart: (_, ms: number) => this.inApplication(() => this.#restart(ms)),
   }
 

@@ -11,6 +11,7 @@ import type { Script, World } from './world.js'
 const IDS = ['a', 'b', 'c', 'd', 'e', 'f']
 const SCHEDULES = ['s', 't']
 const TRIGGERS = [/^XJOBADD/, /^XREAD/, /^XJOBDONE/, /NACK/, /^XEXTEND/, /CANCEL|RETRY|REMOVE|SCHEDULE$/, /^XJOB/, /^X/]
+const CALL_TRIGGERS = [/^XJOBADD/, /CANCEL/, /RETRY/, /REMOVE/, /SCHEDULE$/, /^XCFGSET/]
 
 type Action = (process: Process, world: World) => unknown
 
@@ -61,6 +62,8 @@ export function randomScript(random: Seeded): Script {
 
 function arm({ faults, random, policy: { ackWaitMs }, script: { isHarsh } }: World): void {
   const fault = random.pick(Object.keys(faults.kinds).filter(name => isHarsh || name !== 'partition'))
+  if (fault === 'late requests')
+    return faults.strike({ fault, trigger: random.pick(CALL_TRIGGERS), ms: random.between(10, 3000) })
   const longestMs =
     fault === 'restart' ? random.pick([500, 9000, 9000, 90_000]) : isHarsh ? 2 * ackWaitMs : ackWaitMs / 8
   const skips = random.below(random.pick([1, 2, 6]))

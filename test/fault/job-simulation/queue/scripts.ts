@@ -311,6 +311,21 @@ function unheard(job: NewJob, state: 'running' | 'dead', kind: 'cancel' | 'retry
   }
 }
 
+/** The first request of a call arrives only after that call and the next one have been answered. */
+function late(trigger: RegExp, call: (one: Process) => Promise<void>, next: (one: Process) => Promise<void>): Script {
+  return {
+    reaches: ['late requests'],
+    async play(world) {
+      const process = world.start()
+      await process.call('counts')
+      world.faults.strike({ fault: 'late requests', trigger, ms: 2000 })
+      await call(process)
+      await next(process)
+      await world.until(() => world.faults.active === 0)
+    },
+  }
+}
+
 export const QUEUE_SCRIPTS: Record<string, Script> = {
   ...LIVES,
   ...ENDS,
@@ -334,6 +349,21 @@ export const QUEUE_SCRIPTS: Record<string, Script> = {
     /REMOVE/,
     one => one.call('remove', A),
     other => other.add('a'),
+  ),
+  'late removal': late(
+    /REMOVE/,
+    one => one.call('remove', A),
+    one => one.add('a'),
+  ),
+  'late cancel': late(
+    /CANCEL/,
+    one => one.call('cancel', A),
+    one => one.add('a'),
+  ),
+  'late pause': late(
+    /^XCFGSET/,
+    one => one.call('pause', { id: WHOLE_QUEUE }),
+    one => one.call('resume', { id: WHOLE_QUEUE }),
   ),
   resends: resends(false),
   'resends of a borrowed client': resends(true),

@@ -39,7 +39,7 @@ const OWN = new Set(
   `xcfgget xcfgrestore xextend xprefixdel xprefixget xprefixlist xprefixset xreadprefix xredrive xschedule xscheduled
   xredriveprefix xtenant xtenants xunschedule xcancel xstatus xdelletters xjobadd xjobcancel xjobdone xjobended
   xjobfields xjobget xjobinfo xjobset xjobwait xmack xmnack xjobcounts xjobdetails xjobhistory xjobremove xjobretry
-  xjobscan xjobpromote xjobrevoke`.split(/\s+/),
+  xjobscan xjobpromote xjobrevoke xjobabandoned`.split(/\s+/),
 )
 
 t.test('COMMAND INFO of each row is that of redis-server', { skip: findRedisServer() === undefined }, async t => {
