@@ -21,6 +21,10 @@ export class StreamIdList {
     return list
   }
 
+  get length(): number {
+    return this.count
+  }
+
   clear(): void {
     this.count = 0
     if (this.#halves.length > IDS_KEPT_MAX * HALVES) this.#halves = new Uint32Array(IDS_MIN * HALVES)

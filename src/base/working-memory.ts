@@ -29,6 +29,11 @@ function allowance(): number {
   return (Math.min(heap.heap_size_limit - heap.used_heap_size, availableMemory()) - RESERVE_BYTES) * SHARE
 }
 
+/** How many items of `bytesEach` one command may hold. */
+export function itemsThatFit(bytesEach: number): number {
+  return Math.floor(Math.max(allowance(), UNCHECKED_BYTES) / bytesEach)
+}
+
 export function fitsInHeap(bytes: number): boolean {
   return bytes <= UNCHECKED_BYTES || bytes <= allowance()
 }

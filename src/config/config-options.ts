@@ -246,6 +246,11 @@ const dataTypes = {
     true,
     'Report exact `lag` and `entries-read` in XINFO. With `no`, use the Redis 7.0 estimate, which may be null.',
   ),
+  'stream-step-entries': option(
+    count(),
+    16_384,
+    'A stream command over more entries works in steps of this size, and other commands run in between. 0 turns steps off.',
+  ),
   'stream-group-ages': option(
     yesNo(),
     false,

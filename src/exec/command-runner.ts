@@ -39,6 +39,9 @@ import type { CommandScheduler } from './scheduler/command-scheduler.js'
 import { WatchedKeys } from './clients/watched-keys.js'
 import { BlockedCommands } from './blocked-commands.js'
 
+/** Stands for a command that has ended a step, and runs again as after a yield. */
+const NEXT_STEP = new PageMiss([])
+
 /** What a running command needs of the clients' side of the executor. */
 export interface RunnerServices {
   readonly admission: Admission
@@ -237,6 +240,7 @@ export class CommandRunner implements ContextParts {
     this.keyspace.rows.buffers.close()
     if (miss !== undefined) {
       if (session.isScript) session.reply.truncate(position)
+      else if (context.continues) this.cold.continues(session, command, request)
       else this.cold.missed(session, command, request, miss, position)
       return miss
     }
@@ -247,7 +251,8 @@ export class CommandRunner implements ContextParts {
   }
 
   /**
-   * Runs the command. Returns a miss if the command requested its rows in advance and must wait for them.
+   * Runs the command. Returns a miss if the command requested its rows in advance and must wait for them, or if it
+   * has a further step.
    * @throws PageMiss if the command reads a cold row without requesting the row first
    */
   #perform(command: CommandEntry, session: ClientSession, request: Request): PageMiss | undefined {
@@ -267,7 +272,7 @@ export class CommandRunner implements ContextParts {
     command.perform(context, request)
     const miss = attempt.takeSuspension()
     if (miss === undefined) context.settle(false)
-    return miss
+    return context.continues ? NEXT_STEP : miss
   }
 
   /** Runs work that no command asked for, such as the expire cycle; what it changes by side effects is one record. */

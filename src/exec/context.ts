@@ -15,6 +15,7 @@ import type { WriteSettings } from '../commands/table/settings.js'
 import type { LargeArgument } from '../resp/large-argument.js'
 import type { Reply } from '../resp/reply.js'
 import { Request } from '../resp/request.js'
+import { verifiesCheckpoints } from '../storage/checkpoint/snapshot-verifier.js'
 import type { EffectArgument, EffectSink } from '../storage/wal/effects.js'
 import type { Database, Keyspace } from '../keyspace/keyspace.js'
 import type { BlockedClients } from './clients/blocked-clients.js'
@@ -63,6 +64,8 @@ export class ExecContext implements CommandContext {
   /** The replayed effects come from a primary, so clients are notified of them. */
   live = false
   mayBlock = false
+  /** The running command has called continueWith(). */
+  continues = false
   /** Counts the error replies inside scripts and transactions that did not fail themselves. */
   caughtErrors = 0
   /** Changes since the start of the outermost command. */
@@ -71,6 +74,7 @@ export class ExecContext implements CommandContext {
 
   readonly #parts: ContextParts
   readonly #sink: EffectSink
+  readonly #verifies = verifiesCheckpoints()
   #recordOpen = false
   /** How deeply the running command is nested: 1 inside EXEC. */
   #depth = 0
@@ -99,6 +103,7 @@ export class ExecContext implements CommandContext {
   /** Before a command. `this.request` and the like are set by the caller. */
   begin(): void {
     if (this.#members.length > 0) this.#members.length = 0
+    this.continues = false
     this.#commandDirty = 0
     this.#explicitEffects = 0
     this.output.begin()
@@ -127,12 +132,19 @@ export class ExecContext implements CommandContext {
 
   /** After a command: journals its request if it changed something and named no effect. */
   settle(failed: boolean): void {
+    if (this.#verifies) this.#assertJournaled(failed)
     if (!failed) this.#addRequest()
     this.output.settle(failed, this.#depth === 0)
     this.#reservedBytes = 0
     this.settlePrefixes()
     if (this.keyspace.timers.written.length > 0) this.#settlePolicies()
     if (this.#recordOpen && this.#depth === 0) this.closeRecord()
+  }
+
+  #assertJournaled(failed: boolean): void {
+    if (this.replaying || !this.keyspace.rows.attempt.changes.hasUnjournaled) return
+    const journalsRequest = !failed && this.#commandDirty > 0 && this.#explicitEffects === 0
+    assert(journalsRequest, `${this.session.lastCommand} journals all that it changes`)
   }
 
   noteMember(key: string): void {
@@ -143,7 +155,8 @@ export class ExecContext implements CommandContext {
   settlePrefixes(): void {
     const registry = this.keyspace.prefixes
     if (registry.spaces.size === 0 && this.#members.length === 0 && !registry.needsSync) return
-    settlePrefixes(this, this.#members, this.#commandDirty > 0 || this.replaying)
+    const hasChanged = this.#commandDirty > 0 || this.replaying
+    this.keyspace.rows.attempt.changes.exempt('prefix-state', () => settlePrefixes(this, this.#members, hasChanged))
     if (this.#members.length > 0) this.#members.length = 0
     if (!registry.needsSync) return
     registry.needsSync = false
@@ -317,8 +330,22 @@ export class ExecContext implements CommandContext {
     this.#parts.park(wait)
   }
 
+  get mayContinue(): boolean {
+    return this.mayBlock && this.session.replyMode === 'on'
+  }
+
+  get progress(): unknown {
+    return this.mayBlock ? this.session.progress : undefined
+  }
+
+  continueWith(progress: object): void {
+    assert(this.mayContinue, 'only a command that may continue does')
+    this.session.progress = progress
+    this.continues = true
+  }
+
   get mayStream(): boolean {
-    return this.mayBlock && this.session.replyMode === 'on' && this.#parts.streams.count < STREAMS_MAX
+    return this.mayContinue && this.#parts.streams.count < STREAMS_MAX
   }
 
   stream(rest: LongReply): void {

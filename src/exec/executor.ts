@@ -127,6 +127,8 @@ export class Executor implements SessionHost, AdmissionState {
     if (this.busyClients.active) return this.busyClients.execute(session, request)
     this.runner.beginTick()
     if (--this.#untilBudgetCheck <= 0 && session.retried === undefined) this.#checkBudget()
+    // One step of a long command changes as much as thousands of short commands.
+    else if (session.progress !== undefined && session.retried?.hasMissed !== true) this.#checkBudget()
     if (this.#clientMemory.over) this.#clientMemory.enforce()
     if (session.closing) return
     this.tick.enlist(session)
@@ -135,6 +137,7 @@ export class Executor implements SessionHost, AdmissionState {
     if (session.replyMode === 'on') this.#admit(session, request)
     else this.#admitQuietly(session, request)
     if (session.waitsFor('records')) this.lookAhead(session)
+    else if (session.progress !== undefined && !session.waitsFor('admission')) session.progress = undefined
     // CLIENT REPLY SKIP silences the command after it, not itself.
     if (session.replyMode === 'skip-next') session.replyMode = 'skip'
     session.endReply()

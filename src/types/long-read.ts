@@ -22,7 +22,11 @@ export class TreeRead<K, P extends Page<K>, V> implements LongRead<V> {
   readonly #snapshot: TreeSnapshot<K, P>
   readonly #show: ShowItems<P, V>
 
-  constructor(snapshot: TreeSnapshot<K, P>, show: ShowItems<P, V>) {
+  constructor(
+    snapshot: TreeSnapshot<K, P>,
+    show: ShowItems<P, V>,
+    private readonly onClose?: () => void,
+  ) {
     this.#snapshot = snapshot
     this.#show = show
   }
@@ -44,5 +48,6 @@ export class TreeRead<K, P extends Page<K>, V> implements LongRead<V> {
 
   close(): void {
     this.#snapshot.close()
+    this.onClose?.()
   }
 }

@@ -44,6 +44,8 @@ export class FakeContext implements CommandContext {
   replaying = false
   mayBlock = true
   mayStream = false
+  readonly mayContinue = false
+  readonly progress = undefined
 
   /** What the journal would hold of the last command: one text per effect, '<database>:' before it unless that is 0. */
   effects: string[] = []
@@ -64,6 +66,10 @@ export class FakeContext implements CommandContext {
   stream(rest: LongReply): void {
     while (rest.write(this.reply)) continue
     rest.close()
+  }
+
+  continueWith(): void {
+    throw new Error('a command continues only in a server')
   }
 
   get db(): Database {

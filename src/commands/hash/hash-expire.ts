@@ -50,17 +50,15 @@ function runExpire(ctx: CommandContext, key: string, hash: HashValue, options: E
     else if (answer === REMOVED) removed.push(field)
     ctx.reply.integer(answer)
   }
+  if (set.length > 0 && hash.count > 0) ctx.db.expirer.noteFieldExpiry(ctx.db.peek(key)!, atMs)
   if (set.length > 0) ctx.effect('HPEXPIREAT', key, atMs, 'FIELDS', set.length, set)
   if (removed.length > 0) ctx.effect('HDEL', key, removed)
   if (set.length + removed.length === 0) return
   ctx.signalModified(key)
   if (removed.length > 0) ctx.notify('h', 'hdel', key, ctx.db, removed)
   else ctx.notify('h', 'hexpire', key, ctx.db, set)
-  if (hash.count > 0) {
-    if (set.length > 0) ctx.db.expirer.noteFieldExpiry(ctx.db.peek(key)!, atMs)
-    return
-  }
-  ctx.db.remove(key)
+  if (hash.count > 0) return
+  ctx.keyspace.rows.attempt.changes.exempt('emptied-key', () => ctx.db.remove(key))
   ctx.notify('g', 'del', key)
 }
 

@@ -59,7 +59,7 @@ export function removeElements(
   ctx.signalModified(key)
   ctx.notify('l', event, key)
   if (!all) return
-  ctx.db.remove(key)
+  ctx.keyspace.rows.attempt.changes.exempt('emptied-key', () => ctx.db.remove(key))
   ctx.notify('g', 'del', key)
 }
 

@@ -16,7 +16,7 @@ export function settleRemoval(
   ctx.signalModified(key)
   ctx.notify(kind, event, key, ctx.db, subkeys)
   if (value.count > 0) return
-  ctx.db.remove(key)
+  ctx.keyspace.rows.attempt.changes.exempt('emptied-key', () => ctx.db.remove(key))
   ctx.notify('g', 'del', key)
 }
 

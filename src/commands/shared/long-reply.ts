@@ -51,14 +51,20 @@ export class ReadReply<V> implements LongReply {
   }
 }
 
-/** The items of an array that is in memory. */
+/** An array, or a list that makes its items on demand. */
+interface Listed<T> {
+  readonly length: number
+  at(index: number): T | undefined
+}
+
+/** The items of a list that is in memory. */
 export class ListedReply<T> implements LongReply {
   readonly pinnedBytes = 0
-  readonly #items: readonly T[]
+  readonly #items: Listed<T>
   readonly #writeItem: (reply: Reply, item: T) => void
   #at = 0
 
-  constructor(items: readonly T[], writeItem: (reply: Reply, item: T) => void) {
+  constructor(items: Listed<T>, writeItem: (reply: Reply, item: T) => void) {
     this.#items = items
     this.#writeItem = writeItem
   }
@@ -69,7 +75,7 @@ export class ListedReply<T> implements LongReply {
 
   write(reply: Reply): boolean {
     const end = Math.min(this.#at + ITEMS_AT_ONCE, this.#items.length)
-    while (this.#at < end) this.#writeItem(reply, this.#items[this.#at++])
+    while (this.#at < end) this.#writeItem(reply, this.#items.at(this.#at++)!)
     return end < this.#items.length
   }
 

@@ -60,7 +60,8 @@ export function afterAcknowledgement(
   const isCheap = stream.length - count <= OTHER_ENTRIES_MAX && stream.groupCount <= GROUPS_MAX
   if (isCheap && hasRetention(limits) && stream.length > 0 && mayTrim(ctx, key)) trimFinished(ctx, key, stream, limits)
   // The timer of a packed stream is derived when the command ends.
-  if (stream.record === undefined) cancelIdleTimers(stream, group, ctx.nowMs)
+  if (stream.record !== undefined) return
+  stream.rows.attempt.changes.exempt('idle-timer', () => cancelIdleTimers(stream, group, ctx.nowMs))
 }
 
 /**

@@ -12,7 +12,14 @@ import { SECTION } from '../../types/stream/packed/layout.js'
 import { isSparse } from '../../types/stream/packed/sealing.js'
 import { MEMBERSHIP } from '../../types/stream/prefix/membership.js'
 import { createStream, PackedStream, Stream } from '../../types/stream/stream-api.js'
-import type { ConsumerGroup, NodeLimits, StreamGroup, StreamValue, WireSlice } from '../../types/stream/stream-api.js'
+import type {
+  ConsumerGroup,
+  GroupConsumer,
+  NodeLimits,
+  StreamGroup,
+  StreamValue,
+  WireSlice,
+} from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { adoptStream } from './prefix/adoption.js'
@@ -248,4 +255,21 @@ export function writeEntry(reply: Reply, slice: WireSlice | undefined): void {
 /** The client's own spelling of the subcommand, for the error that names it. */
 export function subcommandSyntax(container: string, a: Args): ReplyError {
   return new ReplyError(streamErrors.subcommandSyntax(container, a.request.text(1)))
+}
+
+/** The consumer, created on its first use. What was created and not delivered to is the caller's to journal. */
+export function useConsumer(ctx: CommandContext, key: string, group: StreamGroup, name: string): UsedConsumer {
+  const used = group.ensureConsumer(name, ctx.nowMs)
+  if (used.created) ctx.notify('t', 'xgroup-createconsumer', key)
+  noteSeen(ctx, used.consumer)
+  return used
+}
+
+export function noteSeen(ctx: CommandContext, consumer: GroupConsumer): void {
+  ctx.keyspace.rows.attempt.changes.exempt('seen-time', () => consumer.setSeen(ctx.nowMs))
+}
+
+export interface UsedConsumer {
+  readonly consumer: GroupConsumer
+  readonly created: boolean
 }

@@ -14,7 +14,7 @@ import type { KeyedGroup } from './delivery/group-changes.js'
 import { PolicyOutcome } from './delivery/policy-outcome.js'
 import { takeProgress } from './jobs/job-arguments.js'
 import { applyJobEvent } from './jobs/job-events.js'
-import { groupOf, streamToWrite, withRoom } from './stream-arguments.js'
+import { groupOf, noteSeen, streamToWrite, withRoom } from './stream-arguments.js'
 import { ClaimOutcome } from './stream-outcomes.js'
 import { openGroup } from './stream-preload.js'
 import { idsOfBlock, takeIdBlock } from './stream-reference-policy.js'
@@ -69,9 +69,9 @@ function runExtend(ctx: CommandContext, extend: Extend): void {
   const consumer = group.consumer(extend.consumer)
   if (consumer !== undefined) preloadPending(group, ids, consumer)
   preloadMarks(group, ids)
-  noteAttempts(ctx, { key, stream, group }, extend)
   const outcome = new ClaimOutcome(ctx, key, extend, ids.length)
-  consumer?.setSeen(nowMs)
+  noteAttempts(ctx, { key, stream, group }, extend)
+  if (consumer !== undefined) noteSeen(ctx, consumer)
   const marks = group.delivery?.scheduler.marks
   const answers = ids.map(id => {
     const found = consumer && group.locatePending(id)
@@ -83,7 +83,8 @@ function runExtend(ctx: CommandContext, extend: Extend): void {
     return Answer.Extended
   })
   group.settlePending()
-  if (outcome.journal(nowMs, true)) consumer?.setActive(nowMs)
+  if (answers.includes(Answer.Extended)) consumer!.setActive(nowMs)
+  outcome.journal(nowMs, true)
   reply.array(answers.length)
   for (const answer of answers) reply.integer(answer)
 }

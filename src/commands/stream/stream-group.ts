@@ -4,20 +4,25 @@ import { ReplyError } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
 import { formatId, ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
+import { StreamIdList } from '../../base/stream-id-list.js'
+import { preloadAcks } from '../../types/stream/preload.js'
 import type { Count, StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { helpRow } from '../shared/help.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
-import { requireConsumerRoom, requireGroupRoom } from './delivery/disk-limits.js'
+import { isOverdrawn, requireConsumerRoom, requireGroupRoom } from './delivery/disk-limits.js'
 import { wakeLimitedReaders } from './delivery/failures.js'
 import { startReindexing } from './group-timer.js'
 import { prepareGroupDestroy } from './jobs/group-destroy.js'
-import { deleteConsumerWithJobs, endRemoved } from './jobs/removed-jobs.js'
+import { jobsToChange } from './jobs/job-store.js'
+import { deleteConsumerWithJobs, endRemoved, endRemovedAmong } from './jobs/removed-jobs.js'
+import { stepEntries } from './steps.js'
 import {
   tryParse,
   unwrap,
   idAt,
+  noteSeen,
   policyGroup,
   putStream,
   rangeIdAt,
@@ -25,6 +30,7 @@ import {
   subcommandSyntax,
   withRoom,
 } from './stream-arguments.js'
+import { ClaimOutcome } from './stream-outcomes.js'
 
 const CREATE_ARGC_MAX = 8
 const SETID_ARGC_MAX = 7
@@ -213,6 +219,29 @@ const createConsumer = defineCommand<ConsumerOptions>({
   },
 })
 
+/**
+ * Drops one step of the consumer's pending entries if it has more than that, and returns how many. A step journals its
+ * IDs, so a full disk gets the deletion in one run.
+ */
+function dropSome(ctx: CommandContext, key: string, group: StreamGroup, name: string): number {
+  const step = stepEntries(ctx)
+  const consumer = group.consumer(name)
+  if (consumer === undefined || consumer.pendingCount <= step || isOverdrawn(ctx)) return 0
+  const ids: StreamId[] = []
+  for (const id of consumer.ownedIds()) if (ids.push(id) === step) break
+  const list = StreamIdList.of(ids)
+  preloadAcks(group, list)
+  const jobs = jobsToChange(ctx, key, group.stream as StreamValue, group)
+  const outcome = new ClaimOutcome(ctx, key, { group: group.name, consumer: name }, ids.length)
+  noteSeen(ctx, consumer)
+  group.ackAll(list)
+  for (const id of ids) outcome.removed(id)
+  outcome.journal(ctx.nowMs, false)
+  if (jobs !== undefined) endRemovedAmong(ctx, jobs, ids)
+  wakeLimitedReaders(ctx, key, group)
+  return ids.length
+}
+
 const deleteConsumer = defineCommand<ConsumerOptions>({
   name: 'xgroup|delconsumer',
   arity: 5,
@@ -226,8 +255,11 @@ const deleteConsumer = defineCommand<ConsumerOptions>({
   parse: parseConsumer,
   run(ctx, { key, group, consumer }) {
     const found = groupNeeded(ctx, key, group)
+    const { dropped = 0 } = (ctx.progress ?? {}) as { dropped?: number }
+    const more = dropSome(ctx, key, found, consumer)
+    if (more > 0) return ctx.continueWith({ dropped: dropped + more })
     const pending = deleteConsumerWithJobs(ctx, key, found, consumer)
-    ctx.reply.integer(pending ?? 0)
+    ctx.reply.integer(dropped + (pending ?? 0))
     if (pending === undefined) return
     wakeLimitedReaders(ctx, key, found)
     ctx.notify('t', 'xgroup-delconsumer', key)

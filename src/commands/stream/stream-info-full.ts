@@ -11,6 +11,7 @@ import type { Consumer, GroupConsumer, StreamGroup, Pending, StreamValue } from 
 import type { CommandContext } from '../table/context.js'
 import { JoinedReply, ReadReply, ShortReply, SteppedReply } from '../shared/long-reply.js'
 import type { LongReply, WritePart } from '../shared/long-reply.js'
+import { requireItemsFit } from './steps.js'
 import { writeEntries } from './stream-arguments.js'
 import { factsOf, NEVER, writeProgress } from './stream-info-progress.js'
 import type { InfoFacts } from './stream-info-progress.js'
@@ -19,6 +20,9 @@ import { requireRangeFits } from './stream-reply-size.js'
 
 /** Groups, consumers and pending entries that are told of at once; more of them are told a piece at a time. */
 export const LISTED_AT_ONCE = 1000
+
+/** What a pending entry takes in a reply that is built at once, with its objects. */
+export const LISTED_ROW_BYTES = 256
 
 /** `reply` holds groups or consumers of `stream`, which therefore stays loaded until the reply is closed. */
 export function pinning({ object }: StreamValue, reply: LongReply): LongReply {
@@ -67,6 +71,12 @@ export function writeInFull(
     out.array(groups.length)
   }
   const inChunks = rest.length > 0 || (ctx.mayStream && stream.record === undefined && isMany(groups, count))
+  if (!inChunks)
+    requireItemsFit(
+      ctx,
+      groups.reduce((rows, group) => rows + listedRows(group, count), 0),
+      LISTED_ROW_BYTES,
+    )
   const parts = partsOf(groups, factsOf(ctx), count, inChunks)
   if (inChunks) {
     rest.push(new ShortReply(writeHead), new SteppedReply(parts))
@@ -76,11 +86,15 @@ export function writeInFull(
   for (const part of parts) part(reply)
 }
 
+/** An upper bound. A pending entry is listed twice: with its group and with its owner. */
+function listedRows({ pendingCount, consumerCount }: StreamGroup, count: number): number {
+  return Math.min(pendingCount, count) + Math.min(pendingCount, count * consumerCount)
+}
+
 function isMany(groups: readonly StreamGroup[], count: number): boolean {
   let listed = 0
   for (const group of groups) {
-    // A pending entry is told of twice: with its group and with its owner.
-    listed += 1 + group.consumerCount + 2 * Math.min(group.pendingCount, count)
+    listed += 1 + group.consumerCount + listedRows(group, count)
     if (listed > LISTED_AT_ONCE) return true
   }
   return false

@@ -5,7 +5,14 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import { StreamIdList } from '../../base/stream-id-list.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { Database } from '../../keyspace/keyspace.js'
-import { mayBeCold, preloadAcks, preloadEntries, preloadMarks, preloadPending } from '../../types/stream/preload.js'
+import {
+  mayBeCold,
+  preloadAcks,
+  preloadEntries,
+  preloadExistence,
+  preloadMarks,
+  preloadPending,
+} from '../../types/stream/preload.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
@@ -109,7 +116,8 @@ function preloadFailures(db: Database, { group, streams }: Failures): void {
     const ids = streams[i].items.map(({ id }) => id)
     preloadPending(found.group, ids)
     preloadMarks(found.group, ids)
-    preloadEntries(found.stream, ids)
+    const preload = found.group.delivery?.router.readsFields === true ? preloadEntries : preloadExistence
+    preload(found.stream, ids)
   })
 }
 

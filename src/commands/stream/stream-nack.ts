@@ -8,7 +8,7 @@ import type { StreamId } from '../../base/stream-id.js'
 import { addCounts, COUNT_MAX } from '../../types/stream/count.js'
 import { STACK_BYTES_MAX } from '../../types/stream/jobs/job-failure.js'
 import type { Count, StreamGroup } from '../../types/stream/stream-api.js'
-import { preloadEntries, preloadMarks, preloadPending } from '../../types/stream/preload.js'
+import { preloadExistence, preloadMarks, preloadPending } from '../../types/stream/preload.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
@@ -136,7 +136,7 @@ function deliveriesAfter({ mode, deliveries }: Nack, before: Count | undefined):
 function preloadNack({ stream, group }: FoundGroup, { ids, force }: Nack): void {
   preloadPending(group, ids)
   preloadMarks(group, ids)
-  if (force) preloadEntries(stream, ids)
+  if (force) preloadExistence(stream, ids)
 }
 
 /** The IDs in flight that match OWNER and DELIVERY, without repeats: the first mention ends the delivery. */

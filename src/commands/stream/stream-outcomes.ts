@@ -7,7 +7,7 @@ import { compareIds, equalIds, formatId, getId, ID_MIN, isZeroId, putId } from '
 import type { StreamId } from '../../base/stream-id.js'
 import type { Request } from '../../resp/request.js'
 import { getCount, putCount } from '../../types/stream/count.js'
-import type { GroupConsumer, StreamGroup, Count } from '../../types/stream/stream-api.js'
+import type { ConsumerGroup, GroupConsumer, StreamGroup, Count } from '../../types/stream/stream-api.js'
 import { PackedGroup } from '../../types/stream/packed/packed-group.js'
 import { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
@@ -28,6 +28,7 @@ const UNKNOWN_ENTRIES_READ = -1
 const FRAMING_BYTES = 256
 /** The pages of one batch are in memory together. */
 const DELIVERY_BATCH = 10_000
+const DELIVERY_BATCH_BYTES = 4 << 20
 
 interface Names {
   readonly group: string
@@ -120,9 +121,12 @@ export function deliverInBatches(
   noAck: boolean,
 ): number {
   if (group instanceof PackedGroup) return group.deliverUnread(consumer, count, nowMs, noAck)
+  if (noAck) return (group as ConsumerGroup).skip(count)
+  const { length, entryBytes } = group.stream
+  const batch = Math.min(DELIVERY_BATCH, Math.ceil((DELIVERY_BATCH_BYTES * (length + 1)) / (entryBytes + 1)))
   let done = 0
   while (done < count) {
-    const slices = group.deliver(consumer, Math.min(count - done, DELIVERY_BATCH), nowMs, noAck)
+    const slices = group.deliver(consumer, Math.min(count - done, batch), nowMs, noAck)
     if (slices.length === 0) break
     for (const { entries } of slices) done += entries
   }
@@ -153,7 +157,7 @@ function applyDelivery(group: StreamGroup, consumer: GroupConsumer, bytes: Buffe
   }
   const entriesRead = getCount(bytes, DELIVERED.ENTRIES_READ)
   if (entriesRead !== (group.position ?? UNKNOWN_ENTRIES_READ)) {
-    group.setId(lastId, entriesRead === UNKNOWN_ENTRIES_READ ? undefined : entriesRead)
+    group.passTo(lastId, entriesRead === UNKNOWN_ENTRIES_READ ? undefined : entriesRead)
   }
   if (!noAck) consumer.setActive(nowMs)
 }

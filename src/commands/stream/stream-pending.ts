@@ -3,16 +3,19 @@
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { ID_MAX, ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
+import { WorkingMemory } from '../../base/working-memory.js'
 import type { Reply } from '../../resp/reply.js'
 import type { LongRead } from '../../types/long-read.js'
 import { ConsumerGroup } from '../../types/stream/stream-api.js'
 import type { Consumer, StreamGroup, Pending } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
+import { FilteredReply } from '../shared/filtered-reply.js'
 import { ListedReply, ReadReply } from '../shared/long-reply.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { stepEntries } from './steps.js'
 import { endAt, groupAt, startAt, takeCount } from './stream-arguments.js'
-import { LISTED_AT_ONCE } from './stream-info-full.js'
+import { LISTED_AT_ONCE, LISTED_ROW_BYTES } from './stream-info-full.js'
 
 interface PendingOptions {
   key: string
@@ -75,7 +78,7 @@ function writeSummary(ctx: CommandContext, group: StreamGroup): void {
   reply.streamId(last)
   // As they are now: together they make up the count.
   const owners: Owner[] = []
-  for (const { name, pendingCount } of group.consumers()) if (pendingCount > 0) owners.push({ name, pendingCount })
+  for (const { name, pendingCount } of group.owners()) owners.push({ name, pendingCount })
   reply.array(owners.length)
   if (owners.length > LISTED_AT_ONCE && ctx.mayStream) return ctx.stream(new ListedReply(owners, writeOwner))
   for (const owner of owners) writeOwner(reply, owner)
@@ -100,45 +103,52 @@ function writeRows(ctx: CommandContext, group: StreamGroup, options: PendingOpti
     return reply.array(0)
   }
   const most = Math.min(count, owner?.pendingCount ?? group.pendingCount)
-  const isLong = most > LISTED_AT_ONCE && ctx.mayStream && group instanceof ConsumerGroup
-  if (isLong && writeInChunks(ctx, group, options, owner as Consumer | undefined)) return
-  const range =
-    minIdleMs > 0 ? group.pendingIdleRange(start, end, nowMs - minIdleMs, owner) : group.pendingRange(start, end, owner)
+  if (most === 0) return reply.array(0)
+  const mayStream = most > LISTED_AT_ONCE && ctx.mayStream && group instanceof ConsumerGroup
+  if (mayStream && minIdleMs <= 0) {
+    const { from, to } = group.pendingSpan(start, end, count, owner as Consumer | undefined)
+    if (to - from > LISTED_AT_ONCE) {
+      reply.array(to - from)
+      const read = group.pendingRead(to - from, owner as Consumer | undefined, from)
+      return ctx.stream(new ReadReply(read, out => row => writeRow(out, row, nowMs)))
+    }
+  }
   const rows: Pending[] = []
+  const memory = new WorkingMemory()
+  const seenMax = mayStream ? stepEntries(ctx) : Infinity
+  const isAmongAll = minIdleMs > 0 && mayStream && (owner?.pendingCount ?? 0) >= group.pendingCount * SHARE_OF_ALL
+  const range =
+    minIdleMs > 0
+      ? group.pendingIdleRange(start, end, nowMs - minIdleMs, isAmongAll ? undefined : owner)
+      : group.pendingRange(start, end, owner)
+  let seen = 0
   for (const row of range) {
-    rows.push(row)
-    if (rows.length === count) break
+    if (minIdleMs > 0 && ++seen > seenMax)
+      return streamIdle(ctx, group as ConsumerGroup, options, owner as Consumer | undefined)
+    if (isAmongAll && row.owner !== owner) continue
+    memory.charge(LISTED_ROW_BYTES)
+    if (rows.push(row) === count) break
   }
   reply.array(rows.length)
+  if (mayStream && rows.length > LISTED_AT_ONCE)
+    return ctx.stream(new ListedReply(rows, (out, row) => writeRow(out, row, nowMs)))
   for (const row of rows) writeRow(reply, row, nowMs)
 }
 
-/** False when they are few, or the records of others would have to be looked at for these. */
-function writeInChunks(
+/** For more idle entries than a command may hold. */
+function streamIdle(
   ctx: CommandContext,
   group: ConsumerGroup,
   options: PendingOptions,
   owner: Consumer | undefined,
-): boolean {
+): void {
   const { start, end, count, minIdleMs } = options
   const { nowMs } = ctx
-  let read: LongRead<(row: Pending) => void>
-  let rows: number
-  if (minIdleMs > 0) {
-    if (owner !== undefined && owner.pendingCount < group.pendingCount * SHARE_OF_ALL) return false
-    const found = group.gatherIdle({ start, end, deliveredMaxMs: nowMs - minIdleMs, max: count, consumer: owner })
-    rows = found.count
-    read = found
-  } else {
-    const span = group.pendingSpan(start, end, count, owner)
-    rows = span.to - span.from
-    if (rows <= LISTED_AT_ONCE) return false
-    read = group.pendingRead(rows, owner, span.from)
-  }
-  ctx.reply.array(rows)
-  if (rows > LISTED_AT_ONCE) ctx.stream(new ReadReply(read, reply => row => writeRow(reply, row, nowMs)))
-  else while (read.next(row => writeRow(ctx.reply, row, nowMs)));
-  return true
+  const { from, to } = group.pendingSpan(start, end, Infinity, owner)
+  if (from === to) return ctx.reply.array(0)
+  const read = (): LongRead<(row: Pending) => void> => group.pendingRead(to - from, owner, from)
+  const isIdle = (row: Pending): boolean => row.isIdle(nowMs, minIdleMs)
+  ctx.stream(new FilteredReply(read, isIdle, count, (reply, row) => writeRow(reply, row, nowMs)))
 }
 
 function writeRow(reply: Reply, row: Pending, nowMs: number): void {
@@ -164,7 +174,7 @@ export const xpending = defineCommand<PendingOptions>({
   group: 'stream',
   since: '5.0.0',
   summary: 'Pending entries of a group: a summary, or the entries of a range, with owner, idle time and deliveries.',
-  complexity: 'O(log N) to find the start, then O(1) per entry; O(C) in the consumers for the summary',
+  complexity: 'O(log N) to find the start, then O(1) per entry; O(C) in the owners for the summary',
   tips: ['nondeterministic_output'],
   parse: parsePending,
   run: runPending,

@@ -59,7 +59,7 @@ export function preloadRead(found: FoundGroup, id: StreamId, options: ReadOption
   const idleMsMin = options.claimIdleMs
   if (idleMsMin !== undefined) {
     if (stream.rows.misses.retrying) preloadEntriesOf(stream, group.oldestUnheld(nowMs - idleMsMin), count)
-    const claims = claimable(group, { nowMs, idleMsMin, max: preloadLimit(stream, count) })
+    const claims = claimable(group, { nowMs, idleMsMin, max: preloadLimit(stream, Math.min(count, LISTED_MAX)) })
     preloadClaims(group, claims, consumer)
     count -= claims.length
   }

@@ -37,6 +37,9 @@ export const xlen = defineCommand<string>({
   },
 })
 
+/** What a reverse range holds for each entry. */
+const SLICE_BYTES = 96
+
 /** Ranks of entries, [from, to). */
 export interface RankRange {
   readonly from: number
@@ -118,7 +121,7 @@ export function replyRange(
       return ctx.stream(entriesReply(stream, range, reverse))
     }
   }
-  if (!ctx.mayStream) requireRangeFits(stream, start, end, count)
+  if (!ctx.mayStream) requireRangeFits(stream, start, end, count, reverse ? SLICE_BYTES : 0)
   writeEntries(ctx.reply, [...(reverse ? stream.rangeReverse(start, end, count) : stream.range(start, end, count))])
 }
 
@@ -329,6 +332,8 @@ class ReadWait implements Wait {
   readonly kind = 'stream'
   readonly keys: readonly string[]
   readonly timeoutMs: number
+  #served = 0
+  #positions: Map<string, StreamId[]> | undefined
 
   constructor(
     readonly options: ReadOptions,
@@ -341,9 +346,19 @@ class ReadWait implements Wait {
   serve(ctx: CommandContext, key: string): boolean {
     const stream = streamIfAny(ctx, key)
     if (stream === undefined) return false
-    const { keys } = this.options
-    const sources = this.after.map(after => ({ key, stream, after })).filter((_, i) => keys[i] === key)
+    const sources = this.#positionsIn(key).map(after => ({ key, stream, after }))
     return serveRead(ctx, sources, this.options)
+  }
+
+  /** Most waits are served once, and a map is worth building only for the others. */
+  #positionsIn(key: string): readonly StreamId[] {
+    const { keys } = this.options
+    if (this.#served++ === 0) return this.after.filter((_, i) => keys[i] === key)
+    if (this.#positions === undefined) {
+      const positions = (this.#positions = new Map(this.keys.map(name => [name, [] as StreamId[]])))
+      keys.forEach((name, i) => positions.get(name)!.push(this.after[i]))
+    }
+    return this.#positions.get(key)!
   }
 
   onTimeout(reply: Reply): void {

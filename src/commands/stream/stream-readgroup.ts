@@ -3,21 +3,23 @@
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
-import { equalIds, ID_MAX, nextId } from '../../base/stream-id.js'
-import type { StreamId } from '../../base/stream-id.js'
+import { equalIds, ID_MAX } from '../../base/stream-id.js'
 import type { Reply } from '../../resp/reply.js'
-import { oneMore } from '../../types/stream/count.js'
 import { jobsOf } from '../../types/stream/jobs/job-status.js'
-import type { GroupConsumer, StreamGroup, Pending, StreamValue, WireSlice } from '../../types/stream/stream-api.js'
-import { hasChunks, mayBeCold, preloadAcks, requireEntries } from '../../types/stream/preload.js'
+import type { GroupConsumer, StreamGroup } from '../../types/stream/stream-api.js'
+import { hasChunks, mayBeCold, preloadAcks } from '../../types/stream/preload.js'
 import { letterTargetOf } from '../../types/stream/prefix/resolve.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext, Wait } from '../table/context.js'
-import { ReadReply } from '../shared/long-reply.js'
-import type { LongReply } from '../shared/long-reply.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
-import { limitsConsumers, newEntriesMax, requireConsumerRoom, requireNothingWithheld } from './delivery/disk-limits.js'
-import { failExhausted, wakeLimitedReaders } from './delivery/failures.js'
+import {
+  isOverdrawn,
+  limitsConsumers,
+  newEntriesMax,
+  requireConsumerRoom,
+  requireNothingWithheld,
+} from './delivery/disk-limits.js'
+import { wakeLimitedReaders } from './delivery/failures.js'
 import {
   canProgress,
   needsPlan,
@@ -30,16 +32,19 @@ import { hasDelivery } from './delivery/policy-outcome.js'
 import { applyJobEvent, DONE } from './jobs/job-events.js'
 import { longNumberedReply, NumberedReply } from './numbered-reply.js'
 import { afterAcknowledgement } from './stream-acknowledged.js'
-import { listIds, pagedGroup, streamAt, streamIfAny, withRoom } from './stream-arguments.js'
+import { listIds, pagedGroup, streamAt, streamIfAny, useConsumer, withRoom } from './stream-arguments.js'
 import { claim, claimable, DELIVERY_BYTES, DeliveriesReply, hasClaimable, nextClaimMs } from './stream-claim-read.js'
+import { readHistory } from './stream-history.js'
 import { ClaimOutcome, deliverInBatches, journalDelivery, reserveOutcomes } from './stream-outcomes.js'
 import { openGroup, preloadRead, waitsForEntries } from './stream-preload.js'
 import type { ReadBudget } from './stream-read-budget.js'
-import { closeReplies, EntriesReply, longRead, mayBeLong, writeStreamReplies } from './stream-read.js'
+import { closeReplies, EntriesReply, longRead, writeStreamReplies } from './stream-read.js'
 import type { StreamReply } from './stream-read.js'
 import { BLOCK_NOT, budgetOf, ID_DOLLAR, ID_LAST, ID_MALFORMED, ID_NEW, parseRead } from './stream-read-options.js'
 import type { ReadOptions } from './stream-read-options.js'
-import { requireReadFits } from './stream-reply-size.js'
+import { coveredReply, mayTakeSteps, takeStep } from './stream-read-steps.js'
+import type { SteppedTarget } from './stream-read-steps.js'
+import { requireReadFits, withFittingCount } from './stream-reply-size.js'
 import { TimeSlice } from './time-slice.js'
 import type { Request } from '../../resp/request.js'
 
@@ -68,14 +73,8 @@ function locateStreams(request: Request): number[] | undefined {
   return positions.length === 0 ? undefined : positions
 }
 
-/** One stream of the call, found. */
-interface Target {
-  readonly key: string
-  readonly stream: StreamValue
-  readonly group: StreamGroup
-  /** ID_NEW, or where history begins. */
-  readonly id: StreamId
-}
+/** One stream of the call, found. Its `id` is ID_NEW, or where history begins. */
+type Target = SteppedTarget
 
 /** @throws ReplyError, in Redis' order of checks, stream by stream */
 function targetsOf(ctx: CommandContext, options: ReadOptions): Target[] {
@@ -107,23 +106,6 @@ function withLettersInPages(ctx: CommandContext, targets: readonly Target[]): Ta
   )
 }
 
-/** The consumer, created on its first use. What was created and not delivered to is the caller's to journal. */
-export function useConsumer(ctx: CommandContext, key: string, group: StreamGroup, name: string): UsedConsumer {
-  const used = group.ensureConsumer(name, ctx.nowMs)
-  if (used.created) ctx.notify('t', 'xgroup-createconsumer', key)
-  const { attempt } = ctx.keyspace.rows
-  const { hasUnjournaled } = attempt.changes
-  used.consumer.setSeen(ctx.nowMs)
-  // The journal may lack a seen time anyway, as it does after a poll that finds nothing.
-  attempt.changes.hasUnjournaled = hasUnjournaled
-  return used
-}
-
-export interface UsedConsumer {
-  readonly consumer: GroupConsumer
-  readonly created: boolean
-}
-
 /** Takes what is there for one stream, or undefined when the client may wait for it. */
 function take(
   ctx: CommandContext,
@@ -133,6 +115,10 @@ function take(
   usesPolicies: boolean,
 ): StreamReply | undefined {
   const { key, group } = target
+  if (target.covered !== undefined) {
+    ctx.keyspace.rows.misses.disarm()
+    return coveredReply(options, target, target.covered)
+  }
   reserveOutcomes(ctx, key, options, 0)
   const { consumer, created } = useConsumer(ctx, key, group, options.consumer)
   // A retry from here on would leak the snapshot of a long reply.
@@ -141,22 +127,12 @@ function take(
   if (created) ctx.effect('XGROUP', 'CREATECONSUMER', key, options.group, options.consumer)
   let reply: StreamReply | undefined
   if (target.id !== ID_NEW) {
-    const exhausted: Pending[] = []
-    const rows = historyOf(target, consumer, options.count, budget, exhausted)
-    if (hasDelivery(target)) failExhausted(ctx, target, exhausted)
-    const outcome = new ClaimOutcome(ctx, key, options, rows.length)
-    const history = new HistoryReply(target, rows, longHistory(ctx, target, rows))
-    history.redeliver(ctx, consumer, outcome)
-    outcome.journal(ctx.nowMs, false)
-    reply = history
+    reply = readHistory(ctx, options, target, consumer, budget)
   } else if (usesPolicies && hasDelivery(target) && needsPlan(target.group, options, ctx.nowMs)) {
     reply = readWithPolicy(ctx, options, target, consumer, budget)
   } else if (options.claimIdleMs !== undefined) {
     const deliveries = claimAndDeliver(ctx, options, target, consumer, budget)
-    if (deliveries.count > 0) {
-      if (!options.noAck || deliveries.claimed.length > 0) consumer.setActive(ctx.nowMs)
-      reply = deliveries
-    }
+    if (deliveries.count > 0) reply = deliveries
   } else if (group.hasNew()) {
     const max = Math.min(options.count, newEntriesMax(ctx, group, options))
     if (max === 0) return undefined
@@ -203,100 +179,39 @@ function claimAndDeliver(
   const claimed = claimable(group, query, budget)
   const outcome = new ClaimOutcome(ctx, key, options, claimed.length)
   claim(group, consumer, claimed, ctx.nowMs, outcome)
+  if (claimed.length > 0) consumer.setActive(ctx.nowMs)
   outcome.journal(ctx.nowMs, true)
   let rest = Math.min(options.count - claimed.length, newEntriesMax(ctx, group, options))
   if (budget !== undefined) rest = upcoming(group, rest, budget, DELIVERY_BYTES)
   const fresh = rest > 0 ? group.deliver(consumer, rest, ctx.nowMs, options.noAck) : []
   const deliveries = new DeliveriesReply(key, claimed, fresh, ctx.nowMs)
+  if (fresh.length > 0 && !options.noAck) consumer.setActive(ctx.nowMs)
   if (fresh.length > 0) journalDelivery(ctx, key, options, group, deliveries.count - claimed.length)
   return deliveries
 }
 
-/** About what an entry that was deleted takes in the reply. */
-const DELETED_BYTES = 32
-
-/** At most `max` of the consumer's pending entries after target.id. Collected first: reading them changes them. */
-function historyOf(
-  target: Target,
-  consumer: GroupConsumer,
-  max: number,
-  budget: ReadBudget | undefined,
-  exhausted: Pending[],
-): Pending[] {
-  const rows: Pending[] = []
-  for (const row of target.group.pendingRange(nextId(target.id)!, ID_MAX, consumer)) {
-    if (target.group.delivery?.isSpent(row) === true) {
-      exhausted.push(row)
-      continue
-    }
-    const isLast = target.group.delivery?.isLastAttempt(row.id, row.deliveries) === true
-    if (isLast && rows.length > 0) break
-    if (budget !== undefined && !budget.takes(target.group.entry(row.id)?.bytesOf(1) ?? DELETED_BYTES)) break
-    rows.push(row)
-    if (isLast || rows.length === max) break
-  }
-  const ids = rows.map(row => row.id)
-  requireEntries(target.stream, ids)
-  return rows
+function preloadTargets(ctx: CommandContext, options: ReadOptions, targets: readonly Target[]): void {
+  ctx.keyspace.rows.misses.gather(targets.length, i => {
+    if (targets[i].covered === undefined) preloadRead(targets[i], targets[i].id, options, ctx.nowMs)
+  })
 }
 
-/** Pending entries as the client gets them: the entry, or [id, null array] when it was deleted from the stream. */
-class HistoryReply implements StreamReply {
-  readonly key: string
-  /** Those found, in the order of the rows; none when they are left to the rest. */
-  readonly #slices: (WireSlice | undefined)[] = []
-
-  constructor(
-    readonly target: Target,
-    readonly rows: readonly Pending[],
-    readonly rest: LongReply | undefined,
-  ) {
-    this.key = target.key
-  }
-
-  /** Counts the delivery of each entry that still exists. */
-  redeliver(ctx: CommandContext, consumer: GroupConsumer, outcome: ClaimOutcome): void {
-    const { group } = this.target
-    for (const row of this.rows) {
-      const slice = group.entry(row.id)
-      if (this.rest === undefined) this.#slices.push(slice)
-      if (slice === undefined) continue
-      const deliveries = oneMore(row.deliveries)
-      group.setPending(row.id, consumer, ctx.nowMs, deliveries)
-      outcome.assigned(row.id, deliveries)
-    }
-    group.settlePending()
-  }
-
-  write(reply: Reply): void {
-    reply.array(this.rows.length)
-    if (this.rest !== undefined) return
-    for (let i = 0; i < this.rows.length; i++) {
-      const slice = this.#slices[i]
-      writeFound(reply, this.rows[i].id, slice?.bytes, slice?.from ?? 0, slice?.to ?? 0)
-    }
-  }
-}
-
-function writeFound(reply: Reply, id: StreamId, bytes: Buffer | undefined, from: number, to: number): void {
-  if (bytes !== undefined) return reply.wire(bytes, from, to)
-  reply.array(2)
-  reply.streamId(id)
-  reply.nullArray()
-}
-
-/** The entries of pending rows, to be sent as the client takes them; undefined when they are few. */
-function longHistory(ctx: CommandContext, { stream, group }: Target, rows: readonly Pending[]): LongReply | undefined {
-  if (!mayBeLong(ctx, stream, rows.length) || group.delivery?.scheduler.hasPayloads === true) return undefined
-  const read = stream.longReadOf(rows.map(row => row.id))
-  return new ReadReply(read, reply => (id, bytes, from, to) => writeFound(reply, id, bytes, from, to))
+/** Refuses a read that a full disk leaves with nothing, before the read creates its consumer. @throws ReplyError */
+function requireProgress(ctx: CommandContext, options: ReadOptions, targets: readonly Target[]): void {
+  const getsNothing = ({ group, id, covered }: Target): boolean =>
+    id === ID_NEW &&
+    covered === undefined &&
+    group.delivery === undefined &&
+    (newEntriesMax(ctx, group, options) === 0 || !group.hasNew())
+  if (options.claimIdleMs !== undefined || !targets.every(getsNothing)) return
+  for (const { group } of targets) requireNothingWithheld(ctx, group, options)
 }
 
 /** Replies with what is there for all streams. False when there is nothing to reply. */
 function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readonly Target[]): boolean {
-  if (targets.length > 1 || mayBeCold(targets[0].stream) || hasChunks(targets[0].stream)) {
-    ctx.keyspace.rows.misses.gather(targets.length, i => preloadRead(targets[i], targets[i].id, options, ctx.nowMs))
-  }
+  if (options.claimIdleMs !== undefined) options = withFittingCount(ctx, options, targets)
+  if (targets.length > 1 || mayBeCold(targets[0].stream) || hasChunks(targets[0].stream))
+    preloadTargets(ctx, options, targets)
   requireReadFits(ctx, options, targets)
   const usesPolicies =
     !(targets.length === 1 && skipsPolicy(targets[0], options, ctx.nowMs)) && targets.some(hasDelivery)
@@ -336,6 +251,11 @@ class ReadGroupWait implements Wait {
   exclusive = true
   retryMs: number | undefined
   #hasPolicy: boolean
+  /** With several keys: when the earliest of those that were served since the first key is due, in Unix ms. */
+  #roundDueMs = Infinity
+  /** The place of the key that continues that round. */
+  #roundAt = 0
+  #dueMs = Infinity
 
   constructor(
     readonly options: ReadOptions,
@@ -346,7 +266,7 @@ class ReadGroupWait implements Wait {
     this.timeoutMs = options.blockMs
     this.pool = `${options.noAck} ${options.claimIdleMs} ${options.group}`
     this.#hasPolicy = hasPolicy
-    this.#lookAhead(ctx)
+    for (const key of this.keys) this.#lookAhead(ctx, key)
   }
 
   get reader(): ReadOptions {
@@ -376,25 +296,36 @@ class ReadGroupWait implements Wait {
     requireNothingWithheld(ctx, group, options)
     this.exclusive = !limitsConsumers(ctx)
     this.#hasPolicy ||= group.delivery !== undefined
-    this.#lookAhead(ctx)
+    this.#lookAhead(ctx, key)
     return false
   }
 
-  /** When to look again: as soon as a retry is due or, with CLAIM, a pending entry may be idle long enough. */
-  #lookAhead(ctx: CommandContext): void {
+  /**
+   * When to look again: as soon as a retry is due or, with CLAIM, a pending entry may be idle long enough. Only the key
+   * that was served is asked, so the time can move later only once all keys were served in turn, as a timer does.
+   */
+  #lookAhead(ctx: CommandContext, key: string): void {
+    if (this.options.claimIdleMs === undefined && !this.#hasPolicy) return
+    const { nowMs } = ctx
+    const dueMs = nowMs + this.#pollMs(ctx, key)
+    if (key === this.keys[0]) [this.#roundAt, this.#roundDueMs] = [0, Infinity]
+    if (key === this.keys[this.#roundAt]) this.#roundAt++
+    this.#roundDueMs = Math.min(this.#roundDueMs, dueMs)
+    // The last term covers a clock that has stepped back.
+    const earlierMs = Math.min(this.#dueMs, dueMs, nowMs + (this.retryMs ?? Infinity))
+    this.#dueMs = this.#roundAt === this.keys.length ? this.#roundDueMs : earlierMs
+    this.retryMs = this.#dueMs === Infinity ? undefined : Math.max(this.#dueMs - nowMs, 1)
+  }
+
+  #pollMs(ctx: CommandContext, key: string): number {
     const { claimIdleMs, group } = this.options
-    if (claimIdleMs === undefined && !this.#hasPolicy) return
-    let ms = Infinity
-    for (const key of this.keys) {
-      const stream = streamIfAny(ctx, key)
-      ms = Math.min(ms, nextPollMs(ctx, stream?.group(group), this.options))
-      if (claimIdleMs === undefined) continue
-      // An idle entry that a limit holds back stays due, and is not worth frequent looks.
-      const delivery = stream?.group(group)?.delivery
-      const isLimited = delivery !== undefined && (delivery.limitsTenants || delivery.tokensLeft(ctx.nowMs) < 1)
-      ms = Math.min(ms, Math.max(nextClaimMs(stream, group, ctx.nowMs, claimIdleMs), isLimited ? LIMITED_POLL_MS : 0))
-    }
-    this.retryMs = ms === Infinity ? undefined : ms
+    const stream = streamIfAny(ctx, key)
+    const ms = nextPollMs(ctx, stream?.group(group), this.options)
+    if (claimIdleMs === undefined) return ms
+    // An idle entry that a limit holds back stays due, and is not worth frequent looks.
+    const delivery = stream?.group(group)?.delivery
+    const isLimited = delivery !== undefined && (delivery.limitsTenants || delivery.tokensLeft(ctx.nowMs) < 1)
+    return Math.min(ms, Math.max(nextClaimMs(stream, group, ctx.nowMs, claimIdleMs), isLimited ? LIMITED_POLL_MS : 0))
   }
 
   onTimeout(reply: Reply): void {
@@ -432,8 +363,12 @@ export const xreadgroup = defineCommand<ReadOptions>({
   },
   run(ctx, options) {
     const slice = TimeSlice.begin(ctx, options)
-    const targets = targetsOf(ctx, options)
-    if (targets.length === 1 && waitsForEntries(targets[0], targets[0].id, options)) return
+    const found = targetsOf(ctx, options)
+    if (ctx.mayBlock && ctx.progress === undefined && isOverdrawn(ctx)) requireProgress(ctx, options, found)
+    const targets = mayTakeSteps(ctx, options) ? takeStep(ctx, options, found) : found
+    if (targets === undefined) return
+    const [first] = targets
+    if (targets.length === 1 && first.covered === undefined && waitsForEntries(first, first.id, options)) return
     if (serveTargets(ctx, options, targets)) {
       if (options.noAck) afterNoAck(ctx, targets)
       return slice?.end()

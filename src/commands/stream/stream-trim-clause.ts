@@ -19,7 +19,14 @@ const LIMIT_DEFAULT_UNBOUNDED_NODES = 10_000
 const LIMIT_DEFAULT_MAX = 1_000_000
 const LIMIT_ABSENT = -1
 
+/** Where an ACKED trim searches, and how many entries it looks at. */
+export interface SearchRange {
+  readonly from: StreamId
+  readonly seenMax: number
+}
+
 export class TrimClause {
+  #removed = 0
   #by: 'none' | 'maxlen' | 'minid' = 'none'
   #length = 0
   #id: StreamId = ID_MIN
@@ -83,13 +90,26 @@ export class TrimClause {
     if (this.#limit !== LIMIT_ABSENT && !this.#approximate) throw new ReplyError(streamErrors.limitWithoutTilde)
   }
 
+  /** Earlier steps have removed so many entries, which count towards LIMIT. */
+  discount(removed: number): void {
+    this.#removed = removed
+  }
+
+  /** How many entries a DELREF trim removes once `added` more are there; 0 for other trims, and without groups. */
+  droppedCount(stream: StreamValue, limits: NodeLimits, added: number): number {
+    if (this.#policy !== 'drop' || this.#by === 'none' || stream.groupCount === 0) return 0
+    const { limit } = this.trim(limits)
+    const wanted = this.#by === 'maxlen' ? stream.length + added - this.#length : stream.rank(this.#id)
+    return Math.min(wanted, limit > 0 ? limit : Infinity)
+  }
+
   /**
    * What has to be known before `added` entries are added to `stream`, for apply(); undefined when nothing has.
    * @throws PageMiss, CorruptionError
    */
-  find(stream: StreamValue, limits: NodeLimits, added: number): Trimmable | undefined {
+  find(stream: StreamValue, limits: NodeLimits, added: number, range?: SearchRange): Trimmable | undefined {
     if (!this.#sparesReferences(stream)) return undefined
-    const found = findUnreferenced(stream, this.trim(limits), added)
+    const found = findUnreferenced(stream, this.trim(limits), added, range)
     // The search reads no chunk, but a hole rewrites one.
     if (hasChunks(stream)) preloadDeletion(stream, found.free.slice(0, found.removable), 'keep')
     return found
@@ -118,7 +138,8 @@ export class TrimClause {
 
   trim(limits: NodeLimits): Trim {
     const approximate = this.#approximate
-    const limit = !approximate ? 0 : this.#limit === LIMIT_ABSENT ? defaultLimit(limits) : this.#limit
+    const whole = !approximate ? 0 : this.#limit === LIMIT_ABSENT ? defaultLimit(limits) : this.#limit
+    const limit = whole === 0 ? 0 : Math.max(whole - this.#removed, 1)
     return this.#by === 'maxlen'
       ? { by: 'maxlen', length: this.#length, approximate, limit }
       : { by: 'minid', id: this.#id, approximate, limit }

@@ -36,7 +36,15 @@ import { digestOfAdd, idempotenceDefaults, takeIdempotence } from './stream-idem
 import type { IdempotentAdd } from './stream-idempotence.js'
 import { checkBacklog } from './stream-policy.js'
 import { TrimClause } from './stream-trim-clause.js'
-import { exactClause, journalHoles, planTrim, runTrim } from './stream-trim-outcome.js'
+import {
+  exactClause,
+  journalHoles,
+  planTrim,
+  removedEarlier,
+  reportTrim,
+  runTrim,
+  trimStep,
+} from './stream-trim-outcome.js'
 import type { TrimOutcome } from './stream-trim-outcome.js'
 
 /** Redis' bound for the fields and values of one entry. */
@@ -143,14 +151,20 @@ function roomFor({ starts, to, argc }: Request, { idIndex, idempotence }: AddOpt
   return bytes
 }
 
+/** @throws ReplyError */
+function requireAddable(ctx: CommandContext, { idIndex }: AddOptions, present: StreamValue | undefined): void {
+  const { request } = ctx
+  if (request.to - request.headerOf(idIndex + 1) > ENTRY_BYTES_MAX) throw new ReplyError(streamErrors.tooLarge)
+  if (present?.limits?.maxbacklog !== undefined) checkBacklog(ctx, present)
+  if (present !== undefined && mayLimitTenants(present)) checkTenantBacklogs(ctx, present, idIndex + 1, request.argc)
+}
+
 /** Appends the entry of the request; gives the stream, new if there was none. @throws ReplyError before any change */
 function append(ctx: CommandContext, options: AddOptions, present: StreamValue | undefined, id: StreamId): StreamValue {
   const { idIndex } = options
   const { request } = ctx
   const from = request.headerOf(idIndex + 1)
-  if (request.to - from > ENTRY_BYTES_MAX) throw new ReplyError(streamErrors.tooLarge)
-  if (present?.limits?.maxbacklog !== undefined) checkBacklog(ctx, present)
-  if (present !== undefined && mayLimitTenants(present)) checkTenantBacklogs(ctx, present, idIndex + 1, request.argc)
+  requireAddable(ctx, options, present)
   const stream = present ?? putStream(ctx, options.key, roomFor(request, options))
   stream.append(id, (request.argc - idIndex - 1) / 2, request.buffer, from, request.to, nodeLimits(ctx))
   return stream
@@ -197,6 +211,11 @@ function runAddWith(ctx: CommandContext, options: AddOptions): void {
   const id = newId(options, present, ctx.nowMs)
   // This comes before any change, because with very many groups the command may yield and be retried.
   const trimmable = present && trim && planTrim(ctx, trim, present, 1)
+  // The entry comes with the last step, so a command that is refused later has added nothing.
+  if (trimmable?.next !== undefined) {
+    requireAddable(ctx, options, present)
+    return trimStep(ctx, key, trim!, present!, trimmable)
+  }
   const held = trim && HeldEntries.of(ctx, key, present)
   const stream =
     arrival === undefined
@@ -342,18 +361,16 @@ export const xtrim = defineCommand<TrimOptions>({
   },
   run(ctx, { key, trim }) {
     const stream = streamToWrite(ctx, key)
-    if (stream === undefined) return ctx.reply.integer(0)
+    if (stream === undefined) return ctx.reply.integer(removedEarlier(ctx))
+    const plan = planTrim(ctx, trim, stream, 0)
+    if (plan?.next !== undefined) return trimStep(ctx, key, trim, stream, plan)
     const held = HeldEntries.of(ctx, key, stream)
-    const trimmed = runTrim(ctx, trim, stream, planTrim(ctx, trim, stream, 0))
-    ctx.reply.integer(trimmed.removed)
+    const trimmed = runTrim(ctx, trim, stream, plan)
+    ctx.reply.integer(removedEarlier(ctx) + trimmed.removed)
     if (trimmed.removed === 0) return
-    noteRemoval(ctx, key, stream)
     if (trim.needsOutcome) ctx.effect('XTRIM', key, exactClause(trim, trimmed))
     else ctx.changed(trimmed.removed)
-    journalHoles(ctx, key, trimmed)
-    ctx.signalModified(key)
-    ctx.notify('t', 'xtrim', key)
-    held?.releaseTrimmed()
+    reportTrim(ctx, key, stream, trimmed, held)
   },
 })
 

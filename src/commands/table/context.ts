@@ -98,6 +98,17 @@ export interface CommandContext {
    */
   block(wait: Wait): void
 
+  /** False where a command must end in one run: inside MULTI and scripts, at replay, for the blocked, without replies. */
+  readonly mayContinue: boolean
+  /** What the previous step passed to continueWith(); undefined in a command's first step. */
+  readonly progress: unknown
+  /**
+   * Ends one step of a long command, which must return without a reply. The step's effects are journaled, other
+   * commands run, and then the command is admitted and run again. Only when mayContinue.
+   * @param progress must hold no part of a value, and nothing that needs closing: the next step may never run
+   */
+  continueWith(progress: object): void
+
   /** False where a reply must be whole when the command ends: inside MULTI and scripts, at replay, for the blocked. */
   readonly mayStream: boolean
   /**

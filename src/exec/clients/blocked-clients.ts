@@ -53,6 +53,8 @@ class Queue<S> {
   readonly waiters = new Set<Waiter<S>>()
   /** How many of them each pool has. */
   readonly #pools = new Map<string, number>()
+  /** The list of ready keys that has this key, if any. */
+  readyIn: ReadyKey[] | undefined = undefined
   /** The thresholds that waiters have set for this key. */
   thresholds: Thresholds<Waiter<S>> | undefined = undefined
 
@@ -211,7 +213,8 @@ export class BlockedClients<S> {
   }
 
   signalModified(database: number, key: string): void {
-    if (this.#queues.get(database)?.has(key)) this.#makeReady(database, key)
+    const queue = this.#queues.get(database)?.get(key)
+    if (queue !== undefined) this.#makeReady(database, key, queue)
   }
 
   waitsOn(database: number, key: string): Wait[] {
@@ -229,7 +232,7 @@ export class BlockedClients<S> {
   signalAllModified(database: number): void {
     const queues = this.#queues.get(database)
     if (queues === undefined) return
-    for (const key of queues.keys()) this.#makeReady(database, key)
+    for (const [key, queue] of queues) this.#makeReady(database, key, queue)
   }
 
   /**
@@ -245,6 +248,7 @@ export class BlockedClients<S> {
       for (const { database, key } of ready) {
         const queue = this.#queues.get(database)?.get(key)
         if (queue === undefined) continue
+        if (queue.readyIn === ready) queue.readyIn = undefined
         this.#serveQueue(queue, queue.candidates(gaugesOf), key, serve)
       }
     }
@@ -309,8 +313,9 @@ export class BlockedClients<S> {
     })
   }
 
-  #makeReady(database: number, key: string): void {
-    for (const ready of this.#ready) if (ready.key === key && ready.database === database) return
+  #makeReady(database: number, key: string, queue: Queue<S>): void {
+    if (queue.readyIn === this.#ready) return
+    queue.readyIn = this.#ready
     this.#ready.push({ database, key })
   }
 }

@@ -95,6 +95,8 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   readonly reply: ClientReply
   /** Set while a command runs again after a wait for records. */
   retried: ColdRead | undefined = undefined
+  /** See CommandContext.progress. It outlasts the waits of its command. */
+  progress: object | undefined = undefined
   /** Above 0 if one of the last few commands has read the store; cold-reads.ts counts it down. */
   readerCommandsLeft = 0
   /** Set from MULTI to EXEC. */

@@ -121,6 +121,12 @@ export class ColdReads {
     else void keyspace.rows.fetch(rows).then(resume)
   }
 
+  /** Suspends a command after one of its steps. The next step may miss as often as a new command. */
+  continues(session: ClientSession, command: CommandEntry, request: Request): void {
+    session.retried = undefined
+    this.#suspend(session, command, request, { rows: [], lane: 'background', kept: undefined, isMiss: false }).queue()
+  }
+
   /** Suspends a command that has not begun, until the returned function is called. Only when mayRetry(). */
   postpone(session: ClientSession, command: CommandEntry, request: Request): () => void {
     const arrival = this.#suspend(session, command, request, {

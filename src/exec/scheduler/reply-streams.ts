@@ -19,6 +19,7 @@ const UNSENT_BYTES_MAX = 256 * 1024
 const TURN_BYTES = 256 * 1024
 /** Chunks are collected up to this size for one send, which takes about a slice when they are cold. */
 const SEND_BYTES = 64 * 1024
+const WRITES_PER_SEND = 64
 /** Each holds a read transaction. Further replies are written at once. */
 export const STREAMS_MAX = 1000
 
@@ -147,13 +148,16 @@ export class RunningReply {
     const { session, reply } = this
     const { transport } = session
     if (transport.isOutputLost) return this.#finish()
-    for (let bytes = 0; bytes < TURN_BYTES && (bytes === 0 || !isOver());) {
+    for (let bytes = 0, isFirst = true; bytes < TURN_BYTES && (isFirst || !isOver()); isFirst = false) {
       if (transport.unsentBytes >= UNSENT_BYTES_MAX) return
       const fetched = reply.fetch()
       if (fetched !== undefined) return this.#continueAfter(fetched)
       let more = true
-      while (more && session.reply.position < SEND_BYTES && reply.fetch() === undefined)
+      // A reply that is still counting its items writes nothing.
+      for (let writes = WRITES_PER_SEND; more && writes > 0; writes--) {
+        if (session.reply.position >= SEND_BYTES || reply.fetch() !== undefined) break
         more = reply.write(session.reply)
+      }
       bytes += session.reply.position
       session.sendChunk()
       if (!more) return this.#finish()

@@ -3,6 +3,16 @@
 
 import type { StoreObject } from '../row.js'
 
+/**
+ * The only changes that a command may leave out of the journal. Under test, any other one fails an assertion when its
+ * command ends.
+ * - `seen-time`: a consumer's seen time, because a poll that finds nothing would otherwise cost a write.
+ * - `emptied-key`: the removal of a key whose last member has gone, which the replay of that command repeats.
+ * - `prefix-state`: the ready sets, counts and adoption passes of prefixes, which a replay derives from the streams.
+ * - `idle-timer`: cancelling a timer that has no work left. Each server keeps its own timers.
+ */
+export type Exemption = 'seen-time' | 'emptied-key' | 'prefix-state' | 'idle-timer'
+
 export class UnjournaledChanges {
   /** The running work has changed something since its last effect. */
   hasUnjournaled = false
@@ -16,6 +26,13 @@ export class UnjournaledChanges {
 
   created(objectId: number): void {
     if (objectId < this.firstNewId) this.firstNewId = objectId
+  }
+
+  /** Runs `work`, whose changes need no effect once it has ended. */
+  exempt(_what: Exemption, work: () => void): void {
+    const { hasUnjournaled } = this
+    work()
+    this.hasUnjournaled = hasUnjournaled
   }
 
   /** Call when work begins, and when its changes so far have their effects. */

@@ -143,14 +143,7 @@ export class Idempotence implements IdempotenceWindow {
 
   figures(nowMs: number, defaults: IdempotenceLimits): IdempotenceFigures {
     const limits = this.#limits ?? defaults
-    const oldestMs = addedMsMin(limits, nowMs)
-    let producers = 0
-    let ids = 0
-    this.#producers.inspect(producer => {
-      const known = producer.countFrom(oldestMs)
-      ids += known
-      if (known > 0) producers++
-    })
+    const { producers, ids } = this.#producers.countFrom(addedMsMin(limits, nowMs))
     return { ...limits, producers, ids, added: this.#added, duplicates: this.#duplicates }
   }
 
@@ -168,9 +161,7 @@ export class Idempotence implements IdempotenceWindow {
   }
 
   memoryUsage(): number {
-    let bytes = 0
-    this.#producers.inspect(producer => (bytes += producer.memoryUsage()))
-    return bytes
+    return this.#producers.memoryUsage()
   }
 
   /** Whether anything was ever set or noted. */

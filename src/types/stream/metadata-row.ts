@@ -1,5 +1,6 @@
 // The stream as the parts of its head see it. Implemented by: stream.
 
+import type { StreamId } from '../../base/stream-id.js'
 import type { StoreObject } from '../../storage/row.js'
 import type { Rows } from '../../storage/rows.js'
 
@@ -10,4 +11,6 @@ export interface MetadataRow {
   readonly dirtyEpoch: number
   /** To be called before a change of anything that the row holds, such as the root of a tree. */
   markDirty(): void
+  /** See MacroNodes.soleIds(). Undefined also if the nodes are corrupt. */
+  soleIds?(start: StreamId, count: number): StreamId[] | undefined
 }

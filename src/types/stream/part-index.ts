@@ -1,5 +1,6 @@
 // Finds the ids of unloaded parts by name. The store keys parts by id only, so this stays in memory while their stream
-// is open: a linear-probing table of name hashes and ids, outside the JavaScript heap.
+// is open: a linear-probing table of name hashes and ids, outside the JavaScript heap. Each part may have a
+// few figures beside its id, which let a summary of all parts leave them unloaded.
 
 import { randomBytes } from 'node:crypto'
 import { FieldHash, SEED_BYTES } from '../hashed/field-hash.js'
@@ -15,18 +16,33 @@ function hashOf(name: string): number {
   return hasher.keyOf(name).readInt32BE(0)
 }
 
+export type VisitFigures = (id: number, figures: Float64Array, at: number) => void
+
 export class PartIndex {
   size = 0
   #hashes = new Int32Array(SLOTS_MIN)
   #ids = new Float64Array(SLOTS_MIN)
+  #figures: Float64Array
 
-  get memoryBytes(): number {
-    return OBJECT_BYTES + this.#hashes.byteLength + this.#ids.byteLength
+  /** @param width how many figures a part has */
+  constructor(private readonly width = 0) {
+    this.#figures = new Float64Array(SLOTS_MIN * width)
   }
 
-  add(name: string, id: number): void {
+  get memoryBytes(): number {
+    return OBJECT_BYTES + this.#hashes.byteLength + this.#ids.byteLength + this.#figures.byteLength
+  }
+
+  add(name: string, id: number, figures: ArrayLike<number> = []): void {
     if (++this.size > this.#ids.length * LOAD_MAX) this.#grow()
-    this.#insert(hashOf(name), id)
+    this.#insert(hashOf(name), id, figures, 0)
+  }
+
+  /** Visits each part, whose figures begin at `figures[at]` and may be changed. The index must not change. */
+  each(visit: VisitFigures): void {
+    const ids = this.#ids
+    for (let slot = 0; slot < ids.length; slot++)
+      if (ids[slot] !== EMPTY) visit(ids[slot], this.#figures, slot * this.width)
   }
 
   /** The ids of the parts that may have this name. */
@@ -53,6 +69,7 @@ export class PartIndex {
       if (((at - hashes[at]) & mask) < ((at - gap) & mask)) continue
       hashes[gap] = hashes[at]
       ids[gap] = ids[at]
+      this.#figures.copyWithin(gap * this.width, at * this.width, (at + 1) * this.width)
       gap = at
     }
     ids[gap] = EMPTY
@@ -68,19 +85,23 @@ export class PartIndex {
     return ids.sort()
   }
 
-  #insert(hash: number, id: number): void {
+  #insert(hash: number, id: number, figures: ArrayLike<number>, from: number): void {
     const mask = this.#ids.length - 1
     let at = hash & mask
     while (this.#ids[at] !== EMPTY) at = (at + 1) & mask
     this.#hashes[at] = hash
     this.#ids[at] = id
+    for (let i = 0; i < this.width; i++) this.#figures[at * this.width + i] = figures[from + i]
   }
 
   #grow(): void {
     const hashes = this.#hashes
     const ids = this.#ids
+    const figures = this.#figures
+    this.#figures = new Float64Array(2 * figures.length)
     this.#hashes = new Int32Array(2 * ids.length)
     this.#ids = new Float64Array(2 * ids.length)
-    for (let at = 0; at < ids.length; at++) if (ids[at] !== EMPTY) this.#insert(hashes[at], ids[at])
+    for (let at = 0; at < ids.length; at++)
+      if (ids[at] !== EMPTY) this.#insert(hashes[at], ids[at], figures, at * this.width)
   }
 }

@@ -13,6 +13,7 @@ import type { PartHolder, Rows } from '../../storage/rows.js'
 import { LoadedParts } from './loaded-parts.js'
 import type { Part } from './loaded-parts.js'
 import { PartIndex } from './part-index.js'
+import type { VisitFigures } from './part-index.js'
 import { numberedPartKey, objectPartKey, PART, partPrefix } from './part-key.js'
 import { prefetchParts } from './part-prefetch.js'
 
@@ -52,6 +53,8 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   protected abstract get kind(): keyof typeof PART
   /** @throws CorruptionError */
   protected abstract decode(key: Buffer, value: Buffer): T
+  /** What the index keeps of a part that is about to be unloaded: see eachUnloaded(). Always equally many. */
+  protected abstract figuresOf(part: T): number[]
   /** Called once for each stored part, when the scan finds it. */
   protected onScanned(_part: T): void {}
   /** Called when parts that may have been handed out were unloaded. */
@@ -129,16 +132,35 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
     return this.#loaded.withId(id)
   }
 
+  /** Visits the figures of the parts that loaded() does not give. */
+  protected eachUnloaded(visit: VisitFigures): void {
+    this.open()
+    this.#unloaded?.each(visit)
+  }
+
+  /** Loads these parts, and gives all loaded ones, ascending by the bytes of the name. */
+  protected sortedWith(ids: readonly number[]): readonly T[] {
+    const { misses } = this.parent.rows
+    for (const [i, id] of ids.entries()) {
+      if (misses.blocking(() => this.withId(id)) === undefined) throw this.#missing()
+      if ((i + 1) % READ_AT_ONCE === 0) misses.yield()
+    }
+    return this.#loaded.sorted()
+  }
+
+  /** Shows an unloaded part to `visit`, which must neither change nor keep it. */
+  protected inspectStored(id: number, visit: (part: T) => void): void {
+    const part = this.parent.rows.misses.blocking(() => this.#read(id))
+    if (part === undefined) throw this.#missing()
+    visit(part)
+    part.unload()
+  }
+
   /** Visits all of them and leaves the unloaded ones so. `visit` must neither change nor keep a part. */
   inspect(visit: (part: T) => void): void {
     this.open()
     for (const part of this.#loaded.values()) visit(part)
-    for (const id of this.#unloaded?.ids() ?? []) {
-      const part = this.parent.rows.misses.blocking(() => this.#read(id))
-      if (part === undefined) throw this.#missing()
-      visit(part)
-      part.unload()
-    }
+    for (const id of this.#unloaded?.ids() ?? []) this.inspectStored(id, visit)
   }
 
   /**
@@ -263,14 +285,18 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
     for (let left = UNLOAD_AT_ONCE; left > 0 && this.#toUnload !== undefined; left--) {
       const next = parts.next()
       if (next.done === true) this.#toUnload = undefined
-      else if (next.value.unload()) {
-        this.#loaded.forgetOrder()
-        this.#forget(next.value)
-        this.#index(next.value)
-      }
+      else this.#unloadIfClean(next.value)
     }
     if (this.#loaded.size < before) this.onUnloaded()
     return this.#toUnload !== undefined
+  }
+
+  #unloadIfClean(part: T): void {
+    const figures = this.figuresOf(part)
+    if (!part.unload()) return
+    this.#loaded.forgetOrder()
+    this.#forget(part)
+    this.#index(part, figures)
   }
 
   #keep(part: T): void {
@@ -287,10 +313,10 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
     this.#toUnload = undefined
   }
 
-  #index(part: T): void {
+  #index(part: T, figures: readonly number[]): void {
     const before = this.#unloaded?.memoryBytes ?? 0
-    const index = (this.#unloaded ??= new PartIndex())
-    index.add(part.name, part.number)
+    const index = (this.#unloaded ??= new PartIndex(figures.length))
+    index.add(part.name, part.number, figures)
     this.parent.rows.cache.heldBytes += index.memoryBytes - before
     this.#toLoad = undefined
   }
@@ -323,8 +349,9 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   #scanned(part: T, loadsMax: number): void {
     this.onScanned(part)
     if (this.#loaded.size < loadsMax) return this.#keep(part)
+    const figures = this.figuresOf(part)
     part.unload()
-    this.#index(part)
+    this.#index(part, figures)
   }
 
   #loadAll(): void {

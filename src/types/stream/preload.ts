@@ -25,6 +25,7 @@ export type { Requests }
 /** More would be evicted again before it is used. */
 const BYTES_MAX = 16 << 20
 const CACHE_SHARE_MAX = 1 / 4
+const SMALL_ENTRY_BYTES = 2048
 const GROUPS_MAX = 64
 const TRIMMED_IDS_MAX = 1024
 const RANGE_BYTES_MAX = 128 * 1024
@@ -94,13 +95,24 @@ export function preloadDelivery(
 export function preloadEntries(stream: StreamValue, ids: readonly StreamId[]): void {
   if (hasChunks(stream)) return stream.rows.misses.gather(ids.length, i => preloadChunkOf(stream, ids[i]))
   if (!mayBeCold(stream)) return
-  stream.rows.misses.gather(preloadLimit(stream, ids.length), i => void stream.has(ids[i]))
+  stream.rows.misses.gather(preloadLimit(stream, ids.length), i => void stream.get(ids[i]))
 }
 
 /** As preloadEntries(), for a command that reads all of them, and so must meet a corrupt one before any change. */
 export function requireEntries(stream: StreamValue, ids: readonly StreamId[]): void {
   if (hasChunks(stream)) return stream.rows.misses.readFirst(ids.length, i => preloadChunkOf(stream, ids[i]))
-  if (mayBeCold(stream)) stream.rows.misses.readFirst(preloadLimit(stream, ids.length), i => void stream.has(ids[i]))
+  if (mayBeCold(stream)) stream.rows.misses.readFirst(preloadLimit(stream, ids.length), i => void stream.get(ids[i]))
+}
+
+/** Before a command asks only whether these entries exist. */
+export function preloadExistence(stream: StreamValue, ids: readonly StreamId[]): void {
+  if (mayBeCold(stream))
+    stream.rows.misses.readFirst(Math.min(ids.length, existenceLimit(stream)), i => void stream.has(ids[i]))
+}
+
+/** For how many IDs that is worth it: only small entries are read. */
+function existenceLimit({ rows }: Stream): number {
+  return Math.min(BYTES_MAX, rows.cache.bytesMax * CACHE_SHARE_MAX) / SMALL_ENTRY_BYTES
 }
 
 function preloadChunkOf(stream: PackedStream, id: StreamId): void {

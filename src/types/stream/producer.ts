@@ -118,6 +118,12 @@ export class Producer extends Row {
     return this.#entries.size - old
   }
 
+  /** When the oldest of those entries was added; Infinity if there is none. */
+  firstMsFrom(addedMsMin: number): number {
+    for (const { addedMs } of this.#entries.values()) if (addedMs >= addedMsMin) return addedMs
+    return Infinity
+  }
+
   /** Adds an entry, and lets go of those added before `addedMsMin` and of the oldest beyond `sizeMax`. */
   add(digest: string, id: StreamId, nowMs: number, addedMsMin: number, sizeMax: number): void {
     this.rows.markDirty(this)

@@ -7,10 +7,15 @@ import { Producer } from './producer.js'
 /** Two array elements, with the spare room of a growing array. */
 const QUEUED_BYTES = 20
 
+/** The figures of an unloaded producer: KNOWN of its IDs were added at FIRST_MS or later, and no others still count. */
+const FIGURE = { BYTES: 0, KNOWN: 1, FIRST_MS: 2 } as const
+
 export class Producers extends PartTable<Producer> {
   /** A binary min-heap with one item for each producer: a lower bound of its lastMs, and its number. */
   readonly #times: number[] = []
   readonly #numbers: number[] = []
+  /** No ID from this time on is missing from the figures. */
+  #countedFromMs = -Infinity
 
   protected get kind(): 'producer' {
     return 'producer'
@@ -18,6 +23,40 @@ export class Producers extends PartTable<Producer> {
 
   protected decode(key: Buffer, value: Buffer): Producer {
     return Producer.decode(this.parent.rows, this.parent.object, key, value)
+  }
+
+  protected figuresOf(producer: Producer): number[] {
+    return [producer.memoryUsage(), producer.size, producer.firstMsFrom(-Infinity)]
+  }
+
+  memoryUsage(): number {
+    let bytes = 0
+    this.eachUnloaded((_id, figures, at) => (bytes += figures[at + FIGURE.BYTES]))
+    for (const producer of this.loaded()) bytes += producer.memoryUsage()
+    return bytes
+  }
+
+  /** Counts the IDs from `addedMsMin` on, and their producers. Reads only those whose IDs have expired meanwhile. */
+  countFrom(addedMsMin: number): { producers: number; ids: number } {
+    const counts = { producers: 0, ids: 0 }
+    const add = (known: number): void => {
+      counts.ids += known
+      if (known > 0) counts.producers++
+    }
+    const hasSteppedBack = addedMsMin < this.#countedFromMs
+    this.#countedFromMs = Math.max(this.#countedFromMs, addedMsMin)
+    this.eachUnloaded((id, figures, at) => {
+      if (hasSteppedBack || figures[at + FIGURE.FIRST_MS] < addedMsMin) {
+        this.inspectStored(id, producer => {
+          figures[at + FIGURE.KNOWN] = producer.countFrom(addedMsMin)
+          figures[at + FIGURE.FIRST_MS] = producer.firstMsFrom(addedMsMin)
+        })
+      }
+      add(figures[at + FIGURE.KNOWN])
+    })
+    this.#countedFromMs = addedMsMin
+    for (const producer of this.loaded()) add(producer.countFrom(addedMsMin))
+    return counts
   }
 
   protected override onScanned(producer: Producer): void {

@@ -2,6 +2,7 @@
 // markDirty() must precede every change of what encodeRow() reads. Groups have records of their own.
 
 import { assert } from '../../base/assert.js'
+import { unlessCorrupt } from '../../base/errors.js'
 import { ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { crc32c } from '../../native/crc32c.js'
@@ -69,6 +70,10 @@ export abstract class StreamRecord extends Row implements MetadataRow {
 
   get owner(): StoreObject {
     return this.object
+  }
+
+  soleIds(start: StreamId, count: number): StreamId[] | undefined {
+    return unlessCorrupt(() => this.nodes.soleIds(start, count), undefined)
   }
 
   rowKey(): Buffer {

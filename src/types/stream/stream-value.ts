@@ -165,6 +165,8 @@ export interface StreamGroup {
   firstUndeliveredId(): StreamId | undefined
   /** An entry of the stream, or one that was redriven to this group. */
   entry(id: StreamId): WireSlice | undefined
+  /** Whether entry() would give one. Reads no large entry. */
+  hasEntry(id: StreamId): boolean
   setId(id: StreamId, entriesRead: Count | undefined): void
   /** As setId(), for an indexed group that has delivered everything up to `id`. */
   passTo(id: StreamId, entriesRead: Count | undefined): void
@@ -174,6 +176,8 @@ export interface StreamGroup {
   consumer(name: string): GroupConsumer | undefined
   /** Names ascending by bytes. */
   consumers(): readonly GroupConsumer[]
+  /** Those of consumers() that have pending entries. The others stay unloaded. */
+  owners(): readonly GroupConsumer[]
   /** For a scan that spans commands. */
   consumerNumbers(): Float64Array
   /** Loads nothing, so the consumer may have been deleted. */
@@ -205,6 +209,8 @@ export interface StreamGroup {
   pendingRange(start: StreamId, end: StreamId, consumer?: GroupConsumer): Iterable<Pending>
   /** As pendingRange(), without what was delivered after `deliveredMaxMs`. A released entry counts as before. */
   pendingIdleRange(start: StreamId, end: StreamId, deliveredMaxMs: number, consumer?: GroupConsumer): Iterable<Pending>
+  /** False only if no entry of [start, end] is pending. */
+  mayHavePending(start: StreamId, end: StreamId): boolean
   /** How many entries of [start, end] are pending. */
   countPending(start: StreamId, end: StreamId): number
   /** As pendingIdleRange(), of all, in the order in which they are to be claimed. They must not change meanwhile. */

@@ -30,6 +30,7 @@ import type { ConsumerGroup } from './groups/group.js'
 import { referencesMayCome } from './groups/group-search.js'
 import type { GroupStream } from './groups/group-stream.js'
 import { Groups } from './groups/groups.js'
+import type { IdSource } from './id-source.js'
 import { copyToPages, copyToRecord, isSmall } from './packed/conversion.js'
 import { HEADER } from './packed/layout.js'
 import { checkPackedStream } from './packed/packed-check.js'
@@ -100,7 +101,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   /** ID of the first live entry, 0-0 when empty. */
   get firstId(): StreamId {
-    return (this.#firstId ??= this.entries.first()?.firstId ?? ID_MIN)
+    return (this.#firstId ??= this.entries.coldIdsAround(ID_MIN)?.[0] ?? this.entries.first()?.firstId ?? ID_MIN)
   }
 
   get cachedFirstId(): StreamId | undefined {
@@ -153,7 +154,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   /** Reads what deleting the entry will need. */
   preloadDelete(id: StreamId): void {
-    if (compareIds(id, this.lastId) <= 0 && this.entries.has(id)) this.nodes.closed?.preloadAt(id)
+    if (compareIds(id, this.lastId) <= 0 && this.entries.prepareDelete(id)) this.nodes.closed?.preloadAt(id)
   }
 
   /** All macro nodes, ascending. The stream must not change meanwhile. */
@@ -276,7 +277,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   }
 
   /** See Entries.longReadOf. */
-  longReadOf(ids: readonly StreamId[]): LongRead<VisitFound> {
+  longReadOf(ids: IdSource): LongRead<VisitFound> {
     return this.entries.longReadOf(ids)
   }
 
@@ -332,15 +333,12 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   }
 
   idsIn(start: StreamId, end: StreamId, max: number): StreamId[] {
-    const ids: StreamId[] = []
-    for (const run of this.runsFrom(start, max)) {
-      for (let i = 0; i < run.entries; i++) {
-        const id = run.page.keyAt(run.index + i)
-        if (compareIds(id, end) > 0) return ids
-        ids.push(id)
-      }
-    }
-    return ids
+    return this.entries.idsIn(start, end, max)
+  }
+
+  /** See Entries.sizeOf(). */
+  sizeOf(ids: readonly StreamId[]): { entryBytes: number; pageBytes: number } {
+    return this.entries.sizeOf(ids)
   }
 
   /** True only if the entries from `id` on need no read. */
@@ -361,6 +359,11 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   deleteAll(ids: readonly StreamId[]): boolean[] {
     const deleted: boolean[] = ids.map(() => false)
     for (let at = 0; at < ids.length && compareIds(ids[at], this.lastId) <= 0;) {
+      if (this.entries.deleteUnread(ids[at])) {
+        deleted[at] = true
+        this.#noteDeleted(ids[at++])
+        continue
+      }
       const run = this.entries.runOf(ids, at)
       if (run === undefined) {
         at++
@@ -522,9 +525,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   }
 
   memoryUsage(): number {
-    let bytes = this.recordMemoryUsage()
-    this.#usedGroups?.inspect(group => (bytes += group.memoryUsage()))
-    return bytes
+    return this.recordMemoryUsage() + (this.#usedGroups?.memoryUsage() ?? 0)
   }
 
   salvaged(step: () => void): Stream {

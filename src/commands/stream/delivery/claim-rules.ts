@@ -69,15 +69,17 @@ export class ClaimRules {
     return this.target.group.pending(id)?.isIdle(this.ctx.nowMs, minIdleMs) === false
   }
 
-  filter({ claims, deletedIds, next }: PelMatches, minIdleMs: number): PelMatches {
+  /** @param hasEarlier whether earlier steps have claimed entries for the same reply */
+  filter({ claims, deletedIds, next, rowsLeft }: PelMatches, minIdleMs: number, hasEarlier: boolean): PelMatches {
     const admitted = claims.filter(({ row }) => this.admits(row.id, row, false))
     const last = this.justId ? -1 : admitted.findIndex(({ row }) => this.delivery.isLastAttempt(row.id, row.deliveries))
-    const end = last < 0 ? admitted.length : Math.max(last, 1)
+    const end = last < 0 ? admitted.length : Math.max(last, hasEarlier ? 0 : 1)
     this.#charged = this.#charged.slice(0, end)
     return {
       claims: admitted.slice(0, end),
       deletedIds: deletedIds.filter(id => !this.keepsDeleted(id, minIdleMs)),
       next: admitted.at(end)?.row.id ?? next,
+      rowsLeft,
     }
   }
 

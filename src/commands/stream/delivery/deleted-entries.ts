@@ -42,8 +42,7 @@ export class HeldEntries {
     this.#eachGroup(outcome => {
       const { delivery, target } = outcome
       for (const id of ids) {
-        if (delivery.scheduler.holdOf(id) !== undefined && target.group.entry(id) === undefined)
-          outcome.ack(id, 'deleted')
+        if (delivery.scheduler.holdOf(id) !== undefined && !target.group.hasEntry(id)) outcome.ack(id, 'deleted')
         if (delivery.scheduler.skips.count > 0 && !target.stream.has(id)) outcome.unskip(id)
       }
       outcome.drop(ids.filter(id => delivery.scheduler.backlog.has(id) && !target.stream.has(id)))

@@ -36,6 +36,11 @@ export function limitsConsumers(ctx: CommandContext): boolean {
   return headroomOf(ctx).full
 }
 
+/** Whether a read may be refused for lack of space. */
+export function isOverdrawn(ctx: CommandContext): boolean {
+  return headroomOf(ctx).overdrawn
+}
+
 /** Whether the file system has room only for freeing space. */
 export function isDepleted(ctx: CommandContext): boolean {
   return !ctx.replaying && ctx.server.durability?.volumeRoom?.depleted === true

@@ -48,10 +48,10 @@ export function fail(outcome: PolicyOutcome, failure: Failure, failedMs: number,
   // XNACK DELAY also works on a group that never had a policy.
   const { delivery } = group
   if (delivery?.scheduler.marks.isCancelled(id) === true) return outcome.ack(id)
-  const entry = group.entry(id)
-  if (entry === undefined) return outcome.ack(id, 'deleted')
+  if (!group.hasEntry(id)) return outcome.ack(id, 'deleted')
+  const entry = delivery?.router.readsFields === true ? group.entry(id) : undefined
   const retry = (sinceMs: number, waitMs: number): void => {
-    const route = delivery?.routeOfRetry(entry) ?? ''
+    const route = entry === undefined ? '' : delivery!.routeOfRetry(entry)
     const kept = retryError(outcome.ctx, error)
     const hold = { queue: Queue.Retry, dueMs: sinceMs + waitMs, waitMs, consumer: '', reason: '', error: kept }
     outcome.withJob(id, { kind: 'failed', error: attemptErrorOf(failure) }, () =>
@@ -64,9 +64,9 @@ export function fail(outcome: PolicyOutcome, failure: Failure, failedMs: number,
     const discards = reason !== 'fatal' && delivery!.policy.deadLetter === undefined
     // The read that later finds this retry due decides again, under the prefix definitions of that time.
     if (discards && awaitsCheck(ctx, target.key)) return retry(ctx.nowMs, CHECK_POLL_MS)
-    return giveUp(outcome, failure, entry)
+    return giveUp(outcome, failure, entry ?? group.entry(id)!)
   }
-  if (delivery?.router.accepts(entry) === false)
+  if (entry !== undefined && !delivery!.router.accepts(entry))
     return outcome.ack(id, 'filtered', { kind: 'cancelled', error: attemptErrorOf(failure) })
   retry(failedMs, delayMs ?? backoffMs(delivery?.policy ?? {}, id, Number(deliveries), failedMs))
 }

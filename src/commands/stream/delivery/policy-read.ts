@@ -185,6 +185,7 @@ function carryOut(
   } else if (plan.advance > 0) {
     const read = { group: group.name, consumer: consumer.name, noAck: options.noAck || skips }
     deliverInBatches(group, consumer, plan.advance, nowMs, read.noAck)
+    if (!read.noAck) consumer.setActive(nowMs)
     journalDelivery(ctx, key, read, group, plan.advance)
   }
   if (!options.noAck && plan.count > 0) {

@@ -101,7 +101,7 @@ function changeCatalog(
   ctx.journalRequest?.()
   if (db.prefixes === undefined || !mayAdopt(ctx.server, db.prefixes)) return
   db.prefixes.pass = undefined
-  adoptSome(ctx, Infinity)
+  ctx.keyspace.rows.attempt.changes.exempt('prefix-state', () => adoptSome(ctx, Infinity))
 }
 
 /**

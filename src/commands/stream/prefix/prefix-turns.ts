@@ -18,13 +18,13 @@ import { hasPendingAhead, ReadPlan } from '../delivery/read-plan.js'
 import { NumberedReply } from '../numbered-reply.js'
 import type { Attempt } from '../numbered-reply.js'
 import { afterAcknowledgement } from '../stream-acknowledged.js'
-import { streamIfAny, withRoom } from '../stream-arguments.js'
+import { streamIfAny, useConsumer, withRoom } from '../stream-arguments.js'
 import { journalDelivery, reserveOutcomes } from '../stream-outcomes.js'
 import { ReadBudget } from '../stream-read-budget.js'
 import { ID_NEW } from '../stream-read-options.js'
 import type { ReadOptions } from '../stream-read-options.js'
 import { EntriesReply, writeStreamReplies } from '../stream-read.js'
-import { upcoming, useConsumer } from '../stream-readgroup.js'
+import { upcoming } from '../stream-readgroup.js'
 import { profileOf } from './adoption.js'
 import { preloadStreams, readAhead, turnSize } from './prefix-preload.js'
 import { settleMember } from './settling.js'
@@ -116,7 +116,10 @@ export class PrefixTurns {
       rebuildIfCorrupt(db, () => (tickets = this.#queue.next(nowMs, likely)))
       if (tickets.length === 0 || !this.#preload(tickets, share)) return false
       keyspace.rows.misses.disarm()
-      for (const ticket of tickets) if (this.#hasRoom) this.#turn(ticket, share)
+      // Each delivery is journaled inside its turn.
+      keyspace.rows.attempt.changes.exempt('prefix-state', () => {
+        for (const ticket of tickets) if (this.#hasRoom) this.#turn(ticket, share)
+      })
       turns -= tickets.length
     }
     return true

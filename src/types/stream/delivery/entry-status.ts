@@ -17,7 +17,7 @@ export function statusOf(stream: StreamValue, group: StreamGroup, id: StreamId):
   if (scheduler?.marks.isCancelled(id) === true) return 'cancelled'
   if (row.owner !== undefined) return 'running'
   const hasEnded = scheduler !== undefined && (scheduler.holdOf(id)?.queue === Queue.Dead || scheduler.isPurged(id))
-  return hasEnded || group.entry(id) === undefined ? 'ended' : 'waiting'
+  return hasEnded || !group.hasEntry(id) ? 'ended' : 'waiting'
 }
 
 function unreadStatusOf(stream: StreamValue, group: StreamGroup, id: StreamId): EntryStatus {

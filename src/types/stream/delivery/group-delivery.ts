@@ -343,11 +343,7 @@ export class GroupDelivery implements PelObserver {
   /** `entries`, and the redriven ones. */
   withPayloads(entries: EntryLookup): EntryLookup {
     if (!this.scheduler.hasPayloads) return entries
-    let payload: WireSlice | undefined
-    return {
-      has: (bytes, at) => (payload = this.payloadOf(getId(bytes, at))) !== undefined || entries.has(bytes, at),
-      found: () => payload ?? entries.found(),
-    }
+    return { has: (bytes, at) => this.scheduler.payloadOf(getId(bytes, at)) !== undefined || entries.has(bytes, at) }
   }
 
   /** A recreated stream may reuse the ID of a redriven entry. The new entry waits until that one has ended. */

@@ -6,7 +6,7 @@
 // clean.
 
 import { assert } from '../../../base/assert.js'
-import { compareIds, formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
+import { compareIds, equalIds, formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { DescriptorCursor } from '../../../storage/btree/descriptor-cursor.js'
 import { borrowPage } from '../../../storage/btree/page-read.js'
@@ -26,6 +26,8 @@ import type { MetadataRow } from '../metadata-row.js'
 import { fieldNamesOfEntry } from '../trim/listpack-size.js'
 import { TreeRead } from '../../long-read.js'
 import type { LongRead } from '../../long-read.js'
+import type { IdSource } from '../id-source.js'
+import { coldIdsOf } from './cold-ids.js'
 import { EntryCache } from './entry-cache.js'
 import { EntryFinder } from './entry-finder.js'
 import { EntryRun } from './entry-run.js'
@@ -128,7 +130,7 @@ export class Entries {
   /** The ID of the entry that has `rank` entries before it, which must exist. */
   idAtRank(rank: number): StreamId {
     const { node, index } = this.#tree.at(rank)!
-    return this.#tree.page(node).keyAt(index)
+    return coldIdsOf(this.#metadata, node)?.[index] ?? this.#tree.page(node).keyAt(index)
   }
 
   /** The fewest entries from the front that take at least `bytes`. Reads one page at most. */
@@ -214,12 +216,49 @@ export class Entries {
   }
 
   has(id: StreamId): boolean {
-    return this.#tree.find(id) !== undefined
+    return this.coldIdsAround(id)?.some(one => equalIds(one, id)) ?? this.#tree.find(id) !== undefined
+  }
+
+  /** As coldIdsOf(), for the page that holds `id` or would take it. */
+  coldIdsAround(id: StreamId): StreamId[] | undefined {
+    return this.#metadata.object.isResident ? undefined : coldIdsOf(this.#metadata, this.#tree.nodeFor(id))
   }
 
   /** For look-ups in the order of a PEL. */
   finder(): EntryFinder {
-    return new EntryFinder(this.#tree)
+    return new EntryFinder(this.#tree, id => this.coldIdsAround(id))
+  }
+
+  /** IDs of the first `max` entries of [start, end]. */
+  idsIn(start: StreamId, end: StreamId, max: number): StreamId[] {
+    const tree = this.#tree
+    const ids: StreamId[] = []
+    for (let node = tree.nodeFor(start); node !== undefined && ids.length < max; node = tree.next(node)) {
+      if (compareIds(node.firstKey, end) > 0) break
+      const coldIds = coldIdsOf(this.#metadata, node)
+      const page = coldIds === undefined ? tree.page(node, max - ids.length, end) : undefined
+      for (let i = page?.lowerBound(start) ?? 0; i < node.count && ids.length < max; i++) {
+        const id = coldIds?.[i] ?? page!.keyAt(i)
+        if (compareIds(id, end) > 0) return ids
+        if (compareIds(id, start) >= 0) ids.push(id)
+      }
+    }
+    return ids
+  }
+
+  /** Estimated from the descriptors: the bytes of these entries, and of the pages that they would keep in memory. */
+  sizeOf(ids: readonly StreamId[]): { entryBytes: number; pageBytes: number } {
+    const tree = this.#tree
+    const size = { entryBytes: 0, pageBytes: 0 }
+    const counted = new Set<Node>()
+    this.#metadata.rows.misses.readFirst(ids.length, i => {
+      const node = tree.nodeFor(ids[i])
+      if (node === undefined || tree.isBefore(ids[i], node)) return
+      size.entryBytes += node.bodyBytes / node.count
+      if (!counted.has(node)) size.pageBytes += node.bodyBytes
+      counted.add(node)
+    })
+    return size
   }
 
   /** The last page, if it is in memory and no other has an ID >= `id`. Readers that keep up need no tree search. */
@@ -250,20 +289,20 @@ export class Entries {
 
   /** Number of entries below `id`. */
   rank(id: StreamId): number {
-    return this.#tree.rank(id)
+    const coldIds = this.coldIdsAround(id)
+    if (coldIds === undefined) return this.#tree.rank(id)
+    return this.#tree.countBefore(this.#tree.nodeFor(id)!) + coldIds.filter(one => compareIds(one, id) < 0).length
   }
 
   /** Number of entries in [start, end]. */
   countRange(start: StreamId, end: StreamId): number {
-    if (compareIds(start, end) > 0) return 0
-    const afterEnd = nextId(end)
-    return (afterEnd === undefined ? this.#tree.count : this.#tree.rank(afterEnd)) - this.#tree.rank(start)
+    return compareIds(start, end) > 0 ? 0 : this.count - this.countAfter(end) - this.rank(start)
   }
 
   /** Number of entries above `id`. */
   countAfter(id: StreamId): number {
     const after = nextId(id)
-    return after === undefined ? 0 : this.#tree.count - this.#tree.rank(after)
+    return after === undefined ? 0 : this.count - this.rank(after)
   }
 
   /** Field names, as fieldNames() gives them, of the first entry with an ID >= `id`; '' when there is none. */
@@ -351,7 +390,7 @@ export class Entries {
   }
 
   /** The entries with these IDs, which ascend, as they are now; undefined stands for one that is not there. */
-  longReadOf(ids: readonly StreamId[]): LongRead<VisitFound> {
+  longReadOf(ids: IdSource): LongRead<VisitFound> {
     return new FoundEntries(this.#tree, ids)
   }
 
@@ -397,8 +436,31 @@ export class Entries {
     }
   }
 
+  /** Reads what deleting `id` will need. Returns whether there is such an entry. */
+  prepareDelete(id: StreamId): boolean {
+    return this.#isAloneAndCold(id) || (this.has(id) && this.#tree.find(id) !== undefined)
+  }
+
+  #isAloneAndCold(id: StreamId): boolean {
+    const coldIds = this.coldIdsAround(id)
+    return coldIds?.length === 1 && equalIds(coldIds[0], id)
+  }
+
+  /** Removes the entry without reading it, if it fills a cold page. Returns whether it did. */
+  deleteUnread(id: StreamId): boolean {
+    if (!this.#isAloneAndCold(id)) return false
+    const node = this.#tree.nodeFor(id)!
+    const { bodyBytes } = node
+    this.#cache?.delete(id)
+    this.#tree.removeNode(node)
+    this.#forgetIfEmpty()
+    this.#metadata.rows.noteRemoval?.(bodyBytes, 0)
+    return true
+  }
+
   /** The entry ids[from], and how many of those behind it in `ids` follow it in its page; undefined without one. */
   runOf(ids: readonly StreamId[], from: number): EntryRun | undefined {
+    if (this.coldIdsAround(ids[from])?.some(id => equalIds(id, ids[from])) === false) return undefined
     const position = this.#tree.find(ids[from])
     if (position === undefined) return undefined
     const { index } = position

@@ -2,12 +2,10 @@
 // stream, so the next one asked for is mostly the next one there, and no tree is searched. The stream must not change
 // while one is in use.
 
-import { assert } from '../../../base/assert.js'
-import { getId } from '../../../base/stream-id.js'
+import { equalIds, getId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { PageTree } from '../../../storage/btree/page-tree.js'
 import type { WirePage } from '../../../storage/pages/wire-page.js'
-import { EntryRun } from './entry-run.js'
 
 export class EntryFinder {
   readonly #tree: PageTree<StreamId, WirePage>
@@ -15,7 +13,11 @@ export class EntryFinder {
   /** Index behind the entry that was found last. */
   #next = 0
 
-  constructor(tree: PageTree<StreamId, WirePage>) {
+  /** @param coldIdsAround as Entries.coldIdsAround() */
+  constructor(
+    tree: PageTree<StreamId, WirePage>,
+    private readonly coldIdsAround: (id: StreamId) => StreamId[] | undefined = () => undefined,
+  ) {
     this.#tree = tree
   }
 
@@ -26,16 +28,13 @@ export class EntryFinder {
       this.#next++
       return true
     }
-    const position = this.#tree.find(getId(bytes, at))
+    const id = getId(bytes, at)
+    const coldIds = this.coldIdsAround(id)
+    if (coldIds !== undefined) return coldIds.some(one => equalIds(one, id))
+    const position = this.#tree.find(id)
     if (position === undefined) return false
     this.#page = this.#tree.page(position.node)
     this.#next = position.index + 1
     return true
-  }
-
-  /** The entry that has() found last; it must have found one. */
-  found(): EntryRun {
-    assert(this.#page !== undefined, 'an entry was found')
-    return new EntryRun(this.#page, this.#next - 1, 1)
   }
 }

@@ -14,6 +14,17 @@ export class Consumers extends PartTable<Consumer> {
     return Consumer.decode(this.parent, key, value)
   }
 
+  protected figuresOf(consumer: Consumer): number[] {
+    return [consumer.pendingCount]
+  }
+
+  /** Those with pending entries, ascending by the bytes of the name. @throws PageMiss */
+  owners(): Consumer[] {
+    const numbers: number[] = []
+    this.eachUnloaded((number, figures, at) => void (figures[at] > 0 && numbers.push(number)))
+    return this.sortedWith(numbers).filter(consumer => consumer.pendingCount > 0)
+  }
+
   /** @throws CorruptionError when a PEL record names a consumer that does not exist */
   numbered(number: number): Consumer {
     const consumer = this.parent.rows.readOnly === true ? this.peek(number) : this.withId(number)

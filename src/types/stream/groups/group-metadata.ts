@@ -25,6 +25,8 @@ export abstract class GroupMetadata extends Row {
   protected deliveredId: StreamId
   protected readCount: Count | undefined
   protected readPosition: Count | undefined
+  /** In memory only: a delivery has counted the position, and nothing has set it since. */
+  protected isPositionVerified = false
   /** See held. */
   protected contents: GroupContents
   protected policyDelivery: GroupDelivery | undefined
@@ -149,6 +151,10 @@ export abstract class GroupMetadata extends Row {
     return this.policyDelivery?.payloadOf(id) ?? this.stream.get(id)
   }
 
+  hasEntry(id: StreamId): boolean {
+    return this.policyDelivery?.scheduler.payloadOf(id) !== undefined || this.stream.has(id)
+  }
+
   borrowEntry(id: StreamId): WireSlice | undefined {
     return this.policyDelivery?.payloadOf(id) ?? this.stream.borrow(id)
   }
@@ -167,6 +173,7 @@ export abstract class GroupMetadata extends Row {
 
   /** The stream says that no more than `entriesAdded` were ever added. */
   boundPosition(entriesAdded: Count): void {
+    this.isPositionVerified = false
     if (this.readPosition === undefined || this.readPosition <= entriesAdded) return
     this.markDirty()
     this.readPosition = entriesAdded
@@ -210,11 +217,13 @@ export abstract class GroupMetadata extends Row {
     this.deliveredId = id
     this.readCount = entriesRead
     this.readPosition = atMost(entriesRead, this.stream.entriesAdded)
+    this.isPositionVerified = false
   }
 
   raiseLastDeliveredId(id: StreamId): void {
     this.markDirty()
     this.deliveredId = id
+    this.isPositionVerified = false
   }
 
   upcoming(max: number): Iterable<WireSlice> {
@@ -231,6 +240,6 @@ export abstract class GroupMetadata extends Row {
   firstUndeliveredId(): StreamId | undefined {
     if (!this.hasNew()) return undefined
     const start = nextId(this.deliveredId)
-    return start === undefined ? undefined : this.stream.runsFrom(start, 1)[0]?.firstId
+    return start === undefined ? undefined : this.stream.idsIn(start, ID_MAX, 1)[0]
   }
 }

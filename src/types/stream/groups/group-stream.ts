@@ -17,13 +17,15 @@ export interface GroupStream extends StreamCounters {
   readonly policy?: StreamPolicy | undefined
   /** What groups have to catch up with. */
   readonly dropped: DroppedReferences
-  /** At most `max` entries from `start` on. */
-  runsFrom(start: StreamId, max: number): EntryRun[]
-  /** As runsFrom(), for a group that will continue after the runs. The runs are valid until the command ends. */
+  /** At most `max` entries from `start` on, for a group that will continue after the runs. The runs are valid until the command ends. */
   nextRuns(start: StreamId, max: number): EntryRun[]
-  /** As runsFrom(), a run at a time, up to `end`. */
+  /** As nextRuns(), a run at a time, up to `end`. */
   range(start: StreamId, end: StreamId, max: number): Iterable<WireSlice>
   hasFrom(id: StreamId): boolean
+  has(id: StreamId): boolean
+  idsIn(start: StreamId, end: StreamId, max: number): StreamId[]
+  rank(id: StreamId): number
+  idAtRank(rank: number): StreamId
   get(id: StreamId): WireSlice | undefined
   /** See StreamGroup.borrowEntry(). */
   borrow(id: StreamId): WireSlice | undefined

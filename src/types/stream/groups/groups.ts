@@ -26,6 +26,17 @@ export class Groups extends PartTable<ConsumerGroup, GroupStream> {
     return ConsumerGroup.decode(this.parent, key, value)
   }
 
+  protected figuresOf(group: ConsumerGroup): number[] {
+    return [group.memoryUsage()]
+  }
+
+  memoryUsage(): number {
+    let bytes = 0
+    this.eachUnloaded((_id, figures, at) => (bytes += figures[at]))
+    for (const group of this.loaded()) bytes += group.memoryUsage()
+    return bytes
+  }
+
   protected override onUnloaded(): void {
     forgetSearches(this.parent)
   }

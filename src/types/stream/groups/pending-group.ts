@@ -10,15 +10,15 @@ import type { WireSlice } from '../entries/entry-run.js'
 import { referencesMayCome } from './group-search.js'
 import type { PelState } from '../pel/pel.js'
 import type { PelMatches, PelSearch } from '../pel/pel-search.js'
-import type { IdleQuery, IdleRows } from '../pel/pel-idle-rows.js'
 import type { Span, VisitPending } from '../pel/pel-read.js'
 import { HELD } from '../pel/pel-record.js'
 import type { Claimable, Located, Pending } from '../pel/pending.js'
 import { deliveryOf, entriesReadAfter, positionAfter } from './read-progress.js'
+import type { Delivery } from './read-progress.js'
 import { GroupMetadata } from './group-metadata.js'
 
 const NO_SPAN: Span = { from: 0, to: 0 }
-const NOTHING_FOUND: PelMatches = { claims: [], deletedIds: [], next: undefined }
+const NOTHING_FOUND: PelMatches = { claims: [], deletedIds: [], next: undefined, rowsLeft: 0 }
 
 export abstract class PendingGroup extends GroupMetadata {
   consumerCreatedMs = 0
@@ -29,6 +29,10 @@ export abstract class PendingGroup extends GroupMetadata {
 
   consumers(): readonly Consumer[] {
     return this.held.consumers().all()
+  }
+
+  owners(): Consumer[] {
+    return this.held.consumers().owners()
   }
 
   inspectConsumers(visit: (consumer: Consumer) => void): void {
@@ -77,12 +81,29 @@ export abstract class PendingGroup extends GroupMetadata {
     for (const run of runs) entries += run.entries
     const delivery = deliveryOf(stream, firstId, lastId, entries)
     const pel = noAck ? undefined : this.held.pel()
-    this.markDirty()
-    this.readCount = entriesReadAfter(stream, this.readCount, delivery)
-    this.readPosition = positionAfter(stream, this.readPosition, this.deliveredId, delivery)
-    this.deliveredId = lastId
+    this.#advance(delivery)
     pel?.deliver(runs, consumer, nowMs)
     return runs
+  }
+
+  /** As deliver() with `noAck`, without reading the entries. Returns their number. */
+  skip(max: number): number {
+    const { stream } = this
+    const unread = stream.countAfter(this.deliveredId)
+    const [from, count] = [stream.length - unread, Math.min(max, unread)]
+    if (count > 0) this.#advance(deliveryOf(stream, stream.idAtRank(from), stream.idAtRank(from + count - 1), count))
+    return count
+  }
+
+  #advance(delivery: Delivery): void {
+    const { stream } = this
+    const readCount = entriesReadAfter(stream, this.readCount, delivery)
+    const position = positionAfter(stream, this.readPosition, this.deliveredId, delivery, this.isPositionVerified)
+    this.markDirty()
+    this.readCount = readCount
+    this.readPosition = position
+    this.isPositionVerified = true
+    this.deliveredId = delivery.lastId
   }
 
   pending(id: StreamId): Pending | undefined {
@@ -130,7 +151,20 @@ export abstract class PendingGroup extends GroupMetadata {
   /** As oldestPending(), of those whose entry is in the stream. What is not there is passed over once, not always. */
   claimable(deliveredMaxMs: number): Iterable<Claimable<WireSlice>> {
     if (this.pendingCount === 0) return []
-    return this.held.pel().claimable(deliveredMaxMs, id => this.entry(id))
+    const hasPayloads = this.policyDelivery?.scheduler.hasPayloads === true
+    return this.held.pel().claimable(
+      deliveredMaxMs,
+      id => this.entry(id),
+      (first, next) => !hasPayloads && this.#isGone(first, next),
+    )
+  }
+
+  /** See IsGone. An ID above the last one may still come. */
+  #isGone(first: StreamId, next: StreamId): boolean {
+    const { stream } = this
+    if (compareIds(next, stream.lastId) > 0) return false
+    if (stream.length === 0 || compareIds(next, stream.firstId) <= 0) return true
+    return compareIds(first, stream.maxDeletedId) <= 0 && stream.rank(first) === stream.rank(next)
   }
 
   claimableSinceMs(): number {
@@ -155,6 +189,10 @@ export abstract class PendingGroup extends GroupMetadata {
     return this.pendingCount === 0 ? NO_SPAN : this.held.pel().span(start, end, max, consumer)
   }
 
+  mayHavePending(start: StreamId, end: StreamId): boolean {
+    return this.pendingCount > 0 && this.held.pelIfOpen?.mayHave(start, end) !== false
+  }
+
   countPending(start: StreamId, end: StreamId): number {
     const { from, to } = this.pendingSpan(start, end, this.pendingCount)
     return to - from
@@ -163,11 +201,6 @@ export abstract class PendingGroup extends GroupMetadata {
   /** The first `max` from rank `from` on, of `consumer` or of all, as they are now; there must be some. */
   pendingRead(max: number, consumer?: Consumer, from = 0): LongRead<VisitPending> {
     return this.held.pel().longRead(max, consumer, from)
-  }
-
-  /** As pendingIdleRange(), of very many: they take 36 bytes each. There must be pending entries. */
-  gatherIdle(query: IdleQuery): IdleRows {
-    return this.held.pel().gatherIdle(query)
   }
 
   ack(id: StreamId): boolean {

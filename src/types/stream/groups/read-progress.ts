@@ -107,19 +107,21 @@ export function entriesReadAfter(
 /**
  * Entries ever added up to the last of `delivery`; undefined when that cannot be told.
  * @param position that of `lastDeliveredId`, where the group was before
+ * @param isVerified whether `position` is known to agree with the stream, which saves counting; a client may set any
  */
 export function positionAfter(
   stream: StreamCounters & { countAfter(id: StreamId): number },
   position: Count | undefined,
   lastDeliveredId: StreamId,
   delivery: Pick<Delivery, 'lastId' | 'entries'>,
+  isVerified = false,
 ): Count | undefined {
-  // Whatever went behind the group stood before the first entry that is left, or left a hole behind the group.
-  const holed = compareIds(stream.maxDeletedId, lastDeliveredId) > 0
-  const gapless = !holed && compareIds(lastDeliveredId, stream.firstId) >= 0
-  if (gapless && position !== undefined) return addCounts(position, delivery.entries)
-  // Nothing behind the delivery was ever deleted, so all that was added there can be counted.
   if (compareIds(stream.maxDeletedId, delivery.lastId) > 0) return undefined
+  // Whatever went behind the group stood before the first entry that is left, or left a hole behind the group.
+  if (isVerified && position !== undefined && compareIds(stream.maxDeletedId, lastDeliveredId) <= 0) {
+    if (compareIds(lastDeliveredId, stream.firstId) >= 0) return addCounts(position, delivery.entries)
+  }
+  // Nothing behind the delivery was ever deleted, so all that was added there can be counted.
   return subtractCounts(stream.entriesAdded, stream.countAfter(delivery.lastId))
 }
 

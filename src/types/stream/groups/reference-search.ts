@@ -5,7 +5,10 @@ import type { StreamId } from '../../../base/stream-id.js'
 import type { StreamGroup, StreamValue } from '../stream-value.js'
 import { GROUPS_MIN, searchGroups } from './group-search.js'
 import type { GroupSearch } from './group-search.js'
-import { isUnread, neededAmong, needsAllAfter } from './unread.js'
+import { isUnread, neededAmong, needsAllAfter, needsNoneOf } from './unread.js'
+
+/** So many groups that need no search take as long as one that does. */
+const SETTLED_PER_GROUP = 32
 
 /** What is searched, which also tells searches apart. */
 export interface ReferenceQuery {
@@ -69,7 +72,7 @@ class ReferenceSearch implements GroupSearch {
   }
 
   some(max: number): boolean {
-    for (let left = max; left > 0; left--) {
+    for (let left = max; left > 0;) {
       // Nothing more is asked about what one group refers to: of very many groups mostly the first ones answer.
       if (this.#open.length === 0) return false
       if (this.#group === undefined) {
@@ -78,7 +81,9 @@ class ReferenceSearch implements GroupSearch {
         this.#group = next.value
       }
       const group = this.#group
-      if (group === this.query.except) {
+      const isSettled = group === this.query.except || needsNoneOf(group, this.#open)
+      left -= isSettled ? 1 / SETTLED_PER_GROUP : 1
+      if (isSettled) {
         this.#group = undefined
         continue
       }

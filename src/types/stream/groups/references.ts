@@ -11,8 +11,9 @@ import { findReferences } from './reference-search.js'
 import type { StreamGroup, StreamValue } from '../stream-value.js'
 import { Stream } from '../stream.js'
 import type { Trim } from '../trim/trim.js'
+import { findTrimmableFromFront } from '../trim/trim-front.js'
 import { findTrimmable } from '../trim/trim-search.js'
-import type { Trimmable } from '../trim/trim-search.js'
+import type { Trimmable, TrimQuery } from '../trim/trim-search.js'
 
 export type { Trimmable } from '../trim/trim-search.js'
 
@@ -109,8 +110,13 @@ function note(stream: Stream, ids: number, add: (dropped: DroppedReferences) => 
 }
 
 /** What trimUnreferenced() would remove when so many entries were added. @throws PageMiss as referencedAmong() */
-export function findUnreferenced(stream: StreamValue, trim: Trim, added: number): Trimmable {
-  return findTrimmable({ stream, trim, added, from: ID_MIN })
+export function findUnreferenced(
+  stream: StreamValue,
+  trim: Trim,
+  added: number,
+  { from, seenMax }: Pick<TrimQuery, 'from' | 'seenMax'> = { from: ID_MIN },
+): Trimmable {
+  return findTrimmableFromFront({ stream, trim, added, from, seenMax })
 }
 
 /**
@@ -120,20 +126,22 @@ export function findUnreferenced(stream: StreamValue, trim: Trim, added: number)
  * @throws PageMiss as referencedAmong() when nothing was found before
  */
 export function trimUnreferenced(stream: StreamValue, trim: Trim, found?: Trimmable): number {
-  const { free, removable, end } = found ?? findUnreferenced(stream, trim, 0)
-  const removed = remove(stream, free, Math.min(removable, free.length))
-  if (found === undefined || removed === removable) return removed
+  const { leading, free, removable, end, next } = found ?? findUnreferenced(stream, trim, 0)
+  const listed = remove(stream, leading, free, Math.min(removable, free.length))
+  const removed = leading + listed
+  if (found === undefined || listed === removable || next !== undefined) return removed
   // Groups that were set beyond the end of the stream do not need what was added.
   if (end === undefined || compareIds(stream.lastId, end) > 0) return removed
   const last = findTrimmable({ stream, trim, added: 0, from: stream.lastId })
-  return removed + remove(stream, last.free, Math.min(removable - removed, last.free.length))
+  return removed + remove(stream, 0, last.free, Math.min(removable - listed, last.free.length))
 }
 
 /**
- * Removes the first `count` of `free`, which are there. What stands at the very front goes as by any trim; the rest
- * leaves holes, as XDEL does.
+ * Removes `front` entries and the first `count` of `free`, which are there. What stands at the very front goes as by
+ * any trim; the rest leaves holes, as XDEL does.
  */
-function remove(stream: StreamValue, free: readonly StreamId[], count: number): number {
+function remove(stream: StreamValue, front: number, free: readonly StreamId[], count: number): number {
+  if (front > 0) removeFirst(stream, front)
   let leading = 0
   let from: StreamId | undefined = ID_MIN
   while (leading < count && from !== undefined) {

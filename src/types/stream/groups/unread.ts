@@ -34,6 +34,11 @@ export function isUnread(group: StreamGroup, id: StreamId): boolean {
   return entry === undefined || delivery.router.accepts(entry)
 }
 
+/** True only if neededAmong() would give nothing. It reads nothing, and costs far less. */
+export function needsNoneOf(group: StreamGroup, ids: readonly StreamId[]): boolean {
+  return !group.isIndexed && !group.mayHavePending(ids[0], ids[ids.length - 1])
+}
+
 /** Those of `ids`, which ascend, that are pending, or unread in an indexed group. */
 export function neededAmong(group: StreamGroup, ids: readonly StreamId[]): StreamIdList {
   const pending = group.pendingAmong(ids)

@@ -191,6 +191,14 @@ export class PackedGroup extends PackedPel implements StreamGroup {
     return this.#stream.get(id)
   }
 
+  hasEntry(id: StreamId): boolean {
+    return this.#stream.has(id)
+  }
+
+  owners(): GroupConsumer[] {
+    return this.consumers().filter(consumer => consumer.pendingCount > 0)
+  }
+
   deliver(consumer: GroupConsumer, max: number, nowMs: number, noAck: boolean): WireSlice[] {
     const from = this.#deliveredRank
     const to = Math.min(from + max, this.#stream.length)

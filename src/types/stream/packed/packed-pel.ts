@@ -75,6 +75,10 @@ export abstract class PackedPel extends GroupCursor {
     return this.#read(number === undefined ? ranks : ranks.filter(rank => this.#ownerAt(rank) === number))
   }
 
+  mayHavePending(start: StreamId, end: StreamId): boolean {
+    return this.countPending(start, end) > 0
+  }
+
   countPending(start: StreamId, end: StreamId): number {
     return Math.max(this.#rank(end, true) - this.#rank(start), 0)
   }
@@ -110,7 +114,8 @@ export abstract class PackedPel extends GroupCursor {
     const count = this.pendingCount
     const idle: number[] = []
     const deletedIds: StreamId[] = []
-    let rank = this.#rank(start)
+    const first = this.#rank(start)
+    let rank = first
     for (
       const end = Math.min(count, rank + rowsMax);
       rank < end && idle.length + deletedIds.length < foundMax;
@@ -121,8 +126,8 @@ export abstract class PackedPel extends GroupCursor {
       if (findEntry(this.record, id) === ABSENT) deletedIds.push(id)
       else if (isIdle && accepts?.(this.#read([rank])[0]) !== false) idle.push(rank)
     }
-    const claims = this.#read(idle).map(row => ({ row, entry: this.entry(row.id)!, place: undefined }))
-    return { claims, deletedIds, next: rank < count ? this.#idAt(rank) : undefined }
+    const claims = this.#read(idle).map(row => ({ row, place: undefined }))
+    return { claims, deletedIds, next: rank < count ? this.#idAt(rank) : undefined, rowsLeft: rowsMax - (rank - first) }
   }
 
   pendingAmong(ids: readonly StreamId[]): StreamIdList {

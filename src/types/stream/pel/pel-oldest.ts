@@ -15,6 +15,10 @@ import { consumerAt, deliveredMsAt, RELEASED } from './pel-record.js'
 
 type Tree = OrderedPages<StreamId, RecordPage>
 type Node = PageNode<StreamId, RecordPage>
+type Block = DescriptorBlock<StreamId, RecordPage>
+
+/** Whether the stream certainly has no entry in [first, next). */
+export type IsGone = (first: StreamId, next: StreamId) => boolean
 
 export interface OldestQuery {
   readonly deliveredMaxMs: number
@@ -22,6 +26,8 @@ export interface OldestQuery {
   readonly placesEnd: number
   /** Whether hidden records are found as well. */
   readonly hidden: boolean
+  /** Blocks and pages whose entries are all gone are hidden without being read. */
+  readonly isGone?: IsGone | undefined
 }
 
 /** Where a record lies. Void once the tree changes. */
@@ -37,69 +43,107 @@ class Candidate {
     /** Place or delivery time; of a block or page a lower bound of those in it. */
     readonly time: number,
     readonly id: StreamId,
-    readonly block: DescriptorBlock<StreamId, RecordPage> | undefined,
+    readonly block: Block | undefined,
     readonly node: Node | undefined,
     readonly page: RecordPage | undefined,
     readonly index: number,
   ) {}
 }
 
+/** Above every time and place. */
+const NOTHING_VISIBLE = Number.MAX_SAFE_INTEGER
+
 /**
- * Records that were released, or delivered at `deliveredMaxMs` or before. The tree must not change meanwhile. Who takes
- * them all leaves tight bounds behind, also where records were hidden while they were taken.
+ * Records that were released, or delivered at `deliveredMaxMs` or before. The tree must not change meanwhile. However
+ * early the walk ends, the pages and blocks that it has opened have tight bounds, so the next walk passes over them.
  */
 export function* oldestFirst(tree: Tree, query: OldestQuery): Generator<RecordPlace> {
-  const queue = new Queue()
-  const opened: Node[] = []
-  const openedBlocks: DescriptorBlock<StreamId, RecordPage>[] = []
-  const { deliveredMaxMs, placesEnd, hidden } = query
-  const timeMax = Math.max(deliveredMaxMs, placesEnd - 1)
-  for (const block of tree.blocks) {
-    const time = hidden ? block.summaryMin : block.visibleMin
-    if (time <= timeMax) {
-      queue.push(new Candidate(time < placesEnd, time, block.firstKey, block, undefined, undefined, 0))
+  const walk = new Walk(tree, query)
+  try {
+    for (let first = walk.queue.pop(); first !== undefined; first = walk.queue.pop()) {
+      if (first.page !== undefined) yield { page: first.page, index: first.index }
+      else if (first.node !== undefined) walk.openPage(first.node, first.time)
+      else walk.openBlock(first.block!)
+    }
+  } finally {
+    walk.tighten()
+  }
+}
+
+class Walk {
+  readonly queue = new Queue()
+  readonly #timeMax: number
+  readonly #nodes: Node[] = []
+  readonly #blocks: Block[] = []
+
+  constructor(
+    private readonly tree: Tree,
+    private readonly query: OldestQuery,
+  ) {
+    this.#timeMax = Math.max(query.deliveredMaxMs, query.placesEnd - 1)
+    for (const block of tree.blocks) {
+      this.#add(query.hidden ? block.summaryMin : block.visibleMin, block.firstKey, block, undefined)
     }
   }
-  for (let first = queue.pop(); first !== undefined; first = queue.pop()) {
-    if (first.page !== undefined) yield { page: first.page, index: first.index }
-    else if (first.node !== undefined) {
-      openPage(queue, tree, first.node, query, timeMax)
-      opened.push(first.node)
-    } else if (first.block !== undefined) {
-      openedBlocks.push(first.block)
-      let any = false
-      for (const node of tree.nodesOf(first.block)) {
-        const time = hidden ? node.summary : node.visibleSummary
-        if (time > timeMax) continue
-        any = true
-        queue.push(new Candidate(time < placesEnd, time, node.firstKey, undefined, node, undefined, 0))
-      }
-      if (!any) tree.blockRefreshed(first.block)
-    }
+
+  #add(time: number, id: StreamId, block: Block | undefined, node: Node | undefined): void {
+    if (time > this.#timeMax) return
+    this.queue.push(new Candidate(time < this.query.placesEnd, time, id, block, node, undefined, 0))
   }
-  for (const node of opened) tighten(tree, node)
-  for (const block of openedBlocks) tree.blockRefreshed(block)
+
+  #isGone(first: StreamId, next: StreamId | undefined): boolean {
+    return next !== undefined && this.query.isGone?.(first, next) === true
+  }
+
+  openBlock(block: Block): void {
+    if (this.#isGone(block.firstKey, this.tree.blocks[block.index + 1]?.firstKey)) {
+      block.visibleMin = NOTHING_VISIBLE
+      return
+    }
+    for (const node of this.tree.nodesOf(block)) {
+      this.#add(this.query.hidden ? node.summary : node.visibleSummary, node.firstKey, undefined, node)
+    }
+    this.#blocks.push(block)
+  }
+
+  /** @param bound under which the page was queued */
+  openPage(node: Node, bound: number): void {
+    const { tree, query } = this
+    if (this.#isGone(node.firstKey, keyAfter(tree, node))) {
+      node.visibleSummary = NOTHING_VISIBLE
+      return
+    }
+    const page = tree.page(node)
+    tighten(tree, node)
+    const time = query.hidden ? page.summary : page.visibleSummary
+    // The page waits for its real turn, so that the queue does not collect the records of every loose page.
+    if (time > bound) return this.#add(time, node.firstKey, undefined, node)
+    const { bytes, count } = page
+    for (let i = nextIn(page, 0, query, this.#timeMax); i < count; i = nextIn(page, i + 1, query, this.#timeMax)) {
+      const at = page.payloadAt(i)
+      const deliveredMs = deliveredMsAt(bytes, at)
+      const released = consumerAt(bytes, at) === RELEASED
+      if (!released && deliveredMs > query.deliveredMaxMs) continue
+      this.queue.push(new Candidate(released, deliveredMs, page.keyAt(i), undefined, undefined, page, i))
+    }
+    if (!query.hidden) this.#nodes.push(node)
+  }
+
+  /** Records may have been hidden since their page was opened. Reads nothing. */
+  tighten(): void {
+    for (const node of this.#nodes) tighten(this.tree, node)
+    for (const block of this.#blocks) if (block.body !== undefined) this.tree.blockRefreshed(block)
+  }
+}
+
+/** The separator of the next page; undefined for the last page. */
+function keyAfter(tree: Tree, { body, index }: Node): StreamId | undefined {
+  return index + 1 < body!.length ? body!.keyAt(index + 1) : tree.blocks[body!.block.index + 1]?.firstKey
 }
 
 function tighten(tree: Tree, node: Node): void {
   node.resident?.refreshSummary()
   tree.summaryRefreshed(node)
-}
-
-/** A page is read through once. One in which nothing is found had loose bounds; tight ones keep searches away. */
-function openPage(queue: Queue, tree: Tree, node: Node, query: OldestQuery, timeMax: number): void {
-  const page = tree.page(node)
-  const { bytes, count } = page
-  let any = false
-  for (let i = nextIn(page, 0, query, timeMax); i < count; i = nextIn(page, i + 1, query, timeMax)) {
-    const at = page.payloadAt(i)
-    const time = deliveredMsAt(bytes, at)
-    const released = consumerAt(bytes, at) === RELEASED
-    if (!released && time > query.deliveredMaxMs) continue
-    any = true
-    queue.push(new Candidate(released, time, page.keyAt(i), undefined, undefined, page, i))
-  }
-  if (!any) tighten(tree, node)
 }
 
 function nextIn(page: RecordPage, from: number, { hidden }: OldestQuery, timeMax: number): number {

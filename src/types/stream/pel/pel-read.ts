@@ -1,15 +1,20 @@
 // Long reads of a PEL: its records as they are now, a page at a time, all of them or those that one consumer owns.
 
+import { CorruptionError } from '../../../base/errors.js'
 import { compareIds, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { StreamIdList } from '../../../base/stream-id-list.js'
 import type { OrderedPages } from '../../../storage/btree/ordered-pages.js'
 import type { RecordPage } from '../../../storage/pages/record-page.js'
 import type { TreeSnapshot } from '../../../storage/btree/tree-snapshot.js'
+import { Table } from '../../../storage/row.js'
+import type { RowsView } from '../../../storage/rows.js'
 import { TreeRead } from '../../long-read.js'
-import type { LongRead } from '../../long-read.js'
-import type { Consumer } from '../groups/consumer.js'
+import type { LongRead, ShowItems } from '../../long-read.js'
+import { Consumer } from '../groups/consumer.js'
 import type { Consumers } from '../groups/consumers.js'
+import { ownedIds, pagesOf } from '../id-source.js'
+import type { IdCursor } from '../id-source.js'
+import { numberedPartKey, PART } from '../part-key.js'
 import { consumerAt, deliveredMsAt, deliveriesAt, RELEASED } from './pel-record.js'
 import { brokenPel } from './pel-trees.js'
 import { Pending } from './pending.js'
@@ -17,15 +22,19 @@ import { Pending } from './pending.js'
 type Tree = OrderedPages<StreamId, RecordPage>
 type Snapshot = TreeSnapshot<StreamId, RecordPage>
 
+/** Bounds what a long read remembers of the owners that it has read from the store. */
+const STORED_OWNERS_MAX = 1024
+
 export type VisitPending = (row: Pending) => void
 
 /** At most `max` records of `tree` from rank `from` on, of which there are some. */
 export function pelRead(tree: Tree, consumers: Consumers, max: number, from: number): LongRead<VisitPending> {
   const owners = new OwnersThen(consumers)
-  const read = tree.snapshot(from, Math.min(from + max, tree.count))
-  return new TreeRead(read, (page, first, end, visit: VisitPending) => {
+  const snapshot = tree.snapshot(from, Math.min(from + max, tree.count))
+  const show: ShowItems<RecordPage, VisitPending> = (page, first, end, visit) => {
     for (let i = first; i < end; i++) visit(owners.record(page, i))
-  })
+  }
+  return new TreeRead(snapshot, show, () => owners.close())
 }
 
 /** Ranks in one of the two trees. */
@@ -42,16 +51,18 @@ export function spanOf(tree: Tree, start: StreamId, end: StreamId, max: number):
   return { from, to: Math.max(from, Math.min(to, from + max)) }
 }
 
-/** Who owned what when a read began: who was deleted since is known by the records of that time. */
-export class OwnersThen {
+/** The consumers of the moment when a read began, which may be deleted since. Only owners are read from the store. */
+class OwnersThen {
   readonly #consumers: Consumers
-  readonly #all: readonly Consumer[]
-  #byNumber: Map<number, Consumer> | undefined
+  readonly #view: RowsView
+  /** Those that the view may lack. */
+  readonly #dirty = new Map<number, Consumer>()
+  readonly #stored = new Map<number, Consumer>()
 
   constructor(consumers: Consumers) {
     this.#consumers = consumers
-    // The caller may hold snapshots already, which a retry would leak.
-    this.#all = consumers.parent.rows.misses.blocking(() => consumers.all())
+    this.#view = consumers.parent.rows.view()
+    for (const consumer of consumers.loaded()) if (consumer.dirtyEpoch !== 0) this.#dirty.set(consumer.number, consumer)
   }
 
   /** A record of that time. @throws CorruptionError when its owner is nobody's number */
@@ -63,76 +74,69 @@ export class OwnersThen {
     return new Pending(page.keyAt(index), this.#numbered(number), deliveredMsAt(bytes, at), deliveriesAt(bytes, at))
   }
 
+  close(): void {
+    this.#view.close()
+  }
+
   #numbered(number: number): Consumer {
-    const known = this.#consumers.loadedWithId(number)
-    if (known !== undefined) return known
-    this.#byNumber ??= new Map(this.#all.map(consumer => [consumer.number, consumer]))
-    return this.#byNumber.get(number) ?? this.#consumers.numbered(number)
+    return (
+      this.#consumers.loadedWithId(number) ?? this.#dirty.get(number) ?? this.#stored.get(number) ?? this.#read(number)
+    )
+  }
+
+  #read(number: number): Consumer {
+    const { parent } = this.#consumers
+    const key = numberedPartKey(parent.object, PART.consumer, number)
+    const value = this.#view.read(Table.Parts, key)
+    if (value === undefined) throw new CorruptionError(`group ${parent.object.id} has no consumer ${number}`)
+    const consumer = Consumer.decode(parent, key, value)
+    consumer.unload()
+    if (this.#stored.size === STORED_OWNERS_MAX) this.#stored.clear()
+    this.#stored.set(number, consumer)
+    return consumer
   }
 }
 
-/** What a consumer owns. First its IDs are gathered, then the pages of records that hold them are read, no others. */
+/** What a consumer owns. Only the pages of records that hold its IDs are read. */
 export class OwnedRead implements LongRead<VisitPending> {
-  readonly #ids = new StreamIdList()
-  #owned: Snapshot | undefined
+  readonly #ids: IdCursor
+  readonly #ahead: IdCursor
   readonly #records: Snapshot
   readonly #owners: OwnersThen
-  /** The next ID to show, and the first that no page looked at by the filter can hold. */
-  #at = 0
-  #filtered = 0
 
   /** At most `max` of `owned` from rank `from` on, of which there are some. */
   constructor(tree: Tree, consumers: Consumers, owned: Tree, max: number, from: number) {
-    this.#owned = owned.snapshot(from, Math.min(from + max, owned.count))
-    this.#records = tree.snapshot(0, tree.count, false, (first, next) => this.#wants(first, next))
+    const ids = ownedIds(owned, from, Math.min(from + max, owned.count))
+    this.#ids = ids()
+    this.#ahead = ids()
+    this.#records = tree.snapshot(0, tree.count, false, pagesOf(this.#ahead))
     this.#owners = new OwnersThen(consumers)
   }
 
   get pinnedBytes(): number {
-    return (this.#owned?.pinnedBytes ?? 0) + this.#records.pinnedBytes
+    return this.#ids.pinnedBytes + this.#records.pinnedBytes
   }
 
   fetch(): Promise<void> | undefined {
-    return this.#owned === undefined ? this.#records.fetch() : this.#owned.fetch()
+    return this.#records.fetch()
   }
 
   next(visit: VisitPending): boolean {
-    if (this.#owned !== undefined) return this.#gather(this.#owned)
     const ids = this.#ids
-    if (this.#at === ids.count) return false
-    const span = this.#records.next()
-    if (span === undefined) throw brokenPel(ids.at(this.#at))
-    const { page } = span
-    const last = page.keyAt(page.count - 1)
-    for (; this.#at < ids.count; this.#at++) {
-      const id = ids.at(this.#at)
-      if (compareIds(id, last) > 0) break
+    let { id } = ids
+    if (id === undefined) return false
+    const page = this.#records.next()?.page
+    if (page === undefined) throw brokenPel(id)
+    for (const last = page.keyAt(page.count - 1); id !== undefined && compareIds(id, last) <= 0; id = ids.id) {
       const index = page.indexOf(id)
       if (index < 0) throw brokenPel(id)
       visit(this.#owners.record(page, index))
+      ids.advance()
     }
-    return this.#at < ids.count
+    return id !== undefined
   }
 
   close(): void {
-    this.#owned?.close()
-    this.#records.close()
-  }
-
-  #gather(owned: Snapshot): boolean {
-    const span = owned.next()
-    if (span === undefined) {
-      owned.close()
-      this.#owned = undefined
-    } else {
-      for (let i = span.from; i < span.to; i++) this.#ids.push(span.page.keyAt(i))
-    }
-    return true
-  }
-
-  #wants(first: StreamId, next: StreamId | undefined): boolean {
-    const ids = this.#ids
-    while (this.#filtered < ids.count && compareIds(ids.at(this.#filtered), first) < 0) this.#filtered++
-    return this.#filtered < ids.count && (next === undefined || compareIds(ids.at(this.#filtered), next) < 0)
+    for (const part of [this.#ids, this.#ahead, this.#records, this.#owners]) part.close()
   }
 }

@@ -6,8 +6,7 @@ import { StreamIdList } from '../../../base/stream-id-list.js'
 import type { PageNode } from '../../../storage/btree/page-node.js'
 import type { PageTree } from '../../../storage/btree/page-tree.js'
 import type { RecordPage } from '../../../storage/pages/record-page.js'
-import type { WireSlice } from '../entries/entry-run.js'
-import type { Claimable, Located, Pending } from './pending.js'
+import type { Located, Pending } from './pending.js'
 import { consumerAt, deliveredMsAt, RELEASED } from './pel-record.js'
 
 type Tree = PageTree<StreamId, RecordPage>
@@ -16,7 +15,6 @@ type Node = PageNode<StreamId, RecordPage>
 /** See EntryFinder. */
 export interface EntryLookup {
   has(bytes: Uint8Array, at: number): boolean
-  found(): WireSlice
 }
 
 export interface PelSearch {
@@ -35,11 +33,13 @@ export interface PelSearch {
 
 export interface PelMatches {
   /** Idle rows whose entry is there. */
-  readonly claims: readonly (Claimable<WireSlice> & Located)[]
+  readonly claims: readonly Located[]
   /** Rows whose entry is not there: all that were looked at one by one, behind those the idle ones. */
   readonly deletedIds: readonly StreamId[]
   /** The first row that was not looked at, behind `rowsMax` the first idle one; undefined at the end. */
   readonly next: StreamId | undefined
+  /** What is left of `rowsMax`. */
+  readonly rowsLeft: number
 }
 
 /** How the PEL reads a record. */
@@ -97,8 +97,9 @@ function firstFrom(ids: readonly StreamId[], from: number, page: RecordPage, ind
 }
 
 class Walk {
-  readonly #claims: (Claimable<WireSlice> & Located)[] = []
+  readonly #claims: Located[] = []
   readonly #deletedIds: StreamId[] = []
+  #rows = 0
 
   constructor(
     readonly tree: Tree,
@@ -119,6 +120,7 @@ class Walk {
       for (let i = index; i < end; i++) {
         if (this.#isFull) return this.#upTo(page.keyAt(i))
         this.#take(node, page, i)
+        this.#rows++
       }
       rowsLeft -= end - index
       if (end < page.count) {
@@ -136,7 +138,7 @@ class Walk {
   }
 
   #upTo(next: StreamId | undefined): PelMatches {
-    return { claims: this.#claims, deletedIds: this.#deletedIds, next }
+    return { claims: this.#claims, deletedIds: this.#deletedIds, next, rowsLeft: this.query.rowsMax - this.#rows }
   }
 
   /** Goes on from record `from` of the page of `first`. */
@@ -180,8 +182,7 @@ class Walk {
       this.#deletedIds.push(page.keyAt(index))
     } else if (this.#isIdle(page, index)) {
       const row = this.read(page, index)
-      if (this.query.accepts?.(row) !== false)
-        this.#claims.push({ row, entry: entries.found(), place: { node, index } })
+      if (this.query.accepts?.(row) !== false) this.#claims.push({ row, place: { node, index } })
     }
   }
 }

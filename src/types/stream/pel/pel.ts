@@ -17,12 +17,11 @@ import type { Count } from '../count.js'
 import type { EntryRun } from '../entries/entry-run.js'
 import { appendDelivery } from './pel-delivery.js'
 import { oldestFirst } from './pel-oldest.js'
+import type { IsGone } from './pel-oldest.js'
 import { consumerAt, deliveredMsAt, deliveriesAt, HELD, pelCodec, putPelRecord, RELEASED } from './pel-record.js'
 import { search, recordsAmong } from './pel-search.js'
 import type { EntryLookup, PelMatches, PelSearch } from './pel-search.js'
-import { gatherIdle } from './pel-idle-rows.js'
 import { ownedIdle } from './pel-owned.js'
-import type { IdleQuery, IdleRows } from './pel-idle-rows.js'
 import { OwnedRead, pelRead, spanOf } from './pel-read.js'
 import type { Span, VisitPending } from './pel-read.js'
 import { Pending } from './pending.js'
@@ -32,6 +31,8 @@ import type { LongRead } from '../../long-read.js'
 
 type RecordTree = OrderedPages<StreamId, RecordPage>
 type RecordNode = PageNode<StreamId, RecordPage>
+
+const REMOVED_AT_ONCE = 4096
 
 /** A PEL as it was at one moment. */
 export type PelState = { readonly pel: Pel; readonly version: number }
@@ -135,6 +136,14 @@ export class Pel {
     return node && this.#tree.page(node).keyAt(node.count - 1)
   }
 
+  /** False only if no record lies in [start, end]. Looks only at a PEL of one page that is in memory. */
+  mayHave(start: StreamId, end: StreamId): boolean {
+    const page = this.#tree.pageCount === 1 ? this.#tree.lastIfLoaded()?.resident : undefined
+    if (page === undefined) return true
+    const index = page.lowerBound(start)
+    return index < page.count && page.compareAt(index, end) <= 0
+  }
+
   /** Puts the entries of `runs`, ascending, into the PEL of `consumer`, each delivered once, at `nowMs`. */
   deliver(runs: readonly EntryRun[], consumer: Consumer, nowMs: number): void {
     const last = this.lastId()
@@ -234,7 +243,10 @@ export class Pel {
     this.#write(node, this.#tree.willChange(node), index, numberNow, timeOrPlace, deliveries)
     if (number === RELEASED && timeOrPlace !== HELD) this.observer?.onUnheld(id)
     // Only what was among the first to be delivered held the bounds down; mostly the page knows who is next.
-    if (before >= timeOrPlace || before < page.visibleSummary) return
+    if (before < timeOrPlace && before >= page.visibleSummary) this.#loosen(node)
+  }
+
+  #loosen(node: RecordNode): void {
     if (this.#loosened !== node) this.tighten()
     this.#loosened = node
   }
@@ -296,6 +308,7 @@ export class Pel {
     owned.changed(foundOwned.node)
     this.#tree.willChange(found.node).removeRange(found.index, found.index + run)
     this.#tree.changed(found.node)
+    if (page.count > 0 && this.#tree.pageCount > 1) this.#loosen(found.node)
     if (this.observer?.tracksOwned === true) for (let i = 0; i < run; i++) this.observer.onRemoved(ids.at(from + i))
     return run
   }
@@ -319,8 +332,16 @@ export class Pel {
   /** Removes the records with start <= id <= end, whoever owns them; returns how many there were. */
   removeRange(start: StreamId, end: StreamId): number {
     const ids = new StreamIdList()
-    for (const row of this.range(start, end)) ids.push(row.id)
-    return this.removeAll(ids)
+    let removed = 0
+    do {
+      ids.clear()
+      for (const row of this.range(start, end)) {
+        ids.push(row.id)
+        if (ids.count === REMOVED_AT_ONCE) break
+      }
+      removed += this.removeAll(ids)
+    } while (ids.count === REMOVED_AT_ONCE)
+    return removed
   }
 
   /** Removes everything that `consumer` owns. */
@@ -425,8 +446,12 @@ export class Pel {
    * nothing the next time: see unhide().
    * @param entryOf undefined when the stream has no such entry
    */
-  *claimable<E>(deliveredMaxMs: number, entryOf: (id: StreamId) => E | undefined): Generator<Claimable<E>> {
-    const query = { deliveredMaxMs, placesEnd: this.#placesEnd, hidden: false }
+  *claimable<E>(
+    deliveredMaxMs: number,
+    entryOf: (id: StreamId) => E | undefined,
+    isGone?: IsGone,
+  ): Generator<Claimable<E>> {
+    const query = { deliveredMaxMs, placesEnd: this.#placesEnd, hidden: false, isGone }
     for (const { page, index } of oldestFirst(this.#tree, query)) {
       const row = this.#read(page, index)
       const entry = entryOf(row.id)
@@ -465,11 +490,6 @@ export class Pel {
   longRead(max: number, consumer: Consumer | undefined, from: number): LongRead<VisitPending> {
     if (consumer === undefined) return pelRead(this.#tree, this.#consumers, max, from)
     return new OwnedRead(this.#tree, this.#consumers, consumer.owned(), max, from)
-  }
-
-  /** See gatherIdle(). */
-  gatherIdle(query: IdleQuery): IdleRows {
-    return gatherIdle(this.#tree, this.#consumers, query, this.#summaryMax(query.deliveredMaxMs))
   }
 
   /** As idleRange(), of what `consumer` owns. */

@@ -78,6 +78,12 @@ export class Router {
     this.#acceptedBytesMax = values.reduce((max, value) => Math.max(max, value.length), 0)
   }
 
+  /** False if all entries pass and have the same route, so that none has to be read. */
+  get readsFields(): boolean {
+    const { orderBy, fairBy, priorityBy, filter } = this.policy
+    return (orderBy ?? fairBy ?? priorityBy ?? filter) !== undefined
+  }
+
   /** Whether FILTER lets the entry through. */
   accepts(entry: WireSlice): boolean {
     if (this.#accepted === undefined) return true

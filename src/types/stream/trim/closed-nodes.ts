@@ -91,6 +91,20 @@ export class ClosedNodes {
     return visit(this.#latest)
   }
 
+  /** Visits the records from the last one whose key is <= `id`, or from the first, until `visit` returns false. */
+  everyFrom(id: StreamId, visit: (page: RecordPage, index: number) => boolean): boolean {
+    const [tree, latest] = [this.#tree, this.#latest]
+    if (tree !== undefined && (latest.count === 0 || latest.compareAt(0, id) > 0)) {
+      const start = tree.seekLast(id)
+      let index = start?.index ?? 0
+      for (let node = start?.node ?? tree.first(); node !== undefined; node = tree.next(node), index = 0) {
+        for (const page = tree.page(node); index < page.count; index++) if (!visit(page, index)) return false
+      }
+    }
+    for (let index = 0; index < latest.count; index++) if (!visit(latest, index)) return false
+    return true
+  }
+
   /** The page that ends with the last record; undefined when there is none. */
   lastPage(): RecordPage | undefined {
     return this.#latest.count > 0 ? this.#latest : this.#lastOfTree()

@@ -82,6 +82,21 @@ export class MacroNodes {
     if (this.open !== undefined) yield this.open
   }
 
+  /**
+   * The IDs of the first `count` entries from `start` on, if each was always alone in its node. Only the last ID of
+   * such a node is certain: a dump leaves deleted entries out, but keeps the first ID.
+   */
+  soleIds(start: StreamId, count: number): StreamId[] | undefined {
+    const ids: StreamId[] = []
+    const take = ({ lastId, live, deleted }: OpenNode): boolean => {
+      if (live === 0 || compareIds(lastId, start) < 0) return true
+      return live === 1 && deleted === 0 && ids.push(lastId) < count
+    }
+    const goesOn = this.closed?.everyFrom(start, (page, index) => take(closedNodeAt(page, index, ''))) !== false
+    if (goesOn && this.open !== undefined) take(this.open)
+    return ids.length === count ? ids : undefined
+  }
+
   closeOpen(): void {
     if (this.open !== undefined) this.#close(this.open)
     this.open = undefined

@@ -20,7 +20,7 @@ import type { Trim } from './trim.js'
 
 /** Entries looked at in one go: the fewer are wanted the fewer; the more groups the more, since each costs a look. */
 const CHUNK_MIN = 64
-const CHUNK_MAX = 512
+export const CHUNK_MAX = 512
 const CHUNK_MAX_MANY_GROUPS = 65_536
 /** So many references of an entry are looked for: when all of them go meanwhile, all groups are asked again. */
 const REFERENCES_MAX = 4
@@ -34,25 +34,33 @@ export interface TrimQuery {
   readonly added: number
   /** No entry below is looked at. */
   readonly from: StreamId
+  /** The search ends early, once it has looked at about so many entries. */
+  readonly seenMax?: number | undefined
+  /** Entries at the front that go besides, all of them below `from`. */
+  readonly leading?: number | undefined
 }
 
 export interface Trimmable {
+  /** So many entries at the front go before those in `free`. They are counted, not listed. */
+  readonly leading: number
   /** Ascending, all of them there. */
   readonly free: readonly StreamId[]
-  /** How many of them are to go at most. */
+  /** How many of `free` are to go at most. */
   readonly removable: number
   /** Entries with a higher ID were not looked at; undefined: none was. */
   readonly end: StreamId | undefined
+  /** Where a further search must go on, if this one has ended early. */
+  readonly next: StreamId | undefined
 }
 
 /** @throws PageMiss when it lasts, from a command that has changed nothing */
 export function findTrimmable(query: TrimQuery): Trimmable {
-  const { stream, trim, added, from } = query
+  const { stream, trim, added, from, seenMax, leading } = query
   return searchGroups({
     stream,
     // Among few groups it does where very many entries are pending.
     mayLast: stream.record === undefined,
-    name: () => `trim ${JSON.stringify([trim, added, from])}`,
+    name: () => `trim ${JSON.stringify([trim, added, from, seenMax, leading])}`,
     make: () => new TrimSearch(query),
   }).result()
 }
@@ -176,7 +184,16 @@ class TrimSearch implements GroupSearch {
   result(): Trimmable {
     const removable = removableOf(this.query)
     const free = this.#looked.takeFree(() => true, removable)
-    return { free, removable, end: lastFreeId(this.query) }
+    const end = lastFreeId(this.query)
+    const from = this.#from
+    const isCut = this.#isFull && free.length < removable && from !== undefined && end !== undefined
+    const next =
+      isCut && compareIds(from, end) <= 0 && compareIds(from, this.query.stream.lastId) <= 0 ? from : undefined
+    return { leading: this.query.leading ?? 0, free, removable, end, next }
+  }
+
+  get #isFull(): boolean {
+    return this.#looked.ids.count >= (this.query.seenMax ?? Infinity)
   }
 
   some(max: number): boolean {
@@ -217,13 +234,14 @@ class TrimSearch implements GroupSearch {
     const { query } = this
     const needed = removableOf(query) - this.#looked.free
     const from = this.#from
-    if (needed <= 0 || from === undefined) return []
+    if (needed <= 0 || from === undefined || this.#isFull) return []
     const end = lastFreeId(query)
     if (end === undefined || compareIds(from, end) > 0) return []
     const { groupCount } = query.stream
     const max = groupCount < GROUPS_MIN ? CHUNK_MAX : Math.min(Math.max(groupCount, CHUNK_MAX), CHUNK_MAX_MANY_GROUPS)
     this.#chunkSize = Math.min(Math.max(needed * 2, this.#chunkSize * 2, CHUNK_MIN), max)
-    const ids = query.stream.idsIn(pastUnread(query.stream, from), end, this.#chunkSize)
+    const count = Math.min(this.#chunkSize, (query.seenMax ?? Infinity) - this.#looked.ids.count)
+    const ids = query.stream.idsIn(pastUnread(query.stream, from), end, count)
     const last = ids.at(-1)
     if (last !== undefined) this.#from = nextId(last)
     return ids
@@ -300,15 +318,15 @@ function grown(bytes: Uint8Array): Uint8Array {
   return twice
 }
 
-/** How many entries are to go at most. */
-function removableOf({ stream, trim, added }: TrimQuery): number {
+/** How many entries are to go at most, besides the leading ones. */
+export function removableOf({ stream, trim, added, leading = 0 }: TrimQuery): number {
   const length = stream.length + added
   const wanted = trim.by === 'maxlen' ? Math.max(length - trim.length, 0) : length
-  return trim.limit > 0 ? Math.min(wanted, trim.limit) : wanted
+  return (trim.limit > 0 ? Math.min(wanted, trim.limit) : wanted) - leading
 }
 
 /** The last ID that all groups have come to and `trim` may take; undefined when there is none. */
-function lastFreeId({ stream, trim }: TrimQuery): StreamId | undefined {
+export function lastFreeId({ stream, trim }: TrimQuery): StreamId | undefined {
   let end: StreamId | undefined = trim.by === 'minid' ? previousId(trim.id) : ID_MAX
   const groups = stream.eachGroup()
   for (let next = groups.next(); next.done !== true; next = groups.next()) {

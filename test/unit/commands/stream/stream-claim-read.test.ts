@@ -96,7 +96,7 @@ t.test('many deleted entries are looked for once, not at every call, and XAUTOCL
     return entriesOf(streams.ask('XREADGROUP GROUP g bob CLAIM 10 COUNT 1 STREAMS s >')).length
   }
   t.equal(claims(), 1)
-  t.ok(looks >= 599)
+  t.ok(looks > 0 && looks < 227, `${looks} looks: pages whose entries are all gone are passed over`)
   t.equal(claims(), 1)
   t.ok(looks < 5, `${looks} looks`)
   t.equal(claims(), 0)

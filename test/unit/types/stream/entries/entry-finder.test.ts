@@ -29,7 +29,7 @@ function encoded(id: StreamId): Buffer {
   return bytes
 }
 
-t.test('what is there is found in any order, with its entry, over all pages', async t => {
+t.test('what is there is found in any order, over all pages', async t => {
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   const there = Array.from({ length: 2_000 }, (_, i) => i).filter(() => random.chance(0.8))
@@ -41,7 +41,6 @@ t.test('what is there is found in any order, with its entry, over all pages', as
   for (const n of asked) {
     const found = finder.has(encoded(idOf(n)), 3)
     if (found !== set.has(n)) return t.fail(`${n}: ${found}`)
-    if (found && finder.found().firstId.msLo !== n) return t.fail(`${n} was found as another`)
   }
   t.pass('all as in the set')
 })

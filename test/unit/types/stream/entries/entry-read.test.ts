@@ -1,6 +1,7 @@
 import t from 'tap'
 import { formatId, idOf } from '../../../../../src/base/stream-id.js'
 import { MemoryRows } from '../../../../support/memory-rows.js'
+import { listedIds } from '../../../../../src/types/stream/id-source.js'
 import { Stream } from '../../../../../src/types/stream/stream.js'
 import { append, entryWire } from '../stream-fixture.js'
 
@@ -36,7 +37,7 @@ t.test('entries are found by their IDs, in the order asked for; those that are n
   const stream = streamOf(rows, 5000)
   rows.flushAndEvict()
   const asked = [1, 10, 15, 20, 25_000, 25_005, 25_010, 49_990, 50_000, 50_001, 99_999].map(ms => idOf(ms))
-  const read = stream.longReadOf(asked)
+  const read = stream.longReadOf(listedIds(asked))
   const seen: string[] = []
   let pages = 0
   while (read.next((id, bytes, from, to) => seen.push(bytes?.latin1Slice(from, to) ?? `no ${formatId(id)}`))) pages++
@@ -51,7 +52,7 @@ t.test('entries are found by their IDs, in the order asked for; those that are n
 })
 
 t.test('of an empty stream all are missing', t => {
-  const read = Stream.create(new MemoryRows()).longReadOf([idOf(1), idOf(2)])
+  const read = Stream.create(new MemoryRows()).longReadOf(listedIds([idOf(1), idOf(2)]))
   const seen: (Buffer | undefined)[] = []
   t.equal(read.fetch(), undefined)
   t.equal(read.pinnedBytes, 0)

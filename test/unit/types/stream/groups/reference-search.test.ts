@@ -13,13 +13,15 @@ const GROUPS = 300
 const ENTRIES = 5
 
 /** All groups have read everything; group i has i % 50 === 7 left of entry 1, only the last group has entry 2. */
-function filled(rows: MemoryRows): Stream {
+function filled(rows: MemoryRows, padding = 230): Stream {
   const stream = Stream.create(rows)
   for (let ms = 1; ms <= ENTRIES; ms++) append(stream, idOf(ms))
   for (let g = 0; g < GROUPS; g++) {
     const group = stream.createGroup(`g${g}`, ID_MIN, 0)
     group.deliver(group.ensureConsumer('ann', 1).consumer, ENTRIES, 1, false)
     for (let ms = 1; ms <= ENTRIES; ms++) if (ms !== 1 || g % 50 !== 7) group.ack(idOf(ms))
+    // A group with one short page of pending entries needs no search, and so causes no rest.
+    for (let ms = 100; ms < 100 + padding; ms++) group.setPending(idOf(ms), group.consumer('ann')!, 1, 1)
   }
   const last = stream.group(`g${GROUPS - 1}`)!
   last.setPending(idOf(2), last.consumer('ann')!, 1, 1)
@@ -64,6 +66,11 @@ t.test('it rests between parts of the groups and finds what a look at all of the
   const last = `g${GROUPS - 1}`
   t.same(search(stream, [2, 3], undefined, last).found, [])
   t.same([...referencedAmong(stream, [idOf(2)], stream.group(last))], [])
+})
+
+t.test('groups with short pending lists are searched without a rest', async t => {
+  t.same(search(filled(new MemoryRows(), 0), [3]), { found: [], rests: 0 })
+  t.same(search(filled(new MemoryRows(), 0), [2]), { found: ['2-0'], rests: 0 })
 })
 
 t.test('what happens while it rests counts: it tells of the moment it ends', SLOW, async t => {

@@ -8,7 +8,7 @@ import type { PelSearch } from '../../../../../src/types/stream/pel/pel-search.j
 import { Stream } from '../../../../../src/types/stream/stream.js'
 import { seeded } from '../../../../support/seeded.js'
 import { SLOW } from '../../../../support/slow.js'
-import { append, reopened, textOf } from '../stream-fixture.js'
+import { append, reopened } from '../stream-fixture.js'
 
 const NOW_MS = 1_000_000
 
@@ -67,7 +67,6 @@ t.test('it finds what its contract says, wherever it begins and ends', SLOW, asy
       next: named(next),
     }
     t.same(found, expected(stream, group, query), JSON.stringify(query))
-    for (const { row, entry } of claims.slice(0, 3)) t.equal(textOf([entry]), textOf([stream.get(row.id)!]))
   }
 })
 

@@ -1,0 +1,27 @@
+// How much one run of a stream command may do. A command over more entries journals a step, lets other commands and
+// checkpoints run, and goes on, so its memory does not grow with the stream. Each step leaves what a shorter command
+// would leave. Where a command must end in one run, it is refused with OOM if it would not fit.
+
+import { ReplyError, replyErrors } from '../../base/errors.js'
+import { fitsInHeap } from '../../base/working-memory.js'
+import { ConsumerGroup } from '../../types/stream/stream-api.js'
+import type { StreamGroup } from '../../types/stream/stream-api.js'
+import type { CommandContext } from '../table/context.js'
+
+/** What a command holds for a pending entry that it changes: objects, the dirty record, the effect and the reply. */
+export const CHANGED_ROW_BYTES = 512
+
+/** The entries of one step; Infinity if the command must end in this run. */
+export function stepEntries(ctx: CommandContext): number {
+  return (ctx.mayContinue && ctx.server.config.values.streamStepEntries) || Infinity
+}
+
+/** Before a command holds `count` items of `bytesEach`. @throws ReplyError OOM, but never in a replay */
+export function requireItemsFit(ctx: CommandContext, count: number, bytesEach: number): void {
+  if (!ctx.replaying && !fitsInHeap(count * bytesEach)) throw new ReplyError(replyErrors.noMemory)
+}
+
+/** Tells a paged group from one that has replaced it between two steps. A packed group is too small for steps. */
+export function identityOf(group: StreamGroup): number | undefined {
+  return group instanceof ConsumerGroup ? group.number : undefined
+}

@@ -1,0 +1,88 @@
+// The ascending IDs that a long read looks up. A read walks them twice, because it chooses its pages ahead of
+// sending them, and neither walk holds more than a page of IDs.
+
+import { compareIds, getId, STREAM_ID_BYTES } from '../../base/stream-id.js'
+import type { StreamId } from '../../base/stream-id.js'
+import type { PageTree } from '../../storage/btree/page-tree.js'
+import type { PageFilter, TreeSnapshot } from '../../storage/btree/tree-snapshot.js'
+import type { RecordPage } from '../../storage/pages/record-page.js'
+
+export interface IdCursor {
+  /** Undefined at the end. */
+  readonly id: StreamId | undefined
+  readonly pinnedBytes: number
+  advance(): void
+  close(): void
+}
+
+/** Opens a cursor over the IDs as they are now. The cursor may leave out those below `from`. */
+export type IdSource = (from?: StreamId) => IdCursor
+
+export interface IdList {
+  readonly length: number
+  at(index: number): StreamId | undefined
+}
+
+/** The list must not change while it is read. */
+export function listedIds(ids: IdList): IdSource {
+  return () => {
+    let index = 0
+    return {
+      get id() {
+        return index < ids.length ? ids.at(index) : undefined
+      },
+      pinnedBytes: 0,
+      advance: () => void index++,
+      close: () => undefined,
+    }
+  }
+}
+
+/** The IDs of ranks [from, to) of a consumer's tree. */
+export function ownedIds(owned: PageTree<StreamId, RecordPage>, from: number, to: number): IdSource {
+  return first => {
+    const start = first === undefined ? from : Math.max(from, owned.rank(first))
+    return new OwnedCursor(start < to ? owned.snapshot(start, to) : undefined)
+  }
+}
+
+class OwnedCursor implements IdCursor {
+  #ids: Buffer = Buffer.alloc(0)
+  #at = 0
+
+  constructor(private readonly snapshot: TreeSnapshot<StreamId, RecordPage> | undefined) {}
+
+  get id(): StreamId | undefined {
+    if (this.#at === this.#ids.length) {
+      const span = this.snapshot?.next()
+      if (span === undefined) return undefined
+      // A copy, because the page may change before the next call.
+      this.#ids = Buffer.from(
+        span.page.bytes.subarray(span.page.keyOffsetAt(span.from), span.page.keyOffsetAt(span.to)),
+      )
+      this.#at = 0
+    }
+    return getId(this.#ids, this.#at)
+  }
+
+  get pinnedBytes(): number {
+    return this.snapshot?.pinnedBytes ?? 0
+  }
+
+  advance(): void {
+    this.#at += STREAM_ID_BYTES
+  }
+
+  close(): void {
+    this.snapshot?.close()
+  }
+}
+
+/** Accepts the pages that may hold one of the cursor's IDs. */
+export function pagesOf(cursor: IdCursor): PageFilter<StreamId> {
+  return (first, next) => {
+    let { id } = cursor
+    for (; id !== undefined && compareIds(id, first) < 0; id = cursor.id) cursor.advance()
+    return id !== undefined && (next === undefined || compareIds(id, next) < 0)
+  }
+}

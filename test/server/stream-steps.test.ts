@@ -1,0 +1,199 @@
+// Stream commands that work in steps: they do what one run does, and other commands may run between the steps.
+
+import t from 'tap'
+import type { Test } from 'tap'
+import { CommandRunner } from '../../src/exec/command-runner.js'
+import { seeded } from '../support/seeded.js'
+import { SLOW } from '../support/slow.js'
+import { unloadEverything } from '../support/unload.js'
+import { until } from '../support/until.js'
+import { TimerFixture } from './delivery/timer-fixture.js'
+
+const ids = (entries: any): number[] => entries.map(([id]: string[]) => Number.parseInt(id))
+const range = (from: number, to: number): number[] => Array.from({ length: to - from + 1 }, (_, i) => from + i)
+
+async function filled(t: Test, count: number, values = {}): Promise<TimerFixture> {
+  const f = await TimerFixture.start(t, { packedMaxBytes: 0, streamStepEntries: 10, ...values })
+  await f.run('XGROUP CREATE s g 0 MKSTREAM')
+  await f.repeat(count, 'XADD s #-0 f #')
+  return f
+}
+
+/** Runs `line`, and has another client run `meanwhile` after the first step. The next step waits for that. */
+async function interrupted(f: TimerFixture, line: string, meanwhile: string): Promise<any> {
+  const other = f.connect()
+  await other.ping()
+  const { run } = CommandRunner.prototype
+  let release: (() => void) | undefined
+  CommandRunner.prototype.run = function (session, command, request) {
+    if (session.progress === undefined) return run.call(this, session, command, request)
+    CommandRunner.prototype.run = run
+    release = this.cold.postpone(session, command, request)
+  }
+  f.t.teardown(() => void (CommandRunner.prototype.run = run))
+  const reply = f.run(line).catch(error => error.message)
+  await until('the second step', () => release !== undefined)
+  for (const [name, ...args] of meanwhile.split('; ').map(one => one.split(' '))) await other.call(name, args)
+  release!()
+  return reply
+}
+
+t.test('commands in steps give the replies and the data of commands in one run', SLOW, async t => {
+  const random = seeded()
+  t.comment(`SEED=${random.seed}`)
+  for (const [round, policy] of ['', '', '', 'MAXDELIVER 3 ACKWAIT 3600000'].entries()) {
+    const start = (step: number) => TimerFixture.start(t, { packedMaxBytes: 0, streamStepEntries: step })
+    const [stepped, whole] = [await start(random.pick([2, 7, 30])), await start(0)]
+    const both = async (line: string): Promise<void> => {
+      const [got, expected] = await Promise.all([stepped, whole].map(f => f.run(line).catch(error => error.message)))
+      t.same(got, expected, line.slice(0, 80))
+    }
+    await both('XGROUP CREATE s g 0 MKSTREAM; XGROUP CREATE s h 0')
+    if (policy !== '') await both(`XCFGSET s GROUP g ${policy}`)
+    let last = 0
+    const value = (): string => 'v'.repeat(round === 2 ? random.pick([5, 2500, 9000, 20_000]) : 5)
+    const some = (): string => Array.from({ length: 25 }, () => `${random.between(1, last + 1)}-0`).join(' ')
+    const who = (): string => `${random.pick(['g', 'g', 'h'])} ${random.pick(['ann', 'bob'])}`
+    const count = (): string => random.pick(['', ' COUNT 45', ' COUNT 1000'])
+    const clause = (): string =>
+      `${random.pick([`MAXLEN ${random.below(80)}`, `MINID ${random.below(last)}`, 'MAXLEN ~ 20 LIMIT 33'])} ` +
+      random.pick(['ACKED', 'ACKED', 'DELREF', 'KEEPREF'])
+    const commands = [
+      () => Array.from({ length: 70 }, () => `XADD s ${++last}-0 f ${value()}`).join(';'),
+      () => Array.from({ length: 70 }, () => `XADD s ${++last}-0 f ${value()}`).join(';'),
+      () => `XREADGROUP GROUP ${who()}${count()} STREAMS s >`,
+      () => `XREADGROUP GROUP ${who()}${count()}${random.pick([' NOACK', ' WITHDELIVERY'])} STREAMS s >`,
+      () => `XREADGROUP GROUP ${who()}${count()} STREAMS s ${random.pick([0, random.below(last)])}`,
+      () => `XREADGROUP GROUP h ann${count()} STREAMS s s > >`,
+      () => `XAUTOCLAIM s ${who()} ${random.pick([0, 15])} 0${count()}${random.pick(['', ' JUSTID'])}`,
+      () => `XPENDING s g IDLE 15 - + ${random.pick([1001, 5000])}${random.pick(['', ' ann'])}`,
+      () => `XACK s ${random.pick(['g', 'h'])} ${some()} ${some()}`,
+      () => `XDEL s ${some()}`,
+      () => `XTRIM s ${clause()}`,
+      () => `XADD s ${clause()} ${++last}-0 f v`,
+      () => `XGROUP DELCONSUMER s ${who()}`,
+    ]
+    for (let i = 0; i < 150; i++) {
+      await both(i < 2 ? commands[0]() : random.pick(commands)())
+      for (const f of [stepped, whole]) f.clock.advance(10)
+      if (random.chance(0.15)) await unloadEverything(stepped.server)
+      if (i % 10 === 9) await both('XINFO STREAM s FULL COUNT 0')
+    }
+    await stepped.replay()
+  }
+})
+
+t.test('a read of new entries ends where another consumer has taken over', async t => {
+  const f = await filled(t, 50)
+  const [[, entries]] = await interrupted(
+    f,
+    'XREADGROUP GROUP g ann STREAMS s >',
+    'XREADGROUP GROUP g bob COUNT 5 STREAMS s >',
+  )
+  t.same(ids(entries), range(1, 10))
+  t.same(await f.run('XPENDING s g'), [
+    15,
+    '1-0',
+    '15-0',
+    [
+      ['ann', '10'],
+      ['bob', '5'],
+    ],
+  ])
+  await f.replay()
+})
+
+t.test('a history read leaves out what was acknowledged or claimed between its steps', async t => {
+  const f = await filled(t, 30)
+  await f.run('XREADGROUP GROUP g ann STREAMS s >')
+  const [[, entries]] = await interrupted(
+    f,
+    'XREADGROUP GROUP g ann STREAMS s 0',
+    'XACK s g 2 25; XCLAIM s g bob 0 3; XDEL s 4',
+  )
+  t.same(
+    ids(entries),
+    range(1, 30).filter(n => ![2, 3, 25].includes(n)),
+  )
+  t.same(entries[1], ['4-0', null])
+  t.same(await f.run('XPENDING s g 30 30 1'), [['30-0', 'ann', 0, 2]])
+  await f.replay()
+})
+
+t.test('an ACKED trim spares what a group needs again after the first step', async t => {
+  const f = await filled(t, 50)
+  await f.run('XREADGROUP GROUP g ann COUNT 1 STREAMS s >; XGROUP SETID s g $')
+  t.equal(await interrupted(f, 'XTRIM s MAXLEN 0 ACKED', 'XGROUP SETID s g 45; XCLAIM s g bob 0 30 FORCE'), 43)
+  t.equal(await f.contents('s'), '1 30 46 47 48 49 50')
+  await f.replay()
+})
+
+t.test('XAUTOCLAIM sends no entry that was deleted between its steps', async t => {
+  const f = await filled(t, 30)
+  await f.run('XREADGROUP GROUP g ann STREAMS s >')
+  const [cursor, entries, deleted] = await interrupted(f, 'XAUTOCLAIM s g bob 0 0', 'XDEL s 2 20')
+  t.same([cursor, ids(entries), deleted], ['0-0', range(1, 30).filter(n => n !== 2 && n !== 20), ['20-0']])
+})
+
+t.test('a command whose key goes or changes between its steps ends with the usual reply', async t => {
+  const commands = [
+    'XREADGROUP GROUP g ann STREAMS s 0',
+    'XREADGROUP GROUP g ann STREAMS s >',
+    'XAUTOCLAIM s g bob 0 0',
+  ]
+  for (const line of [...commands, 'XGROUP DELCONSUMER s g ann', 'XTRIM s MAXLEN 0 DELREF']) {
+    for (const [change, reply] of [
+      ['FLUSHALL', line.startsWith('XTRIM') ? /^10$/ : /NOGROUP|requires the key/],
+      ['SET s text', /WRONGTYPE/],
+      [
+        'DEL s; CONFIG SET packed-max-bytes 8kb; XGROUP CREATE s g 0 MKSTREAM',
+        /^(10|null|\[\["s",\[\]\]\]|\["0-0",\[\],\[\]\])$/,
+      ],
+    ] as const) {
+      const f = await filled(t, 60)
+      await f.run('XREADGROUP GROUP g ann COUNT 30 STREAMS s >')
+      t.match(JSON.stringify(await interrupted(f, line, change)), reply, `${line}, then ${change}`)
+      await f.close(false)
+    }
+  }
+})
+
+t.test('a step that has to wait for admission keeps the progress, and the next command starts afresh', async t => {
+  const f = await filled(t, 50)
+  await f.run('XREADGROUP GROUP g ann STREAMS s >')
+  const dropped = interrupted(f, 'XGROUP DELCONSUMER s g ann', 'CLIENT PAUSE 100000 WRITE')
+  const admin = f.connect()
+  await until('the step waits', async () => /flags=b/.test((await admin.client('LIST')) as string))
+  await admin.client('UNPAUSE')
+  t.equal(await dropped, 50)
+  t.equal(await f.run('XGROUP DELCONSUMER s g ann'), 0)
+})
+
+t.test('XADD adds its entry once, with the last step of its trim', async t => {
+  const f = await filled(t, 50)
+  t.equal(await interrupted(f, 'XADD s MAXLEN 3 DELREF 99-0 f last', 'XADD s 60-0 f other'), '99-0')
+  t.equal(await f.contents('s'), '50 other last')
+  await f.replay()
+})
+
+t.test('a transaction runs such commands in one run', async t => {
+  const f = await filled(t, 50)
+  const replies = await f.client
+    .multi()
+    .xreadgroup('GROUP', 'g', 'ann', 'STREAMS', 's', '>')
+    .call('XTRIM', 's', 'MAXLEN', 0, 'DELREF')
+    .exec()
+  t.same([ids((replies![0][1] as any)[0][1]), replies![1][1]], [range(1, 50), 50])
+})
+
+t.test('XPENDING streams more idle entries than a step, as they were when it began', async t => {
+  const f = await filled(t, 2600)
+  await f.run('XREADGROUP GROUP g ann COUNT 2000 STREAMS s >; XREADGROUP GROUP g bob STREAMS s >')
+  f.clock.advance(100)
+  await f.run('XCLAIM s g ann 0 7 2500')
+  const idle = range(1, 2600).filter(n => n !== 7 && n !== 2500)
+  t.same(ids(await f.run('XPENDING s g IDLE 50 - + 5000')), idle)
+  t.same(ids(await f.run('XPENDING s g IDLE 50 5 + 1500')), idle.slice(4, 1504))
+  t.same(ids(await f.run('XPENDING s g IDLE 50 - + 5000 ann')), idle.slice(0, 1999))
+  t.same(await f.run('XPENDING s g IDLE 500 - + 5000'), [])
+})
