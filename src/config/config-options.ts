@@ -249,7 +249,7 @@ const dataTypes = {
   'stream-step-entries': option(
     count(),
     16_384,
-    'A stream command over more entries works in steps of this size, and other commands run in between. 0 turns steps off.',
+    'Entries in each step of a long stream command. With 0, every command is atomic.',
   ),
   'stream-group-ages': option(
     yesNo(),

@@ -98,7 +98,7 @@ export interface CommandContext {
    */
   block(wait: Wait): void
 
-  /** False where a command must end in one run: inside MULTI and scripts, at replay, for the blocked, without replies. */
+  /** False where a command must end in one run: in MULTI and scripts, at replay, for the blocked, with replies off. */
   readonly mayContinue: boolean
   /** What the previous step passed to continueWith(); undefined in a command's first step. */
   readonly progress: unknown
