@@ -28,11 +28,11 @@ for (const policy of ['everysec', 'always']) {
   t.test(`under ${policy}, a stalled primary hands over, and redirects its clients`, OPTIONS, async t => {
     const { cluster, ids, diskOf, limit } = await start(t, policy)
     const primary = await cluster.primaryOf('q')
-    await limit(primary, 1)
+    await limit(primary, policy === 'always' ? 1 : 0)
     diskOf(primary).stall()
     const write = primary.call('XADD', 'q', '*', 'f', 'x'.repeat(40_000))
     if (policy === 'always') await t.rejects(write, 'the connection of a write that is not synced is closed')
-    else await write
+    else await write.then(() => limit(primary, 1))
     await until('another node is the primary', async () => (await cluster.primaryOf('q')) !== primary)
     const client = await primary.connect()
     t.teardown(() => client.close())
@@ -50,10 +50,9 @@ t.test('a primary keeps its shard while the disks of its replicas are as slow', 
   const { cluster, diskOf, limit } = await start(t, 'everysec')
   const { epoch } = await cluster.shardOf('q')
   const [primary, ...replicas] = cluster.nodesOf(await cluster.shardOf('q'))
-  await limit(primary, 0)
-  for (const node of replicas) await limit(node, 1)
-  for (const node of cluster.nodes) diskOf(node).stall()
+  for (const node of cluster.nodes) await limit(node, 0).then(() => diskOf(node).stall())
   await add(cluster, 'q', 1)
+  for (const node of replicas) await limit(node, 1)
   const stalledCount = async () =>
     [...(await cluster.topology()).presence.values()].filter(one => one.diskStalled).length
   await until('the replicas have published their stalls', async () => (await stalledCount()) === 2)
