@@ -104,3 +104,7 @@ export function hexDump(base64: string): string {
   })
   return lines.join('\n')
 }
+
+export function retries(total: number): string {
+  return `${count(total)} ${total === 1 ? 'retry' : 'retries'}`
+}

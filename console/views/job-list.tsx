@@ -12,7 +12,7 @@ import { Empty, ErrorNotice, Loaded, Notice } from '../components/status.js'
 import { PagedTable } from '../components/table.js'
 import type { Column } from '../components/table.js'
 import { fillPage, get, streamRef } from '../lib/client.js'
-import { count, dueIn, duration, localTime, MISSING, plural } from '../lib/format.js'
+import { count, dueIn, duration, localTime, MISSING, plural, retries } from '../lib/format.js'
 import { ONCE, refreshAll, useQuery } from '../lib/query.js'
 import { jobHref, setParams, useRoute } from '../lib/route.js'
 import { useTally } from '../lib/scan.js'
@@ -173,6 +173,7 @@ function SnapshotJobs(props: ListProps): ReactNode {
 export function JobList(props: ListProps): ReactNode {
   const { queue, filter } = props
   const { state, since, until } = filter
+  const among = state === 'waiting' && queue.retrying > 0 ? `, including ${retries(queue.retrying)}` : ''
   return (
     <>
       <JobFilterForm filter={filter} />
@@ -181,7 +182,7 @@ export function JobList(props: ListProps): ReactNode {
       ) : state === 'dead' || hasTerms(filter) ? (
         <SnapshotJobs {...props} />
       ) : (
-        <Jobs {...props} title={plural(queue.counts[state], `${state} job`)} />
+        <Jobs {...props} title={plural(queue.counts[state], `${state} job`) + among} />
       )}
     </>
   )

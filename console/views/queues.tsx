@@ -8,7 +8,7 @@ import { Card, Heading, Name } from '../components/layout.js'
 import { Empty, Loaded, Notice } from '../components/status.js'
 import { Table } from '../components/table.js'
 import type { Column } from '../components/table.js'
-import { capitalize, count } from '../lib/format.js'
+import { capitalize, count, retries } from '../lib/format.js'
 import { useGet } from '../lib/query.js'
 import { queueHref } from '../lib/route.js'
 
@@ -34,9 +34,12 @@ const COLUMNS: readonly Column<GroupHealth>[] = [
       const jobs = row.queue!.counts[state]
       if (jobs === 0) return <span className="muted">0</span>
       return (
-        <a href={queueHref(row, { tab: state })} aria-label={`${count(jobs)} ${state} in ${row.stream}`}>
-          {count(jobs)}
-        </a>
+        <>
+          <a href={queueHref(row, { tab: state })} aria-label={`${count(jobs)} ${state} in ${row.stream}`}>
+            {count(jobs)}
+          </a>
+          {state === 'waiting' && row.queue!.retrying > 0 && <small>{retries(row.queue!.retrying)}</small>}
+        </>
       )
     },
   })),

@@ -148,6 +148,8 @@ export interface GroupHealth extends GroupRef {
 
 export interface QueueHealth {
   readonly counts: QueueCounts
+  /** How many of the waiting jobs have been delivered before. */
+  readonly retrying: number
   /** For how long the oldest waiting or running job has been due, with all its attempts. Null if there is none. */
   readonly oldestOpenMs: number | null
   /** The group's reasons, in the words of JobQueue. */

@@ -220,6 +220,7 @@ export function describeGroup(group: Observation, stuckMs: number): GroupHealth 
     observedAtMs: group.atMs,
     queue: group.jobs && {
       counts: group.jobs,
+      retrying: Math.min(group.retrying, group.jobs.waiting),
       oldestOpenMs: group.oldestOpenMs,
       reasons: rules.map(rule => (rule.queueReason ?? rule.reason)(group)),
     },

@@ -74,6 +74,8 @@ export interface Observation extends Activity {
   readonly deadLettered: number
   readonly deadLetters: number
   readonly refusedLetters: number
+  /** Entries that wait for another delivery. */
+  readonly retrying: number
 }
 
 /** The group with its consumers indexed. It is valid until the caller yields. */
@@ -145,6 +147,7 @@ export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup
       letters > 0
         ? Math.min(letters, lengthOf(reader, db, letterTargetOf(reader.keyspace.database(db), key, policy)))
         : 0,
+    retrying: scheduler?.retryCount ?? 0,
     refusedLetters: scheduler?.length(Queue.Dead) ?? 0,
     ...activityOf(stream, group, { atMs, lag, givenUp: givenUpBy(delivery) }, previous),
   }
