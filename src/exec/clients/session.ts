@@ -265,6 +265,8 @@ export class ClientSession implements Session, ClientHandler, Watcher {
 
   onRequest(received: Request): 'go-on' | 'stop' {
     if (this.closing) return 'stop'
+    // A step may have been refused before it reached the executor.
+    this.progress = undefined
     const { renames } = this.#host
     const request = renames === undefined ? received : renames.translate(received)
     if (request === undefined) this.#refuse(replyErrors.noMemory)

@@ -10,8 +10,9 @@ import type { StoreObject } from '../row.js'
  * - `emptied-key`: the removal of a key whose last member has gone, which the replay of that command repeats.
  * - `prefix-state`: the ready sets, counts and adoption passes of prefixes, which a replay derives from the streams.
  * - `idle-timer`: cancelling a timer that has no work left. Each server keeps its own timers.
+ * - `dropped-references`: a group catches up with a DELREF that was journaled earlier.
  */
-export type Exemption = 'seen-time' | 'emptied-key' | 'prefix-state' | 'idle-timer'
+export type Exemption = 'seen-time' | 'emptied-key' | 'prefix-state' | 'idle-timer' | 'dropped-references'
 
 export class UnjournaledChanges {
   /** The running work has changed something since its last effect. */

@@ -132,8 +132,10 @@ export abstract class GroupMetadata extends Row {
     if (this.contents.pendingCount > 0) {
       const { ranges, ids } = dropped.since(this.droppedSeen)
       const pel = ranges.length + ids.length > 0 ? this.contents.pel() : undefined
-      for (const { first, last } of ranges) pel?.removeRange(first, last)
-      pel?.removeAll(pel.among(ids))
+      this.rows.attempt.changes.exempt('dropped-references', () => {
+        for (const { first, last } of ranges) pel?.removeRange(first, last)
+        pel?.removeAll(pel.among(ids))
+      })
     }
     this.droppedSeen = dropped.epoch
   }
