@@ -13,6 +13,9 @@ for (const [fix, args, rules] of [
   ['silent-connection', ['--script', 'silent read'], /Rule [236] /],
   ['cleared-progress', ['--queue', '--script', 'retries and results'], /Rule 8 /],
   ['graceful-close', ['--queue', '--script', 'close waits'], /Rule 10 /],
+  ['own-entry', ['--queue', '--script', 'recreated stream'], /Rule 8 /],
+  ['unread-entry', ['--queue', '--script', 'second group'], /Rule 13 /],
+  ['rewound-keys', ['--queue', '--script', 'rewind'], /Rule 8 .*one orderKey/],
 ] as const) {
   t.test(`the simulation fails without the fix '${fix}'`, SLOW, async t => {
     t.match(simulate([...args, '--seeds', '20'], fix, 'job-simulation').stderr, rules)

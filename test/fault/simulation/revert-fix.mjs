@@ -20,6 +20,9 @@ const REVERSIONS = {
   'returned-tokens': ['/delivery/consumer-commands.ts', "[numbered, ['UNSTARTED']]", '[numbered]'],
   'known-sentinels': ['/client/open-client.ts', 'sentinels: learnSentinels(source),', ''],
   'cleared-progress': ['/jobs/job-events.ts', "job.progress = ''", ''],
+  'own-entry': ['/jobs/job-removal.ts', /return isSame && .*/, 'return id'],
+  'unread-entry': ['/jobs/job-timer.ts', "expired, 'expired')", "expired, 'whole')"],
+  'rewound-keys': ['/delivery/group-delivery.ts', /(\n {2}rewind\(\): void \{\n.*\n).*plainRun\.clear\(\)\n/, '$1'],
   'graceful-close': ['/jobs/job-queue.ts', 'worker.stop(options)', 'worker.stop({ graceMs: 0 })'],
   'known-nodes': ['/client/open-client.ts', 'duplicate(nodes.startupNodes,', 'duplicate([],'],
 }

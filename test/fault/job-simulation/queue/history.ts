@@ -3,7 +3,7 @@
 import { inspect } from 'node:util'
 import { rule } from '../jobs.js'
 import type { Call } from './calls.js'
-import { agrees, explain, isOpen, overdueMove, UNUSED, WHOLE_QUEUE } from './model.js'
+import { agrees, explain, isOpen, overdueMove, removedBy, UNUSED, WHOLE_QUEUE } from './model.js'
 import type { Causes, Life, Move, Request, Schedule } from './model.js'
 import type { Run } from './runs.js'
 import type { World } from './world.js'
@@ -34,6 +34,8 @@ export class History {
   readonly states: State[] = [new Map()]
   readonly calls: Call[] = []
   readonly deliveries: Delivery[] = []
+  /** The data of the jobs that a call has removed. */
+  readonly removed = new Set<number>()
   serverStart = Date.now()
   readonly #moves: { step: number; id: string; name: string }[] = []
   /** The ID of each schedule's last run. */
@@ -71,7 +73,7 @@ export class History {
   }
 
   /** @param sender the process whose command the server has just run, if any */
-  advance(shown: State, sender: string | undefined): void {
+  advance(shown: State, sender: string | undefined, ofOperator?: Request): void {
     const [before, after, now] = [this.states[this.step], new Map<string, Life>(), Date.now()]
     const repeats = new Map<string, Request>()
     const isPaused = [before, shown].every(state => state.get(WHOLE_QUEUE)?.isPaused)
@@ -81,7 +83,10 @@ export class History {
       const seen = shown.get(id) ?? UNUSED
       let life = before.get(id) ?? UNUSED
       if (!agrees(life, seen, now)) {
-        const causes = { ...this.#causesOf(id, sender, repeats.get(id)), ...(isPaused && { workers: [] }) }
+        const causes = {
+          ...this.#causesOf(id, sender, repeats.get(id) ?? ofOperator),
+          ...(isPaused && { workers: [] }),
+        }
         const moves = explain(life, seen, causes)
         check(8, moves !== undefined, `the model cannot explain the change of ${id}`, { life, seen, causes })
         for (const move of moves!) {
@@ -95,7 +100,13 @@ export class History {
     }
     for (const id of repeats.keys())
       check(8, Boolean(after.get(id)?.record ?? before.get(id)?.record), 'a schedule has added no job', id)
-    const keys = this.deliveries.flatMap(({ end, data }) => (end ? [] : (this.world.plans[data].orderKey ?? [])))
+    this.checkOrderKeys()
+  }
+
+  checkOrderKeys(): void {
+    const { plans, operator } = this.world
+    const keys = this.deliveries.flatMap(({ end, data }) => (end ? [] : (plans[data].orderKey ?? [])))
+    keys.push(...operator.rerunKeys)
     check(8, new Set(keys).size === keys.length, 'two jobs with one orderKey are running', keys)
   }
 
@@ -145,6 +156,7 @@ export class History {
     const { record } = move.life
     const [from, to] = [before.record, record].map(one => one?.state ?? 'none')
     this.world.note(`${move.name}: ${from} > ${to}`, () => `${id} ${JSON.stringify(move.life)}`)
+    if (move.name.startsWith('remove')) for (const data of removedBy(before, move.life)) this.removed.add(data)
     this.#moves.push({ step: this.step, id, name: move.name })
     if (from === 'running' && to !== 'running')
       Object.assign(

@@ -162,6 +162,12 @@ function without({ record, letters }: Life, jobs: readonly { data: number }[]): 
   return { record: record && stays(record) ? record : undefined, letters: letters.filter(stays) }
 }
 
+/** The data of the jobs that a removal has taken. Nothing else deletes an entry that some group has not read. */
+export function removedBy(before: Life, after: Life): number[] {
+  const dataOf = ({ record, letters }: Life) => [...letters, ...(record ? [record] : [])].map(({ data }) => data)
+  return dataOf(before).filter(data => !dataOf(after).includes(data))
+}
+
 /** Returns the newest of these dead jobs that the ID's record allows. */
 function retried(life: Life, dead: readonly Pick<Listed, 'data'>[]): Life | void {
   const { record } = life
@@ -196,6 +202,8 @@ export const EFFECTS: Record<string, (life: Life, request: Request, now: number)
     const jobs = jobsOf(life).filter(request.selects!)
     if (jobs.length > 0) return without(life, jobs)
   },
+  /** An operator deletes the stream and sets the queue up again. Only the dead jobs stay. */
+  recreate: ({ letters }) => ({ letters }),
   pause: () => ({ ...UNUSED, isPaused: true }),
   resume: () => UNUSED,
   setSchedule(life, { data, everyMs, at }, now) {

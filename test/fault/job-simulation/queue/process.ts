@@ -48,6 +48,7 @@ export class Process {
       this.#queue.on(event, details => {
         if (this.hasCrashed) return
         note(`${event} event`, `${name} ${details.job.id}`)
+        if (world.operator.isRerun(details.job) && !this.#runs.has(details.job)) return
         // A handler's timeout is announced just before its signal is aborted.
         queueMicrotask(() => this.#runs.get(details.job)!.emitted(event, details))
       })
@@ -100,6 +101,7 @@ export class Process {
   async work(options: { concurrency?: number; timeoutMs?: number; prefetch?: number } = {}): Promise<void> {
     const handler = (job: Job<number>, signal: AbortSignal) => {
       if (this.hasCrashed) return 'never reported'
+      if (this.world.operator.isRerun(job)) return this.world.operator.rerun(job)
       const running = [...this.#runs.values()].filter(({ isRunning, error }) => isRunning && !error)
       check(10, running.length < (options.concurrency ?? 16), 'more handlers run than concurrency allows', running)
       check(10, this.endedAt === undefined, 'a handler starts after close', job)

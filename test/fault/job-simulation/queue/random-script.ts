@@ -1,6 +1,6 @@
 // The script that a seed chooses: a few processes make calls on a few IDs, so that the calls meet each other.
 
-import type { Seeded } from '../../../support/seeded.js'
+import { Seeded } from '../../../support/seeded.js'
 import { time } from '../virtual-time.js'
 import type { CallName } from './calls.js'
 import { isOpen, jobsOf, WHOLE_QUEUE } from './model.js'
@@ -49,15 +49,33 @@ export function randomScript(random: Seeded): Script {
     isHarsh: faults > 1,
     reaches: [],
     async play(world) {
+      // With a generator of its own, the operator leaves a seed's other choices as they are.
+      const ofOperator = new Seeded(random.seed + 1)
+      const hasSecondGroup = ofOperator.chance(0.3)
       for (let i = 0; i < faults; i++) arm(world)
       start(world, true)
       start(world, random.chance(0.4))
       for (let actions = random.between(10, 32); actions > 0; actions--) {
         random.pick(WEIGHTED)(random.pick(world.living), world)
+        if (hasSecondGroup) world.operator[ofOperator.chance(0.9) ? 'addGroup' : 'readAsGroup']()
         if (random.chance(0.7)) await time.sleep(random.pick([1, 10, 50, 200, 700]))
       }
+      if (faults === 0) await intervene(world)
     },
   }
+}
+
+/** The model follows these raw commands only while nothing fails. */
+async function intervene(world: World): Promise<void> {
+  const { operator, random, history } = world
+  const jobs = ['x', 'y', 'z'].map(id => [id, { waitMs: 150, orderKey: random.pick(['k', undefined]) }] as const)
+  if (random.chance(0.4)) await operator.restoreGroup().then(() => world.start().add('w'))
+  if (random.chance(0.7)) await operator.rewind(() => world.living[0].addMany(jobs))
+  if (random.chance(0.3)) return
+  await operator.recreate()
+  const process = world.start()
+  for (const [id, { letters }] of history.states[history.step])
+    if (letters.length > 0) await process.call(random.pick(['remove', 'deleteDead', 'counts']), { id })
 }
 
 function arm({ faults, random, policy: { ackWaitMs }, script: { isHarsh } }: World): void {

@@ -326,8 +326,53 @@ function late(trigger: RegExp, call: (one: Process) => Promise<void>, next: (one
   }
 }
 
+const RAW_COMMANDS: Record<string, Script> = {
+  'second group': {
+    policy: { keepMs: 1000, keepDeadMs: 1500 },
+    reaches: ['expiry of a dead job: none > none', 'remove: done > none', 'second read'],
+    async play(world) {
+      const process = await running(world, { waitMs: 200 })
+      world.operator.addGroup()
+      await process.add('b', FATAL)
+      await process.call('result', A)
+      await process.call('remove', A)
+      await time.sleep(4000)
+      world.operator.readAsGroup()
+    },
+  },
+  rewind: {
+    reaches: ['rewind', 'rerun', 'lost event'],
+    async play(world) {
+      const keyed = { orderKey: 'k', waitMs: 50 }
+      const process = await running(world, keyed)
+      await process.addMany([
+        ['b', keyed],
+        ['c', { ...keyed, ...FATAL }],
+      ])
+      await world.operator.rewind(() => process.add('d', keyed))
+      // A new group has no index, and remembers only how far the unread jobs are plain.
+      await world.operator.restoreGroup()
+      const next = world.start()
+      await next.add('e')
+      await world.operator.rewind(() => next.add('f'))
+    },
+  },
+  'recreated stream': {
+    reaches: ['recreate: dead > none', 'reused entry ID', 'remove: none > none', 'removeMany: none > none'],
+    async play(world) {
+      await (await running(world, FATAL)).add('b', FATAL)
+      await world.operator.recreate()
+      const process = world.start()
+      await process.call('counts')
+      await process.call('remove', A)
+      await process.call('removeMany', { filter: { state: 'dead' } })
+    },
+  },
+}
+
 export const QUEUE_SCRIPTS: Record<string, Script> = {
   ...LIVES,
+  ...RAW_COMMANDS,
   ...ENDS,
   ...ADMINISTRATION,
   'resent duplicate of a cancelled job': overtaken(

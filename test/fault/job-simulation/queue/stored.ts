@@ -11,7 +11,7 @@ import type { JobRecord, Letter, Life, Schedule } from './model.js'
 /** The tag puts the queue and its dead letters on the first shard. */
 export const QUEUE = '{b}'
 
-function fieldsOf(words: any[]): Record<string, any> {
+export function fieldsOf(words: any[]): Record<string, any> {
   const fields = {}
   for (let i = 0; i < words.length; i += 2) fields[words[i]] = words[i + 1]
   return fields
@@ -39,6 +39,11 @@ export class Stored {
     this.#writes = -1
   }
 
+  /** Call when the stream is deleted, since the next one may use its entry IDs again. */
+  forgetEntries(): void {
+    this.#lastEntry = '0-0'
+  }
+
   get hasChanged(): boolean {
     return this.#writes !== this.#server.durability.sink.journal.commands
   }
@@ -48,12 +53,12 @@ export class Stored {
     this.#writes = this.#server.durability.sink.journal.commands
     const lives = new Map<string, { record?: JobRecord; letters: Letter[]; schedule?: Schedule; isPaused?: true }>()
     const lifeOf = (id: string) => lives.get(id) ?? lives.set(id, { letters: [] }).get(id)!
-    const info = this.#ask('XJOBINFO', QUEUE)
+    const info = this.ask('XJOBINFO', QUEUE)
     if (info === null) return lives
-    if (fieldsOf(this.#ask('XCFGGET', QUEUE, 'GROUP', 'workers')).pause) lifeOf(WHOLE_QUEUE).isPaused = true
-    for (const [, due, words, name, everyMs] of this.#ask('XSCHEDULED', QUEUE, 'NAMES'))
+    if (fieldsOf(this.ask('XCFGGET', QUEUE, 'GROUP', 'workers')).pause) lifeOf(WHOLE_QUEUE).isPaused = true
+    for (const [, due, words, name, everyMs] of this.ask('XSCHEDULED', QUEUE, 'NAMES'))
       lifeOf(name).schedule = { data: Number(fieldsOf(words).data), due, everyMs: everyMs ?? undefined }
-    for (const [letterId, words] of this.#ask('XRANGE', `${QUEUE}:dead`, '-', '+')) {
+    for (const [letterId, words] of this.ask('XRANGE', `${QUEUE}:dead`, '-', '+')) {
       const { job, data, 'dead.reason': reason, 'dead.error': error = reason } = fieldsOf(words)
       lifeOf(job).letters.push({
         data: Number(data),
@@ -76,19 +81,19 @@ export class Stored {
   /** Finds the IDs among the entries, since the library and the server make some of them. */
   #records(): [string, JobRecord][] {
     const unrecorded = new Set<string>()
-    for (const [, , words] of this.#ask('XSCHEDULED', QUEUE)) {
+    for (const [, , words] of this.ask('XSCHEDULED', QUEUE)) {
       const { job, data } = fieldsOf(words)
       this.#ids.add(job)
       this.#data.set(job, Number(data))
     }
-    for (const [entry, words] of this.#ask('XRANGE', QUEUE, `(${this.#lastEntry}`, '+')) {
+    for (const [entry, words] of this.ask('XRANGE', QUEUE, `(${this.#lastEntry}`, '+')) {
       const { job, data } = fieldsOf(words)
       this.#ids.add(job)
       this.#data.set(entry, Number(data))
       unrecorded.add((this.#lastEntry = entry))
     }
     const ids = [...this.#ids]
-    const records = (ids.length === 0 ? [] : this.#ask('XJOBGET', QUEUE, ...ids)).flatMap((words, i) => {
+    const records = (ids.length === 0 ? [] : this.ask('XJOBGET', QUEUE, ...ids)).flatMap((words, i) => {
       if (words === null) return []
       const { entry = ids[i], ...record } = fieldsOf(words)
       unrecorded.delete(entry)
@@ -100,7 +105,7 @@ export class Stored {
   }
 
   /** Takes the reply before the server would send it, so that no time passes. */
-  #ask(...command: string[]): any {
+  ask(...command: string[]): any {
     this.#reply = undefined
     this.#session.onRequest(requestOf(command))
     this.#parser.execute(Buffer.concat(this.#session.reply.take()))

@@ -8,7 +8,8 @@ import { time } from '../virtual-time.js'
 import { QueueFaults } from './faults.js'
 import { check, History } from './history.js'
 import { isOpen } from './model.js'
-import type { JobRecord, Policy } from './model.js'
+import type { JobRecord, Policy, Request } from './model.js'
+import { Operator } from './operator.js'
 import { Process } from './process.js'
 import type { Plan } from './runs.js'
 import { QUEUE, Stored } from './stored.js'
@@ -37,7 +38,8 @@ export class World {
   readonly processes = new Map<string, Process>()
   /** A job's data is the index of its plan. */
   readonly plans: Plan[] = []
-  readonly #stored = new Stored()
+  readonly stored = new Stored()
+  readonly operator = new Operator(this)
   #calmSinceMs = 0
 
   constructor(
@@ -80,32 +82,38 @@ export class World {
 
   /** Call when the server has started. */
   watch(): void {
-    this.#stored.follow(this.machine.server)
+    this.stored.follow(this.machine.server)
     this.history.serverStart = Date.now()
     time.afterEvent = () => {
-      if (this.#stored.hasChanged) this.history.advance(this.#stored.read(), this.faults.sender)
+      if (this.stored.hasChanged) this.step(this.faults.sender)
       this.faults.sender = undefined
     }
   }
 
+  /** Compares what the server has now with the model. */
+  step(sender: string | undefined, ofOperator?: Request): void {
+    this.history.advance(this.stored.read(), sender, ofOperator)
+    this.operator.checkUnread()
+  }
+
   async run(): Promise<void> {
-    const { deployment, faults, history } = this
+    const { deployment, faults } = this
     const watchdog = setInterval(() => this.#checkProgress(), 500)
     this.watch()
     await this.script.play(this)
-    await this.#drain()
+    await this.drain()
     faults.disarm()
-    await this.#drain()
+    await this.drain()
     faults.areOver = true
     await Promise.all(this.living.map(process => process.close()))
     await this.until(() => Object.values(Port).every(port => deployment.linksTo(port).every(link => link.destroyed)))
-    history.advance(this.#stored.read(), undefined)
+    this.step(undefined)
     clearInterval(watchdog)
     time.afterEvent = undefined
   }
 
   /** Every job must end, and every call must get its answer, while the nodes that have failed stay away. */
-  async #drain(): Promise<void> {
+  async drain(): Promise<void> {
     const { faults, history } = this
     if (!this.living.some(({ isWorking }) => isWorking)) await (this.living[0] ?? this.start()).work()
     do {
