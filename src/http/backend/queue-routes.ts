@@ -1,11 +1,14 @@
 // The routes of a job queue's page. They run the commands that JobQueue runs, so both have the same filter.
 
 import { jobsOf } from '../../types/stream/jobs/job-status.js'
-import type { ConsumerInfo, StreamRef } from '../api.js'
+import { inRetryOrder } from '../../types/stream/jobs/retry-order.js'
+import type { ConsumerInfo, Name, StreamRef } from '../api.js'
 import { mergeCauses } from '../causes.js'
 import { describeGroup } from '../health/diagnosis.js'
 import { sharedClockMs } from '../messages.js'
 import { bytesToName, fromName, toName, utf8Bytes } from '../names.js'
+import { HttpError } from '../http-error.js'
+import { stepwise } from '../health/stream-reader.js'
 import type { Cause, JobFilter, ListedJob, QueueHistory } from '../queue-api.js'
 import { allowedActions } from './actions.js'
 import { notFound, PAGE_ITEMS, readStream, stuckMsOf } from './context.js'
@@ -51,6 +54,15 @@ async function runSteps<Result>(
     cursor = bytesToName(next)
   } while (cursor !== '0' && options() !== undefined && sharedClockMs() < untilMs)
   return cursor === '0' ? null : cursor
+}
+
+/** A worker may start the first retried job before the next has returned. The commands report a missing queue. */
+function toRetry<Job extends { job: Name }>(ctx: RequestContext, db: number, key: string, chosen: readonly Job[]) {
+  if (!ctx.client.may([COMMANDS.retry, key, 0, 'STATE', 'dead'])) return chosen
+  const ordered = readStream(ctx, db, key, stream =>
+    stepwise(stream, () => inRetryOrder(jobsOf(stream) ?? notFound('queue'), chosen, ({ job }) => fromName(job))),
+  )
+  return ordered.catch((error: unknown) => (error instanceof HttpError ? chosen : Promise.reject(error)))
 }
 
 export const queueHandlers = {
@@ -114,10 +126,13 @@ export const queueHandlers = {
     return { next, count }
   },
 
-  async '/api/change-jobs'({ client }, { db, stream, change, state, jobs }) {
-    const commands = jobs.map(({ job, atMs }) => {
+  async '/api/change-jobs'(ctx, { db, stream, change, state, jobs }) {
+    const { client } = ctx
+    const key = fromName(stream)
+    const ordered = change === 'retry' ? await toRetry(ctx, db, key, jobs) : jobs
+    const commands = ordered.map(({ job, atMs }) => {
       const filter = filterWords({ state, since: atMs, until: atMs })
-      return [COMMANDS[change], fromName(stream), 'IDS', 1, fromName(job), ...filter] as const
+      return [COMMANDS[change], key, 'IDS', 1, fromName(job), ...filter] as const
     })
     let count = 0
     for (const command of commands) count += Number((await client.run(db, command))[0])

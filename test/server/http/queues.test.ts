@@ -85,6 +85,21 @@ t.test('job queues', async t => {
     t.equal((await list('b', { state: 'waiting' })).length, 1)
   })
 
+  await t.test('selected jobs are retried in the order of their entries', async t => {
+    await endJobs(
+      redis,
+      'ordered',
+      jobsLike('j', 3, () => ({ error: 'down' })),
+    )
+    const jobs = (await list('ordered')).map(({ job, atMs }) => ({ job, atMs }))
+    const worker = redis.duplicate()
+    t.teardown(() => worker.disconnect())
+    const first = worker.xreadgroup('GROUP', 'workers', 'bob', 'COUNT', 1, 'BLOCK', 0, 'STREAMS', 'ordered', '>')
+    await eventually(async () => /flags=b .*cmd=xreadgroup/.test(String(await redis.client('LIST'))))
+    t.same(await http.post('/api/change-jobs', { ...dead('ordered'), change: 'retry', jobs }), { count: 3 })
+    t.match(JSON.stringify(await first), '"job","j0"')
+  })
+
   await t.test('a bad filter or a missing permission changes nothing', async t => {
     await endJobs(redis, 'c', [{ id: 'x', error: 'down' }])
     await run('ACL SETUSER viewer on >pw %R~c* +@read', 'XADD plain 1 a b')

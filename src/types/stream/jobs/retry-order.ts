@@ -22,6 +22,15 @@ function compareLocations(a: string, b: string): number {
   return PLACES.indexOf(a[0]) - PLACES.indexOf(b[0]) || (a < b ? -1 : Number(a > b))
 }
 
+/** For a caller that retries chosen jobs one at a time. An unknown ID comes first. @throws PageMiss */
+export function inRetryOrder<T>(jobs: JobRecords, items: readonly T[], idOf: (item: T) => string): T[] {
+  const located = items.map(item => {
+    const id = idOf(item)
+    return { item, location: (jobs.get(id) ?? jobs.detachedWith(id).next().value)?.location ?? '' }
+  })
+  return located.sort((a, b) => compareLocations(a.location, b.location)).map(({ item }) => item)
+}
+
 /** The caller applies the exact filter. Nothing may change during the iteration. @throws PageMiss */
 export function* deadByEntry(jobs: JobRecords, range: JobRange, position: string): Generator<Candidate, undefined> {
   const index = jobs.policy.tree(JOB_TREE.DEAD)
