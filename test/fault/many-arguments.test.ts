@@ -36,7 +36,7 @@ const CASES = `msetnx|mset [k# v]; mget|exists|touch [k#]; bitop OR bits [k#]; d
   xclaim s g d 0 [#-0] JUSTID; xextend s g d IDS N [#-0]; xnack s g FAIL IDS N [#-0] OWNER d
   xstatus s g IDS N [#-0]; xcancel s g IDS N [#-0]; xnack s g FAIL IDS N [#-0]; xack s g [#-0]; xackdel s g IDS N [#-0]
   xschedule later IN 0 [f# v]; xcfgrestore later SCHEDULED 1-9 [f# v]
-  xjobset s g job; xjobadd s 0 job a [f# v]; xjobadd s 9000 job b [f# v]; xjobdone s g [#-0 r p]
+  xjobset s g job; xjobadd s 0 job a [f# v]; xjobadd s 9000000 job b [f# v]; xjobdone s g [#-0 r p]
   xmack 1 s g IDS N [#-0]; xdelex s IDS N [#-0]; xdel s [#-0]; migrate 127.0.0.1 PORT  0 1 KEYS [k#]
   command getkeys migrate h 1  0 1 KEYS [k#]; command getkeysandflags migrate h 1  0 1 KEYS [k#]
   command info [c#]; command docs [c#]; info [s#]; pubsub numsub [c#]; pubsub shardnumsub [c#]`
