@@ -57,13 +57,17 @@ const setbit = defineCommand({
     const before = entry === undefined ? 0 : stringOf(entry).length
     const length = Math.max(before, Math.floor(offset / 8) + 1)
     if (length > before) ctx.reserveOutput(length - before)
+    if (
+      length === before &&
+      ((stringOf(entry!).byteAt(Math.floor(offset / 8)) >> (7 - (offset % 8))) & 1) === Number(bit)
+    ) {
+      return ctx.reply.integer(Number(bit))
+    }
     const value = entry === undefined ? storeZeros(ctx, key, length) : stringToChange(ctx, entry, length)
     const old = value.setBit(offset, Number(bit))
-    if (entry === undefined || old !== Number(bit) || length !== before) {
-      ctx.changed()
-      ctx.signalModified(key)
-      ctx.notify('$', 'setbit', key)
-    }
+    ctx.changed()
+    ctx.signalModified(key)
+    ctx.notify('$', 'setbit', key)
     ctx.reply.integer(old)
   },
 })

@@ -17,7 +17,7 @@ export interface GroupStream extends StreamCounters {
   readonly policy?: StreamPolicy | undefined
   /** What groups have to catch up with. */
   readonly dropped: DroppedReferences
-  /** At most `max` entries from `start` on, for a group that will continue after the runs. The runs are valid until the command ends. */
+  /** At most `max` entries from `start` on, for a group that will continue after them. Valid until the command ends. */
   nextRuns(start: StreamId, max: number): EntryRun[]
   /** As nextRuns(), a run at a time, up to `end`. */
   range(start: StreamId, end: StreamId, max: number): Iterable<WireSlice>
