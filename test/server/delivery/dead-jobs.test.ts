@@ -170,4 +170,7 @@ t.test('a replica indexes the old jobs that its primary had indexed already', as
   policy.tree(JOB_TREE.CANCELLATIONS).clear()
   policy.setCounter(ENDS.last, 0)
   t.has(objectOf(await replica.run('XJOBCOUNTS s')), { done: 1, cancelled: 1 })
+  // A shutdown would wait for the replica by a clock that stands still.
+  await replica.run('REPLICAOF NO ONE')
+  await until(async () => String(await f.run('INFO replication')).includes('connected_slaves:0'))
 })
