@@ -63,10 +63,11 @@
         "src/storage/read_pool.cc",
         "src/storage/row_file.cc",
         "src/storage/row_file_binding.cc",
+        "src/storage/stall_alarm.cc",
         "src/storage/wire_entries.cc"
       ],
       "include_dirs": ["src", "/usr/include/luajit-2.1", "/usr/local/include/luajit-2.1"],
-      "libraries": ["-lluajit-5.1"],
+      "libraries": ["-lluajit-5.1", "-lrt"],
       "cflags": [
         "-Wall", "-Wextra", "-Werror", "-O3", "-fno-plt", "-flto", "-fvisibility=hidden",
         # arm64 gives the results of x86-64: a signed char, and a product that is rounded before it is added.

@@ -17,6 +17,7 @@ import { printableJson, printableLines } from '../base/printable.js'
 import { requireDataRoom } from '../base/process-limits.js'
 import { MILLRACE_VERSION } from '../base/version.js'
 import { installBusErrorHandler } from '../native/bus-error.js'
+import { stallAlarm } from '../native/stall-alarm.js'
 import { withRuntimeTuning } from '../runtime/tuning.js'
 import { MillraceServer } from '../server/server.js'
 import { mapStackTraces } from '../runtime/stack-traces.js'
@@ -98,6 +99,7 @@ async function serve(config: Config, supervisor: SupervisorChannel | undefined):
       config,
       log,
       measuresProcess: true,
+      stallAlarm: stallAlarm(log, values.logfile),
       isSupervised: supervisor !== undefined,
       httpLink: supervisor?.httpLink,
       onListening: listening => {

@@ -17,6 +17,7 @@ import type { PageItemsAddon } from './page-items.js'
 import type { RdbAddon } from './rdb.js'
 import type { ReactorAddon } from './reactor.js'
 import type { RowFileAddon } from './row-file.js'
+import type { StallAlarmAddon } from './stall-alarm.js'
 import type { LoopCpuMeterAddon } from './loop-cpu-meter.js'
 
 /** What the *_binding.cc files of native/src/ export. They check their own arguments. */
@@ -33,6 +34,7 @@ export interface Addon
     RdbAddon,
     ReactorAddon,
     RowFileAddon,
+    StallAlarmAddon,
     LoopCpuMeterAddon {
   crc32c(bytes: Uint8Array, from: number, to: number): number
   huffmanEncode(source: Buffer, from: number, to: number, block: Buffer, at: number): number

@@ -35,6 +35,7 @@ import { ServerStats } from '../metrics/stats.js'
 import type { Tracking } from '../exec/clients/tracking.js'
 import type { Transport } from '../exec/clients/transport.js'
 import type { Reply } from '../resp/reply.js'
+import type { StallAlarm } from '../native/stall-alarm.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import { ReplicationManager } from '../replication/manager.js'
 import type { ReplicationParts } from '../replication/parts.js'
@@ -52,6 +53,7 @@ export interface ServerOptions extends StoreOverrides {
   readonly clock?: Clock
   /** memory-budget applies to the measured memory of the whole process, not only to the server's estimates. */
   readonly measuresProcess?: boolean
+  readonly stallAlarm?: StallAlarm
   /** Carries the requests of http-port when another process listens on that port. */
   readonly httpLink?: HttpLink
   /** `millrace cluster host` or `dev` has started the process. */
@@ -158,6 +160,7 @@ export class MillraceServer implements Server {
     this.#memory = this.#newMemoryControl()
     this.#memory.budget.measuresProcess = options.measuresProcess === true
     this.#dataset = this.#newDataset(options)
+    this.#dataset.syncWatch.alarm = options.stallAlarm
     this.#outputLimits = new OutputLimits(values.clientOutputBufferLimit, message => {
       this.stats.outputLimitDisconnections++
       log.warning(message)

@@ -5,6 +5,7 @@
 
 import type { Clock } from '../base/clock.js'
 import type { Log } from '../base/log.js'
+import type { StallAlarm } from '../native/stall-alarm.js'
 
 const STEP_MS = 100
 /** A longer pause of the process does not count: the sync may have ended long before this thread could notice. */
@@ -20,6 +21,8 @@ const AFTERMATH_MS_MAX = 30_000
 export class SyncWatch {
   /** A running sync has reached the limit. */
   isStalled = false
+  /** Reports a stall in blocking(), where no timer runs. */
+  alarm: StallAlarm | undefined = undefined
   readonly #clock: Clock
   readonly #log: Log
   readonly #onChange: () => void
@@ -84,10 +87,13 @@ export class SyncWatch {
 
   /** Runs a call in which this thread waits for the disk. */
   blocking<T>(call: () => T): T {
+    const alarm = this.isStalled || this.#limitMs === 0 ? undefined : this.alarm
     this.#count()
+    alarm?.(this.#limitMs)
     try {
       return call()
     } finally {
+      alarm?.(0)
       const before = this.#countedMs
       this.#note(this.#count(Infinity) - before)
     }

@@ -106,6 +106,20 @@ t.test('under always, nobody sees an unsynced write, and a new connection gets I
   t.same(await Promise.all([write, ...reads].map(({ reply }) => reply)), ['+OK\r\n', ':40000\r\n', ':40000\r\n'])
 })
 
+t.test('a stall of the main thread is logged while it lasts', SLOW, async t => {
+  const { disk, server, get, connect, shows, send } = await start(t, 'always')
+  const client = await connect()
+  // The first sync includes the directory, so another thread runs it.
+  await client.text('SET', 'k', 'v')
+  disk.stall()
+  const write = await send('SET', 'k', 'w')
+  await until(() => /^\d+ \d{4}-[\d-]+T[\d:]+\.\d{3}Z # The disk is stalled: /m.test(server.output()))
+  t.equal((await get('/readyz')).status, 503)
+  disk.resume()
+  t.equal(await write.reply, '+OK\r\n')
+  await shows('ready')
+})
+
 t.test("a checkpoint's sync can stall too", SLOW, async t => {
   const { disk, connect, shows, send } = await start(t, 'no')
   await (await connect()).text('SET', 'k', 'v')

@@ -1,10 +1,11 @@
-// Bindings that write and verify the journal.
+// Bindings that write and verify the journal, and report a sync of it that does not end.
 
 #include <fcntl.h>
 
 #include "binding.h"
 #include "storage/journal_verify.h"
 #include "storage/journal_write.h"
+#include "storage/stall_alarm.h"
 
 namespace millrace {
 namespace {
@@ -48,12 +49,27 @@ napi_value WriteBack(napi_env env, napi_callback_info info) {
   return nullptr;
 }
 
+// prepareStallAlarm(logPath, message)
+napi_value PrepareAlarm(napi_env env, napi_callback_info info) {
+  Arguments<2> args(env, info);
+  const std::string log_path = args.Text(0), message = args.Text(1);
+  return Number(env, args.ok() ? PrepareStallAlarm(log_path, message) : -EINVAL);
+}
+
+// setStallAlarm(ms)
+napi_value SetAlarm(napi_env env, napi_callback_info info) {
+  Arguments<1> args(env, info);
+  const int64_t ms = args.Integer(0);
+  if (args.ok()) SetStallAlarm(ms);
+  return nullptr;
+}
+
 }  // namespace
 
 bool ExportJournal(napi_env env, napi_value exports) {
   return Export(env, exports,
                 {{"writeRecords", Write}, {"intactRecordBytes", Verify}, {"reserveRoom", Reserve},
-                 {"beginWriteBack", WriteBack}});
+                 {"beginWriteBack", WriteBack}, {"prepareStallAlarm", PrepareAlarm}, {"setStallAlarm", SetAlarm}});
 }
 
 }  // namespace millrace
