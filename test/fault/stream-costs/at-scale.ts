@@ -86,9 +86,8 @@ async function run(shape: Shape, top: string): Promise<void> {
       const head = await reply
       peakMib = Math.max(peakMib, server.residentBytes() / 2 ** 20)
       if (waitMs > WAIT_MS_MAX || head.startsWith('-OOM')) {
-        console.log(
-          `  ${line}: waited ${Math.round(waitMs)} ms (${Math.round(cpuMs)} of CPU), took ${Math.round(performance.now() - began)} ms, reply ${head}`,
-        )
+        const [waited, used, took] = [waitMs, cpuMs, performance.now() - began].map(Math.round)
+        console.log(`  ${line}: waited ${waited} ms (${used} of CPU), took ${took} ms, reply ${head}`)
       }
       const reads = /^X(RANGE|REVRANGE|READ|PENDING|INFO) /.test(line)
       isReshaped = !head.startsWith('-') && !reads && (isWhole || RESHAPES.test(line) || / ACKED/.test(line))
