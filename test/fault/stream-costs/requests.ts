@@ -8,7 +8,7 @@ import type { SyntaxArgument } from '../../../src/commands/table/syntax.js'
 
 export const HOUR_MS = 3_600_000
 
-/** Values by the argument's name, or by its command and name. The stream is `s`, its group `g`, and `ann` owns entries. */
+/** Values by the name of an argument, or by its command and name. `ann` owns entries of group `g` of stream `s`. */
 function valuesFor(length: number): Record<string, string | number> {
   const middle = `${Math.ceil(length / 2)}-0`
   return {
