@@ -253,3 +253,23 @@ t.test('mistakes are refused before anything is sent', async t => {
   t.equal(await mail.get('x'.repeat(300)), undefined)
   t.equal(await f.run('DBSIZE'), 0)
 })
+
+t.test('deadJobs() lists the letters in former dead-letter streams too, newest first', async t => {
+  const { f, open } = await rig(t)
+  for (const [id, deadLetter] of [
+    ['a', 'first'],
+    ['b', 'second'],
+    ['c', 'first'],
+    ['d', 'third'],
+  ]) {
+    await open({ deadLetter }).add(id, { id })
+    const [[, [[entry]]]] = (await f.run('XREADGROUP GROUP workers w STREAMS mail >')) as [string, string[][]][]
+    await f.run(`XNACK mail workers FATAL IDS 1 ${entry}`)
+    f.pass(10)
+  }
+  for (const deadLetter of ['third', null]) {
+    const ids: string[] = []
+    for await (const { id } of open({ deadLetter }).deadJobs()) ids.push(id)
+    t.same(ids, ['d', 'c', 'b', 'a'])
+  }
+})

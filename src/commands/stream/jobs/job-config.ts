@@ -136,9 +136,15 @@ export const xjobinfo = defineCommand({
       ['bytes', jobs.bytes],
       ['duplicates', stream!.policy!.counter(JOB_STATE.DUPLICATES)],
       ...keepDeadField(jobs),
+      ...unlessCorrupt(() => formerLettersField(new QueueLetters(ctx, jobsNeeded(key, stream))), []),
     ])
   },
 })
+
+function formerLettersField({ key, keys }: QueueLetters): [string, string[]][] {
+  const former = keys.filter(one => one !== key)
+  return former.length === 0 ? [] : [['former-deadletters', former]]
+}
 
 /** The caller journals the change. @throws ReplyError */
 export function setJobCounter(ctx: CommandContext, key: string, name: string, value: number): void {

@@ -59,7 +59,11 @@ export class DeadJobs<Data> {
   async *list(): AsyncGenerator<DeadJob<Data>> {
     const source = await this.calls.run({ kind: 'read', setsUp: true, run: call => this.#source(call) })
     const read: Read = send => this.calls.run({ kind: 'read', run: call => call.read(send) })
-    for await (const { letterId, id, fields } of this.#letters(source, read)) {
+    const former = (await this.#formerTargets(read)).map(target =>
+      ifReadable(this.#letters({ ...source, target }, read)),
+    )
+    const lists = [this.#letters(source, read), ...former]
+    for await (const { letterId, id, fields } of newestFirst(lists)) {
       yield {
         id,
         data: decodeValue(fields.get(DATA_FIELD)) as Data,
@@ -67,6 +71,12 @@ export class DeadJobs<Data> {
         endedAt: new Date(parseInt(letterId)),
       }
     }
+  }
+
+  /** The earlier dead-letter streams that may still have letters of this queue. */
+  async #formerTargets(read: Read): Promise<string[]> {
+    const info = await read(node => node.textWithKey<unknown[] | null>('XJOBINFO', this.key)).catch(ignoreUnreadable)
+    return objectOf<{ 'former-deadletters'?: string[] }>(info ?? [])['former-deadletters'] ?? []
   }
 
   /** Without a record of that ID, it takes the ID's newest dead letter. */
@@ -206,5 +216,33 @@ export class DeadJobs<Data> {
       if (isPassing(error as Error)) throw error
       return false
     }
+  }
+}
+
+function ignoreUnreadable(error: Error): undefined {
+  if (!/^(NOPERM|WRONGTYPE) /.test(error.message)) throw error
+  return undefined
+}
+
+/** A former dead-letter stream may have another use by now, or be closed to this user. */
+async function* ifReadable(letters: AsyncGenerator<Letter>): AsyncGenerator<Letter> {
+  try {
+    yield* letters
+  } catch (error) {
+    ignoreUnreadable(error as Error)
+  }
+}
+
+/** Merges lists that are each in that order. */
+async function* newestFirst(lists: readonly AsyncGenerator<Letter>[]): AsyncGenerator<Letter> {
+  const heads: (Letter | undefined)[] = []
+  for (const list of lists) heads.push((await list.next()).value)
+  for (;;) {
+    const times = heads.map(head => (head === undefined ? -1 : parseInt(head.letterId)))
+    const at = times.indexOf(Math.max(...times))
+    const letter = heads[at]
+    if (letter === undefined) return
+    yield letter
+    heads[at] = (await lists[at].next()).value
   }
 }
