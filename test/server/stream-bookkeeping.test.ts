@@ -40,9 +40,8 @@ t.test('CLAIM opens few pages after acknowledgements have left their bounds too 
   await f.repeat(ids.length, 'XADD s #-0 f v')
   await f.run('XREADGROUP GROUP g ann STREAMS s >')
   f.clock.advance(20)
-  await f.run(
-    `XCLAIM s g ann 0 ${ids.filter(n => n % 50 > 0).join(' ')} JUSTID; XACK s g ${ids.filter(n => n % 50 === 0).join(' ')}`,
-  )
+  await f.run(`XCLAIM s g ann 0 ${ids.filter(n => n % 50 > 0).join(' ')} JUSTID`)
+  await f.run(`XACK s g ${ids.filter(n => n % 50 === 0).join(' ')}`)
   f.clock.advance(50)
   const { reply, work } = await meter.measure<any>(() => f.run('XREADGROUP GROUP g bob COUNT 10 CLAIM 10 STREAMS s >'))
   t.same(

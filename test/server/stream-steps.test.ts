@@ -120,6 +120,26 @@ t.test('a history read leaves out what was acknowledged or claimed between its s
   await f.replay()
 })
 
+t.test('a history read reaches its last entry although earlier ones were claimed for it between its steps', async t => {
+  const f = await filled(t, 30)
+  await f.run('XREADGROUP GROUP g bob COUNT 2 STREAMS s >; XREADGROUP GROUP g ann STREAMS s >')
+  const [[, entries]] = await interrupted(f, 'XREADGROUP GROUP g ann STREAMS s 0', 'XCLAIM s g ann 0 1 2')
+  t.same(ids(entries), range(1, 30))
+})
+
+t.test('what steps have delivered is in the reply, and a last attempt of another stream comes next', async t => {
+  for (const streams of ['s t', 't s']) {
+    const f = await filled(t, 30)
+    await f.run('XGROUP CREATE t g 0 MKSTREAM; XCFGSET t GROUP g MAXDELIVER 1; XADD t 1-0 f v')
+    const read = async () =>
+      ((await f.run(`XREADGROUP GROUP g ann STREAMS ${streams} > >`)) as any[]).map(([key, entries]) => [
+        key,
+        ids(entries),
+      ])
+    t.same([await read(), await read()], [[['s', range(1, 30)]], [['t', [1]]]])
+  }
+})
+
 t.test('an ACKED trim spares what a group needs again after the first step', async t => {
   const f = await filled(t, 50)
   await f.run('XREADGROUP GROUP g ann COUNT 1 STREAMS s >; XGROUP SETID s g $')

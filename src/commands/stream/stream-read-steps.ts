@@ -11,6 +11,7 @@ import { hasDelivery } from './delivery/policy-outcome.js'
 import { needsPlan, prepareTargets } from './delivery/policy-read.js'
 import type { ReadTarget } from './delivery/read-turns.js'
 import { isStreamable, streamedEntries } from './entries-by-id.js'
+import { catchUpWithTimer } from './group-timer.js'
 import { longNumberedReply } from './numbered-reply.js'
 import { identityOf, stepEntries } from './steps.js'
 import { useConsumer } from './stream-arguments.js'
@@ -68,6 +69,21 @@ export function takeStep(
   // The reply waits while too many others are being streamed.
   if (!ctx.mayStream) return void ctx.continueWith(progress)
   return targets.map((target, i) => ({ ...target, covered: progress[i] }))
+}
+
+/** Whether steps have delivered new entries of this stream. The reply must contain those. */
+export function isDelivered({ id, covered }: SteppedTarget): boolean {
+  return id === ID_NEW && covered !== undefined && covered.count > 0
+}
+
+/**
+ * The streams that the reply serves if it has such entries. New entries under a policy wait for the next read, because
+ * a last attempt among them could not share this reply.
+ */
+export function besideDelivered(ctx: CommandContext, targets: readonly SteppedTarget[]): readonly SteppedTarget[] {
+  const served = targets.filter(target => target.covered !== undefined || target.id !== ID_NEW || !hasDelivery(target))
+  for (const target of served) if (target.id !== ID_NEW && hasDelivery(target)) catchUpWithTimer(ctx, target)
+  return served
 }
 
 /** Undefined if one run can serve this stream. */
@@ -143,7 +159,7 @@ export function coveredReply(
   }
   const consumer: Consumer | undefined = group.consumer(options.consumer)
   if (consumer === undefined || consumer.pendingCount === 0) return new StreamedReply(key, 0, undefined)
-  const { from, to } = group.pendingSpan(nextId(after)!, last, count, consumer)
+  const { from, to } = group.pendingSpan(nextId(after)!, last, options.count, consumer)
   return new StreamedReply(
     key,
     to - from,

@@ -42,7 +42,7 @@ import { closeReplies, EntriesReply, longRead, writeStreamReplies } from './stre
 import type { StreamReply } from './stream-read.js'
 import { BLOCK_NOT, budgetOf, ID_DOLLAR, ID_LAST, ID_MALFORMED, ID_NEW, parseRead } from './stream-read-options.js'
 import type { ReadOptions } from './stream-read-options.js'
-import { coveredReply, mayTakeSteps, takeStep } from './stream-read-steps.js'
+import { besideDelivered, coveredReply, isDelivered, mayTakeSteps, takeStep } from './stream-read-steps.js'
 import type { SteppedTarget } from './stream-read-steps.js'
 import { requireReadFits, withFittingCount } from './stream-reply-size.js'
 import { TimeSlice } from './time-slice.js'
@@ -213,9 +213,11 @@ function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readon
   if (targets.length > 1 || mayBeCold(targets[0].stream) || hasChunks(targets[0].stream))
     preloadTargets(ctx, options, targets)
   requireReadFits(ctx, options, targets)
+  const hasDelivered = ctx.progress !== undefined && targets.some(isDelivered)
   const usesPolicies =
-    !(targets.length === 1 && skipsPolicy(targets[0], options, ctx.nowMs)) && targets.some(hasDelivery)
+    !hasDelivered && !(targets.length === 1 && skipsPolicy(targets[0], options, ctx.nowMs)) && targets.some(hasDelivery)
   if (usesPolicies) targets = prepareTargets(ctx, options, targets)
+  else if (hasDelivered) targets = besideDelivered(ctx, targets)
   const replies: StreamReply[] = []
   const budget = budgetOf(options)
   let i = 0

@@ -200,9 +200,8 @@ t.test('defaults, names and errors are those of redis-server', { skip: findRedis
     .filter(
       ([name]) =>
         !/^(page-cache|checkpoint|journal|maxmemory-evict-grouped|set-max-listpack|tls-|http-)/.test(name) &&
-        !/^(heap-side|huge-pages|(reply|sync)-stall|scan-share|string-row|stream-(capacity|exact|group|idmp))/.test(
-          name,
-        ) &&
+        !/^(heap-side|huge-pages|(reply|sync)-stall|scan-share|string-row)/.test(name) &&
+        !/^stream-(capacity|exact|group|idmp|step)/.test(name) &&
         !/^(memory-budget|runtime-tuning|max-disk|disk-|scrub-|packed-|archive-|cold-read-|return-free)/.test(name) &&
         !/^cluster-(etcd|announce-link|name|min-in-sync|test)/.test(name) &&
         !(name in NEWER_INERT) &&

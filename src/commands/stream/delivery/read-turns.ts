@@ -4,6 +4,7 @@
 import type { StreamId } from '../../../base/stream-id.js'
 import type { StreamGroup } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
+import { noteSeen } from '../stream-arguments.js'
 import { hasClaimable } from '../stream-claim-read.js'
 import { ID_NEW } from '../stream-read-options.js'
 import type { ReadOptions } from '../stream-read-options.js'
@@ -42,7 +43,10 @@ export function takeTurns<T extends ReadTarget>(
   })
   if (last.size === 0) return distinct
   // A consumer is not idle on the streams that wait for their turn.
-  for (const group of groups) group.consumer(options.consumer)?.setSeen(ctx.nowMs)
+  for (const group of groups) {
+    const consumer = group.consumer(options.consumer)
+    if (consumer !== undefined) noteSeen(ctx, consumer)
+  }
   const debtor = othersWait
     ? distinct.filter(hasDelivery).find(one => one.group.delivery?.record.value(OWES_TURN) !== undefined)
     : undefined
