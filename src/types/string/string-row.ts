@@ -70,9 +70,8 @@ export class StringRow extends Row implements Evictable {
   overwrite(offset: number, part: Buffer): void {
     const before = this.content()
     const length = Math.max(before.length, offset + part.length)
-    // This comes first, because a running checkpoint may borrow the bytes now.
-    this.#rows.markDirty(this)
     if (length <= TEXT_BYTES_MAX) {
+      this.#rows.markDirty(this)
       const text = before as string
       return this.#put(
         text.slice(0, offset).padEnd(offset, '\0') + part.latin1Slice() + text.slice(offset + part.length),
@@ -80,13 +79,18 @@ export class StringRow extends Row implements Evictable {
       )
     }
     const added = length - before.length
+    const newSpare = added === 0 || before.length === 0 ? 0 : Math.min(length >>> 1, SPARE_BYTES_MAX)
     let spare = this.#spareBytes - added
+    // Growth gets its memory first, so that a refusal leaves the row clean.
+    const grown = spare < 0 ? allocate(length + newSpare) : undefined
+    // This precedes the test of `#shared`, because a running checkpoint may borrow the bytes now.
+    this.#rows.markDirty(this)
     let bytes: Buffer
     if (typeof before !== 'string' && spare >= 0 && !(this.#shared && offset < before.length)) {
       bytes = added === 0 ? before : Buffer.from(before.buffer, before.byteOffset, length)
     } else {
-      spare = added === 0 || before.length === 0 ? 0 : Math.min(length >>> 1, SPARE_BYTES_MAX)
-      bytes = allocate(length + spare).subarray(0, length)
+      spare = newSpare
+      bytes = (grown ?? allocate(length + spare)).subarray(0, length)
       if (typeof before === 'string') bytes.latin1Write(before, 0)
       else bytes.set(before)
       this.#shared = false
