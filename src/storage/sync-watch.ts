@@ -52,7 +52,8 @@ export class SyncWatch {
   /** Of the oldest running sync, without the time that its size explains; 0 if none runs. */
   get ageMs(): number {
     if (this.#running.length === 0) return 0
-    return Math.max(this.#count() - Math.min(...this.#running.map(({ fromMs }) => fromMs)), 0)
+    const countedMs = this.#count()
+    return this.#running.reduce((ms, { fromMs }) => Math.max(ms, countedMs - fromMs), 0)
   }
 
   /** The duration of the longest sync of the last ten minutes, running or not. */

@@ -16,17 +16,17 @@ function hashOf(name: string): number {
   return hasher.keyOf(name).readInt32BE(0)
 }
 
-export type VisitFigures = (id: number, figures: Float64Array, at: number) => void
+export type VisitFigures = (id: number, figures: Uint32Array, at: number) => void
 
 export class PartIndex {
   size = 0
   #hashes = new Int32Array(SLOTS_MIN)
   #ids = new Float64Array(SLOTS_MIN)
-  #figures: Float64Array
+  #figures: Uint32Array
 
-  /** @param width how many figures a part has */
+  /** @param width how many figures a part has, each an unsigned integer of 32 bits */
   constructor(private readonly width = 0) {
-    this.#figures = new Float64Array(SLOTS_MIN * width)
+    this.#figures = new Uint32Array(SLOTS_MIN * width)
   }
 
   get memoryBytes(): number {
@@ -98,7 +98,7 @@ export class PartIndex {
     const hashes = this.#hashes
     const ids = this.#ids
     const figures = this.#figures
-    this.#figures = new Float64Array(2 * figures.length)
+    this.#figures = new Uint32Array(2 * figures.length)
     this.#hashes = new Int32Array(2 * ids.length)
     this.#ids = new Float64Array(2 * ids.length)
     for (let at = 0; at < ids.length; at++)

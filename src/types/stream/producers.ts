@@ -7,8 +7,11 @@ import { Producer } from './producer.js'
 /** Two array elements, with the spare room of a growing array. */
 const QUEUED_BYTES = 20
 
-/** The figures of an unloaded producer: KNOWN of its IDs were added at FIRST_MS or later, and no others still count. */
-const FIGURE = { BYTES: 0, KNOWN: 1, FIRST_MS: 2 } as const
+/** The figures of an unloaded producer: KNOWN of its IDs were added at SECOND or later, and no others still count. */
+const FIGURE = { BYTES: 0, KNOWN: 1, SECOND: 2 } as const
+
+/** Rounds down, so that the figure stays a lower bound. */
+const secondOf = (ms: number): number => Math.min(Math.max(Math.floor(ms / 1000), 0), 2 ** 32 - 1)
 
 export class Producers extends PartTable<Producer> {
   /** A binary min-heap with one item for each producer: a lower bound of its lastMs, and its number. */
@@ -26,7 +29,7 @@ export class Producers extends PartTable<Producer> {
   }
 
   protected figuresOf(producer: Producer): number[] {
-    return [producer.memoryUsage(), producer.size, producer.firstMsFrom(-Infinity)]
+    return [producer.memoryUsage(), producer.size, secondOf(producer.firstMsFrom(-Infinity))]
   }
 
   memoryUsage(): number {
@@ -46,10 +49,10 @@ export class Producers extends PartTable<Producer> {
     const hasSteppedBack = addedMsMin < this.#countedFromMs
     this.#countedFromMs = Math.max(this.#countedFromMs, addedMsMin)
     this.eachUnloaded((id, figures, at) => {
-      if (hasSteppedBack || figures[at + FIGURE.FIRST_MS] < addedMsMin) {
+      if (hasSteppedBack || figures[at + FIGURE.SECOND] * 1000 < addedMsMin) {
         this.inspectStored(id, producer => {
           figures[at + FIGURE.KNOWN] = producer.countFrom(addedMsMin)
-          figures[at + FIGURE.FIRST_MS] = producer.firstMsFrom(addedMsMin)
+          figures[at + FIGURE.SECOND] = secondOf(producer.firstMsFrom(addedMsMin))
         })
       }
       add(figures[at + FIGURE.KNOWN])

@@ -141,6 +141,9 @@ t.test(
     const stream = streamOf(rows, 2)
     stream.createGroup('g', idOf(1), 2)
     deliver(stream, 'g', 'c')
+    const created = stream.group('g')!
+    t.equal(created.position, 2, 'a delivery corrects a position that a client set too high')
+    created.restoreCounters({ ...created.counters, position: 3 })
     rows.scan = () => {
       throw new Error('scanned')
     }
@@ -203,8 +206,9 @@ for (const [kind, add] of Object.entries(PARTS)) {
 
 t.test('an abandoned search is not resumed after its groups were unloaded', SLOW, async t => {
   const rows = new MemoryRows()
-  const stream = filled(streamOf(rows, 1), 300, PARTS.groups)
-  for (const group of stream.groups()) if (group.name !== 'g200') group.ack(idOf(1))
+  const stream = filled(streamOf(rows, 1), 3000, PARTS.groups)
+  // Groups without pending entries are passed quickly, so the search rests only after some 2,000 of them.
+  for (const group of stream.groups()) if (group.name !== 'g2900') group.ack(idOf(1))
   rows.flush()
   let found = 0
   const search = (): number => (found = referencedAmong(stream, [idOf(1)]).size)

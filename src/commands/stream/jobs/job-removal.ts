@@ -80,8 +80,8 @@ export function removeJobs(ctx: CommandContext, target: JobStream, list: readonl
     const ids = part.map(({ letterId }) => letterId)
     deletions.push(deletionOf(ctx, sourceKey, ids))
   }
-  const nameBytes =
-    EFFECT_FRAMING_BYTES + key.length + jobs.group.length + Math.max(0, ...source.keys.map(one => one.length))
+  const sourceBytes = source.keys.reduce((max, one) => Math.max(max, one.length), 0)
+  const nameBytes = EFFECT_FRAMING_BYTES + key.length + jobs.group.length + sourceBytes
   ctx.reserveEffects((list.length + 4) * (JOB_JOURNAL_BYTES + nameBytes))
   // The records go first. Otherwise each would be rewritten as cancelled, which a full disk has no room for.
   changeJobs(ctx, target, list.map(removal === 'letters' ? withoutLetter : before => ({ before, after: undefined })))

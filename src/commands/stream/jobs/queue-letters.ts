@@ -68,7 +68,7 @@ export class QueueLetters {
   /** About how many letters have so many bytes; at least 1. */
   countIn(bytes: number): number {
     const sizes = this.keys.flatMap(key => this.streamAt(key) ?? []).map(one => one.entryBytes / (one.length + 1))
-    return Math.ceil(bytes / Math.max(1, ...sizes))
+    return Math.ceil(bytes / sizes.reduce((max, size) => Math.max(max, size), 1))
   }
 
   /** Undefined unless the job counts with a letter, and that letter exists. */

@@ -15,7 +15,7 @@ export class Consumers extends PartTable<Consumer> {
   }
 
   protected figuresOf(consumer: Consumer): number[] {
-    return [consumer.pendingCount]
+    return [Number(consumer.pendingCount > 0)]
   }
 
   /** Those with pending entries, ascending by the bytes of the name. @throws PageMiss */

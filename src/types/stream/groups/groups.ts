@@ -27,12 +27,13 @@ export class Groups extends PartTable<ConsumerGroup, GroupStream> {
   }
 
   protected figuresOf(group: ConsumerGroup): number[] {
-    return [group.memoryUsage()]
+    const bytes = group.memoryUsage()
+    return [Math.floor(bytes / 2 ** 32), bytes % 2 ** 32]
   }
 
   memoryUsage(): number {
     let bytes = 0
-    this.eachUnloaded((_id, figures, at) => (bytes += figures[at]))
+    this.eachUnloaded((_id, figures, at) => (bytes += figures[at] * 2 ** 32 + figures[at + 1]))
     for (const group of this.loaded()) bytes += group.memoryUsage()
     return bytes
   }

@@ -349,7 +349,7 @@ export class PrefixSpace {
 
   /** Empties the queues. With new ids they void all marks, so a pass fills them again. */
   rebuild(): void {
-    this.#renewQueues()
+    this.#owner.rows.attempt.changes.exempt('prefix-state', () => this.#renewQueues())
     this.#hasLostTrack = true
     this.isStalled = this.needsRoom = false
   }
