@@ -78,6 +78,9 @@ async function run(shape: Shape, top: string): Promise<void> {
       Array.from({ length: 1 + (shape.readers?.(size) ?? 0) }, () => RespClient.connect(server.port)),
     )
     clients.slice(1).forEach((client, i) => void client.text(...waitOf(i)).catch(() => undefined))
+    // The first request must not be charged with the readers' arrival.
+    while (!(await clients[0].text('INFO', 'clients')).includes(`blocked_clients:${clients.length - 1}\r`))
+      await sleep(20)
     for (let isReshaped = false; requests.length > 0 && !isReshaped;) {
       const { line, isWhole } = requests.shift()!
       const began = performance.now()
