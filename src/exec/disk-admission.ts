@@ -1,6 +1,7 @@
 // Which writes run when disk space is short. Those that `maxmemory` would refuse are refused, except what a consumer
 // needs to drain a backlog. Stream reads limit themselves: see commands/stream/delivery/disk-limits.ts.
 
+import { AMPLE_HEADROOM, DiskLevel } from '../base/disk-headroom.js'
 import type { Durability } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
 import type { CommandEntry } from '../commands/table/table.js'
@@ -8,30 +9,10 @@ import type { Request } from '../resp/request.js'
 import { JOB_CLAIM_BYTES } from '../types/stream/jobs/job-records.js'
 import type { TransactionQueue } from './multi.js'
 
-/** These add a little data, and may draw on the reserve until it is overdrawn. */
-const CONSUMER_COMMANDS: ReadonlySet<string> = new Set(
-  `xgroup|create xgroup|createconsumer lmove blmove rpoplpush brpoplpush lmovem blmovem zmove bzmove
-  zmovemember`.split(/\s+/),
-)
-/** Workers need these to start or to go on, so they refuse by themselves, and only what does not exist yet. */
-const SETUP_COMMANDS: ReadonlySet<string> = new Set(['xgroup|create', 'xgroup|createconsumer', 'xprefixset'])
-/** These free space, or lower a limit that does. No shortage of space refuses them. */
-const FREEING_COMMANDS: ReadonlySet<string> = new Set(
-  `del delex delifeq unlink getdel flushall flushdb migrate function|delete function|flush hdel hgetdel spop srem
-  lpop rpop lmpop blpop brpop blmpop lrem ltrim zpopmin zpopmax zmpop bzpopmin bzpopmax bzmpop zrem zremrangebylex
-  zremrangebyrank zremrangebyscore xack xmack xackdel xjobdone xjobremove xdel xdelex xdelletters xtrim xunschedule
-  xgroup|destroy xgroup|delconsumer xprefixdel xtenant|purge xcfgset xjobset mbtrim
-  expire pexpire expireat pexpireat`.split(/\s+/),
-)
-/** Workers need these to reach the commands that free space. */
-const DELIVERY_COMMANDS: ReadonlySet<string> = new Set(
-  'xreadgroup xreadprefix xclaim xautoclaim xextend xnack xmnack xgroup|setid'.split(' '),
-)
-
 /** Why this write command of a client is refused; undefined when it may run. */
 export function diskRefusal(durability: Durability, command: CommandEntry, request: Request): string | undefined {
   const refusal = growthRefusal(durability, command, requestBytes(request))
-  return refusal === undefined || SETUP_COMMANDS.has(command.name) ? undefined : refusal
+  return refusal === undefined || (command.flags & Flag.SetsUp) !== 0 ? undefined : refusal
 }
 
 /** A transaction runs whole or not at all. */
@@ -51,11 +32,12 @@ export function growthRefusal(durability: Durability, command: CommandEntry, byt
   return runsOnFullDisk(durability, command) ? undefined : refusal
 }
 
-function runsOnFullDisk({ headroom, volumeRoom }: Durability, { name, flags }: CommandEntry): boolean {
-  if (volumeRoom?.depleted === true && (flags & Flag.Write) !== 0) {
-    return FREEING_COMMANDS.has(name) || (DELIVERY_COMMANDS.has(name) && !volumeRoom.stalled)
+function runsOnFullDisk({ headroom = AMPLE_HEADROOM }: Durability, { flags }: CommandEntry): boolean {
+  const { level, volumeLevel } = headroom
+  if (volumeLevel >= DiskLevel.Spent && (flags & Flag.Write) !== 0) {
+    return (flags & Flag.Frees) !== 0 || ((flags & Flag.Delivers) !== 0 && volumeLevel < DiskLevel.Stalled)
   }
-  return CONSUMER_COMMANDS.has(name) ? headroom?.overdrawn !== true : (flags & Flag.DenyOom) === 0
+  return (flags & Flag.UsesReserve) !== 0 ? level < DiskLevel.Overdrawn : (flags & Flag.DenyOom) === 0
 }
 
 export function requestBytes(request: Request): number {

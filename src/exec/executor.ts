@@ -151,7 +151,7 @@ export class Executor implements SessionHost, AdmissionState {
   }
 
   #checkBudget(): void {
-    const diskBytes = this.server.durability?.volumeRoom?.usableBytes ?? Infinity
+    const diskBytes = this.server.durability?.headroom?.usableBytes ?? Infinity
     this.#untilBudgetCheck = Math.min(COMMANDS_PER_BUDGET_CHECK, Math.ceil(diskBytes / DISK_BYTES_PER_COMMAND))
     if (!this.held && !this.loading) this.#parts.budget?.enforce()
     this.tick.interruptRun()

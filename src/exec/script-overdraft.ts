@@ -2,6 +2,7 @@
 // done. Scripts that have drawn on that allowance are refused at their first write once it runs short.
 // output-admission.ts limits what a single run may add to the disk.
 
+import { AMPLE_HEADROOM, DiskLevel } from '../base/disk-headroom.js'
 import type { Server } from '../commands/table/server.js'
 import type { CommandEntry } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
@@ -40,13 +41,14 @@ export class ScriptOverdraft {
   ): string | undefined {
     const refusal = growthRefusal(durability, command, requestBytes(request))
     if (!run.wrote) {
-      const isShort = allowsOom ? durability.volumeRoom?.depleted : durability.headroom?.exhausted
-      if (isShort === true && this.#onDisk.has(run.script)) return durability.growthRefusal?.(0)
+      const { level, volumeLevel } = durability.headroom ?? AMPLE_HEADROOM
+      const isShort = allowsOom ? volumeLevel >= DiskLevel.Spent : level >= DiskLevel.Exhausted
+      if (isShort && this.#onDisk.has(run.script)) return durability.growthRefusal?.(0)
       if (!allowsOom) return refusal
       // The disk is measured only now and then, so the journal limits how far such scripts overshoot meanwhile.
-      const { overdrawn = false, depleted = false } = durability.volumeRoom ?? {}
-      const mayRefuse = refusal !== undefined && !depleted
-      if (mayRefuse && (overdrawn || durability.moveRefusal?.(requestBytes(request)) !== undefined)) return refusal
+      const mayRefuse = refusal !== undefined && !isShort
+      const isOverdrawn = volumeLevel >= DiskLevel.Overdrawn
+      if (mayRefuse && (isOverdrawn || durability.moveRefusal?.(requestBytes(request)) !== undefined)) return refusal
     }
     if (refusal !== undefined) this.#onDisk.add(run.script)
     return undefined

@@ -3,6 +3,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { assert, stopIfInvariantBroken } from '../base/assert.js'
+import { DiskLevel } from '../base/disk-headroom.js'
 import { ReplyError } from '../base/errors.js'
 import { nextSlice } from '../base/task.js'
 import { STAGE_COMMAND, STAGED_COMMAND } from '../commands/server/staged.js'
@@ -136,7 +137,7 @@ export class Applier {
     if (!this.strict && this.#lacksKeyRoom()) return true
     // It goes further than a primary's consumers can, since the stream may bring the deletions that free space.
     return (
-      (store.headroom.spent && !this.ignoresHeadroom) ||
+      (store.headroom.level >= DiskLevel.Spent && !this.ignoresHeadroom) ||
       (!store.lastCheckpointOk && store.growthRefusal(0) !== undefined)
     )
   }

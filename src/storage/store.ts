@@ -486,10 +486,6 @@ export class Store implements Rows {
     return this.disk.claims
   }
 
-  get volumeRoom(): DiskSpace['volumeRoom'] {
-    return this.disk.volumeRoom
-  }
-
   get headroom(): DiskSpace['headroom'] {
     return this.disk.headroom
   }

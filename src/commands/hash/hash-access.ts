@@ -73,7 +73,7 @@ const hgetdel = defineCommand({
   ...COMMON,
   name: 'hgetdel',
   arity: -5,
-  flags: Flag.Write | Flag.Fast,
+  flags: Flag.Write | Flag.Fast | Flag.Frees,
   keys: keysAt(['RW', 'access', 'delete'], 1),
   summary: 'Returns the values of fields of a hash and deletes the fields.',
   parse: (args: Args) => ({ key: args.key(), fields: tryParse(args, parseFields) }),

@@ -115,7 +115,7 @@ const hsetnx = defineCommand({
 const hdel = defineCommand({
   name: 'hdel',
   arity: -3,
-  flags: Flag.Write | Flag.Fast,
+  flags: Flag.Write | Flag.Fast | Flag.Frees,
   categories: ['hash'],
   keys: keysAt(['RW', 'delete'], 1),
   group: 'hash',

@@ -36,7 +36,7 @@ const TIPS = ['request_policy:all_shards', 'response_policy:all_succeeded'] as c
 const flushdb = defineCommand({
   name: 'flushdb',
   arity: -1,
-  flags: Flag.Write,
+  flags: Flag.Write | Flag.Frees,
   categories: ['keyspace', 'dangerous'],
   keys: [],
   group: 'server',
@@ -51,7 +51,7 @@ const flushdb = defineCommand({
 const flushall = defineCommand({
   name: 'flushall',
   arity: -1,
-  flags: Flag.Write,
+  flags: Flag.Write | Flag.Frees,
   categories: ['keyspace', 'dangerous'],
   keys: [],
   group: 'server',

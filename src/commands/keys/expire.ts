@@ -81,7 +81,7 @@ function expireCommand(
   return defineCommand({
     name,
     arity: -3,
-    flags: Flag.Write | Flag.Fast,
+    flags: Flag.Write | Flag.Fast | Flag.Frees,
     categories: ['keyspace'],
     keys: keysAt(['RW', 'update'], 1),
     group: 'generic',

@@ -47,7 +47,7 @@ const SHARDED = ['request_policy:multi_shard', 'response_policy:agg_sum'] as con
 const del = defineCommand({
   name: 'del',
   arity: -2,
-  flags: Flag.Write,
+  flags: Flag.Write | Flag.Frees,
   categories: ['keyspace'],
   keys: keysAt(['RM', 'delete'], 1, -1),
   group: 'generic',
@@ -62,7 +62,7 @@ const del = defineCommand({
 const unlink = defineCommand({
   name: 'unlink',
   arity: -2,
-  flags: Flag.Write | Flag.Fast,
+  flags: Flag.Write | Flag.Fast | Flag.Frees,
   categories: ['keyspace'],
   keys: keysAt(['RM', 'delete'], 1, -1),
   group: 'generic',

@@ -184,7 +184,7 @@ function leave(ctx: CommandContext, moved: readonly Leaving[]): void {
 const migrate = defineCommand({
   name: 'migrate',
   arity: -6,
-  flags: Flag.Write | Flag.MovableKeys,
+  flags: Flag.Write | Flag.MovableKeys | Flag.Frees,
   categories: ['keyspace', 'dangerous'],
   keys: [
     {

@@ -97,7 +97,7 @@ function waitingPopCommand(name: string, summary: string, end: End): CommandSpec
   return defineCommand({
     name,
     arity: -3,
-    flags: Flag.Write | Flag.Blocking,
+    flags: Flag.Write | Flag.Blocking | Flag.Frees,
     categories: ['list'],
     keys: POP_KEYS,
     group: 'list',
@@ -125,7 +125,7 @@ class ManyPopWait extends ListWait {
 const blmpop = defineCommand({
   name: 'blmpop',
   arity: -5,
-  flags: Flag.Write | Flag.Blocking | Flag.MovableKeys,
+  flags: Flag.Write | Flag.Blocking | Flag.MovableKeys | Flag.Frees,
   categories: ['list'],
   keys: [
     {
@@ -190,7 +190,7 @@ function runWaitingMove(ctx: CommandContext, { move, timeoutMs }: WaitingMove): 
 const blmove = defineCommand<WaitingMove>({
   name: 'blmove',
   arity: 6,
-  flags: Flag.Write | Flag.DenyOom | Flag.Blocking,
+  flags: Flag.Write | Flag.DenyOom | Flag.Blocking | Flag.UsesReserve,
   categories: ['list'],
   keys: MOVE_KEYS,
   group: 'list',
@@ -204,7 +204,7 @@ const blmove = defineCommand<WaitingMove>({
 const brpoplpush = defineCommand<WaitingMove>({
   name: 'brpoplpush',
   arity: 4,
-  flags: Flag.Write | Flag.DenyOom | Flag.Blocking,
+  flags: Flag.Write | Flag.DenyOom | Flag.Blocking | Flag.UsesReserve,
   categories: ['list'],
   keys: MOVE_KEYS,
   group: 'list',

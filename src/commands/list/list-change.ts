@@ -38,7 +38,7 @@ const LSET_VALUE = 3
 const ltrim = defineCommand({
   name: 'ltrim',
   arity: 4,
-  flags: Flag.Write,
+  flags: Flag.Write | Flag.Frees,
   categories: ['list'],
   keys: keysAt(['RW', 'delete'], 1),
   group: 'list',
@@ -67,7 +67,7 @@ const ltrim = defineCommand({
 const lrem = defineCommand({
   name: 'lrem',
   arity: 4,
-  flags: Flag.Write,
+  flags: Flag.Write | Flag.Frees,
   categories: ['list'],
   keys: keysAt(['RW', 'delete'], 1),
   group: 'list',

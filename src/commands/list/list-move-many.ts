@@ -156,7 +156,7 @@ class ManyMoveWait implements Wait {
 const lmovem = defineCommand({
   name: 'lmovem',
   arity: -5,
-  flags: Flag.Write | Flag.DenyOom,
+  flags: Flag.Write | Flag.DenyOom | Flag.UsesReserve,
   categories: ['list'],
   keys: MOVE_KEYS,
   group: 'list',
@@ -172,7 +172,7 @@ const lmovem = defineCommand({
 const blmovem = defineCommand({
   name: 'blmovem',
   arity: -6,
-  flags: Flag.Write | Flag.DenyOom | Flag.Blocking,
+  flags: Flag.Write | Flag.DenyOom | Flag.Blocking | Flag.UsesReserve,
   categories: ['list'],
   keys: MOVE_KEYS,
   group: 'list',

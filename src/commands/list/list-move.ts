@@ -69,7 +69,7 @@ export const MOVE_KEYS = [...keysAt(['RW', 'access', 'delete'], 1), ...keysAt(['
 const lmove = defineCommand<Move>({
   name: 'lmove',
   arity: 5,
-  flags: Flag.Write | Flag.DenyOom,
+  flags: Flag.Write | Flag.DenyOom | Flag.UsesReserve,
   categories: ['list'],
   keys: MOVE_KEYS,
   group: 'list',
@@ -83,7 +83,7 @@ const lmove = defineCommand<Move>({
 const rpoplpush = defineCommand<Move>({
   name: 'rpoplpush',
   arity: 3,
-  flags: Flag.Write | Flag.DenyOom,
+  flags: Flag.Write | Flag.DenyOom | Flag.UsesReserve,
   categories: ['list'],
   keys: MOVE_KEYS,
   group: 'list',

@@ -75,7 +75,7 @@ function popCommand(name: string, summary: string, end: End): CommandSpec<never>
   return defineCommand({
     name,
     arity: -2,
-    flags: Flag.Write | Flag.Fast,
+    flags: Flag.Write | Flag.Fast | Flag.Frees,
     categories: ['list'],
     keys: keysAt(['RW', 'access', 'delete'], 1),
     group: 'list',
@@ -130,7 +130,7 @@ export function popFirstOf(ctx: CommandContext, options: ManyPopOptions): boolea
 const lmpop = defineCommand<ManyPopOptions>({
   name: 'lmpop',
   arity: -4,
-  flags: Flag.Write | Flag.MovableKeys,
+  flags: Flag.Write | Flag.MovableKeys | Flag.Frees,
   categories: ['list'],
   keys: [
     {

@@ -36,7 +36,7 @@ export const mbtrim = defineCommand<Options>({
   ...COMMON,
   name: 'mbtrim',
   arity: -4,
-  flags: Flag.Write,
+  flags: Flag.Write | Flag.Frees,
   keys: keysAt(['RW', 'access', 'delete'], 1, 2),
   summary: 'Removes the expired events of a mailbox and those below an offset, and answers as MBINFO does.',
   complexity: 'O(N) in the events removed',

@@ -167,7 +167,7 @@ const subcommands: readonly CommandSpec<never>[] = [
   subRow({
     name: 'function|delete',
     arity: 3,
-    flags: Flag.Write,
+    flags: Flag.Write | Flag.Frees,
     summary: 'Removes a library and its functions.',
     complexity: 'O(1)',
     tips: ALL_NODES,
@@ -192,7 +192,7 @@ const subcommands: readonly CommandSpec<never>[] = [
   subRow({
     name: 'function|flush',
     arity: -2,
-    flags: Flag.Write,
+    flags: Flag.Write | Flag.Frees,
     summary: 'Removes all libraries.',
     complexity: 'O(N) in the number of functions',
     tips: ALL_NODES,

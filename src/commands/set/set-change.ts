@@ -55,7 +55,7 @@ const sadd = defineCommand({
 const srem = defineCommand({
   name: 'srem',
   arity: -3,
-  flags: Flag.Write | Flag.Fast,
+  flags: Flag.Write | Flag.Fast | Flag.Frees,
   categories: ['set'],
   keys: keysAt(['RW', 'delete'], 1),
   group: 'set',
@@ -159,7 +159,7 @@ function popSome(ctx: CommandContext, key: string, count: number): void {
 const spop = defineCommand({
   name: 'spop',
   arity: -2,
-  flags: Flag.Write | Flag.Fast,
+  flags: Flag.Write | Flag.Fast | Flag.Frees,
   categories: ['set'],
   keys: keysAt(['RW', 'access', 'delete'], 1),
   group: 'set',

@@ -1,14 +1,20 @@
 // The checks of memory and disk space, for a command whose request does not tell what it will add.
 
+import { DiskLevel } from '../../base/disk-headroom.js'
 import { ReplyError } from '../../base/errors.js'
 import type { KeyValue } from '../../types/key-value.js'
 import type { CommandContext } from '../table/context.js'
+import type { Server } from '../table/server.js'
 
 export const OUT_OF_MEMORY = "OOM command not allowed when used memory > 'maxmemory'."
 
 /** @throws ReplyError */
 export function requireMemoryRoom({ server }: CommandContext): void {
   if (server.config.values.maxmemory > 0 && server.memory?.guard.full === true) throw new ReplyError(OUT_OF_MEMORY)
+}
+
+export function diskReaches({ durability }: Server, level: DiskLevel): boolean {
+  return (durability?.headroom?.level ?? DiskLevel.Ample) >= level
 }
 
 /** @throws ReplyError */

@@ -285,7 +285,7 @@ function withDeleted(claimed: LongReply, deleted: IdList): LongReply {
 export const xautoclaim = defineCommand<AutoClaimOptions>({
   name: 'xautoclaim',
   arity: -6,
-  flags: Flag.Write | Flag.Fast,
+  flags: Flag.Write | Flag.Fast | Flag.Delivers,
   categories: ['stream'],
   keys: keysAt(['RW', 'delete'], 1),
   group: 'stream',

@@ -152,7 +152,7 @@ function runClaim(ctx: CommandContext, options: ClaimOptions): void {
 export const xclaim = defineCommand<ClaimOptions>({
   name: 'xclaim',
   arity: -6,
-  flags: Flag.Write | Flag.Fast,
+  flags: Flag.Write | Flag.Fast | Flag.Delivers,
   categories: ['stream'],
   keys: keysAt(['RW', 'update'], 1),
   group: 'stream',

@@ -91,7 +91,7 @@ function replyStreamConfig(ctx: CommandContext, key: string): void {
 export const xcfgset = defineCommand({
   name: 'xcfgset',
   arity: -2,
-  flags: Flag.Write | Flag.Fast | Flag.MovableKeys,
+  flags: Flag.Write | Flag.Fast | Flag.MovableKeys | Flag.Frees,
   categories: ['stream'],
   keys: [...keysAt(['RW', 'update'], 1), DEAD_LETTER_KEY],
   group: 'stream',

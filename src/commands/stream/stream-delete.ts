@@ -101,7 +101,7 @@ interface DeleteOptions {
 export const xdelex = defineCommand<DeleteOptions>({
   name: 'xdelex',
   arity: -5,
-  flags: Flag.Write | Flag.Fast,
+  flags: Flag.Write | Flag.Fast | Flag.Frees,
   categories: ['stream'],
   keys: keysAt(['RW', 'delete'], 1),
   group: 'stream',
@@ -133,7 +133,7 @@ function preloadAckDelete({ stream, group }: FoundGroup, { ids, policy }: Deleti
 export const xackdel = defineCommand<AckDeleteOptions>({
   name: 'xackdel',
   arity: -6,
-  flags: Flag.Write | Flag.Fast,
+  flags: Flag.Write | Flag.Fast | Flag.Frees,
   categories: ['stream'],
   keys: keysAt(['RW', 'update', 'delete'], 1),
   group: 'stream',

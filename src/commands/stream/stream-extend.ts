@@ -1,11 +1,13 @@
 // XEXTEND: a consumer renews the deliveries that it still owns. Journaled as a claim's outcome.
 
+import { DiskLevel } from '../../base/disk-headroom.js'
 import { ReplyError } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { Pending } from '../../types/stream/pel/pending.js'
 import { preloadMarks, preloadPending } from '../../types/stream/preload.js'
 import type { Count } from '../../types/stream/stream-api.js'
+import { diskReaches } from '../shared/room.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
@@ -53,7 +55,7 @@ function noteAttempts(ctx: CommandContext, target: KeyedGroup, { ids, consumer, 
   const isOwned = (row?: Pending): boolean =>
     row?.owner?.name === consumer && (number ?? row.deliveries) === row.deliveries
   const rows = ids.map(id => group.pending(id)).map(row => (isOwned(row) ? row : undefined))
-  const keepsStarts = starts !== undefined && ctx.server.durability?.headroom?.overdrawn !== true
+  const keepsStarts = starts !== undefined && !diskReaches(ctx.server, DiskLevel.Overdrawn)
   const first = keepsStarts ? rows.filter(row => row !== undefined && starts.of(row) === undefined) : []
   const values = progress?.map((value, i) => (rows[i] === undefined ? '' : value))
   if (values !== undefined) applyJobEvent(ctx, target, ids, { kind: 'progress', values })
@@ -92,7 +94,7 @@ function runExtend(ctx: CommandContext, extend: Extend): void {
 export const xextend = defineCommand<Extend>({
   name: 'xextend',
   arity: -7,
-  flags: Flag.Write | Flag.Fast,
+  flags: Flag.Write | Flag.Fast | Flag.Delivers,
   categories: ['stream'],
   keys: keysAt(['RW', 'update'], 1),
   group: 'stream',

@@ -119,7 +119,7 @@ function runCreate(ctx: CommandContext, options: GroupOptions): void {
 const create = defineCommand<GroupOptions>({
   name: 'xgroup|create',
   arity: -5,
-  flags: Flag.Write | Flag.DenyOom,
+  flags: Flag.Write | Flag.DenyOom | Flag.UsesReserve | Flag.SetsUp,
   categories: ['stream'],
   keys: keysAt(['RW', 'insert'], 2),
   group: 'stream',
@@ -133,7 +133,7 @@ const create = defineCommand<GroupOptions>({
 const setId = defineCommand<GroupOptions>({
   name: 'xgroup|setid',
   arity: -5,
-  flags: Flag.Write,
+  flags: Flag.Write | Flag.Delivers,
   categories: ['stream'],
   keys: keysAt(['RW', 'update'], 2),
   group: 'stream',
@@ -166,7 +166,7 @@ interface DestroyOptions {
 const destroy = defineCommand<DestroyOptions>({
   name: 'xgroup|destroy',
   arity: 4,
-  flags: Flag.Write,
+  flags: Flag.Write | Flag.Frees,
   categories: ['stream'],
   keys: keysAt(['RW', 'delete'], 2),
   group: 'stream',
@@ -200,7 +200,7 @@ function parseConsumer(a: Args): ConsumerOptions {
 const createConsumer = defineCommand<ConsumerOptions>({
   name: 'xgroup|createconsumer',
   arity: 5,
-  flags: Flag.Write | Flag.DenyOom,
+  flags: Flag.Write | Flag.DenyOom | Flag.UsesReserve | Flag.SetsUp,
   categories: ['stream'],
   keys: keysAt(['RW', 'insert'], 2),
   group: 'stream',
@@ -245,7 +245,7 @@ function dropSome(ctx: CommandContext, key: string, group: StreamGroup, name: st
 const deleteConsumer = defineCommand<ConsumerOptions>({
   name: 'xgroup|delconsumer',
   arity: 5,
-  flags: Flag.Write,
+  flags: Flag.Write | Flag.Frees,
   categories: ['stream'],
   keys: keysAt(['RW', 'delete'], 2),
   group: 'stream',

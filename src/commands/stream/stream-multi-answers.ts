@@ -76,7 +76,7 @@ function preloadAllAcks(db: Database, { group, streams }: Answers<StreamId>): vo
 export const xmack = defineCommand<Answers<StreamId>>({
   name: 'xmack',
   arity: -7,
-  flags: Flag.Write | Flag.Fast | Flag.MovableKeys,
+  flags: Flag.Write | Flag.Fast | Flag.MovableKeys | Flag.Frees,
   categories: ['stream'],
   keys: [{ flags: ['RW', 'update'], begin: { index: 1 }, find: { keyNumIndex: 0, firstKey: 1, step: 1 } }],
   group: 'stream',
@@ -124,7 +124,7 @@ function preloadFailures(db: Database, { group, streams }: Failures): void {
 export const xmnack = defineCommand<Failures>({
   name: 'xmnack',
   arity: -8,
-  flags: Flag.Write | Flag.Fast,
+  flags: Flag.Write | Flag.Fast | Flag.Delivers,
   categories: ['stream'],
   keys: keysAt(['RW', 'update'], 3, -1, FAILURE_WORDS),
   group: 'stream',

@@ -275,7 +275,7 @@ function answersFor(ctx: CommandContext, { key, group: name, nack }: NackOptions
 export const xnack = defineCommand<NackOptions>({
   name: 'xnack',
   arity: -7,
-  flags: Flag.Write | Flag.Fast,
+  flags: Flag.Write | Flag.Fast | Flag.Delivers,
   categories: ['stream'],
   keys: keysAt(['RW', 'update'], 1),
   group: 'stream',

@@ -1,5 +1,6 @@
 // What commands share about policies: their records, their counters and the MAXBACKLOG check.
 
+import { DiskLevel } from '../../base/disk-headroom.js'
 import { ReplyError, unlessCorrupt } from '../../base/errors.js'
 import { STREAM_ID_TEXT_BYTES_MAX } from '../../base/stream-id.js'
 import type { FieldValue } from '../../base/policy-options.js'
@@ -12,6 +13,7 @@ import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
 import { enterAlone } from '../../types/stream/prefix/counting.js'
 import { PackedStream } from '../../types/stream/stream-api.js'
 import type { ConsumerGroup, Stream, StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
+import { diskReaches } from '../shared/room.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 
@@ -79,7 +81,7 @@ export function backlogRoom(stream: StreamValue, wanted: number): number {
 
 /** How many due scheduled entries wait for room under MAXBACKLOG. 0 on a full disk, where they may not be added. */
 function dueCount({ nowMs, server }: CommandContext, stream: StreamValue): number {
-  if (stream.limits?.maxbacklog === undefined || server.durability.headroom?.full === true) return 0
+  if (stream.limits?.maxbacklog === undefined || diskReaches(server, DiskLevel.Full)) return 0
   const { schedule } = stream.policy!
   if (schedule.count === 0) return 0
   return unlessCorrupt(() => (dueMsOf(schedule.first()!.key) > nowMs ? 0 : schedule.rank(scheduleKey(nowMs + 1, 0))), 0)

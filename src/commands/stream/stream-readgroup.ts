@@ -338,7 +338,7 @@ class ReadGroupWait implements Wait {
 export const xreadgroup = defineCommand<ReadOptions>({
   name: 'xreadgroup',
   arity: -7,
-  flags: Flag.Write | Flag.Blocking | Flag.MovableKeys,
+  flags: Flag.Write | Flag.Blocking | Flag.MovableKeys | Flag.Delivers,
   categories: ['stream'],
   keys: [
     {
@@ -391,7 +391,7 @@ interface AckOptions {
 export const xack = defineCommand<AckOptions>({
   name: 'xack',
   arity: -4,
-  flags: Flag.Write | Flag.Fast,
+  flags: Flag.Write | Flag.Fast | Flag.Frees,
   categories: ['stream'],
   keys: keysAt(['RW', 'update'], 1),
   group: 'stream',

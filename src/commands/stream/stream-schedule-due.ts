@@ -1,5 +1,6 @@
 // Adds the scheduled entries that are due, and moves those that repeat to their next time.
 
+import { DiskLevel } from '../../base/disk-headroom.js'
 import { CorruptionError } from '../../base/errors.js'
 import { JOB_ID_BYTES_MAX } from '../../base/job-limits.js'
 import { formatId } from '../../base/stream-id.js'
@@ -23,6 +24,7 @@ import { prefetchFields } from '../../types/stream/policy/schedule-preload.js'
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
 import { TIME_MS_MAX } from '../../types/stream/policy/timer-index.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
+import { diskReaches } from '../shared/room.js'
 import type { CommandContext } from '../table/context.js'
 import { movesThatFit, SPACE_POLL_MS } from './delivery/disk-limits.js'
 import { admitDue, dueJobOf, fieldsOfRun, isKnownRun } from './jobs/job-arrival.js'
@@ -63,7 +65,7 @@ export function nextDueMs(policy: StreamPolicy, from?: Buffer): number {
  * record, so a crash keeps both or neither. Returns when to run again, in Unix ms.
  */
 export function addDueEntries(ctx: CommandContext, key: string, stream: StreamValue, policy: StreamPolicy): number {
-  const isFull = ctx.server.durability.headroom?.full === true
+  const isFull = diskReaches(ctx.server, DiskLevel.Full)
   policy.scheduleCursor = isFull ? skipRepeats(policy, ctx.nowMs) : undefined
   const nextMs = inJobBatch(ctx, jobsToChange(ctx, key, stream), () => addBatch(ctx, key, stream, policy, isFull))
   return policy.scheduleCursor === undefined ? nextMs : Math.min(nextMs, ctx.nowMs + RETRY_MS)

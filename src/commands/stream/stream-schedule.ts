@@ -286,7 +286,7 @@ export const xunschedule = defineCommand({
   ...COMMON,
   name: 'xunschedule',
   arity: -3,
-  flags: Flag.Write | Flag.Fast,
+  flags: Flag.Write | Flag.Fast | Flag.Frees,
   keys: keysAt(['RW', 'delete'], 1),
   summary: 'Cancels a scheduled entry, or ends a named schedule. Returns 0 if it was already added or cancelled.',
   complexity: 'O(log N) in the scheduled entries',

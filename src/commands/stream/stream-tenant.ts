@@ -164,7 +164,7 @@ const purge = defineCommand({
   ...COMMON,
   name: 'xtenant|purge',
   arity: -5,
-  flags: Flag.Write,
+  flags: Flag.Write | Flag.Frees,
   keys: keysAt(['RW', 'update'], 2),
   summary: "Counts a tenant's undelivered entries, and optionally its retries, as done. Replies with their number.",
   complexity: 'As XTENANT GET; beyond a few thousand, the entries leave the index in the background',

@@ -307,7 +307,7 @@ interface DeleteOptions {
 export const xdel = defineCommand<DeleteOptions>({
   name: 'xdel',
   arity: -3,
-  flags: Flag.Write | Flag.Fast,
+  flags: Flag.Write | Flag.Fast | Flag.Frees,
   categories: ['stream'],
   keys: keysAt(['RW', 'delete'], 1),
   group: 'stream',
@@ -344,7 +344,7 @@ interface TrimOptions {
 export const xtrim = defineCommand<TrimOptions>({
   name: 'xtrim',
   arity: -4,
-  flags: Flag.Write,
+  flags: Flag.Write | Flag.Frees,
   categories: ['stream'],
   keys: keysAt(['RW', 'delete'], 1),
   group: 'stream',

@@ -14,7 +14,7 @@ const delex = defineCommand({
   ...COMMON,
   name: 'delex',
   arity: -2,
-  flags: Flag.Write | Flag.Fast,
+  flags: Flag.Write | Flag.Fast | Flag.Frees,
   keys: [
     {
       ...keysAt(['RW', 'delete', 'variable_flags'], 1)[0],
@@ -48,7 +48,7 @@ const delifeq = defineCommand({
   ...COMMON,
   name: 'delifeq',
   arity: 3,
-  flags: Flag.Write | Flag.Fast,
+  flags: Flag.Write | Flag.Fast | Flag.Frees,
   keys: keysAt(['RM', 'access', 'delete'], 1),
   since: '9.0.0',
   summary: 'Deletes a key if it holds the given string. A command of Valkey.',

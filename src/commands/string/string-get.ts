@@ -96,7 +96,7 @@ export function removeKey(ctx: CommandContext, key: string): void {
 const getdel = defineCommand({
   name: 'getdel',
   arity: 2,
-  flags: Flag.Write | Flag.Fast,
+  flags: Flag.Write | Flag.Fast | Flag.Frees,
   categories: ['string'],
   keys: keysAt(['RW', 'access', 'delete'], 1),
   group: 'string',

@@ -26,6 +26,14 @@ export const Flag = {
   AllowBusy: 1 << 16,
   NoAsyncLoading: 1 << 17,
   NoMandatoryKeys: 1 << 18,
+  /** Ours, like the next three, which clients are not shown. It frees space, or lowers a limit that does. */
+  Frees: 1 << 19,
+  /** Workers need it to reach the commands that free space. */
+  Delivers: 1 << 20,
+  /** It adds a little data for a consumer, and may use the disk reserve until that is overdrawn. */
+  UsesReserve: 1 << 21,
+  /** Workers need it to start, so on a full disk it refuses by itself, and only what does not exist yet. */
+  SetsUp: 1 << 22,
   /** Ours: only the journal's replay may run it. Not listed, unknown to clients. */
   Internal: 1 << 30,
 } as const

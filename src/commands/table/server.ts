@@ -1,6 +1,7 @@
 // The server as commands see it. Implemented in exec/ and joined in server.ts.
 
 import type { Clock } from '../../base/clock.js'
+import type { Headroom } from '../../base/disk-headroom.js'
 import type { Config } from '../../config/config.js'
 import type { Keyspace } from '../../keyspace/keyspace.js'
 import type { Reply } from '../../resp/reply.js'
@@ -100,24 +101,6 @@ export interface PolicyTimers {
   count(name: string, delta: number): void
 }
 
-/** The states of docs/operations/memory-and-disk.md#a-full-disk. Each includes those before it. */
-export interface DiskHeadroom {
-  readonly full: boolean
-  readonly exhausted: boolean
-  readonly overdrawn: boolean
-  readonly spent: boolean
-  /** What consumers may add until the reserve is exhausted. */
-  readonly roomBytes: number
-}
-
-/** What is left of the file system; see storage/disk/space-policy.ts. */
-export interface VolumeRoom {
-  readonly usableBytes: number
-  readonly overdrawn: boolean
-  readonly depleted: boolean
-  readonly stalled: boolean
-}
-
 /** The store, as INFO, SAVE and admission see it. */
 export interface Durability {
   /** Starts a checkpoint, or joins the running one. Resolves when it is durable. */
@@ -142,8 +125,7 @@ export interface Durability {
   keepRoomForMove?(bytes: number): string | undefined
   /** Whether the disk has room for `bytes` that a consumer's command could do without. */
   canSpare?(bytes: number): boolean
-  readonly headroom?: DiskHeadroom
-  readonly volumeRoom?: VolumeRoom
+  readonly headroom?: Headroom
   /** The part of `headroom.roomBytes` that open jobs need in order to end. */
   readonly claims?: { readonly bytes: number }
   /** Writes should wait: the running checkpoint, or a stalled sync, must be over first. */

@@ -243,7 +243,7 @@ const zmove = defineCommand({
   ...SHARED,
   name: 'zmove',
   arity: -4,
-  flags: Flag.Write | Flag.DenyOom,
+  flags: Flag.Write | Flag.DenyOom | Flag.UsesReserve,
   summary: 'Moves the lowest or highest members, or a range of scores, to another sorted set, and returns them.',
   parse: parseZmove,
   run: runMove,
@@ -253,7 +253,7 @@ const zmovemember = defineCommand({
   ...SHARED,
   name: 'zmovemember',
   arity: -6,
-  flags: Flag.Write | Flag.DenyOom,
+  flags: Flag.Write | Flag.DenyOom | Flag.UsesReserve,
   summary: 'Moves the named members to another sorted set, and returns them.',
   parse: parseZmovemember,
   run: runMove,
@@ -263,7 +263,7 @@ const bzmove = defineCommand({
   ...SHARED,
   name: 'bzmove',
   arity: -5,
-  flags: Flag.Write | Flag.DenyOom | Flag.Blocking,
+  flags: Flag.Write | Flag.DenyOom | Flag.Blocking | Flag.UsesReserve,
   summary: 'Moves the lowest or highest members to another sorted set, or waits for one to move.',
   parse(args: Args) {
     const [from, to, end, timeoutMs] = [args.key(), args.key(), takeEnd(args), takeTimeout(args)] as const

@@ -86,7 +86,7 @@ function popping(end: End, summary: string): CommandSpec<never> {
   return defineCommand({
     name: `zpop${end}`,
     arity: -2,
-    flags: Flag.Write | Flag.Fast,
+    flags: Flag.Write | Flag.Fast | Flag.Frees,
     categories: ['sortedset'],
     keys: keysAt(['RW', 'access', 'delete'], 1),
     group: 'sorted-set',
@@ -220,7 +220,7 @@ function blocking(end: End, summary: string): CommandSpec<never> {
   return defineCommand({
     name: `bzpop${end}`,
     arity: -3,
-    flags: Flag.Write | Flag.Blocking | Flag.Fast,
+    flags: Flag.Write | Flag.Blocking | Flag.Fast | Flag.Frees,
     categories: ['sortedset'],
     keys: keysAt(['RW', 'access', 'delete'], 1, -2),
     group: 'sorted-set',
@@ -257,7 +257,7 @@ function keysFrom(numkeysAt: number) {
 const zmpop = defineCommand({
   name: 'zmpop',
   arity: -4,
-  flags: Flag.Write | Flag.MovableKeys,
+  flags: Flag.Write | Flag.MovableKeys | Flag.Frees,
   categories: ['sortedset'],
   keys: keysFrom(1),
   group: 'sorted-set',
@@ -273,7 +273,7 @@ const zmpop = defineCommand({
 const bzmpop = defineCommand({
   name: 'bzmpop',
   arity: -5,
-  flags: Flag.Write | Flag.Blocking | Flag.MovableKeys,
+  flags: Flag.Write | Flag.Blocking | Flag.MovableKeys | Flag.Frees,
   categories: ['sortedset'],
   keys: keysFrom(2),
   group: 'sorted-set',

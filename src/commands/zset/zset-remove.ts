@@ -34,7 +34,7 @@ export function removeRanks(
 const zrem = defineCommand({
   name: 'zrem',
   arity: -3,
-  flags: Flag.Write | Flag.Fast,
+  flags: Flag.Write | Flag.Fast | Flag.Frees,
   categories: ['sortedset'],
   keys: keysAt(['RW', 'delete'], 1),
   group: 'sorted-set',
@@ -60,7 +60,7 @@ function removing(name: string, since: string, summary: string, parse: (args: Ar
   return defineCommand({
     name,
     arity: 4,
-    flags: Flag.Write,
+    flags: Flag.Write | Flag.Frees,
     categories: ['sortedset'],
     keys: keysAt(['RW', 'delete'], 1),
     group: 'sorted-set',

@@ -210,7 +210,7 @@ export class CheckpointCoordinator {
   get #fillsReserve(): boolean {
     const { sink, disk } = this.#parts
     if (sink.staging.holders > 0 || !this.#isDirty) return false
-    const costMax = disk.fault === undefined ? disk.volumeRoom.usableBytes * USABLE_DISK_SHARE : 0
+    const costMax = disk.fault === undefined ? disk.headroom.usableBytes * USABLE_DISK_SHARE : 0
     return this.#diskCost(sink.journal.bytes) >= Math.max(costMax, disk.checkpointBytes)
   }
 

@@ -2,6 +2,7 @@
 
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
+import { AMPLE_HEADROOM, DiskLevel } from '../../base/disk-headroom.js'
 import type { Log } from '../../base/log.js'
 import type { Environment } from '../lmdb/environment.js'
 import { DATA_FILE } from '../lmdb/store-files.js'
@@ -12,9 +13,9 @@ import { DiskReserve } from './disk-reserve.js'
 import { SPARSE_BYTES_MIN, unallocatedBytes } from './holes.js'
 import { PendingOutput } from './pending-output.js'
 import { SpaceClaims } from './space-claims.js'
-import { allowingForHoles, clamp, defaultReserve, hardAllowance, headroomOf, judge } from './space-policy.js'
-import { AMPLE_VOLUME, softAllowance, volumeRoomOf, withoutHoles } from './space-policy.js'
-import type { Allowance, Headroom, Limit, StoreUsage, Verdict, VolumeRoom } from './space-policy.js'
+import { allowingForHoles, clamp, defaultReserve, hardAllowance, judge, levelOf } from './space-policy.js'
+import { softAllowance, usableBytesOf, volumeLevelOf, withoutHoles } from './space-policy.js'
+import type { Allowance, Limit, StoreUsage, Verdict } from './space-policy.js'
 import { volumeOf } from './volume.js'
 
 const MIB = 1 << 20
@@ -69,8 +70,7 @@ export class DiskSpace {
   readonly output = new PendingOutput()
   /** Why writes that add data are refused, as an error reply. */
   fault: string | undefined = undefined
-  headroom: Headroom = headroomOf(false, [])
-  volumeRoom: VolumeRoom = AMPLE_VOLUME
+  headroom = AMPLE_HEADROOM
   /** Changes that should start a checkpoint, as counted by checkpointCost(). */
   checkpointBytes = Infinity
   /** The checkpoint thread has a transaction open. */
@@ -163,7 +163,7 @@ export class DiskSpace {
     const { diskReserveBytes } = this.#figures
     const uncheckedBytes = diskReserveBytes * UNCHECKED_SHARE
     const openBytes = this.#parts.sink.opened?.openBytes ?? 0
-    if (openBytes === 0 && this.volumeRoom.depleted) return false
+    if (openBytes === 0 && this.headroom.volumeLevel >= DiskLevel.Spent) return false
     if (openBytes + bytes + outputBytes <= uncheckedBytes) return true
     if (outputBytes > Math.max(this.#journalBytesMax, 0) + diskReserveBytes) return false
     // A loop ends right at the limit, so its writes count twice: their pages can be much larger than their records.
@@ -274,7 +274,7 @@ export class DiskSpace {
   figures(): Record<string, number> {
     return {
       diskFull: this.fault === undefined ? 0 : 1,
-      diskReserveExhausted: this.headroom.exhausted ? 1 : 0,
+      diskReserveExhausted: this.headroom.level >= DiskLevel.Exhausted ? 1 : 0,
       diskUsedBytes: this.#usedBytes + (this.#parts.sink.opened?.bytes ?? 0),
       ...this.#figures,
       diskReserveFileBytes: this.reserve.bytes,
@@ -364,8 +364,13 @@ export class DiskSpace {
     else this.#setFull(`The last checkpoint failed (${this.#writeFailure})`)
     if (!this.#isMeasured) this.#forgetOverrun()
     this.#isMeasured = true
-    this.headroom = headroomOf(this.fault !== undefined, this.#allowances(view))
-    this.volumeRoom = volumeRoomOf(this.#withOwnedReserve(view.limit), view.store, this.#writeFailure !== undefined)
+    const allowances = this.#allowances(view)
+    this.headroom = {
+      level: levelOf(this.fault !== undefined, allowances),
+      volumeLevel: volumeLevelOf(this.#withOwnedReserve(view.limit), view.store, this.#writeFailure !== undefined),
+      roomBytes: Math.max(Math.min(...allowances.map(one => one.roomBytes)), 0),
+      usableBytes: usableBytesOf(view.limit, view.store),
+    }
     this.#figures = {
       diskFreeBytes: freeBytes,
       diskAvailableBytes: this.fault === undefined ? tightest.availableBytes : 0,

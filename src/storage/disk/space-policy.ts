@@ -1,6 +1,8 @@
 // The arithmetic of the disk reserve: what a store may still accept under one limit on its size.
 // docs/operations/memory-and-disk.md#a-full-disk explains the thresholds.
 
+import { DiskLevel } from '../../base/disk-headroom.js'
+
 const KIB = 1 << 10
 const MIB = 1 << 20
 const RESERVE_SHARE = 1 / 8
@@ -98,16 +100,6 @@ export function allowingForHoles<L extends Limit>(
   return holeBytes === 0 || (ifFilled > 0 && ifFilled >= ifNot) ? filled : roomOnly
 }
 
-/** What is left for consumers once producers are refused. Each state includes those before it. */
-export interface Headroom {
-  readonly full: boolean
-  readonly exhausted: boolean
-  readonly overdrawn: boolean
-  readonly spent: boolean
-  /** Until it is exhausted. */
-  readonly roomBytes: number
-}
-
 /** Consumers have `roomBytes` until the reserve is exhausted, and then two margins. */
 export interface Allowance {
   readonly roomBytes: number
@@ -131,36 +123,26 @@ export function softAllowance(unusedBytes: number, reserveBytes: number): Allowa
   return { roomBytes: unusedBytes, overdraftBytes: reserveBytes / 2, lastBytes: reserveBytes }
 }
 
-export function headroomOf(full: boolean, allowances: readonly Allowance[]): Headroom {
+/** @param allowances one for each limit */
+export function levelOf(isFull: boolean, allowances: readonly Allowance[]): DiskLevel {
   const isBeyond = (margin: (one: Allowance) => number): boolean =>
-    full && allowances.some(one => one.roomBytes + margin(one) < 0)
-  return {
-    full,
-    exhausted: isBeyond(() => 0),
-    overdrawn: isBeyond(one => one.overdraftBytes),
-    spent: isBeyond(one => one.overdraftBytes + one.lastBytes),
-    roomBytes: Math.max(Math.min(...allowances.map(one => one.roomBytes)), 0),
-  }
+    allowances.some(one => one.roomBytes + margin(one) < 0)
+  if (!isFull) return DiskLevel.Ample
+  if (isBeyond(one => one.overdraftBytes + one.lastBytes)) return DiskLevel.Spent
+  if (isBeyond(one => one.overdraftBytes)) return DiskLevel.Overdrawn
+  return isBeyond(() => 0) ? DiskLevel.Exhausted : DiskLevel.Full
 }
 
-/** What is left of the file system. Unlike a quota it cannot be exceeded, so its end is kept for freeing space. */
-export interface VolumeRoom {
-  /** What a checkpoint can count on. Free pages may be too scattered or too recent, so only a part of them counts. */
-  readonly usableBytes: number
-  readonly overdrawn: boolean
-  /** Further growth could leave no room for the checkpoint that stores a deletion. */
-  readonly depleted: boolean
-  /** Checkpoints fail for lack of space, and the journal has little room left. It includes `depleted`. */
-  readonly stalled: boolean
+/** Free pages may be too scattered or too recent for a checkpoint, so only a part of them counts. */
+export function usableBytesOf({ roomBytes }: Limit, store: StoreUsage): number {
+  return roomBytes + store.freeBytes / 4
 }
 
-export const AMPLE_VOLUME: VolumeRoom = { usableBytes: Infinity, overdrawn: false, depleted: false, stalled: false }
-
-export function volumeRoomOf({ roomBytes, reserveBytes }: Limit, store: StoreUsage, isFailing: boolean): VolumeRoom {
-  const usableBytes = roomBytes + store.freeBytes / 4
-  const stalled = isFailing && roomBytes < reserveBytes / 4
-  const isBelow = (share: number): boolean => stalled || usableBytes < reserveBytes * share
-  return { usableBytes, overdrawn: isBelow(3 / 8), depleted: isBelow(1 / 4), stalled }
+export function volumeLevelOf(limit: Limit, store: StoreUsage, isFailing: boolean): DiskLevel {
+  const eighth = limit.reserveBytes / 8
+  if (isFailing && limit.roomBytes < 2 * eighth) return DiskLevel.Stalled
+  if (usableBytesOf(limit, store) < 2 * eighth) return DiskLevel.Spent
+  return usableBytesOf(limit, store) < 3 * eighth ? DiskLevel.Overdrawn : DiskLevel.Ample
 }
 
 export function clamp(value: number, min: number, max: number): number {

@@ -3,6 +3,7 @@
 
 import { cpSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { DiskLevel } from '../../../src/base/disk-headroom.js'
 import { findingText } from '../../../src/integrity/finding-text.js'
 import { checkDirectory } from '../../../src/cli/admin/directory-check.js'
 import type { ConfigValues } from '../../../src/config/config-options.js'
@@ -172,7 +173,7 @@ export class Simulation {
   async #fillDisk(): Promise<void> {
     const servers = [this.#subject, this.#reference]
     await this.#exchange([['CONFIG', 'SET', 'max-disk-bytes', '1', 'disk-reserve-bytes', String(RESERVE_BYTES)]], false)
-    while (servers.some(({ server }) => server.durability.headroom?.overdrawn !== true)) {
+    while (servers.some(({ server }) => server.durability.headroom!.level < DiskLevel.Overdrawn)) {
       const noise = Array.from({ length: RESERVE_BYTES / 8 }, () => this.#rng.below(2 ** 30).toString(36)).join('')
       await this.#exchange([['EVAL', FILL_SCRIPT, '1', 'filler', noise]], false)
       let running = servers.length

@@ -3,6 +3,7 @@
 import { createCipheriv } from 'node:crypto'
 import t from 'tap'
 import type { Test } from 'tap'
+import { DiskLevel } from '../../../src/base/disk-headroom.js'
 import { SLOW } from '../../support/slow.js'
 import { until } from '../replication/harness.js'
 import { TimerFixture } from './timer-fixture.js'
@@ -29,7 +30,7 @@ class FullQueue {
     const { f } = queue
     await f.run('XGROUP CREATE s g 0 MKSTREAM; XCFGSET s MAXLEN 0')
     if (policy !== '') await f.run(`XCFGSET s GROUP g ${policy}`)
-    while (!(await queue.settled()).full) {
+    while ((await queue.settled()) < DiskLevel.Full) {
       const lines = Array.from({ length: 100 }, (_, i) => {
         return `${add.replace('#', String(i))} ${noise.update(Buffer.alloc(240)).toString('base64')}`
       })
@@ -39,17 +40,17 @@ class FullQueue {
     return queue
   }
 
-  /** The state of the disk after a checkpoint. */
+  /** The level of the disk after a checkpoint. */
   async settled() {
     const { durability } = this.f.server
     await durability.checkpoint()
-    return durability.headroom!
+    return durability.headroom!.level
   }
 
   /** Uses up the reserve with a key that no worker frees. */
-  async overfill(state: 'exhausted' | 'overdrawn'): Promise<void> {
+  async overfill(level: DiskLevel): Promise<void> {
     const script = "#!lua flags=allow-oom\nreturn redis.call('RPUSH', KEYS[1], ARGV[1])"
-    while (!(await this.settled())[state])
+    while ((await this.settled()) < level)
       await this.f.client.eval(script, 1, 'filler', noise.update(Buffer.alloc(16_000)))
   }
 
@@ -77,7 +78,7 @@ class FullQueue {
   async drains(key = 's'): Promise<void> {
     const { t, f } = this
     t.equal(await this.work(ids => f.client.xack(key, 'g', ...ids), 1000, key), this.count, 'every entry is delivered')
-    t.same([await f.run('XLEN s'), (await this.settled()).full], [0, false], 'and its space is free')
+    t.same([await f.run('XLEN s'), await this.settled()], [0, DiskLevel.Ample], 'and its space is free')
   }
 
   nack(mode: string): Promise<number> {
@@ -87,7 +88,7 @@ class FullQueue {
 
 t.test('scheduled entries', SLOW, async t => {
   const queue = await FullQueue.fill(t, '', 'XSCHEDULE s IN 500 v')
-  await queue.overfill('overdrawn')
+  await queue.overfill(DiskLevel.Overdrawn)
   await queue.drains()
 })
 
@@ -96,13 +97,13 @@ t.test('scheduled entries pass the repeating ones, which wait for space', SLOW, 
   await f.run('XSCHEDULE small NAME a EVERY 100 n a; XSCHEDULE small IN 200 n once')
   await f.repeat(300, 'XSCHEDULE s NAME # EVERY 400 n #')
   const queue = await FullQueue.fill(t, '', 'XSCHEDULE s IN 500 v', f)
-  await queue.overfill('overdrawn')
+  await queue.overfill(DiskLevel.Overdrawn)
   f.pass(500)
   const added = await f.contents('s')
   t.ok(added.length > 0 && added.split(' ').every(value => value.length > 300), 'only entries that do not repeat')
   t.equal(await f.contents('small'), 'once')
   await f.run('DEL filler; DEL s')
-  await until('there is space', async () => !(await queue.settled()).full)
+  await until('there is space', async () => (await queue.settled()) === DiskLevel.Ample)
   f.pass(1000)
   t.equal(await f.contents('small'), 'once a')
 })
@@ -110,7 +111,7 @@ t.test('scheduled entries pass the repeating ones, which wait for space', SLOW, 
 t.test('scheduled entries with idempotent IDs, which are forgotten', SLOW, async t => {
   const f = await TimerFixture.start(t, LIMITS)
   await f.run('XSCHEDULE s IN 0 n 1; XCFGSET s IDMP-DURATION 1; XUNSCHEDULE s 1800000000000-1')
-  for (let batch = 0; f.server.durability.headroom?.full !== true; batch++) {
+  for (let batch = 0; f.server.durability.headroom!.level < DiskLevel.Full; batch++) {
     const lines = Array.from({ length: 500 }, (_, i) => `XSCHEDULE s IDMP p ${batch}-${i} IN 0 n 1`)
     await Promise.allSettled(lines.map(line => f.run(line)))
     await f.run('XTRIM s MAXLEN 0')
@@ -126,7 +127,7 @@ t.test('scheduled entries with idempotent IDs, which are forgotten', SLOW, async
 
 t.test('an overdrawn reserve takes a window of cancellations, and the queue still drains', SLOW, async t => {
   const queue = await FullQueue.fill(t, 'ACKWAIT 500')
-  await queue.overfill('overdrawn')
+  await queue.overfill(DiskLevel.Overdrawn)
   const ids = (await queue.f.client.xrange('s', '-', '+', 'COUNT', 258)).slice(1).map(([id]) => id)
   const cancel = (some: string[]) => queue.f.run(`XCANCEL s g IDS ${some.length} ${some.join(' ')}`)
   await t.rejects(cancel(ids), /MISCONF/)
@@ -137,7 +138,7 @@ t.test('an overdrawn reserve takes a window of cancellations, and the queue stil
 
 t.test('an owner extends and fails its deliveries on an overdrawn reserve', SLOW, async t => {
   const queue = await FullQueue.fill(t, 'ACKWAIT 500')
-  await queue.overfill('overdrawn')
+  await queue.overfill(DiskLevel.Overdrawn)
   const [id] = await queue.read('worker', 's', 1)
   t.same(await queue.f.run(`XEXTEND s g worker IDS 1 ${id}`), [1])
   t.equal(await queue.f.run(`XNACK s g FAIL IDS 1 ${id} OWNER worker`), 1)
@@ -146,7 +147,7 @@ t.test('an owner extends and fails its deliveries on an overdrawn reserve', SLOW
 
 t.test('an ORDERBY backlog', SLOW, async t => {
   const queue = await FullQueue.fill(t, 'ORDERBY k', 'XADD s * k user-# v')
-  await queue.overfill('exhausted')
+  await queue.overfill(DiskLevel.Exhausted)
   await queue.read('worker')
   t.hasStrict(await queue.f.config('s GROUP g'), { 'in-flight': 100, 'lookahead-used': 0 })
   await queue.read('worker')
@@ -158,14 +159,14 @@ t.test('an ORDERBY backlog', SLOW, async t => {
 for (const policy of ['FAIRBY k MAXPENDINGPER 2 RATEPER 5 1000', 'PRIORITYBY k ORDERBY k']) {
   t.test(`an indexed backlog: ${policy}`, SLOW, async t => {
     const queue = await FullQueue.fill(t, policy, 'XADD s * k user-# v')
-    await queue.overfill('overdrawn')
+    await queue.overfill(DiskLevel.Overdrawn)
     await queue.drains()
   })
 }
 
 t.test('an index that begins on a full disk holds a window', SLOW, async t => {
   const queue = await FullQueue.fill(t, '', 'XADD s * k user-# v')
-  await queue.overfill('overdrawn')
+  await queue.overfill(DiskLevel.Overdrawn)
   await queue.f.run('XCFGSET s GROUP g FAIRBY k')
   queue.f.pass(1000)
   t.hasStrict(await queue.f.config('s GROUP g'), { indexed: 256 })
@@ -176,7 +177,7 @@ t.test('retries wait on an overdrawn reserve; a restart grants no other, and the
   const [primary, replica] = await Promise.all([0, 1].map(() => TimerFixture.start(t, LIMITS)))
   await replica.run(`REPLICAOF 127.0.0.1 ${primary.server.tcpPort}`)
   const queue = await FullQueue.fill(t, 'BACKOFF 500 500', undefined, primary)
-  await queue.overfill('overdrawn')
+  await queue.overfill(DiskLevel.Overdrawn)
   t.equal(await queue.nack('FAIL'), 256, 'first deliveries stop')
   await t.rejects(primary.run('XGROUP CREATE s g 0'), /BUSYGROUP/, 'a worker can start')
   await t.rejects(primary.run('XGROUP CREATE s h 0'), /MISCONF/)
@@ -191,7 +192,7 @@ for (const policy of ['ACKWAIT 500 BACKOFF 200 200', 'CONSUMERTTL 500']) {
   t.test(`a crashed worker has taken all that it could, and then comes ${policy}`, SLOW, async t => {
     const queue = await FullQueue.fill(t, '')
     t.equal((await queue.read('crashed', 's', 1000)).length, 1000)
-    await queue.overfill('exhausted')
+    await queue.overfill(DiskLevel.Exhausted)
     await t.rejects(queue.read('crashed'), /MISCONF .*acknowledge pending entries/)
     t.equal((await queue.read('other')).length, 256)
     await queue.f.run(`XCFGSET s GROUP g ${policy}`)
@@ -205,7 +206,7 @@ t.test('dead letters wait for the consumers of their stream', SLOW, async t => {
   const queue = await FullQueue.fill(t, 'DEADLETTER dead')
   const { f } = queue
   await f.run('XGROUP CREATE dead g 0 MKSTREAM; XCFGSET dead MAXLEN 0')
-  await queue.overfill('overdrawn')
+  await queue.overfill(DiskLevel.Overdrawn)
   let letters = 0
   for (let before = -1; letters > before;) {
     before = letters
@@ -218,7 +219,7 @@ t.test('dead letters wait for the consumers of their stream', SLOW, async t => {
 t.test('new consumer names do not grow the disk without end', SLOW, async t => {
   const queue = await FullQueue.fill(t, 'MAXPENDING 1')
   const { f } = queue
-  await queue.overfill('overdrawn')
+  await queue.overfill(DiskLevel.Overdrawn)
   await f.repeat(256, 'XREADGROUP GROUP g pod-# STREAMS s >')
   for (const line of [
     'XREADGROUP GROUP g new STREAMS s >',

@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
+import { DiskLevel } from '../../../src/base/disk-headroom.js'
 import { checkTool } from '../../../src/cli/admin/check.js'
 import { dumpStreamTool } from '../../../src/cli/admin/stream-dump.js'
 import { loadStreamTool } from '../../../src/cli/admin/stream-load.js'
@@ -95,9 +96,9 @@ for (const stepMs of [YEAR_MS, -YEAR_MS]) {
 t.test('a full disk refuses new jobs, and the queue drains at the cost of large results', SLOW, async t => {
   const limits = { maxDiskBytes: 1 << 20, diskReserveBytes: 128 << 10, shutdownTimeout: 0 }
   const { f, read, get, info } = await jobRig(t, '', limits)
-  const settled = () => f.server.durability.checkpoint().then(() => f.server.durability.headroom!)
+  const settled = () => f.server.durability.checkpoint().then(() => f.server.durability.headroom!.level)
   const added: string[] = []
-  for (let i = 0; !(await settled()).full; i += 50) {
+  for (let i = 0; (await settled()) < DiskLevel.Full; i += 50) {
     const ids = Array.from({ length: 50 }, (_, k) => `j${i + k}`)
     await Promise.allSettled(
       ids.map(id => f.run(`XJOBADD s 0 job ${id} v ${noise(id, 500)}`).then(() => added.push(id))),

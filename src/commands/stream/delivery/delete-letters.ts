@@ -60,7 +60,7 @@ function deleteLetters(ctx: CommandContext, { key, name, letterIds }: Deletion):
 export const xdelletters = defineCommand<Deletion>({
   name: 'xdelletters',
   arity: -6,
-  flags: Flag.Write,
+  flags: Flag.Write | Flag.Frees,
   categories: ['stream'],
   keys: keysAt(['RW', 'update'], 1),
   group: 'stream',

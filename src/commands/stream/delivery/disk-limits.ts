@@ -1,6 +1,7 @@
 // How much delivery state consumers may store when disk space is short. Work that frees space, or that needs none,
 // always runs. Work that needs some shrinks to a window, so every queue drains. See docs/operations/memory-and-disk.md.
 
+import { AMPLE_HEADROOM, DiskLevel, type Headroom } from '../../../base/disk-headroom.js'
 import { ReplyError } from '../../../base/errors.js'
 import { JOB_CLAIM_BYTES } from '../../../types/stream/jobs/job-records.js'
 import { jobsOfGroup } from '../../../types/stream/jobs/job-status.js'
@@ -8,7 +9,6 @@ import { Queue } from '../../../types/stream/scheduler/hold.js'
 import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
 import type { StreamGroup, Pending, Stream } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
-import type { DiskHeadroom } from '../../table/server.js'
 import type { ReadOptions } from '../stream-read-options.js'
 
 /** The entries that may be under way however little space is left. */
@@ -21,10 +21,8 @@ const NEW_CONSUMER_INTERVAL_MS = 1000
 /** Nothing announces free space, so work that waits for it polls. */
 export const SPACE_POLL_MS = 100
 
-const AMPLE: DiskHeadroom = { full: false, exhausted: false, overdrawn: false, spent: false, roomBytes: Infinity }
-
-function headroomOf(ctx: CommandContext): DiskHeadroom {
-  return ctx.replaying ? AMPLE : (ctx.server.durability?.headroom ?? AMPLE)
+function headroomOf(ctx: CommandContext): Headroom {
+  return ctx.replaying ? AMPLE_HEADROOM : (ctx.server.durability?.headroom ?? AMPLE_HEADROOM)
 }
 
 function refusal(advice: string): ReplyError {
@@ -33,17 +31,17 @@ function refusal(advice: string): ReplyError {
 
 /** Whether one consumer may get an entry that another may not. */
 export function limitsConsumers(ctx: CommandContext): boolean {
-  return headroomOf(ctx).full
+  return headroomOf(ctx).level >= DiskLevel.Full
 }
 
 /** Whether a read may be refused for lack of space. */
 export function isOverdrawn(ctx: CommandContext): boolean {
-  return headroomOf(ctx).overdrawn
+  return headroomOf(ctx).level >= DiskLevel.Overdrawn
 }
 
 /** Whether the file system has room only for freeing space. */
 export function isDepleted(ctx: CommandContext): boolean {
-  return !ctx.replaying && ctx.server.durability?.volumeRoom?.depleted === true
+  return headroomOf(ctx).volumeLevel >= DiskLevel.Spent
 }
 
 /** Whether a job's ended record may take more space than retention frees with its entry. */
@@ -57,11 +55,11 @@ function growsByDraining(group: StreamGroup): boolean {
 
 /** How many entries a read may make pending. */
 export function newEntriesMax(ctx: CommandContext, group: StreamGroup, options: ReadOptions): number {
-  const { full, overdrawn, roomBytes } = headroomOf(ctx)
+  const { level, roomBytes } = headroomOf(ctx)
   if (options.noAck) return Infinity
   if (isDepleted(ctx) && growsByDraining(group)) return 0
-  if (overdrawn) return Math.max(WINDOW - group.pendingCount, 0)
-  if (!full) return Math.max(Math.floor(roomBytes / PENDING_BYTES), WINDOW)
+  if (level >= DiskLevel.Overdrawn) return Math.max(WINDOW - group.pendingCount, 0)
+  if (level < DiskLevel.Full) return Math.max(Math.floor(roomBytes / PENDING_BYTES), WINDOW)
   // Under a policy, each delivery in flight needs room to fail.
   const inFlight = group.pendingCount - group.releasedCount
   const fitting = group.delivery === undefined ? roomBytes / PENDING_BYTES : roomBytes / HELD_BYTES - inFlight
@@ -70,13 +68,13 @@ export function newEntriesMax(ctx: CommandContext, group: StreamGroup, options: 
 
 /** How many entries may wait behind busy ORDERBY values, or in an index; Infinity unless the disk is full. */
 export function lookAheadMax(ctx: CommandContext): number {
-  const { full, roomBytes } = headroomOf(ctx)
-  return full ? Math.max(Math.floor(roomBytes / HELD_BYTES), WINDOW) : Infinity
+  const { level, roomBytes } = headroomOf(ctx)
+  return level >= DiskLevel.Full ? Math.max(Math.floor(roomBytes / HELD_BYTES), WINDOW) : Infinity
 }
 
 /** Milliseconds until a blocked reader under a policy should see whether there is more room; Infinity for never. */
 export function nextRoomMs(ctx: CommandContext, group: StreamGroup): number {
-  return headroomOf(ctx).full && group.hasNew() ? SPACE_POLL_MS : Infinity
+  return limitsConsumers(ctx) && group.hasNew() ? SPACE_POLL_MS : Infinity
 }
 
 /**
@@ -91,7 +89,7 @@ export function requireNothingWithheld(ctx: CommandContext, group: StreamGroup, 
 
 /** Before a command changes anything that may create the consumer. @throws ReplyError */
 export function requireConsumerRoom(ctx: CommandContext, group: StreamGroup, name: string): void {
-  if (!headroomOf(ctx).overdrawn || group.consumerCount < WINDOW || group.consumer(name) !== undefined) return
+  if (!isOverdrawn(ctx) || group.consumerCount < WINDOW || group.consumer(name) !== undefined) return
   if (Math.abs(ctx.nowMs - group.consumerCreatedMs) < NEW_CONSUMER_INTERVAL_MS) {
     throw refusal('the group takes one new consumer a second')
   }
@@ -99,19 +97,19 @@ export function requireConsumerRoom(ctx: CommandContext, group: StreamGroup, nam
 
 /** Transactions and scripts are judged before they begin. @throws ReplyError */
 export function requireGroupRoom(ctx: CommandContext): void {
-  if (ctx.mayBlock && headroomOf(ctx).overdrawn) throw refusal('acknowledge, trim or delete before creating a group')
+  if (ctx.mayBlock && isOverdrawn(ctx)) throw refusal('acknowledge, trim or delete before creating a group')
 }
 
 /** Before XNACK makes a policy hold `rows`. @throws ReplyError */
 export function requireNackRoom(ctx: CommandContext, rows: () => (Pending | undefined)[]): void {
-  if (headroomOf(ctx).spent && rows().some(row => (row?.owner?.pendingCount ?? Infinity) > WINDOW)) {
+  if (headroomOf(ctx).level >= DiskLevel.Spent && rows().some(row => (row?.owner?.pendingCount ?? Infinity) > WINDOW)) {
     throw refusal(`a consumer with more than ${WINDOW} pending entries can only acknowledge them`)
   }
 }
 
 /** Checks for disk space before XCANCEL stores the IDs of `skipped()` unread entries. @throws ReplyError */
 export function requireSkipRoom(ctx: CommandContext, group: StreamGroup, skipped: () => number): void {
-  const added = headroomOf(ctx).overdrawn ? skipped() : 0
+  const added = isOverdrawn(ctx) ? skipped() : 0
   if (added > 0 && added + (group.delivery?.scheduler.skips.count ?? 0) > WINDOW) {
     throw refusal(`a group can remember only ${WINDOW} cancelled entries that it has not read; delete them instead`)
   }
@@ -128,12 +126,11 @@ export function failuresThatFit(
   rows: Pending[],
   retryAtMs: (row: Pending) => number,
 ): Pending[] {
-  const { exhausted, overdrawn } = headroomOf(ctx)
-  if (!exhausted) return rows
+  if (headroomOf(ctx).level < DiskLevel.Exhausted) return rows
   const { scheduler } = delivery
   const isWanted = !scheduler.hasDueRetry(ctx.nowMs)
   const end = rows.findIndex(row => {
-    if (delivery.isExhausted(row)) return overdrawn && scheduler.length(Queue.Dead) >= WINDOW
+    if (delivery.isExhausted(row)) return isOverdrawn(ctx) && scheduler.length(Queue.Dead) >= WINDOW
     return scheduler.retryCount >= WINDOW && !(isWanted && retryAtMs(row) <= ctx.nowMs)
   })
   return end < 0 ? rows : rows.slice(0, end)
@@ -157,7 +154,7 @@ export function movesThatFit<T>(ctx: CommandContext, items: readonly T[], bytesO
 export function letterRefusal(ctx: CommandContext, target: Stream | undefined, bytes: number): string | undefined {
   const { durability } = ctx.server
   const isShort = target === undefined || (target.length < WINDOW && target.entryBytes < WINDOW_BYTES)
-  const { exhausted, roomBytes } = headroomOf(ctx)
-  const lacksRoom = exhausted || roomBytes < (durability.claims?.bytes ?? 0)
+  const { level, roomBytes } = headroomOf(ctx)
+  const lacksRoom = level >= DiskLevel.Exhausted || roomBytes < (durability.claims?.bytes ?? 0)
   return lacksRoom && !isShort ? durability.growthRefusal?.(bytes) : durability.moveRefusal?.(bytes)
 }

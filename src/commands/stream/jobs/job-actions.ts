@@ -181,7 +181,7 @@ export const xjobremove = defineCommand<Action>({
   ...JOB_COMMAND,
   name: 'xjobremove',
   arity: -3,
-  flags: Flag.Write,
+  flags: Flag.Write | Flag.Frees,
   keys: keysAt(['RW', 'access', 'delete'], 1),
   summary: 'Deletes jobs with their records, data and letters, by their IDs or by a filter. Open jobs are cancelled.',
   complexity: 'O(log N) per job',

@@ -80,7 +80,7 @@ export const xjobset = defineCommand({
   ...JOB_COMMAND,
   name: 'xjobset',
   arity: -3,
-  flags: Flag.Write | Flag.Fast,
+  flags: Flag.Write | Flag.Fast | Flag.Frees,
   keys: keysAt(['RW', 'update'], 1),
   summary: 'Makes a stream keep a record of each new job that has an ID in a field. NONE deletes all records.',
   complexity: 'O(1)',

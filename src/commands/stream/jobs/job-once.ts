@@ -1,7 +1,9 @@
 // The option ONCE of the commands that change a queue: a copy of a request only gets the first reply, whether it is a
 // resend or has been delayed on its way.
 
+import { DiskLevel } from '../../../base/disk-headroom.js'
 import { ReplyError } from '../../../base/errors.js'
+import { diskReaches } from '../../shared/room.js'
 import type { CommandContext } from '../../table/context.js'
 import { isDepleted } from '../delivery/disk-limits.js'
 import { streamToWrite } from '../stream-arguments.js'
@@ -21,7 +23,7 @@ export type Result = [count: number, rest: string]
 
 /** A receipt that comes with no change must not use up the space that consumers need to drain their queues. */
 function hasSpareRoom(ctx: CommandContext): boolean {
-  return ctx.server.durability.headroom?.overdrawn !== true && !isDepleted(ctx)
+  return !diskReaches(ctx.server, DiskLevel.Overdrawn) && !isDepleted(ctx)
 }
 
 function keepReceipt(ctx: CommandContext, target: JobStream, key: string, reply: string): void {

@@ -27,7 +27,7 @@ export const xjobdone = defineCommand({
   ...JOB_COMMAND,
   name: 'xjobdone',
   arity: -6,
-  flags: Flag.Write | Flag.Fast,
+  flags: Flag.Write | Flag.Fast | Flag.Frees,
   keys: keysAt(['RW', 'update'], 1),
   summary: 'Acknowledges entries as XACK does, and stores the result and the last progress in their job records.',
   complexity: 'O(log N) per ID',

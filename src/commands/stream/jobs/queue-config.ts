@@ -2,6 +2,7 @@
 // as the commands that would make the same changes, so a set-up that changes nothing writes nothing.
 
 import { assert } from '../../../base/assert.js'
+import { DiskLevel } from '../../../base/disk-headroom.js'
 import { ReplyError } from '../../../base/errors.js'
 import { formatId } from '../../../base/stream-id.js'
 import { KEY_BYTES_MAX } from '../../../keyspace/key-directory.js'
@@ -10,7 +11,7 @@ import { jobsOf } from '../../../types/stream/jobs/job-status.js'
 import { letterTargetOf } from '../../../types/stream/prefix/resolve.js'
 import type { StreamValue } from '../../../types/stream/stream-value.js'
 import { requireKeyAccess } from '../../acl/implied-access.js'
-import { requireDiskRoom, requireMemoryRoom } from '../../shared/room.js'
+import { diskReaches, requireDiskRoom, requireMemoryRoom } from '../../shared/room.js'
 import type { CommandContext } from '../../table/context.js'
 import { PolicyOutcome } from '../delivery/policy-outcome.js'
 import { setGroupConfig } from '../group-config.js'
@@ -91,7 +92,7 @@ function requireRights(ctx: CommandContext, key: string, { createsGroup, setsRec
 /** The limits are those of XGROUP CREATE, but full memory does not keep a queue from draining. @throws ReplyError */
 function requireRoom(ctx: CommandContext, key: string, stream: StreamValue | undefined): void {
   if (jobsOf(stream) === undefined) requireMemoryRoom(ctx)
-  if (ctx.server.durability.headroom?.overdrawn === true) requireDiskRoom(ctx)
+  if (diskReaches(ctx.server, DiskLevel.Overdrawn)) requireDiskRoom(ctx)
   if (stream === undefined && !ctx.keyspace.directoryMemory.hasRoomFor(KEY_BYTES_MAX + key.length)) {
     throw new ReplyError('OOM no memory is left for the stream')
   }

@@ -1,5 +1,6 @@
 // Decides which of one command's results, progress values and errors the disk has room for.
 
+import { AMPLE_HEADROOM, DiskLevel } from '../../../base/disk-headroom.js'
 import type { JobDraft } from '../../../types/stream/jobs/job-record.js'
 import type { CommandContext } from '../../table/context.js'
 import type { Durability } from '../../table/server.js'
@@ -25,8 +26,9 @@ export class TextRoom {
 
   constructor({ server: { durability } }: CommandContext) {
     this.#durability = durability
-    this.#usableBytes = durability?.volumeRoom?.usableBytes ?? Infinity
-    this.#shortBytes = durability?.volumeRoom?.overdrawn === true ? 0 : SHORT_TEXT_BYTES
+    const { usableBytes, volumeLevel } = durability?.headroom ?? AMPLE_HEADROOM
+    this.#usableBytes = usableBytes
+    this.#shortBytes = volumeLevel >= DiskLevel.Overdrawn ? 0 : SHORT_TEXT_BYTES
   }
 
   takes({ length }: string): boolean {
@@ -35,7 +37,7 @@ export class TextRoom {
 
   /** As takes(), for what no job's claim covers. */
   takesUnclaimed({ length }: Buffer): boolean {
-    return this.#durability?.headroom?.full !== true && this.#takes(length, false)
+    return (this.#durability?.headroom ?? AMPLE_HEADROOM).level < DiskLevel.Full && this.#takes(length, false)
   }
 
   #takes(length: number, isShort: boolean): boolean {

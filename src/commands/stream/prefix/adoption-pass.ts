@@ -1,8 +1,10 @@
 // The background's pass over the keys after a change of the prefix definitions.
 
+import { DiskLevel } from '../../../base/disk-headroom.js'
 import { unlessCorrupt } from '../../../base/errors.js'
 import type { Pass, PrefixSpace } from '../../../types/stream/prefix/prefix-space.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
+import { diskReaches } from '../../shared/room.js'
 import type { CommandContext } from '../../table/context.js'
 import type { Server } from '../../table/server.js'
 import { adoptStream, carryOut, nextPolicyOf, planAdoption, profileOf } from './adoption.js'
@@ -16,11 +18,7 @@ export const UPDATE_ARGUMENT = 'UPDATE'
 /** Whether adoptSome() has work that it may do. */
 export function mayAdopt(server: Server, space: PrefixSpace): boolean {
   if (!space.isAdopting || space.isStalled || space.awaitsOtherDatabases) return false
-  return !(space.needsRoom && isExhausted(server))
-}
-
-function isExhausted({ durability }: Server): boolean {
-  return durability?.headroom?.exhausted === true
+  return !(space.needsRoom && diskReaches(server, DiskLevel.Exhausted))
 }
 
 /**
@@ -79,7 +77,7 @@ function continuePass(ctx: CommandContext, space: PrefixSpace, max: number): voi
 function visit(ctx: CommandContext, pass: Pass, key: string): boolean {
   const adoption = planAdoption(ctx, ctx.db, key, [])
   if (adoption === undefined || mayStay(ctx, adoption)) return true
-  if (!isExhausted(ctx.server) || !needsRoom(adoption)) return carryOut(ctx, ctx.db, adoption)
+  if (!diskReaches(ctx.server, DiskLevel.Exhausted) || !needsRoom(adoption)) return carryOut(ctx, ctx.db, adoption)
   pass.lacksRoom = true
   return true
 }
@@ -101,7 +99,7 @@ function mayStay(ctx: CommandContext, { entry, profile, missing, origins }: Adop
 /** A corrupt stream is adopted after its repair. */
 function ifReadable(ctx: CommandContext, key: string, adopt: () => boolean): boolean {
   const packAndAdopt = (): boolean => {
-    if (ctx.db.mayChange(key) && !isExhausted(ctx.server)) ctx.db.pack(key)
+    if (ctx.db.mayChange(key) && !diskReaches(ctx.server, DiskLevel.Exhausted)) ctx.db.pack(key)
     return adopt()
   }
   return ctx.keyspace.rows.misses.blocking(() => unlessCorrupt(packAndAdopt, true))

@@ -93,7 +93,7 @@ class PrefixWait implements Wait {
 export const xreadprefix = defineCommand<PrefixRead>({
   name: 'xreadprefix',
   arity: -4,
-  flags: Flag.Write | Flag.Blocking,
+  flags: Flag.Write | Flag.Blocking | Flag.Delivers,
   categories: ['stream'],
   keys: [],
   prefix: 'R',
