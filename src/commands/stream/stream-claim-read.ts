@@ -2,6 +2,7 @@
 // Entries that were deleted from the stream are passed over (once: see types/stream/pel) and stay pending; XAUTOCLAIM
 // is there to clear them away, and to tell of them.
 
+import { buffersFit, UNCHECKED_BYTES } from '../../base/working-memory.js'
 import type { Reply } from '../../resp/reply.js'
 import { oneMore } from '../../types/stream/count.js'
 import { STORED_HEAD_BYTES } from '../../types/stream/delivery/entry-fields.js'
@@ -26,7 +27,7 @@ type Claimed = Claimable<WireSlice>
 export function claimable(
   group: StreamGroup,
   query: { nowMs: number; idleMsMin: number; max: number },
-  budget?: ReadBudget,
+  budget?: Pick<ReadBudget, 'takes'>,
 ): Claimed[] {
   const found: Claimed[] = []
   const { nowMs, idleMsMin, max } = query
@@ -37,6 +38,25 @@ export function claimable(
     if (found.length === max) break
   }
   return found
+}
+
+/** Admits entries for as long as memory has room for them and for their reply. */
+export class MemoryBudget {
+  /** Whether it has refused one. */
+  isFull = false
+  #bytes = 0
+  #checkedBytes = UNCHECKED_BYTES
+
+  constructor(private readonly budget: ReadBudget | undefined) {}
+
+  takes(bytes: number): boolean {
+    if (this.#bytes > this.#checkedBytes) {
+      this.#checkedBytes = this.#bytes + UNCHECKED_BYTES
+      this.isFull = !buffersFit(this.#checkedBytes)
+    }
+    this.#bytes += bytes
+    return !this.isFull && this.budget?.takes(bytes) !== false
+  }
 }
 
 /** Makes `consumer` the owner of what claimable() found. */

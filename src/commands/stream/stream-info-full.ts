@@ -15,7 +15,7 @@ import { requireItemsFit } from './steps.js'
 import { writeEntries } from './stream-arguments.js'
 import { factsOf, NEVER, writeProgress } from './stream-info-progress.js'
 import type { InfoFacts } from './stream-info-progress.js'
-import { entriesReply, isLong, mayBeLong } from './stream-read.js'
+import { entriesReply, isLong } from './stream-read.js'
 import { requireRangeFits } from './stream-reply-size.js'
 
 /** Groups, consumers and pending entries that are told of at once; more of them are told a piece at a time. */
@@ -58,7 +58,7 @@ export function writeInFull(
   for (const group of groups) if (group.consumerCount > LISTED_AT_ONCE) group.consumers()
   reply.latin1('entries')
   const range = { from: 0, to: Math.min(count, stream.length) }
-  if (mayBeLong(ctx, stream, count) && isLong(stream, range)) {
+  if (isLong(ctx, stream, ID_MIN, count)) {
     reply.array(range.to)
     rest.push(entriesReply(stream, range))
   } else {

@@ -3,7 +3,7 @@
 
 import type { BulkValue } from '../../base/bulk.js'
 import { CorruptionError, ReplyError, replyErrors } from '../../base/errors.js'
-import { compareIds, equalIds, formatId, getId, ID_MIN, isZeroId, putId } from '../../base/stream-id.js'
+import { compareIds, equalIds, formatId, getId, ID_MAX, ID_MIN, isZeroId, nextId, putId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { Request } from '../../resp/request.js'
 import { getCount, putCount } from '../../types/stream/count.js'
@@ -122,11 +122,11 @@ export function deliverInBatches(
 ): number {
   if (group instanceof PackedGroup) return group.deliverUnread(consumer, count, nowMs, noAck)
   if (noAck) return (group as ConsumerGroup).skip(count)
-  const { length, entryBytes } = group.stream
-  const batch = Math.min(DELIVERY_BATCH, Math.ceil((DELIVERY_BATCH_BYTES * (length + 1)) / (entryBytes + 1)))
   let done = 0
   while (done < count) {
-    const slices = group.deliver(consumer, Math.min(count - done, batch), nowMs, noAck)
+    const start = nextId(group.lastDeliveredId) ?? ID_MAX
+    const batch = group.stream.countFitting(start, Math.min(count - done, DELIVERY_BATCH), DELIVERY_BATCH_BYTES)
+    const slices = group.deliver(consumer, batch, nowMs, noAck)
     if (slices.length === 0) break
     for (const { entries } of slices) done += entries
   }

@@ -9,7 +9,7 @@ import {
   preloadClaims,
   preloadDelivery,
   preloadEntries,
-  preloadLimit,
+  preloadBytes,
   requestDelivery,
 } from '../../types/stream/preload.js'
 import type { PackedGroup } from '../../types/stream/packed/packed-group.js'
@@ -18,6 +18,7 @@ import type { Database } from '../../keyspace/keyspace.js'
 import { preloadHeld } from './delivery/policy-read.js'
 import type { FoundGroup } from './stream-arguments.js'
 import { claimable } from './stream-claim-read.js'
+import { ReadBudget } from './stream-read-budget.js'
 import { ID_NEW } from './stream-read-options.js'
 import type { ReadOptions } from './stream-read-options.js'
 
@@ -59,7 +60,8 @@ export function preloadRead(found: FoundGroup, id: StreamId, options: ReadOption
   const idleMsMin = options.claimIdleMs
   if (idleMsMin !== undefined) {
     if (stream.rows.misses.retrying) preloadEntriesOf(stream, group.oldestUnheld(nowMs - idleMsMin), count)
-    const claims = claimable(group, { nowMs, idleMsMin, max: preloadLimit(stream, Math.min(count, LISTED_MAX)) })
+    const max = Math.min(count, LISTED_MAX)
+    const claims = claimable(group, { nowMs, idleMsMin, max }, new ReadBudget(max, preloadBytes(stream.rows)))
     preloadClaims(group, claims, consumer)
     count -= claims.length
   }
@@ -68,7 +70,7 @@ export function preloadRead(found: FoundGroup, id: StreamId, options: ReadOption
   preloadDelivery(stream, group as ConsumerGroup, consumer as Consumer | undefined, { count, noAck: options.noAck })
 }
 
-/** COUNT, MAXCOUNT and MAXSIZE as a number of entries. */
+/** COUNT, MAXCOUNT and MAXSIZE as a number of entries. The mean entry will do, as preloading has its own limit. */
 function likelyCount(stream: StreamValue, { count, countMax = count, sizeMax }: ReadOptions): number {
   const fitting = sizeMax === undefined ? count : Math.ceil((sizeMax * stream.length) / (stream.entryBytes + 1)) + 1
   return Math.min(count, countMax, fitting)

@@ -37,25 +37,22 @@ export const xlen = defineCommand<string>({
   },
 })
 
-/** What a reverse range holds for each entry. */
-const SLICE_BYTES = 96
-
 /** Ranks of entries, [from, to). */
 export interface RankRange {
   readonly from: number
   readonly to: number
 }
 
-/** False for what is answered at once; true when the ranks must be looked at. */
-export function mayBeLong(ctx: CommandContext, stream: StreamValue, count: number): stream is Stream {
-  const { entryBytes } = stream
-  if (entryBytes <= LONG_REPLY_BYTES || count * (entryBytes / stream.length) <= LONG_REPLY_BYTES) return false
-  return ctx.mayStream && stream instanceof Stream
-}
-
-/** Judged by the mean entry: an exact sum would cost a pass over the descriptors. */
-export function isLong({ entryBytes, length }: StreamValue, { from, to }: RankRange): boolean {
-  return (to - from) * (entryBytes / length) > LONG_REPLY_BYTES
+/** Whether the first `count` entries from `start` on are sent as the client takes them. */
+export function isLong(
+  ctx: CommandContext,
+  stream: StreamValue,
+  start: StreamId,
+  count: number,
+  reverse = false,
+): stream is Stream {
+  if (stream.entryBytes <= LONG_REPLY_BYTES || !ctx.mayStream || !(stream instanceof Stream)) return false
+  return stream.bytesFrom(start, count, reverse) > LONG_REPLY_BYTES
 }
 
 /** Ranks of the first `count` entries of [start, end], of the last ones with `reverse`. */
@@ -114,14 +111,15 @@ export function replyRange(
   const borrowed = stream.borrowRange(start, end, count, reverse)
   if (Array.isArray(borrowed)) return writeEntries(ctx.reply, borrowed)
   if (borrowed !== undefined) return stream.rows.misses.suspend(borrowed)
-  if (mayBeLong(ctx, stream, count)) {
+  const first = reverse ? end : start
+  if (isLong(ctx, stream, first, count, reverse)) {
     const range = rangeOf(stream, start, end, count, reverse)
-    if (isLong(stream, range)) {
+    if (isLong(ctx, stream, first, range.to - range.from, reverse)) {
       ctx.reply.array(range.to - range.from)
       return ctx.stream(entriesReply(stream, range, reverse))
     }
   }
-  if (!ctx.mayStream) requireRangeFits(stream, start, end, count, reverse ? SLICE_BYTES : 0)
+  if (!ctx.mayStream) requireRangeFits(stream, start, end, count, reverse)
   writeEntries(ctx.reply, [...(reverse ? stream.rangeReverse(start, end, count) : stream.range(start, end, count))])
 }
 
@@ -322,9 +320,10 @@ export function longRead(
   count: number,
   replyOf = entriesReply,
 ): LongEntriesReply | undefined {
-  if (!mayBeLong(ctx, stream, count)) return undefined
-  const range = rangeOf(stream, nextId(after)!, ID_MAX, count, false)
-  return isLong(stream, range) ? new LongEntriesReply(key, stream, range, replyOf) : undefined
+  const start = nextId(after)!
+  if (!isLong(ctx, stream, start, count)) return undefined
+  const range = rangeOf(stream, start, ID_MAX, count, false)
+  return range.to > range.from ? new LongEntriesReply(key, stream, range, replyOf) : undefined
 }
 
 /** Waits for the first of its streams that gets an entry, and answers with that one. */

@@ -33,7 +33,15 @@ import { applyJobEvent, DONE } from './jobs/job-events.js'
 import { longNumberedReply, NumberedReply } from './numbered-reply.js'
 import { afterAcknowledgement } from './stream-acknowledged.js'
 import { listIds, pagedGroup, streamAt, streamIfAny, useConsumer, withRoom } from './stream-arguments.js'
-import { claim, claimable, DELIVERY_BYTES, DeliveriesReply, hasClaimable, nextClaimMs } from './stream-claim-read.js'
+import {
+  claim,
+  claimable,
+  DELIVERY_BYTES,
+  DeliveriesReply,
+  hasClaimable,
+  MemoryBudget,
+  nextClaimMs,
+} from './stream-claim-read.js'
 import { readHistory } from './stream-history.js'
 import { ClaimOutcome, deliverInBatches, journalDelivery, reserveOutcomes } from './stream-outcomes.js'
 import { openGroup, preloadRead, waitsForEntries } from './stream-preload.js'
@@ -176,12 +184,13 @@ function claimAndDeliver(
   budget: ReadBudget | undefined,
 ): DeliveriesReply {
   const query = { nowMs: ctx.nowMs, idleMsMin: options.claimIdleMs!, max: options.count }
-  const claimed = claimable(group, query, budget)
+  const memory = new MemoryBudget(budget)
+  const claimed = claimable(group, query, memory)
   const outcome = new ClaimOutcome(ctx, key, options, claimed.length)
   claim(group, consumer, claimed, ctx.nowMs, outcome)
   if (claimed.length > 0) consumer.setActive(ctx.nowMs)
   outcome.journal(ctx.nowMs, true)
-  let rest = Math.min(options.count - claimed.length, newEntriesMax(ctx, group, options))
+  let rest = memory.isFull ? 0 : Math.min(options.count - claimed.length, newEntriesMax(ctx, group, options))
   if (budget !== undefined) rest = upcoming(group, rest, budget, DELIVERY_BYTES)
   const fresh = rest > 0 ? group.deliver(consumer, rest, ctx.nowMs, options.noAck) : []
   const deliveries = new DeliveriesReply(key, claimed, fresh, ctx.nowMs)

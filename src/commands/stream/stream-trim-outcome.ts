@@ -84,7 +84,8 @@ function searchTrim(
   const limits = nodeLimits(ctx)
   const step = stepEntries(ctx)
   // A hole makes its page dirty, unless the entry fills that page.
-  const rewrittenBytes = Math.min(stream.entryBytes / (stream.length + 1), PAGE_SHARE_BYTES) + 1
+  const sample = Math.min(step, stream.length + 1)
+  const rewrittenBytes = Math.min(stream.bytesFrom(from, sample) / sample, PAGE_SHARE_BYTES) + 1
   if (step < Infinity)
     return trim.find(stream, limits, added, { from, seenMax: Math.min(step, Math.ceil(STEP_BYTES / rewrittenBytes)) })
   for (let seenMax = FIRST_SEEN_MAX; ; seenMax *= 2) {

@@ -9,7 +9,7 @@ import type { RowRef } from '../../storage/cache/page-misses.js'
 import { Requests } from '../../storage/cache/requests.js'
 import type { WirePage } from '../../storage/pages/wire-page.js'
 import { CACHED_ENTRY_BYTES } from './entries/entry-cache.js'
-import { hasChunks, mayBeCold, preloadEntries, preloadLimit } from './preload.js'
+import { hasChunks, mayBeCold, preloadBytes, preloadEntries, preloadLimit } from './preload.js'
 import { Horizon } from './scheduler/horizon.js'
 import { subQueueOf, tenantOf } from './scheduler/route.js'
 import { Section } from './scheduler/scheduler.js'
@@ -77,10 +77,13 @@ class TurnLoader {
 
   load(count: number, nextTurns: NextTurns): Turns {
     const { stream } = this
-    const reach = preloadLimit(stream, Math.min(count * READS_AHEAD, TURNS_AHEAD_MAX))
+    // The later turns are unknown yet, and reading ahead holds no entry, so the mean entry is good enough for them.
+    const fitting = Math.ceil((preloadBytes(stream.rows) * (stream.length + 1)) / (stream.entryBytes + 1))
+    const reach = Math.min(count * READS_AHEAD, TURNS_AHEAD_MAX, fitting)
     this.#openSubQueues()
     const turns = this.#find(count, reach, nextTurns)
-    const own = turns.taken.slice(0, preloadLimit(stream, turns.taken.length))
+    const ids = turns.taken.map(({ id }) => id)
+    const own = turns.taken.slice(0, preloadLimit(stream, ids))
     const miss = this.#loadUnread(sortedIds(own.filter(({ section }) => section === Section.Unread)))
     if (miss !== undefined && this.#turnsAhead <= count && reach > count) {
       this.#readAhead(sortedIds(this.#find(reach, reach, nextTurns).taken.slice(count)), reach)

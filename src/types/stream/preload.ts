@@ -41,10 +41,19 @@ export function hasChunks(stream: StreamValue): stream is PackedStream {
   return stream instanceof PackedStream && stream.hasChunks
 }
 
-/** How many of `count` entries are worth preloading. */
-export function preloadLimit({ rows, length, entryBytes }: StreamValue, count: number): number {
-  const bytes = Math.min(BYTES_MAX, rows.cache.bytesMax * CACHE_SHARE_MAX)
-  return entryBytes <= bytes ? count : Math.min(count, Math.ceil((bytes * length) / entryBytes))
+/** The bytes of entries that are worth preloading. */
+export function preloadBytes({ cache }: Rows): number {
+  return Math.min(BYTES_MAX, cache.bytesMax * CACHE_SHARE_MAX)
+}
+
+/** How many of these entries are worth preloading. */
+export function preloadLimit(stream: StreamValue, ids: readonly StreamId[]): number {
+  return stream.countFittingAmong(ids, preloadBytes(stream.rows))
+}
+
+/** How many of the `count` entries from `start` on are worth preloading. */
+function rangeLimit(stream: Stream, start: StreamId, count: number): number {
+  return stream.countFitting(start, count, preloadBytes(stream.rows))
 }
 
 /** If data are likely to be cold, calls `request` for each index, and waits once for all that is missing. */
@@ -66,7 +75,8 @@ export function requestAhead(rows: Rows, count: number, request: (i: number, req
 export function requestDelivery(stream: Stream, group: ConsumerGroup, count: number): PageMiss | undefined {
   const { lastDeliveredId } = group
   if (compareIds(stream.lastId, lastDeliveredId) <= 0) return undefined
-  const runs = stream.requestNext(nextId(lastDeliveredId)!, preloadLimit(stream, count))
+  const start = nextId(lastDeliveredId)!
+  const runs = stream.requestNext(start, rangeLimit(stream, start, count))
   return Array.isArray(runs) ? undefined : runs?.at(group)
 }
 
@@ -80,14 +90,14 @@ export function preloadDelivery(
   const { lastDeliveredId } = group
   if (compareIds(stream.lastId, lastDeliveredId) <= 0) return
   const start = nextId(lastDeliveredId)!
-  if (!stream.isCachedFrom(start) && stream.nextRuns(start, preloadLimit(stream, count)).length === 0) return
+  if (!stream.isCachedFrom(start) && stream.nextRuns(start, rangeLimit(stream, start, count)).length === 0) return
   // The group's read counters depend on these two.
   void stream.firstId
   if (compareIds(stream.maxDeletedId, start) >= 0) stream.countRange(start, stream.maxDeletedId)
   const lastPendingId = noAck || group.pendingCount === 0 ? undefined : group.lastPendingId()
   if (lastPendingId === undefined) return
   if (compareIds(lastPendingId, start) < 0) return preloadOwned(consumer, start)
-  const runs = stream.nextRuns(start, preloadLimit(stream, count))
+  const runs = stream.nextRuns(start, rangeLimit(stream, start, count))
   const ids = runs.flatMap(run => Array.from(run.singly(), entry => entry.firstId))
   preloadPending(group, ids, consumer)
 }
@@ -95,13 +105,13 @@ export function preloadDelivery(
 export function preloadEntries(stream: StreamValue, ids: readonly StreamId[]): void {
   if (hasChunks(stream)) return stream.rows.misses.gather(ids.length, i => preloadChunkOf(stream, ids[i]))
   if (!mayBeCold(stream)) return
-  stream.rows.misses.gather(preloadLimit(stream, ids.length), i => void stream.get(ids[i]))
+  stream.rows.misses.gather(preloadLimit(stream, ids), i => void stream.get(ids[i]))
 }
 
 /** As preloadEntries(), for a command that reads all of them, and so must meet a corrupt one before any change. */
 export function requireEntries(stream: StreamValue, ids: readonly StreamId[]): void {
   if (hasChunks(stream)) return stream.rows.misses.readFirst(ids.length, i => preloadChunkOf(stream, ids[i]))
-  if (mayBeCold(stream)) stream.rows.misses.readFirst(preloadLimit(stream, ids.length), i => void stream.get(ids[i]))
+  if (mayBeCold(stream)) stream.rows.misses.readFirst(preloadLimit(stream, ids), i => void stream.get(ids[i]))
 }
 
 /** Before a command asks only whether these entries exist. */
@@ -112,7 +122,7 @@ export function preloadExistence(stream: StreamValue, ids: readonly StreamId[]):
 
 /** For how many IDs that is worth it: only small entries are read. */
 function existenceLimit({ rows }: Stream): number {
-  return Math.min(BYTES_MAX, rows.cache.bytesMax * CACHE_SHARE_MAX) / SMALL_ENTRY_BYTES
+  return preloadBytes(rows) / SMALL_ENTRY_BYTES
 }
 
 function preloadChunkOf(stream: PackedStream, id: StreamId): void {
@@ -190,7 +200,7 @@ export function preloadDeletion(stream: StreamValue, ids: readonly StreamId[], p
   if (hasChunks(stream)) prepareRemoval(stream, ids)
   if (!mayBeCold(stream)) return
   const { misses } = stream.rows
-  misses.readFirst(preloadLimit(stream, ids.length), i => stream.preloadDelete(ids[i]))
+  misses.readFirst(preloadLimit(stream, ids), i => stream.preloadDelete(ids[i]))
   if (policy === 'drop') preloadReferences(stream, ids)
 }
 
@@ -211,7 +221,7 @@ function preloadReferences(stream: Stream, ids: readonly StreamId[]): void {
 /** Before the entries of [start, end] are read, up to `count` of them from either end. */
 export function preloadRange(stream: StreamValue, start: StreamId, end: StreamId, count: number): void {
   if (!mayBeCold(stream) && !hasChunks(stream)) return
-  const max = Math.min(Math.abs(count), Math.ceil((RANGE_BYTES_MAX * stream.length) / (stream.entryBytes + 1)))
+  const max = stream.countFitting(count < 0 ? end : start, Math.abs(count), RANGE_BYTES_MAX, count < 0)
   // A miss on the first page names the others too.
   const [first] = count < 0 ? stream.rangeReverse(start, end, max) : stream.range(start, end, max)
   void first

@@ -84,6 +84,12 @@ export interface StreamValue extends KeyValue, StreamCounters {
   idAtRank(rank: number): StreamId
   /** The fewest entries from the front that have `bytes` together. */
   countCovering(bytes: number): number
+  /** About the bytes of the first `max` entries from `start` on. Reads no entry. */
+  bytesFrom(start: StreamId, max: number, backwards?: boolean): number
+  /** Lowers `max` so that the entries from `start` on exceed `bytesMax` by about one entry at most. Reads no entry. */
+  countFitting(start: StreamId, max: number, bytesMax: number, backwards?: boolean): number
+  /** As countFitting(), for the entries with these IDs. */
+  countFittingAmong(ids: readonly StreamId[], bytesMax: number): number
   /** Number of entries in [start, end]. */
   countRange(start: StreamId, end: StreamId): number
   /** Number of entries above `id`. */

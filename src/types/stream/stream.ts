@@ -22,6 +22,7 @@ import { catchUp } from './groups/dropped-references.js'
 import type { WirePage } from '../../storage/pages/wire-page.js'
 import type { DeletionLog } from './entries/deletion-log.js'
 import type { EntryCache } from './entries/entry-cache.js'
+import type { ListSize } from './entries/entry-sizes.js'
 import type { EntryFinder } from './entries/entry-finder.js'
 import { fieldsOfEntry } from './entries/entry-run.js'
 import type { EncodedEntries, EntryRun, WireSlice } from './entries/entry-run.js'
@@ -336,9 +337,24 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     return this.entries.idsIn(start, end, max)
   }
 
-  /** See Entries.sizeOf(). */
-  sizeOf(ids: readonly StreamId[]): { entryBytes: number; pageBytes: number } {
-    return this.entries.sizeOf(ids)
+  sizeOf(ids: readonly StreamId[]): ListSize {
+    return this.entries.sizeOf(ids, Infinity)
+  }
+
+  bytesFrom(start: StreamId, max: number, backwards = false): number {
+    const tail = backwards ? undefined : this.entries.tailFrom(start)
+    return tail?.bodyBytes ?? this.entries.sizeFrom(start, max, Infinity, backwards).bytes
+  }
+
+  countFitting(start: StreamId, max: number, bytesMax: number, backwards = false): number {
+    if (max <= 1 || this.entryBytes <= bytesMax || (!backwards && this.isCachedFrom(start))) return max
+    const { entries, bytes } = this.entries.sizeFrom(start, max, bytesMax, backwards)
+    return bytes > bytesMax ? entries : max
+  }
+
+  countFittingAmong(ids: readonly StreamId[], bytesMax: number): number {
+    if (ids.length <= 1 || this.entryBytes <= bytesMax) return ids.length
+    return unlessCorrupt(() => this.entries.sizeOf(ids, bytesMax).count, ids.length)
   }
 
   /** True only if the entries from `id` on need no read. */

@@ -5,4 +5,4 @@ import '../../support/slow-setup.js'
 import { SHAPES } from './shapes.js'
 import { sweepShapes } from './sweep.js'
 
-sweepShapes(t, SHAPES.slice(0, 5), true)
+sweepShapes(t, SHAPES.slice(0, 6), true)

@@ -5,4 +5,4 @@ import '../../support/slow-setup.js'
 import { SHAPES } from './shapes.js'
 import { sweepShapes } from './sweep.js'
 
-sweepShapes(t, SHAPES.slice(5), true)
+sweepShapes(t, SHAPES.slice(6), true)

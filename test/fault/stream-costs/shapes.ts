@@ -15,6 +15,7 @@ export interface Shape {
 
 const BATCH = 5000
 const FEW = 100
+const SMALL_PER_LARGE = 20
 
 /** Runs a line of Lua for each i from 1 to `count`. */
 async function repeat(client: RespClient, count: number, line: string, batch = BATCH): Promise<void> {
@@ -85,6 +86,16 @@ export const SHAPES: readonly Shape[] = [
     length: size => size,
     async fill(client, size) {
       await add(client, size, size > 1000 ? 100_000 : 9000)
+      await deliver(client, (size * 2) / 3 - (((size * 2) / 3) % 10))
+    },
+  },
+  {
+    name: 'large entries before many small ones',
+    sizes: [30, 10_000],
+    length: size => size * (1 + SMALL_PER_LARGE),
+    async fill(client, size) {
+      await add(client, size, size > 1000 ? 100_000 : 9000)
+      await repeat(client, size * SMALL_PER_LARGE, `call('XADD', 's', (${size} + i) .. '-0', 'f', 'v')`)
       await deliver(client, (size * 2) / 3 - (((size * 2) / 3) % 10))
     },
   },

@@ -50,7 +50,7 @@ function indexRange(
   const entries: RoutedEntry[] = []
   const [skipped, filtered]: StreamId[][] = [[], []]
   let lastId = range.afterId
-  const count = Math.min(max, Math.ceil((BATCH_BYTES * stream.length) / stream.entryBytes))
+  const count = stream.countFitting(nextId(lastId) ?? ID_MAX, max, BATCH_BYTES)
   const take = (id: StreamId, bytes: Buffer, from: number, to: number): boolean => {
     if (compareIds(id, range.lastId) > 0) return false
     const isSkipped = scheduler.skips.has(id)
@@ -100,11 +100,10 @@ function eachEntry(
 export function reroute(outcome: PolicyOutcome, from: StreamId, max: number): void {
   const { delivery, target } = outcome
   const { stream } = target
-  const count = Math.min(max, Math.ceil((BATCH_BYTES * (stream.length + 1)) / (stream.entryBytes + 1)))
   const { backlog } = delivery.scheduler
   const { lastId = ID_MAX } = backlog.gap ?? {}
-  const ids = backlog.idsFrom(from, count + 1).filter(id => compareIds(id, lastId) <= 0)
-  const next = ids.length > count ? ids.pop() : nextId(lastId)
+  const ids = backlog.idsFrom(from, max + 1).filter(id => compareIds(id, lastId) <= 0)
+  const [next = nextId(lastId)] = ids.splice(Math.min(max, stream.countFittingAmong(ids, BATCH_BYTES)))
   preloadEntries(stream, ids)
   const entries: RoutedEntry[] = []
   const dropped: StreamId[] = []

@@ -3,9 +3,10 @@
 
 import { ReplyError } from '../../../base/errors.js'
 import { JOB_STATES } from '../../../base/job-limits.js'
-import { STREAM_ID_BYTES } from '../../../base/stream-id.js'
+import { ID_MAX, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import { candidatesOf } from '../../../types/stream/jobs/job-order.js'
 import type { Candidate, ScanBounds } from '../../../types/stream/jobs/job-order.js'
+import { entryIdOf } from '../../../types/stream/jobs/job-record.js'
 import type { JobLabels, JobRecord } from '../../../types/stream/jobs/job-record.js'
 import { jobStatusOf } from '../../../types/stream/jobs/job-status.js'
 import type { JobStatus } from '../../../types/stream/jobs/job-status.js'
@@ -91,7 +92,7 @@ export class JobReader {
   select(filter: JobFilter, job: JobRecord): JobStatus | undefined {
     const { stream, jobs } = this.target
     if (!matches(filter, job, this.labels)) return undefined
-    if (job.outcome === 'open') this.spentBytes += READ_BYTES + stream.entryBytes / (stream.length + 1)
+    if (job.outcome === 'open') this.spentBytes += READ_BYTES + stream.bytesFrom(entryIdOf(job) ?? ID_MAX, 1)
     const status = jobStatusOf(stream, jobs, job)
     return status.state === filter.state ? status : undefined
   }

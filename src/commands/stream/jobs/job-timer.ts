@@ -1,8 +1,9 @@
 // The background work on job records, in bounded batches: it removes expired records, dead jobs and receipts, and ends
 // the jobs whose entries have left the group wholesale, by a trim for example.
 
+import { ID_MIN } from '../../../base/stream-id.js'
 import { JOB_TREE } from '../../../types/stream/jobs/job-indexes.js'
-import { detached } from '../../../types/stream/jobs/job-record.js'
+import { detached, letterIdOf } from '../../../types/stream/jobs/job-record.js'
 import type { JobRecord } from '../../../types/stream/jobs/job-record.js'
 import { JOB_TIMER_DELAY_MS } from '../../../types/stream/jobs/job-records.js'
 import type { JobRecords } from '../../../types/stream/jobs/job-records.js'
@@ -88,7 +89,7 @@ function expireReceipts(ctx: CommandContext, { key, jobs: { receipts } }: JobStr
 function expireDead(ctx: CommandContext, target: JobStream): number {
   const { jobs } = target
   if (jobs.keepDeadMs === 0) return Infinity
-  const countMax = Math.min(jobsPerStep(ctx), new QueueLetters(ctx, target).countIn(JOB_BATCH_BYTES))
+  const countMax = jobsPerStep(ctx)
   const expired: JobRecord[] = []
   let nextMs = Infinity
   for (const { key, value } of jobs.policy.tree(JOB_TREE.DEAD).from()) {
@@ -97,8 +98,10 @@ function expireDead(ctx: CommandContext, target: JobStream): number {
     const job = jobs.endedRecordAt(value.latin1Slice())
     if (job !== undefined && expired.push(job) === countMax) break
   }
-  removeJobs(ctx, target, expired, 'expired')
-  return expired.length === countMax ? ctx.nowMs + 1 : Math.max(nextMs, ctx.nowMs + JOB_TIMER_DELAY_MS)
+  const letterIds = expired.map(job => letterIdOf(job) ?? ID_MIN)
+  const count = new QueueLetters(ctx, target).countFitting(letterIds, JOB_BATCH_BYTES)
+  removeJobs(ctx, target, expired.slice(0, count), 'expired')
+  return count < expired.length || count === countMax ? ctx.nowMs + 1 : Math.max(nextMs, ctx.nowMs + JOB_TIMER_DELAY_MS)
 }
 
 function expire(ctx: CommandContext, target: JobStream): number {

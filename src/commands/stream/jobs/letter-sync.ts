@@ -159,14 +159,10 @@ class LetterSync {
     return this.#index.rank(keyOf(key))
   }
 
-  get #lettersPerStep(): number {
-    return Math.min(STEP_LETTERS, this.#letters.countIn(STEP_BYTES))
-  }
-
   /** Takes one step's keys from the front of the ranges. */
-  #nextKeys(): { keys: Map<string, boolean>; rest: LetterRange[] } {
+  #nextKeys(countMax: number): { keys: Map<string, boolean>; rest: LetterRange[] } {
     const { ranges } = this.#progress
-    const [keys, countMax] = [new Map<string, boolean>(), this.#lettersPerStep]
+    const keys = new Map<string, boolean>()
     for (const [i, range] of ranges.entries()) {
       for (const item of this.#index.from(Buffer.from(range.from, 'latin1'))) {
         const key = item.key.latin1Slice()
@@ -180,7 +176,10 @@ class LetterSync {
 
   #lookUpNext(): void {
     const { ctx, target } = this
-    const { keys, rest } = this.#nextKeys()
+    const all = this.#nextKeys(STEP_LETTERS)
+    const ids = Array.from(all.keys.keys(), key => getId(keyOf(key), 0))
+    const fitting = this.#letters.countFitting(ids, STEP_BYTES)
+    const { keys, rest } = fitting < ids.length ? this.#nextKeys(fitting) : all
     const list = [...keys]
     const changes: JobChange[] = []
     target.stream.rows.misses.readFirst(list.length, i => {
@@ -207,7 +206,8 @@ class LetterSync {
       progress.adoptedTo = source.lastId
       return false
     }
-    const runs = Array.from(source.range(nextId(progress.adoptedTo)!, ID_MAX, this.#lettersPerStep))
+    const start = nextId(progress.adoptedTo)!
+    const runs = Array.from(source.range(start, ID_MAX, source.countFitting(start, STEP_LETTERS, STEP_BYTES)))
     const letters = runs.flatMap(run => [...run.singly()])
     const adopted = new Map<string, JobChange>()
     for (const letter of letters) {

@@ -65,10 +65,10 @@ export class QueueLetters {
     return entry?.type === 'stream' ? (entry.value as StreamValue) : undefined
   }
 
-  /** About how many letters have so many bytes; at least 1. */
-  countIn(bytes: number): number {
-    const sizes = this.keys.flatMap(key => this.streamAt(key) ?? []).map(one => one.entryBytes / (one.length + 1))
-    return Math.ceil(bytes / sizes.reduce((max, size) => Math.max(max, size), 1))
+  /** How many of the letters with these IDs have about `bytes` together; at least 1. */
+  countFitting(ids: readonly StreamId[], bytes: number): number {
+    const fitting = (key: string): number => this.streamAt(key)?.countFittingAmong(ids, bytes) ?? ids.length
+    return this.keys.reduce((count, key) => Math.min(count, fitting(key)), ids.length)
   }
 
   /** Undefined unless the job counts with a letter, and that letter exists. */

@@ -30,6 +30,8 @@ import type { IdSource } from '../id-source.js'
 import { coldIdsOf } from './cold-ids.js'
 import { EntryCache } from './entry-cache.js'
 import { EntryFinder } from './entry-finder.js'
+import { sizeOfList, sizeOfRange } from './entry-sizes.js'
+import type { ListSize, RangeSize } from './entry-sizes.js'
 import { EntryRun } from './entry-run.js'
 import { FoundEntries, showEntries, showEntriesBackwards } from './entry-read.js'
 import type { VisitFound, VisitSlice } from './entry-read.js'
@@ -246,19 +248,14 @@ export class Entries {
     return ids
   }
 
-  /** Estimated from the descriptors: the bytes of these entries, and of the pages that they would keep in memory. */
-  sizeOf(ids: readonly StreamId[]): { entryBytes: number; pageBytes: number } {
-    const tree = this.#tree
-    const size = { entryBytes: 0, pageBytes: 0 }
-    const counted = new Set<Node>()
-    this.#metadata.rows.misses.readFirst(ids.length, i => {
-      const node = tree.nodeFor(ids[i])
-      if (node === undefined || tree.isBefore(ids[i], node)) return
-      size.entryBytes += node.bodyBytes / node.count
-      if (!counted.has(node)) size.pageBytes += node.bodyBytes
-      counted.add(node)
-    })
-    return size
+  /** See sizeOfList(). */
+  sizeOf(ids: readonly StreamId[], bytesMax: number): ListSize {
+    return sizeOfList(this.#tree, ids, bytesMax)
+  }
+
+  /** See sizeOfRange(). */
+  sizeFrom(start: StreamId, max: number, bytesMax: number, backwards: boolean): RangeSize {
+    return sizeOfRange(this.#tree, start, max, bytesMax, backwards)
   }
 
   /** The last page, if it is in memory and no other has an ID >= `id`. Readers that keep up need no tree search. */

@@ -21,6 +21,7 @@ export interface GroupStream extends StreamCounters {
   nextRuns(start: StreamId, max: number): EntryRun[]
   /** As nextRuns(), a run at a time, up to `end`. */
   range(start: StreamId, end: StreamId, max: number): Iterable<WireSlice>
+  countFitting(start: StreamId, max: number, bytesMax: number): number
   hasFrom(id: StreamId): boolean
   has(id: StreamId): boolean
   idsIn(start: StreamId, end: StreamId, max: number): StreamId[]

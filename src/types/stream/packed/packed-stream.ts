@@ -353,6 +353,22 @@ export class PackedStream implements StreamValue, GroupsParent {
     return count
   }
 
+  bytesFrom(start: StreamId, max: number, backwards = false): number {
+    const at = rankOf(this.record, start, backwards)
+    const end = backwards ? Math.max(at - max, 0) : Math.min(at + max, this.length)
+    return Math.abs(bytesBefore(this.record, end) - bytesBefore(this.record, at))
+  }
+
+  /** All its entries together are small, so their mean is good enough. */
+  countFitting(_start: StreamId, max: number, bytesMax: number): number {
+    const { entryBytes } = this
+    return entryBytes <= bytesMax ? max : Math.min(max, Math.floor((bytesMax * this.length) / entryBytes) + 1)
+  }
+
+  countFittingAmong(ids: readonly StreamId[], bytesMax: number): number {
+    return this.countFitting(ID_MIN, ids.length, bytesMax)
+  }
+
   countRange(start: StreamId, end: StreamId): number {
     return Math.max(rankOf(this.record, end, true) - this.rank(start), 0)
   }

@@ -1,6 +1,6 @@
 // Decides which entries a stream's retention policy removes next, in bounded steps. It changes no data.
 
-import { compareIds, ID_MAX, idOf } from '../../../base/stream-id.js'
+import { compareIds, ID_MAX, ID_MIN, idOf } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { isUnread, reachOf, skipUnread } from '../groups/unread.js'
 import { eachAmong } from '../id-order.js'
@@ -84,11 +84,12 @@ export function planRetention(
   const from = cursor === undefined || isFrontOnly ? 0 : stream.rank(cursor)
   const start = limits.drop === 'any' || finished > 0 || from >= end ? from : skipUnread(stream, from)
   if (end > 0 && finished > 0) {
-    step.prefix = Math.min(end, finished, batchSize(stream, PREFIX_ENTRIES_MAX, PREFIX_BYTES_MAX))
+    step.prefix = stream.countFitting(ID_MIN, Math.min(end, finished, PREFIX_ENTRIES_MAX), PREFIX_BYTES_MAX)
     step.more = step.prefix < end
   } else if (start < end) {
-    const count = Math.min(end - start, batchSize(stream, SCAN_ENTRIES_MAX, SCAN_BYTES_MAX))
-    const ids = stream.idsIn(stream.idAtRank(start), ID_MAX, count)
+    const firstId = stream.idAtRank(start)
+    const count = stream.countFitting(firstId, Math.min(end - start, SCAN_ENTRIES_MAX), SCAN_BYTES_MAX)
+    const ids = stream.idsIn(firstId, ID_MAX, count)
     step.more = start + count < end
     if (limits.drop === 'any') dropAll(stream, ids, read, step)
     else {
@@ -110,7 +111,7 @@ export function planRetention(
 export function finishedExcess(stream: StreamValue, limits: StreamSettings, keptMs: number): number {
   const excess = excessEntries(stream, limits, keptMs)
   if (excess === 0) return 0
-  return Math.min(excess, finishedCount(stream), batchSize(stream, PREFIX_ENTRIES_MAX, PREFIX_BYTES_MAX))
+  return stream.countFitting(ID_MIN, Math.min(excess, finishedCount(stream), PREFIX_ENTRIES_MAX), PREFIX_BYTES_MAX)
 }
 
 /** How many entries at the front are beyond a limit. @param keptMs the earliest time that MAXAGE keeps */
@@ -158,10 +159,6 @@ function finishedCount(stream: StreamValue): number {
     if (id !== undefined && compareIds(id, firstPending) < 0) firstPending = id
   }
   return Math.min(stream.length - stream.countAfter(lowWaterMark), stream.rank(firstPending))
-}
-
-function batchSize(stream: StreamValue, entriesMax: number, bytesMax: number): number {
-  return Math.min(entriesMax, Math.ceil((bytesMax * stream.length) / stream.entryBytes))
 }
 
 function dropAll(stream: StreamValue, ids: readonly StreamId[], read: number, step: RetentionStep): void {

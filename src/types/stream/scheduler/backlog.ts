@@ -23,7 +23,7 @@ const IS_VERIFYING = verifiesCheckpoints()
 
 export type ReadStream = Pick<
   GroupStream,
-  'length' | 'entriesAdded' | 'firstId' | 'lastId' | 'entryBytes' | 'countAfter' | 'range'
+  'length' | 'entriesAdded' | 'firstId' | 'lastId' | 'entryBytes' | 'countAfter' | 'countFitting' | 'range'
 >
 
 /** The group that a backlog belongs to. */

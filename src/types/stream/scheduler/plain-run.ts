@@ -47,7 +47,7 @@ export class PlainRun {
   }
 
   get isWorthStoring(): boolean {
-    return this.#countAfter(this.#storedId) >= this.#stepEntries * UNSTORED_SHARE
+    return this.#countAfter(this.#storedId) >= this.#stepEntries(this.#storedId) * UNSTORED_SHARE
   }
 
   #countAfter(id: StreamId): number {
@@ -55,9 +55,8 @@ export class PlainRun {
     return compareIds(id, lastId) < 0 ? stream.countAfter(id) - stream.countAfter(lastId) : 0
   }
 
-  get #stepEntries(): number {
-    const { length, entryBytes } = this.reader.stream
-    return Math.min(STEP_ENTRIES, Math.ceil((STEP_BYTES * (length + 1)) / (entryBytes + 1)))
+  #stepEntries(afterId: StreamId): number {
+    return this.reader.stream.countFitting(nextId(afterId) ?? ID_MAX, STEP_ENTRIES, STEP_BYTES)
   }
 
   /** Checks one step of further entries of a stream in pages. It changes nothing that is stored. @throws PageMiss */
@@ -65,7 +64,7 @@ export class PlainRun {
     const stream = this.reader.stream as Stream
     const { lastId } = this
     if (compareIds(lastId, stream.lastId) >= 0) return 'nothing'
-    for (const { page, index, entries } of stream.runsFrom(nextId(lastId) ?? ID_MAX, this.#stepEntries)) {
+    for (const { page, index, entries } of stream.runsFrom(nextId(lastId) ?? ID_MAX, this.#stepEntries(lastId))) {
       let i = index
       while (i < index + entries && router.isPlain(page.bytes, page.offsetOf(i), page.endOf(i))) i++
       if (i > index) this.#checkedId = page.keyAt(i - 1)

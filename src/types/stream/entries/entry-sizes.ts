@@ -1,0 +1,82 @@
+// Sizes of entries, from the page descriptors alone. The entries of one stream may differ in size by any factor, so the
+// mean entry tells nothing about a range. A page of several entries is small, so these estimates err by a page at most.
+
+import { unlessCorrupt } from '../../../base/errors.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import type { OrderedPages, PageNode } from '../../../storage/btree/ordered-pages.js'
+import type { Descriptor } from '../../../storage/btree/encoded-descriptors.js'
+import type { WirePage } from '../../../storage/pages/wire-page.js'
+
+type Tree = OrderedPages<StreamId, WirePage>
+
+export interface RangeSize {
+  entries: number
+  bytes: number
+}
+
+export interface ListSize {
+  /** How many of the IDs were measured. */
+  count: number
+  entryBytes: number
+  /** The pages that these entries would keep in memory. */
+  pageBytes: number
+}
+
+const scratch: Descriptor = { pageNo: 0, count: 0, bodyBytes: 0, summary: 0, deltaBytes: 0, deltaRuns: 0 }
+
+/**
+ * Measures at most `max` entries from `start` on, and stops behind the entry that exceeds `bytesMax`. A corrupt index
+ * block ends the range, because the read cannot pass it either.
+ * @throws PageMiss
+ */
+export function sizeOfRange(tree: Tree, start: StreamId, max: number, bytesMax: number, backwards: boolean): RangeSize {
+  const size = { entries: 0, bytes: 0 }
+  const { blocks } = tree
+  const step = backwards ? -1 : 1
+  const first = blocks.length === 0 ? -1 : tree.list.indexFor(start, tree.codec)
+  const goesOn = (): boolean => size.entries < max && size.bytes <= bytesMax
+  for (let at = first; at >= 0 && at < blocks.length && goesOn(); at += step) {
+    const block = blocks[at]
+    if (at !== first && size.entries + block.count <= max && size.bytes + block.bodyBytes <= bytesMax) {
+      size.entries += block.count
+      size.bytes += block.bodyBytes
+      continue
+    }
+    const body = unlessCorrupt(() => tree.descriptorsOf(block), undefined)
+    if (body === undefined) break
+    const from = at === first ? body.indexFor(start) : backwards ? body.length - 1 : 0
+    for (let i = from; i >= 0 && i < body.length && goesOn(); i += step) {
+      const { count, bodyBytes } = body.describe(i, scratch)
+      const inRange = at === first && i === from ? entriesFrom(body.nodeIfAny(i)?.resident, start, backwards) : count
+      const each = bodyBytes / count
+      const entries = Math.min(inRange, max - size.entries, Math.floor((bytesMax - size.bytes) / each) + 1)
+      size.entries += entries
+      size.bytes += entries * each
+    }
+  }
+  return size
+}
+
+/** How many entries of the first page belong to the range. A cold page counts as one, as only a read could tell. */
+function entriesFrom(page: WirePage | undefined, start: StreamId, backwards: boolean): number {
+  if (page === undefined) return 1
+  const below = page.lowerBound(start)
+  return backwards ? Math.min(below + 1, page.count) : page.count - below
+}
+
+/** Measures the entries with these IDs, and stops behind the one that exceeds `bytesMax`. @throws PageMiss */
+export function sizeOfList(tree: Tree, ids: readonly StreamId[], bytesMax: number): ListSize {
+  const size = { count: ids.length, entryBytes: 0, pageBytes: 0 }
+  const counted = new Set<PageNode<StreamId, WirePage>>()
+  tree.rows.misses.readFirst(ids.length, i => {
+    const node = tree.nodeFor(ids[i])
+    if (node === undefined || tree.isBefore(ids[i], node)) return 1
+    size.entryBytes += node.bodyBytes / node.count
+    if (!counted.has(node)) size.pageBytes += node.bodyBytes
+    counted.add(node)
+    if (size.entryBytes <= bytesMax) return 1
+    size.count = i + 1
+    return ids.length
+  })
+  return size
+}

@@ -1,0 +1,64 @@
+// A stream whose first entries are far larger than its mean entry. They do not fit in the server's memory together, so
+// every read of them is streamed, shortened or refused.
+
+import { spawnSync } from 'node:child_process'
+import { connect } from 'node:net'
+import t from 'tap'
+import { dataLimit } from '../../support/data-limit.js'
+import { RespClient } from '../../support/resp-client.js'
+import { SLOW } from '../../support/slow.js'
+import { startServer } from '../../support/start-server.js'
+import { tempDir } from '../../support/temp-dir.js'
+
+const DATA_LIMIT = dataLimit(512 << 20)
+const [LARGE, LARGE_BYTES, SMALL] = [600, 1 << 20, 500_000]
+const ALL = `COUNT ${LARGE}`
+
+/** Sends the lines, and gives the size and the beginning of their replies without keeping the rest. */
+function drain(port: number, lines: string): Promise<{ bytes: number; head: string }> {
+  return new Promise((resolve, reject) => {
+    const replies = { bytes: 0, head: '' }
+    const socket = connect(port, '127.0.0.1', () => socket.write(`${lines.replaceAll('; ', '\r\n')}\r\nQUIT\r\n`))
+    socket.on('data', chunk => {
+      if (replies.bytes < 200) replies.head += chunk.latin1Slice(0, Math.min(chunk.length, 200))
+      replies.bytes += chunk.length
+    })
+    socket.on('error', reject).on('close', () => resolve(replies))
+  })
+}
+
+t.test('reads are sized by the entries that they take', { ...SLOW, timeout: 600_000 }, async t => {
+  if (spawnSync('prlimit', [DATA_LIMIT, 'true']).status !== 0) return t.skip('prlimit cannot limit memory here')
+  const args = ['--memory-budget', '256mb', '--appendfsync', 'no']
+  const server = await startServer({ dir: tempDir(t), args, through: ['prlimit', DATA_LIMIT] })
+  t.teardown(() => server.kill9())
+  const client = await RespClient.connect(server.port)
+  t.teardown(() => client.close())
+  const large = 'v'.repeat(LARGE_BYTES)
+  for (let i = 1; i <= LARGE; i++) await client.text('XADD', 's', `${i}-0`, 'f', large)
+  const addSmall = "for i = 1, 10000 do redis.call('XADD', 's', '*', 'f', 'v') end"
+  for (let i = 0; i < SMALL; i += 10_000) await client.text('EVAL', addSmall, 0)
+  await client.lines(['XGROUP CREATE s g 0', 'XGROUP CREATE s other 0', 'XGROUP CREATE s fair 0', 'SAVE'])
+
+  const ranges = [`XRANGE s - + ${ALL}`, `XREVRANGE s ${LARGE} - ${ALL}`, `XREAD ${ALL} STREAMS s 0`]
+  const unread = `XREADGROUP GROUP other ann ${ALL} STREAMS s >`
+  const history = `XREADGROUP GROUP g ann ${ALL} STREAMS s 0`
+  const listing = `XINFO STREAM s FULL ${ALL}`
+  for (const line of [...ranges, listing, `XREADGROUP GROUP g ann ${ALL} STREAMS s >`, history]) {
+    t.ok((await drain(server.port, line)).bytes > LARGE * LARGE_BYTES, `${line} sends all`)
+  }
+
+  const manyKeys = `XREAD COUNT 1 MAXCOUNT ${LARGE} STREAMS ${'s '.repeat(LARGE)}${'0 '.repeat(LARGE)}`
+  const atomic = [...ranges, unread, history].map(line => `MULTI; ${line}; EXEC`)
+  for (const line of [...atomic, `XREAD MAXCOUNT ${LARGE} STREAMS s 0`, manyKeys]) {
+    t.match((await drain(server.port, line)).head, /-OOM /, `${line.slice(0, 60)} is refused`)
+  }
+  t.match(await client.text('XPENDING', 's', 'other'), /^\*4\r\n:0\r\n/, 'the refused read has delivered nothing')
+
+  await client.text('XCFGSET', 's', 'GROUP', 'fair', 'FAIRBY', 'tenant')
+  for (const read of ['g bob CLAIM 0', 'other bob CLAIM 0', 'fair bob']) {
+    const { bytes } = await drain(server.port, `XREADGROUP GROUP ${read} ${ALL} STREAMS s >`)
+    t.ok(bytes > LARGE_BYTES && bytes < LARGE * LARGE_BYTES, `${read} gets some entries: ${bytes} bytes`)
+  }
+  t.equal(await client.text('XLEN', 's'), `:${LARGE + SMALL}\r\n`)
+})
