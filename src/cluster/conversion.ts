@@ -6,7 +6,7 @@ import { unlessCorrupt } from '../base/errors.js'
 import { hashSlot } from '../base/hash-slot.js'
 import { quoted } from '../integrity/finding-text.js'
 import type { Database } from '../keyspace/keyspace.js'
-import { ownSettings } from '../types/stream/prefix/resolve.js'
+import { ownSettings } from '../types/queue/prefix/resolve.js'
 import type { StreamValue } from '../types/stream/stream-api.js'
 
 const KEYS_PER_STEP = 64

@@ -7,7 +7,7 @@
 
 import { assert } from '../base/assert.js'
 import { ReplyError } from '../base/errors.js'
-import { settlePrefixes } from '../commands/stream/prefix/settling.js'
+import { settlePrefixes } from '../commands/queue/prefix/settling.js'
 import type { CommandContext, Transaction, Wait } from '../commands/table/context.js'
 import type { LongReply } from '../commands/shared/long-reply.js'
 import type { Server } from '../commands/table/server.js'

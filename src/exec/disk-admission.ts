@@ -6,7 +6,7 @@ import type { Durability } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
 import type { CommandEntry } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
-import { JOB_CLAIM_BYTES } from '../types/stream/jobs/job-records.js'
+import { JOB_CLAIM_BYTES } from '../types/queue/jobs/job-records.js'
 import type { TransactionQueue } from './multi.js'
 
 /** Why this write command of a client is refused; undefined when it may run. */

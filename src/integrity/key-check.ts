@@ -20,8 +20,8 @@ import { blocksOf } from '../storage/packed/stored-blocks.js'
 import type { StoredBlock } from '../storage/packed/stored-blocks.js'
 import type { ReadRows } from '../storage/read-rows.js'
 import { Table } from '../storage/row.js'
-import { TimerIndex } from '../types/stream/policy/timer-index.js'
-import { PrefixRegistry } from '../types/stream/prefix/prefix-registry.js'
+import { TimerIndex } from '../types/queue/policy/timer-index.js'
+import { PrefixRegistry } from '../types/queue/prefix/prefix-registry.js'
 import { typeByCode } from '../types/types.js'
 
 export interface Finding {

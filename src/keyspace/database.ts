@@ -27,10 +27,17 @@ import type { KeptName } from './key-lookup.js'
 import type { KeyValue, TypeName } from '../types/key-value.js'
 import type { Keyspace } from './keyspace.js'
 import type { Generation } from './generation.js'
-import { isTracked, noteArrival, noteDeparture, noteKeyChange, notePacked, notePromotion } from './prefix-keys.js'
-import type { TimerIndex } from '../types/stream/policy/timer-index.js'
-import type { PrefixRegistry } from '../types/stream/prefix/prefix-registry.js'
-import type { PrefixSpace } from '../types/stream/prefix/prefix-space.js'
+import {
+  isTracked,
+  noteArrival,
+  noteDeparture,
+  noteKeyChange,
+  notePacked,
+  notePromotion,
+} from '../commands/queue/prefix/prefix-keys.js'
+import type { TimerIndex } from '../types/queue/policy/timer-index.js'
+import type { PrefixRegistry } from '../types/queue/prefix/prefix-registry.js'
+import type { PrefixSpace } from '../types/queue/prefix/prefix-space.js'
 import { compactFirstChunk } from '../types/stream/packed/sealed-entries.js'
 import { isSparse } from '../types/stream/packed/sealing.js'
 import { PackedStream } from '../types/stream/packed/packed-stream.js'

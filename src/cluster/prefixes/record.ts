@@ -1,7 +1,7 @@
 // The record in etcd that holds all prefix definitions. See docs/format/cluster.md.
 
-import { decodeCatalog, encodeCatalog } from '../../types/stream/prefix/catalog.js'
-import type { Catalog } from '../../types/stream/prefix/catalog.js'
+import { decodeCatalog, encodeCatalog } from '../../types/queue/prefix/catalog.js'
+import type { Catalog } from '../../types/queue/prefix/catalog.js'
 import { PREFIXES_KEY } from '../records.js'
 import type { NodeRecord } from '../records.js'
 import type { Topology } from '../topology.js'

@@ -1,9 +1,9 @@
 // Encodes a stream as XIMPORT effects. See docs/format/resharding.md.
 
 import { formatId } from '../../base/stream-id.js'
-import { IMPORT_COMMAND } from '../../commands/stream/stream-import.js'
+import { IMPORT_COMMAND } from '../../commands/queue/import.js'
 import { bytesOfRun } from '../../types/stream/entries/entry-run.js'
-import type { ItemTree } from '../../types/stream/policy/item-tree.js'
+import type { ItemTree } from '../../types/queue/policy/item-tree.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import { partsOf } from '../../types/stream/stream-parts.js'
 import type { PolicyPart, StoredPart } from '../../types/stream/stream-parts.js'

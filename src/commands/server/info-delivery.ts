@@ -1,7 +1,7 @@
 // The Delivery section of INFO: the timer index, and what stream policies have done since the start.
 
-import { COUNTERS } from '../stream/delivery/policy-outcome.js'
-import { STREAM_COUNTERS } from '../stream/stream-policy.js'
+import { COUNTERS } from '../queue/delivery/policy-outcome.js'
+import { STREAM_COUNTERS } from '../queue/policy/policies.js'
 import type { Server } from '../table/server.js'
 
 const NAMES = ['timer-runs', 'timer-errors', 'backlog-refusals', ...STREAM_COUNTERS, ...COUNTERS]

@@ -1,8 +1,8 @@
 // SLOTMOVE: the link between two shards during a slot move, and the move's progress.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import { decodeCatalog } from '../../types/stream/prefix/catalog.js'
-import type { Catalog } from '../../types/stream/prefix/catalog.js'
+import { decodeCatalog } from '../../types/queue/prefix/catalog.js'
+import type { Catalog } from '../../types/queue/prefix/catalog.js'
 import type { Args } from '../table/args.js'
 import type { Cluster } from '../table/cluster.js'
 import { SLOT_MOVE_VERSION } from '../table/slot-moves.js'

@@ -10,7 +10,7 @@ import type { Reply } from '../../resp/reply.js'
 import type { Request } from '../../resp/request.js'
 import { SECTION } from '../../types/stream/packed/layout.js'
 import { isSparse } from '../../types/stream/packed/sealing.js'
-import { MEMBERSHIP } from '../../types/stream/prefix/membership.js'
+import { MEMBERSHIP } from '../../types/queue/prefix/membership.js'
 import { createStream, PackedStream, Stream } from '../../types/stream/stream-api.js'
 import type {
   ConsumerGroup,
@@ -22,7 +22,7 @@ import type {
 } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { adoptStream } from './prefix/adoption.js'
+import { adoptStream } from '../queue/prefix/adoption.js'
 
 /** More entries than any stream has: "no COUNT". */
 export const COUNT_ALL = Number.MAX_SAFE_INTEGER

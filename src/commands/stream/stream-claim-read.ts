@@ -5,7 +5,7 @@
 import { buffersFit, UNCHECKED_BYTES } from '../../base/working-memory.js'
 import type { Reply } from '../../resp/reply.js'
 import { oneMore } from '../../types/stream/count.js'
-import { STORED_HEAD_BYTES } from '../../types/stream/delivery/entry-fields.js'
+import { STORED_HEAD_BYTES } from '../../types/queue/delivery/entry-fields.js'
 import type { Claimable, GroupConsumer, StreamGroup, StreamValue, WireSlice } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 import type { ClaimOutcome } from './stream-outcomes.js'

@@ -13,8 +13,8 @@ import { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
-import { groupStateAsCommands, xgroupstate } from './delivery/policy-outcome.js'
-import { APPLY_COMMAND } from './prefix/adoption.js'
+import { groupStateAsCommands, xgroupstate } from '../queue/delivery/policy-outcome.js'
+import { APPLY_COMMAND } from '../queue/prefix/adoption.js'
 import { groupOf, streamToWrite, withRoom } from './stream-arguments.js'
 
 /** Offsets in the last argument of XDELIVERED. On disk, so frozen. */

@@ -15,7 +15,7 @@ import {
 import type { PackedGroup } from '../../types/stream/packed/packed-group.js'
 import type { Consumer, ConsumerGroup, Pending, StreamValue } from '../../types/stream/stream-api.js'
 import type { Database } from '../../keyspace/keyspace.js'
-import { preloadHeld } from './delivery/policy-read.js'
+import { preloadHeld } from '../queue/delivery/policy-read.js'
 import type { FoundGroup } from './stream-arguments.js'
 import { claimable } from './stream-claim-read.js'
 import { ReadBudget } from './stream-read-budget.js'

@@ -5,10 +5,10 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
 import { equalIds, ID_MAX } from '../../base/stream-id.js'
 import type { Reply } from '../../resp/reply.js'
-import { jobsOf } from '../../types/stream/jobs/job-status.js'
+import { jobsOf } from '../../types/queue/jobs/job-status.js'
 import type { GroupConsumer, StreamGroup } from '../../types/stream/stream-api.js'
 import { hasChunks, mayBeCold, preloadAcks } from '../../types/stream/preload.js'
-import { letterTargetOf } from '../../types/stream/prefix/resolve.js'
+import { letterTargetOf } from '../../types/queue/prefix/resolve.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext, Wait } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
@@ -18,8 +18,8 @@ import {
   newEntriesMax,
   requireConsumerRoom,
   requireNothingWithheld,
-} from './delivery/disk-limits.js'
-import { wakeLimitedReaders } from './delivery/failures.js'
+} from './groups/disk-limits.js'
+import { wakeLimitedReaders } from '../queue/delivery/failures.js'
 import {
   canProgress,
   needsPlan,
@@ -27,11 +27,11 @@ import {
   prepareTargets,
   readWithPolicy,
   skipsPolicy,
-} from './delivery/policy-read.js'
-import { hasDelivery } from './delivery/policy-outcome.js'
-import { applyJobEvent, DONE } from './jobs/job-events.js'
+} from '../queue/delivery/policy-read.js'
+import { hasDelivery } from '../queue/delivery/policy-outcome.js'
+import { applyJobEvent, DONE } from '../queue/jobs/job-events.js'
 import { longNumberedReply, NumberedReply } from './numbered-reply.js'
-import { afterAcknowledgement } from './stream-acknowledged.js'
+import { afterAcknowledgement } from '../queue/policy/acknowledged.js'
 import { listIds, pagedGroup, streamAt, streamIfAny, useConsumer, withRoom } from './stream-arguments.js'
 import {
   claim,

@@ -8,7 +8,7 @@ import { mayBeCold, preloadTrimWithReferences } from '../../types/stream/preload
 import { trimWithReferences } from '../../types/stream/stream-api.js'
 import type { StreamValue, Trim, Trimmable } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
-import { HeldEntries } from './delivery/deleted-entries.js'
+import { HeldEntries } from '../queue/delivery/deleted-entries.js'
 import { requireItemsFit, stepEntries } from './steps.js'
 import { nodeLimits, noteRemoval } from './stream-arguments.js'
 import type { TrimClause } from './stream-trim-clause.js'

@@ -1,7 +1,7 @@
 // Cluster mode as commands, the executor and scripts see it. Implemented in src/cluster; absent on a single node.
 
 import type { Request } from '../../resp/request.js'
-import type { Catalog } from '../../types/stream/prefix/catalog.js'
+import type { Catalog } from '../../types/queue/prefix/catalog.js'
 import type { Session } from './session.js'
 import type { CommandEntry } from './table.js'
 

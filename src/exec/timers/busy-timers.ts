@@ -1,7 +1,7 @@
 // The timers that have just run and are due again soon. Their streams are in memory, so they need not queue behind
 // timers that wait for the disk. The timer index has them too, so any of them may be forgotten.
 
-import type { Timer } from '../../types/stream/policy/timer-index.js'
+import type { Timer } from '../../types/queue/policy/timer-index.js'
 
 const SOON_MS = 200
 const TIMERS_MAX = 256

@@ -2,7 +2,7 @@
 
 import { unlessCorrupt } from '../../base/errors.js'
 import type { Database, Keyspace } from '../../keyspace/keyspace.js'
-import { reindexTimer } from '../../types/stream/prefix/counting.js'
+import { reindexTimer } from '../../types/queue/prefix/counting.js'
 import type { Stream, StreamValue } from '../../types/stream/stream-api.js'
 
 const KEYS_PER_STEP = 16

@@ -2,11 +2,11 @@
 // the clock has stepped. See docs/internals/delivery.md#timers.
 
 import { ReplyError, unlessCorrupt } from '../../base/errors.js'
-import { visitKey, visitPrefixes } from '../../commands/stream/clock/retiming-visits.js'
+import { visitKey, visitPrefixes } from '../../commands/queue/clock/retiming-visits.js'
 import type { CommandContext } from '../../commands/table/context.js'
 import type { Database, Keyspace } from '../../keyspace/keyspace.js'
-import { SKEW_MS } from '../../types/stream/policy/clock-steps.js'
-import type { ClockSteps } from '../../types/stream/policy/clock-steps.js'
+import { SKEW_MS } from '../../types/queue/policy/clock-steps.js'
+import type { ClockSteps } from '../../types/queue/policy/clock-steps.js'
 
 const KEYS_PER_STEP = 16
 /** The streams of up to this many timers are visited first, since their periods may be shorter than the pass. */

@@ -1,10 +1,10 @@
 // The routes that page through the dead letters of a group, and of a prefix group.
 
-import { originsOf } from '../../commands/stream/delivery/dead-letters.js'
-import { HEADER, originalWords, takeHeader } from '../../commands/stream/delivery/letter-header.js'
-import { fieldOf, wordsOf } from '../../types/stream/delivery/entry-fields.js'
+import { originsOf } from '../../commands/queue/delivery/dead-letters.js'
+import { HEADER, originalWords, takeHeader } from '../../commands/queue/delivery/letter-header.js'
+import { fieldOf, wordsOf } from '../../types/queue/delivery/entry-fields.js'
 import type { WireSlice } from '../../types/stream/entries/entry-run.js'
-import { letterTargetOf } from '../../types/stream/prefix/resolve.js'
+import { letterTargetOf } from '../../types/queue/prefix/resolve.js'
 import type { DeadLetter, FieldSearch, Name, Page, Paging } from '../api.js'
 import { openGroup } from '../health/observation.js'
 import { HttpError } from '../http-error.js'

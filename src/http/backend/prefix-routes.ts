@@ -3,7 +3,7 @@
 import { CorruptionError, unlessCorrupt } from '../../base/errors.js'
 import { globMatch } from '../../base/glob.js'
 import { GROUP_OPTIONS, STREAM_OPTIONS } from '../../base/policy-options.js'
-import type { ReadyQueue } from '../../types/stream/prefix/ready-queue.js'
+import type { ReadyQueue } from '../../types/queue/prefix/ready-queue.js'
 import type { GroupHealth, PrefixQueue, PrefixRef } from '../api.js'
 import { worstFirst } from '../health/diagnosis.js'
 import type { Diagnosis } from '../health/diagnosis.js'

@@ -1,7 +1,7 @@
 // The routes of a job queue's page. They run the commands that JobQueue runs, so both have the same filter.
 
-import { jobsOf } from '../../types/stream/jobs/job-status.js'
-import { inRetryOrder } from '../../types/stream/jobs/retry-order.js'
+import { jobsOf } from '../../types/queue/jobs/job-status.js'
+import { inRetryOrder } from '../../types/queue/jobs/retry-order.js'
 import type { ConsumerInfo, Name, StreamRef } from '../api.js'
 import { mergeCauses } from '../causes.js'
 import { describeGroup } from '../health/diagnosis.js'

@@ -3,8 +3,8 @@
 
 import { ID_MAX, ID_MIN, nextId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
-import { takeHeader } from '../../commands/stream/delivery/letter-header.js'
-import { wordsOf } from '../../types/stream/delivery/entry-fields.js'
+import { takeHeader } from '../../commands/queue/delivery/letter-header.js'
+import { wordsOf } from '../../types/queue/delivery/entry-fields.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 
 const RUN_ENTRIES = 512

@@ -1,6 +1,6 @@
 // The worker pools of prefix groups. A stream's own consumers say little about them, since any worker may take it next.
 
-import type { ReadyQueue } from '../../types/stream/prefix/ready-queue.js'
+import type { ReadyQueue } from '../../types/queue/prefix/ready-queue.js'
 import { NO_QUEUE, QUEUE_MAX } from './lines.js'
 import type { OpenStream } from './observation.js'
 import type { StreamReader } from './stream-reader.js'

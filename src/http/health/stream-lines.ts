@@ -1,7 +1,7 @@
 // Gathers the diagnoses of a stream's groups into its lines: one for each of its queues, and one for the worst of its
 // other groups.
 
-import type { ReadyQueue } from '../../types/stream/prefix/ready-queue.js'
+import type { ReadyQueue } from '../../types/queue/prefix/ready-queue.js'
 import { steadyForMs, worstFirst } from './diagnosis.js'
 import type { Diagnosis } from './diagnosis.js'
 import { addLine, NO_QUEUE } from './lines.js'

@@ -3,7 +3,7 @@
 import type { Inspection } from '../../storage/btree/inspection.js'
 import type { Entries } from './entries/entries.js'
 import type { Groups } from './groups/groups.js'
-import { checkPolicyWithJobs } from './jobs/job-check.js'
+import { checkPolicyWithJobs } from '../queue/jobs/job-check.js'
 import type { StreamRecord } from './stream-record.js'
 import type { MacroNodes } from './trim/macro-nodes.js'
 

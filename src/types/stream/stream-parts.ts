@@ -4,7 +4,7 @@
 import type { StreamId } from '../../base/stream-id.js'
 import { PendingLists } from './groups/pending-lists.js'
 import type { IdempotenceTotals, ProducerWindow } from './idempotence-window.js'
-import type { PolicyRecord } from './policy/policy-record.js'
+import type { PolicyRecord } from '../queue/policy/policy-record.js'
 import type { GroupConsumer, StoredEntries, StreamGroup, StreamValue } from './stream-value.js'
 
 /** The policy of the stream or of a group. It is opaque here, and each target stores it in its own way. */

@@ -3,7 +3,7 @@
 import { ID_MAX, ID_MIN, formatId } from '../../../src/base/stream-id.js'
 import type { MillraceServer } from '../../../src/server/server.js'
 import type { KeyValue } from '../../../src/types/key-value.js'
-import { EMPTY_CATALOG, encodeCatalog } from '../../../src/types/stream/prefix/catalog.js'
+import { EMPTY_CATALOG, encodeCatalog } from '../../../src/types/queue/prefix/catalog.js'
 import type { StreamGroup, StreamValue } from '../../../src/types/stream/stream-api.js'
 import { assertPrefixesRight } from '../../server/prefix/invariants.js'
 

@@ -1,7 +1,7 @@
 // Steps the wall clock under the two servers of a simulation, and has both correct their deadlines at the same point.
 
 import type { MillraceServer } from '../../../src/server/server.js'
-import { ClockSteps } from '../../../src/types/stream/policy/clock-steps.js'
+import { ClockSteps } from '../../../src/types/queue/policy/clock-steps.js'
 import type { Seeded } from '../../support/seeded.js'
 import type { ClockStep } from './clock-rule.js'
 import type { EventLoop } from './event-loop.js'

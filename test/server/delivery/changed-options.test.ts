@@ -2,9 +2,9 @@
 
 import t from 'tap'
 import type { Test } from 'tap'
-import { LetterIndex } from '../../../src/commands/stream/delivery/letter-index.js'
+import { LetterIndex } from '../../../src/commands/queue/delivery/letter-index.js'
 import { BlockedClients } from '../../../src/exec/clients/blocked-clients.js'
-import { Router } from '../../../src/types/stream/scheduler/route.js'
+import { Router } from '../../../src/types/queue/scheduler/route.js'
 import { Stream } from '../../../src/types/stream/stream-api.js'
 import { PrefixFixture } from '../prefix/prefix-fixture.js'
 

@@ -2,7 +2,7 @@
 
 import t from 'tap'
 import { idOf } from '../../../src/base/stream-id.js'
-import { backoffMs } from '../../../src/types/stream/delivery/group-policy.js'
+import { backoffMs } from '../../../src/types/queue/delivery/group-policy.js'
 import { SLOW } from '../../support/slow.js'
 import { groupRig, numbersOf } from './group-rig.js'
 

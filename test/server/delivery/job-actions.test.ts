@@ -2,7 +2,7 @@
 
 import t from 'tap'
 import { checkTool } from '../../../src/cli/admin/check.js'
-import { SORTED_MAX } from '../../../src/types/stream/jobs/retry-order.js'
+import { SORTED_MAX } from '../../../src/types/queue/jobs/retry-order.js'
 import { SLOW } from '../../support/slow.js'
 import { jobRig } from './job-rig.js'
 import { QUIET } from './timer-fixture.js'

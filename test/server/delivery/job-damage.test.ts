@@ -1,10 +1,10 @@
 // Job records that release 1.3.0 or its repair has left behind, and repairs of records that contradict each other.
 
 import t from 'tap'
-import { encodeJob } from '../../../src/types/stream/jobs/job-record.js'
-import { JOB_TREE } from '../../../src/types/stream/jobs/job-indexes.js'
-import { rebuildJobIndexes } from '../../../src/types/stream/jobs/job-repair.js'
-import { keyOf } from '../../../src/types/stream/scheduler/keys.js'
+import { encodeJob } from '../../../src/types/queue/jobs/job-record.js'
+import { JOB_TREE } from '../../../src/types/queue/jobs/job-indexes.js'
+import { rebuildJobIndexes } from '../../../src/types/queue/jobs/job-repair.js'
+import { keyOf } from '../../../src/types/queue/scheduler/keys.js'
 import type { Stream } from '../../../src/types/stream/stream.js'
 import { jobRig, KEEP_MS } from './job-rig.js'
 import type { TimerFixture } from './timer-fixture.js'

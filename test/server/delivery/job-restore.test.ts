@@ -1,8 +1,8 @@
 // XCFGRESTORE stores job records from outside, so it must refuse malformed ones and keep one record for each ID.
 
 import t from 'tap'
-import { encodeJob, newJob, RESTORED_ENDING_MAX } from '../../../src/types/stream/jobs/job-record.js'
-import type { JobRecord } from '../../../src/types/stream/jobs/job-record.js'
+import { encodeJob, newJob, RESTORED_ENDING_MAX } from '../../../src/types/queue/jobs/job-record.js'
+import type { JobRecord } from '../../../src/types/queue/jobs/job-record.js'
 import { jobRig, KEEP_MS } from './job-rig.js'
 import { START_MS } from './timer-fixture.js'
 import type { TimerFixture } from './timer-fixture.js'

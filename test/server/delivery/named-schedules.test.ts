@@ -1,8 +1,8 @@
 // XSCHEDULE … NAME: debouncing, repeating, and listing by name.
 
 import t from 'tap'
-import { encodeScheduled, scheduleKey, scheduleValue } from '../../../src/types/stream/policy/schedule.js'
-import { putScheduled } from '../../../src/types/stream/policy/named-schedules.js'
+import { encodeScheduled, scheduleKey, scheduleValue } from '../../../src/types/queue/policy/schedule.js'
+import { putScheduled } from '../../../src/types/queue/policy/named-schedules.js'
 import type { Stream } from '../../../src/types/stream/stream-api.js'
 import { SLOW } from '../../support/slow.js'
 import { until } from '../replication/harness.js'

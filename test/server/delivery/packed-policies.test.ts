@@ -2,7 +2,7 @@
 
 import t from 'tap'
 import { packDrainedStreams } from '../../../src/keyspace/value-packer.js'
-import { sorted } from '../../../src/types/stream/prefix/catalog.js'
+import { sorted } from '../../../src/types/queue/prefix/catalog.js'
 import type { StreamValue } from '../../../src/types/stream/stream-value.js'
 import { seeded } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'

@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto'
 import t from 'tap'
 import { checkTool } from '../../../src/cli/admin/check.js'
-import { JOB_TREE } from '../../../src/types/stream/jobs/job-indexes.js'
+import { JOB_TREE } from '../../../src/types/queue/jobs/job-indexes.js'
 import type { Stream } from '../../../src/types/stream/stream.js'
 import { SLOW } from '../../support/slow.js'
 import { jobRig, KEEP_MS } from './job-rig.js'

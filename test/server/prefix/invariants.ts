@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict'
 import type { Database, Keyspace } from '../../../src/keyspace/keyspace.js'
-import { letterOriginsOf } from '../../../src/types/stream/prefix/letter-origins.js'
-import { HOLDS_LETTERS } from '../../../src/types/stream/prefix/readiness.js'
-import { PARKED } from '../../../src/types/stream/prefix/ready-queue.js'
-import type { ReadyQueue } from '../../../src/types/stream/prefix/ready-queue.js'
+import { letterOriginsOf } from '../../../src/types/queue/prefix/letter-origins.js'
+import { HOLDS_LETTERS } from '../../../src/types/queue/prefix/readiness.js'
+import { PARKED } from '../../../src/types/queue/prefix/ready-queue.js'
+import type { ReadyQueue } from '../../../src/types/queue/prefix/ready-queue.js'
 import type { StreamGroup, StreamValue } from '../../../src/types/stream/stream-api.js'
 
 export function assertPrefixesRight(keyspace: Keyspace): void {

@@ -24,7 +24,7 @@ import {
   WINDOW,
 } from '../../../src/types/stream/packed/layout.js'
 import { COLUMN } from '../../../src/types/stream/packed/number-table.js'
-import { MARK, MEMBERSHIP } from '../../../src/types/stream/prefix/membership.js'
+import { MARK, MEMBERSHIP } from '../../../src/types/queue/prefix/membership.js'
 import { TABLE_NAMES } from '../../../src/storage/lmdb/table-name.js'
 
 /** The rows of the table under a heading, as arrays of cells. */

@@ -6,7 +6,7 @@
 import type { StreamId } from '../../../base/stream-id.js'
 import { WirePage } from '../../../storage/pages/wire-page.js'
 import type { Evictable, PageCache } from '../../../storage/rows.js'
-import { idKey } from '../scheduler/keys.js'
+import { idKey } from '../../queue/scheduler/keys.js'
 import { EntryRun } from './entry-run.js'
 
 /** Estimates of heap memory. */

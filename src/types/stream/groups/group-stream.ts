@@ -6,7 +6,7 @@ import type { Rows } from '../../../storage/rows.js'
 import type { DroppedReferences } from './dropped-references.js'
 import type { EntryFinder } from '../entries/entry-finder.js'
 import type { EntryRun, WireSlice } from '../entries/entry-run.js'
-import type { StreamPolicy } from '../policy/stream-policy.js'
+import type { StreamPolicy } from '../../queue/policy/stream-policy.js'
 import type { StreamCounters } from './read-progress.js'
 
 /** What a group needs of its stream. */

@@ -5,7 +5,7 @@ import { compareIds, ID_MAX } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { StreamIdList } from '../../../base/stream-id-list.js'
 import { eachAmong } from '../id-order.js'
-import type { Backlog } from '../scheduler/backlog.js'
+import type { Backlog } from '../../queue/scheduler/backlog.js'
 import type { StreamGroup, StreamValue } from '../stream-value.js'
 
 /** The last ID that the group has looked at. */

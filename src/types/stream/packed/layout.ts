@@ -9,7 +9,7 @@ import type { StreamId } from '../../../base/stream-id.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
 import { countOf } from '../count.js'
 import type { Count } from '../count.js'
-import { MEMBERSHIP, membershipBytes } from '../prefix/membership.js'
+import { MEMBERSHIP, membershipBytes } from '../../queue/prefix/membership.js'
 
 export const PACKED_STREAM_VERSION = 1
 /** Of a record that has an idempotence window. */

@@ -1,0 +1,170 @@
+// XCANCEL ends entries for one group, and XSTATUS reports their state in a group. XCANCEL is journaled as an outcome.
+
+import { ReplyError } from '../../../base/errors.js'
+import { streamErrors } from '../../../base/stream-errors.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import { statusOf } from '../../../types/queue/delivery/entry-status.js'
+import type { EntryStatus } from '../../../types/queue/delivery/entry-status.js'
+import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
+import { isAheadOf } from '../../../types/stream/groups/unread.js'
+import { letterOriginsOf } from '../../../types/queue/prefix/letter-origins.js'
+import { mayBeCold, preloadPending } from '../../../types/stream/preload.js'
+import { CANCELLED } from '../../../types/queue/scheduler/marks.js'
+import { Router } from '../../../types/queue/scheduler/route.js'
+import type { StreamValue } from '../../../types/stream/stream-api.js'
+import type { Args } from '../../table/args.js'
+import type { CommandContext } from '../../table/context.js'
+import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { requireSkipRoom } from '../../stream/groups/disk-limits.js'
+import { advanceIndex, INDEXED_AT_ONCE } from './indexing.js'
+import { passSkipped, raiseLowWaterMark } from './low-water-mark.js'
+import { PolicyOutcome } from './policy-outcome.js'
+import { CANCEL } from '../jobs/job-events.js'
+import { afterAcknowledgement } from '../policy/acknowledged.js'
+import { groupOf, policyStream, streamAt } from '../../stream/stream-arguments.js'
+import type { FoundGroup } from '../../stream/stream-arguments.js'
+import { openGroup } from '../../stream/stream-preload.js'
+import { idsOfBlock, takeIdBlock } from '../../stream/stream-reference-policy.js'
+
+const IDS_ERRORS = { notPositive: streamErrors.nackIdsNotPositive, mismatch: streamErrors.nackIdsMismatch }
+const Answer = { Finished: 0, Waiting: 1, InFlight: 2 } as const
+
+interface GroupEntries {
+  readonly key: string
+  readonly group: string
+  readonly ids: readonly StreamId[]
+}
+
+function parseEntries(a: Args): GroupEntries {
+  const names = { key: a.key(), group: a.text() }
+  if (!a.take('IDS')) throw new ReplyError(streamErrors.nackIdsMissing)
+  const block = takeIdBlock(a, IDS_ERRORS)
+  if (a.remaining > 0) throw new ReplyError(IDS_ERRORS.mismatch)
+  return { ...names, ids: idsOfBlock(a, block) }
+}
+
+/** The group's settings from the key's prefixes, even if the stream is not adopted yet or IDLETTL has deleted it. */
+function prefixPolicyOf(ctx: CommandContext, { key, group }: GroupEntries, stream?: StreamValue) {
+  return ctx.db.prefixes?.profileOf(key, stream && letterOriginsOf(stream))?.groups.get(group) as
+    | GroupPolicy
+    | undefined
+}
+
+function preloadStatus({ stream, group }: FoundGroup, ids: readonly StreamId[]): void {
+  if (mayBeCold(stream)) stream.rows.misses.readFirst(ids.length, i => void statusOf(stream, group, ids[i]))
+}
+
+function statusesOf(ctx: CommandContext, options: GroupEntries): EntryStatus[] {
+  const { key, ids } = options
+  const stream = streamAt(ctx, key)
+  const policy = stream?.group(options.group) === undefined ? prefixPolicyOf(ctx, options, stream) : undefined
+  if (policy !== undefined) {
+    const router = new Router(policy)
+    return ids.map(id => stream?.get(id)).map(entry => (entry && router.accepts(entry) ? 'waiting' : 'ended'))
+  }
+  const found = groupOf(stream, key, options.group)
+  preloadStatus(found, ids)
+  return ids.map(id => statusOf(found.stream, found.group, id))
+}
+
+export const xstatus = defineCommand<GroupEntries>({
+  name: 'xstatus',
+  arity: -6,
+  flags: Flag.ReadOnly | Flag.Fast,
+  categories: ['stream'],
+  keys: keysAt(['RO', 'access'], 1),
+  group: 'stream',
+  since: '8.8.0',
+  summary: 'Tells whether entries are waiting, running, cancelled or ended in a group.',
+  complexity: 'O(log N) per ID',
+  syntax: 'key group IDS numids id [id ...]',
+  parse: parseEntries,
+  run(ctx, options) {
+    const statuses = statusesOf(ctx, options)
+    ctx.reply.array(statuses.length)
+    for (const status of statuses) ctx.reply.latin1(status)
+  },
+})
+
+function preloadCancel(found: FoundGroup, ids: readonly StreamId[]): void {
+  const { stream, group } = found
+  if (!mayBeCold(stream)) return
+  preloadStatus(found, ids)
+  preloadPending(group, ids)
+  stream.rows.misses.readFirst(ids.length, i => group.delivery?.scheduler.preloadRemoval(ids[i]))
+  // Preloads the first entry and the first undelivered entry, which moving the group past cancelled entries reads.
+  void stream.firstId
+  group.firstUndeliveredId()
+}
+
+/** Whether the group has yet to reach the entry. After XGROUP SETID or a redrive, even a pending ID may be ahead. */
+function isAhead({ stream, group }: FoundGroup, id: StreamId): boolean {
+  const entry = isAheadOf(group, id) ? stream.get(id) : undefined
+  return entry !== undefined && group.delivery?.isShadowed(id, entry) !== true
+}
+
+function cancel(outcome: PolicyOutcome, id: StreamId): number {
+  const { target } = outcome
+  const { stream, group } = target
+  const status = statusOf(stream, group, id)
+  const row = group.pending(id)
+  if (status === 'cancelled') return row === undefined ? Answer.Finished : Answer.InFlight
+  if (status === 'ended') return Answer.Finished
+  const skips = isAhead(target, id)
+  if (row !== undefined && skips) outcome.skip(id)
+  if (status === 'running') outcome.withJob(id, CANCEL, () => outcome.mark(id, CANCELLED))
+  else if (row !== undefined) outcome.ack(id)
+  else if (skips) outcome.withJob(id, CANCEL, () => outcome.skip(id))
+  else outcome.drop([id])
+  return status === 'running' ? Answer.InFlight : Answer.Waiting
+}
+
+/** Returns XCANCEL's answer for each ID. */
+export function cancelEntries(ctx: CommandContext, options: GroupEntries): number[] {
+  const { key, ids } = options
+  const stream = policyStream(ctx, key)
+  let answers: number[]
+  if (stream === undefined && prefixPolicyOf(ctx, options) !== undefined) answers = ids.map(() => Answer.Finished)
+  else {
+    const target = { key, ...groupOf(stream, key, options.group) }
+    const { group } = target
+    preloadCancel(target, ids)
+    requireSkipRoom(ctx, group, () => ids.filter(id => isAhead(target, id)).length)
+    answers = PolicyOutcome.record(ctx, target, outcome => ids.map(id => cancel(outcome, id)))
+    if (answers.includes(Answer.Waiting)) {
+      PolicyOutcome.record(
+        ctx,
+        target,
+        group.isIndexed && !group.delivery!.isAllPlain ? raiseLowWaterMark : passSkipped,
+      )
+      // A tenant's backlog counts a cancelled entry until the index has passed it.
+      if (group.delivery!.scheduler.skips.count > 0) advanceIndex(ctx, target, INDEXED_AT_ONCE)
+    }
+  }
+  const ended = answers.filter(answer => answer === Answer.Waiting).length
+  if (ended > 0) afterAcknowledgement(ctx, key, stream!, stream!.group(options.group)!, ended)
+  return answers
+}
+
+export const xcancel = defineCommand<GroupEntries>({
+  name: 'xcancel',
+  arity: -6,
+  flags: Flag.Write | Flag.Fast,
+  categories: ['stream'],
+  keys: keysAt(['RW', 'update'], 1),
+  group: 'stream',
+  since: '8.8.0',
+  summary: 'Ends entries for one group: waiting ones are never delivered, and those in flight are not retried.',
+  complexity: 'O(log N) per ID',
+  syntax: 'key group IDS numids id [id ...]',
+  parse: parseEntries,
+  preload(db, { key, group, ids }) {
+    const found = openGroup(db, key, group)
+    if (found !== undefined) preloadCancel(found, ids)
+  },
+  run(ctx, options) {
+    const answers = cancelEntries(ctx, options)
+    ctx.reply.array(answers.length)
+    for (const answer of answers) ctx.reply.integer(answer)
+  },
+})

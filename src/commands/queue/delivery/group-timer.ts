@@ -1,0 +1,146 @@
+// The background work of a group's delivery policy, in bounded batches: timeouts, idle consumers, dead letters that
+// were refused, held entries that were trimmed, the routes of pending entries after a change, and the index.
+
+import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
+import { formatId, ID_MAX, nextId } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import { Queue } from '../../../types/queue/scheduler/hold.js'
+import { REINDEX_FROM } from '../../../types/queue/delivery/group-delivery.js'
+import { backoffMs } from '../../../types/queue/delivery/group-policy.js'
+import { SKEW_MS } from '../../../types/queue/policy/clock-steps.js'
+import { DEAD_LETTER_RETRY_MS } from '../../../types/queue/policy/due-time.js'
+import type { StreamGroup, Pending, StreamValue } from '../../../types/stream/stream-api.js'
+import type { CommandContext } from '../../table/context.js'
+import { restartDeliveries, retimeInUse } from '../clock/retiming.js'
+import { deadLetter, lettersWaitForDisk } from './dead-letters.js'
+import { releaseTrimmedBatch } from './deleted-entries.js'
+import { failuresThatFit, SPACE_POLL_MS } from '../../stream/groups/disk-limits.js'
+import { adopt, fail, failureOf } from './failures.js'
+import { expireConsumers } from './idle-consumers.js'
+import { advanceIndex, nextAdvanceMs, STEP_ENTRIES } from './indexing.js'
+import { PolicyOutcome } from './policy-outcome.js'
+import type { KeyedGroup } from './policy-outcome.js'
+import { BATCH_BYTES, BATCH_ENTRIES, batchOf } from './timer-batch.js'
+
+/** Returns when to run again, in Unix ms. */
+export function runGroupTimer(ctx: CommandContext, key: string, stream: StreamValue, group: StreamGroup): number {
+  const delivery = group.delivery!
+  const { scheduler } = delivery
+  const target = { key, stream, group }
+  if (!retimeInUse(ctx, target)) return ctx.nowMs
+  PolicyOutcome.record(ctx, target, reindexPending)
+  PolicyOutcome.record(ctx, target, outcome => releaseTrimmedBatch(outcome, delivery.trimmedFrom))
+  const timeoutsDueMs = expireDeliveries(ctx, target)
+  if (delivery.consumersDueMs <= ctx.nowMs || delivery.consumerScan !== undefined) {
+    delivery.consumersDueMs = expireConsumers(ctx, target)
+  }
+  if (scheduler.length(Queue.Dead) > 0 && delivery.deadLettersDueMs <= ctx.nowMs) {
+    delivery.deadLettersDueMs = PolicyOutcome.record(ctx, target, retryDeadLetters)
+  }
+  advanceIndex(ctx, target, STEP_ENTRIES)
+  if ((delivery.reindexFrom ?? delivery.trimmedFrom) !== undefined) return ctx.nowMs
+  const deadLettersDueMs = scheduler.length(Queue.Dead) > 0 ? delivery.deadLettersDueMs : Infinity
+  return Math.min(timeoutsDueMs, delivery.consumersDueMs, deadLettersDueMs, nextAdvanceMs(ctx, group))
+}
+
+/** Before a read, which should not wait for the timer to release entries. */
+export function catchUpWithTimer(ctx: CommandContext, target: KeyedGroup): void {
+  const delivery = target.group.delivery!
+  if (retimeInUse(ctx, target)) expireDeliveries(ctx, target)
+  if (delivery.consumerScan?.waitsForRoom === true) delivery.record.wakeAt(ctx.nowMs)
+}
+
+/** As the last change of a command that has outdated the routes. With few pending entries, deliveries do not pause. */
+export function startReindexing(ctx: CommandContext, target: KeyedGroup): void {
+  if (ctx.replaying) return
+  ctx.journalRequest?.()
+  try {
+    unlessCorrupt(() => PolicyOutcome.record(ctx, target, reindexPending), undefined)
+  } catch (error) {
+    // The command stands without room in the journal, and the timer goes on.
+    if (!(error instanceof ReplyError)) throw error
+  }
+}
+
+export function reindexPending(outcome: PolicyOutcome): void {
+  const { delivery, target } = outcome
+  const from = delivery.reindexFrom
+  if (from === undefined) return
+  const rows = batchOf(target, target.group.pendingRange(from, ID_MAX))
+  for (const { id } of rows) reindex(outcome, id)
+  const after = rows.length === 0 ? undefined : nextId(rows[rows.length - 1].id)
+  const [next] = after === undefined ? [] : target.group.pendingRange(after, ID_MAX)
+  outcome.setValue(REINDEX_FROM, next && formatId(next.id))
+}
+
+function reindex(outcome: PolicyOutcome, id: StreamId): void {
+  const { delivery, target } = outcome
+  const hold = delivery.scheduler.holdOf(id)
+  if (hold?.queue === Queue.Dead) return
+  const entry = target.group.entry(id)
+  if (entry === undefined && hold === undefined) {
+    outcome.setRoute(id, delivery.routeInFlight(delivery.scheduler.survivingRouteOf(id)))
+  } else if (entry !== undefined && hold !== undefined && !delivery.router.accepts(entry)) outcome.ack(id, 'filtered')
+  else outcome.setRoute(id, delivery.routeFor(entry, hold !== undefined))
+}
+
+/** Fails a batch of the deliveries whose ACKWAIT has passed, and adopts released entries. Returns when to go on. */
+function expireDeliveries(ctx: CommandContext, target: KeyedGroup): number {
+  const { group } = target
+  const { nowMs } = ctx
+  const delivery = group.delivery!
+  const { policy } = delivery
+  if (delivery.timeoutsDueMs > nowMs) return delivery.timeoutsDueMs
+  if (!delivery.hasPolicy) return (delivery.timeoutsDueMs = Infinity)
+  const { ackWait = Infinity } = policy
+  const { workerTime: time, steps } = ctx.server.timers!
+  const { timeline } = steps
+  const graceEndMs = time.graceEndMs(ackWait, nowMs)
+  const mayTimeOut = ackWait !== Infinity && graceEndMs === undefined
+  const overdueMs = mayTimeOut ? timeline.readingAt(time.overdueUpTo(ackWait, nowMs)) : -1
+  // From the deadline, so that a late timer or a restart does not lengthen the backoff.
+  const failedMs = (row: Pending): number => time.deadline(timeline.translate(row.deliveredMs), ackWait)
+  const retryAtMs = (row: Pending): number =>
+    row.owner === undefined ? 0 : failedMs(row) + backoffMs(policy, row.id, Number(row.deliveries), failedMs(row))
+  // A read comes here each time, so the first entry is asked before a batch is loaded.
+  const [first] = group.oldestUnheld(overdueMs)
+  if (first !== undefined && failuresThatFit(ctx, delivery, [first], retryAtMs).length === 0) {
+    return nowMs + SPACE_POLL_MS
+  }
+  const rows = failuresThatFit(ctx, delivery, batchOf(target, group.oldestUnheld(overdueMs)), retryAtMs)
+  PolicyOutcome.record(ctx, target, outcome => {
+    for (const row of rows) {
+      if (row.owner === undefined) {
+        adopt(outcome, row)
+        continue
+      }
+      fail(outcome, failureOf(row, 'timeout'), failedMs(row))
+      outcome.count('timed-out')
+    }
+  })
+  const [next] = group.oldestUnheld(ackWait === Infinity ? -1 : Infinity)
+  if (next === undefined) return (delivery.timeoutsDueMs = Infinity)
+  if (next.deliveredMs > nowMs + SKEW_MS) {
+    // The clock was set back before the group had a policy.
+    const ahead = batchOf(target, group.oldestUnheld(Infinity))
+    PolicyOutcome.record(ctx, target, outcome => restartDeliveries(outcome, ahead))
+    return (delivery.timeoutsDueMs = 0)
+  }
+  const isOverdue = next.owner === undefined || next.deliveredMs <= overdueMs
+  return (delivery.timeoutsDueMs = isOverdue ? 0 : Math.max(failedMs(next), graceEndMs ?? nowMs + 1))
+}
+
+function retryDeadLetters(outcome: PolicyOutcome): number {
+  const { ctx, delivery, target } = outcome
+  const { scheduler, policy } = delivery
+  if ((policy.deadLetter ?? policy.maxDeliver) === undefined) return Infinity
+  for (let entries = 0, bytes = 0; entries < BATCH_ENTRIES && bytes < BATCH_BYTES; entries++) {
+    const [id] = scheduler.due(Queue.Dead, 0)
+    if (id === undefined) break
+    const [row, hold, entry] = [target.group.pending(id), scheduler.holdOf(id), target.group.entry(id)]
+    if (row === undefined || hold === undefined || entry === undefined) outcome.ack(id, 'deleted')
+    else if (deadLetter(outcome, { ...hold, id, deliveries: row.deliveries }, entry)) bytes += entry.bytesOf(1)
+    else return ctx.nowMs + (lettersWaitForDisk(delivery) ? SPACE_POLL_MS : DEAD_LETTER_RETRY_MS)
+  }
+  return 0
+}

@@ -1,0 +1,93 @@
+// MAXBACKLOGPER, and a tenant's own MAXBACKLOG: refuses an XADD for a tenant that has too many unfinished entries.
+
+import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
+import type { Request } from '../../../resp/request.js'
+import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
+import { NO_VALUE, valueKey } from '../../../types/queue/scheduler/route.js'
+import { Section } from '../../../types/queue/scheduler/scheduler.js'
+import { PackedStream } from '../../../types/stream/stream-api.js'
+import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
+import type { CommandContext } from '../../table/context.js'
+import { QUOTED_NAME_MAX } from '../policy/policies.js'
+
+/** Cheap, and errs on the side of true. */
+export function mayLimitTenants(stream: StreamValue): boolean {
+  if (!(stream instanceof PackedStream)) {
+    const { policy } = stream
+    return policy !== undefined && policy.limitingGroups?.size !== 0 && policy.hasIndexedGroups
+  }
+  const groups = stream.policies?.profile?.groups
+  if (groups === undefined) return false
+  for (const { fairBy, maxBacklogPer } of groups.values()) {
+    if (fairBy !== undefined && (maxBacklogPer !== undefined || !stream.isQuiet)) return true
+  }
+  return false
+}
+
+/** Before XADD changes the stream. The fields are the arguments in [from, to). @throws ReplyError, PageMiss */
+export function checkTenantBacklogs(ctx: CommandContext, stream: StreamValue, from: number, to: number): void {
+  if (ctx.replaying) return
+  // A corrupt group must not keep producers from the others.
+  for (const group of unlessCorrupt(() => limitingGroups(stream), [])) {
+    const refusal = unlessCorrupt(() => refusalOf(group, ctx.request, from, to), undefined)
+    if (refusal === undefined) continue
+    ctx.server.timers?.count('backlog-refusals', 1)
+    throw new ReplyError(refusal)
+  }
+}
+
+function hasLimits(group: StreamGroup | undefined): group is StreamGroup {
+  const delivery = group?.delivery
+  return delivery !== undefined && (delivery.policy.maxBacklogPer !== undefined || delivery.scheduler.limits.count > 0)
+}
+
+function limitingGroups(stream: StreamValue): StreamGroup[] {
+  if (stream instanceof PackedStream) return stream.groups().filter(hasLimits)
+  const names = (stream.policy!.limitingGroups ??= new Set(stream.groups().map(({ name }) => name)))
+  const groups: StreamGroup[] = []
+  for (const name of names) {
+    const group = stream.group(name)
+    if (hasLimits(group)) groups.push(group)
+    else names.delete(name)
+  }
+  return groups
+}
+
+function refusalOf(group: StreamGroup, request: Request, from: number, to: number): string | undefined {
+  const delivery = group.delivery!
+  const { policy, router, scheduler } = delivery
+  const value = lastValue(request, from, to, policy.fairBy!)
+  const key = value === undefined ? NO_VALUE : valueKey(value)
+  const limit = scheduler.limits.of(key).maxBacklog
+  if (limit === undefined) return undefined
+  if (policy.filter !== undefined && !router.acceptsValue(lastValue(request, from, to, policy.filter))) return undefined
+  const backlog = backlogOf(delivery, key, limit)
+  if (backlog < limit) return undefined
+  const who = value === undefined ? 'the unnamed tenant' : `tenant '${value.toString('latin1', 0, QUOTED_NAME_MAX)}'`
+  const name = group.name.slice(0, QUOTED_NAME_MAX)
+  return `BACKLOG ${who} has ${backlog} unfinished entries in group '${name}'; its limit is ${limit}`
+}
+
+function lastValue(request: Request, from: number, to: number, field: string): Buffer | undefined {
+  for (let at = to - 2; at >= from; at -= 2) {
+    if (request.lengths[at] === field.length && request.text(at) === field) return request.bytes(at + 1)
+  }
+  return undefined
+}
+
+/**
+ * Counts a tenant's unfinished entries, apart from a backlog that is still being indexed. Counting stops once the
+ * tenant is known to have room, so a result below `limit` is only an estimate.
+ */
+function backlogOf(delivery: GroupDelivery, key: string, limit: number): number {
+  const { scheduler } = delivery
+  const { waiting, inFlight, levels } = scheduler.tenants.get(key)
+  let backlog = waiting + inFlight
+  if (backlog + scheduler.backlog.tailCount < limit) return backlog
+  backlog += delivery.tail()?.acceptedOf(key) ?? 0
+  if (backlog < limit) return backlog
+  // The timer has yet to remove those that were trimmed or purged.
+  const floor = scheduler.floorOf(key)
+  for (const { level } of levels) backlog -= scheduler.subQueues.countBelow(level + key, Section.Unread, floor)
+  return backlog
+}

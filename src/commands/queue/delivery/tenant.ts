@@ -1,0 +1,226 @@
+// XTENANT: sets the limits of one tenant of a group with FAIRBY, shows it, and purges it.
+
+import { ReplyError, replyErrors } from '../../../base/errors.js'
+import { fieldsOfOption, optionsIn, TENANT_OPTIONS } from '../../../base/policy-options.js'
+import type { GroupLimit, TenantOptions } from '../../../base/policy-options.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import { Allowance } from '../../../types/queue/scheduler/allowance.js'
+import { tenantKey } from '../../../types/queue/scheduler/route.js'
+import type { OwnLimits } from '../../../types/queue/scheduler/tenant-limits.js'
+import { TenantSurvey } from '../../../types/queue/scheduler/tenant-survey.js'
+import type { StreamGroup } from '../../../types/stream/stream-api.js'
+import { helpRow } from '../../shared/help.js'
+import type { Args } from '../../table/args.js'
+import type { CommandContext } from '../../table/context.js'
+import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { advanceIndex, INDEXED_AT_ONCE } from './indexing.js'
+import { PolicyOutcome } from './policy-outcome.js'
+import { RETRIES_LISTED, retriesToPurge } from './tenant-retries.js'
+import { parseTenantOptions, takeName } from '../policy/group-options.js'
+import { reindexPending } from './group-timer.js'
+import { absentPolicyOf, createForPause } from '../prefix/absent-streams.js'
+import { nextPolicyOf } from '../prefix/adoption.js'
+import { groupAt, policyGroup } from '../../stream/stream-arguments.js'
+import type { FoundGroup } from '../../stream/stream-arguments.js'
+import { writeFields } from '../policy/policies.js'
+
+const COMMON = { categories: ['stream'], group: 'stream', since: '8.8.0' } as const
+
+const NEEDS_FAIRBY = 'ERR XTENANT needs a group with FAIRBY'
+
+interface TenantName {
+  readonly key: string
+  readonly group: string
+  readonly value: string
+}
+
+function parseName(a: Args): TenantName {
+  return { key: a.key(), group: a.text(), value: takeName(a, 'XTENANT') }
+}
+
+/** @throws ReplyError */
+function withTenants(found: FoundGroup): FoundGroup {
+  if (found.group.delivery?.policy.fairBy === undefined) throw new ReplyError(NEEDS_FAIRBY)
+  return found
+}
+
+/** Whether the key has no stream, but a prefix defines the group for that key. @throws ReplyError */
+function isAbsent(ctx: CommandContext, key: string, group: string): boolean {
+  const policy = absentPolicyOf(ctx, key, group)
+  if (policy !== undefined && policy.fairBy === undefined) throw new ReplyError(NEEDS_FAIRBY)
+  return policy !== undefined
+}
+
+/** @throws PageMiss between the steps of a long one */
+function survey(ctx: CommandContext, group: StreamGroup, key: string, listedMax = 0): TenantSurvey {
+  const { attempt, misses } = ctx.keyspace.rows
+  // The commands of a transaction or script would share what is kept.
+  if (!ctx.mayBlock) misses.disarm()
+  const kept = misses.armed ? attempt.kept : undefined
+  const isResumed =
+    kept instanceof TenantSurvey && kept.delivery === group.delivery && kept.field === kept.delivery.policy.fairBy
+  const figures = isResumed ? kept : new TenantSurvey(group, key, listedMax)
+  if (misses.armed) attempt.kept = figures
+  // Blocking reads, since a command that has missed too many pages may no longer yield.
+  while (misses.blocking(() => figures.step())) misses.yield()
+  misses.disarm()
+  return figures
+}
+
+function limitsAfter(before: OwnLimits, changes: Partial<TenantOptions>, nowMs: number): OwnLimits {
+  const { pauseMs, rate = before.rate, maxPending = before.maxPending, maxBacklog = before.maxBacklog } = changes
+  return {
+    value: before.value,
+    pausedUntil: pauseMs === undefined ? before.pausedUntil : pauseMs ? nowMs + pauseMs : undefined,
+    pausedFor: pauseMs === undefined ? before.pausedFor : (pauseMs ?? undefined),
+    rate: rate ?? undefined,
+    maxPending: maxPending ?? undefined,
+    maxBacklog: maxBacklog ?? undefined,
+  }
+}
+
+const set = defineCommand({
+  ...COMMON,
+  name: 'xtenant|set',
+  arity: -5,
+  flags: Flag.Write,
+  keys: keysAt(['RW', 'update'], 2),
+  summary: "Gives one tenant of a group limits of its own, in place of the group's limits per tenant.",
+  complexity: 'O(log N)',
+  syntax:
+    'key group tenant [PAUSE pause-ms:integer] [RATE rate:integer period-ms:integer] [MAXPENDING in-flight:integer] ' +
+    '[MAXBACKLOG backlog:integer] [WEIGHT turns:integer]',
+  parse(a) {
+    const name = parseName(a)
+    if (a.remaining === 0) throw new ReplyError(replyErrors.wrongArity('xtenant|set'))
+    return { ...name, changes: parseTenantOptions(a) }
+  },
+  run(ctx, { key, group, value, changes: { weight, ...changes } }) {
+    if (changes.pauseMs !== undefined && isAbsent(ctx, key, group)) createForPause(ctx, key, group)
+    const target = { key, ...withTenants(policyGroup(ctx, key, group)) }
+    const { limits, tenants } = target.group.delivery!.scheduler
+    const before = limits.own(tenantKey(value)) ?? { value }
+    // Now, while the command can still wait for the page.
+    tenants.get(tenantKey(value))
+    PolicyOutcome.record(ctx, target, outcome => {
+      if (Object.keys(changes).length > 0) outcome.setLimits(limitsAfter(before, changes, ctx.nowMs))
+      if (weight !== undefined) outcome.setWeight(value, weight)
+      // With few pending entries, deliveries do not pause at all.
+      reindexPending(outcome)
+    })
+    ctx.signalModified(key)
+    ctx.notify('t', 'xtenant-set', key)
+    ctx.reply.ok()
+  },
+})
+
+/** The limit that keeps the tenant's waiting entries from a reader. */
+function limitOf({ delivery, key, undelivered, returning }: TenantSurvey, nowMs: number): GroupLimit | undefined {
+  if ((delivery.scheduler.limits.of(key).pausedUntil ?? 0) > nowMs || delivery.pausedForMs(nowMs) > 0) return 'pause'
+  if (undelivered + returning === 0) return undefined
+  const allowance = new Allowance(delivery, nowMs)
+  const { room, tokens } = allowance.shareOf(key)
+  if (room < 1) return 'maxpendingper'
+  if (tokens < 1) return 'rateper'
+  if (allowance.tokens < 1) return 'rate'
+  return undelivered > 0 && delivery.pendingRoom === 0 ? 'maxpending' : undefined
+}
+
+const get = defineCommand({
+  ...COMMON,
+  name: 'xtenant|get',
+  arity: 5,
+  flags: Flag.ReadOnly,
+  keys: keysAt(['RO', 'access'], 2),
+  summary: 'The unfinished entries of one tenant of a group, what limits it, and its own limits.',
+  complexity: 'O(P) in the pending entries of the group; up to O(N) in its backlog under ORDERBY or during indexing',
+  syntax: 'key group tenant',
+  parse: parseName,
+  run(ctx, { key, group, value }) {
+    const { nowMs } = ctx
+    const found = withTenants(groupAt(ctx, key, group))
+    const figures = survey(ctx, found.group, tenantKey(value))
+    const { inFlight, returning, undelivered, oldestId } = figures
+    const { limits, weights } = figures.delivery.scheduler
+    const own = limits.own(figures.key)
+    const shown: TenantOptions = {
+      pauseMs: Math.max((own?.pausedUntil ?? 0) - nowMs, 0) || null,
+      rate: own?.rate ?? null,
+      maxPending: own?.maxPending ?? null,
+      maxBacklog: own?.maxBacklog ?? null,
+      weight: weights.setFor(figures.key, nextPolicyOf(ctx, key, found.stream, found.group)) ?? null,
+    }
+    writeFields(ctx.reply, [
+      ['backlog', inFlight + returning + undelivered],
+      ['in-flight', inFlight],
+      ['oldest-ms', oldestId && Math.max(nowMs - (oldestId.msHi * 2 ** 32 + oldestId.msLo), 0)],
+      ['limited-by', limitOf(figures, nowMs)],
+      ...optionsIn(TENANT_OPTIONS).flatMap(([option, spec]) => fieldsOfOption(spec, shown[option])),
+    ])
+  },
+})
+
+const purge = defineCommand({
+  ...COMMON,
+  name: 'xtenant|purge',
+  arity: -5,
+  flags: Flag.Write | Flag.Frees,
+  keys: keysAt(['RW', 'update'], 2),
+  summary: "Counts a tenant's undelivered entries, and optionally its retries, as done. Replies with their number.",
+  complexity: 'As XTENANT GET; beyond a few thousand, the entries leave the index in the background',
+  syntax: 'key group tenant [RETRIES]',
+  parse(a) {
+    const options = { ...parseName(a), withRetries: a.take('RETRIES') }
+    a.end()
+    return options
+  },
+  run(ctx, { key, group, value, withRetries }) {
+    if (isAbsent(ctx, key, group)) return ctx.reply.integer(0)
+    const target = { key, ...withTenants(policyGroup(ctx, key, group)) }
+    let figures: TenantSurvey
+    let retries: StreamId[] | undefined
+    do {
+      figures = survey(ctx, target.group, tenantKey(value), withRetries ? RETRIES_LISTED : 0)
+      retries = withRetries ? retriesToPurge(figures) : []
+    } while (retries === undefined)
+    const { undelivered, firstUndeliveredId } = figures
+    if (firstUndeliveredId === undefined && retries.length === 0) return ctx.reply.integer(0)
+    const purged = { key: tenantKey(value), lastId: target.stream.lastId }
+    PolicyOutcome.record(ctx, target, outcome => {
+      if (firstUndeliveredId !== undefined) outcome.purge(purged, firstUndeliveredId)
+      for (const id of retries) outcome.ack(id)
+    })
+    ctx.signalModified(key)
+    ctx.notify('t', 'xtenant-purge', key)
+    advanceIndex(ctx, target, INDEXED_AT_ONCE)
+    ctx.reply.integer(undelivered + retries.length)
+  },
+})
+
+const help = helpRow(
+  'xtenant',
+  'stream',
+  ['stream'],
+  [
+    ['GET <key> <group> <tenant>', 'The unfinished entries and the limits of the tenant.'],
+    ['PURGE <key> <group> <tenant> [RETRIES]', 'Counts its undelivered entries, and optionally its retries, as done.'],
+    [
+      'SET <key> <group> <tenant> [PAUSE <ms>] [RATE <n> <ms>] [MAXPENDING <n>] [MAXBACKLOG <n>] [WEIGHT <n>]',
+      'Gives it limits of its own. NONE clears one.',
+    ],
+  ],
+)
+
+export const xtenant = defineCommand<undefined>({
+  ...COMMON,
+  name: 'xtenant',
+  arity: -2,
+  flags: 0,
+  categories: [],
+  keys: [],
+  summary: 'Controls one tenant of a group with FAIRBY.',
+  complexity: 'By subcommand',
+  subcommands: [get, help, purge, set],
+  parse: () => undefined,
+  run: () => undefined,
+})

@@ -1,0 +1,193 @@
+// Gives new entries and scheduled entries their job records, and recognizes an ID that has one.
+
+import type { BulkValue } from '../../../base/bulk.js'
+import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
+import { isFinalState } from '../../../base/job-limits.js'
+import { QUEUE_POLICY } from '../../../base/queue-defaults.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import { parseOne } from '../../../resp/request-parser.js'
+import { Request } from '../../../resp/request.js'
+import { encodeWords } from '../../../types/queue/delivery/entry-fields.js'
+import {
+  detached,
+  entryLocation,
+  isJobIdLength,
+  LABEL_BYTES_MAX,
+  newJob,
+  NO_LABELS,
+  PLACE,
+  tokenLocation,
+} from '../../../types/queue/jobs/job-record.js'
+import type { JobLabels, JobRecord } from '../../../types/queue/jobs/job-record.js'
+import { JOB_STATE } from '../../../types/queue/jobs/job-records.js'
+import type { JobRecords } from '../../../types/queue/jobs/job-records.js'
+import { findJob, isLive, jobStatusOf } from '../../../types/queue/jobs/job-status.js'
+import type { Item } from '../../../types/queue/policy/item-tree.js'
+import { dueMsOf, firstDueMsOf, scheduleKey, scheduleValue, sequenceOf } from '../../../types/queue/policy/schedule.js'
+import type { StreamValue } from '../../../types/stream/stream-value.js'
+import type { CommandContext } from '../../table/context.js'
+import { EFFECT_FRAMING_BYTES } from '../policy/policies.js'
+import { BAD_JOB_ID } from './job-arguments.js'
+import { cancelJobs } from './job-events.js'
+import { changeJobs, jobsToChange } from './job-store.js'
+import type { JobStream } from './job-store.js'
+
+export const NAME_FIELD = 'name'
+
+/** A job in a request. Its fields are the arguments in [from, to). */
+export interface JobRequest {
+  readonly from: number
+  readonly to: number
+  /** Only an open job blocks its ID. */
+  readonly reuses: boolean
+  /** 0 for the group's limit. */
+  readonly maxDeliver: number
+}
+
+/** A request that adds a job with an ID. */
+export interface JobArrival {
+  readonly target: JobStream
+  readonly request: JobRequest
+  readonly id: string
+  /** The record with that ID. */
+  readonly stored: JobRecord | undefined
+  /** The same, if it makes the request a duplicate. */
+  readonly known: JobRecord | undefined
+}
+
+/** The index of the field's last value among the words in [from, to). */
+export function valueIndex(words: Request, field: string, from = 0, to = words.argc): number | undefined {
+  for (let at = to - 2; at >= from; at -= 2) {
+    if (words.lengths[at] === field.length && words.text(at) === field) return at + 1
+  }
+  return undefined
+}
+
+/** A corrupt group must not keep producers from adding. */
+export function tenantFieldOf({ stream, jobs }: JobStream): string {
+  return unlessCorrupt(() => stream.group(jobs.group)?.delivery?.policy.fairBy, undefined) ?? QUEUE_POLICY.fairBy
+}
+
+/** Undefined if one is too long for a record. */
+export function labelsIn(target: JobStream, words: Request, from = 0, to = words.argc): JobLabels | undefined {
+  const nameAt = valueIndex(words, NAME_FIELD, from, to)
+  const tenantAt = valueIndex(words, tenantFieldOf(target), from, to)
+  if ((nameAt ?? tenantAt) === undefined) return NO_LABELS
+  if ([nameAt, tenantAt].some(at => at !== undefined && words.lengths[at] > LABEL_BYTES_MAX)) return undefined
+  return {
+    name: nameAt === undefined ? undefined : words.text(nameAt),
+    tenant: tenantAt === undefined ? undefined : words.text(tenantAt),
+  }
+}
+
+/** Undefined without the field. @throws ReplyError */
+export function requestedId(words: Request, jobs: JobRecords, { from, to }: JobRequest): string | undefined {
+  const at = valueIndex(words, jobs.field, from, to)
+  if (at !== undefined && !isJobIdLength(words.lengths[at])) throw new ReplyError(BAD_JOB_ID)
+  return at === undefined ? undefined : words.text(at)
+}
+
+/** @throws PageMiss */
+export function lookUpArrival(ctx: CommandContext, target: JobStream, request: JobRequest, id: string): JobArrival {
+  const { stream, jobs } = target
+  const stored = jobs.get(id)
+  const isFree =
+    stored === undefined ||
+    !isLive(stream, jobs, stored, ctx.nowMs) ||
+    (request.reuses && isFinalState(jobStatusOf(stream, jobs, stored).state))
+  return { target, request, id, stored, known: isFree ? undefined : stored }
+}
+
+/** Undefined unless the stream keeps records and the request has the field. @throws ReplyError, PageMiss */
+export function arrivalOf(
+  ctx: CommandContext,
+  key: string,
+  stream: StreamValue | undefined,
+  fieldsAt: number,
+): JobArrival | undefined {
+  const target = jobsToChange(ctx, key, stream)
+  if (target === undefined) return undefined
+  const request = { from: fieldsAt, to: ctx.request.argc, reuses: false, maxDeliver: 0 }
+  const id = requestedId(ctx.request, target.jobs, request)
+  return id === undefined ? undefined : lookUpArrival(ctx, target, request, id)
+}
+
+/** @param add adds the job's entry at `location` */
+export function admitJob<T>(ctx: CommandContext, arrival: JobArrival, location: string, add: () => T): T {
+  const { target, request, id, stored } = arrival
+  const labels = labelsIn(target, ctx.request, request.from, request.to)
+  const job = newJob(id, location, ctx.nowMs, labels, request.maxDeliver)
+  const dead = stored && detached(stored)
+  const changes = [{ before: stored, after: dead ?? job }]
+  if (dead !== undefined) changes.push({ before: undefined, after: job })
+  return changeJobs(ctx, target, changes, add)
+}
+
+/** As a write, the reply waits for the sync and the replicas that the first request may still be waiting for. */
+export function countDuplicates(ctx: CommandContext, { key, stream }: JobStream, duplicates = 1): void {
+  const count = Math.min(stream.policy!.counter(JOB_STATE.DUPLICATES) + duplicates, Number.MAX_SAFE_INTEGER)
+  ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
+  stream.policy!.setCounter(JOB_STATE.DUPLICATES, count)
+  ctx.effect('XCFGRESTORE', key, 'COUNTER', JOB_STATE.DUPLICATES, count)
+}
+
+function scheduledJob(jobs: JobRecords, item: Item): JobRecord | undefined {
+  const token = scheduleKey(firstDueMsOf(item), sequenceOf(item.key))
+  return jobs.openAt(tokenLocation(token)) ?? jobs.openAt(PLACE.SCHEDULED_BY_TIME + token.latin1Slice())
+}
+
+/** @param remove removes the scheduled entry */
+export function cancelScheduled(ctx: CommandContext, target: JobStream, item: Item, remove: () => void): void {
+  const job = scheduledJob(target.jobs, item)
+  cancelJobs(ctx, target, job === undefined ? [] : [job], remove)
+}
+
+/** The record of a due entry. Also reads what admitDue() needs for that record. @throws PageMiss */
+export function dueJobOf({ jobs }: JobStream, item: Item): JobRecord | undefined {
+  const job = scheduledJob(jobs, item)
+  if (job !== undefined) jobs.preloadId(job.id)
+  return job
+}
+
+function runIdOf(words: Request, at: number, dueMs: number): string {
+  return `${words.text(at)}@${dueMs}`
+}
+
+/** Whether the run of a named schedule with these fields and this due time has a record. @throws PageMiss */
+export function isKnownRun(ctx: CommandContext, { stream, jobs }: JobStream, fields: Buffer, dueMs: number): boolean {
+  const words = new Request()
+  const at = parseOne(fields, 0, words) === fields.length ? valueIndex(words, jobs.field) : undefined
+  const id = at === undefined ? '' : runIdOf(words, at, dueMs)
+  return isJobIdLength(id.length) && findJob(stream, jobs, id, ctx.nowMs) !== undefined
+}
+
+/** The fields for one run of a named schedule. The due time is appended to the job ID, so each run has a record. */
+export function fieldsOfRun({ jobs }: JobStream, item: Item, fields: Buffer): Buffer {
+  const words = new Request()
+  const at = parseOne(fields, 0, words) === fields.length ? valueIndex(words, jobs.field) : undefined
+  if (at === undefined) return fields
+  const values: BulkValue[] = Array.from({ length: words.argc }, (_, i) => words.bytes(i))
+  values[at] = runIdOf(words, at, dueMsOf(item.key))
+  return scheduleValue(values.length, encodeWords(values))
+}
+
+/**
+ * A due entry that was scheduled without a record gets one if its ID is free. It is added in any case, since its
+ * producer was told so.
+ * @param add adds the entry with the fields `words` as `id`
+ */
+export function admitDue<T>(
+  ctx: CommandContext,
+  target: JobStream,
+  { job, words, id }: { readonly job: JobRecord | undefined; readonly words: Request; readonly id: StreamId },
+  add: () => T,
+): T {
+  const { jobs } = target
+  const location = entryLocation(id)
+  const labels = job?.labels ?? labelsIn(target, words)
+  if (job !== undefined) return changeJobs(ctx, target, [{ before: job, after: { ...job, location, labels } }], add)
+  const at = valueIndex(words, jobs.field)
+  if (at === undefined || !isJobIdLength(words.lengths[at]) || jobs.get(words.text(at)) !== undefined) return add()
+  const after = newJob(words.text(at), location, ctx.nowMs, labels)
+  return changeJobs(ctx, target, [{ before: undefined, after }], add)
+}

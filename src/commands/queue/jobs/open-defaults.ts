@@ -1,0 +1,127 @@
+// Tracks the open options of a queue: those that nobody has set or cleared, so that a set-up may give them their
+// defaults. The two retention limits stay open afterwards, because their defaults depend on KEEP and DROP.
+//
+// The list usually follows from the settings, and is stored only where they would mislead. For a queue from before
+// format version 15, the settings also have to tell whether it was set up. Layout: docs/format/jobs.md.
+
+import { isDeepStrictEqual } from 'node:util'
+import { unlessCorrupt } from '../../../base/errors.js'
+import { GROUP_OPTIONS } from '../../../base/policy-options.js'
+import { QUEUE_BYTES, QUEUE_POLICY } from '../../../base/queue-defaults.js'
+import { optionsOf } from '../../../types/queue/delivery/group-policy.js'
+import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
+import { jobsOf } from '../../../types/queue/jobs/job-status.js'
+import type { StreamSettings } from '../../../types/queue/policy/stream-policy.js'
+import { ownSettings } from '../../../types/queue/prefix/resolve.js'
+import type { StreamGroup, StreamValue } from '../../../types/stream/stream-value.js'
+import type { CommandContext } from '../../table/context.js'
+import { PolicyOutcome } from '../delivery/policy-outcome.js'
+import { streamToWrite } from '../../stream/stream-arguments.js'
+
+/** In the state of the group's policy. */
+const OPEN_DEFAULTS = 'open-defaults'
+const TELLTALE_OPTIONS = ['consumerTtlMs', 'fairBy', 'priorityBy', 'orderBy'] as const
+/** A policy that was written by hand often has these defaults too. */
+const COMMON_OPTIONS = ['ackWaitMs', 'maxDeliver', 'backoff'] as const
+
+export const DEFAULTED_OPTIONS = [
+  ...(Object.keys(QUEUE_POLICY) as (keyof typeof QUEUE_POLICY)[]),
+  'deadLetter',
+] as const
+
+/** The keywords of the group options that have a default and no value. */
+export function unsetOptions(policy: GroupPolicy = {}): string[] {
+  const options = optionsOf(policy)
+  return DEFAULTED_OPTIONS.filter(name => options[name] === null).map(name => GROUP_OPTIONS[name].keyword)
+}
+
+/** Likewise for the limits. Under DROP ANY they have no default, since it would delete unfinished jobs. */
+export function unsetLimits({ maxage, maxbytes, drop }: StreamSettings = {}): string[] {
+  if (drop === 'any') return []
+  return [...(maxage === undefined ? ['MAXAGE'] : []), ...(maxbytes === undefined ? ['MAXBYTES'] : [])]
+}
+
+/** The keywords of the limits whose own values equal their defaults. */
+export function limitsAtDefault(stream: StreamValue): string[] {
+  if (stream.limits!.drop === 'any') return []
+  const { maxage, maxbytes } = ownSettings(stream.policy!.settings)
+  return [...(maxage === jobsOf(stream)!.keepMs ? ['MAXAGE'] : []), ...(maxbytes === QUEUE_BYTES ? ['MAXBYTES'] : [])]
+}
+
+function queueGroupOf(stream: StreamValue): StreamGroup | undefined {
+  return stream.group(jobsOf(stream)!.group)
+}
+
+function storedList(stream: StreamValue): string[] | undefined {
+  return queueGroupOf(stream)?.policy?.value(OPEN_DEFAULTS)?.split(' ')
+}
+
+/** Whether a legacy queue has a combination of values that hardly anything but a set-up gives it. */
+function looksSetUp(stream: StreamValue): boolean {
+  if (!jobsOf(stream)!.isLegacy) return false
+  const options = optionsOf(ownSettings(queueGroupOf(stream)?.delivery?.policy))
+  const matches = TELLTALE_OPTIONS.filter(name => options[name] === QUEUE_POLICY[name]).length
+  const common = COMMON_OPTIONS.filter(name => isDeepStrictEqual(options[name], QUEUE_POLICY[name])).length
+  if (matches >= 2 && matches + common >= 4) return true
+  return stream.limits!.maxbytes === QUEUE_BYTES ? matches > 0 : matches >= 3 && options.consumerTtlMs !== null
+}
+
+/** The keywords of the open options of a stream that keeps records. @throws PageMiss */
+export function openDefaultsOf(stream: StreamValue): string[] {
+  const group = queueGroupOf(stream)
+  const limits = limitsAtDefault(stream)
+  if (group === undefined) return [...unsetOptions(), ...limits]
+  const unset = [...unsetOptions(group.delivery?.policy), ...unsetLimits(stream.limits)]
+  const stored = storedList(stream)
+  if (stored !== undefined) return [...unset, ...limits].filter(keyword => stored.includes(keyword))
+  if (looksSetUp(stream)) return limits
+  return limits.includes('MAXBYTES') ? [...unset, ...limits] : unset
+}
+
+/**
+ * The arguments of the XCFGSET commands that close the same options in a copy, which has got the settings but not the
+ * list. @throws PageMiss
+ */
+export function choicesOf(stream: StreamValue): (string | number)[][] {
+  const group = queueGroupOf(stream)
+  if (group === undefined || jobsOf(stream)!.isLegacy) return []
+  const open = openDefaultsOf(stream)
+  const closing = (keywords: string[]): (string | number)[] =>
+    keywords.flatMap(keyword =>
+      open.includes(keyword) ? [] : [keyword, stream.policy!.settings[keyword.toLowerCase()] ?? 'NONE'],
+    )
+  const ofGroup = closing(unsetOptions(group.delivery?.policy))
+  const ofStream = closing([...unsetLimits(stream.limits), ...limitsAtDefault(stream)])
+  return [ofStream, ofGroup.length === 0 ? [] : ['GROUP', group.name, ...ofGroup]].filter(args => args.length > 0)
+}
+
+/** Makes openDefaultsOf() return `open`, and writes nothing if it already does. */
+export function keepOpen(ctx: CommandContext, key: string, stream: StreamValue, open: readonly string[]): void {
+  const group = queueGroupOf(stream)
+  const list = open.toSorted().join(' ')
+  if (group === undefined || openDefaultsOf(stream).sort().join(' ') === list) return
+  PolicyOutcome.record(ctx, { key, stream, group }, outcome => outcome.setValue(OPEN_DEFAULTS, list))
+}
+
+/**
+ * Runs a change of settings that is no set-up. If the key is a queue, the options that it sets or clears are closed.
+ * @param group the group that changes, if any
+ * @param change names its effects; it gets the options that were open
+ */
+export function withChoices(
+  ctx: CommandContext,
+  { key, group, keywords }: { readonly key: string; readonly group?: string; readonly keywords: readonly string[] },
+  change: (open: readonly string[]) => void,
+): void {
+  const stream = ctx.replaying ? undefined : streamToWrite(ctx, key)
+  const jobs = jobsOf(stream)
+  if (stream === undefined || jobs === undefined || (group ?? jobs.group) !== jobs.group) return change([])
+  const open = unlessCorrupt(() => openDefaultsOf(stream), undefined)
+  if (open === undefined) return change([])
+  const wasBare = queueGroupOf(stream)?.delivery?.hasPolicy !== true && storedList(stream) === undefined
+  change(open)
+  // A stream file gives a bare group its whole policy in one command.
+  if (wasBare && looksSetUp(stream)) return
+  const left = open.filter(keyword => !keywords.includes(keyword))
+  keepOpen(ctx, key, stream, left)
+}

@@ -1,0 +1,87 @@
+// Applies a stream's policies inside the command that acknowledges its entries, so that no timer has to run. Only a
+// primary decides to trim. Replay and replicas find the trim among the command's effects.
+
+import { StreamIdList } from '../../../base/stream-id-list.js'
+import { formatId } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import { groupDueMs, streamDueMs } from '../../../types/queue/policy/due-time.js'
+import { hasRetention } from '../../../types/queue/policy/retention.js'
+import { mayBeCold, preloadAcks } from '../../../types/stream/preload.js'
+import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
+import type { CommandContext } from '../../table/context.js'
+import { wakeLimitedReaders } from '../delivery/failures.js'
+import { applyJobEvent } from '../jobs/job-events.js'
+import type { JobReport } from '../jobs/job-events.js'
+import { awaitsCheck } from '../prefix/unchecked.js'
+import { streamToWrite } from '../../stream/stream-arguments.js'
+import { EFFECT_FRAMING_BYTES, ID_ARGUMENT_BYTES } from './policies.js'
+import { trimFinished } from './retention.js'
+
+/** A stream with more entries than this, besides the ones just acknowledged, is trimmed in batches by its timer. */
+const OTHER_ENTRIES_MAX = 256
+/** A stream with more groups is left to its timer, because a trim must check every group. */
+const GROUPS_MAX = 8
+
+/** Does what XACK does, for another command, and journals an XACK. @param reports one for each ID */
+export function acknowledge(
+  ctx: CommandContext,
+  key: string,
+  name: string,
+  ids: readonly StreamId[],
+  reports?: readonly JobReport[],
+): number {
+  const stream = streamToWrite(ctx, key)
+  const group = stream?.group(name)
+  if (stream === undefined || group === undefined) return 0
+  const list = StreamIdList.of(ids)
+  if (mayBeCold(stream)) preloadAcks(group, list)
+  ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length + name.length + ids.length * ID_ARGUMENT_BYTES)
+  const count = applyJobEvent(ctx, { key, stream, group }, ids, { kind: 'done', reports }, () => group.ackAll(list))
+  if (count === 0) return 0
+  ctx.effect('XACK', key, name, ids.map(formatId))
+  wakeLimitedReaders(ctx, key, group)
+  afterAcknowledgement(ctx, key, stream, group, count)
+  return count
+}
+
+/**
+ * Call as a command's last change to the stream.
+ * @param count how many entries the group has just finished; 0 if the caller has not counted them
+ */
+export function afterAcknowledgement(
+  ctx: CommandContext,
+  key: string,
+  stream: StreamValue,
+  group: StreamGroup,
+  count: number,
+): void {
+  const { limits } = stream
+  if (limits === undefined || ctx.replaying) return
+  const isCheap = stream.length - count <= OTHER_ENTRIES_MAX && stream.groupCount <= GROUPS_MAX
+  if (isCheap && hasRetention(limits) && stream.length > 0 && mayTrim(ctx, key)) trimFinished(ctx, key, stream, limits)
+  // The timer of a packed stream is derived when the command ends.
+  if (stream.record !== undefined) return
+  stream.rows.attempt.changes.exempt('idle-timer', () => cancelIdleTimers(stream, group, ctx.nowMs))
+}
+
+/**
+ * Whether the stream's timer could trim it now, without an adoption first. No timer runs inside a transaction or a
+ * script, or between the readers that one write has woken, so a trim must not happen there either.
+ */
+function mayTrim(ctx: CommandContext, key: string): boolean {
+  const { db, server, mayBlock } = ctx
+  if (!mayBlock || server.timers?.mayRun !== true || !db.mayChange(key)) return false
+  return db.prefixes?.mayBeOutdated(key) !== true && !awaitsCheck(ctx, key)
+}
+
+/** Cancels the timers of a paged stream and of its group if they have no work left. Reads no pages. */
+function cancelIdleTimers(stream: StreamValue, group: StreamGroup, nowMs: number): void {
+  const { delivery } = group
+  if (delivery?.record.hasTimer === true && group.pendingCount === 0 && !delivery.isIndexed) {
+    if (groupDueMs(stream, group, delivery.policy, nowMs) === Infinity) delivery.record.cancelTimer()
+  }
+  const policy = stream.policy!
+  // The trees hold scheduled entries and receipts, whose times only a read could tell.
+  if (!policy.hasTimer || policy.trees.some(({ count }) => count > 0)) return
+  if (streamDueMs(stream, policy.limits, nowMs, false) === Infinity) policy.cancelTimer()
+}

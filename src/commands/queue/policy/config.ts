@@ -1,0 +1,154 @@
+// XCFGSET and XCFGGET: the settings of a stream, which are Redis' idempotence limits and the stream's policy.
+
+import { ReplyError, replyErrors } from '../../../base/errors.js'
+import { GROUP_OPTIONS } from '../../../base/policy-options.js'
+import type { GroupOptions } from '../../../base/policy-options.js'
+import { windowRoom } from '../../../types/stream/packed/packed-idempotence.js'
+import { Args } from '../../table/args.js'
+import type { CommandContext } from '../../table/context.js'
+import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import type { KeySpec } from '../../table/spec.js'
+import { replyGroupConfig, setGroupConfig } from './group-config.js'
+import { parseGroupConfig } from './group-options.js'
+import { takeOnceToken } from '../jobs/job-arguments.js'
+import { onceAt } from '../jobs/job-once.js'
+import { withChoices } from '../jobs/open-defaults.js'
+import { setQueueConfig } from '../jobs/queue-config.js'
+import { parseQueueConfig } from '../jobs/queue-options.js'
+import { tryParse, unwrap, policyStream, streamAt, withRoom } from '../../stream/stream-arguments.js'
+import { idempotenceDefaults } from '../../stream/stream-idempotence.js'
+import { parseStreamConfig, setPolicy } from './stream-options.js'
+import type { StreamConfig } from './stream-options.js'
+import { EFFECT_FRAMING_BYTES, slowestGroup, STREAM_COUNTERS, writeFields } from './policies.js'
+import { nextDueMs } from '../schedule/due.js'
+
+const FORM_AT = 2
+
+/** Found by parsing, since a group or a field may be named DEADLETTER too. */
+const DEAD_LETTER_KEY: KeySpec = {
+  flags: ['RW', 'insert'],
+  begin: { keyword: 'DEADLETTER', startFrom: FORM_AT + 2 },
+  find: { lastKey: 0, step: 1, limit: 0 },
+  locate(request) {
+    if (request.argc <= FORM_AT) return []
+    const at = tryParse(new Args(request, FORM_AT), a => {
+      if (a.take('QUEUE')) return parseQueueConfig(a).ofGroup.deadLetterAt
+      takeOnceToken(a)
+      return a.take('GROUP') ? parseGroupConfig(a).deadLetterAt : undefined
+    })
+    return typeof at === 'number' ? [at] : []
+  },
+}
+
+/** The two kinds of settings are separate effects, because a Redis replica gets only the first. */
+function setStreamConfig(ctx: CommandContext, key: string, parsed: StreamConfig | ReplyError): void {
+  let stream = policyStream(ctx, key)
+  if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
+  const config = unwrap(parsed)
+  const { durationS, sizeMax } = config.idempotence
+  ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
+  if ((durationS ?? sizeMax) !== undefined) {
+    stream = withRoom(ctx, key, stream, windowRoom(''))
+    stream.idempotence.configure(config.idempotence, idempotenceDefaults(ctx))
+    const effect: (string | number)[] = ['XCFGSET', key]
+    if (durationS !== undefined) effect.push('IDMP-DURATION', durationS)
+    if (sizeMax !== undefined) effect.push('IDMP-MAXSIZE', sizeMax)
+    ctx.effect(effect)
+  }
+  const keywords = [...config.changes.keys()]
+  if (keywords.length > 0) withChoices(ctx, { key, keywords }, () => setPolicy(ctx, key, stream, config.changes))
+  ctx.reply.ok()
+}
+
+function replyStreamConfig(ctx: CommandContext, key: string): void {
+  const stream = streamAt(ctx, key)
+  if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
+  const { policy } = stream
+  const limits = policy?.limits ?? {}
+  const idempotence = stream.idempotence.limits ?? idempotenceDefaults(ctx)
+  const slowest = slowestGroup(stream)
+  const dueMs = policy === undefined ? Infinity : nextDueMs(policy)
+  const fields: (readonly [string, number | string | undefined])[] = [
+    ['maxage', limits.maxage],
+    ['maxlen', limits.maxlen],
+    ['maxbytes', limits.maxbytes],
+    ['drop', limits.drop ?? 'acked'],
+    ['maxbacklog', limits.maxbacklog],
+    ['fsync', limits.fsync],
+    ['idmp-duration', idempotence.durationS],
+    ['idmp-maxsize', idempotence.sizeMax],
+    ['bytes', stream.entryBytes],
+    ['backlog', slowest.backlog],
+    ['slowest-group', slowest.name],
+    ['scheduled', policy?.schedule.count ?? 0],
+    ['next-due', dueMs === Infinity ? undefined : dueMs],
+    ...STREAM_COUNTERS.map(name => [name, policy?.counter(name) ?? 0] as const),
+    ['idlettl', limits.idlettl],
+  ]
+  writeFields(ctx.reply, fields)
+}
+
+export const xcfgset = defineCommand({
+  name: 'xcfgset',
+  arity: -2,
+  flags: Flag.Write | Flag.Fast | Flag.MovableKeys | Flag.Frees,
+  categories: ['stream'],
+  keys: [...keysAt(['RW', 'update'], 1), DEAD_LETTER_KEY],
+  group: 'stream',
+  since: '8.6.0',
+  summary: 'Sets the idempotence limits or the policy of a stream, or the policy of a group. QUEUE sets a queue up.',
+  complexity:
+    'O(1); O(P) in the producers that a change of the idempotence limits forgets; ' +
+    'O(N) in the entries when QUEUE restores a group',
+  syntax:
+    'key [QUEUE] [KEEP keep-ms:integer] ' +
+    '[IDMP-DURATION seconds] [IDMP-MAXSIZE count] [MAXAGE ms] [MAXLEN entries:integer] [MAXBYTES bytes:integer] ' +
+    '[DROP <ACKED | ANY>] [MAXBACKLOG backlog:integer] [FSYNC <ALWAYS | NONE>] [IDLETTL idle-ms:integer] ' +
+    '[[ONCE token] GROUP group [ACKWAIT wait-ms:integer] [MAXDELIVER deliveries:integer] ' +
+    '[BACKOFF min-ms:integer max-ms:integer] [DEADLETTER target:key] [MAXPENDING pending:integer] ' +
+    '[CONSUMERTTL ttl-ms:integer] [ORDERBY field] [LOOKAHEAD waiting:integer] [FAIRBY tenant-field] ' +
+    '[WEIGHT value turns:integer] [PRIORITYBY priority-field] [MAXPENDINGPER in-flight:integer] ' +
+    '[RATE rate:integer period-ms:integer] [RATEPER tenant-rate:integer tenant-period-ms:integer] ' +
+    '[FILTER filter-field numvalues:integer accepted [accepted ...]] [PAUSE pause-ms:integer] ' +
+    '[MAXBACKLOGPER unfinished:integer]]',
+  parse(a) {
+    const key = a.key()
+    if (a.take('QUEUE')) return { key, config: parseQueueConfig(a) }
+    const token = a.remaining > 2 && a.request.is(a.at + 2, 'GROUP') ? takeOnceToken(a) : undefined
+    // Redis looks for the stream before it complains about the options.
+    return { key, token, config: a.take('GROUP') ? parseGroupConfig(a) : tryParse(a, parseStreamConfig) }
+  },
+  run(ctx, { key, token, config }) {
+    if ('ofGroup' in config) return setQueueConfig(ctx, key, config)
+    if (!('group' in config)) return setStreamConfig(ctx, key, config)
+    const keywords = Object.keys(config.changes).map(name => GROUP_OPTIONS[name as keyof GroupOptions].keyword)
+    onceAt(ctx, key, token, () => {
+      withChoices(ctx, { key, group: config.group, keywords }, () => setGroupConfig(ctx, key, config))
+      return [1, '']
+    })
+    ctx.reply.ok()
+  },
+})
+
+export const xcfgget = defineCommand({
+  name: 'xcfgget',
+  arity: -2,
+  flags: Flag.ReadOnly,
+  categories: ['stream'],
+  keys: keysAt(['RO', 'access'], 1),
+  group: 'stream',
+  since: '8.8.0',
+  summary: 'The policy and counters of a stream or of one of its groups.',
+  complexity: 'O(G) in the groups of the stream; O(1) for one group',
+  syntax: 'key [GROUP group]',
+  parse(a) {
+    const key = a.key()
+    const group = a.take('GROUP') ? a.text() : undefined
+    a.end()
+    return { key, group }
+  },
+  run(ctx, { key, group }) {
+    if (group === undefined) replyStreamConfig(ctx, key)
+    else replyGroupConfig(ctx, key, group)
+  },
+})

@@ -1,0 +1,163 @@
+// What commands share about policies: their records, their counters and the MAXBACKLOG check.
+
+import { DiskLevel } from '../../../base/disk-headroom.js'
+import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
+import { STREAM_ID_TEXT_BYTES_MAX } from '../../../base/stream-id.js'
+import type { FieldValue } from '../../../base/policy-options.js'
+import type { Reply } from '../../../resp/reply.js'
+import type { Request } from '../../../resp/request.js'
+import type { PackedPolicies } from '../../../types/queue/packed/packed-policies.js'
+import type { PolicyRecord } from '../../../types/queue/policy/policy-record.js'
+import { dueMsOf, scheduleKey } from '../../../types/queue/policy/schedule.js'
+import type { StreamPolicy } from '../../../types/queue/policy/stream-policy.js'
+import { enterAlone } from '../../../types/queue/prefix/counting.js'
+import { PackedStream } from '../../../types/stream/stream-api.js'
+import type { ConsumerGroup, Stream, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
+import { diskReaches } from '../../shared/room.js'
+import type { Args } from '../../table/args.js'
+import type { CommandContext } from '../../table/context.js'
+
+/** The names are stored. */
+export const STREAM_COUNTERS = ['scheduled-added', 'trimmed', 'dropped-unfinished'] as const
+/** An upper bound for a journaled command without its key, names and entries. */
+export const EFFECT_FRAMING_BYTES = 160
+export const ID_ARGUMENT_BYTES = STREAM_ID_TEXT_BYTES_MAX + '$41\r\n\r\n'.length
+export const QUOTED_NAME_MAX = 128
+
+/** Before the stream gets settings or scheduled entries of its own. */
+export function ensureStreamPolicy(ctx: CommandContext, key: string, stream: StreamValue): StreamPolicy {
+  if (stream instanceof PackedStream) return ownPolicies(ctx, key, stream).policy
+  if (stream.policy !== undefined) return stream.policy
+  const policy = (stream as Stream).createPolicy()
+  ctx.db.indexStream(key, stream as Stream)
+  return policy
+}
+
+/** As ensureStreamPolicy(), for one of its groups. */
+export function ensureGroupPolicy(
+  ctx: CommandContext,
+  key: string,
+  stream: StreamValue,
+  group: StreamGroup,
+): PolicyRecord {
+  if (stream instanceof PackedStream) ownPolicies(ctx, key, stream).makeOwn(group.name)
+  else ensureStreamPolicy(ctx, key, stream)
+  return group.policy ?? (group as ConsumerGroup).createPolicy()
+}
+
+function ownPolicies(ctx: CommandContext, key: string, stream: PackedStream): PackedPolicies {
+  const policies = stream.openPolicies()
+  if (policies.hasOwn) return policies
+  policies.makeOwn()
+  enterAlone(stream)
+  ctx.keyspace.prefixes.ownPolicies.count(ctx.db.generationNumber, 1)
+  ctx.noteMember(key)
+  return policies
+}
+
+/** The group with the most unread and pending entries. @throws PageMiss */
+export function slowestGroup(stream: StreamValue): { name: string | undefined; backlog: number } {
+  let name: string | undefined
+  let backlog = 0
+  for (const group of stream.groups()) {
+    const own = group.lag() + group.pendingCount
+    if (own <= backlog) continue
+    name = group.name
+    backlog = own
+  }
+  return { name, backlog }
+}
+
+/** How many of `wanted` more entries MAXBACKLOG admits. @throws PageMiss */
+export function backlogRoom(stream: StreamValue, wanted: number): number {
+  const { policy } = stream
+  const limit = policy?.limits.maxbacklog
+  if (policy === undefined || limit === undefined || stream.groupCount === 0) return wanted
+  // Only a stream in pages keeps it current.
+  const isKnown = stream.object !== undefined && policy.backlogHeadroom >= wanted
+  if (!isKnown) policy.backlogHeadroom = Math.max(limit - slowestGroup(stream).backlog, 0)
+  return Math.min(policy.backlogHeadroom, wanted)
+}
+
+/** How many due scheduled entries wait for room under MAXBACKLOG. 0 on a full disk, where they may not be added. */
+function dueCount({ nowMs, server }: CommandContext, stream: StreamValue): number {
+  if (stream.limits?.maxbacklog === undefined || diskReaches(server, DiskLevel.Full)) return 0
+  const { schedule } = stream.policy!
+  if (schedule.count === 0) return 0
+  return unlessCorrupt(() => (dueMsOf(schedule.first()!.key) > nowMs ? 0 : schedule.rank(scheduleKey(nowMs + 1, 0))), 0)
+}
+
+/** The error reply for adding an entry to a stream that is at MAXBACKLOG. Due entries go first. @throws PageMiss */
+export function backlogRefusal(ctx: CommandContext, stream: StreamValue): string | undefined {
+  const due = dueCount(ctx, stream)
+  if (backlogRoom(stream, due + 1) > due) return undefined
+  const { name = '', backlog } = slowestGroup(stream)
+  const limit = stream.policy?.limits.maxbacklog
+  const shown = name.slice(0, QUOTED_NAME_MAX)
+  if (backlog < limit!) return `BACKLOG scheduled entries are due, and take the room that MAXBACKLOG ${limit} leaves`
+  return `BACKLOG group '${shown}' has ${backlog} unread or pending entries; MAXBACKLOG is ${limit}`
+}
+
+/** Before XADD changes a stream with a policy. @throws ReplyError, PageMiss */
+export function checkBacklog(ctx: CommandContext, stream: StreamValue): void {
+  const refusal = ctx.replaying ? undefined : backlogRefusal(ctx, stream)
+  if (refusal === undefined) return
+  ctx.server.timers?.count('backlog-refusals', 1)
+  throw new ReplyError(refusal)
+}
+
+/** Undefined without a policy. Cheaper than opening the policy of a packed stream. */
+export function countersOf(stream: StreamValue | undefined): Pick<PolicyRecord, 'counter' | 'setCounter'> | undefined {
+  return stream instanceof PackedStream ? stream.policies : stream?.policy
+}
+
+/** Also journals the new value, and counts for INFO. */
+export function addToCounter(
+  ctx: CommandContext,
+  key: string,
+  stream: StreamValue,
+  name: (typeof STREAM_COUNTERS)[number],
+  delta: number,
+): void {
+  if (delta === 0) return
+  const counters = countersOf(stream)!
+  const value = Math.min(counters.counter(name) + delta, Number.MAX_SAFE_INTEGER)
+  counters.setCounter(name, value)
+  ctx.effect('XCFGRESTORE', key, 'COUNTER', name, value)
+  ctx.server.timers?.count(name, delta)
+}
+
+/** Whether a journaled command changes only policy state, which Redis does not have. */
+export function isPolicyEffect(request: Request): boolean {
+  if (request.is(0, 'XCFGSET')) return !request.is(2, 'IDMP-DURATION') && !request.is(2, 'IDMP-MAXSIZE')
+  return ['XSCHEDULE', 'XUNSCHEDULE', 'XCFGRESTORE', 'XJOBSET'].some(name => request.is(0, name))
+}
+
+/** Strings are latin1. */
+export function writeValue(reply: Reply, value: FieldValue | undefined): void {
+  if (value === undefined || value === null) reply.nullBulk()
+  else if (typeof value === 'number') reply.integer(value)
+  else if (typeof value === 'string') reply.latin1(value)
+  else {
+    reply.array(value.length)
+    for (const item of value) writeValue(reply, item)
+  }
+}
+
+/** As a map. @param further how many more fields the caller writes */
+export function writeFields(
+  reply: Reply,
+  fields: readonly (readonly [string, FieldValue | undefined])[],
+  further = 0,
+): void {
+  reply.map(fields.length + further)
+  for (const field of fields) for (const value of field) writeValue(reply, value)
+}
+
+/** @throws ReplyError naming `what` */
+export function takeInRange(a: Args, what: string, min: number, max: number): number {
+  const error = `ERR ${what} must be an integer from ${min} to ${max}`
+  const value = a.integer(error)
+  if (value < min || value > max) throw new ReplyError(error)
+  return value
+}

@@ -1,0 +1,93 @@
+// Parses and applies the options of a stream's policy.
+
+import { quoting, ReplyError, replyErrors } from '../../../base/errors.js'
+import { GROUP_OPTIONS, STREAM_OPTIONS } from '../../../base/policy-options.js'
+import { streamErrors } from '../../../base/stream-errors.js'
+import type { Scalars } from '../../../types/queue/policy/policy-codec.js'
+import { inherit, ownSettings } from '../../../types/queue/prefix/resolve.js'
+import type { IdempotenceLimits, StreamValue } from '../../../types/stream/stream-api.js'
+import type { Args } from '../../table/args.js'
+import type { CommandContext } from '../../table/context.js'
+import { profileOf } from '../prefix/adoption.js'
+import { takeIdempotenceLimit } from '../../stream/stream-idempotence.js'
+import { ensureStreamPolicy, takeInRange } from './policies.js'
+
+const OPTIONS = Object.values(STREAM_OPTIONS).map(({ keyword }) => keyword)
+
+/** Undefined: not set. */
+type Value = number | string | undefined
+
+export interface StreamConfig {
+  readonly idempotence: Partial<IdempotenceLimits>
+  readonly changes: Map<string, Value>
+}
+
+export function parseStreamConfig(a: Args): StreamConfig {
+  if (a.remaining === 0) throw new ReplyError(streamErrors.windowParameterMissing)
+  const config: StreamConfig = { idempotence: {}, changes: new Map() }
+  while (a.remaining > 0) {
+    if (takeIdempotenceLimit(a, config.idempotence)) continue
+    if (!takeStreamOption(a, config.changes)) throw new ReplyError(unknownOption(a, config))
+  }
+  return config
+}
+
+/** False if no option of a policy comes next. @throws ReplyError */
+export function takeStreamOption(a: Args, changes: StreamConfig['changes']): boolean {
+  const option = OPTIONS.find(word => a.take(word))
+  if (option === undefined) return false
+  if (changes.has(option)) throw new ReplyError(`ERR ${option} is given twice`)
+  changes.set(option, takeValue(a, option))
+  return true
+}
+
+function unknownOption(a: Args, { changes }: StreamConfig): string {
+  const option = Object.values(GROUP_OPTIONS).find(({ keyword }) => a.peekIs(keyword))?.keyword
+  const command = a.request.is(0, 'XCFGSET') ? 'XCFGSET key' : 'XPREFIXSET prefix'
+  if (option !== undefined) return `ERR ${option} is a group option: use ${command} GROUP group ${option}`
+  if (a.peekIs('GROUP')) return 'ERR stream options and group options need separate commands'
+  // A command with nothing of a policy in it gets Redis' reply.
+  return changes.size === 0 ? replyErrors.syntax : quoting`ERR unknown or incomplete stream option '${a.text()}'`
+}
+
+function takeValue(a: Args, option: string): Value {
+  if (a.remaining === 0) throw new ReplyError(`ERR ${option} needs a value, or NONE`)
+  if (a.take('NONE')) return undefined
+  if (option === 'DROP') {
+    if (a.take('ACKED')) return 'acked'
+    if (a.take('ANY')) return 'any'
+    throw new ReplyError('ERR DROP must be ACKED, ANY or NONE')
+  }
+  if (option === 'FSYNC') {
+    if (a.take('ALWAYS')) return 'always'
+    throw new ReplyError('ERR FSYNC must be ALWAYS or NONE')
+  }
+  return takeInRange(a, option, option === 'MAXBACKLOG' || option === 'IDLETTL' ? 1 : 0, Number.MAX_SAFE_INTEGER)
+}
+
+export function withChanges(present: Scalars, changes: StreamConfig['changes']): Scalars {
+  const settings = { ...present }
+  for (const [option, value] of changes) {
+    if (value === undefined) delete settings[option.toLowerCase()]
+    else settings[option.toLowerCase()] = value
+  }
+  return settings
+}
+
+export function setPolicy(
+  ctx: CommandContext,
+  key: string,
+  stream: StreamValue,
+  changes: StreamConfig['changes'],
+): void {
+  const own = withChanges(ownSettings(stream.policy?.settings), changes)
+  if (stream.policy === undefined && Object.keys(own).length === 0) return
+  ensureStreamPolicy(ctx, key, stream).configure(inherit(own, profileOf(ctx, stream)?.settings))
+  ctx.effect(
+    'XCFGSET',
+    key,
+    [...changes].flatMap(([option, value]) => [option, value ?? 'NONE']),
+  )
+  ctx.signalModified(key)
+  ctx.notify('t', 'xcfgset', key)
+}

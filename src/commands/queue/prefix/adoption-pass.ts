@@ -1,0 +1,118 @@
+// The background's pass over the keys after a change of the prefix definitions.
+
+import { DiskLevel } from '../../../base/disk-headroom.js'
+import { unlessCorrupt } from '../../../base/errors.js'
+import type { Pass, PrefixSpace } from '../../../types/queue/prefix/prefix-space.js'
+import type { StreamValue } from '../../../types/stream/stream-api.js'
+import { diskReaches } from '../../shared/room.js'
+import type { CommandContext } from '../../table/context.js'
+import type { Server } from '../../table/server.js'
+import { adoptStream, carryOut, nextPolicyOf, planAdoption, profileOf } from './adoption.js'
+import type { Adoption } from './adoption.js'
+import { NAMES_PER_STREAM, recheckIfSmall } from './retuning.js'
+
+export const ADOPTED_COMMAND = 'XPREFIXADOPTED'
+/** Its argument if streams were left alone. An earlier release refuses it, where it would keep their old values. */
+export const UPDATE_ARGUMENT = 'UPDATE'
+
+/** Whether adoptSome() has work that it may do. */
+export function mayAdopt(server: Server, space: PrefixSpace): boolean {
+  if (!space.isAdopting || space.isStalled || space.awaitsOtherDatabases) return false
+  return !(space.needsRoom && diskReaches(server, DiskLevel.Exhausted))
+}
+
+/**
+ * Whether it waits while the disk reserve is used up. New options go through, since they may be what lets a backlog
+ * drain. So does all else for a stream that has such a backlog.
+ */
+function needsRoom({ entry, profile, missing }: Adoption): boolean {
+  const { membership } = entry.value as StreamValue
+  if (membership === undefined) return profile !== undefined
+  return missing.length > 0 && membership.marks.every(({ lag, pending }) => lag + pending === 0)
+}
+
+/** A step of the background work in the selected database, of about `max` streams. Reads block. */
+export function adoptSome(ctx: CommandContext, max: number): void {
+  const { db } = ctx
+  const space = db.prefixes!
+  let left = max
+  for (const key of space.unadopted) {
+    if (left === 0) return
+    if (!ifReadable(ctx, key, () => adoptStream(ctx, key))) continue
+    space.removeUnadopted(key)
+    left--
+  }
+  if (space.needsPass) continuePass(ctx, space, left)
+  else space.isStalled = space.unadopted.size > 0 && ctx.keyspace.scope !== undefined
+  db.prefixRegistry.dropUnused()
+}
+
+function continuePass(ctx: CommandContext, space: PrefixSpace, max: number): void {
+  const pass = (space.pass ??= { cursor: 0n, hasSkipped: false, lacksRoom: false, changed: [], hasLostTrack: false })
+  let names = max * NAMES_PER_STREAM
+  do {
+    const found = ctx.db.scanner.scanAll(pass.cursor, NAMES_PER_STREAM)
+    pass.cursor = found.cursor
+    names -= Math.max(found.entries.length, 1)
+    for (const { name, type } of found.entries) {
+      if (type !== 'stream' || !space.needsVisit(name)) continue
+      names -= NAMES_PER_STREAM
+      if (!ifReadable(ctx, name, () => visit(ctx, pass, name))) pass.hasSkipped = true
+    }
+  } while (pass.cursor !== 0n && names > 0)
+  // Corruption may have started it over.
+  if (pass.cursor !== 0n || space.pass !== pass) return
+  space.pass = undefined
+  const isCurrent = pass.changed.length === 0 && !pass.hasLostTrack
+  space.needsRoom = isCurrent && pass.lacksRoom
+  space.isStalled = isCurrent && !pass.lacksRoom && pass.hasSkipped && ctx.keyspace.scope !== undefined
+  if (pass.hasSkipped || pass.lacksRoom || !space.completePass(pass) || space.awaitsOtherDatabases) return
+  const hasUpdated = space.updateAfterPass()
+  space.endPass(true)
+  ctx.sideEffect(ctx.db.index, hasUpdated ? [ADOPTED_COMMAND, UPDATE_ARGUMENT] : [ADOPTED_COMMAND])
+  if (hasUpdated) recheckIfSmall(ctx)
+}
+
+/** Returns as adoptStream(). */
+function visit(ctx: CommandContext, pass: Pass, key: string): boolean {
+  const adoption = planAdoption(ctx, ctx.db, key, [])
+  if (adoption === undefined || mayStay(ctx, adoption)) return true
+  if (!diskReaches(ctx.server, DiskLevel.Exhausted) || !needsRoom(adoption)) return carryOut(ctx, ctx.db, adoption)
+  pass.lacksRoom = true
+  return true
+}
+
+/** Whether the stream can keep its profile, which gets the new values when the pass ends. */
+function mayStay(ctx: CommandContext, { entry, profile, missing, origins }: Adoption): boolean {
+  const space = ctx.db.prefixes!
+  const stream = entry.value as StreamValue
+  const present = stream.membership?.isCounted === true ? profileOf(ctx, stream) : undefined
+  if (present === undefined || profile === undefined || missing.length > 0 || origins !== undefined) return false
+  if (space.unadopted.has(entry.name) || space.contentAfterPass(present) !== profile.content) return false
+  return [...profile.groups.keys()].every(name => {
+    const group = stream.group(name)!
+    if (stream.isQuiet && group.pendingCount === 0) return true
+    return group.delivery?.dependsOnChangeTo(nextPolicyOf(ctx, entry.name, stream, group)) === false
+  })
+}
+
+/** A corrupt stream is adopted after its repair. */
+function ifReadable(ctx: CommandContext, key: string, adopt: () => boolean): boolean {
+  const packAndAdopt = (): boolean => {
+    if (ctx.db.mayChange(key) && !diskReaches(ctx.server, DiskLevel.Exhausted)) ctx.db.pack(key)
+    return adopt()
+  }
+  return ctx.keyspace.rows.misses.blocking(() => unlessCorrupt(packAndAdopt, true))
+}
+
+/** Keys that could not be changed may be now: they are served and adopted again. */
+export function scopeChanged(ctx: CommandContext): void {
+  for (const [index, space] of ctx.keyspace.prefixes.spaces) {
+    space.isStalled = space.needsRoom = false
+    if (space.pass?.hasSkipped === true) space.pass = undefined
+    for (const queue of space.queues) {
+      queue.unpark()
+      ctx.wake(queue.waitKey, ctx.keyspace.database(index))
+    }
+  }
+}

@@ -1,0 +1,165 @@
+// Brings streams in line with the prefix definitions. Only a primary decides to, and journals it as XPREFIXAPPLY.
+
+import { assert } from '../../../base/assert.js'
+import { ID_MIN } from '../../../base/stream-id.js'
+import type { Database, KeyEntry } from '../../../keyspace/keyspace.js'
+import { GROUP, SECTION } from '../../../types/stream/packed/layout.js'
+import { PACKED_LIMITS } from '../../../types/stream/packed/packed-stream.js'
+import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
+import { bindPaged } from '../../../types/queue/prefix/binding.js'
+import { enter, enterAlone, leave, recount } from '../../../types/queue/prefix/counting.js'
+import { letterOriginsOf } from '../../../types/queue/prefix/letter-origins.js'
+import type { LetterOrigins } from '../../../types/queue/prefix/letter-origins.js'
+import { membershipBytes, NO_PROFILE } from '../../../types/queue/prefix/membership.js'
+import type { Profile } from '../../../types/queue/prefix/membership.js'
+import type { CountedProfile } from '../../../types/queue/prefix/prefix-space.js'
+import { inherit, INHERITED, ownSettings } from '../../../types/queue/prefix/resolve.js'
+import { PackedStream } from '../../../types/stream/stream-api.js'
+import type { Stream, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
+import type { CommandContext } from '../../table/context.js'
+import { newOrigins, ORIGINS_EFFECT_BYTES, sourcesOfNewest, storeOrigins } from './letter-targets.js'
+
+export const APPLY_COMMAND = 'XPREFIXAPPLY'
+
+const FRAMING_BYTES = 64
+
+/** The profile that a stream has now, which may be outdated. */
+export function profileOf(ctx: CommandContext, { membership }: StreamValue): CountedProfile | undefined {
+  return membership && ctx.keyspace.prefixes.profiles.get(membership.profile)
+}
+
+/** The settings under which the group's next delivery will be made, also if its stream has yet to be adopted. */
+export function nextPolicyOf(
+  { db }: CommandContext,
+  key: string,
+  stream: StreamValue,
+  group: StreamGroup,
+): GroupPolicy {
+  const policy = group.delivery?.policy
+  if (policy === undefined || db.prefixes?.awaitsPass(key) !== true) return policy ?? {}
+  return inherit(ownSettings(policy), db.prefixes.profileOf(key, letterOriginsOf(stream))?.groups.get(group.name))
+}
+
+export interface Adoption {
+  readonly entry: KeyEntry
+  readonly profile: CountedProfile | undefined
+  /** The groups to create. */
+  readonly missing: readonly string[]
+  /** Undefined if they stay. */
+  readonly origins: LetterOrigins | undefined
+}
+
+/**
+ * Adopts the stream of a key if it needs that. What was looked up of it before is void afterwards.
+ * @param sources the keys that a dead letter for this stream has been through
+ * @returns false when it has to wait: it belongs to another shard, or the journal has no room
+ * @throws PageMiss, CorruptionError
+ */
+export function adoptStream(ctx: CommandContext, key: string, db = ctx.db, sources: readonly string[] = []): boolean {
+  const adoption = planAdoption(ctx, db, key, sources)
+  return adoption === undefined || carryOut(ctx, db, adoption)
+}
+
+/** Undefined if there is nothing to do. @throws PageMiss, CorruptionError */
+export function planAdoption(
+  ctx: CommandContext,
+  db: Database,
+  key: string,
+  sources: readonly string[],
+): Adoption | undefined {
+  const space = db.prefixes
+  const entry = db.findEvenExpired(key)
+  if (space === undefined || entry?.type !== 'stream') return undefined
+  const stream = entry.value as StreamValue
+  const planFor = (origins: LetterOrigins | undefined): Adoption => {
+    const profile = space.profileOf(key, origins ?? letterOriginsOf(stream))
+    const missing = [...(profile?.groups.keys() ?? [])].filter(name => stream.group(name) === undefined)
+    return { entry, profile, missing, origins }
+  }
+  const plan = planFor(newOrigins(space, key, stream, sources))
+  // A replica has the same strays, and needs the effect even if it changes nothing.
+  const isUnadopted = space.unadopted.has(key)
+  if (plan.origins === undefined && plan.missing.length === 0 && isBound(ctx, stream, plan.profile) && !isUnadopted) {
+    return undefined
+  }
+  // What a producer adds is a job, whatever its fields.
+  const isProduced = isUnadopted && ctx.request.argc > 0 && ctx.request.is(0, 'XADD')
+  const found = isProduced ? [] : sourcesOfNewest(key, stream)
+  return found.length === 0 ? plan : planFor(newOrigins(space, key, stream, [...sources, ...found]))
+}
+
+export function carryOut(ctx: CommandContext, db: Database, { entry, missing, origins }: Adoption): boolean {
+  const key = entry.name
+  const bytes = missing.reduce((sum, name) => sum + FRAMING_BYTES + name.length, FRAMING_BYTES + key.length)
+  const originsBytes = origins === undefined ? 0 : ORIGINS_EFFECT_BYTES + key.length
+  if (!db.mayChange(key) || !ctx.reserveSideEffect(bytes + originsBytes)) return false
+  // Corruption shows here, before the first change.
+  if (!entry.isPacked) (entry.value as StreamValue).groups()
+  ctx.keyspace.rows.misses.disarm()
+  db.fenced(key, () => {
+    if (origins !== undefined) storeOrigins(ctx, db, entry, origins)
+    applyProfile(ctx, db, entry, missing)
+  })
+  ctx.sideEffect(db.index, [APPLY_COMMAND, key, ...missing])
+  return true
+}
+
+function isBound(ctx: CommandContext, stream: StreamValue, profile: CountedProfile | undefined): boolean {
+  const { membership } = stream
+  if (profile !== undefined)
+    return membership?.isCounted === true && profileOf(ctx, stream)?.content === profile.content
+  if (membership !== undefined) return membership.profile === NO_PROFILE && stream instanceof PackedStream
+  return stream.policy?.settings[INHERITED] === undefined
+}
+
+/** What XPREFIXAPPLY does. @param groups to create, unless they exist */
+export function applyProfile(ctx: CommandContext, db: Database, entry: KeyEntry, groups: readonly string[]): void {
+  const key = entry.name
+  let stream = entry.value as StreamValue
+  const profile = db.prefixes?.profileOf(key, letterOriginsOf(stream))
+  if (stream instanceof PackedStream && !fits(stream, profile, groups)) stream = db.promote(entry) as Stream
+  leave(db, key, stream)
+  for (const name of groups) {
+    if (stream.group(name) !== undefined) continue
+    stream.createGroup(name, ID_MIN, undefined)
+    ctx.notify('t', 'xgroup-create', key, db)
+  }
+  if (stream instanceof PackedStream) stream.bind(profile, ctx.nowMs)
+  else bindInPages(db, key, stream as Stream, profile, ctx.nowMs)
+  if (profile === undefined && stream instanceof PackedStream && stream.policies?.hasOwn === false) {
+    // What is left of the prefix's policies needs a timer.
+    stream.policies.makeOwn()
+    db.prefixRegistry.ownPolicies.count(db.generationNumber, 1)
+  }
+  stream = savePolicies(db, entry)
+  db.prefixes?.removeUnadopted(key)
+  ctx.wake(key, db)
+  if (profile !== undefined) enter(db, stream, profile.number)
+  else if (stream instanceof PackedStream && stream.hasOwnPolicy) enterAlone(stream)
+  assert(profile === undefined || isBound(ctx, stream, profile), 'an adopted stream has the profile of its key')
+  recount(db, key, stream, { nowMs: ctx.nowMs, wake: waitKey => ctx.wake(waitKey, db) })
+}
+
+function fits(stream: PackedStream, profile: Profile | undefined, groups: readonly string[]): boolean {
+  if (profile === undefined) return true
+  if (stream.groupCount + groups.length > PACKED_LIMITS.groups) return false
+  const sectionBytes = SECTION.MEMBERSHIP + membershipBytes(profile.queues.length)
+  return stream.makeRoom(groups.reduce((sum, name) => sum + GROUP.NAME + name.length, sectionBytes))
+}
+
+function bindInPages(db: Database, key: string, stream: Stream, profile: Profile | undefined, nowMs: number): void {
+  if (stream.policy === undefined) {
+    if (profile === undefined) return
+    stream.createPolicy()
+    db.indexStream(key, stream)
+  }
+  bindPaged(stream, profile, nowMs)
+  stream.policy!.setMembership(undefined)
+  stream.policy!.noteWrite()
+}
+
+/** Writes back what has changed of a packed stream's policies, or promotes it. Returns the stream as it is then. */
+export function savePolicies(db: Database, entry: KeyEntry): StreamValue {
+  const stream = entry.value as StreamValue
+  return stream instanceof PackedStream && stream.policies?.save() === false ? (db.promote(entry) as Stream) : stream
+}

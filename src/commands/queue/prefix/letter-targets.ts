@@ -1,0 +1,82 @@
+// Decides which origins a dead-letter stream under a prefix stores, and journals them. Only a primary does, so a
+// replayed adoption gives the profile that it gave the first time.
+
+import { unlessCorrupt } from '../../../base/errors.js'
+import { ID_MAX, ID_MIN } from '../../../base/stream-id.js'
+import type { Database, KeyEntry } from '../../../keyspace/keyspace.js'
+import { encodePolicy } from '../../../types/queue/policy/policy-codec.js'
+import { PREFIX_BYTES_MAX } from '../../../types/queue/prefix/catalog.js'
+import {
+  closestTo,
+  LETTERS_EXPECTED_FROM,
+  LETTERS_FROM,
+  letterOriginsOf,
+} from '../../../types/queue/prefix/letter-origins.js'
+import type { LetterOrigins } from '../../../types/queue/prefix/letter-origins.js'
+import { NO_PROFILE } from '../../../types/queue/prefix/membership.js'
+import type { PrefixSpace } from '../../../types/queue/prefix/prefix-space.js'
+import { HOLDS_LETTERS } from '../../../types/queue/prefix/readiness.js'
+import type { Stream, StreamValue } from '../../../types/stream/stream-api.js'
+import type { CommandContext } from '../../table/context.js'
+import { headersOf } from '../delivery/letter-header.js'
+import type { LetterHeader } from '../delivery/letter-header.js'
+
+/** An upper bound for what storeOrigins() journals, without the key. Origins are encoded in UTF-8. */
+export const ORIGINS_EFFECT_BYTES = 4 * PREFIX_BYTES_MAX + 1024
+
+/** The keys that a letter has been through, as far as a prefix can tell them apart. */
+export function sourcesOf(headers: readonly LetterHeader[]): string[] {
+  return headers.map(({ stream }) => stream.latin1Slice(0, Math.min(stream.length, PREFIX_BYTES_MAX)))
+}
+
+/**
+ * The sources of the stream's newest entry, if that is a letter and no job of a prefix group. It tells of letters
+ * that were restored, or written before the prefix was defined. @throws PageMiss
+ */
+export function sourcesOfNewest(key: string, stream: StreamValue): string[] {
+  return unlessCorrupt(() => {
+    const [newest] = stream.rangeReverse(ID_MIN, ID_MAX, 1)
+    const headers = newest === undefined ? [] : headersOf(newest)
+    if (headers.length === 0 || headers[0].stream.latin1Slice() === key) return []
+    const isAdopted = (stream.membership?.profile ?? NO_PROFILE) !== NO_PROFILE
+    const group = isAdopted ? stream.group(headers[0].group.latin1Slice()) : undefined
+    const isJob = group !== undefined && group.policy?.value(HOLDS_LETTERS) === undefined
+    return isJob ? [] : sourcesOf(headers)
+  }, [])
+}
+
+/**
+ * The origins that the stream should store; undefined if it does.
+ * @param sources of the letters that it has, or gets now
+ */
+export function newOrigins(
+  space: PrefixSpace,
+  key: string,
+  stream: StreamValue,
+  sources: readonly string[],
+): LetterOrigins | undefined {
+  const stored = letterOriginsOf(stream)
+  const expected = space.expectedOrigin(key)
+  const shared = sources.map(source => source.slice(0, PREFIX_BYTES_MAX)).filter(one => space.sharesPrefix(key, one))
+  const from = closestTo(key, [stored[LETTERS_FROM], ...shared, sources.length > 0 ? expected : undefined])
+  if (from === stored[LETTERS_FROM] && expected === stored[LETTERS_EXPECTED_FROM]) return undefined
+  return { [LETTERS_FROM]: from, [LETTERS_EXPECTED_FROM]: expected }
+}
+
+/** Does what the effect that it journals does. The stream must be adopted afterwards. */
+export function storeOrigins(ctx: CommandContext, db: Database, entry: KeyEntry, origins: LetterOrigins): void {
+  const stream = (entry.isPacked ? db.promote(entry) : entry.value) as Stream
+  if (stream.policy === undefined) {
+    stream.createPolicy()
+    db.indexStream(entry.name, stream)
+  }
+  const policy = stream.policy!
+  const state: Record<string, string | number> = {}
+  for (const name of [LETTERS_FROM, LETTERS_EXPECTED_FROM] as const) {
+    policy.setValue(name, origins[name])
+    // The effect cannot remove a value, but a counter of 0 stands for none.
+    state[name] = origins[name] ?? 0
+  }
+  const part = encodePolicy({ settings: policy.settings, state, roots: [], dueMs: Infinity })
+  ctx.sideEffect(db.index, ['XIMPORT', entry.name, 'POLICY', part])
+}

@@ -1,0 +1,250 @@
+// XPREFIXSET, XPREFIXGET, XPREFIXDEL and XPREFIXLIST.
+
+import { familyOf } from '../../../base/dead-letter-key.js'
+import { quoting, ReplyError, replyErrors } from '../../../base/errors.js'
+import { fieldsOfOption, GROUP_OPTIONS, optionsIn, STREAM_OPTIONS } from '../../../base/policy-options.js'
+import type { GroupOptions } from '../../../base/policy-options.js'
+import type { Reply } from '../../../resp/reply.js'
+import { optionsOf, weightsOf } from '../../../types/queue/delivery/group-policy.js'
+import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
+import { definitionOf, EMPTY_CATALOG, encodeCatalog } from '../../../types/queue/prefix/catalog.js'
+import type { Catalog } from '../../../types/queue/prefix/catalog.js'
+import type { ReadyQueue } from '../../../types/queue/prefix/ready-queue.js'
+import { mayAccessPrefix, requireKeyAccess, requirePrefixAccess } from '../../acl/implied-access.js'
+import { checkPrefixDeadLetter } from '../../cluster/restrictions.js'
+import type { Args } from '../../table/args.js'
+import type { CommandContext } from '../../table/context.js'
+import { defineCommand, Flag } from '../../table/spec.js'
+import { parseGroupOptions } from '../policy/group-options.js'
+import type { GroupConfig } from '../policy/group-options.js'
+import { parseStreamConfig } from '../policy/stream-options.js'
+import type { StreamConfig } from '../policy/stream-options.js'
+import { writeFields } from '../policy/policies.js'
+import { adoptSome, mayAdopt } from './adoption-pass.js'
+import { deleteDefinition, PREFIX_LIMITS, setGroupOptions, setStreamOptions } from './catalog-changes.js'
+import { loadCatalog } from './prefix-effects.js'
+import { ADOPTED_AT_ONCE } from './retuning.js'
+
+const COMMON = { categories: ['stream'], keys: [], group: 'stream', since: '8.8.0' } as const
+
+/** @throws ReplyError */
+export function takeName(a: Args, what: 'prefix' | 'group' | 'consumer'): string {
+  if (a.remaining === 0) throw new ReplyError(replyErrors.syntax)
+  if (a.request.lengths[a.at] <= PREFIX_LIMITS.nameBytes) return a.text()
+  const name = what === 'prefix' ? 'a prefix' : `the name of a prefix ${what}`
+  throw new ReplyError(`ERR ${name} has at most ${PREFIX_LIMITS.nameBytes} bytes`)
+}
+
+/** @throws ReplyError NOGROUP */
+export function queueNeeded(ctx: CommandContext, prefix: string, group: string): ReadyQueue {
+  const queue = ctx.db.prefixes?.queue(prefix, group)
+  if (queue === undefined) throw new ReplyError(quoting`NOGROUP No group '${group}' is defined for prefix '${prefix}'`)
+  return queue
+}
+
+/** The settings that a definition gives its group. */
+function settingsOf(ctx: CommandContext, { prefix, group }: ReadyQueue): GroupPolicy {
+  return ctx.db.prefixes!.definition(prefix)!.groups.find(({ name }) => name === group)!.settings
+}
+
+function parseTarget(a: Args): { prefix: string; group: string | undefined } {
+  const target = { prefix: takeName(a, 'prefix'), group: a.take('GROUP') ? takeName(a, 'group') : undefined }
+  a.end()
+  return target
+}
+
+function parseSet(a: Args): { prefix: string; config: GroupConfig | StreamConfig['changes'] } {
+  const prefix = takeName(a, 'prefix')
+  if (a.remaining === 0) return { prefix, config: new Map() }
+  if (a.take('GROUP')) {
+    takeName(a, 'group')
+    a.at--
+    return { prefix, config: parseGroupOptions(a) }
+  }
+  const { idempotence, changes } = parseStreamConfig(a)
+  if (Object.keys(idempotence).length > 0) {
+    throw new ReplyError('ERR a prefix takes no IDMP limits: use XCFGSET, or the stream-idmp-* directives')
+  }
+  return { prefix, config: changes }
+}
+
+/**
+ * @param change may throw ReplyError
+ * @param isUrgent whether a shard that lacks the result could lose entries
+ */
+function changeCatalog(
+  ctx: CommandContext,
+  change: (catalog: Catalog) => Catalog,
+  write: (reply: Reply, changed: boolean) => void,
+  isUrgent: (before: Catalog, changed: boolean) => boolean = () => false,
+): void {
+  const { db, server } = ctx
+  if (server.cluster !== undefined && !ctx.replaying) {
+    if (!ctx.mayBlock) throw new ReplyError('ERR in cluster mode, prefixes cannot be changed inside MULTI or a script')
+    let [changed, mustReachAll] = [false, false]
+    const changeShared = (before: Catalog): Catalog => {
+      const after = change(before)
+      mustReachAll = isUrgent(before, encodeCatalog(after) !== encodeCatalog(before))
+      return after
+    }
+    const changing = server.cluster.prefixes.change(changeShared, () => mustReachAll).then(result => (changed = result))
+    return server.later(ctx.session, changing, reply => write(reply, changed))
+  }
+  const before = db.prefixes?.catalog ?? EMPTY_CATALOG
+  const after = change(before)
+  const changed = encodeCatalog(after) !== encodeCatalog(before)
+  write(ctx.reply, changed)
+  if (!changed) return
+  loadCatalog(ctx, after)
+  ctx.changed()
+  if (ctx.replaying || db.size > ADOPTED_AT_ONCE) return
+  ctx.journalRequest?.()
+  if (db.prefixes === undefined || !mayAdopt(ctx.server, db.prefixes)) return
+  db.prefixes.pass = undefined
+  ctx.keyspace.rows.attempt.changes.exempt('prefix-state', () => adoptSome(ctx, Infinity))
+}
+
+/**
+ * A full disk takes no new prefix or group. Other changes may be what lets a backlog drain.
+ * Transactions and scripts are judged before they begin. @throws ReplyError
+ */
+function requireDefinitionRoom(ctx: CommandContext, prefix: string, group: string | undefined): void {
+  const space = ctx.db.prefixes
+  const exists = (group === undefined ? space?.definition(prefix) : space?.queue(prefix, group)) !== undefined
+  const refusal = exists || ctx.replaying || !ctx.mayBlock ? undefined : ctx.server.durability.growthRefusal?.(0)
+  if (refusal !== undefined) throw new ReplyError(refusal)
+}
+
+/** @throws ReplyError */
+function checkDeadLetter(ctx: CommandContext, prefix: string, target: string): void {
+  checkPrefixDeadLetter(ctx, prefix, target)
+  const family = ctx.server.cluster !== undefined || ctx.db.prefixes?.catalog.stamp ? familyOf(target) : undefined
+  if (family === undefined) requireKeyAccess(ctx, 'XPREFIXSET', target, 'W')
+  else requirePrefixAccess(ctx, 'XPREFIXSET', family, 'W')
+}
+
+export const xprefixset = defineCommand({
+  ...COMMON,
+  name: 'xprefixset',
+  arity: -2,
+  flags: Flag.Write | Flag.DenyOom | Flag.SetsUp,
+  prefix: 'RW',
+  summary: 'Sets default options, or a group, for every stream whose key begins with a prefix.',
+  complexity: 'O(D) in the definitions; present streams are adopted in the background',
+  syntax:
+    'prefix [MAXAGE ms] [MAXLEN entries:integer] [MAXBYTES bytes:integer] [DROP <ACKED | ANY>] ' +
+    '[MAXBACKLOG backlog:integer] [FSYNC <ALWAYS | NONE>] [IDLETTL idle-ms:integer] ' +
+    '[GROUP group [option value [option value ...]]]',
+  parse: parseSet,
+  run(ctx, { prefix, config }) {
+    const deadLetter = config instanceof Map ? undefined : config.changes.deadLetter
+    if (typeof deadLetter === 'string') checkDeadLetter(ctx, prefix, deadLetter)
+    const group = config instanceof Map ? undefined : config.group
+    requireDefinitionRoom(ctx, prefix, group)
+    const { nowMs } = ctx
+    changeCatalog(
+      ctx,
+      catalog =>
+        config instanceof Map
+          ? setStreamOptions(catalog, prefix, config)
+          : setGroupOptions(catalog, prefix, config, nowMs),
+      reply => reply.ok(),
+      // Retention spares nothing for a group that a shard does not know. What changes nothing may be a second attempt.
+      (before, changed) =>
+        group !== undefined &&
+        (!changed || definitionOf(before, prefix)?.groups.some(({ name }) => name === group) !== true),
+    )
+  },
+})
+
+export const xprefixdel = defineCommand({
+  ...COMMON,
+  name: 'xprefixdel',
+  arity: -2,
+  flags: Flag.Write | Flag.Frees,
+  prefix: 'RW',
+  summary: 'Removes a prefix group, or a prefix with all its groups. The streams keep their entries and groups.',
+  complexity: 'O(D) in the definitions; present streams lose its options in the background',
+  syntax: 'prefix [GROUP group]',
+  parse: parseTarget,
+  run(ctx, { prefix, group }) {
+    changeCatalog(
+      ctx,
+      catalog => deleteDefinition(catalog, prefix, group),
+      (reply, changed) => reply.integer(Number(changed)),
+    )
+  },
+})
+
+function replyPrefix(ctx: CommandContext, prefix: string): void {
+  const space = ctx.db.prefixes
+  const definition = space?.definition(prefix)
+  if (space === undefined || definition === undefined) throw new ReplyError('ERR no such prefix')
+  const names = Object.values(STREAM_OPTIONS).map(({ keyword }) => keyword.toLowerCase())
+  writeFields(ctx.reply, [
+    ...names.map(name => [name, definition.settings[name]] as const),
+    ['groups', definition.groups.map(({ name }) => name)],
+    ['streams', space.streamCount(prefix)],
+    ['adopting', Number(space.isAdoptingUnder(prefix))],
+  ])
+}
+
+function replyGroup(ctx: CommandContext, queue: ReadyQueue): void {
+  const { nowMs } = ctx
+  const settings = settingsOf(ctx, queue)
+  const shown: GroupOptions = {
+    ...optionsOf(settings),
+    weights: settings.weights === undefined ? null : Object.fromEntries(weightsOf(settings)),
+    pauseMs: Math.max((settings.pausedUntil ?? 0) - nowMs, 0) || null,
+  }
+  writeFields(ctx.reply, [
+    ...optionsIn(GROUP_OPTIONS).flatMap(([option, spec]) => fieldsOfOption(spec, shown[option])),
+    ['streams', queue.streams],
+    ['ready-streams', queue.readyCount(nowMs)],
+    ['waiting-streams', queue.waitingCount(nowMs)],
+    ['backlog', queue.lag + queue.pending],
+    ['lag', queue.lag],
+    ['pending', queue.pending],
+    ['oldest-ready-ms', queue.oldestReadyMs(nowMs)],
+    ['adopting', Number(ctx.db.prefixes!.isAdoptingUnder(queue.prefix))],
+  ])
+}
+
+export const xprefixget = defineCommand({
+  ...COMMON,
+  name: 'xprefixget',
+  arity: -2,
+  flags: Flag.ReadOnly,
+  prefix: 'R',
+  summary: 'The options of a prefix, or the options and totals of one of its groups.',
+  complexity: 'O(D) in the definitions',
+  syntax: 'prefix [GROUP group]',
+  parse: parseTarget,
+  run(ctx, { prefix, group }) {
+    if (group === undefined) replyPrefix(ctx, prefix)
+    else replyGroup(ctx, queueNeeded(ctx, prefix, group))
+  },
+})
+
+export const xprefixlist = defineCommand({
+  ...COMMON,
+  name: 'xprefixlist',
+  arity: 1,
+  flags: Flag.ReadOnly,
+  summary: 'The prefixes of the database that the user may read, with the names of their groups.',
+  complexity: 'O(D) in the definitions',
+  syntax: '',
+  parse: () => undefined,
+  run({ db, reply, server, session }) {
+    const definitions = (db.prefixes?.catalog.definitions ?? []).filter(({ prefix }) =>
+      mayAccessPrefix(session.account, server.table, 'XPREFIXLIST', prefix, 'R'),
+    )
+    reply.array(definitions.length)
+    for (const { prefix, groups } of definitions) {
+      writeFields(reply, [
+        ['prefix', prefix],
+        ['groups', groups.map(({ name }) => name)],
+      ])
+    }
+  },
+})

@@ -1,0 +1,83 @@
+// After options of a prefix have changed in place, a stream may need a reader or its timer sooner than it has arranged.
+// A pass over the keys finds those streams, and writes no other. Tickets and timers are local, so it journals nothing.
+
+import { unlessCorrupt } from '../../../base/errors.js'
+import { groupDueMs, streamDueMs } from '../../../types/queue/policy/due-time.js'
+import type { PolicyRecord } from '../../../types/queue/policy/policy-record.js'
+import type { Scalars } from '../../../types/queue/policy/policy-codec.js'
+import { differ } from '../../../types/queue/prefix/catalog.js'
+import type { Profile } from '../../../types/queue/prefix/membership.js'
+import { inherit, ownSettings } from '../../../types/queue/prefix/resolve.js'
+import { Stream } from '../../../types/stream/stream-api.js'
+import type { StreamValue } from '../../../types/stream/stream-api.js'
+import type { CommandContext } from '../../table/context.js'
+import { profileOf } from './adoption.js'
+import { settleMember } from './settling.js'
+
+/** A database of up to so many keys is adopted, or checked again, before the command replies. */
+export const ADOPTED_AT_ONCE = 1000
+/** Looking at a name costs far less than looking at a stream. */
+export const NAMES_PER_STREAM = 8
+
+export function recheckIfSmall(ctx: CommandContext): void {
+  const space = ctx.db.prefixes
+  if (space === undefined || ctx.db.size > ADOPTED_AT_ONCE) return
+  space.recheck = undefined
+  recheckSome(ctx, Infinity)
+}
+
+/** A step of the pass in the selected database, of about `max` streams. Reads block. */
+export function recheckSome(ctx: CommandContext, max: number): void {
+  const { db, keyspace } = ctx
+  const space = db.prefixes
+  if (space === undefined || space.unchecked.length === 0) return
+  const pass = (space.recheck ??= { cursor: 0n, prefixes: space.unchecked })
+  let names = max * NAMES_PER_STREAM
+  do {
+    const found = db.scanner.scanAll(pass.cursor, NAMES_PER_STREAM)
+    pass.cursor = found.cursor
+    names -= Math.max(found.entries.length, 1)
+    for (const { name, type } of found.entries) {
+      if (type !== 'stream' || !pass.prefixes.some(prefix => name.startsWith(prefix))) continue
+      names -= NAMES_PER_STREAM
+      keyspace.rows.misses.blocking(() => unlessCorrupt(() => recheck(ctx, name), undefined))
+    }
+  } while (pass.cursor !== 0n && names > 0)
+  if (pass.cursor === 0n) space.endRecheck(pass)
+}
+
+function recheck(ctx: CommandContext, key: string): void {
+  const entry = ctx.db.findEvenExpired(key)
+  if (entry?.type !== 'stream' || entry.quarantined) return
+  const stream = entry.value as StreamValue
+  const profile = stream.membership?.isCounted === true ? profileOf(ctx, stream) : undefined
+  if (profile === undefined) return
+  if (stream instanceof Stream) {
+    if (!followsProfile(stream, profile)) return ctx.db.prefixes!.addUnadopted(key)
+    lowerTimers(stream, profile, ctx.nowMs)
+  }
+  for (const name of stream.isQuiet ? [] : profile.groups.keys()) {
+    const delivery = stream.group(name)?.delivery
+    if (delivery?.limitsTenants === true && delivery.refreshTenants()) delivery.record.wakeAt(ctx.nowMs)
+  }
+  settleMember(ctx, entry)
+  ctx.wake(key)
+}
+
+/** A stream of format version 7 stores all its settings, until it is adopted. */
+function followsProfile(stream: Stream, profile: Profile): boolean {
+  const follows = (policy: PolicyRecord | undefined, defaults: Scalars): boolean =>
+    policy === undefined || !differ(policy.settings, inherit(ownSettings(policy.settings), defaults))
+  if (!follows(stream.policy, profile.settings)) return false
+  return [...profile.groups].every(([name, defaults]) => follows(stream.group(name)?.policy, defaults))
+}
+
+/** The timer of a packed stream is derived when it is counted. */
+function lowerTimers(stream: Stream, profile: Profile, nowMs: number): void {
+  const policy = stream.policy!
+  policy.wakeAt(Math.max(streamDueMs(stream, policy.limits, nowMs, true), nowMs))
+  for (const name of profile.groups.keys()) {
+    const group = stream.group(name)
+    group?.delivery?.record.wakeAt(Math.max(groupDueMs(stream, group, group.delivery.policy, nowMs), nowMs))
+  }
+}

@@ -1,0 +1,45 @@
+// The end of a command for streams under prefixes, and for packed ones with a policy: those that it has changed are
+// saved and counted again, and those that it has created or moved are adopted.
+
+import { unlessCorrupt } from '../../../base/errors.js'
+import type { KeyEntry } from '../../../keyspace/keyspace.js'
+import { recount } from '../../../types/queue/prefix/counting.js'
+import type { Findings } from '../../../types/queue/prefix/counting.js'
+import { verifyMember } from '../../../types/queue/prefix/member-check.js'
+import type { CommandContext } from '../../table/context.js'
+import { adoptStream, savePolicies } from './adoption.js'
+
+/** More are left over from a replicated or imported write, and to the background. */
+const ADOPTED_AT_ONCE = 16
+
+/** @param members keys of the selected database @param hasChanged false after a command that has only read */
+export function settlePrefixes(ctx: CommandContext, members: readonly string[], hasChanged: boolean): void {
+  if (!hasChanged) return
+  ctx.keyspace.rows.misses.disarm()
+  for (let i = 0; i < members.length; i++) {
+    const entry = ctx.db.findEvenExpired(members[i])
+    if (entry?.type === 'stream' && !entry.quarantined) settleMember(ctx, entry)
+  }
+  if (ctx.replaying) return
+  for (const [index, space] of ctx.keyspace.prefixes.spaces) {
+    if (space.unadopted.size === 0 || space.isStalled || !ctx.keyspace.hasDatabase(index)) continue
+    const db = ctx.keyspace.database(index)
+    for (const key of [...space.unadopted].slice(-ADOPTED_AT_ONCE)) {
+      if (unlessCorrupt(() => adoptStream(ctx, key, db), true)) space.removeUnadopted(key)
+      if (db.findEvenExpired(key)?.isPacked === true && space.profileOf(key)?.settings.fsync !== undefined) {
+        db.prefixRegistry.needsSync = true
+      }
+    }
+    db.prefixRegistry.dropUnused()
+  }
+}
+
+/** After a change to a stream of the selected database. */
+export function settleMember(ctx: CommandContext, entry: KeyEntry, findings?: Findings): void {
+  const { db } = ctx
+  const stream = savePolicies(db, entry)
+  if (stream.limits?.fsync !== undefined) db.prefixRegistry.needsSync = true
+  // XGROUP DESTROY has removed a prefix group, which adoption creates again.
+  if (!recount(db, entry.name, stream, ctx, findings)) db.prefixes?.addUnadopted(entry.name)
+  verifyMember(db.prefixRegistry, entry.name, stream, ctx.replaying)
+}

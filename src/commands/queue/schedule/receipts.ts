@@ -1,0 +1,69 @@
+// XSCHEDULE … IDMP: finds, stores and forgets the token of an idempotent ID. Each change is journaled as XCFGRESTORE.
+
+import { ReplyError } from '../../../base/errors.js'
+import { streamErrors } from '../../../base/stream-errors.js'
+import { dueMsOf, tokenOf } from '../../../types/queue/policy/schedule.js'
+import { RECEIPT_DIGEST_BYTES, receiptDigest, ScheduleReceipts } from '../../../types/queue/policy/schedule-receipts.js'
+import type { Receipt } from '../../../types/queue/policy/schedule-receipts.js'
+import type { StreamPolicy } from '../../../types/queue/policy/stream-policy.js'
+import { TIME_MS_MAX } from '../../../types/queue/policy/timer-index.js'
+import type { Stream } from '../../../types/stream/stream-api.js'
+import type { Args } from '../../table/args.js'
+import type { CommandContext } from '../../table/context.js'
+import { idempotenceDefaults } from '../../stream/stream-idempotence.js'
+import { EFFECT_FRAMING_BYTES } from '../policy/policies.js'
+
+/** Each may change a page of its own. */
+export const FORGET_BATCH = 256
+const DIGEST_TEXT = new RegExp(`^[0-9a-f]{${2 * RECEIPT_DIGEST_BYTES}}$`)
+
+/** Takes `IDMP producer id` if it comes next, and returns its digest. @throws ReplyError */
+export function takeIdempotentId(a: Args): Buffer | undefined {
+  if (!a.take('IDMP')) return undefined
+  const [producer, id] = [a.bytes(), a.bytes()]
+  if (producer.length === 0) throw new ReplyError(streamErrors.producerEmpty('IDMP'))
+  if (id.length === 0) throw new ReplyError(streamErrors.idempotentIdEmpty)
+  return receiptDigest(producer, id)
+}
+
+/** @throws ReplyError */
+export function takeDigest(a: Args): Buffer {
+  const text = a.remaining > 0 && a.request.lengths[a.at] === 2 * RECEIPT_DIGEST_BYTES ? a.text() : ''
+  if (!DIGEST_TEXT.test(text)) throw new ReplyError(`ERR a digest has ${2 * RECEIPT_DIGEST_BYTES} hexadecimal digits`)
+  return Buffer.from(text, 'hex')
+}
+
+/** The arguments of XCFGRESTORE after the key. */
+export function receiptArguments({ digest, token, expiryMs }: Receipt): (string | number)[] {
+  return ['RECEIPT', digest.toString('hex'), tokenOf(token), expiryMs]
+}
+
+/** The receipt that still counts, if any. */
+export function findReceipt(ctx: CommandContext, stream: Stream | undefined, digest: Buffer): Receipt | undefined {
+  const receipt = stream?.policy && new ScheduleReceipts(stream.policy).get(digest)
+  return receipt !== undefined && receipt.expiryMs > ctx.nowMs ? receipt : undefined
+}
+
+export function newReceipt(ctx: CommandContext, stream: Stream, digest: Buffer, token: Buffer): Receipt {
+  const { durationS } = stream.idempotence.limits ?? idempotenceDefaults(ctx)
+  return { digest, token, expiryMs: Math.min(Math.max(dueMsOf(token), ctx.nowMs) + durationS * 1000, TIME_MS_MAX) }
+}
+
+/** The caller has reserved room for the effect. */
+export function storeReceipt(ctx: CommandContext, key: string, policy: StreamPolicy, receipt: Receipt): void {
+  new ScheduleReceipts(policy).set(receipt)
+  ctx.effect('XCFGRESTORE', key, receiptArguments(receipt))
+}
+
+/** Removes a batch of expired receipts. Returns when to run again, in Unix ms. */
+export function forgetReceipts(ctx: CommandContext, key: string, policy: StreamPolicy): number {
+  const receipts = new ScheduleReceipts(policy)
+  const dueMs = receipts.nextForgetMs
+  if (dueMs > ctx.nowMs) return dueMs
+  const digests = receipts.expired(ctx.nowMs, FORGET_BATCH)
+  ctx.keyspace.rows.misses.gather(digests.length, i => receipts.preload(digests[i]))
+  ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
+  receipts.forgetFirst(digests.length)
+  ctx.effect('XCFGRESTORE', key, 'FORGET', digests.length)
+  return receipts.nextForgetMs
+}

@@ -1,0 +1,43 @@
+// IDLETTL: since when a stream has had no entry, pending entry or scheduled entry. Its timer marks it as idle, and the
+// mark holds until the stream's count of activity moves. So no other write has to look after the mark.
+
+import type { StreamValue } from '../../stream/stream-value.js'
+import { RETENTION_DELAY_MS } from './stream-policy.js'
+import type { Timeline } from './timeline.js'
+
+/** Counters in the state of the stream's policy. */
+export const IDLE_SINCE = 'idle-since'
+export const IDLE_ACTIVITY = 'idle-activity'
+
+/** It rises with whatever ends idleness. */
+function activityOf(stream: StreamValue): number {
+  const added = Number(stream.entriesAdded) + stream.policy!.counter('sequence')
+  return stream.groups().reduce((sum, { policy }) => sum + (policy?.counter('redriven') ?? 0), added)
+}
+
+/** False without IDLETTL. @throws PageMiss */
+export function isIdle(stream: StreamValue): boolean {
+  if (stream.limits?.idlettl === undefined || stream.length > 0) return false
+  if ((stream.policy!.jobs?.count ?? 0) > 0) return false
+  return stream.policy!.schedule.count === 0 && stream.groups().every(group => group.pendingCount === 0)
+}
+
+/** Of an idle stream: the Unix ms from which it is deleted; undefined until it is marked. */
+export function idleExpiryMs(stream: StreamValue, timeline?: Timeline): number | undefined {
+  const policy = stream.policy!
+  const sinceMs = policy.counter(IDLE_SINCE)
+  const isMarked = sinceMs > 0 && policy.counter(IDLE_ACTIVITY) === activityOf(stream)
+  return isMarked ? (timeline?.translate(sinceMs) ?? sinceMs) + policy.limits.idlettl! : undefined
+}
+
+/** When the timer has to mark or to delete the stream; Infinity for not until it changes. @throws PageMiss */
+export function idleDueMs(stream: StreamValue, nowMs: number): number {
+  return isIdle(stream) ? (idleExpiryMs(stream) ?? nowMs + RETENTION_DELAY_MS) : Infinity
+}
+
+/** The stream must have a policy. @throws PageMiss before any change */
+export function markIdle(stream: StreamValue, sinceMs: number): void {
+  const activity = activityOf(stream)
+  stream.policy!.setCounter(IDLE_SINCE, sinceMs)
+  stream.policy!.setCounter(IDLE_ACTIVITY, activity)
+}

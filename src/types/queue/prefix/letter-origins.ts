@@ -1,0 +1,47 @@
+// What a dead-letter stream stores to stay out of the work queues that feed it. An *origin* is a key or a prefix that
+// its letters come from, and the stream inherits nothing from the prefixes that an origin has.
+
+import type { StreamValue } from '../../stream/stream-value.js'
+
+/** In the state of a stream's policy: the origin of letters that it has got, and that which the definitions imply. */
+export const LETTERS_FROM = 'letters-from'
+export const LETTERS_EXPECTED_FROM = 'letters-expected-from'
+/** A JSON array: the new names of job queues that have written letters under another name. */
+export const RENAMED_QUEUES = 'renamed-queues'
+
+export interface LetterOrigins {
+  readonly [LETTERS_FROM]?: string | undefined
+  readonly [LETTERS_EXPECTED_FROM]?: string | undefined
+}
+
+export const NO_ORIGINS: LetterOrigins = {}
+
+/** A packed stream has none. */
+export function letterOriginsOf(stream: StreamValue): LetterOrigins {
+  const policy = stream.record === undefined ? stream.policy : undefined
+  if (policy === undefined) return NO_ORIGINS
+  return { [LETTERS_FROM]: policy.value(LETTERS_FROM), [LETTERS_EXPECTED_FROM]: policy.value(LETTERS_EXPECTED_FROM) }
+}
+
+export function hasOriginUnder(origins: LetterOrigins, prefix: string): boolean {
+  return (
+    (origins[LETTERS_FROM]?.startsWith(prefix) ?? false) ||
+    (origins[LETTERS_EXPECTED_FROM]?.startsWith(prefix) ?? false)
+  )
+}
+
+/** The first of those that share the most with `key`. It has every prefix of `key` that another of them has. */
+export function closestTo(key: string, origins: readonly (string | undefined)[]): string | undefined {
+  let [closest, length]: [string | undefined, number] = [undefined, -1]
+  for (const origin of origins) {
+    const shared = origin === undefined ? -1 : commonPrefix(key, origin).length
+    if (shared > length) [closest, length] = [origin, shared]
+  }
+  return closest
+}
+
+export function commonPrefix(a: string, b: string): string {
+  let length = 0
+  while (length < a.length && a[length] === b[length]) length++
+  return a.slice(0, length)
+}
