@@ -1,7 +1,7 @@
 // Journals the write settings where a replay needs them: before the first effect after a start, after each cut
 // (a replay may begin there), and after each change of the configuration. See commands/node-limits.
 
-import { journaledLimits, NODE_LIMITS_COMMAND } from '../commands/stream/node-limits.js'
+import { journaledLimits, NODE_LIMITS_COMMAND } from '../commands/stream/write/node-limits.js'
 import type { WriteSettings } from '../commands/table/settings.js'
 import type { EffectArgument } from '../storage/wal/effects.js'
 

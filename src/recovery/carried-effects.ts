@@ -3,7 +3,7 @@
 // checkpoint taken during replay lies inside a segment, and does.
 
 import { STAGE_COMMAND, STAGED_COMMAND } from '../commands/server/staged.js'
-import { NODE_LIMITS_COMMAND } from '../commands/stream/node-limits.js'
+import { NODE_LIMITS_COMMAND } from '../commands/stream/write/node-limits.js'
 import { mappedFile } from '../native/mapped-file.js'
 import { Request } from '../resp/request.js'
 import type { JournalRecord } from '../storage/wal/journal-record.js'

@@ -6,7 +6,7 @@
 import { closeSync, fsyncSync, openSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { FILE_MODE, syncPath } from '../base/durable-file.js'
-import { outcomeAsCommands } from '../commands/stream/stream-outcomes.js'
+import { outcomeAsCommands } from '../commands/stream/groups/outcomes.js'
 import { requestOf } from '../resp/request.js'
 import type { Request } from '../resp/request.js'
 import { argumentsOf, journaledForm } from '../exec/staged-arguments.js'

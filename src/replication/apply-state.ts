@@ -2,7 +2,7 @@
 // own snapshot points, but a replica's lie elsewhere, so a replica stores them in each checkpoint.
 
 import { CorruptionError } from '../base/errors.js'
-import { journaledLimits, NODE_LIMITS_COMMAND } from '../commands/stream/node-limits.js'
+import { journaledLimits, NODE_LIMITS_COMMAND } from '../commands/stream/write/node-limits.js'
 import { UPSTREAM_COMMAND } from '../commands/table/replication.js'
 import type { RedisPosition } from '../commands/table/replication.js'
 import type { WriteSettings } from '../commands/table/settings.js'

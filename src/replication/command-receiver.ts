@@ -3,7 +3,7 @@
 
 import { join } from 'node:path'
 import { printable } from '../base/printable.js'
-import { journaledLimits } from '../commands/stream/node-limits.js'
+import { journaledLimits } from '../commands/stream/write/node-limits.js'
 import type { RedisPosition } from '../commands/table/replication.js'
 import { LargeRequest } from '../resp/large-request.js'
 import { RequestParser } from '../resp/request-parser.js'

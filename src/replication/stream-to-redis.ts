@@ -3,8 +3,8 @@
 
 import { formatId, getId, ID_MIN, parseId } from '../base/stream-id.js'
 import type { StreamId } from '../base/stream-id.js'
-import { idAt } from '../commands/stream/stream-arguments.js'
-import { DELIVERED } from '../commands/stream/stream-outcomes.js'
+import { idAt } from '../commands/stream/arguments.js'
+import { DELIVERED } from '../commands/stream/groups/outcomes.js'
 import { RELEASED_OWNER } from '../rdb/rdb-dialect.js'
 import type { Request } from '../resp/request.js'
 import { getCount } from '../types/stream/count.js'

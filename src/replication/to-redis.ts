@@ -4,7 +4,7 @@
 import { compareIds, formatId, ID_MAX, isZeroId } from '../base/stream-id.js'
 import { wholeMs } from '../commands/shared/expire-time.js'
 import { IMPORT_COMMAND } from '../commands/queue/import.js'
-import { outcomeAsCommands } from '../commands/stream/stream-outcomes.js'
+import { outcomeAsCommands } from '../commands/stream/groups/outcomes.js'
 import { isPolicyEffect } from '../commands/queue/policy/policies.js'
 import { UPSTREAM_COMMAND } from '../commands/table/replication.js'
 import type { Database } from '../keyspace/keyspace.js'

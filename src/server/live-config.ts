@@ -3,7 +3,7 @@
 
 import type { Config } from '../config/config.js'
 import type { Log } from '../base/log.js'
-import { JOURNALED_LIMITS } from '../commands/stream/node-limits.js'
+import { JOURNALED_LIMITS } from '../commands/stream/write/node-limits.js'
 import type { AclUsers } from '../commands/acl/acl-users.js'
 import type { Store } from '../storage/store.js'
 import type { Executor } from '../exec/executor.js'

@@ -4,7 +4,7 @@
 import { FakeClock } from '../../src/base/clock.js'
 import { Config } from '../../src/config/config.js'
 import { ReplyError } from '../../src/base/errors.js'
-import { outcomeAsCommands } from '../../src/commands/stream/stream-outcomes.js'
+import { outcomeAsCommands } from '../../src/commands/stream/groups/outcomes.js'
 import { Args } from '../../src/commands/table/args.js'
 import type { CommandContext, Transaction, Wait } from '../../src/commands/table/context.js'
 import type { Server } from '../../src/commands/table/server.js'

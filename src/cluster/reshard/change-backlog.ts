@@ -2,7 +2,7 @@
 
 import { assert, stopIfInvariantBroken } from '../../base/assert.js'
 import { hashSlotOfBytes } from '../../base/hash-slot.js'
-import { NODE_LIMITS_COMMAND } from '../../commands/stream/node-limits.js'
+import { NODE_LIMITS_COMMAND } from '../../commands/stream/write/node-limits.js'
 import { keysOf } from '../../commands/table/table.js'
 import type { CommandEntry } from '../../commands/table/table.js'
 import { settingsEffect } from '../../replication/apply-state.js'

@@ -3,7 +3,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { printable } from '../../base/printable.js'
-import { NODE_LIMITS_COMMAND } from '../../commands/stream/node-limits.js'
+import { NODE_LIMITS_COMMAND } from '../../commands/stream/write/node-limits.js'
 import { NO_TRANSPORT } from '../../exec/clients/no-transport.js'
 import { ClientSession } from '../../exec/clients/session.js'
 import { newKeyRefusal } from '../../exec/key-admission.js'

@@ -4,7 +4,7 @@
 import { replyBeforeChange } from '../../resp/reply.js'
 import type { HashValue } from '../../types/hash/hash-value.js'
 import { settleRemoval } from '../shared/fields-store.js'
-import { tryParse, unwrap } from '../stream/stream-arguments.js'
+import { tryParse, unwrap } from '../stream/arguments.js'
 import { replyContent } from '../string/string-store.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'

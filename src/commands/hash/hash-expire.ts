@@ -11,7 +11,7 @@ import type { Condition, ExpireOptions } from './hash-field-options.js'
 import { hashAt, hashToWrite } from './hash-store.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
-import { tryParse, unwrap } from '../stream/stream-arguments.js'
+import { tryParse, unwrap } from '../stream/arguments.js'
 
 /** What a field is answered with. */
 const NO_FIELD = -2

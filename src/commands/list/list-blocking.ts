@@ -16,7 +16,7 @@ import { listIfAny, listToWrite } from './list-store.js'
 import type { End } from './list-store.js'
 import { defineCommand, Flag } from '../table/spec.js'
 import type { CommandSpec, KeySpec } from '../table/spec.js'
-import { tryParse, unwrap } from '../stream/stream-arguments.js'
+import { tryParse, unwrap } from '../stream/arguments.js'
 
 abstract class ListWait implements Wait {
   readonly kind = 'list'

@@ -6,7 +6,7 @@ import { absolute, listToWrite, removeElements, settleRemoval } from './list-sto
 import { takeIndex } from './list-read.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
-import { tryParse, unwrap } from '../stream/stream-arguments.js'
+import { tryParse, unwrap } from '../stream/arguments.js'
 
 const lset = defineCommand({
   name: 'lset',

@@ -9,7 +9,7 @@ import { writeRange } from './list-pop.js'
 import { LONG_REPLY_BYTES, ReadReply } from '../shared/long-reply.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
-import { tryParse, unwrap } from '../stream/stream-arguments.js'
+import { tryParse, unwrap } from '../stream/arguments.js'
 
 const llen = defineCommand({
   name: 'llen',

@@ -8,7 +8,7 @@ import type { ReplyError } from '../../base/errors.js'
 import { WorkingMemory, STRING_BYTES } from '../../base/working-memory.js'
 import { parseCursor, parseScanOptions } from '../keys/scan.js'
 import type { ScanOptions } from '../keys/scan.js'
-import { tryParse, unwrap } from '../stream/stream-arguments.js'
+import { tryParse, unwrap } from '../stream/arguments.js'
 import { scanStep } from './scan-step.js'
 import { replyContent } from '../string/string-store.js'
 

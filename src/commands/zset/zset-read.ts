@@ -11,7 +11,7 @@ import { parseKeyAndMembers } from '../set/set-change.js'
 import { preloadMembers } from '../shared/fields-store.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
-import { unwrap } from '../stream/stream-arguments.js'
+import { unwrap } from '../stream/arguments.js'
 import { zsetAt } from './zset-store.js'
 
 function replyScore(reply: Reply, score: number | undefined): void {

@@ -1,7 +1,7 @@
 // The requests of the sweep. Each stream command of the command table is sent once for each option and alternative of
 // its syntax, so a new command or option is swept without a change here. Further requests cover the whole stream.
 
-import { streamCommands } from '../../../src/commands/stream/stream-commands.js'
+import { streamCommands } from '../../../src/commands/stream/commands.js'
 import { syntaxOf } from '../../../src/commands/table/redis-syntax.js'
 import { parseSyntax } from '../../../src/commands/table/syntax.js'
 import type { SyntaxArgument } from '../../../src/commands/table/syntax.js'

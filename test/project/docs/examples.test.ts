@@ -77,5 +77,5 @@ t.test('the embedded server keeps its data between runs', SLOW, async t => {
 
 t.test('the command definition on the architecture page is the real one', async t => {
   const [definition] = blocksOf('docs/internals/architecture.md', 'ts')
-  t.ok(textOf('src/commands/stream/stream-read.ts').includes(definition))
+  t.ok(textOf('src/commands/stream/read/read.ts').includes(definition))
 })

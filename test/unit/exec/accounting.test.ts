@@ -1,6 +1,6 @@
 import t from 'tap'
 import { connectionCommands } from '../../../src/commands/connection/connection.js'
-import { streamCommands } from '../../../src/commands/stream/stream-commands.js'
+import { streamCommands } from '../../../src/commands/stream/commands.js'
 import type { ClientSession } from '../../../src/exec/clients/session.js'
 import { requestOf } from '../../../src/resp/request.js'
 import { ExecHarness } from '../../support/exec-harness.js'

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path'
 import t from 'tap'
-import { outcomeAsCommands } from '../../../src/commands/stream/stream-outcomes.js'
+import { outcomeAsCommands } from '../../../src/commands/stream/groups/outcomes.js'
 import { argumentsOf } from '../../../src/exec/staged-arguments.js'
 import { viewCommand } from '../../../src/recovery/replay.js'
 import { Request } from '../../../src/resp/request.js'

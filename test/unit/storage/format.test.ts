@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
-import { CLAIMED, CLAIMED_ENTRY, DELIVERED } from '../../../src/commands/stream/stream-outcomes.js'
+import { CLAIMED, CLAIMED_ENTRY, DELIVERED } from '../../../src/commands/stream/groups/outcomes.js'
 import { RECORD } from '../../../src/native/journal-write.js'
 import { EFFECT, recordBytesAt } from '../../../src/storage/wal/journal-record.js'
 import { RecordReader } from '../../../src/storage/wal/record-reader.js'

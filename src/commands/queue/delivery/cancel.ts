@@ -21,10 +21,10 @@ import { passSkipped, raiseLowWaterMark } from './low-water-mark.js'
 import { PolicyOutcome } from './policy-outcome.js'
 import { CANCEL } from '../jobs/job-events.js'
 import { afterAcknowledgement } from '../policy/acknowledged.js'
-import { groupOf, policyStream, streamAt } from '../../stream/stream-arguments.js'
-import type { FoundGroup } from '../../stream/stream-arguments.js'
-import { openGroup } from '../../stream/stream-preload.js'
-import { idsOfBlock, takeIdBlock } from '../../stream/stream-reference-policy.js'
+import { groupOf, policyStream, streamAt } from '../../stream/arguments.js'
+import type { FoundGroup } from '../../stream/arguments.js'
+import { openGroup } from '../../stream/groups/preload.js'
+import { idsOfBlock, takeIdBlock } from '../../stream/write/reference-policy.js'
 
 const IDS_ERRORS = { notPositive: streamErrors.nackIdsNotPositive, mismatch: streamErrors.nackIdsMismatch }
 const Answer = { Finished: 0, Waiting: 1, InFlight: 2 } as const

@@ -16,10 +16,10 @@ import type { KeyedGroup } from './group-changes.js'
 import { PolicyOutcome } from './policy-outcome.js'
 import { takeProgress } from '../jobs/job-arguments.js'
 import { applyJobEvent } from '../jobs/job-events.js'
-import { groupOf, noteSeen, streamToWrite, withRoom } from '../../stream/stream-arguments.js'
-import { ClaimOutcome } from '../../stream/stream-outcomes.js'
-import { openGroup } from '../../stream/stream-preload.js'
-import { idsOfBlock, takeIdBlock } from '../../stream/stream-reference-policy.js'
+import { groupOf, noteSeen, streamToWrite, withRoom } from '../../stream/arguments.js'
+import { ClaimOutcome } from '../../stream/groups/outcomes.js'
+import { openGroup } from '../../stream/groups/preload.js'
+import { idsOfBlock, takeIdBlock } from '../../stream/write/reference-policy.js'
 
 const IDS_ERRORS = { notPositive: streamErrors.nackIdsNotPositive, mismatch: streamErrors.nackIdsMismatch }
 const Answer = { Cancelled: -1, Lost: 0, Extended: 1 } as const

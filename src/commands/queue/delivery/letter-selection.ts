@@ -7,7 +7,7 @@ import { fieldOf, sliceOfEntry } from '../../../types/queue/delivery/entry-field
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
 import type { Args } from '../../table/args.js'
 import { takeName } from '../policy/group-options.js'
-import { idsOfBlock, takeIdBlock } from '../../stream/stream-reference-policy.js'
+import { idsOfBlock, takeIdBlock } from '../../stream/write/reference-policy.js'
 import type { Original } from './dead-letters.js'
 
 const IDS_MAX = 10_000

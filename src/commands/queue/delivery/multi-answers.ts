@@ -21,10 +21,10 @@ import type { FailedDelivery } from './failures.js'
 import { errorText } from './letter-header.js'
 import { takePolicyNumber } from '../policy/group-options.js'
 import { acknowledge } from '../policy/acknowledged.js'
-import { streamToWrite, takeId } from '../../stream/stream-arguments.js'
-import { failDeliveries } from '../../stream/stream-nack.js'
+import { streamToWrite, takeId } from '../../stream/arguments.js'
+import { failDeliveries } from '../../stream/groups/nack.js'
 import { takeInRange } from '../policy/policies.js'
-import { openGroup } from '../../stream/stream-preload.js'
+import { openGroup } from '../../stream/groups/preload.js'
 
 /** The streams of XMACK, or the failures of XMNACK. All their records are in memory together. */
 const ITEMS_MAX = 1000

@@ -24,7 +24,7 @@ import { applyJobEvent, CANCEL } from '../jobs/job-events.js'
 import type { JobEvent } from '../jobs/job-events.js'
 import { inJobBatch, jobsToChange, journalJobs } from '../jobs/job-store.js'
 import type { JobStream } from '../jobs/job-store.js'
-import { pagedGroup, policyGroup } from '../../stream/stream-arguments.js'
+import { pagedGroup, policyGroup } from '../../stream/arguments.js'
 import { applyChange, encodeIds, encodeRouted, fitsPacked } from './group-changes.js'
 import type { Change, KeyedGroup, RoutedEntry } from './group-changes.js'
 

@@ -20,8 +20,8 @@ import { parseTenantOptions, takeName } from '../policy/group-options.js'
 import { reindexPending } from './group-timer.js'
 import { absentPolicyOf, createForPause } from '../prefix/absent-streams.js'
 import { nextPolicyOf } from '../prefix/adoption.js'
-import { groupAt, policyGroup } from '../../stream/stream-arguments.js'
-import type { FoundGroup } from '../../stream/stream-arguments.js'
+import { groupAt, policyGroup } from '../../stream/arguments.js'
+import type { FoundGroup } from '../../stream/arguments.js'
 import { writeFields } from '../policy/policies.js'
 
 const COMMON = { categories: ['stream'], group: 'stream', since: '8.8.0' } as const

@@ -10,7 +10,7 @@ import { NO_VALUE, valueOfKey } from '../../../types/queue/scheduler/route.js'
 import type { StreamGroup } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
-import { groupAt } from '../../stream/stream-arguments.js'
+import { groupAt } from '../../stream/arguments.js'
 import { takeInRange, writeFields } from '../policy/policies.js'
 
 const COUNT_DEFAULT = 10

@@ -9,7 +9,7 @@ import { keyOf, NUMBER_BYTES, numberIn, numberKey } from '../../../types/queue/s
 import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/metadata.js'
 import { defineCommand, keysAt } from '../../table/spec.js'
-import { streamToWrite } from '../../stream/stream-arguments.js'
+import { streamToWrite } from '../../stream/arguments.js'
 import { takeOwnToken } from './job-arguments.js'
 import { JOB_COMMAND, jobsNeeded } from './job-config.js'
 import { failuresOf } from './job-data.js'

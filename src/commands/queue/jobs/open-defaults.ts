@@ -16,7 +16,7 @@ import { ownSettings } from '../../../types/queue/prefix/resolve.js'
 import type { StreamGroup, StreamValue } from '../../../types/stream/stream-value.js'
 import type { CommandContext } from '../../table/context.js'
 import { PolicyOutcome } from '../delivery/policy-outcome.js'
-import { streamToWrite } from '../../stream/stream-arguments.js'
+import { streamToWrite } from '../../stream/arguments.js'
 
 /** In the state of the group's policy. */
 const OPEN_DEFAULTS = 'open-defaults'

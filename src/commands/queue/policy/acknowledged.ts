@@ -13,7 +13,7 @@ import { wakeLimitedReaders } from '../delivery/failures.js'
 import { applyJobEvent } from '../jobs/job-events.js'
 import type { JobReport } from '../jobs/job-events.js'
 import { awaitsCheck } from '../prefix/unchecked.js'
-import { streamToWrite } from '../../stream/stream-arguments.js'
+import { streamToWrite } from '../../stream/arguments.js'
 import { EFFECT_FRAMING_BYTES, ID_ARGUMENT_BYTES } from './policies.js'
 import { trimFinished } from './retention.js'
 

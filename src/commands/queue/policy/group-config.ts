@@ -23,7 +23,7 @@ import { jobsToChange } from '../jobs/job-store.js'
 import { keepLetterStream } from '../jobs/letter-streams.js'
 import { absentPolicyOf, createForPause } from '../prefix/absent-streams.js'
 import { nextPolicyOf, profileOf } from '../prefix/adoption.js'
-import { groupAt, policyGroup } from '../../stream/stream-arguments.js'
+import { groupAt, policyGroup } from '../../stream/arguments.js'
 import { writeFields } from './policies.js'
 
 export const OWN_TARGET = 'ERR DEADLETTER must name another stream'

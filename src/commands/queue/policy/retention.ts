@@ -22,7 +22,7 @@ import type { CommandContext } from '../../table/context.js'
 import { advanceAging } from '../clock/stream-aging.js'
 import { HeldEntries } from '../delivery/deleted-entries.js'
 import { awaitsCheck, CHECK_POLL_MS } from '../prefix/unchecked.js'
-import { noteRemoval } from '../../stream/stream-arguments.js'
+import { noteRemoval } from '../../stream/arguments.js'
 import { addToCounter, EFFECT_FRAMING_BYTES, ID_ARGUMENT_BYTES } from './policies.js'
 
 /** A pass is followed by a pause in proportion to the work that the next one repeats. */

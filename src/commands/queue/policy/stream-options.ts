@@ -9,7 +9,7 @@ import type { IdempotenceLimits, StreamValue } from '../../../types/stream/strea
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { profileOf } from '../prefix/adoption.js'
-import { takeIdempotenceLimit } from '../../stream/stream-idempotence.js'
+import { takeIdempotenceLimit } from '../../stream/write/idempotence.js'
 import { ensureStreamPolicy, takeInRange } from './policies.js'
 
 const OPTIONS = Object.values(STREAM_OPTIONS).map(({ keyword }) => keyword)

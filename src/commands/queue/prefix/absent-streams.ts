@@ -7,7 +7,7 @@ import { KEY_BYTES_MAX } from '../../../keyspace/key-directory.js'
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
 import { LETTERS_EXPECTED_FROM } from '../../../types/queue/prefix/letter-origins.js'
 import type { CommandContext } from '../../table/context.js'
-import { putStream, streamToWrite } from '../../stream/stream-arguments.js'
+import { putStream, streamToWrite } from '../../stream/arguments.js'
 import { adoptStream } from './adoption.js'
 
 /** The approximate size of a new stream in the store, without its key. */

@@ -8,10 +8,10 @@ import { hasChunks, requestAhead, requestTogether } from '../../../types/stream/
 import type { Requests } from '../../../types/stream/preload.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
-import type { FoundGroup } from '../../stream/stream-arguments.js'
-import { preloadRead } from '../../stream/stream-preload.js'
-import { ID_NEW } from '../../stream/stream-read-options.js'
-import type { ReadOptions } from '../../stream/stream-read-options.js'
+import type { FoundGroup } from '../../stream/arguments.js'
+import { preloadRead } from '../../stream/groups/preload.js'
+import { ID_NEW } from '../../stream/read/options.js'
+import type { ReadOptions } from '../../stream/read/options.js'
 
 /** A cold chunk takes two fetches in a row, and each read starts one of them. */
 const READS_AHEAD = 2

@@ -10,7 +10,7 @@ import { TIME_MS_MAX } from '../../../types/queue/policy/timer-index.js'
 import type { Stream } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
-import { idempotenceDefaults } from '../../stream/stream-idempotence.js'
+import { idempotenceDefaults } from '../../stream/write/idempotence.js'
 import { EFFECT_FRAMING_BYTES } from '../policy/policies.js'
 
 /** Each may change a page of its own. */

@@ -35,7 +35,7 @@ import { admitJob, arrivalOf, cancelScheduled, countDuplicates, isKnownRun } fro
 import type { JobArrival } from '../jobs/job-arrival.js'
 import { FOREIGN_TOKEN, onceAt } from '../jobs/job-once.js'
 import { jobsToChange } from '../jobs/job-store.js'
-import { inPages, policyStream, putStream, streamToWrite } from '../../stream/stream-arguments.js'
+import { inPages, policyStream, putStream, streamToWrite } from '../../stream/arguments.js'
 import { EFFECT_FRAMING_BYTES, ensureStreamPolicy, takeInRange } from '../policy/policies.js'
 import { FULL_BATCH_BYTES } from './due.js'
 import { lastRunToKeep } from './overlap.js'

@@ -9,7 +9,7 @@ import { Queue } from '../../../types/queue/scheduler/hold.js'
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
 import type { StreamGroup, Pending, Stream } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
-import type { ReadOptions } from '../stream-read-options.js'
+import type { ReadOptions } from '../read/options.js'
 
 /** The entries that may be under way however little space is left. */
 const WINDOW = 256

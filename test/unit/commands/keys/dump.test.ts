@@ -1,6 +1,6 @@
 import { replaySettings } from '../../../../src/commands/table/settings.js'
 import { keyCommands } from '../../../../src/commands/keys/key-commands.js'
-import { streamCommands } from '../../../../src/commands/stream/stream-commands.js'
+import { streamCommands } from '../../../../src/commands/stream/commands.js'
 import { stringCommands } from '../../../../src/commands/string/string-commands.js'
 import t from '../../../support/both-forms.js'
 import { againstRedis } from '../../../support/against-redis.js'

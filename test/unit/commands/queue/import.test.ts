@@ -1,7 +1,7 @@
 // XIMPORT ENTRIES appends all entries of a part, or none.
 
 import { ximport } from '../../../../src/commands/queue/import.js'
-import { streamCommands } from '../../../../src/commands/stream/stream-commands.js'
+import { streamCommands } from '../../../../src/commands/stream/commands.js'
 import t from '../../../support/both-forms.js'
 import { FakeContext } from '../../../support/fake-context.js'
 import { valueOf } from '../stream/stream-fixture.js'

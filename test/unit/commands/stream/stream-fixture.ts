@@ -1,7 +1,7 @@
 // A context with the stream commands, asked line by line; replies are read back as plain values.
 
 import RedisParser from 'redis-parser'
-import { streamCommands } from '../../../../src/commands/stream/stream-commands.js'
+import { streamCommands } from '../../../../src/commands/stream/commands.js'
 import type { FakeArgument } from '../../../support/fake-context.js'
 import { FakeContext } from '../../../support/fake-context.js'
 

@@ -2,7 +2,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { stringCommands } from '../../../../src/commands/string/string-commands.js'
 import { keyCommands } from '../../../../src/commands/keys/key-commands.js'
-import { streamCommands } from '../../../../src/commands/stream/stream-commands.js'
+import { streamCommands } from '../../../../src/commands/stream/commands.js'
 import { Table } from '../../../../src/storage/row.js'
 import { ExecHarness } from '../../../support/exec-harness.js'
 

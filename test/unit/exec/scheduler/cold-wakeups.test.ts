@@ -1,6 +1,6 @@
 import t from 'tap'
 import { keyCommands } from '../../../../src/commands/keys/key-commands.js'
-import { streamCommands } from '../../../../src/commands/stream/stream-commands.js'
+import { streamCommands } from '../../../../src/commands/stream/commands.js'
 import { ExecHarness } from '../../../support/exec-harness.js'
 import { seeded } from '../../../support/seeded.js'
 import { SLOW } from '../../../support/slow.js'

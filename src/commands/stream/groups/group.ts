@@ -1,0 +1,298 @@
+// XGROUP and its subcommands.
+
+import { ReplyError } from '../../../base/errors.js'
+import { streamErrors } from '../../../base/stream-errors.js'
+import { formatId, ID_MIN } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import { StreamIdList } from '../../../base/stream-id-list.js'
+import { preloadAcks } from '../../../types/stream/preload.js'
+import type { Count, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
+import type { Args } from '../../table/args.js'
+import type { CommandContext } from '../../table/context.js'
+import { helpRow } from '../../shared/help.js'
+import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { isOverdrawn, requireConsumerRoom, requireGroupRoom } from './disk-limits.js'
+import { wakeLimitedReaders } from '../../queue/delivery/failures.js'
+import { startReindexing } from '../../queue/delivery/group-timer.js'
+import { prepareGroupDestroy } from '../../queue/jobs/group-destroy.js'
+import { jobsToChange } from '../../queue/jobs/job-store.js'
+import { deleteConsumerWithJobs, endRemoved, endRemovedAmong } from '../../queue/jobs/removed-jobs.js'
+import { stepEntries } from '../steps.js'
+import {
+  tryParse,
+  unwrap,
+  idAt,
+  noteSeen,
+  policyGroup,
+  putStream,
+  rangeIdAt,
+  streamToWrite,
+  subcommandSyntax,
+  withRoom,
+} from '../arguments.js'
+import { ClaimOutcome } from './outcomes.js'
+
+const CREATE_ARGC_MAX = 8
+const SETID_ARGC_MAX = 7
+const DOLLAR = '$'
+
+interface GroupOptions {
+  key: string
+  group: string
+  /** '$' is what is last now. Redis looks for the group before it complains about the ID. */
+  id: StreamId | typeof DOLLAR | ReplyError
+  makeStream: boolean
+  /** undefined = unknown. */
+  entriesRead: Count | undefined
+  /** Too many arguments, although each is an option: an error that comes after those about the key. */
+  excess: ReplyError | undefined
+}
+
+function parseGroupOptions(a: Args, argcMax: number, readId: (a: Args) => StreamId): GroupOptions {
+  const options: GroupOptions = {
+    key: a.key(),
+    group: a.text(),
+    id: a.peekIs(DOLLAR) ? DOLLAR : tryParse(a, readId),
+    makeStream: false,
+    entriesRead: undefined,
+    excess: a.request.argc > argcMax ? subcommandSyntax('XGROUP', a) : undefined,
+  }
+  a.at++
+  while (a.remaining > 0) {
+    if (argcMax === CREATE_ARGC_MAX && a.take('MKSTREAM')) {
+      options.makeStream = true
+    } else if (a.remaining > 1 && a.take('ENTRIESREAD')) {
+      const entriesRead = a.int64()
+      if (entriesRead < -1) throw new ReplyError(streamErrors.entriesReadNegative)
+      options.entriesRead = entriesRead < 0 ? undefined : entriesRead
+    } else {
+      throw subcommandSyntax('XGROUP', a)
+    }
+  }
+  return options
+}
+
+/** Strict: '-' and '+' are no IDs for CREATE, though they are for SETID. */
+function plainId(a: Args): StreamId {
+  const id = idAt(a.request, a.at)
+  if (id === undefined) throw new ReplyError(streamErrors.invalidId)
+  return id
+}
+
+function rangeId(a: Args): StreamId {
+  return rangeIdAt(a.request, a.at, 0)
+}
+
+/** @throws ReplyError when the key does not exist or is no stream */
+function streamNeeded(ctx: CommandContext, key: string): StreamValue {
+  const stream = streamToWrite(ctx, key)
+  if (stream === undefined) throw new ReplyError(streamErrors.groupNeedsKey)
+  return stream
+}
+
+/** @param addedBytes see withRoom() @throws ReplyError also when the group does not exist */
+function groupNeeded(ctx: CommandContext, key: string, name: string, addedBytes?: number): StreamGroup {
+  const stream = streamNeeded(ctx, key)
+  const group = (addedBytes === undefined ? stream : withRoom(ctx, key, stream, addedBytes)).group(name)
+  if (group === undefined) throw new ReplyError(streamErrors.noGroup(key, name))
+  return group
+}
+
+function runCreate(ctx: CommandContext, options: GroupOptions): void {
+  const { key, group } = options
+  const known = options.makeStream ? streamToWrite(ctx, key) : streamNeeded(ctx, key)
+  if (options.excess !== undefined) throw options.excess
+  const id = options.id === DOLLAR ? (known?.lastId ?? ID_MIN) : unwrap(options.id)
+  if (known?.group(group) !== undefined) throw new ReplyError(streamErrors.groupExists)
+  requireGroupRoom(ctx)
+  const stream = withRoom(ctx, key, known, group.length) ?? putStream(ctx, key, group.length)
+  if (known === undefined) ctx.signalModified(key)
+  stream.createGroup(group, id, options.entriesRead)
+  ctx.reply.ok()
+  const made = options.makeStream ? ['MKSTREAM'] : []
+  const read = options.entriesRead === undefined ? [] : ['ENTRIESREAD', options.entriesRead]
+  if (options.id === DOLLAR) ctx.effect('XGROUP', 'CREATE', key, group, formatId(id), ...made, ...read)
+  else ctx.changed()
+  ctx.notify('t', 'xgroup-create', key)
+}
+
+const create = defineCommand<GroupOptions>({
+  name: 'xgroup|create',
+  arity: -5,
+  flags: Flag.Write | Flag.DenyOom | Flag.UsesReserve | Flag.SetsUp,
+  categories: ['stream'],
+  keys: keysAt(['RW', 'insert'], 2),
+  group: 'stream',
+  since: '5.0.0',
+  summary: 'Creates a consumer group that has read up to an ID, and the stream if asked.',
+  complexity: 'O(1)',
+  parse: a => parseGroupOptions(a, CREATE_ARGC_MAX, plainId),
+  run: runCreate,
+})
+
+const setId = defineCommand<GroupOptions>({
+  name: 'xgroup|setid',
+  arity: -5,
+  flags: Flag.Write | Flag.Delivers,
+  categories: ['stream'],
+  keys: keysAt(['RW', 'update'], 2),
+  group: 'stream',
+  since: '5.0.0',
+  summary: 'Sets the ID up to which a group has read.',
+  complexity: 'O(1)',
+  parse: a => parseGroupOptions(a, SETID_ARGC_MAX, rangeId),
+  run(ctx, options) {
+    const { key } = options
+    const group = groupNeeded(ctx, key, options.group)
+    if (options.excess !== undefined) throw options.excess
+    const id = options.id === DOLLAR ? streamNeeded(ctx, key).lastId : unwrap(options.id)
+    endRemoved(ctx, key, streamNeeded(ctx, key), group.name)
+    group.setId(id, options.entriesRead)
+    ctx.reply.ok()
+    const read = options.entriesRead === undefined ? [] : ['ENTRIESREAD', options.entriesRead]
+    if (options.id === DOLLAR) ctx.effect('XGROUP', 'SETID', key, options.group, formatId(id), ...read)
+    else ctx.changed()
+    ctx.notify('t', 'xgroup-setid', key)
+    if (group.delivery?.reindexFrom !== undefined)
+      startReindexing(ctx, { key, ...policyGroup(ctx, key, options.group) })
+  },
+})
+
+interface DestroyOptions {
+  key: string
+  group: string
+}
+
+const destroy = defineCommand<DestroyOptions>({
+  name: 'xgroup|destroy',
+  arity: 4,
+  flags: Flag.Write | Flag.Frees,
+  categories: ['stream'],
+  keys: keysAt(['RW', 'delete'], 2),
+  group: 'stream',
+  since: '5.0.0',
+  summary: 'Removes a consumer group with its consumers and pending entries.',
+  complexity: 'O(1); consumers and pending entries are reclaimed in the background',
+  parse: a => ({ key: a.key(), group: a.text() }),
+  run(ctx, { key, group }) {
+    const stream = streamNeeded(ctx, key)
+    prepareGroupDestroy(ctx, key, stream, group)
+    const destroyed = stream.destroyGroup(group, rest => ctx.keyspace.freeLazily(rest))
+    ctx.reply.integer(destroyed ? 1 : 0)
+    if (!destroyed) return
+    ctx.changed()
+    // Who waits for this group must hear that it is gone; for WATCH, as in Redis, nothing has changed.
+    ctx.wake(key)
+    ctx.notify('t', 'xgroup-destroy', key)
+  },
+})
+
+interface ConsumerOptions {
+  key: string
+  group: string
+  consumer: string
+}
+
+function parseConsumer(a: Args): ConsumerOptions {
+  return { key: a.key(), group: a.text(), consumer: a.text() }
+}
+
+const createConsumer = defineCommand<ConsumerOptions>({
+  name: 'xgroup|createconsumer',
+  arity: 5,
+  flags: Flag.Write | Flag.DenyOom | Flag.UsesReserve | Flag.SetsUp,
+  categories: ['stream'],
+  keys: keysAt(['RW', 'insert'], 2),
+  group: 'stream',
+  since: '6.2.0',
+  summary: 'Creates a consumer in a group; returns 0 when there is one of that name.',
+  complexity: 'O(log C) in the consumers',
+  parse: parseConsumer,
+  run(ctx, { key, group, consumer }) {
+    const found = groupNeeded(ctx, key, group, consumer.length)
+    requireConsumerRoom(ctx, found, consumer)
+    const { created } = found.ensureConsumer(consumer, ctx.nowMs)
+    ctx.reply.integer(created ? 1 : 0)
+    if (!created) return
+    ctx.changed()
+    ctx.notify('t', 'xgroup-createconsumer', key)
+  },
+})
+
+/**
+ * Drops one step of the consumer's pending entries if it has more than that, and returns how many. A step journals its
+ * IDs, so a full disk gets the deletion in one run.
+ */
+function dropSome(ctx: CommandContext, key: string, group: StreamGroup, name: string): number {
+  const step = stepEntries(ctx)
+  const consumer = group.consumer(name)
+  if (consumer === undefined || consumer.pendingCount <= step || isOverdrawn(ctx)) return 0
+  const ids: StreamId[] = []
+  for (const id of consumer.ownedIds()) if (ids.push(id) === step) break
+  const list = StreamIdList.of(ids)
+  preloadAcks(group, list)
+  const jobs = jobsToChange(ctx, key, group.stream as StreamValue, group)
+  const outcome = new ClaimOutcome(ctx, key, { group: group.name, consumer: name }, ids.length)
+  noteSeen(ctx, consumer)
+  group.ackAll(list)
+  for (const id of ids) outcome.removed(id)
+  outcome.journal(ctx.nowMs, false)
+  if (jobs !== undefined) endRemovedAmong(ctx, jobs, ids)
+  wakeLimitedReaders(ctx, key, group)
+  return ids.length
+}
+
+const deleteConsumer = defineCommand<ConsumerOptions>({
+  name: 'xgroup|delconsumer',
+  arity: 5,
+  flags: Flag.Write | Flag.Frees,
+  categories: ['stream'],
+  keys: keysAt(['RW', 'delete'], 2),
+  group: 'stream',
+  since: '5.0.0',
+  summary: 'Deletes a consumer and its pending entries; returns how many those were.',
+  complexity: 'O(N) in its pending entries',
+  parse: parseConsumer,
+  run(ctx, { key, group, consumer }) {
+    const found = groupNeeded(ctx, key, group)
+    const { dropped = 0 } = (ctx.progress ?? {}) as { dropped?: number }
+    const more = dropSome(ctx, key, found, consumer)
+    if (more > 0) return ctx.continueWith({ dropped: dropped + more })
+    const pending = deleteConsumerWithJobs(ctx, key, found, consumer)
+    ctx.reply.integer(dropped + (pending ?? 0))
+    if (pending === undefined) return
+    wakeLimitedReaders(ctx, key, found)
+    ctx.notify('t', 'xgroup-delconsumer', key)
+  },
+})
+
+const help = helpRow(
+  'xgroup',
+  'stream',
+  ['stream'],
+  [
+    [
+      'CREATE <key> <group> <id|$> [MKSTREAM] [ENTRIESREAD <count>]',
+      'A new group that has read up to the ID; MKSTREAM makes the stream if need be.',
+    ],
+    ['CREATECONSUMER <key> <group> <consumer>', 'A new consumer of the group.'],
+    ['DELCONSUMER <key> <group> <consumer>', 'Deletes the consumer and what it has pending.'],
+    ['DESTROY <key> <group>', 'Removes the group.'],
+    ['SETID <key> <group> <id|$> [ENTRIESREAD <count>]', 'Sets up to where the group has read, and its counter.'],
+  ],
+)
+
+export const xgroup = defineCommand<undefined>({
+  name: 'xgroup',
+  arity: -2,
+  flags: 0,
+  categories: [],
+  keys: [],
+  group: 'stream',
+  since: '5.0.0',
+  summary: 'Consumer groups of a stream.',
+  complexity: 'By subcommand',
+  subcommands: [create, createConsumer, deleteConsumer, destroy, help, setId],
+  parse: () => undefined,
+  run: () => undefined,
+})

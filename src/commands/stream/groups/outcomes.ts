@@ -1,0 +1,259 @@
+// XDELIVERED and XCLAIMED, journal-only commands: what a read or claim did to a consumer group. Replay applies the
+// outcome and repeats no search, so it does not depend on how entries were chosen. Layout: docs/format/journal.md.
+
+import type { BulkValue } from '../../../base/bulk.js'
+import { CorruptionError, ReplyError, replyErrors } from '../../../base/errors.js'
+import {
+  compareIds,
+  equalIds,
+  formatId,
+  getId,
+  ID_MAX,
+  ID_MIN,
+  isZeroId,
+  nextId,
+  putId,
+} from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import type { Request } from '../../../resp/request.js'
+import { getCount, putCount } from '../../../types/stream/count.js'
+import type { ConsumerGroup, GroupConsumer, StreamGroup, Count } from '../../../types/stream/stream-api.js'
+import { PackedGroup } from '../../../types/stream/packed/packed-group.js'
+import { Args } from '../../table/args.js'
+import type { CommandContext } from '../../table/context.js'
+import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import type { CommandSpec } from '../../table/spec.js'
+import { groupStateAsCommands, xgroupstate } from '../../queue/delivery/policy-outcome.js'
+import { APPLY_COMMAND } from '../../queue/prefix/adoption.js'
+import { groupOf, streamToWrite, withRoom } from '../arguments.js'
+
+/** Offsets in the last argument of XDELIVERED. On disk, so frozen. */
+export const DELIVERED = { LAST_ID: 0, ENTRIES_READ: 16, COUNT: 24, NO_ACK: 32, BYTES: 33 } as const
+/** Offsets in the last argument of XCLAIMED. On disk, so frozen. */
+export const CLAIMED = { LAST_ID: 0, TIME: 16, ACTIVE: 24, ENTRIES: 25 } as const
+/** Offsets in each of its entries. */
+export const CLAIMED_ENTRY = { ID: 0, DELIVERIES: 16, REMOVED: 24, BYTES: 25 } as const
+const UNKNOWN_ENTRIES_READ = -1
+/** An upper bound for the effects on one stream, without their names and entries. */
+const FRAMING_BYTES = 256
+/** The pages of one batch are in memory together. */
+const DELIVERY_BATCH = 10_000
+const DELIVERY_BATCH_BYTES = 4 << 20
+
+interface Names {
+  readonly group: string
+  readonly consumer: string
+}
+
+interface Outcome extends Names {
+  readonly key: string
+  readonly bytes: Buffer
+}
+
+/** Makes room for a claim of `entries` and a delivery. @throws ReplyError as CommandContext.reserveEffects() */
+export function reserveOutcomes(ctx: CommandContext, key: string, names: Names, entries: number): void {
+  const nameBytes = key.length + names.group.length + names.consumer.length
+  ctx.reserveEffects(FRAMING_BYTES + 2 * nameBytes + entries * CLAIMED_ENTRY.BYTES)
+}
+
+/** Reused: the journal copies it. */
+const delivered = Buffer.alloc(DELIVERED.BYTES)
+
+/** Journals that the group has just delivered its next `count` entries. */
+export function journalDelivery(
+  ctx: CommandContext,
+  key: string,
+  read: Names & { readonly noAck: boolean },
+  group: StreamGroup,
+  count: number,
+): void {
+  putId(delivered, DELIVERED.LAST_ID, group.lastDeliveredId)
+  putCount(delivered, DELIVERED.ENTRIES_READ, group.position ?? UNKNOWN_ENTRIES_READ)
+  putCount(delivered, DELIVERED.COUNT, count)
+  delivered[DELIVERED.NO_ACK] = read.noAck ? 1 : 0
+  ctx.effect('XDELIVERED', key, read.group, read.consumer, delivered)
+}
+
+/** Collects the changes that one command makes to the pending entries of a group. */
+export class ClaimOutcome {
+  readonly #ctx: CommandContext
+  readonly #key: string
+  readonly #names: Names
+  readonly #bytes: Buffer
+  #end: number = CLAIMED.ENTRIES
+
+  /** Before the first change. @throws ReplyError when the journal has no room for `entriesMax` changes */
+  constructor(ctx: CommandContext, key: string, names: Names, entriesMax: number) {
+    reserveOutcomes(ctx, key, names, entriesMax)
+    this.#ctx = ctx
+    this.#key = key
+    this.#names = names
+    this.#bytes = Buffer.allocUnsafe(CLAIMED.ENTRIES + entriesMax * CLAIMED_ENTRY.BYTES)
+  }
+
+  assigned(id: StreamId, deliveries: Count): void {
+    this.#add(id, deliveries, false)
+  }
+
+  removed(id: StreamId): void {
+    this.#add(id, 0, true)
+  }
+
+  #add(id: StreamId, deliveries: Count, removed: boolean): void {
+    putId(this.#bytes, this.#end, id)
+    putCount(this.#bytes, this.#end + CLAIMED_ENTRY.DELIVERIES, deliveries)
+    this.#bytes[this.#end + CLAIMED_ENTRY.REMOVED] = removed ? 1 : 0
+    this.#end += CLAIMED_ENTRY.BYTES
+  }
+
+  /**
+   * Journals the changes; false when there were none.
+   * @param active whether the consumer's active time was set
+   * @param lastId the group's last delivered ID, if the command raised it
+   */
+  journal(deliveredMs: number, active: boolean, lastId?: StreamId): boolean {
+    if (this.#end === CLAIMED.ENTRIES && lastId === undefined) return false
+    const bytes = this.#bytes.subarray(0, this.#end)
+    putId(bytes, CLAIMED.LAST_ID, lastId ?? ID_MIN)
+    putCount(bytes, CLAIMED.TIME, deliveredMs)
+    bytes[CLAIMED.ACTIVE] = active ? 1 : 0
+    this.#ctx.effect('XCLAIMED', this.#key, this.#names.group, this.#names.consumer, bytes)
+    return true
+  }
+}
+
+/** Delivers up to `count` entries without keeping them in memory; returns how many. */
+export function deliverInBatches(
+  group: StreamGroup,
+  consumer: GroupConsumer,
+  count: number,
+  nowMs: number,
+  noAck: boolean,
+): number {
+  if (group instanceof PackedGroup) return group.deliverUnread(consumer, count, nowMs, noAck)
+  if (noAck) return (group as ConsumerGroup).skip(count)
+  let done = 0
+  while (done < count) {
+    const start = nextId(group.lastDeliveredId) ?? ID_MAX
+    const batch = group.stream.countFitting(start, Math.min(count - done, DELIVERY_BATCH), DELIVERY_BATCH_BYTES)
+    const slices = group.deliver(consumer, batch, nowMs, noAck)
+    if (slices.length === 0) break
+    for (const { entries } of slices) done += entries
+  }
+  return done
+}
+
+function parseOutcome(a: Args): Outcome {
+  const outcome = { key: a.text(), group: a.text(), consumer: a.text(), bytes: a.bytes() }
+  const { length } = outcome.bytes
+  const complete = a.request.is(0, 'XDELIVERED')
+    ? length === DELIVERED.BYTES
+    : length >= CLAIMED.ENTRIES && (length - CLAIMED.ENTRIES) % CLAIMED_ENTRY.BYTES === 0
+  if (!complete) throw new ReplyError(replyErrors.syntax)
+  return outcome
+}
+
+/** The new delivery count of a claimed entry; undefined when it is no longer pending. */
+function deliveriesAt(bytes: Buffer, at: number): Count | undefined {
+  return bytes[at + CLAIMED_ENTRY.REMOVED] === 1 ? undefined : getCount(bytes, at + CLAIMED_ENTRY.DELIVERIES)
+}
+
+function applyDelivery(group: StreamGroup, consumer: GroupConsumer, bytes: Buffer, nowMs: number): void {
+  const lastId = getId(bytes, DELIVERED.LAST_ID)
+  const count = Number(getCount(bytes, DELIVERED.COUNT))
+  const noAck = bytes[DELIVERED.NO_ACK] === 1
+  if (deliverInBatches(group, consumer, count, nowMs, noAck) !== count || !equalIds(group.lastDeliveredId, lastId)) {
+    throw new CorruptionError(`the stream lacks the ${count} entries that were delivered up to ${formatId(lastId)}`)
+  }
+  const entriesRead = getCount(bytes, DELIVERED.ENTRIES_READ)
+  if (entriesRead !== (group.position ?? UNKNOWN_ENTRIES_READ)) {
+    group.passTo(lastId, entriesRead === UNKNOWN_ENTRIES_READ ? undefined : entriesRead)
+  }
+  if (!noAck) consumer.setActive(nowMs)
+}
+
+function applyClaim(group: StreamGroup, consumer: GroupConsumer, bytes: Buffer, nowMs: number): void {
+  const lastId = getId(bytes, CLAIMED.LAST_ID)
+  if (compareIds(lastId, group.lastDeliveredId) > 0) group.raiseLastDeliveredId(lastId)
+  const deliveredMs = Number(getCount(bytes, CLAIMED.TIME))
+  for (let at: number = CLAIMED.ENTRIES; at < bytes.length; at += CLAIMED_ENTRY.BYTES) {
+    const deliveries = deliveriesAt(bytes, at)
+    if (deliveries === undefined) group.ack(getId(bytes, at))
+    else group.setPending(getId(bytes, at), consumer, deliveredMs, deliveries)
+  }
+  group.settlePending()
+  if (bytes[CLAIMED.ACTIVE] === 1) consumer.setActive(nowMs)
+}
+
+function outcomeCommand(name: string, summary: string, apply: typeof applyClaim): CommandSpec<never> {
+  return defineCommand<Outcome>({
+    name,
+    arity: 5,
+    flags: Flag.Write | Flag.Internal,
+    categories: [],
+    keys: keysAt(['RW', 'update'], 1),
+    group: 'stream',
+    since: '7.0.0',
+    summary,
+    parse: parseOutcome,
+    run(ctx, outcome) {
+      const { key } = outcome
+      const { group } = groupOf(
+        withRoom(ctx, key, streamToWrite(ctx, key), outcome.consumer.length),
+        key,
+        outcome.group,
+      )
+      const { consumer } = group.ensureConsumer(outcome.consumer, ctx.nowMs)
+      consumer.setSeen(ctx.nowMs)
+      apply(group, consumer, outcome.bytes, ctx.nowMs)
+    },
+  })
+}
+
+export const outcomeCommands: readonly CommandSpec<never>[] = [
+  outcomeCommand('xdelivered', 'Applies a delivery of new entries.', applyDelivery),
+  outcomeCommand('xclaimed', 'Applies changes to the pending entries of a group.', applyClaim),
+  xgroupstate,
+]
+
+/** An outcome as commands that Redis accepts; undefined when `request` is not an outcome. */
+export function outcomeAsCommands(request: Request): BulkValue[][] | undefined {
+  if (request.is(0, 'XGROUPSTATE')) return groupStateAsCommands(request)
+  if (request.is(0, 'XCLAIMED')) return claimAsCommands(parseOutcome(new Args(request, 1)))
+  if (request.is(0, APPLY_COMMAND)) return adoptionAsCommands(request)
+  if (!request.is(0, 'XDELIVERED')) return undefined
+  const { key, group, consumer, bytes } = parseOutcome(new Args(request, 1))
+  const noAck = bytes[DELIVERED.NO_ACK] === 1 ? ['NOACK'] : []
+  const count = getCount(bytes, DELIVERED.COUNT)
+  return [['XREADGROUP', 'GROUP', group, consumer, 'COUNT', count, ...noAck, 'STREAMS', key, '>']]
+}
+
+function adoptionAsCommands(request: Request): BulkValue[][] {
+  return Array.from({ length: request.argc - 2 }, (_, i) => [
+    'XGROUP',
+    'CREATE',
+    request.text(1),
+    request.text(i + 2),
+    0,
+  ])
+}
+
+function claimAsCommands({ key, group, consumer, bytes }: Outcome): BulkValue[][] {
+  const commands: BulkValue[][] = []
+  const claim = ['XCLAIM', key, group, consumer, 0]
+  const time = getCount(bytes, CLAIMED.TIME)
+  for (let at: number = CLAIMED.ENTRIES; at < bytes.length;) {
+    const deliveries = deliveriesAt(bytes, at)
+    const ids: string[] = []
+    for (; at < bytes.length && deliveriesAt(bytes, at) === deliveries; at += CLAIMED_ENTRY.BYTES) {
+      ids.push(formatId(getId(bytes, at)))
+    }
+    if (deliveries === undefined) commands.push(['XACK', key, group, ...ids])
+    else commands.push([...claim, ...ids, 'TIME', time, 'RETRYCOUNT', deliveries, 'FORCE', 'JUSTID'])
+  }
+  if (commands.every(([name]) => name === 'XACK')) commands.push(['XGROUP', 'CREATECONSUMER', key, group, consumer])
+  const lastId = getId(bytes, CLAIMED.LAST_ID)
+  // No entry has the ID 0-0. Unlike XGROUP SETID, this keeps the group's entries-read.
+  if (!isZeroId(lastId)) commands.push([...claim, '0-0', 'LASTID', formatId(lastId)])
+  return commands
+}

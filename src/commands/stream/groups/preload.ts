@@ -1,0 +1,85 @@
+// What consumer group commands read before their first change, so that cold pages are fetched off the main thread.
+// Everything here is a hint that changes nothing and may throw PageMiss.
+
+import { ID_MAX, nextId } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import {
+  hasChunks,
+  mayBeCold,
+  preloadClaims,
+  preloadDelivery,
+  preloadEntries,
+  preloadBytes,
+  requestDelivery,
+} from '../../../types/stream/preload.js'
+import type { PackedGroup } from '../../../types/stream/packed/packed-group.js'
+import type { Consumer, ConsumerGroup, Pending, StreamValue } from '../../../types/stream/stream-api.js'
+import type { Database } from '../../../keyspace/keyspace.js'
+import { preloadHeld } from '../../queue/delivery/policy-read.js'
+import type { FoundGroup } from '../arguments.js'
+import { claimable } from './claim-read.js'
+import { ReadBudget } from '../read/budget.js'
+import { ID_NEW } from '../read/options.js'
+import type { ReadOptions } from '../read/options.js'
+
+/** Pending entries that are listed only to preload their stream entries. */
+const LISTED_MAX = 10_000
+
+/** Opens a group without counting a lookup or expiring the key. */
+export function openGroup(db: Database, key: string, name: string): FoundGroup | undefined {
+  const entry = db.findEvenExpired(key)
+  if (entry?.type !== 'stream') return undefined
+  const stream = entry.value as StreamValue
+  const group = stream.group(name)
+  return group && { stream, group }
+}
+
+/** Suspends an XREADGROUP of one stream if its next entries are cold. If true, the command must return at once. */
+export function waitsForEntries({ stream, group }: FoundGroup, id: StreamId, options: ReadOptions): boolean {
+  if (!mayBeCold(stream) || id !== ID_NEW || options.claimIdleMs !== undefined) return false
+  return stream.rows.misses.waitsFor(() =>
+    group.isIndexed && !group.delivery!.isAllPlain
+      ? undefined
+      : requestDelivery(stream, group as ConsumerGroup, likelyCount(stream, options)),
+  )
+}
+
+/** For one stream of an XREADGROUP. @param id ID_NEW, or where the history begins */
+export function preloadRead(found: FoundGroup, id: StreamId, options: ReadOptions, nowMs: number): void {
+  const { stream, group } = found
+  if (!mayBeCold(stream) && !hasChunks(stream)) return
+  const consumer = group.consumer(options.consumer)
+  let count = likelyCount(stream, options)
+  if (id !== ID_NEW) {
+    const start = nextId(id)
+    if (start === undefined || consumer === undefined || consumer.pendingCount === 0) return
+    return void preloadEntriesOf(stream, group.pendingRange(start, ID_MAX, consumer), count)
+  }
+  if (group.isIndexed && !(mayBeCold(stream) && group.delivery!.isAllPlain)) return
+  if ((mayBeCold(stream) || !stream.isQuiet) && group.delivery !== undefined) preloadHeld(stream, group, options, nowMs)
+  const idleMsMin = options.claimIdleMs
+  if (idleMsMin !== undefined) {
+    if (stream.rows.misses.retrying) preloadEntriesOf(stream, group.oldestUnheld(nowMs - idleMsMin), count)
+    const max = Math.min(count, LISTED_MAX)
+    const claims = claimable(group, { nowMs, idleMsMin, max }, new ReadBudget(max, preloadBytes(stream.rows)))
+    preloadClaims(group, claims, consumer)
+    count -= claims.length
+  }
+  if (count <= 0) return
+  if (!mayBeCold(stream)) return (group as PackedGroup).preloadNext(count)
+  preloadDelivery(stream, group as ConsumerGroup, consumer as Consumer | undefined, { count, noAck: options.noAck })
+}
+
+/** COUNT, MAXCOUNT and MAXSIZE as a number of entries. The mean entry will do, as preloading has its own limit. */
+function likelyCount(stream: StreamValue, { count, countMax = count, sizeMax }: ReadOptions): number {
+  const fitting = sizeMax === undefined ? count : Math.ceil((sizeMax * stream.length) / (stream.entryBytes + 1)) + 1
+  return Math.min(count, countMax, fitting)
+}
+
+/** Fetches the entries of the first `max` of `pending` together, rather than page by page. Returns their IDs. */
+export function preloadEntriesOf(stream: StreamValue, pending: Iterable<Pending>, max: number): StreamId[] {
+  const ids: StreamId[] = []
+  for (const { id } of pending) if (ids.push(id) >= Math.min(max, LISTED_MAX)) break
+  preloadEntries(stream, ids)
+  return ids
+}

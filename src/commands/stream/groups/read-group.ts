@@ -1,0 +1,433 @@
+// XREADGROUP and XACK.
+// Deliveries and claims are journaled as outcomes, per stream.
+
+import { ReplyError, replyErrors } from '../../../base/errors.js'
+import { streamErrors } from '../../../base/stream-errors.js'
+import { equalIds, ID_MAX } from '../../../base/stream-id.js'
+import type { Reply } from '../../../resp/reply.js'
+import { jobsOf } from '../../../types/queue/jobs/job-status.js'
+import type { GroupConsumer, StreamGroup } from '../../../types/stream/stream-api.js'
+import { hasChunks, mayBeCold, preloadAcks } from '../../../types/stream/preload.js'
+import { letterTargetOf } from '../../../types/queue/prefix/resolve.js'
+import type { Args } from '../../table/args.js'
+import type { CommandContext, Wait } from '../../table/context.js'
+import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import {
+  isOverdrawn,
+  limitsConsumers,
+  newEntriesMax,
+  requireConsumerRoom,
+  requireNothingWithheld,
+} from './disk-limits.js'
+import { wakeLimitedReaders } from '../../queue/delivery/failures.js'
+import {
+  canProgress,
+  needsPlan,
+  nextPollMs,
+  prepareTargets,
+  readWithPolicy,
+  skipsPolicy,
+} from '../../queue/delivery/policy-read.js'
+import { hasDelivery } from '../../queue/delivery/policy-outcome.js'
+import { applyJobEvent, DONE } from '../../queue/jobs/job-events.js'
+import { longNumberedReply, NumberedReply } from '../read/numbered-reply.js'
+import { afterAcknowledgement } from '../../queue/policy/acknowledged.js'
+import { listIds, pagedGroup, streamAt, streamIfAny, useConsumer, withRoom } from '../arguments.js'
+import {
+  claim,
+  claimable,
+  DELIVERY_BYTES,
+  DeliveriesReply,
+  hasClaimable,
+  MemoryBudget,
+  nextClaimMs,
+} from './claim-read.js'
+import { readHistory } from './history.js'
+import { ClaimOutcome, deliverInBatches, journalDelivery, reserveOutcomes } from './outcomes.js'
+import { openGroup, preloadRead, waitsForEntries } from './preload.js'
+import type { ReadBudget } from '../read/budget.js'
+import { closeReplies, EntriesReply, longRead, writeStreamReplies } from '../read/read.js'
+import type { StreamReply } from '../read/read.js'
+import { BLOCK_NOT, budgetOf, ID_DOLLAR, ID_LAST, ID_MALFORMED, ID_NEW, parseRead } from '../read/options.js'
+import type { ReadOptions } from '../read/options.js'
+import { besideDelivered, coveredReply, isDelivered, mayTakeSteps, takeStep } from './read-steps.js'
+import type { SteppedTarget } from './read-steps.js'
+import { requireReadFits, withFittingCount } from '../read/reply-size.js'
+import { TimeSlice } from '../read/time-slice.js'
+import type { Request } from '../../../resp/request.js'
+
+function parseReadGroup(a: Args): ReadOptions {
+  const options = parseRead(a, true)
+  for (let i = 0; i < options.ids.length; i++) {
+    // Redis keeps '>' as the highest ID, so that one spelled out means the same.
+    if (equalIds(options.ids[i], ID_MAX)) options.ids[i] = ID_NEW
+  }
+  if (options.withDelivery && (options.claimIdleMs !== undefined || options.ids.some(id => id !== ID_NEW))) {
+    throw new ReplyError("ERR WITHDELIVERY needs the ID '>' for every stream, and does not go with CLAIM")
+  }
+  if (options.withAdded && !options.withDelivery) throw new ReplyError('ERR WITHADDED needs WITHDELIVERY')
+  if (options.lastAttempts > 0 && (options.ids.length > 1 || options.ids[0] !== ID_NEW)) {
+    throw new ReplyError("ERR LASTATTEMPTS needs one stream, and the ID '>'")
+  }
+  return options
+}
+
+/** Options come in any order, and a group or consumer may itself be named STREAMS. */
+function locateStreams(request: Request): number[] | undefined {
+  let at = 1
+  while (at < request.argc && !request.is(at, 'STREAMS')) at += request.is(at, 'GROUP') ? 3 : 1
+  const positions: number[] = []
+  for (let count = (request.argc - at - 1) >> 1; count > 0; count--) positions.push(++at)
+  return positions.length === 0 ? undefined : positions
+}
+
+/** One stream of the call, found. Its `id` is ID_NEW, or where history begins. */
+type Target = SteppedTarget
+
+/** @throws ReplyError, in Redis' order of checks, stream by stream */
+function targetsOf(ctx: CommandContext, options: ReadOptions): Target[] {
+  const targets: Target[] = []
+  const { misses } = ctx.keyspace.rows
+  if (misses.retrying) misses.gather(options.keys.length, i => void openGroup(ctx.db, options.keys[i], options.group))
+  for (let i = 0; i < options.keys.length; i++) {
+    const key = options.keys[i]
+    const id = options.ids[i]
+    const stream = withRoom(ctx, key, streamAt(ctx, key), options.consumer.length)
+    const group = stream?.group(options.group)
+    if (stream === undefined || group === undefined) {
+      throw new ReplyError(streamErrors.noGroupInRead(key, options.group))
+    }
+    if (id === ID_DOLLAR) throw new ReplyError(streamErrors.meaninglessInGroup('$'))
+    if (id === ID_LAST) throw new ReplyError(streamErrors.meaninglessInGroup('+'))
+    if (id === ID_MALFORMED) throw new ReplyError(streamErrors.invalidId)
+    requireConsumerRoom(ctx, group, options.consumer)
+    targets.push({ key, stream, group, id })
+  }
+  return targets.length > 1 && targets.some(hasDelivery) ? withLettersInPages(ctx, targets) : targets
+}
+
+/** A dead letter promotes its stream, which must not happen while the read holds that. */
+function withLettersInPages(ctx: CommandContext, targets: readonly Target[]): Target[] {
+  const keys = new Set(targets.map(({ key, group }) => letterTargetOf(ctx.db, key, group.delivery?.policy)))
+  return targets.map(target =>
+    keys.has(target.key) ? { ...target, ...pagedGroup(ctx, target.key, target.group.name) } : target,
+  )
+}
+
+/** Takes what is there for one stream, or undefined when the client may wait for it. */
+function take(
+  ctx: CommandContext,
+  options: ReadOptions,
+  target: Target,
+  budget: ReadBudget | undefined,
+  usesPolicies: boolean,
+): StreamReply | undefined {
+  const { key, group } = target
+  if (target.covered !== undefined) {
+    ctx.keyspace.rows.misses.disarm()
+    return coveredReply(options, target, target.covered)
+  }
+  reserveOutcomes(ctx, key, options, 0)
+  const { consumer, created } = useConsumer(ctx, key, group, options.consumer)
+  // A retry from here on would leak the snapshot of a long reply.
+  ctx.keyspace.rows.misses.disarm()
+  // At once: the consumer stays even if the read fails.
+  if (created) ctx.effect('XGROUP', 'CREATECONSUMER', key, options.group, options.consumer)
+  let reply: StreamReply | undefined
+  if (target.id !== ID_NEW) {
+    reply = readHistory(ctx, options, target, consumer, budget)
+  } else if (usesPolicies && hasDelivery(target) && needsPlan(target.group, options, ctx.nowMs)) {
+    reply = readWithPolicy(ctx, options, target, consumer, budget)
+  } else if (options.claimIdleMs !== undefined) {
+    const deliveries = claimAndDeliver(ctx, options, target, consumer, budget)
+    if (deliveries.count > 0) reply = deliveries
+  } else if (group.hasNew()) {
+    const max = Math.min(options.count, newEntriesMax(ctx, group, options))
+    if (max === 0) return undefined
+    const count = budget === undefined ? max : upcoming(group, max, budget, options.withDelivery ? DELIVERY_BYTES : 0)
+    const longReply = options.withDelivery ? longNumberedReply : undefined
+    const long =
+      budget === undefined ? longRead(ctx, key, target.stream, group.lastDeliveredId, max, longReply) : undefined
+    const entries = long === undefined ? deliver(ctx, options, target, consumer, count) : undefined
+    if (long !== undefined) deliverInBatches(group, consumer, long.count, ctx.nowMs, options.noAck)
+    if (!options.noAck) consumer.setActive(ctx.nowMs)
+    reply = entries ?? long
+    journalDelivery(ctx, key, options, group, entries?.count ?? long!.count)
+  }
+  return reply
+}
+
+function deliver(
+  ctx: CommandContext,
+  options: ReadOptions,
+  target: Target,
+  consumer: GroupConsumer,
+  max: number,
+): EntriesReply {
+  const slices = target.group.deliver(consumer, max, ctx.nowMs, options.noAck)
+  return options.withDelivery ? new NumberedReply(target.key, slices) : new EntriesReply(target.key, slices)
+}
+
+/** How many of the next `max` entries may be delivered. */
+export function upcoming(group: StreamGroup, max: number, budget: ReadBudget, extraBytes: number): number {
+  let entries = 0
+  for (const slice of budget.fitting(group.upcoming(max), extraBytes)) entries += slice.entries
+  return entries
+}
+
+/** CLAIM: what waits for somebody first, then what is new, COUNT of both together. */
+function claimAndDeliver(
+  ctx: CommandContext,
+  options: ReadOptions,
+  { key, group }: Target,
+  consumer: GroupConsumer,
+  budget: ReadBudget | undefined,
+): DeliveriesReply {
+  const query = { nowMs: ctx.nowMs, idleMsMin: options.claimIdleMs!, max: options.count }
+  const memory = new MemoryBudget(budget)
+  const claimed = claimable(group, query, memory)
+  const outcome = new ClaimOutcome(ctx, key, options, claimed.length)
+  claim(group, consumer, claimed, ctx.nowMs, outcome)
+  if (claimed.length > 0) consumer.setActive(ctx.nowMs)
+  outcome.journal(ctx.nowMs, true)
+  let rest = memory.isFull ? 0 : Math.min(options.count - claimed.length, newEntriesMax(ctx, group, options))
+  if (budget !== undefined) rest = upcoming(group, rest, budget, DELIVERY_BYTES)
+  const fresh = rest > 0 ? group.deliver(consumer, rest, ctx.nowMs, options.noAck) : []
+  const deliveries = new DeliveriesReply(key, claimed, fresh, ctx.nowMs)
+  if (fresh.length > 0 && !options.noAck) consumer.setActive(ctx.nowMs)
+  if (fresh.length > 0) journalDelivery(ctx, key, options, group, deliveries.count - claimed.length)
+  return deliveries
+}
+
+function preloadTargets(ctx: CommandContext, options: ReadOptions, targets: readonly Target[]): void {
+  ctx.keyspace.rows.misses.gather(targets.length, i => {
+    if (targets[i].covered === undefined) preloadRead(targets[i], targets[i].id, options, ctx.nowMs)
+  })
+}
+
+/** Refuses a read that a full disk leaves with nothing, before the read creates its consumer. @throws ReplyError */
+function requireProgress(ctx: CommandContext, options: ReadOptions, targets: readonly Target[]): void {
+  const getsNothing = ({ group, id, covered }: Target): boolean =>
+    id === ID_NEW &&
+    covered === undefined &&
+    group.delivery === undefined &&
+    (newEntriesMax(ctx, group, options) === 0 || !group.hasNew())
+  if (options.claimIdleMs !== undefined || !targets.every(getsNothing)) return
+  for (const { group } of targets) requireNothingWithheld(ctx, group, options)
+}
+
+/** Replies with what is there for all streams. False when there is nothing to reply. */
+function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readonly Target[]): boolean {
+  if (options.claimIdleMs !== undefined) options = withFittingCount(ctx, options, targets)
+  if (targets.length > 1 || mayBeCold(targets[0].stream) || hasChunks(targets[0].stream))
+    preloadTargets(ctx, options, targets)
+  requireReadFits(ctx, options, targets)
+  const hasDelivered = ctx.progress !== undefined && targets.some(isDelivered)
+  const usesPolicies =
+    !hasDelivered && !(targets.length === 1 && skipsPolicy(targets[0], options, ctx.nowMs)) && targets.some(hasDelivery)
+  if (usesPolicies) targets = prepareTargets(ctx, options, targets)
+  else if (hasDelivered) targets = besideDelivered(ctx, targets)
+  const replies: StreamReply[] = []
+  const budget = budgetOf(options)
+  let i = 0
+  try {
+    for (; i < targets.length; i++) {
+      if (budget?.spent === true) break
+      budget?.begin(targets[i].key, ctx.reply.protocol)
+      const reply = take(ctx, options, targets[i], budget, usesPolicies)
+      if (reply !== undefined) replies.push(reply)
+    }
+  } catch (error) {
+    closeReplies(replies)
+    ctx.db.fenceIfTorn(error, targets[i].key)
+    throw error
+  }
+  if (replies.length === 0) return false
+  writeStreamReplies(ctx, replies)
+  return true
+}
+
+function afterNoAck(ctx: CommandContext, targets: readonly Target[]): void {
+  for (const { key, stream, group, id } of targets) if (id === ID_NEW) afterAcknowledgement(ctx, key, stream, group, 0)
+}
+
+const LIMITED_POLL_MS = 100
+
+/** Waits for new entries, all IDs being '>' since history never waits; answers with the first stream that has some. */
+class ReadGroupWait implements Wait {
+  readonly kind = 'stream'
+  readonly keys: readonly string[]
+  readonly timeoutMs: number
+  readonly pool: string
+  exclusive = true
+  retryMs: number | undefined
+  #hasPolicy: boolean
+  /** With several keys: when the earliest of those that were served since the first key is due, in Unix ms. */
+  #roundDueMs = Infinity
+  /** The place of the key that continues that round. */
+  #roundAt = 0
+  #dueMs = Infinity
+
+  constructor(
+    readonly options: ReadOptions,
+    ctx: CommandContext,
+    hasPolicy: boolean,
+  ) {
+    this.keys = options.keys.length === 1 ? options.keys : [...new Set(options.keys)]
+    this.timeoutMs = options.blockMs
+    this.pool = `${options.noAck} ${options.claimIdleMs} ${options.group}`
+    this.#hasPolicy = hasPolicy
+    for (const key of this.keys) this.#lookAhead(ctx, key)
+  }
+
+  get reader(): ReadOptions {
+    return this.options
+  }
+
+  serve(ctx: CommandContext, key: string): boolean {
+    const { options } = this
+    const stream = withRoom(ctx, key, streamIfAny(ctx, key), options.consumer.length)
+    if (stream === undefined) {
+      ctx.reply.error(
+        ctx.db.peek(key) === undefined ? streamErrors.noGroupInRead(key, options.group) : replyErrors.wrongType,
+      )
+      return true
+    }
+    const group = stream.group(options.group)
+    if (group === undefined) {
+      ctx.reply.error(streamErrors.noGroupInRead(key, options.group))
+      return true
+    }
+    const target = { key, stream, group, id: ID_NEW }
+    const hasWork =
+      hasDelivery(target) && needsPlan(target.group, options, ctx.nowMs)
+        ? canProgress(ctx, target.group, options)
+        : (options.claimIdleMs !== undefined && hasClaimable(ctx, group, options.claimIdleMs)) || group.hasNew()
+    if (hasWork && (waitsForEntries(target, ID_NEW, options) || serveTargets(ctx, options, [target]))) return true
+    requireNothingWithheld(ctx, group, options)
+    this.exclusive = !limitsConsumers(ctx)
+    this.#hasPolicy ||= group.delivery !== undefined
+    this.#lookAhead(ctx, key)
+    return false
+  }
+
+  /**
+   * When to look again: as soon as a retry is due or, with CLAIM, a pending entry may be idle long enough. Only the key
+   * that was served is asked, so the time can move later only once all keys were served in turn, as a timer does.
+   */
+  #lookAhead(ctx: CommandContext, key: string): void {
+    if (this.options.claimIdleMs === undefined && !this.#hasPolicy) return
+    const { nowMs } = ctx
+    const dueMs = nowMs + this.#pollMs(ctx, key)
+    if (key === this.keys[0]) [this.#roundAt, this.#roundDueMs] = [0, Infinity]
+    if (key === this.keys[this.#roundAt]) this.#roundAt++
+    this.#roundDueMs = Math.min(this.#roundDueMs, dueMs)
+    // The last term covers a clock that has stepped back.
+    const earlierMs = Math.min(this.#dueMs, dueMs, nowMs + (this.retryMs ?? Infinity))
+    this.#dueMs = this.#roundAt === this.keys.length ? this.#roundDueMs : earlierMs
+    this.retryMs = this.#dueMs === Infinity ? undefined : Math.max(this.#dueMs - nowMs, 1)
+  }
+
+  #pollMs(ctx: CommandContext, key: string): number {
+    const { claimIdleMs, group } = this.options
+    const stream = streamIfAny(ctx, key)
+    const ms = nextPollMs(ctx, stream?.group(group), this.options)
+    if (claimIdleMs === undefined) return ms
+    // An idle entry that a limit holds back stays due, and is not worth frequent looks.
+    const delivery = stream?.group(group)?.delivery
+    const isLimited = delivery !== undefined && (delivery.limitsTenants || delivery.tokensLeft(ctx.nowMs) < 1)
+    return Math.min(ms, Math.max(nextClaimMs(stream, group, ctx.nowMs, claimIdleMs), isLimited ? LIMITED_POLL_MS : 0))
+  }
+
+  onTimeout(reply: Reply): void {
+    reply.nullArray()
+  }
+}
+
+export const xreadgroup = defineCommand<ReadOptions>({
+  name: 'xreadgroup',
+  arity: -7,
+  flags: Flag.Write | Flag.Blocking | Flag.MovableKeys | Flag.Delivers,
+  categories: ['stream'],
+  keys: [
+    {
+      flags: ['RO', 'access'],
+      begin: { keyword: 'STREAMS', startFrom: 4 },
+      find: { lastKey: -1, step: 1, limit: 2 },
+      locate: locateStreams,
+    },
+  ],
+  group: 'stream',
+  since: '5.0.0',
+  summary: 'New or pending entries of one or more streams for a consumer of a group; can wait for new ones.',
+  complexity: 'O(log N) per stream, then a copy of the bytes of the entries and a record per entry',
+  syntax:
+    'GROUP group consumer [COUNT count] [MAXCOUNT maxcount:integer] [MAXSIZE maxsize:integer] [BLOCK milliseconds] ' +
+    '[CLAIM min-idle-time:integer] [NOACK] [WITHDELIVERY [WITHADDED]] [LASTATTEMPTS slots:integer] [TIMESLICE ms] ' +
+    'STREAMS key [key ...] id [id ...]',
+  parse: parseReadGroup,
+  preload(db, options, nowMs) {
+    for (const [i, key] of options.keys.entries()) {
+      const found = openGroup(db, key, options.group)
+      if (found !== undefined) preloadRead(found, options.ids[i], options, nowMs)
+    }
+  },
+  run(ctx, options) {
+    const slice = TimeSlice.begin(ctx, options)
+    const found = targetsOf(ctx, options)
+    if (ctx.mayBlock && ctx.progress === undefined && isOverdrawn(ctx)) requireProgress(ctx, options, found)
+    const targets = mayTakeSteps(ctx, options) ? takeStep(ctx, options, found) : found
+    if (targets === undefined) return
+    const [first] = targets
+    if (targets.length === 1 && first.covered === undefined && waitsForEntries(first, first.id, options)) return
+    if (serveTargets(ctx, options, targets)) {
+      if (options.noAck) afterNoAck(ctx, targets)
+      return slice?.end()
+    }
+    if (ctx.mayBlock) for (const { group } of targets) requireNothingWithheld(ctx, group, options)
+    if (options.blockMs === BLOCK_NOT || !ctx.mayBlock) ctx.reply.nullArray()
+    else ctx.block(new ReadGroupWait(options, ctx, targets.some(hasDelivery)))
+  },
+})
+
+interface AckOptions {
+  key: string
+  group: string
+  /** Read only after the key was looked up, which may replay another XACK. */
+  ids: Args
+}
+
+export const xack = defineCommand<AckOptions>({
+  name: 'xack',
+  arity: -4,
+  flags: Flag.Write | Flag.Fast | Flag.Frees,
+  categories: ['stream'],
+  keys: keysAt(['RW', 'update'], 1),
+  group: 'stream',
+  since: '5.0.0',
+  summary: 'Acknowledges pending entries and returns how many were acknowledged.',
+  complexity: 'O(log N) per ID',
+  parse: a => ({ key: a.key(), group: a.text(), ids: a }),
+  preload(db, options) {
+    const found = openGroup(db, options.key, options.group)
+    if (found !== undefined) preloadAcks(found.group, listIds(options.ids))
+  },
+  run(ctx, options) {
+    const stream = streamAt(ctx, options.key)
+    const group = stream?.group(options.group)
+    if (group === undefined) return ctx.reply.integer(0)
+    const ids = listIds(options.ids)
+    // Removing the first ID reads before it changes anything.
+    if (ids.count > 1 && mayBeCold(stream!)) preloadAcks(group, ids)
+    const listed = jobsOf(stream) && Array.from({ length: ids.count }, (_, i) => ids.at(i))
+    const acknowledged =
+      listed === undefined
+        ? group.ackAll(ids)
+        : applyJobEvent(ctx, { key: options.key, stream: stream!, group }, listed, DONE, () => group.ackAll(ids))
+    ctx.reply.integer(acknowledged)
+    if (acknowledged === 0) return
+    ctx.changed(acknowledged)
+    wakeLimitedReaders(ctx, options.key, group)
+    afterAcknowledgement(ctx, options.key, stream!, group, acknowledged)
+  },
+})

@@ -1,0 +1,200 @@
+// XINFO STREAM FULL behind the fields: entries, and groups with their consumers and pending entries. What is long is
+// written as the client takes it: entries as they are now, a group or a consumer at a time, each as it is when its turn
+// comes, with its pending entries of that moment. A group that was dropped meanwhile has its figures, and neither
+// consumers nor pending entries.
+
+import { assert } from '../../../base/assert.js'
+import { ID_MAX, ID_MIN } from '../../../base/stream-id.js'
+import type { Reply } from '../../../resp/reply.js'
+import { ConsumerGroup } from '../../../types/stream/stream-api.js'
+import type { Consumer, GroupConsumer, StreamGroup, Pending, StreamValue } from '../../../types/stream/stream-api.js'
+import type { CommandContext } from '../../table/context.js'
+import { JoinedReply, ReadReply, ShortReply, SteppedReply } from '../../shared/long-reply.js'
+import type { LongReply, WritePart } from '../../shared/long-reply.js'
+import { requireItemsFit } from '../steps.js'
+import { writeEntries } from '../arguments.js'
+import { factsOf, NEVER, writeProgress } from './progress.js'
+import type { InfoFacts } from './progress.js'
+import { entriesReply, isLong } from '../read/read.js'
+import { requireRangeFits } from '../read/reply-size.js'
+
+/** Groups, consumers and pending entries that are told of at once; more of them are told a piece at a time. */
+export const LISTED_AT_ONCE = 1000
+
+/** What a pending entry takes in a reply that is built at once, with its objects. */
+export const LISTED_ROW_BYTES = 256
+
+/** `reply` holds groups or consumers of `stream`, which therefore stays loaded until the reply is closed. */
+export function pinning({ object }: StreamValue, reply: LongReply): LongReply {
+  assert(object !== undefined, 'nothing of a packed stream is long')
+  object.pin()
+  return {
+    fetch: () => reply.fetch(),
+    write: out => reply.write(out),
+    get pinnedBytes() {
+      return reply.pinnedBytes
+    },
+    close() {
+      reply.close()
+      object.unpin()
+    },
+  }
+}
+
+/**
+ * @param count entries, or pending entries, per list
+ * @param between writes what stands between the entries and the groups
+ */
+export function writeInFull(
+  ctx: CommandContext,
+  stream: StreamValue,
+  count: number,
+  between: (reply: Reply) => void,
+): void {
+  const { reply } = ctx
+  const groups = stream.groups()
+  const rest: LongReply[] = []
+  // Very many consumers are read before the reply begins, for which the command comes back.
+  for (const group of groups) if (group.consumerCount > LISTED_AT_ONCE) group.consumers()
+  reply.latin1('entries')
+  const range = { from: 0, to: Math.min(count, stream.length) }
+  if (isLong(ctx, stream, ID_MIN, count)) {
+    reply.array(range.to)
+    rest.push(entriesReply(stream, range))
+  } else {
+    requireRangeFits(stream, ID_MIN, ID_MAX, count)
+    writeEntries(reply, [...stream.range(ID_MIN, ID_MAX, count)])
+  }
+  const writeHead = (out: Reply): void => {
+    between(out)
+    out.latin1('groups')
+    out.array(groups.length)
+  }
+  const inChunks = rest.length > 0 || (ctx.mayStream && stream.record === undefined && isMany(groups, count))
+  if (!inChunks)
+    requireItemsFit(
+      ctx,
+      groups.reduce((rows, group) => rows + listedRows(group, count), 0),
+      LISTED_ROW_BYTES,
+    )
+  const parts = partsOf(groups, factsOf(ctx), count, inChunks)
+  if (inChunks) {
+    rest.push(new ShortReply(writeHead), new SteppedReply(parts))
+    return ctx.stream(pinning(stream, new JoinedReply(rest)))
+  }
+  writeHead(reply)
+  for (const part of parts) part(reply)
+}
+
+/** An upper bound. A pending entry is listed twice: with its group and with its owner. */
+function listedRows({ pendingCount, consumerCount }: StreamGroup, count: number): number {
+  return Math.min(pendingCount, count) + Math.min(pendingCount, count * consumerCount)
+}
+
+function isMany(groups: readonly StreamGroup[], count: number): boolean {
+  let listed = 0
+  for (const group of groups) {
+    listed += 1 + group.consumerCount + listedRows(group, count)
+    if (listed > LISTED_AT_ONCE) return true
+  }
+  return false
+}
+
+function* partsOf(
+  groups: readonly StreamGroup[],
+  facts: InfoFacts,
+  count: number,
+  inChunks: boolean,
+): Generator<WritePart> {
+  const many = inChunks ? LISTED_AT_ONCE : Infinity
+  for (const group of groups) {
+    const consumers = group.dropped ? [] : group.consumers()
+    yield reply => writeGroup(reply, group, facts, count, many)
+    yield reply => {
+      reply.latin1('consumers')
+      return void reply.array(consumers.length)
+    }
+    for (const consumer of consumers) yield reply => writeConsumer(reply, group, consumer, count, many)
+  }
+}
+
+/** @param many more rows than so many are left to be written a page at a time */
+function writeGroup(
+  reply: Reply,
+  group: StreamGroup,
+  facts: InfoFacts,
+  count: number,
+  many: number,
+): LongReply | undefined {
+  reply.map(8)
+  reply.latin1('name')
+  reply.latin1(group.name)
+  reply.latin1('last-delivered-id')
+  reply.streamId(group.lastDeliveredId)
+  writeProgress(reply, group, facts)
+  reply.latin1('pel-count')
+  reply.integer(group.pendingCount)
+  reply.latin1('nacked-count')
+  reply.integer(group.releasedCount)
+  reply.latin1('pending')
+  const rows = group.dropped ? 0 : Math.min(group.pendingCount, count)
+  reply.array(rows)
+  if (rows > many && group instanceof ConsumerGroup) {
+    return new ReadReply(group.pendingRead(rows), out => row => writeRow(out, row))
+  }
+  for (const row of firstRows(group, rows)) writeRow(reply, row)
+  return undefined
+}
+
+function writeRow(reply: Reply, row: Pending): void {
+  reply.array(4)
+  reply.streamId(row.id)
+  reply.latin1(row.ownerName)
+  reply.integer(row.deliveredMs)
+  reply.integer(row.deliveries)
+}
+
+function writeConsumer(
+  reply: Reply,
+  group: StreamGroup,
+  consumer: GroupConsumer,
+  count: number,
+  many: number,
+): LongReply | undefined {
+  group.catchUp()
+  reply.map(5)
+  reply.latin1('name')
+  reply.latin1(consumer.name)
+  reply.latin1('seen-time')
+  reply.integer(consumer.seenMs)
+  reply.latin1('active-time')
+  reply.integer(consumer.activeMs ?? NEVER)
+  reply.latin1('pel-count')
+  reply.integer(consumer.pendingCount)
+  reply.latin1('pending')
+  const rows = group.dropped ? 0 : Math.min(consumer.pendingCount, count)
+  reply.array(rows)
+  if (rows > many && group instanceof ConsumerGroup) {
+    return new ReadReply(group.pendingRead(rows, consumer as Consumer), out => row => writeOwnRow(out, row))
+  }
+  for (const row of firstRows(group, rows, consumer)) writeOwnRow(reply, row)
+  return undefined
+}
+
+function writeOwnRow(reply: Reply, row: Pending): void {
+  reply.array(3)
+  reply.streamId(row.id)
+  reply.integer(row.deliveredMs)
+  reply.integer(row.deliveries)
+}
+
+/** The first `count`, which are there. */
+function firstRows(group: StreamGroup, count: number, consumer?: GroupConsumer): Pending[] {
+  const rows: Pending[] = []
+  if (count === 0) return rows
+  for (const row of group.pendingRange(ID_MIN, ID_MAX, consumer)) {
+    rows.push(row)
+    if (rows.length === count) break
+  }
+  return rows
+}

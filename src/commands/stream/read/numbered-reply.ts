@@ -1,0 +1,116 @@
+// The option WITHDELIVERY of group reads: each entry is followed by the number of its delivery and by flags.
+
+import type { StreamId } from '../../../base/stream-id.js'
+import type { Reply } from '../../../resp/reply.js'
+import { oneMore } from '../../../types/stream/count.js'
+import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
+import { endOfEntry, STORED_HEAD_BYTES } from '../../../types/queue/delivery/entry-fields.js'
+import { idsTellAdds } from '../../../types/queue/jobs/job-times.js'
+import { timeOf } from '../../../types/queue/policy/aging.js'
+import type { Count, Pending, Stream, WireSlice } from '../../../types/stream/stream-api.js'
+import { ReadReply } from '../../shared/long-reply.js'
+import type { LongReply } from '../../shared/long-reply.js'
+import { EntriesReply } from './read.js'
+import type { RankRange } from './read.js'
+
+const LAST_ATTEMPT = 1
+const AFTER_UNANSWERED = 2
+
+export interface Attempt {
+  readonly number: Count
+  readonly flags: number
+  /** For WITHADDED, unless the entry ID tells it. */
+  readonly addedMs?: number | undefined
+}
+
+/** Keyed by each entry's own slice. An entry that is not in the map is on its first attempt, without flags. */
+export type Attempts = ReadonlyMap<WireSlice, Attempt>
+
+const FIRST: Attempt = { number: 1, flags: 0 }
+/** FIRST encoded in RESP. FOUR is the digit of the array length in an entry that has such a tail. */
+const FIRST_TAIL = Buffer.from(':1\r\n:0\r\n')
+const FOUR = 52
+const NO_ATTEMPTS: Attempts = new Map()
+
+/** Whether a job from this entry on may have been added at another time than its entry ID has. */
+export function mayHaveOtherAdd({ jobs }: GroupDelivery, id: StreamId): boolean {
+  return jobs !== undefined && !idsTellAdds(jobs.policy, id)
+}
+
+/** Call before the entries are delivered. In `planned`, `row` is undefined for an entry that is not pending yet. */
+export function attemptsOf(
+  delivery: GroupDelivery,
+  planned: readonly { readonly id: StreamId; readonly entry: WireSlice; readonly row: Pending | undefined }[],
+  withAdded: boolean,
+): Attempts {
+  const attempts = new Map<WireSlice, Attempt>()
+  const { mayAllowOnlyOne } = delivery
+  for (const { id, entry, row } of planned) {
+    const storedMs = withAdded && mayHaveOtherAdd(delivery, id) ? delivery.jobOf(id)?.addedMs : undefined
+    const addedMs = storedMs === timeOf(id) ? undefined : storedMs
+    if (row === undefined && !mayAllowOnlyOne && addedMs === undefined) continue
+    const before = row?.deliveries ?? 0
+    const wasUnanswered = row !== undefined && delivery.scheduler.marks.wasUnanswered(row.id, before)
+    const flags = (delivery.isLastAttempt(id, before) ? LAST_ATTEMPT : 0) | (wasUnanswered ? AFTER_UNANSWERED : 0)
+    attempts.set(entry, { number: oneMore(before), flags, addedMs })
+  }
+  return attempts
+}
+
+export class NumberedReply extends EntriesReply {
+  constructor(
+    key: string,
+    slices: readonly WireSlice[],
+    readonly attempts = NO_ATTEMPTS,
+  ) {
+    super(key, slices)
+  }
+
+  override write(reply: Reply): void {
+    reply.array(this.count)
+    for (const slice of this.slices) {
+      if (slice.entries > 1) writeFirstAttempts(reply, slice)
+      else writeNumbered(reply, slice.bytes, slice.from, slice.to, this.attempts.get(slice))
+    }
+  }
+}
+
+/** As entriesReply(), for first attempts. */
+export function longNumberedReply(stream: Stream, { from, to }: RankRange): LongReply {
+  return new ReadReply(stream.longRead(from, to, false), reply => (bytes, at, end) => {
+    writeNumbered(reply, bytes, at, end)
+  })
+}
+
+/** A fast path of writeNumbered() for a run of new entries: copies the run once, and inserts the tails in place. */
+function writeFirstAttempts(reply: Reply, { bytes, from, to, entries }: WireSlice): void {
+  const spread = Buffer.allocUnsafe(to - from + entries * FIRST_TAIL.length)
+  let source = entries * FIRST_TAIL.length
+  bytes.copy(spread, source, from, to)
+  for (let at = 0; source < spread.length;) {
+    const end = endOfEntry(spread, source)
+    spread.copyWithin(at, source, end)
+    spread[at + 1] = FOUR
+    at += end - source
+    source = end
+    for (let i = 0; i < FIRST_TAIL.length; i++) spread[at++] = FIRST_TAIL[i]
+  }
+  reply.wire(spread, 0, spread.length)
+}
+
+function writeNumbered(
+  reply: Reply,
+  bytes: Buffer,
+  from: number,
+  to: number,
+  { number, flags, addedMs } = FIRST,
+): void {
+  for (let at = from, end; at < to; at = end) {
+    end = endOfEntry(bytes, at)
+    reply.array(addedMs === undefined ? 4 : 5)
+    reply.wire(bytes, at + STORED_HEAD_BYTES, end)
+    reply.integer(number)
+    reply.integer(flags)
+    if (addedMs !== undefined) reply.integer(addedMs)
+  }
+}

@@ -1,0 +1,172 @@
+// Refuses a stream read that cannot be streamed (in a transaction or script, or with a budget) when its entries, or
+// the pending entries that it changes, would not fit in memory together.
+// Sizes come from the page descriptors, before any entry is read or changed.
+
+import { ReplyError, replyErrors } from '../../../base/errors.js'
+import { compareIds, ID_MAX, nextId } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import { buffersFit, fitsInHeap, itemsThatFit, UNCHECKED_BYTES } from '../../../base/working-memory.js'
+import { ConsumerGroup, Stream } from '../../../types/stream/stream-api.js'
+import type { Consumer, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
+import { LONG_REPLY_BYTES } from '../../shared/long-reply.js'
+import type { CommandContext } from '../../table/context.js'
+import { isStreamable } from './entries-by-id.js'
+import { CHANGED_ROW_BYTES, stepEntries } from '../steps.js'
+import { ID_NEW } from './options.js'
+import type { ReadOptions } from './options.js'
+
+/** What a delivery adds to the two trees of a PEL, in pages that stay in memory until a checkpoint. */
+const DELIVERED_ROW_BYTES = 96
+const ENTRY_BYTES_MIN = 20
+/** What a reverse range holds for each entry. */
+const SLICE_BYTES = 96
+/** A read of such a stream is charged all of it, which is cheaper than measuring. */
+const SMALL_STREAM_BYTES = 256 << 10
+/** What a read with CLAIM takes if all that it asks for would not fit. */
+const CLAIMED_ENTRIES = 10_000
+
+type GroupSource = { readonly stream: StreamValue; readonly group: StreamGroup; readonly id: StreamId }
+type Source = { readonly stream: StreamValue | undefined; readonly after: StreamId } | GroupSource
+
+/** @throws ReplyError OOM */
+export function requireRangeFits(
+  stream: StreamValue,
+  start: StreamId,
+  end: StreamId,
+  count: number,
+  reverse = false,
+): void {
+  const [first, heapBytesEach] = reverse ? [end, SLICE_BYTES] : [start, 0]
+  const bytesMax = stream.entryBytes <= SMALL_STREAM_BYTES ? stream.entryBytes : stream.bytesFrom(first, count, reverse)
+  if (bytesMax + Math.min(count, stream.length) * heapBytesEach <= UNCHECKED_BYTES) return
+  const entries = Math.min(count, stream.length - stream.rank(start) - countAfter(stream, end))
+  if (!buffersFit(stream.bytesFrom(first, entries, reverse)) || !fitsInHeap(entries * heapBytesEach))
+    throw new ReplyError(replyErrors.noMemory)
+}
+
+/** For all streams of an XREAD or XREADGROUP together. @throws ReplyError OOM */
+export function requireReadFits(ctx: CommandContext, options: ReadOptions, sources: readonly Source[]): void {
+  if (!readFits(ctx, options, sources)) throw new ReplyError(replyErrors.noMemory)
+}
+
+/** A read with CLAIM is ordered by idle time, and cannot be streamed. The next read gets what this one leaves. */
+export function withFittingCount(
+  ctx: CommandContext,
+  options: ReadOptions,
+  sources: readonly GroupSource[],
+): ReadOptions {
+  if (!ctx.mayBlock || readFits(ctx, options, sources)) return options
+  let count = Math.min(options.count, CLAIMED_ENTRIES)
+  for (const { stream, group } of sources) {
+    const share = UNCHECKED_BYTES / sources.length
+    count = Math.min(count, Math.ceil(share / (meanBytes(stream) + CHANGED_ROW_BYTES)))
+    count = stream.countFitting(nextId(group.lastDeliveredId) ?? ID_MAX, count, share)
+  }
+  return { ...options, count }
+}
+
+function readFits(ctx: CommandContext, options: ReadOptions, sources: readonly Source[]): boolean {
+  const { countMax = Infinity, sizeMax = Infinity, claimIdleMs } = options
+  if (ctx.replaying) return true
+  const mayStream = ctx.mayStream && (options.countMax ?? options.sizeMax ?? claimIdleMs) === undefined
+  const hasSteps = mayStream && stepEntries(ctx) < Infinity && sources.every(isStreamed)
+  if (hasSteps && sources.length * LONG_REPLY_BYTES <= UNCHECKED_BYTES) return true
+  const count = Math.min(options.count, countMax, Math.ceil(sizeMax / ENTRY_BYTES_MIN))
+  let [bytes, heapBytes] = [0, 0]
+  for (const source of sources) {
+    bytes += bytesBound(source, options, count)
+    if ('group' in source && !hasSteps)
+      heapBytes += Math.min(count, source.stream.length + source.group.pendingCount) * CHANGED_ROW_BYTES
+  }
+  // Counting may read pages, so the upper bound comes first.
+  if (Math.max(Math.min(bytes, sizeMax), heapBytes) <= UNCHECKED_BYTES) return true
+  bytes = heapBytes = 0
+  let left = countMax
+  // A group gets each new entry once, however often its stream is named. CLAIM may take it again.
+  const delivered = new Map<StreamGroup, number>()
+  for (const source of sources) {
+    if ('covered' in source && source.covered !== undefined) continue
+    const group = 'group' in source && source.id === ID_NEW && claimIdleMs === undefined ? source.group : undefined
+    const before = (group && delivered.get(group)) ?? 0
+    const entries = countOf(source, options, ctx.nowMs, before + Math.min(count, left)) - before
+    if (group !== undefined) delivered.set(group, before + entries)
+    if (group !== undefined) heapBytes += options.noAck ? 0 : entries * DELIVERED_ROW_BYTES
+    else if ('group' in source) heapBytes += entries * CHANGED_ROW_BYTES
+    if (!hasSteps && !fitsInHeap(heapBytes)) return false
+    left -= entries
+    // Only the short replies of the streams are held together.
+    const heldMax = mayStream && isStreamed(source) ? LONG_REPLY_BYTES : Infinity
+    if (entries * ENTRY_BYTES_MIN > heldMax) continue
+    const held = bytesOf(source, options, before + entries) - bytesOf(source, options, before)
+    if (held <= heldMax) bytes += held
+  }
+  return buffersFit(Math.min(bytes, sizeMax))
+}
+
+/** At least the bytes that a read of `count` entries takes from this source. Reads no page. */
+function bytesBound(source: Source, options: ReadOptions, count: number): number {
+  const { stream } = source
+  if (stream === undefined) return 0
+  if ('group' in source && source.id !== ID_NEW) return stream.entryBytes
+  const after = 'after' in source ? source.after : source.group.lastDeliveredId
+  if (options.claimIdleMs === undefined && compareIds(stream.lastId, after) <= 0) return 0
+  return stream.entryBytes <= SMALL_STREAM_BYTES ? stream.entryBytes : bytesOf(source, options, count)
+}
+
+/** About the bytes of the first `count` entries that a read takes from this source. */
+function bytesOf(source: Source, options: ReadOptions, count: number): number {
+  const { stream } = source
+  if (stream === undefined || count === 0) return 0
+  if ('after' in source) return stream.bytesFrom(nextId(source.after) ?? ID_MAX, count)
+  const { group, id } = source
+  // The mean stands for what CLAIM takes over: claimable() stops when those entries turn out larger.
+  const mean = meanBytes(stream) * Math.min(count, stream.length)
+  if (id === ID_NEW) {
+    const unread = stream.bytesFrom(nextId(group.lastDeliveredId) ?? ID_MAX, count)
+    return options.claimIdleMs === undefined ? unread : Math.max(unread, mean)
+  }
+  if (!(stream instanceof Stream)) return mean
+  const ids: StreamId[] = []
+  for (const row of group.pendingRange(nextId(id)!, ID_MAX, group.consumer(options.consumer)))
+    if (ids.push(row.id) >= count) break
+  const { entryBytes, pageBytes } = stream.sizeOf(ids)
+  return Math.max(entryBytes, pageBytes)
+}
+
+/** Whether a long reply of this stream would be streamed. A packed stream has none. */
+function isStreamed(source: Source): boolean {
+  return !('group' in source) || source.id === ID_NEW || source.stream.record !== undefined || isStreamable(source)
+}
+
+function countOf(source: Source, options: ReadOptions, nowMs: number, max: number): number {
+  if ('after' in source) return Math.min(countAfter(source.stream, source.after), max)
+  const { stream, group, id } = source
+  if (id === ID_NEW) {
+    const { claimIdleMs } = options
+    const unread = countAfter(stream, group.lastDeliveredId)
+    if (claimIdleMs === undefined || stream.length === 0) return Math.min(unread, max)
+    const idle = group.pendingIdleRange(stream.firstId, ID_MAX, nowMs - claimIdleMs)
+    return Math.min(countUpTo(idle, Math.min(max, itemsThatFit(CHANGED_ROW_BYTES) + 1)) + unread, max)
+  }
+  const consumer = group.consumer(options.consumer)
+  if (consumer === undefined || consumer.pendingCount === 0) return 0
+  if (!(group instanceof ConsumerGroup)) return countUpTo(group.pendingRange(nextId(id)!, ID_MAX, consumer), max)
+  const { from, to } = group.pendingSpan(nextId(id)!, ID_MAX, max, consumer as Consumer)
+  return to - from
+}
+
+function countUpTo(items: Iterable<unknown>, max: number): number {
+  const iterator = items[Symbol.iterator]()
+  let count = 0
+  while (count < max && iterator.next().done !== true) count++
+  return count
+}
+
+function countAfter(stream: StreamValue | undefined, id: StreamId): number {
+  const next = nextId(id)
+  return stream === undefined || next === undefined ? 0 : stream.length - stream.rank(next)
+}
+
+function meanBytes({ entryBytes, length }: StreamValue): number {
+  return length === 0 ? 0 : entryBytes / length
+}

@@ -1,0 +1,129 @@
+// Entries that a producer may send twice: the options IDMP and IDMPAUTO of XADD, XCFGSET and XIDMPRECORD.
+// XADD is journaled with its options and the ID that it answered, also when it found a duplicate: replay finds the
+// same.
+
+import { ReplyError, replyErrors } from '../../../base/errors.js'
+import { streamErrors } from '../../../base/stream-errors.js'
+import { idOf, compareIds } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import type { Request } from '../../../resp/request.js'
+import { windowRoom } from '../../../types/stream/packed/packed-idempotence.js'
+import { digestOfId, digestOfPairs } from '../../../types/stream/stream-api.js'
+import type { IdempotenceLimits, Stream } from '../../../types/stream/stream-api.js'
+import type { Args } from '../../table/args.js'
+import type { CommandContext } from '../../table/context.js'
+import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { pagedStream, streamToWrite, takeId, withRoom } from '../arguments.js'
+
+export interface IdempotentAdd {
+  readonly producer: string
+  /** Of the ID given; undefined: that of fields and values is taken. */
+  readonly digest: string | undefined
+  /** The option is arguments [from, to) of the request. */
+  readonly from: number
+  readonly to: number
+}
+
+/** Takes the next arguments if they are IDMP or IDMPAUTO and what belongs to it. @throws ReplyError */
+export function takeIdempotence(a: Args, given: IdempotentAdd | undefined): IdempotentAdd | undefined {
+  const from = a.at
+  const auto = a.remaining > 1 && a.take('IDMPAUTO')
+  if (!auto && !(a.remaining > 2 && a.take('IDMP'))) return undefined
+  if (given !== undefined) throw new ReplyError(streamErrors.idempotenceTwice)
+  const producer = a.text()
+  if (producer === '') throw new ReplyError(streamErrors.producerEmpty(auto ? 'IDMPAUTO' : 'IDMP'))
+  if (auto) return { producer, digest: undefined, from, to: a.at }
+  const id = a.bytes()
+  if (id.length === 0) throw new ReplyError(streamErrors.idempotentIdEmpty)
+  return { producer, digest: digestOfId(id), from, to: a.at }
+}
+
+/** What stands for the entry of `request`, whose fields begin at argument `fieldsFrom`. */
+export function digestOfAdd(add: IdempotentAdd, request: Request, fieldsFrom: number): string {
+  if (add.digest !== undefined) return add.digest
+  const pairs: Buffer[] = []
+  for (let i = fieldsFrom; i < request.argc; i++) pairs.push(request.copy(i))
+  return digestOfPairs(pairs)
+}
+
+/** The limits of a stream that has none of its own yet. */
+export function idempotenceDefaults(ctx: CommandContext): IdempotenceLimits {
+  const { streamIdmpDuration, streamIdmpMaxsize } = ctx.settings
+  return { durationS: streamIdmpDuration, sizeMax: streamIdmpMaxsize }
+}
+
+const DURATION_S_MAX = 86_400
+const SIZE_MAX = 10_000
+
+/** Takes the next arguments if they are one of XCFGSET's idempotence options. @throws ReplyError */
+export function takeIdempotenceLimit(a: Args, limits: Partial<IdempotenceLimits>): boolean {
+  if (a.remaining > 1 && a.take('IDMP-DURATION')) {
+    if (limits.durationS !== undefined) throw new ReplyError(streamErrors.windowTwice('IDMP-DURATION'))
+    limits.durationS = takeWithin(a, DURATION_S_MAX, streamErrors.windowDuration)
+  } else if (a.remaining > 1 && a.take('IDMP-MAXSIZE')) {
+    if (limits.sizeMax !== undefined) throw new ReplyError(streamErrors.windowTwice('IDMP-MAXSIZE'))
+    limits.sizeMax = takeWithin(a, SIZE_MAX, streamErrors.windowSize)
+  } else return false
+  return true
+}
+
+function takeWithin(a: Args, max: number, error: string): number {
+  const value = a.integer()
+  if (value < 1 || value > max) throw new ReplyError(error)
+  return value
+}
+
+/** @throws ReplyError when the key does not exist or is no stream */
+export function streamNeeded(ctx: CommandContext, key: string): Stream {
+  const stream = pagedStream(ctx, key)
+  if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
+  return stream
+}
+
+interface RecordOptions {
+  readonly key: string
+  readonly producer: string
+  readonly idempotentId: Buffer
+  readonly id: StreamId
+}
+
+function parseRecord(a: Args): RecordOptions {
+  const options: RecordOptions = { key: a.key(), producer: a.text(), idempotentId: a.bytes(), id: takeId(a) }
+  if (options.producer === '') throw new ReplyError(streamErrors.recordProducerEmpty)
+  if (options.idempotentId.length === 0) throw new ReplyError(streamErrors.recordIdEmpty)
+  return options
+}
+
+function runRecord(ctx: CommandContext, { key, producer, idempotentId, id }: RecordOptions): void {
+  const stream = withRoom(ctx, key, streamToWrite(ctx, key), windowRoom(producer))
+  if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
+  if (!stream.has(id)) throw new ReplyError(streamErrors.recordEntryMissing)
+  const digest = digestOfId(idempotentId)
+  // Only a new record is journaled.
+  const known = ctx.replaying ? undefined : stream.idempotence.find(producer, digest, ctx.nowMs)
+  if (known !== undefined && compareIds(known, id) !== 0) throw new ReplyError(streamErrors.recordDiffers)
+  ctx.reply.ok()
+  if (known !== undefined) return
+  stream.idempotence.add(producer, digest, id, addedMsOf(id, ctx.nowMs), idempotenceDefaults(ctx))
+  ctx.changed()
+}
+
+/** When an entry was added, as far as its ID tells: not later than now. */
+function addedMsOf(id: StreamId, nowMs: number): number {
+  const now = idOf(nowMs)
+  return compareIds(id, now) < 0 ? id.msHi * 2 ** 32 + id.msLo : nowMs
+}
+
+export const xidmprecord = defineCommand<RecordOptions>({
+  name: 'xidmprecord',
+  arity: 5,
+  flags: Flag.Write | Flag.DenyOom | Flag.Fast,
+  categories: ['stream'],
+  keys: keysAt(['RW', 'update'], 1),
+  group: 'stream',
+  since: '8.6.2',
+  summary: 'Records the idempotent ID of an existing entry, for tools that rebuild streams.',
+  complexity: 'O(1)',
+  parse: parseRecord,
+  run: runRecord,
+})
