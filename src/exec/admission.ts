@@ -18,7 +18,7 @@ import type { Keyspace } from '../keyspace/keyspace.js'
 import type { Request } from '../resp/request.js'
 import type { Pause } from './clients/pause.js'
 import type { ClientSession } from './clients/session.js'
-import { diskRefusal, requestBytes, transactionDiskRefusal } from './disk-admission.js'
+import { diskRefusal, storedBytes, transactionDiskRefusal } from './disk-admission.js'
 import { fitsDirectory, newKeyRefusal, transactionNewKeyRefusal } from './key-admission.js'
 import type { OutputAdmission } from './output-admission.js'
 import type { ReplyGate } from './reply-gate.js'
@@ -88,7 +88,8 @@ export class Admission {
     if ((command.flags & Flag.Write) === 0) return true
     if (session.isScript && this.#overdraftRefusal(command, request) !== undefined) return false
     const { server, keyspace } = this.#state
-    return server.durability.growthRefusal?.(requestBytes(request)) === undefined && fitsDirectory(keyspace, request)
+    const refusal = server.durability.growthRefusal?.(storedBytes(command, request))
+    return refusal === undefined && fitsDirectory(keyspace, request)
   }
 
   #findsOrdinary(session: ClientSession): boolean {
@@ -211,9 +212,9 @@ export class Admission {
       : newKeyRefusal(keyspace, databaseIndex, command, request)
   }
 
-  #overdraftRefusal({ flags }: CommandEntry, request: Request): string | undefined {
-    if ((flags & Flag.DenyOom) === 0) return undefined
-    return this.#state.runner.context.output.overdraftRefusal(requestBytes(request))
+  #overdraftRefusal(command: CommandEntry, request: Request): string | undefined {
+    if ((command.flags & Flag.DenyOom) === 0) return undefined
+    return this.#state.runner.context.output.overdraftRefusal(storedBytes(command, request))
   }
 
   #needsFreshData({ multi }: ClientSession, command: CommandEntry): boolean {

@@ -271,7 +271,10 @@ export class CommandRunner implements ContextParts {
     if (command.isData) buffers.open((command.flags & Flag.ReadOnly) !== 0)
     command.perform(context, request)
     const miss = attempt.takeSuspension()
-    if (miss === undefined) context.settle(false)
+    if (miss === undefined) {
+      context.output.countIndexCopies(command, request)
+      context.settle(false)
+    }
     return context.continues ? NEXT_STEP : miss
   }
 

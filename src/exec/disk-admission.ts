@@ -11,7 +11,7 @@ import type { TransactionQueue } from './multi.js'
 
 /** Why this write command of a client is refused; undefined when it may run. */
 export function diskRefusal(durability: Durability, command: CommandEntry, request: Request): string | undefined {
-  const refusal = growthRefusal(durability, command, requestBytes(request))
+  const refusal = growthRefusal(durability, command, storedBytes(command, request))
   return refusal === undefined || (command.flags & Flag.SetsUp) !== 0 ? undefined : refusal
 }
 
@@ -19,7 +19,7 @@ export function diskRefusal(durability: Durability, command: CommandEntry, reque
 export function transactionDiskRefusal(durability: Durability, queue: TransactionQueue): string | undefined {
   const jobs = queue.commands.reduce((count, { command }) => count + Number(command.name === 'xjobadd'), 0)
   for (const { command } of queue.commands) {
-    const refusal = growthRefusal(durability, command, queue.bytes + jobs * JOB_CLAIM_BYTES)
+    const refusal = growthRefusal(durability, command, queue.bytes + queue.indexBytes + jobs * JOB_CLAIM_BYTES)
     if (refusal !== undefined) return refusal
   }
   return undefined
@@ -38,6 +38,11 @@ function runsOnFullDisk({ headroom = AMPLE_HEADROOM }: Durability, { flags }: Co
     return (flags & Flag.Frees) !== 0 || ((flags & Flag.Delivers) !== 0 && volumeLevel < DiskLevel.Stalled)
   }
   return (flags & Flag.UsesReserve) !== 0 ? level < DiskLevel.Overdrawn : (flags & Flag.DenyOom) === 0
+}
+
+/** What a request may add to the store, apart from the unused part of pages. */
+export function storedBytes({ indexCopies }: CommandEntry, request: Request): number {
+  return (1 + indexCopies) * requestBytes(request)
 }
 
 export function requestBytes(request: Request): number {

@@ -20,6 +20,8 @@ export class TransactionQueue {
   flags = 0
   /** Bytes of the queued requests. */
   bytes = 0
+  /** What they may store in indexes besides. */
+  indexBytes = 0
   /** A command was refused when it was to be queued: EXEC runs nothing. */
   aborted = false
   /** Estimated size of the queued writes in the journal, where they must fit one record. */
@@ -44,6 +46,7 @@ export class TransactionQueue {
     this.commands.push({ command, request: copy })
     this.flags |= flags
     this.bytes += copy.to - copy.from
+    this.indexBytes += command.indexCopies * (copy.to - copy.from)
     return undefined
   }
 }

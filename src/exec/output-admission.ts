@@ -3,7 +3,10 @@
 
 import { ReplyError } from '../base/errors.js'
 import type { Server } from '../commands/table/server.js'
+import type { CommandEntry } from '../commands/table/table.js'
+import type { Request } from '../resp/request.js'
 import type { Rows } from '../storage/rows.js'
+import { requestBytes } from './disk-admission.js'
 
 export class OutputAdmission {
   /** The requests that the running transaction has yet to run. They are admitted already. */
@@ -16,6 +19,8 @@ export class OutputAdmission {
   #plannedBytes = 0
   /** The output of the earlier commands of the running script or transaction. */
   #groupBytes = 0
+  /** What the running command, script or transaction has stored in indexes. */
+  #indexBytes = 0
 
   constructor(server: Server, rows: Rows) {
     this.#server = server
@@ -41,17 +46,24 @@ export class OutputAdmission {
   /** Why the running script or transaction may not add `journalBytes`, although it would be left half done. */
   overdraftRefusal(journalBytes: number): string | undefined {
     const outputBytes = this.#groupBytes + this.#plannedBytes
-    const refusal = this.#server.durability.overdraftRefusal?.(journalBytes + this.queuedBytes, outputBytes)
+    const bytes = journalBytes + this.queuedBytes + this.#indexBytes
+    const refusal = this.#server.durability.overdraftRefusal?.(bytes, outputBytes)
     this.refusal ??= refusal
     return refusal
+  }
+
+  /** After a command has run. Its index copies were admitted with it, and now count against later writes. */
+  countIndexCopies({ indexCopies }: CommandEntry, request: Request): void {
+    if (indexCopies > 0) this.#indexBytes += indexCopies * requestBytes(request)
   }
 
   settle(failed: boolean, isOutermost: boolean): void {
     if (!failed) this.#groupBytes += this.#plannedBytes
     this.#plannedBytes = 0
     if (!isOutermost) return
-    if (this.#groupBytes > 0) this.#rows.noteOutput?.(this.#groupBytes)
-    this.#groupBytes = this.queuedBytes = 0
+    const bytes = this.#groupBytes + this.#indexBytes
+    if (bytes > 0) this.#rows.noteOutput?.(bytes)
+    this.#groupBytes = this.#indexBytes = this.queuedBytes = 0
     this.refusal = undefined
   }
 }

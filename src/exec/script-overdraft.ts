@@ -6,7 +6,7 @@ import { AMPLE_HEADROOM, DiskLevel } from '../base/disk-headroom.js'
 import type { Server } from '../commands/table/server.js'
 import type { CommandEntry } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
-import { growthRefusal, requestBytes } from './disk-admission.js'
+import { growthRefusal, requestBytes, storedBytes } from './disk-admission.js'
 import { newKeyBytes, newKeyRefusal, NO_ROOM_FOR_KEYS } from './key-admission.js'
 
 /** How far scripts may grow a full key directory. It runs short at half of this. */
@@ -39,7 +39,7 @@ export class ScriptOverdraft {
     request: Request,
     allowsOom: boolean,
   ): string | undefined {
-    const refusal = growthRefusal(durability, command, requestBytes(request))
+    const refusal = growthRefusal(durability, command, storedBytes(command, request))
     if (!run.wrote) {
       const { level, volumeLevel } = durability.headroom ?? AMPLE_HEADROOM
       const isShort = allowsOom ? volumeLevel >= DiskLevel.Spent : level >= DiskLevel.Exhausted

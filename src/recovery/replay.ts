@@ -138,6 +138,7 @@ export class Replay {
       // Version 1 recorded database numbers modulo 256, so an intact journal can hold effects that fail.
       return this.#quarantine.take(command, request, database, `Journal record ${sequence} of version 1 ${what}`)
     }
+    context.output.countIndexCopies(command, request)
     context.settle(false)
     this.effects++
   }

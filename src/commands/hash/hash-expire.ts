@@ -85,6 +85,7 @@ function expireCommand(name: string, unit: 's' | 'ms', absolute: boolean, summar
     name,
     arity: -6,
     flags: Flag.Write | Flag.Fast,
+    indexCopies: 2,
     categories: ['hash'],
     keys: keysAt(['RW', 'update'], 1),
     group: 'hash',

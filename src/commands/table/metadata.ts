@@ -102,6 +102,8 @@ export interface CommandMetadata {
   readonly syntax?: string
   /** Tips of COMMAND INFO, such as 'nondeterministic_output'. */
   readonly tips?: readonly string[]
+  /** How many further copies of its arguments it may store in a value's indexes. Disk admission counts them. */
+  readonly indexCopies?: number
   /** It accepts arguments in chunks (resp/large-request.ts). Other commands get them joined. */
   readonly takesLarge?: boolean
   /**

@@ -25,6 +25,8 @@ export class CommandEntry {
   readonly name: string
   readonly arity: number
   readonly flags: number
+  /** See CommandMetadata. */
+  readonly indexCopies: number
   /** Index of the first argument behind the name: 1, or 2 for a subcommand. */
   readonly argsAt: number
   /** Runs inside MULTI at once instead of being queued. */
@@ -54,6 +56,7 @@ export class CommandEntry {
     this.name = spec.name
     this.arity = spec.arity
     this.flags = spec.flags
+    this.indexCopies = spec.indexCopies ?? 0
     this.argsAt = parent === undefined ? 1 : 2
     this.unqueued = UNQUEUED.has(spec.name)
     this.whileSubscribed = WHILE_SUBSCRIBED.has(spec.name)

@@ -49,6 +49,7 @@ export const geoadd = defineCommand({
   name: 'geoadd',
   arity: -5,
   flags: Flag.Write | Flag.DenyOom,
+  indexCopies: 1,
   categories: ['geo'],
   keys: keysAt(['RW', 'update'], 1),
   group: 'geo',

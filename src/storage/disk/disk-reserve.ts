@@ -63,12 +63,13 @@ export class DiskReserve {
    * Call before an LMDB transaction. On a nearly full disk, moves reserved blocks to the end of the store's file. LMDB
    * fills holes first, and which holes is unpredictable, so the blocks for holes are released to the file system until
    * the transaction ends.
+   * @param isTight the transaction may need more than the free space, however much that is
    */
-  lendToStore(neededBytes: number, shareMax: number, holeBytes: number): void {
+  lendToStore(neededBytes: number, shareMax: number, holeBytes: number, isTight: boolean): void {
     this.#lent = true
     const { freeBytes } = volumeOf(this.#dir)
     const wanted = wholeSteps(Math.min(neededBytes - freeBytes / 2, this.bytes * shareMax))
-    if (freeBytes > 2 * this.#targetBytes || wanted <= 0) return
+    if ((freeBytes > 2 * this.#targetBytes && !isTight) || wanted <= 0) return
     // Cutting off the unused part of a loan would leave it in the extent of the used part.
     const forHoles = this.freesWholeExtents ? wanted : Math.min(wanted, wholeSteps(holeBytes))
     this.#file.resize(this.bytes - forHoles)

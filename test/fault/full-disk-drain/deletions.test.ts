@@ -110,6 +110,8 @@ const COPIES = Array.from({ length: 30 }, (_, n) => `COPY a b${n}`).join('; ')
 const SORTS = COPIES.replaceAll('COPY a', 'SORT a BY nosort STORE')
 const NOISE =
   "local function noise(n) local s = '' for i = 1, 25 do s = s .. redis.sha1hex(n .. ' ' .. i) end return s end"
+const PAGE_OF_NOISE = 'noise(n) .. noise(n + 0.2) .. noise(n + 0.4) .. noise(n + 0.6) .. noise(n + 0.8):sub(-200)'
+const members = (count: number): string => Array.from({ length: count }, (_, n) => `${n} ${text(1000)}`).join(' ')
 const looping =
   (call: string, header = '') =>
   (rig: Rig) =>
@@ -122,6 +124,8 @@ const BATCHES: Record<string, (rig: Rig) => Promise<unknown>> = {
   'a script that copies': looping("'COPY', 'a', 'b' .. n"),
   'a script that makes keys': looping("'SET', 'b' .. n, n"),
   'a script that makes members': looping("'ZADD', 'b0', n, noise(n)"),
+  'a script that makes members just longer than a page': looping(`'ZADD', 'b0', n, ${PAGE_OF_NOISE}`),
+  'a script that makes fields with an expiry': looping("'HSETEX', 'b0', 'EX', 9999, 'FIELDS', 1, noise(n), 1"),
   'an allow-oom script that makes a list': looping("'RPUSH', 'b0', noise(n)", '#!lua flags=allow-oom\n'),
 }
 
@@ -139,6 +143,25 @@ for (const [name, batch] of Object.entries(BATCHES)) {
     rig.hasNotFailed()
   })
 }
+
+t.test('the checkpoint of a script on a disk that is mostly used gets the reserve', SLOW, async t => {
+  const rig = await fullDiskRig(t)
+  if (rig === undefined) return
+  await grow(rig, 0.65, pushed)
+  await t.rejects(looping(`'SADD', 'b0', ${PAGE_OF_NOISE}`)(rig), REFUSED)
+  t.equal(await rig.run('SAVE'), 'OK')
+  rig.hasNotFailed()
+})
+
+t.test('a request or transaction is refused if its members fit only without their index', SLOW, async t => {
+  const rig = await fullDiskRig(t)
+  if (rig === undefined) return
+  const add = `ZADD b ${members(400)}`
+  await t.rejects(rig.run(`${add} ${members(400)}`), REFUSED)
+  await t.rejects(rig.run(`MULTI; ${add}; ZADD b ${members(400)}; EXEC`), REFUSED)
+  t.equal(await rig.run(`${add}; SAVE; ZCARD b`), 400)
+  rig.hasNotFailed()
+})
 
 t.test('output counts against the quota until its checkpoint, and no longer', SLOW, async t => {
   const rig = await fullDiskRig(t)
