@@ -18,7 +18,8 @@ const RETRY_MAX_MS = 1000
 
 /** As findAckWait, on a connection of its own. Retries for up to `timeoutMs` while the server is unavailable. */
 export async function awaitAckWait(source: SourceOptions, timeoutMs = 0): Promise<number> {
-  const connection = new RenewedConnection(source.redis, timeoutMs === 0 ? () => WAIT_MAX_MS : undefined)
+  const patience = timeoutMs === 0 ? () => WAIT_MAX_MS : undefined
+  const connection = new RenewedConnection(source.redis, patience, 0, { key: source.key })
   const ended = new AbortController()
   let failure = new Error(`the server did not answer within ${timeoutMs} ms`)
   const keepTrying = async (): Promise<number> => {

@@ -45,7 +45,7 @@ export async function reachPrimary(connection: Connection, key: string | undefin
   if (client !== undefined) await Connection.borrow(client).send('HELLO')
 }
 
-function addressOf({ options }: Redis): string {
+export function addressOf({ options }: Redis): string {
   return `${options.host}:${options.port}`
 }
 

@@ -5,11 +5,13 @@
 // makes no connection look silent.
 
 import type { Cluster, Redis } from 'ioredis'
+import { hashSlotOfBytes } from '../../base/hash-slot.js'
 import { Connection } from '../client/connection.js'
 import { CLOSED, selectedDb } from '../client/open-client.js'
 import type { OpenOptions } from '../client/open-client.js'
 import type { RedisClient, RedisTarget } from '../client/redis-client.js'
 import { waitAtMost } from '../client/waiting.js'
+import { ClusterCertificates } from './cluster-certificates.js'
 import { isCertificateError, isReplyError } from './errors.js'
 
 /** No request waits longer than this beyond its BLOCK, even while the server sends bytes or loads its data. */
@@ -34,10 +36,14 @@ export function patienceFor(ackWaitMs: number): number {
 export interface RenewalOptions extends Pick<OpenOptions, 'retries' | 'onError'> {
   /** Sends over the target itself, which cannot be replaced. Silence then only refreshes a cluster's slot map. */
   readonly isBorrowed?: boolean
+  /** The key of all requests. On a cluster, they fail if the certificate of this key's primary is refused. */
+  readonly key?: string | undefined
 }
 
 interface Request {
   readonly sinceMs: number
+  /** The count of a cluster's refused certificates at the time of sending. */
+  readonly refusals: number
   readonly sent: Promise<unknown>
   readonly abandon: (error: Error) => void
 }
@@ -45,6 +51,7 @@ interface Request {
 export class RenewedConnection {
   readonly #open: () => Connection
   readonly #isBorrowed: boolean
+  readonly #slot: number | undefined
   #connection: Connection
   /** Replaced connections that may still bring a reply. */
   readonly #retired = new Set<Connection>()
@@ -69,12 +76,14 @@ export class RenewedConnection {
     target: RedisTarget,
     private readonly patience: () => number = () => PATIENCE_MAX_MS,
     private readonly blockMs = 0,
-    { isBorrowed = false, ...own }: RenewalOptions = {},
+    { isBorrowed = false, key, ...own }: RenewalOptions = {},
   ) {
     const options = { ...own, blockMs, db: selectedDb(target), followsFailovers: true }
     this.#open = () => Connection.open(target, options)
     this.#isBorrowed = isBorrowed
     this.#connection = isBorrowed ? Connection.borrow(target as RedisClient) : this.#open()
+    const stored = key === undefined ? undefined : Buffer.from(this.#connection.keyPrefix + key)
+    this.#slot = stored && hashSlotOfBytes(stored, 0, stored.length)
   }
 
   get current(): Connection {
@@ -91,8 +100,9 @@ export class RenewedConnection {
       if (this.#isClosed) throw new Error(CLOSED)
       // ioredis ends a client for good when a retry strategy gives up.
       if (this.#connection.client.status === 'end') this.#renew(new Error(CLOSED))
+      const certificates = this.#certificates
       const sent = send(this.#connection)
-      const request = { sinceMs: this.#checkedMs, sent, abandon: reject }
+      const request = { sinceMs: this.#checkedMs, refusals: certificates?.count ?? 0, sent, abandon: reject }
       this.#add(request)
       if (this.#timer === undefined) this.#checkLater()
       const succeed = (reply: Reply): void => {
@@ -101,7 +111,9 @@ export class RenewedConnection {
         resolve(reply)
       }
       sent.then(succeed, (error: Error) => {
-        reject(this.#certificateError() ?? error)
+        const cause = isReplyError(error) ? undefined : certificates?.errorSince(request.refusals, this.#slot)
+        if (cause === undefined) reject(this.#certificateError() ?? error)
+        else void cause.then(refusal => reject(refusal ?? error))
         if (!this.#requests.delete(request)) return
         if (DEMOTED.test(error.message)) this.#renew(new Error(CLOSED))
         else if (!isReplyError(error)) this.#refreshSlots()
@@ -119,6 +131,11 @@ export class RenewedConnection {
     clearTimeout(this.#timer)
     this.#abandonAll(new Error(CLOSED))
     for (const connection of [this.#connection, ...this.#retired]) connection.close()
+  }
+
+  get #certificates(): ClusterCertificates | undefined {
+    const { client, isCluster } = this.#connection
+    return isCluster ? ClusterCertificates.of(client as Cluster) : undefined
   }
 
   #add(request: Request): void {
@@ -144,6 +161,9 @@ export class RenewedConnection {
     if (oldest === undefined) return
     const refusal = this.#certificateError()
     if (refusal !== undefined) return this.#abandonAll(refusal)
+    void this.#certificates?.errorSince(oldest.refusals, this.#slot)?.then(error => {
+      if (error !== undefined && this.#requests.has(oldest)) this.#abandonAll(error)
+    })
     const isOverdue = this.#checkedMs - oldest.sinceMs > this.blockMs + WAIT_MAX_MS
     if (isOverdue && !this.#isBorrowed) return this.#renew(silence(WAIT_MAX_MS))
     const { client, isCluster } = this.#connection

@@ -161,7 +161,7 @@ export class JobResults<Result> {
   /** Every record is read after the cursor was taken, so no end falls between the two. */
   async #follow(): Promise<void> {
     this.#isFollowing = true
-    const feed = (this.#feed ??= new RenewedConnection(this.calls.route.source, undefined, BLOCK_MS))
+    const feed = (this.#feed ??= new RenewedConnection(this.calls.route.source, undefined, BLOCK_MS, { key: this.key }))
     // One more round follows the last wait, because its caller often has the next job.
     for (let recheckMs = 0, lingers = false; lingers || this.#waiters.size > 0;) {
       const cursor = this.#cursor

@@ -52,6 +52,7 @@ export class QueueRoute {
   async find(): Promise<void> {
     this.#connection ??= new RenewedConnection(this.source, () => PATIENCE_MAX_MS * Math.max(this.#losses, 1), 0, {
       isBorrowed: this.isBorrowed,
+      key: this.key,
       retries: this.limits.retries,
       onError: this.onError,
     })
