@@ -39,7 +39,7 @@ const NEXT: Record<State, readonly State[]> = {
   running: ['acking', 'storing-result', 'nacking', 'storing-error', 'returning', 'settled'],
   'storing-result': ['acking'],
   'storing-error': ['nacking', 'settled'],
-  acking: ['settled'],
+  acking: ['acking', 'settled'],
   nacking: ['settled'],
   returning: ['settled'],
   settled: [],
@@ -121,6 +121,8 @@ export class Delivery {
   #isOverdue = false
   #isWithdrawn = false
   #mayHaveArrived = false
+  /** The acknowledgement in flight may have run before the delivery that this one has taken over. */
+  #mustAckAgain = false
 
   /**
    * @param number the delivery count, or 0 from a server without WITHDELIVERY
@@ -258,7 +260,9 @@ export class Delivery {
   /** The server has carried out the request that was due, or will never do so. */
   answered(): void {
     assert(isUnconfirmed(this.#state), 'a reply belongs to a request')
-    if (this.#state === 'storing-result') this.#move('acking')
+    const mustAck = this.#state === 'storing-result' || this.#mustAckAgain
+    this.#mustAckAgain = false
+    if (mustAck) this.#move('acking')
     else this.#move(this.#state === 'storing-error' ? 'nacking' : 'settled')
   }
 
@@ -296,6 +300,8 @@ export class Delivery {
   /** A success takes the lease of the entry's next delivery, which then need not run, or run on. */
   takeOver(next: Delivery): void {
     assert(this.#verdict === 'succeeded' && next.#verdict === undefined, 'only a success replaces a delivery')
+    // Only a rewind delivers an acknowledged entry again, and the count then starts anew.
+    this.#mustAckAgain ||= this.#state === 'acking' && next.#number === 1
     this.#number = next.#number
     this.#renewedMs = next.#renewedMs
     this.#lease = next.#lease

@@ -13,10 +13,13 @@ export type ReadReply = [key: Buffer, entries: ReadEntry[]][] | null
 const ORPHANS_MAX = 20_000
 /** Allows for the rounding of the server's times. */
 const SLACK_MS = 100
+/** How long a proxy may hold a read of a closed connection back, as for the tokens of a queue's calls. */
+const LATE_MS = 3_600_000
 
 export class Intake {
   /** The period in which the server may have delivered to reads whose replies were lost, by the monotonic clock. */
   #loss: { readonly stream: Stream; readonly fromMs: number; readonly untilMs: number } | undefined
+  #searchedMs = -Infinity
 
   constructor(
     private readonly answers: Answers,
@@ -24,8 +27,11 @@ export class Intake {
     private readonly hasOneStream: boolean,
   ) {}
 
-  get mayHaveOrphans(): boolean {
-    return this.#loss !== undefined
+  /** After the period of a loss, a search for the entries of a late read is due a few times in each ACKWAIT. */
+  get isSearchDue(): boolean {
+    if (this.#loss === undefined) return false
+    const gapMs = this.#searchedMs > this.#loss.untilMs ? this.answers.commands.connection.patienceMs : 0
+    return performance.now() >= this.#searchedMs + gapMs
   }
 
   /** If the deliveries may have ended while their reply was under way, the server is first asked about them. */
@@ -69,7 +75,10 @@ export class Intake {
       if (idleMs > nowMs - loss.fromMs + SLACK_MS) continue
       ledger.returnOrphan(new Delivery(ledger, loss.stream, id, [], number, 0, nowMs))
     }
-    if (this.#loss === loss && askedMs > loss.untilMs) this.#loss = undefined
+    this.#searchedMs = askedMs
+    // Without extensions, the ledger may have dropped an entry that the application still works on.
+    const lateMs = this.leases.extendsHandlers ? LATE_MS : 0
+    if (this.#loss === loss && askedMs > loss.untilMs + lateMs) this.#loss = undefined
   }
 
   get #keyPrefix(): string {

@@ -228,7 +228,7 @@ export class Reads {
         if (clientOfPrimary(this.#commands.current, key, address)?.status !== 'ready') {
           await this.#commands.request(current => reachPrimary(current, key, address))
         }
-        if (this.#intake.mayHaveOrphans) await this.#intake.returnOrphans()
+        if (this.#intake.isSearchDue) await this.#intake.returnOrphans()
         if (level >= Level.Shaped && probe.isDue(this.#sink.wanted())) await probe.send()
         const count = signal.aborted ? 0 : Math.ceil(this.#sink.wanted() / this.#primaries.size)
         if (count === 0) await this.#demand.wait(BLOCK_MS, signal)

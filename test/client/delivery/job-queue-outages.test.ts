@@ -185,6 +185,29 @@ t.test("a late announcement of an earlier job's result does not answer a wait fo
   t.equal(await result, 'second')
 })
 
+t.test('a job that a rewind delivers before its success is confirmed is acknowledged again', async t => {
+  const { proxy, proxied, admin, open } = await network(t)
+  const queue = open({ redis: proxied, ackWaitMs: 3_600_000 })
+  await queue.add('rewound')
+  // The second group keeps the entry in the stream.
+  await admin.xgroup('CREATE', 'q', 'other', '0')
+  let release: (() => void) | undefined
+  let [deliveries, readsAfter, runs] = [0, 0, 0]
+  proxy.editRequest = request => ((readsAfter += Number(deliveries === 2 && request.includes('XREADGROUP'))), request)
+  proxy.editReply = (request, reply) => {
+    deliveries += Number(request.includes('XREADGROUP') && reply.includes('rewound'))
+    if (!request.includes('XJOBDONE') || release) return undefined
+    return new Promise(resolve => (release = () => resolve(reply)))
+  }
+  await queue.work(() => ++runs)
+  await until(() => release)
+  await admin.xgroup('SETID', 'q', 'workers', '0')
+  await until(() => readsAfter > 0)
+  release!()
+  await until(async () => (await admin.xpending('q', 'workers'))[0] === 0)
+  t.same([deliveries, runs], [2, 1])
+})
+
 t.test('a read that waits for the index of an upgraded server holds up no add', async t => {
   const { proxy, proxied, open } = await network(t)
   const queue = open({ redis: proxied })

@@ -40,6 +40,7 @@ export class Faults extends NetworkFaults<Scene> {
   override readonly kinds = {
     ...this.ofNetwork(),
     'blocked event loop': (_, ms: number) => this.inApplication(async () => time.compute(ms)),
+    'late requests': (link: Link, ms: number) => this.delayRequests(link, ms),
     stop: () => this.inApplication(() => this.scene.replaceWorker()),
     'refused acknowledgements': (_, ms: number) => {
       this.#refusals = new Map()

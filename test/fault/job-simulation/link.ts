@@ -80,11 +80,6 @@ export class Link extends Duplex {
     time.after('application', this.#latencyMs, () => this.destroy(new Error('read ECONNRESET')))
   }
 
-  /** The command that has just reached the server. */
-  get command(): readonly string[] | undefined {
-    return this.#running
-  }
-
   /** As a proxy that resets the application's connection, and passes on its requests when the result is called. */
   holdRequests(): () => void {
     this.#isHeld = true

@@ -1,5 +1,6 @@
 // The faults of connections and nodes. Each begins when a chosen command reaches the server, to meet work in flight.
 
+import { BLOCK_MS } from '../../../src/sdk/delivery/reads.js'
 import type { Seeded } from '../../support/seeded.js'
 import { Port } from './deployment.js'
 import type { Deployment } from './deployment.js'
@@ -86,6 +87,12 @@ export abstract class NetworkFaults<Scene extends Network> {
       }),
       ...(topology === 'cluster' && { 'another shard hangs': () => this.#disable(Port.OTHER_SHARD, 'frozen') }),
     }
+  }
+
+  /** A late read keeps the fault going while it blocks. */
+  protected delayRequests(link: Link, ms: number): void {
+    this.lasting(ms, link.holdRequests())
+    this.lasting(ms + BLOCK_MS, () => undefined)
   }
 
   #interrupt(state: 'down' | 'frozen', ms: number): void {

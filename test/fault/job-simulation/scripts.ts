@@ -20,6 +20,7 @@ function script(fault: string, trigger: RegExp, { reaches = [], ...rest }: Parti
 export const WORKER_SCRIPTS: Record<string, Script> = {
   'resent add': script('lost replies', /^XADD/, { reaches: ['resent add'] }),
   'lost read': script('lost replies', /^XREAD/, { skips: 1, jobs: 60, reaches: ['unstarted return', 'rate check'] }),
+  'late requests': script('late requests', /^XM?NACK/, { jobs: 60 }),
   'silent read': script('half-open connection', /^XREAD/, { skips: 1, jobs: 60 }),
   'refused acknowledgements': script('refused acknowledgements', /^XM?ACK/, { ms: 20_000 }),
   'refused result': script('full disk', /^SET/, { call: 'request', jobs: 60, reaches: ['refused result'] }),

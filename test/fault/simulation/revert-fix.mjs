@@ -24,6 +24,7 @@ const REVERSIONS = {
   'unread-entry': ['/jobs/job-timer.ts', "expired, 'expired')", "expired, 'whole')"],
   'rewound-keys': ['/delivery/group-delivery.ts', /(\n {2}rewind\(\): void \{\n.*\n).*plainRun\.clear\(\)\n/, '$1'],
   'graceful-close': ['/jobs/job-queue.ts', 'worker.stop(options)', 'worker.stop({ graceMs: 0 })'],
+  'late-read': ['/delivery/intake.ts', 'LATE_MS : 0', '0 : 0'],
   'known-nodes': ['/client/open-client.ts', 'duplicate(nodes.startupNodes,', 'duplicate([],'],
 }
 

@@ -38,7 +38,8 @@ const FREEING = ['expiry', 'remove']
 const ENDING = ['success', 'failure', 'timeout', 'cancel']
 const IMPOSSIBLE = Symbol('impossible')
 const dateOf = (ms?: number) => (ms === undefined ? undefined : new Date(ms))
-const wouldChange = (life: Life, call: Call) => EFFECTS[call.kind](life, call, 0) !== undefined
+/** Takes the time of the answer, since a delay that lasts until then has lasted through the whole call. */
+const wouldChange = (life: Life, call: Call) => EFFECTS[call.kind](life, call, Date.now()) !== undefined
 
 async function collect<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
   const all: Item[] = []
@@ -80,7 +81,9 @@ export const CALLS = {
   retry: CONDITIONAL,
   deleteDead: CONDITIONAL,
   remove: CONDITIONAL,
+  promote: CONDITIONAL,
   retryMany: BULK,
+  promoteMany: BULK,
   removeMany: BULK,
   pause: SWITCH,
   resume: SWITCH,
@@ -283,7 +286,9 @@ export class Call implements Request, Arguments {
   #changedInBulk(id: string, life: Life, before: Life): void {
     this.#effectStep = Math.min(this.#effectStep, this.#history.step)
     const atStart = jobsOf(this.#history.lifeOf(id, this.#effectStep - 1)).map(({ data, at }) => [data, at])
-    for (const job of jobsOf(before).filter(one => !includes(jobsOf(life), one))) {
+    // A promoted retry is listed as before.
+    const isChanged = (job: Listed) => (this.kind === 'promoteMany' ? this.selects(job) : !includes(jobsOf(life), job))
+    for (const job of jobsOf(before).filter(isChanged)) {
       check(9, includes(atStart, [job.data, job.at]), `${this.kind} has changed a later job`, { id, job })
       this.#changed.push(id)
     }

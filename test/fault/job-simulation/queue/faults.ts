@@ -6,15 +6,16 @@ import { NetworkFaults } from '../network-faults.js'
 import { time } from '../virtual-time.js'
 import type { World } from './world.js'
 
-const CALLS = /^(XJOB(ADD|CANCEL|RETRY|PROMOTE|REMOVE)|X(UN)?SCHEDULE|XCFGSET)$/
-
 export class QueueFaults extends NetworkFaults<World> {
   /** The process whose command the server runs in the present event. */
   sender: string | undefined
+  /** If that command is late: how many deliveries there were when it was sent. */
+  knownDeliveries: number | undefined
   /** The faults have ended, and the processes have had the time to get over them. */
   areOver = false
   #hasRestarted = false
   readonly #partitioned = new Set<string>()
+  readonly #held = new WeakMap<Link, number>()
 
   override readonly kinds = {
     ...this.ofNetwork(),
@@ -25,9 +26,10 @@ export class QueueFaults extends NetworkFaults<World> {
     'deaf process': ({ name, port }: Link) => {
       for (const link of this.scene.deployment.linksTo(port)) link.carriesReplies &&= link.name !== name
     },
-    // A worker's requests have no tokens, and are only lost.
-    'late requests': (link: Link, ms: number) =>
-      CALLS.test(link.command![0]) ? this.lasting(ms, link.holdRequests()) : link.reset(),
+    'late requests': (link: Link, ms: number) => {
+      this.#held.set(link, this.scene.history.deliveries.length)
+      this.delayRequests(link, ms)
+    },
     restart: (_, ms: number) => this.inApplication(() => this.#restart(ms)),
   }
 
@@ -43,6 +45,7 @@ export class QueueFaults extends NetworkFaults<World> {
 
   protected override refusal(link: Link): string | void {
     this.sender = link.name
+    this.knownDeliveries = this.#held.get(link)
     if (!this.#partitioned.has(link.name) && !this.scene.processes.get(link.name)?.hasCrashed) return
     link.carriesRequests = link.carriesReplies = false
     return 'ERR nobody gets this reply'

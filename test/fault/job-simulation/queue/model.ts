@@ -180,6 +180,11 @@ function retried(life: Life, dead: readonly Pick<Listed, 'data'>[]): Life | void
   }
 }
 
+/** Ends a delay, a backoff or a postponement. */
+function promoted(life: Life, now: number): Life | void {
+  if (life.record?.due !== undefined && life.record.due > now) return changed(life, { state: 'waiting' })
+}
+
 /** What each call does. A call that changes nothing returns nothing. */
 export const EFFECTS: Record<string, (life: Life, request: Request, now: number) => Life | void> = {
   add(life, { data, delayMs, unique }, now) {
@@ -192,6 +197,10 @@ export const EFFECTS: Record<string, (life: Life, request: Request, now: number)
   },
   retry: life => retried(life, life.letters),
   retryMany: (life, request) => retried(life, jobsOf(life).filter(request.selects!)),
+  promote: (life, _, now) => promoted(life, now),
+  promoteMany(life, request, now) {
+    if (jobsOf(life).some(request.selects!)) return promoted(life, now)
+  },
   deleteDead(life) {
     if (life.letters.length > 0) return { ...life, letters: [] }
   },

@@ -11,7 +11,8 @@ import type { Script, World } from './world.js'
 const IDS = ['a', 'b', 'c', 'd', 'e', 'f']
 const SCHEDULES = ['s', 't']
 const TRIGGERS = [/^XJOBADD/, /^XREAD/, /^XJOBDONE/, /NACK/, /^XEXTEND/, /CANCEL|RETRY|REMOVE|SCHEDULE$/, /^XJOB/, /^X/]
-const CALL_TRIGGERS = [/^XJOBADD/, /CANCEL/, /RETRY/, /REMOVE/, /SCHEDULE$/, /^XCFGSET/]
+const CALL_TRIGGERS = [/^XJOBADD/, /CANCEL/, /RETRY/, /PROMOTE/, /REMOVE/, /SCHEDULE$/, /^XCFGSET/]
+const LATE_TRIGGERS = [...CALL_TRIGGERS, /^XREAD/, /^XREAD/, /^(XJOBDONE|XM?ACK)/, /NACK/, /NACK/, /^XEXTEND/]
 
 type Action = (process: Process, world: World) => unknown
 
@@ -52,11 +53,13 @@ export function randomScript(random: Seeded): Script {
       // With a generator of its own, the operator leaves a seed's other choices as they are.
       const ofOperator = new Seeded(random.seed + 1)
       const hasSecondGroup = ofOperator.chance(0.3)
+      const promotes = ofOperator.chance(0.4)
       for (let i = 0; i < faults; i++) arm(world)
       start(world, true)
       start(world, random.chance(0.4))
       for (let actions = random.between(10, 32); actions > 0; actions--) {
         random.pick(WEIGHTED)(random.pick(world.living), world)
+        if (promotes && random.chance(0.5)) promote(random.pick(world.living), world)
         if (hasSecondGroup) world.operator[ofOperator.chance(0.9) ? 'addGroup' : 'readAsGroup']()
         if (random.chance(0.7)) await time.sleep(random.pick([1, 10, 50, 200, 700]))
       }
@@ -81,7 +84,7 @@ async function intervene(world: World): Promise<void> {
 function arm({ faults, random, policy: { ackWaitMs }, script: { isHarsh } }: World): void {
   const fault = random.pick(Object.keys(faults.kinds).filter(name => isHarsh || name !== 'partition'))
   if (fault === 'late requests')
-    return faults.strike({ fault, trigger: random.pick(CALL_TRIGGERS), ms: random.between(10, 3000) })
+    return faults.strike({ fault, trigger: random.pick(LATE_TRIGGERS), ms: random.between(10, 3000) })
   const longestMs =
     fault === 'restart' ? random.pick([500, 9000, 9000, 90_000]) : isHarsh ? 2 * ackWaitMs : ackWaitMs / 8
   const skips = random.below(random.pick([1, 2, 6]))
@@ -142,6 +145,12 @@ function callOn(kind: CallName, suits: (life: Life) => boolean): Action {
     if (kind === 'result') return process.call(kind, { id, timeoutMs: random.pick([Infinity, Infinity, 800]) })
     return isBusy(process, kind, id) || process.call(kind, { id })
   }
+}
+
+function promote(process: Process, world: World): unknown {
+  const { random } = world
+  if (random.chance(0.6)) return callOn('promote', ({ record }) => record?.due !== undefined)(process, world)
+  return process.call('promoteMany', { filter: { ...newFilter(world), state: random.pick(['scheduled', 'waiting']) } })
 }
 
 function changeSchedule(process: Process, world: World): unknown {

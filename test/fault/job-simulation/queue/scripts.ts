@@ -39,6 +39,23 @@ const LIVES: Record<string, Script> = {
         await Promise.all(['a', 'b', 'c', 'unknown'].map(id => process.call(kind, { id })))
     },
   },
+  promotions: {
+    policy: { backoff: { minMs: 600_000, maxMs: 600_000 } },
+    reaches: ['promote', 'promoteMany'].flatMap(kind => [`${kind}: scheduled > waiting`, `${kind}: waiting > waiting`]),
+    async play(world) {
+      const process = world.start()
+      const jobs: NewJob[] = [{ failures: 1 }, { laterMs: 600_000 }, { delayMs: 600_000 }]
+      await process.work()
+      await process.addMany(
+        jobs.flatMap((job, i) => ['one', 'many'].map(name => [name + i, { ...job, name }] as const)),
+      )
+      await time.sleep(1000)
+      for (const id of ['one0', 'one1', 'one2', 'one2', 'unknown']) await process.call('promote', { id })
+      for (const name of ['one', 'many'])
+        for (const state of ['scheduled', 'waiting'] as const)
+          await process.call('promoteMany', { filter: { state, name } })
+    },
+  },
   'order of first calls': {
     reaches: ['cancel: waiting > cancelled', 'cancel: scheduled > cancelled'],
     async play(world) {
@@ -326,6 +343,20 @@ function late(trigger: RegExp, call: (one: Process) => Promise<void>, next: (one
   }
 }
 
+/** A worker's request about the job `a` arrives two seconds late. The job is retried if it is dead before that. */
+function lateOfWorker(trigger: RegExp, job: NewJob, reaches: string): Script {
+  return {
+    reaches: [reaches],
+    async play(world) {
+      const process = world.start()
+      await process.add('a', job)
+      world.faults.strike({ fault: 'late requests', trigger, ms: 2000 })
+      await process.work()
+      if (job.isFatal) await world.reaches('a', 'dead').then(() => process.call('retry', A))
+    },
+  }
+}
+
 const RAW_COMMANDS: Record<string, Script> = {
   'second group': {
     policy: { keepMs: 1000, keepDeadMs: 1500 },
@@ -410,6 +441,32 @@ export const QUEUE_SCRIPTS: Record<string, Script> = {
     one => one.call('pause', { id: WHOLE_QUEUE }),
     one => one.call('resume', { id: WHOLE_QUEUE }),
   ),
+  'late promotion': {
+    reaches: ['late requests', 'end of delay: scheduled > waiting'],
+    play: late(
+      /PROMOTE/,
+      one => one.call('promote', A),
+      one => one.add('a', { delayMs: 3000 }),
+    ).play,
+  },
+  'late read': {
+    policy: { maxDeliver: 1 },
+    reaches: ['return: running > waiting', 'completed event'],
+    async play(world) {
+      const process = await running(world, { waitMs: 9000 }, { concurrency: 2, prefetch: 0 })
+      world.faults.strike({ fault: 'late requests', trigger: /^XREAD/, ms: 4000 })
+      await world.until(() => world.faults.begun > 0)
+      // The worker has no room for the last job, which only the late read can take.
+      await time.sleep(2500)
+      await process.add('b', { waitMs: 6000 })
+      await time.sleep(1000)
+      await process.add('c')
+    },
+  },
+  'late success of a worker': lateOfWorker(/^XJOBDONE/, {}, 'completed event'),
+  'late failure': lateOfWorker(/NACK/, { failures: 1, waitMs: 3000 }, 'completed event'),
+  'late postponement': lateOfWorker(/NACK/, { laterMs: 100, waitMs: 3000 }, 'late postponement for a namesake'),
+  'late failure after a retry': lateOfWorker(/NACK/, { ...FATAL, waitMs: 3000 }, 'late failure for a namesake'),
   resends: resends(false),
   'resends of a borrowed client': resends(true),
   'resent success': during('lost replies', /^XJOBDONE/, 300),

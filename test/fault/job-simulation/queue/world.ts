@@ -127,7 +127,7 @@ export class World {
     const { calls, states, step } = this.history
     return [
       ...calls.filter(call => call.isOpen),
-      ...[...states[step]].filter(([, life]) => isOpen(life) || life.schedule),
+      ...[...states[step]].filter(([, life]) => isOpen(life) || life.schedule || life.isPaused),
     ]
   }
 
