@@ -13,6 +13,7 @@ import type { RedisClient, RedisTarget } from '../client/redis-client.js'
 import { waitAtMost } from '../client/waiting.js'
 import { ClusterCertificates } from './cluster-certificates.js'
 import { isCertificateError, isReplyError } from './errors.js'
+import { SentinelCertificates } from './sentinel-certificates.js'
 
 /** No request waits longer than this beyond its BLOCK, even while the server sends bytes or loads its data. */
 export const WAIT_MAX_MS = 30_000
@@ -42,7 +43,7 @@ export interface RenewalOptions extends Pick<OpenOptions, 'retries' | 'onError'>
 
 interface Request {
   readonly sinceMs: number
-  /** The count of a cluster's refused certificates at the time of sending. */
+  /** The count of refused certificates at the time of sending. */
   readonly refusals: number
   readonly sent: Promise<unknown>
   readonly abandon: (error: Error) => void
@@ -133,9 +134,10 @@ export class RenewedConnection {
     for (const connection of [this.#connection, ...this.#retired]) connection.close()
   }
 
-  get #certificates(): ClusterCertificates | undefined {
+  get #certificates(): ClusterCertificates | SentinelCertificates | undefined {
     const { client, isCluster } = this.#connection
-    return isCluster ? ClusterCertificates.of(client as Cluster) : undefined
+    if (isCluster) return ClusterCertificates.of(client as Cluster)
+    return (client as Redis).options.sentinelTLS ? SentinelCertificates.of(client as Redis) : undefined
   }
 
   #add(request: Request): void {

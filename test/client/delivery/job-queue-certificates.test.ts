@@ -1,8 +1,8 @@
-// The calls of a JobQueue on a Cluster whose nodes have certificates that the client refuses.
+// The calls of a JobQueue when a cluster's nodes or the sentinels have certificates that the client refuses.
 
-import { Cluster } from 'ioredis'
+import { Cluster, Redis } from 'ioredis'
 import type { ClusterOptions } from 'ioredis'
-import { Cluster as Cluster5 } from 'ioredis5'
+import { Cluster as Cluster5, Redis as Redis5 } from 'ioredis5'
 import t from 'tap'
 import type { Test } from 'tap'
 import { JobQueue } from '../../../src/sdk/delivery/index.js'
@@ -124,3 +124,27 @@ for (const [version, Client] of Object.entries({ 6: Cluster, 5: Cluster5 as unkn
     })
   })
 }
+
+t.test('calls reject if every sentinel is refused, and wait if one is down', { ...SLOW, ...NEEDS_OPENSSL }, async t => {
+  const cluster = await (await TlsCluster.prepare(t))(t)
+  const { nodes } = cluster
+  const sentinels = nodes.map(({ address }) => address)
+  const target = { name: 'm', sentinels, sentinelTLS: { ca: cluster.read('ca.crt') }, sentinelRetryStrategy: () => 20 }
+  for (const Client of [undefined, Redis, Redis5 as unknown as typeof Redis]) {
+    for (const node of nodes) node.state = 'stranger'
+    const borrowed = Client && new Client(target).on('error', () => undefined)
+    const queue = new JobQueue('q', { redis: borrowed ?? target })
+    queue.on('error', () => undefined)
+    const close = () => queue.close({ graceMs: 0 }).then(() => borrowed?.disconnect())
+    t.teardown(close)
+    await t.rejects(queue.add(1), UNTRUSTED)
+    nodes[1].restart('down')
+    const { accepted } = nodes[1]
+    await until(() => nodes[1].accepted > accepted)
+    const added = queue.add(1)
+    await until(() => nodes[1].accepted > accepted + 20)
+    nodes[1].state = 'server'
+    t.has(await added, ADDED)
+    await close()
+  }
+})

@@ -1,4 +1,5 @@
 // A cluster of three TLS nodes in front of one server. A test chooses each node's certificate, or takes the node down.
+// A node also answers as a sentinel, which names the server itself.
 
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -74,8 +75,9 @@ class TlsNode {
   }
 
   #inPlaceOf([name, ...args]: string[]): string[] | undefined {
-    const { primaries } = this.cluster
+    const { primaries, serverPort } = this.cluster
     const script = (reply: string) => ['EVAL', `return ${reply}`, '0']
+    if (/^sentinel$/i.test(name)) return script(args[0] === 'sentinels' ? '{}' : `{'${host}', '${serverPort}'}`)
     if (/^cluster$/i.test(name)) {
       const ranges = primaries.map(({ address: { port } }, i) => {
         return `{${i * SLOTS_PER_SHARD}, ${(i + 1) * SLOTS_PER_SHARD - 1}, {'${host}', ${port}}}`
