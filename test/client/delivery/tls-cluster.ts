@@ -19,7 +19,7 @@ export type Certificate = 'server' | 'stranger' | 'expired' | 'misnamed'
 
 const host = '127.0.0.1'
 const SLOTS_PER_SHARD = 8192
-const CA_CONFIG = `[ca]\ndefault_ca=own\n[own]\ndatabase=index\nrand_serial=yes\npolicy=any\n[any]\ncommonName=supplied\n`
+const CA_CONFIG = '[ca]\ndefault_ca=own\n[own]\ndatabase=index\nrand_serial=yes\npolicy=p\n[p]\ncommonName=supplied\n'
 
 function makeAllCertificates(dir: string): void {
   const openssl = (line: string) => execFileSync('openssl', line.split(' '), { cwd: dir, stdio: 'pipe' })
