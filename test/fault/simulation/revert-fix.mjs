@@ -21,7 +21,7 @@ const REVERSIONS = {
   'known-sentinels': ['/client/open-client.ts', 'sentinels: learnSentinels(source),', ''],
   'cleared-progress': ['/jobs/job-events.ts', "job.progress = ''", ''],
   'own-entry': ['/jobs/job-removal.ts', /return isSame && .*/, 'return id'],
-  'unread-entry': ['/jobs/job-timer.ts', "expired, 'expired')", "expired, 'whole')"],
+  'unread-entry': ['/jobs/job-timer.ts', ", 'expired')", ", 'whole')"],
   'rewound-keys': ['/delivery/group-delivery.ts', /(\n {2}rewind\(\): void \{\n.*\n).*plainRun\.clear\(\)\n/, '$1'],
   'graceful-close': ['/jobs/job-queue.ts', 'worker.stop(options)', 'worker.stop({ graceMs: 0 })'],
   'late-read': ['/delivery/intake.ts', 'LATE_MS : 0', '0 : 0'],
