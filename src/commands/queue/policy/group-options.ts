@@ -3,7 +3,7 @@
 import { quoting, ReplyError } from '../../../base/errors.js'
 import { GROUP_OPTIONS, optionsIn, TENANT_OPTIONS } from '../../../base/policy-options.js'
 import type { GroupOptions, PolicyOption, TenantOptions } from '../../../base/policy-options.js'
-import { optionsOf, policyOf } from '../../../types/queue/delivery/group-policy.js'
+import { optionsOf, policyFromOptions } from '../../../types/queue/delivery/group-policy.js'
 import type { GroupPolicy, SettingOptions } from '../../../types/queue/delivery/group-policy.js'
 import { inherit } from '../../../types/queue/prefix/resolve.js'
 import type { Args } from '../../table/args.js'
@@ -161,5 +161,5 @@ export function ownAfter(own: GroupPolicy, defaults: GroupPolicy | undefined, co
   const cleared = (Object.keys(after) as (keyof SettingOptions)[])
     .filter(name => before[name] !== null && after[name] === null)
     .map(name => [name, null])
-  return policyOf({ ...optionsOf(own), ...(Object.fromEntries(cleared) as Partial<SettingOptions>), ...changes })
+  return policyFromOptions({ ...optionsOf(own), ...(Object.fromEntries(cleared) as Partial<SettingOptions>), ...changes })
 }

@@ -78,7 +78,7 @@ export function optionsOf(policy: GroupPolicy): SettingOptions {
   }
 }
 
-export function policyOf(options: SettingOptions): GroupPolicy {
+export function policyFromOptions(options: SettingOptions): GroupPolicy {
   const { ackWaitMs, backoff, consumerTtlMs, rate, ratePer, filter, ...sameName } = options
   const settings = {
     ...sameName,

@@ -13,7 +13,7 @@ import type { PelMatches, PelSearch } from '../pel/pel-search.js'
 import type { Span, VisitPending } from '../pel/pel-read.js'
 import { HELD } from '../pel/pel-record.js'
 import type { Claimable, Located, Pending } from '../pel/pending.js'
-import { deliveryOf, entriesReadAfter, positionAfter } from './read-progress.js'
+import { describeDelivery, entriesReadAfter, positionAfter } from './read-progress.js'
 import type { Delivery } from './read-progress.js'
 import { GroupMetadata } from './group-metadata.js'
 
@@ -79,7 +79,7 @@ export abstract class PendingGroup extends GroupMetadata {
     const { lastId } = runs[runs.length - 1]
     let entries = 0
     for (const run of runs) entries += run.entries
-    const delivery = deliveryOf(stream, firstId, lastId, entries)
+    const delivery = describeDelivery(stream, firstId, lastId, entries)
     const pel = noAck ? undefined : this.held.pel()
     this.#advance(delivery)
     pel?.deliver(runs, consumer, nowMs)
@@ -91,7 +91,7 @@ export abstract class PendingGroup extends GroupMetadata {
     const { stream } = this
     const unread = stream.countAfter(this.deliveredId)
     const [from, count] = [stream.length - unread, Math.min(max, unread)]
-    if (count > 0) this.#advance(deliveryOf(stream, stream.idAtRank(from), stream.idAtRank(from + count - 1), count))
+    if (count > 0) this.#advance(describeDelivery(stream, stream.idAtRank(from), stream.idAtRank(from + count - 1), count))
     return count
   }
 

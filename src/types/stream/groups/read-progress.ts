@@ -70,7 +70,7 @@ export interface Delivery {
   readonly entriesInHoles: number
 }
 
-export function deliveryOf(
+export function describeDelivery(
   stream: StreamCounters & { countRange(start: StreamId, end: StreamId): number },
   firstId: StreamId,
   lastId: StreamId,

@@ -7,7 +7,7 @@ import type { Rows } from '../../../storage/rows.js'
 import type { Count } from '../count.js'
 import type { GroupDelivery } from '../../queue/delivery/group-delivery.js'
 import type { WireSlice } from '../entries/entry-run.js'
-import { atMost, deliveryOf, entriesReadAfter, lagOf, positionAfter } from '../groups/read-progress.js'
+import { atMost, describeDelivery, entriesReadAfter, lagOf, positionAfter } from '../groups/read-progress.js'
 import type { GroupCounters } from '../groups/read-progress.js'
 import type { PelObserver } from '../pel/pending.js'
 import type { PolicyRecord } from '../../queue/policy/policy-record.js'
@@ -219,7 +219,7 @@ export class PackedGroup extends PackedPel implements StreamGroup {
   #advance(from: number, to: number, owner: GroupConsumer | undefined, nowMs: number): void {
     const stream = this.#stream
     const { record, lastDeliveredId } = this
-    const delivery = deliveryOf(stream, idAtRank(record, from), idAtRank(record, to - 1), to - from)
+    const delivery = describeDelivery(stream, idAtRank(record, from), idAtRank(record, to - 1), to - from)
     const entriesRead = entriesReadAfter(stream, this.entriesRead, delivery)
     this.#setProgress(delivery.lastId, entriesRead, positionAfter(stream, this.position, lastDeliveredId, delivery))
     if (owner !== undefined) this.addDelivered(from, to, owner.number, nowMs)
