@@ -286,3 +286,12 @@ function scanU64(bytes: Uint8Array, from: number, to: number): boolean {
   scanned.lo = lo >>> 0
   return true
 }
+
+/** The 16 bytes of an ID. One call builds the string, which is several times cheaper than joining parts. */
+export function idKey({ msHi: a, msLo: b, seqHi: c, seqLo: d }: StreamId): string {
+  // prettier-ignore
+  return String.fromCharCode(
+    a >>> 24, (a >>> 16) & 255, (a >>> 8) & 255, a & 255, b >>> 24, (b >>> 16) & 255, (b >>> 8) & 255, b & 255,
+    c >>> 24, (c >>> 16) & 255, (c >>> 8) & 255, c & 255, d >>> 24, (d >>> 16) & 255, (d >>> 8) & 255, d & 255,
+  )
+}

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { assert } from '../base/assert.js'
 import { ReplyError, UsageError } from '../base/errors.js'
 import { printable } from '../base/printable.js'
+import { queuesOf } from '../commands/queue/queues-of.js'
 import type { Address } from '../commands/table/replication.js'
 import type { ConfigValues } from '../config/config.js'
 import type { ReplicationManager } from '../replication/manager.js'
@@ -241,8 +242,8 @@ export class ClusterAgent implements LocalNode {
       journal: this.#journal,
       claim: guard.claim(guard.evidence?.shard),
       lostUpTo: guard.journal.lostUpTo,
-      prefixes: this.#parts.executor.keyspace.prefixes.spaces.get(0)?.catalog.definitions.length ?? 0,
-      prefixStamp: this.#parts.executor.keyspace.prefixes.spaces.get(0)?.catalog.stamp ?? 0,
+      prefixes: queuesOf(this.#parts.executor.keyspace).prefixes.spaces.get(0)?.catalog.definitions.length ?? 0,
+      prefixStamp: queuesOf(this.#parts.executor.keyspace).prefixes.spaces.get(0)?.catalog.stamp ?? 0,
       keys: keysBySlot(this.#parts),
     }
   }

@@ -4,8 +4,10 @@
 import { deadLetterKey, familyOf, isReachableFrom } from '../base/dead-letter-key.js'
 import { unlessCorrupt } from '../base/errors.js'
 import { hashSlot } from '../base/hash-slot.js'
+import { queuesOf } from '../commands/queue/queues-of.js'
 import { quoted } from '../integrity/finding-text.js'
 import type { Database } from '../keyspace/keyspace.js'
+import { deliveryOf } from '../types/queue/accessors.js'
 import { ownSettings } from '../types/queue/prefix/resolve.js'
 import type { StreamValue } from '../types/stream/stream-api.js'
 
@@ -29,7 +31,7 @@ export function conversionObstacle(db: Database, freeMemory: () => void): string
 }
 
 function* prefixProblems(db: Database): Generator<string> {
-  const catalog = db.prefixes?.catalog
+  const catalog = queuesOf(db).prefixes?.catalog
   for (const { prefix, groups } of catalog?.stamp === 0 ? catalog.definitions : []) {
     for (const { name, settings } of groups) {
       const target = settings.deadLetter
@@ -48,7 +50,7 @@ function* streamProblems(db: Database, freeMemory: () => void): Generator<string
   do {
     const found = db.scanner.scanAll(cursor, KEYS_PER_STEP)
     const streams = found.entries.filter(
-      ({ name, type, isPacked }) => type === 'stream' && (!isPacked || db.hasOwnPolicies || db.prefixes?.covers(name)),
+      ({ name, type, isPacked }) => type === 'stream' && (!isPacked || queuesOf(db).isTracked({ name, isPacked })),
     )
     for (const key of streams.map(({ name }) => name)) yield* unlessCorrupt(() => groupProblems(db, key), [])
     freeMemory()
@@ -57,8 +59,8 @@ function* streamProblems(db: Database, freeMemory: () => void): Generator<string
 }
 
 function groupProblems(db: Database, key: string): string[] {
-  return (streamAt(db, key)?.groups() ?? []).flatMap(({ name, delivery }) => {
-    const target = ownSettings(delivery?.policy).deadLetter
+  return (streamAt(db, key)?.groups() ?? []).flatMap(group => {
+    const [{ name }, target] = [group, ownSettings(deliveryOf(group)?.policy).deadLetter]
     if (typeof target !== 'string' || hashSlot(target) === hashSlot(key)) return []
     const fitting = quoted(deadLetterKey('dead', key))
     return `group ${quoted(name)} of ${quoted(key)} has DEADLETTER ${quoted(target)} (use a name such as ${fitting})`

@@ -1,6 +1,8 @@
 // Every command, gathered from the families. A new family is added here and nowhere else.
 
 import { aclCommand } from './acl/acl.js'
+import { queueCommands } from './queue/commands.js'
+import { xgroupstate } from './queue/delivery/policy-outcome.js'
 import { serverCommands } from './server/admin.js'
 import { clusterCommands } from './cluster/cluster-commands.js'
 import { connectionCommands } from './connection/connection.js'
@@ -38,6 +40,7 @@ const FAMILIES: readonly (readonly CommandSpec<never>[])[] = [
   listCommands,
   zsetCommands,
   streamCommands,
+  queueCommands,
   mailboxCommands,
   sortCommands,
   transactionCommands,
@@ -51,7 +54,7 @@ const FAMILIES: readonly (readonly CommandSpec<never>[])[] = [
   outcomeCommands,
   prefixEffects,
   stagedCommands,
-  [slotmove, ximport],
+  [slotmove, ximport, xgroupstate],
 ]
 
 export function commandTable(): CommandTable {

@@ -3,6 +3,7 @@
 
 import { assert } from '../base/assert.js'
 import { requireEntries } from '../base/working-memory.js'
+import { queuesOf } from '../commands/queue/queues-of.js'
 import type { Wait } from '../commands/table/context.js'
 import type { Server } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
@@ -292,8 +293,8 @@ export class CommandRunner implements ContextParts {
     this.keyspace.releaseCursors()
     this.keyspace.rows.attempt.changes.journaled()
     work()
-    this.keyspace.timers.settleWrites(this.context.nowMs)
-    this.keyspace.prefixes.needsSync = false
+    queuesOf(this.keyspace).timers.settleWrites(this.context.nowMs)
+    queuesOf(this.keyspace).prefixes.needsSync = false
     this.running = false
     this.context.closeRecord()
     if (this.blocked.hasReady) this.waits.serveReady()

@@ -8,6 +8,7 @@
 import { assert } from '../base/assert.js'
 import { ReplyError } from '../base/errors.js'
 import { settlePrefixes } from '../commands/queue/prefix/settling.js'
+import { queuesOf } from '../commands/queue/queues-of.js'
 import type { CommandContext, Transaction, Wait } from '../commands/table/context.js'
 import type { LongReply } from '../commands/shared/long-reply.js'
 import type { Server } from '../commands/table/server.js'
@@ -137,7 +138,7 @@ export class ExecContext implements CommandContext {
     this.output.settle(failed, this.#depth === 0)
     this.#reservedBytes = 0
     this.settlePrefixes()
-    if (this.keyspace.timers.written.length > 0) this.#settlePolicies()
+    if (queuesOf(this.keyspace).timers.written.length > 0) this.#settlePolicies()
     if (this.#recordOpen && this.#depth === 0) this.closeRecord()
   }
 
@@ -153,7 +154,7 @@ export class ExecContext implements CommandContext {
 
   /** Part of settle(), for work that does not end with that. */
   settlePrefixes(): void {
-    const registry = this.keyspace.prefixes
+    const registry = queuesOf(this.keyspace).prefixes
     if (registry.spaces.size === 0 && this.#members.length === 0 && !registry.needsSync) return
     const hasChanged = this.#commandDirty > 0 || this.replaying
     this.keyspace.rows.attempt.changes.exempt('prefix-state', () => settlePrefixes(this, this.#members, hasChanged))
@@ -181,7 +182,7 @@ export class ExecContext implements CommandContext {
   }
 
   #settlePolicies(): void {
-    const needsSync = this.keyspace.timers.settleWrites(this.nowMs)
+    const needsSync = queuesOf(this.keyspace).timers.settleWrites(this.nowMs)
     if (needsSync && this.#recordOpen) this.#parts.syncBeforeReply()
   }
 

@@ -1,12 +1,11 @@
 // Which writes run when disk space is short. Those that `maxmemory` would refuse are refused, except what a consumer
-// needs to drain a backlog. Stream reads limit themselves: see commands/stream/delivery/disk-limits.ts.
+// needs to drain a backlog. Stream reads limit themselves: see commands/stream/groups/disk-limits.ts.
 
 import { AMPLE_HEADROOM, DiskLevel } from '../base/disk-headroom.js'
 import type { Durability } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
 import type { CommandEntry } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
-import { JOB_CLAIM_BYTES } from '../types/queue/jobs/job-records.js'
 import type { TransactionQueue } from './multi.js'
 
 /** Why this write command of a client is refused; undefined when it may run. */
@@ -17,9 +16,9 @@ export function diskRefusal(durability: Durability, command: CommandEntry, reque
 
 /** A transaction runs whole or not at all. */
 export function transactionDiskRefusal(durability: Durability, queue: TransactionQueue): string | undefined {
-  const jobs = queue.commands.reduce((count, { command }) => count + Number(command.name === 'xjobadd'), 0)
+  const bytes = queue.commands.reduce((sum, { command }) => sum + (command.spec.laterBytes ?? 0), queue.bytes)
   for (const { command } of queue.commands) {
-    const refusal = growthRefusal(durability, command, queue.bytes + queue.indexBytes + jobs * JOB_CLAIM_BYTES)
+    const refusal = growthRefusal(durability, command, bytes + queue.indexBytes)
     if (refusal !== undefined) return refusal
   }
   return undefined

@@ -18,6 +18,7 @@ import { assert } from '../base/assert.js'
 import { CorruptionError, ReplyError, replyErrors, unlessCorrupt } from '../base/errors.js'
 import { PACKED_NAME_BYTES_MAX } from '../storage/packed/block-format.js'
 import type { HashValue } from '../types/hash/hash-value.js'
+import type { StreamValue } from '../types/stream/stream-api.js'
 import type { KeyEntry } from './key-entry.js'
 import { KeyInfo } from './key-info.js'
 import { KeyExpirer } from './key-expirer.js'
@@ -27,21 +28,11 @@ import type { KeptName } from './key-lookup.js'
 import type { KeyValue, TypeName } from '../types/key-value.js'
 import type { Keyspace } from './keyspace.js'
 import type { Generation } from './generation.js'
-import {
-  isTracked,
-  noteArrival,
-  noteDeparture,
-  noteKeyChange,
-  notePacked,
-  notePromotion,
-} from '../commands/queue/prefix/prefix-keys.js'
-import type { TimerIndex } from '../types/queue/policy/timer-index.js'
-import type { PrefixRegistry } from '../types/queue/prefix/prefix-registry.js'
-import type { PrefixSpace } from '../types/queue/prefix/prefix-space.js'
 import { compactFirstChunk } from '../types/stream/packed/sealed-entries.js'
 import { isSparse } from '../types/stream/packed/sealing.js'
 import { PackedStream } from '../types/stream/packed/packed-stream.js'
 import { Stream } from '../types/stream/stream.js'
+import type { DatabaseExtension } from './stream-keys.js'
 
 /** A value with more stored objects than this is freed in the background. */
 const DROP_EFFORT_MAX = 200
@@ -57,6 +48,7 @@ export interface Detached {
 export class Database {
   readonly scanner: KeyScanner
   readonly expirer: KeyExpirer
+  readonly extension: DatabaseExtension | undefined
   readonly #keyspace: Keyspace
   #generation: Generation
   #toPack: string | undefined
@@ -70,30 +62,12 @@ export class Database {
     this.expirer = new KeyExpirer(this, keyspace)
     this.#keyspace = keyspace
     this.#generation = generation
+    this.extension = keyspace.extension?.ofDatabase(this)
   }
 
   /** The number of keys, including expired ones that are not removed yet. */
   get size(): number {
     return this.#generation.directory.size
-  }
-
-  /** Undefined while it has no prefix definitions. */
-  get prefixes(): PrefixSpace | undefined {
-    const { spaces } = this.#keyspace.prefixes
-    return spaces.size === 0 ? undefined : spaces.get(this.index)
-  }
-
-  get prefixRegistry(): PrefixRegistry {
-    return this.#keyspace.prefixes
-  }
-
-  /** Whether any of its packed streams may have a policy of its own. */
-  get hasOwnPolicies(): boolean {
-    return this.#keyspace.prefixes.ownPolicies.isUsedIn(this.#generation.number)
-  }
-
-  get timers(): TimerIndex {
-    return this.#keyspace.timers
   }
 
   /** The lookup for commands that read. No key expires during replay. */
@@ -173,7 +147,7 @@ export class Database {
       this.#keyspace.hooks.onCreated?.(this, key)
     } else {
       assert(entry.openValue !== value, 'a value is put once')
-      if (entry.type === 'stream') noteDeparture(this, entry)
+      if (entry.type === 'stream') this.extension?.onRemoving(entry)
       this.#generation.vacate(entry)
       this.#generation.setDeadline(entry, 0)
       this.#generation.setFieldDeadline(entry, 0)
@@ -182,10 +156,7 @@ export class Database {
       this.#keyspace.noteReplacement(entry)
     }
     if (value.type === 'hash') this.expirer.noteFieldExpiry(entry, (value as HashValue).soonestExpiryMs)
-    else if (value.type === 'stream') {
-      if (entry.value instanceof Stream) this.indexStream(key, entry.value)
-      noteArrival(this, entry, this.#keyspace.nowMs)
-    }
+    else if (value.type === 'stream') this.extension?.onAdded(entry)
     return entry
   }
 
@@ -195,11 +166,11 @@ export class Database {
     if (value.record === undefined) return value
     const paged = this.#generation.rows.misses.blocking(() => {
       const copy = value.paged!()
-      if (value instanceof PackedStream) notePromotion(this, entry.name, value)
+      if (value instanceof PackedStream) this.extension?.onPromoting(entry.name, value)
       return copy
     })
     if (entry.isPacked) this.#generation.reform(entry, paged)
-    if (paged instanceof Stream) this.#generation.rows.misses.blocking(() => this.indexStream(entry.name, paged))
+    if (paged instanceof Stream) this.#noteReformed(entry, paged)
     return paged
   }
 
@@ -217,10 +188,12 @@ export class Database {
     if (packed === undefined) return true
     this.#generation.reform(entry, packed)
     value.drop()
-    if (packed instanceof PackedStream && packed.isMember) {
-      this.#generation.rows.misses.blocking(() => notePacked(this, entry, this.#keyspace.nowMs))
-    }
+    if (packed instanceof PackedStream) this.#noteReformed(entry, entry.value as PackedStream)
     return true
+  }
+
+  #noteReformed({ name }: KeyEntry, stream: StreamValue): void {
+    if (stream.isExtended) this.#generation.rows.misses.blocking(() => this.extension?.onReformed(name, stream))
   }
 
   /** As pack(), for a value that is built by many commands: the call for the next such key packs this one. */
@@ -228,23 +201,6 @@ export class Database {
     const before = this.#toPack
     this.#toPack = key
     if (before !== undefined && before !== key) unlessCorrupt(() => this.pack(before), false)
-  }
-
-  /** Tells the timer index where a stream with a policy is. */
-  indexStream(key: string, stream: Stream): void {
-    if (stream.policy === undefined) return
-    const { timers } = this.#keyspace
-    timers.setLocation(stream.object.id, { generation: this.generationNumber, key })
-    stream.policy.noteWrite()
-    if (!timers.incomplete) return
-    stream.policy.reindex()
-    for (const group of unlessCorrupt(() => stream.groups(), [])) group.policy?.reindex()
-  }
-
-  /** See StreamDatabase. */
-  noteSettled(key: string, isSettled: boolean): void {
-    const entry = this.findEvenExpired(key)
-    if (entry !== undefined) this.#generation.setSettled(entry, isSettled)
   }
 
   /** For callers that work on the key directory without opening keys. */
@@ -271,7 +227,7 @@ export class Database {
 
   /** Reads what removing the key will need. @throws PageMiss, CorruptionError */
   preloadRemoval(entry: KeyEntry): void {
-    if (entry.type === 'stream' && isTracked(this, entry)) void entry.value
+    if (entry.type === 'stream' && this.extension?.isTracked(entry) === true) void entry.value
     entry.preloadDrop()
   }
 
@@ -289,23 +245,20 @@ export class Database {
   /** @param atMs Unix ms, or 0 for no expiry. With a time in the past, the next lookup removes the key. */
   setExpiry(entry: KeyEntry, atMs: number): void {
     assert(this.holds(entry), 'the entry is open and of this database')
-    if (entry.type === 'stream' && !entry.isPacked && this.#keyspace.timers.streamCount > 0) noteStreamWrite(entry)
+    if (entry.type === 'stream') this.extension?.onExpiring(entry)
     this.#generation.markDirty(entry)
     this.#generation.setDeadline(entry, atMs)
-    if (entry.type === 'stream') noteKeyChange(this, entry)
   }
 
   /** Removes all keys; O(1) for the caller, objects are dropped in background slices. Returns how many there were. */
   flush(): number {
-    const count = this.#generation.directory.size
-    this.prefixRegistry.ownPolicies.count(this.#generation.number, -Infinity)
+    const [{ number }, count] = [this.#generation, this.size]
     if (count > 0) this.#generation = this.#keyspace.renewGeneration(this.index, this.#generation)
-    if (count > 0) this.prefixes?.flush()
-    this.prefixRegistry.dropUnused()
+    this.extension?.onFlushed(number, count)
     return count
   }
 
-  /** Whether expiry, eviction and timers may change the key. */
+  /** Whether expiry, eviction and other background work may change the key. */
   mayChange(key: string): boolean {
     return this.#keyspace.scope?.mayChange(key) !== false
   }
@@ -393,7 +346,7 @@ export class Database {
   }
 
   #unlink(entry: KeyEntry, keepsValue = false): void {
-    if (entry.type === 'stream') noteDeparture(this, entry)
+    if (entry.type === 'stream') this.extension?.onRemoving(entry)
     this.#generation.vacate(entry, keepsValue)
     this.#generation.remove(entry)
   }
@@ -408,11 +361,6 @@ export class Database {
 
 function compactIfSparse(value: KeyValue): void {
   if (value instanceof PackedStream && isSparse(value.record)) compactFirstChunk(value)
-}
-
-/** For FSYNC ALWAYS, of a change to the key that leaves the stream itself alone. */
-function noteStreamWrite(entry: KeyEntry): void {
-  unlessCorrupt(() => (entry.value as Stream).policy?.noteWrite(), undefined)
 }
 
 function valueOf<T extends KeyValue>(entry: KeyEntry | undefined, type: TypeName): T | undefined {

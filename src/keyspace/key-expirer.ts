@@ -76,7 +76,7 @@ export class KeyExpirer {
       if (removed === max) return { removed, more: true }
       const ref = this.#nextDue(expiries, (this.#dueKeys ??= new DueSearch()))
       if (ref === NO_RECORD) return { removed, more: false }
-      const needsRows = db.generation.ownsRows(ref) || db.prefixes !== undefined || db.hasOwnPolicies
+      const needsRows = db.generation.ownsRows(ref) || db.extension?.mayTrack === true
       if (needsRows && !this.#isReady(reads, expiries, ref, entry => db.preloadRemoval(entry))) {
         return { removed, more: true }
       }

@@ -7,7 +7,7 @@ import type { RecordRef } from './key-records.js'
 
 export interface KeyScope {
   ownsSlot(hashSlot: number): boolean
-  /** Whether expiry, eviction and timers may change the key now. */
+  /** Whether expiry, eviction and other background work may change the key now. */
   mayChange(key: string): boolean
   /** When the node last took over slots, in Unix ms; 0 if never. */
   readonly acquiredAtMs: number

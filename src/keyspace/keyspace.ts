@@ -18,12 +18,11 @@ import { DirectoryLoader } from './directory-loader.js'
 import type { KeyEntry } from './key-entry.js'
 import type { KeyScope } from './key-scope.js'
 import type { KeyValue } from '../types/key-value.js'
-import { TimerIndex } from '../types/queue/policy/timer-index.js'
-import { PrefixRegistry } from '../types/queue/prefix/prefix-registry.js'
 import { LazyFree } from './lazy-free.js'
 import { Libraries } from './libraries.js'
 import { LookupLog } from './lookup-log.js'
 import { Generation, GenerationContext } from './generation.js'
+import type { KeyspaceExtension } from './stream-keys.js'
 
 export { PACKED_NAME_BYTES_MAX } from '../storage/packed/block-format.js'
 export { Database } from './database.js'
@@ -49,6 +48,15 @@ export interface KeyspaceHooks {
   onCreated?(db: Database, key: string): void
   /** A command that reads has met no key; for the 'keymiss' notification. */
   onMissed?(db: Database, key: string): void
+}
+
+export interface KeyspaceOptions {
+  readonly rows: Rows
+  readonly databases: number
+  readonly clock: Clock
+  readonly indexesHashSlots?: boolean
+  /** Is called once the keyspace has its `rows`. */
+  readonly extend?: (keyspace: Keyspace) => KeyspaceExtension
 }
 
 export class Keyspace {
@@ -77,8 +85,7 @@ export class Keyspace {
   readonly rows: Rows
   /** The function libraries, which belong to no database. */
   readonly libraries: Libraries
-  readonly timers: TimerIndex
-  readonly prefixes: PrefixRegistry
+  readonly extension: KeyspaceExtension | undefined
   readonly drained = new DrainedStreams()
   readonly directoryMemory: DirectoryMemory
   /** Undefined where nothing is packed. */
@@ -93,7 +100,7 @@ export class Keyspace {
   readonly #context: GenerationContext
   readonly #indexesHashSlots: boolean
 
-  constructor(options: { rows: Rows; databases: number; clock: Clock; indexesHashSlots?: boolean }) {
+  constructor(options: KeyspaceOptions) {
     this.#indexesHashSlots = options.indexesHashSlots === true
     this.rows = options.rows
     this.lookups = new LookupLog(this, options.rows.misses)
@@ -101,8 +108,7 @@ export class Keyspace {
     this.directoryMemory = this.#context.memory
     this.cleaner = options.rows.packed && new BlockCleaner(this.#context, options.rows.packed)
     this.libraries = new Libraries(options.rows)
-    this.timers = TimerIndex.attach(options.rows, () => this.nowMs)
-    this.prefixes = PrefixRegistry.attach(options.rows)
+    this.extension = options.extend?.(this)
     this.nowMs = options.clock.nowMs()
     this.#map = new DatabaseMap(options.rows, options.databases)
     this.#lazyFree = new LazyFree(generation => this.#map.freedLazily(generation.number))
@@ -230,7 +236,7 @@ export class Keyspace {
     const [first, second] = [this.database(a), this.database(b)]
     this.#map.swap(a, b)
     first.exchangeGenerations(second)
-    this.prefixes.swap(a, b)
+    this.extension?.onSwapped(a, b)
   }
 
   /** As loading(), in one go. */
@@ -245,8 +251,7 @@ export class Keyspace {
   *loading(): Generator<number, void, undefined> {
     this.#map.load(this.databases.length)
     this.libraries.load()
-    this.timers.load()
-    this.prefixes.load()
+    this.extension?.load()
     const created = { stamp: 0 }
     this.noteCreation(created)
     const databaseOf = this.#map.reverseLookup()
@@ -282,13 +287,6 @@ export class Keyspace {
     const generation = new Generation(this.#map.renew(index), this.#context, this.#indexesHashSlots)
     this.#lazyFree.add(old)
     return generation
-  }
-
-  /** After a flush. Nothing opens its packed streams, so their timers would stay until they are due. */
-  dropPackedTimers(): void {
-    if (this.timers.timerCount === 0 || [...this.allDatabases()].some(db => db.size > 0)) return
-    this.timers.reset()
-    this.timers.markComplete()
   }
 
   /** Frees a large value without a key in the background, in a dead generation of its own. */

@@ -3,8 +3,9 @@
 import type { Count } from '../types/stream/count.js'
 import { filtered } from '../types/stream/groups/pending-lists.js'
 import type { CountedList, PendingLists } from '../types/stream/groups/pending-lists.js'
+import type { GroupConsumer } from '../types/stream/stream-api.js'
 import type { GroupPart } from '../types/stream/stream-parts.js'
-import type { GroupConsumer, StreamGroup } from '../types/stream/stream-value.js'
+import type { StreamGroup } from '../types/stream/stream-value.js'
 import { RDB_VERSION, RELEASED_OWNER } from './rdb-dialect.js'
 import type { RdbWriter } from './rdb-writer.js'
 

@@ -13,6 +13,7 @@
 import { compareIds, getId, ID_MIN, STREAM_ID_BYTES } from '../base/stream-id.js'
 import type { StreamId } from '../base/stream-id.js'
 import { packedIfSmall } from '../types/key-value.js'
+import { deliveryOf, policyOf } from '../types/queue/accessors.js'
 import type { Count } from '../types/stream/count.js'
 import { entriesAddedUpTo } from '../types/stream/groups/read-progress.js'
 import { addPart } from '../types/stream/stream-builder.js'
@@ -70,9 +71,9 @@ export const streamCodec: ValueCodec = {
     writer.needsVersion(version)
     if (version > writer.dialect.version) writer.onLoss?.(NEEDS_REDIS_8_8)
     writeParts(writer, stream, version)
-    if (writer.onLoss === undefined || stream.policy === undefined) return
+    if (writer.onLoss === undefined || policyOf(stream) === undefined) return
     writer.onLoss(POLICIES)
-    if (stream.policy.jobs !== undefined) writer.onLoss(JOB_RECORDS)
+    if (policyOf(stream)!.jobs !== undefined) writer.onLoss(JOB_RECORDS)
     for (const kind of entriesLeftOut(stream)) writer.onLoss(kind)
   },
 
@@ -95,7 +96,7 @@ export const streamCodec: ValueCodec = {
 export function streamVersion(stream: StreamValue, dialect: Dialect, isDump = false): number {
   let released = 0
   for (const group of dialect.releasedEntries ? stream.groupsToCopy() : []) {
-    released += group.releasedCount - (isDump ? (group.delivery?.scheduler.heldCount ?? 0) : 0)
+    released += group.releasedCount - (isDump ? (deliveryOf(group)?.scheduler.heldCount ?? 0) : 0)
   }
   if (released > 0 || (dialect.marksBackLengths === true && hasBoundaryElement(stream))) return RDB_VERSION.RELEASED
   if (dialect.idempotence && stream.usesIdempotence) return RDB_VERSION.IDEMPOTENCE
@@ -111,7 +112,7 @@ export function writeWithoutEntries(writer: RdbWriter, stream: StreamValue, with
   for (let i = 0; i < 3; i++) writer.id(ID_MIN) // last, first and greatest deleted
   writer.length(0) // entries ever added
   writer.length(withGroups ? stream.groupCount : 0)
-  for (const part of withGroups ? groupPartsOf(stream, { withoutPolicies: true }) : []) {
+  for (const part of withGroups ? groupPartsOf(stream) : []) {
     writeGroupPart(writer, part, RDB_VERSION.RELEASED)
   }
   writeIdempotence(writer, idempotencePartOf(stream))
@@ -119,7 +120,7 @@ export function writeWithoutEntries(writer: RdbWriter, stream: StreamValue, with
 
 function writeParts(writer: RdbWriter, stream: StreamValue, version: number): void {
   let idempotence: IdempotencePart | undefined
-  for (const part of partsOf(stream, { withoutPolicies: true })) {
+  for (const part of partsOf(stream)) {
     if (part.kind === 'entries') writeNodes(writer, part.entries)
     else if (part.kind === 'counters') {
       const { length, lastId, firstId, maxDeletedId, entriesAdded, groupCount } = part.state
@@ -202,10 +203,10 @@ function readConsumer(reader: RdbReader, code: number, stream: Stream, group: st
 
 /** The kinds of entries that the stream has only in its policies, which the RDB format cannot carry. */
 export function entriesLeftOut(stream: StreamValue): string[] {
-  if (stream.policy === undefined) return []
-  const kinds = stream.policy.schedule.count > 0 ? ['scheduled entries'] : []
+  if (policyOf(stream) === undefined) return []
+  const kinds = policyOf(stream)!.schedule.count > 0 ? ['scheduled entries'] : []
   let hasRedriven = false
-  for (const group of stream.groupsToCopy()) hasRedriven ||= group.delivery?.scheduler.hasPayloads === true
+  for (const group of stream.groupsToCopy()) hasRedriven ||= deliveryOf(group)?.scheduler.hasPayloads === true
   if (hasRedriven) kinds.push('redriven entries')
   return kinds
 }

@@ -63,7 +63,7 @@ export class ClaimRestore {
   #storedOpenJobs(streamId: number): number {
     const what = `head of stream ${streamId}`
     const metadata = this.#store.read(Table.Metadata, idKey(streamId), 'pooled')
-    const policy = metadata && decodeMetadata(metadata, what).policy
+    const policy = metadata && decodeMetadata(metadata, what).extension
     const root = policy && decodePolicy(policy, what).roots.at(JOB_TREE.OPEN)
     if (root === undefined) return 0
     const rows = (this.#rows ??= new ReadRows(this.#store))

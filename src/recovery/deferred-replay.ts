@@ -7,6 +7,7 @@
 
 import { assert } from '../base/assert.js'
 import { Task } from '../base/task.js'
+import { queuesOf } from '../commands/queue/queues-of.js'
 import type { Executor } from '../exec/executor.js'
 import { DeferredKeys } from '../keyspace/deferred-keys.js'
 import { hashBytes } from '../keyspace/key-hash.js'
@@ -125,8 +126,9 @@ export class DeferredReplay implements DeferredSizes {
     if (ref === NO_RECORD || !allows(deferral, generation, ref)) return false
     // The ready set and the timers of packed streams must be exact from the start.
     const db = deferral.type === 'stream' ? this.#parts.keyspace.databases[database] : undefined
-    if (db?.prefixes?.covers(segment.latin1Slice(from, from + length)) === true) return false
-    if (db?.hasOwnPolicies === true && generation.directory.records.has(ref, Mark.Packed)) return false
+    const queues = db && queuesOf(db)
+    if (queues?.prefixes?.covers(segment.latin1Slice(from, from + length)) === true) return false
+    if (queues?.hasOwnPolicies === true && generation.directory.records.has(ref, Mark.Packed)) return false
     const { chains } = generation.deferred ?? this.#begin(generation)
     const chain = chains.get(ref)
     if (chain === undefined && !this.#addKey(generation, ref)) return false

@@ -2,6 +2,7 @@
 
 import type { Clock } from '../base/clock.js'
 import type { Log } from '../base/log.js'
+import { queuesOf } from '../commands/queue/queues-of.js'
 import type { Config } from '../config/config.js'
 import { carriedEffects } from './carried-effects.js'
 import { ClaimRestore } from './claim-restore.js'
@@ -38,7 +39,7 @@ export function* recoverySteps(
   // No key may expire before the journal is open, since its DEL could not be journaled.
   keyspace.replaying = true
   for (const keys of keyspace.loading()) yield loading?.keysLoaded(keys)
-  const claims = new ClaimRestore(store, keyspace.timers)
+  const claims = new ClaimRestore(store, queuesOf(keyspace).timers)
   claims.begin()
   const rejected = new RejectedEffects(config.values.dir, store.figures().checkpoints)
   const quarantine = new Quarantine(keyspace, rejected, parts.log, parts.onQuarantined)

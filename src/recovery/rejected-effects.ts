@@ -6,7 +6,7 @@
 import { closeSync, fsyncSync, openSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { FILE_MODE, syncPath } from '../base/durable-file.js'
-import { outcomeAsCommands } from '../commands/stream/groups/outcomes.js'
+import { effectAsCommands } from '../commands/queue/redis-effects.js'
 import { requestOf } from '../resp/request.js'
 import type { Request } from '../resp/request.js'
 import { argumentsOf, journaledForm } from '../exec/staged-arguments.js'
@@ -32,7 +32,7 @@ export class RejectedEffects {
     this.#fd ??= openSync(this.path, 'w', FILE_MODE)
     if (database !== this.#database) writeFileSync(this.#fd, requestOf(['SELECT', database]).buffer)
     this.#database = database
-    const commands = outcomeAsCommands(request) ?? [journaledForm(argumentsOf(request), undefined)]
+    const commands = effectAsCommands(request) ?? [journaledForm(argumentsOf(request), undefined)]
     for (const command of commands) writeFileSync(this.#fd, requestOf(command).buffer)
   }
 

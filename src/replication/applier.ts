@@ -6,6 +6,7 @@ import { assert, stopIfInvariantBroken } from '../base/assert.js'
 import { DiskLevel } from '../base/disk-headroom.js'
 import { ReplyError } from '../base/errors.js'
 import { nextSlice } from '../base/task.js'
+import { queuesOf } from '../commands/queue/queues-of.js'
 import { STAGE_COMMAND, STAGED_COMMAND } from '../commands/server/staged.js'
 import { Flag } from '../commands/table/spec.js'
 import type { CommandEntry } from '../commands/table/table.js'
@@ -221,7 +222,7 @@ export class Applier {
       throw error
     } finally {
       context.settlePrefixes()
-      if (keyspace.timers.written.length > 0) keyspace.timers.noteTime(context.nowMs)
+      if (queuesOf(keyspace).timers.written.length > 0) queuesOf(keyspace).timers.noteTime(context.nowMs)
     }
     if (this.#reply.failure !== undefined) throw new ReplyError(this.#reply.failure)
     if ((command.flags & Flag.Internal) !== 0) return

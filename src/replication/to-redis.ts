@@ -2,10 +2,9 @@
 // know: it would discard the whole transaction around it.
 
 import { compareIds, formatId, ID_MAX, isZeroId } from '../base/stream-id.js'
+import { effectAsCommands, isPolicyEffect } from '../commands/queue/redis-effects.js'
 import { wholeMs } from '../commands/shared/expire-time.js'
 import { IMPORT_COMMAND } from '../commands/queue/import.js'
-import { outcomeAsCommands } from '../commands/stream/groups/outcomes.js'
-import { isPolicyEffect } from '../commands/queue/policy/policies.js'
 import { UPSTREAM_COMMAND } from '../commands/table/replication.js'
 import type { Database } from '../keyspace/keyspace.js'
 import { dumpFor, lacksChecksum, versionOf } from '../rdb/dump-payload.js'
@@ -74,7 +73,7 @@ export function toRedis(request: Request, db: Database, nowMs: number, dialect: 
   if (isPolicyEffect(request)) return []
   const commands = TRANSLATIONS.get(keywordAt(request, 0))?.({ request, db, nowMs, dialect })
   if (commands !== undefined) return commands.map(encodeCommand)
-  const outcome = outcomeAsCommands(request)?.flatMap(command => toRedis(requestOf(command), db, nowMs, dialect))
+  const outcome = effectAsCommands(request)?.flatMap(command => toRedis(requestOf(command), db, nowMs, dialect))
   return outcome ?? [request.buffer.subarray(request.from, request.to)]
 }
 

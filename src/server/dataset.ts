@@ -3,6 +3,7 @@
 
 import type { Archiver } from '../archive/archiver.js'
 import type { Clock } from '../base/clock.js'
+import { withQueues } from '../commands/queue/queues-of.js'
 import type { Config } from '../config/config.js'
 import { ReplyError } from '../base/errors.js'
 import type { Log } from '../base/log.js'
@@ -243,7 +244,13 @@ export class Dataset {
   #newKeyspace(): Keyspace {
     const { config, clock, memory } = this.#parts
     const { databases, clusterEnabled } = config.values
-    const keyspace = new Keyspace({ rows: this.store, databases, clock, indexesHashSlots: clusterEnabled })
+    const keyspace = new Keyspace({
+      rows: this.store,
+      databases,
+      clock,
+      indexesHashSlots: clusterEnabled,
+      extend: withQueues,
+    })
     memory.adopt(keyspace)
     return keyspace
   }

@@ -4,7 +4,9 @@ import { assert } from '../base/assert.js'
 import type { KeyValue, TypeName, TypeSpec } from './key-value.js'
 import { hashType } from './hash/hash-value.js'
 import { listType } from './list/list-value.js'
+import { policyExtensions } from './queue/extension-type.js'
 import { setType } from './set/set-value.js'
+import { registerExtensionType } from './stream/extension-type.js'
 import { streamType } from './stream/stream.js'
 import { chunkedStringType } from './string/chunked-string.js'
 import { stringType } from './string/string-value.js'
@@ -34,3 +36,5 @@ for (const spec of SPECS) {
   BY_NAME.set(spec.name, spec)
 }
 for (const spec of FORMS) BY_CODE[spec.code] = spec
+
+registerExtensionType(policyExtensions)

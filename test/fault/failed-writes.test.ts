@@ -6,6 +6,7 @@ import type { Test } from 'tap'
 import { CorruptionError } from '../../src/base/errors.js'
 import type { Store } from '../../src/storage/store.js'
 import type { Stream } from '../../src/types/stream/stream.js'
+import { queuesOf } from '../../src/commands/queue/queues-of.js'
 import { archived, askAt, restore } from '../server/archive/support.js'
 import { SLOW } from '../support/slow.js'
 import { flipText, markedStream, storage } from '../unit/integrity/corrupt-store.js'
@@ -101,7 +102,7 @@ t.test('a write that fails after its first change quarantines its key on this se
   const [primary, replica] = await pair(t, { archiveDir: archive, archiveInterval: 1, packedMaxBytes: 0 })
   await primary.say('XADD q 1 n 1', 'XADD other 1 n 1')
   await archived(primary.client)
-  const { timers } = primary.server.keyspace
+  const { timers } = queuesOf(primary.server.keyspace)
   // XSCHEDULE gives the stream a policy record, and then enters it in the timer index.
   timers.setLocation = () => {
     throw new CorruptionError('A page of the timer index cannot be read.')

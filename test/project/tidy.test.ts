@@ -66,12 +66,23 @@ t.test('imports go down only', async t => {
   }
 })
 
+const isQueueLayer = (path: string) => /^src\/(types|commands)\/queue\//.test(path)
+
+t.test('the stream core, the keyspace and the storage import no queue feature, not even as a type', async t => {
+  const core = source.filter(path => /^src\/(types\/stream|commands\/stream|keyspace|storage)\//.test(path))
+  const upward = core.flatMap(path =>
+    importsOf(path).files.flatMap(file => (isQueueLayer(file) ? `${path}: ${file}` : [])),
+  )
+  t.same(upward, [])
+  t.ok(core.length > 200 && source.filter(isQueueLayer).length > 100, 'both layers are where the test expects them')
+})
+
 t.test('no import cycle', async t => {
   t.same(cyclesIn(source, runtimeImportsOf), [])
 })
 
 /** The classes of these directories own one another, and name each other's types. */
-const WITH_TYPE_CYCLES = /^src\/(native|storage|types\/stream|keyspace|exec|sdk\/mailbox)\//
+const WITH_TYPE_CYCLES = /^src\/(native|storage|keyspace|exec|sdk\/mailbox)\//
 
 t.test('no cycle of type imports either, outside the directories that are known to have one', async t => {
   const files = source.filter(path => !WITH_TYPE_CYCLES.test(path))

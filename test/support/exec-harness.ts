@@ -24,6 +24,7 @@ import type { EffectArgument, EffectSink } from '../../src/storage/wal/effects.j
 import { effectWords } from './effect-words.js'
 import { STANDALONE } from './standalone.js'
 import { fixtureForm, MemoryRows } from './memory-rows.js'
+import { withQueues } from '../../src/commands/queue/queues-of.js'
 import { Keyspace } from '../../src/keyspace/keyspace.js'
 import { Seeded } from './seeded.js'
 
@@ -129,7 +130,7 @@ export class ExecHarness {
 
   constructor(commands: readonly CommandSpec<never>[]) {
     this.table = new CommandTable([...transactionCommands, ...commands])
-    const keyspace = new Keyspace({ rows: this.rows, databases: 16, clock: this.clock })
+    const keyspace = new Keyspace({ rows: this.rows, databases: 16, clock: this.clock, extend: withQueues })
     const executor = () => this.executor
     const server = {
       clock: this.clock,

@@ -2,9 +2,9 @@
 // still. What a command did beside its reply is kept in lists.
 
 import { FakeClock } from '../../src/base/clock.js'
+import { effectAsCommands } from '../../src/commands/queue/redis-effects.js'
 import { Config } from '../../src/config/config.js'
 import { ReplyError } from '../../src/base/errors.js'
-import { outcomeAsCommands } from '../../src/commands/stream/groups/outcomes.js'
 import { Args } from '../../src/commands/table/args.js'
 import type { CommandContext, Transaction, Wait } from '../../src/commands/table/context.js'
 import type { Server } from '../../src/commands/table/server.js'
@@ -19,6 +19,7 @@ import type { EffectArgument } from '../../src/storage/wal/effects.js'
 import { effectWords } from './effect-words.js'
 import { STANDALONE } from './standalone.js'
 import { fixtureForm, MemoryRows } from './memory-rows.js'
+import { withQueues } from '../../src/commands/queue/queues-of.js'
 import { Keyspace } from '../../src/keyspace/keyspace.js'
 import type { Database } from '../../src/keyspace/keyspace.js'
 
@@ -28,7 +29,7 @@ export class FakeContext implements CommandContext {
   readonly clock = new FakeClock(1_700_000_000_000)
   readonly rows = new MemoryRows(undefined, fixtureForm.packedMaxBytes)
   readonly config = new Config()
-  readonly keyspace = new Keyspace({ rows: this.rows, databases: 16, clock: this.clock })
+  readonly keyspace = new Keyspace({ rows: this.rows, databases: 16, clock: this.clock, extend: withQueues })
   readonly reply = new ReplyWriter()
   readonly session = { databaseIndex: 0, protocol: 2, account: { name: 'default', unrestricted: true } } as Session
   readonly server = {
@@ -142,12 +143,19 @@ export class FakeContext implements CommandContext {
   }
   sideEffect(): void {}
   noteMember(): void {}
+  settlePrefixes(): void {}
+  journalRequest(): void {}
+  syncBeforeReply(): void {}
+  waitsOn(): Wait[] {
+    return []
+  }
+  firstWaitOn(): undefined {}
   /** Outcomes are listed as the commands that a follower receives. */
   effect(...args: EffectArgument[]): void {
     this.#changed = true
     const words = effectWords(args)
     const database = this.session.databaseIndex
-    for (const command of outcomeAsCommands(requestOf(words)) ?? [words]) {
+    for (const command of effectAsCommands(requestOf(words)) ?? [words]) {
       this.effects.push((database === 0 ? '' : `${database}:`) + textOf(command))
     }
   }

@@ -13,6 +13,7 @@ import { receiptArguments } from '../../commands/queue/schedule/receipts.js'
 import { parseOne } from '../../resp/request-parser.js'
 import { Request } from '../../resp/request.js'
 import type { ByteReader } from '../../storage/pages/byte-reader.js'
+import { deliveryOf, policyOf } from '../../types/queue/accessors.js'
 import { wordsOf } from '../../types/queue/delivery/entry-fields.js'
 import { PAUSED_FOR, PAUSED_UNTIL } from '../../types/queue/delivery/group-delivery.js'
 import type { GroupDelivery } from '../../types/queue/delivery/group-delivery.js'
@@ -56,7 +57,7 @@ type Arguments = readonly (Buffer | string | number)[]
 
 /** The order is that of loading: no timer has work before the state that it acts on is complete. */
 export function writePolicies(file: StreamFileWriter, stream: StreamValue, onSection: () => void): void {
-  const { policy } = stream
+  const policy = policyOf(stream)
   if (policy === undefined) return
   const write = (kind: SectionKind, commands: Iterable<Arguments>): void => {
     for (const batch of batches(encoded(commands), { bytes: SECTION_BYTES, bytesOf })) {
@@ -69,7 +70,7 @@ export function writePolicies(file: StreamFileWriter, stream: StreamValue, onSec
   }
   const lists = new PendingLists(stream)
   for (const group of stream.groupsToCopy()) {
-    if (group.delivery !== undefined) write(SECTION.policyState, groupState(group, group.delivery, lists))
+    if (deliveryOf(group) !== undefined) write(SECTION.policyState, groupState(group, deliveryOf(group)!, lists))
   }
   write(
     SECTION.policyState,
@@ -189,7 +190,8 @@ function* groupState(group: StreamGroup, delivery: GroupDelivery, lists: Pending
 }
 
 function* groupOptions(stream: StreamValue): Generator<Arguments> {
-  for (const { name, delivery } of stream.groupsToCopy()) {
+  for (const group of stream.groupsToCopy()) {
+    const [{ name }, delivery] = [group, deliveryOf(group)]
     if (delivery?.hasPolicy !== true) continue
     const options = Object.entries(optionsOf(delivery.policy)).filter(([, value]) => value !== null)
     // A prefix group may have a policy without options.

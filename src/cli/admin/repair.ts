@@ -28,6 +28,7 @@ import { getU48, Table } from '../../storage/row.js'
 import { decodeDirectoryRow, encodeDirectoryKey, encodeDirectoryValue } from '../../keyspace/directory-row.js'
 import { PACKED } from '../../keyspace/key-entry.js'
 import type { KeyValue } from '../../types/key-value.js'
+import { policyOf } from '../../types/queue/accessors.js'
 import { Stream, streamType } from '../../types/stream/stream.js'
 import { rebuildJobIndexes } from '../../types/queue/jobs/job-repair.js'
 import { TimerIndex } from '../../types/queue/policy/timer-index.js'
@@ -172,7 +173,8 @@ class Repair {
   #reindexJobs(directoryKey: Buffer): void {
     const rows = this.#rows
     const { name, typeCode, objectId } = decodeDirectoryRow(directoryKey, rows.read(Table.Directory, directoryKey)!)
-    const policy = typeCode === streamType.code && objectId !== PACKED ? Stream.load(rows, objectId).policy : undefined
+    const policy =
+      typeCode === streamType.code && objectId !== PACKED ? policyOf(Stream.load(rows, objectId)) : undefined
     if (policy?.jobs === undefined) return
     rebuildJobIndexes(policy, () => rows.flushIfLarge())
     this.#done.push(`key ${quoted(name)}: the indexes of its job records were rebuilt`)
@@ -217,7 +219,8 @@ class Repair {
 
 /** A stream is something while it is empty, unless it never had anything: so is one that the quarantine made. */
 function isNothing(value: KeyValue): boolean {
-  if (value instanceof Stream) return value.entriesAdded === 0 && value.groupCount === 0 && value.policy === undefined
+  if (value instanceof Stream)
+    return value.entriesAdded === 0 && value.groupCount === 0 && policyOf(value) === undefined
   return (value as { count?: number }).count === 0
 }
 

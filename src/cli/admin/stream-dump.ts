@@ -16,6 +16,7 @@ import { placesIn, syncPath } from '../../storage/data-directory.js'
 import { Environment } from '../../storage/lmdb/environment.js'
 import { recoverJournal } from '../../storage/wal/recovery.js'
 import type { Effect } from '../../storage/wal/journal-record.js'
+import { policyOf } from '../../types/queue/accessors.js'
 import { bytesOfRun } from '../../types/stream/entries/entry-run.js'
 import type { EncodedEntries } from '../../types/stream/entries/entry-run.js'
 import { PendingLists } from '../../types/stream/groups/pending-lists.js'
@@ -111,7 +112,7 @@ export function dumpStream(
   if (key.quarantined) throw new UsageError(`The key ${quoted(name)} is quarantined: repair the folder first.`)
   if (key.type !== 'stream') throw new UsageError(`The key ${quoted(name)} is not a stream.`)
   const stream = key.load() as StreamValue
-  const file = new StreamFileWriter(path, stream.policy !== undefined)
+  const file = new StreamFileWriter(path, policyOf(stream) !== undefined)
   try {
     const { lastId, maxDeletedId, entriesAdded, length, groupCount } = stream
     const ids = [formatId(lastId), formatId(maxDeletedId)]
@@ -155,7 +156,7 @@ function writeParts(dump: Dump, stream: StreamValue, progress: Progress): { entr
   const written = { entries: 0, pending: 0 }
   /** The place of each consumer's section in its group, by the consumer's number. */
   const indexes = new Map<number, number>()
-  for (const part of partsOf(stream, { withoutPolicies: true })) {
+  for (const part of partsOf(stream)) {
     if (part.kind === 'entries') written.entries = writeEntries(dump, part.entries.runs(), progress)
     else if (part.kind === 'group') {
       const { name, lastDeliveredId, position, entriesRead, consumerCount } = part.state

@@ -5,6 +5,7 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import { hashSlot, SLOT_COUNT } from '../../base/hash-slot.js'
 import { endpointOf, portFor } from '../../commands/cluster/endpoints.js'
 import { scopeChanged } from '../../commands/queue/prefix/adoption-pass.js'
+import { queuesOf } from '../../commands/queue/queues-of.js'
 import type { RoutedSession, Routing } from '../../commands/table/cluster.js'
 import { ScriptFlag } from '../../commands/table/scripts.js'
 import type { Session } from '../../commands/table/session.js'
@@ -100,7 +101,7 @@ export class Router implements Routing {
   /** Has prefix groups look again at the streams that they passed over because of their slots. */
   rescope(): void {
     const { executor } = this.#parts
-    if (executor.keyspace.prefixes.spaces.size === 0 && !executor.held) return
+    if (queuesOf(executor.keyspace).prefixes.spaces.size === 0 && !executor.held) return
     // Not at once: the node may be changing its role, during which no reply may show data.
     setImmediate(() => {
       const { runner } = executor

@@ -10,6 +10,7 @@ import { printable } from '../../base/printable.js'
 import { mayAdopt } from '../../commands/queue/prefix/adoption-pass.js'
 import { LOAD_COMMAND } from '../../commands/queue/prefix/prefix-effects.js'
 import { ADOPTED_AT_ONCE } from '../../commands/queue/prefix/retuning.js'
+import { queuesOf } from '../../commands/queue/queues-of.js'
 import type { SharedPrefixes } from '../../commands/table/cluster.js'
 import { NO_TRANSPORT } from '../../exec/clients/no-transport.js'
 import { ClientSession } from '../../exec/clients/session.js'
@@ -123,13 +124,13 @@ export class SharedCatalog implements SharedPrefixes {
   async adopted(signal: AbortSignal): Promise<void> {
     const { executor } = this.#parts
     for (; ; await sleep(POLL_MS, undefined, { signal })) {
-      const space = executor.keyspace.prefixes.spaces.get(0)
+      const space = queuesOf(executor.keyspace).prefixes.spaces.get(0)
       if (space === undefined || !mayAdopt(executor.server, space)) return
     }
   }
 
   get #local(): Catalog {
-    return this.#parts.executor.keyspace.prefixes.spaces.get(0)?.catalog ?? EMPTY_CATALOG
+    return queuesOf(this.#parts.executor.keyspace).prefixes.spaces.get(0)?.catalog ?? EMPTY_CATALOG
   }
 
   get #isSettled(): boolean {

@@ -17,6 +17,7 @@ import { HashValue } from '../../types/hash/hash-value.js'
 import type { Content } from '../../types/hashed/fields.js'
 import type { KeyValue } from '../../types/key-value.js'
 import { ListValue } from '../../types/list/list-value.js'
+import { hasOwnPolicy, isMember } from '../../types/queue/accessors.js'
 import { SetValue } from '../../types/set/set-value.js'
 import { PrefixRegistry } from '../../types/queue/prefix/prefix-registry.js'
 import { PackedStream } from '../../types/stream/stream-api.js'
@@ -72,8 +73,8 @@ function* exportAnyStream(rows: Rows, key: string, stream: StreamValue): Generat
   // One that is not adopted yet is adopted by a later effect, or by the target once it owns the slot.
   const isAdopted = space !== undefined && !space.awaitsPass(key) && !space.unadopted.has(key)
   // The number of a shared policy is local to a server, as are chunks, so a record with either is sent in parts.
-  const isPlainRecord = stream instanceof PackedStream && !stream.hasOwnPolicy && !stream.hasChunks
-  if (isPlainRecord && isAdopted && stream.isMember) {
+  const isPlainRecord = stream instanceof PackedStream && !hasOwnPolicy(stream) && !stream.hasChunks
+  if (isPlainRecord && isAdopted && isMember(stream)) {
     return yield [IMPORT_COMMAND, key, 'RECORD', stream.record.slice(0, stream.record.length)]
   }
   yield* exportStream(key, stream)

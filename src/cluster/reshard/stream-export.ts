@@ -2,11 +2,13 @@
 
 import { formatId } from '../../base/stream-id.js'
 import { IMPORT_COMMAND } from '../../commands/queue/import.js'
+import { policyOf, policyRecordOf } from '../../types/queue/accessors.js'
+import type { PolicyRecord } from '../../types/queue/policy/policy-record.js'
 import { bytesOfRun } from '../../types/stream/entries/entry-run.js'
 import type { ItemTree } from '../../types/queue/policy/item-tree.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import { partsOf } from '../../types/stream/stream-parts.js'
-import type { PolicyPart, StoredPart } from '../../types/stream/stream-parts.js'
+import type { StoredPart } from '../../types/stream/stream-parts.js'
 import { batched } from './effect-batches.js'
 import type { Effect } from './effect-batches.js'
 
@@ -23,7 +25,8 @@ function* encode(part: StoredPart): Generator<Effect> {
       return
     case 'counters': {
       const { lastId, entriesAdded, maxDeletedId } = part.state
-      return yield ['COUNTERS', formatId(lastId), entriesAdded, formatId(maxDeletedId)]
+      yield ['COUNTERS', formatId(lastId), entriesAdded, formatId(maxDeletedId)]
+      return yield* encodePolicy(policyOf(part.state), [])
     }
     case 'group': {
       const { name, lastDeliveredId, entriesRead = '', counters } = part.state
@@ -36,9 +39,7 @@ function* encode(part: StoredPart): Generator<Effect> {
     }
     case 'pending':
       for (const records of part.records) yield ['PENDING', part.group, records]
-      return
-    case 'policy':
-      return yield* encodePolicy(part)
+      return yield* encodePolicy(policyRecordOf(part.source), ['GROUP', part.group])
     case 'dropped':
       return yield ['DROPPED', formatId(part.first), formatId(part.last)]
     case 'idempotence': {
@@ -52,8 +53,8 @@ function* encode(part: StoredPart): Generator<Effect> {
   }
 }
 
-function* encodePolicy({ group, policy }: PolicyPart): Generator<Effect> {
-  const selector = group === undefined ? [] : ['GROUP', group]
+function* encodePolicy(policy: PolicyRecord | undefined, selector: readonly string[]): Generator<Effect> {
+  if (policy === undefined) return
   yield ['POLICY', ...selector, policy.encodePortable()]
   for (const [number, tree] of policy.trees.entries()) yield* batched(['ITEMS', ...selector, number], itemsOf(tree))
 }

@@ -2,6 +2,7 @@
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { Database } from '../../keyspace/keyspace.js'
+import { queuesOf } from '../queue/queues-of.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { DATABASE_OUT_OF_RANGE } from './keys-move.js'
@@ -24,7 +25,7 @@ function flush(ctx: CommandContext, databases: Iterable<Database>): void {
     removed += count
     ctx.signalAllModified(db)
   }
-  if (removed > 0) ctx.keyspace.dropPackedTimers()
+  if (removed > 0) queuesOf(ctx.keyspace).dropPackedTimers()
   ctx.flushed()
   // Of empty databases too, as in Redis: who follows may have more than we know of.
   ctx.changed(Math.max(removed, 1))

@@ -2,10 +2,12 @@
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { Database, KeyEntry } from '../../keyspace/keyspace.js'
+import { deliveryOf, policyOf } from '../../types/queue/accessors.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import { letterTargetOf } from '../../types/queue/prefix/resolve.js'
 import { requireKeyAccess } from '../acl/implied-access.js'
 import { noteRenamedQueue } from '../queue/jobs/renamed-queues.js'
+import { queuesOf } from '../queue/queues-of.js'
 import type { Args } from '../table/args.js'
 import { notifyOverwrite } from '../shared/overwrite-events.js'
 import type { CommandContext } from '../table/context.js'
@@ -141,9 +143,9 @@ const move = defineCommand({
 
 /** The owner of a copy can write through its groups to their dead-letter streams. @throws ReplyError */
 function requireDeadLetterAccess(ctx: CommandContext, name: string, stream: StreamValue): void {
-  if (stream.policy === undefined) return
+  if (policyOf(stream) === undefined) return
   for (const group of stream.groups()) {
-    const key = letterTargetOf(ctx.db, name, group.delivery?.policy)
+    const key = letterTargetOf(queuesOf(ctx.db), name, deliveryOf(group)?.policy)
     if (key !== undefined) requireKeyAccess(ctx, 'COPY', key, 'W')
   }
 }

@@ -11,9 +11,11 @@ import { ReplyError } from '../../base/errors.js'
 import { compareIds, ID_MIN } from '../../base/stream-id.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import type { HashValue } from '../../types/hash/hash-value.js'
+import { policyOf } from '../../types/queue/accessors.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import { createHash, hashAt, hashToWrite, listpackLimits } from '../hash/hash-store.js'
-import { noteRemoval, streamAt, streamToWrite } from '../stream/arguments.js'
+import { queuesOf } from '../queue/queues-of.js'
+import { noteRemoval, streamAt, streamToWrite } from '../stream/lookup.js'
 import type { CommandContext } from '../table/context.js'
 import { eventId, NO_OFFSET } from './mailbox-arguments.js'
 import type { Place } from './mailbox-arguments.js'
@@ -76,7 +78,7 @@ export class Mailbox {
     const state = new MailboxState(hash, epoch)
     const stream = streamToWrite(ctx, streamKey)
     // Retention would delete events, and the other policies cannot follow a replaced group.
-    if (!ctx.replaying && (stream?.policy !== undefined || ctx.db.prefixes?.covers(streamKey) === true)) {
+    if (!ctx.replaying && (policyOf(stream) !== undefined || queuesOf(ctx.db).prefixes?.covers(streamKey) === true)) {
       throw new ReplyError(HAS_POLICY)
     }
     const mailbox = new Mailbox(ctx, place, aheadS, state, stream)

@@ -6,6 +6,7 @@ import { compareIds, parseId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { parseOne } from '../../resp/request-parser.js'
 import { Request } from '../../resp/request.js'
+import { hasOwnPolicy, isMember, setMembership } from '../../types/queue/accessors.js'
 import type { Count } from '../../types/stream/count.js'
 import type { EncodedEntries } from '../../types/stream/entries/entry-run.js'
 import { PEL_RECORD_BYTES, RELEASED } from '../../types/stream/pel/pel-record.js'
@@ -15,13 +16,15 @@ import { NO_PROFILE, uncounted } from '../../types/queue/prefix/membership.js'
 import { DIGEST_BYTES } from '../../types/stream/producer.js'
 import { addPart } from '../../types/stream/stream-builder.js'
 import { packedStreamOf, Stream } from '../../types/stream/stream.js'
+import { nodeLimits, pagedGroup } from '../stream/lookup.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { applyProfile } from './prefix/adoption.js'
-import { pagedGroup, nodeLimits, takeId } from '../stream/arguments.js'
+import { takeId, takeInRange } from '../stream/arguments.js'
 import { streamNeeded } from '../stream/write/idempotence.js'
-import { ensureGroupPolicy, ensureStreamPolicy, takeInRange } from './policy/policies.js'
+import { ensureGroupPolicy, ensureStreamPolicy } from './policy/policies.js'
+import { queuesOf } from './queues-of.js'
 
 export const IMPORT_COMMAND = 'XIMPORT'
 
@@ -72,9 +75,9 @@ const PARTS: Readonly<Record<string, Part>> = {
   /** A whole packed stream that has the settings of its prefixes, which are the same here. */
   RECORD(ctx, key, a) {
     const stream = packedStreamOf(ctx.keyspace.rows, a.bytes())
-    check(stream.isMember && !stream.hasOwnPolicy)
+    check(isMember(stream) && !hasOwnPolicy(stream))
     // Profile numbers and tickets are the source's own.
-    stream.setMembership(uncounted(ctx.db.prefixes?.profileOf(key)?.number ?? NO_PROFILE))
+    setMembership(stream, uncounted(queuesOf(ctx.db).prefixes?.profileOf(key)?.number ?? NO_PROFILE))
     applyProfile(ctx, ctx.db, ctx.db.put(key, stream.detached()), [])
   },
 

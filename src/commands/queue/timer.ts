@@ -1,5 +1,6 @@
 // Finds the policy whose timer is due, and runs its background work.
 
+import { isMember, policyOf, policyRecordOf } from '../../types/queue/accessors.js'
 import type { Timer } from '../../types/queue/policy/timer-index.js'
 import type { Stream, StreamValue } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
@@ -11,6 +12,7 @@ import { adoptStream } from './prefix/adoption.js'
 import { runPackedTimer } from './prefix/packed-timer.js'
 import { deleteIfIdle, noteIfIdle } from './policy/idle.js'
 import { runRetention } from './policy/retention.js'
+import { queuesOf } from './queues-of.js'
 import { addDueEntries } from './schedule/due.js'
 import { forgetReceipts } from './schedule/receipts.js'
 
@@ -23,29 +25,29 @@ const WAIT_MS = 250
  */
 export function runTimer(ctx: CommandContext, key: string, timer: Timer): number | undefined {
   // Options that a prefix no longer has must not trim or drop anything.
-  if (!ctx.db.mayChange(key) || (ctx.db.prefixes?.mayBeOutdated(key) === true && !adoptStream(ctx, key))) {
+  if (!ctx.db.mayChange(key) || (queuesOf(ctx.db).prefixes?.mayBeOutdated(key) === true && !adoptStream(ctx, key))) {
     if (ctx.db.info(key)?.objectId !== timer.streamId) return undefined
-    ctx.keyspace.timers.move(timer, timer.dueMs, ctx.nowMs + WAIT_MS)
+    queuesOf(ctx.keyspace).timers.move(timer, timer.dueMs, ctx.nowMs + WAIT_MS)
     return ctx.nowMs + WAIT_MS
   }
   const entry = ctx.db.peek(key)
   if (entry?.objectId !== timer.streamId) return undefined
   const needsRetiming = ctx.server.timers!.steps.isPending
   if (timer.streamId === 0) {
-    if (needsRetiming && entry.type === 'stream' && (entry.value as StreamValue).isMember) {
+    if (needsRetiming && entry.type === 'stream' && isMember(entry.value as StreamValue)) {
       ctx.noteMember(key)
       retimeAll(ctx, key, entry.value as StreamValue)
     }
     return runPackedTimer(ctx, entry, timer)
   }
   const stream = entry.value as Stream
-  if (stream.isMember) ctx.noteMember(key)
+  if (isMember(stream)) ctx.noteMember(key)
   if (timer.groupId !== 0) {
     const group = stream.group(timer.groupName)
-    if (group?.object.id !== timer.groupId || group.policy === undefined) return undefined
-    return group.policy.fire(timer.dueMs, ctx.nowMs, () => runGroupTimer(ctx, key, stream, group))
+    if (group?.object.id !== timer.groupId || policyRecordOf(group) === undefined) return undefined
+    return policyRecordOf(group)!.fire(timer.dueMs, ctx.nowMs, () => runGroupTimer(ctx, key, stream, group))
   }
-  const { policy } = stream
+  const policy = policyOf(stream)
   if (policy === undefined) return undefined
   if (needsRetiming && !retimeStream(ctx, key, stream)) return policy.fire(timer.dueMs, ctx.nowMs, () => ctx.nowMs)
   if (deleteIfIdle(ctx, key, stream)) return undefined

@@ -2,6 +2,7 @@
 
 import { COUNTERS } from '../queue/delivery/policy-outcome.js'
 import { STREAM_COUNTERS } from '../queue/policy/policies.js'
+import { queuesOf } from '../queue/queues-of.js'
 import type { Server } from '../table/server.js'
 
 const NAMES = ['timer-runs', 'timer-errors', 'backlog-refusals', ...STREAM_COUNTERS, ...COUNTERS]
@@ -11,9 +12,9 @@ const ZEROS = Object.fromEntries(FIELDS.map(field => [field, 0]))
 const NO_COUNTS: Readonly<Record<string, number>> = { ...ZEROS }
 
 export function deliveryFields({ keyspace, timers, clock }: Server): Record<string, number>[] {
-  const index = keyspace.timers
+  const index = queuesOf(keyspace).timers
   const fields = {
-    delivery_streams: index.streamCount + keyspace.prefixes.ownPolicies.streamCount,
+    delivery_streams: index.streamCount + queuesOf(keyspace).prefixes.ownPolicies.streamCount,
     delivery_timers: index.timerCount,
     delivery_timer_lag_ms:
       timers?.mayRun === true && index.soonestMs > 0 ? Math.max(clock.nowMs() - index.soonestMs, 0) : 0,

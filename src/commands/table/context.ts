@@ -54,9 +54,9 @@ export interface CommandContext {
    */
   reserveOutput(bytes: number): void
   /** Journals the request now, if changed() called for that, so that further effects can follow it. */
-  journalRequest?(): void
+  journalRequest(): void
   /** Holds the reply until the journal is synced, for a command that confirms what an earlier one wrote. */
-  syncBeforeReply?(): void
+  syncBeforeReply(): void
 
   /**
    * Journals a change that the command did not ask for, in the selected or the given database. It leaves the request to
@@ -68,7 +68,7 @@ export interface CommandContext {
   /** The command may change this stream, which is under a prefix: its place in the ready set is settled afterwards. */
   noteMember(key: string): void
   /** Settles the noted streams now, for a command that is done with them and goes on to other streams. */
-  settlePrefixes?(): void
+  settlePrefixes(): void
 
   /** The key's value changed, appeared or went: wakes WATCH and the blocked. `db` defaults to the selected one. */
   signalModified(key: string, db?: Database): void
@@ -80,8 +80,8 @@ export interface CommandContext {
   /** The value is what it was, but somebody who waits for `key` may find what it waits for: wakes the blocked only. */
   wake(key: string, db?: Database): void
   /** The commands that are blocked on a key of the selected database. */
-  waitsOn?(key: string): Iterable<Wait>
-  firstWaitOn?(key: string): Wait | undefined
+  waitsOn(key: string): Iterable<Wait>
+  firstWaitOn(key: string): Wait | undefined
   /** Databases were emptied, or would have been: clients that cache keys forget them all. */
   flushed(): void
   /**

@@ -82,6 +82,8 @@ export interface CommandMetadata {
   /** As in Redis: the name counts; negative means at least. */
   readonly arity: number
   readonly flags: number
+  /** Disk space that the command reserves for later writes, beside what its request takes. */
+  readonly laterBytes?: number
   /**
    * ACL categories without '@' beyond those that the flags imply (read, write, fast, slow, …): 'stream', 'keyspace' …
    */

@@ -1,6 +1,7 @@
 // Refills an emptied timer index by visiting every stream. Streams that move meanwhile register themselves.
 
 import { unlessCorrupt } from '../../base/errors.js'
+import { queuesOf } from '../../commands/queue/queues-of.js'
 import type { Database, Keyspace } from '../../keyspace/keyspace.js'
 import { reindexTimer } from '../../types/queue/prefix/counting.js'
 import type { Stream, StreamValue } from '../../types/stream/stream-api.js'
@@ -12,7 +13,7 @@ export function* rebuildTimerIndex(
   keyspace: Keyspace,
   databaseOf: (generation: number) => Database | undefined,
 ): Generator<void, void, undefined> {
-  const { timers } = keyspace
+  const { timers } = queuesOf(keyspace)
   const { resets } = timers
   const generations = [...keyspace.allDatabases()].filter(db => db.size > 0).map(db => db.generationNumber)
   for (const generation of generations) {
@@ -23,9 +24,9 @@ export function* rebuildTimerIndex(
       const found = db.scanner.scanAll(cursor, KEYS_PER_STEP)
       for (const { name, isPacked } of found.entries.filter(key => key.type === 'stream')) {
         unlessCorrupt(() => {
-          if (!isPacked) db.indexStream(name, db.findEvenExpired(name)!.value as Stream)
-          else if (db.hasOwnPolicies || db.prefixes?.covers(name) === true) {
-            reindexTimer(db, name, db.findEvenExpired(name)!.value as StreamValue)
+          if (!isPacked) queuesOf(db).indexStream(name, db.findEvenExpired(name)!.value as Stream)
+          else if (queuesOf(db).isTracked({ name, isPacked })) {
+            reindexTimer(queuesOf(db), name, db.findEvenExpired(name)!.value as StreamValue)
           }
         }, undefined)
       }

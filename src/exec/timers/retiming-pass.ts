@@ -3,6 +3,7 @@
 
 import { ReplyError, unlessCorrupt } from '../../base/errors.js'
 import { visitKey, visitPrefixes } from '../../commands/queue/clock/retiming-visits.js'
+import { queuesOf } from '../../commands/queue/queues-of.js'
 import type { CommandContext } from '../../commands/table/context.js'
 import type { Database, Keyspace } from '../../keyspace/keyspace.js'
 import { SKEW_MS } from '../../types/queue/policy/clock-steps.js'
@@ -42,7 +43,7 @@ export class RetimingPass {
   /** Decides whether a pass is needed. A pass after a backward step also ends once the clock has caught up. */
   check(nowMs: number): void {
     const steps = this.#steps
-    const isBehind = nowMs + SKEW_MS < Math.max(this.#keyspace.timers.latestMs, steps.highestMs)
+    const isBehind = nowMs + SKEW_MS < Math.max(queuesOf(this.#keyspace).timers.latestMs, steps.highestMs)
     if (steps.count !== this.#began.count || (isBehind && !steps.isBehind)) this.#pass = this.#restedAtMs = undefined
     steps.isBehind = isBehind
     if (steps.isPending || this.#pass === undefined) return
@@ -55,7 +56,7 @@ export class RetimingPass {
   }
 
   step(nowMs: number): void {
-    const [steps, { timers }] = [this.#steps, this.#keyspace]
+    const [steps, { timers }] = [this.#steps, queuesOf(this.#keyspace)]
     if (this.#pass === undefined) {
       this.#began = { count: steps.count, latestMs: timers.latestMs }
       steps.cursors.clear()
@@ -76,7 +77,7 @@ export class RetimingPass {
   *#visitAll(): Steps {
     const steps = this.#steps
     const databases = (): Database[] => [...this.#keyspace.allDatabases()]
-    const defined = (): Database[] => databases().filter(db => db.prefixes !== undefined)
+    const defined = (): Database[] => databases().filter(db => queuesOf(db).prefixes !== undefined)
     while (!defined().every(db => this.#attempt(db, visitPrefixes))) yield true
     steps.hasPrefixesChecked = true
     if (steps.isBehind) yield* this.#visitUrgent()
@@ -90,7 +91,7 @@ export class RetimingPass {
   }
 
   *#visitUrgent(): Steps {
-    const { timers } = this.#keyspace
+    const { timers } = queuesOf(this.#keyspace)
     const next = timers.due(Infinity, URGENT_MAX, Math.max(timers.latestMs - SKEW_MS, 1)).timers
     for (const timer of next) {
       const location = timers.locationOf(timer)
@@ -103,8 +104,8 @@ export class RetimingPass {
     do {
       const db = this.#host.databaseOf(generation)
       if (db === undefined) return
-      const mayBePacked = (name: string): boolean => db.hasOwnPolicies || db.prefixes?.covers(name) === true
-      if (this.#keyspace.timers.streamCount === 0 && !db.hasOwnPolicies && db.prefixes === undefined) return
+      const mayBePacked = (name: string): boolean => queuesOf(db).isTracked({ name, isPacked: true })
+      if (queuesOf(this.#keyspace).timers.streamCount === 0 && !queuesOf(db).mayTrack) return
       const found = db.scanner.scanAll(cursor, KEYS_PER_STEP)
       const keys = found.entries.filter(
         ({ name, type, isPacked }) => type === 'stream' && (!isPacked || mayBePacked(name)),

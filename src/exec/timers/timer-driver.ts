@@ -9,6 +9,7 @@ import { Task } from '../../base/task.js'
 import type { IsOver, SliceLimits } from '../../base/task.js'
 import { adoptSome, mayAdopt } from '../../commands/queue/prefix/adoption-pass.js'
 import { recheckSome } from '../../commands/queue/prefix/retuning.js'
+import { queuesOf } from '../../commands/queue/queues-of.js'
 import { runTimer } from '../../commands/queue/timer.js'
 import type { CommandContext } from '../../commands/table/context.js'
 import type { PolicyTimers } from '../../commands/table/server.js'
@@ -105,7 +106,7 @@ export class TimerDriver implements PolicyTimers {
     this.#observe()
     const hasData = [...keyspace.allDatabases()].some(db => db.size > 0)
     this.workerTime.begin(this.#host.executor.runner.clock.nowMs, hasData)
-    this.#wakeAt(this.#steps.isPending ? 0 : keyspace.timers.soonestMs)
+    this.#wakeAt(this.#steps.isPending ? 0 : queuesOf(keyspace).timers.soonestMs)
   }
 
   stop(): void {
@@ -180,7 +181,7 @@ export class TimerDriver implements PolicyTimers {
     })
     this.#forgetRuns()
     this.#databases.clear()
-    keyspace.timers.onSooner = () => this.#wakeAt(keyspace.timers.soonestMs)
+    queuesOf(keyspace).timers.onSooner = () => this.#wakeAt(queuesOf(keyspace).timers.soonestMs)
     return keyspace
   }
 
@@ -218,7 +219,7 @@ export class TimerDriver implements PolicyTimers {
     const { clock } = this.#host
     const keyspace = this.#follow()
     this.#wakeMs = -Infinity
-    let nextMs = this.#hasScan(keyspace) ? 0 : keyspace.timers.soonestMs
+    let nextMs = this.#hasScan(keyspace) ? 0 : queuesOf(keyspace).timers.soonestMs
     if (this.manual || !this.mayRun) {
       this.#forgetRuns()
       nextMs = Infinity
@@ -259,7 +260,7 @@ export class TimerDriver implements PolicyTimers {
   /** Whether a pass over the keys has work. */
   #hasScan(keyspace: Keyspace): boolean {
     if (this.#retiming!.hasWork(this.#host.executor.runner.clock.nowMs)) return true
-    return keyspace.timers.incomplete || this.#adopting(keyspace) !== undefined
+    return queuesOf(keyspace).timers.incomplete || this.#adopting(keyspace) !== undefined
   }
 
   #retime(keyspace: Keyspace, db: Database, work: (ctx: CommandContext) => void): void {
@@ -278,7 +279,7 @@ export class TimerDriver implements PolicyTimers {
   /** Databases take turns, since the definitions of one may never stop changing. */
   #adopting(keyspace: Keyspace): Database | undefined {
     const indexes: number[] = []
-    for (const [index, space] of keyspace.prefixes.spaces) {
+    for (const [index, space] of queuesOf(keyspace).prefixes.spaces) {
       const hasWork = space.unchecked.length > 0 || mayAdopt(this.#host.executor.server, space)
       if (hasWork && keyspace.hasDatabase(index)) indexes.push(index)
     }
@@ -290,7 +291,7 @@ export class TimerDriver implements PolicyTimers {
     this.#bind(keyspace, db)
     this.#adoptionSteps++
     try {
-      if (mayAdopt(context.server, db.prefixes!)) adoptSome(context, ADOPTED_PER_STEP)
+      if (mayAdopt(context.server, queuesOf(db).prefixes!)) adoptSome(context, ADOPTED_PER_STEP)
       recheckSome(context, ADOPTED_PER_STEP)
     } catch (error) {
       context.abandonRecord()
@@ -302,7 +303,7 @@ export class TimerDriver implements PolicyTimers {
   #refill(keyspace: Keyspace): number {
     const { runner } = this.#host.executor
     this.#host.enforceBudget()
-    if (keyspace.timers.incomplete) runner.background(() => this.#rebuildSome(keyspace))
+    if (queuesOf(keyspace).timers.incomplete) runner.background(() => this.#rebuildSome(keyspace))
     for (let i = 0; i < RETIMED_PER_STEP && this.#retiming!.hasWork(runner.clock.nowMs); i++) {
       this.#retiming!.step(runner.clock.nowMs)
     }
@@ -315,8 +316,9 @@ export class TimerDriver implements PolicyTimers {
     // The end of a fetch wakes the driver.
     if (this.#cold.size + BATCH > COLD_RUNS_MAX) return busy.nextMs
     const max = BATCH + this.#cold.size
-    const { timers, nextMs } = keyspace.timers.due(nowMs, max)
-    if (nextMs < nowMs - RECENT_MS) this.#enqueue(keyspace.timers.due(nowMs, max, nowMs - RECENT_MS).timers, BATCH / 2)
+    const { timers, nextMs } = queuesOf(keyspace).timers.due(nowMs, max)
+    if (nextMs < nowMs - RECENT_MS)
+      this.#enqueue(queuesOf(keyspace).timers.due(nowMs, max, nowMs - RECENT_MS).timers, BATCH / 2)
     this.#enqueue(timers, BATCH)
     return nextMs
   }
@@ -350,13 +352,13 @@ export class TimerDriver implements PolicyTimers {
     const cold = this.#cold.get(name)
     let found: { db: Database; key: string } | undefined
     assert(!context.recordIsOpen, 'each run of a timer is a journal record of its own')
-    keyspace.timers.noteTime(context.nowMs)
+    queuesOf(keyspace).timers.noteTime(context.nowMs)
     if (mayFetch && cold?.retry.mayMiss !== false) attempt.arm(cold?.retry)
     try {
       found = this.#locate(keyspace, timer)
       if (found !== undefined) this.#bind(keyspace, found.db)
       const nextMs = found && runTimer(context, found.key, timer)
-      if (nextMs === undefined) keyspace.timers.move(timer, timer.dueMs, Infinity)
+      if (nextMs === undefined) queuesOf(keyspace).timers.move(timer, timer.dueMs, Infinity)
       else this.#busy.ran(timer, nextMs, context.nowMs)
       this.count('timer-runs', 1)
     } catch (error) {
@@ -368,7 +370,7 @@ export class TimerDriver implements PolicyTimers {
         return failures.stop(error, 'a stream timer')
       }
       this.count('timer-errors', 1)
-      keyspace.timers.move(timer, timer.dueMs, context.nowMs + RETRY_MS)
+      queuesOf(keyspace).timers.move(timer, timer.dueMs, context.nowMs + RETRY_MS)
     } finally {
       misses.disarm()
     }
@@ -408,7 +410,7 @@ export class TimerDriver implements PolicyTimers {
   }
 
   #locate(keyspace: Keyspace, timer: Timer): { db: Database; key: string } | undefined {
-    const location = keyspace.timers.locationOf(timer)
+    const location = queuesOf(keyspace).timers.locationOf(timer)
     const db = location && this.#databaseOf(keyspace, location.generation)
     return location && db && { db, key: location.key }
   }

@@ -1,8 +1,9 @@
 // The routes that page through entries: stored, scheduled and pending.
 
 import { formatId, ID_MAX, previousId } from '../../base/stream-id.js'
+import { deliveryOf, jobsOfGroup, policyOf } from '../../types/queue/accessors.js'
 import { entryLocation } from '../../types/queue/jobs/job-record.js'
-import { attemptStartMs, jobsOfGroup } from '../../types/queue/jobs/job-status.js'
+import { attemptStartMs } from '../../types/queue/jobs/job-status.js'
 import type { Pending } from '../../types/stream/pel/pending.js'
 import type { Item } from '../../types/queue/policy/item-tree.js'
 import { findNamed } from '../../types/queue/policy/named-schedules.js'
@@ -28,7 +29,7 @@ function scheduledEntryOf(stream: StreamValue, item: Item): ScheduledEntry {
     everyMs: rule?.everyMs ?? null,
     cron: rule?.cron === undefined ? null : toName(rule.cron),
     timeZone: rule?.zone === undefined ? null : toName(rule.zone),
-    ...new FieldReader(scheduledFields(stream.policy!, item), 0).rest(IN_LIST),
+    ...new FieldReader(scheduledFields(policyOf(stream)!, item), 0).rest(IN_LIST),
   }
 }
 
@@ -38,7 +39,7 @@ function attemptDetails(
   row: Pending,
   nowMs: number,
 ): Pick<PendingEntry, 'runningMs' | 'dueAtMs' | 'error' | 'job'> {
-  const scheduler = group.delivery?.scheduler
+  const scheduler = deliveryOf(group)?.scheduler
   const hold = scheduler?.holdOf(row.id)
   const job = jobsOfGroup(stream, group)?.openAt(entryLocation(row.id))
   const error =
@@ -83,7 +84,7 @@ export const entryHandlers = {
     return readStream(ctx, input.db, key, stream =>
       paginate(input, cursor => {
         const from = cursor === undefined ? undefined : keyAfter(keyOfToken(cursor) ?? invalid(cursor))
-        const [found] = stream.policy?.schedule.from(from) ?? []
+        const [found] = policyOf(stream)?.schedule.from(from) ?? []
         if (found === undefined) return undefined
         return { cursor: tokenOf(found.key), readBytes: scheduledBytes(found), item: scheduledEntryOf(stream, found) }
       }),
@@ -96,7 +97,7 @@ export const entryHandlers = {
     ctx.client.require(input.db, ['XSCHEDULED', key])
     return readStream(ctx, input.db, key, stream =>
       paginate(input, cursor => {
-        const { policy } = stream
+        const policy = policyOf(stream)
         const from = cursor === undefined ? bytesOf(input.from ?? '') : keyAfter(bytesOf(cursor))
         const [next] = policy?.scheduleNames.from(from) ?? []
         if (next === undefined) return undefined

@@ -2,9 +2,11 @@
 
 import { CorruptionError } from '../../base/errors.js'
 import { formatId } from '../../base/stream-id.js'
+import { queuesOf } from '../../commands/queue/queues-of.js'
+import { jobsOf, policyOf } from '../../types/queue/accessors.js'
 import { entryIdOf, isJobIdLength } from '../../types/queue/jobs/job-record.js'
 import type { JobRecord } from '../../types/queue/jobs/job-record.js'
-import { entryOfJob, findJob, jobsOf, jobStatusOf, scheduledItemOf } from '../../types/queue/jobs/job-status.js'
+import { entryOfJob, findJob, jobStatusOf, scheduledItemOf } from '../../types/queue/jobs/job-status.js'
 import type { JobStatus } from '../../types/queue/jobs/job-status.js'
 import { scheduledFields } from '../../types/queue/policy/schedule-data.js'
 import type { StreamValue } from '../../types/stream/stream-value.js'
@@ -56,7 +58,7 @@ function* lookUp(ctx: RequestContext, key: string, stream: StreamValue, id: stri
 
 function fieldsOfJob(stream: StreamValue, job: JobRecord): Fields | null {
   const item = scheduledItemOf(stream, job)
-  if (item !== undefined) return new FieldReader(scheduledFields(stream.policy!, item), 0).rest(IN_FULL)
+  if (item !== undefined) return new FieldReader(scheduledFields(policyOf(stream)!, item), 0).rest(IN_FULL)
   const entry = entryOfJob(stream, job)
   return entry === undefined ? null : fieldsOf(entry).rest(IN_FULL)
 }
@@ -68,7 +70,7 @@ function* search(ctx: RequestContext, id: string, { cursor, count = PAGE_ITEMS }
   let after = Number(cursor ?? 0)
   for (let opened = 0; opened < STREAMS_MAX && items.length < count; opened++) {
     yield
-    const next = reader.keyspace.timers.streamAfter(after)
+    const next = queuesOf(reader.keyspace).timers.streamAfter(after)
     if (next === undefined) return { items, next: null }
     after = next.streamId
     const { key } = next

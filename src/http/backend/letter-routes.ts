@@ -2,6 +2,8 @@
 
 import { originsOf } from '../../commands/queue/delivery/dead-letters.js'
 import { HEADER, originalWords, takeHeader } from '../../commands/queue/delivery/letter-header.js'
+import { queuesOf } from '../../commands/queue/queues-of.js'
+import { deliveryOf } from '../../types/queue/accessors.js'
 import { fieldOf, wordsOf } from '../../types/queue/delivery/entry-fields.js'
 import type { WireSlice } from '../../types/stream/entries/entry-run.js'
 import { letterTargetOf } from '../../types/queue/prefix/resolve.js'
@@ -97,10 +99,10 @@ export const letterHandlers = {
     const [db, key, group] = [input.db, fromName(input.stream), fromName(input.group)]
     ctx.client.require(db, ['XCFGGET', key, 'GROUP', group])
     const { source, fairBy, formerKeys } = await readStream(ctx, db, key, function* (stream) {
-      const { delivery } = (yield* openGroup(stream, group)) ?? notFound('group')
+      const delivery = deliveryOf((yield* openGroup(stream, group)) ?? notFound('group'))
       const database = ctx.reader.keyspace.database(db)
       return {
-        source: letterTargetOf(database, key, delivery?.policy),
+        source: letterTargetOf(queuesOf(database), key, delivery?.policy),
         fairBy: delivery?.policy.fairBy,
         // As for XREDRIVE, a former name that is in use belongs to another stream.
         formerKeys: delivery ? originsOf(delivery).filter(former => database.info(former) === undefined) : [],
@@ -120,11 +122,14 @@ export const letterHandlers = {
     client.require(db, ['XPREFIXGET', prefix, 'GROUP', group])
     const tracker = await monitor.refresh()
     const database = tracker.keyspace.database(db)
-    const queue = database.prefixes?.queue(prefix, group) ?? notFound('group')
+    const queue = queuesOf(database).prefixes?.queue(prefix, group) ?? notFound('group')
     const recipientOf = (origin: Buffer): Recipient | undefined => {
       const key = origin.toString('latin1', 0, NAME_BYTES_MAX)
       if (!key.startsWith(prefix)) return undefined
-      return { stream: bytesToName(origin), fairBy: database.prefixes?.profileOf(key)?.groups.get(group)?.fairBy }
+      return {
+        stream: bytesToName(origin),
+        fairBy: queuesOf(database).prefixes?.profileOf(key)?.groups.get(group)?.fairBy,
+      }
     }
     const sources = await reader.run(tracker.letters[db].sourcesOf(queue, from, SOURCES_MAX + 1))
     const items: DeadLetter[] = []

@@ -3,6 +3,7 @@
 import { CorruptionError, unlessCorrupt } from '../../base/errors.js'
 import { globMatch } from '../../base/glob.js'
 import { GROUP_OPTIONS, STREAM_OPTIONS } from '../../base/policy-options.js'
+import { queuesOf } from '../../commands/queue/queues-of.js'
 import type { ReadyQueue } from '../../types/queue/prefix/ready-queue.js'
 import type { GroupHealth, PrefixQueue, PrefixRef } from '../api.js'
 import { worstFirst } from '../health/diagnosis.js'
@@ -52,7 +53,7 @@ function healthOf(ctx: RequestContext, tracker: GroupTracker, db: number, queue:
     idleMs: readMs === 0 ? null : Math.max(nowMs - readMs, 0),
     blockedReaders: tracker.pools.blockedReaders(db, queue),
   }
-  const { groups = [] } = tracker.keyspace.database(db).prefixes?.definition(queue.prefix) ?? {}
+  const { groups = [] } = queuesOf(tracker.keyspace.database(db)).prefixes?.definition(queue.prefix) ?? {}
   const ackWaitMs = groups.find(({ name }) => name === queue.group)?.settings.ackWait ?? 0
   return describeQueue(figures, stuckMsOf(ctx), ackWaitMs, !ctx.server.replication.isReplica)
 }
@@ -68,14 +69,15 @@ function* list(
   const all: Listed[] = []
   const plain: PrefixRef[] = []
   for (const database of tracker.keyspace.databases) {
-    const { index: db, prefixes } = database
+    const { index: db } = database
+    const { prefixes } = queuesOf(database)
     if (prefixes === undefined || (db !== 0 && !client.may(['SELECT', db]))) continue
     for (const { prefix, groups } of prefixes.catalog.definitions) {
       yield
       if (!isWanted(prefix) || !client.may(['XPREFIXGET', prefix])) continue
       if (groups.length === 0) plain.push({ db, prefix: toName(prefix) })
       for (const { name } of groups) {
-        const queue = database.prefixes?.queue(prefix, name)
+        const queue = queuesOf(database).prefixes?.queue(prefix, name)
         if (queue !== undefined) all.push({ queue, health: healthOf(ctx, tracker, db, queue) })
         yield
       }
@@ -157,7 +159,7 @@ export const prefixHandlers = {
     const [db, prefix] = [input.db, fromName(input.prefix)]
     const { policy, counters } = await readOptions(client, STREAM_OPTIONS, db, ['XPREFIXGET', prefix])
     const tracker = await monitor.refresh()
-    const space = tracker.keyspace.database(db).prefixes ?? notFound('prefix')
+    const space = queuesOf(tracker.keyspace.database(db)).prefixes ?? notFound('prefix')
     const groups = (space.definition(prefix) ?? notFound('prefix')).groups.map(({ name }) => name)
     const detail = {
       db,

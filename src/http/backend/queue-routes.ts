@@ -1,6 +1,6 @@
 // The routes of a job queue's page. They run the commands that JobQueue runs, so both have the same filter.
 
-import { jobsOf } from '../../types/queue/jobs/job-status.js'
+import { jobsOf, policyOf } from '../../types/queue/accessors.js'
 import { inRetryOrder } from '../../types/queue/jobs/retry-order.js'
 import type { ConsumerInfo, Name, StreamRef } from '../api.js'
 import { mergeCauses } from '../causes.js'
@@ -87,7 +87,7 @@ export const queueHandlers = {
         nowMs: observation.atMs,
         severity,
         workers: client.may(['XINFO', 'CONSUMERS', key, name]) ? consumers.filter(isLive) : null,
-        schedules: client.may(['XSCHEDULED', key]) ? stream.policy!.scheduleNames.count : null,
+        schedules: client.may(['XSCHEDULED', key]) ? policyOf(stream)!.scheduleNames.count : null,
         allowed: allowedActions(ctx, key, name),
       }
     })

@@ -1,6 +1,7 @@
 // Tasks that keep the ledgers and the health index of one keyspace up to date. Each opens only streams that the ledger
 // points to. See docs/internals/execution.md#http.
 
+import { queuesOf } from '../../commands/queue/queues-of.js'
 import type { ConfigValues } from '../../config/config.js'
 import { HTTP_GROUPS_MAX } from '../../config/config-options.js'
 import type { RecordRef } from '../../keyspace/key-records.js'
@@ -219,7 +220,7 @@ export class GroupTracker {
     const wasRead = state === State.Current && statsTable.groupsOf(ref) > 0
     const isIdle = wasRead ? lines.length === 0 : stored !== StoredWork.Unknown
     // Elsewhere idle streams are opened for their metrics, but a prefix has its totals.
-    const staysClosed = state === State.Dormant || (isIdle && !wasRead && db.prefixes?.covers(key) === true)
+    const staysClosed = state === State.Dormant || (isIdle && !wasRead && queuesOf(db).prefixes?.covers(key) === true)
     const idle = groups > 0 ? State.Idle : State.Current
     statsTable.write(ref, staysClosed ? State.Dormant : isIdle ? idle : State.Due, groups, lines)
   }

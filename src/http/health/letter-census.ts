@@ -5,6 +5,7 @@ import { isDeadLetterKey } from '../../base/dead-letter-key.js'
 import { CorruptionError } from '../../base/errors.js'
 import { targetsOf } from '../../commands/queue/prefix/prefix-redrive.js'
 import type { Targets } from '../../commands/queue/prefix/prefix-redrive.js'
+import { queuesOf } from '../../commands/queue/queues-of.js'
 import type { Generation } from '../../keyspace/generation.js'
 import type { RecordRef } from '../../keyspace/key-records.js'
 import type { Database } from '../../keyspace/keyspace.js'
@@ -127,7 +128,8 @@ export class LetterCensus {
   }
 
   *#followDefinitions(): Task<void> {
-    const { generation, prefixes } = this.#db
+    const { generation } = this.#db
+    const { prefixes } = queuesOf(this.#db)
     const catalog = prefixes?.catalog
     if (catalog === undefined) return void (this.#counts = this.#catalog = undefined)
     if (catalog === this.#catalog && this.#current !== undefined) return
@@ -136,7 +138,7 @@ export class LetterCensus {
       queues.push({ prefix: queue.prefix, group: queue.group, ...targetsOf(catalog, queue) })
       yield
     }
-    if (this.#db.generation !== generation || this.#db.prefixes?.catalog !== catalog) return
+    if (this.#db.generation !== generation || queuesOf(this.#db).prefixes?.catalog !== catalog) return
     const writers = queues.filter(({ keys, families }) => keys.length + families.length > 0)
     const description = JSON.stringify(writers)
     if (this.#current?.description !== description) this.#counts = new Counts(generation, description, writers)

@@ -4,7 +4,9 @@ import { unlessCorrupt } from '../../base/errors.js'
 import type { GroupLimit } from '../../base/policy-options.js'
 import { formatId, ID_MAX, ID_MIN, previousId } from '../../base/stream-id.js'
 import { waitingLetters } from '../../commands/queue/delivery/letter-count.js'
+import { queuesOf } from '../../commands/queue/queues-of.js'
 import { PACKED } from '../../keyspace/key-entry.js'
+import { deliveryOf, jobsOfGroup, policiesOf } from '../../types/queue/accessors.js'
 import { Queue } from '../../types/queue/scheduler/hold.js'
 import type { Starts } from '../../types/queue/scheduler/starts.js'
 import { ConsumerGroup, PackedStream } from '../../types/stream/stream-api.js'
@@ -15,7 +17,6 @@ import { countsOf } from '../../types/queue/jobs/job-counts.js'
 import { failuresAfterLastSuccess } from '../../types/queue/jobs/job-history.js'
 import { entryIdOf } from '../../types/queue/jobs/job-record.js'
 import type { JobRecords } from '../../types/queue/jobs/job-records.js'
-import { jobsOfGroup } from '../../types/queue/jobs/job-status.js'
 import { timeOf } from '../../types/queue/policy/aging.js'
 import { isPlain } from '../../types/queue/prefix/readiness.js'
 import { letterTargetOf } from '../../types/queue/prefix/resolve.js'
@@ -105,7 +106,7 @@ export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup
   const age = (sinceMs: number | undefined): number | null =>
     sinceMs === undefined ? null : Math.max(atMs - sinceMs, 0)
   const plain = plainPolicyOf(stream, group)
-  const delivery = plain === undefined ? group.delivery : undefined
+  const delivery = plain === undefined ? deliveryOf(group) : undefined
   const { policy = plain ?? {}, record, scheduler } = delivery ?? {}
   const lag = group.lag()
   const { msHi, msLo } = (lag === 0 ? undefined : group.firstUndeliveredId()) ?? ID_MIN
@@ -145,7 +146,7 @@ export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup
     deadLettered,
     deadLetters:
       letters > 0
-        ? Math.min(letters, lengthOf(reader, db, letterTargetOf(reader.keyspace.database(db), key, policy)))
+        ? Math.min(letters, lengthOf(reader, db, letterTargetOf(queuesOf(reader.keyspace.database(db)), key, policy)))
         : 0,
     retrying: scheduler?.retryCount ?? 0,
     refusedLetters: scheduler?.length(Queue.Dead) ?? 0,
@@ -207,7 +208,7 @@ function failuresInRow(records: JobRecords, { succeeded, failed }: QueueCounts, 
 
 /** The policy of a packed group that has no state under it. Its scheduler is then not worth building. */
 function plainPolicyOf(stream: StreamValue, group: StreamGroup): GroupPolicy | undefined {
-  const policies = stream instanceof PackedStream ? stream.policies : undefined
+  const policies = stream instanceof PackedStream ? policiesOf(stream) : undefined
   const policy = policies?.isEmpty === true ? policies.profile?.groups.get(group.name) : undefined
   return policy !== undefined && isPlain(stream, group, policy) ? policy : undefined
 }
@@ -268,7 +269,8 @@ function lastReadMs({ executor }: StreamReader, at: OpenStream, group: StreamGro
   return lastMs
 }
 
-function countUnclaimed({ delivery, releasedCount }: StreamGroup): number {
+function countUnclaimed(group: StreamGroup): number {
+  const [delivery, { releasedCount }] = [deliveryOf(group), group]
   if (delivery === undefined) return releasedCount
   if (delivery.hasPolicy) return 0
   return Object.values(Queue).reduce<number>((count, queue) => count - delivery.scheduler.length(queue), releasedCount)

@@ -1,5 +1,7 @@
 // The worker pools of prefix groups. A stream's own consumers say little about them, since any worker may take it next.
 
+import { queuesOf } from '../../commands/queue/queues-of.js'
+import { membershipOf } from '../../types/queue/accessors.js'
 import type { ReadyQueue } from '../../types/queue/prefix/ready-queue.js'
 import { NO_QUEUE, QUEUE_MAX } from './lines.js'
 import type { OpenStream } from './observation.js'
@@ -30,9 +32,10 @@ export class Pools {
   }
 
   /** The queues through which a group of the stream is read. */
-  queuesOf({ db, stream: { membership } }: OpenStream, group: string): ReadyQueue[] {
+  queuesOf({ db, stream }: OpenStream, group: string): ReadyQueue[] {
+    const membership = membershipOf(stream)
     if (membership?.isCounted !== true) return []
-    const registry = this.#reader.keyspace.database(db).prefixRegistry
+    const registry = queuesOf(this.#reader.keyspace.database(db)).prefixRegistry
     const queues = registry.profiles.get(membership.profile)?.queues.map(id => registry.queues.get(id)) ?? []
     return queues.filter(queue => queue?.group === group) as ReadyQueue[]
   }
@@ -73,7 +76,7 @@ export class Pools {
   /** Forgets deleted queues. Returns those whose lines are stale, since their pool has started or stopped. */
   turned(stuckMs: number): ReadonlyMap<number, number> {
     for (const [queue, { db, number }] of this.#known) {
-      if (this.#reader.keyspace.database(db).prefixRegistry.queues.get(queue.id) === queue)
+      if (queuesOf(this.#reader.keyspace.database(db)).prefixRegistry.queues.get(queue.id) === queue)
         this.enrol(db, queue, stuckMs)
       else if (this.#known.delete(queue)) this.#taken.delete(number)
     }

@@ -2,13 +2,16 @@
 
 import { CorruptionError } from '../../base/errors.js'
 import { globMatch } from '../../base/glob.js'
+import { queuesOf } from '../../commands/queue/queues-of.js'
 import type { ConfigValues } from '../../config/config.js'
 import { KeyInfo } from '../../keyspace/key-info.js'
 import { Mark, NO_RECORD } from '../../keyspace/key-records.js'
 import type { RecordRef } from '../../keyspace/key-records.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import { LINE_WORDS, State } from '../../keyspace/stream-stats-table.js'
-import { groupCountOf, hasPolicyState, isSettled } from '../../types/stream/packed/settled.js'
+import { membershipOf, policyOf } from '../../types/queue/accessors.js'
+import { hasPolicyState } from '../../types/queue/packed/section.js'
+import { groupCountOf, isSettled } from '../../types/stream/packed/settled.js'
 import type { ReadyQueue } from '../../types/queue/prefix/ready-queue.js'
 import type { PackedStream, StreamGroup } from '../../types/stream/stream-api.js'
 import { streamType } from '../../types/stream/stream.js'
@@ -64,7 +67,7 @@ export class StreamVisitor {
     this.#letters[db.index].noteUse(key)
     if (!this.#reader.shows(key, expiries.get(ref))) return this.#pass(db, ref, key, State.Hidden, 0)
     const isRanked = this.isRanked(key)
-    if (!isRanked && db.prefixes?.covers(key) !== true) return this.#pass(db, ref, key, State.Current, 0)
+    if (!isRanked && queuesOf(db).prefixes?.covers(key) !== true) return this.#pass(db, ref, key, State.Current, 0)
     const isUnchanged = statsTable.stateOf(ref) !== State.Changed && statsTable.stateOf(ref) !== State.Visited
     // With several groups a line may stand for any of them.
     const line = isUnchanged && statsTable.groupsOf(ref) <= 1 ? statsTable.linesOf(ref) : NO_LINES
@@ -205,7 +208,7 @@ export class StreamVisitor {
     if (at === undefined) return undefined
     const { stream } = at
     const lines = new StreamLines(this.#pools, this.#stuckMs)
-    const writes = stream.policy?.writes
+    const writes = policyOf(stream)?.writes
     const unseen = new Set(this.#index.groupsOf(at.db, at.key)?.keys())
     const groups = yield* stepwise(stream, () => stream.eachGroupLazily())
     for (let next = groups.next(), visits = 0; next.done !== true; next = groups.next()) {
@@ -217,8 +220,8 @@ export class StreamVisitor {
     }
     this.#forget(at.db, at.key, name => !unseen.has(name))
     // Commands do not tell this of a stream with many groups, but they do withdraw it.
-    const isIdle = lines.isIdle && stream.policy?.writes === writes
-    if (isIdle && stream.membership?.isCounted === true) db.noteSettled(at.key, true)
+    const isIdle = lines.isIdle && policyOf(stream)?.writes === writes
+    if (isIdle && membershipOf(stream)?.isCounted === true) queuesOf(db).noteSettled(at.key, true)
     return lines
   }
 }

@@ -15,8 +15,8 @@ import { ConsumerGroup } from './groups/group.js'
 import type { ReferencePolicy } from './groups/references.js'
 import { ABSENT, findEntry, preloadRanks, prepareRemoval } from './packed/packed-entries.js'
 import { PackedStream } from './packed/packed-stream.js'
-import type { Pending } from './pel/pending.js'
-import type { GroupConsumer, StreamGroup, StreamValue } from './stream-value.js'
+import type { GroupConsumer, Pending } from './pel/pending.js'
+import type { StreamGroup, StreamValue } from './stream-value.js'
 import type { Stream } from './stream.js'
 import type { Trim } from './trim/trim.js'
 
@@ -139,12 +139,6 @@ export function preloadPending(group: StreamGroup, ids: readonly StreamId[], new
     if (pending === undefined) group.firstPendingId()
     preloadTransfer(ids[i], pending?.owner, newOwner)
   })
-}
-
-/** Call before the marks of the pending entries `ids` are read or changed. */
-export function preloadMarks(group: StreamGroup, ids: readonly StreamId[]): void {
-  const marks = mayBeCold(group.stream as StreamValue) ? group.delivery?.scheduler.marks : undefined
-  if (marks !== undefined && marks.count > 0) group.rows.misses.readFirst(ids.length, i => void marks.of(ids[i]))
 }
 
 /** As preloadPending(), for entries that were already looked up. */

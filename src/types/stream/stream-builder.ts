@@ -9,8 +9,8 @@ import type { EncodedEntries } from './entries/entry-run.js'
 import type { GroupCounters } from './groups/read-progress.js'
 import { UNLIMITED_WINDOW } from './idempotence-window.js'
 import type { IdempotenceLimits, IdempotenceTotals, IdempotentEntry, ProducerWindow } from './idempotence-window.js'
-import type { Located } from './pel/pending.js'
-import type { GroupConsumer, StoredEntries, StreamGroup, StreamValue } from './stream-value.js'
+import type { GroupConsumer, Located } from './pel/pending.js'
+import type { StoredEntries, StreamGroup, StreamValue } from './stream-value.js'
 import type { NodeLimits } from './trim/node-rules.js'
 
 type GroupState = Pick<StreamGroup, 'name' | 'lastDeliveredId' | 'entriesRead'> & { readonly counters?: GroupCounters }

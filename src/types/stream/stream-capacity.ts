@@ -1,8 +1,5 @@
 // What a stream keeps for replay, and what for deliveries.
 
-import type { Entries } from './entries/entries.js'
-import type { ConsumerGroup } from './groups/group.js'
-
 /** Bytes are those of encoded pages and records, whether they are in memory or on the disk. */
 export interface StreamCapacity {
   readonly payloadEntries: number
@@ -15,12 +12,18 @@ export interface StreamCapacity {
   readonly deliveryBytes: number
 }
 
-export function capacityOf(entries: Entries, groups: readonly ConsumerGroup[]): StreamCapacity {
-  const sum = (of: (group: ConsumerGroup) => number): number => groups.reduce((all, group) => all + of(group), 0)
+type Group = { readonly consumerCount: number; readonly pendingCount: number; memoryUsage(): number }
+
+export function capacityOf(
+  stream: { readonly length: number; readonly entryBytes: number; groups(): readonly Group[] },
+  payloadBytesCached: number,
+): StreamCapacity {
+  const groups = stream.groups()
+  const sum = (of: (group: Group) => number): number => groups.reduce((all, group) => all + of(group), 0)
   return {
-    payloadEntries: entries.count,
-    payloadBytes: entries.bodyBytes,
-    payloadBytesCached: entries.residentBytes(),
+    payloadEntries: stream.length,
+    payloadBytes: stream.entryBytes,
+    payloadBytesCached,
     groups: groups.length,
     consumers: sum(group => group.consumerCount),
     pending: sum(group => group.pendingCount),

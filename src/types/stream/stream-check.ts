@@ -2,13 +2,14 @@
 
 import type { Inspection } from '../../storage/btree/inspection.js'
 import type { Entries } from './entries/entries.js'
+import { extensionType } from './extension-type.js'
 import type { Groups } from './groups/groups.js'
-import { checkPolicyWithJobs } from '../queue/jobs/job-check.js'
 import type { StreamRecord } from './stream-record.js'
+import type { StreamValue } from './stream-value.js'
 import type { MacroNodes } from './trim/macro-nodes.js'
 
 interface CheckedStream {
-  readonly record: StreamRecord
+  readonly record: StreamRecord & StreamValue
   readonly entries: Entries
   readonly nodes: Pick<MacroNodes, 'check'>
   readonly groups: Pick<Groups, 'all'>
@@ -18,8 +19,7 @@ export function checkStream({ record, entries, nodes, groups }: CheckedStream, i
   inspection.owns(record.object.id)
   const entriesIntact = entries.check(inspection, record.lastId)
   nodes.check(inspection, entriesIntact ? entries : undefined)
-  if (record.policy?.jobs === undefined) record.policy?.check(inspection, 'scheduled entries')
-  else checkPolicyWithJobs(record.policy, inspection)
+  if (record.isExtended) extensionType().check(inspection, record)
   inspection.attempt(() => {
     for (const group of groups.all()) group.check(inspection)
   })

@@ -11,7 +11,7 @@ export function digestStream(stream: StreamValue, feed: Feed): void {
   say(feed, formatId(stream.lastId), formatId(stream.maxDeletedId), stream.entriesAdded, stream.length)
   // An entry a piece: where longer slices end depends on the pages.
   for (const { bytes, from, to } of stream.rangeReverse(ID_MIN, ID_MAX, stream.length)) feed(bytes.subarray(from, to))
-  stream.policy?.digest(feed)
+  stream.extension?.digest(feed)
   for (const group of stream.groups()) digestGroup(group, feed)
   if (stream.usesIdempotence) digestIdempotence(stream.idempotence, feed)
 }
@@ -24,7 +24,7 @@ function digestGroup(group: StreamGroup, feed: Feed): void {
   for (const { id, ownerName, deliveredMs, deliveries } of group.pendingRange(ID_MIN, ID_MAX)) {
     say(feed, formatId(id), ownerName, deliveredMs, deliveries)
   }
-  group.policy?.digest(feed)
+  group.extension?.record.digest(feed)
   if (group.releasedCount === 0) return
   for (const { id, owner } of group.oldestPending(0)) if (owner === undefined) say(feed, formatId(id))
 }

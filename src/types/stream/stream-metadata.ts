@@ -11,10 +11,10 @@
 //                                                   .     .  section: idempotence (idempotence.ts)
 //                                                   .     .  section: dropped references (dropped-references.ts)
 //                                                   .     .  section: latest closed macro nodes (closed-nodes.ts)
-//                                                   .     .  section: policy (policy/policy-codec.ts)
+//                                                   .     .  section: extension
 // Version 1 ends before idempotence, and each later one has a section more. The record is written in the lowest version
-// from 2 on that has room for it. An unused section is empty, except for the policy: version 5 always has one, so an
-// empty policy section is corrupt.
+// from 2 on that has room for it. An unused section is empty, except for the extension: version 5 always has one, so an
+// empty extension section is corrupt.
 //
 // Open macro node
 // offset  size  field                          offset  size  field
@@ -75,7 +75,7 @@ export interface StreamMetadata {
   idempotence: Buffer | undefined
   dropped: Buffer | undefined
   latestNodes: Buffer | undefined
-  policy?: Buffer | undefined
+  extension?: Buffer | undefined
 }
 
 /** A record has so many sections more than its version says. */
@@ -99,8 +99,8 @@ export function encodeMetadata(metadata: StreamMetadata): Buffer {
   fixed.writeUInt32BE(metadata.groupCount, METADATA.GROUPS)
   const open = metadata.openNode === undefined ? NOTHING : encodeOpenNode(metadata.openNode)
   const sections = [metadata.entriesRoot, metadata.closedRoot ?? NOTHING, open, metadata.idempotence ?? NOTHING]
-  if (metadata.policy !== undefined)
-    sections.push(metadata.dropped ?? NOTHING, metadata.latestNodes ?? NOTHING, metadata.policy)
+  if (metadata.extension !== undefined)
+    sections.push(metadata.dropped ?? NOTHING, metadata.latestNodes ?? NOTHING, metadata.extension)
   else if (metadata.latestNodes !== undefined) sections.push(metadata.dropped ?? NOTHING, metadata.latestNodes)
   else if (metadata.dropped !== undefined) sections.push(metadata.dropped)
   fixed[METADATA.VERSION] = sections.length - SECTIONS_BEYOND_VERSION
@@ -111,7 +111,7 @@ export function encodeMetadata(metadata: StreamMetadata): Buffer {
 export function decodeMetadata(value: Buffer, what: string): StreamMetadata {
   const version = versionOf(value, SECTIONS_AT, what)
   const sections = splitSections(value, METADATA.SECTIONS, version + SECTIONS_BEYOND_VERSION, what)
-  const [entriesRoot, closedRoot, open, idempotence, dropped, latestNodes, policy] = sections
+  const [entriesRoot, closedRoot, open, idempotence, dropped, latestNodes, extension] = sections
   return {
     length: Number(getCount(value, METADATA.LENGTH)),
     lastId: getId(value, METADATA.LAST_ID),
@@ -124,7 +124,7 @@ export function decodeMetadata(value: Buffer, what: string): StreamMetadata {
     idempotence: copySection(idempotence),
     dropped: copySection(dropped),
     latestNodes: unlessEmpty(latestNodes),
-    ...(policy !== undefined && { policy: copySection(policy) ?? NOTHING }),
+    ...(extension !== undefined && { extension: copySection(extension) ?? NOTHING }),
   }
 }
 

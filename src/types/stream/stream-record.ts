@@ -12,13 +12,12 @@ import type { StoreObject } from '../../storage/row.js'
 import type { Rows } from '../../storage/rows.js'
 import type { Count } from './count.js'
 import { Entries } from './entries/entries.js'
+import { extensionType } from './extension-type.js'
+import type { PagedExtension } from './extension.js'
 import { DroppedReferences, NOTHING_DROPPED } from './groups/dropped-references.js'
 import type { MetadataRow } from './metadata-row.js'
 import { Idempotence } from './idempotence.js'
 import { LastId } from './last-id.js'
-import { StreamPolicy } from '../queue/policy/stream-policy.js'
-import type { StreamSettings } from '../queue/policy/stream-policy.js'
-import type { Membership } from '../queue/prefix/membership.js'
 import { encodeMetadata } from './stream-metadata.js'
 import type { StreamMetadata } from './stream-metadata.js'
 import { MacroNodes } from './trim/macro-nodes.js'
@@ -30,8 +29,7 @@ const IS_VERIFYING = verifiesCheckpoints()
 const cleanChecksums = new WeakMap<StreamRecord, number>()
 
 export abstract class StreamRecord extends Row implements MetadataRow {
-  /** Undefined until it or one of its groups gets a policy, or an entry is scheduled. */
-  policy: StreamPolicy | undefined = undefined
+  extension: PagedExtension | undefined = undefined
   protected readonly topId = new LastId()
   protected maxDeleted: StreamId = ID_MIN
   protected addedCount: Count = 0
@@ -50,7 +48,7 @@ export abstract class StreamRecord extends Row implements MetadataRow {
     this.entries = new Entries(this, metadata?.entriesRoot)
     this.nodes = new MacroNodes(this, metadata)
     if (metadata?.idempotence !== undefined) this.#idempotence = this.#idempotenceOf(metadata.idempotence)
-    if (metadata?.policy !== undefined) this.policy = new StreamPolicy(this, metadata.policy)
+    if (metadata?.extension !== undefined) this.extension = extensionType().openPaged(this, metadata.extension)
     rows.cache.heldBytes += STREAM_BYTES
     if (metadata === undefined) return
     this.topId.set(metadata.lastId)
@@ -61,9 +59,6 @@ export abstract class StreamRecord extends Row implements MetadataRow {
   }
 
   abstract get groupCount(): number
-  /** See PolicyStream. */
-  abstract dueAfterWrite(nowMs: number): number
-
   get table(): Table {
     return Table.Metadata
   }
@@ -81,10 +76,10 @@ export abstract class StreamRecord extends Row implements MetadataRow {
   }
 
   encodeRow(): Buffer {
-    return this.#encode(this.policy?.encode())
+    return this.#encode(this.extension?.encode())
   }
 
-  #encode(policy: Buffer | undefined): Buffer {
+  #encode(extension: Buffer | undefined): Buffer {
     return encodeMetadata({
       length: this.length,
       lastId: this.lastId,
@@ -97,7 +92,7 @@ export abstract class StreamRecord extends Row implements MetadataRow {
       openNode: this.nodes.open,
       idempotence: this.#idempotence?.encode(),
       dropped: this.#dropped?.encode(),
-      policy,
+      extension,
     })
   }
 
@@ -105,7 +100,7 @@ export abstract class StreamRecord extends Row implements MetadataRow {
     return STREAM_BYTES
   }
 
-  /** In verifying mode, remembers what is stored. The policy is left out, since it follows its prefix unmarked. */
+  /** In verifying mode, remembers what is stored. The extension is left out, since it may change unmarked. */
   override onClean(): void {
     if (IS_VERIFYING) cleanChecksums.set(this, this.#checksum())
   }
@@ -123,32 +118,11 @@ export abstract class StreamRecord extends Row implements MetadataRow {
   markDirty(): void {
     this.assertUnchangedIfClean()
     this.rows.markDirty(this)
-    this.policy?.noteWrite()
+    this.extension?.noteWrite()
   }
 
-  /** A stream that already has a key also needs Database.indexStream(). */
-  createPolicy(): StreamPolicy {
-    return (this.policy = new StreamPolicy(this))
-  }
-
-  get limits(): StreamSettings | undefined {
-    return this.policy?.limits
-  }
-
-  get isMember(): boolean {
-    return this.policy?.membership !== undefined
-  }
-
-  get membership(): Membership | undefined {
-    return this.policy?.membership
-  }
-
-  setMembership(membership: Membership): void {
-    this.policy!.setMembership(membership)
-  }
-
-  get isQuiet(): boolean {
-    return false
+  get isExtended(): boolean {
+    return this.extension !== undefined
   }
 
   get length(): number {
@@ -195,7 +169,7 @@ export abstract class StreamRecord extends Row implements MetadataRow {
   protected dropRecord(): void {
     const treeIds = [this.entries.treeId]
     if (this.nodes.closed?.treeId !== undefined) treeIds.push(this.nodes.closed.treeId)
-    this.policy?.drop()
+    this.extension?.drop()
     this.entries.dropChunks()
     this.releaseRecord()
     this.rows.withdraw(this)
@@ -207,11 +181,11 @@ export abstract class StreamRecord extends Row implements MetadataRow {
     this.entries.release()
     this.nodes.closed?.release()
     this.#idempotence?.release()
-    this.policy?.release()
+    this.extension?.release()
   }
 
   protected recordMemoryUsage(): number {
     const trees = this.entries.memoryUsage() + (this.nodes.closed?.bodyBytes ?? 0)
-    return STREAM_BYTES + trees + (this.#idempotence?.memoryUsage() ?? 0) + (this.policy?.memoryUsage() ?? 0)
+    return STREAM_BYTES + trees + (this.#idempotence?.memoryUsage() ?? 0) + (this.extension?.memoryUsage() ?? 0)
   }
 }

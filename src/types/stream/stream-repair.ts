@@ -9,15 +9,14 @@ import { unlessCorrupt } from '../../base/errors.js'
 import { OrderedPages } from '../../storage/btree/ordered-pages.js'
 import { intactPages } from '../../storage/btree/intact-pages.js'
 import type { EncodedEntries } from './entries/entry-run.js'
+import { extensionType } from './extension-type.js'
 import type { Consumer } from './groups/consumer.js'
 import type { ConsumerGroup } from './groups/group.js'
-import { repairJobs } from '../queue/jobs/job-repair.js'
 import { eachPelRecord, pelCodec, RELEASED } from './pel/pel-record.js'
-import { repairSchedule } from '../queue/policy/schedule-repair.js'
 import { addPart } from './stream-builder.js'
 import type { Claim, Part } from './stream-builder.js'
 import { partsOf } from './stream-parts.js'
-import type { Stream } from './stream.js'
+import type { StreamValue } from './stream-value.js'
 import type { NodeLimits } from './trim/node-rules.js'
 
 /** The defaults of stream-node-max-entries and -bytes. The source's own nodes may count entries that are lost. */
@@ -25,9 +24,9 @@ const NODE_LIMITS: NodeLimits = { entriesMax: 100, bytesMax: 4096 }
 
 /** @param intact the source's readable entries @param step as for KeyValue.salvaged */
 export function salvageStream(
-  source: Stream,
+  source: StreamValue,
   intact: Iterable<EncodedEntries>,
-  target: Stream,
+  target: StreamValue,
   step: () => void,
 ): void {
   const add = (part: Part): void => {
@@ -35,7 +34,7 @@ export function salvageStream(
     step()
   }
   const consumers = new Map<number, Consumer>()
-  for (const part of partsOf(source, { intactOnly: true })) {
+  for (const part of partsOf(source, true)) {
     if (part.kind === 'entries') for (const run of intact) add({ kind: 'appends', run, limits: NODE_LIMITS })
     else if (part.kind === 'group') {
       const { name, lastDeliveredId, entriesRead } = part.state
@@ -51,13 +50,9 @@ export function salvageStream(
       for (const owned of ownedBy(consumers.values())) {
         add({ kind: 'claims', group, claims: owned.filter(({ id }) => target.group(group)!.pending(id) === undefined) })
       }
-    } else if (part.kind === 'policy') {
-      target.restorePolicy(part, step)
-      if (part.group !== undefined) target.group(part.group)!.delivery!.rebuild()
     } else if (part.kind !== 'idempotence') add(part)
   }
-  if (target.policy !== undefined) repairSchedule(target.policy, step)
-  repairJobs(source, target, step)
+  if (source.isExtended) extensionType().copy(source, target, step)
 }
 
 /** The entries of each readable page of the PEL. */

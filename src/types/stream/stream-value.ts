@@ -6,18 +6,13 @@ import type { PageMiss } from '../../storage/cache/page-misses.js'
 import type { Rows } from '../../storage/rows.js'
 import type { KeyValue } from '../key-value.js'
 import type { Count } from './count.js'
-import type { GroupDelivery } from '../queue/delivery/group-delivery.js'
 import type { EncodedEntries, WireSlice } from './entries/entry-run.js'
+import type { GroupExtension, PackedExtension, PagedExtension } from './extension.js'
 import type { DroppedReferences } from './groups/dropped-references.js'
 import type { GroupCounters, StreamCounters } from './groups/read-progress.js'
 import type { IdempotenceWindow } from './idempotence-window.js'
-import type { PelState } from './pel/pel.js'
 import type { PelMatches, PelSearch } from './pel/pel-search.js'
-import type { Claimable, Located, Pending } from './pel/pending.js'
-import type { PolicyRecord } from '../queue/policy/policy-record.js'
-import type { StreamPolicy, StreamSettings } from '../queue/policy/stream-policy.js'
-import type { Membership } from '../queue/prefix/membership.js'
-import type { ReadStream } from '../queue/scheduler/backlog.js'
+import type { Claimable, GroupConsumer, Located, PelState, Pending } from './pel/pending.js'
 import type { StreamCapacity } from './stream-capacity.js'
 import type { OpenNode } from './stream-metadata.js'
 import type { MacroNode, NodeLimits } from './trim/node-rules.js'
@@ -34,15 +29,9 @@ export interface StoredEntries {
 
 export interface StreamValue extends KeyValue, StreamCounters {
   readonly rows: Rows
-  readonly policy: StreamPolicy | undefined
-  /** The settings of its policy; cheaper than asking for that. */
-  readonly limits: StreamSettings | undefined
-  /** Whether it has a membership; cheaper than asking for that. */
-  readonly isMember: boolean
-  /** Its place under prefixes. A packed stream with a policy of its own has one as well, for its timer. */
-  readonly membership: Membership | undefined
-  /** True only if no group holds an entry, keeps a route or has work for its timer. */
-  readonly isQuiet: boolean
+  /** Whether it has an extension; cheaper than asking for that. */
+  readonly isExtended: boolean
+  readonly extension: PagedExtension | PackedExtension<never> | undefined
   /** Whether anything was ever set or noted about idempotence. */
   readonly usesIdempotence: boolean
   /** A packed stream must have room before this changes. */
@@ -70,9 +59,6 @@ export interface StreamValue extends KeyValue, StreamCounters {
   trim(trim: Trim): number
   /** XSETID, checked by the caller. */
   setId(lastId: StreamId, entriesAdded: Count | undefined, maxDeletedId: StreamId | undefined): void
-
-  /** In pages it needs a policy record. */
-  setMembership(membership: Membership): void
 
   has(id: StreamId): boolean
   get(id: StreamId): WireSlice | undefined
@@ -131,18 +117,22 @@ export interface StreamValue extends KeyValue, StreamCounters {
   destroyGroup(name: string, freeLazily?: (rest: KeyValue) => void): boolean
 }
 
+/** What a group shows of its stream. */
+export type ReadStream = Pick<
+  StreamValue,
+  'length' | 'entriesAdded' | 'firstId' | 'lastId' | 'entryBytes' | 'countAfter' | 'countFitting' | 'range'
+>
+
 /** Consumers that its methods take are its own. */
 export interface StreamGroup {
   /** latin1. */
   readonly name: string
   readonly rows: Rows
   readonly stream: ReadStream
-  readonly policy: PolicyRecord | undefined
   /** As entry(), valid until the command ends. Undefined also when borrowing gains nothing. */
   borrowEntry?(id: StreamId): WireSlice | undefined
-  /** Undefined for a group that never had a policy. */
-  readonly delivery: GroupDelivery | undefined
-  /** As that of its delivery; cheaper than asking for that. */
+  readonly extension: GroupExtension | undefined
+  /** As that of its extension; cheaper than asking for that. */
   readonly isIndexed: boolean
   /** It or its stream is gone: only the figures that it had can be asked for. */
   readonly dropped: boolean
@@ -169,7 +159,7 @@ export interface StreamGroup {
   hasNew(): boolean
   /** The first entry after lastDeliveredId. */
   firstUndeliveredId(): StreamId | undefined
-  /** An entry of the stream, or one that was redriven to this group. */
+  /** An entry of the stream, or the copy that the group's extension keeps. */
   entry(id: StreamId): WireSlice | undefined
   /** Whether entry() would give one. Reads no large entry. */
   hasEntry(id: StreamId): boolean
@@ -221,7 +211,7 @@ export interface StreamGroup {
   countPending(start: StreamId, end: StreamId): number
   /** As pendingIdleRange(), of all, in the order in which they are to be claimed. They must not change meanwhile. */
   oldestPending(deliveredMaxMs: number): Iterable<Pending>
-  /** As oldestPending(), without the entries that a policy holds, which come last there. */
+  /** As oldestPending(), without the entries that its extension holds, which come last there. */
   oldestUnheld(deliveredMaxMs: number): Iterable<Pending>
   /** As oldestPending(), of those whose entry is in the stream. */
   claimable(deliveredMaxMs: number): Iterable<Claimable<WireSlice>>
@@ -249,7 +239,7 @@ export interface StreamGroup {
   settlePending(): void
   /** Takes the entry, pending or not, from whoever owns it, and puts it behind all that were released before. */
   release(id: StreamId, deliveries: Count): void
-  /** As release(), for an entry that its policy holds: searches by time pass over it. */
+  /** As release(), for an entry that its extension holds: searches by time pass over it. */
   hold(id: StreamId, deliveries: Count): void
 
   // These copy a group exactly as it is stored: see stream-parts.ts.
@@ -261,20 +251,4 @@ export interface StreamGroup {
   pendingRecords(): Iterable<Buffer>
   /** Adds the records of one such body. Their owners must exist. */
   restorePending(records: Buffer): void
-}
-
-export interface GroupConsumer {
-  /** latin1. */
-  readonly name: string
-  /** Within the group, from 1. */
-  readonly number: number
-  readonly pendingCount: number
-  /** Last attempt to interact, Unix ms. */
-  readonly seenMs: number
-  /** Last successful interaction, Unix ms; undefined for never. */
-  readonly activeMs: number | undefined
-  setSeen(nowMs: number): void
-  setActive(nowMs: number): void
-  /** The IDs of its pending entries, ascending. It must have some. */
-  ownedIds(): Iterable<StreamId>
 }

@@ -18,9 +18,9 @@ import type { TypeSpec } from '../key-value.js'
 import type { LongRead } from '../long-read.js'
 import { addCounts } from './count.js'
 import type { Count } from './count.js'
+import { extensionType } from './extension-type.js'
 import { catchUp } from './groups/dropped-references.js'
 import type { WirePage } from '../../storage/pages/wire-page.js'
-import type { DeletionLog } from '../queue/jobs/deletion-log.js'
 import type { EntryCache } from './entries/entry-cache.js'
 import type { ListSize } from './entries/entry-sizes.js'
 import type { EntryFinder } from './entries/entry-finder.js'
@@ -37,11 +37,8 @@ import { HEADER } from './packed/layout.js'
 import { checkPackedStream } from './packed/packed-check.js'
 import { PackedStream } from './packed/packed-stream.js'
 import { chunkCount } from './packed/sealed-section.js'
-import { streamDueMs } from '../queue/policy/due-time.js'
-import type { PolicyRecord } from '../queue/policy/policy-record.js'
 import { addPart } from './stream-builder.js'
 import { partsOf } from './stream-parts.js'
-import type { PolicyPart } from './stream-parts.js'
 import type { StoredEntries, StreamValue } from './stream-value.js'
 import { partialOf } from './trim/node-rules.js'
 import type { MacroNode, NodeLimits } from './trim/node-rules.js'
@@ -62,7 +59,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   readonly type = 'stream'
   readonly encoding = 'stream'
   /** Set by whoever wants to learn of deletions. */
-  deletions: DeletionLog | undefined
+  deletions: { add(id: StreamId): void } | undefined
   /** Derived, never stored: the first entry's ID, once somebody asked. */
   #firstId: StreamId | undefined
   #usedGroups: Groups | undefined
@@ -109,10 +106,6 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     return this.#firstId
   }
 
-  dueAfterWrite(nowMs: number): number {
-    return streamDueMs(this, this.limits!, nowMs, false)
-  }
-
   /** Macro nodes, as XINFO's radix-tree-keys shows them. */
   get nodeCount(): number {
     return this.nodes.count
@@ -132,7 +125,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     this.rows.packed?.rewriteCredit.noteAdded(to - from)
     this.#addEntry(id, pairs, fields, from, to)
     this.addedCount = addCounts(this.addedCount, 1)
-    if (this.policy !== undefined && this.policy.backlogHeadroom > 0) this.policy.backlogHeadroom--
+    this.extension?.onAppended()
   }
 
   preload(): void {
@@ -178,13 +171,6 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     this.markDirty()
     for (const node of nodes()) this.nodes.adopt(node)
     if (!isOpen) this.nodes.closeOpen()
-  }
-
-  /** @param salvageStep as for PolicyRecord.copyFrom() */
-  restorePolicy({ group, policy }: PolicyPart, salvageStep?: () => void): PolicyRecord {
-    const copy = (group === undefined ? this : this.group(group)!).createPolicy()
-    copy.copyFrom(policy, salvageStep)
-    return copy
   }
 
   /** Appends the entries of a chunk, as addRun() would, without reading them. */
@@ -523,11 +509,9 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   copy(): Stream {
     const make = (): Stream => Stream.create(this.rows)
     return filledOrDropped(this.rows, make, copy => {
-      for (const part of partsOf(this)) {
-        if (part.kind === 'policy') copy.restorePolicy(part)
-        // Each group has removed its dropped references by the time that it is copied.
-        else if (part.kind !== 'dropped') addPart(copy, part)
-      }
+      // Each group has removed its dropped references by the time that it is copied.
+      for (const part of partsOf(this)) if (part.kind !== 'dropped') addPart(copy, part)
+      if (this.isExtended) extensionType().copy(this, copy)
     })
   }
 
@@ -537,7 +521,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   /** What is kept for replay, and what for deliveries: two budgets that grow apart. */
   capacity(): StreamCapacity {
-    return capacityOf(this.entries, this.groups())
+    return capacityOf(this, this.entries.residentBytes())
   }
 
   memoryUsage(): number {

@@ -2,6 +2,7 @@
 
 import t from 'tap'
 import { hashSlot } from '../../../src/base/hash-slot.js'
+import { queuesOf } from '../../../src/commands/queue/queues-of.js'
 import { startInProcess } from '../../support/in-process.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { NodeClient } from '../client.js'
@@ -32,12 +33,12 @@ t.test('streams that the source has not adopted are adopted by the target', need
 
   source.server.timers.manual = true
   await source.run('XPREFIXSET q: GROUP g MAXPENDING 2', 'XPREFIXSET q: GROUP h')
-  const space = source.server.keyspace.database(0).prefixes!
+  const space = queuesOf(source.server.keyspace.database(0)).prefixes!
   t.ok(space.awaitsPass(`q:${LOW}packed`))
   space.isStalled = true
   await cli('rebalance', '--slots', String(hashSlot(LOW)), '--to', target.address)
 
-  await until('the target has adopted them', () => !target.server.keyspace.database(0).prefixes!.isAdopting)
+  await until('the target has adopted them', () => !queuesOf(target.server.keyspace.database(0)).prefixes!.isAdopting)
   const read = async (group: string) =>
     entriesIn(await target.run<ReadReply>(`XREADPREFIX q: ${group} bob`)).map(entry => entry.slice(5))
   t.same(await read('g'), ['packed 1', 'packed 2', 'paged 2'])

@@ -10,6 +10,8 @@ import type { ConfigValues } from '../../../src/config/config-options.js'
 import type { PackedStore } from '../../../src/storage/packed/packed-store.js'
 import { RETENTION_DELAY_MS } from '../../../src/types/queue/policy/stream-policy.js'
 import type { StreamValue } from '../../../src/types/stream/stream-api.js'
+import { queuesOf } from '../../../src/commands/queue/queues-of.js'
+import { deliveryOf, limitsOf, policyOf } from '../../../src/types/queue/accessors.js'
 import { randomBound } from '../../support/packed-bound.js'
 import { Seeded } from '../../support/seeded.js'
 import type { EventLoop } from './event-loop.js'
@@ -107,7 +109,7 @@ export class Simulation {
         loop.advance(rng.chance(0.02) ? rng.below(6000) : rng.below(4))
         await this.#expireAwaitedKeys()
         await this.#disturb()
-        const { timers } = this.#reference.server.keyspace
+        const { timers } = queuesOf(this.#reference.server.keyspace)
         if (timers.streamCount + timers.timerCount > 0 && rng.chance(0.15)) await this.#runTimers()
         if (rng.chance(0.03)) await this.#administer(this.#workload.administrative())
         else await this.#request(this.#workload.next())
@@ -239,12 +241,12 @@ export class Simulation {
         if (type !== 'stream' || !needsIt(value as StreamValue)) continue
         const twin = this.#subject.server.keyspace.databases[db.index].findEvenExpired(name)?.value
         for (const stream of [value, twin] as (StreamValue | undefined)[]) {
-          if (stream?.policy === undefined || stream.record !== undefined) continue
+          if (policyOf(stream) === undefined || stream.record !== undefined) continue
           // The pace of this search is lost in a crash, and decides at what time a removed job ends.
-          if (stream.policy.jobs !== undefined) stream.policy.jobs.sweep = { from: '', atMs: 0, writes: -1 }
+          if (policyOf(stream)!.jobs !== undefined) policyOf(stream)!.jobs.sweep = { from: '', atMs: 0, writes: -1 }
           // Unlike wakeAt(), this can also postpone the timer.
-          stream.policy.fire(Infinity, stream.policy.hasIndexedGroups ? 0 : 1, () => 0)
-          for (const { delivery } of stream.groups()) delivery?.record.wakeAt(0)
+          policyOf(stream)!.fire(Infinity, policyOf(stream)!.hasIndexedGroups ? 0 : 1, () => 0)
+          for (const group of stream.groups()) deliveryOf(group)?.record.wakeAt(0)
         }
       }
     }
@@ -499,9 +501,12 @@ export class Simulation {
 }
 
 function dependsOnTimerOrder(stream: StreamValue): boolean {
-  if (stream.limits?.drop === 'any') return true
-  if (stream.policy?.hasIndexedGroups !== true) return false
-  return stream.policy.schedule.count > 0 || stream.groups().some(({ policy }) => policy?.settings.filter !== undefined)
+  if (limitsOf(stream)?.drop === 'any') return true
+  if (policyOf(stream)?.hasIndexedGroups !== true) return false
+  return (
+    policyOf(stream)!.schedule.count > 0 ||
+    stream.groups().some(group => deliveryOf(group)?.record.settings.filter !== undefined)
+  )
 }
 
 function randomConfig(rng: Seeded): Partial<ConfigValues> {
@@ -523,5 +528,5 @@ function randomConfig(rng: Seeded): Partial<ConfigValues> {
 }
 
 function keepsJobs(stream: StreamValue): boolean {
-  return stream.record === undefined && stream.policy?.jobs !== undefined
+  return stream.record === undefined && policyOf(stream)?.jobs !== undefined
 }

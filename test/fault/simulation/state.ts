@@ -5,6 +5,7 @@ import type { MillraceServer } from '../../../src/server/server.js'
 import type { KeyValue } from '../../../src/types/key-value.js'
 import { EMPTY_CATALOG, encodeCatalog } from '../../../src/types/queue/prefix/catalog.js'
 import type { StreamGroup, StreamValue } from '../../../src/types/stream/stream-api.js'
+import { queuesOf } from '../../../src/commands/queue/queues-of.js'
 import { assertPrefixesRight } from '../../server/prefix/invariants.js'
 
 /** @param ignored keys, as `database/name` */
@@ -28,7 +29,7 @@ export function assertSameText(what: string, actual: string, expected: string): 
 function describe({ keyspace }: MillraceServer, ignored?: ReadonlySet<string>): Map<string, string> {
   const state = new Map<string, string>()
   for (const db of keyspace.databases) {
-    const catalog = db.prefixes?.catalog ?? EMPTY_CATALOG
+    const catalog = queuesOf(db).prefixes?.catalog ?? EMPTY_CATALOG
     if (catalog.definitions.length > 0) state.set(`${db.index} (prefixes)`, encodeCatalog(catalog))
     for (const key of db.scanner.keys()) {
       if (ignored?.has(`${db.index}/${key.name}`) === true) continue

@@ -2,6 +2,7 @@
 
 import type { MillraceServer } from '../../../src/server/server.js'
 import { ClockSteps } from '../../../src/types/queue/policy/clock-steps.js'
+import { queuesOf } from '../../../src/commands/queue/queues-of.js'
 import type { Seeded } from '../../support/seeded.js'
 import type { ClockStep } from './clock-rule.js'
 import type { EventLoop } from './event-loop.js'
@@ -37,7 +38,7 @@ export class WallClock {
     const fromMs = loop.wallMs
     const takesBack = this.#lastStepMs !== 0 && rng.chance(0.4)
     this.#lastStepMs = takesBack ? -this.#lastStepMs : rng.pick(STEPS_MS) * rng.pick([1, -1])
-    for (const server of servers) server.keyspace.timers.noteTime(fromMs)
+    for (const server of servers) queuesOf(server.keyspace).timers.noteTime(fromMs)
     this.#readings.push([fromMs, loop.elapsedMs])
     loop.wallMs += this.#lastStepMs
     this.#readings.push([loop.wallMs, loop.elapsedMs])
@@ -61,7 +62,7 @@ export class WallClock {
     }
     steps.settle()
     if (this.#readings.length === 1) return
-    reference.keyspace.timers.noteTime(subject.keyspace.timers.latestMs)
+    queuesOf(reference.keyspace).timers.noteTime(queuesOf(subject.keyspace).timers.latestMs)
     correct([subject, reference])
   }
 }

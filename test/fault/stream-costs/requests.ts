@@ -1,6 +1,7 @@
 // The requests of the sweep. Each stream command of the command table is sent once for each option and alternative of
 // its syntax, so a new command or option is swept without a change here. Further requests cover the whole stream.
 
+import { queueCommands } from '../../../src/commands/queue/commands.js'
 import { streamCommands } from '../../../src/commands/stream/commands.js'
 import { syntaxOf } from '../../../src/commands/table/redis-syntax.js'
 import { parseSyntax } from '../../../src/commands/table/syntax.js'
@@ -126,7 +127,7 @@ function descendants(argument: SyntaxArgument): SyntaxArgument[] {
 
 function syntaxRequests(length: number): string[] {
   const values = valuesFor(length)
-  const commands = streamCommands.flatMap(command => command.subcommands ?? [command])
+  const commands = [...streamCommands, ...queueCommands].flatMap(command => command.subcommands ?? [command])
   return commands.flatMap(command => {
     const syntax = parseSyntax(syntaxOf(command), command.keys.length)
     const valueOf = ({ name, type }: SyntaxArgument): string =>

@@ -8,6 +8,7 @@ import { ENDS } from '../../../src/types/queue/jobs/job-times.js'
 import { encodeJob, newJob } from '../../../src/types/queue/jobs/job-record.js'
 import { rowsOf } from '../../../src/types/queue/jobs/job-rows.js'
 import type { Stream } from '../../../src/types/stream/stream.js'
+import { policyOf } from '../../../src/types/queue/accessors.js'
 import { until } from '../../support/until.js'
 import { jobRig, KEEP_MS, objectOf } from './job-rig.js'
 import { QUIET, START_MS, TimerFixture } from './timer-fixture.js'
@@ -136,7 +137,7 @@ t.test('jobs as format version 13 has them are indexed in steps, across a restar
   await f.run('XJOBADD s JOBS 0 2 job a tenant t7 0 2 job b tenant t7 0 1 job c; XJOBCANCEL s c')
   await kill()
   await f.run(`XACK s g ${await read()}`)
-  const jobs = (f.server.keyspace.database(0).peek('s')!.value as Stream).policy!.jobs!
+  const jobs = policyOf(f.server.keyspace.database(0).peek('s')!.value as Stream)!.jobs!
   const old = [...'abc'].flatMap(id => {
     const { location, addedMs, outcome, ending, endedMs, error, attempt } = jobs.get(id)!
     const record = { ...newJob(id, location, addedMs), outcome, ending, endedMs, error, attempt }
@@ -166,7 +167,7 @@ t.test('a replica indexes the old jobs that its primary had indexed already', as
   await f.run(`XACK s g ${await read()}; XJOBCANCEL s b`)
   await replica.run(`REPLICAOF 127.0.0.1 ${f.server.tcpPort}`)
   await until(async () => (await replica.run('EXISTS s').catch(() => 0)) === 1)
-  const policy = (replica.server.keyspace.database(0).peek('s')!.value as Stream).policy!
+  const policy = policyOf(replica.server.keyspace.database(0).peek('s')!.value as Stream)!
   policy.tree(JOB_TREE.CANCELLATIONS).clear()
   policy.setCounter(ENDS.last, 0)
   t.has(objectOf(await replica.run('XJOBCOUNTS s')), { done: 1, cancelled: 1 })

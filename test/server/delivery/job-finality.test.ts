@@ -10,6 +10,7 @@ import { JOB_STATE } from '../../../src/types/queue/jobs/job-records.js'
 import type { StreamPolicy } from '../../../src/types/queue/policy/stream-policy.js'
 import { keyOf } from '../../../src/types/queue/scheduler/keys.js'
 import type { Stream } from '../../../src/types/stream/stream.js'
+import { policyOf } from '../../../src/types/queue/accessors.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unloadEverything } from '../../support/unload.js'
@@ -92,7 +93,7 @@ t.test('a redrive leaves the record of a newer job with that ID alone', async t 
 
 /** Stores the damage, and goes on with the repaired directory. Returns what the check has found. */
 async function repairAfter(t: Test, f: TimerFixture, damage: (policy: StreamPolicy) => unknown): Promise<string> {
-  damage((f.server.keyspace.database(0).peek('s')!.value as Stream).policy!)
+  damage(policyOf(f.server.keyspace.database(0).peek('s')!.value as Stream)!)
   await f.close(true)
   let found = ''
   t.equal(await checkTool([f.dir], { ...QUIET, out: text => void (found += text) }), 2)
@@ -166,7 +167,9 @@ t.test('of two records with one ID, a repair keeps the later one', SLOW, async t
   const { f, add, read, get, info } = await jobRig(t)
   await add('a')
   await f.run(`XACK s g ${await read()}`)
-  ;(f.server.keyspace.database(0).peek('s')!.value as Stream).policy!.tree(JOB_TREE.IDS).clear()
+  policyOf(f.server.keyspace.database(0).peek('s')!.value as Stream)!
+    .tree(JOB_TREE.IDS)
+    .clear()
   f.pass(10)
   await f.run('XADD s 2 job a')
   await repairAfter(t, f, () => undefined)

@@ -11,6 +11,7 @@ import { loadStreamTool } from '../../../src/cli/admin/stream-load.js'
 import { rowsOf } from '../../../src/types/queue/jobs/job-rows.js'
 import { isSmall } from '../../../src/types/stream/packed/conversion.js'
 import type { Stream } from '../../../src/types/stream/stream.js'
+import { policyOf } from '../../../src/types/queue/accessors.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unloadEverything } from '../../support/unload.js'
@@ -45,7 +46,7 @@ t.test('COPY, RENAME, a stream file and a repair keep the records', async t => {
   t.strictSame([await all(IDS), await info()], before)
   const stream = f.server.keyspace.database(0).peek('s')!.value as Stream
   const salvaged = stream.salvaged(() => undefined)
-  t.strictSame([...rowsOf(salvaged.policy!.jobs!)], [...rowsOf(stream.policy!.jobs!)])
+  t.strictSame([...rowsOf(policyOf(salvaged)!.jobs!)], [...rowsOf(policyOf(stream)!.jobs!)])
   salvaged.drop()
   f.pass(KEEP_MS + 1000)
   t.equal(await states('abcdefg'), 'none none waiting waiting waiting none waiting')

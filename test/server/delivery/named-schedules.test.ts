@@ -4,6 +4,7 @@ import t from 'tap'
 import { encodeScheduled, scheduleKey, scheduleValue } from '../../../src/types/queue/policy/schedule.js'
 import { putScheduled } from '../../../src/types/queue/policy/named-schedules.js'
 import type { Stream } from '../../../src/types/stream/stream-api.js'
+import { policyOf } from '../../../src/types/queue/accessors.js'
 import { SLOW } from '../../support/slow.js'
 import { until } from '../replication/harness.js'
 import { unloadEverything } from '../../support/unload.js'
@@ -123,7 +124,7 @@ t.test('a zone that this server does not know stops only its own schedule', SLOW
   await f.run('XSCHEDULE s IN 20 n later')
   const fields = scheduleValue(2, Buffer.from('$1\r\nn\r\n$4\r\nmars\r\n'))
   const value = encodeScheduled({ name: Buffer.from('a'), rule: { cron: '@daily', zone: 'Mars/Olympus' }, fields })
-  const { policy } = f.server.keyspace.databases[0].peek('s')!.value as Stream
+  const policy = policyOf(f.server.keyspace.databases[0].peek('s')!.value as Stream)
   putScheduled(policy!, { key: scheduleKey(START_MS + 10, 2), value })
   await f.run('SAVE')
   f.pass(20)

@@ -7,6 +7,7 @@ import { backupTool, restoreTool } from '../../../src/cli/admin/backup.js'
 import { checkDirectory } from '../../../src/cli/admin/directory-check.js'
 import { exportSlots } from '../../../src/cluster/reshard/snapshot-export.js'
 import type { Store } from '../../../src/storage/store.js'
+import { queuesOf } from '../../../src/commands/queue/queues-of.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { until } from '../../support/until.js'
@@ -17,7 +18,7 @@ const DELIVER = 'XADD q# 1 n 1; XREADGROUP GROUP g c STREAMS q# >'
 
 /** In memory, and in the paged tree. */
 function timersOf({ server }: TimerFixture): [number, number] {
-  const { nearCount, timerCount } = server.keyspace.timers
+  const { nearCount, timerCount } = queuesOf(server.keyspace).timers
   return [nearCount, timerCount - nearCount]
 }
 
@@ -26,7 +27,7 @@ const EVENTS: Record<string, (f: TimerFixture) => Promise<unknown>> = {
   'a checkpoint and a crash': f => f.run('SAVE').then(() => f.replay()),
   'a reload': f => f.run('DEBUG RELOAD'),
   'new keys and databases': f => f.run('RENAME q1 renamed; MOVE q2 1; SWAPDB 0 2; FLUSHDB').then(() => f.replay()),
-  'a lost index': async f => f.server.keyspace.timers.reset(),
+  'a lost index': async f => queuesOf(f.server.keyspace).timers.reset(),
   'a step back of the clock': async f => {
     f.clock.step(-86_400_000)
     f.pass(0)

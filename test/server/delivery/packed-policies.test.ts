@@ -4,6 +4,8 @@ import t from 'tap'
 import { packDrainedStreams } from '../../../src/keyspace/value-packer.js'
 import { sorted } from '../../../src/types/queue/prefix/catalog.js'
 import type { StreamValue } from '../../../src/types/stream/stream-value.js'
+import { queuesOf } from '../../../src/commands/queue/queues-of.js'
+import { policyOf } from '../../../src/types/queue/accessors.js'
 import { seeded } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { unloadEverything } from '../../support/unload.js'
@@ -13,14 +15,14 @@ const STEPS = Number(process.env.PACKED_POLICY_STEPS ?? 800)
 const QUEUE = 'XGROUP CREATE q# g 0 MKSTREAM; XCFGSET q# GROUP g ACKWAIT 1000 MAXDELIVER 2 DEADLETTER dead'
 
 const isPacked = (f: TimerFixture, key: string): boolean => f.server.keyspace.databases[0].info(key)!.isPacked
-const sharedCount = (f: TimerFixture): number => f.server.keyspace.prefixes.ownPolicies.stored()[0].length
+const sharedCount = (f: TimerFixture): number => queuesOf(f.server.keyspace).prefixes.ownPolicies.stored()[0].length
 
 /** For the report of a difference. */
 function describe({ server }: TimerFixture): string[] {
   return Array.from(server.keyspace.databases[0].scanner.keys(), ({ name, value }) => {
     const stream = value as StreamValue
     return [stream, ...stream.groups()].map((one, i) => {
-      const { settings, state, trees } = one.policy ?? {}
+      const { settings, state, trees } = policyOf(one) ?? {}
       const counts = trees?.flatMap(({ count }, at) => (count === 0 ? [] : `${at}:${count}`))
       return JSON.stringify([name, i, stream.length, sorted(settings ?? {}), sorted(state ?? {}), counts ?? []])
     })
@@ -98,7 +100,7 @@ t.test('a timer index that is rebuilt finds the packed streams', SLOW, async t =
   const f = await TimerFixture.start(t)
   await f.run('XSCHEDULE s IN 500 n 1')
   await unloadEverything(f.server)
-  f.server.keyspace.timers.reset()
+  queuesOf(f.server.keyspace).timers.reset()
   f.pass(500)
   t.equal(await f.contents('s'), '1')
 })
@@ -199,7 +201,7 @@ t.test('random commands give the same replies and data in both forms', SLOW, asy
     if (ours !== theirs)
       return void t.same([ours, ...describe(packed)], [theirs, ...describe(paged)], lines.slice(-8).join('; '))
     const db = packed.server.keyspace.databases[0]
-    if (db.hasOwnPolicies) packedSteps++
+    if (queuesOf(db).hasOwnPolicies) packedSteps++
     if (rng.chance(0.02) && db.findEvenExpired('a') !== undefined) {
       packed.server.keyspace.releaseCursors()
       db.promote(db.findEvenExpired('a')!)

@@ -7,6 +7,7 @@ import type { Test } from 'tap'
 import { dumpStreamTool } from '../../../src/cli/admin/stream-dump.js'
 import { loadStreamTool } from '../../../src/cli/admin/stream-load.js'
 import type { Stream } from '../../../src/types/stream/stream.js'
+import { deliveryOf } from '../../../src/types/queue/accessors.js'
 import { Seeded } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
@@ -23,7 +24,7 @@ async function withBacklog(t: Test, count: number) {
   await f.repeat(count, 'XADD s # job j# same 1')
   return {
     ...rig,
-    scheduler: () => (f.server.keyspace.database(0).peek('s')!.value as Stream).group('g')!.delivery!.scheduler,
+    scheduler: () => deliveryOf((f.server.keyspace.database(0).peek('s')!.value as Stream).group('g')!)!.scheduler,
     lag: async () => objectOf(((await f.run('XINFO GROUPS s')) as unknown[])[0])!.lag,
     async drain(): Promise<string[]> {
       const all: string[] = []

@@ -2,6 +2,7 @@
 
 import t from 'tap'
 import { ColdAccess } from '../../../src/storage/cache/cold-access.js'
+import { queuesOf } from '../../../src/commands/queue/queues-of.js'
 import { findRedisServer, startRedisServer } from '../../support/redis-server.js'
 import { RespClient } from '../../support/resp-client.js'
 import { groupRig } from './group-rig.js'
@@ -75,7 +76,7 @@ t.test('a timer that has just fallen due overtakes a backlog', async t => {
 t.test('a delay counts from the wall clock, not from the time cached for commands', async t => {
   const f = await TimerFixture.start(t)
   await f.run('PING')
-  const { timers } = f.server.keyspace
+  const { timers } = queuesOf(f.server.keyspace)
   const { onSooner } = timers
   timers.onSooner = () => {
     timers.onSooner = onSooner

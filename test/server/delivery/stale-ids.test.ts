@@ -5,6 +5,7 @@ import t from 'tap'
 import { checkTool } from '../../../src/cli/admin/check.js'
 import { JOB_TREE } from '../../../src/types/queue/jobs/job-indexes.js'
 import type { Stream } from '../../../src/types/stream/stream.js'
+import { policyOf } from '../../../src/types/queue/accessors.js'
 import { SLOW } from '../../support/slow.js'
 import { jobRig, KEEP_MS } from './job-rig.js'
 import { QUIET } from './timer-fixture.js'
@@ -13,7 +14,7 @@ const idOf = (n: number): string => createHash('shake128', { outputLength: 125 }
 
 t.test('expired IDs are free at once, live ones stay, and the index empties', SLOW, async t => {
   const { f, read, info, get } = await jobRig(t, 'MAXPENDING 10000')
-  const index = () => (f.server.keyspace.database(0).peek('s')!.value as Stream).policy!.tree(JOB_TREE.IDS)
+  const index = () => policyOf(f.server.keyspace.database(0).peek('s')!.value as Stream)!.tree(JOB_TREE.IDS)
   /** Returns how many were new. */
   const add = async (from: number, count: number): Promise<number> => {
     const ids = Array.from({ length: count }, (_, i) => idOf(from + i))
@@ -66,7 +67,7 @@ t.test('expiry gains on clients that end many jobs between two runs of its timer
     await f.run(`XACK s g ${(await read(count)).join(' ')}`)
   }
   const endedAfterOneRun = async () => {
-    const { jobs } = (f.server.keyspace.database(0).peek('s')!.value as Stream).policy!
+    const { jobs } = policyOf(f.server.keyspace.database(0).peek('s')!.value as Stream)!
     const before = jobs.endedCount
     f.server.timers.runDue(() => jobs.endedCount < before)
     return (await info())!.ended

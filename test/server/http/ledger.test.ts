@@ -4,6 +4,7 @@ import t from 'tap'
 import { FakeClock } from '../../../src/base/clock.js'
 import { isDue, addLine, levelOf, QUEUE_MAX, queueOf } from '../../../src/http/health/lines.js'
 import type { Diagnosis } from '../../../src/http/health/diagnosis.js'
+import { withQueues } from '../../../src/commands/queue/queues-of.js'
 import { Keyspace } from '../../../src/keyspace/keyspace.js'
 import { State } from '../../../src/keyspace/stream-stats-table.js'
 import { HashValue } from '../../../src/types/hash/hash-value.js'
@@ -14,7 +15,7 @@ import { MemoryRows } from '../../support/memory-rows.js'
 t.test('marks and lines stay with their keys as records move, and their memory goes with them', async t => {
   const step = fc.tuple(fc.constantFrom('stream', 'stream', 'hash', 'remove', 'use', 'write', 'write'), fc.nat(120))
   const property = fc.property(fc.array(step, { maxLength: 600, size: 'max' }), steps => {
-    const keyspace = new Keyspace({ rows: new MemoryRows(), databases: 1, clock: new FakeClock() })
+    const keyspace = new Keyspace({ rows: new MemoryRows(), databases: 1, clock: new FakeClock(), extend: withQueues })
     const db = keyspace.database(0)
     const statsTable = db.generation.startStatsTable()
     const model = new Map<string, { state: State; lines: number[] }>()

@@ -2,15 +2,17 @@
 
 import assert from 'node:assert/strict'
 import type { Database, Keyspace } from '../../../src/keyspace/keyspace.js'
-import { letterOriginsOf } from '../../../src/types/queue/prefix/letter-origins.js'
-import { HOLDS_LETTERS } from '../../../src/types/queue/prefix/readiness.js'
+import { HOLDS_LETTERS } from '../../../src/types/queue/prefix/letter-origins.js'
 import { PARKED } from '../../../src/types/queue/prefix/ready-queue.js'
 import type { ReadyQueue } from '../../../src/types/queue/prefix/ready-queue.js'
 import type { StreamGroup, StreamValue } from '../../../src/types/stream/stream-api.js'
+import { queuesOf } from '../../../src/commands/queue/queues-of.js'
+import { deliveryOf, letterOriginsOf, policyRecordOf } from '../../../src/types/queue/accessors.js'
 
 export function assertPrefixesRight(keyspace: Keyspace): void {
   for (const db of keyspace.databases) {
-    if (db.prefixes?.isAdopting === false) for (const queue of db.prefixes.queues) assertQueueRight(db, queue)
+    if (queuesOf(db).prefixes?.isAdopting === false)
+      for (const queue of queuesOf(db).prefixes.queues) assertQueueRight(db, queue)
   }
 }
 
@@ -23,7 +25,7 @@ function assertQueueRight(db: Database, queue: ReadyQueue): void {
   for (const key of db.scanner.scanAll(0n, db.size + 1).entries) {
     if (key.type !== 'stream' || !key.name.startsWith(queue.prefix)) continue
     const stream = key.value as StreamValue
-    if (!db.prefixes!.queuesOf(key.name, letterOriginsOf(stream)).includes(queue)) {
+    if (!queuesOf(db).prefixes!.queuesOf(key.name, letterOriginsOf(stream)).includes(queue)) {
       key.release()
       continue
     }
@@ -31,7 +33,7 @@ function assertQueueRight(db: Database, queue: ReadyQueue): void {
     assert.ok(group !== undefined, `${what}: ${key.name} lacks the group`)
     totals.streams++
     const hasTicket = strangers.delete(key.name)
-    if (group.policy?.value(HOLDS_LETTERS) === undefined) {
+    if (policyRecordOf(group)?.value(HOLDS_LETTERS) === undefined) {
       totals.lag += group.lag()
       totals.pending += group.pendingCount
       assert.ok(hasTicket || !surelyDelivers(group), `${what}: ${key.name} is not in the ready set`)
@@ -44,7 +46,7 @@ function assertQueueRight(db: Database, queue: ReadyQueue): void {
 
 /** Now, or when its time has come. */
 function surelyDelivers(group: StreamGroup): boolean {
-  const delivery = group.delivery!
+  const delivery = deliveryOf(group)!
   if (delivery.reindexFrom !== undefined || delivery.isIndexed || delivery.policy.orderBy !== undefined) return false
   return delivery.scheduler.retryCount > 0 || (group.hasNew() && delivery.pendingRoom > 0)
 }

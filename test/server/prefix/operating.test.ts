@@ -3,6 +3,7 @@
 import t from 'tap'
 import { PackedRecord } from '../../../src/storage/packed/packed-record.js'
 import type { Stream } from '../../../src/types/stream/stream-api.js'
+import { queuesOf } from '../../../src/commands/queue/queues-of.js'
 import { SLOW } from '../../support/slow.js'
 import { assertPrefixesRight } from './invariants.js'
 import { PrefixFixture } from './prefix-fixture.js'
@@ -159,7 +160,7 @@ t.test('repeated changes leave a bounded number of profiles, and the largest unt
     f.pass(0)
     if (i === 10) t.equal(f.profileNumber('h:a'), number)
   }
-  t.ok(f.server.keyspace.prefixes.profiles.size <= 18)
+  t.ok(queuesOf(f.server.keyspace).prefixes.profiles.size <= 18)
   await f.replay()
   for (const key of ['h:a', 'h:1', 'h:39']) t.has(await f.config(`${key} GROUP g`), { orderby: 'k40' }, key)
   assertPrefixesRight(f.server.keyspace)

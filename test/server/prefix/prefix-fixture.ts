@@ -4,6 +4,7 @@ import type { Test } from 'tap'
 import type { ConfigValues } from '../../../src/config/config.js'
 import { pairsOf } from '../../../src/sdk/client/replies.js'
 import type { StreamValue } from '../../../src/types/stream/stream-api.js'
+import { membershipOf } from '../../../src/types/queue/accessors.js'
 import { TimerFixture } from '../delivery/timer-fixture.js'
 
 export type ReadReply = [key: string, entries: [id: string, words: string[]][]][] | null
@@ -42,7 +43,7 @@ export class PrefixFixture extends TimerFixture {
   }
 
   profileNumber(key: string): number {
-    return (this.server.keyspace.database(0).findEvenExpired(key)!.value as StreamValue).membership!.profile
+    return membershipOf(this.server.keyspace.database(0).findEvenExpired(key)!.value as StreamValue)!.profile
   }
 
   isPacked(key: string): boolean {

@@ -13,6 +13,7 @@ import { Environment } from '../../../src/storage/lmdb/environment.js'
 import { Table } from '../../../src/storage/row.js'
 import { systemFiles } from '../../../src/storage/wal/journal-segment.js'
 import type { JournalFiles } from '../../../src/storage/wal/journal-segment.js'
+import { queuesOf } from '../../../src/commands/queue/queues-of.js'
 import { SLOW } from '../../support/slow.js'
 import { QUIET } from '../delivery/timer-fixture.js'
 import { caughtUp, startNode, until, words } from '../replication/harness.js'
@@ -92,7 +93,7 @@ const JOURNEYS: Record<string, (f: PrefixFixture) => Promise<unknown>> = {
     await f.open()
   },
   async 'a rebuild of the timer index'(f) {
-    f.server.keyspace.timers.reset()
+    queuesOf(f.server.keyspace).timers.reset()
     await f.run('DEBUG RELOAD')
   },
 }
@@ -106,7 +107,7 @@ for (const [name, journey] of Object.entries(JOURNEYS)) {
     t.equal((await f.fields('XPREFIXGET h:')).streams, STREAMS + 3)
     assertPrefixesRight(f.server.keyspace)
     await f.run('XADD h:last * k v; XREADPREFIX h: g ann; FLUSHALL; XPREFIXDEL h:')
-    t.same([await f.info('timers'), f.server.keyspace.prefixes.profiles.size], [0, 0])
+    t.same([await f.info('timers'), queuesOf(f.server.keyspace).prefixes.profiles.size], [0, 0])
     await f.close(true)
     const { store } = await checkDirectory(f.dir, QUIET, f.clock)
     t.same([store.findings, store.waste], [[], []])

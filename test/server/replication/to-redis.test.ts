@@ -5,7 +5,7 @@ import { commandTable } from '../../../src/commands/all-commands.js'
 import { Flag } from '../../../src/commands/table/metadata.js'
 import { TRANSLATIONS } from '../../../src/replication/to-redis.js'
 
-/** Handled by isPolicyEffect() or outcomeAsCommands(). */
+/** Handled by isPolicyEffect() or effectAsCommands(). */
 const HANDLED_APART = 'xcfgrestore xschedule xunschedule xclaimed xgroupstate xprefixapply xjobset'
 /** Their requests never reach the translation: they name other effects, or frame a long argument in the journal. */
 const NOT_EFFECTS = `delifeq hexpire hpexpire hexpireat hgetex xextend xreadprefix xredrive xredriveprefix xtenant

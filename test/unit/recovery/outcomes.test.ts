@@ -2,7 +2,7 @@
 
 import { join } from 'node:path'
 import t from 'tap'
-import { outcomeAsCommands } from '../../../src/commands/stream/groups/outcomes.js'
+import { effectAsCommands } from '../../../src/commands/queue/redis-effects.js'
 import { argumentsOf } from '../../../src/exec/staged-arguments.js'
 import { viewCommand } from '../../../src/recovery/replay.js'
 import { Request } from '../../../src/resp/request.js'
@@ -82,7 +82,7 @@ t.test('Redis applies the translated outcomes', { skip: !findRedisServer() && 'n
   const commands = effects.slice(1).flatMap(bytes => {
     viewCommand(request, bytes)
     // Redis 7.0 lacks the word for the default policy.
-    return (outcomeAsCommands(request) ?? [argumentsOf(request)]).map(args => args.join(' ').replace(' KEEPREF', ''))
+    return (effectAsCommands(request) ?? [argumentsOf(request)]).map(args => args.join(' ').replace(' KEEPREF', ''))
   })
   t.same(
     (await follower.lines(commands)).filter(reply => reply.startsWith('-')),

@@ -12,6 +12,7 @@ import { SYNC_MARK, SYNC_MARK_MAGIC, SYNC_MARK_VERSION } from '../../../src/stor
 import { KEY_LIST, LISTED_KEY, STORED_RECORD } from '../../../src/storage/packed/block-format.js'
 import { BLOCK_ENTRY } from '../../../src/storage/packed/block-group.js'
 import { SUMMARY } from '../../../src/storage/packed/block-table.js'
+import { SECTION } from '../../../src/types/queue/packed/section.js'
 import {
   CONSUMER,
   GROUP,
@@ -20,7 +21,6 @@ import {
   NODE,
   PACKED_PRODUCER,
   SEALED,
-  SECTION,
   WINDOW,
 } from '../../../src/types/stream/packed/layout.js'
 import { COLUMN } from '../../../src/types/stream/packed/number-table.js'

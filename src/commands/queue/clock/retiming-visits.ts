@@ -1,6 +1,7 @@
 // The work of the pass that follows a clock step: corrects each key, and the prefix definitions of each database.
 
 import { stopIfInvariantBroken } from '../../../base/assert.js'
+import { deliveryOf, isMember, membershipOf, policyOf } from '../../../types/queue/accessors.js'
 import type { ClockSteps } from '../../../types/queue/policy/clock-steps.js'
 import type { Catalog, GroupDefinition } from '../../../types/queue/prefix/catalog.js'
 import { encodeCatalog } from '../../../types/queue/prefix/catalog.js'
@@ -9,6 +10,7 @@ import type { CommandContext } from '../../table/context.js'
 import { LOAD_COMMAND, loadCatalog } from '../prefix/prefix-effects.js'
 import { settleMember } from '../prefix/settling.js'
 import { EFFECT_FRAMING_BYTES } from '../policy/policies.js'
+import { queuesOf } from '../queues-of.js'
 import { retimeAll } from './retiming.js'
 
 /**
@@ -19,9 +21,9 @@ export function visitKey(ctx: CommandContext, key: string): boolean {
   const entry = ctx.db.findEvenExpired(key)
   if (entry?.type !== 'stream' || entry.quarantined) return true
   const stream = entry.value as StreamValue
-  if (stream.policy === undefined) return true
+  if (policyOf(stream) === undefined) return true
   const { isBehind } = ctx.server.timers!.steps
-  const findings = isBehind && stream.membership?.timer ? { timerMs: ctx.nowMs } : undefined
+  const findings = isBehind && membershipOf(stream)?.timer ? { timerMs: ctx.nowMs } : undefined
   try {
     if (!retimeAll(ctx, key, stream)) return false
     if (isBehind) restartTimers(stream, ctx.nowMs)
@@ -29,15 +31,15 @@ export function visitKey(ctx: CommandContext, key: string): boolean {
     return true
   } finally {
     // Moves the stream's tickets in the prefix queues, and the timer of a packed stream.
-    if (stream.isMember && !entry.quarantined) settleMember(ctx, entry, findings)
+    if (isMember(stream) && !entry.quarantined) settleMember(ctx, entry, findings)
   }
 }
 
 /** After the clock has stepped back, the timers and the due times cached in memory are too late. */
 function restartTimers(stream: StreamValue, nowMs: number): void {
-  stream.policy!.retentionPausedUntilMs = 0
-  if (stream.policy!.hasTimer) stream.policy!.wakeAt(nowMs)
-  for (const { delivery } of stream.groups()) {
+  policyOf(stream)!.retentionPausedUntilMs = 0
+  if (policyOf(stream)!.hasTimer) policyOf(stream)!.wakeAt(nowMs)
+  for (const delivery of stream.groups().map(deliveryOf)) {
     delivery?.forgetDueTimes()
     if (delivery?.record.hasTimer === true) delivery.record.wakeAt(nowMs)
   }
@@ -47,9 +49,9 @@ function restartTimers(stream: StreamValue, nowMs: number): void {
 export function visitPrefixes(ctx: CommandContext): void {
   const { db, server, nowMs } = ctx
   const { steps } = server.timers!
-  const before = db.prefixes?.catalog
+  const before = queuesOf(db).prefixes?.catalog
   if (before === undefined) return
-  for (const { waitKey } of db.prefixes!.queues) ctx.wake(waitKey)
+  for (const { waitKey } of queuesOf(db).prefixes!.queues) ctx.wake(waitKey)
   // All shards share the end of a pause, so a shard whose clock is ahead must not postpone it for the others.
   const retime = (catalog: Catalog): Catalog => withPauses(catalog, steps, nowMs, server.cluster === undefined)
   const after = retime(before)

@@ -3,6 +3,7 @@
 
 import { ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { deliveryOf, policyOf } from '../../../types/queue/accessors.js'
 import { PAUSED_FOR, PAUSED_UNTIL, RATE_USED_AT } from '../../../types/queue/delivery/group-delivery.js'
 import { SKEW_MS } from '../../../types/queue/policy/clock-steps.js'
 import type { ClockSteps, Deadline } from '../../../types/queue/policy/clock-steps.js'
@@ -23,9 +24,9 @@ import { Queue } from '../../../types/queue/scheduler/hold.js'
 import { tenantKey } from '../../../types/queue/scheduler/route.js'
 import { Stream } from '../../../types/stream/stream-api.js'
 import type { Pending, StreamValue } from '../../../types/stream/stream-api.js'
+import type { KeyedGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
 import { PolicyOutcome } from '../delivery/policy-outcome.js'
-import type { KeyedGroup } from '../delivery/policy-outcome.js'
 import { EFFECT_FRAMING_BYTES } from '../policy/policies.js'
 import { trueCronMs } from '../schedule/rules.js'
 import { startAging } from './stream-aging.js'
@@ -44,7 +45,7 @@ type Batch<Cursor> = (from: Cursor | undefined) => Cursor | undefined
 export function retimeInUse(ctx: CommandContext, target: KeyedGroup): boolean {
   const steps = ctx.replaying ? undefined : ctx.server.timers?.steps
   if (steps?.isPending !== true) return true
-  const delivery = target.group.delivery!
+  const delivery = deliveryOf(target.group)!
   const isReady = retimeGroup(ctx, target) || !steps.isAhead
   const mayBePaused = !steps.hasPrefixesChecked && steps.hasSkipped(delivery.policy.pausedUntil ?? 0, ctx.nowMs)
   delivery.heldUntilMs = isReady && !mayBePaused ? 0 : ctx.nowMs + HOLD_MS
@@ -55,7 +56,7 @@ export function retimeInUse(ctx: CommandContext, target: KeyedGroup): boolean {
 export function retimeAll(ctx: CommandContext, key: string, stream: StreamValue): boolean {
   let isDone = retimeStream(ctx, key, stream)
   for (const group of stream.groups()) {
-    if (group.delivery !== undefined && !retimeGroup(ctx, { key, stream, group })) isDone = false
+    if (deliveryOf(group) !== undefined && !retimeGroup(ctx, { key, stream, group })) isDone = false
   }
   return isDone
 }
@@ -63,7 +64,7 @@ export function retimeAll(ctx: CommandContext, key: string, stream: StreamValue)
 /** As retimeAll(), without the groups. The stream must have a policy. */
 export function retimeStream(ctx: CommandContext, key: string, stream: StreamValue): boolean {
   const { steps } = ctx.server.timers!
-  const policy = stream.policy!
+  const policy = policyOf(stream)!
   ctx.keyspace.rows.misses.disarm()
   const isMarked = isIdle(stream) && idleExpiryMs(stream) !== undefined
   const idleMs = isMarked ? steps.restarted(policy.counter(IDLE_SINCE), ctx.nowMs) : undefined
@@ -113,7 +114,7 @@ function walk<Cursor>(steps: ClockSteps, stream: StreamValue, tree: string, batc
 }
 
 function retimeScheduled(ctx: CommandContext, key: string, stream: StreamValue, from?: Buffer): Buffer | undefined {
-  const policy = stream.policy!
+  const policy = policyOf(stream)!
   const cronRules = new Set<string>()
   let next: Buffer | undefined
   for (const item of firstItems(policy.schedule.from(from), BATCH, BATCH_BYTES)) {

@@ -3,26 +3,28 @@
 import { ReplyError } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { deliveryOf, letterOriginsOf } from '../../../types/queue/accessors.js'
 import { statusOf } from '../../../types/queue/delivery/entry-status.js'
 import type { EntryStatus } from '../../../types/queue/delivery/entry-status.js'
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
-import { isAheadOf } from '../../../types/stream/groups/unread.js'
-import { letterOriginsOf } from '../../../types/queue/prefix/letter-origins.js'
+import { isAheadOf } from '../../../types/queue/scheduler/unread-runs.js'
 import { mayBeCold, preloadPending } from '../../../types/stream/preload.js'
 import { CANCELLED } from '../../../types/queue/scheduler/marks.js'
 import { Router } from '../../../types/queue/scheduler/route.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
+import { groupOf, streamAt } from '../../stream/lookup.js'
+import type { FoundGroup } from '../../stream/target.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
-import { requireSkipRoom } from '../../stream/groups/disk-limits.js'
+import { policyStream } from '../policy/policies.js'
+import { queuesOf } from '../queues-of.js'
+import { requireSkipRoom } from './disk-limits.js'
 import { advanceIndex, INDEXED_AT_ONCE } from './indexing.js'
 import { passSkipped, raiseLowWaterMark } from './low-water-mark.js'
 import { PolicyOutcome } from './policy-outcome.js'
 import { CANCEL } from '../jobs/job-events.js'
 import { afterAcknowledgement } from '../policy/acknowledged.js'
-import { groupOf, policyStream, streamAt } from '../../stream/arguments.js'
-import type { FoundGroup } from '../../stream/arguments.js'
 import { openGroup } from '../../stream/groups/preload.js'
 import { idsOfBlock, takeIdBlock } from '../../stream/write/reference-policy.js'
 
@@ -45,9 +47,9 @@ function parseEntries(a: Args): GroupEntries {
 
 /** The group's settings from the key's prefixes, even if the stream is not adopted yet or IDLETTL has deleted it. */
 function prefixPolicyOf(ctx: CommandContext, { key, group }: GroupEntries, stream?: StreamValue) {
-  return ctx.db.prefixes?.profileOf(key, stream && letterOriginsOf(stream))?.groups.get(group) as
-    | GroupPolicy
-    | undefined
+  return queuesOf(ctx.db)
+    .prefixes?.profileOf(key, stream && letterOriginsOf(stream))
+    ?.groups.get(group) as GroupPolicy | undefined
 }
 
 function preloadStatus({ stream, group }: FoundGroup, ids: readonly StreamId[]): void {
@@ -91,7 +93,7 @@ function preloadCancel(found: FoundGroup, ids: readonly StreamId[]): void {
   if (!mayBeCold(stream)) return
   preloadStatus(found, ids)
   preloadPending(group, ids)
-  stream.rows.misses.readFirst(ids.length, i => group.delivery?.scheduler.preloadRemoval(ids[i]))
+  stream.rows.misses.readFirst(ids.length, i => deliveryOf(group)?.scheduler.preloadRemoval(ids[i]))
   // Preloads the first entry and the first undelivered entry, which moving the group past cancelled entries reads.
   void stream.firstId
   group.firstUndeliveredId()
@@ -100,7 +102,7 @@ function preloadCancel(found: FoundGroup, ids: readonly StreamId[]): void {
 /** Whether the group has yet to reach the entry. After XGROUP SETID or a redrive, even a pending ID may be ahead. */
 function isAhead({ stream, group }: FoundGroup, id: StreamId): boolean {
   const entry = isAheadOf(group, id) ? stream.get(id) : undefined
-  return entry !== undefined && group.delivery?.isShadowed(id, entry) !== true
+  return entry !== undefined && deliveryOf(group)?.isShadowed(id, entry) !== true
 }
 
 function cancel(outcome: PolicyOutcome, id: StreamId): number {
@@ -135,10 +137,10 @@ export function cancelEntries(ctx: CommandContext, options: GroupEntries): numbe
       PolicyOutcome.record(
         ctx,
         target,
-        group.isIndexed && !group.delivery!.isAllPlain ? raiseLowWaterMark : passSkipped,
+        group.isIndexed && !deliveryOf(group)!.isAllPlain ? raiseLowWaterMark : passSkipped,
       )
       // A tenant's backlog counts a cancelled entry until the index has passed it.
-      if (group.delivery!.scheduler.skips.count > 0) advanceIndex(ctx, target, INDEXED_AT_ONCE)
+      if (deliveryOf(group)!.scheduler.skips.count > 0) advanceIndex(ctx, target, INDEXED_AT_ONCE)
     }
   }
   const ended = answers.filter(answer => answer === Answer.Waiting).length

@@ -1,16 +1,18 @@
 // What a delivery policy changes about one XCLAIM or XAUTOCLAIM.
 
 import type { StreamId } from '../../../base/stream-id.js'
+import { deliveryOf } from '../../../types/queue/accessors.js'
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
 import { Allowance } from '../../../types/queue/scheduler/allowance.js'
 import type { GroupConsumer, PelMatches, Pending } from '../../../types/stream/stream-api.js'
+import type { ClaimRules } from '../../stream/extension.js'
+import type { KeyedGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
 import { failExhausted, wakeLimitedReaders } from './failures.js'
 import { raiseLowWaterMark } from './low-water-mark.js'
 import { hasDelivery, PolicyOutcome } from './policy-outcome.js'
-import type { KeyedGroup } from './policy-outcome.js'
 
-export class ClaimRules {
+export class PolicyClaim implements ClaimRules {
   readonly #exhausted: Pending[] = []
   readonly #forced: StreamId[] = []
   /** The claims that count against the limits. */
@@ -25,15 +27,15 @@ export class ClaimRules {
     private readonly justId: boolean,
   ) {}
 
-  static of(ctx: CommandContext, target: KeyedGroup, consumer: GroupConsumer, justId: boolean): ClaimRules | undefined {
-    return hasDelivery(target) ? new ClaimRules(ctx, target, target.group.delivery!, consumer, justId) : undefined
+  static of(
+    ctx: CommandContext,
+    target: KeyedGroup,
+    consumer: GroupConsumer,
+    justId: boolean,
+  ): PolicyClaim | undefined {
+    return hasDelivery(target) ? new PolicyClaim(ctx, target, deliveryOf(target.group)!, consumer, justId) : undefined
   }
 
-  /**
-   * Whether an entry that is idle long enough is claimed.
-   * @param row undefined when FORCE makes it pending
-   * @param setsCount the claim has RETRYCOUNT
-   */
   admits(id: StreamId, row: Pending | undefined, setsCount: boolean): boolean {
     const { marks, skips } = this.delivery.scheduler
     if (row === undefined) {
@@ -69,7 +71,6 @@ export class ClaimRules {
     return this.target.group.pending(id)?.isIdle(this.ctx.nowMs, minIdleMs) === false
   }
 
-  /** @param hasEarlier whether earlier steps have claimed entries for the same reply */
   filter({ claims, deletedIds, next, rowsLeft }: PelMatches, minIdleMs: number, hasEarlier: boolean): PelMatches {
     const admitted = claims.filter(({ row }) => this.admits(row.id, row, false))
     const last = this.justId ? -1 : admitted.findIndex(({ row }) => this.delivery.isLastAttempt(row.id, row.deliveries))
@@ -83,7 +84,6 @@ export class ClaimRules {
     }
   }
 
-  /** After the claim is journaled. */
   finish(): void {
     const { ctx, target, delivery } = this
     PolicyOutcome.record(ctx, target, outcome => {

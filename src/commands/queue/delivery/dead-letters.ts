@@ -4,28 +4,29 @@ import { bulkBytesMax, EncodedArguments, putBulk } from '../../../base/bulk.js'
 import type { BulkValue } from '../../../base/bulk.js'
 import { CorruptionError, ReplyError } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
-import { formatId, idOf, isZeroId, parseId } from '../../../base/stream-id.js'
+import { formatId, idKey, idOf, isZeroId, parseId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { buffersFit, UNCHECKED_BYTES } from '../../../base/working-memory.js'
 import { KEY_BYTES_MAX } from '../../../keyspace/key-directory.js'
+import { deliveryOf, jobsOfGroup } from '../../../types/queue/accessors.js'
 import { encodedWordsOf, encodeWords, FieldFinder, wordsOf } from '../../../types/queue/delivery/entry-fields.js'
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
 import { entryLocation, LETTER } from '../../../types/queue/jobs/job-record.js'
-import { jobsOfGroup } from '../../../types/queue/jobs/job-status.js'
 import { letterTargetOf } from '../../../types/queue/prefix/resolve.js'
-import { idKey } from '../../../types/queue/scheduler/keys.js'
 import { Stream } from '../../../types/stream/stream-api.js'
 import type { Count, WireSlice } from '../../../types/stream/stream-api.js'
+import { nodeLimits, pagedStream } from '../../stream/lookup.js'
+import type { KeyedGroup } from '../../stream/target.js'
 import type { AttemptError, JobEvent } from '../jobs/job-events.js'
 import { adoptStream } from '../prefix/adoption.js'
 import { sourcesOf } from '../prefix/letter-targets.js'
 import { awaitsCheck } from '../prefix/unchecked.js'
-import { nodeLimits, pagedStream } from '../../stream/arguments.js'
 import { backlogRefusal } from '../policy/policies.js'
-import { letterRefusal } from '../../stream/groups/disk-limits.js'
+import { queuesOf } from '../queues-of.js'
+import { letterRefusal } from './disk-limits.js'
 import { errorWords, HEADER, headersOf, originalWords, takeHeader } from './letter-header.js'
 import type { LetterHeader } from './letter-header.js'
-import type { KeyedGroup, PolicyOutcome } from './policy-outcome.js'
+import type { PolicyOutcome } from './policy-outcome.js'
 import { checkDeadLetterSlot } from '../../cluster/restrictions.js'
 
 export const LAST_REFUSAL = 'dead-letter-error'
@@ -63,7 +64,7 @@ export function deathOf(failure: Failure, letter: string): JobEvent {
  */
 export function deadLetter(outcome: PolicyOutcome, failure: Failure, entry: WireSlice): boolean {
   const { delivery, target } = outcome
-  const key = letterTargetOf(outcome.ctx.db, target.key, delivery.policy)
+  const key = letterTargetOf(queuesOf(outcome.ctx.db), target.key, delivery.policy)
   if (key === undefined && delivery.attemptsOf(failure.id) < Infinity) {
     if (awaitsCheck(outcome.ctx, target.key)) return false
     outcome.ack(failure.id, 'discarded', deathOf(failure, LETTER.DISCARDED))
@@ -91,7 +92,7 @@ export function lettersWaitForDisk({ record }: GroupDelivery): boolean {
 }
 
 export function addOrigin(outcome: PolicyOutcome, key: string): void {
-  const { delivery } = outcome.target.group
+  const delivery = deliveryOf(outcome.target.group)
   const origins = delivery === undefined ? [] : originsOf(delivery)
   if (!origins.includes(key)) outcome.setValue(ORIGINS, JSON.stringify([...origins, key].slice(-ORIGINS_MAX)))
 }
@@ -107,7 +108,7 @@ function append(outcome: PolicyOutcome, key: string, failure: Failure, entry: Wi
   if (key === target.key) throw new ReplyError('ERR the stream is its own DEADLETTER target')
   checkDeadLetterSlot(ctx, target.key, key)
   const existing = pagedStream(ctx, key)
-  const sources = ctx.db.prefixes === undefined ? [] : [target.key, ...sourcesOf(headersOf(entry))]
+  const sources = queuesOf(ctx.db).prefixes === undefined ? [] : [target.key, ...sourcesOf(headersOf(entry))]
   // It leaves the work queues first, so that their MAXBACKLOG does not refuse the letter.
   if (existing !== undefined && !adoptStream(ctx, key, ctx.db, sources)) {
     throw new ReplyError('TRYAGAIN the DEADLETTER stream cannot be changed at present')

@@ -4,9 +4,10 @@
 import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
 import { compareIds, formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { deliveryOf, isQuiet, jobsOf, policyOf, policyRecordOf } from '../../../types/queue/accessors.js'
 import { TRIMMED_FROM } from '../../../types/queue/delivery/group-delivery.js'
-import { jobsOf } from '../../../types/queue/jobs/job-status.js'
 import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
+import type { RemovalObserver } from '../../stream/extension.js'
 import type { CommandContext } from '../../table/context.js'
 import { jobsToChange } from '../jobs/job-store.js'
 import { endRemovedAmong } from '../jobs/removed-jobs.js'
@@ -14,7 +15,7 @@ import { raiseLowWaterMark } from './low-water-mark.js'
 import { PolicyOutcome } from './policy-outcome.js'
 import { BATCH_ENTRIES } from './timer-batch.js'
 
-export class HeldEntries {
+export class HeldEntries implements RemovalObserver {
   /** Of the stream before the deletion. */
   readonly #firstId: StreamId
 
@@ -29,7 +30,7 @@ export class HeldEntries {
 
   /** Call before a command deletes entries. Undefined if no group or job record needs to know. @throws PageMiss */
   static of(ctx: CommandContext, key: string, stream: StreamValue | undefined): HeldEntries | undefined {
-    if (stream === undefined || stream.isQuiet || stream.policy === undefined || ctx.replaying) return undefined
+    if (stream === undefined || isQuiet(stream) || policyOf(stream) === undefined || ctx.replaying) return undefined
     // A corrupt group must not keep anybody from deleting.
     return unlessCorrupt(() => {
       const groups = schedulingGroups(stream)
@@ -38,7 +39,7 @@ export class HeldEntries {
   }
 
   /** As the command's last change, after it deleted some of `ids`. */
-  releaseDeleted(ids: readonly StreamId[]): void {
+  onDeleted(ids: readonly StreamId[]): void {
     this.#eachGroup(outcome => {
       const { delivery, target } = outcome
       for (const id of ids) {
@@ -53,7 +54,7 @@ export class HeldEntries {
   }
 
   /** As the command's last change, after a trim. The timer continues if there are many. */
-  releaseTrimmed(): void {
+  onTrimmed(): void {
     this.#eachGroup(outcome => {
       const earlier = outcome.delivery.trimmedFrom
       releaseTrimmedBatch(outcome, earlier && compareIds(earlier, this.#firstId) < 0 ? earlier : this.#firstId)
@@ -68,7 +69,7 @@ export class HeldEntries {
 
   #eachGroup(work: (outcome: PolicyOutcome) => void): void {
     const { ctx, key, stream } = this
-    ctx.journalRequest?.()
+    ctx.journalRequest()
     for (const group of this.groups) ifPossible(() => PolicyOutcome.record(ctx, { key, stream, group }, work))
   }
 }
@@ -84,13 +85,15 @@ function ifPossible(work: () => void): void {
 
 /** The groups that hold, index or skip entries. The stream must have a policy. @throws PageMiss */
 export function schedulingGroups(stream: StreamValue): StreamGroup[] {
-  const policy = stream.policy!
-  policy.holdingGroups ??= new Set(stream.groups().flatMap(group => (group.policy === undefined ? [] : group.name)))
+  const policy = policyOf(stream)!
+  policy.holdingGroups ??= new Set(
+    stream.groups().flatMap(group => (policyRecordOf(group) === undefined ? [] : group.name)),
+  )
   const groups: StreamGroup[] = []
   for (const name of policy.holdingGroups) {
     const group = stream.group(name)
-    if (group?.delivery !== undefined && (group.delivery.scheduler.heldCount > 0 || group.delivery.hasOwnLag))
-      groups.push(group)
+    const delivery = deliveryOf(group)
+    if (delivery !== undefined && (delivery.scheduler.heldCount > 0 || delivery.hasOwnLag)) groups.push(group!)
     else policy.holdingGroups.delete(name)
   }
   return groups

@@ -4,19 +4,21 @@ import { DiskLevel } from '../../../base/disk-headroom.js'
 import { ReplyError } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { deliveryOf } from '../../../types/queue/accessors.js'
+import { preloadMarks } from '../../../types/queue/scheduler/preload-turns.js'
 import type { Pending } from '../../../types/stream/pel/pending.js'
-import { preloadMarks, preloadPending } from '../../../types/stream/preload.js'
+import { preloadPending } from '../../../types/stream/preload.js'
 import type { Count } from '../../../types/stream/stream-api.js'
 import { diskReaches } from '../../shared/room.js'
+import { groupOf, noteSeen, streamToWrite, withRoom } from '../../stream/lookup.js'
+import type { KeyedGroup } from '../../stream/target.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
 import { takeDeliveryNumber } from './failures.js'
-import type { KeyedGroup } from './group-changes.js'
 import { PolicyOutcome } from './policy-outcome.js'
 import { takeProgress } from '../jobs/job-arguments.js'
 import { applyJobEvent } from '../jobs/job-events.js'
-import { groupOf, noteSeen, streamToWrite, withRoom } from '../../stream/arguments.js'
 import { ClaimOutcome } from '../../stream/groups/outcomes.js'
 import { openGroup } from '../../stream/groups/preload.js'
 import { idsOfBlock, takeIdBlock } from '../../stream/write/reference-policy.js'
@@ -50,7 +52,7 @@ function parseExtend(a: Args): Extend {
 /** Keeps the start of each delivery that is extended for the first time, and stores the progress. */
 function noteAttempts(ctx: CommandContext, target: KeyedGroup, { ids, consumer, number, progress }: Extend): void {
   const { group } = target
-  const starts = group.delivery?.scheduler.starts
+  const starts = deliveryOf(group)?.scheduler.starts
   if (starts === undefined && progress === undefined) return
   const isOwned = (row?: Pending): boolean =>
     row?.owner?.name === consumer && (number ?? row.deliveries) === row.deliveries
@@ -74,7 +76,7 @@ function runExtend(ctx: CommandContext, extend: Extend): void {
   const outcome = new ClaimOutcome(ctx, key, extend, ids.length)
   noteAttempts(ctx, { key, stream, group }, extend)
   if (consumer !== undefined) noteSeen(ctx, consumer)
-  const marks = group.delivery?.scheduler.marks
+  const marks = deliveryOf(group)?.scheduler.marks
   const answers = ids.map(id => {
     const found = consumer && group.locatePending(id)
     if (consumer === undefined || found?.row.owner?.name !== consumer.name) return Answer.Lost

@@ -2,15 +2,16 @@
 
 import { ReplyError } from '../../../base/errors.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { deliveryOf, isMember, jobsOfGroup } from '../../../types/queue/accessors.js'
 import { COUNT_MAX } from '../../../types/stream/count.js'
 import { LETTER } from '../../../types/queue/jobs/job-record.js'
-import { jobsOfGroup } from '../../../types/queue/jobs/job-status.js'
 import { Queue } from '../../../types/queue/scheduler/hold.js'
 import { unansweredMark } from '../../../types/queue/scheduler/marks.js'
 import { subQueueOf, tenantOf } from '../../../types/queue/scheduler/route.js'
 import { backoffMs } from '../../../types/queue/delivery/group-policy.js'
 import { PackedStream } from '../../../types/stream/stream-api.js'
 import type { Count, Pending, StreamGroup, WireSlice } from '../../../types/stream/stream-api.js'
+import type { KeyedGroup } from '../../stream/target.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { jobsToChange } from '../jobs/job-store.js'
@@ -19,10 +20,10 @@ import { TextRoom } from '../jobs/text-room.js'
 import { awaitsCheck, CHECK_POLL_MS } from '../prefix/unchecked.js'
 import { attemptErrorOf, deadLetter, deathOf } from './dead-letters.js'
 import type { Failure } from './dead-letters.js'
-import { limitsConsumers, requireNackRoom } from '../../stream/groups/disk-limits.js'
+import { limitsConsumers } from '../../stream/groups/disk-limits.js'
+import { requireNackRoom } from './disk-limits.js'
 import { errorText } from './letter-header.js'
 import { PolicyOutcome } from './policy-outcome.js'
-import type { KeyedGroup } from './policy-outcome.js'
 
 /** The values of `dead.reason`. */
 export type Reason = 'timeout' | 'nack' | 'fatal' | 'consumer-expired' | 'max-deliveries'
@@ -46,7 +47,7 @@ export function fail(outcome: PolicyOutcome, failure: Failure, failedMs: number,
   const { id, deliveries, reason, error } = failure
   const { group } = outcome.target
   // XNACK DELAY also works on a group that never had a policy.
-  const { delivery } = group
+  const delivery = deliveryOf(group)
   if (delivery?.scheduler.marks.isCancelled(id) === true) return outcome.ack(id)
   if (!group.hasEntry(id)) return outcome.ack(id, 'deleted')
   const entry = delivery?.router.readsFields === true ? group.entry(id) : undefined
@@ -129,12 +130,12 @@ export function nackWithPolicy(ctx: CommandContext, target: KeyedGroup, nack: Po
     for (const id of nack.ids) {
       const row = group.pending(id)
       if (row === undefined && !(nack.force && stream.has(id))) continue
-      const queue = group.delivery?.scheduler.holdOf(id)?.queue
+      const queue = deliveryOf(group)?.scheduler.holdOf(id)?.queue
       if (queue === Queue.Dead || (queue === Queue.New && !nack.fatal)) continue
       const deliveries = nack.deliveriesAfter(row?.deliveries)
       const reason = nack.fatal ? 'fatal' : 'nack'
       const failure = { id, deliveries, consumer: row?.ownerName ?? '', reason, error, isRefunded, stack }
-      const returnsTokens = nack.isUnstarted && row?.owner !== undefined && group.delivery !== undefined
+      const returnsTokens = nack.isUnstarted && row?.owner !== undefined && deliveryOf(group) !== undefined
       const subQueue = returnsTokens ? subQueueOf(outcome.delivery.scheduler.survivingRouteOf(id)) : ''
       fail(outcome, failure, ctx.nowMs, nack.delayMs)
       if (returnsTokens) outcome.returnToken(subQueue === '' ? undefined : tenantOf(subQueue))
@@ -194,8 +195,8 @@ export function failExhausted(ctx: CommandContext, target: KeyedGroup, rows: rea
 /** After entries have left the PEL: readers may be waiting for room, an ORDERBY value or a redriven entry's ID. */
 export function wakeLimitedReaders(ctx: CommandContext, key: string, group: StreamGroup): void {
   // Cheaper than opening the policy of a packed group.
-  if (group.stream instanceof PackedStream && group.stream.isMember) return ctx.wake(key)
-  const { delivery } = group
+  if (group.stream instanceof PackedStream && isMember(group.stream)) return ctx.wake(key)
+  const delivery = deliveryOf(group)
   if (delivery === undefined) return
   const { policy, record, scheduler } = delivery
   const isLimited =

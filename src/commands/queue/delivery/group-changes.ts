@@ -4,6 +4,7 @@
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { getId, putId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { deliveryOf, policyOf, policyRecordOf } from '../../../types/queue/accessors.js'
 import { PAUSED_FOR, PAUSED_UNTIL, TRIMMED_FROM } from '../../../types/queue/delivery/group-delivery.js'
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
@@ -14,15 +15,10 @@ import type { Mark } from '../../../types/queue/scheduler/marks.js'
 import { PLAIN_ROUTE } from '../../../types/queue/scheduler/route.js'
 import type { Route, RoutedEntry } from '../../../types/queue/scheduler/route.js'
 import { decodeLimits } from '../../../types/queue/scheduler/tenant-limits.js'
-import type { ConsumerGroup, Count, Stream, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
+import type { ConsumerGroup, Count, Stream, StreamGroup } from '../../../types/stream/stream-api.js'
+import type { KeyedGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
 import { ensureGroupPolicy } from '../policy/policies.js'
-
-export interface KeyedGroup {
-  readonly key: string
-  readonly stream: StreamValue
-  readonly group: StreamGroup
-}
 
 export interface PagedGroup extends KeyedGroup {
   readonly stream: Stream
@@ -75,12 +71,12 @@ export function applyChange(
   turns?: readonly RoutedEntry[],
 ): void {
   const { key, stream, group } = target
-  if (group.policy === undefined || OWN_KINDS.has(change[0])) ensureGroupPolicy(ctx, key, stream, group)
-  const delivery = group.delivery!
+  if (policyRecordOf(group) === undefined || OWN_KINDS.has(change[0])) ensureGroupPolicy(ctx, key, stream, group)
+  const delivery = deliveryOf(group)!
   if (change[0] === 'serve') serve(delivery, turns ?? withoutRoutes(change[1]), change[2], ctx.nowMs)
   else applyTo(delivery, group, change, ctx.nowMs)
   delivery.scheduler.tenants.flush()
-  if (!stream.policy!.hasIndexedGroups && delivery.isIndexed) stream.policy!.setValue(HAS_INDEXED_GROUPS, '1')
+  if (!policyOf(stream)!.hasIndexedGroups && delivery.isIndexed) policyOf(stream)!.setValue(HAS_INDEXED_GROUPS, '1')
 }
 
 function serve(delivery: GroupDelivery, turns: readonly RoutedEntry[], noAck: boolean, nowMs: number): void {
@@ -181,7 +177,7 @@ function applyToEntryNotes({ scheduler }: GroupDelivery, group: StreamGroup, cha
 function restartDelivery(group: StreamGroup, id: StreamId, deliveredMs: number): void {
   const found = group.locatePending(id)
   if (found?.row.owner === undefined) return
-  const { starts } = group.delivery!.scheduler
+  const { starts } = deliveryOf(group)!.scheduler
   const startedMs = starts.of(found.row)
   group.setLocated(found, found.row.owner, deliveredMs, found.row.deliveries)
   // The attempt keeps the running time that it had at its last extension.

@@ -4,14 +4,16 @@
 import { ReplyError } from '../../../base/errors.js'
 import { formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { deliveryOf } from '../../../types/queue/accessors.js'
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
 import { inherit, letterTargetOf } from '../../../types/queue/prefix/resolve.js'
 import type { Stream, StreamGroup } from '../../../types/stream/stream-api.js'
 import { requireKeyAccess } from '../../acl/implied-access.js'
 import { checkDeadLetterSlot } from '../../cluster/restrictions.js'
+import { groupToWrite, pagedGroup } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
 import { absentPolicyOf } from '../prefix/absent-streams.js'
-import { groupToWrite, pagedGroup } from '../../stream/arguments.js'
+import { queuesOf } from '../queues-of.js'
 import { originsOf } from './dead-letters.js'
 import { HeldEntries } from './deleted-entries.js'
 import type { LetterHeader } from './letter-header.js'
@@ -32,8 +34,8 @@ export interface GroupLetters {
 export function lettersOfGroup(ctx: CommandContext, command: string, key: string, name: string): GroupLetters {
   const defaults = absentPolicyOf(ctx, key, name)
   let group = defaults === undefined ? groupToWrite(ctx, key, name).group : undefined
-  const policy: GroupPolicy = group?.delivery?.policy ?? inherit({}, defaults)
-  const sourceKey = letterTargetOf(ctx.db, key, policy)
+  const policy: GroupPolicy = deliveryOf(group)?.policy ?? inherit({}, defaults)
+  const sourceKey = letterTargetOf(queuesOf(ctx.db), key, policy)
   if (sourceKey === undefined) throw new ReplyError('ERR the group has no DEADLETTER stream')
   checkDeadLetterSlot(ctx, key, sourceKey)
   requireKeyAccess(ctx, command, sourceKey, 'RW')
@@ -41,7 +43,8 @@ export function lettersOfGroup(ctx: CommandContext, command: string, key: string
   // the paged one.
   if (sourceKey === key && group !== undefined) group = pagedGroup(ctx, key, name).group
   // A former name that is in use belongs to another stream, as after COPY.
-  const formerKeys = group === undefined ? [] : originsOf(group.delivery!).filter(one => ctx.db.peek(one) === undefined)
+  const formerKeys =
+    group === undefined ? [] : originsOf(deliveryOf(group)!).filter(one => ctx.db.peek(one) === undefined)
   const keys = [key, ...formerKeys].map(one => Buffer.from(one, 'latin1'))
   const groupName = Buffer.from(name, 'latin1')
   return {
@@ -61,6 +64,6 @@ export function prepareDeletion(ctx: CommandContext, key: string, source: Stream
     ctx.effect('XDEL', key, ids.map(formatId))
     ctx.signalModified(key)
     ctx.notify('t', 'xdel', key)
-    held?.releaseDeleted(ids)
+    held?.onDeleted(ids)
   }
 }

@@ -4,27 +4,28 @@
 import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
 import { formatId, ID_MAX, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { deliveryOf } from '../../../types/queue/accessors.js'
 import { Queue } from '../../../types/queue/scheduler/hold.js'
 import { REINDEX_FROM } from '../../../types/queue/delivery/group-delivery.js'
 import { backoffMs } from '../../../types/queue/delivery/group-policy.js'
 import { SKEW_MS } from '../../../types/queue/policy/clock-steps.js'
 import { DEAD_LETTER_RETRY_MS } from '../../../types/queue/policy/due-time.js'
 import type { StreamGroup, Pending, StreamValue } from '../../../types/stream/stream-api.js'
+import type { KeyedGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
 import { restartDeliveries, retimeInUse } from '../clock/retiming.js'
 import { deadLetter, lettersWaitForDisk } from './dead-letters.js'
 import { releaseTrimmedBatch } from './deleted-entries.js'
-import { failuresThatFit, SPACE_POLL_MS } from '../../stream/groups/disk-limits.js'
+import { failuresThatFit, SPACE_POLL_MS } from './disk-limits.js'
 import { adopt, fail, failureOf } from './failures.js'
 import { expireConsumers } from './idle-consumers.js'
 import { advanceIndex, nextAdvanceMs, STEP_ENTRIES } from './indexing.js'
 import { PolicyOutcome } from './policy-outcome.js'
-import type { KeyedGroup } from './policy-outcome.js'
 import { BATCH_BYTES, BATCH_ENTRIES, batchOf } from './timer-batch.js'
 
 /** Returns when to run again, in Unix ms. */
 export function runGroupTimer(ctx: CommandContext, key: string, stream: StreamValue, group: StreamGroup): number {
-  const delivery = group.delivery!
+  const delivery = deliveryOf(group)!
   const { scheduler } = delivery
   const target = { key, stream, group }
   if (!retimeInUse(ctx, target)) return ctx.nowMs
@@ -45,7 +46,7 @@ export function runGroupTimer(ctx: CommandContext, key: string, stream: StreamVa
 
 /** Before a read, which should not wait for the timer to release entries. */
 export function catchUpWithTimer(ctx: CommandContext, target: KeyedGroup): void {
-  const delivery = target.group.delivery!
+  const delivery = deliveryOf(target.group)!
   if (retimeInUse(ctx, target)) expireDeliveries(ctx, target)
   if (delivery.consumerScan?.waitsForRoom === true) delivery.record.wakeAt(ctx.nowMs)
 }
@@ -53,7 +54,7 @@ export function catchUpWithTimer(ctx: CommandContext, target: KeyedGroup): void 
 /** As the last change of a command that has outdated the routes. With few pending entries, deliveries do not pause. */
 export function startReindexing(ctx: CommandContext, target: KeyedGroup): void {
   if (ctx.replaying) return
-  ctx.journalRequest?.()
+  ctx.journalRequest()
   try {
     unlessCorrupt(() => PolicyOutcome.record(ctx, target, reindexPending), undefined)
   } catch (error) {
@@ -88,7 +89,7 @@ function reindex(outcome: PolicyOutcome, id: StreamId): void {
 function expireDeliveries(ctx: CommandContext, target: KeyedGroup): number {
   const { group } = target
   const { nowMs } = ctx
-  const delivery = group.delivery!
+  const delivery = deliveryOf(group)!
   const { policy } = delivery
   if (delivery.timeoutsDueMs > nowMs) return delivery.timeoutsDueMs
   if (!delivery.hasPolicy) return (delivery.timeoutsDueMs = Infinity)

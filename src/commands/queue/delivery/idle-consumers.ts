@@ -1,13 +1,15 @@
 // CONSUMERTTL: scans a group's consumers in bounded steps, and removes the idle ones.
 
 import { ID_MAX, ID_MIN } from '../../../base/stream-id.js'
+import { deliveryOf } from '../../../types/queue/accessors.js'
 import { SKEW_MS, STEP_MS } from '../../../types/queue/policy/clock-steps.js'
 import type { GroupConsumer } from '../../../types/stream/stream-api.js'
+import type { KeyedGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
-import { failuresThatFit, SPACE_POLL_MS } from '../../stream/groups/disk-limits.js'
+import { queuesOf } from '../queues-of.js'
+import { failuresThatFit, SPACE_POLL_MS } from './disk-limits.js'
 import { fail, failureOf } from './failures.js'
 import { PolicyOutcome } from './policy-outcome.js'
-import type { KeyedGroup } from './policy-outcome.js'
 import { BATCH_ENTRIES, batchOf } from './timer-batch.js'
 
 const SCAN_CONSUMERS_MAX = 1024
@@ -18,14 +20,19 @@ const CONSUMERS_PER_MS = 10
 export function expireConsumers(ctx: CommandContext, target: KeyedGroup): number {
   const { key, group } = target
   const { nowMs, server } = ctx
-  const delivery = group.delivery!
+  const delivery = deliveryOf(group)!
   const { consumerTtl, ackWait } = delivery.policy
   if (consumerTtl === undefined || group.consumerCount === 0) {
     delivery.consumerScan = undefined
     return Infinity
   }
-  const waitKeys = [key, ...(ctx.db.prefixes?.queuesOf(key).map(queue => queue.waitKey) ?? [])]
-  for (const { reader } of waitKeys.flatMap(waitKey => [...(ctx.waitsOn?.(waitKey) ?? [])])) {
+  const waitKeys = [
+    key,
+    ...(queuesOf(ctx.db)
+      .prefixes?.queuesOf(key)
+      .map(queue => queue.waitKey) ?? []),
+  ]
+  for (const { reader } of waitKeys.flatMap(waitKey => [...ctx.waitsOn(waitKey)])) {
     if (reader?.group === group.name) group.consumer(reader.consumer)?.setSeen(nowMs)
   }
   // Empty polls are not journaled, and nobody can poll a replica or a server that is down.
@@ -74,7 +81,7 @@ function releaseBatch(ctx: CommandContext, target: KeyedGroup, consumer: GroupCo
   if (consumer.pendingCount === 0) return 0
   const { group } = target
   const owned = batchOf(target, group.pendingRange(ID_MIN, ID_MAX, consumer))
-  const rows = failuresThatFit(ctx, group.delivery!, owned, () => ctx.nowMs)
+  const rows = failuresThatFit(ctx, deliveryOf(group)!, owned, () => ctx.nowMs)
   PolicyOutcome.record(ctx, target, outcome => {
     for (const row of rows) fail(outcome, failureOf(row, 'consumer-expired'), ctx.nowMs, 0)
   })

@@ -2,13 +2,15 @@
 
 import { compareIds, formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { deliveryOf } from '../../../types/queue/accessors.js'
 import { mayBeCold, preloadEntries } from '../../../types/stream/preload.js'
 import { GAP_AFTER, GAP_TO, INDEXED_TO, UNROUTED_FROM } from '../../../types/queue/scheduler/backlog.js'
 import { Stream } from '../../../types/stream/stream-api.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
+import type { KeyedGroup } from '../../stream/target.js'
 import { jobsToChange } from '../jobs/job-store.js'
 import { endRemovedAmong } from '../jobs/removed-jobs.js'
-import type { KeyedGroup, RoutedEntry } from './group-changes.js'
+import type { RoutedEntry } from './group-changes.js'
 import type { PolicyOutcome } from './policy-outcome.js'
 import { BATCH_BYTES } from './timer-batch.js'
 
@@ -127,5 +129,5 @@ function preloadRoutes({ stream, group }: KeyedGroup, entries: readonly RoutedEn
   const { misses } = stream.rows
   if (!misses.armed || !mayBeCold(stream)) return
   const distinct = [...new Map(entries.map(entry => [entry.route, entry])).values()]
-  misses.gather(distinct.length, i => group.delivery!.scheduler.preload(distinct[i].id, distinct[i].route))
+  misses.gather(distinct.length, i => deliveryOf(group)!.scheduler.preload(distinct[i].id, distinct[i].route))
 }

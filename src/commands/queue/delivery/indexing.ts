@@ -4,17 +4,18 @@
 import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
 import { compareIds, formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { deliveryOf, policyOf, policyRecordOf } from '../../../types/queue/accessors.js'
 import { REFRESH_FROM } from '../../../types/queue/delivery/group-delivery.js'
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
 import { needsIndex } from '../../../types/queue/delivery/group-policy.js'
 import { Queue } from '../../../types/queue/scheduler/hold.js'
 import { PLAIN_TO } from '../../../types/queue/scheduler/plain-run.js'
 import type { Stream, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
+import type { KeyedGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
 import { retimeInUse } from '../clock/retiming.js'
 import { schedulingGroups } from './deleted-entries.js'
-import { lookAheadMax, SPACE_POLL_MS } from '../../stream/groups/disk-limits.js'
-import type { KeyedGroup } from './group-changes.js'
+import { lookAheadMax, SPACE_POLL_MS } from './disk-limits.js'
 import { fillGap, indexTail, openGap, reroute } from './index-entries.js'
 import { raiseLowWaterMark } from './low-water-mark.js'
 import { PolicyOutcome } from './policy-outcome.js'
@@ -30,7 +31,7 @@ const CUT_ENTRIES = 200_000
 
 /** Takes one step of each kind, of at most `max` entries. @param wanted the COUNT of a read that follows */
 export function advanceIndex(ctx: CommandContext, target: KeyedGroup, max: number, wanted = 0): void {
-  const delivery = target.group.delivery!
+  const delivery = deliveryOf(target.group)!
   if (!delivery.isIndexed || delivery.reindexFrom !== undefined || !retimeInUse(ctx, target)) return
   const { backlog } = delivery.scheduler
   PolicyOutcome.record(ctx, target, outcome => {
@@ -77,18 +78,19 @@ function mayReroute({ scheduler: { backlog } }: GroupDelivery): boolean {
 }
 
 /** On a full disk the gap has a window of its own, because the entries after it may be waiting for it. */
-function gapRoom(ctx: CommandContext, { stream, delivery }: StreamGroup): number {
-  const { backlog } = delivery!.scheduler
+function gapRoom(ctx: CommandContext, group: StreamGroup): number {
+  const delivery = deliveryOf(group)!
+  const { backlog } = delivery.scheduler
   const { gap } = backlog
-  if (gap === undefined || mayReroute(delivery!)) return 0
-  const [first] = backlog.gapCount === 0 ? [] : stream.range(nextId(gap.afterId)!, ID_MAX, 1)
-  if (first !== undefined && delivery!.isShadowed(first.firstId, first)) return 0
+  if (gap === undefined || mayReroute(delivery)) return 0
+  const [first] = backlog.gapCount === 0 ? [] : group.stream.range(nextId(gap.afterId)!, ID_MAX, 1)
+  if (first !== undefined && delivery.isShadowed(first.firstId, first)) return 0
   return lookAheadMax(ctx) - backlog.rank(gap.lastId)
 }
 
 /** When advanceIndex() has work, in Unix ms. */
 export function nextAdvanceMs(ctx: CommandContext, group: StreamGroup): number {
-  const delivery = group.delivery!
+  const delivery = deliveryOf(group)!
   if (!delivery.isIndexed) return Infinity
   const { scheduler, record } = delivery
   const { backlog } = scheduler
@@ -106,17 +108,18 @@ export function nextAdvanceMs(ctx: CommandContext, group: StreamGroup): number {
 
 /** Checks the length first, so that most packed streams need not open their policy. */
 export function mayNeedIndexing(stream: StreamValue): boolean {
-  return stream.length >= GATHERED_ENTRIES && stream.policy?.hasIndexedGroups === true
+  return stream.length >= GATHERED_ENTRIES && policyOf(stream)?.hasIndexedGroups === true
 }
 
 /** As the last change of an XADD to a stream with indexed groups. */
 export function indexAdded(ctx: CommandContext, key: string, stream: StreamValue): void {
   if (ctx.replaying || Number(stream.entriesAdded) % GATHERED_ENTRIES !== 0) return
-  ctx.journalRequest?.()
+  ctx.journalRequest()
   try {
     unlessCorrupt(() => {
       for (const group of schedulingGroups(stream)) {
-        const isBehind = group.delivery!.isIndexed && group.delivery!.scheduler.backlog.tailCount >= GATHERED_ENTRIES
+        const isBehind =
+          deliveryOf(group)!.isIndexed && deliveryOf(group)!.scheduler.backlog.tailCount >= GATHERED_ENTRIES
         if (isBehind) advanceIndex(ctx, { key, stream, group }, STEP_ENTRIES)
       }
     }, undefined)
@@ -128,8 +131,8 @@ export function indexAdded(ctx: CommandContext, key: string, stream: StreamValue
 
 /** For the stream's timer, which runs after writes: hands the work that they have left to the timers of the groups. */
 export function wakeIndexedGroups(ctx: CommandContext, stream: Stream): void {
-  if (stream.policy?.hasIndexedGroups !== true) return
-  for (const group of schedulingGroups(stream)) group.policy!.wakeAt(nextAdvanceMs(ctx, group))
+  if (policyOf(stream)?.hasIndexedGroups !== true) return
+  for (const group of schedulingGroups(stream)) policyRecordOf(group)!.wakeAt(nextAdvanceMs(ctx, group))
 }
 
 /** On a full disk the index holds only a window of the backlog. */
@@ -140,7 +143,8 @@ function indexRoom(ctx: CommandContext, { scheduler: { backlog } }: GroupDeliver
 
 /** A group whose policy no longer needs an index only empties it, unless that may take entries behind a busy lane. */
 function hasTail(group: StreamGroup): boolean {
-  const { stream, delivery } = group
+  const { stream } = group
+  const delivery = deliveryOf(group)
   const { policy, scheduler } = delivery!
   const start = needsIndex(policy) || policy.orderBy !== undefined ? nextId(scheduler.backlog.reach) : undefined
   if (start === undefined || compareIds(start, stream.lastId) > 0) return false

@@ -5,14 +5,16 @@ import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { StreamIdList } from '../../../base/stream-id-list.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Database } from '../../../keyspace/keyspace.js'
+import { deliveryOf } from '../../../types/queue/accessors.js'
+import { preloadMarks } from '../../../types/queue/scheduler/preload-turns.js'
 import {
   mayBeCold,
   preloadAcks,
   preloadEntries,
   preloadExistence,
-  preloadMarks,
   preloadPending,
 } from '../../../types/stream/preload.js'
+import { streamToWrite } from '../../stream/lookup.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
@@ -20,11 +22,10 @@ import { takeDeliveryNumber } from './failures.js'
 import type { FailedDelivery } from './failures.js'
 import { errorText } from './letter-header.js'
 import { takePolicyNumber } from '../policy/group-options.js'
-import { acknowledge } from '../policy/acknowledged.js'
-import { streamToWrite, takeId } from '../../stream/arguments.js'
-import { failDeliveries } from '../../stream/groups/nack.js'
-import { takeInRange } from '../policy/policies.js'
+import { acknowledgeJobs } from '../policy/acknowledged.js'
+import { takeId, takeInRange } from '../../stream/arguments.js'
 import { openGroup } from '../../stream/groups/preload.js'
+import { failDeliveries } from './nack.js'
 
 /** The streams of XMACK, or the failures of XMNACK. All their records are in memory together. */
 const ITEMS_MAX = 1000
@@ -48,7 +49,7 @@ function answerEach<Item>(
   let count = 0
   for (const { key, items } of streams) {
     count += ctx.db.fenced(key, () => answer(key, items))
-    ctx.settlePrefixes?.()
+    ctx.settlePrefixes()
   }
   ctx.reply.integer(count)
 }
@@ -88,7 +89,7 @@ export const xmack = defineCommand<Answers<StreamId>>({
   preload: preloadAllAcks,
   run(ctx, acks) {
     preloadAllAcks(ctx.db, acks)
-    answerEach(ctx, acks, (key, ids) => acknowledge(ctx, key, acks.group, ids))
+    answerEach(ctx, acks, (key, ids) => acknowledgeJobs(ctx, key, acks.group, ids))
   },
 })
 
@@ -116,7 +117,7 @@ function preloadFailures(db: Database, { group, streams }: Failures): void {
     const ids = streams[i].items.map(({ id }) => id)
     preloadPending(found.group, ids)
     preloadMarks(found.group, ids)
-    const preload = found.group.delivery?.router.readsFields === true ? preloadEntries : preloadExistence
+    const preload = deliveryOf(found.group)?.router.readsFields === true ? preloadEntries : preloadExistence
     preload(found.stream, ids)
   })
 }

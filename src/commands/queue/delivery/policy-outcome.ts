@@ -6,6 +6,7 @@ import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { formatId, getId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Request } from '../../../resp/request.js'
+import { deliveryOf } from '../../../types/queue/accessors.js'
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
 import { encodeHold } from '../../../types/queue/scheduler/hold.js'
@@ -17,6 +18,8 @@ import { encodeLimits } from '../../../types/queue/scheduler/tenant-limits.js'
 import type { OwnLimits } from '../../../types/queue/scheduler/tenant-limits.js'
 import { KEEPS_TURNS } from '../../../types/queue/scheduler/tenants.js'
 import type { Count } from '../../../types/stream/stream-api.js'
+import { pagedGroup } from '../../stream/lookup.js'
+import type { KeyedGroup } from '../../stream/target.js'
 import { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
@@ -24,15 +27,13 @@ import { applyJobEvent, CANCEL } from '../jobs/job-events.js'
 import type { JobEvent } from '../jobs/job-events.js'
 import { inJobBatch, jobsToChange, journalJobs } from '../jobs/job-store.js'
 import type { JobStream } from '../jobs/job-store.js'
-import { pagedGroup, policyGroup } from '../../stream/arguments.js'
+import { policyGroup } from '../policy/policies.js'
 import { applyChange, encodeIds, encodeRouted, fitsPacked } from './group-changes.js'
-import type { Change, KeyedGroup, RoutedEntry } from './group-changes.js'
-
-export type { KeyedGroup }
+import type { Change, RoutedEntry } from './group-changes.js'
 
 /** Whether the group has or had a policy. */
 export function hasDelivery(target: KeyedGroup): boolean {
-  return target.group.delivery !== undefined
+  return deliveryOf(target.group) !== undefined
 }
 
 export const COUNTERS = [
@@ -83,7 +84,7 @@ export class PolicyOutcome {
   }
 
   get delivery(): GroupDelivery {
-    return this.target.group.delivery!
+    return deliveryOf(this.target.group)!
   }
 
   /** Makes room in the journal for one more change and `bytes` of other effects. @throws ReplyError */

@@ -1,70 +1,81 @@
 // `XREADGROUP … >` on a group with a delivery policy: carries out a read plan, and tells blocked readers when to look.
 
+import { deliveryOf, isQuiet } from '../../../types/queue/accessors.js'
+import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
+import { letterTargetOf } from '../../../types/queue/prefix/resolve.js'
 import { oneMore } from '../../../types/stream/count.js'
 import { HOLD_NEW, Queue } from '../../../types/queue/scheduler/hold.js'
 import { Allowance } from '../../../types/queue/scheduler/allowance.js'
 import { laneOf } from '../../../types/queue/scheduler/route.js'
 import type { Turns } from '../../../types/queue/scheduler/turns.js'
-import { idlePolicyOf } from '../../../types/queue/prefix/readiness.js'
 import { mayBeCold, preloadEntries, preloadPending } from '../../../types/stream/preload.js'
 import { preloadTurns } from '../../../types/queue/scheduler/preload-turns.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import type { GroupConsumer, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
+import type { GroupConsumer, StreamGroup } from '../../../types/stream/stream-api.js'
+import type { ReadRules } from '../../stream/extension.js'
+import { pagedGroup } from '../../stream/lookup.js'
+import { EntriesReply } from '../../stream/read/replies.js'
+import type { StreamReply } from '../../stream/read/replies.js'
+import type { FoundGroup, KeyedGroup, ReadTarget } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
+import { queuesOf } from '../queues-of.js'
+import { attemptsOf } from './attempts.js'
+import { growsByDraining, nextRoomMs } from './disk-limits.js'
 import { catchUpWithTimer, reindexPending } from './group-timer.js'
 import { jobsToChange } from '../jobs/job-store.js'
 import { endRemovedAmong } from '../jobs/removed-jobs.js'
-import { attemptsOf, mayHaveOtherAdd, NumberedReply } from '../../stream/read/numbered-reply.js'
+import { NumberedReply } from '../../stream/read/numbered-reply.js'
 import { DeliveriesReply } from '../../stream/groups/claim-read.js'
 import { ClaimOutcome, deliverInBatches, journalDelivery } from '../../stream/groups/outcomes.js'
 import type { ReadBudget } from '../../stream/read/budget.js'
 import { ID_NEW } from '../../stream/read/options.js'
 import type { ReadOptions } from '../../stream/read/options.js'
-import { EntriesReply } from '../../stream/read/read.js'
-import type { StreamReply } from '../../stream/read/read.js'
-import { nextRoomMs } from '../../stream/groups/disk-limits.js'
 import { failExhausted } from './failures.js'
 import { advanceIndex, nextAdvanceMs, STEP_ENTRIES } from './indexing.js'
 import { raiseLowWaterMark } from './low-water-mark.js'
 import { hasDelivery, PolicyOutcome } from './policy-outcome.js'
-import type { KeyedGroup } from './policy-outcome.js'
-import { bypassesIndex, hasPendingAhead, mayCutPlan, nextTurns, ReadPlan } from './read-plan.js'
+import { idlePolicyFor, mayCutPlan, readPathOf } from './read-path.js'
+import { nextTurns, ReadPlan } from './read-plan.js'
 import { takeTurns } from './read-turns.js'
-import type { ReadTarget } from './read-turns.js'
 
 /** An upper bound for what one entry adds to the journal. */
 const ENTRY_JOURNAL_BYTES = 384
 const PRELOAD_MAX = 1000
+const LIMITED_POLL_MS = 100
 const CLEANUPS_MAX = 1000
 /** A read that finds nothing takes so many further steps of indexing. */
 const INDEX_STEPS_MAX = 16
 
-/** False when the policy has no say in this read, which then takes the ordinary path. */
-export function needsPlan(group: StreamGroup, options: ReadOptions, nowMs: number): boolean {
-  const { delivery } = group
-  if (delivery === undefined) return false
-  const { policy, scheduler } = delivery
-  if (delivery.mayAllowOnlyOne || scheduler.hasRoutes || delivery.tokensLeft(nowMs) < Infinity) return true
-  if ((policy.orderBy !== undefined || delivery.isIndexed) && !delivery.isAllPlain) return true
-  if (options.withAdded && mayHaveOtherAdd(delivery, group.lastDeliveredId)) return true
-  if (scheduler.skips.isAmongNext(options.count)) return true
-  if (options.claimIdleMs !== undefined || hasPendingAhead(group)) {
-    return delivery.hasPolicy || scheduler.heldCount + scheduler.marks.count > 0
-  }
-  if (scheduler.heldCount > 0 && (scheduler.length(Queue.New) > 0 || scheduler.hasDueRetry(nowMs))) return true
-  return !options.noAck && delivery.pendingRoom < options.count
+/** A single target may come with its plan. */
+type PlannedTarget = ReadTarget & { readonly plan?: ReadPlan }
+
+export const policyReads: ReadRules = {
+  isolate: withLettersInPages,
+  preload: preloadHeld,
+  prepare: prepareTargets,
+  chooses: (ctx, { group, plan }: PlannedTarget, options) =>
+    plan !== undefined || readPathOf(ctx, group, options) !== 'plain',
+  canProgress,
+  read: readWithPolicy,
+  nextPollMs,
+  failSpent: failExhausted,
+  growsByDraining,
 }
 
-/** Whether a read of one packed stream can take the ordinary path, without opening the group's policy. */
-export function skipsPolicy({ stream, group, id }: ReadTarget, options: ReadOptions, nowMs: number): boolean {
-  const policy = id === ID_NEW && options.claimIdleMs === undefined ? idlePolicyOf(stream, group, nowMs) : undefined
-  if (policy === undefined || hasPendingAhead(group)) return false
-  return policy.maxPending === undefined || policy.maxPending - group.pendingCount >= options.count
+/** A dead letter promotes its stream, which must not happen while the read holds that. */
+function withLettersInPages(ctx: CommandContext, targets: readonly ReadTarget[]): ReadTarget[] {
+  const keys = new Set(
+    targets.map(({ key, group }) => letterTargetOf(queuesOf(ctx.db), key, deliveryOf(group)?.policy)),
+  )
+  return targets.map(target =>
+    keys.has(target.key) ? { ...target, ...pagedGroup(ctx, target.key, target.group.name) } : target,
+  )
 }
 
 /** Fetches the pages of the held entries that are due, and of the next cancelled entry. */
-export function preloadHeld(stream: StreamValue, group: StreamGroup, options: ReadOptions, nowMs: number): void {
-  const { scheduler } = group.delivery!
+function preloadHeld({ stream, group }: FoundGroup, options: ReadOptions, nowMs: number): void {
+  const scheduler = mayBeCold(stream) || !isQuiet(stream) ? deliveryOf(group)?.scheduler : undefined
+  if (scheduler === undefined) return
   scheduler.skips.isAmongNext(options.count)
   if (scheduler.heldCount === 0) return
   const ids: StreamId[] = []
@@ -77,34 +88,52 @@ export function preloadHeld(stream: StreamValue, group: StreamGroup, options: Re
   if (options.withDelivery) group.rows.misses.gather(ids.length, i => void scheduler.marks.of(ids[i]))
 }
 
-/**
- * Before a read in which some group has a policy: applies the timeouts and does the indexing that the timer has not
- * reached yet.
- * @returns the streams to serve, a single one perhaps with its `plan`
- */
-export function prepareTargets<T extends ReadTarget>(
+/** Applies the timeouts and does the indexing that the timer has not reached yet. See ReadRules.prepare(). */
+export function prepareTargets(
   ctx: CommandContext,
   options: ReadOptions,
-  targets: readonly T[],
-): readonly T[] {
+  targets: readonly ReadTarget[],
+): readonly PlannedTarget[] | undefined {
+  if (ctx.progress !== undefined && targets.some(isDelivered)) return besideDelivered(ctx, targets)
+  const isSingle = targets.length === 1
+  if (isSingle && targets[0].id === ID_NEW && idlePolicyFor(targets[0].group, options, ctx.nowMs) !== undefined) {
+    return readPathOf(ctx, targets[0].group, options) === 'plain' ? undefined : targets
+  }
+  if (!targets.some(hasDelivery)) return undefined
   for (const target of targets) {
     if (!hasDelivery(target)) continue
     catchUpWithTimer(ctx, target)
-    if (target.id !== ID_NEW || !target.group.delivery!.isIndexed) continue
-    if (targets.length === 1 && bypassesIndex(ctx, target.group, options)) continue
+    if (target.id !== ID_NEW || !target.group.isIndexed) continue
+    const path = isSingle ? readPathOf(ctx, target.group, options) : 'index'
+    if (path !== 'index') return path === 'plain' ? undefined : targets
     catchUpWithIndex(ctx, target, options.count)
-    const isAlone = targets.length === 1 && !mayCutPlan(options)
+    const isAlone = isSingle && !mayCutPlan(options)
     const turns = !isAlone || ctx.keyspace.rows.misses.isCold ? preloadNextTurns(ctx, target, options) : undefined
     // Claims come first, and use up tokens.
     const decided = options.claimIdleMs === undefined ? turns : undefined
     // Now, while the read can still wait for pages.
     if (isAlone) return [{ ...target, plan: new ReadPlan(ctx, target.group, options, undefined, decided) }]
   }
-  return targets.length === 1 || options.noAck ? targets : takeTurns(ctx, options, targets)
+  return isSingle || options.noAck ? targets : takeTurns(ctx, options, targets)
+}
+
+/** Whether steps have delivered new entries of this stream. The reply must contain those. */
+function isDelivered({ id, covered }: ReadTarget): boolean {
+  return id === ID_NEW && covered !== undefined && covered.count > 0
+}
+
+/**
+ * The streams that the reply serves if it has such entries. New entries under a policy wait for the next read, because
+ * a last attempt among them could not share this reply.
+ */
+function besideDelivered(ctx: CommandContext, targets: readonly ReadTarget[]): readonly ReadTarget[] {
+  const served = targets.filter(target => target.covered !== undefined || target.id !== ID_NEW || !hasDelivery(target))
+  for (const target of served) if (target.id !== ID_NEW && hasDelivery(target)) catchUpWithTimer(ctx, target)
+  return served
 }
 
 function catchUpWithIndex(ctx: CommandContext, target: KeyedGroup, wanted: number): void {
-  const delivery = target.group.delivery!
+  const delivery = deliveryOf(target.group)!
   const { backlog } = delivery.scheduler
   const max = Math.min(Math.max(wanted, STEP_ENTRIES), PRELOAD_MAX)
   const isShort = backlog.count > 0 && backlog.count < wanted && delivery.hasPlainTail
@@ -117,28 +146,35 @@ function catchUpWithIndex(ctx: CommandContext, target: KeyedGroup, wanted: numbe
 }
 
 function preloadNextTurns(ctx: CommandContext, { stream, group }: KeyedGroup, options: ReadOptions): Turns | undefined {
-  const delivery = group.delivery!
+  const delivery = deliveryOf(group)!
   return preloadTurns(stream, delivery.scheduler, options.count, count => {
     return nextTurns(ctx, group, { ...options, count }, new Allowance(delivery, ctx.nowMs, options.noAck))
   })
 }
 
-/** Whether a read would deliver something, or get closer to it. */
-export function canProgress(ctx: CommandContext, group: StreamGroup, options: ReadOptions): boolean {
-  if (group.delivery!.tokensLeft(ctx.nowMs) < 1) return false
-  if (options.claimIdleMs === undefined && group.delivery!.awaitsMatch) return false
+function canProgress(ctx: CommandContext, group: StreamGroup, options: ReadOptions): boolean {
+  if (deliveryOf(group)!.tokensLeft(ctx.nowMs) < 1) return false
+  if (options.claimIdleMs === undefined && deliveryOf(group)!.awaitsMatch) return false
   const needsStep =
-    group.delivery!.reindexFrom === undefined && !group.delivery!.isAllPlain && nextAdvanceMs(ctx, group) <= ctx.nowMs
+    deliveryOf(group)!.reindexFrom === undefined &&
+    !deliveryOf(group)!.isAllPlain &&
+    nextAdvanceMs(ctx, group) <= ctx.nowMs
   return needsStep || !ReadPlan.probe(ctx, group, options).isEmpty
 }
 
-/** Milliseconds until a blocked reader should look again without being woken; Infinity for never. */
-export function nextPollMs(ctx: CommandContext, group: StreamGroup | undefined, options: ReadOptions): number {
-  const delivery = group?.delivery
-  if (group === undefined || delivery === undefined || delivery.reindexFrom !== undefined) return Infinity
+export function nextPollMs(ctx: CommandContext, group: StreamGroup, options: ReadOptions, claimMs = Infinity): number {
+  const delivery = deliveryOf(group)
+  if (delivery === undefined) return claimMs
+  // An idle entry that a limit holds back stays due, and is not worth frequent checks.
+  const isLimited = claimMs < LIMITED_POLL_MS && (delivery.limitsTenants || delivery.tokensLeft(ctx.nowMs) < 1)
+  return Math.min(policyPollMs(ctx, delivery, group, options), isLimited ? LIMITED_POLL_MS : claimMs)
+}
+
+function policyPollMs(ctx: CommandContext, delivery: GroupDelivery, group: StreamGroup, options: ReadOptions): number {
+  if (delivery.reindexFrom !== undefined) return Infinity
   const tokenMs = delivery.nextTokenMs(ctx.nowMs)
   if (tokenMs > 0) return tokenMs
-  if (needsPlan(group, options, ctx.nowMs) && canProgress(ctx, group, options)) return 1
+  if (readPathOf(ctx, group, options) !== 'plain' && canProgress(ctx, group, options)) return 1
   return Math.min(Math.max(delivery.scheduler.firstDueMs(Queue.Retry) - ctx.nowMs, 1), nextRoomMs(ctx, group))
 }
 
@@ -146,7 +182,7 @@ export function nextPollMs(ctx: CommandContext, group: StreamGroup | undefined, 
 export function readWithPolicy(
   ctx: CommandContext,
   options: ReadOptions,
-  target: KeyedGroup & { readonly plan?: ReadPlan },
+  target: PlannedTarget,
   consumer: GroupConsumer,
   budget: ReadBudget | undefined,
 ): StreamReply | undefined {
@@ -227,7 +263,7 @@ function replyOf({ key, group }: KeyedGroup, plan: ReadPlan, options: ReadOption
   if (options.claimIdleMs === undefined) {
     const slices = deliveries.map(({ entry }) => entry)
     if (!options.withDelivery) return new EntriesReply(key, slices)
-    return new NumberedReply(key, slices, attemptsOf(group.delivery!, deliveries, options.withAdded))
+    return new NumberedReply(key, slices, attemptsOf(deliveryOf(group)!, deliveries, options.withAdded))
   }
   const retries = deliveries.flatMap(({ row, entry, isRetry }) => (isRetry ? [{ row: row!, entry }] : []))
   const others = deliveries.flatMap(({ entry, isRetry }) => (isRetry ? [] : [entry]))

@@ -1,8 +1,9 @@
 // Chooses what `XREADGROUP … >` delivers under a policy. An indexed group delivers in its scheduler's turns. Others
 // deliver retries, then entries whose lane has become free, then new ones. Nothing here changes the group.
 
-import { compareIds, ID_MAX, nextId } from '../../../base/stream-id.js'
+import { ID_MAX, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { deliveryOf } from '../../../types/queue/accessors.js'
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
 import { LOOK_AHEAD_DEFAULT } from '../../../types/queue/delivery/group-policy.js'
 import { Allowance } from '../../../types/queue/scheduler/allowance.js'
@@ -16,50 +17,24 @@ import type { CommandContext } from '../../table/context.js'
 import { DELIVERY_BYTES } from '../../stream/groups/claim-read.js'
 import type { ReadBudget } from '../../stream/read/budget.js'
 import type { ReadOptions } from '../../stream/read/options.js'
-import { lookAheadMax, newEntriesMax } from '../../stream/groups/disk-limits.js'
+import { newEntriesMax } from '../../stream/groups/disk-limits.js'
+import { lookAheadMax } from './disk-limits.js'
 import type { RoutedEntry } from './group-changes.js'
+import { hasPendingAhead, PLAN_BYTES_MAX, readPathOf } from './read-path.js'
 
 /** One read looks at no more than this, since its reply is not streamed and others wait for it. */
 const ENTRIES_MAX = 10_000
-const BYTES_MAX = 8 << 20
-/** Longer tails are indexed even if one read could take them. */
-const BYPASSED_MAX = 1000
 /** The most entries that a read with TIMESLICE sets aside. A read and its probe() must have the same limit. */
 const SLICE_BLOCKED_MAX = 128
 
-/** Whether entries after the last delivered ID are pending. */
-export function hasPendingAhead(group: StreamGroup): boolean {
-  const last = group.lastPendingId()
-  return last !== undefined && compareIds(last, group.lastDeliveredId) > 0
-}
-
-/** Whether MAXCOUNT or MAXSIZE may end a reply before a plan's own limits do. A reply's framing is below BYTES_MAX. */
-export function mayCutPlan({ countMax, sizeMax, keys }: ReadOptions): boolean {
-  if (countMax !== undefined) return true
-  return sizeMax !== undefined && (keys.length > 1 || sizeMax < 2 * BYTES_MAX)
-}
-
-/** Whether this read of an indexed group needs no index: all that waits is plain, or the read takes all of it. */
-export function bypassesIndex(ctx: CommandContext, group: StreamGroup, options: ReadOptions): boolean {
-  const delivery = group.delivery!
-  const { policy, scheduler } = delivery
-  if (scheduler.backlog.indexedTo !== undefined || delivery.limitsTenants) return false
-  if (delivery.isAllPlain) return true
-  if (policy.orderBy !== undefined && delivery.jobs === undefined) return false
-  if (delivery.mayAllowOnlyOne || options.claimIdleMs !== undefined || mayCutPlan(options)) return false
-  if (scheduler.length(Queue.New) > 0 || scheduler.hasDueRetry(ctx.nowMs)) return false
-  if (scheduler.purges.from !== undefined) return false
-  const room = Math.min(delivery.pendingRoom, delivery.tokensLeft(ctx.nowMs), newEntriesMax(ctx, group, options))
-  if (scheduler.backlog.tailCount > Math.min(options.count, room, BYPASSED_MAX)) return false
-  return policy.orderBy === undefined || delivery.tail()?.hasLanes === false
-}
-
 /** The next deliveries of an indexed group, as far as one read may take them. */
 export function nextTurns(ctx: CommandContext, group: StreamGroup, options: ReadOptions, allowance: Allowance): Turns {
-  const { scheduler, policy, pendingRoom } = group.delivery!
+  const { scheduler, policy, pendingRoom } = deliveryOf(group)!
   const { length, entryBytes } = group.stream
   const fitting =
-    policy.maxDeliver === 1 && options.lastAttempts < 2 ? 1 : Math.ceil((BYTES_MAX * (length + 1)) / (entryBytes + 1))
+    policy.maxDeliver === 1 && options.lastAttempts < 2
+      ? 1
+      : Math.ceil((PLAN_BYTES_MAX * (length + 1)) / (entryBytes + 1))
   const room = Math.min(options.noAck ? Infinity : pendingRoom, newEntriesMax(ctx, group, options))
   // Redriven entries are pending already, so a full disk does not hold them back.
   const held = options.noAck ? 0 : Math.min(scheduler.length(Queue.New), pendingRoom, 1)
@@ -106,13 +81,13 @@ export class ReadPlan {
   /** @param turns the result of nextTurns(), if the caller has it */
   constructor(ctx: CommandContext, group: StreamGroup, options: ReadOptions, budget?: ReadBudget, turns?: Turns) {
     const { nowMs } = ctx
-    const delivery = (this.#delivery = group.delivery!)
+    const delivery = (this.#delivery = deliveryOf(group)!)
     this.#group = group
     this.#options = options
     this.#budget = budget
     this.#allowance = turns?.allowance ?? new Allowance(delivery, nowMs, options.noAck)
     this.#room = options.noAck ? Infinity : delivery.pendingRoom
-    this.usesIndex = delivery.isIndexed && !bypassesIndex(ctx, group, options)
+    this.usesIndex = delivery.isIndexed && readPathOf(ctx, group, options) === 'index'
     if (delivery.reindexFrom !== undefined || delivery.tokensLeft(nowMs) < 1) return
     if (!this.usesIndex) for (const queue of [Queue.Due, Queue.Retry]) this.#addQueue(queue, nowMs)
     if (options.claimIdleMs !== undefined) this.#addIdle(nowMs, options.claimIdleMs)
@@ -130,7 +105,7 @@ export class ReadPlan {
   /** What a read would deliver first. */
   static probe(ctx: CommandContext, group: StreamGroup, options: ReadOptions): ReadPlan {
     // A read that takes everything has left the index behind, where a smaller one would find nothing.
-    const takesAll = group.isIndexed && !group.delivery!.isAllPlain && bypassesIndex(ctx, group, options)
+    const takesAll = group.isIndexed && !deliveryOf(group)!.isAllPlain && readPathOf(ctx, group, options) !== 'index'
     return new ReadPlan(ctx, group, takesAll ? options : { ...options, count: 1 })
   }
 
@@ -270,6 +245,6 @@ export class ReadPlan {
 
   #spend(entry: WireSlice | undefined): void {
     this.#bytes += entry === undefined ? 0 : entry.to - entry.from
-    if (++this.#entries >= ENTRIES_MAX || this.#bytes >= BYTES_MAX) this.#closed = true
+    if (++this.#entries >= ENTRIES_MAX || this.#bytes >= PLAN_BYTES_MAX) this.#closed = true
   }
 }

@@ -1,26 +1,24 @@
 // A last attempt is alone in its reply, so in a read of several streams it takes turns with the others. The turns are
 // stored with the groups: they hold whoever reads, and whatever the clock says.
 
-import type { StreamId } from '../../../base/stream-id.js'
+import { deliveryOf } from '../../../types/queue/accessors.js'
 import type { StreamGroup } from '../../../types/stream/stream-api.js'
+import { noteSeen } from '../../stream/lookup.js'
+import type { ReadTarget } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
-import { noteSeen } from '../../stream/arguments.js'
 import { hasClaimable } from '../../stream/groups/claim-read.js'
 import { ID_NEW } from '../../stream/read/options.js'
 import type { ReadOptions } from '../../stream/read/options.js'
 import { newEntriesMax } from '../../stream/groups/disk-limits.js'
 import { hasDelivery, PolicyOutcome } from './policy-outcome.js'
-import type { KeyedGroup } from './policy-outcome.js'
 import { ReadPlan } from './read-plan.js'
-
-export type ReadTarget = KeyedGroup & { readonly id: StreamId }
 
 /** Among the groups of a read, the last attempt of the one with the lowest number is next. */
 const TURN = 'turn'
 /** Set after the group's last attempt went ahead of streams without one: the next reply is theirs. */
 const OWES_TURN = 'owes-turn'
 
-const turnOf = ({ group }: ReadTarget): number => Number(group.delivery?.record.value(TURN) ?? 0)
+const turnOf = ({ group }: ReadTarget): number => Number(deliveryOf(group)?.record.value(TURN) ?? 0)
 
 /** The streams that this read serves. */
 export function takeTurns<T extends ReadTarget>(
@@ -48,7 +46,7 @@ export function takeTurns<T extends ReadTarget>(
     if (consumer !== undefined) noteSeen(ctx, consumer)
   }
   const debtor = othersWait
-    ? distinct.filter(hasDelivery).find(one => one.group.delivery?.record.value(OWES_TURN) !== undefined)
+    ? distinct.filter(hasDelivery).find(one => deliveryOf(one.group)?.record.value(OWES_TURN) !== undefined)
     : undefined
   if (debtor !== undefined) {
     PolicyOutcome.record(ctx, debtor, outcome => outcome.setValue(OWES_TURN, undefined))
@@ -64,7 +62,8 @@ export function takeTurns<T extends ReadTarget>(
 }
 
 /** False for a group with only the leftover state of a cleared policy: it reads like a plain group, packed or paged. */
-function isGoverned({ delivery }: StreamGroup): boolean {
+function isGoverned(group: StreamGroup): boolean {
+  const delivery = deliveryOf(group)
   return delivery !== undefined && (delivery.hasPolicy || delivery.hasOwnLag || delivery.scheduler.heldCount > 0)
 }
 

@@ -4,19 +4,20 @@
 import { ReplyError } from '../../../base/errors.js'
 import { formatId, ID_MAX, ID_MIN, nextId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { deliveryOf } from '../../../types/queue/accessors.js'
 import { HOLD_NEW } from '../../../types/queue/scheduler/hold.js'
 import { sliceOfEntry, wordsOf } from '../../../types/queue/delivery/entry-fields.js'
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
 import { Router } from '../../../types/queue/scheduler/route.js'
 import type { Stream, StreamGroup, WireSlice } from '../../../types/stream/stream-api.js'
+import { inPages, pagedStream, streamToWrite } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
 import { isIdReused, reopenJobs } from '../jobs/job-letters.js'
 import { createMember, STREAM_BYTES } from '../prefix/absent-streams.js'
-import { inPages, pagedStream, streamToWrite } from '../../stream/arguments.js'
 import { originalOf } from './dead-letters.js'
 import type { Letter, Original } from './dead-letters.js'
-import { movesThatFit } from '../../stream/groups/disk-limits.js'
+import { movesThatFit } from './disk-limits.js'
 import { lettersOfGroup, prepareDeletion } from './group-letters.js'
 import type { GroupLetters } from './group-letters.js'
 import { countRedriven } from './letter-count.js'
@@ -42,7 +43,7 @@ interface RedriveOptions {
  */
 export function takesBack(group: StreamGroup | undefined, policy: GroupPolicy, { id, entry }: Original): boolean {
   if (group === undefined) return policy.filter === undefined || new Router(policy).accepts(sliceOfEntry(entry))
-  const { delivery } = group
+  const delivery = deliveryOf(group)
   if (group.pending(id) !== undefined || delivery?.scheduler.backlog.has(id) === true) return false
   return delivery?.router.accepts(sliceOfEntry(entry)) !== false
 }
@@ -163,13 +164,13 @@ export function returnLetters(
   if (streamToWrite(ctx, key) === undefined) createMember(ctx, key, name)
   const stream = inPages(ctx, key, streamToWrite(ctx, key)!)
   const group = stream.group(name)
-  if (group?.delivery === undefined) return 0
-  const letters = found.filter(letter => takesBack(group, group.delivery!.policy, letter))
+  if (deliveryOf(group) === undefined) return 0
+  const letters = found.filter(letter => takesBack(group, deliveryOf(group)!.policy, letter))
   if (letters.length === 0) return 0
   const ids = letters.map(({ letterId }) => letterId)
   const remove = prepareDeletion(ctx, sourceKey, pagedStream(ctx, sourceKey)!, ids)
   const bytes = letters.reduce((sum, letter) => sum + 2 * redrivenBytes(key, name, letter), 0)
-  PolicyOutcome.record(ctx, { key, stream, group }, outcome => {
+  PolicyOutcome.record(ctx, { key, stream, group: group! }, outcome => {
     outcome.reserve(bytes + sourceKey.length)
     reopenJobs(ctx, outcome.target, letters, () => {
       for (const { id, entry } of letters) {

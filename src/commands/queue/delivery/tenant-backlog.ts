@@ -2,6 +2,7 @@
 
 import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
 import type { Request } from '../../../resp/request.js'
+import { deliveryOf, isQuiet, policiesOf, policyOf } from '../../../types/queue/accessors.js'
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
 import { NO_VALUE, valueKey } from '../../../types/queue/scheduler/route.js'
 import { Section } from '../../../types/queue/scheduler/scheduler.js'
@@ -13,13 +14,13 @@ import { QUOTED_NAME_MAX } from '../policy/policies.js'
 /** Cheap, and errs on the side of true. */
 export function mayLimitTenants(stream: StreamValue): boolean {
   if (!(stream instanceof PackedStream)) {
-    const { policy } = stream
+    const policy = policyOf(stream)
     return policy !== undefined && policy.limitingGroups?.size !== 0 && policy.hasIndexedGroups
   }
-  const groups = stream.policies?.profile?.groups
+  const groups = policiesOf(stream)?.profile?.groups
   if (groups === undefined) return false
   for (const { fairBy, maxBacklogPer } of groups.values()) {
-    if (fairBy !== undefined && (maxBacklogPer !== undefined || !stream.isQuiet)) return true
+    if (fairBy !== undefined && (maxBacklogPer !== undefined || !isQuiet(stream))) return true
   }
   return false
 }
@@ -37,13 +38,13 @@ export function checkTenantBacklogs(ctx: CommandContext, stream: StreamValue, fr
 }
 
 function hasLimits(group: StreamGroup | undefined): group is StreamGroup {
-  const delivery = group?.delivery
+  const delivery = deliveryOf(group)
   return delivery !== undefined && (delivery.policy.maxBacklogPer !== undefined || delivery.scheduler.limits.count > 0)
 }
 
 function limitingGroups(stream: StreamValue): StreamGroup[] {
   if (stream instanceof PackedStream) return stream.groups().filter(hasLimits)
-  const names = (stream.policy!.limitingGroups ??= new Set(stream.groups().map(({ name }) => name)))
+  const names = (policyOf(stream)!.limitingGroups ??= new Set(stream.groups().map(({ name }) => name)))
   const groups: StreamGroup[] = []
   for (const name of names) {
     const group = stream.group(name)
@@ -54,7 +55,7 @@ function limitingGroups(stream: StreamValue): StreamGroup[] {
 }
 
 function refusalOf(group: StreamGroup, request: Request, from: number, to: number): string | undefined {
-  const delivery = group.delivery!
+  const delivery = deliveryOf(group)!
   const { policy, router, scheduler } = delivery
   const value = lastValue(request, from, to, policy.fairBy!)
   const key = value === undefined ? NO_VALUE : valueKey(value)

@@ -4,12 +4,15 @@ import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { fieldsOfOption, optionsIn, TENANT_OPTIONS } from '../../../base/policy-options.js'
 import type { GroupLimit, TenantOptions } from '../../../base/policy-options.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { deliveryOf } from '../../../types/queue/accessors.js'
 import { Allowance } from '../../../types/queue/scheduler/allowance.js'
 import { tenantKey } from '../../../types/queue/scheduler/route.js'
 import type { OwnLimits } from '../../../types/queue/scheduler/tenant-limits.js'
 import { TenantSurvey } from '../../../types/queue/scheduler/tenant-survey.js'
 import type { StreamGroup } from '../../../types/stream/stream-api.js'
 import { helpRow } from '../../shared/help.js'
+import { groupAt } from '../../stream/lookup.js'
+import type { FoundGroup } from '../../stream/target.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
@@ -20,9 +23,7 @@ import { parseTenantOptions, takeName } from '../policy/group-options.js'
 import { reindexPending } from './group-timer.js'
 import { absentPolicyOf, createForPause } from '../prefix/absent-streams.js'
 import { nextPolicyOf } from '../prefix/adoption.js'
-import { groupAt, policyGroup } from '../../stream/arguments.js'
-import type { FoundGroup } from '../../stream/arguments.js'
-import { writeFields } from '../policy/policies.js'
+import { policyGroup, writeFields } from '../policy/policies.js'
 
 const COMMON = { categories: ['stream'], group: 'stream', since: '8.8.0' } as const
 
@@ -40,7 +41,7 @@ function parseName(a: Args): TenantName {
 
 /** @throws ReplyError */
 function withTenants(found: FoundGroup): FoundGroup {
-  if (found.group.delivery?.policy.fairBy === undefined) throw new ReplyError(NEEDS_FAIRBY)
+  if (deliveryOf(found.group)?.policy.fairBy === undefined) throw new ReplyError(NEEDS_FAIRBY)
   return found
 }
 
@@ -58,7 +59,7 @@ function survey(ctx: CommandContext, group: StreamGroup, key: string, listedMax 
   if (!ctx.mayBlock) misses.disarm()
   const kept = misses.armed ? attempt.kept : undefined
   const isResumed =
-    kept instanceof TenantSurvey && kept.delivery === group.delivery && kept.field === kept.delivery.policy.fairBy
+    kept instanceof TenantSurvey && kept.delivery === deliveryOf(group) && kept.field === kept.delivery.policy.fairBy
   const figures = isResumed ? kept : new TenantSurvey(group, key, listedMax)
   if (misses.armed) attempt.kept = figures
   // Blocking reads, since a command that has missed too many pages may no longer yield.
@@ -98,7 +99,7 @@ const set = defineCommand({
   run(ctx, { key, group, value, changes: { weight, ...changes } }) {
     if (changes.pauseMs !== undefined && isAbsent(ctx, key, group)) createForPause(ctx, key, group)
     const target = { key, ...withTenants(policyGroup(ctx, key, group)) }
-    const { limits, tenants } = target.group.delivery!.scheduler
+    const { limits, tenants } = deliveryOf(target.group)!.scheduler
     const before = limits.own(tenantKey(value)) ?? { value }
     // Now, while the command can still wait for the page.
     tenants.get(tenantKey(value))

@@ -3,15 +3,17 @@
 import { ReplyError } from '../../../base/errors.js'
 import { formatId } from '../../../base/stream-id.js'
 import type { FieldValue } from '../../../base/policy-options.js'
+import { deliveryOf } from '../../../types/queue/accessors.js'
 import { fieldOf } from '../../../types/queue/delivery/entry-fields.js'
 import { rankTenants } from '../../../types/queue/scheduler/ranking.js'
 import type { RankedTenant } from '../../../types/queue/scheduler/ranking.js'
 import { NO_VALUE, valueOfKey } from '../../../types/queue/scheduler/route.js'
 import type { StreamGroup } from '../../../types/stream/stream-api.js'
+import { groupAt } from '../../stream/lookup.js'
 import type { Args } from '../../table/args.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
-import { groupAt } from '../../stream/arguments.js'
-import { takeInRange, writeFields } from '../policy/policies.js'
+import { takeInRange } from '../../stream/arguments.js'
+import { writeFields } from '../policy/policies.js'
 
 const COUNT_DEFAULT = 10
 const COUNT_MAX = 100
@@ -40,7 +42,7 @@ function parseTenants(a: Args): TenantQuery {
 
 function fieldsOf(group: StreamGroup, ranked: RankedTenant): [string, FieldValue][] {
   const { tenant, oldestId } = ranked
-  const { scheduler, limitsTenants } = group.delivery!
+  const { scheduler, limitsTenants } = deliveryOf(group)!
   return [
     ['value', valueOf(group, ranked)],
     ['waiting', ranked.waiting],
@@ -57,7 +59,7 @@ function valueOf(group: StreamGroup, { tenant: { key }, oldestId }: RankedTenant
   const short = valueOfKey(key)
   if (short !== undefined) return short
   const entry = oldestId && group.entry(oldestId)
-  const value = entry && fieldOf(entry, group.delivery!.policy.fairBy!)
+  const value = entry && fieldOf(entry, deliveryOf(group)!.policy.fairBy!)
   return value?.toString('latin1', 0, VALUE_BYTES_MAX) ?? `sha512:${Buffer.from(key, 'latin1').toString('hex', 1, 9)}`
 }
 
@@ -75,7 +77,7 @@ export const xtenants = defineCommand<TenantQuery>({
   parse: parseTenants,
   run(ctx, { key, group: name, by, count }) {
     const { group } = groupAt(ctx, key, name)
-    const { delivery } = group
+    const delivery = deliveryOf(group)
     const ranked = delivery?.policy.fairBy === undefined ? [] : rankTenants(delivery, group.rows, by, count)
     const rows = ranked.map(tenant => fieldsOf(group, tenant))
     ctx.reply.array(rows.length)

@@ -2,7 +2,7 @@
 
 import { preloadEntries, preloadPending } from '../../../types/stream/preload.js'
 import type { Pending } from '../../../types/stream/stream-api.js'
-import type { KeyedGroup } from './policy-outcome.js'
+import type { KeyedGroup } from '../../stream/target.js'
 
 export const BATCH_ENTRIES = 256
 export const BATCH_BYTES = 4 << 20

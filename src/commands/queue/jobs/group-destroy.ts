@@ -3,14 +3,15 @@
 import { unlessCorrupt } from '../../../base/errors.js'
 import { formatId, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { deliveryOf } from '../../../types/queue/accessors.js'
 import { encodeWords, wordsOf } from '../../../types/queue/delivery/entry-fields.js'
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
 import { entryLocation } from '../../../types/queue/jobs/job-record.js'
 import { JOB_CLAIM_BYTES } from '../../../types/queue/jobs/job-records.js'
 import type { StreamValue } from '../../../types/stream/stream-value.js'
+import { nodeLimits } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
 import { isDepleted } from '../../stream/groups/disk-limits.js'
-import { nodeLimits } from '../../stream/arguments.js'
 import { EFFECT_FRAMING_BYTES } from '../policy/policies.js'
 import { changeJobs, jobsToChange } from './job-store.js'
 import type { JobStream } from './job-store.js'
@@ -31,7 +32,7 @@ export function prepareGroupDestroy(ctx: CommandContext, key: string, stream: St
 
 /** The group may have the only copy of a retried job's entry. Such a job gets a new entry. */
 function addRetriedJobs(ctx: CommandContext, target: JobStream): void {
-  const delivery = target.stream.group(target.jobs.group)?.delivery
+  const delivery = deliveryOf(target.stream.group(target.jobs.group))
   if (delivery?.scheduler.hasPayloads !== true) return
   // A retry after each cold page would begin the scan again.
   target.stream.rows.misses.disarm()

@@ -10,12 +10,13 @@ import type { JobRecord } from '../../../types/queue/jobs/job-record.js'
 import type { JobStatus } from '../../../types/queue/jobs/job-status.js'
 import { deadByEntry, isRetryPosition } from '../../../types/queue/jobs/retry-order.js'
 import { requireDiskRoom, requireMemoryRoom } from '../../shared/room.js'
+import { streamToWrite } from '../../stream/lookup.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/metadata.js'
 import { defineCommand, keysAt } from '../../table/spec.js'
-import { streamToWrite } from '../../stream/arguments.js'
-import { takeInRange, writeValue } from '../policy/policies.js'
+import { takeInRange } from '../../stream/arguments.js'
+import { writeValue } from '../policy/policies.js'
 import { takeJobId, takeOnceToken, takeOwnToken } from './job-arguments.js'
 import { catchUp } from './job-catch-up.js'
 import { JOB_COMMAND, jobsNeeded } from './job-config.js'
@@ -142,7 +143,7 @@ function run(ctx: CommandContext, action: Action): void {
     work: () => (ids === undefined ? actOnStep : actOnIds)(ctx, target, action),
   })
   // The rows may be the only effect. The command counts as a write, but its request must not be journaled.
-  ctx.journalRequest?.()
+  ctx.journalRequest()
   ctx.changed(count)
   writeValue(ctx.reply, ids === undefined ? [next, count] : count)
 }

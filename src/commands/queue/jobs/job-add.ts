@@ -4,14 +4,15 @@ import { quoting, ReplyError, replyErrors } from '../../../base/errors.js'
 import { JOB_CLAIM_BYTES } from '../../../types/queue/jobs/job-records.js'
 import { TIME_MS_MAX } from '../../../types/queue/policy/timer-index.js'
 import { requireMemoryRoom } from '../../shared/room.js'
+import { streamToWrite } from '../../stream/lookup.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/metadata.js'
 import { defineCommand, keysAt } from '../../table/spec.js'
-import { streamToWrite } from '../../stream/arguments.js'
-import { EFFECT_FRAMING_BYTES, takeInRange } from '../policy/policies.js'
+import { takeInRange } from '../../stream/arguments.js'
+import { addJob } from '../policy/addition.js'
+import { EFFECT_FRAMING_BYTES } from '../policy/policies.js'
 import { scheduleEntry, takeScheduledFields } from '../schedule/schedule.js'
-import { addJob } from '../../stream/write/add.js'
 import { takeOnceToken } from './job-arguments.js'
 import { countDuplicates, lookUpArrival, requestedId } from './job-arrival.js'
 import type { JobRequest } from './job-arrival.js'
@@ -127,6 +128,7 @@ export const xjobadd = defineCommand<Adds>({
   name: 'xjobadd',
   arity: -5,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
+  laterBytes: JOB_CLAIM_BYTES,
   keys: keysAt(['RW', 'update'], 1),
   summary: 'Adds jobs, now or after a delay, unless their IDs have records. Returns 1 for a job that is new.',
   complexity: 'O(log N) in the records, for each job',

@@ -7,6 +7,7 @@ import { QUEUE_POLICY } from '../../../base/queue-defaults.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { parseOne } from '../../../resp/request-parser.js'
 import { Request } from '../../../resp/request.js'
+import { deliveryOf, policyOf } from '../../../types/queue/accessors.js'
 import { encodeWords } from '../../../types/queue/delivery/entry-fields.js'
 import {
   detached,
@@ -65,7 +66,7 @@ export function valueIndex(words: Request, field: string, from = 0, to = words.a
 
 /** A corrupt group must not keep producers from adding. */
 export function tenantFieldOf({ stream, jobs }: JobStream): string {
-  return unlessCorrupt(() => stream.group(jobs.group)?.delivery?.policy.fairBy, undefined) ?? QUEUE_POLICY.fairBy
+  return unlessCorrupt(() => deliveryOf(stream.group(jobs.group))?.policy.fairBy, undefined) ?? QUEUE_POLICY.fairBy
 }
 
 /** Undefined if one is too long for a record. */
@@ -125,9 +126,9 @@ export function admitJob<T>(ctx: CommandContext, arrival: JobArrival, location: 
 
 /** As a write, the reply waits for the sync and the replicas that the first request may still be waiting for. */
 export function countDuplicates(ctx: CommandContext, { key, stream }: JobStream, duplicates = 1): void {
-  const count = Math.min(stream.policy!.counter(JOB_STATE.DUPLICATES) + duplicates, Number.MAX_SAFE_INTEGER)
+  const count = Math.min(policyOf(stream)!.counter(JOB_STATE.DUPLICATES) + duplicates, Number.MAX_SAFE_INTEGER)
   ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
-  stream.policy!.setCounter(JOB_STATE.DUPLICATES, count)
+  policyOf(stream)!.setCounter(JOB_STATE.DUPLICATES, count)
   ctx.effect('XCFGRESTORE', key, 'COUNTER', JOB_STATE.DUPLICATES, count)
 }
 

@@ -2,6 +2,7 @@
 // indexes the jobs of format version 13, and follows the raw commands that have removed entries or letters.
 
 import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
+import { deliveryOf } from '../../../types/queue/accessors.js'
 import { surplusOf } from '../../../types/queue/jobs/job-counts.js'
 import { entryIdOf, LETTER, withLetter } from '../../../types/queue/jobs/job-record.js'
 import type { JobRecord } from '../../../types/queue/jobs/job-record.js'
@@ -46,7 +47,7 @@ export function catchUpOnce(ctx: CommandContext, target: JobStream): boolean {
 /** The size of the next batch, and what its dead jobs have to learn about their letters. */
 function nextOldJobs({ stream, jobs }: JobStream): { count: number; changes: JobChange[] } {
   const { misses } = stream.rows
-  const delivery = stream.group(jobs.group)?.delivery
+  const delivery = deliveryOf(stream.group(jobs.group))
   const count = Math.min(INDEX_BATCH, Math.ceil((INDEX_BATCH_BYTES * (jobs.count + 1)) / (jobs.bytes + 1)))
   const endings = jobs.endingsAfter(jobs.lastIndexed, count)
   const records: (JobRecord | undefined)[] = []

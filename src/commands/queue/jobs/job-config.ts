@@ -2,23 +2,24 @@
 
 import { quoting, ReplyError, replyErrors, unlessCorrupt } from '../../../base/errors.js'
 import { KEEP_MS_DEFAULT } from '../../../base/job-limits.js'
+import { jobsOf, limitsOf, policyOf } from '../../../types/queue/accessors.js'
 import { RESTORED_ENDING_MAX } from '../../../types/queue/jobs/job-record.js'
 import { BORN_CURRENT, JOB_COUNTERS, JOB_STATE, JobRecords } from '../../../types/queue/jobs/job-records.js'
 import type { JobSettings } from '../../../types/queue/jobs/job-records.js'
 import { decodeRow, storeRow } from '../../../types/queue/jobs/job-rows.js'
 import type { JobRow } from '../../../types/queue/jobs/job-rows.js'
-import { jobsOf } from '../../../types/queue/jobs/job-status.js'
 import { SWEEP_BATCH, sweepIds } from '../../../types/queue/jobs/stale-ids.js'
 import { TIME_MS_MAX } from '../../../types/queue/policy/timer-index.js'
 import type { StreamValue } from '../../../types/stream/stream-value.js'
 import { requireKeyAccess } from '../../acl/implied-access.js'
+import { groupOf, pagedStream, streamAt, streamToWrite } from '../../stream/lookup.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/metadata.js'
 import { defineCommand, keysAt } from '../../table/spec.js'
-import { groupOf, pagedStream, streamAt, streamToWrite } from '../../stream/arguments.js'
+import { takeInRange } from '../../stream/arguments.js'
 import { setPolicy } from '../policy/stream-options.js'
-import { EFFECT_FRAMING_BYTES, ensureStreamPolicy, takeInRange, writeFields } from '../policy/policies.js'
+import { EFFECT_FRAMING_BYTES, ensureStreamPolicy, writeFields } from '../policy/policies.js'
 import { takeBounded } from './job-arguments.js'
 import { INDEX_BATCH } from './job-catch-up.js'
 import type { JobStream } from './job-store.js'
@@ -71,7 +72,7 @@ function setRecords(ctx: CommandContext, key: string, settings: JobSettings): vo
     if (isNew) markNewQueue(ctx, key)
     const stream = pagedStream(ctx, key)!
     const { keepMs } = settings
-    const { maxage = keepMs } = stream.limits!
+    const { maxage = keepMs } = limitsOf(stream)!
     if (open.includes('MAXAGE') && maxage !== keepMs) setPolicy(ctx, key, stream, new Map([['MAXAGE', keepMs]]))
   })
 }
@@ -134,7 +135,7 @@ export const xjobinfo = defineCommand({
       ['open', jobs.openCount],
       ['ended', jobs.endedCount],
       ['bytes', jobs.bytes],
-      ['duplicates', stream!.policy!.counter(JOB_STATE.DUPLICATES)],
+      ['duplicates', policyOf(stream!)!.counter(JOB_STATE.DUPLICATES)],
       ...keepDeadField(jobs),
       ...unlessCorrupt(() => formerLettersField(new QueueLetters(ctx, jobsNeeded(key, stream))), []),
     ])
@@ -151,14 +152,14 @@ export function setJobCounter(ctx: CommandContext, key: string, name: string, va
   const stream = pagedStream(ctx, key)
   if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
   const isSequence = name === JOB_STATE.ENDINGS || name === JOB_STATE.REVISIONS
-  if (isSequence && (value < (stream.policy?.counter(name) ?? 0) || value > RESTORED_ENDING_MAX)) {
+  if (isSequence && (value < (policyOf(stream)?.counter(name) ?? 0) || value > RESTORED_ENDING_MAX)) {
     throw new ReplyError(`ERR ${name} cannot decrease, or exceed ${RESTORED_ENDING_MAX}`)
   }
   const isExpiry = name === JOB_STATE.KEEP_DEAD
   const letterKeys = isExpiry && jobsOf(stream) ? new QueueLetters(ctx, jobsNeeded(key, stream)).keys : []
   for (const letterKey of letterKeys) requireKeyAccess(ctx, ctx.request.text(0), letterKey, 'W')
   ensureStreamPolicy(ctx, key, stream).setCounter(name, value)
-  if (isExpiry) stream.policy!.wakeAt(0)
+  if (isExpiry) policyOf(stream)!.wakeAt(0)
 }
 
 /** Undefined if the arguments of XCFGRESTORE concern something else. @throws ReplyError */

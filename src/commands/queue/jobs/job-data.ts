@@ -4,6 +4,7 @@ import { CorruptionError, unlessCorrupt } from '../../../base/errors.js'
 import { FILTER_TEXT_BYTES_MAX } from '../../../base/job-limits.js'
 import { parseOne } from '../../../resp/request-parser.js'
 import { Request } from '../../../resp/request.js'
+import { policyOf } from '../../../types/queue/accessors.js'
 import { sliceOfEntry, startOfFields } from '../../../types/queue/delivery/entry-fields.js'
 import { decodeFailure, failureKeysOf } from '../../../types/queue/jobs/job-failure.js'
 import type { JobFailure } from '../../../types/queue/jobs/job-failure.js'
@@ -34,7 +35,7 @@ export function parseFields(fields: Buffer): Request {
 /** A RESP array from the job's entry or scheduled entry. Undefined once that is deleted. @throws PageMiss */
 export function ownFieldsOf({ stream }: JobStream, job: JobRecord): Buffer | undefined {
   const item = scheduledItemOf(stream, job)
-  if (item !== undefined) return scheduledFields(stream.policy!, item)
+  if (item !== undefined) return scheduledFields(policyOf(stream)!, item)
   const entry = entryOfJob(stream, job)
   return entry && fieldsOfEntry(entry)
 }

@@ -3,6 +3,7 @@
 import { assert } from '../../../base/assert.js'
 import { unlessCorrupt } from '../../../base/errors.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { deliveryOf } from '../../../types/queue/accessors.js'
 import { encodeFailure } from '../../../types/queue/jobs/job-failure.js'
 import { JOB_TREE } from '../../../types/queue/jobs/job-indexes.js'
 import { entryLocation, FAILURES_KEPT, LETTER, withLetter } from '../../../types/queue/jobs/job-record.js'
@@ -12,8 +13,8 @@ import type { Pending } from '../../../types/stream/pel/pending.js'
 import { Queue } from '../../../types/queue/scheduler/hold.js'
 import { keyOf, NUMBER_BYTES, numberKey } from '../../../types/queue/scheduler/keys.js'
 import type { StreamGroup } from '../../../types/stream/stream-value.js'
+import type { KeyedGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
-import type { KeyedGroup } from '../delivery/group-changes.js'
 import { changeJobs, jobsToChange } from './job-store.js'
 import type { JobChange, JobStream } from './job-store.js'
 import { TextRoom } from './text-room.js'
@@ -117,7 +118,7 @@ class Transitions {
   /** A job is dead while its letter waits. Its entry then leaves the group, with or without a letter. */
   ofWaitingLetter(group: StreamGroup, id: StreamId, event: JobEvent): void {
     if (event.kind === 'progress' || event.kind === 'failed') return
-    const isHeld = group.delivery?.scheduler.holdOf(id)?.queue === Queue.Dead
+    const isHeld = deliveryOf(group)?.scheduler.holdOf(id)?.queue === Queue.Dead
     const before = isHeld ? this.target.jobs.endedRecordAt(entryLocation(id)) : undefined
     if (before?.letter !== LETTER.WAITS) return
     this.changes.push({ before, after: withLetter(before, event.kind === 'dead' ? event.letter : LETTER.ABSENT) })

@@ -7,8 +7,8 @@ import { FILTER_TEXT_BYTES_MAX, JOB_STATES } from '../../../base/job-limits.js'
 import type { JobRange } from '../../../types/queue/jobs/job-order.js'
 import type { JobLabels, JobRecord } from '../../../types/queue/jobs/job-record.js'
 import { TIME_MS_MAX } from '../../../types/queue/policy/timer-index.js'
+import { takeInRange } from '../../stream/arguments.js'
 import type { Args } from '../../table/args.js'
-import { takeInRange } from '../policy/policies.js'
 import { takeBounded } from './job-arguments.js'
 
 const TEXTS = ['tenant', 'name', 'error', 'cause'] as const

@@ -2,6 +2,7 @@
 
 import { formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { jobsOfGroup } from '../../../types/queue/accessors.js'
 import { fieldOf, sliceOfEntry } from '../../../types/queue/delivery/entry-fields.js'
 import {
   entryIdOf,
@@ -13,11 +14,10 @@ import {
 } from '../../../types/queue/jobs/job-record.js'
 import type { JobRecord } from '../../../types/queue/jobs/job-record.js'
 import type { JobRecords } from '../../../types/queue/jobs/job-records.js'
-import { jobsOfGroup } from '../../../types/queue/jobs/job-status.js'
 import type { StreamGroup, StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
+import type { KeyedGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
 import type { Original } from '../delivery/dead-letters.js'
-import type { KeyedGroup } from '../delivery/group-changes.js'
 import { changeJobs, jobsToChange } from './job-store.js'
 import type { JobChange } from './job-store.js'
 

@@ -4,9 +4,9 @@
 import { DiskLevel } from '../../../base/disk-headroom.js'
 import { ReplyError } from '../../../base/errors.js'
 import { diskReaches } from '../../shared/room.js'
+import { streamToWrite } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
 import { isDepleted } from '../../stream/groups/disk-limits.js'
-import { streamToWrite } from '../../stream/arguments.js'
 import { countDuplicates } from './job-arrival.js'
 import { inJobBatch, jobsToChange, reserveRows, storeReceipt } from './job-store.js'
 import type { JobStream } from './job-store.js'
@@ -30,7 +30,7 @@ function keepReceipt(ctx: CommandContext, target: JobStream, key: string, reply:
   target.stream.rows.misses.disarm()
   storeReceipt(target, key, reply)
   // The receipt may be the only effect. The command counts as a write, but its request must not be journaled.
-  ctx.journalRequest?.()
+  ctx.journalRequest()
   ctx.changed()
 }
 

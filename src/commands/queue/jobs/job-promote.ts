@@ -1,15 +1,16 @@
 // Ends the wait of delayed jobs and of retries. The journal gets the same effects as for a step of the clock.
 
 import type { StreamId } from '../../../base/stream-id.js'
+import { deliveryOf, policyOf } from '../../../types/queue/accessors.js'
 import { entryIdOf } from '../../../types/queue/jobs/job-record.js'
 import type { JobRecord } from '../../../types/queue/jobs/job-record.js'
 import { jobStatusOf, scheduledItemOf } from '../../../types/queue/jobs/job-status.js'
 import type { Item } from '../../../types/queue/policy/item-tree.js'
 import { moveScheduled } from '../../../types/queue/policy/named-schedules.js'
 import { scheduleKey, sequenceOf, tokenOf } from '../../../types/queue/policy/schedule.js'
+import { groupOf } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
 import { PolicyOutcome } from '../delivery/policy-outcome.js'
-import { groupOf } from '../../stream/arguments.js'
 import { EFFECT_FRAMING_BYTES } from '../policy/policies.js'
 import { addDueEntries } from '../schedule/due.js'
 import { inPlaceOfTimer } from './job-store.js'
@@ -29,9 +30,9 @@ export function promoteJobs(ctx: CommandContext, target: JobStream, list: readon
     if (jobStatusOf(stream, jobs, job).dueMs <= ctx.nowMs) return
     const [id, item] = [entryIdOf(job), scheduledItemOf(stream, job)]
     if (id !== undefined) {
-      stream.group(jobs.group)!.delivery!.scheduler.preloadRemoval(id)
+      deliveryOf(stream.group(jobs.group)!)!.scheduler.preloadRemoval(id)
       retries.push(id)
-    } else if (!stream.policy!.schedule.has(dueNow(ctx, item!))) delayed.push(item!)
+    } else if (!policyOf(stream)!.schedule.has(dueNow(ctx, item!))) delayed.push(item!)
   })
   if (delayed.length > 0) promoteDelayed(ctx, target, delayed)
   if (retries.length > 0) promoteRetries(ctx, target, retries)
@@ -46,7 +47,7 @@ function dueNow({ nowMs }: CommandContext, { key }: Item): Buffer {
 
 function promoteDelayed(ctx: CommandContext, target: JobStream, items: readonly Item[]): void {
   const { key, stream } = target
-  const policy = stream.policy!
+  const policy = policyOf(stream)!
   ctx.reserveEffects(items.length * (EFFECT_FRAMING_BYTES + key.length))
   stream.rows.misses.disarm()
   for (const item of items) {

@@ -3,6 +3,7 @@
 
 import { compareIds } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { deliveryOf, policyOf } from '../../../types/queue/accessors.js'
 import { ascending } from '../../../types/stream/id-order.js'
 import { entryIdOf, entryLocation, LETTER } from '../../../types/queue/jobs/job-record.js'
 import type { JobRecord } from '../../../types/queue/jobs/job-record.js'
@@ -13,12 +14,12 @@ import { preloadDeletion, preloadPending } from '../../../types/stream/preload.j
 import { Queue } from '../../../types/queue/scheduler/hold.js'
 import { CANCELLED } from '../../../types/queue/scheduler/marks.js'
 import type { Stream } from '../../../types/stream/stream-api.js'
+import { pagedStream } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
 import type { Letter } from '../delivery/dead-letters.js'
 import { prepareDeletion } from '../delivery/group-letters.js'
 import { countDeleted } from '../delivery/letter-count.js'
 import { PolicyOutcome } from '../delivery/policy-outcome.js'
-import { pagedStream } from '../../stream/arguments.js'
 import { EFFECT_FRAMING_BYTES } from '../policy/policies.js'
 import { unscheduleEntry } from '../schedule/schedule.js'
 import { withoutLetter } from './job-letters.js'
@@ -39,7 +40,7 @@ function storedEntryOf({ stream, jobs }: JobStream, job: JobRecord, letter: Lett
   const entry = id && stream.get(id)
   if (id === undefined || entry === undefined) return undefined
   // A stream that was recreated may have another entry under the same ID.
-  if (entryIdOf(job) !== undefined) return stream.group(jobs.group)?.delivery?.isShadowed(id, entry) ? undefined : id
+  if (entryIdOf(job) !== undefined) return deliveryOf(stream.group(jobs.group))?.isShadowed(id, entry) ? undefined : id
   const isSame = letter!.entry.equals(entry.bytes.subarray(entry.from, entry.to))
   return isSame && jobs.at(entryLocation(id)) === undefined ? id : undefined
 }
@@ -58,7 +59,7 @@ export function removeJobs(ctx: CommandContext, target: JobStream, list: readonl
   if (list.length === 0) return
   const { key, stream, jobs } = target
   const group = stream.group(jobs.group)
-  const scheduler = group?.delivery?.scheduler
+  const scheduler = deliveryOf(group)?.scheduler
   const source = new QueueLetters(ctx, target)
   const letters: FoundLetter[] = []
   const [entryIds, pendingIds]: StreamId[][] = [[], []]
@@ -68,7 +69,7 @@ export function removeJobs(ctx: CommandContext, target: JobStream, list: readonl
     const entryId = removal === 'whole' ? storedEntryOf(target, job, letter) : undefined
     const waits = id !== undefined && job.letter === LETTER.WAITS && scheduler?.holdOf(id)?.queue === Queue.Dead
     if (id !== undefined) scheduler?.preloadRemoval(id)
-    if (item !== undefined) scheduledFields(stream.policy!, item)
+    if (item !== undefined) scheduledFields(policyOf(stream)!, item)
     if (letter !== undefined) letters.push(letter)
     if (entryId !== undefined) entryIds.push(entryId)
     if (id !== undefined && (removal === 'whole' || waits) && group?.pending(id) !== undefined) pendingIds.push(id)

@@ -1,15 +1,16 @@
 // Returns dead jobs to their group: from their letters as XREDRIVE does, or directly while a letter waits.
 
 import { compareIds } from '../../../base/stream-id.js'
+import { deliveryOf } from '../../../types/queue/accessors.js'
 import { sliceOfEntry } from '../../../types/queue/delivery/entry-fields.js'
 import { entryIdOf, entryLocation, LETTER } from '../../../types/queue/jobs/job-record.js'
 import type { JobRecord } from '../../../types/queue/jobs/job-record.js'
 import { HOLD_NEW, Queue } from '../../../types/queue/scheduler/hold.js'
+import { groupOf } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
 import type { Original } from '../delivery/dead-letters.js'
 import { PolicyOutcome } from '../delivery/policy-outcome.js'
 import { lettersThatFit, redrivenBytes, returnLetters, takesBack } from '../delivery/redrive.js'
-import { groupOf } from '../../stream/arguments.js'
 import { reopenJobs } from './job-letters.js'
 import type { JobStream } from './job-store.js'
 import { bySource, QueueLetters } from './queue-letters.js'
@@ -30,7 +31,7 @@ interface Retry {
 export function retryJobs(ctx: CommandContext, target: JobStream, list: readonly JobRecord[]): [number, number] {
   const { key, jobs } = target
   const { stream, group } = groupOf(target.stream, key, jobs.group)
-  const { delivery } = group
+  const delivery = deliveryOf(group)
   const source = new QueueLetters(ctx, target)
   const originalOf = (job: JobRecord): Retry['original'] | undefined => {
     const id = job.letter === LETTER.WAITS ? entryIdOf(job) : undefined

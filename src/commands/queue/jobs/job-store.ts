@@ -3,12 +3,12 @@
 
 import { assert } from '../../../base/assert.js'
 import { CorruptionError, ReplyError } from '../../../base/errors.js'
+import { jobsOf, jobsOfGroup } from '../../../types/queue/accessors.js'
 import { JOB_TREE } from '../../../types/queue/jobs/job-indexes.js'
 import { encodeJob } from '../../../types/queue/jobs/job-record.js'
 import type { JobRecord } from '../../../types/queue/jobs/job-record.js'
 import type { JobRecords } from '../../../types/queue/jobs/job-records.js'
 import { ROW } from '../../../types/queue/jobs/job-rows.js'
-import { jobsOf, jobsOfGroup } from '../../../types/queue/jobs/job-status.js'
 import { keyOf, numberKey } from '../../../types/queue/scheduler/keys.js'
 import type { StreamGroup, StreamValue } from '../../../types/stream/stream-value.js'
 import type { CommandContext } from '../../table/context.js'

@@ -2,6 +2,7 @@
 // the jobs whose entries have left the group wholesale, by a trim for example.
 
 import { ID_MIN } from '../../../base/stream-id.js'
+import { policyOf } from '../../../types/queue/accessors.js'
 import { JOB_TREE } from '../../../types/queue/jobs/job-indexes.js'
 import { detached, letterIdOf } from '../../../types/queue/jobs/job-record.js'
 import type { JobRecord } from '../../../types/queue/jobs/job-record.js'
@@ -156,7 +157,7 @@ function sweep(ctx: CommandContext, target: JobStream): number {
   const { stream, jobs } = target
   const { nowMs } = ctx
   const { from, atMs } = jobs.sweep
-  const { writes } = stream.policy!
+  const { writes } = policyOf(stream)!
   if (jobs.openCount === 0 || (from === '' && jobs.sweep.writes === writes)) return Infinity
   if (atMs > nowMs && atMs <= nowMs + JOB_TIMER_DELAY_MS) return atMs
   if (isDepleted(ctx)) return nowMs + JOB_TIMER_DELAY_MS

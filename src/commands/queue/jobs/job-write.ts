@@ -3,14 +3,16 @@
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { RESULT_BYTES_MAX } from '../../../base/job-limits.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { deliveryOf } from '../../../types/queue/accessors.js'
 import { entryIdOf } from '../../../types/queue/jobs/job-record.js'
 import { findJob, scheduledItemOf } from '../../../types/queue/jobs/job-status.js'
 import { tokenOf } from '../../../types/queue/policy/schedule.js'
+import { streamToWrite } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/metadata.js'
 import { defineCommand, keysAt } from '../../table/spec.js'
-import { acknowledge } from '../policy/acknowledged.js'
-import { streamToWrite, takeId } from '../../stream/arguments.js'
+import { acknowledgeJobs } from '../policy/acknowledged.js'
+import { takeId } from '../../stream/arguments.js'
 import { cancelEntries } from '../delivery/cancel.js'
 import { EFFECT_FRAMING_BYTES, writeValue } from '../policy/policies.js'
 import { unscheduleEntry } from '../schedule/schedule.js'
@@ -52,13 +54,13 @@ export const xjobdone = defineCommand({
     return options
   },
   run(ctx, { key, name, hasEach, ids, reports }) {
-    if (!hasEach) return ctx.reply.integer(acknowledge(ctx, key, name, ids, reports))
+    if (!hasEach) return ctx.reply.integer(acknowledgeJobs(ctx, key, name, ids, reports))
     const group = streamToWrite(ctx, key)?.group(name)
     const otherwise = ids.map(id => {
       if (group?.pending(id) === undefined) return Answer.NotPending
-      return group.delivery?.scheduler.marks.isCancelled(id) === true ? Answer.Cancelled : Answer.NoOpenJob
+      return deliveryOf(group)?.scheduler.marks.isCancelled(id) === true ? Answer.Cancelled : Answer.NoOpenJob
     })
-    acknowledge(ctx, key, name, ids, reports)
+    acknowledgeJobs(ctx, key, name, ids, reports)
     const answers = reports.map(({ isTaken }, i) => (isTaken ? Answer.Done : otherwise[i]))
     writeValue(ctx.reply, answers)
   },

@@ -7,8 +7,9 @@
 //
 // Only the letters that a change may concern are looked up again.
 
-import { compareIds, getId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
+import { compareIds, getId, ID_MAX, ID_MIN, idKey, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { policyOf } from '../../../types/queue/accessors.js'
 import { fieldOf, sliceOfEntry, wordsOf } from '../../../types/queue/delivery/entry-fields.js'
 import { DeletionLog } from '../../../types/queue/jobs/deletion-log.js'
 import { JOB_TREE } from '../../../types/queue/jobs/job-indexes.js'
@@ -19,7 +20,7 @@ import { timeOf } from '../../../types/queue/policy/aging.js'
 import type { ItemTree } from '../../../types/queue/policy/item-tree.js'
 import { TIME_MS_MAX } from '../../../types/queue/policy/timer-index.js'
 import { RENAMED_QUEUES } from '../../../types/queue/prefix/letter-origins.js'
-import { idKey, keyOf } from '../../../types/queue/scheduler/keys.js'
+import { keyOf } from '../../../types/queue/scheduler/keys.js'
 import { Stream } from '../../../types/stream/stream-api.js'
 import type { StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
@@ -52,7 +53,7 @@ function rangeOf(from: StreamId, to: StreamId, provesDeletion: boolean): LetterR
 function markOf(source: StreamValue | undefined): SourceMark | undefined {
   if (!(source instanceof Stream)) return undefined
   const { lastId, length } = source
-  const log = (source.deletions ??= new DeletionLog())
+  const log = (source.deletions ??= new DeletionLog()) as DeletionLog
   const floor = length === 0 ? lastId : source.firstId
   return { floor, lastId, removed: Number(source.entriesAdded) - length, log, position: log.position }
 }
@@ -60,7 +61,7 @@ function markOf(source: StreamValue | undefined): SourceMark | undefined {
 /** A packed stream is small, so each change of it may count as a replacement. */
 function identityOf(source: StreamValue | undefined): string {
   if (source === undefined) return ''
-  if (source instanceof Stream) return `${source.object.id} ${source.policy?.value(RENAMED_QUEUES)}`
+  if (source instanceof Stream) return `${source.object.id} ${policyOf(source)?.value(RENAMED_QUEUES)}`
   return [source.entriesAdded, source.length, source.entryBytes, idKey(source.lastId)].join()
 }
 

@@ -8,15 +8,15 @@ import { isDeepStrictEqual } from 'node:util'
 import { unlessCorrupt } from '../../../base/errors.js'
 import { GROUP_OPTIONS } from '../../../base/policy-options.js'
 import { QUEUE_BYTES, QUEUE_POLICY } from '../../../base/queue-defaults.js'
+import { deliveryOf, jobsOf, limitsOf, policyOf, policyRecordOf } from '../../../types/queue/accessors.js'
 import { optionsOf } from '../../../types/queue/delivery/group-policy.js'
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
-import { jobsOf } from '../../../types/queue/jobs/job-status.js'
 import type { StreamSettings } from '../../../types/queue/policy/stream-policy.js'
 import { ownSettings } from '../../../types/queue/prefix/resolve.js'
 import type { StreamGroup, StreamValue } from '../../../types/stream/stream-value.js'
+import { streamToWrite } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
 import { PolicyOutcome } from '../delivery/policy-outcome.js'
-import { streamToWrite } from '../../stream/arguments.js'
 
 /** In the state of the group's policy. */
 const OPEN_DEFAULTS = 'open-defaults'
@@ -43,8 +43,8 @@ export function unsetLimits({ maxage, maxbytes, drop }: StreamSettings = {}): st
 
 /** The keywords of the limits whose own values equal their defaults. */
 export function limitsAtDefault(stream: StreamValue): string[] {
-  if (stream.limits!.drop === 'any') return []
-  const { maxage, maxbytes } = ownSettings(stream.policy!.settings)
+  if (limitsOf(stream)!.drop === 'any') return []
+  const { maxage, maxbytes } = ownSettings(policyOf(stream)!.settings)
   return [...(maxage === jobsOf(stream)!.keepMs ? ['MAXAGE'] : []), ...(maxbytes === QUEUE_BYTES ? ['MAXBYTES'] : [])]
 }
 
@@ -53,17 +53,17 @@ function queueGroupOf(stream: StreamValue): StreamGroup | undefined {
 }
 
 function storedList(stream: StreamValue): string[] | undefined {
-  return queueGroupOf(stream)?.policy?.value(OPEN_DEFAULTS)?.split(' ')
+  return policyRecordOf(queueGroupOf(stream))?.value(OPEN_DEFAULTS)?.split(' ')
 }
 
 /** Whether a legacy queue has a combination of values that hardly anything but a set-up gives it. */
 function looksSetUp(stream: StreamValue): boolean {
   if (!jobsOf(stream)!.isLegacy) return false
-  const options = optionsOf(ownSettings(queueGroupOf(stream)?.delivery?.policy))
+  const options = optionsOf(ownSettings(deliveryOf(queueGroupOf(stream))?.policy))
   const matches = TELLTALE_OPTIONS.filter(name => options[name] === QUEUE_POLICY[name]).length
   const common = COMMON_OPTIONS.filter(name => isDeepStrictEqual(options[name], QUEUE_POLICY[name])).length
   if (matches >= 2 && matches + common >= 4) return true
-  return stream.limits!.maxbytes === QUEUE_BYTES ? matches > 0 : matches >= 3 && options.consumerTtlMs !== null
+  return limitsOf(stream)!.maxbytes === QUEUE_BYTES ? matches > 0 : matches >= 3 && options.consumerTtlMs !== null
 }
 
 /** The keywords of the open options of a stream that keeps records. @throws PageMiss */
@@ -71,7 +71,7 @@ export function openDefaultsOf(stream: StreamValue): string[] {
   const group = queueGroupOf(stream)
   const limits = limitsAtDefault(stream)
   if (group === undefined) return [...unsetOptions(), ...limits]
-  const unset = [...unsetOptions(group.delivery?.policy), ...unsetLimits(stream.limits)]
+  const unset = [...unsetOptions(deliveryOf(group)?.policy), ...unsetLimits(limitsOf(stream))]
   const stored = storedList(stream)
   if (stored !== undefined) return [...unset, ...limits].filter(keyword => stored.includes(keyword))
   if (looksSetUp(stream)) return limits
@@ -88,10 +88,10 @@ export function choicesOf(stream: StreamValue): (string | number)[][] {
   const open = openDefaultsOf(stream)
   const closing = (keywords: string[]): (string | number)[] =>
     keywords.flatMap(keyword =>
-      open.includes(keyword) ? [] : [keyword, stream.policy!.settings[keyword.toLowerCase()] ?? 'NONE'],
+      open.includes(keyword) ? [] : [keyword, policyOf(stream)!.settings[keyword.toLowerCase()] ?? 'NONE'],
     )
-  const ofGroup = closing(unsetOptions(group.delivery?.policy))
-  const ofStream = closing([...unsetLimits(stream.limits), ...limitsAtDefault(stream)])
+  const ofGroup = closing(unsetOptions(deliveryOf(group)?.policy))
+  const ofStream = closing([...unsetLimits(limitsOf(stream)), ...limitsAtDefault(stream)])
   return [ofStream, ofGroup.length === 0 ? [] : ['GROUP', group.name, ...ofGroup]].filter(args => args.length > 0)
 }
 
@@ -118,7 +118,7 @@ export function withChoices(
   if (stream === undefined || jobs === undefined || (group ?? jobs.group) !== jobs.group) return change([])
   const open = unlessCorrupt(() => openDefaultsOf(stream), undefined)
   if (open === undefined) return change([])
-  const wasBare = queueGroupOf(stream)?.delivery?.hasPolicy !== true && storedList(stream) === undefined
+  const wasBare = deliveryOf(queueGroupOf(stream))?.hasPolicy !== true && storedList(stream) === undefined
   change(open)
   // A stream file gives a bare group its whole policy in one command.
   if (wasBare && looksSetUp(stream)) return

@@ -6,19 +6,20 @@ import { DiskLevel } from '../../../base/disk-headroom.js'
 import { ReplyError } from '../../../base/errors.js'
 import { formatId } from '../../../base/stream-id.js'
 import { KEY_BYTES_MAX } from '../../../keyspace/key-directory.js'
+import { deliveryOf, jobsOf, limitsOf } from '../../../types/queue/accessors.js'
 import { JOB_STATE } from '../../../types/queue/jobs/job-records.js'
-import { jobsOf } from '../../../types/queue/jobs/job-status.js'
 import { letterTargetOf } from '../../../types/queue/prefix/resolve.js'
 import type { StreamValue } from '../../../types/stream/stream-value.js'
 import { requireKeyAccess } from '../../acl/implied-access.js'
 import { diskReaches, requireDiskRoom, requireMemoryRoom } from '../../shared/room.js'
+import { pagedGroup, streamToWrite, withRoom } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
 import { PolicyOutcome } from '../delivery/policy-outcome.js'
 import { setGroupConfig } from '../policy/group-config.js'
 import { createMember, STREAM_BYTES } from '../prefix/absent-streams.js'
-import { pagedGroup, streamToWrite, withRoom } from '../../stream/arguments.js'
 import { setPolicy } from '../policy/stream-options.js'
 import { writeFields } from '../policy/policies.js'
+import { queuesOf } from '../queues-of.js'
 import { findGroupStart, FROM_THE_START } from './group-restore.js'
 import type { GroupStart } from './group-restore.js'
 import { configureJobs, keepDeadField, markNewQueue, setJobCounter } from './job-config.js'
@@ -40,7 +41,7 @@ export function setQueueConfig(ctx: CommandContext, key: string, config: QueueCo
   const jobs = jobsOf(found)
   const keepDeadMs = config.keepDeadMs === (jobs?.keepDeadMs ?? 0) ? undefined : config.keepDeadMs
   if (keepDeadMs !== undefined) {
-    const letterKey = letterTargetOf(ctx.db, key, found?.group(settings.group)?.delivery?.policy)
+    const letterKey = letterTargetOf(queuesOf(ctx.db), key, deliveryOf(found?.group(settings.group))?.policy)
     for (const one of [letterKey ?? [], jobs?.letterStreams ?? []].flat()) requireKeyAccess(ctx, 'XCFGSET', one, 'W')
   }
   if (plan.createsGroup) requireRoom(ctx, key, found)
@@ -66,8 +67,8 @@ export function setQueueConfig(ctx: CommandContext, key: string, config: QueueCo
   }
   const open = limitsAtDefault(stream).filter(keyword => plan.open.includes(keyword) && !config.ofStream.has(keyword))
   keepOpen(ctx, key, stream, open)
-  if (stream.limits!.fsync !== undefined) ctx.syncBeforeReply?.()
-  const policy = group.delivery?.policy ?? {}
+  if (limitsOf(stream)!.fsync !== undefined) ctx.syncBeforeReply()
+  const policy = deliveryOf(group)?.policy ?? {}
   writeFields(ctx.reply, [
     ['group', settings.group],
     ['field', settings.field],
@@ -75,7 +76,7 @@ export function setQueueConfig(ctx: CommandContext, key: string, config: QueueCo
     ['fairby', policy.fairBy],
     ['priorityby', policy.priorityBy],
     ['orderby', policy.orderBy],
-    ['deadletter', letterTargetOf(ctx.db, key, policy)],
+    ['deadletter', letterTargetOf(queuesOf(ctx.db), key, policy)],
     ...keepDeadField(jobsOf(stream)!),
   ])
 }

@@ -5,9 +5,9 @@ import { unlessCorrupt } from '../../../base/errors.js'
 import { hashSlot } from '../../../base/hash-slot.js'
 import { equalIds } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { deliveryOf, jobsOf, policyOf } from '../../../types/queue/accessors.js'
 import { entryIdOf, letterIdOf } from '../../../types/queue/jobs/job-record.js'
 import type { JobRecord } from '../../../types/queue/jobs/job-record.js'
-import { jobsOf } from '../../../types/queue/jobs/job-status.js'
 import { RENAMED_QUEUES } from '../../../types/queue/prefix/letter-origins.js'
 import { letterTargetOf } from '../../../types/queue/prefix/resolve.js'
 import { idIn } from '../../../types/queue/scheduler/keys.js'
@@ -17,6 +17,7 @@ import { checkDeadLetterSlot } from '../../cluster/restrictions.js'
 import type { CommandContext } from '../../table/context.js'
 import { originalOf, originsOf } from '../delivery/dead-letters.js'
 import type { Letter, Original } from '../delivery/dead-letters.js'
+import { queuesOf } from '../queues-of.js'
 import { jobIdOfLetter } from './job-letters.js'
 import type { JobStream } from './job-store.js'
 
@@ -26,7 +27,7 @@ export interface FoundLetter extends Letter {
 }
 
 export function renamedQueuesOf(source: StreamValue): string[] {
-  return JSON.parse((source.record === undefined && source.policy?.value(RENAMED_QUEUES)) || '[]') as string[]
+  return JSON.parse((source.record === undefined && policyOf(source)?.value(RENAMED_QUEUES)) || '[]') as string[]
 }
 
 /** Keeps the order of the letters. */
@@ -49,7 +50,7 @@ export class QueueLetters {
     private readonly onRival?: (name: string) => void,
   ) {
     this.#group = target.stream.group(target.jobs.group)
-    const key = (this.key = letterTargetOf(ctx.db, target.key, this.#group?.delivery?.policy))
+    const key = (this.key = letterTargetOf(queuesOf(ctx.db), target.key, deliveryOf(this.#group)?.policy))
     const isInSlot = (one: string): boolean => !ctx.server.cluster || hashSlot(one) === hashSlot(target.key)
     const former = target.jobs.letterStreams.filter(one => one !== key && isInSlot(one))
     this.keys = key === undefined ? former : [key, ...former]
@@ -98,7 +99,8 @@ export class QueueLetters {
     return originalOf(letter, ({ stream, group }) => {
       const origin = stream.latin1Slice()
       if (group.latin1Slice() !== jobs.group) return false
-      const isOwn = origin === key || (originsOf(this.#group!.delivery!).includes(origin) && !this.ctx.db.peek(origin))
+      const isOwn =
+        origin === key || (originsOf(deliveryOf(this.#group!)!).includes(origin) && !this.ctx.db.peek(origin))
       return isOwn && !this.#isTheirs(this.key!, letter.firstId, stream)
     })
   }

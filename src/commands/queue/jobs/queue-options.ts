@@ -4,12 +4,12 @@ import { quoting, ReplyError } from '../../../base/errors.js'
 import { KEEP_MS_MAX, KEEP_MS_MIN } from '../../../base/job-limits.js'
 import { GROUP_OPTIONS, STREAM_OPTIONS } from '../../../base/policy-options.js'
 import { NOT_FOR_QUEUES } from '../../../base/queue-defaults.js'
+import { takeInRange } from '../../stream/arguments.js'
 import type { Args } from '../../table/args.js'
 import { takeGroupOption } from '../policy/group-options.js'
 import type { GroupConfig } from '../policy/group-options.js'
 import { takeStreamOption } from '../policy/stream-options.js'
 import type { StreamConfig } from '../policy/stream-options.js'
-import { takeInRange } from '../policy/policies.js'
 
 export interface QueueConfig {
   groupName?: string

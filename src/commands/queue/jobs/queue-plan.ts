@@ -12,9 +12,9 @@ import {
   QUEUE_POLICY,
 } from '../../../base/queue-defaults.js'
 import { isZeroId } from '../../../base/stream-id.js'
+import { deliveryOf, jobsOf, limitsOf, policyOf } from '../../../types/queue/accessors.js'
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
 import type { JobSettings } from '../../../types/queue/jobs/job-records.js'
-import { jobsOf } from '../../../types/queue/jobs/job-status.js'
 import { exceedsLimitsAtMs, hasRetention } from '../../../types/queue/policy/retention.js'
 import type { StreamSettings } from '../../../types/queue/policy/stream-policy.js'
 import { LETTERS_EXPECTED_FROM } from '../../../types/queue/prefix/letter-origins.js'
@@ -29,6 +29,7 @@ import type { GroupConfig } from '../policy/group-options.js'
 import { profileOf } from '../prefix/adoption.js'
 import { withChanges } from '../policy/stream-options.js'
 import type { StreamConfig } from '../policy/stream-options.js'
+import { queuesOf } from '../queues-of.js'
 import { DEFAULTED_OPTIONS, openDefaultsOf, unsetLimits, unsetOptions } from './open-defaults.js'
 import type { QueueConfig } from './queue-options.js'
 
@@ -74,7 +75,7 @@ export function planQueue(
   const hasOwnLimits = ['MAXAGE', 'MAXLEN', 'MAXBYTES'].some(keyword => config.ofStream.has(keyword))
   const open =
     jobs === undefined
-      ? [...unsetOptions(), ...(hasOwnLimits ? [] : unsetLimits(stream?.limits ?? profile?.settings))]
+      ? [...unsetOptions(), ...(hasOwnLimits ? [] : unsetLimits(limitsOf(stream) ?? profile?.settings))]
       : openDefaultsOf(stream!)
   const found = { key, stream, group, profile, settings, open }
   return {
@@ -87,14 +88,15 @@ export function planQueue(
   }
 }
 
-function futureProfile({ db: { prefixes } }: CommandContext, key: string): Profile | undefined {
+function futureProfile(ctx: CommandContext, key: string): Profile | undefined {
+  const { prefixes } = queuesOf(ctx.db)
   return prefixes?.profileOf(key, { [LETTERS_EXPECTED_FROM]: prefixes.expectedOrigin(key) })
 }
 
 function planGroup(ctx: CommandContext, found: Found, given: QueueConfig['ofGroup']): GroupConfig | undefined {
   const { key, group, settings, open } = found
   if (given.changes.deadLetter === key) throw new ReplyError(OWN_TARGET)
-  const own = ownSettings(group?.delivery?.policy)
+  const own = ownSettings(deliveryOf(group)?.policy)
   const inherited = found.profile?.groups.get(settings.group)
   const policy: GroupPolicy = inherit(own, inherited)
   const excluded = policy.lookAhead === undefined ? [] : ['FAIRBY', 'PRIORITYBY']
@@ -108,7 +110,7 @@ function planGroup(ctx: CommandContext, found: Found, given: QueueConfig['ofGrou
 }
 
 function hasWeights(group: StreamGroup | undefined, wanted: GroupConfig['weights']): boolean {
-  const weights = group?.delivery?.scheduler.weights
+  const weights = deliveryOf(group)?.scheduler.weights
   const inheritsNone = { fairBy: '' }
   return wanted.every(([value, weight]) =>
     value === null
@@ -118,7 +120,7 @@ function hasWeights(group: StreamGroup | undefined, wanted: GroupConfig['weights
 }
 
 function planStream(found: Found, given: QueueConfig['ofStream'], nowMs: number): QueuePlan['ofStream'] {
-  const own = ownSettings(found.stream?.policy?.settings)
+  const own = ownSettings(policyOf(found.stream)?.settings)
   const { drop }: StreamSettings = inherit(withChanges(own, given), found.profile?.settings)
   const changes = new Map(given)
   for (const [keyword, value] of Object.entries({ MAXAGE: found.settings.keepMs, MAXBYTES: QUEUE_BYTES })) {
@@ -132,7 +134,7 @@ function planStream(found: Found, given: QueueConfig['ofStream'], nowMs: number)
 /** Whether the stream has entries that somebody seems to keep on purpose, which a new limit could delete. */
 function hasHistory({ stream, group, settings }: Found, nowMs: number): boolean {
   if (stream === undefined || stream.length === 0) return false
-  const isLimited = hasRetention(stream.limits ?? {})
+  const isLimited = hasRetention(limitsOf(stream) ?? {})
   const wasRead = group !== undefined && !isZeroId(group.lastDeliveredId)
   if (jobsOf(stream) === undefined) return isLimited || wasRead
   const defaults = { maxage: Math.max(settings.keepMs, KEEP_MS_DEFAULT), maxbytes: QUEUE_BYTES }

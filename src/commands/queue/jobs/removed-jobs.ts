@@ -10,9 +10,10 @@ import type { JobRecord } from '../../../types/queue/jobs/job-record.js'
 import { JOB_CLAIM_BYTES } from '../../../types/queue/jobs/job-records.js'
 import { jobStatusOf } from '../../../types/queue/jobs/job-status.js'
 import type { JobStatus } from '../../../types/queue/jobs/job-status.js'
-import type { StreamGroup, StreamValue } from '../../../types/stream/stream-value.js'
+import type { StreamValue } from '../../../types/stream/stream-value.js'
 import type { CommandContext } from '../../table/context.js'
-import { isDepleted, movesThatFit } from '../../stream/groups/disk-limits.js'
+import { isDepleted } from '../../stream/groups/disk-limits.js'
+import { movesThatFit } from '../delivery/disk-limits.js'
 import { cancelJobs } from './job-events.js'
 import { inPlaceOfTimer, jobsToChange } from './job-store.js'
 import type { JobStream } from './job-store.js'
@@ -57,25 +58,6 @@ export function endRemovedAmong(ctx: CommandContext, target: JobStream, ids: rea
       .flatMap(location => jobs.openAt(location) ?? [])
       .filter(job => jobStatusOf(stream, jobs, job).state === 'cancelled'),
   )
-}
-
-/** As StreamGroup.deleteConsumer(), and cancels the jobs that the consumer had. */
-export function deleteConsumerWithJobs(
-  ctx: CommandContext,
-  key: string,
-  group: StreamGroup,
-  name: string,
-): number | undefined {
-  const target = jobsToChange(ctx, key, group.stream as StreamValue, group)
-  const consumer = target && group.consumer(name)
-  const ids: StreamId[] = []
-  for (const id of consumer?.pendingCount ? consumer.ownedIds() : []) if (ids.push(id) === ENDED_AT_ONCE) break
-  const pending = group.deleteConsumer(name)
-  if (pending !== undefined) ctx.changed()
-  if (ids.length === 0) return pending
-  ctx.journalRequest?.()
-  endRemovedAmong(ctx, target!, ids)
-  return pending
 }
 
 function cancelWhatFits(ctx: CommandContext, target: JobStream, find: () => JobRecord[]): void {

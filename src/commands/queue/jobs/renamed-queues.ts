@@ -24,7 +24,7 @@ export function addRenamedQueue(ctx: CommandContext, letterKey: string, name: st
 export function noteRenamedQueue(ctx: CommandContext, key: string, stream: StreamValue): void {
   const target = jobsToChange(ctx, key, stream)
   if (target === undefined || key.length > QUEUE_NAME_BYTES_MAX) return
-  ctx.journalRequest?.()
+  ctx.journalRequest()
   const letters = unlessCorrupt(() => new QueueLetters(ctx, target), undefined)
   for (const letterKey of letters?.keys ?? []) {
     unlessCorrupt(() => {

@@ -4,16 +4,18 @@
 import { StreamIdList } from '../../../base/stream-id-list.js'
 import { formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { deliveryOf, limitsOf, policyOf } from '../../../types/queue/accessors.js'
 import { groupDueMs, streamDueMs } from '../../../types/queue/policy/due-time.js'
 import { hasRetention } from '../../../types/queue/policy/retention.js'
 import { mayBeCold, preloadAcks } from '../../../types/stream/preload.js'
 import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
+import { streamToWrite } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
 import { wakeLimitedReaders } from '../delivery/failures.js'
 import { applyJobEvent } from '../jobs/job-events.js'
 import type { JobReport } from '../jobs/job-events.js'
 import { awaitsCheck } from '../prefix/unchecked.js'
-import { streamToWrite } from '../../stream/arguments.js'
+import { queuesOf } from '../queues-of.js'
 import { EFFECT_FRAMING_BYTES, ID_ARGUMENT_BYTES } from './policies.js'
 import { trimFinished } from './retention.js'
 
@@ -23,7 +25,7 @@ const OTHER_ENTRIES_MAX = 256
 const GROUPS_MAX = 8
 
 /** Does what XACK does, for another command, and journals an XACK. @param reports one for each ID */
-export function acknowledge(
+export function acknowledgeJobs(
   ctx: CommandContext,
   key: string,
   name: string,
@@ -55,7 +57,7 @@ export function afterAcknowledgement(
   group: StreamGroup,
   count: number,
 ): void {
-  const { limits } = stream
+  const limits = limitsOf(stream)
   if (limits === undefined || ctx.replaying) return
   const isCheap = stream.length - count <= OTHER_ENTRIES_MAX && stream.groupCount <= GROUPS_MAX
   if (isCheap && hasRetention(limits) && stream.length > 0 && mayTrim(ctx, key)) trimFinished(ctx, key, stream, limits)
@@ -71,16 +73,16 @@ export function afterAcknowledgement(
 function mayTrim(ctx: CommandContext, key: string): boolean {
   const { db, server, mayBlock } = ctx
   if (!mayBlock || server.timers?.mayRun !== true || !db.mayChange(key)) return false
-  return db.prefixes?.mayBeOutdated(key) !== true && !awaitsCheck(ctx, key)
+  return queuesOf(db).prefixes?.mayBeOutdated(key) !== true && !awaitsCheck(ctx, key)
 }
 
 /** Cancels the timers of a paged stream and of its group if they have no work left. Reads no pages. */
 function cancelIdleTimers(stream: StreamValue, group: StreamGroup, nowMs: number): void {
-  const { delivery } = group
+  const delivery = deliveryOf(group)
   if (delivery?.record.hasTimer === true && group.pendingCount === 0 && !delivery.isIndexed) {
     if (groupDueMs(stream, group, delivery.policy, nowMs) === Infinity) delivery.record.cancelTimer()
   }
-  const policy = stream.policy!
+  const policy = policyOf(stream)!
   // The trees hold scheduled entries and receipts, whose times only a read could tell.
   if (!policy.hasTimer || policy.trees.some(({ count }) => count > 0)) return
   if (streamDueMs(stream, policy.limits, nowMs, false) === Infinity) policy.cancelTimer()

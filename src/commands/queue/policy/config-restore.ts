@@ -3,6 +3,7 @@
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { compareIds, formatId, ID_MIN } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { deliveryOf, policyOf } from '../../../types/queue/accessors.js'
 import { JOB_STATE } from '../../../types/queue/jobs/job-records.js'
 import { Queue } from '../../../types/queue/scheduler/hold.js'
 import { encodeWords } from '../../../types/queue/delivery/entry-fields.js'
@@ -20,6 +21,7 @@ import { isValueKey } from '../../../types/queue/scheduler/route.js'
 import { hasOwnSettings } from '../../../types/queue/prefix/resolve.js'
 import type { Mark } from '../../../types/queue/scheduler/marks.js'
 import type { Pending, StreamGroup } from '../../../types/stream/stream-api.js'
+import { pagedGroup, streamToWrite } from '../../stream/lookup.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
@@ -29,9 +31,9 @@ import { errorText } from '../delivery/letter-header.js'
 import { COUNTERS, PolicyOutcome } from '../delivery/policy-outcome.js'
 import { takeName as takeTenant, takePolicyNumber } from './group-options.js'
 import { parseJobState } from '../jobs/job-config.js'
-import { pagedGroup, streamToWrite, takeId } from '../../stream/arguments.js'
+import { takeId, takeInRange } from '../../stream/arguments.js'
 import { streamNeeded } from '../../stream/write/idempotence.js'
-import { countersOf, ensureGroupPolicy, ensureStreamPolicy, STREAM_COUNTERS, takeInRange } from './policies.js'
+import { countersOf, ensureGroupPolicy, ensureStreamPolicy, STREAM_COUNTERS } from './policies.js'
 import { streamToSchedule, takeScheduledFields, takeToken } from '../schedule/schedule.js'
 import { takeLastRun } from '../schedule/overlap.js'
 import { FORGET_BATCH, takeDigest } from '../schedule/receipts.js'
@@ -72,8 +74,8 @@ function parseStreamState(a: Args): Restore {
     const sinceMs = takeInRange(a, 'the time', 0, TIME_MS_MAX)
     return (ctx, key) => {
       const stream = streamToWrite(ctx, key)
-      if (stream?.policy === undefined) throw new ReplyError('ERR the key is no stream with a policy')
-      markIdle(stream, sinceMs)
+      if (policyOf(stream) === undefined) throw new ReplyError('ERR the key is no stream with a policy')
+      markIdle(stream!, sinceMs)
     }
   }
   if (a.take('RECEIPT')) {
@@ -115,7 +117,7 @@ function parseAgeMarks(a: Args): Restore {
     atMs: takeInRange(a, 'the time', 0, TIME_MS_MAX),
   }))
   return (ctx, key) => {
-    const policy = streamToWrite(ctx, key)?.policy ?? ensureStreamPolicy(ctx, key, streamNeeded(ctx, key))
+    const policy = policyOf(streamToWrite(ctx, key)) ?? ensureStreamPolicy(ctx, key, streamNeeded(ctx, key))
     setAgeMarks(policy, marks)
   }
 }
@@ -128,8 +130,12 @@ function parseScheduled(a: Args, isNamed: boolean, wait: ScheduledWait | undefin
     // Replay must not depend on the zones that this server knows.
     if (rule !== undefined && !ctx.replaying) firstDueMs(rule, ctx.nowMs)
     const stream = streamToSchedule(ctx, key, value.length) ?? streamNeeded(ctx, key)
-    const replaced = name && stream.policy && findNamed(stream.policy, name)
-    if (stream.policy !== undefined && isTokenInUse(stream.policy, token) && replaced?.key.equals(token) !== true) {
+    const replaced = name && policyOf(stream) && findNamed(policyOf(stream)!, name)
+    if (
+      policyOf(stream) !== undefined &&
+      isTokenInUse(policyOf(stream)!, token) &&
+      replaced?.key.equals(token) !== true
+    ) {
       throw new ReplyError('ERR the token is in use')
     }
     putScheduled(ensureStreamPolicy(ctx, key, stream), { key: token, value }, ctx.nowMs)
@@ -145,7 +151,7 @@ function parseMove(a: Args, isRetimed: boolean): Restore {
   const waitMs = isRetimed ? takeWaitMs(a) : undefined
   const lastRun = !isRetimed && a.take('RUN') ? takeLastRun(a) : undefined
   return (ctx, key) => {
-    const policy = streamToWrite(ctx, key)?.policy
+    const policy = policyOf(streamToWrite(ctx, key))
     const value = policy?.schedule.get(token)
     if (value === undefined || (!isRetimed && decodeScheduled(value).rule === undefined)) {
       throw new ReplyError(`ERR the token is not that of a ${isRetimed ? 'scheduled' : 'repeating'} entry`)
@@ -261,7 +267,7 @@ function parseIndexed(a: Args): GroupRestore {
 }
 
 function requireNoPolicy(group: StreamGroup): void {
-  if (hasOwnSettings(group.delivery?.policy ?? {}))
+  if (hasOwnSettings(deliveryOf(group)?.policy ?? {}))
     throw new ReplyError("ERR restore entries before setting the group's policy")
 }
 

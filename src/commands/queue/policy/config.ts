@@ -3,7 +3,9 @@
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { GROUP_OPTIONS } from '../../../base/policy-options.js'
 import type { GroupOptions } from '../../../base/policy-options.js'
+import { policyOf } from '../../../types/queue/accessors.js'
 import { windowRoom } from '../../../types/stream/packed/packed-idempotence.js'
+import { streamAt, withRoom } from '../../stream/lookup.js'
 import { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
@@ -15,11 +17,11 @@ import { onceAt } from '../jobs/job-once.js'
 import { withChoices } from '../jobs/open-defaults.js'
 import { setQueueConfig } from '../jobs/queue-config.js'
 import { parseQueueConfig } from '../jobs/queue-options.js'
-import { tryParse, unwrap, policyStream, streamAt, withRoom } from '../../stream/arguments.js'
+import { tryParse, unwrap } from '../../stream/arguments.js'
 import { idempotenceDefaults } from '../../stream/write/idempotence.js'
 import { parseStreamConfig, setPolicy } from './stream-options.js'
 import type { StreamConfig } from './stream-options.js'
-import { EFFECT_FRAMING_BYTES, slowestGroup, STREAM_COUNTERS, writeFields } from './policies.js'
+import { EFFECT_FRAMING_BYTES, policyStream, slowestGroup, STREAM_COUNTERS, writeFields } from './policies.js'
 import { nextDueMs } from '../schedule/due.js'
 
 const FORM_AT = 2
@@ -63,7 +65,7 @@ function setStreamConfig(ctx: CommandContext, key: string, parsed: StreamConfig 
 function replyStreamConfig(ctx: CommandContext, key: string): void {
   const stream = streamAt(ctx, key)
   if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
-  const { policy } = stream
+  const policy = policyOf(stream)
   const limits = policy?.limits ?? {}
   const idempotence = stream.idempotence.limits ?? idempotenceDefaults(ctx)
   const slowest = slowestGroup(stream)

@@ -3,6 +3,7 @@
 import { ReplyError } from '../../../base/errors.js'
 import { fieldsOfOption, GROUP_OPTIONS, optionsIn } from '../../../base/policy-options.js'
 import type { FieldValue, GroupOptions } from '../../../base/policy-options.js'
+import { deliveryOf } from '../../../types/queue/accessors.js'
 import { PAUSED_UNTIL } from '../../../types/queue/delivery/group-delivery.js'
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
 import { LOOK_AHEAD_DEFAULT, needsIndex, optionsOf } from '../../../types/queue/delivery/group-policy.js'
@@ -12,10 +13,12 @@ import { Queue } from '../../../types/queue/scheduler/hold.js'
 import { NO_VALUE } from '../../../types/queue/scheduler/route.js'
 import { Limit } from '../../../types/queue/scheduler/tenant.js'
 import { requireKeyAccess } from '../../acl/implied-access.js'
+import { groupAt } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
 import { LAST_REFUSAL } from '../delivery/dead-letters.js'
 import { advanceIndex, GATHERED_ENTRIES, INDEXED_AT_ONCE, STEP_ENTRIES } from '../delivery/indexing.js'
 import { COUNTERS, PolicyOutcome } from '../delivery/policy-outcome.js'
+import { queuesOf } from '../queues-of.js'
 import { ownAfter } from './group-options.js'
 import type { GroupConfig } from './group-options.js'
 import { reindexPending } from '../delivery/group-timer.js'
@@ -23,8 +26,7 @@ import { jobsToChange } from '../jobs/job-store.js'
 import { keepLetterStream } from '../jobs/letter-streams.js'
 import { absentPolicyOf, createForPause } from '../prefix/absent-streams.js'
 import { nextPolicyOf, profileOf } from '../prefix/adoption.js'
-import { groupAt, policyGroup } from '../../stream/arguments.js'
-import { writeFields } from './policies.js'
+import { policyGroup, writeFields } from './policies.js'
 
 export const OWN_TARGET = 'ERR DEADLETTER must name another stream'
 const WEIGHTS_LISTED_MAX = 1000
@@ -47,14 +49,17 @@ export function setGroupConfig(ctx: CommandContext, key: string, config: GroupCo
   const target = { key, ...policyGroup(ctx, key, config.group) }
   if (deadLetter === key) throw new ReplyError(OWN_TARGET)
   const defaults = profileOf(ctx, target.stream)?.groups.get(config.group)
-  const policy: GroupPolicy = inherit(ownAfter(ownSettings(target.group.delivery?.policy), defaults, config), defaults)
-  const hadWeights = (target.group.delivery?.scheduler.weights.count() ?? 0) > 0
-  const hadLimits = (target.group.delivery?.scheduler.limits.count ?? 0) > 0
-  if (Object.keys(policy).length > 0 || target.group.delivery !== undefined || (pauseMs ?? 0) > 0) {
-    if (policy.deadLetter !== target.group.delivery?.policy.deadLetter)
+  const policy: GroupPolicy = inherit(
+    ownAfter(ownSettings(deliveryOf(target.group)?.policy), defaults, config),
+    defaults,
+  )
+  const hadWeights = (deliveryOf(target.group)?.scheduler.weights.count() ?? 0) > 0
+  const hadLimits = (deliveryOf(target.group)?.scheduler.limits.count ?? 0) > 0
+  if (Object.keys(policy).length > 0 || deliveryOf(target.group) !== undefined || (pauseMs ?? 0) > 0) {
+    if (policy.deadLetter !== deliveryOf(target.group)?.policy.deadLetter)
       keepLetterStream(ctx, jobsToChange(ctx, key, target.stream, target.group))
     // What lag has counted as done must stay so under another filter.
-    if (target.group.delivery?.policy.filter !== undefined) advanceIndex(ctx, target, STEP_ENTRIES)
+    if (deliveryOf(target.group)?.policy.filter !== undefined) advanceIndex(ctx, target, STEP_ENTRIES)
     PolicyOutcome.record(ctx, target, outcome => {
       outcome.configure(policy)
       if (pauseMs !== undefined) outcome.pauseUntil(pauseMs ? ctx.nowMs + pauseMs : 0, pauseMs ?? 0)
@@ -72,12 +77,12 @@ export function setGroupConfig(ctx: CommandContext, key: string, config: GroupCo
 
 export function replyGroupConfig(ctx: CommandContext, key: string, name: string): void {
   const { stream, group } = groupAt(ctx, key, name)
-  const { delivery } = group
+  const delivery = deliveryOf(group)
   const policy = nextPolicyOf(ctx, key, stream, group)
   const { scheduler, record } = delivery ?? {}
   const shown = {
     ...shownOptions(delivery, policy, ctx.nowMs),
-    deadLetter: letterTargetOf(ctx.db, key, policy) ?? null,
+    deadLetter: letterTargetOf(queuesOf(ctx.db), key, policy) ?? null,
   }
   const options = optionsIn(GROUP_OPTIONS).map(([option, spec]) => fieldsOfOption(spec, shown[option]))
   const refused = scheduler?.length(Queue.Dead) ?? 0

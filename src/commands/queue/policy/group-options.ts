@@ -6,8 +6,8 @@ import type { GroupOptions, PolicyOption, TenantOptions } from '../../../base/po
 import { optionsOf, policyFromOptions } from '../../../types/queue/delivery/group-policy.js'
 import type { GroupPolicy, SettingOptions } from '../../../types/queue/delivery/group-policy.js'
 import { inherit } from '../../../types/queue/prefix/resolve.js'
+import { takeInRange } from '../../stream/arguments.js'
 import type { Args } from '../../table/args.js'
-import { takeInRange } from './policies.js'
 
 /** About 317 years: a due time still fits in 48 bits. */
 const NUMBER_MAX = 10 ** 13
@@ -161,5 +161,9 @@ export function ownAfter(own: GroupPolicy, defaults: GroupPolicy | undefined, co
   const cleared = (Object.keys(after) as (keyof SettingOptions)[])
     .filter(name => before[name] !== null && after[name] === null)
     .map(name => [name, null])
-  return policyFromOptions({ ...optionsOf(own), ...(Object.fromEntries(cleared) as Partial<SettingOptions>), ...changes })
+  return policyFromOptions({
+    ...optionsOf(own),
+    ...(Object.fromEntries(cleared) as Partial<SettingOptions>),
+    ...changes,
+  })
 }

@@ -2,6 +2,7 @@
 // ability to redrive its dead letters.
 
 import { unlessCorrupt } from '../../../base/errors.js'
+import { deliveryOf, policiesOf } from '../../../types/queue/accessors.js'
 import { PAUSED_UNTIL } from '../../../types/queue/delivery/group-delivery.js'
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
@@ -11,16 +12,16 @@ import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { waitingLetters } from '../delivery/letter-count.js'
 import { profileOf } from '../prefix/adoption.js'
+import { queuesOf } from '../queues-of.js'
 
 /** Reads cold pages synchronously. */
 export function isHeld(ctx: CommandContext, key: string, stream: StreamValue): boolean {
-  if (stream instanceof PackedStream && stream.policies?.isEmpty === true) return false
+  if (stream instanceof PackedStream && policiesOf(stream)?.isEmpty === true) return false
   const inherited = profileOf(ctx, stream)?.groups
   return ctx.keyspace.rows.misses.blocking(() =>
-    stream.groups().some(({ name, delivery }) => {
-      return (
-        delivery !== undefined && (hasPause(ctx, delivery) || hasOwnLetters(ctx, key, delivery, inherited?.get(name)))
-      )
+    stream.groups().some(group => {
+      const [delivery, defaults] = [deliveryOf(group), inherited?.get(group.name)]
+      return delivery !== undefined && (hasPause(ctx, delivery) || hasOwnLetters(ctx, key, delivery, defaults))
     }),
   )
 }
@@ -36,8 +37,8 @@ function hasPause({ nowMs, server }: CommandContext, { record, scheduler }: Grou
 
 /** Whether the group has letters in a dead-letter stream that a recreated group would not inherit from a prefix. */
 function hasOwnLetters({ db }: CommandContext, key: string, delivery: GroupDelivery, defaults?: GroupPolicy): boolean {
-  const target = waitingLetters(delivery) === 0 ? undefined : letterTargetOf(db, key, delivery.policy)
-  if (target === undefined || target === letterTargetOf(db, key, inherit({}, defaults))) return false
+  const target = waitingLetters(delivery) === 0 ? undefined : letterTargetOf(queuesOf(db), key, delivery.policy)
+  if (target === undefined || target === letterTargetOf(queuesOf(db), key, inherit({}, defaults))) return false
   const entry = db.peek(target)
   if (entry?.type !== 'stream') return false
   return entry.quarantined || unlessCorrupt(() => (entry.value as StreamValue).length > 0, true)

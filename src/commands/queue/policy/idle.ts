@@ -1,5 +1,6 @@
 // Applies IDLETTL when a stream's timer runs.
 
+import { limitsOf } from '../../../types/queue/accessors.js'
 import { idleExpiryMs, isIdle, markIdle } from '../../../types/queue/policy/idle.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
@@ -30,7 +31,7 @@ export function noteIfIdle(ctx: CommandContext, key: string, stream: StreamValue
   if (expiryMs === undefined) mark(ctx, key, stream, ctx.nowMs)
   else if (expiryMs <= ctx.nowMs && isHeld(ctx, key, stream)) {
     // A stream is not notified when its letters are trimmed, so IDLETTL restarts and the check is repeated later.
-    mark(ctx, key, stream, ctx.nowMs + Math.max(HELD_MS_MIN - stream.limits!.idlettl!, 0))
+    mark(ctx, key, stream, ctx.nowMs + Math.max(HELD_MS_MIN - limitsOf(stream)!.idlettl!, 0))
   }
   return Math.max(expiryOf(ctx, stream) ?? Infinity, awaitsCheck(ctx, key) ? ctx.nowMs + CHECK_POLL_MS : 0)
 }

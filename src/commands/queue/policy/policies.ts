@@ -5,17 +5,22 @@ import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
 import { STREAM_ID_TEXT_BYTES_MAX } from '../../../base/stream-id.js'
 import type { FieldValue } from '../../../base/policy-options.js'
 import type { Reply } from '../../../resp/reply.js'
-import type { Request } from '../../../resp/request.js'
+import { isMember, limitsOf, policiesOf, policyOf, policyRecordOf } from '../../../types/queue/accessors.js'
 import type { PackedPolicies } from '../../../types/queue/packed/packed-policies.js'
+import { SECTION } from '../../../types/queue/packed/section.js'
+import { createGroupPolicy, createPolicy, openPolicies } from '../../../types/queue/policy/creation.js'
 import type { PolicyRecord } from '../../../types/queue/policy/policy-record.js'
 import { dueMsOf, scheduleKey } from '../../../types/queue/policy/schedule.js'
 import type { StreamPolicy } from '../../../types/queue/policy/stream-policy.js'
 import { enterAlone } from '../../../types/queue/prefix/counting.js'
+import { MEMBERSHIP } from '../../../types/queue/prefix/membership.js'
 import { PackedStream } from '../../../types/stream/stream-api.js'
 import type { ConsumerGroup, Stream, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import { diskReaches } from '../../shared/room.js'
-import type { Args } from '../../table/args.js'
+import { groupOf, streamToWrite, withRoom } from '../../stream/lookup.js'
+import type { FoundGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
+import { queuesOf } from '../queues-of.js'
 
 /** The names are stored. */
 export const STREAM_COUNTERS = ['scheduled-added', 'trimmed', 'dropped-unfinished'] as const
@@ -24,12 +29,25 @@ export const EFFECT_FRAMING_BYTES = 160
 export const ID_ARGUMENT_BYTES = STREAM_ID_TEXT_BYTES_MAX + '$41\r\n\r\n'.length
 export const QUOTED_NAME_MAX = 128
 
+/** As streamToWrite(), before it may get its first policy. */
+export function policyStream(ctx: CommandContext, key: string): StreamValue | undefined {
+  const stream = streamToWrite(ctx, key)
+  return stream !== undefined && !isMember(stream)
+    ? withRoom(ctx, key, stream, SECTION.MEMBERSHIP + MEMBERSHIP.BYTES)
+    : stream
+}
+
+/** As groupToWrite(), before it may get its first policy. */
+export function policyGroup(ctx: CommandContext, key: string, name: string): FoundGroup {
+  return groupOf(policyStream(ctx, key), key, name)
+}
+
 /** Before the stream gets settings or scheduled entries of its own. */
 export function ensureStreamPolicy(ctx: CommandContext, key: string, stream: StreamValue): StreamPolicy {
   if (stream instanceof PackedStream) return ownPolicies(ctx, key, stream).policy
-  if (stream.policy !== undefined) return stream.policy
-  const policy = (stream as Stream).createPolicy()
-  ctx.db.indexStream(key, stream as Stream)
+  if (policyOf(stream) !== undefined) return policyOf(stream)!
+  const policy = createPolicy(stream as Stream)
+  queuesOf(ctx.db).indexStream(key, stream as Stream)
   return policy
 }
 
@@ -42,15 +60,15 @@ export function ensureGroupPolicy(
 ): PolicyRecord {
   if (stream instanceof PackedStream) ownPolicies(ctx, key, stream).makeOwn(group.name)
   else ensureStreamPolicy(ctx, key, stream)
-  return group.policy ?? (group as ConsumerGroup).createPolicy()
+  return policyRecordOf(group) ?? createGroupPolicy(group as ConsumerGroup).record
 }
 
 function ownPolicies(ctx: CommandContext, key: string, stream: PackedStream): PackedPolicies {
-  const policies = stream.openPolicies()
+  const policies = openPolicies(stream)
   if (policies.hasOwn) return policies
   policies.makeOwn()
   enterAlone(stream)
-  ctx.keyspace.prefixes.ownPolicies.count(ctx.db.generationNumber, 1)
+  queuesOf(ctx.db).countOwnPolicy(1)
   ctx.noteMember(key)
   return policies
 }
@@ -70,7 +88,7 @@ export function slowestGroup(stream: StreamValue): { name: string | undefined; b
 
 /** How many of `wanted` more entries MAXBACKLOG admits. @throws PageMiss */
 export function backlogRoom(stream: StreamValue, wanted: number): number {
-  const { policy } = stream
+  const policy = policyOf(stream)
   const limit = policy?.limits.maxbacklog
   if (policy === undefined || limit === undefined || stream.groupCount === 0) return wanted
   // Only a stream in pages keeps it current.
@@ -81,8 +99,8 @@ export function backlogRoom(stream: StreamValue, wanted: number): number {
 
 /** How many due scheduled entries wait for room under MAXBACKLOG. 0 on a full disk, where they may not be added. */
 function dueCount({ nowMs, server }: CommandContext, stream: StreamValue): number {
-  if (stream.limits?.maxbacklog === undefined || diskReaches(server, DiskLevel.Full)) return 0
-  const { schedule } = stream.policy!
+  if (limitsOf(stream)?.maxbacklog === undefined || diskReaches(server, DiskLevel.Full)) return 0
+  const { schedule } = policyOf(stream)!
   if (schedule.count === 0) return 0
   return unlessCorrupt(() => (dueMsOf(schedule.first()!.key) > nowMs ? 0 : schedule.rank(scheduleKey(nowMs + 1, 0))), 0)
 }
@@ -92,7 +110,7 @@ export function backlogRefusal(ctx: CommandContext, stream: StreamValue): string
   const due = dueCount(ctx, stream)
   if (backlogRoom(stream, due + 1) > due) return undefined
   const { name = '', backlog } = slowestGroup(stream)
-  const limit = stream.policy?.limits.maxbacklog
+  const limit = policyOf(stream)?.limits.maxbacklog
   const shown = name.slice(0, QUOTED_NAME_MAX)
   if (backlog < limit!) return `BACKLOG scheduled entries are due, and take the room that MAXBACKLOG ${limit} leaves`
   return `BACKLOG group '${shown}' has ${backlog} unread or pending entries; MAXBACKLOG is ${limit}`
@@ -108,7 +126,7 @@ export function checkBacklog(ctx: CommandContext, stream: StreamValue): void {
 
 /** Undefined without a policy. Cheaper than opening the policy of a packed stream. */
 export function countersOf(stream: StreamValue | undefined): Pick<PolicyRecord, 'counter' | 'setCounter'> | undefined {
-  return stream instanceof PackedStream ? stream.policies : stream?.policy
+  return stream instanceof PackedStream ? policiesOf(stream) : policyOf(stream)
 }
 
 /** Also journals the new value, and counts for INFO. */
@@ -125,12 +143,6 @@ export function addToCounter(
   counters.setCounter(name, value)
   ctx.effect('XCFGRESTORE', key, 'COUNTER', name, value)
   ctx.server.timers?.count(name, delta)
-}
-
-/** Whether a journaled command changes only policy state, which Redis does not have. */
-export function isPolicyEffect(request: Request): boolean {
-  if (request.is(0, 'XCFGSET')) return !request.is(2, 'IDMP-DURATION') && !request.is(2, 'IDMP-MAXSIZE')
-  return ['XSCHEDULE', 'XUNSCHEDULE', 'XCFGRESTORE', 'XJOBSET'].some(name => request.is(0, name))
 }
 
 /** Strings are latin1. */
@@ -152,12 +164,4 @@ export function writeFields(
 ): void {
   reply.map(fields.length + further)
   for (const field of fields) for (const value of field) writeValue(reply, value)
-}
-
-/** @throws ReplyError naming `what` */
-export function takeInRange(a: Args, what: string, min: number, max: number): number {
-  const error = `ERR ${what} must be an integer from ${min} to ${max}`
-  const value = a.integer(error)
-  if (value < min || value > max) throw new ReplyError(error)
-  return value
 }

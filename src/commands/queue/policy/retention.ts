@@ -5,6 +5,7 @@ import { assert } from '../../../base/assert.js'
 import { unlessCorrupt } from '../../../base/errors.js'
 import { formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { deliveryOf } from '../../../types/queue/accessors.js'
 import {
   exceedsLimitsAtMs,
   finishedExcess,
@@ -18,11 +19,11 @@ import { delaysSweep } from '../../../types/queue/policy/sweep-delay.js'
 import { mayBeCold, preloadDeletion } from '../../../types/stream/preload.js'
 import type { Stream, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { Trim } from '../../../types/stream/trim/trim.js'
+import { noteRemoval } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
 import { advanceAging } from '../clock/stream-aging.js'
 import { HeldEntries } from '../delivery/deleted-entries.js'
 import { awaitsCheck, CHECK_POLL_MS } from '../prefix/unchecked.js'
-import { noteRemoval } from '../../stream/arguments.js'
 import { addToCounter, EFFECT_FRAMING_BYTES, ID_ARGUMENT_BYTES } from './policies.js'
 
 /** A pass is followed by a pause in proportion to the work that the next one repeats. */
@@ -67,7 +68,7 @@ export function trimFinished(ctx: CommandContext, key: string, stream: StreamVal
   const keptMs = limits.maxage === undefined ? 0 : ctx.server.timers!.steps.before(limits.maxage, ctx.nowMs)
   const count = mayBeCold(stream) ? residentExcess(stream, limits, keptMs) : finishedExcess(stream, limits, keptMs)
   if (count === 0 || !ctx.reserveSideEffect(2 * (EFFECT_FRAMING_BYTES + key.length))) return
-  ctx.journalRequest?.()
+  ctx.journalRequest()
   trimFront(ctx, key, stream, count)
   noteTrimmed(ctx, key, stream, count, 0)
 }
@@ -96,7 +97,8 @@ function trimFront(ctx: CommandContext, key: string, stream: StreamValue, count:
 }
 
 /** A redriven entry has its own copy, and one in flight holds its ORDERBY value until its delivery ends. */
-function staysPending({ delivery }: StreamGroup, id: StreamId): boolean {
+function staysPending(group: StreamGroup, id: StreamId): boolean {
+  const delivery = deliveryOf(group)
   if (delivery === undefined) return false
   const { scheduler } = delivery
   return scheduler.payloadOf(id) !== undefined || (scheduler.isOrdered(id) && scheduler.holdOf(id) === undefined)

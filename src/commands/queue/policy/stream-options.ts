@@ -3,14 +3,16 @@
 import { quoting, ReplyError, replyErrors } from '../../../base/errors.js'
 import { GROUP_OPTIONS, STREAM_OPTIONS } from '../../../base/policy-options.js'
 import { streamErrors } from '../../../base/stream-errors.js'
+import { policyOf } from '../../../types/queue/accessors.js'
 import type { Scalars } from '../../../types/queue/policy/policy-codec.js'
 import { inherit, ownSettings } from '../../../types/queue/prefix/resolve.js'
 import type { IdempotenceLimits, StreamValue } from '../../../types/stream/stream-api.js'
+import { takeInRange } from '../../stream/arguments.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { profileOf } from '../prefix/adoption.js'
 import { takeIdempotenceLimit } from '../../stream/write/idempotence.js'
-import { ensureStreamPolicy, takeInRange } from './policies.js'
+import { ensureStreamPolicy } from './policies.js'
 
 const OPTIONS = Object.values(STREAM_OPTIONS).map(({ keyword }) => keyword)
 
@@ -80,8 +82,8 @@ export function setPolicy(
   stream: StreamValue,
   changes: StreamConfig['changes'],
 ): void {
-  const own = withChanges(ownSettings(stream.policy?.settings), changes)
-  if (stream.policy === undefined && Object.keys(own).length === 0) return
+  const own = withChanges(ownSettings(policyOf(stream)?.settings), changes)
+  if (policyOf(stream) === undefined && Object.keys(own).length === 0) return
   ensureStreamPolicy(ctx, key, stream).configure(inherit(own, profileOf(ctx, stream)?.settings))
   ctx.effect(
     'XCFGSET',

@@ -6,8 +6,9 @@ import { ID_MIN } from '../../../base/stream-id.js'
 import { KEY_BYTES_MAX } from '../../../keyspace/key-directory.js'
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
 import { LETTERS_EXPECTED_FROM } from '../../../types/queue/prefix/letter-origins.js'
+import { putStream, streamToWrite } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
-import { putStream, streamToWrite } from '../../stream/arguments.js'
+import { queuesOf } from '../queues-of.js'
 import { adoptStream } from './adoption.js'
 
 /** The approximate size of a new stream in the store, without its key. */
@@ -15,7 +16,7 @@ export const STREAM_BYTES = 2048
 
 /** The settings that a new stream would give the group; undefined if the key exists, or no prefix has that group. */
 export function absentPolicyOf(ctx: CommandContext, key: string, group: string): GroupPolicy | undefined {
-  const space = ctx.db.prefixes
+  const space = queuesOf(ctx.db).prefixes
   if (space?.covers(key) !== true || streamToWrite(ctx, key) !== undefined) return undefined
   return space.profileOf(key, { [LETTERS_EXPECTED_FROM]: space.expectedOrigin(key) })?.groups.get(group)
 }

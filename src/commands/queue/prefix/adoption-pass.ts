@@ -2,11 +2,13 @@
 
 import { DiskLevel } from '../../../base/disk-headroom.js'
 import { unlessCorrupt } from '../../../base/errors.js'
+import { deliveryOf, isQuiet, membershipOf } from '../../../types/queue/accessors.js'
 import type { Pass, PrefixSpace } from '../../../types/queue/prefix/prefix-space.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import { diskReaches } from '../../shared/room.js'
 import type { CommandContext } from '../../table/context.js'
 import type { Server } from '../../table/server.js'
+import { queuesOf } from '../queues-of.js'
 import { adoptStream, carryOut, nextPolicyOf, planAdoption, profileOf } from './adoption.js'
 import type { Adoption } from './adoption.js'
 import { NAMES_PER_STREAM, recheckIfSmall } from './retuning.js'
@@ -26,7 +28,7 @@ export function mayAdopt(server: Server, space: PrefixSpace): boolean {
  * drain. So does all else for a stream that has such a backlog.
  */
 function needsRoom({ entry, profile, missing }: Adoption): boolean {
-  const { membership } = entry.value as StreamValue
+  const membership = membershipOf(entry.value as StreamValue)
   if (membership === undefined) return profile !== undefined
   return missing.length > 0 && membership.marks.every(({ lag, pending }) => lag + pending === 0)
 }
@@ -34,7 +36,7 @@ function needsRoom({ entry, profile, missing }: Adoption): boolean {
 /** A step of the background work in the selected database, of about `max` streams. Reads block. */
 export function adoptSome(ctx: CommandContext, max: number): void {
   const { db } = ctx
-  const space = db.prefixes!
+  const space = queuesOf(db).prefixes!
   let left = max
   for (const key of space.unadopted) {
     if (left === 0) return
@@ -44,7 +46,7 @@ export function adoptSome(ctx: CommandContext, max: number): void {
   }
   if (space.needsPass) continuePass(ctx, space, left)
   else space.isStalled = space.unadopted.size > 0 && ctx.keyspace.scope !== undefined
-  db.prefixRegistry.dropUnused()
+  queuesOf(db).prefixRegistry.dropUnused()
 }
 
 function continuePass(ctx: CommandContext, space: PrefixSpace, max: number): void {
@@ -84,15 +86,15 @@ function visit(ctx: CommandContext, pass: Pass, key: string): boolean {
 
 /** Whether the stream can keep its profile, which gets the new values when the pass ends. */
 function mayStay(ctx: CommandContext, { entry, profile, missing, origins }: Adoption): boolean {
-  const space = ctx.db.prefixes!
+  const space = queuesOf(ctx.db).prefixes!
   const stream = entry.value as StreamValue
-  const present = stream.membership?.isCounted === true ? profileOf(ctx, stream) : undefined
+  const present = membershipOf(stream)?.isCounted === true ? profileOf(ctx, stream) : undefined
   if (present === undefined || profile === undefined || missing.length > 0 || origins !== undefined) return false
   if (space.unadopted.has(entry.name) || space.contentAfterPass(present) !== profile.content) return false
   return [...profile.groups.keys()].every(name => {
     const group = stream.group(name)!
-    if (stream.isQuiet && group.pendingCount === 0) return true
-    return group.delivery?.dependsOnChangeTo(nextPolicyOf(ctx, entry.name, stream, group)) === false
+    if (isQuiet(stream) && group.pendingCount === 0) return true
+    return deliveryOf(group)?.dependsOnChangeTo(nextPolicyOf(ctx, entry.name, stream, group)) === false
   })
 }
 
@@ -107,7 +109,7 @@ function ifReadable(ctx: CommandContext, key: string, adopt: () => boolean): boo
 
 /** Keys that could not be changed may be now: they are served and adopted again. */
 export function scopeChanged(ctx: CommandContext): void {
-  for (const [index, space] of ctx.keyspace.prefixes.spaces) {
+  for (const [index, space] of queuesOf(ctx.keyspace).prefixes.spaces) {
     space.isStalled = space.needsRoom = false
     if (space.pass?.hasSkipped === true) space.pass = undefined
     for (const queue of space.queues) {

@@ -3,12 +3,21 @@
 import { assert } from '../../../base/assert.js'
 import { ID_MIN } from '../../../base/stream-id.js'
 import type { Database, KeyEntry } from '../../../keyspace/keyspace.js'
-import { GROUP, SECTION } from '../../../types/stream/packed/layout.js'
+import {
+  deliveryOf,
+  hasOwnPolicy,
+  letterOriginsOf,
+  membershipOf,
+  policiesOf,
+  policyOf,
+} from '../../../types/queue/accessors.js'
+import { SECTION } from '../../../types/queue/packed/section.js'
+import { createPolicy } from '../../../types/queue/policy/creation.js'
+import { GROUP } from '../../../types/stream/packed/layout.js'
 import { PACKED_LIMITS } from '../../../types/stream/packed/packed-stream.js'
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
-import { bindPaged } from '../../../types/queue/prefix/binding.js'
+import { bindPacked, bindPaged } from '../../../types/queue/prefix/binding.js'
 import { enter, enterAlone, leave, recount } from '../../../types/queue/prefix/counting.js'
-import { letterOriginsOf } from '../../../types/queue/prefix/letter-origins.js'
 import type { LetterOrigins } from '../../../types/queue/prefix/letter-origins.js'
 import { membershipBytes, NO_PROFILE } from '../../../types/queue/prefix/membership.js'
 import type { Profile } from '../../../types/queue/prefix/membership.js'
@@ -17,6 +26,7 @@ import { inherit, INHERITED, ownSettings } from '../../../types/queue/prefix/res
 import { PackedStream } from '../../../types/stream/stream-api.js'
 import type { Stream, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
+import { queuesOf } from '../queues-of.js'
 import { newOrigins, ORIGINS_EFFECT_BYTES, sourcesOfNewest, storeOrigins } from './letter-targets.js'
 
 export const APPLY_COMMAND = 'XPREFIXAPPLY'
@@ -24,8 +34,9 @@ export const APPLY_COMMAND = 'XPREFIXAPPLY'
 const FRAMING_BYTES = 64
 
 /** The profile that a stream has now, which may be outdated. */
-export function profileOf(ctx: CommandContext, { membership }: StreamValue): CountedProfile | undefined {
-  return membership && ctx.keyspace.prefixes.profiles.get(membership.profile)
+export function profileOf(ctx: CommandContext, stream: StreamValue): CountedProfile | undefined {
+  const membership = membershipOf(stream)
+  return membership && queuesOf(ctx.keyspace).prefixes.profiles.get(membership.profile)
 }
 
 /** The settings under which the group's next delivery will be made, also if its stream has yet to be adopted. */
@@ -35,9 +46,10 @@ export function nextPolicyOf(
   stream: StreamValue,
   group: StreamGroup,
 ): GroupPolicy {
-  const policy = group.delivery?.policy
-  if (policy === undefined || db.prefixes?.awaitsPass(key) !== true) return policy ?? {}
-  return inherit(ownSettings(policy), db.prefixes.profileOf(key, letterOriginsOf(stream))?.groups.get(group.name))
+  const policy = deliveryOf(group)?.policy
+  const { prefixes } = queuesOf(db)
+  if (policy === undefined || prefixes?.awaitsPass(key) !== true) return policy ?? {}
+  return inherit(ownSettings(policy), prefixes.profileOf(key, letterOriginsOf(stream))?.groups.get(group.name))
 }
 
 export interface Adoption {
@@ -67,7 +79,7 @@ export function planAdoption(
   key: string,
   sources: readonly string[],
 ): Adoption | undefined {
-  const space = db.prefixes
+  const space = queuesOf(db).prefixes
   const entry = db.findEvenExpired(key)
   if (space === undefined || entry?.type !== 'stream') return undefined
   const stream = entry.value as StreamValue
@@ -105,39 +117,39 @@ export function carryOut(ctx: CommandContext, db: Database, { entry, missing, or
 }
 
 function isBound(ctx: CommandContext, stream: StreamValue, profile: CountedProfile | undefined): boolean {
-  const { membership } = stream
+  const membership = membershipOf(stream)
   if (profile !== undefined)
     return membership?.isCounted === true && profileOf(ctx, stream)?.content === profile.content
   if (membership !== undefined) return membership.profile === NO_PROFILE && stream instanceof PackedStream
-  return stream.policy?.settings[INHERITED] === undefined
+  return policyOf(stream)?.settings[INHERITED] === undefined
 }
 
 /** What XPREFIXAPPLY does. @param groups to create, unless they exist */
 export function applyProfile(ctx: CommandContext, db: Database, entry: KeyEntry, groups: readonly string[]): void {
   const key = entry.name
   let stream = entry.value as StreamValue
-  const profile = db.prefixes?.profileOf(key, letterOriginsOf(stream))
+  const profile = queuesOf(db).prefixes?.profileOf(key, letterOriginsOf(stream))
   if (stream instanceof PackedStream && !fits(stream, profile, groups)) stream = db.promote(entry) as Stream
-  leave(db, key, stream)
+  leave(queuesOf(db), key, stream)
   for (const name of groups) {
     if (stream.group(name) !== undefined) continue
     stream.createGroup(name, ID_MIN, undefined)
     ctx.notify('t', 'xgroup-create', key, db)
   }
-  if (stream instanceof PackedStream) stream.bind(profile, ctx.nowMs)
+  if (stream instanceof PackedStream) bindPacked(stream, profile, ctx.nowMs)
   else bindInPages(db, key, stream as Stream, profile, ctx.nowMs)
-  if (profile === undefined && stream instanceof PackedStream && stream.policies?.hasOwn === false) {
+  if (profile === undefined && stream instanceof PackedStream && policiesOf(stream)?.hasOwn === false) {
     // What is left of the prefix's policies needs a timer.
-    stream.policies.makeOwn()
-    db.prefixRegistry.ownPolicies.count(db.generationNumber, 1)
+    policiesOf(stream)!.makeOwn()
+    queuesOf(db).countOwnPolicy(1)
   }
   stream = savePolicies(db, entry)
-  db.prefixes?.removeUnadopted(key)
+  queuesOf(db).prefixes?.removeUnadopted(key)
   ctx.wake(key, db)
-  if (profile !== undefined) enter(db, stream, profile.number)
-  else if (stream instanceof PackedStream && stream.hasOwnPolicy) enterAlone(stream)
+  if (profile !== undefined) enter(queuesOf(db), stream, profile.number)
+  else if (stream instanceof PackedStream && hasOwnPolicy(stream)) enterAlone(stream)
   assert(profile === undefined || isBound(ctx, stream, profile), 'an adopted stream has the profile of its key')
-  recount(db, key, stream, { nowMs: ctx.nowMs, wake: waitKey => ctx.wake(waitKey, db) })
+  recount(queuesOf(db), key, stream, { nowMs: ctx.nowMs, wake: waitKey => ctx.wake(waitKey, db) })
 }
 
 function fits(stream: PackedStream, profile: Profile | undefined, groups: readonly string[]): boolean {
@@ -148,18 +160,18 @@ function fits(stream: PackedStream, profile: Profile | undefined, groups: readon
 }
 
 function bindInPages(db: Database, key: string, stream: Stream, profile: Profile | undefined, nowMs: number): void {
-  if (stream.policy === undefined) {
+  if (policyOf(stream) === undefined) {
     if (profile === undefined) return
-    stream.createPolicy()
-    db.indexStream(key, stream)
+    createPolicy(stream)
+    queuesOf(db).indexStream(key, stream)
   }
   bindPaged(stream, profile, nowMs)
-  stream.policy!.setMembership(undefined)
-  stream.policy!.noteWrite()
+  policyOf(stream)!.setMembership(undefined)
+  policyOf(stream)!.noteWrite()
 }
 
 /** Writes back what has changed of a packed stream's policies, or promotes it. Returns the stream as it is then. */
 export function savePolicies(db: Database, entry: KeyEntry): StreamValue {
   const stream = entry.value as StreamValue
-  return stream instanceof PackedStream && stream.policies?.save() === false ? (db.promote(entry) as Stream) : stream
+  return stream instanceof PackedStream && policiesOf(stream)?.save() === false ? (db.promote(entry) as Stream) : stream
 }

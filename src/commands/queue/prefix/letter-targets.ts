@@ -4,22 +4,24 @@
 import { unlessCorrupt } from '../../../base/errors.js'
 import { ID_MAX, ID_MIN } from '../../../base/stream-id.js'
 import type { Database, KeyEntry } from '../../../keyspace/keyspace.js'
+import { letterOriginsOf, membershipOf, policyOf, policyRecordOf } from '../../../types/queue/accessors.js'
+import { createPolicy } from '../../../types/queue/policy/creation.js'
 import { encodePolicy } from '../../../types/queue/policy/policy-codec.js'
 import { PREFIX_BYTES_MAX } from '../../../types/queue/prefix/catalog.js'
 import {
   closestTo,
+  HOLDS_LETTERS,
   LETTERS_EXPECTED_FROM,
   LETTERS_FROM,
-  letterOriginsOf,
 } from '../../../types/queue/prefix/letter-origins.js'
 import type { LetterOrigins } from '../../../types/queue/prefix/letter-origins.js'
 import { NO_PROFILE } from '../../../types/queue/prefix/membership.js'
 import type { PrefixSpace } from '../../../types/queue/prefix/prefix-space.js'
-import { HOLDS_LETTERS } from '../../../types/queue/prefix/readiness.js'
 import type { Stream, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { headersOf } from '../delivery/letter-header.js'
 import type { LetterHeader } from '../delivery/letter-header.js'
+import { queuesOf } from '../queues-of.js'
 
 /** An upper bound for what storeOrigins() journals, without the key. Origins are encoded in UTF-8. */
 export const ORIGINS_EFFECT_BYTES = 4 * PREFIX_BYTES_MAX + 1024
@@ -38,9 +40,9 @@ export function sourcesOfNewest(key: string, stream: StreamValue): string[] {
     const [newest] = stream.rangeReverse(ID_MIN, ID_MAX, 1)
     const headers = newest === undefined ? [] : headersOf(newest)
     if (headers.length === 0 || headers[0].stream.latin1Slice() === key) return []
-    const isAdopted = (stream.membership?.profile ?? NO_PROFILE) !== NO_PROFILE
+    const isAdopted = (membershipOf(stream)?.profile ?? NO_PROFILE) !== NO_PROFILE
     const group = isAdopted ? stream.group(headers[0].group.latin1Slice()) : undefined
-    const isJob = group !== undefined && group.policy?.value(HOLDS_LETTERS) === undefined
+    const isJob = group !== undefined && policyRecordOf(group)?.value(HOLDS_LETTERS) === undefined
     return isJob ? [] : sourcesOf(headers)
   }, [])
 }
@@ -66,11 +68,11 @@ export function newOrigins(
 /** Does what the effect that it journals does. The stream must be adopted afterwards. */
 export function storeOrigins(ctx: CommandContext, db: Database, entry: KeyEntry, origins: LetterOrigins): void {
   const stream = (entry.isPacked ? db.promote(entry) : entry.value) as Stream
-  if (stream.policy === undefined) {
-    stream.createPolicy()
-    db.indexStream(entry.name, stream)
+  if (policyOf(stream) === undefined) {
+    createPolicy(stream)
+    queuesOf(db).indexStream(entry.name, stream)
   }
-  const policy = stream.policy!
+  const policy = policyOf(stream)!
   const state: Record<string, string | number> = {}
   for (const name of [LETTERS_FROM, LETTERS_EXPECTED_FROM] as const) {
     policy.setValue(name, origins[name])

@@ -1,6 +1,7 @@
 // The one timer of a packed stream, which does the work of all its policies.
 
 import type { KeyEntry } from '../../../keyspace/keyspace.js'
+import { deliveryOf, isQuiet, membershipOf, policyOf } from '../../../types/queue/accessors.js'
 import { hasRetention } from '../../../types/queue/policy/retention.js'
 import { RETENTION_DELAY_MS } from '../../../types/queue/policy/stream-policy.js'
 import type { Timer } from '../../../types/queue/policy/timer-index.js'
@@ -13,6 +14,7 @@ import { runGroupTimer } from '../delivery/group-timer.js'
 import { deleteIfIdle, noteIfIdle } from '../policy/idle.js'
 import { backlogRoom } from '../policy/policies.js'
 import { runRetention } from '../policy/retention.js'
+import { queuesOf } from '../queues-of.js'
 import { addDueEntries } from '../schedule/due.js'
 import { settleMember } from './settling.js'
 
@@ -24,28 +26,28 @@ export function runPackedTimer(ctx: CommandContext, entry: KeyEntry, timer: Time
   if (entry.type !== 'stream') return undefined
   const key = entry.name
   const stream = entry.value as PackedStream
-  const { membership } = stream
+  const membership = membershipOf(stream)
   if (membership?.timer !== timer.groupId || deleteIfIdle(ctx, key, stream)) return undefined
-  if (!stream.isQuiet && !hasRoomForSchedule(stream)) {
+  if (!isQuiet(stream) && !hasRoomForSchedule(stream)) {
     ctx.db.promote(entry)
     settleMember(ctx, entry)
     return undefined
   }
   let timerMs = Infinity
   try {
-    const hasSchedule = !stream.isQuiet && stream.policy!.schedule.count > 0
-    if (hasSchedule) timerMs = addDueEntries(ctx, key, stream, stream.policy!)
+    const hasSchedule = !isQuiet(stream) && policyOf(stream)!.schedule.count > 0
+    if (hasSchedule) timerMs = addDueEntries(ctx, key, stream, policyOf(stream)!)
     timerMs = Math.min(timerMs, runGroupsAndRetention(ctx, key, stream), noteIfIdle(ctx, key, stream))
     // This run may have made the room that the schedule waits for.
-    if (hasSchedule && stream.policy!.scheduleBlocked && backlogRoom(stream, 1) > 0) timerMs = ctx.nowMs
+    if (hasSchedule && policyOf(stream)!.scheduleBlocked && backlogRoom(stream, 1) > 0) timerMs = ctx.nowMs
   } catch (error) {
     ctx.noteMember(key)
     throw error
   }
   ctx.keyspace.rows.misses.disarm()
   if (timer.dueMs !== membership.timerMs) {
-    ctx.keyspace.timers.move(timer, timer.dueMs, Infinity)
-    ctx.keyspace.timers.ensure(timer, membership.timerMs)
+    queuesOf(ctx.keyspace).timers.move(timer, timer.dueMs, Infinity)
+    queuesOf(ctx.keyspace).timers.ensure(timer, membership.timerMs)
   }
   settleMember(ctx, entry, { timerMs })
   return Math.max(timerMs, ctx.nowMs)
@@ -53,7 +55,7 @@ export function runPackedTimer(ctx: CommandContext, entry: KeyEntry, timer: Time
 
 /** As in pages, retention removes what a group finishes here only a moment later. Returns when to run again. */
 function runGroupsAndRetention(ctx: CommandContext, key: string, stream: PackedStream): number {
-  const policy = stream.policy!
+  const policy = policyOf(stream)!
   const groups = stream.groups()
   const unfinished = (): number => groups.reduce((sum, group) => sum + group.pendingCount + group.lag(), 0)
   // Timeouts come before DROP ANY, but entries that retention removes at once are never indexed.
@@ -74,10 +76,10 @@ function runGroup(ctx: CommandContext, key: string, stream: PackedStream, group:
   const { timeline } = ctx.server.timers!.steps
   const idle = idlePolicyOf(stream, group, ctx.nowMs, timeline)
   if (idle !== undefined && idle.consumerTtl === undefined) return firstTimeoutMs(group, idle, timeline)
-  return group.delivery === undefined ? Infinity : runGroupTimer(ctx, key, stream, group)
+  return deliveryOf(group) === undefined ? Infinity : runGroupTimer(ctx, key, stream, group)
 }
 
 function hasRoomForSchedule(stream: PackedStream): boolean {
-  const { count, bytes } = stream.policy!.schedule
+  const { count, bytes } = policyOf(stream)!.schedule
   return count === 0 || stream.makeRoom(2 * bytes + count * ENTRY_BYTES)
 }

@@ -20,6 +20,7 @@ import type { GroupConfig } from '../policy/group-options.js'
 import { parseStreamConfig } from '../policy/stream-options.js'
 import type { StreamConfig } from '../policy/stream-options.js'
 import { writeFields } from '../policy/policies.js'
+import { queuesOf } from '../queues-of.js'
 import { adoptSome, mayAdopt } from './adoption-pass.js'
 import { deleteDefinition, PREFIX_LIMITS, setGroupOptions, setStreamOptions } from './catalog-changes.js'
 import { loadCatalog } from './prefix-effects.js'
@@ -37,14 +38,16 @@ export function takeName(a: Args, what: 'prefix' | 'group' | 'consumer'): string
 
 /** @throws ReplyError NOGROUP */
 export function queueNeeded(ctx: CommandContext, prefix: string, group: string): ReadyQueue {
-  const queue = ctx.db.prefixes?.queue(prefix, group)
+  const queue = queuesOf(ctx.db).prefixes?.queue(prefix, group)
   if (queue === undefined) throw new ReplyError(quoting`NOGROUP No group '${group}' is defined for prefix '${prefix}'`)
   return queue
 }
 
 /** The settings that a definition gives its group. */
 function settingsOf(ctx: CommandContext, { prefix, group }: ReadyQueue): GroupPolicy {
-  return ctx.db.prefixes!.definition(prefix)!.groups.find(({ name }) => name === group)!.settings
+  return queuesOf(ctx.db)
+    .prefixes!.definition(prefix)!
+    .groups.find(({ name }) => name === group)!.settings
 }
 
 function parseTarget(a: Args): { prefix: string; group: string | undefined } {
@@ -90,7 +93,7 @@ function changeCatalog(
     const changing = server.cluster.prefixes.change(changeShared, () => mustReachAll).then(result => (changed = result))
     return server.later(ctx.session, changing, reply => write(reply, changed))
   }
-  const before = db.prefixes?.catalog ?? EMPTY_CATALOG
+  const before = queuesOf(db).prefixes?.catalog ?? EMPTY_CATALOG
   const after = change(before)
   const changed = encodeCatalog(after) !== encodeCatalog(before)
   write(ctx.reply, changed)
@@ -98,9 +101,10 @@ function changeCatalog(
   loadCatalog(ctx, after)
   ctx.changed()
   if (ctx.replaying || db.size > ADOPTED_AT_ONCE) return
-  ctx.journalRequest?.()
-  if (db.prefixes === undefined || !mayAdopt(ctx.server, db.prefixes)) return
-  db.prefixes.pass = undefined
+  ctx.journalRequest()
+  const { prefixes } = queuesOf(db)
+  if (prefixes === undefined || !mayAdopt(ctx.server, prefixes)) return
+  prefixes.pass = undefined
   ctx.keyspace.rows.attempt.changes.exempt('prefix-state', () => adoptSome(ctx, Infinity))
 }
 
@@ -109,7 +113,7 @@ function changeCatalog(
  * Transactions and scripts are judged before they begin. @throws ReplyError
  */
 function requireDefinitionRoom(ctx: CommandContext, prefix: string, group: string | undefined): void {
-  const space = ctx.db.prefixes
+  const space = queuesOf(ctx.db).prefixes
   const exists = (group === undefined ? space?.definition(prefix) : space?.queue(prefix, group)) !== undefined
   const refusal = exists || ctx.replaying || !ctx.mayBlock ? undefined : ctx.server.durability.growthRefusal?.(0)
   if (refusal !== undefined) throw new ReplyError(refusal)
@@ -118,7 +122,8 @@ function requireDefinitionRoom(ctx: CommandContext, prefix: string, group: strin
 /** @throws ReplyError */
 function checkDeadLetter(ctx: CommandContext, prefix: string, target: string): void {
   checkPrefixDeadLetter(ctx, prefix, target)
-  const family = ctx.server.cluster !== undefined || ctx.db.prefixes?.catalog.stamp ? familyOf(target) : undefined
+  const family =
+    ctx.server.cluster !== undefined || queuesOf(ctx.db).prefixes?.catalog.stamp ? familyOf(target) : undefined
   if (family === undefined) requireKeyAccess(ctx, 'XPREFIXSET', target, 'W')
   else requirePrefixAccess(ctx, 'XPREFIXSET', family, 'W')
 }
@@ -177,7 +182,7 @@ export const xprefixdel = defineCommand({
 })
 
 function replyPrefix(ctx: CommandContext, prefix: string): void {
-  const space = ctx.db.prefixes
+  const space = queuesOf(ctx.db).prefixes
   const definition = space?.definition(prefix)
   if (space === undefined || definition === undefined) throw new ReplyError('ERR no such prefix')
   const names = Object.values(STREAM_OPTIONS).map(({ keyword }) => keyword.toLowerCase())
@@ -206,7 +211,7 @@ function replyGroup(ctx: CommandContext, queue: ReadyQueue): void {
     ['lag', queue.lag],
     ['pending', queue.pending],
     ['oldest-ready-ms', queue.oldestReadyMs(nowMs)],
-    ['adopting', Number(ctx.db.prefixes!.isAdoptingUnder(queue.prefix))],
+    ['adopting', Number(queuesOf(ctx.db).prefixes!.isAdoptingUnder(queue.prefix))],
   ])
 }
 
@@ -236,7 +241,7 @@ export const xprefixlist = defineCommand({
   syntax: '',
   parse: () => undefined,
   run({ db, reply, server, session }) {
-    const definitions = (db.prefixes?.catalog.definitions ?? []).filter(({ prefix }) =>
+    const definitions = (queuesOf(db).prefixes?.catalog.definitions ?? []).filter(({ prefix }) =>
       mayAccessPrefix(session.account, server.table, 'XPREFIXLIST', prefix, 'R'),
     )
     reply.array(definitions.length)

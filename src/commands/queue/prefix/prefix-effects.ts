@@ -5,6 +5,7 @@ import type { Catalog } from '../../../types/queue/prefix/catalog.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
 import type { CommandSpec } from '../../table/spec.js'
+import { queuesOf } from '../queues-of.js'
 import { APPLY_COMMAND, applyProfile } from './adoption.js'
 import { ADOPTED_COMMAND, UPDATE_ARGUMENT } from './adoption-pass.js'
 import { recheckIfSmall } from './retuning.js'
@@ -14,13 +15,14 @@ export const LOAD_COMMAND = 'XPREFIXLOAD'
 /** Replaces the definitions of the selected database, without journaling that. */
 export function loadCatalog(ctx: CommandContext, catalog: Catalog): void {
   const { db } = ctx
-  const space = db.prefixRegistry.spaceOf(db.index)
+  const space = queuesOf(db).prefixRegistry.spaceOf(db.index)
   const gone = space.setCatalog(catalog)
-  if ([...space.queues].some(({ pausedUntilMs }) => pausedUntilMs > 0)) ctx.keyspace.timers.noteTime(ctx.nowMs)
+  if ([...space.queues].some(({ pausedUntilMs }) => pausedUntilMs > 0))
+    queuesOf(ctx.keyspace).timers.noteTime(ctx.nowMs)
   if (db.size === 0) space.endPass(true)
   recheckIfSmall(ctx)
   for (const { waitKey } of [...gone, ...space.queues]) ctx.wake(waitKey)
-  db.prefixRegistry.dropUnused()
+  queuesOf(db).prefixRegistry.dropUnused()
 }
 
 const INTERNAL = { flags: Flag.Write | Flag.Internal, categories: [], group: 'stream', since: '8.8.0' } as const
@@ -45,7 +47,7 @@ const apply = defineCommand({
   run(ctx, { key, groups }) {
     const entry = ctx.db.findEvenExpired(key)
     if (entry?.type === 'stream') applyProfile(ctx, ctx.db, entry, groups)
-    ctx.db.prefixRegistry.dropUnused()
+    queuesOf(ctx.db).prefixRegistry.dropUnused()
   },
 })
 
@@ -62,10 +64,10 @@ const adopted = defineCommand({
   },
   run(ctx, updates) {
     const { db } = ctx
-    if (updates) db.prefixes?.updateAfterPass()
-    db.prefixes?.endPass(false)
+    if (updates) queuesOf(db).prefixes?.updateAfterPass()
+    queuesOf(db).prefixes?.endPass(false)
     if (updates) recheckIfSmall(ctx)
-    db.prefixRegistry.dropUnused()
+    queuesOf(db).prefixRegistry.dropUnused()
   },
 })
 

@@ -1,24 +1,27 @@
 // Loads what the turns of an XREADPREFIX will deliver, while the command can still wait off the main thread.
 
 import { unlessCorrupt } from '../../../base/errors.js'
+import { membershipOf } from '../../../types/queue/accessors.js'
 import { PackedGroup } from '../../../types/stream/packed/packed-group.js'
 import { profileInEffect } from '../../../types/queue/prefix/counting.js'
 import type { ReadyQueue, Ticket } from '../../../types/queue/prefix/ready-queue.js'
 import { hasChunks, requestAhead, requestTogether } from '../../../types/stream/preload.js'
 import type { Requests } from '../../../types/stream/preload.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
+import type { FoundGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
-import type { FoundGroup } from '../../stream/arguments.js'
 import { preloadRead } from '../../stream/groups/preload.js'
 import { ID_NEW } from '../../stream/read/options.js'
 import type { ReadOptions } from '../../stream/read/options.js'
+import { queuesOf } from '../queues-of.js'
 
 /** A cold chunk takes two fetches in a row, and each read starts one of them. */
 const READS_AHEAD = 2
 
 /** About how many entries a turn of `share` delivers. */
 export function turnSize(ctx: CommandContext, { stream, group }: FoundGroup, share: number): number {
-  const policy = stream.membership && profileInEffect(ctx.keyspace.prefixes, stream)?.groups.get(group.name)
+  const policy =
+    membershipOf(stream) && profileInEffect(queuesOf(ctx.keyspace).prefixes, stream)?.groups.get(group.name)
   // The lag of a packed stream costs no read.
   const waiting = stream.record === undefined ? stream.length : group.lag() + group.releasedCount
   return Math.min(share, waiting, policy?.maxPending ?? Infinity)

@@ -6,8 +6,7 @@ import type { ReadyQueue } from '../../../types/queue/prefix/ready-queue.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext, Wait } from '../../table/context.js'
 import { defineCommand, Flag } from '../../table/spec.js'
-import { COUNT_ALL, takeCount } from '../../stream/arguments.js'
-import { takeInRange } from '../policy/policies.js'
+import { COUNT_ALL, takeCount, takeInRange } from '../../stream/arguments.js'
 import { BLOCK_NOT, defaultReadOptions, takeTimeoutMs } from '../../stream/read/options.js'
 import type { ReadOptions } from '../../stream/read/options.js'
 import { takeSliceMs, TimeSlice } from '../../stream/read/time-slice.js'
@@ -78,7 +77,7 @@ class PrefixWait implements Wait {
 
   #lookAhead(ctx: CommandContext, queue: ReadyQueue): void {
     this.retryMs = undefined
-    if ((ctx.firstWaitOn?.(queue.waitKey) ?? this) !== this) return
+    if ((ctx.firstWaitOn(queue.waitKey) ?? this) !== this) return
     const { nowMs } = ctx
     const dueMs = ctx.keyspace.rows.misses.blocking(() => (queue.readyCount(nowMs) > 0 ? nowMs : queue.nextDueMs))
     const ms = queue.pausedUntilMs > nowMs ? queue.pausedUntilMs - nowMs : Math.max(dueMs - nowMs, 1)

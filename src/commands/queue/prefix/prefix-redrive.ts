@@ -5,8 +5,8 @@ import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
 import { hashSlot } from '../../../base/hash-slot.js'
 import { formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { deliveryOf, letterOriginsOf } from '../../../types/queue/accessors.js'
 import type { Catalog } from '../../../types/queue/prefix/catalog.js'
-import { letterOriginsOf } from '../../../types/queue/prefix/letter-origins.js'
 import type { ReadyQueue } from '../../../types/queue/prefix/ready-queue.js'
 import type { StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
 import { requireKeyAccess, requirePrefixAccess } from '../../acl/implied-access.js'
@@ -17,6 +17,7 @@ import type { Letter } from '../delivery/dead-letters.js'
 import { isSelected, takeSelection, TENANT_NEEDS_FAIRBY } from '../delivery/letter-selection.js'
 import type { LetterSelection } from '../delivery/letter-selection.js'
 import { BYTES_MAX, lettersThatFit, redrivenBytes, returnLetters, takesBack } from '../delivery/redrive.js'
+import { queuesOf } from '../queues-of.js'
 import { STREAM_BYTES } from './absent-streams.js'
 import { queueNeeded, takeName } from './prefix-commands.js'
 
@@ -103,10 +104,12 @@ function readLetter(
   const isTaken = unlessCorrupt(() => {
     const stream = streamOf(ctx, key)
     if (stream === undefined && ctx.db.peek(key) !== undefined) return false
-    const policy = ctx.db.prefixes!.profileOf(key, stream && letterOriginsOf(stream))?.groups.get(queue.group)
+    const policy = queuesOf(ctx.db)
+      .prefixes!.profileOf(key, stream && letterOriginsOf(stream))
+      ?.groups.get(queue.group)
     const group = stream?.group(queue.group)
     if (policy === undefined) return false
-    return isSelected(selection, group?.delivery?.policy ?? policy, original) && takesBack(group, policy, original)
+    return isSelected(selection, deliveryOf(group)?.policy ?? policy, original) && takesBack(group, policy, original)
   }, false)
   return isTaken ? { ...original, letterId: slice.firstId, key, sourceKey } : undefined
 }
@@ -247,7 +250,7 @@ export const xredriveprefix = defineCommand({
   parse: a => ({ prefix: takeName(a, 'prefix'), group: takeName(a, 'group'), selection: takeSelection(a, false) }),
   run(ctx, { prefix, group, selection }) {
     const queue = queueNeeded(ctx, prefix, group)
-    const { catalog } = ctx.db.prefixes!
+    const { catalog } = queuesOf(ctx.db).prefixes!
     const targets = targetsOf(catalog, queue)
     if (targets.keys.length + targets.families.length === 0)
       throw new ReplyError('ERR the group has no DEADLETTER stream')

@@ -3,6 +3,7 @@
 
 import { CorruptionError, ReplyError } from '../../../base/errors.js'
 import type { KeyEntry } from '../../../keyspace/keyspace.js'
+import { deliveryOf, membershipOf } from '../../../types/queue/accessors.js'
 import { profileInEffect, rebuildIfCorrupt } from '../../../types/queue/prefix/counting.js'
 import type { Mark } from '../../../types/queue/prefix/membership.js'
 import { isPlain } from '../../../types/queue/prefix/readiness.js'
@@ -10,21 +11,24 @@ import type { ReadyQueue, Ticket } from '../../../types/queue/prefix/ready-queue
 import { hasChunks, mayBeCold, preloadDelivery } from '../../../types/stream/preload.js'
 import { ConsumerGroup } from '../../../types/stream/stream-api.js'
 import type { StreamGroup, StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
+import { streamIfAny, useConsumer, withRoom } from '../../stream/lookup.js'
+import { EntriesReply, writeStreamReplies } from '../../stream/read/replies.js'
+import type { KeyedGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
-import { newEntriesMax, requireConsumerRoom, SPACE_POLL_MS } from '../../stream/groups/disk-limits.js'
-import { needsPlan, nextPollMs, prepareTargets, readWithPolicy } from '../delivery/policy-read.js'
-import type { KeyedGroup } from '../delivery/policy-outcome.js'
-import { hasPendingAhead, ReadPlan } from '../delivery/read-plan.js'
+import { newEntriesMax, requireConsumerRoom } from '../../stream/groups/disk-limits.js'
+import { SPACE_POLL_MS } from '../delivery/disk-limits.js'
+import { nextPollMs, prepareTargets, readWithPolicy } from '../delivery/policy-read.js'
+import { hasPendingAhead, readPathOf } from '../delivery/read-path.js'
+import { ReadPlan } from '../delivery/read-plan.js'
 import { NumberedReply } from '../../stream/read/numbered-reply.js'
 import type { Attempt } from '../../stream/read/numbered-reply.js'
 import { afterAcknowledgement } from '../policy/acknowledged.js'
-import { streamIfAny, useConsumer, withRoom } from '../../stream/arguments.js'
 import { journalDelivery, reserveOutcomes } from '../../stream/groups/outcomes.js'
 import { ReadBudget } from '../../stream/read/budget.js'
 import { ID_NEW } from '../../stream/read/options.js'
 import type { ReadOptions } from '../../stream/read/options.js'
-import { EntriesReply, writeStreamReplies } from '../../stream/read/read.js'
 import { upcoming } from '../../stream/groups/read-group.js'
+import { queuesOf } from '../queues-of.js'
 import { profileOf } from './adoption.js'
 import { preloadStreams, readAhead, turnSize } from './prefix-preload.js'
 import { settleMember } from './settling.js'
@@ -95,7 +99,7 @@ export class PrefixTurns {
 
   /** Corruption replaces the queue. */
   get #isCurrent(): boolean {
-    return this.#ctx.keyspace.prefixes.queues.has(this.#queue.id)
+    return queuesOf(this.#ctx.keyspace).prefixes.queues.has(this.#queue.id)
   }
 
   get #hasRoom(): boolean {
@@ -106,14 +110,14 @@ export class PrefixTurns {
   #round(): boolean {
     const { db, keyspace, nowMs } = this.#ctx
     let turns = 0
-    rebuildIfCorrupt(db, () => (turns = Math.min(this.#queue.readyCount(nowMs), this.#entriesLeft)))
+    rebuildIfCorrupt(queuesOf(db), () => (turns = Math.min(this.#queue.readyCount(nowMs), this.#entriesLeft)))
     if (turns === 0) return false
     const share = Math.max(Math.floor(this.#entriesLeft / turns), this.#quantum)
     const perTurn = Math.min(this.#queue.entriesPerTurn, this.#quantum)
     while (turns > 0 && this.#hasRoom) {
       let tickets: Ticket[] = []
       const likely = Math.min(turns, Math.ceil(this.#entriesLeft / perTurn), TICKETS_AT_ONCE)
-      rebuildIfCorrupt(db, () => (tickets = this.#queue.next(nowMs, likely)))
+      rebuildIfCorrupt(queuesOf(db), () => (tickets = this.#queue.next(nowMs, likely)))
       if (tickets.length === 0 || !this.#preload(tickets, share)) return false
       keyspace.rows.misses.disarm()
       // Each delivery is journaled inside its turn.
@@ -143,7 +147,7 @@ export class PrefixTurns {
     } catch (error) {
       if (!(error instanceof CorruptionError)) throw error
       this.#failure = error
-      rebuildIfCorrupt(ctx.db, () => queue.postpone(ticket, ctx.nowMs + CORRUPT_RETRY_MS))
+      rebuildIfCorrupt(queuesOf(ctx.db), () => queue.postpone(ticket, ctx.nowMs + CORRUPT_RETRY_MS))
     }
     if (this.#entriesLeft === before) this.#idleTurnsLeft--
     this.#bytesLeft -= ticket.key.length
@@ -168,7 +172,7 @@ export class PrefixTurns {
 
   #markOf(stream: StreamValue): Mark | undefined {
     const at = profileOf(this.#ctx, stream)?.queues.indexOf(this.#queue.id) ?? -1
-    return at < 0 ? undefined : stream.membership!.marks.at(at)
+    return at < 0 ? undefined : membershipOf(stream)!.marks.at(at)
   }
 
   #serveStream(entry: KeyEntry, ticket: Ticket, share: number): void {
@@ -200,12 +204,12 @@ export class PrefixTurns {
   /** In Unix ms, after a turn that gave nothing. */
   #nextLookMs(group: StreamGroup): number {
     const { nowMs } = this.#ctx
-    const releaseMs = Math.max(group.delivery?.scheduler.tenants.nextReleaseMs ?? Infinity, nowMs + 1)
+    const releaseMs = Math.max(deliveryOf(group)?.scheduler.tenants.nextReleaseMs ?? Infinity, nowMs + 1)
     return Math.min(nowMs + nextPollMs(this.#ctx, group, { ...this.#options, noAck: false }), releaseMs)
   }
 
   #remove(ticket: number, dueMs: number): void {
-    rebuildIfCorrupt(this.#ctx.db, () => this.#queue.remove(ticket, dueMs))
+    rebuildIfCorrupt(queuesOf(this.#ctx.db), () => this.#queue.remove(ticket, dueMs))
   }
 
   /** Undefined when the stream keeps its turn for the next read. */
@@ -221,15 +225,16 @@ export class PrefixTurns {
     options.count = Math.max(Math.min(share, this.#entriesLeft, fitting), 1)
     requireConsumerRoom(ctx, group, options.consumer)
     reserveOutcomes(ctx, key, options, 0)
-    const policy = profileInEffect(ctx.keyspace.prefixes, stream)!.groups.get(group.name)!
-    const { timer, timerMs } = stream.membership!
+    const policy = profileInEffect(queuesOf(ctx.keyspace).prefixes, stream)!.groups.get(group.name)!
+    const { timer, timerMs } = membershipOf(stream)!
     // A due timer may have a retry to put first.
     if (isPlain(stream, group, policy) && !hasPendingAhead(group) && (timer === 0 || timerMs > ctx.nowMs)) {
       const room = options.noAck ? Infinity : (policy.maxPending ?? Infinity) - group.pendingCount
       return this.#takeNew(target, Math.min(options.count, room))
     }
-    const [prepared] = prepareTargets(ctx, options, [{ ...target, id: ID_NEW }])
-    if (!needsPlan(group, options, ctx.nowMs)) return this.#takeNew(target, options.count)
+    const [prepared] = prepareTargets(ctx, options, [{ ...target, id: ID_NEW }]) ?? []
+    if (prepared === undefined || readPathOf(ctx, group, options) === 'plain')
+      return this.#takeNew(target, options.count)
     const next = ReadPlan.probe(ctx, group, options)
     if (next.isEmpty) return NOTHING
     if (next.isLastAttempt && !options.noAck && this.#replies.size > 0) return void (this.#idleTurnsLeft = 0)
@@ -242,7 +247,7 @@ export class PrefixTurns {
     }
     // Entries that were disposed of on the way may have hidden a last attempt.
     const row = options.noAck ? undefined : group.pending(reply.slices[0].firstId)
-    if (row !== undefined && group.delivery!.isExhausted(row)) this.#idleTurnsLeft = 0
+    if (row !== undefined && deliveryOf(group)!.isExhausted(row)) this.#idleTurnsLeft = 0
     return reply.slices
   }
 

@@ -2,6 +2,7 @@
 // A pass over the keys finds those streams, and writes no other. Tickets and timers are local, so it journals nothing.
 
 import { unlessCorrupt } from '../../../base/errors.js'
+import { deliveryOf, isQuiet, membershipOf, policyOf, policyRecordOf } from '../../../types/queue/accessors.js'
 import { groupDueMs, streamDueMs } from '../../../types/queue/policy/due-time.js'
 import type { PolicyRecord } from '../../../types/queue/policy/policy-record.js'
 import type { Scalars } from '../../../types/queue/policy/policy-codec.js'
@@ -11,6 +12,7 @@ import { inherit, ownSettings } from '../../../types/queue/prefix/resolve.js'
 import { Stream } from '../../../types/stream/stream-api.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
+import { queuesOf } from '../queues-of.js'
 import { profileOf } from './adoption.js'
 import { settleMember } from './settling.js'
 
@@ -20,7 +22,7 @@ export const ADOPTED_AT_ONCE = 1000
 export const NAMES_PER_STREAM = 8
 
 export function recheckIfSmall(ctx: CommandContext): void {
-  const space = ctx.db.prefixes
+  const space = queuesOf(ctx.db).prefixes
   if (space === undefined || ctx.db.size > ADOPTED_AT_ONCE) return
   space.recheck = undefined
   recheckSome(ctx, Infinity)
@@ -29,7 +31,7 @@ export function recheckIfSmall(ctx: CommandContext): void {
 /** A step of the pass in the selected database, of about `max` streams. Reads block. */
 export function recheckSome(ctx: CommandContext, max: number): void {
   const { db, keyspace } = ctx
-  const space = db.prefixes
+  const space = queuesOf(db).prefixes
   if (space === undefined || space.unchecked.length === 0) return
   const pass = (space.recheck ??= { cursor: 0n, prefixes: space.unchecked })
   let names = max * NAMES_PER_STREAM
@@ -50,14 +52,14 @@ function recheck(ctx: CommandContext, key: string): void {
   const entry = ctx.db.findEvenExpired(key)
   if (entry?.type !== 'stream' || entry.quarantined) return
   const stream = entry.value as StreamValue
-  const profile = stream.membership?.isCounted === true ? profileOf(ctx, stream) : undefined
+  const profile = membershipOf(stream)?.isCounted === true ? profileOf(ctx, stream) : undefined
   if (profile === undefined) return
   if (stream instanceof Stream) {
-    if (!followsProfile(stream, profile)) return ctx.db.prefixes!.addUnadopted(key)
+    if (!followsProfile(stream, profile)) return queuesOf(ctx.db).prefixes!.addUnadopted(key)
     lowerTimers(stream, profile, ctx.nowMs)
   }
-  for (const name of stream.isQuiet ? [] : profile.groups.keys()) {
-    const delivery = stream.group(name)?.delivery
+  for (const name of isQuiet(stream) ? [] : profile.groups.keys()) {
+    const delivery = deliveryOf(stream.group(name))
     if (delivery?.limitsTenants === true && delivery.refreshTenants()) delivery.record.wakeAt(ctx.nowMs)
   }
   settleMember(ctx, entry)
@@ -68,16 +70,17 @@ function recheck(ctx: CommandContext, key: string): void {
 function followsProfile(stream: Stream, profile: Profile): boolean {
   const follows = (policy: PolicyRecord | undefined, defaults: Scalars): boolean =>
     policy === undefined || !differ(policy.settings, inherit(ownSettings(policy.settings), defaults))
-  if (!follows(stream.policy, profile.settings)) return false
-  return [...profile.groups].every(([name, defaults]) => follows(stream.group(name)?.policy, defaults))
+  if (!follows(policyOf(stream), profile.settings)) return false
+  return [...profile.groups].every(([name, defaults]) => follows(policyRecordOf(stream.group(name)), defaults))
 }
 
 /** The timer of a packed stream is derived when it is counted. */
 function lowerTimers(stream: Stream, profile: Profile, nowMs: number): void {
-  const policy = stream.policy!
+  const policy = policyOf(stream)!
   policy.wakeAt(Math.max(streamDueMs(stream, policy.limits, nowMs, true), nowMs))
   for (const name of profile.groups.keys()) {
     const group = stream.group(name)
-    group?.delivery?.record.wakeAt(Math.max(groupDueMs(stream, group, group.delivery.policy, nowMs), nowMs))
+    const delivery = deliveryOf(group)
+    delivery?.record.wakeAt(Math.max(groupDueMs(stream, group!, delivery.policy, nowMs), nowMs))
   }
 }

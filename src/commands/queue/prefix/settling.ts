@@ -3,10 +3,12 @@
 
 import { unlessCorrupt } from '../../../base/errors.js'
 import type { KeyEntry } from '../../../keyspace/keyspace.js'
+import { limitsOf } from '../../../types/queue/accessors.js'
 import { recount } from '../../../types/queue/prefix/counting.js'
 import type { Findings } from '../../../types/queue/prefix/counting.js'
 import { verifyMember } from '../../../types/queue/prefix/member-check.js'
 import type { CommandContext } from '../../table/context.js'
+import { queuesOf } from '../queues-of.js'
 import { adoptStream, savePolicies } from './adoption.js'
 
 /** More are left over from a replicated or imported write, and to the background. */
@@ -21,16 +23,16 @@ export function settlePrefixes(ctx: CommandContext, members: readonly string[], 
     if (entry?.type === 'stream' && !entry.quarantined) settleMember(ctx, entry)
   }
   if (ctx.replaying) return
-  for (const [index, space] of ctx.keyspace.prefixes.spaces) {
+  for (const [index, space] of queuesOf(ctx.keyspace).prefixes.spaces) {
     if (space.unadopted.size === 0 || space.isStalled || !ctx.keyspace.hasDatabase(index)) continue
     const db = ctx.keyspace.database(index)
     for (const key of [...space.unadopted].slice(-ADOPTED_AT_ONCE)) {
       if (unlessCorrupt(() => adoptStream(ctx, key, db), true)) space.removeUnadopted(key)
       if (db.findEvenExpired(key)?.isPacked === true && space.profileOf(key)?.settings.fsync !== undefined) {
-        db.prefixRegistry.needsSync = true
+        queuesOf(db).prefixRegistry.needsSync = true
       }
     }
-    db.prefixRegistry.dropUnused()
+    queuesOf(db).prefixRegistry.dropUnused()
   }
 }
 
@@ -38,8 +40,8 @@ export function settlePrefixes(ctx: CommandContext, members: readonly string[], 
 export function settleMember(ctx: CommandContext, entry: KeyEntry, findings?: Findings): void {
   const { db } = ctx
   const stream = savePolicies(db, entry)
-  if (stream.limits?.fsync !== undefined) db.prefixRegistry.needsSync = true
+  if (limitsOf(stream)?.fsync !== undefined) queuesOf(db).prefixRegistry.needsSync = true
   // XGROUP DESTROY has removed a prefix group, which adoption creates again.
-  if (!recount(db, entry.name, stream, ctx, findings)) db.prefixes?.addUnadopted(entry.name)
-  verifyMember(db.prefixRegistry, entry.name, stream, ctx.replaying)
+  if (!recount(queuesOf(db), entry.name, stream, ctx, findings)) queuesOf(db).prefixes?.addUnadopted(entry.name)
+  verifyMember(queuesOf(db).prefixRegistry, entry.name, stream, ctx.replaying)
 }

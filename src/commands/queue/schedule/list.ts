@@ -1,16 +1,17 @@
 // XSCHEDULED: the scheduled entries of a stream by time, and the named ones by name.
 
 import type { Reply } from '../../../resp/reply.js'
+import { policyOf } from '../../../types/queue/accessors.js'
 import type { Item } from '../../../types/queue/policy/item-tree.js'
 import { findNamed } from '../../../types/queue/policy/named-schedules.js'
 import { decodeScheduled, dueMsOf, firstItems, keyAfter, tokenOf } from '../../../types/queue/policy/schedule.js'
 import { scheduledFields, withinBytes } from '../../../types/queue/policy/schedule-data.js'
 import { requestFields } from '../../../types/queue/policy/schedule-preload.js'
 import type { StreamPolicy } from '../../../types/queue/policy/stream-policy.js'
+import { streamAt } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
-import { streamAt } from '../../stream/arguments.js'
-import { takeInRange } from '../policy/policies.js'
+import { takeInRange } from '../../stream/arguments.js'
 import { takeToken } from './schedule.js'
 import { takeName } from './rules.js'
 
@@ -56,7 +57,7 @@ export const xscheduled = defineCommand<ListOptions>({
     return options
   },
   run(ctx, options) {
-    const policy = streamAt(ctx, options.key)?.policy
+    const policy = policyOf(streamAt(ctx, options.key))
     if (policy === undefined) return ctx.reply.array(0)
     const items = withinBytes(firstItems(itemsOf(ctx, policy, options), options.count, PAGE_BYTES), PAGE_BYTES)
     requestFields(policy, items)

@@ -4,8 +4,9 @@ import { ReplyError } from '../../../base/errors.js'
 import { JOB_ID_BYTES_MAX } from '../../../base/job-limits.js'
 import { parseOne } from '../../../resp/request-parser.js'
 import { Request } from '../../../resp/request.js'
+import { jobsOf, policyOf } from '../../../types/queue/accessors.js'
 import { JOB_TREE } from '../../../types/queue/jobs/job-indexes.js'
-import { findJob, jobsOf, jobStatusOf } from '../../../types/queue/jobs/job-status.js'
+import { findJob, jobStatusOf } from '../../../types/queue/jobs/job-status.js'
 import { findNamed } from '../../../types/queue/policy/named-schedules.js'
 import { decodeScheduled } from '../../../types/queue/policy/schedule.js'
 import type { StreamPolicy } from '../../../types/queue/policy/stream-policy.js'
@@ -44,9 +45,9 @@ export function lastRunToKeep(stream: StreamValue | undefined, name: Buffer, fie
   if (id === undefined || id === '' || id.length > ID_BYTES_MAX) {
     throw new ReplyError(`ERR NOOVERLAP needs the stream's job field, with an ID of 1 to ${ID_BYTES_MAX} bytes`)
   }
-  const item = findNamed(stream.policy!, name)
+  const item = findNamed(policyOf(stream)!, name)
   const old = item && decodeScheduled(item.value)
-  return old?.lastRun ?? latestRun(stream.policy!, (old && jobIdIn(stream, old.body)) ?? id)
+  return old?.lastRun ?? latestRun(policyOf(stream)!, (old && jobIdIn(stream, old.body)) ?? id)
 }
 
 /** For a schedule that has not noted its runs: the recorded one with the highest time, or the empty string. */

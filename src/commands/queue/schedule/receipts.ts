@@ -2,6 +2,7 @@
 
 import { ReplyError } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
+import { policyOf } from '../../../types/queue/accessors.js'
 import { dueMsOf, tokenOf } from '../../../types/queue/policy/schedule.js'
 import { RECEIPT_DIGEST_BYTES, receiptDigest, ScheduleReceipts } from '../../../types/queue/policy/schedule-receipts.js'
 import type { Receipt } from '../../../types/queue/policy/schedule-receipts.js'
@@ -40,7 +41,7 @@ export function receiptArguments({ digest, token, expiryMs }: Receipt): (string 
 
 /** The receipt that still counts, if any. */
 export function findReceipt(ctx: CommandContext, stream: Stream | undefined, digest: Buffer): Receipt | undefined {
-  const receipt = stream?.policy && new ScheduleReceipts(stream.policy).get(digest)
+  const receipt = policyOf(stream) && new ScheduleReceipts(policyOf(stream)!).get(digest)
   return receipt !== undefined && receipt.expiryMs > ctx.nowMs ? receipt : undefined
 }
 

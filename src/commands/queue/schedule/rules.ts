@@ -4,8 +4,8 @@ import { checkUnambiguous, CronError, nextCronMs, UTC } from '../../../base/cron
 import { ReplyError } from '../../../base/errors.js'
 import { EVERY_MS_MAX, parseRule, ruleText } from '../../../types/queue/policy/schedule.js'
 import type { Rule } from '../../../types/queue/policy/schedule.js'
+import { takeInRange } from '../../stream/arguments.js'
 import type { Args } from '../../table/args.js'
-import { takeInRange } from '../policy/policies.js'
 
 const NAME_BYTES_MAX = 512
 const RULE_BYTES_MAX = 1024

@@ -4,8 +4,9 @@ import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
 import { parseOne } from '../../../resp/request-parser.js'
 import { Request } from '../../../resp/request.js'
+import { limitsOf, policyOf } from '../../../types/queue/accessors.js'
 import { scheduleTokenOf, tokenLocation } from '../../../types/queue/jobs/job-record.js'
-import { PACKED_SCHEDULE } from '../../../types/stream/packed/packed-stream.js'
+import { PACKED_SCHEDULE } from '../../../types/queue/policy/copying.js'
 import { SKEW_MS } from '../../../types/queue/policy/clock-steps.js'
 import type { Item } from '../../../types/queue/policy/item-tree.js'
 import { findByToken, findNamed, putScheduled, removeScheduled } from '../../../types/queue/policy/named-schedules.js'
@@ -27,6 +28,7 @@ import type { StreamPolicy } from '../../../types/queue/policy/stream-policy.js'
 import { TIME_MS_MAX } from '../../../types/queue/policy/timer-index.js'
 import type { Stream, StreamValue } from '../../../types/stream/stream-api.js'
 import { requireDiskRoom, requireMemoryRoom } from '../../shared/room.js'
+import { inPages, putStream, streamToWrite } from '../../stream/lookup.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
@@ -35,8 +37,8 @@ import { admitJob, arrivalOf, cancelScheduled, countDuplicates, isKnownRun } fro
 import type { JobArrival } from '../jobs/job-arrival.js'
 import { FOREIGN_TOKEN, onceAt } from '../jobs/job-once.js'
 import { jobsToChange } from '../jobs/job-store.js'
-import { inPages, policyStream, putStream, streamToWrite } from '../../stream/arguments.js'
-import { EFFECT_FRAMING_BYTES, ensureStreamPolicy, takeInRange } from '../policy/policies.js'
+import { takeInRange } from '../../stream/arguments.js'
+import { EFFECT_FRAMING_BYTES, ensureStreamPolicy, policyStream } from '../policy/policies.js'
 import { FULL_BATCH_BYTES } from './due.js'
 import { lastRunToKeep } from './overlap.js'
 import { findReceipt, newReceipt, storeReceipt, takeIdempotentId } from './receipts.js'
@@ -94,7 +96,7 @@ function createStream(ctx: CommandContext, key: string, bytes: number): StreamVa
 export function streamToSchedule(ctx: CommandContext, key: string, bytes: number): StreamValue | undefined {
   const stream = policyStream(ctx, key)
   if (stream?.record === undefined) return stream
-  const schedule = stream.policy?.schedule ?? { count: 0, bytes: 0 }
+  const schedule = policyOf(stream)?.schedule ?? { count: 0, bytes: 0 }
   const fits = schedule.count < PACKED_SCHEDULE.entries && schedule.bytes + bytes <= PACKED_SCHEDULE.bytes
   return fits ? stream : inPages(ctx, key, stream)
 }
@@ -182,17 +184,17 @@ function setNamed(ctx: CommandContext, asked: ScheduleOptions, name: Buffer): st
   const dueMs = dueMsFor(ctx, asked)
   const stream = streamToWrite(ctx, key)
   const options = asked.lastRun === undefined ? asked : { ...asked, lastRun: lastRunToKeep(stream, name, fields) }
-  if (stream?.policy !== undefined && time?.relative !== true) {
-    const old = findNamed(stream.policy, name)
+  if (policyOf(stream) !== undefined && time?.relative !== true) {
+    const old = findNamed(policyOf(stream)!, name)
     const target = time && jobsToChange(ctx, key, stream)
     const isSame = old !== undefined && isUnchanged(old, options, dueMs, ctx.nowMs)
     if (isSame || (target !== undefined && isKnownRun(ctx, target, fields, dueMs))) {
       if (old !== undefined && !isSame) {
         ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
-        unscheduleEntry(ctx, key, stream, old)
+        unscheduleEntry(ctx, key, stream!, old)
         ctx.effect('XUNSCHEDULE', key, tokenOf(old.key))
       }
-      if (stream.limits?.fsync !== undefined) ctx.syncBeforeReply?.()
+      if (limitsOf(stream)?.fsync !== undefined) ctx.syncBeforeReply()
       return tokenOf(isSame ? old.key : scheduleKey(dueMs, 0))
     }
   }
@@ -217,7 +219,7 @@ export function scheduleEntry(ctx: CommandContext, options: ScheduleOptions, due
   const known = digest && findReceipt(ctx, stream as Stream | undefined, digest)
   if (known !== undefined) {
     // As a write, the reply waits for the sync and the replicas that the first one may still be waiting for.
-    storeReceipt(ctx, key, stream!.policy!, known)
+    storeReceipt(ctx, key, policyOf(stream!)!, known)
     return tokenOf(known.token)
   }
   const arrival = options.arrival ?? (name === undefined ? arrivalOf(ctx, key, stream, fieldsAt) : undefined)
@@ -226,12 +228,12 @@ export function scheduleEntry(ctx: CommandContext, options: ScheduleOptions, due
     return tokenOf(scheduleTokenOf(arrival.known) ?? scheduleKey(0, 0))
   }
   if (stream !== undefined && stream.idAt(ctx.nowMs) === undefined) throw new ReplyError(streamErrors.exhausted)
-  const old = rule && sameRule(stream?.policy, name!, rule)
+  const old = rule && sameRule(policyOf(stream), name!, rule)
   if (rule !== undefined && old === undefined) checkNewRule(rule)
   const kept = old && !isTooFar(rule!, dueMsOf(old.key), dueMs, ctx.nowMs) ? old : undefined
   wait ??= kept && decodeScheduled(kept.value).wait
   if (kept !== undefined && wait !== undefined) value = encodeScheduled({ ...options, wait })
-  const item = { key: kept?.key ?? newKey(stream?.policy, dueMs), value }
+  const item = { key: kept?.key ?? newKey(policyOf(stream), dueMs), value }
   const isLarge = value.length > FULL_BATCH_BYTES
   const refusal = isLarge ? ctx.server.durability.keepRoomForMove?.(value.length) : undefined
   if (refusal !== undefined && !ctx.replaying) throw new ReplyError(refusal)
@@ -276,8 +278,8 @@ export const xschedule = defineCommand({
 /** The caller journals the removal. */
 export function unscheduleEntry(ctx: CommandContext, key: string, stream: StreamValue, item: Item): void {
   const target = jobsToChange(ctx, key, stream)
-  if (target === undefined) removeScheduled(stream.policy!, item)
-  else cancelScheduled(ctx, target, item, () => removeScheduled(stream.policy!, item))
+  if (target === undefined) removeScheduled(policyOf(stream)!, item)
+  else cancelScheduled(ctx, target, item, () => removeScheduled(policyOf(stream)!, item))
   ctx.signalModified(key)
   ctx.notify('t', 'xunschedule', key)
 }
@@ -301,7 +303,7 @@ export const xunschedule = defineCommand({
   run(ctx, { key, once, byName, which }) {
     const [count] = onceAt(ctx, key, once, () => {
       const stream = streamToWrite(ctx, key)
-      const policy = stream?.policy
+      const policy = policyOf(stream)
       const item = policy && (byName ? findNamed : findByToken)(policy, which)
       if (item === undefined) return [0, '']
       unscheduleEntry(ctx, key, stream!, item)

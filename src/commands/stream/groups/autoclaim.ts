@@ -23,12 +23,13 @@ import type { LongReply } from '../../shared/long-reply.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
-import { ClaimRules } from '../../queue/delivery/claim-rules.js'
+import { extensionOf } from '../extension.js'
+import { groupOf, streamAt, useConsumer, withRoom } from '../lookup.js'
+import type { FoundGroup } from '../target.js'
 import { requireConsumerRoom } from './disk-limits.js'
 import { areStreamed, isStreamable, requireEntriesFit, streamedEntries, writeFound } from '../read/entries-by-id.js'
 import { CHANGED_ROW_BYTES, identityOf, stepEntries } from '../steps.js'
-import { groupOf, startAt, streamAt, useConsumer, withRoom } from '../arguments.js'
-import type { FoundGroup } from '../arguments.js'
+import { startAt } from '../arguments.js'
 import { ClaimOutcome } from './outcomes.js'
 import { openGroup } from './preload.js'
 
@@ -99,8 +100,8 @@ function firstProgress({ stream, group }: FoundGroup, { start, count, minIdleMs 
     groupId: identityOf(group),
     next: start,
     rowsLeft: count * ROWS_PER_ENTRY,
-    // Without an idle time, the search could not skip the pages of entries that a policy holds.
-    goesOn: group.pendingCount > SKIPPING_PENDING_MIN && (group.delivery === undefined || minIdleMs > 0),
+    // Without an idle time, the search could not skip the pages of entries that an extension holds.
+    goesOn: group.pendingCount > SKIPPING_PENDING_MIN && (group.extension === undefined || minIdleMs > 0),
     isCut: false,
     claimed: new StreamIdList(),
     deleted: new StreamIdList(),
@@ -130,14 +131,14 @@ function search(
   const rowsMax = Math.min(progress.rowsLeft, step * ROWS_PER_ENTRY)
   const { misses } = stream.rows
   if (misses.retrying) misses.gather(1, () => preloadSearch(found, start, foundMax, nowMs - minIdleMs))
-  const { delivery } = group
+  const { extension } = group
   const look = group.searchIdle({
     start,
     deliveredMaxMs: minIdleMs <= 0 ? Infinity : nowMs - minIdleMs,
     foundMax,
     rowsMax,
     goesOn: progress.goesOn && rowsMax === progress.rowsLeft,
-    accepts: delivery && (row => delivery.mayClaim(row, nowMs)),
+    accepts: extension && (row => extension.mayClaim(row, nowMs)),
   })
   preloadClaims(group, look.claims, group.consumer(options.consumer))
   preloadPending(group, look.deletedIds)
@@ -157,7 +158,7 @@ function firstIds(rows: Iterable<Pending>, max: number): StreamId[] {
   return ids
 }
 
-/** Carries out and journals what a search has found. Returns what the group's policy has left of that. */
+/** Carries out and journals what a search has found. Returns what the group's extension has left of that. */
 function carryOut(
   ctx: CommandContext,
   found: FoundGroup,
@@ -171,7 +172,7 @@ function carryOut(
   requireConsumerRoom(ctx, group, options.consumer)
   const { consumer, created } = useConsumer(ctx, key, group, options.consumer)
   ctx.keyspace.rows.misses.disarm()
-  const rules = ClaimRules.of(ctx, { key, ...found }, consumer, justId)
+  const rules = extensionOf(found.stream)?.claimRules(ctx, { key, ...found }, consumer, justId)
   const done = rules?.filter(look, options.minIdleMs, hasEarlier) ?? look
   // Before anything is removed: what was found has its place.
   for (const claim of done.claims) {
@@ -238,7 +239,7 @@ function runStep(ctx: CommandContext, found: FoundGroup, options: AutoClaimOptio
     const look = search(found, options, progress, stepEntries(ctx), ctx.nowMs)
     const done = carryOut(ctx, found, options, look, claimed.count > 0)
     const isLast = done.claims.some(
-      ({ row }) => !options.justId && found.group.delivery?.isLastAttempt(row.id, row.deliveries) === true,
+      ({ row }) => !options.justId && found.group.extension?.isLastAttempt(row.id, row.deliveries) === true,
     )
     for (const { row } of done.claims) claimed.push(row.id)
     for (const id of done.deletedIds) deleted.push(id)

@@ -5,12 +5,12 @@
 import { buffersFit, UNCHECKED_BYTES } from '../../../base/working-memory.js'
 import type { Reply } from '../../../resp/reply.js'
 import { oneMore } from '../../../types/stream/count.js'
-import { STORED_HEAD_BYTES } from '../../../types/queue/delivery/entry-fields.js'
+import { STORED_HEAD_BYTES } from '../../../types/stream/entries/entry-run.js'
 import type { Claimable, GroupConsumer, StreamGroup, StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
+import type { StreamReply } from '../read/replies.js'
 import type { ClaimOutcome } from './outcomes.js'
 import type { ReadBudget } from '../read/budget.js'
-import type { StreamReply } from '../read/read.js'
 
 /** ':0' and CR, LF, twice: the least that the two numbers behind an entry take. */
 export const DELIVERY_BYTES = 8

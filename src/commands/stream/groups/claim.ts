@@ -11,13 +11,14 @@ import { preloadEntries, preloadExistence, preloadPending, requireEntries } from
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
-import { ClaimRules } from '../../queue/delivery/claim-rules.js'
+import { extensionOf } from '../extension.js'
+import { groupOf, streamAt, useConsumer, withRoom } from '../lookup.js'
+import type { FoundGroup } from '../target.js'
 import { requireConsumerRoom } from './disk-limits.js'
 import { areStreamed, requireEntriesFit, streamedEntries, writeFound } from '../read/entries-by-id.js'
-import { tryParse, unwrap, groupOf, idAt, streamAt, takeId, useConsumer, withRoom } from '../arguments.js'
+import { tryParse, unwrap, idAt, takeId } from '../arguments.js'
 import { ClaimOutcome } from './outcomes.js'
 import { openGroup } from './preload.js'
-import type { FoundGroup } from '../arguments.js'
 
 interface ClaimOptions {
   key: string
@@ -113,7 +114,7 @@ function runClaim(ctx: CommandContext, options: ClaimOptions): void {
   const deliveredMs = deliveryTimeMs(claim, ctx.nowMs)
   const claimed: StreamId[] = []
   const entries: (WireSlice | undefined)[] = []
-  const rules = ClaimRules.of(ctx, { key, stream, group }, consumer, claim.justId)
+  const rules = extensionOf(stream)?.claimRules(ctx, { key, stream, group }, consumer, claim.justId)
   for (const id of claim.ids) {
     const found = group.locatePending(id)
     if (found === undefined && !claim.force) continue

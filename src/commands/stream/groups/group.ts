@@ -6,34 +6,23 @@ import { formatId, ID_MIN } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { StreamIdList } from '../../../base/stream-id-list.js'
 import { preloadAcks } from '../../../types/stream/preload.js'
-import type { Count, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
+import type { Count, GroupConsumer, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { helpRow } from '../../shared/help.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { extensionOf } from '../extension.js'
+import { noteSeen, putStream, streamToWrite, withRoom } from '../lookup.js'
+import type { KeyedGroup } from '../target.js'
 import { isOverdrawn, requireConsumerRoom, requireGroupRoom } from './disk-limits.js'
-import { wakeLimitedReaders } from '../../queue/delivery/failures.js'
-import { startReindexing } from '../../queue/delivery/group-timer.js'
-import { prepareGroupDestroy } from '../../queue/jobs/group-destroy.js'
-import { jobsToChange } from '../../queue/jobs/job-store.js'
-import { deleteConsumerWithJobs, endRemoved, endRemovedAmong } from '../../queue/jobs/removed-jobs.js'
 import { stepEntries } from '../steps.js'
-import {
-  tryParse,
-  unwrap,
-  idAt,
-  noteSeen,
-  policyGroup,
-  putStream,
-  rangeIdAt,
-  streamToWrite,
-  subcommandSyntax,
-  withRoom,
-} from '../arguments.js'
+import { tryParse, unwrap, idAt, rangeIdAt, subcommandSyntax } from '../arguments.js'
 import { ClaimOutcome } from './outcomes.js'
 
 const CREATE_ARGC_MAX = 8
 const SETID_ARGC_MAX = 7
+/** Bounds the work of an extension when a consumer is deleted in one run. */
+const REPORTED_IDS_MAX = 10_000
 const DOLLAR = '$'
 
 interface GroupOptions {
@@ -145,16 +134,19 @@ const setId = defineCommand<GroupOptions>({
     const { key } = options
     const group = groupNeeded(ctx, key, options.group)
     if (options.excess !== undefined) throw options.excess
-    const id = options.id === DOLLAR ? streamNeeded(ctx, key).lastId : unwrap(options.id)
-    endRemoved(ctx, key, streamNeeded(ctx, key), group.name)
-    group.setId(id, options.entriesRead)
-    ctx.reply.ok()
-    const read = options.entriesRead === undefined ? [] : ['ENTRIESREAD', options.entriesRead]
-    if (options.id === DOLLAR) ctx.effect('XGROUP', 'SETID', key, options.group, formatId(id), ...read)
-    else ctx.changed()
-    ctx.notify('t', 'xgroup-setid', key)
-    if (group.delivery?.reindexFrom !== undefined)
-      startReindexing(ctx, { key, ...policyGroup(ctx, key, options.group) })
+    const stream = streamNeeded(ctx, key)
+    const id = options.id === DOLLAR ? stream.lastId : unwrap(options.id)
+    const move = (): void => {
+      group.setId(id, options.entriesRead)
+      ctx.reply.ok()
+      const read = options.entriesRead === undefined ? [] : ['ENTRIESREAD', options.entriesRead]
+      if (options.id === DOLLAR) ctx.effect('XGROUP', 'SETID', key, options.group, formatId(id), ...read)
+      else ctx.changed()
+      ctx.notify('t', 'xgroup-setid', key)
+    }
+    const extension = extensionOf(stream)
+    if (extension === undefined) move()
+    else extension.moveGroup(ctx, { key, stream, group }, move)
   },
 })
 
@@ -176,7 +168,7 @@ const destroy = defineCommand<DestroyOptions>({
   parse: a => ({ key: a.key(), group: a.text() }),
   run(ctx, { key, group }) {
     const stream = streamNeeded(ctx, key)
-    prepareGroupDestroy(ctx, key, stream, group)
+    extensionOf(stream)?.beforeDestroy(ctx, key, stream, group)
     const destroyed = stream.destroyGroup(group, rest => ctx.keyspace.freeLazily(rest))
     ctx.reply.integer(destroyed ? 1 : 0)
     if (!destroyed) return
@@ -223,23 +215,27 @@ const createConsumer = defineCommand<ConsumerOptions>({
  * Drops one step of the consumer's pending entries if it has more than that, and returns how many. A step journals its
  * IDs, so a full disk gets the deletion in one run.
  */
-function dropSome(ctx: CommandContext, key: string, group: StreamGroup, name: string): number {
+function dropSome(ctx: CommandContext, target: KeyedGroup, name: string): number {
+  const { key, stream, group } = target
   const step = stepEntries(ctx)
   const consumer = group.consumer(name)
   if (consumer === undefined || consumer.pendingCount <= step || isOverdrawn(ctx)) return 0
-  const ids: StreamId[] = []
-  for (const id of consumer.ownedIds()) if (ids.push(id) === step) break
+  const ids = firstOwned(consumer, step)
   const list = StreamIdList.of(ids)
   preloadAcks(group, list)
-  const jobs = jobsToChange(ctx, key, group.stream as StreamValue, group)
   const outcome = new ClaimOutcome(ctx, key, { group: group.name, consumer: name }, ids.length)
   noteSeen(ctx, consumer)
   group.ackAll(list)
   for (const id of ids) outcome.removed(id)
   outcome.journal(ctx.nowMs, false)
-  if (jobs !== undefined) endRemovedAmong(ctx, jobs, ids)
-  wakeLimitedReaders(ctx, key, group)
+  extensionOf(stream)?.afterDrop(ctx, target, ids)
   return ids.length
+}
+
+function firstOwned(consumer: GroupConsumer | undefined, max: number): StreamId[] {
+  const ids: StreamId[] = []
+  for (const id of consumer?.pendingCount ? consumer.ownedIds() : []) if (ids.push(id) === max) break
+  return ids
 }
 
 const deleteConsumer = defineCommand<ConsumerOptions>({
@@ -256,12 +252,16 @@ const deleteConsumer = defineCommand<ConsumerOptions>({
   run(ctx, { key, group, consumer }) {
     const found = groupNeeded(ctx, key, group)
     const { dropped = 0 } = (ctx.progress ?? {}) as { dropped?: number }
-    const more = dropSome(ctx, key, found, consumer)
+    const target = { key, stream: found.stream as StreamValue, group: found }
+    const more = dropSome(ctx, target, consumer)
     if (more > 0) return ctx.continueWith({ dropped: dropped + more })
-    const pending = deleteConsumerWithJobs(ctx, key, found, consumer)
+    const extension = extensionOf(target.stream)
+    const ids = extension && firstOwned(found.consumer(consumer), REPORTED_IDS_MAX)
+    const pending = found.deleteConsumer(consumer)
     ctx.reply.integer(dropped + (pending ?? 0))
     if (pending === undefined) return
-    wakeLimitedReaders(ctx, key, found)
+    ctx.changed()
+    extension?.afterDrop(ctx, target, ids!)
     ctx.notify('t', 'xgroup-delconsumer', key)
   },
 })

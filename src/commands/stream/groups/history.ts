@@ -9,14 +9,13 @@ import { preloadExistence, requireEntries } from '../../../types/stream/preload.
 import type { GroupConsumer, Pending, WireSlice } from '../../../types/stream/stream-api.js'
 import type { LongReply } from '../../shared/long-reply.js'
 import type { CommandContext } from '../../table/context.js'
-import { failExhausted } from '../../queue/delivery/failures.js'
-import { hasDelivery } from '../../queue/delivery/policy-outcome.js'
-import type { KeyedGroup } from '../../queue/delivery/policy-outcome.js'
+import { extensionOf } from '../extension.js'
 import { areStreamed, streamedEntries, writeFound } from '../read/entries-by-id.js'
+import type { StreamReply } from '../read/replies.js'
+import type { KeyedGroup, ReadTarget } from '../target.js'
 import { ClaimOutcome } from './outcomes.js'
 import type { ReadBudget } from '../read/budget.js'
 import type { ReadOptions } from '../read/options.js'
-import type { StreamReply } from '../read/read.js'
 
 /** About what an entry that was deleted takes in the reply. */
 const DELETED_BYTES = 32
@@ -46,11 +45,11 @@ export function findHistory({ group }: KeyedGroup, consumer: GroupConsumer, quer
   const { rows, exhausted } = history
   const start = nextId(query.after)
   if (start === undefined || consumer.pendingCount === 0) return history
-  const { delivery } = group
+  const { extension } = group
   for (const row of group.pendingRange(start, ID_MAX, consumer)) {
-    if (delivery?.isSpent(row) === true) exhausted.push(row)
+    if (extension?.isSpent(row) === true) exhausted.push(row)
     else {
-      const isLast = delivery?.isLastAttempt(row.id, row.deliveries) === true
+      const isLast = extension?.isLastAttempt(row.id, row.deliveries) === true
       if (isLast && (hasEarlier || rows.length > 0)) break
       if (budget !== undefined && !budget.takes(group.entry(row.id)?.bytesOf(1) ?? DELETED_BYTES)) break
       rows.push(row)
@@ -74,7 +73,7 @@ export function redeliver(
   const { key, group } = target
   const outcome = new ClaimOutcome(ctx, key, options, rows.length)
   const existing = rows.filter(({ id }) => group.hasEntry(id))
-  if (hasDelivery(target)) failExhausted(ctx, target, exhausted)
+  extensionOf(target.stream)?.reads.failSpent(ctx, target, exhausted)
   for (const row of existing) {
     const deliveries = oneMore(row.deliveries)
     group.setPending(row.id, consumer, ctx.nowMs, deliveries)
@@ -96,7 +95,7 @@ export function preloadRedelivery({ stream }: KeyedGroup, { rows }: History): vo
 export function readHistory(
   ctx: CommandContext,
   options: ReadOptions,
-  target: KeyedGroup & { readonly id: StreamId },
+  target: ReadTarget,
   consumer: GroupConsumer,
   budget: ReadBudget | undefined,
 ): StreamReply {

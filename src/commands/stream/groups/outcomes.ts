@@ -23,9 +23,7 @@ import { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
 import type { CommandSpec } from '../../table/spec.js'
-import { groupStateAsCommands, xgroupstate } from '../../queue/delivery/policy-outcome.js'
-import { APPLY_COMMAND } from '../../queue/prefix/adoption.js'
-import { groupOf, streamToWrite, withRoom } from '../arguments.js'
+import { groupOf, streamToWrite, withRoom } from '../lookup.js'
 
 /** Offsets in the last argument of XDELIVERED. On disk, so frozen. */
 export const DELIVERED = { LAST_ID: 0, ENTRIES_READ: 16, COUNT: 24, NO_ACK: 32, BYTES: 33 } as const
@@ -213,29 +211,16 @@ function outcomeCommand(name: string, summary: string, apply: typeof applyClaim)
 export const outcomeCommands: readonly CommandSpec<never>[] = [
   outcomeCommand('xdelivered', 'Applies a delivery of new entries.', applyDelivery),
   outcomeCommand('xclaimed', 'Applies changes to the pending entries of a group.', applyClaim),
-  xgroupstate,
 ]
 
 /** An outcome as commands that Redis accepts; undefined when `request` is not an outcome. */
 export function outcomeAsCommands(request: Request): BulkValue[][] | undefined {
-  if (request.is(0, 'XGROUPSTATE')) return groupStateAsCommands(request)
   if (request.is(0, 'XCLAIMED')) return claimAsCommands(parseOutcome(new Args(request, 1)))
-  if (request.is(0, APPLY_COMMAND)) return adoptionAsCommands(request)
   if (!request.is(0, 'XDELIVERED')) return undefined
   const { key, group, consumer, bytes } = parseOutcome(new Args(request, 1))
   const noAck = bytes[DELIVERED.NO_ACK] === 1 ? ['NOACK'] : []
   const count = getCount(bytes, DELIVERED.COUNT)
   return [['XREADGROUP', 'GROUP', group, consumer, 'COUNT', count, ...noAck, 'STREAMS', key, '>']]
-}
-
-function adoptionAsCommands(request: Request): BulkValue[][] {
-  return Array.from({ length: request.argc - 2 }, (_, i) => [
-    'XGROUP',
-    'CREATE',
-    request.text(1),
-    request.text(i + 2),
-    0,
-  ])
 }
 
 function claimAsCommands({ key, group, consumer, bytes }: Outcome): BulkValue[][] {

@@ -15,8 +15,8 @@ import {
 import type { PackedGroup } from '../../../types/stream/packed/packed-group.js'
 import type { Consumer, ConsumerGroup, Pending, StreamValue } from '../../../types/stream/stream-api.js'
 import type { Database } from '../../../keyspace/keyspace.js'
-import { preloadHeld } from '../../queue/delivery/policy-read.js'
-import type { FoundGroup } from '../arguments.js'
+import { extensionOf } from '../extension.js'
+import type { FoundGroup } from '../target.js'
 import { claimable } from './claim-read.js'
 import { ReadBudget } from '../read/budget.js'
 import { ID_NEW } from '../read/options.js'
@@ -38,7 +38,7 @@ export function openGroup(db: Database, key: string, name: string): FoundGroup |
 export function waitsForEntries({ stream, group }: FoundGroup, id: StreamId, options: ReadOptions): boolean {
   if (!mayBeCold(stream) || id !== ID_NEW || options.claimIdleMs !== undefined) return false
   return stream.rows.misses.waitsFor(() =>
-    group.isIndexed && !group.delivery!.isAllPlain
+    group.isIndexed && !group.extension!.isAllPlain
       ? undefined
       : requestDelivery(stream, group as ConsumerGroup, likelyCount(stream, options)),
   )
@@ -55,8 +55,8 @@ export function preloadRead(found: FoundGroup, id: StreamId, options: ReadOption
     if (start === undefined || consumer === undefined || consumer.pendingCount === 0) return
     return void preloadEntriesOf(stream, group.pendingRange(start, ID_MAX, consumer), count)
   }
-  if (group.isIndexed && !(mayBeCold(stream) && group.delivery!.isAllPlain)) return
-  if ((mayBeCold(stream) || !stream.isQuiet) && group.delivery !== undefined) preloadHeld(stream, group, options, nowMs)
+  if (group.isIndexed && !(mayBeCold(stream) && group.extension!.isAllPlain)) return
+  extensionOf(stream)?.reads.preload(found, options, nowMs)
   const idleMsMin = options.claimIdleMs
   if (idleMsMin !== undefined) {
     if (stream.rows.misses.retrying) preloadEntriesOf(stream, group.oldestUnheld(nowMs - idleMsMin), count)

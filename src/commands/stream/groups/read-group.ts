@@ -1,17 +1,20 @@
-// XREADGROUP and XACK.
-// Deliveries and claims are journaled as outcomes, per stream.
+// XREADGROUP. Its deliveries and claims are journaled as outcomes, stream by stream.
 
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
 import { equalIds, ID_MAX } from '../../../base/stream-id.js'
 import type { Reply } from '../../../resp/reply.js'
-import { jobsOf } from '../../../types/queue/jobs/job-status.js'
 import type { GroupConsumer, StreamGroup } from '../../../types/stream/stream-api.js'
-import { hasChunks, mayBeCold, preloadAcks } from '../../../types/stream/preload.js'
-import { letterTargetOf } from '../../../types/queue/prefix/resolve.js'
+import { hasChunks, mayBeCold } from '../../../types/stream/preload.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext, Wait } from '../../table/context.js'
-import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { defineCommand, Flag } from '../../table/spec.js'
+import { commandExtension, extensionOf } from '../extension.js'
+import type { ReadRules } from '../extension.js'
+import { streamAt, streamIfAny, useConsumer, withRoom } from '../lookup.js'
+import { closeReplies, EntriesReply, writeStreamReplies } from '../read/replies.js'
+import type { StreamReply } from '../read/replies.js'
+import type { ReadTarget } from '../target.js'
 import {
   isOverdrawn,
   limitsConsumers,
@@ -19,20 +22,7 @@ import {
   requireConsumerRoom,
   requireNothingWithheld,
 } from './disk-limits.js'
-import { wakeLimitedReaders } from '../../queue/delivery/failures.js'
-import {
-  canProgress,
-  needsPlan,
-  nextPollMs,
-  prepareTargets,
-  readWithPolicy,
-  skipsPolicy,
-} from '../../queue/delivery/policy-read.js'
-import { hasDelivery } from '../../queue/delivery/policy-outcome.js'
-import { applyJobEvent, DONE } from '../../queue/jobs/job-events.js'
 import { longNumberedReply, NumberedReply } from '../read/numbered-reply.js'
-import { afterAcknowledgement } from '../../queue/policy/acknowledged.js'
-import { listIds, pagedGroup, streamAt, streamIfAny, useConsumer, withRoom } from '../arguments.js'
 import {
   claim,
   claimable,
@@ -46,12 +36,10 @@ import { readHistory } from './history.js'
 import { ClaimOutcome, deliverInBatches, journalDelivery, reserveOutcomes } from './outcomes.js'
 import { openGroup, preloadRead, waitsForEntries } from './preload.js'
 import type { ReadBudget } from '../read/budget.js'
-import { closeReplies, EntriesReply, longRead, writeStreamReplies } from '../read/read.js'
-import type { StreamReply } from '../read/read.js'
+import { longRead } from '../read/read.js'
 import { BLOCK_NOT, budgetOf, ID_DOLLAR, ID_LAST, ID_MALFORMED, ID_NEW, parseRead } from '../read/options.js'
 import type { ReadOptions } from '../read/options.js'
-import { besideDelivered, coveredReply, isDelivered, mayTakeSteps, takeStep } from './read-steps.js'
-import type { SteppedTarget } from './read-steps.js'
+import { coveredReply, mayTakeSteps, takeStep } from './read-steps.js'
 import { requireReadFits, withFittingCount } from '../read/reply-size.js'
 import { TimeSlice } from '../read/time-slice.js'
 import type { Request } from '../../../resp/request.js'
@@ -81,12 +69,9 @@ function locateStreams(request: Request): number[] | undefined {
   return positions.length === 0 ? undefined : positions
 }
 
-/** One stream of the call, found. Its `id` is ID_NEW, or where history begins. */
-type Target = SteppedTarget
-
 /** @throws ReplyError, in Redis' order of checks, stream by stream */
-function targetsOf(ctx: CommandContext, options: ReadOptions): Target[] {
-  const targets: Target[] = []
+function targetsOf(ctx: CommandContext, options: ReadOptions): readonly ReadTarget[] {
+  const targets: ReadTarget[] = []
   const { misses } = ctx.keyspace.rows
   if (misses.retrying) misses.gather(options.keys.length, i => void openGroup(ctx.db, options.keys[i], options.group))
   for (let i = 0; i < options.keys.length; i++) {
@@ -103,24 +88,22 @@ function targetsOf(ctx: CommandContext, options: ReadOptions): Target[] {
     requireConsumerRoom(ctx, group, options.consumer)
     targets.push({ key, stream, group, id })
   }
-  return targets.length > 1 && targets.some(hasDelivery) ? withLettersInPages(ctx, targets) : targets
+  return targets.length > 1 ? (rulesOf(targets)?.isolate(ctx, targets) ?? targets) : targets
 }
 
-/** A dead letter promotes its stream, which must not happen while the read holds that. */
-function withLettersInPages(ctx: CommandContext, targets: readonly Target[]): Target[] {
-  const keys = new Set(targets.map(({ key, group }) => letterTargetOf(ctx.db, key, group.delivery?.policy)))
-  return targets.map(target =>
-    keys.has(target.key) ? { ...target, ...pagedGroup(ctx, target.key, target.group.name) } : target,
-  )
+/** Undefined if all streams are plain. */
+function rulesOf(targets: readonly ReadTarget[]): ReadRules | undefined {
+  for (let i = 0; i < targets.length; i++) if (targets[i].stream.isExtended) return commandExtension()!.reads
+  return undefined
 }
 
 /** Takes what is there for one stream, or undefined when the client may wait for it. */
 function take(
   ctx: CommandContext,
   options: ReadOptions,
-  target: Target,
+  target: ReadTarget,
   budget: ReadBudget | undefined,
-  usesPolicies: boolean,
+  rules: ReadRules | undefined,
 ): StreamReply | undefined {
   const { key, group } = target
   if (target.covered !== undefined) {
@@ -136,8 +119,8 @@ function take(
   let reply: StreamReply | undefined
   if (target.id !== ID_NEW) {
     reply = readHistory(ctx, options, target, consumer, budget)
-  } else if (usesPolicies && hasDelivery(target) && needsPlan(target.group, options, ctx.nowMs)) {
-    reply = readWithPolicy(ctx, options, target, consumer, budget)
+  } else if (rules?.chooses(ctx, target, options) === true) {
+    reply = rules.read(ctx, options, target, consumer, budget)
   } else if (options.claimIdleMs !== undefined) {
     const deliveries = claimAndDeliver(ctx, options, target, consumer, budget)
     if (deliveries.count > 0) reply = deliveries
@@ -160,7 +143,7 @@ function take(
 function deliver(
   ctx: CommandContext,
   options: ReadOptions,
-  target: Target,
+  target: ReadTarget,
   consumer: GroupConsumer,
   max: number,
 ): EntriesReply {
@@ -179,7 +162,7 @@ export function upcoming(group: StreamGroup, max: number, budget: ReadBudget, ex
 function claimAndDeliver(
   ctx: CommandContext,
   options: ReadOptions,
-  { key, group }: Target,
+  { key, group }: ReadTarget,
   consumer: GroupConsumer,
   budget: ReadBudget | undefined,
 ): DeliveriesReply {
@@ -199,34 +182,31 @@ function claimAndDeliver(
   return deliveries
 }
 
-function preloadTargets(ctx: CommandContext, options: ReadOptions, targets: readonly Target[]): void {
+function preloadTargets(ctx: CommandContext, options: ReadOptions, targets: readonly ReadTarget[]): void {
   ctx.keyspace.rows.misses.gather(targets.length, i => {
     if (targets[i].covered === undefined) preloadRead(targets[i], targets[i].id, options, ctx.nowMs)
   })
 }
 
 /** Refuses a read that a full disk leaves with nothing, before the read creates its consumer. @throws ReplyError */
-function requireProgress(ctx: CommandContext, options: ReadOptions, targets: readonly Target[]): void {
-  const getsNothing = ({ group, id, covered }: Target): boolean =>
+function requireProgress(ctx: CommandContext, options: ReadOptions, targets: readonly ReadTarget[]): void {
+  const getsNothing = ({ group, id, covered }: ReadTarget): boolean =>
     id === ID_NEW &&
     covered === undefined &&
-    group.delivery === undefined &&
+    group.extension === undefined &&
     (newEntriesMax(ctx, group, options) === 0 || !group.hasNew())
   if (options.claimIdleMs !== undefined || !targets.every(getsNothing)) return
   for (const { group } of targets) requireNothingWithheld(ctx, group, options)
 }
 
 /** Replies with what is there for all streams. False when there is nothing to reply. */
-function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readonly Target[]): boolean {
+function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readonly ReadTarget[]): boolean {
   if (options.claimIdleMs !== undefined) options = withFittingCount(ctx, options, targets)
   if (targets.length > 1 || mayBeCold(targets[0].stream) || hasChunks(targets[0].stream))
     preloadTargets(ctx, options, targets)
   requireReadFits(ctx, options, targets)
-  const hasDelivered = ctx.progress !== undefined && targets.some(isDelivered)
-  const usesPolicies =
-    !hasDelivered && !(targets.length === 1 && skipsPolicy(targets[0], options, ctx.nowMs)) && targets.some(hasDelivery)
-  if (usesPolicies) targets = prepareTargets(ctx, options, targets)
-  else if (hasDelivered) targets = besideDelivered(ctx, targets)
+  const prepared = rulesOf(targets)?.prepare(ctx, options, targets)
+  const rules = prepared && rulesOf((targets = prepared))
   const replies: StreamReply[] = []
   const budget = budgetOf(options)
   let i = 0
@@ -234,7 +214,7 @@ function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readon
     for (; i < targets.length; i++) {
       if (budget?.spent === true) break
       budget?.begin(targets[i].key, ctx.reply.protocol)
-      const reply = take(ctx, options, targets[i], budget, usesPolicies)
+      const reply = take(ctx, options, targets[i], budget, rules)
       if (reply !== undefined) replies.push(reply)
     }
   } catch (error) {
@@ -247,11 +227,10 @@ function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readon
   return true
 }
 
-function afterNoAck(ctx: CommandContext, targets: readonly Target[]): void {
-  for (const { key, stream, group, id } of targets) if (id === ID_NEW) afterAcknowledgement(ctx, key, stream, group, 0)
+function afterNoAck(ctx: CommandContext, targets: readonly ReadTarget[]): void {
+  for (const target of targets)
+    if (target.id === ID_NEW) extensionOf(target.stream)?.afterAcknowledgement(ctx, target, 0)
 }
-
-const LIMITED_POLL_MS = 100
 
 /** Waits for new entries, all IDs being '>' since history never waits; answers with the first stream that has some. */
 class ReadGroupWait implements Wait {
@@ -261,7 +240,7 @@ class ReadGroupWait implements Wait {
   readonly pool: string
   exclusive = true
   retryMs: number | undefined
-  #hasPolicy: boolean
+  #isExtended: boolean
   /** With several keys: when the earliest of those that were served since the first key is due, in Unix ms. */
   #roundDueMs = Infinity
   /** The place of the key that continues that round. */
@@ -271,12 +250,12 @@ class ReadGroupWait implements Wait {
   constructor(
     readonly options: ReadOptions,
     ctx: CommandContext,
-    hasPolicy: boolean,
+    isExtended: boolean,
   ) {
     this.keys = options.keys.length === 1 ? options.keys : [...new Set(options.keys)]
     this.timeoutMs = options.blockMs
     this.pool = `${options.noAck} ${options.claimIdleMs} ${options.group}`
-    this.#hasPolicy = hasPolicy
+    this.#isExtended = isExtended
     for (const key of this.keys) this.#lookAhead(ctx, key)
   }
 
@@ -299,14 +278,15 @@ class ReadGroupWait implements Wait {
       return true
     }
     const target = { key, stream, group, id: ID_NEW }
+    const rules = extensionOf(stream)?.reads
     const hasWork =
-      hasDelivery(target) && needsPlan(target.group, options, ctx.nowMs)
-        ? canProgress(ctx, target.group, options)
+      rules?.chooses(ctx, target, options) === true
+        ? rules.canProgress(ctx, group, options)
         : (options.claimIdleMs !== undefined && hasClaimable(ctx, group, options.claimIdleMs)) || group.hasNew()
     if (hasWork && (waitsForEntries(target, ID_NEW, options) || serveTargets(ctx, options, [target]))) return true
     requireNothingWithheld(ctx, group, options)
     this.exclusive = !limitsConsumers(ctx)
-    this.#hasPolicy ||= group.delivery !== undefined
+    this.#isExtended ||= group.extension !== undefined
     this.#lookAhead(ctx, key)
     return false
   }
@@ -316,7 +296,7 @@ class ReadGroupWait implements Wait {
    * that was served is asked, so the time can move later only once all keys were served in turn, as a timer does.
    */
   #lookAhead(ctx: CommandContext, key: string): void {
-    if (this.options.claimIdleMs === undefined && !this.#hasPolicy) return
+    if (this.options.claimIdleMs === undefined && !this.#isExtended) return
     const { nowMs } = ctx
     const dueMs = nowMs + this.#pollMs(ctx, key)
     if (key === this.keys[0]) [this.#roundAt, this.#roundDueMs] = [0, Infinity]
@@ -329,14 +309,11 @@ class ReadGroupWait implements Wait {
   }
 
   #pollMs(ctx: CommandContext, key: string): number {
-    const { claimIdleMs, group } = this.options
+    const { claimIdleMs, group: name } = this.options
     const stream = streamIfAny(ctx, key)
-    const ms = nextPollMs(ctx, stream?.group(group), this.options)
-    if (claimIdleMs === undefined) return ms
-    // An idle entry that a limit holds back stays due, and is not worth frequent looks.
-    const delivery = stream?.group(group)?.delivery
-    const isLimited = delivery !== undefined && (delivery.limitsTenants || delivery.tokensLeft(ctx.nowMs) < 1)
-    return Math.min(ms, Math.max(nextClaimMs(stream, group, ctx.nowMs, claimIdleMs), isLimited ? LIMITED_POLL_MS : 0))
+    const group = stream?.group(name)
+    const claimMs = claimIdleMs === undefined ? Infinity : nextClaimMs(stream, name, ctx.nowMs, claimIdleMs)
+    return (group && extensionOf(stream)?.reads.nextPollMs(ctx, group, this.options, claimMs)) ?? claimMs
   }
 
   onTimeout(reply: Reply): void {
@@ -386,48 +363,13 @@ export const xreadgroup = defineCommand<ReadOptions>({
     }
     if (ctx.mayBlock) for (const { group } of targets) requireNothingWithheld(ctx, group, options)
     if (options.blockMs === BLOCK_NOT || !ctx.mayBlock) ctx.reply.nullArray()
-    else ctx.block(new ReadGroupWait(options, ctx, targets.some(hasDelivery)))
-  },
-})
-
-interface AckOptions {
-  key: string
-  group: string
-  /** Read only after the key was looked up, which may replay another XACK. */
-  ids: Args
-}
-
-export const xack = defineCommand<AckOptions>({
-  name: 'xack',
-  arity: -4,
-  flags: Flag.Write | Flag.Fast | Flag.Frees,
-  categories: ['stream'],
-  keys: keysAt(['RW', 'update'], 1),
-  group: 'stream',
-  since: '5.0.0',
-  summary: 'Acknowledges pending entries and returns how many were acknowledged.',
-  complexity: 'O(log N) per ID',
-  parse: a => ({ key: a.key(), group: a.text(), ids: a }),
-  preload(db, options) {
-    const found = openGroup(db, options.key, options.group)
-    if (found !== undefined) preloadAcks(found.group, listIds(options.ids))
-  },
-  run(ctx, options) {
-    const stream = streamAt(ctx, options.key)
-    const group = stream?.group(options.group)
-    if (group === undefined) return ctx.reply.integer(0)
-    const ids = listIds(options.ids)
-    // Removing the first ID reads before it changes anything.
-    if (ids.count > 1 && mayBeCold(stream!)) preloadAcks(group, ids)
-    const listed = jobsOf(stream) && Array.from({ length: ids.count }, (_, i) => ids.at(i))
-    const acknowledged =
-      listed === undefined
-        ? group.ackAll(ids)
-        : applyJobEvent(ctx, { key: options.key, stream: stream!, group }, listed, DONE, () => group.ackAll(ids))
-    ctx.reply.integer(acknowledged)
-    if (acknowledged === 0) return
-    ctx.changed(acknowledged)
-    wakeLimitedReaders(ctx, options.key, group)
-    afterAcknowledgement(ctx, options.key, stream!, group, acknowledged)
+    else
+      ctx.block(
+        new ReadGroupWait(
+          options,
+          ctx,
+          targets.some(({ group }) => group.extension !== undefined),
+        ),
+      )
   },
 })

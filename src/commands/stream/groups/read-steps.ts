@@ -2,39 +2,23 @@
 // keep only the range of IDs that they have covered. The last run sends those ranges as they are then.
 
 import { equalIds, nextId, previousId } from '../../../base/stream-id.js'
-import type { StreamId } from '../../../base/stream-id.js'
 import { ownedIds } from '../../../types/stream/id-source.js'
 import type { Consumer, ConsumerGroup, Stream } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
+import { extensionOf } from '../extension.js'
+import { useConsumer } from '../lookup.js'
+import { LongEntriesReply } from '../read/replies.js'
+import type { StreamReply } from '../read/replies.js'
+import type { Covered, ReadTarget } from '../target.js'
 import { newEntriesMax } from './disk-limits.js'
-import { hasDelivery } from '../../queue/delivery/policy-outcome.js'
-import { needsPlan, prepareTargets } from '../../queue/delivery/policy-read.js'
-import type { ReadTarget } from '../../queue/delivery/read-turns.js'
 import { isStreamable, streamedEntries } from '../read/entries-by-id.js'
-import { catchUpWithTimer } from '../../queue/delivery/group-timer.js'
 import { longNumberedReply } from '../read/numbered-reply.js'
 import { identityOf, stepEntries } from '../steps.js'
-import { useConsumer } from '../arguments.js'
 import { findHistory, preloadRedelivery, redeliver, StreamedReply } from './history.js'
 import { deliverInBatches, journalDelivery, reserveOutcomes } from './outcomes.js'
 import { ID_NEW } from '../read/options.js'
 import type { ReadOptions } from '../read/options.js'
-import { LongEntriesReply, rangeOf } from '../read/read.js'
-import type { StreamReply } from '../read/read.js'
-
-/** What the steps have done for one stream: `count` entries in (after, last]. */
-export interface Covered {
-  readonly groupId: number
-  readonly after: StreamId
-  last: StreamId
-  count: number
-  /** How many more the read may take; 0 once it is done with the stream. */
-  left: number
-}
-
-export interface SteppedTarget extends ReadTarget {
-  readonly covered?: Covered | undefined
-}
+import { rangeOf } from '../read/read.js'
 
 /** By the stream's place in the request. */
 type Progress = (Covered | undefined)[]
@@ -53,7 +37,7 @@ export function takeStep(
   ctx: CommandContext,
   options: ReadOptions,
   targets: readonly ReadTarget[],
-): readonly SteppedTarget[] | undefined {
+): readonly ReadTarget[] | undefined {
   const progress = (ctx.progress ?? []) as Progress
   for (const [i, target] of targets.entries()) {
     if (progress[i]?.groupId !== identityOf(target.group)) progress[i] = undefined
@@ -71,21 +55,6 @@ export function takeStep(
   return targets.map((target, i) => ({ ...target, covered: progress[i] }))
 }
 
-/** Whether steps have delivered new entries of this stream. The reply must contain those. */
-export function isDelivered({ id, covered }: SteppedTarget): boolean {
-  return id === ID_NEW && covered !== undefined && covered.count > 0
-}
-
-/**
- * The streams that the reply serves if it has such entries. New entries under a policy wait for the next read, because
- * a last attempt among them could not share this reply.
- */
-export function besideDelivered(ctx: CommandContext, targets: readonly SteppedTarget[]): readonly SteppedTarget[] {
-  const served = targets.filter(target => target.covered !== undefined || target.id !== ID_NEW || !hasDelivery(target))
-  for (const target of served) if (target.id !== ID_NEW && hasDelivery(target)) catchUpWithTimer(ctx, target)
-  return served
-}
-
 /** Undefined if one run can serve this stream. */
 function begin(ctx: CommandContext, options: ReadOptions, target: ReadTarget): Covered | undefined {
   const { stream, group, id } = target
@@ -100,16 +69,18 @@ function begin(ctx: CommandContext, options: ReadOptions, target: ReadTarget): C
   if (options.noAck || stream.length <= step) return undefined
   const after = group.lastDeliveredId
   const left = Math.min(options.count, stream.countAfter(after), newEntriesMax(ctx, group, options))
-  return left > step && !needsPlan(group, options, ctx.nowMs)
-    ? { groupId, after, last: after, count: 0, left }
-    : undefined
+  return left > step && readsPlainly(ctx, target, options) ? { groupId, after, last: after, count: 0, left } : undefined
+}
+
+function readsPlainly(ctx: CommandContext, target: ReadTarget, options: ReadOptions): boolean {
+  return extensionOf(target.stream)?.reads.chooses(ctx, target, options) !== true
 }
 
 function deliverSome(ctx: CommandContext, options: ReadOptions, target: ReadTarget, covered: Covered): void {
   const { key, group } = target
-  if (hasDelivery(target)) prepareTargets(ctx, options, [target])
+  extensionOf(target.stream)?.reads.prepare(ctx, options, [target])
   // One reply is one range, so the read ends when somebody else has moved the group.
-  const isNext = equalIds(group.lastDeliveredId, covered.last) && !needsPlan(group, options, ctx.nowMs)
+  const isNext = equalIds(group.lastDeliveredId, covered.last) && readsPlainly(ctx, target, options)
   const max = isNext ? Math.min(covered.left, stepEntries(ctx), newEntriesMax(ctx, group, options)) : 0
   if (max === 0 || !group.hasNew()) return void (covered.left = 0)
   reserveOutcomes(ctx, key, options, 0)

@@ -11,11 +11,11 @@ import type { Consumer, GroupConsumer, StreamGroup, Pending, StreamValue } from 
 import type { CommandContext } from '../../table/context.js'
 import { JoinedReply, ReadReply, ShortReply, SteppedReply } from '../../shared/long-reply.js'
 import type { LongReply, WritePart } from '../../shared/long-reply.js'
+import { entriesReply, writeEntries } from '../read/replies.js'
 import { requireItemsFit } from '../steps.js'
-import { writeEntries } from '../arguments.js'
 import { factsOf, NEVER, writeProgress } from './progress.js'
 import type { InfoFacts } from './progress.js'
-import { entriesReply, isLong } from '../read/read.js'
+import { isLong } from '../read/read.js'
 import { requireRangeFits } from '../read/reply-size.js'
 
 /** Groups, consumers and pending entries that are told of at once; more of them are told a piece at a time. */

@@ -13,8 +13,9 @@ import type { CommandContext } from '../../table/context.js'
 import { FilteredReply } from '../../shared/filtered-reply.js'
 import { ListedReply, ReadReply } from '../../shared/long-reply.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { groupAt } from '../lookup.js'
 import { stepEntries } from '../steps.js'
-import { endAt, groupAt, startAt, takeCount } from '../arguments.js'
+import { endAt, startAt, takeCount } from '../arguments.js'
 import { LISTED_AT_ONCE, LISTED_ROW_BYTES } from './full.js'
 
 interface PendingOptions {

@@ -22,7 +22,7 @@ export function factsOf({ nowMs, server }: CommandContext): InfoFacts {
 /** The lag of a group that was dropped in the middle of a long reply is null. */
 export function writeProgress(reply: Reply, group: StreamGroup, { exactLag }: InfoFacts): void {
   reply.latin1('entries-read')
-  const isIndexed = !group.dropped && group.delivery?.isIndexed === true
+  const isIndexed = !group.dropped && group.isIndexed
   if (isIndexed) writeCount(reply, subtractCounts(group.stream.entriesAdded, group.lag()))
   else writeCount(reply, exactLag ? group.position : group.entriesRead)
   reply.latin1('lag')

@@ -11,11 +11,11 @@ import type { WireSlice } from '../../../types/stream/stream-api.js'
 import { LONG_REPLY_BYTES, ReadReply } from '../../shared/long-reply.js'
 import type { LongReply } from '../../shared/long-reply.js'
 import type { CommandContext } from '../../table/context.js'
-import type { FoundGroup } from '../arguments.js'
+import type { FoundGroup } from '../target.js'
 
-/** A snapshot lacks the entries that were redriven to a group. */
+/** A snapshot lacks the copies of entries that a group's extension keeps. */
 export function isStreamable({ stream, group }: FoundGroup): boolean {
-  return stream instanceof Stream && group.delivery?.scheduler.hasPayloads !== true
+  return stream instanceof Stream && group.extension?.hasPayloads !== true
 }
 
 /** Whether these entries are sent by streamedEntries(). They must ascend then. @throws PageMiss */

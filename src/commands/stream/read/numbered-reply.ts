@@ -1,20 +1,15 @@
 // The option WITHDELIVERY of group reads: each entry is followed by the number of its delivery and by flags.
 
-import type { StreamId } from '../../../base/stream-id.js'
 import type { Reply } from '../../../resp/reply.js'
-import { oneMore } from '../../../types/stream/count.js'
-import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
-import { endOfEntry, STORED_HEAD_BYTES } from '../../../types/queue/delivery/entry-fields.js'
-import { idsTellAdds } from '../../../types/queue/jobs/job-times.js'
-import { timeOf } from '../../../types/queue/policy/aging.js'
-import type { Count, Pending, Stream, WireSlice } from '../../../types/stream/stream-api.js'
+import { endOfEntry, STORED_HEAD_BYTES } from '../../../types/stream/entries/entry-run.js'
+import type { Count, Stream, WireSlice } from '../../../types/stream/stream-api.js'
 import { ReadReply } from '../../shared/long-reply.js'
 import type { LongReply } from '../../shared/long-reply.js'
-import { EntriesReply } from './read.js'
-import type { RankRange } from './read.js'
+import { EntriesReply } from './replies.js'
+import type { RankRange } from './replies.js'
 
-const LAST_ATTEMPT = 1
-const AFTER_UNANSWERED = 2
+export const LAST_ATTEMPT = 1
+export const AFTER_UNANSWERED = 2
 
 export interface Attempt {
   readonly number: Count
@@ -31,31 +26,6 @@ const FIRST: Attempt = { number: 1, flags: 0 }
 const FIRST_TAIL = Buffer.from(':1\r\n:0\r\n')
 const FOUR = 52
 const NO_ATTEMPTS: Attempts = new Map()
-
-/** Whether a job from this entry on may have been added at another time than its entry ID has. */
-export function mayHaveOtherAdd({ jobs }: GroupDelivery, id: StreamId): boolean {
-  return jobs !== undefined && !idsTellAdds(jobs.policy, id)
-}
-
-/** Call before the entries are delivered. In `planned`, `row` is undefined for an entry that is not pending yet. */
-export function attemptsOf(
-  delivery: GroupDelivery,
-  planned: readonly { readonly id: StreamId; readonly entry: WireSlice; readonly row: Pending | undefined }[],
-  withAdded: boolean,
-): Attempts {
-  const attempts = new Map<WireSlice, Attempt>()
-  const { mayAllowOnlyOne } = delivery
-  for (const { id, entry, row } of planned) {
-    const storedMs = withAdded && mayHaveOtherAdd(delivery, id) ? delivery.jobOf(id)?.addedMs : undefined
-    const addedMs = storedMs === timeOf(id) ? undefined : storedMs
-    if (row === undefined && !mayAllowOnlyOne && addedMs === undefined) continue
-    const before = row?.deliveries ?? 0
-    const wasUnanswered = row !== undefined && delivery.scheduler.marks.wasUnanswered(row.id, before)
-    const flags = (delivery.isLastAttempt(id, before) ? LAST_ATTEMPT : 0) | (wasUnanswered ? AFTER_UNANSWERED : 0)
-    attempts.set(entry, { number: oneMore(before), flags, addedMs })
-  }
-  return attempts
-}
 
 export class NumberedReply extends EntriesReply {
   constructor(

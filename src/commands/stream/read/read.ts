@@ -1,23 +1,33 @@
-// XLEN, XRANGE, XREVRANGE, XREAD. Entries are stored as the RESP that a reader receives: replies are slices of pages.
+// XLEN, XRANGE, XREVRANGE and XREAD.
 
 import { ReplyError } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
-import { compareIds, ID_MAX, ID_MIN, nextId, parseId, previousId } from '../../../base/stream-id.js'
+import { compareIds, ID_MAX, ID_MIN, nextId, previousId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Database } from '../../../keyspace/keyspace.js'
 import type { Reply } from '../../../resp/reply.js'
+import { firstIdOf } from '../../../types/stream/entries/entry-run.js'
 import { preloadRange } from '../../../types/stream/preload.js'
 import { Stream } from '../../../types/stream/stream-api.js'
-import type { StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
+import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext, Wait } from '../../table/context.js'
-import { JoinedReply, LONG_REPLY_BYTES, ReadReply, ShortReply } from '../../shared/long-reply.js'
-import type { LongReply } from '../../shared/long-reply.js'
+import { LONG_REPLY_BYTES } from '../../shared/long-reply.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
-import { COUNT_ALL, endAt, startAt, streamAt, streamIfAny, takeCount, writeEntries } from '../arguments.js'
+import { COUNT_ALL, endAt, startAt, takeCount } from '../arguments.js'
+import { streamAt, streamIfAny } from '../lookup.js'
 import type { ReadBudget } from './budget.js'
 import { BLOCK_NOT, budgetOf, ID_DOLLAR, ID_LAST, ID_MALFORMED, ID_NEW, parseRead } from './options.js'
 import type { ReadOptions } from './options.js'
+import {
+  closeReplies,
+  entriesReply,
+  EntriesReply,
+  LongEntriesReply,
+  writeEntries,
+  writeStreamReplies,
+} from './replies.js'
+import type { RankRange, StreamReply } from './replies.js'
 import { requireRangeFits, requireReadFits } from './reply-size.js'
 
 export const xlen = defineCommand<string>({
@@ -36,12 +46,6 @@ export const xlen = defineCommand<string>({
     ctx.reply.integer(stream === undefined ? 0 : stream.length)
   },
 })
-
-/** Ranks of entries, [from, to). */
-export interface RankRange {
-  readonly from: number
-  readonly to: number
-}
 
 /** Whether the first `count` entries from `start` on are sent as the client takes them. */
 export function isLong(
@@ -68,11 +72,6 @@ export function rangeOf(
   const from = stream.rank(start)
   const to = Math.max(from, afterEnd === undefined ? stream.length : stream.rank(afterEnd))
   return reverse ? { from: Math.max(from, to - count), to } : { from, to: Math.min(to, from + count) }
-}
-
-export function entriesReply(stream: Stream, { from, to }: RankRange, reverse = false): LongReply {
-  const read = stream.longRead(from, to, reverse)
-  return new ReadReply(read, reply => (bytes, at, end) => reply.wire(bytes, at, end))
 }
 
 interface RangeOptions {
@@ -158,80 +157,6 @@ export const xrevrange = defineCommand<RangeOptions>({
   run: (ctx, options) => runRange(ctx, options, true),
 })
 
-/** What one stream gives to the reply of XREAD or XREADGROUP. */
-export interface StreamReply {
-  readonly key: string
-  /** Writes the array of entries; only its head when there is a rest. */
-  write(reply: Reply): void
-  /** What is long is sent as the client takes it. */
-  readonly rest?: LongReply
-}
-
-/** Map of keys to entries in RESP3; pairs in RESP2. What is long is left to be streamed. */
-export function writeStreamReplies(ctx: CommandContext, replies: readonly StreamReply[]): void {
-  const { reply } = ctx
-  const pairs = reply.protocol === 2
-  if (pairs) reply.array(replies.length)
-  else reply.map(replies.length)
-  const rest: LongReply[] = []
-  for (let i = 0; i < replies.length; i++) {
-    const one = replies[i]
-    const write = (out: Reply): void => {
-      if (pairs) out.array(2)
-      out.latin1(one.key)
-      one.write(out)
-    }
-    if (rest.length === 0) write(reply)
-    else rest.push(new ShortReply(write))
-    if (one.rest !== undefined) rest.push(one.rest)
-  }
-  if (rest.length > 0) ctx.stream(new JoinedReply(rest))
-}
-
-export class EntriesReply implements StreamReply {
-  constructor(
-    readonly key: string,
-    readonly slices: readonly WireSlice[],
-  ) {}
-
-  get count(): number {
-    let entries = 0
-    for (let i = 0; i < this.slices.length; i++) entries += this.slices[i].entries
-    return entries
-  }
-
-  write(reply: Reply): void {
-    writeEntries(reply, this.slices)
-  }
-}
-
-/** Lets go of what replies hold that will not be sent. */
-export function closeReplies(replies: readonly StreamReply[]): void {
-  for (const { rest } of replies) rest?.close()
-}
-
-/** The entries of one stream, to be sent as the client takes them. */
-export class LongEntriesReply implements StreamReply {
-  readonly rest: LongReply
-
-  constructor(
-    readonly key: string,
-    stream: Stream,
-    readonly range: RankRange,
-    replyOf = entriesReply,
-  ) {
-    this.rest = replyOf(stream, range)
-  }
-
-  get count(): number {
-    return this.range.to - this.range.from
-  }
-
-  write(reply: Reply): void {
-    reply.array(this.count)
-  }
-}
-
 /** The ID after which a stream is read, now that the stream is known. @throws ReplyError */
 function readAfter(stream: StreamValue | undefined, id: StreamId): StreamId {
   if (id === ID_DOLLAR) return stream === undefined ? ID_MIN : stream.lastId
@@ -240,17 +165,8 @@ function readAfter(stream: StreamValue | undefined, id: StreamId): StreamId {
   if (id !== ID_LAST) return id
   const last = stream?.last()
   if (last === undefined) return stream === undefined ? ID_MIN : stream.lastId
-  return previousId(entryId(last))!
+  return previousId(firstIdOf(last))!
 }
-
-/** ID of the first entry of a slice, read from its stored form '*2 $<length> <id> …'. */
-function entryId({ bytes, from }: WireSlice): StreamId {
-  const at = bytes.indexOf('\r\n', from + ENTRY_HEAD_BYTES) + 2
-  return parseId(bytes, at, bytes.indexOf('\r\n', at))!
-}
-
-/** '*2', CR, LF, '$'. */
-const ENTRY_HEAD_BYTES = 5
 
 interface ReadSource {
   readonly key: string

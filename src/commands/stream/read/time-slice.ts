@@ -4,7 +4,7 @@
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import type { Session } from '../../table/session.js'
-import { takeInRange } from '../../queue/policy/policies.js'
+import { takeInRange } from '../arguments.js'
 
 const SLICE_MS_MAX = 60_000
 const FIRST_COUNT = 64

@@ -1,21 +1,23 @@
-// XDELEX and XACKDEL: entries are deleted by ID, with or without what refers to them. Both are journaled as they came.
+// XDEL, XDELEX and XACKDEL, and the one place where a stream command deletes entries by ID. Each is journaled as it
+// came.
 
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
+import { StreamIdList } from '../../../base/stream-id-list.js'
 import { formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { ascending, dropReferences, eachAmong, eachOnce, referencedAmong } from '../../../types/stream/stream-api.js'
+import { dropReferences, eachAmong, eachOnce, referencedAmong } from '../../../types/stream/stream-api.js'
 import type { ReferencePolicy, StreamValue } from '../../../types/stream/stream-api.js'
 import { hasChunks, preloadDeletion, preloadPending } from '../../../types/stream/preload.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
-import { HeldEntries } from '../../queue/delivery/deleted-entries.js'
-import { applyJobEvent, DONE } from '../../queue/jobs/job-events.js'
-import { afterAcknowledgement } from '../../queue/policy/acknowledged.js'
-import { tryParse, unwrap, noteRemoval, streamToWrite } from '../arguments.js'
+import { takeIds, tryParse, unwrap } from '../arguments.js'
+import { extensionOf } from '../extension.js'
+import { acknowledge } from '../groups/ack.js'
 import { openGroup } from '../groups/preload.js'
-import type { FoundGroup } from '../arguments.js'
+import { noteRemoval, streamToWrite } from '../lookup.js'
+import type { FoundGroup } from '../target.js'
 import { idsOfBlock, takeIdBlock, takePolicy } from './reference-policy.js'
 import type { IdBlock } from './reference-policy.js'
 
@@ -48,41 +50,42 @@ function parseDeletion(a: Args): Deletion {
   return { policy: policy ?? 'keep', count: block.count, ids: tryParse(a, () => idsOfBlock(a, block)) }
 }
 
-/** What a command did, for the journal and for who listens. */
-class Changes {
-  deleted = 0
-  references = 0
+/**
+ * Deletes `ids` as `policy` says, journals the request, and gives the answer for each ID.
+ * @param referenced for ACKED, what referencedAmong() gave before the command's first change
+ */
+function deleteEntries(
+  ctx: CommandContext,
+  key: string,
+  stream: StreamValue,
+  ids: readonly StreamId[],
+  policy: ReferencePolicy,
+  // An entry that is gone but pending somewhere is still referred to, so this is asked first.
+  referenced = policy === 'acked' ? referencedAmong(stream, ids) : NONE,
+): number[] {
+  const observer = extensionOf(stream)?.beforeRemoval(ctx, key, stream)
+  const references = policy === 'drop' ? dropReferences(stream, ids) : 0
+  const isReferenced = (id: StreamId): boolean => referenced.size > 0 && referenced.has(formatId(id))
+  const free = referenced.size > 0 ? ids.filter(id => !isReferenced(id)) : ids
+  const wasThere = eachOnce(free, some => stream.deleteAll(some))
+  let at = 0
+  const answers = ids.map(id =>
+    isReferenced(id) ? ANSWER.referenced : wasThere[at++] ? ANSWER.deleted : ANSWER.absent,
+  )
+  const deleted = countDeleted(answers)
+  if (deleted + references > 0) ctx.changed(deleted + references)
+  // An extension may have readers wait for pending entries to go.
+  if (references > 0 && stream.isExtended) ctx.wake(key)
+  if (deleted === 0) return answers
+  noteRemoval(ctx, key, stream)
+  ctx.signalModified(key)
+  ctx.notify('t', 'xdel', key)
+  observer?.onDeleted(ids)
+  return answers
+}
 
-  /** Deletes `ids` as `policy` says; the answer for each. Groups are asked about all of them at once. */
-  deleteAll(
-    stream: StreamValue,
-    ids: readonly StreamId[],
-    policy: ReferencePolicy,
-    // An entry that is gone but pending somewhere is still referred to, so this is asked first.
-    referenced = policy === 'acked' ? referencedAmong(stream, ids) : NONE,
-  ): number[] {
-    if (policy === 'drop') this.references += dropReferences(stream, ids)
-    const isReferenced = (id: StreamId): boolean => referenced.size > 0 && referenced.has(formatId(id))
-    const free = referenced.size > 0 ? ids.filter(id => !isReferenced(id)) : ids
-    const deleted = eachOnce(free, some => stream.deleteAll(some))
-    let at = 0
-    return ids.map(id => {
-      if (isReferenced(id)) return ANSWER.referenced
-      if (!deleted[at++]) return ANSWER.absent
-      this.deleted++
-      return ANSWER.deleted
-    })
-  }
-
-  settle(ctx: CommandContext, key: string, stream: StreamValue | undefined): void {
-    if (this.deleted + this.references > 0) ctx.changed(this.deleted + this.references)
-    // Under a policy, readers may be waiting for pending entries to go.
-    if (this.references > 0 && stream?.policy !== undefined) ctx.wake(key)
-    if (this.deleted === 0) return
-    noteRemoval(ctx, key, stream!)
-    ctx.signalModified(key)
-    ctx.notify('t', 'xdel', key)
-  }
+function countDeleted(answers: readonly number[]): number {
+  return answers.reduce((count, answer) => count + Number(answer === ANSWER.deleted), 0)
 }
 
 function writeAnswers(ctx: CommandContext, answers: readonly number[]): void {
@@ -91,6 +94,34 @@ function writeAnswers(ctx: CommandContext, answers: readonly number[]): void {
 }
 
 const allAbsent = (count: number): number[] => Array<number>(count).fill(ANSWER.absent)
+
+interface IdsOptions {
+  key: string
+  ids: StreamId[] | ReplyError
+}
+
+export const xdel = defineCommand<IdsOptions>({
+  name: 'xdel',
+  arity: -3,
+  flags: Flag.Write | Flag.Fast | Flag.Frees,
+  categories: ['stream'],
+  keys: keysAt(['RW', 'delete'], 1),
+  group: 'stream',
+  since: '5.0.0',
+  summary: 'Deletes entries by ID and returns how many there were; the key stays even when the stream becomes empty.',
+  complexity: 'O(log N) per ID',
+  parse: a => ({ key: a.key(), ids: tryParse(a, takeIds) }),
+  preload(db, options) {
+    const entry = db.findEvenExpired(options.key)
+    if (entry?.type === 'stream') preloadDeletion(entry.value as StreamValue, unwrap(options.ids), 'keep')
+  },
+  run(ctx, options) {
+    const stream = streamToWrite(ctx, options.key)
+    if (stream === undefined) return ctx.reply.integer(0)
+    preloadDeletion(stream, unwrap(options.ids), 'keep')
+    ctx.reply.integer(countDeleted(deleteEntries(ctx, options.key, stream, unwrap(options.ids), 'keep')))
+  },
+})
 
 interface DeleteOptions {
   readonly key: string
@@ -112,12 +143,9 @@ export const xdelex = defineCommand<DeleteOptions>({
   run(ctx, { key, deletion }) {
     const stream = streamToWrite(ctx, key)
     const { policy, count, ids } = unwrap(deletion)
-    if (stream !== undefined) preloadDeletion(stream, unwrap(ids), policy)
-    const held = HeldEntries.of(ctx, key, stream)
-    const changes = new Changes()
-    writeAnswers(ctx, stream === undefined ? allAbsent(count) : changes.deleteAll(stream, unwrap(ids), policy))
-    changes.settle(ctx, key, stream)
-    if (changes.deleted > 0) held?.releaseDeleted(unwrap(ids))
+    if (stream === undefined) return writeAnswers(ctx, allAbsent(count))
+    preloadDeletion(stream, unwrap(ids), policy)
+    writeAnswers(ctx, deleteEntries(ctx, key, stream, unwrap(ids), policy))
   },
 })
 
@@ -149,34 +177,26 @@ export const xackdel = defineCommand<AckDeleteOptions>({
     const stream = streamToWrite(ctx, key)
     const { policy, count, ids: given } = unwrap(deletion)
     const group = stream?.group(name)
-    const held = HeldEntries.of(ctx, key, stream)
-    const changes = new Changes()
     const answers = allAbsent(count)
-    if (stream !== undefined && group !== undefined) {
-      const ids = unwrap(given)
-      preloadAckDelete({ stream, group }, unwrap(deletion))
-      // Before anything is changed: among very many groups the command comes back for it.
-      const isPending = eachOnce(ids, some => eachAmong(some, group.pendingAmong(some)))
-      const acked = [...ids.keys()].filter(i => isPending[i])
-      const ackedIds = acked.map(i => ids[i])
-      const referenced = policy === 'acked' ? referencedAmong(stream, ackedIds, group) : NONE
-      if (hasChunks(stream)) {
-        const free = ackedIds.filter(id => !referenced.has(formatId(id)))
-        if (free.length < ids.length) preloadDeletion(stream, free, policy)
-      }
-      applyJobEvent(ctx, { key, stream, group }, ackedIds, DONE, () =>
-        group.ackAll(group.pendingAmong(ascending(ackedIds))),
-      )
-      changes.references += acked.length
-      const deleted = changes.deleteAll(stream, ackedIds, policy, referenced)
-      for (const [k, i] of acked.entries()) {
-        // Acknowledged and not there: nothing of it is left, which is what was asked for.
-        answers[i] = deleted[k] === ANSWER.absent ? ANSWER.deleted : deleted[k]
-      }
+    if (stream === undefined || group === undefined) return writeAnswers(ctx, answers)
+    const ids = unwrap(given)
+    preloadAckDelete({ stream, group }, unwrap(deletion))
+    // All reads come before the acknowledgement, because among very many groups the command yields and is retried.
+    void extensionOf(stream)?.beforeRemoval(ctx, key, stream)
+    const isPending = eachOnce(ids, some => eachAmong(some, group.pendingAmong(some)))
+    const acked = [...ids.keys()].filter(i => isPending[i])
+    const ackedIds = acked.map(i => ids[i])
+    const referenced = policy === 'acked' ? referencedAmong(stream, ackedIds, group) : NONE
+    if (hasChunks(stream)) {
+      const free = ackedIds.filter(id => !referenced.has(formatId(id)))
+      if (free.length < ids.length) preloadDeletion(stream, free, policy)
     }
+    acknowledge(ctx, { key, stream, group }, StreamIdList.of(ackedIds), () => {
+      const deleted = deleteEntries(ctx, key, stream, ackedIds, policy, referenced)
+      // An acknowledged entry that was not there counts as deleted, because nothing of it is left.
+      for (const [k, i] of acked.entries()) answers[i] = deleted[k] === ANSWER.absent ? ANSWER.deleted : deleted[k]
+      return countDeleted(deleted)
+    })
     writeAnswers(ctx, answers)
-    changes.settle(ctx, key, stream)
-    if (changes.deleted > 0) held?.releaseDeleted(unwrap(given))
-    if (changes.references > 0) afterAcknowledgement(ctx, key, stream!, group!, changes.references - changes.deleted)
   },
 })

@@ -13,7 +13,8 @@ import type { IdempotenceLimits, Stream } from '../../../types/stream/stream-api
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
-import { pagedStream, streamToWrite, takeId, withRoom } from '../arguments.js'
+import { takeId } from '../arguments.js'
+import { pagedStream, streamToWrite, withRoom } from '../lookup.js'
 
 export interface IdempotentAdd {
   readonly producer: string

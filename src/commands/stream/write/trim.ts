@@ -1,5 +1,5 @@
-// Runs a trim clause and describes what it removed in commands that need no search: an exact MAXLEN for the entries at
-// the front, and an XDEL for those that ACKED removed behind an entry that a group still needs.
+// XTRIM, and the one place where a stream command trims. What a search has removed is journaled in commands that need
+// no search: an exact MAXLEN for the entries at the front, and an XDEL for those that ACKED removed behind a needed one.
 
 import type { BulkValue } from '../../../base/bulk.js'
 import { compareIds, formatId, ID_MIN, STREAM_ID_TEXT_BYTES_MAX } from '../../../base/stream-id.js'
@@ -8,10 +8,13 @@ import { mayBeCold, preloadTrimWithReferences } from '../../../types/stream/prel
 import { trimWithReferences } from '../../../types/stream/stream-api.js'
 import type { StreamValue, Trim, Trimmable } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
-import { HeldEntries } from '../../queue/delivery/deleted-entries.js'
+import { Flag } from '../../table/metadata.js'
+import { defineCommand, keysAt } from '../../table/spec.js'
+import { extensionOf } from '../extension.js'
+import type { RemovalObserver } from '../extension.js'
+import { nodeLimits, noteRemoval, streamToWrite } from '../lookup.js'
 import { requireItemsFit, stepEntries } from '../steps.js'
-import { nodeLimits, noteRemoval } from '../arguments.js'
-import type { TrimClause } from './trim-clause.js'
+import { TrimClause } from './trim-clause.js'
 
 const ID_ARGUMENT_BYTES_MAX = STREAM_ID_TEXT_BYTES_MAX + '$41\r\n\r\n'.length
 /** The pages that one step of an ACKED trim may rewrite, and the most that one hole leaves of its page. */
@@ -23,14 +26,6 @@ const SEEN_BYTES = 64
 const HOLE_BYTES = 256
 const NO_HOLES: readonly StreamId[] = []
 
-export interface TrimOutcome {
-  readonly removed: number
-  /** The stream's length with only the entries at the front removed. */
-  readonly length: number
-  /** The other removed entries. */
-  readonly holes: readonly StreamId[]
-}
-
 /** What the steps of a trim have done. */
 interface Progress {
   readonly removed: number
@@ -41,21 +36,16 @@ interface Progress {
 const NO_PROGRESS: Progress = { removed: 0, from: ID_MIN }
 
 /** How many entries the earlier steps of the running trim have removed. */
-export function removedEarlier(ctx: CommandContext): number {
+function removedEarlier(ctx: CommandContext): number {
   return ((ctx.progress ?? NO_PROGRESS) as Progress).removed
 }
 
 /**
  * Before any change: reads what the trim needs once `added` entries are added. Of an ACKED trim, it searches what may
- * go and reserves the outcome. The plan has a `next` if it is only a step: see trimStep().
+ * go and reserves the outcome. The plan has a `next` if it is only a step.
  * @throws PageMiss, ReplyError, CorruptionError
  */
-export function planTrim(
-  ctx: CommandContext,
-  trim: TrimClause,
-  stream: StreamValue,
-  added: number,
-): Trimmable | undefined {
+function planTrim(ctx: CommandContext, trim: TrimClause, stream: StreamValue, added: number): Trimmable | undefined {
   const limits = nodeLimits(ctx)
   const { removed, from: searchFrom } = (ctx.progress ?? NO_PROGRESS) as Progress
   trim.discount(removed)
@@ -96,60 +86,112 @@ function searchTrim(
   }
 }
 
-/** Removes and journals what a plan with a `next` has found, and has the command continue. */
-export function trimStep(
-  ctx: CommandContext,
-  key: string,
-  trim: TrimClause,
-  stream: StreamValue,
-  plan: Trimmable,
-): void {
-  const held = HeldEntries.of(ctx, key, stream)
-  const length = stream.length - plan.leading
-  const front: Trim = { by: 'maxlen', length, approximate: false, limit: 0 }
-  if (trim.policy === 'drop' && mayBeCold(stream)) preloadTrimWithReferences(stream, front, 0)
-  ctx.keyspace.rows.misses.disarm()
-  const trimmed =
-    trim.policy === 'drop'
-      ? { removed: trimWithReferences(stream, front), length, holes: NO_HOLES }
-      : runTrim(ctx, trim, stream, plan)
-  if (trimmed.removed > 0) {
-    ctx.effect('XTRIM', key, exactClause(trim, trimmed))
-    reportTrim(ctx, key, stream, trimmed, held)
+export class PlannedTrim {
+  removed = 0
+  readonly #plan: Trimmable | undefined
+  readonly #observer: RemovalObserver | undefined
+  /** The stream's length with only the entries at the front removed. */
+  #length = 0
+  /** The other removed entries. */
+  #holes = NO_HOLES
+
+  /** Before the command's first change. @param added entries that it adds first @throws as planTrim() */
+  constructor(
+    private readonly ctx: CommandContext,
+    private readonly key: string,
+    private readonly clause: TrimClause,
+    stream: StreamValue | undefined,
+    added: number,
+  ) {
+    this.#plan = stream && planTrim(ctx, clause, stream, added)
+    this.#observer = extensionOf(stream)?.beforeRemoval(ctx, key, stream!)
   }
-  ctx.continueWith({ removed: removedEarlier(ctx) + trimmed.removed, from: plan.next! } satisfies Progress)
+
+  /** Whether the trim is too long for this run. The command then calls takeStep(), and returns. */
+  get isStep(): boolean {
+    return this.#plan?.next !== undefined
+  }
+
+  takeStep(stream: StreamValue): void {
+    const { ctx, clause } = this
+    this.#length = stream.length - this.#plan!.leading
+    const front: Trim = { by: 'maxlen', length: this.#length, approximate: false, limit: 0 }
+    if (clause.policy === 'drop' && mayBeCold(stream)) preloadTrimWithReferences(stream, front, 0)
+    ctx.keyspace.rows.misses.disarm()
+    if (clause.policy === 'drop') this.removed = trimWithReferences(stream, front)
+    else this.apply(stream)
+    this.journal(stream, true)
+    ctx.continueWith({ removed: removedEarlier(ctx) + this.removed, from: this.#plan!.next! } satisfies Progress)
+  }
+
+  apply(stream: StreamValue): void {
+    const plan = this.#plan
+    this.removed = this.clause.apply(stream, nodeLimits(this.ctx), plan)
+    this.#length = stream.length
+    if (plan === undefined || this.removed === 0 || stream.length === 0) return
+    const { firstId } = stream
+    const holes = plan.free.filter(id => compareIds(id, firstId) > 0)
+    if (this.removed > plan.leading + plan.free.length) holes.push(stream.lastId)
+    this.#holes = holes
+    this.#length += holes.length
+  }
+
+  /** The trim clause that removes the same entries from the front. */
+  get exactClause(): BulkValue[] {
+    return this.clause.policy === 'drop' ? ['MAXLEN', '=', this.#length, 'DELREF'] : ['MAXLEN', '=', this.#length]
+  }
+
+  /** Journals the trim as an XTRIM of its own, and finishes it. @param isExact in place of the request */
+  journal(stream: StreamValue, isExact: boolean): void {
+    const { ctx, key } = this
+    if (this.removed === 0) return
+    if (isExact) ctx.effect('XTRIM', key, this.exactClause)
+    else ctx.changed(this.removed)
+    noteRemoval(ctx, key, stream)
+    ctx.signalModified(key)
+    this.finish()
+  }
+
+  /** Once the removal of the entries at the front is journaled. */
+  finish(): void {
+    const { ctx, key } = this
+    if (this.removed === 0) return
+    if (this.#holes.length > 0) ctx.effect('XDEL', key, this.#holes.map(formatId))
+    ctx.notify('t', 'xtrim', key)
+    this.#observer?.onTrimmed()
+  }
 }
 
-/** After XTRIM has removed entries, and has journaled those at the front. */
-export function reportTrim(
-  ctx: CommandContext,
-  key: string,
-  stream: StreamValue,
-  trimmed: TrimOutcome,
-  held: HeldEntries | undefined,
-): void {
-  noteRemoval(ctx, key, stream)
-  journalHoles(ctx, key, trimmed)
-  ctx.signalModified(key)
-  ctx.notify('t', 'xtrim', key)
-  held?.releaseTrimmed()
+interface TrimOptions {
+  key: string
+  trim: TrimClause
 }
 
-export function runTrim(ctx: CommandContext, trim: TrimClause, stream: StreamValue, plan?: Trimmable): TrimOutcome {
-  const removed = trim.apply(stream, nodeLimits(ctx), plan)
-  const { length } = stream
-  if (plan === undefined || removed === 0 || length === 0) return { removed, length, holes: NO_HOLES }
-  const { firstId } = stream
-  const holes = plan.free.filter(id => compareIds(id, firstId) > 0)
-  if (removed > plan.leading + plan.free.length) holes.push(stream.lastId)
-  return { removed, length: length + holes.length, holes }
-}
-
-/** The trim clause that removes the same entries from the front. */
-export function exactClause(trim: TrimClause, { length }: TrimOutcome): BulkValue[] {
-  return trim.policy === 'drop' ? ['MAXLEN', '=', length, 'DELREF'] : ['MAXLEN', '=', length]
-}
-
-export function journalHoles(ctx: CommandContext, key: string, { holes }: TrimOutcome): void {
-  if (holes.length > 0) ctx.effect('XDEL', key, holes.map(formatId))
-}
+export const xtrim = defineCommand<TrimOptions>({
+  name: 'xtrim',
+  arity: -4,
+  flags: Flag.Write | Flag.Frees,
+  categories: ['stream'],
+  keys: keysAt(['RW', 'delete'], 1),
+  group: 'stream',
+  since: '5.0.0',
+  summary: 'Removes the oldest entries until a length or a lowest ID is reached; returns how many were removed.',
+  complexity: 'O(N) in the entries removed; with ~ in the nodes removed',
+  tips: ['nondeterministic_output'],
+  parse(a) {
+    const key = a.key()
+    const trim = new TrimClause()
+    while (a.remaining > 0) if (!trim.take(a)) a.end()
+    trim.check(true)
+    return { key, trim }
+  },
+  run(ctx, { key, trim }) {
+    const stream = streamToWrite(ctx, key)
+    if (stream === undefined) return ctx.reply.integer(removedEarlier(ctx))
+    const planned = new PlannedTrim(ctx, key, trim, stream, 0)
+    if (planned.isStep) return planned.takeStep(stream)
+    planned.apply(stream)
+    ctx.reply.integer(removedEarlier(ctx) + planned.removed)
+    planned.journal(stream, trim.needsOutcome)
+  },
+})

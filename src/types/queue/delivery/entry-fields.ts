@@ -5,14 +5,12 @@ import type { BulkValue } from '../../../base/bulk.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { WireCursor } from '../../../storage/pages/wire-cursor.js'
 import { ENTRY_HEADER_BYTES_MAX, putEntryHeader } from '../../../storage/pages/wire-entry.js'
-import { firstIdOf } from '../../stream/entries/entry-run.js'
+import { firstIdOf, STORED_HEAD_BYTES } from '../../stream/entries/entry-run.js'
 import type { WireSlice } from '../../stream/entries/entry-run.js'
 
 const CR = 13
 const LF = 10
 const ZERO = 48
-/** '*2', CR, LF: the array header of a stored entry. A reply that adds elements to the entry replaces the header. */
-export const STORED_HEAD_BYTES = 4
 /** The outer array, the ID's length, the ID and the array of fields. */
 const HEADER_LINES = 4
 
@@ -40,14 +38,6 @@ export function encodedWordsOf(entry: WireSlice): EncodedArguments {
   const cursor = new WireCursor(entry.bytes, startOfFields(entry))
   const count = cursor.header()
   return new EncodedArguments(entry.bytes, cursor.at, entry.to, count)
-}
-
-/** Where the entry that begins at `from` ends. */
-export function endOfEntry(bytes: Buffer, from: number): number {
-  const cursor = new WireCursor(bytes, from + STORED_HEAD_BYTES)
-  cursor.bulk()
-  for (let strings = cursor.header(); strings > 0; strings--) cursor.bulk()
-  return cursor.at
 }
 
 /** The last value of a field, which is the one that clients keep when they build a map. */

@@ -2,10 +2,11 @@
 
 import { compareIds } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { isAheadOf } from '../../stream/groups/unread.js'
+import { deliveryOf } from '../accessors.js'
 import { Queue } from '../scheduler/hold.js'
 import { subQueueOf, tenantOf } from '../scheduler/route.js'
 import type { StreamGroup, StreamValue } from '../../stream/stream-value.js'
+import { isAheadOf } from '../scheduler/unread-runs.js'
 
 export type EntryStatus = 'waiting' | 'running' | 'cancelled' | 'ended'
 
@@ -13,7 +14,7 @@ export type EntryStatus = 'waiting' | 'running' | 'cancelled' | 'ended'
 export function statusOf(stream: StreamValue, group: StreamGroup, id: StreamId): EntryStatus {
   const row = group.pending(id)
   if (row === undefined) return unreadStatusOf(stream, group, id)
-  const scheduler = group.delivery?.scheduler
+  const scheduler = deliveryOf(group)?.scheduler
   if (scheduler?.marks.isCancelled(id) === true) return 'cancelled'
   if (row.owner !== undefined) return 'running'
   const hasEnded = scheduler !== undefined && (scheduler.holdOf(id)?.queue === Queue.Dead || scheduler.isPurged(id))
@@ -22,7 +23,7 @@ export function statusOf(stream: StreamValue, group: StreamGroup, id: StreamId):
 
 function unreadStatusOf(stream: StreamValue, group: StreamGroup, id: StreamId): EntryStatus {
   if (compareIds(id, group.lastDeliveredId) <= 0) return 'ended'
-  const { delivery } = group
+  const delivery = deliveryOf(group)
   const isAhead = isAheadOf(group, id)
   const entry = isAhead || delivery!.scheduler.backlog.has(id) ? stream.get(id) : undefined
   if (entry === undefined) return 'ended'

@@ -1,20 +1,20 @@
 // A consumer group under a delivery policy. It observes the PEL, so every command that changes a pending entry keeps
-// the scheduler and the timer right. Decisions are made in commands/stream/delivery.
+// the scheduler and the timer right. Decisions are made in commands/queue/delivery.
 
 import { unlessCorrupt } from '../../../base/errors.js'
 import type { GroupLimit } from '../../../base/policy-options.js'
-import { formatId, getId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
+import { formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { oneMore } from '../../stream/count.js'
 import type { Count } from '../../stream/count.js'
 import type { WireSlice } from '../../stream/entries/entry-run.js'
+import type { GroupExtension } from '../../stream/extension.js'
 import { entryLocation } from '../jobs/job-record.js'
 import type { JobRecord } from '../jobs/job-record.js'
 import type { JobRecords } from '../jobs/job-records.js'
-import { jobsOfGroup } from '../jobs/job-status.js'
-import type { EntryLookup } from '../../stream/pel/pel-search.js'
-import type { PelObserver, Pending } from '../../stream/pel/pending.js'
+import type { Pending } from '../../stream/pel/pending.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
+import type { StreamPolicy } from '../policy/stream-policy.js'
 import { INDEXED_TO, UNROUTED_FROM } from '../scheduler/backlog.js'
 import type { Reader } from '../scheduler/backlog.js'
 import { Queue } from '../scheduler/hold.js'
@@ -60,7 +60,7 @@ interface ConsumerScan {
   waitsForRoom?: boolean
 }
 
-export class GroupDelivery implements PelObserver {
+export class GroupDelivery implements GroupExtension {
   readonly scheduler: Scheduler
   // Unix ms, in memory only: lower bounds of when each kind of background work is due. Read `policy` first.
   timeoutsDueMs = 0
@@ -114,7 +114,11 @@ export class GroupDelivery implements PelObserver {
 
   /** Undefined unless the stream's job records follow this group. */
   get jobs(): JobRecords | undefined {
-    return this.record.isPacked ? undefined : jobsOfGroup(this.#group.stream as StreamValue, this.#group as StreamGroup)
+    const { stream, name } = this.#group as StreamGroup
+    const jobs = this.record.isPacked
+      ? undefined
+      : ((stream as StreamValue).extension as StreamPolicy | undefined)?.jobs
+    return jobs?.group === name ? jobs : undefined
   }
 
   /** Whether plain entries may stay out of the index. */
@@ -340,10 +344,23 @@ export class GroupDelivery implements PelObserver {
     return bytes && sliceOfEntry(bytes)
   }
 
-  /** `entries`, and the redriven ones. */
-  withPayloads(entries: EntryLookup): EntryLookup {
-    if (!this.scheduler.hasPayloads) return entries
-    return { has: (bytes, at) => this.scheduler.payloadOf(getId(bytes, at)) !== undefined || entries.has(bytes, at) }
+  get hasPayloads(): boolean {
+    return this.scheduler.hasPayloads
+  }
+
+  get reach(): StreamId {
+    return this.scheduler.backlog.reach
+  }
+
+  get needsAllAfter(): StreamId {
+    return this.policy.filter === undefined ? this.reach : ID_MAX
+  }
+
+  isUnread(id: StreamId): boolean {
+    const { backlog } = this.scheduler
+    if (!backlog.isAhead(id)) return backlog.has(id)
+    const entry = (this.#group as StreamGroup).entry(id)
+    return entry === undefined || this.router.accepts(entry)
   }
 
   /** A recreated stream may reuse the ID of a redriven entry. The new entry waits until that one has ended. */

@@ -1,5 +1,6 @@
 // The number of jobs in each state, from the sizes of trees.
 
+import { deliveryOf } from '../accessors.js'
 import { Queue } from '../scheduler/hold.js'
 import type { StreamGroup, StreamValue } from '../../stream/stream-value.js'
 import { TOTAL } from './job-history.js'
@@ -26,7 +27,7 @@ export interface JobCounts {
  */
 export function surplusOf(jobs: JobRecords, group: StreamGroup | undefined): number {
   if (group === undefined) return jobs.enteredCount
-  return jobs.enteredCount - group.lag() - group.pendingCount + (group.delivery?.scheduler.length(Queue.Dead) ?? 0)
+  return jobs.enteredCount - group.lag() - group.pendingCount + (deliveryOf(group)?.scheduler.length(Queue.Dead) ?? 0)
 }
 
 /** Looks at each delivery in flight only while some may belong to no open job. */
@@ -53,7 +54,7 @@ export function countsOf(stream: StreamValue, jobs: JobRecords, nowMs: number): 
     done: jobs.endedCount - cancelled - policy.tree(JOB_TREE.DEATHS).count,
     dead: policy.tree(JOB_TREE.DEAD).count,
     cancelled,
-    isPaused: (group?.delivery?.pausedForMs(nowMs) ?? 0) > 0,
+    isPaused: (deliveryOf(group)?.pausedForMs(nowMs) ?? 0) > 0,
     succeeded: policy.counter(TOTAL.SUCCEEDED),
     failed: policy.counter(TOTAL.FAILED),
   }

@@ -2,13 +2,13 @@
 // outside a range of times are passed over without being read. The caller applies the exact filter.
 
 import type { JobState } from '../../../base/job-limits.js'
-import { ID_MAX, ID_MIN, idOf, nextId } from '../../../base/stream-id.js'
+import { ID_MAX, ID_MIN, idKey, idOf, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { getU48 } from '../../../storage/row.js'
 import { timeOf } from '../policy/aging.js'
 import type { ItemTree } from '../policy/item-tree.js'
 import { TIME_MS_MAX } from '../policy/timer-index.js'
-import { idIn, idKey, keyOf, numberKey } from '../scheduler/keys.js'
+import { idIn, keyOf, numberKey } from '../scheduler/keys.js'
 import type { StreamValue } from '../../stream/stream-value.js'
 import { JOB_TREE } from './job-indexes.js'
 import { decodeJob, entryIdOf, entryLocation, PLACE } from './job-record.js'

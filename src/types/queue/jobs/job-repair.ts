@@ -2,6 +2,7 @@
 
 import { unlessCorrupt } from '../../../base/errors.js'
 import { compareIds } from '../../../base/stream-id.js'
+import { deliveryOf, jobsOf, policyOf } from '../accessors.js'
 import type { ItemTree } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
 import { Queue } from '../scheduler/hold.js'
@@ -12,7 +13,7 @@ import { JOB_INDEXES, JOB_TREE } from './job-indexes.js'
 import { decodeJob, entryIdOf } from './job-record.js'
 import type { JobRecord } from './job-record.js'
 import { hasOwnLimit, JOB_STATE } from './job-records.js'
-import { jobsOf, scheduledItemOf } from './job-status.js'
+import { scheduledItemOf } from './job-status.js'
 
 const BATCH_RECORDS = 256
 
@@ -74,16 +75,16 @@ export function rebuildJobIndexes(policy: PolicyRecord, step: () => void): void 
 export function repairJobs(source: StreamValue, target: StreamValue, step: () => void): void {
   const jobs = jobsOf(target)
   if (jobs === undefined) return
-  rebuildJobIndexes(target.policy!, step)
-  for (const [, job] of recordsIn(target.policy!.tree(JOB_TREE.OPEN), step)) {
+  rebuildJobIndexes(policyOf(target)!, step)
+  for (const [, job] of recordsIn(policyOf(target)!.tree(JOB_TREE.OPEN), step)) {
     // A delayed job goes with its scheduled entry.
     if (entryIdOf(job!) === undefined && scheduledItemOf(target, job!) === undefined) jobs.replace(job, undefined)
   }
   const group = target.group(jobs.group)
-  if (group?.delivery === undefined) return
+  if (deliveryOf(group) === undefined) return
   const former = unlessCorrupt(() => source.group(jobs.group), undefined)
   for (const tree of [JOB_TREE.ENDED, JOB_TREE.OPEN]) {
-    for (const [, job] of recordsIn(target.policy!.tree(tree), step)) keepEnded(target, group, former, job!)
+    for (const [, job] of recordsIn(policyOf(target)!.tree(tree), step)) keepEnded(target, group!, former, job!)
   }
 }
 
@@ -91,13 +92,13 @@ export function repairJobs(source: StreamValue, target: StreamValue, step: () =>
 function keepEnded(stream: StreamValue, group: StreamGroup, former: StreamGroup | undefined, job: JobRecord): void {
   const id = entryIdOf(job)
   if (id === undefined) return
-  const { scheduler } = group.delivery!
+  const { scheduler } = deliveryOf(group)!
   const row = group.pending(id)
   // A pending entry is skipped too, since it may end before the group has reached it again.
   const wasRead = job.outcome !== 'open' || row !== undefined
   if (wasRead && compareIds(id, group.lastDeliveredId) > 0 && stream.has(id)) scheduler.skips.add(id)
   if (row === undefined) return
-  const hold = unlessCorrupt(() => former?.delivery?.scheduler.holdOf(id), undefined)
+  const hold = unlessCorrupt(() => deliveryOf(former)?.scheduler.holdOf(id), undefined)
   if (hold?.queue === Queue.Dead || (job.outcome === 'dead' && row.owner === undefined)) {
     group.hold(id, row.deliveries)
     const known = hold?.queue === Queue.Dead ? hold : undefined

@@ -2,6 +2,7 @@
 // record, and a job whose entry was removed reads as cancelled before the timer has stored that.
 
 import type { JobState } from '../../../base/job-limits.js'
+import { deliveryOf, jobsOf, policyOf } from '../accessors.js'
 import { statusOf } from '../delivery/entry-status.js'
 import type { WireSlice } from '../../stream/entries/entry-run.js'
 import type { Pending } from '../../stream/pel/pending.js'
@@ -25,17 +26,6 @@ export interface JobStatus {
   readonly consumer?: string | undefined
 }
 
-/** Undefined unless the stream keeps job records, which only a stream in pages does. */
-export function jobsOf(stream: StreamValue | undefined): JobRecords | undefined {
-  return stream?.record === undefined ? stream?.policy?.jobs : undefined
-}
-
-/** As jobsOf(), if the records follow this group. */
-export function jobsOfGroup(stream: StreamValue, group: StreamGroup): JobRecords | undefined {
-  const jobs = jobsOf(stream)
-  return jobs !== undefined && jobs.group === group.name ? jobs : undefined
-}
-
 /** A record that a repair has left with no way to end or to expire counts as absent. @throws PageMiss */
 export function isLive(stream: StreamValue, jobs: JobRecords, job: JobRecord, nowMs: number): boolean {
   if (job.outcome !== 'open') return job.endedMs + jobs.keepMs > nowMs || jobs.willExpire(job)
@@ -50,7 +40,7 @@ export function findJob(stream: StreamValue, jobs: JobRecords, id: string, nowMs
 
 export function scheduledItemOf(stream: StreamValue, job: JobRecord): Item | undefined {
   const token = scheduleTokenOf(job)
-  return token && findByToken(stream.policy!, token)
+  return token && findByToken(policyOf(stream)!, token)
 }
 
 /** Undefined for a scheduled job, and once the entry has been deleted. */
@@ -61,7 +51,7 @@ export function entryOfJob(stream: StreamValue, job: JobRecord): WireSlice | und
 
 /** When the delivery in flight began, in Unix ms. Unlike its delivery time, no extension changes that. */
 export function attemptStartMs(group: StreamGroup, row: Pending): number {
-  return group.delivery?.scheduler.starts.of(row) ?? row.deliveredMs
+  return deliveryOf(group)?.scheduler.starts.of(row) ?? row.deliveredMs
 }
 
 /** @throws PageMiss */
@@ -86,7 +76,7 @@ export function jobStatusOf(stream: StreamValue, jobs: JobRecords, job: JobRecor
     const startedMs = attemptStartMs(group, row)
     return { job, state: 'running', attempt: attemptOf(row), startedMs, dueMs: 0, consumer: row.ownerName }
   }
-  const hold = row && group.delivery?.scheduler.holdOf(id)
+  const hold = row && deliveryOf(group)?.scheduler.holdOf(id)
   if (hold?.queue === Queue.Dead) return stored('dead')
   return statusOf(stream, group, id) === 'waiting' ? stored('waiting', hold?.dueMs) : stored('cancelled')
 }

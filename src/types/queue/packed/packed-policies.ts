@@ -7,8 +7,9 @@ import type { PackedRecord } from '../../../storage/packed/packed-record.js'
 import { StoreObject } from '../../../storage/row.js'
 import type { Rows } from '../../../storage/rows.js'
 import { packedBound } from '../../key-value.js'
+import type { PackedExtension } from '../../stream/extension.js'
+import type { StreamGroup } from '../../stream/stream-value.js'
 import { GroupDelivery, PAUSED_UNTIL, REFRESH_FROM, REINDEX_FROM, TRIMMED_FROM } from '../delivery/group-delivery.js'
-import type { PolicyGroup } from '../delivery/group-delivery.js'
 import { needsIndex } from '../delivery/group-policy.js'
 import { AGE_MARKS } from '../policy/aging.js'
 import { OwnPolicy } from '../policy/own-policies.js'
@@ -17,25 +18,17 @@ import { PolicyRecord } from '../policy/policy-record.js'
 import type { PackedPolicy } from '../policy/policy-record.js'
 import type { SmallTree } from '../policy/small-tree.js'
 import { StreamPolicy } from '../policy/stream-policy.js'
-import { bindGroup } from '../prefix/binding.js'
+import type { StreamSettings } from '../policy/stream-policy.js'
 import { differ } from '../prefix/catalog.js'
+import { bindGroup } from '../prefix/group-binding.js'
+import { HOLDS_LETTERS } from '../prefix/letter-origins.js'
 import { MEMBERSHIP, membershipBytes, readMembership, writeMembership } from '../prefix/membership.js'
 import type { Membership, Profile } from '../prefix/membership.js'
 import { PrefixRegistry } from '../prefix/prefix-registry.js'
-import { HOLDS_LETTERS } from '../prefix/readiness.js'
 import { ownSettings } from '../prefix/resolve.js'
 import { INDEXED_TO } from '../scheduler/backlog.js'
-import {
-  hasSection,
-  HEADER,
-  OWN,
-  ownOffset,
-  SECTION,
-  SECTION_FLAG,
-  sectionBytes,
-  sectionOffset,
-  stateOffset,
-} from '../../stream/packed/layout.js'
+import { hasSection, HEADER, sectionOffset } from '../../stream/packed/layout.js'
+import { OWN, ownOffset, SECTION, SECTION_FLAG, sectionBytes, stateOffset } from './section.js'
 import { findCounter, fitsCounter, NOT_FOUND, readCounter, writeCounter } from './stored-counters.js'
 import { decodeStates, encodeStates } from './stored-states.js'
 import type { StoredState } from './stored-states.js'
@@ -52,7 +45,7 @@ interface PoliciesParent {
   readonly record: PackedRecord
 }
 
-export class PackedPolicies {
+export class PackedPolicies implements PackedExtension<StreamGroup> {
   readonly rows: Rows
   readonly object = NO_OBJECT
   /** That of its prefixes; undefined outside all. */
@@ -70,6 +63,7 @@ export class PackedPolicies {
   #stream: StreamPolicy | undefined
   #groups: Map<string, GroupDelivery> | undefined
   #isDirty = false
+  #isRemoved = false
 
   /** The record must have a policy section. @throws CorruptionError */
   constructor(parent: PoliciesParent) {
@@ -88,7 +82,20 @@ export class PackedPolicies {
     const at = record.splice(sectionOffset(record), 0, length)
     for (let i = 0; i < length; i++) record.bytes[at + i] = 0
     record.view.setUint16(at + SECTION.SECTION_BYTES, length)
-    record.view.setUint32(record.at + HEADER.SHARED_POLICY, profile)
+    record.view.setUint32(record.at + HEADER.EXTENSION_TAG, profile)
+  }
+
+  /** The policies of a replaced profile were saved when the last command ended. */
+  get isStale(): boolean {
+    return this.#isRemoved || this.base?.isReplaced === true
+  }
+
+  get limits(): StreamSettings | undefined {
+    return this.profile?.settings
+  }
+
+  digest(feed: (bytes: Uint8Array) => void): void {
+    this.policy.digest(feed)
   }
 
   /** It has no counters, and holds no entries. */
@@ -114,7 +121,8 @@ export class PackedPolicies {
     const { record } = this.#parent
     assert(hasSection(record), 'a policy section is removed once')
     record.splice(sectionOffset(record), sectionBytes(record), 0)
-    record.view.setUint32(record.at + HEADER.SHARED_POLICY, 0)
+    record.view.setUint32(record.at + HEADER.EXTENSION_TAG, 0)
+    this.#isRemoved = true
   }
 
   /** Nothing is scheduled, and no group is paused, holds an entry, keeps a route or has work for its timer. */
@@ -131,7 +139,7 @@ export class PackedPolicies {
     const { record } = this.#parent
     const at = this.#resize(SECTION.MEMBERSHIP, ownOffset(record), membershipBytes(membership.marks.length))
     writeMembership((this.#membership = membership), record.view, at)
-    record.view.setUint32(record.at + HEADER.SHARED_POLICY, membership.profile)
+    record.view.setUint32(record.at + HEADER.EXTENSION_TAG, membership.profile)
   }
 
   /** Groups that are indexed or have pending entries must have been opened: new settings can change their routes. */
@@ -181,8 +189,13 @@ export class PackedPolicies {
     return this.#states.some(([stored]) => stored === name)
   }
 
+  ofGroup(group: StreamGroup): GroupDelivery | undefined {
+    return this.has(group.name) ? this.delivery(group) : undefined
+  }
+
   /** Creates it if necessary. */
-  delivery(name: string, group: PolicyGroup): GroupDelivery {
+  delivery(group: StreamGroup): GroupDelivery {
+    const { name } = group
     let delivery = this.#groups?.get(name)
     if (delivery === undefined) {
       const owner = { rows: this.rows, object: NO_OBJECT, markDirty: () => this.markDirty(name) }
@@ -192,18 +205,16 @@ export class PackedPolicies {
     return delivery
   }
 
-  /** As delivery(), unless it would be told of nothing that matters. */
-  observer(name: string, group: PolicyGroup): GroupDelivery | undefined {
-    return this.#groups?.get(name) ?? (this.isQuiet || !this.has(name) ? undefined : this.delivery(name, group))
+  observer(group: StreamGroup): GroupDelivery | undefined {
+    return this.#groups?.get(group.name) ?? (this.isQuiet ? undefined : this.ofGroup(group))
   }
 
-  /** As GroupDelivery.isIndexed, mostly without opening that. */
-  isIndexed(name: string, group: PolicyGroup): boolean {
-    const settings = this.profile?.groups.get(name)
-    return (settings !== undefined && needsIndex(settings)) || this.observer(name, group)?.isIndexed === true
+  isIndexed(group: StreamGroup): boolean {
+    const settings = this.profile?.groups.get(group.name)
+    return (settings !== undefined && needsIndex(settings)) || this.observer(group)?.isIndexed === true
   }
 
-  forget(name: string): void {
+  onGroupDestroyed(name: string): void {
     this.markDirty()
     this.#groups?.delete(name)
     const groups = new Map(this.#own?.groups)
@@ -305,7 +316,7 @@ export class PackedPolicies {
 
   get #profileNumber(): number {
     const { view, at } = this.#parent.record
-    return view.getUint32(at + HEADER.SHARED_POLICY)
+    return view.getUint32(at + HEADER.EXTENSION_TAG)
   }
 
   get #states(): StoredState[] {

@@ -2,6 +2,7 @@
 // stream changes. The times apply to packed and paged streams alike. They err on the early side, and nothing here
 // changes data.
 
+import { deliveryOf, isQuiet, policyOf } from '../accessors.js'
 import { REFRESH_FROM } from '../delivery/group-delivery.js'
 import type { GroupDelivery } from '../delivery/group-delivery.js'
 import { needsIndex } from '../delivery/group-policy.js'
@@ -24,7 +25,7 @@ const NO_SETTINGS: GroupPolicy = {}
 export function packedDueMs(stream: StreamValue, profile: Profile, nowMs: number): number {
   let dueMs = streamDueMs(stream, profile.settings, nowMs, true)
   // A group whose prefix has gone may still have work.
-  const names = stream.isQuiet ? profile.groups.keys() : stream.groups().map(({ name }) => name)
+  const names = isQuiet(stream) ? profile.groups.keys() : stream.groups().map(({ name }) => name)
   for (const name of names) {
     const group = stream.group(name)
     if (group !== undefined) dueMs = Math.min(dueMs, groupDueMs(stream, group, profile.groups.get(name), nowMs))
@@ -40,13 +41,14 @@ export function packedDueMs(stream: StreamValue, profile: Profile, nowMs: number
 export function streamDueMs(stream: StreamValue, limits: StreamSettings, nowMs: number, mayRead: boolean): number {
   const retentionMs = Math.max(retentionDueMs(stream, limits, mayRead), nowMs + RETENTION_DELAY_MS)
   if (!mayRead) return Math.min(retentionMs, estimatedDueMs(stream, limits, nowMs))
-  const scheduled = stream.isQuiet ? undefined : stream.policy!.schedule.first()
+  const scheduled = isQuiet(stream) ? undefined : policyOf(stream)!.schedule.first()
   const idleMs = limits.idlettl === undefined ? Infinity : idleDueMs(stream, nowMs)
   return Math.min(retentionMs, idleMs, scheduled === undefined ? Infinity : dueMsOf(scheduled.key))
 }
 
 /** An early estimate for work that a write may have created, where the exact time would need a read. */
-function estimatedDueMs({ policy, length }: StreamValue, limits: StreamSettings, nowMs: number): number {
+function estimatedDueMs(stream: StreamValue, limits: StreamSettings, nowMs: number): number {
+  const [policy, { length }] = [policyOf(stream), stream]
   const { scheduleBlocked, schedule, hasIndexedGroups, jobs } = policy!
   if (scheduleBlocked) return nowMs
   // `scheduleBlocked` does not survive unloading.
@@ -87,13 +89,13 @@ export function groupDueMs(
   settings: GroupPolicy = NO_SETTINGS,
   nowMs: number,
 ): number {
-  const { isQuiet } = stream
-  if (!isQuiet && group.delivery === undefined) return Infinity
+  const isBusy = !isQuiet(stream)
+  if (isBusy && deliveryOf(group) === undefined) return Infinity
   const { ackWait, consumerTtl } = settings
   let dueMs = ackWait === undefined ? Infinity : oldestDeliveryMs(stream, group) + ackWait
   if (consumerTtl !== undefined && group.consumerCount > 0) dueMs = Math.min(dueMs, nowMs + consumerTtl / 2)
-  if (isQuiet && group.releasedCount === 0 && !needsIndex(settings)) return dueMs
-  const delivery = group.delivery!
+  if (!isBusy && group.releasedCount === 0 && !needsIndex(settings)) return dueMs
+  const delivery = deliveryOf(group)!
   const { scheduler, reindexFrom, trimmedFrom } = delivery
   if (group.releasedCount > scheduler.heldCount || (reindexFrom ?? trimmedFrom) !== undefined) return nowMs
   if (scheduler.length(Queue.Dead) > 0) dueMs = Math.min(dueMs, nowMs + DEAD_LETTER_RETRY_MS)

@@ -2,6 +2,7 @@
 // mark holds until the stream's count of activity moves. So no other write has to look after the mark.
 
 import type { StreamValue } from '../../stream/stream-value.js'
+import { limitsOf, policyOf, policyRecordOf } from '../accessors.js'
 import { RETENTION_DELAY_MS } from './stream-policy.js'
 import type { Timeline } from './timeline.js'
 
@@ -11,20 +12,20 @@ export const IDLE_ACTIVITY = 'idle-activity'
 
 /** It rises with whatever ends idleness. */
 function activityOf(stream: StreamValue): number {
-  const added = Number(stream.entriesAdded) + stream.policy!.counter('sequence')
-  return stream.groups().reduce((sum, { policy }) => sum + (policy?.counter('redriven') ?? 0), added)
+  const added = Number(stream.entriesAdded) + policyOf(stream)!.counter('sequence')
+  return stream.groups().reduce((sum, group) => sum + (policyRecordOf(group)?.counter('redriven') ?? 0), added)
 }
 
 /** False without IDLETTL. @throws PageMiss */
 export function isIdle(stream: StreamValue): boolean {
-  if (stream.limits?.idlettl === undefined || stream.length > 0) return false
-  if ((stream.policy!.jobs?.count ?? 0) > 0) return false
-  return stream.policy!.schedule.count === 0 && stream.groups().every(group => group.pendingCount === 0)
+  if (limitsOf(stream)?.idlettl === undefined || stream.length > 0) return false
+  if ((policyOf(stream)!.jobs?.count ?? 0) > 0) return false
+  return policyOf(stream)!.schedule.count === 0 && stream.groups().every(group => group.pendingCount === 0)
 }
 
 /** Of an idle stream: the Unix ms from which it is deleted; undefined until it is marked. */
 export function idleExpiryMs(stream: StreamValue, timeline?: Timeline): number | undefined {
-  const policy = stream.policy!
+  const policy = policyOf(stream)!
   const sinceMs = policy.counter(IDLE_SINCE)
   const isMarked = sinceMs > 0 && policy.counter(IDLE_ACTIVITY) === activityOf(stream)
   return isMarked ? (timeline?.translate(sinceMs) ?? sinceMs) + policy.limits.idlettl! : undefined
@@ -38,6 +39,6 @@ export function idleDueMs(stream: StreamValue, nowMs: number): number {
 /** The stream must have a policy. @throws PageMiss before any change */
 export function markIdle(stream: StreamValue, sinceMs: number): void {
   const activity = activityOf(stream)
-  stream.policy!.setCounter(IDLE_SINCE, sinceMs)
-  stream.policy!.setCounter(IDLE_ACTIVITY, activity)
+  policyOf(stream)!.setCounter(IDLE_SINCE, sinceMs)
+  policyOf(stream)!.setCounter(IDLE_ACTIVITY, activity)
 }

@@ -2,10 +2,11 @@
 
 import { compareIds, ID_MAX, ID_MIN, idOf } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { isUnread, reachOf, skipUnread } from '../../stream/groups/unread.js'
+import { isUnread, reachOf } from '../../stream/groups/unread.js'
 import { eachAmong } from '../../stream/id-order.js'
-import { jobsOf } from '../jobs/job-status.js'
+import { isQuiet, jobsOf, policyOf } from '../accessors.js'
 import type { StreamGroup, StreamValue } from '../../stream/stream-value.js'
+import { skipUnread } from '../scheduler/unread-runs.js'
 import { ageMarksOf, marksDueMs, timeOf } from './aging.js'
 import type { ClockSteps } from './clock-steps.js'
 import type { StreamSettings } from './stream-policy.js'
@@ -52,7 +53,7 @@ function expiryOf(id: StreamId, maxAgeMs: number): number {
 
 /** As marksDueMs(), without opening the policy of a quiet stream. */
 export function ageMarksDueMs(stream: StreamValue, maxAgeMs: number | undefined): number {
-  return maxAgeMs === undefined || stream.isQuiet ? Infinity : marksDueMs(stream.policy!, stream.firstId, maxAgeMs)
+  return maxAgeMs === undefined || isQuiet(stream) ? Infinity : marksDueMs(policyOf(stream)!, stream.firstId, maxAgeMs)
 }
 
 /**
@@ -120,8 +121,8 @@ function excessEntries(
   { maxage, maxlen, maxbytes, drop }: StreamSettings,
   keptMs: number,
 ): number {
-  const mayHaveMarks = maxage !== undefined && !stream.isQuiet
-  const agedTo = mayHaveMarks ? ageMarksOf(stream.policy!).findLast(({ atMs }) => atMs < keptMs)?.id : undefined
+  const mayHaveMarks = maxage !== undefined && !isQuiet(stream)
+  const agedTo = mayHaveMarks ? ageMarksOf(policyOf(stream)!).findLast(({ atMs }) => atMs < keptMs)?.id : undefined
   // A work queue keeps its entries before its first group is created, and while that group is being replaced.
   const awaitsGroup = maxlen === 0 && drop !== 'any' && stream.groupCount === 0
   return Math.max(

@@ -3,6 +3,7 @@
 
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
+import type { PagedExtension } from '../../stream/extension.js'
 import { JOB_TREE } from '../jobs/job-indexes.js'
 import { receiptsOfChanges } from '../jobs/job-receipts.js'
 import { JOB_CLAIM_BYTES, JOB_STATE, JobRecords } from '../jobs/job-records.js'
@@ -34,10 +35,8 @@ export interface StreamSettings {
   readonly idlettl?: number
 }
 
-export interface PolicyStream extends TreeOwner {
-  /** Paged streams only: when the policy's timer may have work after a write. Reads no page. */
-  dueAfterWrite?(nowMs: number): number
-}
+/** When the policy's timer may have work after a write to a paged stream. Reads no page. */
+type DueAfterWrite = (stream: TreeOwner, limits: StreamSettings, nowMs: number) => number
 
 /** A retention pass that takes several steps. Unloading the stream starts it over. */
 interface RetentionPass {
@@ -47,7 +46,7 @@ interface RetentionPass {
   readonly writes: number
 }
 
-export class StreamPolicy extends PolicyRecord implements WriteObserver {
+export class StreamPolicy extends PolicyRecord implements PagedExtension, WriteObserver {
   /** Entries that can be added before any group could reach MAXBACKLOG; 0 when unknown. */
   backlogHeadroom = 0
   /** Scheduled entries are due, but the stream cannot take them. */
@@ -66,15 +65,22 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
   holdingGroups: Set<string> | undefined
   /** Likewise, in pages, the groups that may limit the backlog of a tenant. */
   limitingGroups: Set<string> | undefined
-  readonly #stream: PolicyStream
+  readonly #stream: TreeOwner
+  readonly #dueAfterWrite: DueAfterWrite | undefined
   #written = false
   #jobs: JobRecords | undefined
   #membership: Membership | undefined
 
-  constructor(stream: PolicyStream, stored?: Buffer | PackedPolicy) {
+  constructor(stream: TreeOwner, stored?: Buffer | PackedPolicy, dueAfterWrite?: DueAfterWrite) {
     super(stream, { streamId: stream.object.id, groupId: 0, groupName: '' }, stored)
     this.#stream = stream
+    this.#dueAfterWrite = dueAfterWrite
     this.#membership = this.storedMembership && decodeMembership(this.storedMembership)
+  }
+
+  /** A paged stream's extension is its policy, where that of a packed stream holds one. */
+  get policy(): this {
+    return this
   }
 
   /** Of a stream in pages. */
@@ -84,7 +90,7 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
 
   setMembership(membership: Membership | undefined): void {
     // Not the stream's markDirty(): this is no write to it.
-    this.#stream.rows.markDirty(this.#stream as PolicyStream & PolicyOwner)
+    this.#stream.rows.markDirty(this.#stream as PolicyOwner)
     this.#membership = membership
     this.storedMembership = membership && encodeMembership(membership)
   }
@@ -147,11 +153,19 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
     this.index?.written.push(this)
   }
 
+  onAppended(): void {
+    if (this.backlogHeadroom > 0) this.backlogHeadroom--
+  }
+
+  onReferencesAdded(): void {
+    this.backlogHeadroom = 0
+  }
+
   afterWrite(nowMs: number): boolean {
     this.#written = false
     this.writes++
     if (!this.released) {
-      this.wakeAt(this.#stream.dueAfterWrite!(nowMs))
+      this.wakeAt(this.#dueAfterWrite!(this.#stream, this.limits, nowMs))
       this.#claimSpace(this.jobs?.openCount ?? 0)
     }
     return this.limits.fsync !== undefined

@@ -3,6 +3,7 @@
 // during a backlog.
 
 import type { StreamGroup, StreamValue } from '../../stream/stream-value.js'
+import { deliveryOf } from '../accessors.js'
 import type { StreamPolicy } from './stream-policy.js'
 
 const UNREAD_MIN = 4096
@@ -25,7 +26,7 @@ export function delaysSweep(stream: StreamValue, policy: StreamPolicy, nowMs: nu
 
 /** The unread entries of a group whose policy now delivers out of order. */
 function scatteredBacklog(group: StreamGroup): number {
-  const scheduler = group.delivery?.scheduler
+  const scheduler = deliveryOf(group)?.scheduler
   if (scheduler === undefined) return 0
   return scheduler.backlog.count > 0 || scheduler.heldCount === 0 ? scheduler.backlog.count : group.lag()
 }

@@ -3,15 +3,17 @@
 import { assert } from '../../../base/assert.js'
 import { CorruptionError, unlessCorrupt } from '../../../base/errors.js'
 import { PackedStream } from '../../stream/packed/packed-stream.js'
+import { isQuiet, membershipOf, policiesOf, policyRecordOf, setMembership } from '../accessors.js'
 import { packedDueMs } from '../policy/due-time.js'
 import { packedTimer, TIME_MS_MAX } from '../policy/timer-index.js'
 import type { TimerIndex, TimerTarget } from '../policy/timer-index.js'
 import type { StreamValue } from '../../stream/stream-value.js'
+import { HOLDS_LETTERS } from './letter-origins.js'
 import { MARK_COUNT_MAX, NO_MARK, NO_PROFILE, uncounted } from './membership.js'
 import type { Mark, Profile } from './membership.js'
 import type { PrefixRegistry } from './prefix-registry.js'
 import type { PrefixSpace } from './prefix-space.js'
-import { HOLDS_LETTERS, readyAtMs } from './readiness.js'
+import { readyAtMs } from './readiness.js'
 import { PARKED } from './ready-queue.js'
 import type { ReadyQueue } from './ready-queue.js'
 
@@ -49,16 +51,17 @@ export function enter(db: StreamDatabase, stream: StreamValue, number: number): 
   const registry = db.prefixRegistry
   const profile = registry.profiles.get(number)
   assert(profile !== undefined, 'a stream adopts a profile of the registry')
-  assert(stream.membership?.isCounted !== true, 'a stream is counted once')
+  assert(membershipOf(stream)?.isCounted !== true, 'a stream is counted once')
   registry.markDirty()
   profile.streams++
   for (const id of profile.queues) registry.queues.get(id)!.count(1, 0, 0)
   const marks = profile.queues.map(() => NO_MARK)
-  stream.setMembership({ profile: number, isCounted: true, timer: 0, timerMs: 0, marks })
+  setMembership(stream, { profile: number, isCounted: true, timer: 0, timerMs: 0, marks })
 }
 
 /** Takes the stream out of the queues and totals, without changing it. */
-export function leave(db: StreamDatabase, key: string, { membership, record }: StreamValue): void {
+export function leave(db: StreamDatabase, key: string, stream: StreamValue): void {
+  const [membership, { record }] = [membershipOf(stream), stream]
   if (membership?.isCounted !== true) return
   if (record === undefined) db.noteSettled(key, false)
   const registry = db.prefixRegistry
@@ -84,7 +87,7 @@ export function recount(
   at: Recount,
   found = NO_FINDINGS,
 ): boolean {
-  const { membership } = stream
+  const membership = membershipOf(stream)
   const registry = db.prefixRegistry
   const profile = membership?.isCounted === true ? profileInEffect(registry, stream) : undefined
   if (membership === undefined || profile === undefined) return true
@@ -115,7 +118,7 @@ export function recount(
   const hasMoved = timer !== membership.timer || timerMs !== membership.timerMs
   if (hasMoved) moveTimer(db, key, stream, timer, timerMs)
   if (hasMoved || marks !== membership.marks) {
-    stream.setMembership({ profile: membership.profile, isCounted: true, timer, timerMs, marks })
+    setMembership(stream, { profile: membership.profile, isCounted: true, timer, timerMs, marks })
   }
   if (stream.record === undefined) db.noteSettled(key, isSettled(stream, marks))
   return isWhole
@@ -126,13 +129,15 @@ export function recount(
  * stream is packed. isPlain() can still rely on the profile, because that check is false for every paged stream.
  */
 export function profileInEffect(registry: PrefixRegistry, stream: StreamValue): Profile | undefined {
-  return stream instanceof PackedStream ? stream.policies!.profile : registry.profiles.get(stream.membership!.profile)
+  return stream instanceof PackedStream
+    ? policiesOf(stream)!.profile
+    : registry.profiles.get(membershipOf(stream)!.profile)
 }
 
 /** Outside all prefixes no adoption comes to count a stream, so that recount() gives it a timer. */
 export function enterAlone(stream: PackedStream): void {
-  const { profile, isCounted } = stream.membership!
-  if (profile === NO_PROFILE && !isCounted) stream.setMembership({ ...uncounted(NO_PROFILE), isCounted: true })
+  const { profile, isCounted } = membershipOf(stream)!
+  if (profile === NO_PROFILE && !isCounted) setMembership(stream, { ...uncounted(NO_PROFILE), isCounted: true })
 }
 
 function withoutTicket({ dueMs, lag, pending }: Mark): Mark {
@@ -161,7 +166,7 @@ function wantedMark(
   try {
     const group = stream.group(queue.group)
     if (group === undefined) return undefined
-    if (!stream.isQuiet && group.policy?.value(HOLDS_LETTERS) !== undefined) return UNREADY
+    if (!isQuiet(stream) && policyRecordOf(group)?.value(HOLDS_LETTERS) !== undefined) return UNREADY
     return {
       dueMs: readyAtMs(stream, group, profile.groups.get(queue.group)!, nowMs, queue.pausedUntilMs),
       lag: Math.min(group.lag(), MARK_COUNT_MAX),
@@ -202,7 +207,7 @@ function isDue({ dueMs }: Mark, { nowMs }: Recount): boolean {
 }
 
 function moveTimer(db: StreamDatabase, key: string, stream: StreamValue, timer: number, timerMs: number): void {
-  const before = stream.membership!
+  const before = membershipOf(stream)!
   const target = timerOf(db, key, timer || before.timer)
   const [fromMs, toMs] = [before.timer === 0 ? Infinity : before.timerMs, timer === 0 ? Infinity : timerMs]
   if (stream.record !== undefined) db.timers.reschedule(target, fromMs, toMs)
@@ -215,7 +220,8 @@ function timerOf(db: StreamDatabase, key: string, number: number): TimerTarget {
 }
 
 /** Enters the timer of a packed stream in an index that is being rebuilt. */
-export function reindexTimer(db: StreamDatabase, key: string, { membership }: StreamValue): void {
+export function reindexTimer(db: StreamDatabase, key: string, stream: StreamValue): void {
+  const membership = membershipOf(stream)
   if (membership?.isCounted !== true || membership.timer === 0) return
   db.timers.ensure(timerOf(db, key, membership.timer), membership.timerMs)
 }

@@ -1,11 +1,11 @@
 // What a dead-letter stream stores to stay out of the work queues that feed it. An *origin* is a key or a prefix that
 // its letters come from, and the stream inherits nothing from the prefixes that an origin has.
 
-import type { StreamValue } from '../../stream/stream-value.js'
-
 /** In the state of a stream's policy: the origin of letters that it has got, and that which the definitions imply. */
 export const LETTERS_FROM = 'letters-from'
 export const LETTERS_EXPECTED_FROM = 'letters-expected-from'
+/** Only read: earlier releases set it in the state of a prefix group on a stream that has got that group's letters. */
+export const HOLDS_LETTERS = 'holds-letters'
 /** A JSON array: the new names of job queues that have written letters under another name. */
 export const RENAMED_QUEUES = 'renamed-queues'
 
@@ -15,13 +15,6 @@ export interface LetterOrigins {
 }
 
 export const NO_ORIGINS: LetterOrigins = {}
-
-/** A packed stream has none. */
-export function letterOriginsOf(stream: StreamValue): LetterOrigins {
-  const policy = stream.record === undefined ? stream.policy : undefined
-  if (policy === undefined) return NO_ORIGINS
-  return { [LETTERS_FROM]: policy.value(LETTERS_FROM), [LETTERS_EXPECTED_FROM]: policy.value(LETTERS_EXPECTED_FROM) }
-}
 
 export function hasOriginUnder(origins: LetterOrigins, prefix: string): boolean {
   return (

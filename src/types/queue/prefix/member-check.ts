@@ -3,6 +3,7 @@
 import { assert } from '../../../base/assert.js'
 import { verifiesCheckpoints } from '../../../storage/checkpoint/snapshot-verifier.js'
 import { mayBeCold } from '../../stream/preload.js'
+import { isQuiet, membershipOf } from '../accessors.js'
 import { verifyScheduler } from '../scheduler/scheduler-check.js'
 import type { StreamValue } from '../../stream/stream-value.js'
 import type { PrefixRegistry } from './prefix-registry.js'
@@ -12,12 +13,12 @@ const IS_VERIFYING = verifiesCheckpoints()
 /** Reads no page. @param isReplay replay also passes through the states between the effects of one command */
 export function verifyMember(registry: PrefixRegistry, key: string, stream: StreamValue, isReplay: boolean): void {
   if (!IS_VERIFYING) return
-  const { membership } = stream
+  const membership = membershipOf(stream)
   const profile = membership?.isCounted === true ? registry.profiles.get(membership.profile) : undefined
   if (profile !== undefined) {
     assert(key.startsWith(profile.prefix), 'a counted stream lies under the prefix of its profile')
     assert(membership!.marks.length === profile.queues.length, 'a counted stream has a mark for each of its queues')
     assert(stream.record !== undefined || membership!.timer === 0, 'a membership in pages has no timer')
   }
-  if (!isReplay && !stream.isQuiet && !mayBeCold(stream)) stream.groups().forEach(verifyScheduler)
+  if (!isReplay && !isQuiet(stream) && !mayBeCold(stream)) stream.groups().forEach(verifyScheduler)
 }

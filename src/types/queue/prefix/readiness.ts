@@ -1,5 +1,6 @@
 // When a stream under a prefix next needs a reader. The answers err on the early side.
 
+import { deliveryOf, isQuiet, policiesOf } from '../accessors.js'
 import { REFRESH_FROM } from '../delivery/group-delivery.js'
 import type { GroupDelivery } from '../delivery/group-delivery.js'
 import { needsIndex } from '../delivery/group-policy.js'
@@ -10,13 +11,10 @@ import type { Timeline } from '../policy/timeline.js'
 import { Queue } from '../scheduler/hold.js'
 import type { StreamGroup, StreamValue } from '../../stream/stream-value.js'
 
-/** Only read: earlier releases set it in the state of a prefix group on a stream that has got that group's letters. */
-export const HOLDS_LETTERS = 'holds-letters'
-
 /** Whether the group has nothing but new entries to deliver, in ID order and limited by MAXPENDING alone. */
 export function isPlain(stream: StreamValue, group: StreamGroup, policy: GroupPolicy): boolean {
   if ((policy.orderBy ?? policy.rate ?? policy.pausedUntil) !== undefined || policy.maxDeliver === 1) return false
-  return stream.isQuiet && group.releasedCount === 0 && !needsIndex(policy)
+  return isQuiet(stream) && group.releasedCount === 0 && !needsIndex(policy)
 }
 
 /** The policy of a packed group that is plain, and has no delivery that is overdue. Opening it would be wasted work. */
@@ -26,7 +24,7 @@ export function idlePolicyOf(
   nowMs: number,
   timeline?: Timeline,
 ): GroupPolicy | undefined {
-  const policy = stream.record && (stream as PackedStream).policies?.profile?.groups.get(group.name)
+  const policy = stream.record && policiesOf(stream as PackedStream)?.profile?.groups.get(group.name)
   if (policy === undefined || !isPlain(stream, group, policy)) return undefined
   return firstTimeoutMs(group as PackedGroup, policy, timeline) > nowMs ? policy : undefined
 }
@@ -50,7 +48,7 @@ export function readyAtMs(
   if (isPlain(stream, group, policy)) {
     return group.hasNew() && group.pendingCount < (policy.maxPending ?? Infinity) ? 0 : Infinity
   }
-  const { delivery } = group
+  const delivery = deliveryOf(group)
   if (delivery === undefined) return group.hasNew() ? 0 : Infinity
   if (delivery.reindexFrom !== undefined) return Infinity
   const readyMs = Math.max(workAtMs(group, delivery), nowMs + delivery.nextTokenMs(nowMs, pausedUntilMs))

@@ -8,7 +8,7 @@ import { compareIds, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Requests } from '../../../storage/cache/requests.js'
 import { verifiesCheckpoints } from '../../../storage/checkpoint/snapshot-verifier.js'
-import type { GroupStream } from '../../stream/groups/group-stream.js'
+import type { ReadStream } from '../../stream/stream-value.js'
 import type { ItemTree } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
 import { keyOf, TREE } from './keys.js'
@@ -20,11 +20,6 @@ export const UNROUTED_FROM = 'unrouted-from'
 export const GAP_AFTER = 'gap-after'
 export const GAP_TO = 'gap-to'
 const IS_VERIFYING = verifiesCheckpoints()
-
-export type ReadStream = Pick<
-  GroupStream,
-  'length' | 'entriesAdded' | 'firstId' | 'lastId' | 'entryBytes' | 'countAfter' | 'countFitting' | 'range'
->
 
 /** The group that a backlog belongs to. */
 export interface Reader {

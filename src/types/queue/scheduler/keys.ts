@@ -55,15 +55,6 @@ export function numberIn(key: string): number {
   return (key.charCodeAt(0) * 256 + key.charCodeAt(1)) * 2 ** 32 + wordIn(key, 2)
 }
 
-/** The 16 bytes of an ID. One call builds the string, which is several times cheaper than joining parts. */
-export function idKey({ msHi: a, msLo: b, seqHi: c, seqLo: d }: StreamId): string {
-  // prettier-ignore
-  return String.fromCharCode(
-    a >>> 24, (a >>> 16) & 255, (a >>> 8) & 255, a & 255, b >>> 24, (b >>> 16) & 255, (b >>> 8) & 255, b & 255,
-    c >>> 24, (c >>> 16) & 255, (c >>> 8) & 255, c & 255, d >>> 24, (d >>> 16) & 255, (d >>> 8) & 255, d & 255,
-  )
-}
-
 /** As idKey(), after one byte. */
 export function sectionKey(section: number, { msHi: a, msLo: b, seqHi: c, seqLo: d }: StreamId): string {
   // prettier-ignore

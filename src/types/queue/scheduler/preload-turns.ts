@@ -10,12 +10,13 @@ import { Requests } from '../../../storage/cache/requests.js'
 import type { WirePage } from '../../../storage/pages/wire-page.js'
 import { CACHED_ENTRY_BYTES } from '../../stream/entries/entry-cache.js'
 import { hasChunks, mayBeCold, preloadBytes, preloadEntries, preloadLimit } from '../../stream/preload.js'
+import { deliveryOf } from '../accessors.js'
 import { Horizon } from './horizon.js'
 import { subQueueOf, tenantOf } from './route.js'
 import { Section } from './scheduler.js'
 import type { Scheduler } from './scheduler.js'
 import type { Turn, Turns } from './turns.js'
-import type { StreamValue } from '../../stream/stream-value.js'
+import type { StreamGroup, StreamValue } from '../../stream/stream-value.js'
 import type { Stream } from '../../stream/stream.js'
 
 const READS_AHEAD = 16
@@ -177,4 +178,10 @@ class TurnLoader {
     // A page whose index block is still on its way has not been read ahead, so the next miss tries again.
     if (ahead.missingCount === 0) this.#turnsAhead = reach
   }
+}
+
+/** Call before the marks of the pending entries `ids` are read or changed. */
+export function preloadMarks(group: StreamGroup, ids: readonly StreamId[]): void {
+  const marks = mayBeCold(group.stream as StreamValue) ? deliveryOf(group)?.scheduler.marks : undefined
+  if (marks !== undefined && marks.count > 0) group.rows.misses.readFirst(ids.length, i => void marks.of(ids[i]))
 }

@@ -1,11 +1,12 @@
 // The routes of a group's pending entries. A change of the policy outdates them all in constant time, by raising an
 // epoch. They are kept, since an entry that was deleted in flight has no other record of its lane and its tenant.
 
+import { idKey } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
 import { BufferedMap } from './buffered-map.js'
 import type { ValueCodec } from './buffered-map.js'
-import { idKey, NUMBER_BYTES, numberKey, TREE } from './keys.js'
+import { NUMBER_BYTES, numberKey, TREE } from './keys.js'
 import { laneOf, NO_VALUE, subQueueOf } from './route.js'
 import type { Route } from './route.js'
 

@@ -6,6 +6,7 @@ import { assert } from '../../../base/assert.js'
 import { compareIds, equalIds, ID_MAX, ID_MIN } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { StreamGroup } from '../../stream/stream-value.js'
+import { deliveryOf } from '../accessors.js'
 import { Queue } from './hold.js'
 import { laneOf, subQueueOf, tenantOf } from './route.js'
 import { sectionOf } from './scheduler.js'
@@ -20,7 +21,7 @@ interface Entry extends EntryState {
 
 /** Call between two commands, on a group that is in memory. */
 export function verifyScheduler(group: StreamGroup): void {
-  const { delivery } = group
+  const delivery = deliveryOf(group)
   if (delivery === undefined) return
   const { scheduler } = delivery
   const { backlog, tenants } = scheduler

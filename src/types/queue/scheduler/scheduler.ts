@@ -8,7 +8,7 @@
 // a sub-queue is in it exactly when it is eligible and needs only its turn. So queues, lanes and sub-queues depend on
 // the holds and routes alone, whatever the order of changes. Whoever changes entries calls tenants.flush() afterwards.
 
-import { compareIds, equalIds, getId, ID_MAX, nextId } from '../../../base/stream-id.js'
+import { compareIds, equalIds, getId, ID_MAX, idKey, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { ItemTree } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
@@ -19,7 +19,7 @@ import type { ValueCodec } from './buffered-map.js'
 import { BufferedQueues, LONG_FRONT } from './buffered-queues.js'
 import { decodeHold, encodeHold, Queue } from './hold.js'
 import type { Hold } from './hold.js'
-import { idIn, idKey, keyOf, NUMBER_BYTES, numberIn, numberKey, TREE } from './keys.js'
+import { idIn, keyOf, NUMBER_BYTES, numberIn, numberKey, TREE } from './keys.js'
 import { Marks } from './marks.js'
 import { PlainRun } from './plain-run.js'
 import { Purges } from './purges.js'

@@ -3,7 +3,7 @@
 
 import { equalIds, ID_MAX, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import type { ReadStream } from './backlog.js'
+import type { ReadStream } from '../../stream/stream-value.js'
 import { laneOf, subQueueOf, tenantOf } from './route.js'
 import type { Router } from './route.js'
 

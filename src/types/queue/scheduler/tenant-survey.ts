@@ -3,6 +3,7 @@
 
 import { compareIds, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { deliveryOf } from '../accessors.js'
 import type { GroupDelivery } from '../delivery/group-delivery.js'
 import type { Pending } from '../../stream/pel/pending.js'
 import type { StreamGroup } from '../../stream/stream-value.js'
@@ -42,7 +43,7 @@ export class TenantSurvey {
     readonly key: string,
     private readonly listedMax = 0,
   ) {
-    this.delivery = group.delivery!
+    this.delivery = deliveryOf(group)!
     this.field = this.delivery.policy.fairBy
     this.#steps = this.#count()
   }

@@ -5,11 +5,11 @@
 // until the range is closed.
 
 import { assert } from '../../../base/assert.js'
-import { compareIds, getId, nextId } from '../../../base/stream-id.js'
+import { compareIds, getId, idKey, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { StreamIdList } from '../../../base/stream-id-list.js'
 import { TreeBuffer } from '../policy/tree-buffer.js'
-import { idKey, keyOf } from './keys.js'
+import { keyOf } from './keys.js'
 import type { Route, RoutedEntry } from './route.js'
 
 /** Deleting so many rows of one page takes about as long as one write elsewhere. */

@@ -3,10 +3,10 @@
 //
 // Invariant: a cached entry is in the stream, or precedes the stream's first entry.
 
+import { idKey } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { WirePage } from '../../../storage/pages/wire-page.js'
 import type { Evictable, PageCache } from '../../../storage/rows.js'
-import { idKey } from '../../queue/scheduler/keys.js'
 import { EntryRun } from './entry-run.js'
 
 /** Estimates of heap memory. */

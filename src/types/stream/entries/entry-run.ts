@@ -114,3 +114,14 @@ export class EntryRun implements WireSlice, EncodedEntries {
     return this.page.keyAt(this.index + this.entries - 1)
   }
 }
+
+/** '*2', CR, LF: the array header of a stored entry. A reply that adds elements to the entry replaces the header. */
+export const STORED_HEAD_BYTES = 4
+
+/** Where the entry that begins at `from` ends. */
+export function endOfEntry(bytes: Buffer, from: number): number {
+  const cursor = new WireCursor(bytes, from + STORED_HEAD_BYTES)
+  cursor.bulk()
+  for (let strings = cursor.header(); strings > 0; strings--) cursor.bulk()
+  return cursor.at
+}

@@ -22,8 +22,8 @@ import type { Rows } from '../../../storage/rows.js'
 import { getCount, putCount } from '../count.js'
 import { ownedCodec } from '../pel/pel-record.js'
 import { numberedPartKey, PART, partNumberOf } from '../part-key.js'
+import type { GroupConsumer } from '../pel/pending.js'
 import { checkVersion, copySection, joinSections, splitSections } from '../row-sections.js'
-import type { GroupConsumer } from '../stream-value.js'
 
 export const CONSUMER_VERSION = 1
 export const CONSUMER = { VERSION: 0, HAS_ACTIVE: 1, SEEN: 2, ACTIVE: 10, PENDING: 18, SECTIONS: 26 } as const

@@ -1,19 +1,19 @@
-// The record of a consumer group in pages: how far it has read, its policy, and the way to what it holds.
+// The record of a consumer group in pages: how far it has read, its extension, and the way to what it holds.
 
 import { assert } from '../../../base/assert.js'
 import { compareIds, ID_MAX, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { isUnloaded, Row, StoreObject, Table } from '../../../storage/row.js'
+import { isUnloaded, Row, Table } from '../../../storage/row.js'
+import type { StoreObject } from '../../../storage/row.js'
 import type { Rows } from '../../../storage/rows.js'
 import type { Count } from '../count.js'
-import { GroupDelivery } from '../../queue/delivery/group-delivery.js'
 import type { WireSlice } from '../entries/entry-run.js'
-import { GroupContents } from './group-contents.js'
+import type { ExtensionRecord, GroupExtension } from '../extension.js'
+import type { GroupContents } from './group-contents.js'
 import { encodeGroupRow } from './group-row.js'
 import { referencesMayCome } from './group-search.js'
 import type { GroupStream } from './group-stream.js'
 import { objectPartKey, PART } from '../part-key.js'
-import { PolicyRecord } from '../../queue/policy/policy-record.js'
 import { atMost, lagOf } from './read-progress.js'
 
 const ROW_BYTES = 96
@@ -21,7 +21,6 @@ const ROW_BYTES = 96
 export const GROUP_BYTES = 750
 
 export abstract class GroupMetadata extends Row {
-  policy: PolicyRecord | undefined = undefined
   protected deliveredId: StreamId
   protected readCount: Count | undefined
   protected readPosition: Count | undefined
@@ -29,7 +28,8 @@ export abstract class GroupMetadata extends Row {
   protected isPositionVerified = false
   /** See held. */
   protected contents: GroupContents
-  protected policyDelivery: GroupDelivery | undefined
+  /** As `extension`, before the group has caught up. */
+  protected ownExtension: GroupExtension | undefined = undefined
   protected droppedSeen = 0
   protected isDropped = false
 
@@ -87,7 +87,7 @@ export abstract class GroupMetadata extends Row {
       entriesRead: this.readCount,
       position: this.readPosition,
       name: this.name,
-      policy: this.policy?.encode(),
+      extension: this.extensionRecord?.encode(),
     })
   }
 
@@ -97,21 +97,17 @@ export abstract class GroupMetadata extends Row {
 
   markDirty(): void {
     this.stream.rows.markDirty(this)
-    this.stream.policy?.noteWrite(this.policy && this.name)
+    this.stream.extension?.noteWrite(this.ownExtension && this.name)
   }
 
-  /** The stream must have a policy record too. */
-  createPolicy(stored?: Buffer): PolicyRecord {
-    const target = { streamId: this.stream.object.id, groupId: this.object.id, groupName: this.name }
-    this.policy = new PolicyRecord(this, target, stored)
-    this.contents.observePel((this.policyDelivery = new GroupDelivery(this.policy, this)))
-    return this.policy
+  /** @param extension undefined removes the one that it has */
+  extend(extension: GroupExtension | undefined): void {
+    assert(extension === undefined || this.stream.extension !== undefined, 'an extended group has an extended stream')
+    this.contents.observePel((this.ownExtension = extension))
   }
 
-  removePolicy(): void {
-    this.policy?.drop()
-    this.policy = this.policyDelivery = undefined
-    this.contents.observePel(undefined)
+  get extensionRecord(): ExtensionRecord | undefined {
+    return this.ownExtension?.record
   }
 
   /** Root of the PEL as it was stored; undefined when there is none, or the PEL is open. For repair. */
@@ -140,25 +136,25 @@ export abstract class GroupMetadata extends Row {
     this.droppedSeen = dropped.epoch
   }
 
-  get delivery(): GroupDelivery | undefined {
-    if (this.policyDelivery !== undefined) this.catchUp()
-    return this.policyDelivery
+  get extension(): GroupExtension | undefined {
+    if (this.ownExtension !== undefined) this.catchUp()
+    return this.ownExtension
   }
 
   get isIndexed(): boolean {
-    return this.delivery?.isIndexed === true
+    return this.extension?.isIndexed === true
   }
 
   entry(id: StreamId): WireSlice | undefined {
-    return this.policyDelivery?.payloadOf(id) ?? this.stream.get(id)
+    return this.ownExtension?.payloadOf(id) ?? this.stream.get(id)
   }
 
   hasEntry(id: StreamId): boolean {
-    return this.policyDelivery?.scheduler.payloadOf(id) !== undefined || this.stream.has(id)
+    return this.ownExtension?.payloadOf(id) !== undefined || this.stream.has(id)
   }
 
   borrowEntry(id: StreamId): WireSlice | undefined {
-    return this.policyDelivery?.payloadOf(id) ?? this.stream.borrow(id)
+    return this.ownExtension?.payloadOf(id) ?? this.stream.borrow(id)
   }
 
   get lastDeliveredId(): StreamId {
@@ -198,20 +194,18 @@ export abstract class GroupMetadata extends Row {
   }
 
   estimatedLag(): Count | undefined {
-    if (this.policyDelivery?.hasOwnLag === true) return this.lag()
+    if (this.ownExtension?.hasOwnLag === true) return this.lag()
     return lagOf(this.stream, this.deliveredId, this.readCount)
   }
 
   lag(): number {
-    return this.policyDelivery?.hasOwnLag === true
-      ? this.policyDelivery.lag()
-      : this.stream.countAfter(this.deliveredId)
+    return this.ownExtension?.hasOwnLag === true ? this.ownExtension.lag() : this.stream.countAfter(this.deliveredId)
   }
 
   setId(id: StreamId, entriesRead: Count | undefined): void {
     referencesMayCome(this.stream)
     this.passTo(id, entriesRead)
-    this.policyDelivery?.rewind()
+    this.ownExtension?.rewind()
   }
 
   passTo(id: StreamId, entriesRead: Count | undefined): void {

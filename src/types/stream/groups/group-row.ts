@@ -10,7 +10,7 @@
 //     22     8  entries read, int64                 .     .  section: name
 //     30     4  number of the next consumer
 // Version 1 had the sections at 42: the position was what entries read says, and nothing was released.
-// A group with a policy has version 3, and the policy as a third section.
+// A group with an extension has version 3, and the extension as a third section.
 
 import { getId, putId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
@@ -19,7 +19,7 @@ import type { Count } from '../count.js'
 import { copySection, joinSections, splitSections, versionOf } from '../row-sections.js'
 
 export const GROUP_VERSION = 2
-const POLICY_VERSION = 3
+const EXTENDED_VERSION = 3
 export const GROUP = {
   VERSION: 0,
   KNOWN: 1,
@@ -33,7 +33,7 @@ export const GROUP = {
   NEXT_RELEASE: 58,
   SECTIONS: 66,
 } as const
-const SECTIONS_AT = { 1: 42, [GROUP_VERSION]: GROUP.SECTIONS, [POLICY_VERSION]: GROUP.SECTIONS } as const
+const SECTIONS_AT = { 1: 42, [GROUP_VERSION]: GROUP.SECTIONS, [EXTENDED_VERSION]: GROUP.SECTIONS } as const
 const ENTRIES_READ_KNOWN = 1
 const POSITION_KNOWN = 2
 const NOTHING = Buffer.alloc(0)
@@ -52,12 +52,12 @@ export interface GroupRow {
   readonly pelRoot: Buffer | undefined
   /** latin1. */
   readonly name: string
-  readonly policy?: Buffer | undefined
+  readonly extension?: Buffer | undefined
 }
 
 export function encodeGroupRow(row: GroupRow): Buffer {
   const fixed = Buffer.allocUnsafe(GROUP.SECTIONS)
-  fixed[GROUP.VERSION] = row.policy === undefined ? GROUP_VERSION : POLICY_VERSION
+  fixed[GROUP.VERSION] = row.extension === undefined ? GROUP_VERSION : EXTENDED_VERSION
   fixed[GROUP.KNOWN] =
     (row.entriesRead === undefined ? 0 : ENTRIES_READ_KNOWN) | (row.position === undefined ? 0 : POSITION_KNOWN)
   fixed.writeUInt32BE(row.consumers, GROUP.CONSUMERS)
@@ -69,14 +69,14 @@ export function encodeGroupRow(row: GroupRow): Buffer {
   putCount(fixed, GROUP.RELEASED, row.released)
   putCount(fixed, GROUP.NEXT_RELEASE, row.nextRelease)
   const sections = [row.pelRoot ?? NOTHING, Buffer.from(row.name, 'latin1')]
-  if (row.policy !== undefined) sections.push(row.policy)
+  if (row.extension !== undefined) sections.push(row.extension)
   return joinSections(fixed, sections)
 }
 
 /** @param what names the row in errors @throws CorruptionError */
 export function decodeGroupRow(value: Buffer, what: string): GroupRow {
   const version = versionOf(value, SECTIONS_AT, what) as keyof typeof SECTIONS_AT
-  const [root, name, policy] = splitSections(value, SECTIONS_AT[version], version === POLICY_VERSION ? 3 : 2, what)
+  const [root, name, extension] = splitSections(value, SECTIONS_AT[version], version === EXTENDED_VERSION ? 3 : 2, what)
   const known = value[GROUP.KNOWN]
   const entriesRead = (known & ENTRIES_READ_KNOWN) === 0 ? undefined : getCount(value, GROUP.ENTRIES_READ)
   const isNew = version >= GROUP_VERSION
@@ -92,6 +92,6 @@ export function decodeGroupRow(value: Buffer, what: string): GroupRow {
     nextRelease: isNew ? Number(getCount(value, GROUP.NEXT_RELEASE)) : 1,
     pelRoot: copySection(root),
     name: name.toString('latin1'),
-    ...(policy !== undefined && { policy: copySection(policy) ?? NOTHING }),
+    ...(extension !== undefined && { extension: copySection(extension) ?? NOTHING }),
   }
 }

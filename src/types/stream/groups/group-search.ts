@@ -49,7 +49,7 @@ const waiting = new WeakMap<Searched, Waiting>()
 
 /** A group of `stream` may refer to entries from now on that it has not referred to. */
 export function referencesMayCome(stream: GroupStream): void {
-  if (stream.policy !== undefined) stream.policy.backlogHeadroom = 0
+  stream.extension?.onReferencesAdded()
   const of = waiting.get(stream)
   if (of !== undefined) of.changes++
 }

@@ -3,10 +3,10 @@
 import type { StreamId } from '../../../base/stream-id.js'
 import type { StoreObject } from '../../../storage/row.js'
 import type { Rows } from '../../../storage/rows.js'
+import type { PagedExtension } from '../extension.js'
 import type { DroppedReferences } from './dropped-references.js'
 import type { EntryFinder } from '../entries/entry-finder.js'
 import type { EntryRun, WireSlice } from '../entries/entry-run.js'
-import type { StreamPolicy } from '../../queue/policy/stream-policy.js'
 import type { StreamCounters } from './read-progress.js'
 
 /** What a group needs of its stream. */
@@ -14,7 +14,7 @@ export interface GroupStream extends StreamCounters {
   readonly rows: Rows
   readonly entryBytes: number
   readonly object: StoreObject
-  readonly policy?: StreamPolicy | undefined
+  readonly extension?: PagedExtension | undefined
   /** What groups have to catch up with. */
   readonly dropped: DroppedReferences
   /** At most `max` entries from `start` on, for a group that will continue after them. Valid until the command ends. */

@@ -5,6 +5,7 @@ import type { StreamId } from '../../../base/stream-id.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import { getU48, markUnloaded, StoreObject } from '../../../storage/row.js'
 import type { Count } from '../count.js'
+import { extensionType } from '../extension-type.js'
 import { eachPelRecord, RELEASED } from '../pel/pel-record.js'
 import type { Consumer } from './consumer.js'
 import { GroupContents } from './group-contents.js'
@@ -42,7 +43,7 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup {
     const group = new ConsumerGroup(stream, contents, row.name, row.lastDeliveredId, row.entriesRead)
     // A row of version 1 has no position of its own, so the stream bounds it: see the constructor.
     if (value[GROUP.VERSION] > 1) group.readPosition = row.position
-    if (row.policy !== undefined) group.createPolicy(row.policy)
+    if (row.extension !== undefined) group.extend(extensionType().openGroup(group, row.extension))
     return group
   }
 
@@ -64,7 +65,8 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup {
   }
 
   #leave(): void {
-    this.removePolicy()
+    this.extensionRecord?.drop()
+    this.extend(undefined)
     this.isDropped = true
     this.forget()
   }
@@ -80,7 +82,7 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup {
 
   /** It is not in memory any more. */
   forget(): void {
-    this.policy?.release()
+    this.extensionRecord?.release()
     this.rows.cache.heldBytes -= GROUP_BYTES + this.name.length
   }
 
@@ -99,7 +101,7 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup {
   /** As KeyValue.check(), of the group. */
   check(inspection: Inspection): void {
     inspection.owns(this.object.id)
-    this.policy?.check(inspection, `delivery records of group '${this.name}'`)
+    if (this.ownExtension !== undefined) extensionType().check(inspection, undefined, this)
     inspection.attempt(() => {
       // Lazy freeing drops the PEL first, and then the consumers that owned its entries.
       const pelDropped = inspection.beingDropped && this.contents.pendingCount === 0
@@ -151,6 +153,6 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup {
   }
 
   memoryUsage(): number {
-    return GROUP_BYTES + this.name.length + this.contents.memoryUsage() + (this.policy?.memoryUsage() ?? 0)
+    return GROUP_BYTES + this.name.length + this.contents.memoryUsage() + (this.extensionRecord?.memoryUsage() ?? 0)
   }
 }

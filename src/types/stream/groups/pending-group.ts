@@ -1,6 +1,6 @@
 // The consumers and pending entries of a consumer group in pages. See StreamGroup.
 
-import { compareIds, nextId } from '../../../base/stream-id.js'
+import { compareIds, getId, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { StreamIdList } from '../../../base/stream-id-list.js'
 import type { LongRead } from '../../long-read.js'
@@ -8,11 +8,10 @@ import type { Consumer } from './consumer.js'
 import type { Count } from '../count.js'
 import type { WireSlice } from '../entries/entry-run.js'
 import { referencesMayCome } from './group-search.js'
-import type { PelState } from '../pel/pel.js'
 import type { PelMatches, PelSearch } from '../pel/pel-search.js'
 import type { Span, VisitPending } from '../pel/pel-read.js'
 import { HELD } from '../pel/pel-record.js'
-import type { Claimable, Located, Pending } from '../pel/pending.js'
+import type { Claimable, Located, PelState, Pending } from '../pel/pending.js'
 import { describeDelivery, entriesReadAfter, positionAfter } from './read-progress.js'
 import type { Delivery } from './read-progress.js'
 import { GroupMetadata } from './group-metadata.js'
@@ -54,7 +53,7 @@ export abstract class PendingGroup extends GroupMetadata {
     if (known !== undefined) return { consumer: known, created: false }
     this.markDirty()
     this.consumerCreatedMs = nowMs
-    this.policyDelivery?.onConsumerCreated(nowMs)
+    this.ownExtension?.onConsumerCreated(nowMs)
     return { consumer: this.held.consumers().create(this.held.takeNumber(), name, nowMs), created: true }
   }
 
@@ -91,7 +90,8 @@ export abstract class PendingGroup extends GroupMetadata {
     const { stream } = this
     const unread = stream.countAfter(this.deliveredId)
     const [from, count] = [stream.length - unread, Math.min(max, unread)]
-    if (count > 0) this.#advance(describeDelivery(stream, stream.idAtRank(from), stream.idAtRank(from + count - 1), count))
+    if (count > 0)
+      this.#advance(describeDelivery(stream, stream.idAtRank(from), stream.idAtRank(from + count - 1), count))
     return count
   }
 
@@ -116,8 +116,11 @@ export abstract class PendingGroup extends GroupMetadata {
 
   searchIdle(query: PelSearch): PelMatches {
     if (this.pendingCount === 0) return NOTHING_FOUND
-    const entries = this.stream.finder()
-    return this.held.pel().search(query, this.policyDelivery?.withPayloads(entries) ?? entries)
+    const [entries, extension] = [this.stream.finder(), this.ownExtension]
+    if (extension?.hasPayloads !== true) return this.held.pel().search(query, entries)
+    return this.held.pel().search(query, {
+      has: (bytes, at) => extension.payloadOf(getId(bytes, at)) !== undefined || entries.has(bytes, at),
+    })
   }
 
   pendingRange(start: StreamId, end: StreamId, consumer?: Consumer): Iterable<Pending> {
@@ -140,18 +143,18 @@ export abstract class PendingGroup extends GroupMetadata {
   /** As pendingIdleRange(), of all, in the order in which they are to be claimed. They must not change meanwhile. */
   *oldestPending(deliveredMaxMs: number): Iterable<Pending> {
     yield* this.oldestUnheld(deliveredMaxMs)
-    if (this.policyDelivery !== undefined && this.releasedCount > 0) yield* this.held.pel().held()
+    if (this.ownExtension !== undefined && this.releasedCount > 0) yield* this.held.pel().held()
   }
 
   oldestUnheld(deliveredMaxMs: number): Iterable<Pending> {
-    const maxMs = this.policyDelivery === undefined ? deliveredMaxMs : Math.min(deliveredMaxMs, HELD - 1)
+    const maxMs = this.ownExtension === undefined ? deliveredMaxMs : Math.min(deliveredMaxMs, HELD - 1)
     return this.pendingCount === 0 ? [] : this.held.pel().oldest(maxMs)
   }
 
   /** As oldestPending(), of those whose entry is in the stream. What is not there is passed over once, not always. */
   claimable(deliveredMaxMs: number): Iterable<Claimable<WireSlice>> {
     if (this.pendingCount === 0) return []
-    const hasPayloads = this.policyDelivery?.scheduler.hasPayloads === true
+    const hasPayloads = this.ownExtension?.hasPayloads === true
     return this.held.pel().claimable(
       deliveredMaxMs,
       id => this.entry(id),
@@ -227,7 +230,7 @@ export abstract class PendingGroup extends GroupMetadata {
     if (this.held.pel().disown(id, deliveries)) referencesMayCome(this.stream)
   }
 
-  /** As release(), for an entry whose next delivery the policy decides. */
+  /** As release(), for an entry whose next delivery the extension decides. */
   hold(id: StreamId, deliveries: Count): void {
     if (this.held.pel().hold(id, deliveries)) referencesMayCome(this.stream)
   }

@@ -3,8 +3,8 @@
 
 import { compareIds, ID_MAX, ID_MIN } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import type { Pending } from '../pel/pending.js'
-import type { GroupConsumer, StreamGroup, StreamValue } from '../stream-value.js'
+import type { GroupConsumer, Pending } from '../pel/pending.js'
+import type { StreamGroup, StreamValue } from '../stream-value.js'
 
 type IdTest = (id: StreamId) => boolean
 

@@ -2,45 +2,48 @@
 // of released entries.
 
 import { assert } from '../../../base/assert.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import type { ChunkPage } from '../../../storage/btree/ordered-pages.js'
 import { deleteChunk, isUnstored } from '../../../storage/chunks.js'
 import { filledOrDropped, packedBytesMax } from '../../key-value.js'
-import type { ConsumerGroup } from '../groups/group.js'
+import type { EncodedEntries } from '../entries/entry-run.js'
+import { extensionType } from '../extension-type.js'
+import type { DroppedReferences } from '../groups/dropped-references.js'
 import type { IdempotenceWindow } from '../idempotence-window.js'
 import { PEL_RECORD_BYTES } from '../pel/pel-record.js'
-import { differ } from '../../queue/prefix/catalog.js'
-import { LETTERS_EXPECTED_FROM, LETTERS_FROM, RENAMED_QUEUES } from '../../queue/prefix/letter-origins.js'
-import { NO_PROFILE, uncounted } from '../../queue/prefix/membership.js'
 import { IDEMPOTENT_ENTRY } from '../producer.js'
 import { addPart } from '../stream-builder.js'
-import type { StoredEntries } from '../stream-value.js'
+import type { OpenNode } from '../stream-metadata.js'
+import type { StoredEntries, StreamGroup, StreamValue } from '../stream-value.js'
 import { partsOf } from '../stream-parts.js'
-import type { Stream } from '../stream.js'
 import { CONSUMER, GROUP, HEADER, INDEX, NODE, PACKED_PRODUCER, WINDOW } from './layout.js'
 import { runOf } from './packed-entries.js'
 import { sealNodes } from './packed-nodes.js'
-import { PackedPolicies } from '../../queue/packed/packed-policies.js'
-import { PACKED_LIMITS, PACKED_SCHEDULE } from './packed-stream.js'
+import { PACKED_LIMITS } from './packed-stream.js'
 import type { PackedStream } from './packed-stream.js'
 import { appendSealed, chunkSpans } from './sealed-entries.js'
 import { sealedCount } from './sealed-section.js'
 import { entryBytesMax, TAIL_ENTRIES_MAX } from './sealing.js'
+
+interface PagedStream extends StreamValue {
+  readonly dropped: DroppedReferences
+  readonly openNode: OpenNode | undefined
+  addRun(run: EncodedEntries): void
+  adoptChunk(chunk: ChunkPage<StreamId>): void
+}
 
 const REPACKED_PRODUCERS_MAX = 32
 /** What a sealed entry may take in the record, with a chunk of its own and room to become pending. */
 const SEALED_ENTRY_BYTES = 48
 
 /** The target takes over the chunks, so `source` has no entries to read afterwards. @param target new and empty */
-export function copyToPages(source: PackedStream, target: Stream): Stream {
+export function copyToPages<S extends PagedStream>(source: PackedStream, target: S): S {
   assert(target.length === 0 && target.groupCount === 0, 'a stream is promoted into an empty one')
-  const { membership } = source
   for (const part of partsOf(source)) {
     if (part.kind === 'entries') moveEntries(source, part.entries, target)
-    else if (part.kind !== 'policy') addPart(target, part)
-    else target.restorePolicy(part).share(source.policies!.base)
+    else addPart(target, part)
   }
-  if (membership !== undefined && (!source.hasOwnPolicy || membership.profile !== NO_PROFILE)) {
-    target.setMembership(membership)
-  }
+  if (source.isExtended) extensionType().copy(source, target)
   return target
 }
 
@@ -48,7 +51,7 @@ export function copyToPages(source: PackedStream, target: Stream): Stream {
  * Each chunk becomes a page without being read. Only a stream that has no stored chunk yet is copied: it grows fast,
  * and its readers gain from full pages that are all in memory.
  */
-function moveEntries(source: PackedStream, entries: StoredEntries, target: Stream): void {
+function moveEntries(source: PackedStream, entries: StoredEntries, target: PagedStream): void {
   const { rows, record, length } = source
   const spans = chunkSpans(record)
   const isCopied = spans.every(({ id }) => isUnstored(rows, id))
@@ -63,13 +66,13 @@ function moveEntries(source: PackedStream, entries: StoredEntries, target: Strea
 }
 
 /** Whether the entries are too many or too long for the tail of a record. */
-function needsChunks({ rows, length, entryBytes, nodeCount }: Stream): boolean {
+function needsChunks({ rows, length, entryBytes, nodeCount }: PagedStream): boolean {
   const bytes = HEADER.BYTES + entryBytes + length * INDEX.BYTES + nodeCount * NODE.BYTES
   return length >= TAIL_ENTRIES_MAX || bytes > packedBytesMax(rows)
 }
 
 /** Whether a stream in pages would be packed, with room to grow. @throws PageMiss, CorruptionError */
-export function isSmall(stream: Stream): boolean {
+export function isSmall(stream: PagedStream): boolean {
   const bytesMax = packedBytesMax(stream.rows)
   if (stream.dropped.size > 0) return false
   if (stream.entryBytes > entryBytesMax(bytesMax) / 2 || stream.groupCount >= PACKED_LIMITS.groups) return false
@@ -78,7 +81,7 @@ export function isSmall(stream: Stream): boolean {
   if (bytes <= bytesMax && stream.usesIdempotence) bytes += windowBytes(stream.idempotence)
   if (bytes > bytesMax) return false
   const groups = stream.groups()
-  const sum = (of: (group: ConsumerGroup) => number): number => groups.reduce((all, group) => all + of(group), 0)
+  const sum = (of: (group: StreamGroup) => number): number => groups.reduce((all, group) => all + of(group), 0)
   const pending = sum(group => group.pendingCount)
   if (pending >= PACKED_LIMITS.pending || sum(group => group.consumerCount) >= PACKED_LIMITS.consumers) return false
   if (stream.length >= TAIL_ENTRIES_MAX && groups.some(group => group.isIndexed)) return false
@@ -87,7 +90,7 @@ export function isSmall(stream: Stream): boolean {
     bytes += GROUP.NAME + group.name.length
     for (const { name } of group.consumers()) bytes += CONSUMER.NAME + name.length
   }
-  return bytes <= bytesMax && (stream.policy === undefined || hasSmallPolicies(stream, groups))
+  return bytes <= bytesMax && (!stream.isExtended || extensionType().isSmall(stream))
 }
 
 /** Each producer is a record to read, so a stream with many stays in pages. */
@@ -100,30 +103,11 @@ function windowBytes(window: IdempotenceWindow): number {
   return bytes
 }
 
-/** Receipts, job records, the origins of dead letters and redriven entries exist only in pages. */
-function hasSmallPolicies(stream: Stream, groups: readonly ConsumerGroup[]): boolean {
-  const { schedule, scheduleNames, trees, state } = stream.policy!
-  if (
-    stream.membership?.isCounted === false ||
-    [LETTERS_FROM, LETTERS_EXPECTED_FROM, RENAMED_QUEUES].some(name => name in state)
-  )
-    return false
-  if (schedule.count > PACKED_SCHEDULE.entries || stream.policy!.jobs !== undefined) return false
-  if (trees.some(tree => tree !== schedule && tree !== scheduleNames && tree.count > 0)) return false
-  let { bytes } = schedule
-  for (const { policy, pendingCount, releasedCount } of groups) {
-    const treeBytes = policy?.trees.reduce((sum, tree) => sum + tree.bytes, 0) ?? 0
-    if (policy !== undefined && (releasedCount > 0 || (pendingCount > 0 && treeBytes > 0))) return false
-    bytes += treeBytes
-  }
-  return bytes <= PACKED_SCHEDULE.bytes
-}
-
 /**
- * Undefined if its entries or policies do not fit after all. The result has no timer yet.
+ * Undefined if its entries or extensions do not fit after all.
  * @param source isSmall() @param target new and empty @throws PageMiss, CorruptionError
  */
-export function copyToRecord(source: Stream, target: PackedStream): PackedStream | undefined {
+export function copyToRecord(source: PagedStream, target: PackedStream): PackedStream | undefined {
   assert(target.record.length === HEADER.BYTES, 'a stream is packed into an empty record')
   if (!needsChunks(source)) return copyParts(source, target, false)
   const runs = [...source.entriesToCopy().runs()]
@@ -147,31 +131,12 @@ export function copyToRecord(source: Stream, target: PackedStream): PackedStream
   return packed
 }
 
-function copyParts(source: Stream, target: PackedStream, hasEntries: boolean): PackedStream | undefined {
+function copyParts(source: PagedStream, target: PackedStream, hasEntries: boolean): PackedStream | undefined {
   for (const part of partsOf(source)) {
     if (part.kind === 'entries' && hasEntries) target.restoreEntries({ ...part.entries, runs: () => [] })
-    // The policies of a packed stream share one section, which is written last.
-    else if (part.kind !== 'policy') addPart(target, part)
+    else addPart(target, part)
   }
-  if (source.policy === undefined) return target
-  // A new cursor, since the open policies do not expect to be filled.
-  return copyPolicies(source, target) ? target.detached() : undefined
-}
-
-function copyPolicies(source: Stream, target: PackedStream): boolean {
-  const { membership = uncounted(NO_PROFILE), policy } = source
-  PackedPolicies.addSection(target.record, membership.profile)
-  const policies = target.policies!
-  const { base } = policies
-  if (base === undefined && membership.profile !== NO_PROFILE) return false
-  policies.setMembership({ ...membership, isCounted: true, timer: 0, timerMs: 0 })
-  if (base === undefined || differ(policy!.settings, base.settings) || policy!.schedule.count > 0) policies.makeOwn()
-  policies.policy.copyFrom(policy!)
-  for (const { name, policy: own } of source.groups()) {
-    if (own === undefined) continue
-    const inherited = base?.groups.get(name)
-    if (inherited === undefined || differ(own.settings, inherited)) policies.makeOwn(name)
-    policies.delivery(name, target.group(name)!).record.copyFrom(own)
-  }
-  return policies.save()
+  if (!source.isExtended) return target
+  // A new cursor, since the open extension does not expect to be filled.
+  return extensionType().copy(source, target) ? target.detached() : undefined
 }

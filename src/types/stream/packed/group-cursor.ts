@@ -7,7 +7,7 @@ import type { StreamId } from '../../../base/stream-id.js'
 import { STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
 import { PEL_RECORD, PEL_RECORD_BYTES } from '../pel/pel-record.js'
-import type { GroupConsumer } from '../stream-value.js'
+import type { GroupConsumer } from '../pel/pending.js'
 import { addToField, compareName, CONSUMER, GROUP, groupsOffset, NEVER_ACTIVE, readId } from './layout.js'
 
 /** Offsets in a pending entry, after its ID. */

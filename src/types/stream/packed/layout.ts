@@ -1,7 +1,7 @@
 // The record of a packed stream, and access to the fields in it. Frozen; docs/format/packed.md draws it.
 //
 // The header is followed by the sealed section, the entries of the tail, their index, the newest macro nodes, the open
-// node's field names, the idempotence window, the policy section and the groups. The entries come early because they
+// node's field names, the idempotence window, the extension's section and the groups. The entries come early because they
 // are most of it, and a change moves what lies behind it.
 
 import { assert } from '../../../base/assert.js'
@@ -9,7 +9,6 @@ import type { StreamId } from '../../../base/stream-id.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
 import { countOf } from '../count.js'
 import type { Count } from '../count.js'
-import { MEMBERSHIP, membershipBytes } from '../../queue/prefix/membership.js'
 
 export const PACKED_STREAM_VERSION = 1
 /** Of a record that has an idempotence window. */
@@ -23,8 +22,8 @@ export const HEADER = {
   ENTRY_BYTES: 6,
   NODES: 8,
   MASTER_BYTES: 10,
-  /** The number of its profile; 0 if it has no policy section. */
-  SHARED_POLICY: 12,
+  /** 0 if the record has no extension. Any other value belongs to the extension. */
+  EXTENSION_TAG: 12,
   LAST_ID: 16,
   MAX_DELETED_ID: 32,
   ENTRIES_ADDED: 48,
@@ -40,11 +39,9 @@ export const NODE = { FIRST_ID: 0, LAST_ID: 16, LIVE: 32, DELETED: 34, LISTPACK_
 export const WINDOW = { SECTION_BYTES: 0, DURATION: 2, SIZE_MAX: 6, ADDED: 10, DUPLICATES: 18, PRODUCERS: 26 } as const
 /** Its name is followed by its entries, as in the record of a paged stream's producer. */
 export const PACKED_PRODUCER = { NAME_BYTES: 0, ENTRIES: 2, NAME: 4 } as const
-/** The membership is followed by the stream's own settings, if flagged, and by the state of the policies. */
-export const SECTION = { SECTION_BYTES: 0, FLAGS: 2, MEMBERSHIP: 3 } as const
-export const SECTION_FLAG = { BUSY: 1, OWN: 2 } as const
-/** The own settings are 16 bits: SHARED plus the number of a shared policy, or the length of a text that follows. */
-export const OWN = { SHARED: 0x8000, TEXT: 2 } as const
+/** The section of the stream's extension begins with its length. */
+export const EXTENSION = { SECTION_BYTES: 0, BODY: 2 } as const
+
 /** Then its name, its consumers by name, and its pending entries by ID, as records of a PEL page. */
 export const GROUP = {
   GROUP_BYTES: 0,
@@ -102,7 +99,7 @@ export function masterOffset(record: PackedRecord): number {
 }
 
 export function hasSection({ view, at }: PackedRecord): boolean {
-  return view.getInt32(at + HEADER.SHARED_POLICY) !== 0
+  return view.getInt32(at + HEADER.EXTENSION_TAG) !== 0
 }
 
 export function hasWindow({ bytes, at }: PackedRecord): boolean {
@@ -118,27 +115,9 @@ export function sectionOffset(record: PackedRecord): number {
   return hasWindow(record) ? offset + record.view.getUint16(record.at + offset + WINDOW.SECTION_BYTES) : offset
 }
 
-/** The record must have a policy section. */
-export function sectionBytes(record: PackedRecord): number {
-  return record.view.getUint16(record.at + sectionOffset(record) + SECTION.SECTION_BYTES)
-}
-
-/** Counted from the section's start, as is stateOffset(). */
-export function ownOffset(record: PackedRecord): number {
-  const marks = record.bytes[record.at + sectionOffset(record) + SECTION.MEMBERSHIP + MEMBERSHIP.MARKS]
-  return SECTION.MEMBERSHIP + membershipBytes(marks)
-}
-
-export function stateOffset(record: PackedRecord): number {
-  const [at, offset] = [record.at + sectionOffset(record), ownOffset(record)]
-  if ((record.bytes[at + SECTION.FLAGS] & SECTION_FLAG.OWN) === 0) return offset
-  const own = record.view.getUint16(at + offset)
-  return offset + OWN.TEXT + (own < OWN.SHARED ? own : 0)
-}
-
 export function groupsOffset(record: PackedRecord): number {
   const offset = sectionOffset(record)
-  return hasSection(record) ? offset + record.view.getUint16(record.at + offset + SECTION.SECTION_BYTES) : offset
+  return hasSection(record) ? offset + record.view.getUint16(record.at + offset + EXTENSION.SECTION_BYTES) : offset
 }
 
 export function readId(view: DataView, at: number): StreamId {

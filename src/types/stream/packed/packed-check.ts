@@ -7,9 +7,8 @@ import { CHUNK_ROWS } from '../../../storage/deltas/stored-chunk.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
 import { EntryCursor } from '../../../storage/pages/wire-entry.js'
 import type { EncodedEntries } from '../entries/entry-run.js'
+import { extensionType } from '../extension-type.js'
 import { PEL_RECORD_BYTES, RELEASED } from '../pel/pel-record.js'
-import { OwnPolicy } from '../../queue/policy/own-policies.js'
-import { MEMBERSHIP } from '../../queue/prefix/membership.js'
 import { IDEMPOTENT_ENTRY } from '../producer.js'
 import { PENDING } from './group-cursor.js'
 import {
@@ -23,72 +22,54 @@ import {
   HEADER,
   headerField,
   indexOffset,
-  OWN,
-  ownOffset,
   PACKED_PRODUCER,
   PACKED_STREAM_VERSION,
   readId,
   sealedBytes,
-  SECTION,
-  SECTION_FLAG,
   sectionOffset,
-  stateOffset,
   WINDOW,
   windowOffset,
 } from './layout.js'
 import { entryCount, idAtRank, rankOf, runOf } from './packed-entries.js'
 import { nodesOf } from './packed-nodes.js'
-import { decodeStates } from '../../queue/packed/stored-states.js'
 import { chunkSpans, deadBytes, positionOf } from './sealed-entries.js'
 import type { EntryHolder } from './sealed-entries.js'
 import { CHUNK, chunkTable, entryTable, sealedCount } from './sealed-section.js'
 import { tailCount, tailId, tailOffset } from './tail-entries.js'
 
-function expect(condition: boolean, what: string): void {
+export function expectPacked(condition: boolean, what: string): void {
   if (!condition) throw new CorruptionError(`packed stream ${what}`)
 }
 
 /** @throws CorruptionError */
 export function checkPackedStream(record: PackedRecord): void {
-  expect(record.length >= HEADER.BYTES && windowOffset(record) <= record.length, 'is cut off')
+  expectPacked(record.length >= HEADER.BYTES && windowOffset(record) <= record.length, 'is cut off')
   if (hasWindow(record)) checkWindow(record)
-  else expect(record.bytes[record.at + HEADER.VERSION] === PACKED_STREAM_VERSION, 'has an unknown version')
-  if (hasSection(record)) checkSection(record)
+  else expectPacked(record.bytes[record.at + HEADER.VERSION] === PACKED_STREAM_VERSION, 'has an unknown version')
+  if (hasSection(record)) extensionType().checkSection(record)
   if (hasSealed(record)) checkSealed(record)
   checkEntries(record)
   let entries = 0
   for (const { firstId, live } of nodesOf(record)) {
-    expect(rankOf(record, firstId) === entries, 'has macro nodes that miscount its entries')
+    expectPacked(rankOf(record, firstId) === entries, 'has macro nodes that miscount its entries')
     entries += live
   }
-  expect(entries === entryCount(record), 'has macro nodes that miscount its entries')
+  expectPacked(entries === entryCount(record), 'has macro nodes that miscount its entries')
   let offset = groupsOffset(record)
   for (let left = headerField(record, HEADER.GROUPS); left > 0; left--) offset += checkGroup(record, offset)
-  expect(offset === record.length, 'has bytes behind its groups')
+  expectPacked(offset === record.length, 'has bytes behind its groups')
 }
 
 function checkWindow(record: PackedRecord): void {
   const { view, at } = record
   let offset = windowOffset(record) + WINDOW.PRODUCERS
-  expect(offset <= record.length && sectionOffset(record) <= record.length, 'is cut off')
+  expectPacked(offset <= record.length && sectionOffset(record) <= record.length, 'is cut off')
   while (offset + PACKED_PRODUCER.NAME <= sectionOffset(record)) {
     const entries = view.getUint16(at + offset + PACKED_PRODUCER.ENTRIES)
-    expect(entries > 0, 'has a producer without entries')
+    expectPacked(entries > 0, 'has a producer without entries')
     offset += PACKED_PRODUCER.NAME + view.getUint16(at + offset) + entries * IDEMPOTENT_ENTRY.BYTES
   }
-  expect(offset === sectionOffset(record), 'has an idempotence window of the wrong length')
-}
-
-function checkSection(record: PackedRecord): void {
-  const membership = sectionOffset(record) + SECTION.MEMBERSHIP
-  expect(membership + MEMBERSHIP.BYTES <= record.length, 'is cut off')
-  const [start, to] = [sectionOffset(record), groupsOffset(record)]
-  const hasOwn = (record.bytes[record.at + start + SECTION.FLAGS] & SECTION_FLAG.OWN) !== 0
-  const ownEnd = start + ownOffset(record) + (hasOwn ? OWN.TEXT : 0)
-  const from = ownEnd <= record.length ? start + stateOffset(record) : Infinity
-  expect(from <= to && to <= record.length, 'has a policy section of the wrong length')
-  if (ownEnd < from) OwnPolicy.parse(record.slice(ownEnd, from).latin1Slice())
-  if (from < to) decodeStates(record.slice(from, to))
+  expectPacked(offset === sectionOffset(record), 'has an idempotence window of the wrong length')
 }
 
 /** Reads every chunk of a record that checkPackedStream() has accepted. */
@@ -107,64 +88,67 @@ export function checkRun(run: EncodedEntries): void {
   const cursor = new EntryCursor(run.bytes, run.startOf(0), run.startOf(run.count))
   for (let i = 0; i < run.count; i++) {
     cursor.next()
-    expect(equalIds(cursor, run.idAt(i)) && cursor.at === run.startOf(i + 1), 'has a wrong index')
+    expectPacked(equalIds(cursor, run.idAt(i)) && cursor.at === run.startOf(i + 1), 'has a wrong index')
   }
 }
 
 function checkSealed(record: PackedRecord): void {
   const { end } = entryTable(record)
-  expect(end <= indexOffset(record) && end === HEADER.BYTES + sealedBytes(record), 'has a malformed sealed section')
+  expectPacked(
+    end <= indexOffset(record) && end === HEADER.BYTES + sealedBytes(record),
+    'has a malformed sealed section',
+  )
   for (let rank = sealedCount(record); rank > 0; rank--) {
-    expect(positionOf(record, rank - 1) < positionOf(record, rank), 'has positions out of order')
+    expectPacked(positionOf(record, rank - 1) < positionOf(record, rank), 'has positions out of order')
   }
   let next = 0
   for (const [index, { from, to }] of chunkSpans(record).entries()) {
     const position = positionOf(record, from)
     const isAligned = index === 0 ? deadBytes(record) >= 0 : chunkTable(record).get(index, CHUNK.POSITION) === position
-    expect(from === next && to > from && isAligned, 'has a chunk that does not begin with an entry')
+    expectPacked(from === next && to > from && isAligned, 'has a chunk that does not begin with an entry')
     next = to
   }
-  expect(next === sealedCount(record), 'has sealed entries outside its chunks')
+  expectPacked(next === sealedCount(record), 'has sealed entries outside its chunks')
 }
 
 function checkEntries(record: PackedRecord): void {
   const { bytes, view, at } = record
   const count = tailCount(record)
-  expect(tailOffset(record, count) === indexOffset(record), 'has a wrong index')
+  expectPacked(tailOffset(record, count) === indexOffset(record), 'has a wrong index')
   checkRun({ bytes, count, startOf: rank => at + tailOffset(record, rank), idAt: rank => tailId(record, rank) })
   let before = ID_MIN
   for (let rank = 0; rank < entryCount(record); rank++) {
     const id = idAtRank(record, rank)
-    expect(compareIds(before, id) < 0, 'has entries out of order')
+    expectPacked(compareIds(before, id) < 0, 'has entries out of order')
     before = id
   }
-  expect(compareWith(view, at + HEADER.LAST_ID, before) >= 0, 'reaches beyond its last ID')
+  expectPacked(compareWith(view, at + HEADER.LAST_ID, before) >= 0, 'reaches beyond its last ID')
 }
 
 /** Returns the group's length. */
 function checkGroup(record: PackedRecord, offset: number): number {
   const { view } = record
   const start = record.at + offset
-  expect(offset + GROUP.NAME <= record.length, 'is cut off')
+  expectPacked(offset + GROUP.NAME <= record.length, 'is cut off')
   const length = view.getUint16(start + GROUP.GROUP_BYTES)
-  expect(offset + length <= record.length, 'is cut off')
+  expectPacked(offset + length <= record.length, 'is cut off')
   const end = start + length
   const owners = new Set<number>()
   let at = start + GROUP.NAME + view.getUint16(start + GROUP.NAME_BYTES)
   for (let left = view.getUint16(start + GROUP.CONSUMERS); left > 0; left--) {
-    expect(at + CONSUMER.NAME <= end, 'has a group that is cut off')
+    expectPacked(at + CONSUMER.NAME <= end, 'has a group that is cut off')
     owners.add(view.getUint32(at + CONSUMER.NUMBER))
     at += CONSUMER.NAME + view.getUint16(at + CONSUMER.NAME_BYTES)
   }
-  expect(at + view.getUint16(start + GROUP.PENDING) * PEL_RECORD_BYTES === end, 'has a group of the wrong length')
+  expectPacked(at + view.getUint16(start + GROUP.PENDING) * PEL_RECORD_BYTES === end, 'has a group of the wrong length')
   let released = 0
   for (const first = at; at < end; at += PEL_RECORD_BYTES) {
     const owner = view.getUint32(at + PENDING.CONSUMER)
     if (owner === RELEASED) released++
-    else expect(owners.has(owner), 'has a pending entry of an unknown consumer')
+    else expectPacked(owners.has(owner), 'has a pending entry of an unknown consumer')
     const ascends = at === first || compareWith(view, at - PEL_RECORD_BYTES, readId(view, at)) < 0
-    expect(ascends, 'has pending entries out of order')
+    expectPacked(ascends, 'has pending entries out of order')
   }
-  expect(released === view.getUint16(start + GROUP.RELEASED), 'miscounts its released entries')
+  expectPacked(released === view.getUint16(start + GROUP.RELEASED), 'miscounts its released entries')
   return length
 }

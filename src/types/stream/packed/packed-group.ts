@@ -5,13 +5,12 @@ import type { StreamId } from '../../../base/stream-id.js'
 import type { Requests } from '../../../storage/cache/requests.js'
 import type { Rows } from '../../../storage/rows.js'
 import type { Count } from '../count.js'
-import type { GroupDelivery } from '../../queue/delivery/group-delivery.js'
 import type { WireSlice } from '../entries/entry-run.js'
+import type { GroupExtension, PackedExtension } from '../extension.js'
 import { atMost, describeDelivery, entriesReadAfter, lagOf, positionAfter } from '../groups/read-progress.js'
 import type { GroupCounters } from '../groups/read-progress.js'
-import type { PelObserver } from '../pel/pending.js'
-import type { PolicyRecord } from '../../queue/policy/policy-record.js'
-import type { GroupConsumer, StreamGroup, StreamValue } from '../stream-value.js'
+import type { GroupConsumer } from '../pel/pending.js'
+import type { StreamGroup, StreamValue } from '../stream-value.js'
 import type { GroupsParent } from './group-cursor.js'
 import {
   addToField,
@@ -27,13 +26,12 @@ import {
 } from './layout.js'
 import { idAtRank, preloadRanks, rankOf, sliceOf, slicesOf } from './packed-entries.js'
 import { PackedPel } from './packed-pel.js'
-import type { PackedPolicies } from '../../queue/packed/packed-policies.js'
 import { requestSealed } from './sealed-entries.js'
 import type { EntryHolder } from './sealed-entries.js'
 
-type GroupParent = StreamValue &
+type GroupParent = Omit<StreamValue, 'extension'> &
   GroupsParent &
-  EntryHolder & { readonly policies: PackedPolicies | undefined; assertRoom(): void }
+  EntryHolder & { readonly extension: PackedExtension<StreamGroup> | undefined; assertRoom(): void }
 
 export class PackedGroup extends PackedPel implements StreamGroup {
   readonly #stream: GroupParent
@@ -68,17 +66,12 @@ export class PackedGroup extends PackedPel implements StreamGroup {
     return this.#stream
   }
 
-  get policy(): PolicyRecord | undefined {
-    return this.delivery?.record
+  get extension(): GroupExtension | undefined {
+    return this.#stream.extension?.ofGroup(this)
   }
 
-  get delivery(): GroupDelivery | undefined {
-    const { policies } = this.#stream
-    return policies?.has(this.name) === true ? policies.delivery(this.name, this) : undefined
-  }
-
-  protected override get observer(): PelObserver | undefined {
-    return this.#stream.policies?.observer(this.name, this)
+  protected override get observer(): GroupExtension | undefined {
+    return this.#stream.extension?.observer(this)
   }
 
   get dropped(): boolean {
@@ -113,7 +106,7 @@ export class PackedGroup extends PackedPel implements StreamGroup {
   }
 
   lag(): number {
-    return this.#hasOwnLag ? this.delivery!.lag() : this.#stream.length - this.#deliveredRank
+    return this.#hasOwnLag ? this.extension!.lag() : this.#stream.length - this.#deliveredRank
   }
 
   hasNew(): boolean {
@@ -126,7 +119,7 @@ export class PackedGroup extends PackedPel implements StreamGroup {
 
   setId(id: StreamId, entriesRead: Count | undefined): void {
     this.passTo(id, entriesRead)
-    this.#stream.policies?.observer(this.name, this)?.rewind()
+    this.observer?.rewind()
   }
 
   passTo(id: StreamId, entriesRead: Count | undefined): void {
@@ -175,7 +168,7 @@ export class PackedGroup extends PackedPel implements StreamGroup {
     const number = this.nextConsumer
     const consumer = this.addConsumer(number, name, nowMs)
     this.record.view.setUint32(this.at + GROUP.NEXT_CONSUMER, number + 1)
-    this.#stream.policies?.observer(this.name, this)?.onConsumerCreated(nowMs)
+    this.observer?.onConsumerCreated(nowMs)
     return { consumer, created: true }
   }
 
@@ -243,12 +236,12 @@ export class PackedGroup extends PackedPel implements StreamGroup {
   }
 
   get isIndexed(): boolean {
-    return this.#stream.policies?.isIndexed(this.name, this) === true
+    return this.#stream.extension?.isIndexed(this) === true
   }
 
-  /** As GroupDelivery.hasOwnLag, usually without opening the GroupDelivery. */
+  /** As that of its extension, usually without opening that. */
   get #hasOwnLag(): boolean {
-    return this.isIndexed || this.#stream.policies?.observer(this.name, this)?.hasOwnLag === true
+    return this.isIndexed || this.observer?.hasOwnLag === true
   }
 
   get #deliveredRank(): number {

@@ -17,15 +17,14 @@ import { packedBound } from '../../key-value.js'
 import type { KeyValue } from '../../key-value.js'
 import { addCounts } from '../count.js'
 import type { Count } from '../count.js'
-import { needsIndex } from '../../queue/delivery/group-policy.js'
 import { eachEntry } from '../entries/entry-run.js'
 import type { WireSlice } from '../entries/entry-run.js'
-import type { StreamPolicy, StreamSettings } from '../../queue/policy/stream-policy.js'
-import { NO_PROFILE, uncounted } from '../../queue/prefix/membership.js'
-import type { Membership, Profile } from '../../queue/prefix/membership.js'
+import { extensionType } from '../extension-type.js'
+import type { PackedExtension } from '../extension.js'
+import { capacityOf } from '../stream-capacity.js'
 import type { StreamCapacity } from '../stream-capacity.js'
 import { digestStream } from '../stream-digest.js'
-import type { StoredEntries, StreamValue } from '../stream-value.js'
+import type { StoredEntries, StreamGroup, StreamValue } from '../stream-value.js'
 import { partialOf } from '../trim/node-rules.js'
 import type { MacroNode, NodeLimits } from '../trim/node-rules.js'
 import type { Trim } from '../trim/trim.js'
@@ -62,7 +61,6 @@ import {
 } from './packed-entries.js'
 import { PackedGroup } from './packed-group.js'
 import { PackedIdempotence } from './packed-idempotence.js'
-import { PackedPolicies } from '../../queue/packed/packed-policies.js'
 import {
   addNode,
   applyTrim,
@@ -83,8 +81,6 @@ import { tailBytes } from './tail-entries.js'
 
 /** Beyond these, searches and moves in one record would cost more than pages do. */
 export const PACKED_LIMITS = { groups: 32, consumers: 128, pending: 512, entriesAndPending: 960 } as const
-/** Each command on the stream may decode all that is scheduled. */
-export const PACKED_SCHEDULE = { entries: 16, bytes: 4096 } as const
 const TWO_32 = 4294967296
 
 /** Makes the paged form, which in turn makes this one. */
@@ -96,7 +92,7 @@ export class PackedStream implements StreamValue, GroupsParent {
   /** The groups that were looked up, so that each has one cursor. */
   #firstGroup: PackedGroup | undefined = undefined
   #otherGroups: Map<string, PackedGroup> | undefined = undefined
-  #policies: PackedPolicies | undefined = undefined
+  #extension: PackedExtension<StreamGroup> | undefined = undefined
   #chunks: ChunkReader | undefined = undefined
   #idempotence: PackedIdempotence | undefined = undefined
   /** The PackedBound.command for which makeRoom() was last true. */
@@ -131,64 +127,13 @@ export class PackedStream implements StreamValue, GroupsParent {
     return undefined
   }
 
-  /** Only if it has or had a policy, of its own or of a prefix. */
-  get policies(): PackedPolicies | undefined {
-    // They were saved when the last command ended.
-    if (this.#policies?.base?.isReplaced === true) this.#policies = undefined
-    return hasSection(this.record) ? (this.#policies ??= new PackedPolicies(this)) : undefined
-  }
-
-  get policy(): StreamPolicy | undefined {
-    return this.policies?.policy
-  }
-
-  get limits(): StreamSettings | undefined {
-    return this.policies?.profile?.settings
-  }
-
-  get isMember(): boolean {
+  get isExtended(): boolean {
     return hasSection(this.record)
   }
 
-  get membership(): Membership | undefined {
-    return this.policies?.membership
-  }
-
-  setMembership(membership: Membership): void {
-    this.policies!.setMembership(membership)
-  }
-
-  get isQuiet(): boolean {
-    return this.policies?.isQuiet !== false
-  }
-
-  get hasOwnPolicy(): boolean {
-    return this.policies?.hasOwn === true
-  }
-
-  /** Creates them if necessary. Call `save()` afterwards. */
-  openPolicies(): PackedPolicies {
-    if (!this.isMember) PackedPolicies.addSection(this.record, NO_PROFILE)
-    return this.policies!
-  }
-
-  /**
-   * Gives it the settings of a profile, and leaves it uncounted. Call `policies.save()` afterwards.
-   * @param profile undefined outside all prefixes
-   */
-  bind(profile: Profile | undefined, nowMs: number): void {
-    const policies = this.openPolicies()
-    for (const group of this.groups()) {
-      const settings = profile?.groups.get(group.name)
-      if (settings === undefined && !policies.has(group.name)) continue
-      const isIndexed = policies.isIndexed(group.name, group) || needsIndex(settings ?? {})
-      if (isIndexed || group.pendingCount > 0 || policies.hasOwn) policies.delivery(group.name, group)
-    }
-    policies.bind(profile, nowMs)
-    policies.setMembership(uncounted(profile?.number ?? NO_PROFILE))
-    if (profile !== undefined || policies.hasOwn || !policies.save() || !policies.isEmpty) return
-    policies.removeSection()
-    this.#policies = undefined
+  get extension(): PackedExtension<StreamGroup> | undefined {
+    if (this.#extension?.isStale === true) this.#extension = undefined
+    return hasSection(this.record) ? (this.#extension ??= extensionType().openPacked(this)) : undefined
   }
 
   get usesIdempotence(): boolean {
@@ -245,7 +190,7 @@ export class PackedStream implements StreamValue, GroupsParent {
     const bound = packedBound(this.rows)
     const { length } = this
     // Each command may decode the whole index of a group.
-    if (length >= TAIL_ENTRIES_MAX && this.isMember && this.groups().some(group => group.isIndexed)) return false
+    if (length >= TAIL_ENTRIES_MAX && this.isExtended && this.groups().some(group => group.isIndexed)) return false
     sealIfDue(this, bytes)
     if (!entriesFit(record, bytes + reopenBytes(record), bound.bytes)) return false
     if (this.groupCount >= PACKED_LIMITS.groups) return false
@@ -427,18 +372,11 @@ export class PackedStream implements StreamValue, GroupsParent {
   }
 
   capacity(): StreamCapacity {
-    const groups = this.groups()
     const cached = chunkSpans(this.record).filter(({ id }) => this.rows.packed?.chunks.has(id) === true)
-    const sum = (of: (group: PackedGroup) => number): number => groups.reduce((all, group) => all + of(group), 0)
-    return {
-      payloadEntries: this.length,
-      payloadBytes: this.entryBytes,
-      payloadBytesCached: cached.reduce((all, { liveBytes }) => all + liveBytes, tailBytes(this.record)),
-      groups: groups.length,
-      consumers: sum(group => group.consumerCount),
-      pending: sum(group => group.pendingCount),
-      deliveryBytes: sum(group => group.memoryUsage()),
-    }
+    return capacityOf(
+      this,
+      cached.reduce((all, { liveBytes }) => all + liveBytes, tailBytes(this.record)),
+    )
   }
 
   group(name: string): PackedGroup | undefined {
@@ -491,7 +429,7 @@ export class PackedStream implements StreamValue, GroupsParent {
     record.splice(group.at - record.at, group.memoryUsage(), 0)
     addToField(record, HEADER.GROUPS, -1)
     this.generation++
-    this.policies?.forget(name)
+    this.extension?.onGroupDestroyed(name)
     if (group === this.#firstGroup) this.#firstGroup = undefined
     else this.#otherGroups?.delete(name)
     return true
@@ -525,7 +463,7 @@ export class PackedStream implements StreamValue, GroupsParent {
   check(inspection: Inspection): void {
     inspection.attempt(() => {
       checkPackedStream(this.record)
-      void this.policies
+      void this.extension
       checkChunks(this, inspection)
     })
   }
@@ -538,7 +476,7 @@ export class PackedStream implements StreamValue, GroupsParent {
       if (!unlessCorrupt(() => (checkRun(runOf(rest, from, to)), true), false)) rest.#remove(from, to)
     }
     const stream = this.#promote(rest)
-    if (stream.length < this.length) for (const group of stream.groups()) group.delivery?.rebuild()
+    if (stream.length < this.length) for (const group of stream.groups()) group.extension?.rebuild()
     return stream
   }
 

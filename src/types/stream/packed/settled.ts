@@ -3,6 +3,7 @@
 import { StoredWork } from '../../../storage/packed/block-format.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
 import {
+  EXTENSION,
   GROUP,
   groupsOffset,
   hasSection,
@@ -10,10 +11,7 @@ import {
   headerField,
   INDEX,
   nodesOffset,
-  ownOffset,
   readId,
-  SECTION,
-  sectionBytes,
   sectionOffset,
 } from './layout.js'
 import { entryTable, sealedCount } from './sealed-section.js'
@@ -22,11 +20,6 @@ const ID_BYTES = 16
 
 export function groupCountOf(record: PackedRecord): number {
   return headerField(record, HEADER.GROUPS)
-}
-
-/** It has a policy of its own, or its policies have counters or hold entries. */
-export function hasPolicyState(record: PackedRecord): boolean {
-  return hasSection(record) && sectionBytes(record) > ownOffset(record)
 }
 
 export function workOf(record: PackedRecord): StoredWork {
@@ -38,7 +31,7 @@ export function workOf(record: PackedRecord): StoredWork {
 export function isSettled(record: PackedRecord): boolean {
   const { view, at: start, length } = record
   if (length < HEADER.BYTES) return false
-  if (sectionOffset(record) + (hasSection(record) ? SECTION.MEMBERSHIP : 0) > length) return false
+  if (sectionOffset(record) + (hasSection(record) ? EXTENSION.BODY : 0) > length) return false
   const hasTail = headerField(record, HEADER.LENGTH) > 0
   const lastSealed = hasTail ? -1 : sealedCount(record) - 1
   const lastEntry = start + nodesOffset(record) - INDEX.BYTES + INDEX.ID

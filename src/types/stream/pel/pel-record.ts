@@ -17,7 +17,7 @@ import type { Count } from '../count.js'
 export const PEL_RECORD = { DELIVERED_MS: 0, DELIVERIES: 8, CONSUMER: 16, BYTES: 20 } as const
 /** The owner of an entry that XNACK released. Its time field is its place among the released, the first one first. */
 export const RELEASED = 0
-/** The place of a released entry that a delivery policy holds: above all times, so searches by time skip it. */
+/** The place of a released entry that an extension holds: above all times, so searches by time skip it. */
 export const HELD = 2 ** 52
 /** ID and payload. */
 export const PEL_RECORD_BYTES = STREAM_ID_BYTES + PEL_RECORD.BYTES

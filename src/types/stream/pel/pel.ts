@@ -25,7 +25,7 @@ import { ownedIdle } from './pel-owned.js'
 import { OwnedRead, pelRead, spanOf } from './pel-read.js'
 import type { Span, VisitPending } from './pel-read.js'
 import { Pending } from './pending.js'
-import type { Claimable, Located, PelObserver, Releases } from './pending.js'
+import type { Claimable, Located, PelObserver, PelState, Releases } from './pending.js'
 import { brokenPel, insertId, removeId, removeRunOf } from './pel-trees.js'
 import type { LongRead } from '../../long-read.js'
 
@@ -33,9 +33,6 @@ type RecordTree = OrderedPages<StreamId, RecordPage>
 type RecordNode = PageNode<StreamId, RecordPage>
 
 const REMOVED_AT_ONCE = 4096
-
-/** A PEL as it was at one moment. */
-export type PelState = { readonly pel: Pel; readonly version: number }
 
 export class Pel {
   observer: PelObserver | undefined
@@ -192,7 +189,7 @@ export class Pel {
     return isNew
   }
 
-  /** As disown(), for an entry that a delivery policy holds. */
+  /** As disown(), for an entry that an extension holds. */
   hold(id: StreamId, deliveries: Count): boolean {
     return this.#set(id, undefined, HELD, deliveries)
   }

@@ -4,7 +4,22 @@ import type { StreamId } from '../../../base/stream-id.js'
 import type { Position } from '../../../storage/btree/ordered-pages.js'
 import type { RecordPage } from '../../../storage/pages/record-page.js'
 import type { Count } from '../count.js'
-import type { GroupConsumer } from '../stream-value.js'
+
+export interface GroupConsumer {
+  /** latin1. */
+  readonly name: string
+  /** Within the group, from 1. */
+  readonly number: number
+  readonly pendingCount: number
+  /** Last attempt to interact, Unix ms. */
+  readonly seenMs: number
+  /** Last successful interaction, Unix ms; undefined for never. */
+  readonly activeMs: number | undefined
+  setSeen(nowMs: number): void
+  setActive(nowMs: number): void
+  /** The IDs of its pending entries, ascending. It must have some. */
+  ownedIds(): Iterable<StreamId>
+}
 
 export class Pending {
   constructor(
@@ -61,3 +76,6 @@ export interface PelObserver {
   onUnheld(id: StreamId): void
   onRemoved(id: StreamId): void
 }
+
+/** Identifies a PEL at one moment. */
+export type PelState = { readonly pel: object; readonly version: number }

@@ -10,11 +10,12 @@ import { assert } from '../../../base/assert.js'
 import { compareIds, equalIds, ID_MAX, nextId, previousId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { StreamIdList } from '../../../base/stream-id-list.js'
+import { extensionType } from '../extension-type.js'
 import { GROUPS_MIN, searchGroups } from '../groups/group-search.js'
 import type { GroupSearch } from '../groups/group-search.js'
-import { neededAmong, reachOf, skipUnread } from '../groups/unread.js'
+import { neededAmong, reachOf } from '../groups/unread.js'
 import { eachAmong } from '../id-order.js'
-import type { PelState } from '../pel/pel.js'
+import type { PelState } from '../pel/pending.js'
 import type { StreamGroup, StreamValue } from '../stream-value.js'
 import type { Trim } from './trim.js'
 
@@ -299,10 +300,7 @@ class TrimSearch implements GroupSearch {
 }
 
 function pastUnread(stream: StreamValue, from: StreamId): StreamId {
-  if (stream.policy?.hasIndexedGroups !== true) return from
-  const rank = stream.rank(from)
-  const next = skipUnread(stream, rank)
-  return next === rank ? from : stream.idAtRank(next)
+  return stream.isExtended ? extensionType().pastUnread(stream, from) : from
 }
 
 function nextGroup(chunk: Chunk): StreamGroup | undefined {

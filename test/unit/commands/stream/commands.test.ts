@@ -34,13 +34,7 @@ function comparable(info: Info): unknown {
 }
 
 /** Later than the reference. */
-const NEWER = new Set(['xackdel', 'xcfgset', 'xdelex', 'xidmprecord', 'xnack'])
-const OWN = new Set(
-  `xcfgget xcfgrestore xextend xprefixdel xprefixget xprefixlist xprefixset xreadprefix xredrive xschedule xscheduled
-  xredriveprefix xtenant xtenants xunschedule xcancel xstatus xdelletters xjobadd xjobcancel xjobdone xjobended
-  xjobfields xjobget xjobinfo xjobset xjobwait xmack xmnack xjobcounts xjobdetails xjobhistory xjobremove xjobretry
-  xjobscan xjobpromote xjobrevoke xjobabandoned`.split(/\s+/),
-)
+const NEWER = new Set(['xackdel', 'xdelex', 'xidmprecord', 'xnack'])
 
 t.test('COMMAND INFO of each row is that of redis-server', { skip: findRedisServer() === undefined }, async t => {
   const redis = await startRedisServer()
@@ -48,9 +42,9 @@ t.test('COMMAND INFO of each row is that of redis-server', { skip: findRedisServ
   const client = await RespClient.connect(redis.port)
   t.teardown(() => client.close())
   for (const row of streamCommands) {
-    if (NEWER.has(row.name) || OWN.has(row.name)) continue
+    if (NEWER.has(row.name)) continue
     const [theirs] = parsed(await client.command('COMMAND', 'INFO', row.name)) as [Info | null]
-    if (theirs === null) throw new Error(`Redis has no ${row.name}: list it in NEWER or OWN`)
+    if (theirs === null) throw new Error(`Redis has no ${row.name}: list it in NEWER`)
     const reply = new ReplyWriter()
     writeInfo(reply, row)
     const ours = parsed(Buffer.concat(reply.take())) as Info

@@ -1,12 +1,13 @@
 // A context with the stream commands, asked line by line; replies are read back as plain values.
 
 import RedisParser from 'redis-parser'
+import { queueCommands } from '../../../../src/commands/queue/commands.js'
 import { streamCommands } from '../../../../src/commands/stream/commands.js'
 import type { FakeArgument } from '../../../support/fake-context.js'
 import { FakeContext } from '../../../support/fake-context.js'
 
 export class Streams {
-  readonly ctx = new FakeContext(streamCommands)
+  readonly ctx = new FakeContext([...streamCommands, ...queueCommands])
 
   /** @param lines commands to begin with, words separated by single spaces; '""' is the empty word */
   constructor(...lines: string[]) {

@@ -1,11 +1,11 @@
 // The write-back buffers of a scheduler behave as sorted maps, whatever is in memory, and a write-back reads nothing.
 
 import t from 'tap'
+import { idKey } from '../../../../src/base/stream-id.js'
 import { StoreObject } from '../../../../src/storage/row.js'
 import { ItemTree } from '../../../../src/types/queue/policy/item-tree.js'
 import { BufferedMap } from '../../../../src/types/queue/scheduler/buffered-map.js'
 import { BufferedQueues } from '../../../../src/types/queue/scheduler/buffered-queues.js'
-import { idKey } from '../../../../src/types/queue/scheduler/keys.js'
 import { UnreadRows } from '../../../../src/types/queue/scheduler/unread-rows.js'
 import { MemoryRows } from '../../../support/memory-rows.js'
 import { seeded } from '../../../support/seeded.js'

@@ -1,0 +1,61 @@
+// What policies, prefixes and job records add to the stream commands.
+
+import { deliveryOf, isMember, jobsOf } from '../../types/queue/accessors.js'
+import type { CommandExtension } from '../stream/extension.js'
+import { PolicyClaim } from './delivery/claim-rules.js'
+import { HeldEntries } from './delivery/deleted-entries.js'
+import { wakeLimitedReaders } from './delivery/failures.js'
+import { startReindexing } from './delivery/group-timer.js'
+import { FailureOptions, runNack } from './delivery/nack.js'
+import { policyReads } from './delivery/policy-read.js'
+import { prepareGroupDestroy } from './jobs/group-destroy.js'
+import { arrivalOf, countDuplicates } from './jobs/job-arrival.js'
+import { applyJobEvent, DONE } from './jobs/job-events.js'
+import { jobsToChange } from './jobs/job-store.js'
+import { endRemoved, endRemovedAmong } from './jobs/removed-jobs.js'
+import { afterAcknowledgement } from './policy/acknowledged.js'
+import { PolicyAddition } from './policy/addition.js'
+import { policyGroup } from './policy/policies.js'
+import { adoptStream } from './prefix/adoption.js'
+
+export const queueExtension: CommandExtension = {
+  onLookup(ctx, key, stream) {
+    if (isMember(stream)) ctx.noteMember(key)
+  },
+  // A write does not wait for the background to adopt its stream.
+  update: adoptStream,
+  beforeAdd(ctx, key, stream, fieldsAt) {
+    const arrival = arrivalOf(ctx, key, stream, fieldsAt)
+    if (arrival?.known !== undefined) countDuplicates(ctx, arrival.target)
+    return new PolicyAddition(ctx, key, stream, fieldsAt, ctx.request.argc, arrival)
+  },
+  beforeRemoval: HeldEntries.of,
+  acknowledge(ctx, target, ids) {
+    if (jobsOf(target.stream) === undefined) return target.group.ackAll(ids)
+    const listed = Array.from({ length: ids.count }, (_, i) => ids.at(i))
+    return applyJobEvent(ctx, target, listed, DONE, () => target.group.ackAll(ids))
+  },
+  afterAcknowledgement(ctx, { key, stream, group }, count) {
+    if (count > 0) wakeLimitedReaders(ctx, key, group)
+    afterAcknowledgement(ctx, key, stream, group, count)
+  },
+  afterDrop(ctx, { key, stream, group }, ids) {
+    const jobs = ids.length === 0 ? undefined : jobsToChange(ctx, key, stream, group)
+    if (jobs !== undefined) {
+      ctx.journalRequest()
+      endRemovedAmong(ctx, jobs, ids)
+    }
+    wakeLimitedReaders(ctx, key, group)
+  },
+  moveGroup(ctx, { key, stream, group }, setId) {
+    endRemoved(ctx, key, stream, group.name)
+    setId()
+    if (deliveryOf(group)?.reindexFrom !== undefined)
+      startReindexing(ctx, { key, ...policyGroup(ctx, key, group.name) })
+  },
+  beforeDestroy: prepareGroupDestroy,
+  claimRules: PolicyClaim.of,
+  nackOptions: () => new FailureOptions(),
+  nack: runNack,
+  reads: policyReads,
+}

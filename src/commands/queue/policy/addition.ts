@@ -1,0 +1,70 @@
+// Adds an entry to a stream with a policy: its backlog limits may refuse the entry, a job gets its record, and indexed
+// groups keep up.
+
+import { ReplyError } from '../../../base/errors.js'
+import { streamErrors } from '../../../base/stream-errors.js'
+import { ID_MIN } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import { limitsOf } from '../../../types/queue/accessors.js'
+import { entryIdOf, entryLocation } from '../../../types/queue/jobs/job-record.js'
+import type { StreamValue } from '../../../types/stream/stream-api.js'
+import type { Addition } from '../../stream/extension.js'
+import { nodeLimits } from '../../stream/lookup.js'
+import { FIELD_BYTES_MAX } from '../../stream/write/add.js'
+import type { CommandContext } from '../../table/context.js'
+import { indexAdded, mayNeedIndexing } from '../delivery/indexing.js'
+import { checkTenantBacklogs, mayLimitTenants } from '../delivery/tenant-backlog.js'
+import { admitJob } from '../jobs/job-arrival.js'
+import type { JobArrival } from '../jobs/job-arrival.js'
+import { checkBacklog } from './policies.js'
+
+export class PolicyAddition implements Addition {
+  /** The entry's fields are the request's arguments in [from, to). */
+  constructor(
+    private readonly ctx: CommandContext,
+    private readonly key: string,
+    private readonly stream: StreamValue,
+    private readonly from: number,
+    private readonly to: number,
+    private readonly arrival: JobArrival | undefined,
+  ) {}
+
+  get duplicateId(): StreamId | undefined {
+    const known = this.arrival?.known
+    return known && (entryIdOf(known) ?? ID_MIN)
+  }
+
+  admit(): void {
+    const { ctx, stream } = this
+    if (limitsOf(stream)?.maxbacklog !== undefined) checkBacklog(ctx, stream)
+    if (mayLimitTenants(stream)) checkTenantBacklogs(ctx, stream, this.from, this.to)
+  }
+
+  add(id: StreamId, append: () => void): void {
+    if (this.arrival === undefined) append()
+    else admitJob(this.ctx, this.arrival, entryLocation(id), append)
+  }
+
+  finish(): void {
+    if (mayNeedIndexing(this.stream)) indexAdded(this.ctx, this.key, this.stream)
+  }
+}
+
+/** As XADD with `*`. Writes no reply. @throws ReplyError before any change */
+export function addJob(ctx: CommandContext, arrival: JobArrival): void {
+  const { key, stream } = arrival.target
+  const { from, to } = arrival.request
+  const fields = ctx.request.encoded(from, to)
+  const id = stream.idAt(ctx.nowMs)
+  if (id === undefined) throw new ReplyError(streamErrors.exhausted)
+  if (fields.to - fields.from > FIELD_BYTES_MAX) throw new ReplyError(streamErrors.tooLarge)
+  const addition = new PolicyAddition(ctx, key, stream, from, to, arrival)
+  addition.admit()
+  addition.add(id, () =>
+    stream.append(id, (to - from) / 2, ctx.request.buffer, fields.from, fields.to, nodeLimits(ctx)),
+  )
+  ctx.effect('XADD', key, id, fields)
+  ctx.signalModified(key)
+  ctx.notify('t', 'xadd', key)
+  addition.finish()
+}

@@ -1,0 +1,117 @@
+// What stream commands ask of an extended stream, and tell it. A command calls extensionOf() once it has found its
+// stream. For a plain stream that gives undefined, and the command runs straight through.
+
+import type { StreamIdList } from '../../base/stream-id-list.js'
+import type { StreamId } from '../../base/stream-id.js'
+import type { GroupConsumer, PelMatches, Pending, StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
+import type { CommandContext } from '../table/context.js'
+import type { Nack, NackOptions } from './groups/nack-request.js'
+import type { ReadBudget } from './read/budget.js'
+import type { ReadOptions } from './read/options.js'
+import type { StreamReply } from './read/replies.js'
+import type { FoundGroup, KeyedGroup, ReadTarget } from './target.js'
+
+export interface CommandExtension {
+  /** A command has found the stream, and may change it. */
+  onLookup(ctx: CommandContext, key: string, stream: StreamValue): void
+  /** Brings up to date a stream that DatabaseExtension.mayBeOutdated() names. It may be plain so far. */
+  update(ctx: CommandContext, key: string): void
+  /** Before XADD's first change. @param fieldsAt the index of the request's first field */
+  beforeAdd(ctx: CommandContext, key: string, stream: StreamValue, fieldsAt: number): Addition
+  /** Before a command that deletes or trims makes its first change. @throws PageMiss */
+  beforeRemoval(ctx: CommandContext, key: string, stream: StreamValue): RemovalObserver | undefined
+  /** As StreamGroup.ackAll(). */
+  acknowledge(ctx: CommandContext, target: KeyedGroup, ids: StreamIdList): number
+  /** As a command's last change. @param count the finished entries that are still in the stream, or 0 if unknown */
+  afterAcknowledgement(ctx: CommandContext, target: KeyedGroup, count: number): void
+  /** Pending entries have gone with their consumer, and that is journaled. `ids` may be only the first of them. */
+  afterDrop(ctx: CommandContext, target: KeyedGroup, ids: readonly StreamId[]): void
+  /** @param setId sets the group's last delivered ID, and journals that */
+  moveGroup(ctx: CommandContext, target: KeyedGroup, setId: () => void): void
+  beforeDestroy(ctx: CommandContext, key: string, stream: StreamValue, group: string): void
+  claimRules(ctx: CommandContext, target: KeyedGroup, consumer: GroupConsumer, justId: boolean): ClaimRules | undefined
+  /** For the options of XNACK that Redis lacks, which work on plain streams too. */
+  nackOptions(): NackOptions
+  /** Runs XNACK, and replies. */
+  nack(ctx: CommandContext, target: KeyedGroup, nack: Nack): void
+  readonly reads: ReadRules
+}
+
+export interface Addition {
+  /** The entry was added before, under this ID. The request then adds nothing. */
+  readonly duplicateId: StreamId | undefined
+  /** @throws ReplyError if the stream takes no such entry now */
+  admit(): void
+  /** @param append adds the entry */
+  add(id: StreamId, append: () => void): void
+  /** As the command's last change. */
+  finish(): void
+}
+
+/** Is told as the command's last change, once the removal is journaled. */
+export interface RemovalObserver {
+  /** Some of these entries are gone. */
+  onDeleted(ids: readonly StreamId[]): void
+  onTrimmed(): void
+}
+
+/** What an extension changes about one XCLAIM or XAUTOCLAIM. */
+export interface ClaimRules {
+  /**
+   * Whether an entry that is idle long enough is claimed.
+   * @param pending undefined when FORCE makes it pending
+   * @param setsCount the claim has RETRYCOUNT
+   */
+  admits(id: StreamId, pending: Pending | undefined, setsCount: boolean): boolean
+  /** Whether the claim renews a pending entry although its entry is deleted. */
+  renewsDeleted(pending: Pending | undefined): boolean
+  /** Whether a pending entry stays although its entry is deleted. */
+  keepsDeleted(id: StreamId, minIdleMs: number): boolean
+  /** The part of a search that is claimed. @param hasEarlier earlier steps have claimed entries for the same reply */
+  filter(matches: PelMatches, minIdleMs: number, hasEarlier: boolean): PelMatches
+  /** After the claim is journaled. */
+  finish(): void
+}
+
+/** What an extension changes about XREADGROUP. */
+export interface ReadRules {
+  /** For a read of several streams, which may change one another. Gives the targets as they are afterwards. */
+  isolate(ctx: CommandContext, targets: readonly ReadTarget[]): readonly ReadTarget[]
+  /** Fetches what the extension delivers before new entries. @throws PageMiss */
+  preload(found: FoundGroup, options: ReadOptions, nowMs: number): void
+  /** Does the work that is due before the read. Gives the targets to serve, or undefined if all read plainly. */
+  prepare(ctx: CommandContext, options: ReadOptions, targets: readonly ReadTarget[]): readonly ReadTarget[] | undefined
+  /** Whether the extension chooses the entries for `>`. The next two apply only then. */
+  chooses(ctx: CommandContext, target: ReadTarget, options: ReadOptions): boolean
+  /** Whether read() would deliver something, or get closer to it. */
+  canProgress(ctx: CommandContext, group: StreamGroup, options: ReadOptions): boolean
+  /** Undefined when there is nothing to deliver. */
+  read(
+    ctx: CommandContext,
+    options: ReadOptions,
+    target: ReadTarget,
+    consumer: GroupConsumer,
+    budget: ReadBudget | undefined,
+  ): StreamReply | undefined
+  /** Milliseconds until a blocked reader checks again unasked. @param claimMs that time for CLAIM alone */
+  nextPollMs(ctx: CommandContext, group: StreamGroup, options: ReadOptions, claimMs: number): number
+  /** Ends pending entries that GroupExtension.isSpent() names. */
+  failSpent(ctx: CommandContext, target: KeyedGroup, spent: readonly Pending[]): void
+  /** Whether finishing the group's entries may take more disk space than it frees. */
+  growsByDraining(group: StreamGroup): boolean
+}
+
+let registered: CommandExtension | undefined
+
+export function registerCommandExtension(extension: CommandExtension): void {
+  registered = extension
+}
+
+/** For what does not depend on a stream being extended. */
+export function commandExtension(): CommandExtension | undefined {
+  return registered
+}
+
+export function extensionOf(stream: StreamValue | undefined): CommandExtension | undefined {
+  return stream?.isExtended === true ? registered : undefined
+}

@@ -1,0 +1,69 @@
+// XSETID.
+
+import { ReplyError, replyErrors } from '../../../base/errors.js'
+import { streamErrors } from '../../../base/stream-errors.js'
+import { compareIds, ID_MAX, isZeroId, nextId } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import type { Count } from '../../../types/stream/stream-api.js'
+import type { Args } from '../../table/args.js'
+import { Flag } from '../../table/metadata.js'
+import { defineCommand, keysAt } from '../../table/spec.js'
+import { takeId } from '../arguments.js'
+import { streamToWrite } from '../lookup.js'
+
+interface SetIdOptions {
+  key: string
+  id: StreamId
+  entriesAdded: Count | undefined
+  maxDeletedId: StreamId | undefined
+}
+
+function parseSetId(a: Args): SetIdOptions {
+  const options: SetIdOptions = { key: a.key(), id: takeId(a), entriesAdded: undefined, maxDeletedId: undefined }
+  while (a.remaining > 1) {
+    if (a.take('ENTRIESADDED')) {
+      options.entriesAdded = a.int64()
+      if (options.entriesAdded < 0) throw new ReplyError(streamErrors.entriesAddedNegative)
+    } else if (a.take('MAXDELETEDID')) {
+      const id = takeId(a)
+      if (compareIds(options.id, id) < 0) throw new ReplyError(streamErrors.setIdBelowGivenTombstone)
+      options.maxDeletedId = isZeroId(id) ? undefined : id
+    } else {
+      a.end()
+    }
+  }
+  a.end()
+  return options
+}
+
+export const xsetid = defineCommand<SetIdOptions>({
+  name: 'xsetid',
+  arity: -3,
+  flags: Flag.Write | Flag.DenyOom | Flag.Fast,
+  categories: ['stream'],
+  keys: keysAt(['RW', 'update'], 1),
+  group: 'stream',
+  since: '5.0.0',
+  summary: 'Sets the last ID of a stream, and its counters, for tools that rebuild streams.',
+  complexity: 'O(1)',
+  parse: parseSetId,
+  run(ctx, { key, id, entriesAdded, maxDeletedId }) {
+    const stream = streamToWrite(ctx, key)
+    if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
+    // The mailbox library of 0.1.0 lowers both IDs in one call. Old journals and Redis 7.0 lower only the last ID.
+    if (!ctx.replaying && compareIds(id, maxDeletedId ?? stream.maxDeletedId) < 0) {
+      throw new ReplyError(streamErrors.setIdBelowTombstone)
+    }
+    if (stream.length > 0) {
+      const above = nextId(id)
+      if (above !== undefined && stream.countRange(above, ID_MAX) > 0) throw new ReplyError(streamErrors.setIdBelowTop)
+      if (entriesAdded !== undefined && entriesAdded < stream.length) {
+        throw new ReplyError(streamErrors.entriesAddedBelowLength)
+      }
+    }
+    stream.setId(id, entriesAdded, maxDeletedId)
+    ctx.reply.ok()
+    ctx.changed()
+    ctx.notify('t', 'xsetid', key)
+  },
+})

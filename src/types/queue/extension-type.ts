@@ -1,0 +1,32 @@
+// Policies as the extensions of streams and groups.
+
+import type { ExtensionType } from '../stream/extension-type.js'
+import type { PackedStream } from '../stream/packed/packed-stream.js'
+import { policyOf, policyRecordOf } from './accessors.js'
+import { checkPolicyWithJobs } from './jobs/job-check.js'
+import { PackedPolicies } from './packed/packed-policies.js'
+import { checkSection } from './packed/section.js'
+import { copyPolicies, hasSmallPolicies } from './policy/copying.js'
+import { openDelivery, openPolicy } from './policy/creation.js'
+import { skipUnread } from './scheduler/unread-runs.js'
+
+export const policyExtensions: ExtensionType = {
+  openPaged: openPolicy,
+  openGroup: openDelivery,
+  openPacked: (stream: PackedStream) => new PackedPolicies(stream),
+  check(inspection, stream, group) {
+    const policy = policyOf(stream)
+    if (group !== undefined) policyRecordOf(group)!.check(inspection, `delivery records of group '${group.name}'`)
+    else if (policy!.jobs === undefined) policy!.check(inspection, 'scheduled entries')
+    else checkPolicyWithJobs(policy!, inspection)
+  },
+  checkSection,
+  isSmall: hasSmallPolicies,
+  copy: copyPolicies,
+  pastUnread(stream, from) {
+    if (!policyOf(stream)!.hasIndexedGroups) return from
+    const rank = stream.rank(from)
+    const next = skipUnread(stream, rank)
+    return next === rank ? from : stream.idAtRank(next)
+  },
+}

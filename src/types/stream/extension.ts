@@ -1,0 +1,76 @@
+// What a stream and its groups know of their extension. A plain stream has none. The core stores an extension's bytes,
+// tells it of changes, and asks it the questions below. It never looks inside.
+
+import type { StreamId } from '../../base/stream-id.js'
+import type { WireSlice } from './entries/entry-run.js'
+import type { PelObserver, Pending } from './pel/pending.js'
+
+/** The part of an extension that is a section of its paged owner's record, and is loaded and dropped with it. */
+export interface ExtensionRecord {
+  encode(): Buffer
+  memoryUsage(): number
+  digest(feed: (bytes: Uint8Array) => void): void
+  /** Its owner is unloaded. */
+  release(): void
+  /** Its owner is deleted. */
+  drop(): void
+}
+
+/** A stream has one whenever one of its groups has one. */
+export interface PagedExtension extends ExtensionRecord {
+  /** The stream is about to change, or one of its groups. @param group its name, if it has an extension */
+  noteWrite(group?: string): void
+  onAppended(): void
+  /** A group may need entries from now on that it did not need. */
+  onReferencesAdded(): void
+}
+
+/** All extensions of a packed stream and its groups, which share one section of the record. */
+export interface PackedExtension<Group> {
+  /** It must be opened anew. */
+  readonly isStale: boolean
+  digest(feed: (bytes: Uint8Array) => void): void
+  ofGroup(group: Group): GroupExtension | undefined
+  /** As ofGroup(), but undefined while the extension need not hear of changes. Opening one is costly. */
+  observer(group: Group): GroupExtension | undefined
+  /** As GroupExtension.isIndexed, mostly without opening that. */
+  isIndexed(group: Group): boolean
+  onGroupDestroyed(name: string): void
+}
+
+export interface GroupExtension extends PelObserver, UnreadEntries, Redelivery {
+  readonly record: ExtensionRecord
+  onConsumerCreated(nowMs: number): void
+  /** The last delivered ID was set. */
+  rewind(): void
+  /** A repair may have removed entries or pending entries. */
+  rebuild(): void
+}
+
+/** An extension may deliver entries out of ID order, or never. */
+export interface UnreadEntries {
+  /** Whether it keeps an index of unread entries. Some entries after the last delivered ID may then be finished. */
+  readonly isIndexed: boolean
+  /** Whether an indexed group delivers in ID order for now. */
+  readonly isAllPlain: boolean
+  /** Of an indexed group: the last ID that the index has looked at. */
+  readonly reach: StreamId
+  /** Of an indexed group: it needs every entry after this ID. */
+  readonly needsAllAfter: StreamId
+  /** Of an indexed group, for an ID after the last delivered one. */
+  isUnread(id: StreamId): boolean
+  /** Whether lag() may differ from the number of entries after the last delivered ID. */
+  readonly hasOwnLag: boolean
+  lag(): number
+}
+
+/** An extension may limit the deliveries of a pending entry, and keep its own copy of the entry. */
+export interface Redelivery {
+  mayClaim(pending: Pending, nowMs: number): boolean
+  /** Whether the entry may not be delivered again. */
+  isSpent(pending: Pending): boolean
+  /** Whether the entry's next delivery is its last, which is alone in its reply. */
+  isLastAttempt(id: StreamId, deliveries: Pending['deliveries']): boolean
+  readonly hasPayloads: boolean
+  payloadOf(id: StreamId): WireSlice | undefined
+}
