@@ -54,7 +54,7 @@ function parseDeletion(a: Args): Deletion {
  * Deletes `ids` as `policy` says, journals the request, and gives the answer for each ID.
  * @param referenced for ACKED, what referencedAmong() gave before the command's first change
  */
-function deleteEntries(
+export function deleteEntries(
   ctx: CommandContext,
   key: string,
   stream: StreamValue,
