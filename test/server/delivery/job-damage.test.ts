@@ -6,11 +6,11 @@ import { JOB_TREE } from '../../../src/types/queue/jobs/job-indexes.js'
 import { rebuildJobIndexes } from '../../../src/types/queue/jobs/job-repair.js'
 import { keyOf } from '../../../src/types/queue/scheduler/keys.js'
 import type { Stream } from '../../../src/types/stream/stream.js'
-import { policyOf } from '../../../src/types/queue/accessors.js'
+import { policyOf as policyOfStream } from '../../../src/types/queue/accessors.js'
 import { jobRig, KEEP_MS } from './job-rig.js'
 import type { TimerFixture } from './timer-fixture.js'
 
-const policyOf = (f: TimerFixture) => policyOf(f.server.keyspace.database(0).peek('s')!.value as Stream)!
+const policyOf = (f: TimerFixture) => policyOfStream(f.server.keyspace.database(0).peek('s')!.value as Stream)!
 
 t.test('a lost record is not announced, and does not keep later ones from expiring', async t => {
   const { f, add, info } = await jobRig(t)

@@ -9,7 +9,7 @@ import type { StreamPolicy } from '../../../src/types/queue/policy/stream-policy
 import type { Stream } from '../../../src/types/stream/stream.js'
 import { Environment } from '../../../src/storage/lmdb/environment.js'
 import { Table } from '../../../src/storage/row.js'
-import { policyOf } from '../../../src/types/queue/accessors.js'
+import { policyOf as policyOfStream } from '../../../src/types/queue/accessors.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unloadEverything } from '../../support/unload.js'
@@ -21,7 +21,8 @@ import { QUIET, START_MS, TimerFixture } from './timer-fixture.js'
 const COUNT = 300
 const HOUR_MS = 3_600_000
 
-const policyOf = (f: TimerFixture, key = 's') => policyOf(f.server.keyspace.database(0).peek(key)!.value as Stream)!
+const policyOf = (f: TimerFixture, key = 's') =>
+  policyOfStream(f.server.keyspace.database(0).peek(key)!.value as Stream)!
 const fieldsOf = (n: number) => ['job', `j${n}`, 'data', `${n}-`.repeat(n % 50 === 7 ? 5000 : 70 + (n % 200))]
 const added = async (f: TimerFixture, key = 's') => (await f.client.xrange(key, '-', '+')).map(([, fields]) => fields)
 const listed = (f: TimerFixture, key = 's') => f.run(`XSCHEDULED ${key} COUNT ${COUNT}`)

@@ -89,8 +89,8 @@ t.test('limits set in the middle of a transaction apply from there on', async t 
 
 t.test('data commands read the live configuration only where nothing is replayed', async t => {
   // A replay never takes steps, so steps.ts reads nothing then.
-  const readOnly = /^(dump|lcs|migrate|object|steps|stream-info.*|.*-random|set-read)\.ts$/
-  const found = ['hash', 'keys', 'list', 'set', 'stream', 'string', 'zset'].flatMap(type => {
+  const readOnly = /^(dump|lcs|migrate|object|steps|info\/.*|.*-random|set-read)\.ts$/
+  const found = ['hash', 'keys', 'list', 'queue', 'set', 'stream', 'string', 'zset'].flatMap(type => {
     const folder = new URL(`../../../src/commands/${type}/`, import.meta.url)
     const names = readdirSync(folder, { recursive: true, encoding: 'utf8' })
     const files = names.filter(name => name.endsWith('.ts') && !readOnly.test(name))

@@ -1,5 +1,5 @@
 // XTRIM, and the one place where a stream command trims. What a search has removed is journaled in commands that need
-// no search: an exact MAXLEN for the entries at the front, and an XDEL for those that ACKED removed behind a needed one.
+// no search: an exact MAXLEN for the entries at the front, and an XDEL for the others that ACKED removed.
 
 import type { BulkValue } from '../../../base/bulk.js'
 import { compareIds, formatId, ID_MIN, STREAM_ID_TEXT_BYTES_MAX } from '../../../base/stream-id.js'

@@ -1,8 +1,8 @@
 // The record of a packed stream, and access to the fields in it. Frozen; docs/format/packed.md draws it.
 //
 // The header is followed by the sealed section, the entries of the tail, their index, the newest macro nodes, the open
-// node's field names, the idempotence window, the extension's section and the groups. The entries come early because they
-// are most of it, and a change moves what lies behind it.
+// node's field names, the idempotence window, the extension's section and the groups. The entries come early because
+// they are most of it, and a change moves what lies behind it.
 
 import { assert } from '../../../base/assert.js'
 import type { StreamId } from '../../../base/stream-id.js'
