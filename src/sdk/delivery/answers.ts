@@ -136,9 +136,9 @@ export class Answers implements Answering {
     return Promise.allSettled(deliveries.map(delivery => this.#confirmation(delivery, true)))
   }
 
-  /** Whether a repeated request may have ended a delivery of a read that was sent at `sentMs`. */
+  /** Whether a repeated or late request may have ended a delivery of a read that was sent at `sentMs`. */
   hasRepeatedSince(sentMs: number): boolean {
-    return this.#repeats.size > 0 || this.#repeatedMs >= sentMs
+    return this.#repeats.size > 0 || this.#repeatedMs >= sentMs || this.commands.guard?.hasStray === true
   }
 
   /** Resolves when the repeated requests in flight to the streams of `deliveries` have ended. */

@@ -1,4 +1,4 @@
-// The commands with which a consumer ends and extends its deliveries. Each call sends its command once.
+// The commands with which a consumer ends and extends its deliveries. No call repeats a command that may have run.
 
 import type { Argument } from '../client/connection.js'
 import { nackArguments, reasonArguments } from './arguments.js'
@@ -12,6 +12,16 @@ export type EndReply = number | number[]
 
 /** The codes of EACH. Any other positive code stands for an entry without an open record. */
 export const Ended = { Stored: 1, Cancelled: -1 } as const
+
+/** Keeps a request whose connection was lost from meeting the consumer's next delivery with the same number. */
+export interface LateGuard {
+  /** A lost request may still take effect. */
+  readonly hasStray: boolean
+  /** Disarms the lost requests, ahead of the next request on the connection. */
+  revoke(): void
+  /** @param otherwise sends the request without the guard's words */
+  send<Reply>(send: (words: Argument[]) => Promise<Reply>, otherwise: () => Promise<Reply>): Promise<Reply>
+}
 
 const RETURN: Failure = { mode: 'silent', delayMs: 0 }
 
@@ -32,6 +42,9 @@ function idsOf(deliveries: readonly Delivery[]): string[] {
 export class ConsumerCommands {
   /** The consumer serves a JobQueue, on a server that knows the options for its jobs. */
   hasJobOptions = false
+  guard: LateGuard | undefined
+  /** Counts the commands that were refused and then sent in another form, behind later requests. */
+  fallbacks = 0
   #mayAskEach = true
 
   constructor(
@@ -62,7 +75,7 @@ export class ConsumerCommands {
     const numbered = ['DELIVERY', number, ...reasonArguments(reason)]
     const additions = number === 0 ? [] : verdict === undefined ? [numbered, ['UNSTARTED']] : [numbered]
     if (failure !== undefined && report?.stack !== undefined) additions.push(['STACK', report.stack], ['EACH'])
-    return this.#sendWithOptions('XNACK', stream, args, additions)
+    return this.#sendGuarded('XNACK', stream, args, additions)
   }
 
   extend(alike: readonly Delivery[]): Promise<number[]> {
@@ -71,12 +84,25 @@ export class ConsumerCommands {
     const additions: Argument[][] = number === 0 ? [] : [['DELIVERY', number]]
     // A failed attempt's progress must not reach the next delivery, which has the same number after a retry().
     const progress = alike.map(({ report, failure }) => (failure === undefined && report?.progress) || '')
-    if (progress.some(Boolean)) additions.push(['PROGRESS', ...progress])
+    if (progress.some(Boolean))
+      return this.#sendGuarded('XEXTEND', stream, args, [...additions, ['PROGRESS', ...progress]])
+    this.guard?.revoke()
     return this.#sendWithOptions('XEXTEND', stream, args, additions)
   }
 
   pending(stream: Stream, count: number): Promise<PendingEntry[]> {
     return this.#send('XPENDING', stream, ['-', '+', count, this.consumer])
+  }
+
+  #sendGuarded<Reply>(
+    name: Uppercase<string>,
+    stream: Stream,
+    args: Argument[],
+    additions: Argument[][],
+  ): Promise<Reply> {
+    const otherwise = (): Promise<Reply> => this.#sendWithOptions(name, stream, args, additions)
+    const send = (words: Argument[]): Promise<Reply> => this.#send(name, stream, args.concat(...additions, words))
+    return this.guard?.send(send, otherwise) ?? otherwise()
   }
 
   /**
@@ -93,6 +119,7 @@ export class ConsumerCommands {
       return await this.#send(name, stream, args.concat(additions.flat()))
     } catch (error) {
       if (additions.length === 0 || !(error as Error).message.startsWith('ERR ')) throw error
+      this.fallbacks++
       return this.#sendWithOptions(name, stream, args, additions.slice(0, -1))
     }
   }

@@ -8,7 +8,7 @@ import { JobQueue } from '../../../src/sdk/delivery/index.js'
 import { SLOW } from '../../support/slow.js'
 import { until } from '../../support/until.js'
 import { NEEDS_OPENSSL, startTlsServer } from '../../unit/net/tls/fixture.js'
-import { network } from './job-queue-network.js'
+import { manualHandler, network } from './job-queue-network.js'
 
 const HOURLY = { everyMs: 3_600_000 }
 
@@ -207,6 +207,33 @@ t.test('a job that a rewind delivers before its success is confirmed is acknowle
   await until(async () => (await admin.xpending('q', 'workers'))[0] === 0)
   t.same([deliveries, runs], [2, 1])
 })
+
+for (const server of ['as usual', 'without TOKEN', 'that denies XJOBREVOKE']) {
+  t.test(`a delayed failure is resent and announced, on a server ${server}`, async t => {
+    const { proxy, proxied, admin, open } = await network(t)
+    if (server === 'without TOKEN') proxy.editRequest = request => request.replaceAll('\nTOKEN\r', '\nTOKE?\r')
+    if (server.includes('denies')) await admin.call('ACL', 'SETUSER', 'default', '-xjobrevoke')
+    const queue = open({ redis: proxied, maxDeliver: 1, ackWaitMs: 3_600_000 })
+    const { handler, started } = manualHandler()
+    const dead: unknown[] = []
+    queue.on('dead', ({ job }) => dead.push(job.id))
+    await queue.work(handler)
+    for (const [i, id] of ['prompt', 'delayed'].entries()) {
+      await queue.add(1, { id })
+      const run = await started(i + 1)
+      const delayed = id === 'delayed' && proxy.delay('XNACK')
+      run.fail(new Error('failed'))
+      await until(() => dead.includes(id))
+      if (!delayed || server !== 'as usual') continue
+      await queue.retry(id)
+      const next = await started(3)
+      t.match(await (await delayed)(), /^-ERR the token is revoked/)
+      next.finish('done')
+      t.equal(await queue.result(id), 'done')
+    }
+    t.same(dead, ['prompt', 'delayed'])
+  })
+}
 
 t.test('a read that waits for the index of an upgraded server holds up no add', async t => {
   const { proxy, proxied, open } = await network(t)

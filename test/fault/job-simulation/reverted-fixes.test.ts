@@ -14,6 +14,7 @@ for (const [fix, args, rules] of [
   ['cleared-progress', ['--queue', '--script', 'retries and results'], /Rule 8 /],
   ['graceful-close', ['--queue', '--script', 'close waits'], /Rule 10 /],
   ['late-read', ['--queue', '--script', 'late read'], /Rule 8 /],
+  ['late-answer', ['--queue', '--script', 'late postponement'], /Rule 8 /],
   ['own-entry', ['--queue', '--script', 'recreated stream'], /Rule 8 /],
   ['unread-entry', ['--queue', '--script', 'second group'], /Rule 13 /],
   ['rewound-keys', ['--queue', '--script', 'rewind'], /Rule 8 .*one orderKey/],

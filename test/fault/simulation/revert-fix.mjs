@@ -25,6 +25,7 @@ const REVERSIONS = {
   'rewound-keys': ['/delivery/group-delivery.ts', /(\n {2}rewind\(\): void \{\n.*\n).*plainRun\.clear\(\)\n/, '$1'],
   'graceful-close': ['/jobs/job-queue.ts', 'worker.stop(options)', 'worker.stop({ graceMs: 0 })'],
   'late-read': ['/delivery/intake.ts', 'LATE_MS : 0', '0 : 0'],
+  'late-answer': ['/jobs/worker-token.ts', "['TOKEN', token.text]", '[]'],
   'known-nodes': ['/client/open-client.ts', 'duplicate(nodes.startupNodes,', 'duplicate([],'],
 }
 

@@ -108,3 +108,24 @@ t.test('a request with a revoked token is refused', async t => {
   for (const line of [batch, 'XJOBREMOVE s ONCE y IDS 1 c']) await t.rejects(f.run(line), /token is revoked/)
   t.equal(await states('abc'), 'cancelled none waiting')
 })
+
+t.test("a worker's token serves any number of commands until it is revoked", async t => {
+  const { f, add, read, states, get } = await jobRig(t)
+  await add('abc')
+  await read(3)
+  const extend = 'XEXTEND s g c IDS 1 1 DELIVERY 1 PROGRESS'
+  t.same([await f.run(`${extend} 10 TOKEN x`), await f.run(`${extend} TOKEN TOKEN x`)], [[1], [1]])
+  t.equal(await f.run('XNACK s g SILENT IDS 1 2 TOKEN x'), 1)
+  await f.run('XJOBREVOKE s x')
+  await f.replay()
+  const late = [`${extend} 30`, 'XEXTEND s g c IDS 1 1', 'XNACK s g FATAL IDS 1 3 OWNER c DELIVERY 1 EACH']
+  for (const line of late) await t.rejects(f.run(`${line} TOKEN x`), /^ERR the token is revoked/)
+  t.same([await states('abc'), (await get('a'))!.progress], ['running waiting running', 'TOKEN'])
+  t.same(await f.run(`${late[2]} TOKEN y`), [1])
+  await f.replay()
+  t.equal(await states('abc'), 'running waiting dead')
+  for (const line of late) {
+    await t.rejects(f.run(`${line} TOKEN`), /^ERR /)
+    await t.rejects(f.run(`${line} TOKEN ${'x'.repeat(65)}`), /at most 64 bytes/)
+  }
+})

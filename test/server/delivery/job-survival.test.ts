@@ -106,6 +106,8 @@ t.test('a full disk refuses new jobs, and the queue drains at the cost of large 
     )
   }
   await t.rejects(f.run('XJOBADD s 0 job late'), /MISCONF/)
+  t.equal(await f.run('XJOBREVOKE s lost'), 'OK')
+  await t.rejects(f.run('XNACK s g FAIL IDS 1 1 TOKEN lost'), /revoked/)
   for (let ids = await read(20); ids.length > 0; ids = await read(20)) {
     await f.run(`XJOBDONE s g ${ids.map(id => `${id} ${noise(id, 3000)} 100`).join(' ')}`)
     await settled()

@@ -17,13 +17,15 @@ import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
 import { takeDeliveryNumber } from './failures.js'
 import { PolicyOutcome } from './policy-outcome.js'
-import { takeProgress } from '../jobs/job-arguments.js'
+import { takeOwnToken, takeProgress } from '../jobs/job-arguments.js'
 import { applyJobEvent } from '../jobs/job-events.js'
+import { requireUnrevoked } from '../jobs/job-once.js'
 import { ClaimOutcome } from '../../stream/groups/outcomes.js'
 import { openGroup } from '../../stream/groups/preload.js'
 import { idsOfBlock, takeIdBlock } from '../../stream/write/reference-policy.js'
 
 const IDS_ERRORS = { notPositive: streamErrors.nackIdsNotPositive, mismatch: streamErrors.nackIdsMismatch }
+const PROGRESS_MISMATCH = 'ERR PROGRESS needs one value for each ID'
 const Answer = { Cancelled: -1, Lost: 0, Extended: 1 } as const
 
 interface Extend {
@@ -35,6 +37,7 @@ interface Extend {
   readonly number: Count | undefined
   /** PROGRESS: one value for each ID. */
   readonly progress: readonly string[] | undefined
+  readonly token: string | undefined
 }
 
 function parseExtend(a: Args): Extend {
@@ -43,10 +46,11 @@ function parseExtend(a: Args): Extend {
   const block = takeIdBlock(a, IDS_ERRORS)
   const number = a.remaining > 1 && a.take('DELIVERY') ? takeDeliveryNumber(a) : undefined
   const hasProgress = a.take('PROGRESS')
-  if (hasProgress && a.remaining !== block.count) throw new ReplyError('ERR PROGRESS needs one value for each ID')
+  if (hasProgress && a.remaining < block.count) throw new ReplyError(PROGRESS_MISMATCH)
   const progress = hasProgress ? Array.from({ length: block.count }, () => takeProgress(a)) : undefined
-  if (a.remaining > 0) throw new ReplyError(IDS_ERRORS.mismatch)
-  return { ...names, number, progress, ids: idsOfBlock(a, block) }
+  const token = a.remaining > 1 && a.take('TOKEN') ? takeOwnToken(a) : undefined
+  if (a.remaining > 0) throw new ReplyError(hasProgress ? PROGRESS_MISMATCH : IDS_ERRORS.mismatch)
+  return { ...names, number, progress, token, ids: idsOfBlock(a, block) }
 }
 
 /** Keeps the start of each delivery that is extended for the first time, and stores the progress. */
@@ -68,6 +72,7 @@ function noteAttempts(ctx: CommandContext, target: KeyedGroup, { ids, consumer, 
 function runExtend(ctx: CommandContext, extend: Extend): void {
   const { key, ids, number } = extend
   const { nowMs, reply } = ctx
+  requireUnrevoked(ctx, key, extend.token)
   const roomy = withRoom(ctx, key, streamToWrite(ctx, key), extend.consumer.length)
   const { stream, group } = groupOf(roomy, key, extend.group)
   const consumer = group.consumer(extend.consumer)
@@ -103,7 +108,9 @@ export const xextend = defineCommand<Extend>({
   since: '8.8.0',
   summary: 'Restarts the idle time of the pending entries that a consumer owns, and tells which those are.',
   complexity: 'O(log N) per ID',
-  syntax: 'key group consumer IDS numids id [id ...] [DELIVERY number:integer] [PROGRESS progress [progress ...]]',
+  syntax:
+    'key group consumer IDS numids id [id ...] [DELIVERY number:integer] [PROGRESS progress [progress ...]]' +
+    ' [TOKEN token]',
   parse: parseExtend,
   preload(db, { key, group, consumer, ids }) {
     const found = openGroup(db, key, group)?.group

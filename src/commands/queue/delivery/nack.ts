@@ -14,7 +14,9 @@ import { groupToWrite } from '../../stream/lookup.js'
 import type { KeyedGroup } from '../../stream/target.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
+import { takeOwnToken } from '../jobs/job-arguments.js'
 import { applyJobEvent } from '../jobs/job-events.js'
+import { requireUnrevoked } from '../jobs/job-once.js'
 import { afterAcknowledgement } from '../policy/acknowledged.js'
 import { takePolicyNumber } from '../policy/group-options.js'
 import { EFFECT_FRAMING_BYTES, ID_ARGUMENT_BYTES, policyGroup, writeValue } from '../policy/policies.js'
@@ -31,6 +33,7 @@ export class FailureOptions implements NackOptions {
   /** REASON, as latin1. */
   error: string | undefined = undefined
   stack: string | undefined = undefined
+  token: string | undefined = undefined
   /** EACH: the reply has an answer for each ID. */
   hasEach = false
   /** UNSTARTED: no work was done, so the deliveries return their tokens of RATE and RATEPER. */
@@ -48,6 +51,7 @@ export class FailureOptions implements NackOptions {
     else if (hasValue && a.take('DELIVERY')) this.number = takeDeliveryNumber(a)
     else if (hasValue && a.take('REASON')) this.error = errorText(a.bytes())
     else if (hasValue && a.take('STACK')) this.stack = errorText(a.bytes(), STACK_BYTES_MAX)
+    else if (hasValue && a.take('TOKEN')) this.token = takeOwnToken(a)
     else if (a.take('EACH')) this.hasEach = true
     else return false
     return true
@@ -65,6 +69,7 @@ const NO_OPTIONS = new FailureOptions()
 
 export function runNack(ctx: CommandContext, target: KeyedGroup, asked: Nack): void {
   const options = (asked.options ?? NO_OPTIONS) as FailureOptions
+  requireUnrevoked(ctx, target.key, options.token)
   preloadMarks(target.group, asked.ids)
   const nack = narrowed(target.group, asked, options)
   const answers = options.hasEach ? answersFor(target.group, asked.ids, new Set(nack.ids)) : undefined
@@ -120,7 +125,7 @@ function failAll(
   const cancelled = marks === undefined ? [] : distinct(nack.ids.filter(isCancelled))
   const others = cancelled.length === 0 ? nack : { ...nack, ids: nack.ids.filter(id => !isCancelled(id)) }
   if (cancelled.length > 0) PolicyOutcome.record(ctx, target, outcome => cancelled.forEach(id => outcome.ack(id)))
-  const isRewritten = isNarrowed || others !== nack || (error ?? stack) !== undefined || isUnstarted
+  const isRewritten = isNarrowed || others !== nack || (error ?? stack ?? options.token) !== undefined || isUnstarted
   if (isRewritten) {
     ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length + group.name.length + others.ids.length * ID_ARGUMENT_BYTES)
   }

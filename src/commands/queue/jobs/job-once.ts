@@ -66,6 +66,13 @@ export function onceAt(ctx: CommandContext, key: string, token: string | undefin
   return once(ctx, target, token, { work })
 }
 
+/** For the option TOKEN of a worker's commands, which stores nothing. @throws PageMiss, ReplyError */
+export function requireUnrevoked(ctx: CommandContext, key: string, token: string | undefined): void {
+  if (token === undefined) return
+  const receipt = jobsToChange(ctx, key, streamToWrite(ctx, key))?.jobs.receipts.find(token, ctx.nowMs)
+  if (receipt?.reply === REVOKED) throw new ReplyError('ERR the token is revoked')
+}
+
 /** Makes the server refuse each later request with one of the tokens. @throws PageMiss, ReplyError */
 export function revokeTokens(ctx: CommandContext, target: JobStream, tokens: readonly string[]): void {
   if (!hasSpareRoom(ctx)) throw new ReplyError('MISCONF The disk reserve is used up: no token can be revoked.')

@@ -57,7 +57,7 @@ export const xnack = defineCommand<NackCall>({
   complexity: 'O(log N) per ID',
   syntax:
     'key group <SILENT | FAIL | FATAL> IDS numids id [id ...] [RETRYCOUNT count] [FORCE] [DELAY ms] [OWNER consumer]' +
-    ' [DELIVERY number:integer] [REASON text] [STACK stack] [UNSTARTED] [EACH]',
+    ' [DELIVERY number:integer] [REASON text] [STACK stack] [UNSTARTED] [EACH] [TOKEN token]',
   parse: a => ({
     key: a.key(),
     group: a.text(),

@@ -94,12 +94,14 @@ export class JobOutcomes<Data, Result> implements AnswerObserver {
       ended => noteReply(deliveries, ended),
       (error: Error) => isRefusal(error) || noteReply(deliveries, undefined),
     )
-    const { connection, hasJobOptions } = this.answers.commands
+    const { connection, hasJobOptions, fallbacks } = this.answers.commands
     if (hasJobOptions && deliveries.every(({ state, mayMeetNext }) => state === 'acking' && !mayMeetNext)) return
     const wanted = deliveries.filter(this.#isWanted).map(runOf)
     // A redirection could let the read overtake the answer.
     if (wanted.length === 0 || connection.current.isCluster) return
-    const isRead = Promise.all([reply, connection.request(node => this.#read(node, wanted))]).then(Boolean, () => false)
+    const read = connection.request(node => this.#read(node, wanted))
+    const isInOrder = (): boolean => this.answers.commands.fallbacks === fallbacks
+    const isRead = Promise.all([reply, read]).then(isInOrder, () => false)
     for (const run of wanted) run.isRecordRead = isRead
   }
 

@@ -12,6 +12,7 @@ import { JobRun } from './job-run.js'
 import type { JobRunListener, RunningJobHandler } from './job-run.js'
 import type { Encoding } from './job-values.js'
 import type { QueueLayout } from './queue-setup.js'
+import { WorkerToken } from './worker-token.js'
 
 export const WORK_OPTIONS = ['concurrency', 'timeoutMs', 'prefetch', 'extendMs', 'consumer'] as const
 
@@ -45,6 +46,7 @@ export class JobWorker<Data, Result> extends Worker {
     } satisfies WorkerOptions)
     const { answers } = partsOf(this)
     answers.commands.hasJobOptions = !isLegacy
+    if (!isLegacy) answers.commands.guard = new WorkerToken(answers.commands, options.key)
     answers.observer = new JobOutcomes(answers, options.key, listener)
     this.#abandoned = new AbandonedJobs(answers, options.key, listener)
     this.on('failed', ({ entry, error }) => {

@@ -42,7 +42,11 @@ export class OnceTokens {
   /** A call that has lost a request with the token is settled, or goes on with another token. */
   release(token: OnceToken, isAnswered: boolean): void {
     token.hasFailedCall ||= !isAnswered
-    if (--token.holders === 0 && token.hasFailedCall) this.#stray.push(token.text)
+    if (--token.holders === 0 && token.hasFailedCall) this.abandon(token)
+  }
+
+  abandon(token: OnceToken): void {
+    this.#stray.push(token.text)
   }
 
   revoked(count: number): void {

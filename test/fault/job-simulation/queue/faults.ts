@@ -9,13 +9,10 @@ import type { World } from './world.js'
 export class QueueFaults extends NetworkFaults<World> {
   /** The process whose command the server runs in the present event. */
   sender: string | undefined
-  /** If that command is late: how many deliveries there were when it was sent. */
-  knownDeliveries: number | undefined
   /** The faults have ended, and the processes have had the time to get over them. */
   areOver = false
   #hasRestarted = false
   readonly #partitioned = new Set<string>()
-  readonly #held = new WeakMap<Link, number>()
 
   override readonly kinds = {
     ...this.ofNetwork(),
@@ -26,10 +23,7 @@ export class QueueFaults extends NetworkFaults<World> {
     'deaf process': ({ name, port }: Link) => {
       for (const link of this.scene.deployment.linksTo(port)) link.carriesReplies &&= link.name !== name
     },
-    'late requests': (link: Link, ms: number) => {
-      this.#held.set(link, this.scene.history.deliveries.length)
-      this.delayRequests(link, ms)
-    },
+    'late requests': (link: Link, ms: number) => this.delayRequests(link, ms),
     restart: (_, ms: number) => this.inApplication(() => this.#restart(ms)),
   }
 
@@ -45,7 +39,6 @@ export class QueueFaults extends NetworkFaults<World> {
 
   protected override refusal(link: Link): string | void {
     this.sender = link.name
-    this.knownDeliveries = this.#held.get(link)
     if (!this.#partitioned.has(link.name) && !this.scene.processes.get(link.name)?.hasCrashed) return
     link.carriesRequests = link.carriesReplies = false
     return 'ERR nobody gets this reply'

@@ -18,8 +18,6 @@ export interface Delivery {
   run?: Run
   /** The move that has ended the delivery. */
   end?: Move
-  /** A late request about an earlier delivery with the same worker and number has ended this one. */
-  isMistaken?: boolean
   endStep?: number
   endedAt?: number
   /** When its job was added. */
@@ -129,16 +127,6 @@ export class History {
     repeats.set(`${name}@${due}`, { kind: 'add', data })
   }
 
-  /** The ended delivery that a late request is about, if the delivery in flight has the same worker and number. */
-  #lateNamesakeOf(id: string, sender: string | undefined): Delivery | undefined {
-    const { knownDeliveries = 0 } = this.world.faults
-    const inFlight = this.deliveries.find(one => one.id === id && one.worker === sender && one.end === undefined)
-    if (inFlight === undefined || this.deliveries.indexOf(inFlight) < knownDeliveries) return undefined
-    return this.deliveries
-      .slice(0, knownDeliveries)
-      .findLast(one => one.id === id && one.worker === sender && one.attempt === inFlight.attempt)
-  }
-
   #causesOf(id: string, sender: string | undefined, repeat: Request | undefined): Causes {
     const { policy, processes, faults } = this.world
     const deliveries = this.deliveries.filter(delivery => delivery.id === id)
@@ -147,9 +135,7 @@ export class History {
     const namesake = deliveries.findLast(
       one => one.worker === worker && one.attempt === attempt && (one.run?.stored || one.run?.laterMs),
     )
-    const late = this.#lateNamesakeOf(id, sender)
-    const current = late ? late.run : (run ?? (faults.begun > 0 ? namesake?.run : undefined))
-    const reporter = late ? late.run : run
+    const current = run ?? (faults.begun > 0 ? namesake?.run : undefined)
     const owner = processes.get(worker)
     const calls = this.calls.filter(call => call.process === sender && (call.id ?? id) === id && call.mayTakeEffect)
     return {
@@ -161,7 +147,7 @@ export class History {
       current: worker === sender ? current : undefined,
       traits: this.world.plans,
       workers: [...processes.values()].filter(({ mayRead }) => mayRead).map(({ name }) => name),
-      mayReturn: worker === sender && (reporter === undefined || reporter.isInterrupted),
+      mayReturn: worker === sender && (run === undefined || run.isInterrupted),
       hasRun: at => this.states[this.step - 1].get(`${id}@${at}`)?.record !== undefined,
       mayTimeOut: faults.isHarsh || owner?.isCutOff === true,
     }
@@ -173,13 +159,6 @@ export class History {
     this.world.note(`${move.name}: ${from} > ${to}`, () => `${id} ${JSON.stringify(move.life)}`)
     if (move.name.startsWith('remove')) for (const data of removedBy(before, move.life)) this.removed.add(data)
     this.#moves.push({ step: this.step, id, name: move.name })
-    if (
-      /^(progress|failure|postponement|return)$/.test(move.name) &&
-      this.#lateNamesakeOf(id, this.world.faults.sender)
-    ) {
-      this.world.note(`late ${move.name} for a namesake`, id)
-      this.deliveries.findLast(one => one.id === id)!.isMistaken ||= move.name !== 'progress'
-    }
     if (from === 'running' && to !== 'running')
       Object.assign(
         this.deliveries.findLast(one => one.id === id)!,

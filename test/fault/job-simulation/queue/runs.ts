@@ -62,7 +62,7 @@ export class Run implements Report {
     check(10, delivery !== undefined && delivery.run === undefined, 'a handler runs without a delivery of its own', job)
     check(
       10,
-      faults.isHarsh || delivery.isMistaken === true || /^(cancel|remove)/.test(delivery.end?.name ?? 'cancel'),
+      faults.isHarsh || /^(cancel|remove)/.test(delivery.end?.name ?? 'cancel'),
       'a handler starts too late',
       delivery,
     )
@@ -121,7 +121,7 @@ export class Run implements Report {
       completed: this.stored?.state === 'done' && result === this.result,
       failed: isOwnError && (this.stored !== undefined || this.#isObscuredBy('timeout')),
       dead: isOwnError && end?.life.record?.state === 'dead',
-      lost: this.#mayLoseLease || this.#isObscuredBy('retry'),
+      lost: this.#process.world.faults.mayLoseLeases || this.#isObscuredBy('retry'),
     }[event]!
     // Only the record tells that a job was cancelled, so the manual asks for a `keepMs` that outlasts every outage.
     const isExcused = this.#wasCancelled && this.#isObscuredBy('expiry')
@@ -134,10 +134,6 @@ export class Run implements Report {
     if (this.#isObscuredBy('expiry', 'retry', 'timeout', 'remove', 'add') || this.#wasCancelled) return
     const due = { done: ['completed'], waiting: ['failed'], dead: ['failed', 'dead'] }[this.stored?.state ?? ''] ?? []
     for (const event of due) check(11, this.events.has(event), `the '${event}' event is missing`, this.#delivery)
-  }
-
-  get #mayLoseLease(): boolean {
-    return this.#process.world.faults.mayLoseLeases || this.#delivery.isMistaken === true
   }
 
   get #wasCancelled(): boolean {
@@ -161,7 +157,7 @@ export class Run implements Report {
         HandlerTimeoutError: Date.now() >= this.startedAt + timeoutMs,
         CancelledError: this.#wasCancelled,
       }[name] ??
-      (this.isInterrupted || this.#mayLoseLease)
+      (this.isInterrupted || world.faults.mayLoseLeases)
     world.note(`abort with ${name}`, this.id)
     check(10, hasCause, `a handler is aborted without a cause: ${message}`, this.#delivery)
     if (name === 'HandlerTimeoutError') this.error = message

@@ -158,3 +158,9 @@ t.test('errors, in Redis’ order: key and group first', async t => {
   t.same(streams.pending().length, 3)
   t.ok(streams.pending().every(row => row.includes('ann')))
 })
+
+t.test('TOKEN is left out of the journal, since Redis lacks it', async t => {
+  const streams = new Streams('XADD s 1-0 f v', 'XGROUP CREATE s g 0', 'XREADGROUP GROUP g c STREAMS s >')
+  t.equal(streams.ask('XNACK s g FAIL IDS 1 1-0 TOKEN x'), 1)
+  t.same(streams.ctx.effects, ['XNACK s g FAIL IDS 1 1-0'])
+})

@@ -1,0 +1,59 @@
+// The token of a worker's releases and progress. The server only checks it, so one token serves until a request with
+// it is lost. The worker then takes the next one, and revokes the former before it resends or starts anything.
+
+import type { Argument } from '../../client/connection.js'
+import type { ConsumerCommands, LateGuard } from '../consumer-commands.js'
+import { isPassing, isRefusal } from '../errors.js'
+import { OnceTokens } from './once-token.js'
+
+/** How long the option is left out after a server of 1.4.0 has refused it. */
+const AVOID_MS = 60_000
+
+export class WorkerToken implements LateGuard {
+  readonly #tokens = new OnceTokens()
+  #token = this.#tokens.next()
+  #isRevoking = false
+  #avoidedUntilMs = 0
+
+  constructor(
+    private readonly commands: ConsumerCommands,
+    private readonly key: string,
+  ) {}
+
+  get hasStray(): boolean {
+    return this.#tokens.hasStray
+  }
+
+  /** A server that cannot revoke the tokens holds up no job. */
+  revoke(): void {
+    if (this.#isRevoking || !this.hasStray) return
+    const { stray } = this.#tokens
+    const end = (error?: Error): void => {
+      this.#isRevoking = false
+      if (error === undefined || !isPassing(error)) this.#tokens.revoked(stray.length)
+    }
+    this.#isRevoking = true
+    this.commands.connection.request(node => node.textWithKey('XJOBREVOKE', this.key, stray)).then(() => end(), end)
+  }
+
+  async send<Reply>(send: (words: Argument[]) => Promise<Reply>, otherwise: () => Promise<Reply>): Promise<Reply> {
+    this.revoke()
+    if (performance.now() < this.#avoidedUntilMs) return otherwise()
+    const token = this.#token
+    try {
+      return await send(['TOKEN', token.text])
+    } catch (error) {
+      if (!isRefusal(error as Error) && token === this.#token) {
+        this.#tokens.abandon(token)
+        this.#token = this.#tokens.next()
+      }
+      if (!(error as Error).message.startsWith('ERR ')) throw error
+    }
+    this.commands.fallbacks++
+    // The revocation for another request may have overtaken this one.
+    if (token !== this.#token) return this.send(send, otherwise)
+    const reply = await otherwise()
+    this.#avoidedUntilMs = performance.now() + AVOID_MS
+    return reply
+  }
+}
