@@ -23,6 +23,12 @@ const root = fileURLToPath(new URL('..', import.meta.url))
 const TIMEOUT_MS = Number(process.env.TEST_TIMEOUT_S ?? 300) * 1000
 // .ci/run compares the records of its steps to find the cases that none of them ran.
 const RECORD_FILE = process.env.TEST_RECORD || join(root, '.tap/cases.json')
+/** Loading and warming the server's code is a large part of what the slow cases of these suites cost. */
+const SUITES_OF_SHORT_FILES = new Set([
+  'test/client/mailbox',
+  ...['delivery', 'prefix'].map(name => `test/server/${name}`),
+  ...['commands', 'rdb', 'recovery', 'storage', 'types'].map(name => `test/unit/${name}`),
+])
 
 function refuse(message) {
   console.error(`test: ${message}`)
@@ -76,11 +82,14 @@ function partOf(files, part = '1/1') {
 }
 
 /**
- * Slow cases gain little from a shared process, and are spread better over the cores without one.
+ * Long files gain little from a shared process, and are spread better over the cores without one.
  * @param {string} file
  */
 function runsAlone(file) {
-  return isFromSource || needsOwnProcess(root, file) || (cases !== 'quick' && hasSlowCases(root, file))
+  if (isFromSource || needsOwnProcess(root, file)) return true
+  return (
+    cases !== 'quick' && hasSlowCases(root, file) && !(cases === 'slow' && SUITES_OF_SHORT_FILES.has(suiteOf(file)))
+  )
 }
 
 /** @typedef {{ files: string[], suffix: string, variables: NodeJS.ProcessEnv }} Run */

@@ -11,12 +11,12 @@ import { runTool } from '../server/cli/admin/tool-run.js'
 import { startInProcess } from '../support/in-process.js'
 import { newerMeta, PAGE_BYTES, pagesOf, zero } from '../support/lmdb-layout.js'
 import type { RespClient } from '../support/resp-client.js'
-import { seeded } from '../support/seeded.js'
+import { seeded, sized } from '../support/seeded.js'
 import '../support/slow-setup.js'
 import { tempDir } from '../support/temp-dir.js'
 
 t.setTimeout(3_600_000)
-const TRIALS = Number(process.env.DAMAGE_SAMPLES ?? 2) * 10
+const TRIALS = Number(process.env.DAMAGE_SAMPLES ?? sized(1, 2)) * 10
 const SETTINGS = { packedMaxBytes: 256, scrubInterval: 0 }
 const range = (length: number) => Array.from({ length }, (_, i) => i)
 const READS = [

@@ -4,13 +4,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { RespClient } from '../support/resp-client.js'
-import { seeded, Seeded } from '../support/seeded.js'
+import { seeded, Seeded, sized } from '../support/seeded.js'
 import { SLOW } from '../support/slow.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 import { until } from '../support/until.js'
 
-const ROUNDS = Number(process.env.CRASH_ROUNDS ?? 3)
+const ROUNDS = Number(process.env.CRASH_ROUNDS ?? sized(2, 3))
 const CLIENTS = 4
 t.setTimeout(120_000 + ROUNDS * 20_000)
 

@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto'
 import t from 'tap'
 import type { Test } from 'tap'
 import { RespClient } from '../support/resp-client.js'
+import { sized } from '../support/seeded.js'
 import { SLOW } from '../support/slow.js'
 import { smallDisk } from '../support/small-disk.js'
 import { startServer } from '../support/start-server.js'
@@ -55,7 +56,8 @@ t.test('inboxes drain in scattered order, and then take messages again', SLOW, a
 
 for (const [mib, streams] of [
   [12, 100],
-  [200, 1000],
+  // Above 64 MiB, the reserve is large enough for blocks of several pages.
+  sized([72, 360], [200, 1000]),
 ]) {
   t.test(
     `half of the streams with chunks drain on a disk of ${mib} MiB, which then takes messages again`,

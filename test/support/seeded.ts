@@ -4,6 +4,14 @@
 export const SEED = Number(process.env.SEED || 20261130)
 if (SEED !== SEED >>> 0) throw new Error(`SEED must be an integer from 0 to 4294967295, not '${process.env.SEED}'`)
 
+/**
+ * The default seed repeats the same choices in every run, so that run is short. With any SEED, as in every part of
+ * `npm run test:long`, a test has its full size.
+ */
+export function sized<T>(short: T, full: T): T {
+  return process.env.SEED ? full : short
+}
+
 function xorshift(x: number): number {
   x ^= x << 13
   x ^= x >>> 17

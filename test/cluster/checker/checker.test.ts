@@ -1,14 +1,24 @@
 // The history checker at CI size: faults lose nothing.
 
 import t from 'tap'
-import { seeded } from '../../support/seeded.js'
+import { seeded, sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { needsEtcd, until } from '../harness.js'
 import { Checker } from './checker.js'
+import type { Round } from './checker.js'
 import { needsEtcdctl } from './etcd-restore.js'
 
 const { seed } = seeded()
 t.comment(`SEED=${seed}`)
+
+/** A short run leaves out the first two. The round that restores etcd has the faults of the first. */
+const ROUNDS: readonly Round[] = [
+  { faults: ['kill', 'isolate'], move: true },
+  { faults: ['block-inbound', 'pause'], etcd: 'cut-leader' },
+  { faults: ['block-outbound', 'wipe'], etcd: 'pause-all' },
+  { faults: ['power-loss-of-all', 'corrupt'] },
+  { faults: ['kill-with-replica-over-quota', 'lose-tail'] },
+]
 
 t.test('nothing acknowledged or delivered is lost', { ...SLOW, ...needsEtcd }, async t => {
   const timeouts = { nodeTimeoutMs: 2000, recoveryTimeoutMs: 20_000 }
@@ -20,11 +30,7 @@ t.test('nothing acknowledged or delivered is lost', { ...SLOW, ...needsEtcd }, a
     log: line => t.comment(line),
   })
   await checker.startLoad()
-  await checker.run({ faults: ['kill', 'isolate'], move: true })
-  await checker.run({ faults: ['block-inbound', 'pause'], etcd: 'cut-leader' })
-  await checker.run({ faults: ['block-outbound', 'wipe'], etcd: 'pause-all' })
-  await checker.run({ faults: ['power-loss-of-all', 'corrupt'] })
-  await checker.run({ faults: ['kill-with-replica-over-quota', 'lose-tail'] })
+  for (const round of ROUNDS.slice(sized(2, 0))) await checker.run(round)
   await t.test('also when etcd is restored from before failovers and a move', needsEtcdctl, async t => {
     const restore = { etcd: 'bumped', snapshot: 'before-faults', nodes: 'restarted' } as const
     await checker.run({ faults: ['kill', 'isolate'], move: true, restore })

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { startNode } from '../../server/replication/harness.js'
-import { SEED, Seeded } from '../../support/seeded.js'
+import { SEED, Seeded, sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { assertSound, body, promote, range, storeOf } from './piles.js'
 
@@ -60,7 +60,7 @@ for (const [packedMaxBytes, bytesMax] of [
     const commands = new Commands(rng, bytesMax)
     const paged = await startNode(t, { packedMaxBytes: 0 })
     let [node, withChunks] = [await startNode(t, { packedMaxBytes }), 0]
-    for (let step = 0; step < 1500; step++) {
+    for (let step = 0; step < sized(600, 1500); step++) {
       const lines = commands.next()
       assert.equal(await node.say(...lines), await paged.say(...lines), `step ${step}: ${lines[0]}`)
       if (storeOf(node).packed.chunks.count > 0) withChunks++

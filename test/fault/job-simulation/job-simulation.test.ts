@@ -1,11 +1,11 @@
 // Runs the simulations of Worker and JobQueue (JOB_SEEDS, SEED).
 
 import t from 'tap'
-import { SEED } from '../../support/seeded.js'
+import { SEED, sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { simulate } from '../simulation/simulate.js'
 
-const SEEDS = Number(process.env.JOB_SEEDS ?? 100)
+const SEEDS = Number(process.env.JOB_SEEDS ?? sized(20, 100))
 const RANDOM = ['--seed', String(SEED), '--seeds', String(SEEDS)]
 t.setTimeout(600_000 + SEEDS * 4000)
 

@@ -1,8 +1,9 @@
-// Preloaded with --import, this undoes the fix that REVERT_FIX names while the sources are loaded.
+// Runs the program that REVERT_IN names without the fix that REVERT_FIX names. The program is bundled, because loading
+// its modules one by one takes several times as long as finding the fault.
 
-import { readFileSync } from 'node:fs'
-import { register } from 'node:module'
-import { isMainThread } from 'node:worker_threads'
+import { mkdirSync, readFileSync, rmSync } from 'node:fs'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import { build } from 'esbuild'
 
 const REVERSIONS = {
   'tree-id': ['/btree/ordered-pages.ts', 'if (root === undefined) onRootChange()', ''],
@@ -29,13 +30,32 @@ const REVERSIONS = {
   'known-nodes': ['/client/open-client.ts', 'duplicate(nodes.startupNodes,', 'duplicate([],'],
 }
 
-export async function load(url, context, nextLoad) {
-  const [file, fixed, faulty] = REVERSIONS[process.env.REVERT_FIX]
-  if (!url.endsWith(file)) return nextLoad(url, context)
-  const original = readFileSync(new URL(url), 'utf8')
-  const source = original.replace(fixed, faulty)
-  if (source === original) throw new Error(`${file} no longer contains the fix`)
-  return { format: 'module', source, shortCircuit: true }
+const [file, fixed, faulty] = REVERSIONS[process.env.REVERT_FIX]
+let isReverted = false
+
+/** @param {{ path: string }} module */
+function load({ path }) {
+  const original = readFileSync(path, 'utf8')
+  const source = path.endsWith(file) ? original.replace(fixed, faulty) : original
+  isReverted ||= source !== original
+  return { loader: 'ts', contents: source.replaceAll('import.meta.url', JSON.stringify(pathToFileURL(path))) }
 }
 
-if (isMainThread) register(import.meta.url)
+// Inside the checkout, where it finds the packages.
+const directory = fileURLToPath(new URL('../../../.tap/', import.meta.url))
+const outfile = `${directory}reverted-${process.pid}.mjs`
+mkdirSync(directory, { recursive: true })
+await build({
+  entryPoints: [process.env.REVERT_IN],
+  outfile,
+  bundle: true,
+  platform: 'node',
+  format: 'esm',
+  target: 'node20',
+  packages: 'external',
+  keepNames: true,
+  plugins: [{ name: 'revert', setup: ({ onLoad }) => onLoad({ filter: /\.ts$/ }, load) }],
+})
+process.on('exit', () => rmSync(outfile))
+if (!isReverted) throw new Error(`${file} no longer contains the fix`)
+await import(outfile)

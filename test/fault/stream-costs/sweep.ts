@@ -7,16 +7,19 @@ import { LONG_REPLY_BYTES } from '../../../src/commands/shared/long-reply.js'
 import type { MillraceServer } from '../../../src/server/server.js'
 import type { Stream } from '../../../src/types/stream/stream.js'
 import { startInProcess } from '../../support/in-process.js'
+import { sized } from '../../support/seeded.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unloadEverything } from '../../support/unload.js'
 import { Meter } from './meter.js'
 import type { Work } from './meter.js'
 import { requestsFor } from './requests.js'
-import { waitOf } from './shapes.js'
+import { SHAPES, waitOf } from './shapes.js'
 import type { Shape } from './shapes.js'
 
 const STEP_ENTRIES = 250
 const KIB = 1024
+/** A short run sends every third request, and other ones for the next shape and for cold data. */
+const STRIDE = sized(3, 1)
 
 /** Work that may grow although the request is short: the request, the shapes, and why. */
 const GROWING: readonly [RegExp, RegExp, string][] = [
@@ -77,7 +80,8 @@ async function sweep(t: Test, meter: Meter, shape: Shape, size: number, isCold: 
     void (await connect()).text(...waitOf(i)).catch(() => undefined)
   const results: Result[] = []
   const digest = await client.text('DEBUG', 'DIGEST-VALUE', 's')
-  for (const { line, isWhole } of requestsFor(shape.length(size))) {
+  const offset = SHAPES.indexOf(shape) + Number(isCold)
+  for (const { line, isWhole } of requestsFor(shape.length(size)).filter((_, i) => (i + offset) % STRIDE === 0)) {
     if (isCold) await makeCold(server)
     const answer = client.text.bind(client, ...line.split(' '))
     const { reply, work } = await meter.measure(async () => {

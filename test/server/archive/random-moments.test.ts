@@ -12,12 +12,12 @@ import { MillraceServer } from '../../../src/server/server.js'
 import { SLOW } from '../../support/slow.js'
 import { words } from '../replication/harness.js'
 import { encodeCommand, RespClient } from '../../support/resp-client.js'
-import { SEED, seeded } from '../../support/seeded.js'
+import { SEED, seeded, sized } from '../../support/seeded.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { onlyTimeline, restore, shows, visibleFiles } from './support.js'
 
-const [LIVES, STEPS, RESTORES] = process.env.LONG ? [40, 150, 300] : [4, 30, 14]
+const [LIVES, STEPS, RESTORES] = process.env.LONG ? [40, 150, 300] : sized([2, 30, 7], [4, 30, 14])
 const KEYS = ['a', 'b', 'c', 'h', 'z', 's0', 's1', 's2', 'large']
 const random = seeded()
 

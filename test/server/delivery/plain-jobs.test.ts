@@ -8,13 +8,13 @@ import { dumpStreamTool } from '../../../src/cli/admin/stream-dump.js'
 import { loadStreamTool } from '../../../src/cli/admin/stream-load.js'
 import type { Stream } from '../../../src/types/stream/stream.js'
 import { deliveryOf } from '../../../src/types/queue/accessors.js'
-import { Seeded } from '../../support/seeded.js'
+import { Seeded, sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { jobRig, objectOf } from './job-rig.js'
 import { QUIET } from './timer-fixture.js'
 
-const SEEDS = Number(process.env.PLAIN_SEEDS ?? 3)
+const SEEDS = Number(process.env.PLAIN_SEEDS ?? sized(1, 3))
 const entryIds = (from: number, to: number) => Array.from({ length: to - from + 1 }, (_, i) => `${from + i}-0`)
 
 async function withBacklog(t: Test, count: number) {

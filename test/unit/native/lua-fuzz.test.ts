@@ -7,10 +7,10 @@ import { addon } from '../../../src/native/addon.js'
 import { LuaState, Service } from '../../../src/native/lua.js'
 import { requestOf } from '../../../src/resp/request.js'
 import { ScriptGenerator } from '../../compatibility/differential/script-generator.js'
-import { Seeded, seeded } from '../../support/seeded.js'
+import { Seeded, seeded, sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 
-const RUNS = Number(process.env.FUZZ_RUNS ?? 500)
+const RUNS = Number(process.env.FUZZ_RUNS ?? sized(200, 500))
 t.setTimeout(120_000 + RUNS * 200)
 
 const KIB = 1024
