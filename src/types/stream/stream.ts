@@ -329,7 +329,10 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   bytesFrom(start: StreamId, max: number, backwards = false): number {
     const tail = backwards ? undefined : this.entries.tailFrom(start)
-    return tail?.bodyBytes ?? this.entries.sizeFrom(start, max, Infinity, backwards).bytes
+    if (tail === undefined) return this.entries.sizeFrom(start, max, Infinity, backwards).bytes
+    const from = tail.lowerBound(start)
+    const to = Math.min(from + max, tail.count)
+    return to <= from ? 0 : tail.endOf(to - 1) - tail.offsetOf(from)
   }
 
   countFitting(start: StreamId, max: number, bytesMax: number, backwards = false): number {

@@ -16,7 +16,7 @@ const REVERSIONS = {
   ],
   'silent-connection': ['/delivery/renewed-connection.ts', 'this.patienceMs * 2 ** strikes', 'WAIT_MAX_MS'],
   'extension-between-computations': ['/delivery/intake.ts', 'leases.watchHandlers()', '{}'],
-  'idempotence-window': ['/delivery/add-queue.ts', 'return !isIdempotent ||', 'return true ||'],
+  'idempotence-window': ['/delivery/add-queue.ts', 'return !isIdempotent(add) ||', 'return true ||'],
   'result-on-full-disk': ['/delivery/answers.ts', 'failingMs < reply!.address.ttlMs', 'false'],
   'returned-tokens': ['/delivery/consumer-commands.ts', "[numbered, ['UNSTARTED']]", '[numbered]'],
   'known-sentinels': ['/client/open-client.ts', 'sentinels: learnSentinels(source),', ''],

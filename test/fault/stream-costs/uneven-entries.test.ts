@@ -5,6 +5,7 @@ import { spawnSync } from 'node:child_process'
 import { connect } from 'node:net'
 import t from 'tap'
 import { dataLimit } from '../../support/data-limit.js'
+import { startInProcess } from '../../support/in-process.js'
 import { RespClient } from '../../support/resp-client.js'
 import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
@@ -26,6 +27,20 @@ function drain(port: number, lines: string): Promise<{ bytes: number; head: stri
     socket.on('error', reject).on('close', () => resolve(replies))
   })
 }
+
+t.test('ranges beside, around and between large entries', async t => {
+  const client = await (await startInProcess(t, tempDir(t))).connect()
+  const ids = [2, 4, 6]
+  for (const id of ids) {
+    await client.text('XADD', 's', `${id}-0`, 'f', 'v'.repeat(id === 4 ? 1 : LARGE_BYTES + 1))
+    for (const [from, to] of [0, 2, 3, 5, 7].flatMap(from => [0, 1, 3, 6, 9].map(to => [from, to]))) {
+      const head = `*${ids.filter(one => one <= id && one >= from && one <= to).length}\r\n`
+      t.equal((await client.text('XRANGE', 's', from, to)).slice(0, 4), head)
+      t.equal((await client.text('XREVRANGE', 's', to, from)).slice(0, 4), head)
+    }
+    t.equal(await client.text('XREAD', 'STREAMS', 's', id), '*-1\r\n')
+  }
+})
 
 t.test('reads are sized by the entries that they take', { ...SLOW, timeout: 600_000 }, async t => {
   if (spawnSync('prlimit', [DATA_LIMIT, 'true']).status !== 0) return t.skip('prlimit cannot limit memory here')
@@ -54,6 +69,15 @@ t.test('reads are sized by the entries that they take', { ...SLOW, timeout: 600_
     t.match((await drain(server.port, line)).head, /-OOM /, `${line.slice(0, 60)} is refused`)
   }
   t.match(await client.text('XPENDING', 's', 'other'), /^\*4\r\n:0\r\n/, 'the refused read has delivered nothing')
+
+  await client.lines(['XGROUP CREATE s limited 0', 'XCFGSET s GROUP limited MAXPENDING 2'])
+  const limited = await drain(server.port, `MULTI; XREADGROUP GROUP limited ann ${ALL} STREAMS s >; EXEC`)
+  t.equal(Math.floor(limited.bytes / LARGE_BYTES), 2, 'a policy keeps its read small')
+
+  // Each of these reads is small, and together they are not.
+  const manyTimes = `STREAMS ${'s '.repeat(LARGE / 3)}${'> '.repeat(LARGE / 3)}`
+  const { bytes: claimed } = await drain(server.port, `XREADGROUP GROUP g carl COUNT 3 CLAIM 0 ${manyTimes}`)
+  t.ok(claimed > LARGE_BYTES && claimed < LARGE * LARGE_BYTES, `many claims get some entries: ${claimed} bytes`)
 
   await client.text('XCFGSET', 's', 'GROUP', 'fair', 'FAIRBY', 'tenant')
   for (const read of ['g bob CLAIM 0', 'other bob CLAIM 0', 'fair bob']) {

@@ -23,6 +23,8 @@ export function acknowledge(
   andThen?: () => number,
 ): number {
   const extension = extensionOf(target.stream)
+  // What a deletion reads must be read before the first change.
+  if (andThen !== undefined) void extension?.beforeRemoval(ctx, target.key, target.stream)
   const count = extension === undefined ? target.group.ackAll(ids) : extension.acknowledge(ctx, target, ids)
   if (count === 0) return 0
   ctx.changed(count)

@@ -102,6 +102,10 @@ export class DeliveriesReply implements StreamReply {
     readonly nowMs: number,
   ) {}
 
+  get slices(): WireSlice[] {
+    return this.claimed.map(({ entry }) => entry).concat(this.fresh)
+  }
+
   get count(): number {
     let entries = this.claimed.length
     for (const { entries: some } of this.fresh) entries += some

@@ -3,6 +3,7 @@
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
 import { equalIds, ID_MAX } from '../../../base/stream-id.js'
+import { buffersFit } from '../../../base/working-memory.js'
 import type { Reply } from '../../../resp/reply.js'
 import type { GroupConsumer, StreamGroup } from '../../../types/stream/stream-api.js'
 import { hasChunks, mayBeCold } from '../../../types/stream/preload.js'
@@ -205,17 +206,25 @@ function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readon
   if (targets.length > 1 || mayBeCold(targets[0].stream) || hasChunks(targets[0].stream))
     preloadTargets(ctx, options, targets)
   requireReadFits(ctx, options, targets)
-  const prepared = rulesOf(targets)?.prepare(ctx, options, targets)
+  const isExtended = rulesOf(targets) !== undefined
+  const prepared = isExtended ? commandExtension()!.reads.prepare(ctx, options, targets) : undefined
   const rules = prepared && rulesOf((targets = prepared))
+  // The work that was due may have left a stream to the core, which takes more than its extension would.
+  if (isExtended) requireReadFits(ctx, options, targets)
   const replies: StreamReply[] = []
   const budget = budgetOf(options)
-  let i = 0
+  let [i, heldBytes] = [0, 0]
   try {
     for (; i < targets.length; i++) {
       if (budget?.spent === true) break
+      // When memory is short, the new entries of the remaining streams wait for the next read.
+      const mayWait = targets[i].id === ID_NEW && targets[i].covered === undefined
+      if (mayWait && !buffersFit(heldBytes)) continue
       budget?.begin(targets[i].key, ctx.reply.protocol)
       const reply = take(ctx, options, targets[i], budget, rules)
-      if (reply !== undefined) replies.push(reply)
+      if (reply === undefined) continue
+      replies.push(reply)
+      if (i + 1 < targets.length) for (const { from, to } of reply.slices ?? []) heldBytes += to - from
     }
   } catch (error) {
     closeReplies(replies)

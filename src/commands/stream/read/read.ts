@@ -113,7 +113,7 @@ export function replyRange(
   const first = reverse ? end : start
   if (isLong(ctx, stream, first, count, reverse)) {
     const range = rangeOf(stream, start, end, count, reverse)
-    if (isLong(ctx, stream, first, range.to - range.from, reverse)) {
+    if (range.to > range.from && isLong(ctx, stream, first, range.to - range.from, reverse)) {
       ctx.reply.array(range.to - range.from)
       return ctx.stream(entriesReply(stream, range, reverse))
     }

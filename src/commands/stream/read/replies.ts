@@ -36,6 +36,8 @@ export interface StreamReply {
   readonly key: string
   /** Writes the array of entries; only its head when there is a rest. */
   write(reply: Reply): void
+  /** The entries that it keeps in memory until it is written. */
+  readonly slices?: readonly WireSlice[]
   /** What is long is sent as the client takes it. */
   readonly rest?: LongReply
 }

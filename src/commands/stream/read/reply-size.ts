@@ -10,6 +10,8 @@ import { ConsumerGroup, Stream } from '../../../types/stream/stream-api.js'
 import type { Consumer, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import { LONG_REPLY_BYTES } from '../../shared/long-reply.js'
 import type { CommandContext } from '../../table/context.js'
+import { extensionOf } from '../extension.js'
+import type { ReadTarget } from '../target.js'
 import { isStreamable } from './entries-by-id.js'
 import { CHANGED_ROW_BYTES, stepEntries } from '../steps.js'
 import { ID_NEW } from './options.js'
@@ -25,8 +27,7 @@ const SMALL_STREAM_BYTES = 256 << 10
 /** What a read with CLAIM takes if all that it asks for would not fit. */
 const CLAIMED_ENTRIES = 10_000
 
-type GroupSource = { readonly stream: StreamValue; readonly group: StreamGroup; readonly id: StreamId }
-type Source = { readonly stream: StreamValue | undefined; readonly after: StreamId } | GroupSource
+type Source = { readonly stream: StreamValue | undefined; readonly after: StreamId } | ReadTarget
 
 /** @throws ReplyError OOM */
 export function requireRangeFits(
@@ -53,7 +54,7 @@ export function requireReadFits(ctx: CommandContext, options: ReadOptions, sourc
 export function withFittingCount(
   ctx: CommandContext,
   options: ReadOptions,
-  sources: readonly GroupSource[],
+  sources: readonly ReadTarget[],
 ): ReadOptions {
   if (!ctx.mayBlock || readFits(ctx, options, sources)) return options
   let count = Math.min(options.count, CLAIMED_ENTRIES)
@@ -85,7 +86,7 @@ function readFits(ctx: CommandContext, options: ReadOptions, sources: readonly S
   // A group gets each new entry once, however often its stream is named. CLAIM may take it again.
   const delivered = new Map<StreamGroup, number>()
   for (const source of sources) {
-    if ('covered' in source && source.covered !== undefined) continue
+    if ('group' in source && (source.covered !== undefined || isChosen(ctx, options, source))) continue
     const group = 'group' in source && source.id === ID_NEW && claimIdleMs === undefined ? source.group : undefined
     const before = (group && delivered.get(group)) ?? 0
     const entries = countOf(source, options, ctx.nowMs, before + Math.min(count, left)) - before
@@ -101,6 +102,11 @@ function readFits(ctx: CommandContext, options: ReadOptions, sources: readonly S
     if (held <= heldMax) bytes += held
   }
   return buffersFit(Math.min(bytes, sizeMax))
+}
+
+/** An extension bounds what it delivers of one stream. */
+function isChosen(ctx: CommandContext, options: ReadOptions, target: ReadTarget): boolean {
+  return target.id === ID_NEW && extensionOf(target.stream)?.reads.chooses(ctx, target, options) === true
 }
 
 /** At least the bytes that a read of `count` entries takes from this source. Reads no page. */

@@ -182,7 +182,6 @@ export const xackdel = defineCommand<AckDeleteOptions>({
     const ids = unwrap(given)
     preloadAckDelete({ stream, group }, unwrap(deletion))
     // All reads come before the acknowledgement, because among very many groups the command yields and is retried.
-    void extensionOf(stream)?.beforeRemoval(ctx, key, stream)
     const isPending = eachOnce(ids, some => eachAmong(some, group.pendingAmong(some)))
     const acked = [...ids.keys()].filter(i => isPending[i])
     const ackedIds = acked.map(i => ids[i])
