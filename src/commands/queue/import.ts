@@ -19,7 +19,8 @@ import { packedStreamOf, Stream } from '../../types/stream/stream.js'
 import { nodeLimits, pagedGroup } from '../stream/lookup.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { Flag } from '../table/spec.js'
+import { defineQueueCommand, UPDATES_KEY } from './define.js'
 import { applyProfile } from './prefix/adoption.js'
 import { takeId, takeInRange } from '../stream/arguments.js'
 import { streamNeeded } from '../stream/write/idempotence.js'
@@ -155,14 +156,12 @@ const PARTS: Readonly<Record<string, Part>> = {
   },
 }
 
-export const ximport = defineCommand<Args>({
+export const ximport = defineQueueCommand<Args>({
   name: IMPORT_COMMAND.toLowerCase(),
   arity: -3,
   flags: Flag.Write | Flag.DenyOom | Flag.Internal,
   categories: [],
-  keys: keysAt(['RW', 'update'], 1),
-  group: 'stream',
-  since: '8.8.0',
+  keys: UPDATES_KEY,
   summary: 'Adds one part to a stream that is being copied from another shard.',
   // A journal-only command is never retried, so each part reads its own arguments.
   parse: a => a,

@@ -16,7 +16,8 @@ import { groupOf, streamAt } from '../../stream/lookup.js'
 import type { FoundGroup } from '../../stream/target.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
-import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { Flag } from '../../table/spec.js'
+import { defineQueueCommand, READS_KEY, UPDATES_KEY } from '../define.js'
 import { policyStream } from '../policy/policies.js'
 import { queuesOf } from '../queues-of.js'
 import { requireSkipRoom } from './disk-limits.js'
@@ -69,14 +70,11 @@ function statusesOf(ctx: CommandContext, options: GroupEntries): EntryStatus[] {
   return ids.map(id => statusOf(found.stream, found.group, id))
 }
 
-export const xstatus = defineCommand<GroupEntries>({
+export const xstatus = defineQueueCommand<GroupEntries>({
   name: 'xstatus',
   arity: -6,
   flags: Flag.ReadOnly | Flag.Fast,
-  categories: ['stream'],
-  keys: keysAt(['RO', 'access'], 1),
-  group: 'stream',
-  since: '8.8.0',
+  keys: READS_KEY,
   summary: 'Tells whether entries are waiting, running, cancelled or ended in a group.',
   complexity: 'O(log N) per ID',
   syntax: 'key group IDS numids id [id ...]',
@@ -148,14 +146,11 @@ export function cancelEntries(ctx: CommandContext, options: GroupEntries): numbe
   return answers
 }
 
-export const xcancel = defineCommand<GroupEntries>({
+export const xcancel = defineQueueCommand<GroupEntries>({
   name: 'xcancel',
   arity: -6,
   flags: Flag.Write | Flag.Fast,
-  categories: ['stream'],
-  keys: keysAt(['RW', 'update'], 1),
-  group: 'stream',
-  since: '8.8.0',
+  keys: UPDATES_KEY,
   summary: 'Ends entries for one group: waiting ones are never delivered, and those in flight are not retried.',
   complexity: 'O(log N) per ID',
   syntax: 'key group IDS numids id [id ...]',

@@ -8,7 +8,8 @@ import { preloadEntries } from '../../../types/stream/preload.js'
 import { groupToWrite, pagedStream } from '../../stream/lookup.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
-import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { Flag } from '../../table/spec.js'
+import { defineQueueCommand, UPDATES_KEY } from '../define.js'
 import { forgetLetters } from '../jobs/job-letters.js'
 import { EFFECT_FRAMING_BYTES } from '../policy/policies.js'
 import { lettersOfGroup, prepareDeletion } from './group-letters.js'
@@ -57,14 +58,11 @@ function deleteLetters(ctx: CommandContext, { key, name, letterIds }: Deletion):
   return ids.length
 }
 
-export const xdelletters = defineCommand<Deletion>({
+export const xdelletters = defineQueueCommand<Deletion>({
   name: 'xdelletters',
   arity: -6,
   flags: Flag.Write | Flag.Frees,
-  categories: ['stream'],
-  keys: keysAt(['RW', 'update'], 1),
-  group: 'stream',
-  since: '8.8.0',
+  keys: UPDATES_KEY,
   summary: 'Deletes dead letters of a group by their own IDs, and replies with their number.',
   complexity: 'O(1) for each ID',
   syntax: 'key group LETTERS numletters:integer letter-id [letter-id ...]',

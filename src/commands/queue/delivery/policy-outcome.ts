@@ -22,7 +22,8 @@ import { pagedGroup } from '../../stream/lookup.js'
 import type { KeyedGroup } from '../../stream/target.js'
 import { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
-import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { Flag } from '../../table/spec.js'
+import { defineQueueCommand, UPDATES_KEY } from '../define.js'
 import { applyJobEvent, CANCEL } from '../jobs/job-events.js'
 import type { JobEvent } from '../jobs/job-events.js'
 import { inJobBatch, jobsToChange, journalJobs } from '../jobs/job-store.js'
@@ -321,14 +322,12 @@ function parseGroupState(a: Args): GroupState {
   }
 }
 
-export const xgroupstate = defineCommand<GroupState>({
+export const xgroupstate = defineQueueCommand<GroupState>({
   name: 'xgroupstate',
   arity: 4,
   flags: Flag.Write | Flag.Internal,
   categories: [],
-  keys: keysAt(['RW', 'update'], 1),
-  group: 'stream',
-  since: '8.8.0',
+  keys: UPDATES_KEY,
   summary: 'Applies what a delivery policy did to a group.',
   parse: parseGroupState,
   run(ctx, { key, group, changes }) {

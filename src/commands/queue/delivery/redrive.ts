@@ -12,7 +12,8 @@ import { Router } from '../../../types/queue/scheduler/route.js'
 import type { Stream, StreamGroup, WireSlice } from '../../../types/stream/stream-api.js'
 import { inPages, pagedStream, streamToWrite } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
-import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { Flag, keysAt } from '../../table/spec.js'
+import { defineQueueCommand } from '../define.js'
 import { isIdReused, reopenJobs } from '../jobs/job-letters.js'
 import { createMember, STREAM_BYTES } from '../prefix/absent-streams.js'
 import { originalOf } from './dead-letters.js'
@@ -199,14 +200,11 @@ function runRedrive(ctx: CommandContext, { key, group, selection }: RedriveOptio
   ctx.reply.integer(returnLetters(ctx, { key, group, sourceKey }, letters))
 }
 
-export const xredrive = defineCommand<RedriveOptions>({
+export const xredrive = defineQueueCommand<RedriveOptions>({
   name: 'xredrive',
   arity: -3,
   flags: Flag.Write | Flag.DenyOom,
-  categories: ['stream'],
   keys: keysAt(['RW', 'access', 'update'], 1),
-  group: 'stream',
-  since: '8.8.0',
   summary: 'Returns the dead letters of a group to that group, and replies with their number.',
   complexity: 'O(N) in the letters read; those of other streams and groups are mostly read only once',
   syntax:

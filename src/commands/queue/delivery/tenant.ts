@@ -15,7 +15,8 @@ import { groupAt } from '../../stream/lookup.js'
 import type { FoundGroup } from '../../stream/target.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
-import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { Flag, keysAt } from '../../table/spec.js'
+import { defineQueueCommand } from '../define.js'
 import { advanceIndex, INDEXED_AT_ONCE } from './indexing.js'
 import { PolicyOutcome } from './policy-outcome.js'
 import { RETRIES_LISTED, retriesToPurge } from './tenant-retries.js'
@@ -24,8 +25,6 @@ import { reindexPending } from './group-timer.js'
 import { absentPolicyOf, createForPause } from '../prefix/absent-streams.js'
 import { nextPolicyOf } from '../prefix/adoption.js'
 import { policyGroup, writeFields } from '../policy/policies.js'
-
-const COMMON = { categories: ['stream'], group: 'stream', since: '8.8.0' } as const
 
 const NEEDS_FAIRBY = 'ERR XTENANT needs a group with FAIRBY'
 
@@ -80,8 +79,7 @@ function limitsAfter(before: OwnLimits, changes: Partial<TenantOptions>, nowMs: 
   }
 }
 
-const set = defineCommand({
-  ...COMMON,
+const set = defineQueueCommand({
   name: 'xtenant|set',
   arity: -5,
   flags: Flag.Write,
@@ -127,8 +125,7 @@ function limitOf({ delivery, key, undelivered, returning }: TenantSurvey, nowMs:
   return undelivered > 0 && delivery.pendingRoom === 0 ? 'maxpending' : undefined
 }
 
-const get = defineCommand({
-  ...COMMON,
+const get = defineQueueCommand({
   name: 'xtenant|get',
   arity: 5,
   flags: Flag.ReadOnly,
@@ -161,8 +158,7 @@ const get = defineCommand({
   },
 })
 
-const purge = defineCommand({
-  ...COMMON,
+const purge = defineQueueCommand({
   name: 'xtenant|purge',
   arity: -5,
   flags: Flag.Write | Flag.Frees,
@@ -212,8 +208,7 @@ const help = helpRow(
   ],
 )
 
-export const xtenant = defineCommand<undefined>({
-  ...COMMON,
+export const xtenant = defineQueueCommand<undefined>({
   name: 'xtenant',
   arity: -2,
   flags: 0,

@@ -11,8 +11,9 @@ import { NO_VALUE, valueOfKey } from '../../../types/queue/scheduler/route.js'
 import type { StreamGroup } from '../../../types/stream/stream-api.js'
 import { groupAt } from '../../stream/lookup.js'
 import type { Args } from '../../table/args.js'
-import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { Flag } from '../../table/spec.js'
 import { takeInRange } from '../../stream/arguments.js'
+import { defineQueueCommand, READS_KEY } from '../define.js'
 import { writeFields } from '../policy/policies.js'
 
 const COUNT_DEFAULT = 10
@@ -63,14 +64,11 @@ function valueOf(group: StreamGroup, { tenant: { key }, oldestId }: RankedTenant
   return value?.toString('latin1', 0, VALUE_BYTES_MAX) ?? `sha512:${Buffer.from(key, 'latin1').toString('hex', 1, 9)}`
 }
 
-export const xtenants = defineCommand<TenantQuery>({
+export const xtenants = defineQueueCommand<TenantQuery>({
   name: 'xtenants',
   arity: -3,
   flags: Flag.ReadOnly,
-  categories: ['stream'],
-  keys: keysAt(['RO', 'access'], 1),
-  group: 'stream',
-  since: '8.8.0',
+  keys: READS_KEY,
   summary: 'Lists the tenants of a group that have the most waiting entries, or the oldest.',
   complexity: 'O(log N) for each of at most about 1,000 tenants',
   syntax: 'key group [BY <SIZE | AGE>] [COUNT count]',

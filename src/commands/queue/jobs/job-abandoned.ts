@@ -9,9 +9,10 @@ import { keyOf, NUMBER_BYTES, numberIn, numberKey } from '../../../types/queue/s
 import { streamToWrite } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/metadata.js'
-import { defineCommand, keysAt } from '../../table/spec.js'
+import { keysAt } from '../../table/spec.js'
+import { defineQueueCommand } from '../define.js'
 import { takeOwnToken } from './job-arguments.js'
-import { JOB_COMMAND, jobsNeeded } from './job-config.js'
+import { jobsNeeded } from './job-config.js'
 import { failuresOf } from './job-data.js'
 import { describe, writeListed } from './job-lists.js'
 import { storeReceipts } from './job-once.js'
@@ -36,8 +37,7 @@ function startOf({ nowMs }: CommandContext, position: string): string {
   return isInRange ? `${position}\xff` : numberKey(oldestMs)
 }
 
-export const xjobabandoned = defineCommand({
-  ...JOB_COMMAND,
+export const xjobabandoned = defineQueueCommand({
   name: 'xjobabandoned',
   arity: 4,
   flags: Flag.Write,

@@ -14,12 +14,13 @@ import { streamToWrite } from '../../stream/lookup.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/metadata.js'
-import { defineCommand, keysAt } from '../../table/spec.js'
+import { keysAt } from '../../table/spec.js'
 import { takeInRange } from '../../stream/arguments.js'
+import { defineQueueCommand, UPDATES_KEY } from '../define.js'
 import { writeValue } from '../policy/policies.js'
 import { takeJobId, takeOnceToken, takeOwnToken } from './job-arguments.js'
 import { catchUp } from './job-catch-up.js'
-import { JOB_COMMAND, jobsNeeded } from './job-config.js'
+import { jobsNeeded } from './job-config.js'
 import { FILTER_SYNTAX, matches, selectsAll, takeFilter } from './job-filter.js'
 import type { JobFilter } from './job-filter.js'
 import { once, revokeTokens } from './job-once.js'
@@ -150,8 +151,7 @@ function run(ctx: CommandContext, action: Action): void {
 
 const SELECTION_SYNTAX = `<cursor | IDS numids:integer job-id [job-id ...]> [${FILTER_SYNTAX}]`
 
-export const xjobretry = defineCommand<Action>({
-  ...JOB_COMMAND,
+export const xjobretry = defineQueueCommand<Action>({
   name: 'xjobretry',
   arity: -3,
   flags: Flag.Write | Flag.DenyOom,
@@ -164,8 +164,7 @@ export const xjobretry = defineCommand<Action>({
   run,
 })
 
-export const xjobpromote = defineCommand<Action>({
-  ...JOB_COMMAND,
+export const xjobpromote = defineQueueCommand<Action>({
   name: 'xjobpromote',
   arity: -3,
   flags: Flag.Write,
@@ -178,8 +177,7 @@ export const xjobpromote = defineCommand<Action>({
   run,
 })
 
-export const xjobremove = defineCommand<Action>({
-  ...JOB_COMMAND,
+export const xjobremove = defineQueueCommand<Action>({
   name: 'xjobremove',
   arity: -3,
   flags: Flag.Write | Flag.Frees,
@@ -191,12 +189,11 @@ export const xjobremove = defineCommand<Action>({
   run,
 })
 
-export const xjobrevoke = defineCommand({
-  ...JOB_COMMAND,
+export const xjobrevoke = defineQueueCommand({
   name: 'xjobrevoke',
   arity: -3,
   flags: Flag.Write,
-  keys: keysAt(['RW', 'update'], 1),
+  keys: UPDATES_KEY,
   summary: 'Makes the server refuse the requests with these ONCE tokens that arrive from now on.',
   complexity: 'O(log N) per token',
   syntax: 'key token [token ...]',

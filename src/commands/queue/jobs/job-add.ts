@@ -8,15 +8,15 @@ import { streamToWrite } from '../../stream/lookup.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/metadata.js'
-import { defineCommand, keysAt } from '../../table/spec.js'
 import { takeInRange } from '../../stream/arguments.js'
+import { defineQueueCommand, UPDATES_KEY } from '../define.js'
 import { addJob } from '../policy/addition.js'
 import { EFFECT_FRAMING_BYTES } from '../policy/policies.js'
 import { scheduleEntry, takeScheduledFields } from '../schedule/schedule.js'
 import { takeOnceToken } from './job-arguments.js'
 import { countDuplicates, lookUpArrival, requestedId } from './job-arrival.js'
 import type { JobRequest } from './job-arrival.js'
-import { JOB_COMMAND, jobsNeeded } from './job-config.js'
+import { jobsNeeded } from './job-config.js'
 import { FOREIGN_TOKEN } from './job-once.js'
 import { inJobBatch, storeReceipt } from './job-store.js'
 import type { JobStream } from './job-store.js'
@@ -123,13 +123,12 @@ function addAll(ctx: CommandContext, target: JobStream, { token, list }: Adds): 
   })
 }
 
-export const xjobadd = defineCommand<Adds>({
-  ...JOB_COMMAND,
+export const xjobadd = defineQueueCommand<Adds>({
   name: 'xjobadd',
   arity: -5,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
   laterBytes: JOB_CLAIM_BYTES,
-  keys: keysAt(['RW', 'update'], 1),
+  keys: UPDATES_KEY,
   summary: 'Adds jobs, now or after a delay, unless their IDs have records. Returns 1 for a job that is new.',
   complexity: 'O(log N) in the records, for each job',
   syntax:

@@ -16,8 +16,8 @@ import { groupOf, pagedStream, streamAt, streamToWrite } from '../../stream/look
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/metadata.js'
-import { defineCommand, keysAt } from '../../table/spec.js'
 import { takeInRange } from '../../stream/arguments.js'
+import { defineQueueCommand, READS_KEY, UPDATES_KEY } from '../define.js'
 import { setPolicy } from '../policy/stream-options.js'
 import { EFFECT_FRAMING_BYTES, ensureStreamPolicy, writeFields } from '../policy/policies.js'
 import { takeBounded } from './job-arguments.js'
@@ -29,8 +29,6 @@ import { withChoices } from './open-defaults.js'
 import { QueueLetters } from './queue-letters.js'
 import { takeKeepMs } from './queue-options.js'
 import { addRenamedQueue, QUEUE_NAME_BYTES_MAX } from './renamed-queues.js'
-
-export const JOB_COMMAND = { categories: ['stream'], group: 'stream', since: '8.8.0' } as const
 
 const FIELD_BYTES_MAX = 256
 
@@ -77,12 +75,11 @@ function setRecords(ctx: CommandContext, key: string, settings: JobSettings): vo
   })
 }
 
-export const xjobset = defineCommand({
-  ...JOB_COMMAND,
+export const xjobset = defineQueueCommand({
   name: 'xjobset',
   arity: -3,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
-  keys: keysAt(['RW', 'update'], 1),
+  keys: UPDATES_KEY,
   summary: 'Makes a stream keep a record of each new job that has an ID in a field. NONE deletes all records.',
   complexity: 'O(1)',
   syntax: 'key <group field [KEEP keep-ms:integer] | NONE>',
@@ -114,12 +111,11 @@ export function keepDeadField({ keepDeadMs }: JobRecords): [string, number][] {
   return keepDeadMs === 0 ? [] : [['keepdead', keepDeadMs]]
 }
 
-export const xjobinfo = defineCommand({
-  ...JOB_COMMAND,
+export const xjobinfo = defineQueueCommand({
   name: 'xjobinfo',
   arity: 2,
   flags: Flag.ReadOnly | Flag.Fast,
-  keys: keysAt(['RO', 'access'], 1),
+  keys: READS_KEY,
   summary: "The settings and counts of a stream's job records, or null if it keeps none.",
   complexity: 'O(1)',
   syntax: 'key',

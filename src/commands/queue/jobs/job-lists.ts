@@ -13,12 +13,12 @@ import type { JobStatus } from '../../../types/queue/jobs/job-status.js'
 import { streamAt } from '../../stream/lookup.js'
 import type { Args } from '../../table/args.js'
 import { Flag } from '../../table/metadata.js'
-import { defineCommand, keysAt } from '../../table/spec.js'
 import { takeInRange } from '../../stream/arguments.js'
+import { defineQueueCommand, READS_KEY } from '../define.js'
 import { writeFields, writeValue } from '../policy/policies.js'
 import { takeJobId } from './job-arguments.js'
 import { catchUp } from './job-catch-up.js'
-import { JOB_COMMAND, jobsNeeded } from './job-config.js'
+import { jobsNeeded } from './job-config.js'
 import { failuresOf } from './job-data.js'
 import { FILTER_SYNTAX, takeFilter } from './job-filter.js'
 import { statusFields } from './job-read.js'
@@ -26,11 +26,11 @@ import type { StatusField } from './job-read.js'
 import { JobReader, JobScan, takeCursor } from './job-scan.js'
 import { endReported } from './removed-jobs.js'
 
-const READ = { ...JOB_COMMAND, flags: Flag.ReadOnly, keys: keysAt(['RO', 'access'], 1) } as const
+const READ = { flags: Flag.ReadOnly, keys: READS_KEY } as const
 const COUNT_DEFAULT = 100
 const COUNT_MAX = 1000
 
-export const xjobcounts = defineCommand({
+export const xjobcounts = defineQueueCommand({
   ...READ,
   name: 'xjobcounts',
   arity: 2,
@@ -51,7 +51,7 @@ export const xjobcounts = defineCommand({
   },
 })
 
-export const xjobhistory = defineCommand({
+export const xjobhistory = defineQueueCommand({
   ...READ,
   name: 'xjobhistory',
   arity: 2,
@@ -103,7 +103,7 @@ export function writeListed(reply: Reply, { scalars, fields, failures }: Listed)
   for (const { attempt, atMs, message, stack } of failures) writeValue(reply, [attempt, atMs, message, stack])
 }
 
-export const xjobdetails = defineCommand({
+export const xjobdetails = defineQueueCommand({
   ...READ,
   name: 'xjobdetails',
   arity: 3,
@@ -159,7 +159,7 @@ function writePage<T>(reply: Reply, next: string, items: readonly T[], write: (r
   for (const item of items) write(reply, item)
 }
 
-export const xjobscan = defineCommand({
+export const xjobscan = defineQueueCommand({
   ...READ,
   name: 'xjobscan',
   arity: -5,

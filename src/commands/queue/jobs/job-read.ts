@@ -13,19 +13,17 @@ import { TIME_MS_MAX } from '../../../types/queue/policy/timer-index.js'
 import { streamAt, streamIfAny } from '../../stream/lookup.js'
 import type { CommandContext, Wait } from '../../table/context.js'
 import { Flag } from '../../table/metadata.js'
-import { defineCommand, keysAt } from '../../table/spec.js'
 import { takeInRange } from '../../stream/arguments.js'
+import { defineQueueCommand, READS_KEY } from '../define.js'
 import { writeFields } from '../policy/policies.js'
 import { takeJobId } from './job-arguments.js'
-import { JOB_COMMAND, jobsNeeded } from './job-config.js'
+import { jobsNeeded } from './job-config.js'
 import { ownFieldsOf } from './job-data.js'
 import type { JobStream } from './job-store.js'
 import { endReported } from './removed-jobs.js'
 
 /** A job that a trim or a deletion has removed ends without waking anybody, so a wait also looks this often. */
 const POLL_MS = 1000
-
-const READ = { ...JOB_COMMAND, keys: keysAt(['RO', 'access'], 1) } as const
 
 function statusIn({ stream, jobs }: JobStream, id: string, nowMs: number): JobStatus | undefined {
   const job = findJob(stream, jobs, id, nowMs)
@@ -59,11 +57,11 @@ function writeStatus(reply: Reply, status: JobStatus | undefined): void {
   else writeFields(reply, statusFields(status))
 }
 
-export const xjobget = defineCommand({
-  ...READ,
+export const xjobget = defineQueueCommand({
   name: 'xjobget',
   arity: -3,
   flags: Flag.ReadOnly | Flag.Fast,
+  keys: READS_KEY,
   summary: 'The record of each job: its state, attempt, times, progress, last error and result.',
   complexity: 'O(log N) per ID',
   syntax: 'key job-id [job-id ...]',
@@ -82,11 +80,11 @@ export const xjobget = defineCommand({
   },
 })
 
-export const xjobfields = defineCommand({
-  ...READ,
+export const xjobfields = defineQueueCommand({
   name: 'xjobfields',
   arity: 3,
   flags: Flag.ReadOnly,
+  keys: READS_KEY,
   summary: 'The fields and values of a job, or null once its entry has been deleted.',
   complexity: 'O(log N)',
   syntax: 'key job-id',
@@ -135,11 +133,11 @@ class JobWait implements Wait {
   }
 }
 
-export const xjobwait = defineCommand({
-  ...READ,
+export const xjobwait = defineQueueCommand({
   name: 'xjobwait',
   arity: 4,
   flags: Flag.ReadOnly | Flag.Blocking,
+  keys: READS_KEY,
   summary: 'Waits until a job has ended or the time is up, and returns its record.',
   complexity: 'O(log N)',
   syntax: 'key job-id timeout-ms:integer',
@@ -208,11 +206,11 @@ class EndingsWait implements Wait {
   }
 }
 
-export const xjobended = defineCommand({
-  ...READ,
+export const xjobended = defineQueueCommand({
   name: 'xjobended',
   arity: -3,
   flags: Flag.ReadOnly | Flag.Blocking,
+  keys: READS_KEY,
   summary: 'The IDs of the jobs that have ended since a cursor, and the next cursor. It can wait for the first.',
   complexity: 'O(log N) per ID returned',
   syntax: 'key cursor [BLOCK milliseconds] [RESULTS bytes:integer]',

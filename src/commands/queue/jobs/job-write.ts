@@ -10,14 +10,14 @@ import { tokenOf } from '../../../types/queue/policy/schedule.js'
 import { streamToWrite } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/metadata.js'
-import { defineCommand, keysAt } from '../../table/spec.js'
+import { defineQueueCommand, UPDATES_KEY } from '../define.js'
 import { acknowledgeJobs } from '../policy/acknowledged.js'
 import { takeId } from '../../stream/arguments.js'
 import { cancelEntries } from '../delivery/cancel.js'
 import { EFFECT_FRAMING_BYTES, writeValue } from '../policy/policies.js'
 import { unscheduleEntry } from '../schedule/schedule.js'
 import { takeBounded, takeJobId, takeOnceToken, takeProgress } from './job-arguments.js'
-import { JOB_COMMAND, jobsNeeded } from './job-config.js'
+import { jobsNeeded } from './job-config.js'
 import type { JobReport } from './job-events.js'
 import { once } from './job-once.js'
 import type { JobStream } from './job-store.js'
@@ -25,12 +25,11 @@ import type { JobStream } from './job-store.js'
 /** The replies of EACH. */
 const Answer = { Cancelled: -1, NotPending: 0, Done: 1, NoOpenJob: 2 } as const
 
-export const xjobdone = defineCommand({
-  ...JOB_COMMAND,
+export const xjobdone = defineQueueCommand({
   name: 'xjobdone',
   arity: -6,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
-  keys: keysAt(['RW', 'update'], 1),
+  keys: UPDATES_KEY,
   summary: 'Acknowledges entries as XACK does, and stores the result and the last progress in their job records.',
   complexity: 'O(log N) per ID',
   syntax: 'key group [EACH] id result progress [id result progress ...]',
@@ -77,12 +76,11 @@ function cancelJob(ctx: CommandContext, { key, stream, jobs }: JobStream, id: st
   return 1
 }
 
-export const xjobcancel = defineCommand({
-  ...JOB_COMMAND,
+export const xjobcancel = defineQueueCommand({
   name: 'xjobcancel',
   arity: -3,
   flags: Flag.Write | Flag.Fast,
-  keys: keysAt(['RW', 'update'], 1),
+  keys: UPDATES_KEY,
   summary: 'Cancels a job by its ID. Returns 1 if it was scheduled or waiting, 2 if it was running, and otherwise 0.',
   complexity: 'O(log N)',
   syntax: 'key job-id [ONCE token]',

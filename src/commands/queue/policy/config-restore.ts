@@ -24,7 +24,8 @@ import type { Pending, StreamGroup } from '../../../types/stream/stream-api.js'
 import { pagedGroup, streamToWrite } from '../../stream/lookup.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
-import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { Flag } from '../../table/spec.js'
+import { defineQueueCommand, UPDATES_KEY } from '../define.js'
 import { addOrigin } from '../delivery/dead-letters.js'
 import type { PagedGroup } from '../delivery/group-changes.js'
 import { errorText } from '../delivery/letter-header.js'
@@ -292,14 +293,11 @@ function pendingToRestore({ target: { group } }: PolicyOutcome, id: StreamId): P
   return pending
 }
 
-export const xcfgrestore = defineCommand({
+export const xcfgrestore = defineQueueCommand({
   name: 'xcfgrestore',
   arity: -4,
   flags: Flag.Write | Flag.DenyOom,
-  categories: ['stream'],
-  keys: keysAt(['RW', 'update'], 1),
-  group: 'stream',
-  since: '8.8.0',
+  keys: UPDATES_KEY,
   summary: 'Sets a counter or other state of a policy, for tools that rebuild streams.',
   complexity: 'O(log N)',
   syntax:

@@ -8,8 +8,9 @@ import { windowRoom } from '../../../types/stream/packed/packed-idempotence.js'
 import { streamAt, withRoom } from '../../stream/lookup.js'
 import { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
-import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { Flag } from '../../table/spec.js'
 import type { KeySpec } from '../../table/spec.js'
+import { defineQueueCommand, READS_KEY, UPDATES_KEY } from '../define.js'
 import { replyGroupConfig, setGroupConfig } from './group-config.js'
 import { parseGroupConfig } from './group-options.js'
 import { takeOnceToken } from '../jobs/job-arguments.js'
@@ -90,13 +91,11 @@ function replyStreamConfig(ctx: CommandContext, key: string): void {
   writeFields(ctx.reply, fields)
 }
 
-export const xcfgset = defineCommand({
+export const xcfgset = defineQueueCommand({
   name: 'xcfgset',
   arity: -2,
   flags: Flag.Write | Flag.Fast | Flag.MovableKeys | Flag.Frees,
-  categories: ['stream'],
-  keys: [...keysAt(['RW', 'update'], 1), DEAD_LETTER_KEY],
-  group: 'stream',
+  keys: [...UPDATES_KEY, DEAD_LETTER_KEY],
   since: '8.6.0',
   summary: 'Sets the idempotence limits or the policy of a stream, or the policy of a group. QUEUE sets a queue up.',
   complexity:
@@ -132,14 +131,11 @@ export const xcfgset = defineCommand({
   },
 })
 
-export const xcfgget = defineCommand({
+export const xcfgget = defineQueueCommand({
   name: 'xcfgget',
   arity: -2,
   flags: Flag.ReadOnly,
-  categories: ['stream'],
-  keys: keysAt(['RO', 'access'], 1),
-  group: 'stream',
-  since: '8.8.0',
+  keys: READS_KEY,
   summary: 'The policy and counters of a stream or of one of its groups.',
   complexity: 'O(G) in the groups of the stream; O(1) for one group',
   syntax: 'key [GROUP group]',

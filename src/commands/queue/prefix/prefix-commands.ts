@@ -14,7 +14,8 @@ import { mayAccessPrefix, requireKeyAccess, requirePrefixAccess } from '../../ac
 import { checkPrefixDeadLetter } from '../../cluster/restrictions.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
-import { defineCommand, Flag } from '../../table/spec.js'
+import { Flag } from '../../table/spec.js'
+import { defineQueueCommand } from '../define.js'
 import { parseGroupOptions } from '../policy/group-options.js'
 import type { GroupConfig } from '../policy/group-options.js'
 import { parseStreamConfig } from '../policy/stream-options.js'
@@ -25,8 +26,6 @@ import { adoptSome, mayAdopt } from './adoption-pass.js'
 import { deleteDefinition, PREFIX_LIMITS, setGroupOptions, setStreamOptions } from './catalog-changes.js'
 import { loadCatalog } from './prefix-effects.js'
 import { ADOPTED_AT_ONCE } from './retuning.js'
-
-const COMMON = { categories: ['stream'], keys: [], group: 'stream', since: '8.8.0' } as const
 
 /** @throws ReplyError */
 export function takeName(a: Args, what: 'prefix' | 'group' | 'consumer'): string {
@@ -128,11 +127,11 @@ function checkDeadLetter(ctx: CommandContext, prefix: string, target: string): v
   else requirePrefixAccess(ctx, 'XPREFIXSET', family, 'W')
 }
 
-export const xprefixset = defineCommand({
-  ...COMMON,
+export const xprefixset = defineQueueCommand({
   name: 'xprefixset',
   arity: -2,
   flags: Flag.Write | Flag.DenyOom | Flag.SetsUp,
+  keys: [],
   prefix: 'RW',
   summary: 'Sets default options, or a group, for every stream whose key begins with a prefix.',
   complexity: 'O(D) in the definitions; present streams are adopted in the background',
@@ -162,11 +161,11 @@ export const xprefixset = defineCommand({
   },
 })
 
-export const xprefixdel = defineCommand({
-  ...COMMON,
+export const xprefixdel = defineQueueCommand({
   name: 'xprefixdel',
   arity: -2,
   flags: Flag.Write | Flag.Frees,
+  keys: [],
   prefix: 'RW',
   summary: 'Removes a prefix group, or a prefix with all its groups. The streams keep their entries and groups.',
   complexity: 'O(D) in the definitions; present streams lose its options in the background',
@@ -215,11 +214,11 @@ function replyGroup(ctx: CommandContext, queue: ReadyQueue): void {
   ])
 }
 
-export const xprefixget = defineCommand({
-  ...COMMON,
+export const xprefixget = defineQueueCommand({
   name: 'xprefixget',
   arity: -2,
   flags: Flag.ReadOnly,
+  keys: [],
   prefix: 'R',
   summary: 'The options of a prefix, or the options and totals of one of its groups.',
   complexity: 'O(D) in the definitions',
@@ -231,11 +230,11 @@ export const xprefixget = defineCommand({
   },
 })
 
-export const xprefixlist = defineCommand({
-  ...COMMON,
+export const xprefixlist = defineQueueCommand({
   name: 'xprefixlist',
   arity: 1,
   flags: Flag.ReadOnly,
+  keys: [],
   summary: 'The prefixes of the database that the user may read, with the names of their groups.',
   complexity: 'O(D) in the definitions',
   syntax: '',

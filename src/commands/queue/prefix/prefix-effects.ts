@@ -3,8 +3,9 @@
 import { decodeCatalog } from '../../../types/queue/prefix/catalog.js'
 import type { Catalog } from '../../../types/queue/prefix/catalog.js'
 import type { CommandContext } from '../../table/context.js'
-import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { Flag } from '../../table/spec.js'
 import type { CommandSpec } from '../../table/spec.js'
+import { defineQueueCommand, UPDATES_KEY } from '../define.js'
 import { queuesOf } from '../queues-of.js'
 import { APPLY_COMMAND, applyProfile } from './adoption.js'
 import { ADOPTED_COMMAND, UPDATE_ARGUMENT } from './adoption-pass.js'
@@ -25,9 +26,9 @@ export function loadCatalog(ctx: CommandContext, catalog: Catalog): void {
   queuesOf(db).prefixRegistry.dropUnused()
 }
 
-const INTERNAL = { flags: Flag.Write | Flag.Internal, categories: [], group: 'stream', since: '8.8.0' } as const
+const INTERNAL = { flags: Flag.Write | Flag.Internal, categories: [] } as const
 
-const load = defineCommand({
+const load = defineQueueCommand({
   ...INTERNAL,
   name: LOAD_COMMAND.toLowerCase(),
   arity: 2,
@@ -37,11 +38,11 @@ const load = defineCommand({
   run: loadCatalog,
 })
 
-const apply = defineCommand({
+const apply = defineQueueCommand({
   ...INTERNAL,
   name: APPLY_COMMAND.toLowerCase(),
   arity: -2,
-  keys: keysAt(['RW', 'update'], 1),
+  keys: UPDATES_KEY,
   summary: 'Creates groups on a stream, and gives it the settings of its prefixes.',
   parse: a => ({ key: a.text(), groups: Array.from({ length: a.remaining }, () => a.text()) }),
   run(ctx, { key, groups }) {
@@ -51,7 +52,7 @@ const apply = defineCommand({
   },
 })
 
-const adopted = defineCommand({
+const adopted = defineQueueCommand({
   ...INTERNAL,
   name: ADOPTED_COMMAND.toLowerCase(),
   arity: -1,

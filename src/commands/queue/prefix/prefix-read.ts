@@ -5,11 +5,12 @@ import type { Reply } from '../../../resp/reply.js'
 import type { ReadyQueue } from '../../../types/queue/prefix/ready-queue.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext, Wait } from '../../table/context.js'
-import { defineCommand, Flag } from '../../table/spec.js'
+import { Flag } from '../../table/spec.js'
 import { COUNT_ALL, takeCount, takeInRange } from '../../stream/arguments.js'
 import { BLOCK_NOT, defaultReadOptions, takeTimeoutMs } from '../../stream/read/options.js'
 import type { ReadOptions } from '../../stream/read/options.js'
 import { takeSliceMs, TimeSlice } from '../../stream/read/time-slice.js'
+import { defineQueueCommand } from '../define.js'
 import { queueNeeded, takeName } from './prefix-commands.js'
 import { PrefixTurns } from './prefix-turns.js'
 
@@ -89,16 +90,13 @@ class PrefixWait implements Wait {
   }
 }
 
-export const xreadprefix = defineCommand<PrefixRead>({
+export const xreadprefix = defineQueueCommand<PrefixRead>({
   name: 'xreadprefix',
   arity: -4,
   flags: Flag.Write | Flag.Blocking | Flag.Delivers,
-  categories: ['stream'],
   keys: [],
   prefix: 'R',
   servesOwnSlots: true,
-  group: 'stream',
-  since: '8.8.0',
   summary: 'New entries and retries of all streams under a prefix, for a consumer of its group; can wait for some.',
   complexity: 'O(N) in the entries returned, however many streams are idle',
   syntax:

@@ -11,7 +11,8 @@ import type { ReadyQueue } from '../../../types/queue/prefix/ready-queue.js'
 import type { StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
 import { requireKeyAccess, requirePrefixAccess } from '../../acl/implied-access.js'
 import type { CommandContext } from '../../table/context.js'
-import { defineCommand, Flag } from '../../table/spec.js'
+import { Flag } from '../../table/spec.js'
+import { defineQueueCommand } from '../define.js'
 import { originalOf } from '../delivery/dead-letters.js'
 import type { Letter } from '../delivery/dead-letters.js'
 import { isSelected, takeSelection, TENANT_NEEDS_FAIRBY } from '../delivery/letter-selection.js'
@@ -234,16 +235,13 @@ function byStream(letters: readonly PrefixLetter[]): Iterable<PrefixLetter[]> {
   return batches.values()
 }
 
-export const xredriveprefix = defineCommand({
+export const xredriveprefix = defineQueueCommand({
   name: 'xredriveprefix',
   arity: -3,
   flags: Flag.Write | Flag.DenyOom,
-  categories: ['stream'],
   keys: [],
   prefix: 'RW',
   servesOwnSlots: true,
-  group: 'stream',
-  since: '8.8.0',
   summary: 'Returns the dead letters of a prefix group to their streams, and replies with their number.',
   complexity: 'O(N) in the letters, over all calls; in a cluster also in the keys',
   syntax: 'prefix group [COUNT count] [TENANT tenant] [IDS numids:integer id [id ...]]',

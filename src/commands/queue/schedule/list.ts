@@ -10,8 +10,9 @@ import { requestFields } from '../../../types/queue/policy/schedule-preload.js'
 import type { StreamPolicy } from '../../../types/queue/policy/stream-policy.js'
 import { streamAt } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
-import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { Flag } from '../../table/spec.js'
 import { takeInRange } from '../../stream/arguments.js'
+import { defineQueueCommand, READS_KEY } from '../define.js'
 import { takeToken } from './schedule.js'
 import { takeName } from './rules.js'
 
@@ -32,14 +33,11 @@ interface ListOptions {
   count: number
 }
 
-export const xscheduled = defineCommand<ListOptions>({
+export const xscheduled = defineQueueCommand<ListOptions>({
   name: 'xscheduled',
   arity: -2,
   flags: Flag.ReadOnly,
-  categories: ['stream'],
-  keys: keysAt(['RO', 'access'], 1),
-  group: 'stream',
-  since: '8.8.0',
+  keys: READS_KEY,
   summary: 'Lists a page of the scheduled entries of a stream, earliest first, or the named ones by name.',
   complexity: 'O(log N + M) for M entries returned; O(M log N) with NAMES',
   syntax: 'key [NAME name | NAMES] [AFTER token-or-name] [COUNT count]',

@@ -31,7 +31,8 @@ import { requireDiskRoom, requireMemoryRoom } from '../../shared/room.js'
 import { inPages, putStream, streamToWrite } from '../../stream/lookup.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
-import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { Flag, keysAt } from '../../table/spec.js'
+import { defineQueueCommand, UPDATES_KEY } from '../define.js'
 import { takeOnceToken } from '../jobs/job-arguments.js'
 import { admitJob, arrivalOf, cancelScheduled, countDuplicates, isKnownRun } from '../jobs/job-arrival.js'
 import type { JobArrival } from '../jobs/job-arrival.js'
@@ -50,7 +51,6 @@ const ENTRY_BYTES_MAX = 64 << 20
 const NAMED_BYTES_MAX = 1 << 20
 const TOKEN_LENGTH_MAX = 31
 const TRACE_FIELDS = ['traceparent', 'tracestate']
-const COMMON = { categories: ['stream'], group: 'stream', since: '8.8.0' } as const
 
 interface ScheduleOptions extends Scheduled {
   readonly key: string
@@ -251,12 +251,11 @@ export function scheduleEntry(ctx: CommandContext, options: ScheduleOptions, due
   return token
 }
 
-export const xschedule = defineCommand({
-  ...COMMON,
+export const xschedule = defineQueueCommand({
   name: 'xschedule',
   arity: -6,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
-  keys: keysAt(['RW', 'update'], 1),
+  keys: UPDATES_KEY,
   summary: 'Adds an entry to a stream at a later time or repeatedly, and returns a token that cancels it.',
   complexity: 'O(log N) in the scheduled entries',
   syntax:
@@ -284,8 +283,7 @@ export function unscheduleEntry(ctx: CommandContext, key: string, stream: Stream
   ctx.notify('t', 'xunschedule', key)
 }
 
-export const xunschedule = defineCommand({
-  ...COMMON,
+export const xunschedule = defineQueueCommand({
   name: 'xunschedule',
   arity: -3,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
