@@ -13,6 +13,8 @@ import {
   policyRecordOf,
   setMembership,
 } from '../../types/queue/accessors.js'
+import { createPolicy } from '../../types/queue/policy/creation.js'
+import type { StreamPolicy } from '../../types/queue/policy/stream-policy.js'
 import type { TimerIndex } from '../../types/queue/policy/timer-index.js'
 import { enterAlone, leave, recount } from '../../types/queue/prefix/counting.js'
 import type { StreamDatabase } from '../../types/queue/prefix/counting.js'
@@ -60,6 +62,15 @@ export class QueueDatabase implements DatabaseExtension, StreamDatabase {
 
   mayBeOutdated(key: string): boolean {
     return this.prefixes?.mayBeOutdated(key) === true
+  }
+
+  /** Gives the stream its policy record, unless it has one. */
+  ensurePolicy(key: string, stream: Stream): StreamPolicy {
+    if (policyOf(stream) === undefined) {
+      createPolicy(stream)
+      this.indexStream(key, stream)
+    }
+    return policyOf(stream)!
   }
 
   /** Tells the timer index where a stream with a policy is. */

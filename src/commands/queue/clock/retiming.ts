@@ -7,7 +7,7 @@ import { deliveryOf, policyOf } from '../../../types/queue/accessors.js'
 import { PAUSED_FOR, PAUSED_UNTIL, RATE_USED_AT } from '../../../types/queue/delivery/group-delivery.js'
 import { SKEW_MS } from '../../../types/queue/policy/clock-steps.js'
 import type { ClockSteps, Deadline } from '../../../types/queue/policy/clock-steps.js'
-import { IDLE_SINCE, idleExpiryMs, isIdle, markIdle } from '../../../types/queue/policy/idle.js'
+import { IDLE_SINCE, idleExpiryMs, isIdle } from '../../../types/queue/policy/idle.js'
 import type { Item } from '../../../types/queue/policy/item-tree.js'
 import { moveScheduled } from '../../../types/queue/policy/named-schedules.js'
 import {
@@ -27,6 +27,7 @@ import type { Pending, StreamValue } from '../../../types/stream/stream-api.js'
 import type { KeyedGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
 import { PolicyOutcome } from '../delivery/policy-outcome.js'
+import { setIdleSince } from '../policy/idle.js'
 import { EFFECT_FRAMING_BYTES } from '../policy/policies.js'
 import { trueCronMs } from '../schedule/rules.js'
 import { startAging } from './stream-aging.js'
@@ -68,11 +69,7 @@ export function retimeStream(ctx: CommandContext, key: string, stream: StreamVal
   ctx.keyspace.rows.misses.disarm()
   const isMarked = isIdle(stream) && idleExpiryMs(stream) !== undefined
   const idleMs = isMarked ? steps.restarted(policy.counter(IDLE_SINCE), ctx.nowMs) : undefined
-  if (idleMs !== undefined) {
-    ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
-    markIdle(stream, idleMs)
-    ctx.effect('XCFGRESTORE', key, 'IDLE', idleMs)
-  }
+  if (idleMs !== undefined) setIdleSince(ctx, key, stream, idleMs)
   if (steps.isBehind) startAging(ctx, key, stream)
   return walk<Buffer>(steps, stream, 'schedule', from => retimeScheduled(ctx, key, stream, from))
 }

@@ -3,23 +3,21 @@
 import { ReplyError } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { deliveryOf, letterOriginsOf } from '../../../types/queue/accessors.js'
+import { deliveryOf } from '../../../types/queue/accessors.js'
 import { statusOf } from '../../../types/queue/delivery/entry-status.js'
 import type { EntryStatus } from '../../../types/queue/delivery/entry-status.js'
-import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
 import { isAheadOf } from '../../../types/queue/scheduler/unread-runs.js'
 import { mayBeCold, preloadPending } from '../../../types/stream/preload.js'
 import { CANCELLED } from '../../../types/queue/scheduler/marks.js'
 import { Router } from '../../../types/queue/scheduler/route.js'
-import type { StreamValue } from '../../../types/stream/stream-api.js'
 import { groupOf, streamAt } from '../../stream/lookup.js'
 import type { FoundGroup } from '../../stream/target.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/spec.js'
 import { defineQueueCommand, READS_KEY, UPDATES_KEY } from '../define.js'
-import { policyStream } from '../policy/policies.js'
-import { queuesOf } from '../queues-of.js'
+import { policyStream, writeValue } from '../policy/policies.js'
+import { prefixPolicyOf } from '../prefix/adoption.js'
 import { requireSkipRoom } from './disk-limits.js'
 import { advanceIndex, INDEXED_AT_ONCE } from './indexing.js'
 import { passSkipped, raiseLowWaterMark } from './low-water-mark.js'
@@ -46,26 +44,18 @@ function parseEntries(a: Args): GroupEntries {
   return { ...names, ids: idsOfBlock(a, block) }
 }
 
-/** The group's settings from the key's prefixes, even if the stream is not adopted yet or IDLETTL has deleted it. */
-function prefixPolicyOf(ctx: CommandContext, { key, group }: GroupEntries, stream?: StreamValue) {
-  return queuesOf(ctx.db)
-    .prefixes?.profileOf(key, stream && letterOriginsOf(stream))
-    ?.groups.get(group) as GroupPolicy | undefined
-}
-
 function preloadStatus({ stream, group }: FoundGroup, ids: readonly StreamId[]): void {
   if (mayBeCold(stream)) stream.rows.misses.readFirst(ids.length, i => void statusOf(stream, group, ids[i]))
 }
 
-function statusesOf(ctx: CommandContext, options: GroupEntries): EntryStatus[] {
-  const { key, ids } = options
+function statusesOf(ctx: CommandContext, { key, group, ids }: GroupEntries): EntryStatus[] {
   const stream = streamAt(ctx, key)
-  const policy = stream?.group(options.group) === undefined ? prefixPolicyOf(ctx, options, stream) : undefined
+  const policy = stream?.group(group) === undefined ? prefixPolicyOf(ctx, key, group, stream) : undefined
   if (policy !== undefined) {
     const router = new Router(policy)
     return ids.map(id => stream?.get(id)).map(entry => (entry && router.accepts(entry) ? 'waiting' : 'ended'))
   }
-  const found = groupOf(stream, key, options.group)
+  const found = groupOf(stream, key, group)
   preloadStatus(found, ids)
   return ids.map(id => statusOf(found.stream, found.group, id))
 }
@@ -79,11 +69,7 @@ export const xstatus = defineQueueCommand<GroupEntries>({
   complexity: 'O(log N) per ID',
   syntax: 'key group IDS numids id [id ...]',
   parse: parseEntries,
-  run(ctx, options) {
-    const statuses = statusesOf(ctx, options)
-    ctx.reply.array(statuses.length)
-    for (const status of statuses) ctx.reply.latin1(status)
-  },
+  run: (ctx, options) => writeValue(ctx.reply, statusesOf(ctx, options)),
 })
 
 function preloadCancel(found: FoundGroup, ids: readonly StreamId[]): void {
@@ -120,29 +106,21 @@ function cancel(outcome: PolicyOutcome, id: StreamId): number {
 }
 
 /** Returns XCANCEL's answer for each ID. */
-export function cancelEntries(ctx: CommandContext, options: GroupEntries): number[] {
-  const { key, ids } = options
-  const stream = policyStream(ctx, key)
-  let answers: number[]
-  if (stream === undefined && prefixPolicyOf(ctx, options) !== undefined) answers = ids.map(() => Answer.Finished)
-  else {
-    const target = { key, ...groupOf(stream, key, options.group) }
-    const { group } = target
-    preloadCancel(target, ids)
-    requireSkipRoom(ctx, group, () => ids.filter(id => isAhead(target, id)).length)
-    answers = PolicyOutcome.record(ctx, target, outcome => ids.map(id => cancel(outcome, id)))
-    if (answers.includes(Answer.Waiting)) {
-      PolicyOutcome.record(
-        ctx,
-        target,
-        group.isIndexed && !deliveryOf(group)!.isAllPlain ? raiseLowWaterMark : passSkipped,
-      )
-      // A tenant's backlog counts a cancelled entry until the index has passed it.
-      if (deliveryOf(group)!.scheduler.skips.count > 0) advanceIndex(ctx, target, INDEXED_AT_ONCE)
-    }
-  }
+export function cancelEntries(ctx: CommandContext, { key, group: name, ids }: GroupEntries): number[] {
+  const found = policyStream(ctx, key)
+  if (found === undefined && prefixPolicyOf(ctx, key, name) !== undefined) return ids.map(() => Answer.Finished)
+  const { stream, group } = groupOf(found, key, name)
+  const target = { key, stream, group }
+  preloadCancel(target, ids)
+  requireSkipRoom(ctx, group, () => ids.filter(id => isAhead(target, id)).length)
+  const answers = PolicyOutcome.record(ctx, target, outcome => ids.map(id => cancel(outcome, id)))
   const ended = answers.filter(answer => answer === Answer.Waiting).length
-  if (ended > 0) afterAcknowledgement(ctx, key, stream!, stream!.group(options.group)!, ended)
+  if (ended === 0) return answers
+  const delivery = deliveryOf(group)!
+  PolicyOutcome.record(ctx, target, group.isIndexed && !delivery.isAllPlain ? raiseLowWaterMark : passSkipped)
+  // A tenant's backlog counts a cancelled entry until the index has passed it.
+  if (delivery.scheduler.skips.count > 0) advanceIndex(ctx, target, INDEXED_AT_ONCE)
+  afterAcknowledgement(ctx, key, stream, group, ended)
   return answers
 }
 
@@ -159,9 +137,5 @@ export const xcancel = defineQueueCommand<GroupEntries>({
     const found = openGroup(db, key, group)
     if (found !== undefined) preloadCancel(found, ids)
   },
-  run(ctx, options) {
-    const answers = cancelEntries(ctx, options)
-    ctx.reply.array(answers.length)
-    for (const answer of answers) ctx.reply.integer(answer)
-  },
+  run: (ctx, options) => writeValue(ctx.reply, cancelEntries(ctx, options)),
 })

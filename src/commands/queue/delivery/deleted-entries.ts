@@ -1,7 +1,7 @@
 // A held entry that is deleted will never be delivered, so it leaves its groups at once. That frees its ORDERBY value
 // and its place under MAXPENDING and MAXBACKLOG.
 
-import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
+import { unlessCorrupt } from '../../../base/errors.js'
 import { compareIds, formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { deliveryOf, isQuiet, jobsOf, policyOf, policyRecordOf } from '../../../types/queue/accessors.js'
@@ -11,6 +11,7 @@ import type { RemovalObserver } from '../../stream/extension.js'
 import type { CommandContext } from '../../table/context.js'
 import { jobsToChange } from '../jobs/job-store.js'
 import { endRemovedAmong } from '../jobs/removed-jobs.js'
+import { ifPossible } from '../policy/policies.js'
 import { raiseLowWaterMark } from './low-water-mark.js'
 import { PolicyOutcome } from './policy-outcome.js'
 import { BATCH_ENTRIES } from './timer-batch.js'
@@ -29,8 +30,8 @@ export class HeldEntries implements RemovalObserver {
   }
 
   /** Call before a command deletes entries. Undefined if no group or job record needs to know. @throws PageMiss */
-  static of(ctx: CommandContext, key: string, stream: StreamValue | undefined): HeldEntries | undefined {
-    if (stream === undefined || isQuiet(stream) || policyOf(stream) === undefined || ctx.replaying) return undefined
+  static of(ctx: CommandContext, key: string, stream: StreamValue): HeldEntries | undefined {
+    if (isQuiet(stream) || policyOf(stream) === undefined || ctx.replaying) return undefined
     // A corrupt group must not keep anybody from deleting.
     return unlessCorrupt(() => {
       const groups = schedulingGroups(stream)
@@ -71,15 +72,6 @@ export class HeldEntries implements RemovalObserver {
     const { ctx, key, stream } = this
     ctx.journalRequest()
     for (const group of this.groups) ifPossible(() => PolicyOutcome.record(ctx, { key, stream, group }, work))
-  }
-}
-
-function ifPossible(work: () => void): void {
-  try {
-    unlessCorrupt(work, undefined)
-  } catch (error) {
-    // The deletion stands without room in the journal. A read then drops each entry when it is due.
-    if (!(error instanceof ReplyError)) throw error
   }
 }
 

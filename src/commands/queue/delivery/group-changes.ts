@@ -15,15 +15,10 @@ import type { Mark } from '../../../types/queue/scheduler/marks.js'
 import { PLAIN_ROUTE } from '../../../types/queue/scheduler/route.js'
 import type { Route, RoutedEntry } from '../../../types/queue/scheduler/route.js'
 import { decodeLimits } from '../../../types/queue/scheduler/tenant-limits.js'
-import type { ConsumerGroup, Count, Stream, StreamGroup } from '../../../types/stream/stream-api.js'
+import type { Count, StreamGroup } from '../../../types/stream/stream-api.js'
 import type { KeyedGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
 import { ensureGroupPolicy } from '../policy/policies.js'
-
-export interface PagedGroup extends KeyedGroup {
-  readonly stream: Stream
-  readonly group: ConsumerGroup
-}
 
 export type Change =
   | readonly [kind: 'policy', policy: GroupPolicy]

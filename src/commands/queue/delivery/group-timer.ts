@@ -1,7 +1,6 @@
 // The background work of a group's delivery policy, in bounded batches: timeouts, idle consumers, dead letters that
 // were refused, held entries that were trimmed, the routes of pending entries after a change, and the index.
 
-import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
 import { formatId, ID_MAX, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { deliveryOf } from '../../../types/queue/accessors.js'
@@ -14,6 +13,7 @@ import type { StreamGroup, Pending, StreamValue } from '../../../types/stream/st
 import type { KeyedGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
 import { restartDeliveries, retimeInUse } from '../clock/retiming.js'
+import { ifPossible } from '../policy/policies.js'
 import { deadLetter, lettersWaitForDisk } from './dead-letters.js'
 import { releaseTrimmedBatch } from './deleted-entries.js'
 import { failuresThatFit, SPACE_POLL_MS } from './disk-limits.js'
@@ -55,12 +55,7 @@ export function catchUpWithTimer(ctx: CommandContext, target: KeyedGroup): void 
 export function startReindexing(ctx: CommandContext, target: KeyedGroup): void {
   if (ctx.replaying) return
   ctx.journalRequest()
-  try {
-    unlessCorrupt(() => PolicyOutcome.record(ctx, target, reindexPending), undefined)
-  } catch (error) {
-    // The command stands without room in the journal, and the timer goes on.
-    if (!(error instanceof ReplyError)) throw error
-  }
+  ifPossible(() => PolicyOutcome.record(ctx, target, reindexPending))
 }
 
 export function reindexPending(outcome: PolicyOutcome): void {

@@ -1,7 +1,6 @@
 // Keeps the scheduler of an indexed group up to date, in bounded steps: it indexes new entries, drops trimmed and
 // purged ones, and gives turns to retries and tenants whose time has come. Timers, reads and XADD all take these steps.
 
-import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
 import { compareIds, formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { deliveryOf, policyOf, policyRecordOf } from '../../../types/queue/accessors.js'
@@ -14,6 +13,7 @@ import type { Stream, StreamGroup, StreamValue } from '../../../types/stream/str
 import type { KeyedGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
 import { retimeInUse } from '../clock/retiming.js'
+import { ifPossible } from '../policy/policies.js'
 import { schedulingGroups } from './deleted-entries.js'
 import { lookAheadMax, SPACE_POLL_MS } from './disk-limits.js'
 import { fillGap, indexTail, openGap, reroute } from './index-entries.js'
@@ -35,8 +35,7 @@ export function advanceIndex(ctx: CommandContext, target: KeyedGroup, max: numbe
   if (!delivery.isIndexed || delivery.reindexFrom !== undefined || !retimeInUse(ctx, target)) return
   const { backlog } = delivery.scheduler
   PolicyOutcome.record(ctx, target, outcome => {
-    const { count, indexedTo, gap } = backlog
-    const { staleCount } = backlog
+    const { count, indexedTo, gap, staleCount } = backlog
     const cuts = staleCount > 0 && backlog.unroutedCount === count
     if (cuts) outcome.cut(Math.min(staleCount, CUT_ENTRIES))
     else if (staleCount > 0) outcome.drop(backlog.idsFrom(ID_MIN, Math.min(staleCount, max)))
@@ -106,27 +105,19 @@ export function nextAdvanceMs(ctx: CommandContext, group: StreamGroup): number {
   return Math.min(dueMs, ctx.nowMs + (indexRoom(ctx, delivery) > 0 ? 0 : SPACE_POLL_MS))
 }
 
-/** Checks the length first, so that most packed streams need not open their policy. */
-export function mayNeedIndexing(stream: StreamValue): boolean {
-  return stream.length >= GATHERED_ENTRIES && policyOf(stream)?.hasIndexedGroups === true
-}
-
-/** As the last change of an XADD to a stream with indexed groups. */
+/** As the last change of an XADD. */
 export function indexAdded(ctx: CommandContext, key: string, stream: StreamValue): void {
+  // The length comes first, so that most packed streams need not open their policy.
+  if (stream.length < GATHERED_ENTRIES || policyOf(stream)?.hasIndexedGroups !== true) return
   if (ctx.replaying || Number(stream.entriesAdded) % GATHERED_ENTRIES !== 0) return
   ctx.journalRequest()
-  try {
-    unlessCorrupt(() => {
-      for (const group of schedulingGroups(stream)) {
-        const isBehind =
-          deliveryOf(group)!.isIndexed && deliveryOf(group)!.scheduler.backlog.tailCount >= GATHERED_ENTRIES
-        if (isBehind) advanceIndex(ctx, { key, stream, group }, STEP_ENTRIES)
-      }
-    }, undefined)
-  } catch (error) {
-    // The entry stands without room in the journal.
-    if (!(error instanceof ReplyError)) throw error
-  }
+  ifPossible(() => {
+    for (const group of schedulingGroups(stream)) {
+      const { isIndexed, scheduler } = deliveryOf(group)!
+      const isBehind = isIndexed && scheduler.backlog.tailCount >= GATHERED_ENTRIES
+      if (isBehind) advanceIndex(ctx, { key, stream, group }, STEP_ENTRIES)
+    }
+  })
 }
 
 /** For the stream's timer, which runs after writes: hands the work that they have left to the timers of the groups. */

@@ -173,16 +173,21 @@ export function returnLetters(
   const bytes = letters.reduce((sum, letter) => sum + 2 * redrivenBytes(key, name, letter), 0)
   PolicyOutcome.record(ctx, { key, stream, group: group! }, outcome => {
     outcome.reserve(bytes + sourceKey.length)
-    reopenJobs(ctx, outcome.target, letters, () => {
-      for (const { id, entry } of letters) {
-        outcome.hold(id, 0, HOLD_NEW, outcome.delivery.routeFor(sliceOfEntry(entry), true))
-        outcome.setPayload(id, entry)
-      }
-    })
+    returnToGroup(outcome, letters)
     countRedriven(outcome, letters.length)
   })
   remove()
   return letters.length
+}
+
+/** Makes the entries pending again, each with its own copy, and reopens their jobs. */
+export function returnToGroup(outcome: PolicyOutcome, originals: readonly (Original | Letter)[]): void {
+  reopenJobs(outcome.ctx, outcome.target, originals, () => {
+    for (const { id, entry } of originals) {
+      outcome.hold(id, 0, HOLD_NEW, outcome.delivery.routeFor(sliceOfEntry(entry), true))
+      outcome.setPayload(id, entry)
+    }
+  })
 }
 
 function runRedrive(ctx: CommandContext, { key, group, selection }: RedriveOptions): void {

@@ -1,6 +1,6 @@
 // MAXBACKLOGPER, and a tenant's own MAXBACKLOG: refuses an XADD for a tenant that has too many unfinished entries.
 
-import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
+import { unlessCorrupt } from '../../../base/errors.js'
 import type { Request } from '../../../resp/request.js'
 import { deliveryOf, isQuiet, policiesOf, policyOf } from '../../../types/queue/accessors.js'
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
@@ -8,7 +8,7 @@ import { NO_VALUE, valueKey } from '../../../types/queue/scheduler/route.js'
 import { Section } from '../../../types/queue/scheduler/scheduler.js'
 import { PackedStream } from '../../../types/stream/stream-api.js'
 import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
-import type { CommandContext } from '../../table/context.js'
+import { valueIndex } from '../jobs/job-arrival.js'
 import { QUOTED_NAME_MAX } from '../policy/policies.js'
 
 /** Cheap, and errs on the side of true. */
@@ -25,16 +25,14 @@ export function mayLimitTenants(stream: StreamValue): boolean {
   return false
 }
 
-/** Before XADD changes the stream. The fields are the arguments in [from, to). @throws ReplyError, PageMiss */
-export function checkTenantBacklogs(ctx: CommandContext, stream: StreamValue, from: number, to: number): void {
-  if (ctx.replaying) return
+/** The error reply for adding an entry whose fields are the arguments in [from, to), if any. @throws PageMiss */
+export function tenantRefusal(stream: StreamValue, request: Request, from: number, to: number): string | undefined {
   // A corrupt group must not keep producers from the others.
   for (const group of unlessCorrupt(() => limitingGroups(stream), [])) {
-    const refusal = unlessCorrupt(() => refusalOf(group, ctx.request, from, to), undefined)
-    if (refusal === undefined) continue
-    ctx.server.timers?.count('backlog-refusals', 1)
-    throw new ReplyError(refusal)
+    const refusal = unlessCorrupt(() => refusalOf(group, request, from, to), undefined)
+    if (refusal !== undefined) return refusal
   }
+  return undefined
 }
 
 function hasLimits(group: StreamGroup | undefined): group is StreamGroup {
@@ -70,10 +68,8 @@ function refusalOf(group: StreamGroup, request: Request, from: number, to: numbe
 }
 
 function lastValue(request: Request, from: number, to: number, field: string): Buffer | undefined {
-  for (let at = to - 2; at >= from; at -= 2) {
-    if (request.lengths[at] === field.length && request.text(at) === field) return request.bytes(at + 1)
-  }
-  return undefined
+  const at = valueIndex(request, field, from, to)
+  return at === undefined ? undefined : request.bytes(at)
 }
 
 /**

@@ -5,6 +5,7 @@ import { fieldsOfOption, optionsIn, TENANT_OPTIONS } from '../../../base/policy-
 import type { GroupLimit, TenantOptions } from '../../../base/policy-options.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { deliveryOf } from '../../../types/queue/accessors.js'
+import { timeOf } from '../../../types/queue/policy/aging.js'
 import { Allowance } from '../../../types/queue/scheduler/allowance.js'
 import { tenantKey } from '../../../types/queue/scheduler/route.js'
 import type { OwnLimits } from '../../../types/queue/scheduler/tenant-limits.js'
@@ -151,7 +152,7 @@ const get = defineQueueCommand({
     writeFields(ctx.reply, [
       ['backlog', inFlight + returning + undelivered],
       ['in-flight', inFlight],
-      ['oldest-ms', oldestId && Math.max(nowMs - (oldestId.msHi * 2 ** 32 + oldestId.msLo), 0)],
+      ['oldest-ms', oldestId && Math.max(nowMs - timeOf(oldestId), 0)],
       ['limited-by', limitOf(figures, nowMs)],
       ...optionsIn(TENANT_OPTIONS).flatMap(([option, spec]) => fieldsOfOption(spec, shown[option])),
     ])

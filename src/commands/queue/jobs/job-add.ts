@@ -11,7 +11,7 @@ import { Flag } from '../../table/metadata.js'
 import { takeInRange } from '../../stream/arguments.js'
 import { defineQueueCommand, UPDATES_KEY } from '../define.js'
 import { addJob } from '../policy/addition.js'
-import { EFFECT_FRAMING_BYTES } from '../policy/policies.js'
+import { EFFECT_FRAMING_BYTES, writeValue } from '../policy/policies.js'
 import { scheduleEntry, takeScheduledFields } from '../schedule/schedule.js'
 import { takeOnceToken } from './job-arguments.js'
 import { countDuplicates, lookUpArrival, requestedId } from './job-arrival.js'
@@ -140,11 +140,6 @@ export const xjobadd = defineQueueCommand<Adds>({
     const { key, list } = adds
     const target = jobsNeeded(key, streamToWrite(ctx, key))
     if (!adds.isBatch) return ctx.reply.integer(addOne(ctx, target, list[0], idOf(ctx, target, list[0])))
-    const answers = addAll(ctx, target, adds)
-    ctx.reply.array(answers.length)
-    for (const answer of answers) {
-      if (typeof answer === 'number') ctx.reply.integer(answer)
-      else ctx.reply.latin1(answer)
-    }
+    writeValue(ctx.reply, addAll(ctx, target, adds))
   },
 })

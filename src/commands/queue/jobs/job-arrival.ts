@@ -7,7 +7,7 @@ import { QUEUE_POLICY } from '../../../base/queue-defaults.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { parseOne } from '../../../resp/request-parser.js'
 import { Request } from '../../../resp/request.js'
-import { deliveryOf, policyOf } from '../../../types/queue/accessors.js'
+import { deliveryOf } from '../../../types/queue/accessors.js'
 import { encodeWords } from '../../../types/queue/delivery/entry-fields.js'
 import {
   detached,
@@ -27,7 +27,7 @@ import type { Item } from '../../../types/queue/policy/item-tree.js'
 import { dueMsOf, firstDueMsOf, scheduleKey, scheduleValue, sequenceOf } from '../../../types/queue/policy/schedule.js'
 import type { StreamValue } from '../../../types/stream/stream-value.js'
 import type { CommandContext } from '../../table/context.js'
-import { EFFECT_FRAMING_BYTES } from '../policy/policies.js'
+import { changeState } from '../policy/policies.js'
 import { BAD_JOB_ID } from './job-arguments.js'
 import { cancelJobs } from './job-events.js'
 import { changeJobs, jobsToChange } from './job-store.js'
@@ -125,11 +125,9 @@ export function admitJob<T>(ctx: CommandContext, arrival: JobArrival, location: 
 }
 
 /** As a write, the reply waits for the sync and the replicas that the first request may still be waiting for. */
-export function countDuplicates(ctx: CommandContext, { key, stream }: JobStream, duplicates = 1): void {
-  const count = Math.min(policyOf(stream)!.counter(JOB_STATE.DUPLICATES) + duplicates, Number.MAX_SAFE_INTEGER)
-  ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
-  policyOf(stream)!.setCounter(JOB_STATE.DUPLICATES, count)
-  ctx.effect('XCFGRESTORE', key, 'COUNTER', JOB_STATE.DUPLICATES, count)
+export function countDuplicates(ctx: CommandContext, { key, jobs: { policy } }: JobStream, duplicates = 1): void {
+  const count = Math.min(policy.counter(JOB_STATE.DUPLICATES) + duplicates, Number.MAX_SAFE_INTEGER)
+  changeState(ctx, key, ['COUNTER', JOB_STATE.DUPLICATES, count], () => policy.setCounter(JOB_STATE.DUPLICATES, count))
 }
 
 function scheduledJob(jobs: JobRecords, item: Item): JobRecord | undefined {

@@ -1,6 +1,6 @@
 // XJOBSET and XJOBINFO: whether a stream keeps job records. Also the forms of XCFGRESTORE that store and remove them.
 
-import { quoting, ReplyError, replyErrors, unlessCorrupt } from '../../../base/errors.js'
+import { quoting, ReplyError, unlessCorrupt } from '../../../base/errors.js'
 import { KEEP_MS_DEFAULT } from '../../../base/job-limits.js'
 import { jobsOf, limitsOf, policyOf } from '../../../types/queue/accessors.js'
 import { RESTORED_ENDING_MAX } from '../../../types/queue/jobs/job-record.js'
@@ -13,6 +13,7 @@ import { TIME_MS_MAX } from '../../../types/queue/policy/timer-index.js'
 import type { StreamValue } from '../../../types/stream/stream-value.js'
 import { requireKeyAccess } from '../../acl/implied-access.js'
 import { groupOf, pagedStream, streamAt, streamToWrite } from '../../stream/lookup.js'
+import { streamNeeded } from '../../stream/write/idempotence.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/metadata.js'
@@ -45,8 +46,7 @@ function takeField(a: Args): string {
 
 /** The caller journals the change. @throws ReplyError */
 export function configureJobs(ctx: CommandContext, key: string, settings: JobSettings): void {
-  const stream = pagedStream(ctx, key)
-  if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
+  const stream = streamNeeded(ctx, key)
   const jobs = jobsOf(stream)
   if (jobs !== undefined && jobs.group !== settings.group && jobs.openCount > 0) {
     throw new ReplyError(quoting`ERR the records follow the group '${jobs.group}' until all its jobs have ended`)
@@ -145,8 +145,7 @@ function formerLettersField({ key, keys }: QueueLetters): [string, string[]][] {
 
 /** The caller journals the change. @throws ReplyError */
 export function setJobCounter(ctx: CommandContext, key: string, name: string, value: number): void {
-  const stream = pagedStream(ctx, key)
-  if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
+  const stream = streamNeeded(ctx, key)
   const isSequence = name === JOB_STATE.ENDINGS || name === JOB_STATE.REVISIONS
   if (isSequence && (value < (policyOf(stream)?.counter(name) ?? 0) || value > RESTORED_ENDING_MAX)) {
     throw new ReplyError(`ERR ${name} cannot decrease, or exceed ${RESTORED_ENDING_MAX}`)

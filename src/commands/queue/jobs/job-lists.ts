@@ -61,8 +61,7 @@ export const xjobhistory = defineQueueCommand({
   parse: a => a.key(),
   run(ctx, key) {
     const minutes = historyOf(jobsNeeded(key, streamAt(ctx, key)).jobs.policy, ctx.nowMs)
-    ctx.reply.array(minutes.length)
-    for (const minute of minutes) writeValue(ctx.reply, minute)
+    writeValue(ctx.reply, minutes)
   },
 })
 

@@ -15,7 +15,7 @@ import type { CommandContext, Wait } from '../../table/context.js'
 import { Flag } from '../../table/metadata.js'
 import { takeInRange } from '../../stream/arguments.js'
 import { defineQueueCommand, READS_KEY } from '../define.js'
-import { writeFields } from '../policy/policies.js'
+import { writeFields, writeValue } from '../policy/policies.js'
 import { takeJobId } from './job-arguments.js'
 import { jobsNeeded } from './job-config.js'
 import { ownFieldsOf } from './job-data.js'
@@ -151,25 +151,6 @@ export const xjobwait = defineQueueCommand({
   },
 })
 
-/** @param resultBytesMax undefined leaves the results out */
-function writeEnded(
-  reply: Reply,
-  cursor: number,
-  ended: readonly JobRecord[],
-  resultBytesMax: number | undefined,
-): void {
-  reply.array(resultBytesMax === undefined ? 2 : 3)
-  reply.integer(cursor)
-  reply.array(ended.length)
-  for (const { id } of ended) reply.latin1(id)
-  if (resultBytesMax === undefined) return
-  reply.array(ended.length)
-  for (const { outcome, result, isResultLost } of ended) {
-    if (outcome === 'done' && !isResultLost && result.length <= resultBytesMax) reply.latin1(result)
-    else reply.nullBulk()
-  }
-}
-
 class EndingsWait implements Wait {
   readonly kind = 'stream'
   readonly pool = 'jobs'
@@ -178,6 +159,7 @@ class EndingsWait implements Wait {
   constructor(
     key: string,
     private readonly cursor: number,
+    /** Undefined leaves the results out. */
     private readonly resultBytesMax: number | undefined,
     readonly timeoutMs: number,
   ) {
@@ -192,17 +174,21 @@ class EndingsWait implements Wait {
     const ended: (JobRecord | undefined)[] = []
     stream.rows.misses.readFirst(endings.length, i => void (ended[i] = jobs.endedAt(endings[i])))
     const found = ended.filter(job => job !== undefined)
-    writeEnded(
-      ctx.reply,
-      endings.length < JOBS_READ_MAX ? jobs.lastEnding : endings.at(-1)!.number,
-      found,
-      this.resultBytesMax,
-    )
+    this.#write(ctx.reply, endings.length < JOBS_READ_MAX ? jobs.lastEnding : endings.at(-1)!.number, found)
     return true
   }
 
   onTimeout(reply: Reply): void {
-    writeEnded(reply, this.cursor, [], this.resultBytesMax)
+    this.#write(reply, this.cursor, [])
+  }
+
+  #write(reply: Reply, cursor: number, ended: readonly JobRecord[]): void {
+    const { resultBytesMax } = this
+    const ids = ended.map(({ id }) => id)
+    if (resultBytesMax === undefined) return writeValue(reply, [cursor, ids])
+    const resultOf = ({ outcome, result, isResultLost }: JobRecord): string | null =>
+      outcome === 'done' && !isResultLost && result.length <= resultBytesMax ? result : null
+    writeValue(reply, [cursor, ids, ended.map(resultOf)])
   }
 }
 

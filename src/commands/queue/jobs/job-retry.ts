@@ -2,16 +2,14 @@
 
 import { compareIds } from '../../../base/stream-id.js'
 import { deliveryOf } from '../../../types/queue/accessors.js'
-import { sliceOfEntry } from '../../../types/queue/delivery/entry-fields.js'
 import { entryIdOf, entryLocation, LETTER } from '../../../types/queue/jobs/job-record.js'
 import type { JobRecord } from '../../../types/queue/jobs/job-record.js'
-import { HOLD_NEW, Queue } from '../../../types/queue/scheduler/hold.js'
+import { Queue } from '../../../types/queue/scheduler/hold.js'
 import { groupOf } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
 import type { Original } from '../delivery/dead-letters.js'
 import { PolicyOutcome } from '../delivery/policy-outcome.js'
-import { lettersThatFit, redrivenBytes, returnLetters, takesBack } from '../delivery/redrive.js'
-import { reopenJobs } from './job-letters.js'
+import { lettersThatFit, redrivenBytes, returnLetters, returnToGroup, takesBack } from '../delivery/redrive.js'
 import type { JobStream } from './job-store.js'
 import { bySource, QueueLetters } from './queue-letters.js'
 import type { FoundLetter } from './queue-letters.js'
@@ -61,13 +59,6 @@ export function retryJobs(ctx: CommandContext, target: JobStream, list: readonly
   source.requireAccess(letters)
   ctx.reserveEffects(originals.reduce((sum, original) => sum + 2 * bytesOf(original), 0))
   for (const [sourceKey, part] of bySource(letters)) returnLetters(ctx, { key, group: group.name, sourceKey }, part)
-  PolicyOutcome.record(ctx, { key, stream, group }, outcome =>
-    reopenJobs(ctx, outcome.target, waiting, () => {
-      for (const { id, entry } of waiting) {
-        outcome.hold(id, 0, HOLD_NEW, delivery!.routeFor(sliceOfEntry(entry), true))
-        outcome.setPayload(id, entry)
-      }
-    }),
-  )
+  PolicyOutcome.record(ctx, { key, stream, group }, outcome => returnToGroup(outcome, waiting))
   return [fitting.length, fitting.length === found.size ? list.length : fitting.at(-1)!.index + 1]
 }

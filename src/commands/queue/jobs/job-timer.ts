@@ -14,7 +14,7 @@ import { numberIn } from '../../../types/queue/scheduler/keys.js'
 import type { StreamValue } from '../../../types/stream/stream-value.js'
 import type { CommandContext } from '../../table/context.js'
 import { isDepleted, limitsConsumers } from '../../stream/groups/disk-limits.js'
-import { EFFECT_FRAMING_BYTES } from '../policy/policies.js'
+import { changeState } from '../policy/policies.js'
 import { catchUpOnce } from './job-catch-up.js'
 import { cancelJobs } from './job-events.js'
 import { removeJobs } from './job-removal.js'
@@ -72,18 +72,14 @@ function expireAtPace(ctx: CommandContext, target: JobStream): number {
 function sweepStaleIds(ctx: CommandContext, { key, jobs }: JobStream): number {
   if (!needsSweep(jobs.policy, jobs.count)) return Infinity
   const count = (SWEEP_BATCH / JOB_BATCH) * jobsPerStep(ctx)
-  ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
-  sweepIds(jobs.policy, count)
-  ctx.effect('XCFGRESTORE', key, 'SWEEPIDS', count)
+  changeState(ctx, key, ['SWEEPIDS', count], () => sweepIds(jobs.policy, count))
   return count < SWEEP_BATCH ? ctx.nowMs + 1 : ctx.nowMs
 }
 
 function expireReceipts(ctx: CommandContext, { key, jobs: { receipts } }: JobStream): number {
   if (receipts.expiryMs > ctx.nowMs) return receipts.expiryMs
   const count = Math.min(receipts.firstHourCount, RECEIPT_BATCH)
-  ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
-  receipts.forgetFirst(count)
-  ctx.effect('XCFGRESTORE', key, 'FORGETREPLIES', count)
+  changeState(ctx, key, ['FORGETREPLIES', count], () => receipts.forgetFirst(count))
   return ctx.nowMs
 }
 
@@ -132,9 +128,8 @@ function expire(ctx: CommandContext, target: JobStream): number {
     expired.length,
     i => expired[i] && jobs.preload(expired[i], detached(expired[i]), leavesIds),
   )
-  ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
-  jobs.forgetFirst(expired.length, leavesIds, expired)
-  ctx.effect('XCFGRESTORE', key, 'FORGETJOBS', expired.length, leavesIds ? ['KEEPIDS'] : [])
+  const state = ['FORGETJOBS', expired.length, ...(leavesIds ? ['KEEPIDS'] : [])]
+  changeState(ctx, key, state, () => jobs.forgetFirst(expired.length, leavesIds, expired))
   // The pause lets a checkpoint begin between two batches.
   return countMax < JOB_BATCH ? nowMs + 1 : nowMs
 }

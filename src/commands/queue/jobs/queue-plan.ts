@@ -17,7 +17,6 @@ import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
 import type { JobSettings } from '../../../types/queue/jobs/job-records.js'
 import { exceedsLimitsAtMs, hasRetention } from '../../../types/queue/policy/retention.js'
 import type { StreamSettings } from '../../../types/queue/policy/stream-policy.js'
-import { LETTERS_EXPECTED_FROM } from '../../../types/queue/prefix/letter-origins.js'
 import type { Profile } from '../../../types/queue/prefix/membership.js'
 import { inherit, ownSettings } from '../../../types/queue/prefix/resolve.js'
 import { tenantKey } from '../../../types/queue/scheduler/route.js'
@@ -70,7 +69,7 @@ export function planQueue(
     throw new ReplyError(quoting`ERR the queue belongs to the group '${jobs.group}'`)
   }
   const group = stream?.group(settings.group)
-  const profile = stream === undefined ? futureProfile(ctx, key) : profileOf(ctx, stream)
+  const profile = stream === undefined ? queuesOf(ctx.db).prefixes?.profileOfNew(key) : profileOf(ctx, stream)
   // A default beside the limits that a new queue is given would delete entries that those limits keep.
   const hasOwnLimits = ['MAXAGE', 'MAXLEN', 'MAXBYTES'].some(keyword => config.ofStream.has(keyword))
   const open =
@@ -86,11 +85,6 @@ export function planQueue(
     ofGroup: planGroup(ctx, found, config.ofGroup),
     ofStream: planStream(found, config.ofStream, ctx.nowMs),
   }
-}
-
-function futureProfile(ctx: CommandContext, key: string): Profile | undefined {
-  const { prefixes } = queuesOf(ctx.db)
-  return prefixes?.profileOf(key, { [LETTERS_EXPECTED_FROM]: prefixes.expectedOrigin(key) })
 }
 
 function planGroup(ctx: CommandContext, found: Found, given: QueueConfig['ofGroup']): GroupConfig | undefined {

@@ -12,11 +12,11 @@ import type { Addition } from '../../stream/extension.js'
 import { nodeLimits } from '../../stream/lookup.js'
 import { FIELD_BYTES_MAX } from '../../stream/write/add.js'
 import type { CommandContext } from '../../table/context.js'
-import { indexAdded, mayNeedIndexing } from '../delivery/indexing.js'
-import { checkTenantBacklogs, mayLimitTenants } from '../delivery/tenant-backlog.js'
+import { indexAdded } from '../delivery/indexing.js'
+import { mayLimitTenants, tenantRefusal } from '../delivery/tenant-backlog.js'
 import { admitJob } from '../jobs/job-arrival.js'
 import type { JobArrival } from '../jobs/job-arrival.js'
-import { checkBacklog } from './policies.js'
+import { backlogRefusal } from './policies.js'
 
 export class PolicyAddition implements Addition {
   /** The entry's fields are the request's arguments in [from, to). */
@@ -36,8 +36,12 @@ export class PolicyAddition implements Addition {
 
   admit(): void {
     const { ctx, stream } = this
-    if (limitsOf(stream)?.maxbacklog !== undefined) checkBacklog(ctx, stream)
-    if (mayLimitTenants(stream)) checkTenantBacklogs(ctx, stream, this.from, this.to)
+    if (ctx.replaying) return
+    let refusal = limitsOf(stream)?.maxbacklog === undefined ? undefined : backlogRefusal(ctx, stream)
+    if (mayLimitTenants(stream)) refusal ??= tenantRefusal(stream, ctx.request, this.from, this.to)
+    if (refusal === undefined) return
+    ctx.server.timers?.count('backlog-refusals', 1)
+    throw new ReplyError(refusal)
   }
 
   add(id: StreamId, append: () => void): void {
@@ -46,7 +50,7 @@ export class PolicyAddition implements Addition {
   }
 
   finish(): void {
-    if (mayNeedIndexing(this.stream)) indexAdded(this.ctx, this.key, this.stream)
+    indexAdded(this.ctx, this.key, this.stream)
   }
 }
 

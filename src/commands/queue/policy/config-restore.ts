@@ -27,7 +27,6 @@ import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/spec.js'
 import { defineQueueCommand, UPDATES_KEY } from '../define.js'
 import { addOrigin } from '../delivery/dead-letters.js'
-import type { PagedGroup } from '../delivery/group-changes.js'
 import { errorText } from '../delivery/letter-header.js'
 import { COUNTERS, PolicyOutcome } from '../delivery/policy-outcome.js'
 import { takeName as takeTenant, takePolicyNumber } from './group-options.js'
@@ -197,10 +196,7 @@ function parseGroupChunk(a: Args): GroupRestore {
   if (!a.take('COUNTER')) throw new ReplyError(replyErrors.syntax)
   const { name, value } = takeCounter(a, COUNTERS)
   // The request itself is journaled, and INFO does not count it.
-  return ({ ctx, target }) => {
-    const { key, stream, group } = target as PagedGroup
-    ensureGroupPolicy(ctx, key, stream, group).setCounter(name, value)
-  }
+  return ({ ctx, target: { key, stream, group } }) => ensureGroupPolicy(ctx, key, stream, group).setCounter(name, value)
 }
 
 function parseHeld(a: Args): GroupRestore {

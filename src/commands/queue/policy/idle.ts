@@ -6,7 +6,7 @@ import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { awaitsCheck, CHECK_POLL_MS } from '../prefix/unchecked.js'
 import { isHeld } from './idle-holds.js'
-import { EFFECT_FRAMING_BYTES } from './policies.js'
+import { changeState, EFFECT_FRAMING_BYTES } from './policies.js'
 
 /** The shortest time between two checks of a stream that is kept beyond its IDLETTL. */
 const HELD_MS_MIN = 1000
@@ -28,10 +28,10 @@ export function deleteIfIdle(ctx: CommandContext, key: string, stream: StreamVal
 export function noteIfIdle(ctx: CommandContext, key: string, stream: StreamValue): number {
   if (!isIdle(stream)) return Infinity
   const expiryMs = expiryOf(ctx, stream)
-  if (expiryMs === undefined) mark(ctx, key, stream, ctx.nowMs)
+  if (expiryMs === undefined) setIdleSince(ctx, key, stream, ctx.nowMs)
   else if (expiryMs <= ctx.nowMs && isHeld(ctx, key, stream)) {
     // A stream is not notified when its letters are trimmed, so IDLETTL restarts and the check is repeated later.
-    mark(ctx, key, stream, ctx.nowMs + Math.max(HELD_MS_MIN - limitsOf(stream)!.idlettl!, 0))
+    setIdleSince(ctx, key, stream, ctx.nowMs + Math.max(HELD_MS_MIN - limitsOf(stream)!.idlettl!, 0))
   }
   return Math.max(expiryOf(ctx, stream) ?? Infinity, awaitsCheck(ctx, key) ? ctx.nowMs + CHECK_POLL_MS : 0)
 }
@@ -40,8 +40,6 @@ function expiryOf(ctx: CommandContext, stream: StreamValue): number | undefined 
   return idleExpiryMs(stream, ctx.server.timers!.steps.timeline)
 }
 
-function mark(ctx: CommandContext, key: string, stream: StreamValue, sinceMs: number): void {
-  ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
-  markIdle(stream, sinceMs)
-  ctx.effect('XCFGRESTORE', key, 'IDLE', sinceMs)
+export function setIdleSince(ctx: CommandContext, key: string, stream: StreamValue, sinceMs: number): void {
+  changeState(ctx, key, ['IDLE', sinceMs], () => markIdle(stream, sinceMs))
 }

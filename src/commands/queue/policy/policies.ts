@@ -1,14 +1,14 @@
 // What commands share about policies: their records, their counters and the MAXBACKLOG check.
 
 import { DiskLevel } from '../../../base/disk-headroom.js'
-import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
+import { CorruptionError, ReplyError, unlessCorrupt } from '../../../base/errors.js'
 import { STREAM_ID_TEXT_BYTES_MAX } from '../../../base/stream-id.js'
 import type { FieldValue } from '../../../base/policy-options.js'
 import type { Reply } from '../../../resp/reply.js'
 import { isMember, limitsOf, policiesOf, policyOf, policyRecordOf } from '../../../types/queue/accessors.js'
 import type { PackedPolicies } from '../../../types/queue/packed/packed-policies.js'
 import { SECTION } from '../../../types/queue/packed/section.js'
-import { createGroupPolicy, createPolicy, openPolicies } from '../../../types/queue/policy/creation.js'
+import { createGroupPolicy, openPolicies } from '../../../types/queue/policy/creation.js'
 import type { PolicyRecord } from '../../../types/queue/policy/policy-record.js'
 import { dueMsOf, scheduleKey } from '../../../types/queue/policy/schedule.js'
 import type { StreamPolicy } from '../../../types/queue/policy/stream-policy.js'
@@ -29,6 +29,22 @@ export const EFFECT_FRAMING_BYTES = 160
 export const ID_ARGUMENT_BYTES = STREAM_ID_TEXT_BYTES_MAX + '$41\r\n\r\n'.length
 export const QUOTED_NAME_MAX = 128
 
+/** Makes a small change to a stream's policy, and journals the arguments of XCFGRESTORE that repeat it. */
+export function changeState(ctx: CommandContext, key: string, state: (string | number)[], change: () => void): void {
+  ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
+  change()
+  ctx.effect('XCFGRESTORE', key, state)
+}
+
+/** For work that follows a change, which stands despite corruption or a full journal. A timer or a read goes on. */
+export function ifPossible(work: () => void): void {
+  try {
+    work()
+  } catch (error) {
+    if (!(error instanceof ReplyError || error instanceof CorruptionError)) throw error
+  }
+}
+
 /** As streamToWrite(), before it may get its first policy. */
 export function policyStream(ctx: CommandContext, key: string): StreamValue | undefined {
   const stream = streamToWrite(ctx, key)
@@ -45,10 +61,7 @@ export function policyGroup(ctx: CommandContext, key: string, name: string): Fou
 /** Before the stream gets settings or scheduled entries of its own. */
 export function ensureStreamPolicy(ctx: CommandContext, key: string, stream: StreamValue): StreamPolicy {
   if (stream instanceof PackedStream) return ownPolicies(ctx, key, stream).policy
-  if (policyOf(stream) !== undefined) return policyOf(stream)!
-  const policy = createPolicy(stream as Stream)
-  queuesOf(ctx.db).indexStream(key, stream as Stream)
-  return policy
+  return queuesOf(ctx.db).ensurePolicy(key, stream as Stream)
 }
 
 /** As ensureStreamPolicy(), for one of its groups. */
@@ -116,14 +129,6 @@ export function backlogRefusal(ctx: CommandContext, stream: StreamValue): string
   return `BACKLOG group '${shown}' has ${backlog} unread or pending entries; MAXBACKLOG is ${limit}`
 }
 
-/** Before XADD changes a stream with a policy. @throws ReplyError, PageMiss */
-export function checkBacklog(ctx: CommandContext, stream: StreamValue): void {
-  const refusal = ctx.replaying ? undefined : backlogRefusal(ctx, stream)
-  if (refusal === undefined) return
-  ctx.server.timers?.count('backlog-refusals', 1)
-  throw new ReplyError(refusal)
-}
-
 /** Undefined without a policy. Cheaper than opening the policy of a packed stream. */
 export function countersOf(stream: StreamValue | undefined): Pick<PolicyRecord, 'counter' | 'setCounter'> | undefined {
   return stream instanceof PackedStream ? policiesOf(stream) : policyOf(stream)
@@ -145,8 +150,10 @@ export function addToCounter(
   ctx.server.timers?.count(name, delta)
 }
 
+type ReplyValue = FieldValue | undefined | readonly ReplyValue[]
+
 /** Strings are latin1. */
-export function writeValue(reply: Reply, value: FieldValue | undefined): void {
+export function writeValue(reply: Reply, value: ReplyValue): void {
   if (value === undefined || value === null) reply.nullBulk()
   else if (typeof value === 'number') reply.integer(value)
   else if (typeof value === 'string') reply.latin1(value)

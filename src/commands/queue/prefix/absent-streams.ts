@@ -5,7 +5,6 @@ import { ReplyError } from '../../../base/errors.js'
 import { ID_MIN } from '../../../base/stream-id.js'
 import { KEY_BYTES_MAX } from '../../../keyspace/key-directory.js'
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
-import { LETTERS_EXPECTED_FROM } from '../../../types/queue/prefix/letter-origins.js'
 import { putStream, streamToWrite } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
 import { queuesOf } from '../queues-of.js'
@@ -18,7 +17,7 @@ export const STREAM_BYTES = 2048
 export function absentPolicyOf(ctx: CommandContext, key: string, group: string): GroupPolicy | undefined {
   const space = queuesOf(ctx.db).prefixes
   if (space?.covers(key) !== true || streamToWrite(ctx, key) !== undefined) return undefined
-  return space.profileOf(key, { [LETTERS_EXPECTED_FROM]: space.expectedOrigin(key) })?.groups.get(group)
+  return space.profileOfNew(key)?.groups.get(group)
 }
 
 /** Creates the stream with its group. The caller must have made room in the journal. */

@@ -12,7 +12,6 @@ import {
   policyOf,
 } from '../../../types/queue/accessors.js'
 import { SECTION } from '../../../types/queue/packed/section.js'
-import { createPolicy } from '../../../types/queue/policy/creation.js'
 import { GROUP } from '../../../types/stream/packed/layout.js'
 import { PACKED_LIMITS } from '../../../types/stream/packed/packed-stream.js'
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
@@ -40,16 +39,16 @@ export function profileOf(ctx: CommandContext, stream: StreamValue): CountedProf
 }
 
 /** The settings under which the group's next delivery will be made, also if its stream has yet to be adopted. */
-export function nextPolicyOf(
-  { db }: CommandContext,
-  key: string,
-  stream: StreamValue,
-  group: StreamGroup,
-): GroupPolicy {
+export function nextPolicyOf(ctx: CommandContext, key: string, stream: StreamValue, group: StreamGroup): GroupPolicy {
   const policy = deliveryOf(group)?.policy
+  if (policy === undefined || queuesOf(ctx.db).prefixes?.awaitsPass(key) !== true) return policy ?? {}
+  return inherit(ownSettings(policy), prefixPolicyOf(ctx, key, group.name, stream))
+}
+
+/** The group's settings from the key's prefixes, even if the stream is not adopted yet or IDLETTL has deleted it. */
+export function prefixPolicyOf({ db }: CommandContext, key: string, group: string, stream?: StreamValue) {
   const { prefixes } = queuesOf(db)
-  if (policy === undefined || prefixes?.awaitsPass(key) !== true) return policy ?? {}
-  return inherit(ownSettings(policy), prefixes.profileOf(key, letterOriginsOf(stream))?.groups.get(group.name))
+  return prefixes?.profileOf(key, stream && letterOriginsOf(stream))?.groups.get(group)
 }
 
 export interface Adoption {
@@ -160,14 +159,11 @@ function fits(stream: PackedStream, profile: Profile | undefined, groups: readon
 }
 
 function bindInPages(db: Database, key: string, stream: Stream, profile: Profile | undefined, nowMs: number): void {
-  if (policyOf(stream) === undefined) {
-    if (profile === undefined) return
-    createPolicy(stream)
-    queuesOf(db).indexStream(key, stream)
-  }
+  if (profile === undefined && policyOf(stream) === undefined) return
+  const policy = queuesOf(db).ensurePolicy(key, stream)
   bindPaged(stream, profile, nowMs)
-  policyOf(stream)!.setMembership(undefined)
-  policyOf(stream)!.noteWrite()
+  policy.setMembership(undefined)
+  policy.noteWrite()
 }
 
 /** Writes back what has changed of a packed stream's policies, or promotes it. Returns the stream as it is then. */

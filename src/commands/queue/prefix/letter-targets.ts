@@ -4,8 +4,7 @@
 import { unlessCorrupt } from '../../../base/errors.js'
 import { ID_MAX, ID_MIN } from '../../../base/stream-id.js'
 import type { Database, KeyEntry } from '../../../keyspace/keyspace.js'
-import { letterOriginsOf, membershipOf, policyOf, policyRecordOf } from '../../../types/queue/accessors.js'
-import { createPolicy } from '../../../types/queue/policy/creation.js'
+import { letterOriginsOf, membershipOf, policyRecordOf } from '../../../types/queue/accessors.js'
 import { encodePolicy } from '../../../types/queue/policy/policy-codec.js'
 import { PREFIX_BYTES_MAX } from '../../../types/queue/prefix/catalog.js'
 import {
@@ -68,11 +67,7 @@ export function newOrigins(
 /** Does what the effect that it journals does. The stream must be adopted afterwards. */
 export function storeOrigins(ctx: CommandContext, db: Database, entry: KeyEntry, origins: LetterOrigins): void {
   const stream = (entry.isPacked ? db.promote(entry) : entry.value) as Stream
-  if (policyOf(stream) === undefined) {
-    createPolicy(stream)
-    queuesOf(db).indexStream(entry.name, stream)
-  }
-  const policy = policyOf(stream)!
+  const policy = queuesOf(db).ensurePolicy(entry.name, stream)
   const state: Record<string, string | number> = {}
   for (const name of [LETTERS_FROM, LETTERS_EXPECTED_FROM] as const) {
     policy.setValue(name, origins[name])

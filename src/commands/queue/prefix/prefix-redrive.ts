@@ -5,7 +5,7 @@ import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
 import { hashSlot } from '../../../base/hash-slot.js'
 import { formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { deliveryOf, letterOriginsOf } from '../../../types/queue/accessors.js'
+import { deliveryOf } from '../../../types/queue/accessors.js'
 import type { Catalog } from '../../../types/queue/prefix/catalog.js'
 import type { ReadyQueue } from '../../../types/queue/prefix/ready-queue.js'
 import type { StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
@@ -20,6 +20,7 @@ import type { LetterSelection } from '../delivery/letter-selection.js'
 import { BYTES_MAX, lettersThatFit, redrivenBytes, returnLetters, takesBack } from '../delivery/redrive.js'
 import { queuesOf } from '../queues-of.js'
 import { STREAM_BYTES } from './absent-streams.js'
+import { prefixPolicyOf } from './adoption.js'
 import { queueNeeded, takeName } from './prefix-commands.js'
 
 /** The most streams that get letters back in one call. Each stream is converted to pages, which takes time. */
@@ -105,9 +106,7 @@ function readLetter(
   const isTaken = unlessCorrupt(() => {
     const stream = streamOf(ctx, key)
     if (stream === undefined && ctx.db.peek(key) !== undefined) return false
-    const policy = queuesOf(ctx.db)
-      .prefixes!.profileOf(key, stream && letterOriginsOf(stream))
-      ?.groups.get(queue.group)
+    const policy = prefixPolicyOf(ctx, key, queue.group, stream)
     const group = stream?.group(queue.group)
     if (policy === undefined) return false
     return isSelected(selection, deliveryOf(group)?.policy ?? policy, original) && takesBack(group, policy, original)

@@ -13,6 +13,7 @@ import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/spec.js'
 import { takeInRange } from '../../stream/arguments.js'
 import { defineQueueCommand, READS_KEY } from '../define.js'
+import { writeValue } from '../policy/policies.js'
 import { takeToken } from './schedule.js'
 import { takeName } from './rules.js'
 
@@ -91,9 +92,5 @@ function writeItem(reply: Reply, { key, value }: Item, fields: Buffer, withName:
   reply.integer(dueMsOf(key))
   reply.wire(fields, 0, fields.length)
   if (!withName) return
-  for (const part of [name!.latin1Slice(), rule?.everyMs, rule?.cron, rule?.zone, ...flags]) {
-    if (part === undefined) reply.nullBulk()
-    else if (typeof part === 'number') reply.integer(part)
-    else reply.latin1(part)
-  }
+  for (const part of [name!.latin1Slice(), rule?.everyMs, rule?.cron, rule?.zone, ...flags]) writeValue(reply, part)
 }

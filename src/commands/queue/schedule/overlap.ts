@@ -13,6 +13,7 @@ import type { StreamPolicy } from '../../../types/queue/policy/stream-policy.js'
 import { TIME_MS_MAX } from '../../../types/queue/policy/timer-index.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
+import { takeBounded } from '../jobs/job-arguments.js'
 import { valueIndex } from '../jobs/job-arrival.js'
 
 /** The ID of a run is that of its schedule, `@` and a time. */
@@ -30,10 +31,7 @@ export function jobIdIn(stream: StreamValue, fields: Buffer): string | undefined
 
 /** Takes the ID of a last run, which may be empty. @throws ReplyError */
 export function takeLastRun(a: Args): string {
-  if (a.remaining > 0 && a.request.lengths[a.at] > JOB_ID_BYTES_MAX) {
-    throw new ReplyError(`ERR a job ID has at most ${JOB_ID_BYTES_MAX} bytes`)
-  }
-  return a.text()
+  return takeBounded(a, 'a job ID', JOB_ID_BYTES_MAX)
 }
 
 /** The last run of a schedule that is being set with NOOVERLAP; empty for none. @throws ReplyError, PageMiss */

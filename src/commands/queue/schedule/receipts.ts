@@ -12,7 +12,7 @@ import type { Stream } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { idempotenceDefaults } from '../../stream/write/idempotence.js'
-import { EFFECT_FRAMING_BYTES } from '../policy/policies.js'
+import { changeState } from '../policy/policies.js'
 
 /** Each may change a page of its own. */
 export const FORGET_BATCH = 256
@@ -63,8 +63,6 @@ export function forgetReceipts(ctx: CommandContext, key: string, policy: StreamP
   if (dueMs > ctx.nowMs) return dueMs
   const digests = receipts.expired(ctx.nowMs, FORGET_BATCH)
   ctx.keyspace.rows.misses.gather(digests.length, i => receipts.preload(digests[i]))
-  ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
-  receipts.forgetFirst(digests.length)
-  ctx.effect('XCFGRESTORE', key, 'FORGET', digests.length)
+  changeState(ctx, key, ['FORGET', digests.length], () => receipts.forgetFirst(digests.length))
   return receipts.nextForgetMs
 }

@@ -6,6 +6,7 @@ import { getU48 } from '../../../storage/row.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
 import { keyOf, NUMBER_BYTES, numberKey } from '../scheduler/keys.js'
 import { JOB_TREE } from './job-indexes.js'
+import { boundary } from './job-times.js'
 
 export const TOTAL = { SUCCEEDED: 'job-succeeded', FAILED: 'job-failed', DIED: 'job-died' } as const
 const TOTALS = Object.values(TOTAL)
@@ -39,13 +40,8 @@ export function failuresAfterLastSuccess(policy: PolicyRecord): number {
   if (succeeded === 0) return failed
   const tree = policy.tree(JOB_TREE.HISTORY)
   const totalAt = (rank: number, i: number): number => getU48(tree.at(rank)!.value, (i + 1) * NUMBER_BYTES)
-  let [low, high] = [0, tree.count]
-  while (low < high) {
-    const middle = (low + high) >> 1
-    if (totalAt(middle, 0) === succeeded) high = middle
-    else low = middle + 1
-  }
-  return low === tree.count ? 0 : failed - totalAt(low, 1)
+  const after = boundary(0, tree.count, rank => totalAt(rank, 0) === succeeded)
+  return after === tree.count ? 0 : failed - totalAt(after, 1)
 }
 
 /** For each minute of the last day with an event, ascending: its start in Unix ms, and the counts of TOTAL. */

@@ -14,7 +14,7 @@ import { JOB_TREE } from './job-indexes.js'
 import { decodeJob, entryIdOf, entryLocation, PLACE } from './job-record.js'
 import type { JobRecord } from './job-record.js'
 import type { JobRecords } from './job-records.js'
-import { DELAYED_ADDS, disorderMs, ENDS, ENTRY_SKEW, isSkewKnown } from './job-times.js'
+import { boundary, DELAYED_ADDS, disorderMs, ENDS, ENTRY_SKEW, isSkewKnown } from './job-times.js'
 
 export interface JobRange {
   readonly state: JobState
@@ -48,16 +48,6 @@ export function candidatesOf(stream: StreamValue, jobs: JobRecords, range: JobRa
   if (range.state === 'scheduled') return scheduled(jobs, range, bounds)
   if (range.state === 'waiting') return entered(jobs, range, bounds)
   return range.state === 'running' ? inFlight(stream, jobs, bounds) : byEnding(jobs, range, bounds.position)
-}
-
-/** A rank in [low, high] whose predecessor fails `test` and that passes it, as far as the two are in [low, high). */
-export function boundary(low: number, high: number, test: (rank: number) => boolean): number {
-  while (low < high) {
-    const middle = Math.floor((low + high) / 2)
-    if (test(middle)) high = middle
-    else low = middle + 1
-  }
-  return low
 }
 
 function endedAtRank(jobs: JobRecords, index: ItemTree, rank: number): Candidate {

@@ -63,3 +63,13 @@ export function isSkewKnown(policy: PolicyRecord, id: StreamId): boolean {
 export function idsTellAdds(policy: PolicyRecord, id: StreamId): boolean {
   return policy.counter(ENTRY_SKEW.EARLY) + policy.counter(ENTRY_SKEW.LATE) === 0 && isSkewKnown(policy, id)
 }
+
+/** A rank in [low, high] whose predecessor fails `test` and that passes it, as far as the two are in [low, high). */
+export function boundary(low: number, high: number, test: (rank: number) => boolean): number {
+  while (low < high) {
+    const middle = Math.floor((low + high) / 2)
+    if (test(middle)) high = middle
+    else low = middle + 1
+  }
+  return low
+}

@@ -13,7 +13,7 @@ import { PolicyRecord } from './policy-record.js'
 import { StreamPolicy } from './stream-policy.js'
 import type { StreamSettings } from './stream-policy.js'
 
-/** A stream that already has a key also needs QueueDatabase.indexStream(). */
+/** A stream that already has a key gets it from QueueDatabase.ensurePolicy(). */
 export function createPolicy(stream: Stream): StreamPolicy {
   return (stream.extension = openPolicy(stream))
 }

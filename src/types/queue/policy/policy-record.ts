@@ -31,8 +31,6 @@ export interface PackedPolicy {
 }
 
 export class PolicyRecord {
-  /** For a typed view of the record; never stored. */
-  cache: unknown
   protected readonly index: TimerIndex | undefined
   protected released = false
   /** What a stream under a prefix stores with its policy, encoded. */

@@ -6,7 +6,7 @@
 import type { TreeOwner } from '../policy/item-tree.js'
 import { decodeCatalog, EMPTY_CATALOG, encodeCatalog, encodeDefinition, haveSameShape } from './catalog.js'
 import type { Catalog, Definition, GroupDefinition } from './catalog.js'
-import { closestTo, commonPrefix, hasOriginUnder, NO_ORIGINS } from './letter-origins.js'
+import { closestTo, commonPrefix, hasOriginUnder, LETTERS_EXPECTED_FROM, NO_ORIGINS } from './letter-origins.js'
 import type { Profile } from './membership.js'
 import { contentOf, updatedContent } from './profile-content.js'
 import type { ProfileContent } from './profile-content.js'
@@ -239,6 +239,11 @@ export class PrefixSpace {
     if (profile === undefined)
       branch.profiles.set(variant, (profile = this.#resolve(branch.chain.slice(skipped), excluded)))
     return profile
+  }
+
+  /** As profileOf(), for a stream that is yet to be created. */
+  profileOfNew(key: string): CountedProfile | undefined {
+    return this.profileOf(key, { [LETTERS_EXPECTED_FROM]: this.expectedOrigin(key) })
   }
 
   /** Returns the queues that have gone. */
