@@ -231,6 +231,7 @@ export class ClusterAgent implements LocalNode {
   account(): NodeAccount {
     if (!this.#registration.isValid) throw new ReplyError(`TRYAGAIN ${this.#problem ?? UNREGISTERED}`)
     const guard = this.#guard
+    const catalog = queuesOf(this.#parts.executor.keyspace).prefixes.spaces.get(0)?.catalog
     return {
       clusterName: this.#values.clusterName,
       node: this.#registration.record,
@@ -242,8 +243,8 @@ export class ClusterAgent implements LocalNode {
       journal: this.#journal,
       claim: guard.claim(guard.evidence?.shard),
       lostUpTo: guard.journal.lostUpTo,
-      prefixes: queuesOf(this.#parts.executor.keyspace).prefixes.spaces.get(0)?.catalog.definitions.length ?? 0,
-      prefixStamp: queuesOf(this.#parts.executor.keyspace).prefixes.spaces.get(0)?.catalog.stamp ?? 0,
+      prefixes: catalog?.definitions.length ?? 0,
+      prefixStamp: catalog?.stamp ?? 0,
       keys: keysBySlot(this.#parts),
     }
   }

@@ -70,7 +70,8 @@ export function writePolicies(file: StreamFileWriter, stream: StreamValue, onSec
   }
   const lists = new PendingLists(stream)
   for (const group of stream.groupsToCopy()) {
-    if (deliveryOf(group) !== undefined) write(SECTION.policyState, groupState(group, deliveryOf(group)!, lists))
+    const delivery = deliveryOf(group)
+    if (delivery !== undefined) write(SECTION.policyState, groupState(group, delivery, lists))
   }
   write(
     SECTION.policyState,

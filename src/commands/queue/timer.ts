@@ -25,7 +25,7 @@ const WAIT_MS = 250
  */
 export function runTimer(ctx: CommandContext, key: string, timer: Timer): number | undefined {
   // Options that a prefix no longer has must not trim or drop anything.
-  if (!ctx.db.mayChange(key) || (queuesOf(ctx.db).prefixes?.mayBeOutdated(key) === true && !adoptStream(ctx, key))) {
+  if (!ctx.db.mayChange(key) || (queuesOf(ctx.db).mayBeOutdated(key) && !adoptStream(ctx, key))) {
     if (ctx.db.info(key)?.objectId !== timer.streamId) return undefined
     queuesOf(ctx.keyspace).timers.move(timer, timer.dueMs, ctx.nowMs + WAIT_MS)
     return ctx.nowMs + WAIT_MS
@@ -44,8 +44,8 @@ export function runTimer(ctx: CommandContext, key: string, timer: Timer): number
   if (isMember(stream)) ctx.noteMember(key)
   if (timer.groupId !== 0) {
     const group = stream.group(timer.groupName)
-    if (group?.object.id !== timer.groupId || policyRecordOf(group) === undefined) return undefined
-    return policyRecordOf(group)!.fire(timer.dueMs, ctx.nowMs, () => runGroupTimer(ctx, key, stream, group))
+    if (group?.object.id !== timer.groupId) return undefined
+    return policyRecordOf(group)?.fire(timer.dueMs, ctx.nowMs, () => runGroupTimer(ctx, key, stream, group))
   }
   const policy = policyOf(stream)
   if (policy === undefined) return undefined

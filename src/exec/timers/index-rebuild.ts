@@ -21,12 +21,13 @@ export function* rebuildTimerIndex(
     do {
       const db = databaseOf(generation)
       if (db === undefined) break
+      const queues = queuesOf(db)
       const found = db.scanner.scanAll(cursor, KEYS_PER_STEP)
       for (const { name, isPacked } of found.entries.filter(key => key.type === 'stream')) {
         unlessCorrupt(() => {
-          if (!isPacked) queuesOf(db).indexStream(name, db.findEvenExpired(name)!.value as Stream)
-          else if (queuesOf(db).isTracked({ name, isPacked })) {
-            reindexTimer(queuesOf(db), name, db.findEvenExpired(name)!.value as StreamValue)
+          if (!isPacked) queues.indexStream(name, db.findEvenExpired(name)!.value as Stream)
+          else if (queues.isTracked({ name, isPacked })) {
+            reindexTimer(queues, name, db.findEvenExpired(name)!.value as StreamValue)
           }
         }, undefined)
       }

@@ -181,7 +181,8 @@ export class TimerDriver implements PolicyTimers {
     })
     this.#forgetRuns()
     this.#databases.clear()
-    queuesOf(keyspace).timers.onSooner = () => this.#wakeAt(queuesOf(keyspace).timers.soonestMs)
+    const { timers } = queuesOf(keyspace)
+    timers.onSooner = () => this.#wakeAt(timers.soonestMs)
     return keyspace
   }
 
@@ -302,8 +303,9 @@ export class TimerDriver implements PolicyTimers {
   /** Queues a batch of due timers. Returns when the one after them is due. */
   #refill(keyspace: Keyspace): number {
     const { runner } = this.#host.executor
+    const index = queuesOf(keyspace).timers
     this.#host.enforceBudget()
-    if (queuesOf(keyspace).timers.incomplete) runner.background(() => this.#rebuildSome(keyspace))
+    if (index.incomplete) runner.background(() => this.#rebuildSome(keyspace))
     for (let i = 0; i < RETIMED_PER_STEP && this.#retiming!.hasWork(runner.clock.nowMs); i++) {
       this.#retiming!.step(runner.clock.nowMs)
     }
@@ -316,9 +318,8 @@ export class TimerDriver implements PolicyTimers {
     // The end of a fetch wakes the driver.
     if (this.#cold.size + BATCH > COLD_RUNS_MAX) return busy.nextMs
     const max = BATCH + this.#cold.size
-    const { timers, nextMs } = queuesOf(keyspace).timers.due(nowMs, max)
-    if (nextMs < nowMs - RECENT_MS)
-      this.#enqueue(queuesOf(keyspace).timers.due(nowMs, max, nowMs - RECENT_MS).timers, BATCH / 2)
+    const { timers, nextMs } = index.due(nowMs, max)
+    if (nextMs < nowMs - RECENT_MS) this.#enqueue(index.due(nowMs, max, nowMs - RECENT_MS).timers, BATCH / 2)
     this.#enqueue(timers, BATCH)
     return nextMs
   }
@@ -348,17 +349,18 @@ export class TimerDriver implements PolicyTimers {
   #fire(keyspace: Keyspace, timer: Timer, mayFetch: boolean): void {
     const { context, failures } = this.#host.executor.runner
     const { attempt, misses } = keyspace.rows
+    const { timers } = queuesOf(keyspace)
     const name = timerName(timer)
     const cold = this.#cold.get(name)
     let found: { db: Database; key: string } | undefined
     assert(!context.recordIsOpen, 'each run of a timer is a journal record of its own')
-    queuesOf(keyspace).timers.noteTime(context.nowMs)
+    timers.noteTime(context.nowMs)
     if (mayFetch && cold?.retry.mayMiss !== false) attempt.arm(cold?.retry)
     try {
       found = this.#locate(keyspace, timer)
       if (found !== undefined) this.#bind(keyspace, found.db)
       const nextMs = found && runTimer(context, found.key, timer)
-      if (nextMs === undefined) queuesOf(keyspace).timers.move(timer, timer.dueMs, Infinity)
+      if (nextMs === undefined) timers.move(timer, timer.dueMs, Infinity)
       else this.#busy.ran(timer, nextMs, context.nowMs)
       this.count('timer-runs', 1)
     } catch (error) {
@@ -370,7 +372,7 @@ export class TimerDriver implements PolicyTimers {
         return failures.stop(error, 'a stream timer')
       }
       this.count('timer-errors', 1)
-      queuesOf(keyspace).timers.move(timer, timer.dueMs, context.nowMs + RETRY_MS)
+      timers.move(timer, timer.dueMs, context.nowMs + RETRY_MS)
     } finally {
       misses.disarm()
     }

@@ -15,10 +15,10 @@ export const policyExtensions: ExtensionType = {
   openGroup: openDelivery,
   openPacked: (stream: PackedStream) => new PackedPolicies(stream),
   check(inspection, stream, group) {
-    const policy = policyOf(stream)
+    const policy = policyOf(stream)!
     if (group !== undefined) policyRecordOf(group)!.check(inspection, `delivery records of group '${group.name}'`)
-    else if (policy!.jobs === undefined) policy!.check(inspection, 'scheduled entries')
-    else checkPolicyWithJobs(policy!, inspection)
+    else if (policy.jobs === undefined) policy.check(inspection, 'scheduled entries')
+    else checkPolicyWithJobs(policy, inspection)
   },
   checkSection,
   isSmall: hasSmallPolicies,

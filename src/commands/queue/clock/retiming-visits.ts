@@ -37,8 +37,9 @@ export function visitKey(ctx: CommandContext, key: string): boolean {
 
 /** After the clock has stepped back, the timers and the due times cached in memory are too late. */
 function restartTimers(stream: StreamValue, nowMs: number): void {
-  policyOf(stream)!.retentionPausedUntilMs = 0
-  if (policyOf(stream)!.hasTimer) policyOf(stream)!.wakeAt(nowMs)
+  const policy = policyOf(stream)!
+  policy.retentionPausedUntilMs = 0
+  if (policy.hasTimer) policy.wakeAt(nowMs)
   for (const delivery of stream.groups().map(deliveryOf)) {
     delivery?.forgetDueTimes()
     if (delivery?.record.hasTimer === true) delivery.record.wakeAt(nowMs)
@@ -49,9 +50,10 @@ function restartTimers(stream: StreamValue, nowMs: number): void {
 export function visitPrefixes(ctx: CommandContext): void {
   const { db, server, nowMs } = ctx
   const { steps } = server.timers!
-  const before = queuesOf(db).prefixes?.catalog
-  if (before === undefined) return
-  for (const { waitKey } of queuesOf(db).prefixes!.queues) ctx.wake(waitKey)
+  const { prefixes } = queuesOf(db)
+  if (prefixes === undefined) return
+  const before = prefixes.catalog
+  for (const { waitKey } of prefixes.queues) ctx.wake(waitKey)
   // All shards share the end of a pause, so a shard whose clock is ahead must not postpone it for the others.
   const retime = (catalog: Catalog): Catalog => withPauses(catalog, steps, nowMs, server.cluster === undefined)
   const after = retime(before)

@@ -10,7 +10,7 @@ import type { KeyedGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
 import { failExhausted, wakeLimitedReaders } from './failures.js'
 import { raiseLowWaterMark } from './low-water-mark.js'
-import { hasDelivery, PolicyOutcome } from './policy-outcome.js'
+import { PolicyOutcome } from './policy-outcome.js'
 
 export class PolicyClaim implements ClaimRules {
   readonly #exhausted: Pending[] = []
@@ -33,7 +33,8 @@ export class PolicyClaim implements ClaimRules {
     consumer: GroupConsumer,
     justId: boolean,
   ): PolicyClaim | undefined {
-    return hasDelivery(target) ? new PolicyClaim(ctx, target, deliveryOf(target.group)!, consumer, justId) : undefined
+    const delivery = deliveryOf(target.group)
+    return delivery && new PolicyClaim(ctx, target, delivery, consumer, justId)
   }
 
   admits(id: StreamId, row: Pending | undefined, setsCount: boolean): boolean {

@@ -26,12 +26,8 @@ export function expireConsumers(ctx: CommandContext, target: KeyedGroup): number
     delivery.consumerScan = undefined
     return Infinity
   }
-  const waitKeys = [
-    key,
-    ...(queuesOf(ctx.db)
-      .prefixes?.queuesOf(key)
-      .map(queue => queue.waitKey) ?? []),
-  ]
+  const queues = queuesOf(ctx.db).prefixes?.queuesOf(key) ?? []
+  const waitKeys = [key, ...queues.map(queue => queue.waitKey)]
   for (const { reader } of waitKeys.flatMap(waitKey => [...ctx.waitsOn(waitKey)])) {
     if (reader?.group === group.name) group.consumer(reader.consumer)?.setSeen(nowMs)
   }

@@ -135,12 +135,12 @@ function indexRoom(ctx: CommandContext, { scheduler: { backlog } }: GroupDeliver
 /** A group whose policy no longer needs an index only empties it, unless that may take entries behind a busy lane. */
 function hasTail(group: StreamGroup): boolean {
   const { stream } = group
-  const delivery = deliveryOf(group)
-  const { policy, scheduler } = delivery!
+  const delivery = deliveryOf(group)!
+  const { policy, scheduler } = delivery
   const start = needsIndex(policy) || policy.orderBy !== undefined ? nextId(scheduler.backlog.reach) : undefined
   if (start === undefined || compareIds(start, stream.lastId) > 0) return false
   const [first] = stream.range(start, ID_MAX, 1)
-  return first !== undefined && !delivery!.isShadowed(first.firstId, first)
+  return first !== undefined && !delivery.isShadowed(first.firstId, first)
 }
 
 function releaseDue(outcome: PolicyOutcome, max: number): void {

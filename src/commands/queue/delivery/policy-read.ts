@@ -64,9 +64,8 @@ export const policyReads: ReadRules = {
 
 /** A dead letter promotes its stream, which must not happen while the read holds that. */
 function withLettersInPages(ctx: CommandContext, targets: readonly ReadTarget[]): ReadTarget[] {
-  const keys = new Set(
-    targets.map(({ key, group }) => letterTargetOf(queuesOf(ctx.db), key, deliveryOf(group)?.policy)),
-  )
+  const queues = queuesOf(ctx.db)
+  const keys = new Set(targets.map(({ key, group }) => letterTargetOf(queues, key, deliveryOf(group)?.policy)))
   return targets.map(target =>
     keys.has(target.key) ? { ...target, ...pagedGroup(ctx, target.key, target.group.name) } : target,
   )
@@ -153,12 +152,10 @@ function preloadNextTurns(ctx: CommandContext, { stream, group }: KeyedGroup, op
 }
 
 function canProgress(ctx: CommandContext, group: StreamGroup, options: ReadOptions): boolean {
-  if (deliveryOf(group)!.tokensLeft(ctx.nowMs) < 1) return false
-  if (options.claimIdleMs === undefined && deliveryOf(group)!.awaitsMatch) return false
-  const needsStep =
-    deliveryOf(group)!.reindexFrom === undefined &&
-    !deliveryOf(group)!.isAllPlain &&
-    nextAdvanceMs(ctx, group) <= ctx.nowMs
+  const delivery = deliveryOf(group)!
+  if (delivery.tokensLeft(ctx.nowMs) < 1) return false
+  if (options.claimIdleMs === undefined && delivery.awaitsMatch) return false
+  const needsStep = delivery.reindexFrom === undefined && !delivery.isAllPlain && nextAdvanceMs(ctx, group) <= ctx.nowMs
   return needsStep || !ReadPlan.probe(ctx, group, options).isEmpty
 }
 
@@ -250,12 +247,9 @@ function carryOut(
   })
   failExhausted(ctx, target, plan.exhausted)
   const jobs = options.noAck ? jobsToChange(ctx, key, stream, group) : undefined
-  if (jobs !== undefined)
-    endRemovedAmong(
-      ctx,
-      jobs,
-      plan.deliveries.map(({ id }) => id),
-    )
+  if (jobs === undefined) return
+  const ids = plan.deliveries.map(({ id }) => id)
+  endRemovedAmong(ctx, jobs, ids)
 }
 
 function replyOf({ key, group }: KeyedGroup, plan: ReadPlan, options: ReadOptions, nowMs: number): StreamReply {

@@ -165,8 +165,9 @@ export function returnLetters(
   if (streamToWrite(ctx, key) === undefined) createMember(ctx, key, name)
   const stream = inPages(ctx, key, streamToWrite(ctx, key)!)
   const group = stream.group(name)
-  if (deliveryOf(group) === undefined) return 0
-  const letters = found.filter(letter => takesBack(group, deliveryOf(group)!.policy, letter))
+  const delivery = deliveryOf(group)
+  if (delivery === undefined) return 0
+  const letters = found.filter(letter => takesBack(group, delivery.policy, letter))
   if (letters.length === 0) return 0
   const ids = letters.map(({ letterId }) => letterId)
   const remove = prepareDeletion(ctx, sourceKey, pagedStream(ctx, sourceKey)!, ids)

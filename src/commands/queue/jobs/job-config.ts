@@ -131,7 +131,7 @@ export const xjobinfo = defineQueueCommand({
       ['open', jobs.openCount],
       ['ended', jobs.endedCount],
       ['bytes', jobs.bytes],
-      ['duplicates', policyOf(stream!)!.counter(JOB_STATE.DUPLICATES)],
+      ['duplicates', jobs.policy.counter(JOB_STATE.DUPLICATES)],
       ...keepDeadField(jobs),
       ...unlessCorrupt(() => formerLettersField(new QueueLetters(ctx, jobsNeeded(key, stream))), []),
     ])
@@ -153,8 +153,9 @@ export function setJobCounter(ctx: CommandContext, key: string, name: string, va
   const isExpiry = name === JOB_STATE.KEEP_DEAD
   const letterKeys = isExpiry && jobsOf(stream) ? new QueueLetters(ctx, jobsNeeded(key, stream)).keys : []
   for (const letterKey of letterKeys) requireKeyAccess(ctx, ctx.request.text(0), letterKey, 'W')
-  ensureStreamPolicy(ctx, key, stream).setCounter(name, value)
-  if (isExpiry) policyOf(stream)!.wakeAt(0)
+  const policy = ensureStreamPolicy(ctx, key, stream)
+  policy.setCounter(name, value)
+  if (isExpiry) policy.wakeAt(0)
 }
 
 /** Undefined if the arguments of XCFGRESTORE concern something else. @throws ReplyError */

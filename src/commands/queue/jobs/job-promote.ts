@@ -30,7 +30,7 @@ export function promoteJobs(ctx: CommandContext, target: JobStream, list: readon
     if (jobStatusOf(stream, jobs, job).dueMs <= ctx.nowMs) return
     const [id, item] = [entryIdOf(job), scheduledItemOf(stream, job)]
     if (id !== undefined) {
-      deliveryOf(stream.group(jobs.group)!)!.scheduler.preloadRemoval(id)
+      deliveryOf(stream.group(jobs.group))!.scheduler.preloadRemoval(id)
       retries.push(id)
     } else if (!policyOf(stream)!.schedule.has(dueNow(ctx, item!))) delayed.push(item!)
   })

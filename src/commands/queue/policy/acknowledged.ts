@@ -73,7 +73,7 @@ export function afterAcknowledgement(
 function mayTrim(ctx: CommandContext, key: string): boolean {
   const { db, server, mayBlock } = ctx
   if (!mayBlock || server.timers?.mayRun !== true || !db.mayChange(key)) return false
-  return queuesOf(db).prefixes?.mayBeOutdated(key) !== true && !awaitsCheck(ctx, key)
+  return !queuesOf(db).mayBeOutdated(key) && !awaitsCheck(ctx, key)
 }
 
 /** Cancels the timers of a paged stream and of its group if they have no work left. Reads no pages. */

@@ -130,12 +130,9 @@ function parseScheduled(a: Args, isNamed: boolean, wait: ScheduledWait | undefin
     // Replay must not depend on the zones that this server knows.
     if (rule !== undefined && !ctx.replaying) firstDueMs(rule, ctx.nowMs)
     const stream = streamToSchedule(ctx, key, value.length) ?? streamNeeded(ctx, key)
-    const replaced = name && policyOf(stream) && findNamed(policyOf(stream)!, name)
-    if (
-      policyOf(stream) !== undefined &&
-      isTokenInUse(policyOf(stream)!, token) &&
-      replaced?.key.equals(token) !== true
-    ) {
+    const policy = policyOf(stream)
+    const replaced = name && policy && findNamed(policy, name)
+    if (policy !== undefined && isTokenInUse(policy, token) && replaced?.key.equals(token) !== true) {
       throw new ReplyError('ERR the token is in use')
     }
     putScheduled(ensureStreamPolicy(ctx, key, stream), { key: token, value }, ctx.nowMs)

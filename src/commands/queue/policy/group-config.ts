@@ -49,17 +49,15 @@ export function setGroupConfig(ctx: CommandContext, key: string, config: GroupCo
   const target = { key, ...policyGroup(ctx, key, config.group) }
   if (deadLetter === key) throw new ReplyError(OWN_TARGET)
   const defaults = profileOf(ctx, target.stream)?.groups.get(config.group)
-  const policy: GroupPolicy = inherit(
-    ownAfter(ownSettings(deliveryOf(target.group)?.policy), defaults, config),
-    defaults,
-  )
-  const hadWeights = (deliveryOf(target.group)?.scheduler.weights.count() ?? 0) > 0
-  const hadLimits = (deliveryOf(target.group)?.scheduler.limits.count ?? 0) > 0
-  if (Object.keys(policy).length > 0 || deliveryOf(target.group) !== undefined || (pauseMs ?? 0) > 0) {
-    if (policy.deadLetter !== deliveryOf(target.group)?.policy.deadLetter)
+  const delivery = deliveryOf(target.group)
+  const policy: GroupPolicy = inherit(ownAfter(ownSettings(delivery?.policy), defaults, config), defaults)
+  const hadWeights = (delivery?.scheduler.weights.count() ?? 0) > 0
+  const hadLimits = (delivery?.scheduler.limits.count ?? 0) > 0
+  if (Object.keys(policy).length > 0 || delivery !== undefined || (pauseMs ?? 0) > 0) {
+    if (policy.deadLetter !== delivery?.policy.deadLetter)
       keepLetterStream(ctx, jobsToChange(ctx, key, target.stream, target.group))
     // What lag has counted as done must stay so under another filter.
-    if (deliveryOf(target.group)?.policy.filter !== undefined) advanceIndex(ctx, target, STEP_ENTRIES)
+    if (delivery?.policy.filter !== undefined) advanceIndex(ctx, target, STEP_ENTRIES)
     PolicyOutcome.record(ctx, target, outcome => {
       outcome.configure(policy)
       if (pauseMs !== undefined) outcome.pauseUntil(pauseMs ? ctx.nowMs + pauseMs : 0, pauseMs ?? 0)

@@ -123,7 +123,7 @@ export function backlogRefusal(ctx: CommandContext, stream: StreamValue): string
   const due = dueCount(ctx, stream)
   if (backlogRoom(stream, due + 1) > due) return undefined
   const { name = '', backlog } = slowestGroup(stream)
-  const limit = policyOf(stream)?.limits.maxbacklog
+  const limit = limitsOf(stream)?.maxbacklog
   const shown = name.slice(0, QUOTED_NAME_MAX)
   if (backlog < limit!) return `BACKLOG scheduled entries are due, and take the room that MAXBACKLOG ${limit} leaves`
   return `BACKLOG group '${shown}' has ${backlog} unread or pending entries; MAXBACKLOG is ${limit}`

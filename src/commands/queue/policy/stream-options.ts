@@ -82,8 +82,9 @@ export function setPolicy(
   stream: StreamValue,
   changes: StreamConfig['changes'],
 ): void {
-  const own = withChanges(ownSettings(policyOf(stream)?.settings), changes)
-  if (policyOf(stream) === undefined && Object.keys(own).length === 0) return
+  const policy = policyOf(stream)
+  const own = withChanges(ownSettings(policy?.settings), changes)
+  if (policy === undefined && Object.keys(own).length === 0) return
   ensureStreamPolicy(ctx, key, stream).configure(inherit(own, profileOf(ctx, stream)?.settings))
   ctx.effect(
     'XCFGSET',

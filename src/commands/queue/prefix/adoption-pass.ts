@@ -35,8 +35,8 @@ function needsRoom({ entry, profile, missing }: Adoption): boolean {
 
 /** A step of the background work in the selected database, of about `max` streams. Reads block. */
 export function adoptSome(ctx: CommandContext, max: number): void {
-  const { db } = ctx
-  const space = queuesOf(db).prefixes!
+  const queues = queuesOf(ctx.db)
+  const space = queues.prefixes!
   let left = max
   for (const key of space.unadopted) {
     if (left === 0) return
@@ -46,7 +46,7 @@ export function adoptSome(ctx: CommandContext, max: number): void {
   }
   if (space.needsPass) continuePass(ctx, space, left)
   else space.isStalled = space.unadopted.size > 0 && ctx.keyspace.scope !== undefined
-  queuesOf(db).prefixRegistry.dropUnused()
+  queues.prefixRegistry.dropUnused()
 }
 
 function continuePass(ctx: CommandContext, space: PrefixSpace, max: number): void {

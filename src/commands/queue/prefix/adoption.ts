@@ -125,11 +125,12 @@ function isBound(ctx: CommandContext, stream: StreamValue, profile: CountedProfi
 
 /** What XPREFIXAPPLY does. @param groups to create, unless they exist */
 export function applyProfile(ctx: CommandContext, db: Database, entry: KeyEntry, groups: readonly string[]): void {
+  const queues = queuesOf(db)
   const key = entry.name
   let stream = entry.value as StreamValue
-  const profile = queuesOf(db).prefixes?.profileOf(key, letterOriginsOf(stream))
+  const profile = queues.prefixes?.profileOf(key, letterOriginsOf(stream))
   if (stream instanceof PackedStream && !fits(stream, profile, groups)) stream = db.promote(entry) as Stream
-  leave(queuesOf(db), key, stream)
+  leave(queues, key, stream)
   for (const name of groups) {
     if (stream.group(name) !== undefined) continue
     stream.createGroup(name, ID_MIN, undefined)
@@ -140,15 +141,15 @@ export function applyProfile(ctx: CommandContext, db: Database, entry: KeyEntry,
   if (profile === undefined && stream instanceof PackedStream && policiesOf(stream)?.hasOwn === false) {
     // What is left of the prefix's policies needs a timer.
     policiesOf(stream)!.makeOwn()
-    queuesOf(db).countOwnPolicy(1)
+    queues.countOwnPolicy(1)
   }
   stream = savePolicies(db, entry)
-  queuesOf(db).prefixes?.removeUnadopted(key)
+  queues.prefixes?.removeUnadopted(key)
   ctx.wake(key, db)
-  if (profile !== undefined) enter(queuesOf(db), stream, profile.number)
+  if (profile !== undefined) enter(queues, stream, profile.number)
   else if (stream instanceof PackedStream && hasOwnPolicy(stream)) enterAlone(stream)
   assert(profile === undefined || isBound(ctx, stream, profile), 'an adopted stream has the profile of its key')
-  recount(queuesOf(db), key, stream, { nowMs: ctx.nowMs, wake: waitKey => ctx.wake(waitKey, db) })
+  recount(queues, key, stream, { nowMs: ctx.nowMs, wake: waitKey => ctx.wake(waitKey, db) })
 }
 
 function fits(stream: PackedStream, profile: Profile | undefined, groups: readonly string[]): boolean {

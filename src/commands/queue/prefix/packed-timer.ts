@@ -35,19 +35,21 @@ export function runPackedTimer(ctx: CommandContext, entry: KeyEntry, timer: Time
   }
   let timerMs = Infinity
   try {
-    const hasSchedule = !isQuiet(stream) && policyOf(stream)!.schedule.count > 0
-    if (hasSchedule) timerMs = addDueEntries(ctx, key, stream, policyOf(stream)!)
+    const policy = policyOf(stream)!
+    const hasSchedule = !isQuiet(stream) && policy.schedule.count > 0
+    if (hasSchedule) timerMs = addDueEntries(ctx, key, stream, policy)
     timerMs = Math.min(timerMs, runGroupsAndRetention(ctx, key, stream), noteIfIdle(ctx, key, stream))
     // This run may have made the room that the schedule waits for.
-    if (hasSchedule && policyOf(stream)!.scheduleBlocked && backlogRoom(stream, 1) > 0) timerMs = ctx.nowMs
+    if (hasSchedule && policy.scheduleBlocked && backlogRoom(stream, 1) > 0) timerMs = ctx.nowMs
   } catch (error) {
     ctx.noteMember(key)
     throw error
   }
   ctx.keyspace.rows.misses.disarm()
   if (timer.dueMs !== membership.timerMs) {
-    queuesOf(ctx.keyspace).timers.move(timer, timer.dueMs, Infinity)
-    queuesOf(ctx.keyspace).timers.ensure(timer, membership.timerMs)
+    const { timers } = queuesOf(ctx.keyspace)
+    timers.move(timer, timer.dueMs, Infinity)
+    timers.ensure(timer, membership.timerMs)
   }
   settleMember(ctx, entry, { timerMs })
   return Math.max(timerMs, ctx.nowMs)

@@ -44,9 +44,8 @@ export function queueNeeded(ctx: CommandContext, prefix: string, group: string):
 
 /** The settings that a definition gives its group. */
 function settingsOf(ctx: CommandContext, { prefix, group }: ReadyQueue): GroupPolicy {
-  return queuesOf(ctx.db)
-    .prefixes!.definition(prefix)!
-    .groups.find(({ name }) => name === group)!.settings
+  const { groups } = queuesOf(ctx.db).prefixes!.definition(prefix)!
+  return groups.find(({ name }) => name === group)!.settings
 }
 
 function parseTarget(a: Args): { prefix: string; group: string | undefined } {

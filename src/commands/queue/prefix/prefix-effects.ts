@@ -16,14 +16,14 @@ export const LOAD_COMMAND = 'XPREFIXLOAD'
 /** Replaces the definitions of the selected database, without journaling that. */
 export function loadCatalog(ctx: CommandContext, catalog: Catalog): void {
   const { db } = ctx
-  const space = queuesOf(db).prefixRegistry.spaceOf(db.index)
+  const { prefixRegistry, timers } = queuesOf(db)
+  const space = prefixRegistry.spaceOf(db.index)
   const gone = space.setCatalog(catalog)
-  if ([...space.queues].some(({ pausedUntilMs }) => pausedUntilMs > 0))
-    queuesOf(ctx.keyspace).timers.noteTime(ctx.nowMs)
+  if ([...space.queues].some(({ pausedUntilMs }) => pausedUntilMs > 0)) timers.noteTime(ctx.nowMs)
   if (db.size === 0) space.endPass(true)
   recheckIfSmall(ctx)
   for (const { waitKey } of [...gone, ...space.queues]) ctx.wake(waitKey)
-  queuesOf(db).prefixRegistry.dropUnused()
+  prefixRegistry.dropUnused()
 }
 
 const INTERNAL = { flags: Flag.Write | Flag.Internal, categories: [] } as const
@@ -64,11 +64,11 @@ const adopted = defineQueueCommand({
     return updates
   },
   run(ctx, updates) {
-    const { db } = ctx
-    if (updates) queuesOf(db).prefixes?.updateAfterPass()
-    queuesOf(db).prefixes?.endPass(false)
+    const { prefixes, prefixRegistry } = queuesOf(ctx.db)
+    if (updates) prefixes?.updateAfterPass()
+    prefixes?.endPass(false)
     if (updates) recheckIfSmall(ctx)
-    queuesOf(db).prefixRegistry.dropUnused()
+    prefixRegistry.dropUnused()
   },
 })
 

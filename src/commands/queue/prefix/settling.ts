@@ -23,25 +23,26 @@ export function settlePrefixes(ctx: CommandContext, members: readonly string[], 
     if (entry?.type === 'stream' && !entry.quarantined) settleMember(ctx, entry)
   }
   if (ctx.replaying) return
-  for (const [index, space] of queuesOf(ctx.keyspace).prefixes.spaces) {
+  const registry = queuesOf(ctx.keyspace).prefixes
+  for (const [index, space] of registry.spaces) {
     if (space.unadopted.size === 0 || space.isStalled || !ctx.keyspace.hasDatabase(index)) continue
     const db = ctx.keyspace.database(index)
     for (const key of [...space.unadopted].slice(-ADOPTED_AT_ONCE)) {
       if (unlessCorrupt(() => adoptStream(ctx, key, db), true)) space.removeUnadopted(key)
       if (db.findEvenExpired(key)?.isPacked === true && space.profileOf(key)?.settings.fsync !== undefined) {
-        queuesOf(db).prefixRegistry.needsSync = true
+        registry.needsSync = true
       }
     }
-    queuesOf(db).prefixRegistry.dropUnused()
+    registry.dropUnused()
   }
 }
 
 /** After a change to a stream of the selected database. */
 export function settleMember(ctx: CommandContext, entry: KeyEntry, findings?: Findings): void {
-  const { db } = ctx
-  const stream = savePolicies(db, entry)
-  if (limitsOf(stream)?.fsync !== undefined) queuesOf(db).prefixRegistry.needsSync = true
+  const queues = queuesOf(ctx.db)
+  const stream = savePolicies(ctx.db, entry)
+  if (limitsOf(stream)?.fsync !== undefined) queues.prefixRegistry.needsSync = true
   // XGROUP DESTROY has removed a prefix group, which adoption creates again.
-  if (!recount(queuesOf(db), entry.name, stream, ctx, findings)) queuesOf(db).prefixes?.addUnadopted(entry.name)
-  verifyMember(queuesOf(db).prefixRegistry, entry.name, stream, ctx.replaying)
+  if (!recount(queues, entry.name, stream, ctx, findings)) queues.prefixes?.addUnadopted(entry.name)
+  verifyMember(queues.prefixRegistry, entry.name, stream, ctx.replaying)
 }

@@ -43,9 +43,10 @@ export function lastRunToKeep(stream: StreamValue | undefined, name: Buffer, fie
   if (id === undefined || id === '' || id.length > ID_BYTES_MAX) {
     throw new ReplyError(`ERR NOOVERLAP needs the stream's job field, with an ID of 1 to ${ID_BYTES_MAX} bytes`)
   }
-  const item = findNamed(policyOf(stream)!, name)
+  const policy = policyOf(stream)!
+  const item = findNamed(policy, name)
   const old = item && decodeScheduled(item.value)
-  return old?.lastRun ?? latestRun(policyOf(stream)!, (old && jobIdIn(stream, old.body)) ?? id)
+  return old?.lastRun ?? latestRun(policy, (old && jobIdIn(stream, old.body)) ?? id)
 }
 
 /** For a schedule that has not noted its runs: the recorded one with the highest time, or the empty string. */

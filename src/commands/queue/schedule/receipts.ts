@@ -41,7 +41,8 @@ export function receiptArguments({ digest, token, expiryMs }: Receipt): (string 
 
 /** The receipt that still counts, if any. */
 export function findReceipt(ctx: CommandContext, stream: Stream | undefined, digest: Buffer): Receipt | undefined {
-  const receipt = policyOf(stream) && new ScheduleReceipts(policyOf(stream)!).get(digest)
+  const policy = policyOf(stream)
+  const receipt = policy && new ScheduleReceipts(policy).get(digest)
   return receipt !== undefined && receipt.expiryMs > ctx.nowMs ? receipt : undefined
 }
 

@@ -184,8 +184,9 @@ function setNamed(ctx: CommandContext, asked: ScheduleOptions, name: Buffer): st
   const dueMs = dueMsFor(ctx, asked)
   const stream = streamToWrite(ctx, key)
   const options = asked.lastRun === undefined ? asked : { ...asked, lastRun: lastRunToKeep(stream, name, fields) }
-  if (policyOf(stream) !== undefined && time?.relative !== true) {
-    const old = findNamed(policyOf(stream)!, name)
+  const policy = time?.relative === true ? undefined : policyOf(stream)
+  if (policy !== undefined) {
+    const old = findNamed(policy, name)
     const target = time && jobsToChange(ctx, key, stream)
     const isSame = old !== undefined && isUnchanged(old, options, dueMs, ctx.nowMs)
     if (isSame || (target !== undefined && isKnownRun(ctx, target, fields, dueMs))) {
@@ -219,7 +220,7 @@ export function scheduleEntry(ctx: CommandContext, options: ScheduleOptions, due
   const known = digest && findReceipt(ctx, stream as Stream | undefined, digest)
   if (known !== undefined) {
     // As a write, the reply waits for the sync and the replicas that the first one may still be waiting for.
-    storeReceipt(ctx, key, policyOf(stream!)!, known)
+    storeReceipt(ctx, key, policyOf(stream)!, known)
     return tokenOf(known.token)
   }
   const arrival = options.arrival ?? (name === undefined ? arrivalOf(ctx, key, stream, fieldsAt) : undefined)
@@ -277,8 +278,9 @@ export const xschedule = defineQueueCommand({
 /** The caller journals the removal. */
 export function unscheduleEntry(ctx: CommandContext, key: string, stream: StreamValue, item: Item): void {
   const target = jobsToChange(ctx, key, stream)
-  if (target === undefined) removeScheduled(policyOf(stream)!, item)
-  else cancelScheduled(ctx, target, item, () => removeScheduled(policyOf(stream)!, item))
+  const remove = (): void => removeScheduled(policyOf(stream)!, item)
+  if (target === undefined) remove()
+  else cancelScheduled(ctx, target, item, remove)
   ctx.signalModified(key)
   ctx.notify('t', 'xunschedule', key)
 }

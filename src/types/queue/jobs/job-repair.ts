@@ -2,7 +2,7 @@
 
 import { unlessCorrupt } from '../../../base/errors.js'
 import { compareIds } from '../../../base/stream-id.js'
-import { deliveryOf, jobsOf, policyOf } from '../accessors.js'
+import { deliveryOf, jobsOf } from '../accessors.js'
 import type { ItemTree } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
 import { Queue } from '../scheduler/hold.js'
@@ -75,8 +75,8 @@ export function rebuildJobIndexes(policy: PolicyRecord, step: () => void): void 
 export function repairJobs(source: StreamValue, target: StreamValue, step: () => void): void {
   const jobs = jobsOf(target)
   if (jobs === undefined) return
-  rebuildJobIndexes(policyOf(target)!, step)
-  for (const [, job] of recordsIn(policyOf(target)!.tree(JOB_TREE.OPEN), step)) {
+  rebuildJobIndexes(jobs.policy, step)
+  for (const [, job] of recordsIn(jobs.policy.tree(JOB_TREE.OPEN), step)) {
     // A delayed job goes with its scheduled entry.
     if (entryIdOf(job!) === undefined && scheduledItemOf(target, job!) === undefined) jobs.replace(job, undefined)
   }
@@ -84,7 +84,7 @@ export function repairJobs(source: StreamValue, target: StreamValue, step: () =>
   if (deliveryOf(group) === undefined) return
   const former = unlessCorrupt(() => source.group(jobs.group), undefined)
   for (const tree of [JOB_TREE.ENDED, JOB_TREE.OPEN]) {
-    for (const [, job] of recordsIn(policyOf(target)!.tree(tree), step)) keepEnded(target, group!, former, job!)
+    for (const [, job] of recordsIn(jobs.policy.tree(tree), step)) keepEnded(target, group!, former, job!)
   }
 }
 

@@ -4,7 +4,7 @@ import type { ConsumerGroup } from '../../stream/groups/group.js'
 import { PackedStream } from '../../stream/packed/packed-stream.js'
 import type { StreamValue } from '../../stream/stream-value.js'
 import type { Stream } from '../../stream/stream.js'
-import { membershipOf, policiesOf, policyOf, policyRecordOf, setMembership } from '../accessors.js'
+import { policiesOf, policyOf, policyRecordOf, setMembership } from '../accessors.js'
 import { repairJobs } from '../jobs/job-repair.js'
 import { PackedPolicies } from '../packed/packed-policies.js'
 import { differ } from '../prefix/catalog.js'
@@ -16,6 +16,7 @@ import { repairSchedule } from './schedule-repair.js'
 
 /** Each command on the stream may decode all that is scheduled. */
 export const PACKED_SCHEDULE = { entries: 16, bytes: 4096 } as const
+const LETTER_STATE = [LETTERS_FROM, LETTERS_EXPECTED_FROM, RENAMED_QUEUES]
 /** See ExtensionType.copy(). */
 export function copyPolicies(source: StreamValue, target: StreamValue, salvageStep?: () => void): boolean {
   if (target instanceof PackedStream) return copyToRecord(source as Stream, target)
@@ -43,14 +44,15 @@ export function copyPolicies(source: StreamValue, target: StreamValue, salvageSt
 
 /** The result has no timer yet. */
 function copyToRecord(source: Stream, target: PackedStream): boolean {
-  const [membership, policy] = [membershipOf(source) ?? uncounted(NO_PROFILE), policyOf(source)]
+  const policy = policyOf(source)!
+  const membership = policy.membership ?? uncounted(NO_PROFILE)
   PackedPolicies.addSection(target.record, membership.profile)
   const policies = policiesOf(target)!
   const { base } = policies
   if (base === undefined && membership.profile !== NO_PROFILE) return false
   policies.setMembership({ ...membership, isCounted: true, timer: 0, timerMs: 0 })
-  if (base === undefined || differ(policy!.settings, base.settings) || policy!.schedule.count > 0) policies.makeOwn()
-  policies.policy.copyFrom(policy!)
+  if (base === undefined || differ(policy.settings, base.settings) || policy.schedule.count > 0) policies.makeOwn()
+  policies.policy.copyFrom(policy)
   for (const group of source.groups()) {
     const [{ name }, own] = [group, policyRecordOf(group)]
     if (own === undefined) continue
@@ -63,13 +65,9 @@ function copyToRecord(source: Stream, target: PackedStream): boolean {
 
 /** Receipts, job records, the origins of dead letters and redriven entries exist only in pages. */
 export function hasSmallPolicies(stream: Stream): boolean {
-  const { schedule, scheduleNames, trees, state } = policyOf(stream)!
-  if (
-    membershipOf(stream)?.isCounted === false ||
-    [LETTERS_FROM, LETTERS_EXPECTED_FROM, RENAMED_QUEUES].some(name => name in state)
-  )
-    return false
-  if (schedule.count > PACKED_SCHEDULE.entries || policyOf(stream)!.jobs !== undefined) return false
+  const { schedule, scheduleNames, trees, state, membership, jobs } = policyOf(stream)!
+  if (membership?.isCounted === false || LETTER_STATE.some(name => name in state)) return false
+  if (schedule.count > PACKED_SCHEDULE.entries || jobs !== undefined) return false
   if (trees.some(tree => tree !== schedule && tree !== scheduleNames && tree.count > 0)) return false
   let { bytes } = schedule
   for (const group of stream.groups()) {

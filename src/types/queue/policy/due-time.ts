@@ -48,12 +48,11 @@ export function streamDueMs(stream: StreamValue, limits: StreamSettings, nowMs: 
 
 /** An early estimate for work that a write may have created, where the exact time would need a read. */
 function estimatedDueMs(stream: StreamValue, limits: StreamSettings, nowMs: number): number {
-  const [policy, { length }] = [policyOf(stream), stream]
-  const { scheduleBlocked, schedule, hasIndexedGroups, jobs } = policy!
+  const { scheduleBlocked, schedule, hasIndexedGroups, jobs } = policyOf(stream)!
   if (scheduleBlocked) return nowMs
   // `scheduleBlocked` does not survive unloading.
   const mayBeBlocked = limits.maxbacklog !== undefined && schedule.count > 0
-  const mayBeIdle = limits.idlettl !== undefined && length === 0
+  const mayBeIdle = limits.idlettl !== undefined && stream.length === 0
   // The stream's timer wakes the timers of its indexed groups.
   if (mayBeBlocked || mayBeIdle || hasIndexedGroups) return nowMs + RETENTION_DELAY_MS
   return jobs !== undefined && jobs.count > 0 ? nowMs + JOB_TIMER_DELAY_MS : Infinity

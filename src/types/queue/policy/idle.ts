@@ -19,8 +19,9 @@ function activityOf(stream: StreamValue): number {
 /** False without IDLETTL. @throws PageMiss */
 export function isIdle(stream: StreamValue): boolean {
   if (limitsOf(stream)?.idlettl === undefined || stream.length > 0) return false
-  if ((policyOf(stream)!.jobs?.count ?? 0) > 0) return false
-  return policyOf(stream)!.schedule.count === 0 && stream.groups().every(group => group.pendingCount === 0)
+  const policy = policyOf(stream)!
+  if ((policy.jobs?.count ?? 0) > 0) return false
+  return policy.schedule.count === 0 && stream.groups().every(group => group.pendingCount === 0)
 }
 
 /** Of an idle stream: the Unix ms from which it is deleted; undefined until it is marked. */
@@ -39,6 +40,7 @@ export function idleDueMs(stream: StreamValue, nowMs: number): number {
 /** The stream must have a policy. @throws PageMiss before any change */
 export function markIdle(stream: StreamValue, sinceMs: number): void {
   const activity = activityOf(stream)
-  policyOf(stream)!.setCounter(IDLE_SINCE, sinceMs)
-  policyOf(stream)!.setCounter(IDLE_ACTIVITY, activity)
+  const policy = policyOf(stream)!
+  policy.setCounter(IDLE_SINCE, sinceMs)
+  policy.setCounter(IDLE_ACTIVITY, activity)
 }

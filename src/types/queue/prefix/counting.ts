@@ -61,9 +61,9 @@ export function enter(db: StreamDatabase, stream: StreamValue, number: number): 
 
 /** Takes the stream out of the queues and totals, without changing it. */
 export function leave(db: StreamDatabase, key: string, stream: StreamValue): void {
-  const [membership, { record }] = [membershipOf(stream), stream]
+  const membership = membershipOf(stream)
   if (membership?.isCounted !== true) return
-  if (record === undefined) db.noteSettled(key, false)
+  if (stream.record === undefined) db.noteSettled(key, false)
   const registry = db.prefixRegistry
   if (membership.timer !== 0) db.timers.move(timerOf(db, key, membership.timer), membership.timerMs, Infinity)
   const profile = registry.profiles.get(membership.profile)
