@@ -54,7 +54,10 @@ export const queueExtension: CommandExtension = {
       startReindexing(ctx, { key, ...policyGroup(ctx, key, group.name) })
   },
   beforeDestroy: prepareGroupDestroy,
-  claimRules: PolicyClaim.of,
+  claimRules(ctx, target, consumer, justId) {
+    const delivery = deliveryOf(target.group)
+    return delivery && new PolicyClaim(ctx, target, delivery, consumer, justId)
+  },
   nackOptions: () => new FailureOptions(),
   nack: runNack,
   reads: policyReads,

@@ -7,13 +7,13 @@ import type { StreamId } from '../../base/stream-id.js'
 import { parseOne } from '../../resp/request-parser.js'
 import { Request } from '../../resp/request.js'
 import { hasOwnPolicy, isMember, setMembership } from '../../types/queue/accessors.js'
-import type { Count } from '../../types/stream/count.js'
 import type { EncodedEntries } from '../../types/stream/entries/entry-run.js'
 import { PEL_RECORD_BYTES, RELEASED } from '../../types/stream/pel/pel-record.js'
 import { decodePolicy, TREES_MAX } from '../../types/queue/policy/policy-codec.js'
 import type { PolicyRecord } from '../../types/queue/policy/policy-record.js'
 import { NO_PROFILE, uncounted } from '../../types/queue/prefix/membership.js'
 import { DIGEST_BYTES } from '../../types/stream/producer.js'
+import type { Count } from '../../types/stream/stream-api.js'
 import { addPart } from '../../types/stream/stream-builder.js'
 import { packedStreamOf, Stream } from '../../types/stream/stream.js'
 import { nodeLimits, pagedGroup } from '../stream/lookup.js'
@@ -63,8 +63,7 @@ function decodeEntries(bytes: Buffer, lastId: StreamId): EncodedEntries {
 
 function takePolicy(ctx: CommandContext, key: string, a: Args): PolicyRecord {
   if (!a.take('GROUP')) return ensureStreamPolicy(ctx, key, streamNeeded(ctx, key))
-  const { stream, group } = pagedGroup(ctx, key, a.text())
-  return ensureGroupPolicy(ctx, key, stream, group)
+  return ensureGroupPolicy(ctx, { key, ...pagedGroup(ctx, key, a.text()) })
 }
 
 const PARTS: Readonly<Record<string, Part>> = {

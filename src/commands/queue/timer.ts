@@ -45,7 +45,7 @@ export function runTimer(ctx: CommandContext, key: string, timer: Timer): number
   if (timer.groupId !== 0) {
     const group = stream.group(timer.groupName)
     if (group?.object.id !== timer.groupId) return undefined
-    return policyRecordOf(group)?.fire(timer.dueMs, ctx.nowMs, () => runGroupTimer(ctx, key, stream, group))
+    return policyRecordOf(group)?.fire(timer.dueMs, ctx.nowMs, () => runGroupTimer(ctx, { key, stream, group }))
   }
   const policy = policyOf(stream)
   if (policy === undefined) return undefined

@@ -1,7 +1,6 @@
 // What a delivery policy changes about one XCLAIM or XAUTOCLAIM.
 
 import type { StreamId } from '../../../base/stream-id.js'
-import { deliveryOf } from '../../../types/queue/accessors.js'
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
 import { Allowance } from '../../../types/queue/scheduler/allowance.js'
 import type { GroupConsumer, PelMatches, Pending } from '../../../types/stream/stream-api.js'
@@ -19,23 +18,13 @@ export class PolicyClaim implements ClaimRules {
   #charged: StreamId[] = []
   #allowance: Allowance | undefined
 
-  private constructor(
+  constructor(
     private readonly ctx: CommandContext,
     private readonly target: KeyedGroup,
     private readonly delivery: GroupDelivery,
     private readonly consumer: GroupConsumer,
     private readonly justId: boolean,
   ) {}
-
-  static of(
-    ctx: CommandContext,
-    target: KeyedGroup,
-    consumer: GroupConsumer,
-    justId: boolean,
-  ): PolicyClaim | undefined {
-    const delivery = deliveryOf(target.group)
-    return delivery && new PolicyClaim(ctx, target, delivery, consumer, justId)
-  }
 
   admits(id: StreamId, row: Pending | undefined, setsCount: boolean): boolean {
     const { marks, skips } = this.delivery.scheduler

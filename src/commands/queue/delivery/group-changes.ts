@@ -65,8 +65,8 @@ export function applyChange(
   change: Change,
   turns?: readonly RoutedEntry[],
 ): void {
-  const { key, stream, group } = target
-  if (policyRecordOf(group) === undefined || OWN_KINDS.has(change[0])) ensureGroupPolicy(ctx, key, stream, group)
+  const { stream, group } = target
+  if (policyRecordOf(group) === undefined || OWN_KINDS.has(change[0])) ensureGroupPolicy(ctx, target)
   const delivery = deliveryOf(group)!
   if (change[0] === 'serve') serve(delivery, turns ?? withoutRoutes(change[1]), change[2], ctx.nowMs)
   else applyTo(delivery, group, change, ctx.nowMs)

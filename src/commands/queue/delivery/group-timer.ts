@@ -9,7 +9,7 @@ import { REINDEX_FROM } from '../../../types/queue/delivery/group-delivery.js'
 import { backoffMs } from '../../../types/queue/delivery/group-policy.js'
 import { SKEW_MS } from '../../../types/queue/policy/clock-steps.js'
 import { DEAD_LETTER_RETRY_MS } from '../../../types/queue/policy/due-time.js'
-import type { StreamGroup, Pending, StreamValue } from '../../../types/stream/stream-api.js'
+import type { Pending } from '../../../types/stream/stream-api.js'
 import type { KeyedGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
 import { restartDeliveries, retimeInUse } from '../clock/retiming.js'
@@ -24,10 +24,9 @@ import { PolicyOutcome } from './policy-outcome.js'
 import { BATCH_BYTES, BATCH_ENTRIES, batchOf } from './timer-batch.js'
 
 /** Returns when to run again, in Unix ms. */
-export function runGroupTimer(ctx: CommandContext, key: string, stream: StreamValue, group: StreamGroup): number {
-  const delivery = deliveryOf(group)!
+export function runGroupTimer(ctx: CommandContext, target: KeyedGroup): number {
+  const delivery = deliveryOf(target.group)!
   const { scheduler } = delivery
-  const target = { key, stream, group }
   if (!retimeInUse(ctx, target)) return ctx.nowMs
   PolicyOutcome.record(ctx, target, reindexPending)
   PolicyOutcome.record(ctx, target, outcome => releaseTrimmedBatch(outcome, delivery.trimmedFrom))
@@ -41,7 +40,7 @@ export function runGroupTimer(ctx: CommandContext, key: string, stream: StreamVa
   advanceIndex(ctx, target, STEP_ENTRIES)
   if ((delivery.reindexFrom ?? delivery.trimmedFrom) !== undefined) return ctx.nowMs
   const deadLettersDueMs = scheduler.length(Queue.Dead) > 0 ? delivery.deadLettersDueMs : Infinity
-  return Math.min(timeoutsDueMs, delivery.consumersDueMs, deadLettersDueMs, nextAdvanceMs(ctx, group))
+  return Math.min(timeoutsDueMs, delivery.consumersDueMs, deadLettersDueMs, nextAdvanceMs(ctx, target.group))
 }
 
 /** Before a read, which should not wait for the timer to release entries. */

@@ -8,7 +8,7 @@ import { encodeWords, wordsOf } from '../../../types/queue/delivery/entry-fields
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
 import { entryLocation } from '../../../types/queue/jobs/job-record.js'
 import { JOB_CLAIM_BYTES } from '../../../types/queue/jobs/job-records.js'
-import type { StreamValue } from '../../../types/stream/stream-value.js'
+import type { StreamValue } from '../../../types/stream/stream-api.js'
 import { nodeLimits } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
 import { isDepleted } from '../../stream/groups/disk-limits.js'

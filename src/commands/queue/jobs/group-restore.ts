@@ -3,10 +3,9 @@
 import { compareIds, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { FieldFinder } from '../../../types/queue/delivery/entry-fields.js'
-import type { WireSlice } from '../../../types/stream/entries/entry-run.js'
 import { entryIdOf, entryLocation } from '../../../types/queue/jobs/job-record.js'
 import type { JobRecords } from '../../../types/queue/jobs/job-records.js'
-import type { StreamValue } from '../../../types/stream/stream-value.js'
+import type { StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
 
 /** The pages of one batch are in memory together. */
 const BATCH_ENTRIES = 256

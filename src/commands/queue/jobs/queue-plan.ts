@@ -20,7 +20,7 @@ import type { StreamSettings } from '../../../types/queue/policy/stream-policy.j
 import type { Profile } from '../../../types/queue/prefix/membership.js'
 import { inherit, ownSettings } from '../../../types/queue/prefix/resolve.js'
 import { tenantKey } from '../../../types/queue/scheduler/route.js'
-import type { StreamGroup, StreamValue } from '../../../types/stream/stream-value.js'
+import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { OWN_TARGET } from '../policy/group-config.js'
 import { ownAfter } from '../policy/group-options.js'

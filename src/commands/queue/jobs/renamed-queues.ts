@@ -3,7 +3,7 @@
 
 import { unlessCorrupt } from '../../../base/errors.js'
 import { RENAMED_QUEUES } from '../../../types/queue/prefix/letter-origins.js'
-import type { StreamValue } from '../../../types/stream/stream-value.js'
+import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { streamNeeded } from '../../stream/write/idempotence.js'
 import { EFFECT_FRAMING_BYTES, ensureStreamPolicy } from '../policy/policies.js'

@@ -193,7 +193,7 @@ function parseGroupChunk(a: Args): GroupRestore {
   if (!a.take('COUNTER')) throw new ReplyError(replyErrors.syntax)
   const { name, value } = takeCounter(a, COUNTERS)
   // The request itself is journaled, and INFO does not count it.
-  return ({ ctx, target: { key, stream, group } }) => ensureGroupPolicy(ctx, key, stream, group).setCounter(name, value)
+  return ({ ctx, target }) => ensureGroupPolicy(ctx, target).setCounter(name, value)
 }
 
 function parseHeld(a: Args): GroupRestore {

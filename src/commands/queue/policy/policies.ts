@@ -15,10 +15,10 @@ import type { StreamPolicy } from '../../../types/queue/policy/stream-policy.js'
 import { enterAlone } from '../../../types/queue/prefix/counting.js'
 import { MEMBERSHIP } from '../../../types/queue/prefix/membership.js'
 import { PackedStream } from '../../../types/stream/stream-api.js'
-import type { ConsumerGroup, Stream, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
+import type { ConsumerGroup, Stream, StreamValue } from '../../../types/stream/stream-api.js'
 import { diskReaches } from '../../shared/room.js'
 import { groupOf, streamToWrite, withRoom } from '../../stream/lookup.js'
-import type { FoundGroup } from '../../stream/target.js'
+import type { FoundGroup, KeyedGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
 import { queuesOf } from '../queues-of.js'
 
@@ -65,12 +65,7 @@ export function ensureStreamPolicy(ctx: CommandContext, key: string, stream: Str
 }
 
 /** As ensureStreamPolicy(), for one of its groups. */
-export function ensureGroupPolicy(
-  ctx: CommandContext,
-  key: string,
-  stream: StreamValue,
-  group: StreamGroup,
-): PolicyRecord {
+export function ensureGroupPolicy(ctx: CommandContext, { key, stream, group }: KeyedGroup): PolicyRecord {
   if (stream instanceof PackedStream) ownPolicies(ctx, key, stream).makeOwn(group.name)
   else ensureStreamPolicy(ctx, key, stream)
   return policyRecordOf(group) ?? createGroupPolicy(group as ConsumerGroup).record

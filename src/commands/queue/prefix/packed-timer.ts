@@ -78,7 +78,7 @@ function runGroup(ctx: CommandContext, key: string, stream: PackedStream, group:
   const { timeline } = ctx.server.timers!.steps
   const idle = idlePolicyOf(stream, group, ctx.nowMs, timeline)
   if (idle !== undefined && idle.consumerTtl === undefined) return firstTimeoutMs(group, idle, timeline)
-  return deliveryOf(group) === undefined ? Infinity : runGroupTimer(ctx, key, stream, group)
+  return deliveryOf(group) === undefined ? Infinity : runGroupTimer(ctx, { key, stream, group })
 }
 
 function hasRoomForSchedule(stream: PackedStream): boolean {
