@@ -62,6 +62,7 @@ export class MemoryRows implements Rows {
   #lastId = 0
   #lastBlock = 1 << 30
   #dirty: Row[] = []
+  readonly #preparations: (() => void)[] = []
   /** Keys as latin1 text, which sorts as the bytes do. */
   readonly #tables: Map<string, Kept>[] = []
   /** The blocks of packed records, by number. Those of runs are numbered apart. */
@@ -83,6 +84,10 @@ export class MemoryRows implements Rows {
         decodeRecord(this.#packedBlocks.get(block), serial, place, storedBytes)!,
     })
     this.packed.bound.bytes = packedMaxBytes
+  }
+
+  beforeSnapshot(prepare: () => void): void {
+    this.#preparations.push(prepare)
   }
 
   newId(): number {
@@ -178,6 +183,7 @@ export class MemoryRows implements Rows {
 
   /** Encodes what is dirty as a checkpoint would and marks it clean. Rows of dropped objects vanish at once. */
   flush(): void {
+    for (const prepare of this.#preparations) prepare()
     const list = this.#dirty
     this.#dirty = []
     this.epoch++

@@ -86,6 +86,12 @@ export abstract class PageTree<K, P extends Page<K>> {
     return bytes
   }
 
+  /** Whether all its descriptors are in its root, and so in memory. */
+  get isInline(): boolean {
+    const { blocks } = this.list
+    return blocks.length === 0 || blocks[0].inline
+  }
+
   get pageCount(): number {
     return this.nodeCount
   }

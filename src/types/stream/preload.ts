@@ -160,16 +160,16 @@ function preloadTransfer(id: StreamId, from: GroupConsumer | undefined, to: Grou
 function preloadOwned(consumer: GroupConsumer | undefined, id: StreamId): void {
   // owned() would create a missing tree, which is a change.
   if (consumer === undefined || consumer.pendingCount === 0) return
-  const owned = (consumer as Consumer).owned()
-  owned.page(owned.nodeFor(id)!)
+  const owned = (consumer as Consumer).ownedPages()
+  if (owned.count > 0) owned.page(owned.nodeFor(id)!)
 }
 
 /** Before ConsumerGroup.ackAll(). Entries that were delivered together cost one lookup. */
 export function preloadAcks(group: StreamGroup, ids: StreamIdList): void {
-  if (!(group instanceof ConsumerGroup) || group.pendingCount === 0) return
+  if (!(group instanceof ConsumerGroup) || group.pendingCount === 0 || group.areRecent(ids)) return
   group.rows.misses.readFirst(ids.count, at => {
     const found = group.locatePending(ids.at(at))
-    const owned = found && (found.row.owner as Consumer | undefined)?.owned().find(found.row.id)
+    const owned = found?.place && (found.row.owner as Consumer | undefined)?.ownedPages().find(found.row.id)
     if (found?.place === undefined || owned === undefined) return 1
     return runLength(owned, ids, at, runLength(found.place, ids, at, ids.count - at))
   })

@@ -23,6 +23,7 @@ import { getCount, putCount } from '../count.js'
 import { ownedCodec } from '../pel/pel-record.js'
 import { numberedPartKey, PART, partNumberOf } from '../part-key.js'
 import type { GroupConsumer } from '../pel/pending.js'
+import type { RecentOwner } from '../pel/recent-deliveries.js'
 import { checkVersion, copySection, joinSections, splitSections } from '../row-sections.js'
 
 export const CONSUMER_VERSION = 1
@@ -35,12 +36,15 @@ export interface ConsumerParent {
   readonly rows: Rows
   /** The group's own object: it dies with the group. */
   readonly object: StoreObject
+  /** Completes the trees of its consumers. A consumer that is only decoded has no recent deliveries. */
+  writeBackRecent?(): void
 }
 
 /** What a consumer takes in memory beside its tree, as measured. */
 export const CONSUMER_BYTES = 340
 
-export class Consumer extends Row implements GroupConsumer {
+export class Consumer extends Row implements GroupConsumer, RecentOwner {
+  recentCount = 0
   #seenMs: number
   #activeMs: number | undefined
   #owned: OrderedPages<StreamId, RecordPage> | undefined
@@ -101,6 +105,7 @@ export class Consumer extends Row implements GroupConsumer {
   }
 
   encodeRow(): Buffer {
+    assert(this.recentCount === 0, 'a stored consumer has all its entries in its tree')
     const fixed = Buffer.alloc(CONSUMER.SECTIONS)
     fixed[CONSUMER.VERSION] = CONSUMER_VERSION
     fixed[CONSUMER.HAS_ACTIVE] = this.#activeMs === undefined ? 0 : 1
@@ -116,7 +121,7 @@ export class Consumer extends Row implements GroupConsumer {
   }
 
   get pendingCount(): number {
-    return this.#owned?.count ?? this.#pendingStored
+    return (this.#owned?.count ?? this.#pendingStored) + this.recentCount
   }
 
   /** Last attempt to interact, Unix ms. */
@@ -146,6 +151,12 @@ export class Consumer extends Row implements GroupConsumer {
    * @throws CorruptionError when the stored count is not theirs
    */
   owned(): OrderedPages<StreamId, RecordPage> {
+    if (this.recentCount > 0) this.parent.writeBackRecent!()
+    return this.ownedPages()
+  }
+
+  /** As owned(), without its recent deliveries. */
+  ownedPages(): OrderedPages<StreamId, RecordPage> {
     assert(!isUnloaded(this), 'an unloaded consumer is not read')
     return (this.#owned ??= this.#open())
   }

@@ -125,6 +125,10 @@ export class GroupContents implements ConsumerParent {
     return this.#pel
   }
 
+  writeBackRecent(): void {
+    this.#pel!.writeBack()
+  }
+
   observePel(observer: PelObserver | undefined): void {
     this.#observer = observer
     if (this.#pel !== undefined) this.#pel.observer = observer

@@ -210,6 +210,11 @@ export abstract class PendingGroup extends GroupMetadata {
     return this.pendingCount > 0 && this.held.pel().remove(id)
   }
 
+  /** See Pel.areRecent(). */
+  areRecent(ids: StreamIdList): boolean {
+    return this.held.pelIfOpen?.areRecent(ids) === true
+  }
+
   ackAll(ids: StreamIdList): number {
     return this.pendingCount === 0 ? 0 : this.held.pel().removeAll(ids)
   }

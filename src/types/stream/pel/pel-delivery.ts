@@ -1,6 +1,7 @@
 // The common delivery: all IDs are above those pending, so both trees of a PEL grow at their ends, by records that
 // differ in their IDs only.
 
+import { copyBytes } from '../../../base/copy-bytes.js'
 import { getId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { OrderedPages } from '../../../storage/btree/ordered-pages.js'
@@ -38,6 +39,15 @@ export function appendDelivery(
   appendRecords(owned, ids, entries, STREAM_ID_BYTES, 0)
 }
 
+/** As appendDelivery(), for `count` records of one consumer and one time. Reads no page. */
+export function appendRecent(tree: RecordTree, owned: RecordTree, source: Buffer, count: number, nowMs: number): void {
+  reserveScratch(count)
+  for (let i = 0; i < count; i++)
+    copyBytes(source, i * PEL_RECORD_BYTES, i * PEL_RECORD_BYTES + STREAM_ID_BYTES, ids, i * STREAM_ID_BYTES)
+  appendRecords(tree, source, count, PEL_RECORD_BYTES, nowMs)
+  appendRecords(owned, ids, count, STREAM_ID_BYTES, 0)
+}
+
 // What appendDelivery() builds; kept, because a delivery is the hottest of all writes.
 const SCRATCH_RECORDS = 1024
 let records: Buffer = Buffer.allocUnsafeSlow(0)
@@ -70,7 +80,7 @@ function appendRecords(tree: RecordTree, source: Buffer, count: number, recordBy
   while (done < count) {
     const at = done * recordBytes
     let node = tree.last()
-    if (node === undefined || node.count >= perPage) node = tree.appendNode(getId(source, at))
+    if (node?.resident === undefined || node.count >= perPage) node = tree.appendNode(getId(source, at))
     const page = tree.willChange(node)
     const run = Math.min(count - done, perPage - page.count)
     page.insertRun(source, at, run, summary)

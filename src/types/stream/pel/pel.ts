@@ -1,9 +1,9 @@
 // Pending entries list (PEL) of a consumer group: one tree of records by ID, and for each consumer a tree of the IDs it
-// owns.
+// owns. The latest deliveries are in neither tree yet: see recent-deliveries.ts.
 // Invariants: (1) an ID is in the group's tree if and only if it is in exactly its owner's tree, or nobody owns it;
 // (2) the owner is a consumer of the group. Whatever may fail (a page to load) comes before the first change.
 
-import { compareIds, formatId, nextId } from '../../../base/stream-id.js'
+import { compareIds, formatId, nextId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { StreamIdList } from '../../../base/stream-id-list.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
@@ -15,10 +15,19 @@ import type { Consumer, ConsumerParent } from '../groups/consumer.js'
 import type { Consumers } from '../groups/consumers.js'
 import type { Count } from '../count.js'
 import type { EntryRun } from '../entries/entry-run.js'
-import { appendDelivery } from './pel-delivery.js'
+import { appendDelivery, appendRecent } from './pel-delivery.js'
 import { oldestFirst } from './pel-oldest.js'
 import type { IsGone } from './pel-oldest.js'
-import { consumerAt, deliveredMsAt, deliveriesAt, HELD, pelCodec, putPelRecord, RELEASED } from './pel-record.js'
+import {
+  consumerAt,
+  deliveredMsAt,
+  deliveriesAt,
+  HELD,
+  PEL_RECORD_BYTES,
+  pelCodec,
+  putPelRecord,
+  RELEASED,
+} from './pel-record.js'
 import { search, recordsAmong } from './pel-search.js'
 import type { EntryLookup, PelMatches, PelSearch } from './pel-search.js'
 import { ownedIdle } from './pel-owned.js'
@@ -28,6 +37,7 @@ import { Pending } from './pending.js'
 import type { Claimable, Located, PelObserver, PelState, Releases } from './pending.js'
 import { brokenPel, insertId, removeId, removeRunOf } from './pel-trees.js'
 import type { LongRead } from '../../long-read.js'
+import { RecentDeliveries } from './recent-deliveries.js'
 
 type RecordTree = OrderedPages<StreamId, RecordPage>
 type RecordNode = PageNode<StreamId, RecordPage>
@@ -36,7 +46,10 @@ const REMOVED_AT_ONCE = 4096
 
 export class Pel {
   observer: PelObserver | undefined
-  readonly #tree: RecordTree
+  /** Without the recent deliveries. */
+  readonly #pages: RecordTree
+  readonly #recent: RecentDeliveries<Consumer>
+  readonly #parent: ConsumerParent
   readonly #consumers: Consumers
   readonly #releases: Releases
   readonly #onChange: () => void
@@ -44,6 +57,8 @@ export class Pel {
   #loosened: RecordNode | undefined
   /** Counts changes, so that a walk notices that its place is void. */
   #version = 0
+  /** The group is dirty then, and its extension must not hear of a write. */
+  #isWritingBack = false
 
   /**
    * @param releases kept up to date; the caller stores it
@@ -59,15 +74,41 @@ export class Pel {
     this.#consumers = consumers
     this.#releases = releases
     this.#onChange = onChange
-    this.#tree = new OrderedPages(parent.rows, parent.object, pelCodec, onChange, root)
+    this.#parent = parent
+    this.#pages = new OrderedPages(parent.rows, parent.object, pelCodec, () => this.#noteChange(), root)
+    this.#recent = new RecentDeliveries(parent.rows, () => this.writeBack())
+  }
+
+  /** The tree with all records. */
+  get #tree(): RecordTree {
+    if (this.#recent.count > 0) this.writeBack()
+    return this.#pages
+  }
+
+  #noteChange(): void {
+    if (!this.#isWritingBack) this.#onChange()
+  }
+
+  /** Moves the recent deliveries to the trees. That reads nothing, and is no change by the running command. */
+  writeBack(): void {
+    const [recent, { rows, object }] = [this.#recent, this.#parent]
+    if (object.droppedEpoch !== 0) return recent.drain()
+    this.#version++
+    this.#isWritingBack = true
+    rows.misses.blocking(() => {
+      recent.drain((owner, at, count, deliveredMs) => {
+        appendRecent(this.#pages, owner.ownedPages(), recent.bytes.subarray(at), count, deliveredMs)
+      })
+    })
+    this.#isWritingBack = false
   }
 
   get count(): number {
-    return this.#tree.count
+    return this.#pages.count + this.#recent.count
   }
 
   get treeId(): number {
-    return this.#tree.treeId
+    return this.#pages.treeId
   }
 
   encodeRoot(): Buffer {
@@ -76,13 +117,15 @@ export class Pel {
 
   /** Lets go of all pages in memory: the group is being dropped. */
   release(): void {
-    this.#tree.release()
+    this.#recent.release()
+    this.#pages.release()
   }
 
   /** Removes everything, as OrderedPages.clear(): what the consumers own is not looked at, and goes as well. */
   clear(): void {
     this.#version++
-    this.#tree.clear()
+    this.#recent.release()
+    this.#pages.clear()
   }
 
   *pageBodies(): Generator<Buffer> {
@@ -119,24 +162,39 @@ export class Pel {
   }
 
   find(id: StreamId): Located | undefined {
-    const place = this.#tree.find(id)
-    return place && { row: this.#read(this.#tree.page(place.node), place.index), place }
+    const [recent, pages] = [this.#recent, this.#pages]
+    if (!recent.covers(id)) {
+      const place = pages.find(id)
+      return place && { row: this.#read(pages.page(place.node), place.index), place }
+    }
+    const index = recent.indexOf(id)
+    if (index < 0) return undefined
+    const deliveredMs = deliveredMsAt(recent.bytes, index * PEL_RECORD_BYTES + STREAM_ID_BYTES)
+    return { row: new Pending(id, recent.ownerAt(index), deliveredMs, 1), place: undefined }
+  }
+
+  /** Whether no page can have any of these IDs. */
+  areRecent(ids: StreamIdList): boolean {
+    return this.#recent.count > 0 && ids.countBelow(this.#recent.firstId) === 0
   }
 
   firstId(): StreamId | undefined {
-    const node = this.#tree.first()
-    return node && this.#tree.page(node).keyAt(0)
+    const node = this.#pages.first()
+    if (node !== undefined) return this.#pages.page(node).keyAt(0)
+    return this.#recent.count > 0 ? this.#recent.firstId : undefined
   }
 
   lastId(): StreamId | undefined {
-    const node = this.#tree.last()
-    return node && this.#tree.page(node).keyAt(node.count - 1)
+    if (this.#recent.count > 0) return this.#recent.lastId
+    const node = this.#pages.last()
+    return node && this.#pages.page(node).keyAt(node.count - 1)
   }
 
   /** False only if no record lies in [start, end]. Looks only at a PEL of one page that is in memory. */
   mayHave(start: StreamId, end: StreamId): boolean {
-    const page = this.#tree.pageCount === 1 ? this.#tree.lastIfLoaded()?.resident : undefined
-    if (page === undefined) return true
+    if (this.#recent.covers(end) && compareIds(start, this.#recent.lastId) <= 0) return true
+    const page = this.#pages.pageCount === 1 ? this.#pages.lastIfLoaded()?.resident : undefined
+    if (page === undefined) return this.#pages.pageCount > 0
     const index = page.lowerBound(start)
     return index < page.count && page.compareAt(index, end) <= 0
   }
@@ -145,11 +203,13 @@ export class Pel {
   deliver(runs: readonly EntryRun[], consumer: Consumer, nowMs: number): void {
     const last = this.lastId()
     if (last === undefined || compareIds(last, runs[0].firstId) < 0) {
-      const owned = consumer.owned()
-      const ownedLast = owned.last()
-      if (ownedLast !== undefined) owned.page(ownedLast)
+      if (!this.#addRecent(runs, consumer, nowMs)) {
+        const owned = consumer.owned()
+        const ownedLast = owned.last()
+        if (ownedLast !== undefined) owned.page(ownedLast)
+        appendDelivery(this.#tree, owned, runs, nowMs, consumer.number)
+      }
       this.#version++
-      appendDelivery(this.#tree, owned, runs, nowMs, consumer.number)
       this.observer?.onDelivered(nowMs)
     } else {
       for (const run of runs) {
@@ -159,6 +219,18 @@ export class Pel {
     }
   }
 
+  /** False if the delivery belongs in the trees. A tree whose descriptors are all in its root is extended unread. */
+  #addRecent(runs: readonly EntryRun[], consumer: Consumer, nowMs: number): boolean {
+    if (!this.#pages.isInline || !consumer.ownedPages().isInline) return false
+    let entries = 0
+    for (let i = 0; i < runs.length; i++) entries += runs[i].entries
+    if (!this.#recent.reserve(entries)) return false
+    this.#onChange()
+    this.#parent.rows.markDirty(consumer)
+    this.#recent.add(runs, consumer, nowMs)
+    return true
+  }
+
   /** Creates or overwrites the record of `id`; true when there was none. Without an owner, the time is its place. */
   set(id: StreamId, owner: Consumer | undefined, deliveredMs: number, deliveries: Count): boolean {
     return this.#set(id, owner, deliveredMs, deliveries)
@@ -166,7 +238,7 @@ export class Pel {
 
   /** As set(), of one that was located. */
   setFound({ row, place }: Located, owner: Consumer, deliveredMs: number, deliveries: Count): void {
-    this.#overwrite(place!, row.id, owner, deliveredMs, deliveries)
+    this.#overwrite(place ?? this.#tree.find(row.id)!, row.id, owner, deliveredMs, deliveries)
   }
 
   /**
@@ -179,7 +251,7 @@ export class Pel {
     this.#loosened = undefined
     if (node === undefined || node.removed) return
     node.resident?.refreshSummary()
-    this.#tree.summaryRefreshed(node)
+    this.#pages.summaryRefreshed(node)
   }
 
   /** As set(), of an entry that belongs to nobody from now on; it is the last of those. */
@@ -285,12 +357,13 @@ export class Pel {
   /** Removes ids[from] and those behind it that follow it in its pages of both trees; 0 when it is not pending. */
   #removeRun(ids: StreamIdList, from: number): number {
     const id = ids.at(from)
-    const found = this.#tree.find(id)
+    if (this.#recent.covers(id)) return this.#removeRecent(this.#recent.indexOf(id), ids, from)
+    const found = this.#pages.find(id)
     if (found === undefined) return 0
-    const page = this.#tree.page(found.node)
+    const page = this.#pages.page(found.node)
     const number = consumerAt(page.bytes, page.payloadAt(found.index))
     if (number === RELEASED) return this.#removeReleased(found, id)
-    const owned = this.#consumers.numbered(number).owned()
+    const owned = this.#consumers.numbered(number).ownedPages()
     const foundOwned = owned.find(id)
     if (foundOwned === undefined) throw brokenPel(id)
     const ownedPage = owned.page(foundOwned.node)
@@ -303,18 +376,27 @@ export class Pel {
     this.#version++
     owned.willChange(foundOwned.node).removeRange(foundOwned.index, foundOwned.index + run)
     owned.changed(foundOwned.node)
-    this.#tree.willChange(found.node).removeRange(found.index, found.index + run)
-    this.#tree.changed(found.node)
-    if (page.count > 0 && this.#tree.pageCount > 1) this.#loosen(found.node)
+    this.#pages.willChange(found.node).removeRange(found.index, found.index + run)
+    this.#pages.changed(found.node)
+    if (page.count > 0 && this.#pages.pageCount > 1) this.#loosen(found.node)
+    if (this.observer?.tracksOwned === true) for (let i = 0; i < run; i++) this.observer.onRemoved(ids.at(from + i))
+    return run
+  }
+
+  #removeRecent(index: number, ids: StreamIdList, from: number): number {
+    if (index < 0) return 0
+    this.#version++
+    this.#onChange()
+    const run = this.#recent.removeRun(index, ids, from)
     if (this.observer?.tracksOwned === true) for (let i = 0; i < run; i++) this.observer.onRemoved(ids.at(from + i))
     return run
   }
 
   #removeReleased(found: Position<StreamId, RecordPage>, id: StreamId): number {
     this.#version++
-    this.#tree.willChange(found.node).removeRange(found.index, found.index + 1)
+    this.#pages.willChange(found.node).removeRange(found.index, found.index + 1)
     this.#releases.count--
-    this.#tree.changed(found.node)
+    this.#pages.changed(found.node)
     this.observer?.onRemoved(id)
     return 1
   }
@@ -385,7 +467,7 @@ export class Pel {
     const summaryMax = this.#summaryMax(deliveredMaxMs)
     let from: StreamId | undefined = start
     while (from !== undefined) {
-      let node: RecordNode | undefined = tree.nodeFor(from)
+      let node: RecordNode | undefined = this.#tree.nodeFor(from)
       if (node !== undefined && node.summary > summaryMax) node = tree.nextWithSummaryAtMost(node, summaryMax)
       if (node === undefined || compareIds(node.firstKey, end) > 0) return
       const page = tree.page(node)
@@ -420,7 +502,12 @@ export class Pel {
 
   /** Those of `ids`, which ascend, that are pending. */
   among(ids: readonly StreamId[]): StreamIdList {
-    return recordsAmong(this.#tree, ids)
+    const recent = this.#recent
+    const split = ids.findIndex(id => recent.covers(id))
+    if (split < 0) return recordsAmong(this.#pages, ids)
+    const found = split === 0 ? new StreamIdList() : recordsAmong(this.#pages, ids.slice(0, split))
+    for (let i = split; i < ids.length; i++) if (recent.indexOf(ids[i]) >= 0) found.push(ids[i])
+    return found
   }
 
   /** What an XAUTOCLAIM finds. */

@@ -56,7 +56,7 @@ export interface Claimable<E> {
 /** A pending entry and where its record lies: void once a record was added or removed. */
 export interface Located {
   readonly row: Pending
-  /** Undefined in a packed group. */
+  /** Undefined in a packed group, and for a recent delivery. */
   readonly place: Position<StreamId, RecordPage> | undefined
 }
 
