@@ -14,7 +14,7 @@ import { applyJobEvent, DONE } from './jobs/job-events.js'
 import { jobsToChange } from './jobs/job-store.js'
 import { endRemoved, endRemovedAmong } from './jobs/removed-jobs.js'
 import { afterAcknowledgement } from './policy/acknowledged.js'
-import { PolicyAddition } from './policy/addition.js'
+import { governsAdditions, PolicyAddition } from './policy/addition.js'
 import { policyGroup } from './policy/policies.js'
 import { adoptStream } from './prefix/adoption.js'
 
@@ -26,6 +26,7 @@ export const queueExtension: CommandExtension = {
   update: adoptStream,
   beforeAdd(ctx, key, stream, fieldsAt) {
     const arrival = arrivalOf(ctx, key, stream, fieldsAt)
+    if (arrival === undefined && !governsAdditions(stream)) return undefined
     if (arrival?.known !== undefined) countDuplicates(ctx, arrival.target)
     return new PolicyAddition(ctx, key, stream, fieldsAt, ctx.request.argc, arrival)
   },

@@ -17,7 +17,7 @@ export interface CommandExtension {
   /** Brings up to date a stream that DatabaseExtension.mayBeOutdated() names. It may be plain so far. */
   update(ctx: CommandContext, key: string): void
   /** Before XADD's first change. @param fieldsAt the index of the request's first field */
-  beforeAdd(ctx: CommandContext, key: string, stream: StreamValue, fieldsAt: number): Addition
+  beforeAdd(ctx: CommandContext, key: string, stream: StreamValue, fieldsAt: number): Addition | undefined
   /** Before a command that deletes or trims makes its first change. @throws PageMiss */
   beforeRemoval(ctx: CommandContext, key: string, stream: StreamValue): RemovalObserver | undefined
   /** As StreamGroup.ackAll(). */

@@ -107,8 +107,7 @@ export function nextAdvanceMs(ctx: CommandContext, group: StreamGroup): number {
 
 /** As the last change of an XADD. */
 export function indexAdded(ctx: CommandContext, key: string, stream: StreamValue): void {
-  // The length comes first, so that most packed streams need not open their policy.
-  if (stream.length < GATHERED_ENTRIES || policyOf(stream)?.hasIndexedGroups !== true) return
+  if (!gathersEntries(stream, stream.length)) return
   if (ctx.replaying || Number(stream.entriesAdded) % GATHERED_ENTRIES !== 0) return
   ctx.journalRequest()
   ifPossible(() => {
@@ -118,6 +117,11 @@ export function indexAdded(ctx: CommandContext, key: string, stream: StreamValue
       if (isBehind) advanceIndex(ctx, { key, stream, group }, STEP_ENTRIES)
     }
   })
+}
+
+/** Whether indexAdded() may have work at this length. Most packed streams are too short to open their policy. */
+export function gathersEntries(stream: StreamValue, length: number): boolean {
+  return length >= GATHERED_ENTRIES && policyOf(stream)?.hasIndexedGroups === true
 }
 
 /** For the stream's timer, which runs after writes: hands the work that they have left to the timers of the groups. */

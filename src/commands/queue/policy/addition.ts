@@ -12,7 +12,7 @@ import type { Addition } from '../../stream/extension.js'
 import { nodeLimits } from '../../stream/lookup.js'
 import { FIELD_BYTES_MAX } from '../../stream/write/add.js'
 import type { CommandContext } from '../../table/context.js'
-import { indexAdded } from '../delivery/indexing.js'
+import { gathersEntries, indexAdded } from '../delivery/indexing.js'
 import { mayLimitTenants, tenantRefusal } from '../delivery/tenant-backlog.js'
 import { admitJob } from '../jobs/job-arrival.js'
 import type { JobArrival } from '../jobs/job-arrival.js'
@@ -52,6 +52,13 @@ export class PolicyAddition implements Addition {
   finish(): void {
     indexAdded(this.ctx, this.key, this.stream)
   }
+}
+
+/** Whether the policy has a part in the addition of an entry that is no job. */
+export function governsAdditions(stream: StreamValue): boolean {
+  return (
+    limitsOf(stream)?.maxbacklog !== undefined || mayLimitTenants(stream) || gathersEntries(stream, stream.length + 1)
+  )
 }
 
 /** As XADD with `*`. Writes no reply. @throws ReplyError before any change */

@@ -191,7 +191,7 @@ function runAddWith(
   addition?.admit()
   // The entry comes with the last step, so a command that is refused later has added nothing.
   if (trim?.isStep === true) return trim.takeStep(present!)
-  addition?.add(id, () => append(ctx, options, present, id))
+  addition?.add(id, append.bind(undefined, ctx, options, present, id))
   const stream = addition === undefined ? append(ctx, options, present, id) : present!
   if (digest !== undefined) {
     stream.idempotence.add(idempotence!.producer, digest, id, ctx.nowMs, idempotenceDefaults(ctx))

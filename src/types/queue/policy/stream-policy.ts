@@ -100,7 +100,7 @@ export class StreamPolicy extends PolicyRecord implements PagedExtension, WriteO
   }
 
   get hasIndexedGroups(): boolean {
-    return this.value(HAS_INDEXED_GROUPS) !== undefined
+    return typeof this.state[HAS_INDEXED_GROUPS] === 'string'
   }
 
   override configure(settings: Scalars): void {
