@@ -90,6 +90,10 @@ const MIB = 1 << 20
 const DUE_RATIO = 0.8
 /** Early, so that most of the overflow's room is left for the writes during the checkpoint. */
 const DUE_OVERFLOW = 0.2
+/** Checking the limits costs as much as a command, so small commits skip it: a checkpoint starts this much later. */
+const CALM_SHARE = 1 / 1024
+const CALM_COMMITS_MAX = 16
+const CALM_RECORDS_MIN = 10_000
 
 export class CheckpointCoordinator {
   readonly triggers: CheckpointTriggers = {
@@ -120,6 +124,8 @@ export class CheckpointCoordinator {
   #polledCommands = 0
   /** Set while replay waits for a checkpoint. */
   #replayPoint: ReplayPoint | undefined
+  /** The last check of the limits, and how many bytes and commits may pass without another. */
+  readonly #calm = { changedBytes: 0, slackBytes: 0, commits: 0 }
   #closed = false
   #timer: NodeJS.Timeout | undefined
   #diskTimer: NodeJS.Timeout | undefined
@@ -165,6 +171,31 @@ export class CheckpointCoordinator {
 
   /** Call after each journal commit: a snapshot point lies between two of them. */
   journalCommitted(): void {
+    const { checkpoints } = this
+    const { disk, dirty, packed, sink } = this.#parts
+    const changedBytes = sink.journal.bytes + dirty.bytes + packed.dirtyBytes + disk.output.bytes
+    const isCalm = Math.abs(changedBytes - this.#calm.changedBytes) < this.#calm.slackBytes
+    if (isCalm && --this.#calm.commits > 0 && !checkpoints.running) {
+      disk.journalCommitted(sink.journal.bytes)
+      return checkpoints.startIfWanted()
+    }
+    this.#checkLimits()
+    this.#calm.changedBytes = changedBytes
+    this.#calm.slackBytes = this.#slackBytes()
+    this.#calm.commits = CALM_COMMITS_MAX
+  }
+
+  /** How much may change before any limit needs another check; 0 while one of them is in effect. */
+  #slackBytes(): number {
+    const { checkpoints, triggers, memory } = this
+    const { disk } = this.#parts
+    if (checkpoints.running || !checkpoints.lastOk || disk.fault !== undefined || this.throttle.active) return 0
+    if (this.overflow > 0 || (triggers.replayRecords > 0 && triggers.replayRecords < CALM_RECORDS_MIN)) return 0
+    const dueBytes = Math.min(triggers.dirtyBytes || Infinity, triggers.journalBytes || Infinity, disk.checkpointBytes)
+    return Math.min(dueBytes, memory.limits.pinnedBytes, memory.limits.transactionBytes) * CALM_SHARE
+  }
+
+  #checkLimits(): void {
     const { checkpoints } = this
     this.memory.classify()
     if (this.#isDue()) checkpoints.want()
