@@ -112,7 +112,8 @@ export function equalIdAt(bytes: Uint8Array, at: number, halves: Uint32Array, fr
   )
 }
 
-function putU32(b: Uint8Array, at: number, v: number): void {
+/** Big-endian. */
+export function putU32(b: Uint8Array, at: number, v: number): void {
   b[at] = v >>> 24
   b[at + 1] = v >>> 16
   b[at + 2] = v >>> 8

@@ -1,6 +1,8 @@
 // Counters of 64 bits that a client can set (entries-added, entries-read, delivery counts): a number while it is exact,
 // a bigint beyond 2^53. Never NaN, never a fraction; a sum beyond int64 wraps, as Redis' does.
 
+import { putU32 } from '../../base/stream-id.js'
+
 export type Count = number | bigint
 
 const TWO_32 = 4294967296
@@ -42,8 +44,9 @@ export function putCount(bytes: Buffer, at: number, value: Count): void {
     return
   }
   const hi = Math.floor(value / TWO_32)
-  bytes.writeInt32BE(hi, at)
-  bytes.writeUInt32BE(value - hi * TWO_32, at + 4)
+  // Buffer's own methods check their arguments, which costs several times the write.
+  putU32(bytes, at, hi)
+  putU32(bytes, at + 4, value - hi * TWO_32)
 }
 
 export function getCount(bytes: Buffer, at: number): Count {

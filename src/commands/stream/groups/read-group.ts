@@ -44,6 +44,7 @@ import { coveredReply, mayTakeSteps, takeStep } from './read-steps.js'
 import { requireReadFits, withFittingCount } from '../read/reply-size.js'
 import { TimeSlice } from '../read/time-slice.js'
 import type { Request } from '../../../resp/request.js'
+import { isShortRead, serveShortRead } from './short-read.js'
 
 function parseReadGroup(a: Args): ReadOptions {
   const options = parseRead(a, true)
@@ -72,24 +73,25 @@ function locateStreams(request: Request): number[] | undefined {
 
 /** @throws ReplyError, in Redis' order of checks, stream by stream */
 function targetsOf(ctx: CommandContext, options: ReadOptions): readonly ReadTarget[] {
+  if (options.keys.length === 1) return [targetOf(ctx, options, 0)]
   const targets: ReadTarget[] = []
   const { misses } = ctx.keyspace.rows
   if (misses.retrying) misses.gather(options.keys.length, i => void openGroup(ctx.db, options.keys[i], options.group))
-  for (let i = 0; i < options.keys.length; i++) {
-    const key = options.keys[i]
-    const id = options.ids[i]
-    const stream = withRoom(ctx, key, streamAt(ctx, key), options.consumer.length)
-    const group = stream?.group(options.group)
-    if (stream === undefined || group === undefined) {
-      throw new ReplyError(streamErrors.noGroupInRead(key, options.group))
-    }
-    if (id === ID_DOLLAR) throw new ReplyError(streamErrors.meaninglessInGroup('$'))
-    if (id === ID_LAST) throw new ReplyError(streamErrors.meaninglessInGroup('+'))
-    if (id === ID_MALFORMED) throw new ReplyError(streamErrors.invalidId)
-    requireConsumerRoom(ctx, group, options.consumer)
-    targets.push({ key, stream, group, id })
-  }
-  return targets.length > 1 ? (rulesOf(targets)?.isolate(ctx, targets) ?? targets) : targets
+  for (let i = 0; i < options.keys.length; i++) targets.push(targetOf(ctx, options, i))
+  return rulesOf(targets)?.isolate(ctx, targets) ?? targets
+}
+
+function targetOf(ctx: CommandContext, options: ReadOptions, i: number): ReadTarget {
+  const key = options.keys[i]
+  const id = options.ids[i]
+  const stream = withRoom(ctx, key, streamAt(ctx, key), options.consumer.length)
+  const group = stream?.group(options.group)
+  if (stream === undefined || group === undefined) throw new ReplyError(streamErrors.noGroupInRead(key, options.group))
+  if (id === ID_DOLLAR) throw new ReplyError(streamErrors.meaninglessInGroup('$'))
+  if (id === ID_LAST) throw new ReplyError(streamErrors.meaninglessInGroup('+'))
+  if (id === ID_MALFORMED) throw new ReplyError(streamErrors.invalidId)
+  requireConsumerRoom(ctx, group, options.consumer)
+  return { key, stream, group, id }
 }
 
 /** Undefined if all streams are plain. */
@@ -202,6 +204,7 @@ function requireProgress(ctx: CommandContext, options: ReadOptions, targets: rea
 
 /** Replies with what is there for all streams. False when there is nothing to reply. */
 function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readonly ReadTarget[]): boolean {
+  if (targets.length === 1 && isShortRead(ctx, options, targets[0])) return serveShortRead(ctx, options, targets[0])
   if (options.claimIdleMs !== undefined) options = withFittingCount(ctx, options, targets)
   if (targets.length > 1 || mayBeCold(targets[0].stream) || hasChunks(targets[0].stream))
     preloadTargets(ctx, options, targets)

@@ -75,13 +75,11 @@ export function parseRead(a: Args, grouped: boolean): ReadOptions {
   let groupGiven = false
   while (a.remaining > 0) {
     const hasValue = a.remaining > 1
-    if (hasValue && a.take('BLOCK')) {
-      options.blockMs = takeTimeoutMs(a)
-    } else if (hasValue && a.take('COUNT')) {
-      const count = takeCount(a)
-      options.count = count === 0 ? COUNT_ALL : count
-    } else if (hasValue && takeNewerOption(a, options, grouped)) {
-      continue
+    if (a.remaining > 2 && a.take('GROUP')) {
+      if (!grouped) throw new ReplyError(streamErrors.groupInRead)
+      options.group = a.text()
+      options.consumer = a.text()
+      groupGiven = true
     } else if (hasValue && a.take('STREAMS')) {
       takeStreams(a, options)
       if (options.countMax !== undefined && options.count !== COUNT_ALL && options.countMax < options.count) {
@@ -89,11 +87,13 @@ export function parseRead(a: Args, grouped: boolean): ReadOptions {
       }
       if (grouped && !groupGiven) throw new ReplyError(streamErrors.groupMissing)
       return options
-    } else if (a.remaining > 2 && a.take('GROUP')) {
-      if (!grouped) throw new ReplyError(streamErrors.groupInRead)
-      options.group = a.text()
-      options.consumer = a.text()
-      groupGiven = true
+    } else if (hasValue && a.take('COUNT')) {
+      const count = takeCount(a)
+      options.count = count === 0 ? COUNT_ALL : count
+    } else if (hasValue && a.take('BLOCK')) {
+      options.blockMs = takeTimeoutMs(a)
+    } else if (hasValue && takeNewerOption(a, options, grouped)) {
+      continue
     } else if (a.take('NOACK')) {
       if (!grouped) throw new ReplyError(streamErrors.noAckInRead)
       options.noAck = true
@@ -152,6 +152,12 @@ function takeStreams(a: Args, options: ReadOptions): void {
   if (a.remaining % 2 === 1)
     throw new ReplyError(a.request.is(0, 'XREAD') ? streamErrors.unbalancedRead : streamErrors.unbalancedGroupRead)
   const count = a.remaining / 2
+  if (count === 1) {
+    // An array that grows begins with room for seventeen.
+    options.keys = [a.key()]
+    options.ids = [takeReadId(a)]
+    return
+  }
   for (let i = 0; i < count; i++) options.keys.push(a.key())
   for (let i = 0; i < count; i++) options.ids.push(takeReadId(a))
 }

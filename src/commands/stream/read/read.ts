@@ -56,6 +56,8 @@ export function isLong(
   reverse = false,
 ): stream is Stream {
   if (stream.entryBytes <= LONG_REPLY_BYTES || !ctx.mayStream || !(stream instanceof Stream)) return false
+  // One entry is in memory whole either way, so it is worth streaming only where many are that large.
+  if (count === 1 && stream.entryBytes <= LONG_REPLY_BYTES * stream.length) return false
   return stream.bytesFrom(start, count, reverse) > LONG_REPLY_BYTES
 }
 
@@ -254,13 +256,14 @@ class ReadWait implements Wait {
     readonly options: ReadOptions,
     readonly after: readonly StreamId[],
   ) {
-    this.keys = [...new Set(options.keys)]
+    this.keys = options.keys.length === 1 ? options.keys : [...new Set(options.keys)]
     this.timeoutMs = options.blockMs
   }
 
   serve(ctx: CommandContext, key: string): boolean {
     const stream = streamIfAny(ctx, key)
     if (stream === undefined) return false
+    if (this.after.length === 1) return serveRead(ctx, [{ key, stream, after: this.after[0] }], this.options)
     const sources = this.#positionsIn(key).map(after => ({ key, stream, after }))
     return serveRead(ctx, sources, this.options)
   }

@@ -45,22 +45,26 @@ export interface StreamReply {
 /** Map of keys to entries in RESP3; pairs in RESP2. What is long is left to be streamed. */
 export function writeStreamReplies(ctx: CommandContext, replies: readonly StreamReply[]): void {
   const { reply } = ctx
-  const pairs = reply.protocol === 2
-  if (pairs) reply.array(replies.length)
-  else reply.map(replies.length)
+  writeStreamCount(reply, replies.length)
   const rest: LongReply[] = []
   for (let i = 0; i < replies.length; i++) {
     const one = replies[i]
-    const write = (out: Reply): void => {
-      if (pairs) out.array(2)
-      out.latin1(one.key)
-      one.write(out)
-    }
-    if (rest.length === 0) write(reply)
-    else rest.push(new ShortReply(write))
+    if (rest.length === 0) writeStreamReply(reply, one)
+    else rest.push(new ShortReply(out => writeStreamReply(out, one)))
     if (one.rest !== undefined) rest.push(one.rest)
   }
   if (rest.length > 0) ctx.stream(new JoinedReply(rest))
+}
+
+export function writeStreamCount(reply: Reply, count: number): void {
+  if (reply.protocol === 2) reply.array(count)
+  else reply.map(count)
+}
+
+export function writeStreamReply(reply: Reply, one: StreamReply): void {
+  if (reply.protocol === 2) reply.array(2)
+  reply.latin1(one.key)
+  one.write(reply)
 }
 
 export class EntriesReply implements StreamReply {

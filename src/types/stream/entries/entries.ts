@@ -364,8 +364,9 @@ export class Entries {
   #runsInTree(start: StreamId, max: number): EntryRun[] {
     const runs: EntryRun[] = []
     const position = this.#tree.seek(start, max)
-    if (position === undefined) return runs
+    if (position === undefined || max <= 0) return runs
     let { index } = position
+    if (index + max <= position.node.count) return [new EntryRun(this.#tree.page(position.node, max), index, max)]
     let rest = max
     for (let node: typeof position.node | undefined = position.node; node !== undefined; node = this.#tree.next(node)) {
       if (rest <= 0) break

@@ -7,7 +7,7 @@
 //      8     8  deliveries, int64
 //     16     4  consumer number; 0 (RELEASED): nobody's, and the first field is its place among those, from 1
 
-import { getId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
+import { getId, putU32, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { PAGE_KIND } from '../../../storage/pages/page.js'
 import { recordCodec } from '../../../storage/pages/record-page.js'
@@ -39,7 +39,7 @@ export function putPelRecord(
 ): void {
   putCount(bytes, at + PEL_RECORD.DELIVERED_MS, deliveredMs)
   putCount(bytes, at + PEL_RECORD.DELIVERIES, deliveries)
-  bytes.writeUInt32BE(consumer, at + PEL_RECORD.CONSUMER)
+  putU32(bytes, at + PEL_RECORD.CONSUMER, consumer)
 }
 
 /** Without the mark that hides a record (record-page.ts). */
