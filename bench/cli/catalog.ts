@@ -14,6 +14,7 @@ export const BENCHMARKS: Readonly<Record<string, Entry>> = {
   backlog: { summary: 'a backlog under each delivery option', load: () => import('../libraries/backlog.js') },
   'beyond-ram': { summary: 'data several times larger than memory', load: () => import('../beyond-ram/main.js') },
   piles: { summary: 'the same backlog in few and in many streams', load: () => import('../piles/main.js') },
+  consumers: { summary: 'plain consumer groups beside Redis', load: () => import('../consumers/main.js') },
   mailbox: { summary: 'mailbox delivery at rising rates', load: () => import('../mailbox/main.js') },
   prefix: { summary: 'the memory bound with millions of streams', load: () => import('../workloads/prefix-memory.js') },
   cluster: { summary: 'the time of a failover', load: () => import('../cluster/failover.js') },

@@ -41,6 +41,11 @@ function bannerOf(kind: PeerKind, program: string): string {
   return kind === 'rabbitmq' ? rabbitMqRelease(program) : outputOf(program, '--version')
 }
 
+/** Valkey packages install a redis-server link. */
+export function isValkey(program: string): boolean {
+  return outputOf(program, '--version').startsWith('Valkey')
+}
+
 function millraceOn(program: string): Server {
   return { kind: 'millrace', label: `Millrace, Node ${versionIn(outputOf(program, '--version'))}`, program }
 }
@@ -55,10 +60,8 @@ export function findServers(options: ServerOptions): Server[] {
     if (options.peers?.includes(kind) === false) continue
     const { title, command } = PEERS[kind]
     const program = options[kind] ?? findProgram(command)
-    const banner = program === undefined ? '' : bannerOf(kind, program)
-    // Valkey packages install a redis-server link.
-    if (program !== undefined && !(kind === 'redis' && banner.startsWith('Valkey'))) {
-      servers.push({ kind, label: `${title} ${versionIn(banner)}`, program })
+    if (program !== undefined && !(kind === 'redis' && isValkey(program))) {
+      servers.push({ kind, label: `${title} ${versionIn(bannerOf(kind, program))}`, program })
     } else if (options.peers === undefined) console.error(`${title} was not found; --${kind} names its program.`)
     else throw new Error(`${title} was not found; --${kind} names its program`)
   }
