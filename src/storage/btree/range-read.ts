@@ -17,6 +17,8 @@ import type { PageSpan } from './tree-snapshot.js'
 /** A longer range goes through the cache, or is streamed to the client. */
 const BYTES_MAX = 768 * 1024
 const PAGES_MAX = 64
+/** A reader that needs more commands than this to pass a page moves the page out of the arena. */
+export const COPIES_MAX = 8
 
 export interface RangeQuery<K> {
   /** The read goes from this key towards `until`, and includes both. */
@@ -88,7 +90,7 @@ class RangeRead<K, P extends Page<K>> {
       }
       this.#bytes += cursor.page.bodyBytes
       if (this.#pages >= PAGES_MAX || this.#bytes > BYTES_MAX) return undefined
-      const span = inMemory === undefined ? this.#readSpan() : this.#spanOf(inMemory)
+      const span = inMemory === undefined ? this.#readSpan() : this.#spanOf(this.#passed(inMemory))
       if (span.to > span.from) spans.push(span)
       hasRead ||= inMemory === undefined
       this.#itemsLeft -= span.to - span.from
@@ -113,6 +115,21 @@ class RangeRead<K, P extends Page<K>> {
   #step(cursor: DescriptorCursor<K, P>): boolean {
     const { until, backwards } = this.#query
     return backwards ? cursor.previous(until) : cursor.next(until)
+  }
+
+  /**
+   * A queue's reader passes a page once. Moving that page out of the arena would allocate a buffer, and every few
+   * megabytes of new buffers cost a collection of the whole heap. So the reader gets a copy in a buffer of the command.
+   */
+  #passed(page: P): P {
+    const [{ treeId }, { buffers }, { pageNo }] = [this.#tree, this.#rows, this.#cursor.page]
+    const isWorthCopying = this.#query.isQueue && this.#query.itemsMax * COPIES_MAX >= page.count
+    // The last page may grow while the command runs.
+    if (page.arena === undefined || !isWorthCopying || this.#cursor.nextKey === undefined) return page
+    let copy = buffers.pageOf(treeId, pageNo) as P | undefined
+    if (copy !== undefined || !buffers.hasRoom(page.bodyBytes)) return copy ?? page
+    buffers.keepPage(treeId, pageNo, (copy = page.copyIn!(buffers)))
+    return copy
   }
 
   #pageInMemory({ node, page }: DescriptorCursor<K, P>): P | undefined {

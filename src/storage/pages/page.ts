@@ -60,6 +60,8 @@ export interface Page<K> {
   own?(): void
   /** Builds the search index of a borrowed page in the running command's buffers. @throws CorruptionError */
   indexIn?(buffers: CommandBuffers): void
+  /** A copy with its index in the running command's buffers. The page itself stays where it is. */
+  copyIn?(buffers: CommandBuffers): this
   /** Gives the arena back what it has of it: then only a command that has looked at its items may still use it. */
   release?(isClean?: boolean): void
 }

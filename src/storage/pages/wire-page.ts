@@ -160,6 +160,15 @@ export class WirePage implements Page<StreamId> {
     this.#index = WireIndex.scan(this.#bytes, this.start, this.used, this.count, words)
   }
 
+  copyIn(buffers: CommandBuffers): this {
+    assert(this.#limit !== RELEASED, 'a page that is copied was not released')
+    const { bytes } = buffers.take(this.bodyBytes)
+    const copy = new WirePage(bytes, this.count)
+    copy.used = copy.#limit = this.#bytes.copy(bytes, 0, this.start, this.used)
+    copy.indexIn(buffers)
+    return copy as this
+  }
+
   indexAtBytes(bytes: number): number {
     this.own()
     const limit = this.start + bytes

@@ -8,8 +8,10 @@ import { compareIds, equalIds, ID_MAX, ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { ChunkPage } from '../../storage/btree/ordered-pages.js'
 import type { Inspection } from '../../storage/btree/inspection.js'
+import { COPIES_MAX } from '../../storage/btree/range-read.js'
 import { PageMiss } from '../../storage/cache/page-misses.js'
 import type { Requests } from '../../storage/cache/requests.js'
+import { WIRE_BODY_BYTES_MAX } from '../../storage/pages/wire-page.js'
 import { idKey, StoreObject, Table } from '../../storage/row.js'
 import { PackedRecord } from '../../storage/packed/packed-record.js'
 import type { Rows } from '../../storage/rows.js'
@@ -309,7 +311,8 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   /** Requests what nextRuns() will read, and keeps the pages for the running command. */
   requestNext(start: StreamId, max: number): EntryRun[] | PageMiss | undefined {
-    if (this.object.isResident || this.isCachedFrom(start)) return undefined
+    const isShort = max * COPIES_MAX * this.entryBytes < WIRE_BODY_BYTES_MAX * this.length
+    if ((this.object.isResident && isShort) || this.isCachedFrom(start)) return undefined
     return this.entries.borrow(start, ID_MAX, max, 'queue')
   }
 

@@ -57,9 +57,9 @@ export function sizeOfRange(tree: Tree, start: StreamId, max: number, bytesMax: 
   return size
 }
 
-/** How many entries of the first page belong to the range. A cold page counts as one, as only a read could tell. */
+/** How many entries of the first page belong to the range. A page without an index counts as one. */
 function entriesFrom(page: WirePage | undefined, start: StreamId, backwards: boolean): number {
-  if (page === undefined) return 1
+  if (page === undefined || page.arena !== undefined) return 1
   const below = page.lowerBound(start)
   return backwards ? Math.min(below + 1, page.count) : page.count - below
 }
