@@ -252,6 +252,16 @@ export abstract class PageTree<K, P extends Page<K>> {
     return index < page.count && page.isAt(index, key) ? { node, index } : undefined
   }
 
+  /** How many keys from `at` on are known to belong to `node`, which is that of keys[at]. Reads nothing. */
+  countWithin(node: PageNode<K, P>, keys: readonly K[], at: number): number {
+    const body = this.blockBodyOf(node)
+    const { index } = node
+    if (index + 1 === body.length) return 1
+    let end = at + 1
+    while (end < keys.length && body.compareAt(index + 1, keys[end]) > 0 && body.compareAt(index, keys[end]) <= 0) end++
+    return end - at
+  }
+
   /** True when `key`, whose nodeFor() is `node`, lies below its separator: only the tree's first page can. */
   isBefore(key: K, node: PageNode<K, P>): boolean {
     if (node.index !== 0 || this.blockBodyOf(node).block.index !== 0) return false

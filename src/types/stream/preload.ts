@@ -105,13 +105,21 @@ export function preloadDelivery(
 export function preloadEntries(stream: StreamValue, ids: readonly StreamId[]): void {
   if (hasChunks(stream)) return stream.rows.misses.gather(ids.length, i => preloadChunkOf(stream, ids[i]))
   if (!mayBeCold(stream)) return
-  stream.rows.misses.gather(preloadLimit(stream, ids), i => void stream.get(ids[i]))
+  stream.rows.misses.gather(preloadLimit(stream, ids), i => stream.loadFor(ids, i))
 }
 
 /** As preloadEntries(), for a command that reads all of them, and so must meet a corrupt one before any change. */
 export function requireEntries(stream: StreamValue, ids: readonly StreamId[]): void {
   if (hasChunks(stream)) return stream.rows.misses.readFirst(ids.length, i => preloadChunkOf(stream, ids[i]))
-  if (mayBeCold(stream)) stream.rows.misses.readFirst(preloadLimit(stream, ids), i => void stream.get(ids[i]))
+  if (mayBeCold(stream)) stream.rows.misses.readFirst(preloadLimit(stream, ids), i => stream.loadFor(ids, i))
+}
+
+/** Before a consumer reads its own entries again. Its tree names them all, so their pages are fetched together. */
+export function preloadHistory(stream: Stream, group: ConsumerGroup, ids: readonly StreamId[]): void {
+  const { misses } = stream.rows
+  misses.gather(2, part =>
+    part === 0 ? misses.gather(ids.length, i => group.loadPendingFor(ids, i)) : preloadEntries(stream, ids),
+  )
 }
 
 /** Before a command asks only whether these entries exist. */

@@ -216,6 +216,11 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     return this.entries.get(id)
   }
 
+  /** See Entries.loadFor(). */
+  loadFor(ids: readonly StreamId[], at: number): number {
+    return this.entries.loadFor(ids, at)
+  }
+
   finder(): EntryFinder {
     return this.entries.finder()
   }

@@ -36,6 +36,8 @@ export interface History {
   readonly exhausted: Pending[]
   /** The last row that was looked at, if `rowsMax` has ended the search. */
   cutAt: StreamId | undefined
+  /** Those of `rows`, if they were read. */
+  entries?: readonly (WireSlice | undefined)[] | undefined
 }
 
 /** The rows are collected first, because delivering them changes them. */
@@ -68,11 +70,11 @@ export function redeliver(
   options: ReadOptions,
   target: KeyedGroup,
   consumer: GroupConsumer,
-  { rows, exhausted }: History,
+  { rows, exhausted, entries }: History,
 ): void {
   const { key, group } = target
   const outcome = new ClaimOutcome(ctx, key, options, rows.length)
-  const existing = rows.filter(({ id }) => group.hasEntry(id))
+  const existing = rows.filter(({ id }, i) => (entries === undefined ? group.hasEntry(id) : entries[i] !== undefined))
   extensionOf(target.stream)?.reads.failSpent(ctx, target, exhausted)
   for (const row of existing) {
     const deliveries = oneMore(row.deliveries)
@@ -105,7 +107,7 @@ export function readHistory(
   const ids = history.rows.map(({ id }) => id)
   requireEntries(stream, ids)
   const entries = areStreamed(ctx, target, ids) ? undefined : ids.map(id => group.entry(id))
-  redeliver(ctx, options, target, consumer, history)
+  redeliver(ctx, options, target, consumer, { ...history, entries })
   if (entries === undefined) return new StreamedReply(key, ids.length, streamedEntries(target, listedIds(ids)))
   return new HistoryReply(key, ids, entries)
 }

@@ -6,10 +6,11 @@ import type { StreamId } from '../../../base/stream-id.js'
 import {
   hasChunks,
   mayBeCold,
+  preloadBytes,
   preloadClaims,
   preloadDelivery,
   preloadEntries,
-  preloadBytes,
+  preloadHistory,
   requestDelivery,
 } from '../../../types/stream/preload.js'
 import type { PackedGroup } from '../../../types/stream/packed/packed-group.js'
@@ -53,7 +54,9 @@ export function preloadRead(found: FoundGroup, id: StreamId, options: ReadOption
   if (id !== ID_NEW) {
     const start = nextId(id)
     if (start === undefined || consumer === undefined || consumer.pendingCount === 0) return
-    return void preloadEntriesOf(stream, group.pendingRange(start, ID_MAX, consumer), count)
+    if (!mayBeCold(stream)) return void preloadEntriesOf(stream, group.pendingRange(start, ID_MAX, consumer), count)
+    const ids = (consumer as Consumer).idsFrom(start, Math.min(count, LISTED_MAX))
+    return preloadHistory(stream, group as ConsumerGroup, ids)
   }
   if (group.isIndexed && !(mayBeCold(stream) && group.extension!.isAllPlain)) return
   extensionOf(stream)?.reads.preload(found, options, nowMs)

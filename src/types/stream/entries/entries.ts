@@ -217,6 +217,14 @@ export class Entries {
     return position && new EntryRun(this.#tree.page(position.node), position.index, 1)
   }
 
+  /** Reads the page of ids[at]. Returns how many IDs from there on need no other. @throws CorruptionError */
+  loadFor(ids: readonly StreamId[], at: number): number {
+    const node = this.#tree.nodeFor(ids[at])
+    if (node === undefined || this.#tree.isBefore(ids[at], node)) return 1
+    this.#tree.page(node).index()
+    return this.#tree.countWithin(node, ids, at)
+  }
+
   has(id: StreamId): boolean {
     return this.coldIdsAround(id)?.some(one => equalIds(one, id)) ?? this.#tree.find(id) !== undefined
   }

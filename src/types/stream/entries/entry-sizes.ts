@@ -71,11 +71,13 @@ export function sizeOfList(tree: Tree, ids: readonly StreamId[], bytesMax: numbe
   tree.rows.misses.readFirst(ids.length, i => {
     const node = tree.nodeFor(ids[i])
     if (node === undefined || tree.isBefore(ids[i], node)) return 1
-    size.entryBytes += node.bodyBytes / node.count
+    const each = node.bodyBytes / node.count
+    const entries = Math.min(tree.countWithin(node, ids, i), Math.floor((bytesMax - size.entryBytes) / each) + 1)
+    size.entryBytes += entries * each
     if (!counted.has(node)) size.pageBytes += node.bodyBytes
     counted.add(node)
-    if (size.entryBytes <= bytesMax) return 1
-    size.count = i + 1
+    if (size.entryBytes <= bytesMax) return entries
+    size.count = i + entries
     return ids.length
   })
   return size

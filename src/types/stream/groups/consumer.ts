@@ -155,6 +155,19 @@ export class Consumer extends Row implements GroupConsumer, RecentOwner {
     return this.ownedPages()
   }
 
+  /** The first `max` IDs that it owns from `start` on. Reads no page of the group's tree. */
+  idsFrom(start: StreamId, max: number): StreamId[] {
+    const owned = this.owned()
+    const ids: StreamId[] = []
+    const position = owned.seek(start)
+    for (let node = position?.node, index = position?.index ?? 0; node !== undefined; node = owned.next(node)) {
+      const page = owned.page(node)
+      for (; index < page.count; index++) if (ids.push(page.keyAt(index)) >= max) return ids
+      index = 0
+    }
+    return ids
+  }
+
   /** As owned(), without its recent deliveries. */
   ownedPages(): OrderedPages<StreamId, RecordPage> {
     assert(!isUnloaded(this), 'an unloaded consumer is not read')

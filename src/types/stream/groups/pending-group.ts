@@ -210,6 +210,11 @@ export abstract class PendingGroup extends GroupMetadata {
     return this.pendingCount > 0 && this.held.pel().remove(id)
   }
 
+  /** See Pel.loadFor(). */
+  loadPendingFor(ids: readonly StreamId[], at: number): number {
+    return this.held.pel().loadFor(ids, at)
+  }
+
   /** See Pel.areRecent(). */
   areRecent(ids: StreamIdList): boolean {
     return this.held.pelIfOpen?.areRecent(ids) === true

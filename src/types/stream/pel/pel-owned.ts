@@ -31,7 +31,7 @@ export function* ownedIdle(
     if (position === undefined) return
     const id: StreamId = owned.page(position.node).keyAt(position.index)
     if (compareIds(id, end) > 0) return
-    const node = tree.nodeFor(id)
+    const node = deliveredMaxMs === Infinity ? undefined : tree.nodeFor(id)
     if (node !== undefined && node.summary > deliveredMaxMs) {
       from = tree.nextWithSummaryAtMost(node, deliveredMaxMs)?.firstKey
       continue

@@ -173,6 +173,12 @@ export class Pel {
     return { row: new Pending(id, recent.ownerAt(index), deliveredMs, 1), place: undefined }
   }
 
+  /** Reads the page of ids[at]. Returns how many IDs from there on need no other. */
+  loadFor(ids: readonly StreamId[], at: number): number {
+    const place = this.#pages.find(ids[at])
+    return place === undefined ? 1 : this.#pages.countWithin(place.node, ids, at)
+  }
+
   /** Whether no page can have any of these IDs. */
   areRecent(ids: StreamIdList): boolean {
     return this.#recent.count > 0 && ids.countBelow(this.#recent.firstId) === 0
