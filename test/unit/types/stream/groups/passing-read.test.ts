@@ -1,0 +1,72 @@
+import t from 'tap'
+import { formatId, ID_MAX, ID_MIN, idOf } from '../../../../../src/base/stream-id.js'
+import { preloadHistory } from '../../../../../src/types/stream/preload.js'
+import { Stream } from '../../../../../src/types/stream/stream.js'
+import { MemoryRows } from '../../../../support/memory-rows.js'
+import { append, entryWire, reopened, textOf } from '../stream-fixture.js'
+
+const fieldsOf = (n, bytes) => ['f', String(n).padEnd(bytes, '.')]
+
+function backlog(rows, entries, bytes) {
+  const stream = Stream.create(rows)
+  for (let n = 1; n <= entries; n++) append(stream, idOf(n), fieldsOf(n, bytes))
+  stream.createGroup('g', ID_MIN, 0)
+  return stream
+}
+
+/** One command's delivery, as text. */
+function read(rows, group, count) {
+  rows.buffers.open(false)
+  const text = textOf(group.deliver(group.ensureConsumer('c', 0).consumer, count, 0, false))
+  rows.buffers.close()
+  return text
+}
+
+t.test('a group reads a backlog whole and in order, whatever the sizes', async t => {
+  for (const bytes of [20, 300, 4000, 15_000, 40_000]) {
+    for (const count of [1, 7, 100]) {
+      const [rows, entries] = [new MemoryRows(), bytes < 1000 ? 2000 : 150]
+      const group = backlog(rows, entries, bytes).group('g')
+      let [got, expected] = ['', '']
+      for (let n = 1; n <= entries; n++) expected += entryWire(idOf(n), fieldsOf(n, bytes))
+      while (group.hasNew()) got += read(rows, group, count)
+      t.ok(got === expected && group.pendingCount === entries, `${bytes} bytes, COUNT ${count}`)
+    }
+  }
+})
+
+t.test('pages that a group passes in a few reads stay in the arena, and others move out', async t => {
+  const share = count => {
+    const rows = new MemoryRows()
+    const group = backlog(rows, 20_000, 300).group('g')
+    const before = rows.arena.bytes
+    while (group.hasNew()) read(rows, group, count)
+    return rows.arena.bytes / before
+  }
+  t.ok(share(20) > 0.9)
+  t.ok(share(1) < 0.5)
+})
+
+t.test('a history read preloads all the pages that it needs', async t => {
+  const rows = new MemoryRows()
+  let stream = backlog(rows, 6000, 100)
+  for (let turn = 0; turn < 600; turn++) {
+    const group = stream.group('g')
+    group.deliver(group.ensureConsumer(`c${turn % 30}`, 0).consumer, 10, 0, false)
+  }
+  stream = reopened(rows, stream)
+  const group = stream.group('g')
+  const consumer = group.consumer('c3')
+  const ids = consumer.idsFrom(idOf(35), 150)
+  rows.attempt.arm({ has: () => true })
+  preloadHistory(stream, group, ids)
+  const found = rows.misses.ifResident(() => {
+    const listed = []
+    for (const { id } of group.pendingRange(idOf(35), ID_MAX, consumer)) {
+      if (listed.push(formatId(stream.get(id).firstId)) === 150) break
+    }
+    return listed
+  })
+  t.equal(ids.length, 150)
+  t.same(found, ids.map(formatId))
+})
