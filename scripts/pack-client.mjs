@@ -65,6 +65,8 @@ async function writeCode(outdir) {
     format: 'esm',
     // Errors take their names from their classes, which a bundle may rename.
     keepNames: true,
+    // Names and line breaks stay, so that stack traces are readable.
+    minifySyntax: true,
     preserveSymlinks: true,
     external: ['ioredis'],
     plugins: [inlinedLua],
