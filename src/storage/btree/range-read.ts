@@ -127,7 +127,8 @@ class RangeRead<K, P extends Page<K>> {
     // The last page may grow while the command runs.
     if (page.arena === undefined || !isWorthCopying || this.#cursor.nextKey === undefined) return page
     let copy = buffers.pageOf(treeId, pageNo) as P | undefined
-    if (copy !== undefined || !buffers.hasRoom(page.bodyBytes)) return copy ?? page
+    if (copy !== undefined) return copy.count === page.count ? copy : page
+    if (!buffers.hasRoom(page.bodyBytes)) return page
     buffers.keepPage(treeId, pageNo, (copy = page.copyIn!(buffers)))
     return copy
   }

@@ -10,7 +10,7 @@ import { ID_NEW } from '../read/options.js'
 import type { ReadOptions } from '../read/options.js'
 import { EntriesReply, writeStreamCount, writeStreamReply } from '../read/replies.js'
 import type { ReadTarget } from '../target.js'
-import { DISK_WINDOW, limitsConsumers } from './disk-limits.js'
+import { DISK_WINDOW, limitsConsumers, newEntriesMax } from './disk-limits.js'
 import { journalDelivery, reserveOutcomes } from './outcomes.js'
 import { preloadRead } from './preload.js'
 
@@ -24,7 +24,7 @@ export function isShortRead(ctx: CommandContext, options: ReadOptions, target: R
   const { count, claimIdleMs, countMax, sizeMax } = options
   if (target.id !== ID_NEW || target.covered !== undefined || stream.isExtended || limitsConsumers(ctx)) return false
   if ((claimIdleMs ?? countMax ?? sizeMax) !== undefined || options.withDelivery) return false
-  if (count === 1 && stream.entryBytes <= LONG_REPLY_BYTES * stream.length) return true
+  if (count === 1 && ctx.mayStream && stream.entryBytes <= LONG_REPLY_BYTES * stream.length) return true
   const bytes = stream.bytesFrom(nextId(group.lastDeliveredId) ?? ID_MAX, Math.min(count, ENTRIES_MAX + 1))
   return bytes <= (count <= ENTRIES_MAX ? LONG_REPLY_BYTES : ENTRIES_MAX * ENTRY_BYTES_MIN)
 }
@@ -40,7 +40,9 @@ export function serveShortRead(ctx: CommandContext, options: ReadOptions, target
     const { consumer, created } = useConsumer(ctx, key, group, options.consumer)
     ctx.keyspace.rows.misses.disarm()
     if (created) ctx.effect('XGROUP', 'CREATECONSUMER', key, options.group, options.consumer)
-    const entries = new EntriesReply(key, group.deliver(consumer, options.count, nowMs, options.noAck))
+    const max =
+      options.count <= DISK_WINDOW ? options.count : Math.min(options.count, newEntriesMax(ctx, group, options))
+    const entries = new EntriesReply(key, group.deliver(consumer, max, nowMs, options.noAck))
     if (entries.slices.length === 0) return false
     if (!options.noAck) consumer.setActive(nowMs)
     journalDelivery(ctx, key, options, group, entries.count)
