@@ -17,6 +17,8 @@ import { deliveredMsAt, PEL_RECORD, PEL_RECORD_BYTES } from './pel-record.js'
 
 const RECORDS_MIN = 16
 const RECORDS_MAX = 1024
+/** A larger delivery fills pages of the trees, which costs little for each entry. */
+const DELIVERY_MAX = 128
 /** For all groups together. These bound the memory, and the pause before a checkpoint. */
 const TOTAL_RECORDS_MAX = 8192
 const TOTAL_CAPACITY_MAX = 65_536
@@ -101,8 +103,8 @@ export class RecentDeliveries<Owner extends RecentOwner> {
   /** Makes room for `added` records. False if they belong in the trees, as all do on a nearly full disk. */
   reserve(added: number): boolean {
     const budget = this.#budget
-    if (budget === undefined || budget.records + added > TOTAL_RECORDS_MAX || this.rows.takesDeltas !== true)
-      return false
+    if (budget === undefined || added > DELIVERY_MAX || this.rows.takesDeltas !== true) return false
+    if (budget.records + added > TOTAL_RECORDS_MAX) return false
     const capacity = this.#owners.length
     if (this.#to + added <= capacity) return true
     // Half of the array stays free, so that compacting it is rare.

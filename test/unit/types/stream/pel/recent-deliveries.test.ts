@@ -53,12 +53,12 @@ t.test('deliveries move to the trees when they are many, and before a checkpoint
 })
 
 t.test('all groups together keep a bounded number of recent deliveries', async t => {
-  const names = Array.from({ length: 40 }, (_, i) => `g${i}`)
-  const stream = streamOf(new MemoryRows(), 500, names)
-  const consumers = names.map(name => deliver(stream.group(name), 'a', 500, 7))
+  const names = Array.from({ length: 200 }, (_, i) => `g${i}`)
+  const stream = streamOf(new MemoryRows(), 100, names)
+  const consumers = names.map(name => deliver(stream.group(name), 'a', 100, 7))
   const recent = consumers.reduce((sum, consumer) => sum + consumer.recentCount, 0)
   t.ok(recent > 0 && recent <= 8192, `${recent} are recent`)
-  t.ok(consumers.every(consumer => consumer.pendingCount === 500))
+  t.ok(consumers.every(consumer => consumer.pendingCount === 100))
 })
 
 t.test('the PEL agrees with a model, wherever its records are', async t => {
