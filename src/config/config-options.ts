@@ -249,7 +249,7 @@ const dataTypes = {
   'stream-step-entries': option(
     count(),
     16_384,
-    'Entries in each step of a long stream command. With 0, every command is atomic.',
+    'Most entries in a step of a long stream command. With 0, every command is atomic.',
   ),
   'stream-group-ages': option(
     yesNo(),

@@ -217,3 +217,13 @@ t.test('XPENDING streams more idle entries than a step, as they were when it beg
   t.same(ids(await f.run('XPENDING s g IDLE 50 - + 5000 ann')), idle.slice(0, 1999))
   t.same(await f.run('XPENDING s g IDLE 500 - + 5000'), [])
 })
+
+t.test('a step that holds an object for each pending entry takes 1,024 at most', async t => {
+  for (const line of ['XREADGROUP GROUP g ann STREAMS s 0', 'XAUTOCLAIM s g bob 0 0 COUNT 5000']) {
+    const f = await filled(t, 3000, { streamStepEntries: 2000 })
+    await f.run('XREADGROUP GROUP g ann STREAMS s >')
+    await interrupted(f, line, 'COPY s between')
+    const again = async key => (await f.run(`XPENDING ${key} g - + 5000`)).filter(row => row[3] === 2).length
+    t.same([await again('between'), await again('s')], [1024, 3000], line)
+  }
+})

@@ -10,10 +10,17 @@ import type { CommandContext } from '../table/context.js'
 
 /** What a command holds for a pending entry that it changes: objects, the dirty record, the effect and the reply. */
 export const CHANGED_ROW_BYTES = 512
+/** More objects would outlive the young generation, and fill the heap with garbage. */
+const STEP_ROWS_MAX = 1024
 
 /** The entries of one step; Infinity if the command must end in this run. */
 export function stepEntries(ctx: CommandContext): number {
   return (ctx.mayContinue && ctx.server.config.values.streamStepEntries) || Infinity
+}
+
+/** The pending entries of a step that holds an object for each. */
+export function stepRows(ctx: CommandContext): number {
+  return Math.min(stepEntries(ctx), STEP_ROWS_MAX)
 }
 
 /** Before a command holds `count` items of `bytesEach`. @throws ReplyError OOM, but never in a replay */

@@ -28,7 +28,7 @@ import { groupOf, streamAt, useConsumer, withRoom } from '../lookup.js'
 import type { FoundGroup } from '../target.js'
 import { requireConsumerRoom } from './disk-limits.js'
 import { areStreamed, isStreamable, requireEntriesFit, streamedEntries, writeFound } from '../read/entries-by-id.js'
-import { CHANGED_ROW_BYTES, identityOf, stepEntries } from '../steps.js'
+import { CHANGED_ROW_BYTES, identityOf, stepEntries, stepRows } from '../steps.js'
 import { startAt } from '../arguments.js'
 import { ClaimOutcome } from './outcomes.js'
 import { openGroup } from './preload.js'
@@ -236,7 +236,7 @@ function runStep(ctx: CommandContext, found: FoundGroup, options: AutoClaimOptio
     listed < options.count &&
     buffersFit(2 * listed * STREAM_ID_BYTES)
   ) {
-    const look = search(found, options, progress, stepEntries(ctx), ctx.nowMs)
+    const look = search(found, options, progress, stepRows(ctx), ctx.nowMs)
     const done = carryOut(ctx, found, options, look, claimed.count > 0)
     const isLast = done.claims.some(
       ({ row }) => !options.justId && found.group.extension?.isLastAttempt(row.id, row.deliveries) === true,

@@ -13,7 +13,7 @@ import type { Covered, ReadTarget } from '../target.js'
 import { newEntriesMax } from './disk-limits.js'
 import { isStreamable, streamedEntries } from '../read/entries-by-id.js'
 import { longNumberedReply } from '../read/numbered-reply.js'
-import { identityOf, stepEntries } from '../steps.js'
+import { identityOf, stepEntries, stepRows } from '../steps.js'
 import { findHistory, preloadRedelivery, redeliver, StreamedReply } from './history.js'
 import { deliverInBatches, journalDelivery, reserveOutcomes } from './outcomes.js'
 import { ID_NEW } from '../read/options.js'
@@ -100,7 +100,7 @@ function redeliverSome(ctx: CommandContext, options: ReadOptions, target: ReadTa
   const consumer = group.consumer(options.consumer)
   if (consumer === undefined) return void (covered.left = 0)
   const { last: after, left: count } = covered
-  const query = { after, count, rowsMax: stepEntries(ctx), hasEarlier: covered.count > 0, budget: undefined }
+  const query = { after, count, rowsMax: stepRows(ctx), hasEarlier: covered.count > 0, budget: undefined }
   const history = findHistory(target, consumer, query)
   preloadRedelivery(target, history)
   ctx.keyspace.rows.misses.disarm()
