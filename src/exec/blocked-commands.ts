@@ -4,6 +4,7 @@ import { assert } from '../base/assert.js'
 import { logDenial } from '../commands/acl/log-denial.js'
 import type { Denial } from '../commands/acl/acl-selector.js'
 import { describeDenial } from '../commands/shared/denial-text.js'
+import { isSetKey } from '../commands/stream/follow/follow-set.js'
 import type { Wait } from '../commands/table/context.js'
 import type { Server } from '../commands/table/server.js'
 import type { Gauges } from '../commands/table/session.js'
@@ -160,7 +161,8 @@ export class BlockedCommands {
   /** As in Redis, only a key of the awaited type ends the wait, or any change to the key of a group's reader. */
   #refuse({ session, wait, database, command }: Waiter<ClientSession>, key: string, denial: Denial): boolean {
     const { server, keyspace } = this.#host
-    if (wait.reader === undefined && keyspace.database(database).info(key)?.type !== wait.kind) return false
+    const endsAlways = wait.reader !== undefined || isSetKey(key)
+    if (!endsAlways && keyspace.database(database).info(key)?.type !== wait.kind) return false
     const { command: row, request } = command
     const username = session.account.name
     logDenial(server, session, 'toplevel', { denial, command: row, request, username })

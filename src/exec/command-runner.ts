@@ -4,10 +4,12 @@
 import { assert } from '../base/assert.js'
 import { requireEntries } from '../base/working-memory.js'
 import { queuesOf } from '../commands/queue/queues-of.js'
+import { Followers } from '../commands/stream/follow/followers.js'
 import type { Wait } from '../commands/table/context.js'
 import type { Server } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
 import type { CommandEntry } from '../commands/table/table.js'
+import { requestOf } from '../resp/request.js'
 import type { Request } from '../resp/request.js'
 import type { EffectArgument, EffectSink } from '../storage/wal/effects.js'
 import { PageMiss } from '../storage/cache/page-misses.js'
@@ -55,6 +57,8 @@ export interface RunnerServices {
   readonly pubsub: PubSub
   readonly pause: Pause
   readonly held: boolean
+  readonly loading: boolean
+  noteMemory(session: ClientSession): void
 }
 
 export class CommandRunner implements ContextParts {
@@ -67,6 +71,7 @@ export class CommandRunner implements ContextParts {
   readonly watched = new WatchedKeys()
   readonly blocked: BlockedClients<ClientSession>
   readonly waits: BlockedCommands
+  readonly followers: Followers
   readonly transactions: Transactions
   readonly accounting: Accounting
   readonly removals: Removals
@@ -106,6 +111,12 @@ export class CommandRunner implements ContextParts {
     this.tracking = services.tracking
     this.blocked = new BlockedClients(services.deadlines, due => this.background(() => this.blocked.makeDue(due)))
     this.waits = new BlockedCommands(this, parts.stats)
+    this.followers = new Followers({
+      isLoading: () => services.held || services.loading,
+      wake: ({ owner, waitKey }) => this.blocked.signalModified(owner.databaseIndex, waitKey),
+      resized: ({ owner }) => services.noteMemory(owner as ClientSession),
+      corrupt: (error, key) => parts.corrupt(error, 'xreadfollowed', requestOf(['XLEN', key])),
+    })
     this.transactions = new Transactions(this, parts.stats, services.admission)
     this.accounting = new Accounting(parts.stats, parts.slowlog, parts.latency)
     this.removals = new Removals(this, parts.stats)
@@ -134,6 +145,8 @@ export class CommandRunner implements ContextParts {
     this.notifier = keyspaceNotifier(letters, this.#services.pubsub)
     const wanted = this.notifier === undefined ? '' : letters
     this.keyspace.hooks = keyspaceHooks(wanted, this.removals, (...event) => this.context.notify(...event))
+    this.keyspace.hooks.onRemovingStream = (db, entry) => this.followers.removing(db, entry)
+    this.keyspace.hooks.onRemovingAll = db => this.followers.removingAll(db)
     this.keyspace.hooks.onFenced = (db, key, error) => {
       this.context.signalModifiedByServer(key, db)
       this.#parts.fenced?.(db.index, key, error)

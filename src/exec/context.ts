@@ -9,6 +9,7 @@ import { assert } from '../base/assert.js'
 import { ReplyError } from '../base/errors.js'
 import { settlePrefixes } from '../commands/queue/prefix/settling.js'
 import { queuesOf } from '../commands/queue/queues-of.js'
+import type { Followers } from '../commands/stream/follow/followers.js'
 import type { CommandContext, Transaction, Wait } from '../commands/table/context.js'
 import type { LongReply } from '../commands/shared/long-reply.js'
 import type { Server } from '../commands/table/server.js'
@@ -37,6 +38,7 @@ export interface ContextParts {
   readonly watched: WatchedKeys
   readonly tracking: Tracking
   readonly blocked: BlockedClients<ClientSession>
+  readonly followers: Followers
   /** Keyspace notifications; undefined while notify-keyspace-events is empty. */
   notifier: Notifier | undefined
   readonly streams: ReplyStreams
@@ -271,10 +273,16 @@ export class ExecContext implements CommandContext {
   signalModified(key: string, db: Database = this.db): void {
     // A deferred effect happened before any client watched or waited.
     if (this.replaying && !this.live) return
-    const { watched, tracking, blocked } = this.#parts
+    const { watched, tracking } = this.#parts
     if (watched.size > 0) watched.signalModified(db.index, key)
     if (tracking.active) tracking.signalModified(key, this.session)
+    this.#wakeReaders(key, db)
+  }
+
+  #wakeReaders(key: string, db: Database): void {
+    const { blocked, followers } = this.#parts
     if (blocked.count > 0) blocked.signalModified(db.index, key)
+    if (followers.size > 0) followers.signalModified(db.index, key)
   }
 
   waitsOn(key: string): Iterable<Wait> {
@@ -292,24 +300,25 @@ export class ExecContext implements CommandContext {
 
   /** As signalModified(), for a key whose field expired, or that was evicted. */
   signalModifiedByServer(key: string, db: Database): void {
-    const { watched, tracking, blocked } = this.#parts
+    const { watched, tracking } = this.#parts
     if (watched.size > 0) watched.signalModified(db.index, key)
     if (tracking.active) tracking.signalModified(key, undefined)
-    if (blocked.count > 0) blocked.signalModified(db.index, key)
+    this.#wakeReaders(key, db)
   }
 
   /** As signalModified(), for a key that has expired. */
   expired(key: string, db: Database): void {
-    const { watched, tracking, blocked } = this.#parts
+    const { watched, tracking } = this.#parts
     if (watched.size > 0) watched.expire(db.index, key)
     if (tracking.active) tracking.signalModified(key, undefined)
-    if (blocked.count > 0) blocked.signalModified(db.index, key)
+    this.#wakeReaders(key, db)
   }
 
   signalAllModified(db: Database): void {
-    const { watched, blocked } = this.#parts
+    const { watched, blocked, followers } = this.#parts
     if (watched.size > 0) watched.signalAllModified(db.index, key => db.peek(key) !== undefined)
     if (blocked.count > 0) blocked.signalAllModified(db.index)
+    if (followers.size > 0) followers.signalAllModified(db.index)
   }
 
   flushed(): void {

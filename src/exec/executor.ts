@@ -248,6 +248,7 @@ export class Executor implements SessionHost, AdmissionState {
     this.pubsub.forget(session)
     this.tracking.end(session)
     this.monitors.remove(session)
+    if (session.followSet !== undefined) this.runner.followers.clear(session.followSet)
   }
 
   stopWaiting(session: ClientSession): void {

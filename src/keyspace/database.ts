@@ -147,7 +147,7 @@ export class Database {
       this.#keyspace.hooks.onCreated?.(this, key)
     } else {
       assert(entry.openValue !== value, 'a value is put once')
-      if (entry.type === 'stream') this.extension?.onRemoving(entry)
+      if (entry.type === 'stream') this.#removingStream(entry)
       this.#generation.vacate(entry)
       this.#generation.setDeadline(entry, 0)
       this.#generation.setFieldDeadline(entry, 0)
@@ -253,6 +253,7 @@ export class Database {
   /** Removes all keys; O(1) for the caller, objects are dropped in background slices. Returns how many there were. */
   flush(): number {
     const [{ number }, count] = [this.#generation, this.size]
+    if (count > 0) this.#keyspace.hooks.onRemovingAll?.(this)
     if (count > 0) this.#generation = this.#keyspace.renewGeneration(this.index, this.#generation)
     this.extension?.onFlushed(number, count)
     return count
@@ -345,8 +346,13 @@ export class Database {
       this.#quarantine(this.findEvenExpired(key) ?? this.put(key, Stream.create(generation.rows)), true)
   }
 
+  #removingStream(entry: KeyEntry): void {
+    this.extension?.onRemoving(entry)
+    this.#keyspace.hooks.onRemovingStream?.(this, entry)
+  }
+
   #unlink(entry: KeyEntry, keepsValue = false): void {
-    if (entry.type === 'stream') this.extension?.onRemoving(entry)
+    if (entry.type === 'stream') this.#removingStream(entry)
     this.#generation.vacate(entry, keepsValue)
     this.#generation.remove(entry)
   }

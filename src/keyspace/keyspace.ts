@@ -44,6 +44,10 @@ export interface KeyspaceHooks {
   onFieldsExpired?(db: Database, key: string, fields: readonly string[], emptied: boolean): void
   /** A write has failed in the middle, and its key was quarantined. */
   onFenced?(db: Database, key: string, error: CorruptionError): void
+  /** The key is about to lose its stream, or the stream its count of added entries. */
+  onRemovingStream?(db: Database, entry: KeyEntry): void
+  /** The database is about to lose all its keys, by a flush or a swap. */
+  onRemovingAll?(db: Database): void
   /** A key appeared; for the 'new' notification. */
   onCreated?(db: Database, key: string): void
   /** A command that reads has met no key; for the 'keymiss' notification. */
@@ -234,6 +238,8 @@ export class Keyspace {
   swap(a: number, b: number): void {
     if (a === b) return
     const [first, second] = [this.database(a), this.database(b)]
+    this.hooks.onRemovingAll?.(first)
+    this.hooks.onRemovingAll?.(second)
     this.#map.swap(a, b)
     first.exchangeGenerations(second)
     this.extension?.onSwapped(a, b)

@@ -161,6 +161,7 @@ export class Dataset {
     this.keyspace.scope = scope
     this.feed.sink = this.store.sink
     executor.runner.adopt(this.keyspace, this.store.sink)
+    if (swap) executor.runner.followers.resynced()
   }
 
   #resume(): void {

@@ -32,6 +32,7 @@ import type { ClientSession } from '../exec/clients/session.js'
 import { SessionRegistry } from '../exec/clients/session-registry.js'
 import { SlowlogList } from '../metrics/slowlog.js'
 import { ServerStats } from '../metrics/stats.js'
+import type { Followers } from '../commands/stream/follow/followers.js'
 import type { Tracking } from '../exec/clients/tracking.js'
 import type { Transport } from '../exec/clients/transport.js'
 import type { Reply } from '../resp/reply.js'
@@ -259,6 +260,10 @@ export class MillraceServer implements Server {
 
   get pubsub(): PubSub {
     return this.#executor.pubsub
+  }
+
+  get followers(): Followers {
+    return this.#executor.runner.followers
   }
 
   get tracking(): Tracking {

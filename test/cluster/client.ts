@@ -22,6 +22,11 @@ export class NodeClient {
 
   /** Connects if needed. Rejects with an error reply, or with ConnectionLost. */
   call<T = unknown>(...args: Argument[]): Promise<T> {
+    return this.send(args)
+  }
+
+  /** As call(), for more arguments than a call can take. */
+  send<T = unknown>(args: readonly Argument[]): Promise<T> {
     const { socket, waiting } = (this.#connection ??= this.#connect())
     if (socket.writableCorked === 0) {
       socket.cork()

@@ -45,7 +45,7 @@ const CLIENT_CASES = `config get [c#]; latency reset [e#]; latency histogram [c#
   eval|eval_ro return(1) N [k#]; evalsha|evalsha_ro SHA 0 [#]; fcall|fcall_ro f N [k#]; hello 3 [SETNAME n#]
   acl setuser u [~k# &c# >p# +echo|#]; acl dryrun default del [k#]; acl deluser u [u#]
   subscribe|unsubscribe|psubscribe|punsubscribe [c#]; xread BLOCK 1 STREAMS [k#] [0]
-  blpop|brpop|bzpopmin|bzpopmax [k#] 0.001`
+  blpop|brpop|bzpopmin|bzpopmax [k#] 0.001; xfollow STREAMS [k#] [0]; xunfollow STREAMS [k#]`
 /** Not allowed in transactions, or in conflict with the observed client's tracking. */
 const DIRECT_CASES = `watch [k#]; unwatch; ssubscribe|sunsubscribe [c#]; client tracking ON BCAST [PREFIX p#:]
   client tracking OFF`

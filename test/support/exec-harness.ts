@@ -141,6 +141,9 @@ export class ExecHarness {
       get pubsub() {
         return executor().pubsub
       },
+      get followers() {
+        return executor().runner.followers
+      },
       get tracking() {
         return executor().tracking
       },

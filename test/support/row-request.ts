@@ -52,6 +52,8 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
   copy: 'K K',
   xackdel: 'K g IDS 1 1-1',
   xidmprecord: 'K producer id 1-1',
+  xfollow: 'STREAMS K 0',
+  xunfollow: 'STREAMS s',
   xdelletters: 'K g LETTERS 1 1-1',
   xdelex: 'K IDS 1 1-1',
   xnack: 'K g FAIL IDS 1 1-1',

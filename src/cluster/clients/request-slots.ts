@@ -41,10 +41,10 @@ export class RequestSlots {
   readonly #commands: readonly { readonly position: number; readonly keys: readonly KeySpec[] }[]
 
   constructor(table: CommandTable) {
-    this.#commands = table.entries.map(({ name, spec: { keys } }) => ({
+    this.#commands = table.entries.map(({ name, spec: { keys, servesOwnSlots } }) => ({
       position: fixedPosition(keys),
       // A client may unsubscribe on any node.
-      keys: name === 'sunsubscribe' ? [] : keys.map(key => ({ ...key, flags: [] })),
+      keys: name === 'sunsubscribe' || servesOwnSlots === true ? [] : keys.map(key => ({ ...key, flags: [] })),
     }))
   }
 

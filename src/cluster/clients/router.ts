@@ -6,6 +6,7 @@ import { hashSlot, SLOT_COUNT } from '../../base/hash-slot.js'
 import { endpointOf, portFor } from '../../commands/cluster/endpoints.js'
 import { scopeChanged } from '../../commands/queue/prefix/adoption-pass.js'
 import { queuesOf } from '../../commands/queue/queues-of.js'
+import { isSetKey } from '../../commands/stream/follow/follow-set.js'
 import type { RoutedSession, Routing } from '../../commands/table/cluster.js'
 import { ScriptFlag } from '../../commands/table/scripts.js'
 import type { Session } from '../../commands/table/session.js'
@@ -126,8 +127,15 @@ export class Router implements Routing {
     return this.#redirection(session, slot)
   }
 
+  keyRefusal(session: Session, key: string): string | undefined {
+    const slot = hashSlot(key)
+    const isServed = this.owns(slot) && (this.#isPrimary || session.readsFromReplica === true)
+    return isServed ? undefined : this.#redirection(session, slot)
+  }
+
   defersWakeup(key: string): boolean {
-    if (this.#holdCount === 0 || !(isQueueKey(key) ? this.isHandingOver : this.isHeld(hashSlot(key)))) return false
+    if (this.#holdCount === 0) return false
+    if (!(isQueueKey(key) || isSetKey(key) ? this.isHandingOver : this.isHeld(hashSlot(key)))) return false
     this.#deferredKeys.add(key)
     return true
   }
@@ -205,6 +213,10 @@ export class Router implements Routing {
     for (const session of sessions) {
       session.watchBroken ||= session.watchedKeys.some(({ key }) => demoted || !this.owns(hashSlot(key)))
     }
+    for (const key of executor.runner.followers.keysIn(0)) {
+      if (demoted || !this.owns(hashSlot(key))) this.#deferredKeys.add(key)
+    }
+    if (this.#deferredKeys.size > 0) setImmediate(() => this.#wakeDeferred())
     this.#redirectWaiting()
     executor.releasePostponed()
   }
@@ -224,7 +236,7 @@ export class Router implements Routing {
       if (session.waiter === undefined) continue
       const { command, request } = session.waiter.command
       if (this.holds(session, command, request)) continue
-      const isIdle = command.spec.servesOwnSlots === true && !this.#isPrimary
+      const isIdle = command.spec.servesOwnSlots === true && (command.flags & Flag.Write) !== 0 && !this.#isPrimary
       const refusal = isIdle ? DEMOTED : this.refusal(session, command, request)
       if (refusal !== undefined) executor.runner.waits.unblock(session, 'error', refusal)
     }
@@ -236,7 +248,10 @@ export class Router implements Routing {
 
   #wakeDeferred(): void {
     const { runner, held } = this.#parts.executor
-    for (const key of this.#deferredKeys) runner.blocked.signalModified(0, key)
+    for (const key of this.#deferredKeys) {
+      runner.blocked.signalModified(0, key)
+      runner.followers.signalModified(0, key)
+    }
     this.#deferredKeys.clear()
     // Otherwise the end of the running or the next command serves them.
     if (runner.blocked.hasReady && !runner.running && !held) runner.background(() => undefined)

@@ -1,6 +1,8 @@
 // The stream commands that clients may call.
 
 import type { CommandSpec } from '../table/spec.js'
+import { xfollow, xunfollow } from './follow/follow.js'
+import { xreadfollowed } from './follow/read-followed.js'
 import { xack } from './groups/ack.js'
 import { xautoclaim } from './groups/autoclaim.js'
 import { xclaim } from './groups/claim.js'
@@ -24,6 +26,7 @@ export const streamCommands: readonly CommandSpec<never>[] = [
   xclaim,
   xdel,
   xdelex,
+  xfollow,
   xgroup,
   xidmprecord,
   xinfo,
@@ -32,8 +35,10 @@ export const streamCommands: readonly CommandSpec<never>[] = [
   xpending,
   xrange,
   xread,
+  xreadfollowed,
   xreadgroup,
   xrevrange,
   xsetid,
   xtrim,
+  xunfollow,
 ]

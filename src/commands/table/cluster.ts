@@ -24,6 +24,8 @@ export interface Routing {
   holds(session: RoutedSession, command: CommandEntry, request: Request): boolean
   /** The error reply for a request that this node must not run. */
   refusal(session: RoutedSession, command: CommandEntry, request: Request): string | undefined
+  /** As refusal(), for a read of one key by a command that is not routed. */
+  keyRefusal(session: Session, key: string): string | undefined
   /** True if clients blocked on the key must not be served now. The key becomes ready again later. */
   defersWakeup(key: string): boolean
   /** @param flags of the script; undefined without a shebang @throws ReplyError */

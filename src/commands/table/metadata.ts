@@ -91,7 +91,7 @@ export interface CommandMetadata {
   readonly keys: readonly KeySpec[]
   /** Its first argument is a prefix, and a user needs this access to every key that begins with it. */
   readonly prefix?: 'R' | 'RW'
-  /** It names no key and serves those of the node's own slots, passing over any that are held. */
+  /** It is not routed by its keys: it serves those of the node's own slots, passing over any that are held. */
   readonly servesOwnSlots?: boolean
   /** Arguments that are channels to publish or subscribe to, or patterns of them: users may be kept from them. */
   readonly channels?: { readonly first: number; readonly last: number; readonly pattern: boolean }

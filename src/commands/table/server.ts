@@ -7,6 +7,7 @@ import type { Keyspace } from '../../keyspace/keyspace.js'
 import type { Reply } from '../../resp/reply.js'
 import type { ClockSteps } from '../../types/queue/policy/clock-steps.js'
 import type { AclUsers } from '../acl/acl-users.js'
+import type { Followers } from '../stream/follow/followers.js'
 import type { Cluster } from './cluster.js'
 import type { Replication } from './replication.js'
 import type { SlotMoves } from './slot-moves.js'
@@ -235,6 +236,7 @@ export interface Server {
   readonly latency: LatencyMonitor
   readonly pubsub: PubSub
   readonly tracking: Tracking
+  readonly followers: Followers
   /** Replies that are sent as their clients take them: running, begun ever, and what they hold. */
   readonly longReplies: { readonly count: number; readonly started: number; readonly pinnedBytes: number }
   /** How long the event loop keeps others waiting. */

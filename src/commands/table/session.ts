@@ -2,6 +2,7 @@
 
 import type { Database } from '../../keyspace/keyspace.js'
 import type { AclUser } from '../acl/acl-user.js'
+import type { FollowSet } from '../stream/follow/follow-set.js'
 
 /** What a blocked client waits for. */
 export interface WaitTerms {
@@ -94,6 +95,8 @@ export interface Session {
   readonly isPrimary?: boolean
   /** CLIENT TRACKING; undefined when it is off. */
   readonly tracking?: TrackingState
+  /** The streams of XFOLLOW; made on first use. */
+  followSet?: FollowSet | undefined
   protocol: 2 | 3
   databaseIndex: number
   /** Whose rules decide what it may do. */

@@ -9,6 +9,7 @@ import { assert } from '../../base/assert.js'
 import { replyErrors } from '../../base/errors.js'
 import type { CommandRenames } from '../../commands/table/renames.js'
 import type { AclUser } from '../../commands/acl/acl-user.js'
+import type { FollowSet } from '../../commands/stream/follow/follow-set.js'
 import type { Session, TrackingState } from '../../commands/table/session.js'
 import type { LargeRequest } from '../../resp/large-request.js'
 import type { Request } from '../../resp/request.js'
@@ -41,7 +42,7 @@ export interface SessionHost {
   enlist(session: ClientSession): void
   /** Ends a wait for keys; false when there was none. */
   unblock(session: ClientSession, how: 'timeout' | 'error'): boolean
-  /** Back to the state of a new connection: transaction, WATCH, subscriptions, monitor. */
+  /** Back to the state of a new connection: transaction, WATCH, subscriptions, followed streams, monitor. */
   reset(session: ClientSession): void
   /** The client ends: it waits for nothing any more. */
   stopWaiting(session: ClientSession): void
@@ -107,6 +108,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   runner: { readonly client: ClientSession; readonly request: Request } | undefined = undefined
   /** CLIENT TRACKING; tracking.ts changes it. */
   tracking: TrackingState | undefined = undefined
+  followSet: FollowSet | undefined = undefined
   watchBroken = false
   readonly watchedKeys: WatchedKey[] = []
   /** Names it subscribed to; pubsub.ts changes them. */
@@ -228,7 +230,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     const prefixes = this.tracking === undefined ? 0 : this.tracking.prefixes.size
     const names = this.watchedKeys.length + channel.size + pattern.size + shard.size + prefixes
     const buffers = this.queryBufferBytes + this.queryBufferFreeBytes + this.outputBytes
-    return SESSION_BYTES + buffers + queued + names * NAME_BYTES
+    return SESSION_BYTES + buffers + queued + names * NAME_BYTES + (this.followSet?.memoryBytes ?? 0)
   }
   get outputFull(): boolean {
     return this.#host.outputFull(this)

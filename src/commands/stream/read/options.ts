@@ -166,7 +166,8 @@ const DOLLAR = 36
 const PLUS = 43
 const GREATER = 62
 
-function takeReadId(a: Args): StreamId {
+/** The next argument as an ID or a stand-in. */
+export function takeReadId(a: Args): StreamId {
   const i = a.at++
   const request = a.request
   if (request.lengths[i] === 1) {

@@ -61,6 +61,9 @@ export const xsetid = defineCommand<SetIdOptions>({
         throw new ReplyError(streamErrors.entriesAddedBelowLength)
       }
     }
+    // Followers find gaps by this count.
+    if (entriesAdded !== undefined && entriesAdded !== stream.entriesAdded)
+      ctx.keyspace.hooks.onRemovingStream?.(ctx.db, ctx.db.findEvenExpired(key)!)
     stream.setId(id, entriesAdded, maxDeletedId)
     ctx.reply.ok()
     ctx.changed()

@@ -60,7 +60,7 @@ export function firstIdText({ bytes, from }: WireSlice): string {
   return bytes.latin1Slice(start, bytes.indexOf('\r', start))
 }
 
-export function firstIdOf({ bytes, from, to }: WireSlice): StreamId {
+export function firstIdOf({ bytes, from, to }: Pick<WireSlice, 'bytes' | 'from' | 'to'>): StreamId {
   const cursor = new EntryCursor(bytes, from, to)
   cursor.next()
   return { msHi: cursor.msHi, msLo: cursor.msLo, seqHi: cursor.seqHi, seqLo: cursor.seqLo }

@@ -1,0 +1,151 @@
+// All followed keys of the server. A change of a key makes its follows ready and wakes their sets' readers, so it costs
+// the same in a set of any size.
+//
+// Invariant: the follows of a key form a chain. Its first is in the table of its database, and each other one is in
+// `later` of its set, so every follow takes one entry of one Map.
+
+import { assert } from '../../../base/assert.js'
+import { ReplyError, replyErrors } from '../../../base/errors.js'
+import type { CorruptionError } from '../../../base/errors.js'
+import { fitsInHeap, requireEntries, UNCHECKED_BYTES } from '../../../base/working-memory.js'
+import type { Database, KeyEntry } from '../../../keyspace/keyspace.js'
+import { FOLLOW_BYTES, State } from './follow-set.js'
+import type { Follow, FollowSet } from './follow-set.js'
+
+export const FOLLOWED_MAX = 1_000_000
+const TOO_MANY = `ERR a connection can follow at most ${FOLLOWED_MAX} streams`
+
+/** What this needs of the executor. */
+export interface FollowersHost {
+  /** The store is being reopened or loaded, so nothing may be read, and what is replayed is no news. */
+  isLoading(): boolean
+  /** Has the set's blocked reader, if there is one, served after the running command. */
+  wake(set: FollowSet): void
+  /** The set's memory has changed. */
+  resized(set: FollowSet): void
+  /** Reports corrupt data, and returns the error text for the client. */
+  corrupt(error: CorruptionError, key: string): string
+}
+
+export class Followers {
+  /** The follows of all sets. */
+  size = 0
+  #bytes = 0
+  /** By database and key: the first follow. */
+  readonly #tables: (Map<string, Follow> | undefined)[] = []
+
+  constructor(readonly host: FollowersHost) {}
+
+  find(set: FollowSet, key: string): Follow | undefined {
+    const first = this.#tables[set.database]?.get(key)
+    return first === undefined || first.set === set ? first : set.later.get(key)
+  }
+
+  keysIn(database: number): Iterable<string> {
+    return this.#tables[database]?.keys() ?? []
+  }
+
+  /** @throws ReplyError unless the set may grow by `count` keys, whose names have `nameBytes` */
+  requireRoom(set: FollowSet, count: number, nameBytes: number): void {
+    if (set.size + count > FOLLOWED_MAX) throw new ReplyError(TOO_MANY)
+    requireEntries(this.size, count)
+    // Many small calls with long names must not add up unchecked.
+    const bytes = count * FOLLOW_BYTES + nameBytes
+    if ((this.#bytes % UNCHECKED_BYTES) + bytes >= UNCHECKED_BYTES && !fitsInHeap(UNCHECKED_BYTES + bytes))
+      throw new ReplyError(replyErrors.noMemory)
+  }
+
+  /** Replaces its set's follow of the same key. Call requireRoom() first, and settle() after the last. */
+  add(follow: Follow): void {
+    const { set, key } = follow
+    const old = this.find(set, key)
+    if (old !== undefined) this.delete(old)
+    const table = (this.#tables[set.database] ??= new Map())
+    const first = table.get(key)
+    if (first === undefined) table.set(key, follow)
+    else {
+      follow.previousOfKey = first
+      follow.nextOfKey = first.nextOfKey
+      if (first.nextOfKey !== undefined) first.nextOfKey.previousOfKey = follow
+      first.nextOfKey = follow
+      set.later.set(key, follow)
+    }
+    set.add(follow)
+    this.size++
+    this.#bytes += FOLLOW_BYTES + key.length
+  }
+
+  delete(follow: Follow): void {
+    const { set, key, previousOfKey, nextOfKey } = follow
+    const table = this.#tables[set.database]!
+    if (nextOfKey !== undefined) nextOfKey.previousOfKey = previousOfKey
+    if (previousOfKey !== undefined) {
+      previousOfKey.nextOfKey = nextOfKey
+      assert(set.later.delete(key), 'a later follow of a key is known to its set')
+    } else if (nextOfKey !== undefined) {
+      table.set(key, nextOfKey)
+      assert(nextOfKey.set.later.delete(key), 'a later follow of a key is known to its set')
+    } else assert(table.delete(key), 'the first follow of a key is in the table')
+    set.delete(follow)
+    this.size--
+    this.#bytes -= FOLLOW_BYTES + key.length
+  }
+
+  /** After a command has changed the set, which may be another client's. */
+  settle(set: FollowSet): void {
+    this.host.resized(set)
+    if (set.firstReady !== undefined) this.host.wake(set)
+  }
+
+  clear(set: FollowSet): void {
+    for (let follow = set.any; follow !== undefined; follow = set.any) this.delete(follow)
+  }
+
+  signalModified(database: number, key: string): void {
+    for (let follow = this.#tables[database]?.get(key); follow !== undefined; follow = follow.nextOfKey) {
+      follow.state |= State.Behind
+      follow.set.makeReady(follow)
+      this.host.wake(follow.set)
+    }
+  }
+
+  signalAllModified(database: number): void {
+    for (const key of this.keysIn(database)) this.signalModified(database, key)
+  }
+
+  /** See KeyspaceHooks.onRemovingStream. */
+  removing(db: Database, entry: KeyEntry): void {
+    if (this.size === 0 || this.host.isLoading()) return
+    for (let follow = this.#tables[db.index]?.get(entry.name); follow !== undefined; follow = follow.nextOfKey)
+      follow.onRemoving(isBehind(follow) ? entry : undefined)
+  }
+
+  /** See KeyspaceHooks.onRemovingAll. */
+  removingAll(db: Database): void {
+    if (this.size === 0 || this.host.isLoading()) return
+    for (const follow of followsOf(this.#tables[db.index])) {
+      const entry = isBehind(follow) ? db.findEvenExpired(follow.key) : undefined
+      follow.onRemoving(entry?.type === 'stream' ? entry : undefined)
+    }
+  }
+
+  /** A full sync has replaced the store. Readers are woken once it is loaded. */
+  resynced(): void {
+    for (const table of this.#tables) {
+      for (const follow of followsOf(table)) {
+        follow.onResynced()
+        follow.state |= State.Behind
+        follow.set.makeReady(follow)
+      }
+    }
+  }
+}
+
+function isBehind({ state }: Follow): boolean {
+  return (state & State.Behind) !== 0
+}
+
+function* followsOf(table: Map<string, Follow> | undefined): Generator<Follow, void, undefined> {
+  for (const first of table?.values() ?? [])
+    for (let follow: Follow | undefined = first; follow !== undefined; follow = follow.nextOfKey) yield follow
+}

@@ -1,0 +1,194 @@
+// A position in a followed stream, and the rules that find a gap after it.
+//
+// While a stream is followed, counting is exact: the entries ever added, less those that lie after the position, change
+// only by a read unless an unread entry went. When following begins, nothing was counted, so only the IDs can tell.
+
+import { compareIds, equalIds, ID_MAX, ID_MIN, isZeroId, nextId, previousId } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import type { Database, KeyEntry } from '../../../keyspace/keyspace.js'
+import type { Reply } from '../../../resp/reply.js'
+import { addCounts, subtractCounts } from '../../../types/stream/count.js'
+import type { Count } from '../../../types/stream/count.js'
+import { firstIdOf } from '../../../types/stream/entries/entry-run.js'
+import { preloadRange } from '../../../types/stream/preload.js'
+import type { StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
+import type { CommandContext } from '../../table/context.js'
+import type { ReadBudget } from '../read/budget.js'
+import { ID_DOLLAR, ID_LAST } from '../read/options.js'
+import { writeEntries } from '../read/replies.js'
+import { State } from './follow-set.js'
+import type { FollowSet } from './follow-set.js'
+import { Source } from './turn.js'
+import type { Turn } from './turn.js'
+
+/** A gap is yet to be reported. */
+const GAP = 4
+/** The client chose a position that the stream has not reached, so it does not want the entries up to there. */
+const AHEAD = 8
+
+export class StreamFollow extends Source {
+  /** The entries ever added that were not after the position, at the last count; undefined after a full sync. */
+  #passed: Count | undefined = 0
+  // The position, as signed integers: a StreamId or an unsigned half would be an object of its own.
+  #msHi = 0
+  #msLo = 0
+  #seqHi = 0
+  #seqLo = 0
+
+  /** @param id as XREAD takes it @throws PageMiss, CorruptionError */
+  static at(set: FollowSet, db: Database, key: string, id: StreamId): StreamFollow {
+    const follow = new StreamFollow(set, key)
+    const stream = streamIn(db, key)
+    const position = positionOf(stream, id)
+    const available = stream?.countAfter(position) ?? 0
+    follow.#moveTo(position, passedOf(stream, available))
+    if (position === id && mayHaveLost(stream, position)) follow.state |= GAP | State.Ready
+    if (available > 0) follow.state |= State.Behind | State.Ready
+    if (compareIds(position, stream?.lastId ?? ID_MIN) > 0) follow.state |= AHEAD
+    return follow
+  }
+
+  get position(): StreamId {
+    return { msHi: this.#msHi >>> 0, msLo: this.#msLo >>> 0, seqHi: this.#seqHi >>> 0, seqLo: this.#seqLo >>> 0 }
+  }
+
+  #moveTo({ msHi, msLo, seqHi, seqLo }: StreamId, passed: Count): void {
+    this.#msHi = msHi | 0
+    this.#msLo = msLo | 0
+    this.#seqHi = seqHi | 0
+    this.#seqLo = seqLo | 0
+    this.#passed = passed
+  }
+
+  override onRemoving(entry: KeyEntry | undefined): void {
+    const stream = entry?.openValue as StreamValue | undefined
+    if (entry !== undefined && (stream === undefined || stream.entriesAdded !== this.#passed)) this.state |= GAP
+    if (this.#passed !== undefined) this.#passed = 0
+    this.state &= ~State.Behind
+  }
+
+  override onResynced(): void {
+    // The IDs cannot show that a stream went before its first entry was read.
+    if ((this.state & State.Behind) !== 0 && isZeroId(this.position)) this.state |= GAP
+    this.#passed = undefined
+  }
+
+  override preload(db: Database, count: number): void {
+    preloadAfter(db, this.key, this.position, count)
+  }
+
+  override turn(_ctx: CommandContext, db: Database): Turn | undefined {
+    const stream = streamIn(db, this.key)
+    const { position } = this
+    const available = stream?.countAfter(position) ?? 0
+    // A replica hides an expired key until its primary removes it.
+    const passed = stream === undefined ? (this.#passed ?? 0) : passedOf(stream, available)
+    const hasGap = (this.state & GAP) !== 0 || this.#hasLost(stream, position, passed)
+    if (available > 0 || hasGap) return new StreamTurn(this, stream, available, hasGap, passed)
+    this.#passed = passed
+    if (stream !== undefined) this.state &= ~State.Behind
+    return undefined
+  }
+
+  #hasLost(stream: StreamValue | undefined, position: StreamId, passed: Count): boolean {
+    if (this.#passed === undefined) return mayHaveLost(stream, position)
+    if (passed === this.#passed) return false
+    // The count also grows with the entries that arrive at or below the position.
+    if ((this.state & AHEAD) === 0) return true
+    return compareIds(stream!.lastId, position) > 0 && mayHaveLost(stream, position)
+  }
+
+  /** A reply has brought the client to `position`. */
+  advance(position: StreamId, passed: Count, hasGapAhead: boolean, isAtEnd: boolean): void {
+    if (!equalIds(position, this.position)) this.state &= ~AHEAD
+    this.#moveTo(position, passed)
+    this.state = hasGapAhead ? this.state | GAP : this.state & ~GAP
+    if (isAtEnd) this.state &= ~State.Behind
+  }
+}
+
+class StreamTurn implements Turn {
+  #slices: readonly WireSlice[] = []
+
+  constructor(
+    readonly follow: StreamFollow,
+    readonly stream: StreamValue | undefined,
+    readonly available: number,
+    readonly hasGap: boolean,
+    readonly passed: Count,
+  ) {}
+
+  read(count: number, budget: ReadBudget): void {
+    const { stream, follow } = this
+    if (this.available === 0) return void budget.takes(0)
+    const start = nextId(follow.position)!
+    const max = Math.max(stream!.countFitting(start, count, budget.bytesMax), 1)
+    this.#slices = budget.fitting(stream!.range(start, ID_MAX, max))
+  }
+
+  write(reply: Reply): void {
+    reply.array(3)
+    reply.latin1(this.follow.key)
+    writeEntries(reply, this.#slices)
+    reply.integer(this.hasGap ? 1 : 0)
+  }
+
+  commit(): boolean {
+    const { follow, stream } = this
+    let taken = 0
+    for (const { entries } of this.#slices) taken += entries
+    const passed = addCounts(this.passed, taken)
+    if (taken < this.available) {
+      const position = lastIdOf(this.#slices.at(-1)!)
+      follow.advance(position, passed, this.hasGap && compareIds(stream!.maxDeletedId, position) > 0, false)
+      return true
+    }
+    // The position passes the entries that went from the end, whose gap this reply has reported.
+    const { position } = follow
+    const lastId = stream?.lastId ?? ID_MIN
+    follow.advance(compareIds(lastId, position) > 0 ? lastId : position, passed, false, stream !== undefined)
+    return false
+  }
+}
+
+function lastIdOf(slice: WireSlice): StreamId {
+  return firstIdOf({ bytes: slice.bytes, from: slice.from + slice.bytesOf(slice.entries - 1), to: slice.to })
+}
+
+/** A key of another type counts as missing, as it does for a blocked XREAD. */
+function streamIn(db: Database, key: string): StreamValue | undefined {
+  const entry = db.peek(key)
+  return entry?.type === 'stream' ? (entry.value as StreamValue) : undefined
+}
+
+function passedOf(stream: StreamValue | undefined, available: number): Count {
+  return stream === undefined ? 0 : subtractCounts(stream.entriesAdded, available)
+}
+
+function positionOf(stream: StreamValue | undefined, id: StreamId): StreamId {
+  if (id !== ID_DOLLAR && id !== ID_LAST) return id
+  const last = id === ID_LAST ? stream?.last() : undefined
+  return last === undefined ? (stream?.lastId ?? ID_MIN) : previousId(firstIdOf(last))!
+}
+
+/** Whether entries after `position` may be gone, judged by the stream as it is now. */
+function mayHaveLost(stream: StreamValue | undefined, position: StreamId): boolean {
+  const toLast = compareIds(position, stream?.lastId ?? ID_MIN)
+  // A stream that ends before the position is not the one in which the client has read it.
+  if (toLast >= 0) return toLast > 0
+  const { maxDeletedId, entriesAdded, length } = stream!
+  if (compareIds(maxDeletedId, position) > 0) return true
+  if (isZeroId(position)) return entriesAdded > length
+  return length === 0 || compareIds(nextId(position)!, stream!.firstId) < 0
+}
+
+/** Reads what following the key from `id` needs, and `count` entries. @throws PageMiss, CorruptionError */
+export function preloadAfter(db: Database, key: string, id: StreamId, count: number): void {
+  const entry = db.findEvenExpired(key)
+  if (entry?.type !== 'stream') return
+  const stream = entry.value as StreamValue
+  const position = positionOf(stream, id)
+  if (stream.countAfter(position) === 0) return
+  if (count === 0) void stream.firstId
+  else preloadRange(stream, nextId(position)!, ID_MAX, count)
+}
