@@ -8,6 +8,7 @@ import { GroupCommit } from '../client/group-commit.js'
 import { Arrivals } from './arrivals.js'
 import { Delivery } from './delivery.js'
 import type { Settle } from './delivery.js'
+import { FetchPace } from './fetch-pace.js'
 import { checkAtLeast, checkChoice } from './option-checks.js'
 import { Prefetcher } from './prefetcher.js'
 import type { FetchedBatch, MessageSource } from './prefetcher.js'
@@ -164,6 +165,8 @@ export class MessageQueue {
         fetch: (count, confirms) => this.#fetch(count, settle, confirms),
       },
       SETTLE_MAX,
+      // A request to the memory backend costs too little to wait for.
+      this.host.backend.kind === 'memory' ? undefined : new FetchPace(FETCH_MAX, () => this.host.nowMs()),
     )
     const prefetcher = this.#prefetcher(options, count => requests.fetch(count))
     await new WorkLoop(prefetcher, handler, options, {

@@ -2,7 +2,9 @@
 //
 // Invariants: (1) one request is under way at a time; (2) a fetch is sent with or after every confirm that was asked
 // for before it, so the loop may count those handlers as free; (3) a confirm never waits for a fetch to be asked for.
+// A fetch that has been asked for may wait for its pace, and the confirms then wait with it.
 
+import type { FetchPace } from './fetch-pace.js'
 import type { FetchedBatch } from './prefetcher.js'
 import type { Receipt, SettleOutcome } from './queue-backend.js'
 import { isTransient } from './queue-errors.js'
@@ -30,6 +32,7 @@ export class WorkRequests {
   constructor(
     private readonly server: WorkServer,
     private readonly confirmsMax: number,
+    private readonly pace: FetchPace | undefined,
   ) {}
 
   confirm(request: Receipt): Promise<SettleOutcome> {
@@ -52,6 +55,7 @@ export class WorkRequests {
     this.#isSending = true
     while (this.#confirms.length > 0 || this.#fetch !== undefined) {
       await afterMicrotasks()
+      if (this.#fetch !== undefined && this.pace?.isBusy) await this.pace.pause()
       const confirms = this.#confirms.splice(0, this.confirmsMax)
       if (this.#fetch === undefined || this.#confirms.length > 0) await this.#sendConfirms(confirms)
       else await this.#sendFetch(this.#fetch, confirms)
@@ -72,7 +76,9 @@ export class WorkRequests {
     this.#fetch = undefined
     try {
       const receipts = confirms.map(({ request }) => request)
-      const batch = await this.server.fetch(fetch.request(), receipts)
+      const count = fetch.request()
+      const batch = await this.server.fetch(count, receipts)
+      this.pace?.fetched(count, batch.deliveries)
       const { confirmed } = batch
       if (confirmed !== undefined) confirms.forEach(({ resolve }, i) => resolve(confirmed[i]))
       else if (confirms.length > 0) await this.#sendConfirms(confirms)
