@@ -46,7 +46,7 @@ export const ALIASES: readonly Alias[] = [
   {
     name: 'queue',
     question: 'The throughput of millrace/queue',
-    runs: '--only queue-batched queue-each queue-work queue-single',
+    runs: '--only queue-batched queue-each queue-work queue-filter queue-body-filter queue-single',
     ignores: ['--rounds <n>', '--messages <n>'],
   },
   {

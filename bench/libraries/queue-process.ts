@@ -1,14 +1,14 @@
 // One process of queue.ts: a producer that also distributes, or a consumer. Started with IPC:
-//   node --import tsx bench/libraries/queue-process.ts producer|consumer PORT batched|each|work|single
+//   node --import tsx bench/libraries/queue-process.ts producer|consumer PORT MODE
 // For each run the parent names a storage and a count; it opens that, says 'ready', begins at 'go', and answers what it
 // measured. A process serves several runs, so that the first of them warms it as the servers are warmed.
 
 import { once } from 'node:events'
-import type { MessageQueue } from '../../src/sdk/queue/index.js'
+import type { DistributionOptions, MessageQueue } from '../../src/sdk/queue/index.js'
 import { MessageStorage, RedisBackend } from '../../src/sdk/queue/index.js'
 
 /** How messages are published, fetched and confirmed. */
-export type QueueMode = 'batched' | 'each' | 'work' | 'single'
+export type QueueMode = 'batched' | 'each' | 'work' | 'filter' | 'body-filter' | 'single'
 
 export interface QueueRun {
   readonly storage: string
@@ -27,6 +27,12 @@ const FETCH = 500
 const CONCURRENCY = 16
 /** In `each`: callers that publish, and handlers, at a time. */
 const CALLERS = 64
+
+/** These modes are `work` with a second queue, and a filter that gives each message to the consumer's queue only. */
+const FILTERS: Partial<Record<QueueMode, DistributionOptions>> = {
+  filter: { filter: ({ body }, queue) => (body[0] === BODY[0]) === (queue === QUEUE) },
+  'body-filter': { bodyFilter: (body, queue) => (body[0] === BODY[0]) === (queue === QUEUE) },
+}
 
 const backend = new RedisBackend({ port: Number(port), host: '127.0.0.1' })
 
@@ -71,7 +77,8 @@ async function workAll(queue: MessageQueue, count: number): Promise<Consumed> {
 async function serve({ storage: name, count }: QueueRun): Promise<void> {
   const storage = await MessageStorage.open(name, backend)
   const queue = await storage.declareQueue(QUEUE)
-  if (role === 'producer') await storage.distribute({ sliceMessages: 1000, upkeepMs: 60_000 })
+  if (mode in FILTERS) await storage.declareQueue('other')
+  if (role === 'producer') await storage.distribute({ sliceMessages: 1000, upkeepMs: 60_000, ...FILTERS[mode] })
   const go = once(process, 'message')
   process.send!('ready')
   await go

@@ -53,7 +53,14 @@ const MAILBOX_SECONDS = {
   materializer: 130,
   'end-to-end': 130,
 }
-const QUEUE_SECONDS: Record<QueueMode, number> = { batched: 26, each: 36, work: 60, single: 70 }
+const QUEUE_SECONDS: Record<QueueMode, number> = {
+  batched: 26,
+  each: 36,
+  work: 40,
+  filter: 50,
+  'body-filter': 40,
+  single: 70,
+}
 const LIBRARY_SECONDS = {
   'worker-1': 40,
   'worker-16': 40,

@@ -23,8 +23,15 @@ const MAILBOX_SECONDS = 10
 const SERVICE_RATES = [10_000, 20_000]
 const SERVICE_SECONDS = 60
 const QUEUE_MESSAGES = 20_000
-/** The modes with one caller take twenty times as long per message. */
-const QUEUE_SHARES: Record<QueueMode, number> = { batched: 1, each: 1, work: 0.15, single: 0.15 }
+/** The modes with one caller take far longer per message. Those with a work loop have 5,000 messages. */
+const QUEUE_SHARES: Record<QueueMode, number> = {
+  batched: 1,
+  each: 1,
+  work: 0.25,
+  filter: 0.25,
+  'body-filter': 0.25,
+  single: 0.15,
+}
 const QUEUE_PREFIX = 'queue-'
 /** The concurrency follows it. */
 const WORKER_PREFIX = 'worker-'
