@@ -1,5 +1,5 @@
 // millrace/queue: a message queue over a server that speaks Redis' protocol, or in memory.
-// See docs/guides/redis-libraries.md.
+// See docs/guides/queue-library.md.
 
 export type { Payload } from '../client/bytes.js'
 export { HandlerTimeoutError } from '../client/handler-timeout.js'

@@ -104,7 +104,8 @@ export class MessageStorage extends Events<StorageEvents> {
   }
 
   /**
-   * Stores a message; it is durable when this resolves. Calls made while a request is under way share the next one.
+   * Stores a message. It is durable when this resolves only if the server syncs each write (`appendfsync always`).
+   * Calls made while a request is under way share the next one.
    * @throws StorageFailure
    */
   async publish(body: Payload, { signal }: { signal?: AbortSignal } = {}): Promise<StoredMessage> {

@@ -1,5 +1,5 @@
 // millrace/worker: a consumer-group worker over a server that speaks Redis' protocol.
-// See docs/guides/redis-libraries.md.
+// See docs/guides/recovery-worker.md.
 
 export { HandlerTimeoutError } from '../client/handler-timeout.js'
 export type { Metric } from '../client/metrics.js'

@@ -6,7 +6,7 @@ import { runProgramOf, sectionOf } from '../../support/document-program.js'
 import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 
-const SECTION = 'docs/guides/redis-libraries.md#the-queue-library'
+const SECTION = 'docs/guides/queue-library.md'
 
 t.test('the program of the manual runs as it stands, twice', SLOW, async t => {
   const server = await startServer()

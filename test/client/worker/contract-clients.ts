@@ -63,7 +63,7 @@ export const clientCases: Cases = {
     await useEverything(
       t,
       at,
-      await restrictedClient(at.deployment, documentedRights('docs/guides/redis-libraries.md')),
+      await restrictedClient(at.deployment, documentedRights('docs/guides/recovery-worker.md')),
       at.redis,
     )
   },

@@ -60,10 +60,6 @@ t.test('the commands on prefix groups deliver their event', async t => {
   t.match(output, '"paid"')
 })
 
-t.test('the request of the frozen libraries gets its sum', SLOW, async t => {
-  t.equal((await runProgramOf('docs/guides/redis-libraries.md#requests', [String(server.port)])).stdout, '6\n')
-})
-
 t.test('the repeated XADD on the streams page adds one entry', async t => {
   t.notMatch(redisCli(`DEL jobs\n${blocksOf(`${STREAMS}#add-an-entry-only-once`, '')[0]}`), '(error)')
   t.equal(redisCli('XLEN jobs\n'), '(integer) 1\n')

@@ -5,7 +5,10 @@ import { join } from 'node:path'
 import t from 'tap'
 import { filesIn, ROOT, textOf } from '../../support/sources.js'
 
-const FROZEN_PAGE = 'docs/guides/redis-libraries.md'
+const OWN_GUIDES: Record<string, string> = {
+  'docs/guides/queue-library.md': 'millrace-client/queue',
+  'docs/guides/recovery-worker.md': 'millrace-client/worker',
+}
 const files = ['README.md', ...filesIn('docs', ['.md']), ...filesIn('examples', ['.mjs'])]
 const imports = files.flatMap(file =>
   [...textOf(file).matchAll(/import \{([^}]*)\} from '(millrace[^']*)'/g)].flatMap(([, names, from]) =>
@@ -15,11 +18,11 @@ const imports = files.flatMap(file =>
 
 function isTaught({ file, name, from }: (typeof imports)[number]): boolean {
   if (from === 'millrace') return name === 'startServer'
-  if (file === FROZEN_PAGE) return /^millrace-client(\/queue|\/worker)?$/.test(from)
+  if (file in OWN_GUIDES) return from === OWN_GUIDES[file]
   return /^millrace-client(\/mailbox)?$/.test(from) && !['request', 'PrefixWorker', 'PrefixReader'].includes(name)
 }
 
-t.test('libraries come from the client package, and frozen ones only on their page', async t => {
+t.test('libraries come from the client package, and no example uses a frozen interface', async t => {
   t.same(
     imports.filter(found => !isTaught(found)),
     [],
