@@ -11,6 +11,8 @@ import { hashCommands } from './hash/hash-commands.js'
 import { keyCommands } from './keys/key-commands.js'
 import { listCommands } from './list/list-commands.js'
 import { mailboxCommands } from './mailbox/mailbox-commands.js'
+import { mqfetch } from './message-queue/fetch.js'
+import { mqstore } from './message-queue/store.js'
 import { monitorCommand } from './connection/monitor.js'
 import { prefixEffects } from './queue/prefix/prefix-effects.js'
 import { outcomeCommands } from './stream/groups/outcomes.js'
@@ -42,6 +44,7 @@ const FAMILIES: readonly (readonly CommandSpec<never>[])[] = [
   streamCommands,
   queueCommands,
   mailboxCommands,
+  [mqfetch, mqstore],
   sortCommands,
   transactionCommands,
   pubsubCommands,

@@ -173,7 +173,7 @@ export class ReplicationManager implements Replication, DatasetObserver {
     return undefined
   }
 
-  published(database: number, request: Request): void {
+  published(database: number, request: Pick<Request, 'buffer' | 'from' | 'to'>): void {
     // What a replica's own clients publish stays there.
     if (this.#link === undefined || this.#parts.executor.keyspace.replaying) this.#replicas.published(database, request)
   }

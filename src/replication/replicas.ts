@@ -98,7 +98,7 @@ export class Replicas {
     return sender
   }
 
-  published(database: number, { buffer, from, to }: Request): void {
+  published(database: number, { buffer, from, to }: Pick<Request, 'buffer' | 'from' | 'to'>): void {
     if (this.senders.length === 0 && this.stream === undefined) return
     const frame = encodeFrame(FrameType.Message, buffer.subarray(from, to))
     for (const sender of this.senders) if (sender instanceof JournalSender) sender.enqueue(frame)

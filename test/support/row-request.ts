@@ -63,6 +63,8 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
   mbappend: '2 K K 1 86400 GROUPS 1 1 0 0 body',
   mbmaterialize: '8 K K K K K K K K 1 -1 86400 RECORDS id 1 1 0 0 body',
   mbreplaced: '2 K K 1 86400 GROUPS 1 1 0 0 body',
+  mqstore: '4 K K K K channel producer 1 0 body',
+  mqfetch: '7 K K K K K K K queue 1',
   xunschedule: 'K 1-1',
   xextend: 'K g c IDS 1 1-1',
   xcancel: 'K g IDS 1 1-1',

@@ -83,6 +83,16 @@ function publishing(name: string, { kind, ...row }: Row): CommandSpec<never> {
   })
 }
 
+/** As PUBLISH, for another command. That must have named all its effects, since this may end a replica's record. */
+export function publishMessage({ server, db }: CommandContext, channel: string, text: string): void {
+  const request = `*3\r\n$7\r\nPUBLISH\r\n$${channel.length}\r\n${channel}\r\n$${text.length}\r\n${text}\r\n`
+  const buffer = Buffer.from(request, 'latin1')
+  const message = buffer.subarray(-2 - text.length, -2)
+  if (server.cluster !== undefined) server.cluster.relay.send('cluster', channel, message)
+  else server.replication.published(db.index, { buffer, from: 0, to: buffer.length })
+  server.pubsub.publish(channel, message)
+}
+
 function parsePattern(args: Args): string | undefined {
   if (args.remaining > 1) {
     const given = args.request.text(1)

@@ -86,7 +86,7 @@ export interface Replication {
   /** Before a client's write: the error reply that refuses it, if any. */
   admitWrite(): string | undefined
   /** Relays PUBLISH or SPUBLISH. */
-  published(database: number, request: Request): void
+  published(database: number, request: Pick<Request, 'buffer' | 'from' | 'to'>): void
   /** Follows `primary`, or nobody. False when that changes nothing. */
   replicaOf(primary: Address | undefined): boolean
   handshakeOf(session: Session): Handshake

@@ -1,6 +1,6 @@
 // Storages on a server that speaks Redis' protocol.
 // Every step is one script of lua/queue; this file only knows which keys and arguments it takes and how its answer
-// reads.
+// reads. Millrace has commands for the common cases of two scripts, and those are tried first.
 //
 // A command connection of its own: a request that was on the way when the connection broke fails at once (its caller
 // decides what to repeat), and while the server is away requests fail after a few attempts instead of queuing up.
@@ -56,15 +56,23 @@ type QueueScript =
   | 'settle'
   | 'store'
 
+type QueueCommand = 'MQSTORE' | 'MQFETCH'
+
 type FetchAnswer = [time: Buffer, returned: number, leaseMs: number, dueInMs: number, ...(Buffer | null)[]]
 
 const SCRIPTS = LuaScripts.from<QueueScript>(new URL('../../../lua/queue/', import.meta.url))
 const RECORDS_PER_CALL = 1000
+/** A longer body goes straight to the script, since MQSTORE may decline it. */
+const COMMAND_BODY_BYTES_MAX = 4 * 1024 * 1024
+/** After a failover or a change of rights, a command may no longer be there. */
+const UNAVAILABLE = /^(ERR unknown command|NOPERM .* command)/
 
 export class RedisBackend implements QueueBackend {
   readonly kind = 'redis'
   readonly #redis: Connection
   readonly #channels: WakeChannels
+  /** Those that the server offered when a storage was last declared. */
+  #commands = new Set<string>()
   #isDisposed = false
 
   /** @param where a client to take the address and the rights from (it stays the caller's), ioredis options or a URL */
@@ -80,7 +88,9 @@ export class RedisBackend implements QueueBackend {
     const { meta } = storageKeys(storage)
     // The name first: a crash in between leaves a listed storage that the next declaration completes.
     await this.#run('declareStorage', 'register', [STORAGES_KEY], [storage])
-    return (await this.#run('declareStorage', 'declare', [meta], [policyText(NEVER)])) === 1
+    const [made, ...commands] = (await this.#run('declareStorage', 'declare', [meta], [policyText(NEVER)])) as unknown[]
+    this.#commands = new Set(commands.map(String))
+    return made === 1
   }
 
   async listStorages(): Promise<string[]> {
@@ -132,7 +142,13 @@ export class RedisBackend implements QueueBackend {
     return { firstUid: Number(firstUid), publishedUs: Number(publishedUs), ...(routes.length > 0 && { enqueued }) }
   }
 
-  #store(storage: string, producer: string, sequence: number, bodies: readonly Buffer[], routes: readonly Route[]) {
+  async #store(
+    storage: string,
+    producer: string,
+    sequence: number,
+    bodies: readonly Buffer[],
+    routes: readonly Route[],
+  ) {
     const { meta, msgs, counter, byTime, queues, watermark, channel } = storageKeys(storage)
     const keys = [meta, msgs, counter, byTime]
     const args: ScriptArgument[] = [this.#channel(channel), producer, sequence, routes.length]
@@ -142,7 +158,10 @@ export class RedisBackend implements QueueBackend {
       keys.push(own.msgs, own.counter, own.idle)
       args.push(queue, this.#channel(own.channel), verdicts.map(Number).join(''))
     }
-    return this.#run('store', 'store', keys, args.concat(bodies)) as Promise<(Buffer | number)[]>
+    const words = args.concat(bodies)
+    const hasCommand = this.#commands.has('MQSTORE') && !(bodies[0]?.length > COMMAND_BODY_BYTES_MAX)
+    const answer = hasCommand ? await this.#try('store', 'MQSTORE', keys, words) : null
+    return (answer ?? (await this.#run('store', 'store', keys, words))) as (Buffer | number)[]
   }
 
   async forgetProducer(storage: string, producer: string): Promise<void> {
@@ -237,6 +256,10 @@ export class RedisBackend implements QueueBackend {
 
   async fetch(storage: string, queue: string, count: number, confirms: readonly Receipt[] = []): Promise<FetchResult> {
     const { msgs, idle, consuming, deliveries } = queueKeys(storage, queue)
+    const answer = this.#hasFetchFor(confirms) ? await this.#tryFetch(storage, queue, count, confirms) : null
+    if (answer !== null) {
+      return { ...fetchResult(msgs, answer), ...(confirms.length > 0 && { confirmed: allDone(confirms, answer) }) }
+    }
     if (confirms.length === 0) {
       const { meta, queues } = storageKeys(storage)
       const keys = [meta, queues, msgs, idle, consuming, deliveries]
@@ -250,7 +273,23 @@ export class RedisBackend implements QueueBackend {
   }
 
   async settle(storage: string, queue: string, step: SettleStep, receipts: readonly Receipt[]) {
+    const hasCommand = step === 'confirm' && this.#hasFetchFor(receipts)
+    const answer = hasCommand ? await this.#tryFetch(storage, queue, 0, receipts) : null
+    if (answer !== null) return allDone(receipts, answer)
     return settleOutcomes((await this.#settle(storage, queue, step, receipts, 0))[0])
+  }
+
+  #hasFetchFor(confirms: readonly Receipt[]): boolean {
+    return this.#commands.has('MQFETCH') && confirms.every(({ fallbackCount }) => !fallbackCount)
+  }
+
+  #tryFetch(storage: string, queue: string, count: number, confirms: readonly Receipt[]) {
+    const { meta, queues } = storageKeys(storage)
+    const { msgs, idle, consuming, confirmed, deliveries } = queueKeys(storage, queue)
+    const args: ScriptArgument[] = [queue, count]
+    for (const { uid, receiptUs } of confirms) args.push(uid, receiptUs)
+    const keys = [meta, queues, msgs, idle, consuming, confirmed, deliveries]
+    return this.#try(confirms.length > 0 ? 'settle' : 'fetch', 'MQFETCH', keys, args) as Promise<FetchAnswer | null>
   }
 
   #settle(storage: string, queue: string, step: SettleStep, receipts: readonly Receipt[], fetchCount: number) {
@@ -343,6 +382,17 @@ export class RedisBackend implements QueueBackend {
     return this.#redis.keyPrefix + name
   }
 
+  /** Null if the script must decide. That also holds for a refusal: a script may still consume on a full server. */
+  async #try(operation: string, command: QueueCommand, keys: readonly string[], args: readonly ScriptArgument[]) {
+    try {
+      return await this.#call(operation, redis => redis.sendWithCountedKeys(command, keys, args))
+    } catch (error) {
+      if (!(error instanceof StorageFailure) || error.uncertain || error.code === 'loading') throw error
+      if (UNAVAILABLE.test(error.cause.message)) this.#commands.delete(command)
+      return null
+    }
+  }
+
   #run(operation: string, script: QueueScript, keys: readonly string[], args: readonly ScriptArgument[]) {
     return this.#call(operation, redis => SCRIPTS.run(redis, script, keys, args))
   }
@@ -397,6 +447,11 @@ function settleOutcomes([time, ...found]: Buffer[]): SettleOutcome[] {
     const text = bytes.toString()
     return text === 'done' ? { done: true, receiptUs: Number(time) } : { done: false, found: text as FoundState }
   })
+}
+
+function allDone(receipts: readonly Receipt[], [time]: FetchAnswer): SettleOutcome[] {
+  const receiptUs = Number(time)
+  return receipts.map(() => ({ done: true, receiptUs }))
 }
 
 function delivered(

@@ -15,18 +15,18 @@ const queues = await served(() =>
 )
 
 if (role === 'producer') {
-  await storage.distribute({
-    sliceMessages: 20,
-    pollMs: 100,
-    upkeepMs: 200,
-    filter: (message, queue) => queue === 'all' || Number(message.body.toString().split('-')[1]) % 2 === 0,
-  })
+  const wants = (body, queue) => queue === 'all' || Number(body.toString().split('-')[1]) % 2 === 0
+  // A body filter enqueues in the store's own step.
+  const filter = place % 2 === 0 ? { bodyFilter: wants } : { filter: ({ body }, queue) => wants(body, queue) }
+  await storage.distribute({ sliceMessages: 20, pollMs: 100, upkeepMs: 200, ...filter })
   process.send({ ready: Number(place) })
   const [from] = await new Promise(resolve => process.once('message', from => resolve([from])))
   for (let i = from; i < Number(count); i++) {
     await storage.publish(`${place}-${i}`)
     process.send({ stored: `${place}-${i}`, place: Number(place), next: i + 1 })
   }
+} else if (place % 2 === 0) {
+  await Promise.all(queues.map(queue => queue.work(() => undefined, { concurrency: 16, pollMs: 50 })))
 } else {
   for (;;) {
     for (const queue of queues) {

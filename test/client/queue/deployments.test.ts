@@ -64,6 +64,11 @@ async function callsOf(deployment: Deployment, command: string): Promise<number>
   return [...calls].reduce((sum, [, count]) => sum + Number(count), 0)
 }
 
+/** Of scripts, and of the commands that stand for them. */
+async function stepsOf(deployment: Deployment): Promise<number> {
+  return callsOf(deployment, '(?:evalsha|mqstore|mqfetch)')
+}
+
 const SNAPSHOT = `
   local reads = { hash = { 'HGETALL' }, zset = { 'ZRANGE', 0, -1, 'WITHSCORES' }, string = { 'GET' } }
   local values = {}
@@ -123,10 +128,12 @@ const CASES: Record<string, (t: Test, deployment: Deployment) => Promise<void>> 
     }
   },
   'the documented rights suffice, also without channels': async (t, deployment) => {
-    const rules = /SETUSER app on >secret([^`]+)/.exec(textOf('docs/guides/redis-libraries.md'))![1].trim().split(/\s+/)
+    const rules = /SETUSER app on >secret([^`]+)/.exec(textOf('docs/guides/queue-library.md'))![1].trim().split(/\s+/)
     if (deployment.name.endsWith('cluster')) rules.push('+eval', '+cluster|slots', '+cluster|info')
     await deployment.onEveryNode('SCRIPT', 'FLUSH')
-    for (const [i, fewer] of [[], ['resetchannels'], ['-@pubsub', '-type']].entries()) {
+    const variants = [[], ['resetchannels'], ['-@pubsub', '-type']]
+    if (deployment.name.startsWith('millrace')) variants.push(['+mqstore', '+mqfetch'])
+    for (const [i, fewer] of variants.entries()) {
       await useEveryStep(t, await open(t, await user(deployment, `user${i}`, [...rules, ...fewer]), 's'))
     }
   },
@@ -152,7 +159,7 @@ const CASES: Record<string, (t: Test, deployment: Deployment) => Promise<void>> 
     await storage.distribute({ upkeepMs: 1 })
     t.same(texts(await queue.fetch(1, { waitMs: 60_000 })), ['a'])
   },
-  'a message takes two script calls, and nobody is notified': async (t, deployment) => {
+  'a message takes two calls, and nobody is notified': async (t, deployment) => {
     const [producer, consumer] = [await open(t, deployment.client(), 'two'), await open(t, deployment.client(), 'two')]
     await distributing(producer.storage, producer.queue)
     await consumer.queue.fetch()
@@ -160,7 +167,7 @@ const CASES: Record<string, (t: Test, deployment: Deployment) => Promise<void>> 
     await eventually('the producer is quiet', async () => {
       await deployment.onEveryNode('CONFIG', 'RESETSTAT')
       await producer.storage.publish('first')
-      return (await callsOf(deployment, 'evalsha')) === 1
+      return (await stepsOf(deployment)) === 1
     })
     await deployment.onEveryNode('CONFIG', 'RESETSTAT')
     const before = (await consumer.queue.counts()).idle
@@ -169,8 +176,10 @@ const CASES: Record<string, (t: Test, deployment: Deployment) => Promise<void>> 
     const handler = async (): Promise<unknown> => (left-- > 0 ? producer.storage.publish('next') : stop.abort())
     await consumer.queue.work(handler, { signal: stop.signal })
     // Besides the 20 messages: the counts, the first fetch, and the last confirm.
-    t.same([await callsOf(deployment, 'evalsha'), await callsOf(deployment, 'subscribe')], [2 * 20 + 3, 0])
-    t.equal(await callsOf(deployment, 'publish'), 20, "only the queue's channel is told, for idle consumers")
+    t.same([await stepsOf(deployment), await callsOf(deployment, 'subscribe')], [2 * 20 + 3, 0])
+    const hasCommands = deployment.name.startsWith('millrace')
+    if (hasCommands) t.equal(await callsOf(deployment, 'evalsha'), 1, 'only the counts need a script')
+    else t.equal(await callsOf(deployment, 'publish'), 20, "only the queue's channel is told, for idle consumers")
     t.match(await consumer.queue.counts(), { confirmed: 22, consuming: 0, idle: before - 1 })
   },
   "only the messages that a route enqueues advance the storage's clock": async (t, deployment) => {

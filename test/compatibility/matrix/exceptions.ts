@@ -36,6 +36,9 @@ export const UNSENT: ReadonlyMap<string, string> = new Map([
   ...['mbappend', 'mbmaterialize', 'mbrange', 'mbread', 'mbtrim', 'mbinfo'].map(
     name => [name, 'no row of the reference takes keys of two types; test/unit/commands/mailbox proves it'] as const,
   ),
+  ...['mqstore', 'mqfetch'].map(
+    name => [name, 'the reference has no such command; test/unit/commands/message-queue proves it'] as const,
+  ),
   ...['zmove', 'bzmove', 'zmovemember'].map(
     name => [name, 'no row of the reference moves between sorted sets; test/unit/commands/moves proves it'] as const,
   ),

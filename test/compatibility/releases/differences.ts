@@ -96,6 +96,12 @@ const OMITTED: readonly Difference[] = [
     reason: 'These are the omissions above, under the paths that later releases have.',
     omit: true,
   },
+  ...Object.entries({ sdk: ['1.2.0'], client: ['1.3.0', '1.4.0'] }).map(([folder, releases]) => ({
+    releases,
+    names: [`test/${folder}/queue/deployments.test.ts > a message takes two script calls, and nobody is notified`],
+    reason: 'The case waits until it has counted an EVALSHA. The library sends MQSTORE and MQFETCH instead.',
+    omit: true as const,
+  })),
 ]
 
 export const DIFFERENCES = [...DELIBERATE, ...OMITTED]

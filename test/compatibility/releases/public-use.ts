@@ -1,7 +1,15 @@
 // Rewrites a release's test file so that it imports public names from the package, and has no case that needs a
 // private name.
 
-import type { CallExpression, Identifier, ImportDeclaration, Node, SourceFile, TypeChecker } from 'typescript'
+import type {
+  CallExpression,
+  Identifier,
+  ImportDeclaration,
+  Node,
+  PropertyAssignment,
+  SourceFile,
+  TypeChecker,
+} from 'typescript'
 import { descendants, edited, ts } from './edits.js'
 
 /** Returns the module that provides an imported name from now on, or undefined if the name is private. */
@@ -74,6 +82,13 @@ export function publicUse(text: string, provider: Provider, unwanted: readonly s
   const cases = nodes.filter(isCase)
   const omitted = cases.filter(call => unwanted.includes(titleOf(call)))
   omitted.forEach(remove)
+  // Some files list their cases in an object, by title.
+  const rowTitleOf = ({ name }: PropertyAssignment): string => (ts.isStringLiteral(name) ? name.text : '')
+  const omittedRows = nodes.filter(ts.isPropertyAssignment).filter(row => unwanted.includes(rowTitleOf(row)))
+  for (const row of omittedRows) {
+    removed.add(row)
+    edits.set(row, '...{}')
+  }
   const names = nodes.filter(ts.isIdentifier).filter(name => !ts.isPartOfTypeNode(name))
   for (let before = 0; removed.size > before;) {
     before = removed.size
@@ -97,6 +112,6 @@ export function publicUse(text: string, provider: Provider, unwanted: readonly s
     text: edited(text, edits),
     hasCases: names.some(name => isTesting(name) && declarationsOf(name).some(ts.isImportClause)),
     privateCases: cases.filter(call => isRemoved(call) && !omitted.includes(call)).map(titleOf),
-    omitted: omitted.map(titleOf),
+    omitted: [...omitted.map(titleOf), ...omittedRows.map(rowTitleOf)],
   }
 }

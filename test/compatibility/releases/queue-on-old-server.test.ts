@@ -1,4 +1,4 @@
-// The server of 1.3.0 serves this checkout's JobQueue.
+// The server of 1.3.0 serves this checkout's JobQueue and queue library.
 
 import { spawnSync } from 'node:child_process'
 import { symlinkSync } from 'node:fs'
@@ -7,6 +7,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { Redis } from 'ioredis'
 import { isBacklogError, JobQueue } from '../../../src/sdk/delivery/index.js'
+import { MessageStorage, RedisBackend } from '../../../src/sdk/queue/index.js'
 import { SLOW } from '../../support/slow.js'
 import { ROOT } from '../../support/sources.js'
 import { startServer } from '../../support/start-server.js'
@@ -59,4 +60,20 @@ t.test('JobQueue works on a server of 1.3.0', { ...SLOW, skip }, async t => {
   await Promise.all(later.map(call => t.rejects(call, /needs a Millrace server later than 1.3.0/)))
   t.equal(await made.cancel((await made.add(1)).id), true)
   t.match(await redis.call('XCFGGET', 'new'), { 0: 'maxage', 1: 3_600_000, 4: 'maxbytes', 5: 256 << 20 })
+})
+
+t.test('the queue library uses its scripts on a server without its commands', { ...SLOW, skip }, async t => {
+  const redis = await startRelease(t, tempDir(t))
+  const backend = new RedisBackend(redis)
+  const storage = await MessageStorage.open('s', backend)
+  t.teardown(() => storage.dispose().then(() => backend.dispose()))
+  const queue = await storage.declareQueue('q')
+  await storage.distribute()
+  await redis.config('RESETSTAT')
+  await storage.publishMany(['a', 'b'])
+  const stop = new AbortController()
+  const ran: string[] = []
+  await queue.work(delivery => ran.push(delivery.text()) === 2 && stop.abort(), { signal: stop.signal })
+  t.same([ran, (await queue.counts()).confirmed], [['a', 'b'], 2])
+  t.notMatch(await redis.info('errorstats'), /errorstat_ERR/, 'no unknown command is sent')
 })

@@ -14,6 +14,9 @@ const MATERIALIZE =
   'MBMATERIALIZE 8 marks zset0 zset1 periods ids0 ids1 $mailbox 1 -1 259200 $ahead ' +
   'RECORDS $member $logOffset 1 0 $day $value'
 
+const FETCH = 'MQFETCH 7 mqMeta mqQueues hash0 zset0 mqHeld zset1 hash1 q'
+const LATE_US = 4e15
+
 export const FAMILIES: Readonly<Record<string, Family>> = {
   stream: {
     fill: `EVAL $xaddMany 1 $stream $many $value & XGROUP CREATE $same $group 0`,
@@ -112,6 +115,15 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       2x MBTRIM $mailbox 1 |BEFORE,$logOffset $ahead; DEL $mailbox
       HSET marks wm_layout packed-v2 wm_epoch 1 wm_blob ${'\0'.repeat(19)} & ${MATERIALIZE}
       HSET marks wm_layout packed-v2 wm_epoch 1 wm_blob $lanes & MBREAD $mailbox marks registry 1 0 $logOffset $ahead`,
+  },
+  // Other commands damage the hash and the sorted sets. A receipt is a time, so only a planted one can be confirmed.
+  messages: {
+    fill: `HSETNX mqMeta clock 0 & HSETNX mqMarks q 0 & HSET mqQueues q {"leaseMs":2000}`,
+    commands: `
+      8x MQSTORE 9 mqMeta mqMsgs mqLast mqTimes mqQueues mqMarks hash0 mqCounter zset0 c p $many 1 q c 1|01 *$value
+      MQSTORE 4 mqMeta hash1 mqOther zset1 c p $many 0 $blob; DEL mqHeld
+      4x ${FETCH} $count|$many
+      2x ZADD mqHeld ${LATE_US} 1 & ${FETCH} 0|$count 1 ${LATE_US}`,
   },
   crowd: {
     fill: `EVAL $xaddMany 1 $stream $many v & EVAL $manyGroups|$manyConsumers 1 $same 70|270`,

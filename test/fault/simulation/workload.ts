@@ -51,6 +51,7 @@ export class Workload {
     if (names.includes('group') && rng.chance(0.5)) names.push('fair')
     if (names.includes('group') && rng.chance(0.4)) names.push('prefix')
     if (names.includes('stream') && names.includes('hash')) names.push('mailbox')
+    if (names.includes('zset') && names.includes('hash')) names.push('messages')
     if (names.includes('fair') && names[1] !== 'group') names.push('jobs')
     this.#fills = names.map(name => FAMILIES[name].fill)
     this.#templates = names.flatMap(name => parse(FAMILIES[name].commands))
