@@ -13,12 +13,17 @@ function luaFiles(directory, prefix = '') {
   return Object.fromEntries(readdirSync(path).map(file => [prefix + file, readFileSync(join(path, file), 'utf8')]))
 }
 
-function inlined(_, library) {
-  const files = { ...luaFiles(library), ...luaFiles('client', '../client/') }
-  return `LuaScripts.of(/* lua/${library} */ ${JSON.stringify(files)})`
+/** Keeps the includes, and the line numbers that errors name. */
+export function withoutComments(lua) {
+  return lua.replace(/^ *--(?! include \S+\.lua$)(?!\[).*/gm, '')
 }
 
-/** Takes TypeScript or JavaScript, and moves no code to another line. */
-export function withInlinedLua(code) {
+/** Takes TypeScript or JavaScript, and moves no code to another line. `edit` changes the text of each script. */
+export function withInlinedLua(code, edit = lua => lua) {
+  function inlined(_, library) {
+    const files = Object.entries({ ...luaFiles(library), ...luaFiles('client', '../client/') })
+    const texts = Object.fromEntries(files.map(([name, lua]) => [name, edit(lua)]))
+    return `LuaScripts.of(/* lua/${library} */ ${JSON.stringify(texts)})`
+  }
   return code.replace(INLINED, inlined).replace(DIRECTORY, inlined)
 }

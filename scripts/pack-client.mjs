@@ -5,7 +5,7 @@
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
-import { withInlinedLua } from './inline-lua.mjs'
+import { withInlinedLua, withoutComments } from './inline-lua.mjs'
 import { listTree } from './list-tree.mjs'
 import { manifest, packageDirectory, withBuildTools } from './install/npm-packages.mjs'
 import { exitOnInstallError, report, root, runStep } from './install/steps.mjs'
@@ -47,7 +47,7 @@ They need ioredis 6, or 5 from 5.11.1. The manual comes with the server: start w
 const inlinedLua = {
   name: 'inlined-lua',
   setup({ onLoad }) {
-    onLoad({ filter: /\.ts$/ }, ({ path }) => ({ contents: withInlinedLua(read(path)), loader: 'ts' }))
+    onLoad({ filter: /\.ts$/ }, ({ path }) => ({ contents: withInlinedLua(read(path), withoutComments), loader: 'ts' }))
   },
 }
 
